@@ -145,7 +145,7 @@ void undo_end(struct step *s)
     }
     if (s->undo == NULL)
         return;
-    free(s->undo->speculation.timers);
+    reload_timers_free(s->gate->runtime, &s->undo->speculation);
     s->undo = NULL;
     s->coroutine->speculation = NULL;
 }
@@ -160,6 +160,12 @@ static bool undo_changes_data(struct step *s)
            (before->state_hash == 0 || step_hash_state(s) != before->state_hash);
 }
 
+/* Whether the handler has sent a message, or cancelled a timer. */
+static bool undo_has_acted(const struct step *s)
+{
+    return s->has_sent || s->undo->speculation.cancelled != NULL;
+}
+
 bool undo_is_needed(struct step *s)
 {
     struct coroutine *c = s->coroutine;
@@ -170,7 +176,7 @@ bool undo_is_needed(struct step *s)
     (void)user_end(c);
     const bool is_stored = s->gate->hash != 0 && s->gate->defaults.len == 0;
     const bool deletes = c->self.requests.forget && !s->undo->forgets && is_stored;
-    const bool is_needed = s->has_sent || deletes || undo_changes_data(s);
+    const bool is_needed = undo_has_acted(s) || deletes || undo_changes_data(s);
     if (is_needed)
         step_warn_of_refusal(s);
     user_begin(c->worker);
@@ -179,8 +185,8 @@ bool undo_is_needed(struct step *s)
 
 /* Whether the state must be replaced. A step that has changed rows, tables or timers may have noted that behind a
  * pointer, where no comparison sees it. A method that only fails leaves its unsaved members as they are, as in a
- * process that is not durable, unless they may record a message that is now withdrawn, or the failure may have
- * dropped the request on which a tentative process depends (serve.c). */
+ * process that is not durable, unless they may record a message or a cancellation that is now withdrawn, or the failure
+ * may have dropped the request on which a tentative process depends (serve.c). */
 static bool undo_must_restore(struct step *s)
 {
     const struct coroutine *c = s->coroutine;
@@ -188,7 +194,7 @@ static bool undo_must_restore(struct step *s)
         return false;
     const uint64_t before = s->undo->object_hash, now = undo_hash_object(s);
     const bool differs = before != 0 && now != 0 && now != before;
-    const bool may_keep = !c->self.requests.roll_back && !s->has_sent && !actor_is_tentative(c->self.actor);
+    const bool may_keep = !c->self.requests.roll_back && !undo_has_acted(s) && !actor_is_tentative(c->self.actor);
     if (actor_is_typed(c->self.actor) ? differs && !may_keep : differs || before == 0 || now == 0)
         return true;
     return undo_changes_data(s);

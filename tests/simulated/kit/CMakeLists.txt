@@ -9,6 +9,7 @@ mesh_test(unit kit_actor typed/actor_test.c RELEASE_TOO)
 mesh_test(unit kit_replies typed/replies_test.c ../../system/modules/inquirer.c ../../system/modules/inquirer.cpp
     DETERMINISTIC COSTLY)
 mesh_test(unit kit_errors typed/errors_test.c DETERMINISTIC)
+mesh_test(unit kit_timers typed/timers_test.c DETERMINISTIC)
 mesh_test(unit kit_errors_cpp typed/errors_cpp_test.cpp DETERMINISTIC)
 mesh_test(unit kit_steps typed/steps_test.c DETERMINISTIC)
 mesh_test(unit kit_steps_cpp typed/steps_cpp_test.cpp DETERMINISTIC)

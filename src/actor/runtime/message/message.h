@@ -247,7 +247,7 @@ struct message {
         bool interrupts; /* MESSAGE_EXIT: the signal has interrupted the receiver by setting ACTOR_ENDING */
     };
     bool is_far;          /* for a timer: it is in its worker's coarse wheel, far_timers */
-    bool is_chained : 1;  /* for a timer: its handler probably sets the next timer (timers_note_chain) */
+    bool is_chained : 1;  /* for a timer: its handler may have to set the next timer (timers_note_chain) */
     bool is_of_start : 1; /* for a chained timer: init or restore has set the first timer of its chain */
 
     /* The trace context of a call or a cast (tracing.h). Valid only if `traced` is set. */

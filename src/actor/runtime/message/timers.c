@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "actor/runtime/actor_module.h"
 #include "actor/runtime/call/ticket.h"
 #include "actor/runtime/process/callback.h"
 #include "actor/runtime/routing/closing.h"
@@ -177,12 +178,14 @@ static int timers_admit(struct runtime *rt, mesh_term term)
 }
 
 /* Sets is_chained on the one-shot timer m if a process sets it for itself while starting or handling another timer.
- * That other timer now has a successor, so its flag is cleared, except in a durable step, which may be undone. */
+ * That other timer now has a successor, so its flag is cleared, except in a durable step, which may be undone.
+ * In a typed process, a method's timer counts too: no crash would renew it, and it may be the first of a chain. */
 static void timers_note_chain(struct runtime *rt, uint64_t number, struct message *m)
 {
     const struct coroutine *c = callback_of(rt, number) != IN_RUNTIME ? coroutine_here() : NULL;
     const bool follows = c != NULL && c->current != NULL && c->current->kind == MESSAGE_INFO && c->current->from_timer;
-    m->is_chained = timers_series_of(m) == NULL && (follows || (c != NULL && callback_is_start(&c->self)));
+    m->is_chained = timers_series_of(m) == NULL && c != NULL &&
+                    (follows || callback_is_start(&c->self) || actor_is_typed(c->self.actor));
     m->is_of_start = c != NULL && (follows ? c->current->is_of_start : callback_is_start(&c->self));
     if (follows && c->step == NULL)
         c->current->is_chained = false;
@@ -266,7 +269,7 @@ void timers_retry_signals(struct worker *w)
         w->unscheduled = signal->next;
 }
 
-int timers_cancel(struct runtime *rt, mesh_timer timer)
+int timers_suspend(struct runtime *rt, mesh_timer timer, struct message **kept)
 {
     if (timer.timer == NULL || timer.worker >= rt->worker_count)
         return MESH_ENOPROCESS;
@@ -285,10 +288,42 @@ int timers_cancel(struct runtime *rt, mesh_timer timer)
     spin_unlock(&at->timers_lock);
     if (cancelled)
         coroutine_note_effect(coroutine_here());
-    if (is_removed)
+    if (is_removed && kept != NULL)
+        *kept = m;
+    else if (is_removed)
         message_unref(rt, w != NULL && w->runtime == rt ? w : NULL, m);
     worker_leave(w);
     return cancelled ? MESH_OK : MESH_ENOPROCESS;
+}
+
+int timers_cancel(struct runtime *rt, mesh_timer timer)
+{
+    return timers_suspend(rt, timer, NULL);
+}
+
+/* Returns when a timer is due that is in a wheel, or was cancelled there. */
+static uint64_t timers_due_of(const struct message *m)
+{
+    return m->deadline.timer.deadline_ns + (m->is_far ? TIMERS_NEAR_NS : 0);
+}
+
+/* Schedules a timer again, under its old ticket, so that it can still be cancelled. */
+static void timers_reopen(struct worker *w, struct message *m, uint64_t at_ns, uint64_t now_ns)
+{
+    spin_lock(&w->timers_lock);
+    atomic_fetch_or_explicit(&m->ticket, TICKET_OPEN, memory_order_relaxed);
+    timers_insert(w, m, at_ns, now_ns);
+    spin_unlock(&w->timers_lock);
+}
+
+void timers_resume(struct runtime *rt, mesh_timer timer)
+{
+    struct message *m = timer.timer;
+    struct timers_series *series = timers_series_of(m);
+    if (series != NULL)
+        atomic_store_explicit(&series->has_ended, false, memory_order_relaxed);
+    timers_reopen(&rt->workers[timer.worker], m, timers_due_of(m), clock_now_ns());
+    timers_wake_worker(rt, &rt->workers[timer.worker]);
 }
 
 uint64_t timers_due_ns(struct runtime *rt, mesh_timer timer)
@@ -296,8 +331,7 @@ uint64_t timers_due_ns(struct runtime *rt, mesh_timer timer)
     struct worker *at = &rt->workers[timer.worker];
     const struct message *m = timer.timer;
     spin_lock(&at->timers_lock);
-    const uint64_t due_ns =
-        timers_ticket(m) == timer.ticket ? m->deadline.timer.deadline_ns + (m->is_far ? TIMERS_NEAR_NS : 0) : 0;
+    const uint64_t due_ns = timers_ticket(m) == timer.ticket ? timers_due_of(m) : 0;
     spin_unlock(&at->timers_lock);
     return due_ns;
 }
@@ -386,15 +420,6 @@ static void timers_repeat(struct worker *w, struct message *m)
         message_unref(w->runtime, w, m);
 }
 
-/* Schedules an expired timer again, under its old ticket, so that it can still be cancelled. */
-static void timers_postpone(struct worker *w, struct message *m)
-{
-    spin_lock(&w->timers_lock);
-    atomic_fetch_or_explicit(&m->ticket, TICKET_OPEN, memory_order_relaxed);
-    timers_insert(w, m, w->now_ns + TIMERS_CLOSING_NS, w->now_ns);
-    spin_unlock(&w->timers_lock);
-}
-
 void timers_fire(struct worker *w, void (*advance)(struct wheel *wheel, uint64_t now_ns))
 {
     for (bool is_first = true;; is_first = false) {
@@ -416,7 +441,7 @@ void timers_fire(struct worker *w, void (*advance)(struct wheel *wheel, uint64_t
         if (repeats)
             timers_repeat(w, m);
         else if (m->kind == MESSAGE_INFO && closing_delays_timers(w->runtime, m->pid))
-            timers_postpone(w, m);
+            timers_reopen(w, m, w->now_ns + TIMERS_CLOSING_NS, w->now_ns);
         else
             (void)timers_deliver(w, m);
     }

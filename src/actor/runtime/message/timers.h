@@ -27,6 +27,11 @@ MUST_CHECK int timers_send_after(struct runtime *rt, struct timers_delay delay, 
                                  mesh_timer *timer);
 int timers_cancel(struct runtime *rt, mesh_timer timer);
 
+/* Like timers_cancel, but the caller gets the timer's message, and must free it or call timers_resume. That schedules
+ * the timer as before, with the same handle. *kept stays unchanged while a repeating timer is sending a tick. */
+int timers_suspend(struct runtime *rt, mesh_timer timer, struct message **kept);
+void timers_resume(struct runtime *rt, mesh_timer timer);
+
 /* Sends the message of a single timer that has fired once more, after delay_ms. It takes that timer's place, so no
  * limit applies. Inside the runtime, on the running worker w. */
 void timers_resend(struct worker *w, const struct message *fired, uint64_t delay_ms);

@@ -10,6 +10,7 @@
 #include "actor/runtime/process/callback.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/state_pins.h"
+#include "actor/runtime/reload/reload.h"
 #include "actor/runtime/runtime.h"
 #include "base/term/local_buf.h"
 
@@ -83,16 +84,19 @@ static bool failure_may_restore(const struct coroutine *c)
 
 /* Only restore knows whether a chain should go on. But a new start would begin a chain that the last start has begun,
  * so such a timer is repeated instead if restore cannot run, would drop deferred replies, or would fail again at once.
- * No other timer is ever repeated, since its handler may have had effects. */
+ * Any other timer is repeated only if its undone step has asked for that, since its handler may have had effects. */
 bool failure_resumes_timers(struct coroutine *c, const struct message *m)
 {
     struct actor *a = c->self.actor;
     if (!failure_ends_chain(m) || !failure_is_isolated(a))
         return failure_ends_chain(m);
     const bool may_restore = failure_may_restore(c);
-    if (!m->is_of_start || (may_restore && m->delay_ms > 0 && !actor_has_deferred(a)))
+    uint64_t delay_ms = m->delay_ms;
+    const bool repeats = m->is_of_start ? !may_restore || delay_ms == 0 || actor_has_deferred(a)
+                                        : !may_restore && reload_timers_find_next(c, m, &delay_ms);
+    if (!repeats)
         return may_restore;
-    timers_resend(c->worker, m, m->delay_ms > 0 ? m->delay_ms : FAILURE_RETRY_MS);
+    timers_resend(c->worker, m, delay_ms > 0 ? delay_ms : FAILURE_RETRY_MS);
     return false;
 }
 

@@ -26,6 +26,7 @@ struct reload_speculation {
     struct reload_speculation *outer; /* the enclosing speculation, or NULL */
     uint64_t first_serial;            /* the timers that were set before it have lower serials */
     struct reload_timers *timers;     /* the timers that it has set for its own process, or NULL */
+    struct reload_timers *cancelled;  /* the earlier ones that a typed handler has cancelled, or NULL */
 };
 
 /* Runs first for each message m of a reloadable class's process, outside a step. Returns false if m is to be handled as
@@ -61,12 +62,17 @@ void reload_start_sweep(struct runtime *rt);
 MUST_CHECK int reload_timers_send_after(struct runtime *rt, struct timers_delay delay, uint64_t number,
                                         mesh_term message, mesh_timer *timer);
 
-/* Implements mesh_cancel_timer, like timers_cancel. A durable step then need not withdraw that timer. */
+/* Implements mesh_cancel_timer, like timers_cancel. A durable step then need not withdraw a timer that it has set. A
+ * typed step keeps any earlier timer of its process, until it is undone or reload_timers_free ends its speculation. */
 int reload_timers_cancel(struct runtime *rt, mesh_timer timer);
+void reload_timers_free(struct runtime *rt, struct reload_speculation *spec);
 
-/* reload_timers_withdraw cancels a speculation's timers, and takes the messages of those that have fired out of the
- * mailbox. It returns false if one may still arrive. reload_timers_replace makes them replace the earlier ones, and
- * takes over the list. Both run as user code. */
+/* Whether the speculation on c has set a single timer with the message of m. If so, sets *delay_ms to its delay. */
+bool reload_timers_find_next(const struct coroutine *c, const struct message *m, uint64_t *delay_ms);
+
+/* reload_timers_withdraw cancels a speculation's timers, takes the messages of those that have fired out of the
+ * mailbox, and resumes those that it has cancelled. It returns false if that has failed for one. reload_timers_replace
+ * makes them replace the earlier ones, and takes over the list. Both run as user code. */
 bool reload_timers_withdraw(struct coroutine *c, struct reload_speculation *spec);
 void reload_timers_replace(struct runtime *rt, struct actor *a, struct reload_speculation *spec);
 

@@ -1,8 +1,9 @@
-/* The timers that the restore of a running process sets: see reload.h. */
+/* The timers that a durable step, or the restore of a running process, sets and cancels: see reload.h. */
 #include "actor/runtime/reload/reload.h"
 
 #include <stdlib.h>
 
+#include "actor/runtime/actor_module.h"
 #include "actor/runtime/hazards/losses.h"
 #include "actor/runtime/message/signals.h"
 #include "actor/runtime/message/timers.h"
@@ -93,20 +94,59 @@ int reload_timers_send_after(struct runtime *rt, struct timers_delay delay, uint
     return MESH_OK;
 }
 
-int reload_timers_cancel(struct runtime *rt, mesh_timer timer)
+/* Removes a timer from a list, which may be NULL, and returns whether it was there. */
+static bool reload_timers_remove(struct reload_timers *list, mesh_timer timer)
 {
-    const int rc = timers_cancel(rt, timer);
-    const struct coroutine *c = coroutine_here();
-    if (rc != MESH_OK || c == NULL || c->step == NULL || c->self.callback != IN_HANDLER)
-        return rc;
-    struct reload_timers *list = c->speculation != NULL ? c->speculation->timers : c->step->timers;
     for (size_t i = list != NULL ? list->count : 0; i-- > 0;) {
         if (list->at[i].timer.timer == timer.timer && list->at[i].timer.ticket == timer.ticket) {
             list->at[i] = list->at[--list->count];
-            break;
+            return true;
         }
     }
-    return rc;
+    return false;
+}
+
+/* A cancelled timer that could not be kept is listed without its message. */
+int reload_timers_cancel(struct runtime *rt, mesh_timer timer)
+{
+    const struct coroutine *c = coroutine_here();
+    if (c == NULL || c->step == NULL || c->self.callback != IN_HANDLER || c->self.runtime != rt)
+        return timers_cancel(rt, timer);
+    struct reload_speculation *spec = c->speculation;
+    struct message *kept = NULL;
+    const int rc = timers_suspend(rt, timer, &kept);
+    if (rc != MESH_OK)
+        return rc;
+    const bool is_earlier = !reload_timers_remove(spec != NULL ? spec->timers : c->step->timers, timer);
+    const bool is_own = kept == NULL || kept->pid == actor_number(c->self.actor);
+    timer.timer = kept;
+    if (is_earlier && is_own && spec != NULL && actor_is_typed(c->self.actor))
+        reload_timers_append(&spec->cancelled, (struct reload_timer){.timer = timer});
+    else if (kept != NULL)
+        message_unref(rt, NULL, kept);
+    return MESH_OK;
+}
+
+void reload_timers_free(struct runtime *rt, struct reload_speculation *spec)
+{
+    for (size_t i = 0; spec->cancelled != NULL && i < spec->cancelled->count; i++)
+        if (spec->cancelled->at[i].timer.timer != NULL)
+            message_unref(rt, NULL, spec->cancelled->at[i].timer.timer);
+    free(spec->cancelled);
+    free(spec->timers);
+}
+
+bool reload_timers_find_next(const struct coroutine *c, const struct message *m, uint64_t *delay_ms)
+{
+    const struct reload_timers *list = c->speculation != NULL ? c->speculation->timers : NULL;
+    const uint64_t hash = reload_timers_hash(c->self.runtime, payload_term(&m->body));
+    for (size_t i = 0; list != NULL && i < list->count; i++) {
+        if (list->at[i].hash == hash && !list->at[i].delay.repeats) {
+            *delay_ms = list->at[i].delay.ms;
+            return true;
+        }
+    }
+    return false;
 }
 
 /* Drops the message of a single timer that has fired, and returns whether it was in the mailbox. That message is the
@@ -134,6 +174,12 @@ bool reload_timers_withdraw(struct coroutine *c, struct reload_speculation *spec
     for (size_t i = 0; spec->timers != NULL && i < spec->timers->count; i++) {
         const struct reload_timer *t = &spec->timers->at[i];
         has_all = (timers_cancel(c->self.runtime, t->timer) == MESH_OK || reload_timers_drop_fired(c, t)) && has_all;
+    }
+    while (spec->cancelled != NULL && spec->cancelled->count > 0) {
+        const mesh_timer timer = spec->cancelled->at[--spec->cancelled->count].timer;
+        if (timer.timer != NULL)
+            timers_resume(c->self.runtime, timer);
+        has_all = has_all && timer.timer != NULL;
     }
     return has_all;
 }
