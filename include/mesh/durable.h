@@ -73,8 +73,8 @@ MESH_API int mesh_commit(mesh_process *self);
  * The state, tables, posts, reminders, fetches and unsent messages return to the last save. The caller gets {:error,
  * reason}, even if the handler has replied. For a saved message it is a failed attempt, and for a cast it is logged.
  * A changed state is restored from the store, so members that are not saved start anew, and the activation may end
- * (docs/reference/durability.md#rolling-back). A process that is not durable cannot undo its changes: a typed actor
- * keeps them, and any other crashes with {:refused, reason}.
+ * (docs/reference/durability.md#rolling-back). A process that is not durable cannot undo its changes, so its caller
+ * gets MESH_ECRASHED with {:refused, reason}. A typed actor then keeps them, and any other crashes.
  * status: the HTTP status for a live client or a typed route, from 400 to 599, or 0. Other callers do not see it.
  * reason: nil if data is NULL. If it is malformed or oversized, the handler fails with MESH_ECRASHED.
  * Returns MESH_ECRASHED, which the handler must return in turn. */

@@ -71,7 +71,7 @@ bool bad_value_explains(struct coroutine *c, const struct message *m, int rc, me
     const bool is_of_client =
         (m != NULL ? m->client : c->step->is_of_client) || (actor_has_clients(a) && rt->clients.handles_leave(a));
     if (c->self.requests.roll_back) {
-        if ((!a->class->durable && !failure_is_isolated(a)) || m == NULL || !bad_value_build_roll_back(c, m, refusal))
+        if (!a->class->durable || m == NULL || !bad_value_build_roll_back(c, m, refusal))
             return false;
         if (m->kind == MESSAGE_CALL) /* the caller gets the refusal, so nothing is logged */
             return true;

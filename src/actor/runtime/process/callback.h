@@ -85,8 +85,8 @@ enum callback callback_of(const struct runtime *rt, uint64_t number);
 /* ---- bad_value.c: failures that a client's bad value has caused. These run on the process's coroutine ---- */
 
 /* Whether the error rc may be due to a client's invalid value. rc comes from m's handler or, if m is NULL, from a
- * step's save. If so, it logs the failure, and the caller must free c->self.reason. If m came from a client or was
- * rolled back, it also builds the error reply in *refusal. */
+ * step's save. A durable roll-back counts too. If so, it logs the failure, builds the error reply in *refusal, and the
+ * caller must free c->self.reason. */
 bool bad_value_explains(struct coroutine *c, const struct message *m, int rc, mesh_buf *refusal);
 
 #endif

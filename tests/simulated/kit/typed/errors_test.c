@@ -279,10 +279,23 @@ TEST(an_error_keeps_the_state_and_the_timers)
         assert_string_equal(call("{:fail, \"effect\"}"), "MESH_ECRASHED");
         assert_string_equal(call("{:fail, \"number\"}"), "MESH_ECRASHED");
         assert_int_equal(stats_of(node).crashes, COUNT + 2);
-        assert_string_equal(call("{:fail, \"roll_back\"}"), "{:error, :no}");
-        assert_int_equal(coins(), is_durable ? 5 : 5 + 100 * (COUNT + 3));
+        assert_int_equal(coins(), is_durable ? 5 : 5 + 100 * (COUNT + 2));
         mesh_test_advance(1000);
         assert_int_equal(ticks(), 1);
+        mesh_test_end();
+    }
+}
+
+/* A refusal would tell the caller that nothing has changed. */
+TEST(a_roll_back_that_cannot_undo_fails_its_message)
+{
+    for (int setup = 0; setup < SETUPS; setup += 2) {
+        begin(setup);
+        assert_string_equal(call("{:add, 5}"), "5");
+        assert_fails("{:fail, \"roll_back\"}", "{:refused, :no}");
+        assert_logged("WARN message failed * function=mesh_roll_back why=*durable*");
+        assert_int_equal(stats_of(node).crashes, 1);
+        assert_int_equal(coins(), 105);
         mesh_test_end();
     }
 }
