@@ -14,7 +14,7 @@
  *   fatal signal               nothing                        ends with its node
  *
  * A typed process contains its failures (failure.h). Its errors count as bad values here, its activation also continues
- * after a failed attempt if it can, and its queued calls wait after a crash.
+ * after a failed attempt if it can, and its queued calls wait after a crash, or a failed start until it backs off.
  *
  * An activation that ends also withdraws the claims of the fetches that it has not sent. The others go on.
  *

@@ -60,6 +60,11 @@ void process_log(struct runtime *rt, mesh_log_level level, const char *text, str
 
 /* ---- Starting ---- */
 
+static bool process_backs_off(struct runtime *rt, const struct worker *w, struct actor *a)
+{
+    return backoff_refuses(&rt->backoff, class_index_of(a->class), (mesh_bytes){actor_id(a), a->id_len}, w->now_ns);
+}
+
 /* Checks whether the process may start now. A new actor was checked when it was created, but a restarting one is
  * checked again. The quarantine is always checked, as an internal message may have created the actor despite it. */
 static int process_may_start(struct runtime *rt, struct worker *w, struct actor *a, const struct message *m)
@@ -80,9 +85,7 @@ static int process_may_start(struct runtime *rt, struct worker *w, struct actor 
         return MESH_EMOVED;
     if (!m->by_pid && failure_is_isolated(a)) /* m was accepted before the crash, and must not be lost by it */
         return MESH_OK;
-    return backoff_refuses(&rt->backoff, class_index_of(a->class), (mesh_bytes){actor_id(a), a->id_len}, w->now_ns)
-               ? MESH_EBACKOFF
-               : MESH_OK;
+    return process_backs_off(rt, w, a) ? MESH_EBACKOFF : MESH_OK;
 }
 
 int process_run_init(struct coroutine *c, struct actor *a, const struct message *m)
@@ -354,8 +357,9 @@ __attribute__((noinline)) enum fate process_end(struct coroutine *c, const struc
         instance_end(rt, a);
     atomic_fetch_or_explicit(&a->flags, ACTOR_ENDED, memory_order_relaxed);
     const enum discard_cause cause = ending_mailbox_cause(c, e->cause, error);
-    process_take_relations(rt, w, a, error != MESH_OK);
-    struct message *refused = error != MESH_OK ? process_take_mailbox(a) : NULL;
+    const bool refuses_queue = error != MESH_OK && !e->keeps_queue;
+    process_take_relations(rt, w, a, refuses_queue);
+    struct message *refused = refuses_queue ? process_take_mailbox(a) : NULL;
     if (kind->on_dropped != NULL)
         kind->on_dropped(rt, a, e->failed, refused);
     if (rule->error != MESH_ECRASHED && actor_has_deferred(a))
@@ -543,10 +547,12 @@ struct process_ending process_note_failed_start(struct coroutine *c, struct mess
             e.reason = process_atom_term(signal, space);
         tracing_fail(c, rc, (mesh_term){0});
     }
-    const bool was_interrupted =
-        rc == MESH_EINIT && (c->self.requests.notes & NOTED_FAILURE) != 0 && ending_excuses(c, c->refused);
-    if (was_interrupted) /* use a reason that does not crash the processes that init or restore has linked to */
+    if (rc != MESH_EINIT || (c->self.requests.notes & NOTED_FAILURE) == 0) /* neither init nor restore has failed */
+        return e;
+    if (ending_excuses(c, c->refused)) /* use a reason that does not crash the processes that they have linked to */
         e.reason = process_atom_term("shutdown", space);
+    else if (e.cause == ENDING_FAILED_START) /* the cause may pass, or lie in m's init_arg */
+        e.keeps_queue = failure_is_isolated(a) && !process_backs_off(c->self.runtime, c->worker, a);
     return e;
 }
 

@@ -28,7 +28,8 @@ static const mesh_request bob = {.capability = "c", .module = "Purse", .id = {"b
 static mesh_node *node;
 static bool is_durable;
 static int failures_left, restores, leaves;
-static int first_tick_ms; /* the delay of the timer that a start sets, or -1 */
+static int first_tick_ms;  /* the delay of the timer that a start sets, or -1 */
+static int failing_starts; /* how many of the next runs of init or restore fail */
 static bool restore_fails;
 
 /* ---- The module ---- */
@@ -173,6 +174,8 @@ int purse_enter(struct purse *p, mesh_process *self, mesh_client client, bool fa
 static int purse_init(mesh_process *self, struct purse *p, mesh_term argument)
 {
     (void)p, (void)argument;
+    if (failing_starts-- > 0)
+        return MESH_ETIMEOUT;
     return first_tick_ms >= 0 ? set_timer(self, first_tick_ms, "tick") : MESH_OK;
 }
 
@@ -212,7 +215,7 @@ static void begin_with(int setup, mesh_module module)
     mesh_test_begin(1);
     logged_clear();
     is_durable = setup % 2 == 1;
-    failures_left = restores = leaves = 0;
+    failures_left = failing_starts = restores = leaves = 0;
     first_tick_ms = -1;
     restore_fails = false;
     if (is_durable)
@@ -314,6 +317,28 @@ TEST(queued_messages_outlast_errors_and_crashes)
         assert_int_equal(coins(), is_durable ? 10 : crashes ? 1 : 1010);
         assert_int_equal(stats_of(node).dropped, 0);
         assert_int_equal(stats_of(node).crashes, 10);
+        mesh_test_end();
+    }
+}
+
+TEST(queued_messages_outlast_a_failed_start_until_their_id_backs_off)
+{
+    for (int i = 0; i < 4 * SETUPS; i++) {
+        const bool is_saved = i / SETUPS % 2 == 1, keeps_failing = i >= 2 * SETUPS;
+        begin(i % SETUPS);
+        if (is_saved) {
+            assert_string_equal(call("{:add, 100}"), "100");
+            assert_string_equal(call("{:follow, false}"), ":ok");
+            mesh_test_settle();
+        }
+        failing_starts = keeps_failing ? 1000 : 2;
+        for (int repeat = 0; repeat < 10; repeat++)
+            assert_int_equal(mesh_castf(node, &ada, mesh_message(purse_add, 1)), MESH_OK);
+        mesh_test_advance(1000);
+        assert_int_equal(failing_starts, keeps_failing ? 1000 - 4 : -1);
+        assert_int_equal(stats_of(node).dropped, keeps_failing ? 10 : 2);
+        failing_starts = 0;
+        assert_int_equal(coins(), (is_saved ? 100 : 0) + (keeps_failing ? 0 : 8));
         mesh_test_end();
     }
 }
