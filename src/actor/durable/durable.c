@@ -259,6 +259,8 @@ static const struct state_ops durable_ops = {
     .on_handler = step_on_handler,
     .on_suspend = step_on_suspend,
     .admit_call = output_admit_call,
+    .mark_output = output_mark,
+    .admit_task_call = output_admit_task_call,
     .on_effect = gate_note_effect,
     .on_send = step_on_send,
     .on_full_link = delivery_excuse_failure,
@@ -266,6 +268,7 @@ static const struct state_ops durable_ops = {
     .cast_to_server = output_server_cast,
     .signal = output_signal,
     .reply = gate_reply,
+    .hold_gate = gate_hold,
     .release_gate = gate_release,
 };
 

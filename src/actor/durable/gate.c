@@ -37,6 +37,14 @@ int gate_begin(struct gate *g, struct worker *w)
     return refused;
 }
 
+bool gate_runs_step(struct gate *g, uint64_t step)
+{
+    spin_lock(&g->lock);
+    const bool runs = g->running && g->step == step;
+    spin_unlock(&g->lock);
+    return runs;
+}
+
 int gate_refusal(struct gate *g)
 {
     spin_lock(&g->lock);

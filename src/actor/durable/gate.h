@@ -184,6 +184,9 @@ void gate_release(struct gate *g);
 /* Begins a step. If the activation is stale, returns g->refused instead. Needs ownership of the process. */
 int gate_begin(struct gate *g, struct worker *w);
 
+/* Whether the step with this number is still running. Any thread. */
+bool gate_runs_step(struct gate *g, uint64_t step);
+
 /* Returns the process's rows for the running step, and creates their table if necessary. */
 struct rows *gate_rows(struct gate *g);
 
@@ -250,6 +253,17 @@ bool gate_is_full(const struct runtime *rt);
 
 /* Suspends the running coroutine until all output of finished steps is emitted or discarded. */
 void gate_wait(struct gate *g, struct worker *w, struct coroutine *c);
+
+/* Selects output of the running step, other than replies. `matches` runs under the gate's lock. */
+struct gate_query {
+    bool (*matches)(const struct pending_output *out, const void *context);
+    const void *context;
+    bool may_wait;
+};
+
+/* Like gate_wait, for any coroutine. If the running step has matching output, it also waits for that, or returns false
+ * at once if it may not. query may be NULL. */
+bool gate_wait_behind(struct gate *g, struct worker *w, struct coroutine *c, const struct gate_query *query);
 
 /* The error with which a save has been refused, or MESH_OK; whether there is one. */
 int gate_refusal(struct gate *g);

@@ -383,16 +383,32 @@ static void gate_wake_waiter(struct worker *w, struct pending_output *out, int o
     worker_defer(waiter->home, &out->item);
 }
 
-void gate_wait(struct gate *g, struct worker *w, struct coroutine *c)
+/* Lock held. */
+static bool gate_has_match(const struct gate *g, const struct gate_query *query)
+{
+    for (const struct deferred *p = g->current.first; p != NULL; p = p->next)
+        if (p->deliver == gate_emit_output && query->matches((const struct pending_output *)p, query->context))
+            return true;
+    return false;
+}
+
+bool gate_wait_behind(struct gate *g, struct worker *w, struct coroutine *c, const struct gate_query *query)
 {
     struct gate_waiter waiter = {.coroutine = c, .home = w};
     waiter.output.emit = gate_wake_waiter;
     waiter.output.item.deliver = gate_emit_output;
     spin_lock(&g->lock);
-    struct gate_list *list = gate_tail_list(g);
+    const bool has_match = query != NULL && gate_has_match(g, query);
+    struct gate_list *list = !has_match ? gate_tail_list(g) : query->may_wait ? &g->current : NULL;
     if (list != NULL)
         gate_append(list, &waiter.output.item, 0);
     spin_unlock(&g->lock);
     if (list != NULL)
         coroutine_suspend_unreserved(w, c);
+    return !has_match || list != NULL;
+}
+
+void gate_wait(struct gate *g, struct worker *w, struct coroutine *c)
+{
+    (void)gate_wait_behind(g, w, c, NULL);
 }

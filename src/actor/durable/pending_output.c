@@ -85,13 +85,16 @@ static uint64_t output_filter_bits(uint64_t address)
     return UINT64_C(1) << address % 64 | UINT64_C(1) << address / 64 % 64;
 }
 
+static bool output_filter_has(uint64_t filter, uint64_t address)
+{
+    return address != 0 && (filter & output_filter_bits(address)) == output_filter_bits(address);
+}
+
 bool output_may_precede(const struct gate *g, const struct dispatch *call)
 {
-    if (g->receivers == 0)
-        return false;
-    const uint64_t bits = output_filter_bits(call->request != NULL ? output_address_of_request(call->request)
-                                                                   : output_address_of_server(call->server));
-    return (g->receivers & bits) == bits;
+    return g->receivers != 0 &&
+           output_filter_has(g->receivers, call->request != NULL ? output_address_of_request(call->request)
+                                                                 : output_address_of_server(call->server));
 }
 
 /* A local process has two addresses, its id and its pid. Not inlined, because of the buffer. */
@@ -146,6 +149,7 @@ void output_hold(struct step *s, struct pending_message *m, size_t bytes)
     m->output.emit = output_emit;
     m->is_of_handler = s->coroutine->self.callback == IN_HANDLER;
     m->is_sent = false;
+    m->number = s->held_count++;
     s->holds_messages = s->gate->has_effect = true;
     if (m->address != 0)
         s->gate->current_receivers |= output_filter_bits(m->address);
@@ -203,6 +207,48 @@ int output_admit_call(struct worker *w, struct coroutine *c, const struct dispat
     return diagnosis_explain(
         "", MESH_ECONTEXT, "%s",
         "the call would overtake a message that waits for the step's save; call mesh_commit first");
+}
+
+/* ---- Messages ahead of a task's call ---- */
+
+void output_mark(const struct step *s, struct step_mark *mark)
+{
+    struct gate *g = s->gate;
+    if (s->has_sent && s->holds_messages && actor_is_typed(s->coroutine->self.actor))
+        *mark = (struct step_mark){g->class->state_ops, g, g->step, g->current_receivers, s->held_count, true};
+}
+
+struct output_task_call {
+    const struct step_mark *mark;
+    struct output_receiver receiver;
+};
+
+/* Runs under the gate's lock, so it cannot look up the subscribers of a publication. */
+static bool output_is_ahead_of_task(const struct pending_output *out, const void *context)
+{
+    const struct output_task_call *call = context;
+    const struct pending_message *m = (const struct pending_message *)out;
+    return out->emit == output_emit && call->mark->gate->step == call->mark->step && m->number < call->mark->count &&
+           m->is_of_handler && m->address != 0 && output_is_addressed_to(m, &call->receiver);
+}
+
+int output_admit_task_call(struct worker *w, struct coroutine *c, struct step_mark *mark, const struct dispatch *call)
+{
+    const struct output_task_call own = {mark, output_receiver_of(w->runtime, call)};
+    if (!output_filter_has(mark->receivers, own.receiver.by_id) &&
+        !output_filter_has(mark->receivers, own.receiver.by_server))
+        return MESH_OK;
+    const struct gate_query query = {output_is_ahead_of_task, &own, !mark->may_be_awaited};
+    const bool is_last_wait = !gate_runs_step(mark->gate, mark->step);
+    if (!gate_wait_behind(mark->gate, w, c, &query)) {
+        step_warn_of_task(mark->gate);
+        return MESH_ECONTEXT;
+    }
+    if (is_last_wait) {
+        gate_release(mark->gate);
+        mark->gate = NULL;
+    }
+    return MESH_OK;
 }
 
 /* ---- Casts ---- */

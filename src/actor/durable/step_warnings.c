@@ -26,13 +26,13 @@ static mesh_bytes step_method(struct step *s)
 
 /* Records a warning for a method, and returns whether it is new. Once the table is full, only the rate limit applies.
  * Relaxed: a slot publishes no other data. */
-static bool step_warning_is_new(const struct step *s, enum step_warning warning, mesh_bytes method)
+static bool step_warning_is_new(const struct gate *g, enum step_warning warning, mesh_bytes method)
 {
-    const mesh_bytes module = gate_id(s->gate).module;
-    const struct siphash_key scope = {siphash13(s->gate->runtime->key, module.data, module.len), warning};
+    const mesh_bytes module = gate_id(g).module;
+    const struct siphash_key scope = {siphash13(g->runtime->key, module.data, module.len), warning};
     const uint64_t hash = siphash13(scope, method.data, method.len) | UINT64_C(1) << 63;
     for (uint64_t i = 0; i < DURABLE_WARNED_SLOTS; i++) {
-        _Atomic uint64_t *slot = &s->gate->runtime->durable->warned[(hash + i) % DURABLE_WARNED_SLOTS];
+        _Atomic uint64_t *slot = &g->runtime->durable->warned[(hash + i) % DURABLE_WARNED_SLOTS];
         uint64_t known = atomic_load_explicit(slot, memory_order_relaxed);
         if (known == 0 &&
             atomic_compare_exchange_strong_explicit(slot, &known, hash, memory_order_relaxed, memory_order_relaxed))
@@ -44,44 +44,53 @@ static bool step_warning_is_new(const struct step *s, enum step_warning warning,
 }
 
 /* Returns the advice for the language of the step's module. */
-static mesh_log_field step_hint(const struct step *s, const char *in_c, const char *in_cpp)
+static mesh_log_field step_hint(const struct gate *g, const char *in_c, const char *in_cpp)
 {
-    return log_bytes("hint", mesh_str(hazard_is_of_class(&s->gate->class->module->declared) ? in_cpp : in_c));
+    return log_bytes("hint", mesh_str(hazard_is_of_class(&g->class->module->declared) ? in_cpp : in_c));
 }
 
 void step_warn_of_refusal(struct step *s)
 {
     struct runtime *rt = s->gate->runtime;
     const mesh_bytes method = step_method(s);
-    if (step_warning_is_new(s, STEP_WARNS_OF_REFUSAL, method))
+    if (step_warning_is_new(s->gate, STEP_WARNS_OF_REFUSAL, method))
         log_limited(&rt->log, &rt->durable->log_methods, clock_now_ns(), MESH_LOG_WARN, "refusal has undone a change",
                     log_name("method", method),
-                    step_hint(s, "to keep it, call mesh_commit before the refusal; else write mesh_roll_backf",
+                    step_hint(s->gate, "to keep it, call mesh_commit before the refusal; else write mesh_roll_backf",
                               "to keep it, call self.commit() (mesh_commit) before the refusal; else write "
                               "mesh::roll_back (mesh_roll_backf)"),
                     GATE_LOG_FIELDS(s->gate));
 }
 
-void step_warn_of_overtaking(struct step *s)
+static void step_log_overtaking(const struct gate *g, mesh_bytes method)
 {
-    struct runtime *rt = s->gate->runtime;
-    const mesh_bytes method = step_method(s);
-    if (step_warning_is_new(s, STEP_WARNS_OF_OVERTAKING, method))
+    struct runtime *rt = g->runtime;
+    if (step_warning_is_new(g, STEP_WARNS_OF_OVERTAKING, method))
         log_limited(&rt->log, &rt->durable->log_methods, clock_now_ns(), MESH_LOG_WARN,
                     "call would overtake a message of its step", log_name("method", method),
-                    step_hint(s, "call mesh_commit between them, or make the message a call",
+                    step_hint(g, "call mesh_commit between them, or make the message a call",
                               "call self.commit() (mesh_commit) between them, or make the message a call"),
-                    GATE_LOG_FIELDS(s->gate));
+                    GATE_LOG_FIELDS(g));
+}
+
+void step_warn_of_overtaking(struct step *s)
+{
+    step_log_overtaking(s->gate, step_method(s));
+}
+
+void step_warn_of_task(const struct gate *g)
+{
+    step_log_overtaking(g, mesh_str("task"));
 }
 
 static void step_warn_of_wait(struct step *s)
 {
     struct runtime *rt = s->gate->runtime;
     const mesh_bytes method = step_method(s);
-    if (step_warning_is_new(s, STEP_WARNS_OF_WAIT, method))
+    if (step_warning_is_new(s->gate, STEP_WARNS_OF_WAIT, method))
         log_limited(&rt->log, &rt->durable->log_methods, clock_now_ns(), MESH_LOG_WARN,
                     "messages are unsent while their method waits", log_name("method", method),
-                    step_hint(s, "call mesh_commit before the wait, or send them after it",
+                    step_hint(s->gate, "call mesh_commit before the wait, or send them after it",
                               "call self.commit() (mesh_commit) before the wait, or send them after it"),
                     GATE_LOG_FIELDS(s->gate));
 }

@@ -8,6 +8,8 @@
 
 #include "actor/runtime/message/message.h"
 
+struct state_ops;
+
 enum step_phase { STEP_OPEN, STEP_LOADING, STEP_UNDOING, STEP_CLOSED };
 
 /* Why a step ends without its save. */
@@ -31,6 +33,16 @@ struct step_digest {
     bool is_saved; /* the step has changed nothing */
 };
 
+/* The messages that a typed step holds when it spawns a task. The task's calls must not overtake them. */
+struct step_mark {
+    const struct state_ops *ops;
+    struct gate *gate; /* referenced; NULL: there are no such messages, or they have left */
+    uint64_t step;
+    uint64_t receivers;  /* a Bloom filter: pending_output.c */
+    uint32_t count;      /* the step's held_count */
+    bool may_be_awaited; /* by the handler, so the task must not wait for the step's end */
+};
+
 /* A running step. It is on its coroutine's stack, and only the owner of the process may access it. */
 struct step {
     struct coroutine *coroutine;
@@ -48,9 +60,10 @@ struct step {
     bool has_sent;          /* since the last save, the handler has sent a message, even one without a receiver */
     bool holds_messages;    /* a struct pending_message of this step waits for its next save */
     bool casts_at_once;     /* mesh_cast_wait is running, so its cast bypasses the gate */
-    bool is_undone;    /* the step was undone, and the activation kept. If this save fails too, the activation ends */
-    int void_error;    /* the error that makes the step fail whatever its handler returns, or MESH_OK */
-    uint64_t woken_ms; /* for a MESSAGE_DUE, the Unix time at which the step looked for due work; otherwise 0 */
+    bool is_undone;      /* the step was undone, and the activation kept. If this save fails too, the activation ends */
+    int void_error;      /* the error that makes the step fail whatever its handler returns, or MESH_OK */
+    uint32_t held_count; /* numbers its pending messages */
+    uint64_t woken_ms;   /* for a MESSAGE_DUE, the Unix time at which the step looked for due work; otherwise 0 */
     struct savepoint *begun; /* the savepoint to which a failure rolls back */
     struct undo *undo; /* the data that undoes the step without ending the activation; NULL if that is impossible */
     struct undo *undo_space;      /* the memory to which `undo` points */

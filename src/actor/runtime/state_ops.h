@@ -108,6 +108,11 @@ struct state_ops {
     int (*on_suspend)(struct worker *w, struct coroutine *c, const struct dispatch *call);
     /* Returns MESH_ECONTEXT if a call would overtake a message of the running step. w: c's worker, entered, or NULL. */
     int (*admit_call)(struct worker *w, struct coroutine *c, const struct dispatch *call);
+    /* Sets *mark for a task that the step's user code spawns, and leaves it unchanged if no message waits. */
+    void (*mark_output)(const struct step *s, struct step_mark *mark);
+    /* Admits the call of such a task, which runs on c and the entered worker w. It waits for the marked messages to the
+     * callee, or returns MESH_ECONTEXT if their handler may be awaiting the task. It may release the mark's gate. */
+    int (*admit_task_call)(struct worker *w, struct coroutine *c, struct step_mark *mark, const struct dispatch *call);
     /* Called when the handler has an effect that a refused save cannot undo. */
     void (*on_effect)(const struct coroutine *c);
     /* Called when user code sends a message, even if the message has no receiver. */
@@ -119,7 +124,8 @@ struct state_ops {
     int (*cast_to_server)(struct coroutine *c, const struct call_server *to);
     int (*signal)(struct coroutine *c, const mesh_pid *pid, const struct signal *signal);
     void (*reply)(struct runtime *rt, struct worker *w, struct message *m);
-    /* Drops an ended process's reference to its gate. */
+    /* Add and drop a reference to a gate, for a process or a task. */
+    void (*hold_gate)(struct gate *g);
     void (*release_gate)(struct gate *g);
 
     /* ---- Snapshots, for src/actor/state. All but `prepare_merge` run as user code, since a store may suspend ---- */

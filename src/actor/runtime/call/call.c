@@ -128,11 +128,21 @@ __attribute__((noinline, cold)) static void call_note_error(struct runtime *rt, 
                     log_name("of_module", mesh_str(r->class->module->ops.name)), log_bytes("of_id", r->id));
 }
 
+/* Tests must_not_suspend and follows_step with one comparison. */
+static ON_PATH bool call_is_restricted(const struct coroutine *c)
+{
+    enum { AT = offsetof(struct coroutine, must_not_suspend) };
+    _Static_assert(offsetof(struct coroutine, follows_step) == AT + 1, "the fields are adjacent");
+    uint16_t both;
+    memcpy(&both, (const char *)c + AT, sizeof both);
+    return __builtin_expect(both != 0, 0);
+}
+
 /* Checks that c may make a call now, and creates its message and route. w is NULL in an overrunning handler. */
 static ON_PATH int call_admit(struct runtime *rt, struct worker *w, struct coroutine *c, const struct dispatch *d,
                               struct route *r)
 {
-    if (__builtin_expect(c->must_not_suspend, 0))
+    if (call_is_restricted(c) && (c->must_not_suspend || (w != NULL && task_admit_call(w, c, d) != MESH_OK)))
         return MESH_ECONTEXT;
     if (__builtin_expect(call_must_stop(rt, c), 0))
         return MESH_ESTOPPING;

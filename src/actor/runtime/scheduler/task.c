@@ -11,6 +11,7 @@
 #include "actor/runtime/message/message.h"
 #include "actor/runtime/metrics/tracing.h"
 #include "actor/runtime/process/state_pins.h"
+#include "actor/runtime/running_step.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/worker.h"
@@ -42,6 +43,7 @@ struct mesh_task {
     struct tracing_copy trace;   /* the spawner's trace context */
     struct state_pin *pin;       /* keeps the spawner's state alive until the task ends; may be NULL */
     struct leftovers *leftovers; /* set before TASK_DONE, and taken by the awaiter; may be NULL */
+    struct step_mark mark;       /* only the task accesses this after its spawn */
 };
 
 void task_drop(struct mesh_task *task)
@@ -64,6 +66,26 @@ static bool task_admit(struct runtime *rt, bool is_service)
     atomic_fetch_sub_explicit(&rt->services, is_service, memory_order_relaxed);
     atomic_fetch_sub_explicit(&rt->tasks, 1, memory_order_relaxed);
     return false;
+}
+
+/* Gives a new task the mark of its spawner c, which is a step or a task that has one. */
+static void task_set_mark(struct mesh_task *t, const struct coroutine *c, bool has_handle)
+{
+    if (c->step != NULL)
+        coroutine_step_ops(c)->mark_output(c->step, &t->mark);
+    else if (c->follows_step)
+        t->mark = c->task->mark;
+    t->mark.may_be_awaited = t->mark.may_be_awaited && has_handle;
+    if (t->mark.gate != NULL)
+        t->mark.ops->hold_gate(t->mark.gate);
+}
+
+int task_admit_call(struct worker *w, struct coroutine *c, const struct dispatch *call)
+{
+    struct step_mark *mark = &c->task->mark;
+    const int rc = mark->ops->admit_task_call(w, c, mark, call);
+    c->follows_step = mark->gate != NULL;
+    return rc;
 }
 
 static int task_spawn_as(struct runtime *rt, bool is_service, mesh_task_fn fn, void *arg, struct mesh_task **task)
@@ -90,6 +112,8 @@ static int task_spawn_as(struct runtime *rt, bool is_service, mesh_task_fn fn, v
     struct worker *w = worker_enter();
     t->pin = state_pins_hold(rt);
     t->of_handler = c != NULL && (c->self.actor != NULL || c->task != NULL);
+    if (t->of_handler && t->helper == HELPER_USER && c->self.runtime == rt)
+        task_set_mark(t, c, task != NULL);
     worker_queue(rt, w != NULL && w->runtime == rt ? w : NULL, (struct work){.task = t});
     worker_leave(w);
     return MESH_OK;
@@ -180,6 +204,7 @@ void task_run(struct worker *w, struct coroutine *c, struct mesh_task *task)
     c->deadline_ns = 0;
     c->task = task->of_handler ? task : NULL;
     c->pin = task->pin;
+    c->follows_step = task->mark.gate != NULL;
     atomic_store_explicit(&task->where, waiting_at(w, c), memory_order_release);
     tracing_set(c, tracing_from_copy(&task->trace));
     user_begin(w);
@@ -194,6 +219,9 @@ void task_run(struct worker *w, struct coroutine *c, struct mesh_task *task)
         coroutine_refill_reserve(w);
     if (task->is_counted)
         atomic_fetch_sub_explicit(&rt->services, 1, memory_order_relaxed);
+    if (c->follows_step)
+        task->mark.ops->release_gate(task->mark.gate);
+    c->follows_step = false;
     c->task = NULL;
     c->pin = NULL;
     state_pins_release(rt, task->pin);

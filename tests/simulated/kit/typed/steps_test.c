@@ -78,6 +78,27 @@ static int wait_for(uint32_t ms)
     return mesh_callf(node, &mute, &result, ":hello");
 }
 
+static int read_in_task(mesh_node *own, void *desk)
+{
+    return mesh_invoke(own, desk, NULL, desk_read, &last_read);
+}
+
+/* Runs a task, and returns its result. */
+static int await(mesh_task_fn function, const mesh_request *desk)
+{
+    mesh_task *task;
+    int outcome;
+    OK(mesh_spawn(node, function, (void *)desk, &task));
+    OK(mesh_await(task, MESH_NO_TIMEOUT, &outcome));
+    return outcome;
+}
+
+static int read_in_inner_task(mesh_node *own, void *desk)
+{
+    (void)own;
+    return await(read_in_task, desk);
+}
+
 static int shop_act(struct shop *s, mesh_process *self, char action)
 {
     const mesh_request nobody = {.capability = "c", .module = "Nobody", .id = {"n", 1}};
@@ -102,6 +123,10 @@ static int shop_act(struct shop *s, mesh_process *self, char action)
     case '?': return mesh_invoke(node, &the_desk, NULL, desk_read, &last_read);
     case '@': return read_by_pid();
     case '&': return mesh_call_asyncf(node, &the_desk, ignore_result, NULL, ":read");
+    case 'a': return await(read_in_task, &the_desk);
+    case 'A': return await(read_in_inner_task, &the_desk);
+    case 'O': return await(read_in_task, &other_desk);
+    case 'd': return mesh_spawn(node, read_in_task, (void *)&the_desk, NULL);
     case 'o': return mesh_invoke(node, &other_desk, NULL, desk_read, NULL);
     case 'z': return wait_for(100);
     case 'Z': return wait_for(2000) == MESH_ETIMEOUT ? MESH_OK : MESH_EINVAL;
@@ -469,6 +494,40 @@ TEST(a_call_fails_instead_of_overtaking_a_message)
     assert_int_equal(last_read, 5);
     OK(run("?cspo"));
     assert_int_equal(heard(), 8);
+}
+
+TEST(so_does_the_call_of_an_awaited_task)
+{
+    static const char *const scripts[] = {"+ca", "+sa", "+cA"};
+    begin();
+    for (size_t i = 0; i < sizeof scripts / sizeof *scripts; i++) {
+        last_error = MESH_OK;
+        assert_int_equal(run(scripts[i]), MESH_ECRASHED);
+        assert_int_equal(last_error, MESH_ECONTEXT);
+    }
+    assert_logged("WARN call would overtake a message of its step method=task hint=*mesh_commit*");
+    assert_int_equal(stock() + heard(), 0);
+    OK(run("c!a"));
+    assert_int_equal(last_read, 1);
+    OK(run("cO"));
+    assert_int_equal(heard(), 2);
+}
+
+TEST(the_call_of_a_detached_task_waits_for_the_messages_before_it)
+{
+    static const struct {
+        const char *script;
+        int heard;
+    } cases[] = {{"+cd", 1}, {"+cdo", 2}, {"+cdo!", 3}, {"+cdoB", 3}, {"+cdoX", 3}};
+    begin();
+    OK(run("+"));
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        last_read = -1;
+        (void)run(cases[i].script);
+        mesh_test_settle();
+        assert_int_equal(last_read, cases[i].heard);
+        assert_int_equal(heard(), cases[i].heard);
+    }
 }
 
 TEST(a_message_of_a_start_precedes_a_call)
