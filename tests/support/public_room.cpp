@@ -12,9 +12,12 @@ using namespace std::chrono_literals;
 using text = const std::string &;
 using who = const mesh::requester &;
 
+enum class seat { aisle = 1, window };
+MESH_VALUES(seat, aisle, window);
+
 struct room {
     int steps = 0, unsaved_steps = 0;
-    double ratio = 0;
+    seat chosen = seat::aisle;
     std::string motto;
     mesh::deferred<int> waiting;
     mesh::table<std::string, std::string> names{"names"};
@@ -48,7 +51,7 @@ struct room {
     }
     std::string dump() const
     {
-        return mesh::value(std::tuple(steps, unsaved_steps, ratio, motto.size(), names.size(), history.last(3)))
+        return mesh::value(std::tuple(steps, unsaved_steps, chosen, motto.size(), names.size(), history.last(3)))
             .view()
             .inspect();
     }
@@ -84,9 +87,9 @@ struct room {
     {
         return names.at(name);
     }
-    double invert(who, double number) const
+    seat seat_at(who, int number) const
     {
-        return 1 / number;
+        return static_cast<seat>(number);
     }
     void erase(who, text name)
     {
@@ -148,10 +151,10 @@ struct room {
         self.remind(time, &room::dump);
         self.send_after(time, &room::dump);
     }
-    void divide(who, double number)
+    void take(who, int number)
     {
         begin();
-        ratio = 1 / number;
+        chosen = static_cast<seat>(number);
     }
     std::vector<mesh::term> echo(who, mesh::term any)
     {
@@ -249,11 +252,11 @@ struct room {
         waiting.refuse(403, "later");
     }
 };
-MESH_FIELDS(room, steps, ratio, motto);
+MESH_FIELDS(room, steps, chosen, motto);
 MESH_TABLES(room, names, pairs, history);
 MESH_UNSAVED(room, unsaved_steps, waiting);
-MESH_METHODS(room, tick, charge, store, dump, join, look, page, at, invert, erase, put, note, order, buy, call, forward,
-             name, delay, divide, echo, deny, defer, wait, is_awaited, count, claim, drop_first, ask, start_task,
+MESH_METHODS(room, tick, charge, store, dump, join, look, page, at, seat_at, erase, put, note, order, buy, call,
+             forward, name, delay, take, echo, deny, defer, wait, is_awaited, count, claim, drop_first, ask, start_task,
              invite, greet, relay, ignore, drop, apply, decide);
 
 } // namespace

@@ -94,8 +94,8 @@ TEST_RUNS(a_failed_step_is_undone_and_others_keep_their_joins, RUN("", set_up, t
                                            {"name", "<<255>>", REFUSAL(400, "MESH_EBADNAME")},
                                            {"name", "<<0>>", REFUSAL(400, "MESH_EBADNAME")},
                                            {"delay", "9223372036854775807", REFUSAL(400, "MESH_EINVAL")},
-                                           {"divide", "0", REFUSAL(400, "MESH_EINVAL")},
-                                           {"invert", "0", REFUSAL(400, "bad_result")}};
+                                           {"take", "0", REFUSAL(400, "MESH_EINVAL")},
+                                           {"seat_at", "0", REFUSAL(400, "bad_result")}};
     mesh_test_client *banker = mesh_test_connect(node, "bob", NULL);
     assert_string_equal(mesh_test_client_join(banker, "app", "Room", "bank", NULL), DONE);
     assert_string_equal(mesh_test_client_push(ada, "put", "\"a\""), DONE);
@@ -105,7 +105,7 @@ TEST_RUNS(a_failed_step_is_undone_and_others_keep_their_joins, RUN("", set_up, t
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         assert_string_equal(mesh_test_client_push(eve, cases[i][0], cases[i][1]), cases[i][2]);
         assert_string_equal(request("den", cases[i][0], cases[i][1], new_key()), cases[i][2]);
-        assert_string_equal(mesh_test_call(node, "app", "Room", "den", ":dump"), "\"{1, 1, 0.0, 0, 1, [1]}\"");
+        assert_string_equal(mesh_test_call(node, "app", "Room", "den", ":dump"), "\"{1, 1, :aisle, 0, 1, [1]}\"");
         assert_null(mesh_test_client_next(ada));
     }
     mesh_test_advance(20000);
@@ -135,7 +135,7 @@ TEST_RUNS(an_unchanged_state_keeps_what_is_not_saved, RUN("", set_up, tear_down,
     assert_null(mesh_test_client_next(ada));
     assert_string_equal(mesh_test_call(node, "app", "Room", "den", ":is_awaited"), "true");
     assert_string_equal(request("den", "count", too_long, NULL), TOO_BIG); /* it changes only an unsaved member */
-    assert_string_equal(mesh_test_call(node, "app", "Room", "den", ":dump"), "\"{0, 1, 0.0, 0, 0, []}\"");
+    assert_string_equal(mesh_test_call(node, "app", "Room", "den", ":dump"), "\"{0, 1, :aisle, 0, 0, []}\"");
 }
 
 TEST_RUNS(a_task_cannot_write_to_the_restored_state, RUN("", set_up, tear_down, NULL),
@@ -146,7 +146,7 @@ TEST_RUNS(a_task_cannot_write_to_the_restored_state, RUN("", set_up, tear_down, 
     mesh_test_settle();
     assert_string_equal(request("den", "put", "\"a\"", NULL), DONE);
     mesh_test_advance(60000);
-    assert_string_equal(mesh_test_call(node, "app", "Room", "den", ":dump"), "\"{1, 1, 0.0, 0, 1, [1]}\"");
+    assert_string_equal(mesh_test_call(node, "app", "Room", "den", ":dump"), "\"{1, 1, :aisle, 0, 1, [1]}\"");
 }
 
 TEST(a_temporary_failure_does_not_use_up_its_key)
@@ -162,8 +162,8 @@ TEST(a_temporary_failure_does_not_use_up_its_key)
 TEST(a_non_durable_process_survives_a_bad_value)
 {
     assert_string_equal(mesh_test_client_join(ada, "app", "Lobby", "hall", NULL), DONE);
-    assert_string_equal(mesh_test_client_push(ada, "invert", "0"), REFUSAL(400, "bad_result"));
-    assert_string_equal(mesh_test_client_push(ada, "invert", "2"), "{:ok, 0.5}");
+    assert_string_equal(mesh_test_client_push(ada, "seat_at", "0"), REFUSAL(400, "bad_result"));
+    assert_string_equal(mesh_test_client_push(ada, "seat_at", "2"), "{:ok, :window}");
     assert_string_equal(mesh_test_client_join(eve, "app", "Lobby", "hall", NULL), DONE);
     assert_string_equal(mesh_test_client_push(ada, "invite", "\"a\""), "{:ok, 1}");
     assert_string_equal(mesh_test_client_push(eve, "invite", too_long), TOO_BIG);
@@ -186,7 +186,7 @@ TEST(a_non_durable_process_survives_a_bad_value)
 TEST(refusals_without_an_effect_store_nothing)
 {
     static const char *const cases[][2] = {
-        {"nosuch", "1"}, {"put", "1"}, {"deny", "false"}, {"put", too_long}, {"divide", "0"}};
+        {"nosuch", "1"}, {"put", "1"}, {"deny", "false"}, {"put", too_long}, {"take", "0"}};
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         assert_memory_equal(request("den", cases[i][0], cases[i][1], new_key()), "{:error, 4", 10);
         assert_memory_equal(request("new", cases[i][0], cases[i][1], new_key()), "{:error, 4", 10);
@@ -212,7 +212,7 @@ TEST(a_refusal_with_an_effect_runs_once)
     for (int i = 0; i < 2; i++)
         assert_string_equal(request("den", "buy", too_long, "starting"), TOO_BIG);
     assert_int_equal(public_room_charges, 2);
-    assert_string_equal(mesh_test_call(node, "app", "Room", "den", ":dump"), "\"{1, 1, 0.0, 0, 0, []}\"");
+    assert_string_equal(mesh_test_call(node, "app", "Room", "den", ":dump"), "\"{1, 1, :aisle, 0, 0, []}\"");
 }
 
 TEST(stored_refusals_are_limited_for_each_subject)
@@ -246,7 +246,7 @@ TEST(a_failed_step_erases_no_state_that_has_had_an_effect)
     assert_string_equal(request("unsure", "apply", too_long, NULL), REFUSAL(500, "MESH_ECRASHED"));
     static const char *const kept[] = {"new", "den", "poster", "unsure"};
     for (size_t i = 0; i < sizeof kept / sizeof kept[0]; i++)
-        assert_string_equal(mesh_test_call(node, "app", "Room", kept[i], ":dump"), "\"{1, 1, 0.0, 0, 0, [1]}\"");
+        assert_string_equal(mesh_test_call(node, "app", "Room", kept[i], ":dump"), "\"{1, 1, :aisle, 0, 0, [1]}\"");
 }
 
 TEST(a_deferred_request_leaves_a_state_only_if_a_failure_drops_it)

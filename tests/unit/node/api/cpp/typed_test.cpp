@@ -464,11 +464,12 @@ void read_only_steps()
         node.add<plain_meter>("Plain", mesh::durable);
         node.add<pointer_meter>("Pointer", mesh::durable, mesh::idle_timeout(1h));
         node.add_capability("shop");
+        CHECK(node.get<plain_meter>("shop", "a").call(&plain_meter::read) == 0); // a first step takes snapshots
         snapshots = 0;
-        for (int i = 1; i <= 3; i++) // those before and after the first step, and of the module's defaults
-            CHECK(node.get<plain_meter>("shop", "a").call(&plain_meter::read) == 0 && snapshots == 3);
         for (int i = 1; i <= 3; i++)
-            CHECK(node.get<pointer_meter>("shop", "a").call(&pointer_meter::read) == i && snapshots == 4 + i);
+            CHECK(node.get<plain_meter>("shop", "a").call(&plain_meter::read) == 0 && snapshots == 0);
+        for (int i = 1; i <= 3; i++)
+            CHECK(node.get<pointer_meter>("shop", "a").call(&pointer_meter::read) == i && snapshots == 1 + i);
     }
     CHECK(unlink(path.c_str()) + unlink((path + ".journal").c_str()) + rmdir(folder) == 0);
 }
@@ -642,14 +643,40 @@ void refused_reads_keep_the_data()
     CHECK(kept.items.size() == 1 && kept.logins == 0 && kept.email == "reminded");
 }
 
-void values_without_a_term()
+void an_infinity_is_sent_and_saved()
 {
     world w;
     const mesh::node_ref node = w.start(add_v1);
     CHECK_TEXT(ask(node, "User", "{:pay, 1.0e308}"), ":ok");
-    CHECK_TEXT(ask(node, "User", ":doubled"), R"(MESH_ECRASHED {:bad_result, "MESH_EINVAL"})");
-    CHECK_TEXT(ask(node, "User", "{:pay, 1.0e308}"),
-               R"(MESH_ECRASHED {:snapshot, {:MESH_EINVAL, "field euros: no term can represent it"}})");
+    CHECK_TEXT(ask(node, "User", ":doubled"), ":infinity");
+    CHECK_TEXT(ask(node, "User", "{:pay, 1.0e308}"), ":ok");
+    w.kill(node);
+    CHECK(std::isinf(w.start(add_v1).get<v1::user>("shop", "a").call(&v1::user::show).euros));
+}
+
+struct crate {
+    phase now = phase::empty;
+
+    void advance()
+    {
+        now = next();
+    }
+    phase next() const
+    {
+        return static_cast<phase>(static_cast<int>(now) + 1);
+    }
+};
+MESH_FIELDS(crate, now);
+MESH_METHODS(crate, advance, next);
+
+void values_without_a_term()
+{
+    world w;
+    const mesh::node_ref node = w.start([](mesh::node_ref n) { n.add<crate>("Crate"); });
+    CHECK_TEXT(ask(node, "Crate", ":advance"), ":ok");
+    CHECK_TEXT(ask(node, "Crate", ":next"), R"(MESH_ECRASHED {:bad_result, "MESH_EINVAL"})");
+    CHECK_TEXT(ask(node, "Crate", ":advance"),
+               R"(MESH_ECRASHED {:snapshot, {:MESH_EINVAL, "field now: no term can represent it"}})");
 }
 
 // A saved message for an unknown method uses up its attempts, and is then kept as a dead letter.
@@ -818,6 +845,7 @@ int main()
     refused_reads_keep_the_data();
     saved_messages_without_a_method();
     to_c_and_back();
+    an_infinity_is_sent_and_saved();
     values_without_a_term();
     other_handlers();
     text_in_an_info_names_no_method();
