@@ -312,8 +312,9 @@ TEST(a_function_without_an_effect_is_reported)
         snprintf(call, sizeof call, "{:ignore, %s}", durable_actions[i].script);
         till_begin(till_module(false));
         assert_string_equal(till_call(call), "0");
-        assert_logged("WARN function has no effect, * detail=\"%s\" hint=\"set .durable = true\" hazard=not_durable *",
-                      function);
+        assert_logged(
+            "WARN function has no effect, * detail=\"%s\" hint=\"give the node a store, *\" hazard=not_durable *",
+            function);
         till_end();
 
         till_begin(till_module(true));
@@ -332,7 +333,7 @@ TEST(a_crash_names_its_method_function_and_cause)
     till_begin(module);
     (void)till_call("{:pay, {:post, {\"Till\", \"b\"}, []}}");
     assert_logged("WARN process crashed * reason=\":MESH_EINVAL\" method=pay function=mesh_post "
-                  "why=\"it needs a durable process: set .durable = true\"");
+                  "why=\"it needs a durable process: give the node a store, and set .durable = true\"");
     (void)scripted_call(till_node, "Till", "b", "{:ignore, {:call, {\"Nobody\", \"n\"}, []}}");
     assert_logged("WARN function has failed * function=mesh_call module=Till detail=\"module Nobody*=ignored_error *");
     (void)scripted_call(till_node, "Till", "b", "%{secret: 1}");
