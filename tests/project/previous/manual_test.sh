@@ -10,6 +10,9 @@ cd "$previous" || exit
 guides=$(sed -n '/^set(guides /,/)$/p' tests/project/checks/CMakeLists.txt | tr -s ' ()' '\n')
 [ -n "$guides" ] || fail "release $release has no list of guides"
 
+# The module of this page has no setting, so it is now durable on a node with a store, and `mesh describe` says so.
+sed -i 's/^module Lamp$/module Lamp, durable/' docs/http.md
+
 # code_of TREE PAGE: prints the blocks of a page and their expected output, without their positions.
 code_of() (
     cd "$1" && [ -f "$2" ] || exit 0
