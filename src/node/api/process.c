@@ -93,12 +93,14 @@ int mesh_raise_epoch(mesh_process *self, uint64_t above)
     return MESH_OK;
 }
 
-/* Dooms the step, so that a logout which ignores the error cannot report success and leave its session valid. */
-static int api_process_refuse_stop(mesh_process *self, const char *remedy)
+/* Makes a durable step fail whatever its callback returns, with the reason {tag, remedy}. Otherwise a logout that
+ * ignores an error would report success, and leave its session valid. */
+static void api_process_doom_step(mesh_process *self, const char *tag, const char *remedy)
 {
-    (void)mesh_cpp_crash(self, "stop_refused", NULL, remedy);
+    if (self->coroutine->step == NULL)
+        return;
+    (void)mesh_cpp_crash(self, tag, NULL, remedy);
     self->requests.roll_back = true;
-    return diagnosis_explain("mesh_stop", MESH_EINVAL, "%s", remedy);
 }
 
 int mesh_stop(mesh_process *self, mesh_term reason)
@@ -111,8 +113,10 @@ int mesh_stop(mesh_process *self, mesh_term reason)
     if (rc != MESH_OK || !callback_may(self, OPERATION_REQUEST))
         return rc;
     const char *remedy = ending_check_stop(self);
-    if (remedy != NULL)
-        return api_process_refuse_stop(self, remedy);
+    if (remedy != NULL) {
+        api_process_doom_step(self, "stop_refused", remedy);
+        return diagnosis_explain(__func__, MESH_EINVAL, "%s", remedy);
+    }
     rc = process_set_reason(self, reason);
     if (rc == MESH_OK)
         self->requests.stop = true;
@@ -127,8 +131,10 @@ int mesh_forget(mesh_process *self)
         return MESH_EINVAL;
     if (!state_may_delete(self->runtime, self->actor))
         return scratch_note_effect(diagnosis_explain(__func__, MESH_EINVAL, "the node's store has no `forget`"));
-    if (self->callback == IN_HANDLER && (self->requests.notes & NOTED_FETCH) != 0 && actor_is_typed(self->actor))
+    if (self->callback == IN_HANDLER && (self->requests.notes & NOTED_FETCH) != 0 && actor_is_typed(self->actor)) {
+        api_process_doom_step(self, "forget_refused", "the step has a fetch; forget when the response arrives");
         return diagnosis_refuse_unsent_fetch(__func__);
+    }
     if (callback_may(self, OPERATION_REQUEST))
         self->requests.forget = self->requests.stop = true;
     else

@@ -67,7 +67,7 @@ struct process_requests {
     bool stop, checkpoint, forget;
     uint8_t access;  /* enum state_access */
     uint8_t notes;   /* a mask of enum process_note */
-    bool roll_back;  /* mesh_roll_back was called, with the reason {:refused, Reason}; or mesh_stop was refused */
+    bool roll_back;  /* mesh_roll_back was called, with the reason {:refused, Reason}; or an ending was refused */
     uint16_t status; /* the HTTP status of that refusal, or 0 */
 };
 

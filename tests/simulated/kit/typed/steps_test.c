@@ -193,8 +193,16 @@ static int shop_start(mesh_process *self, struct shop *s, mesh_term term)
     return shop_run(s, self, start_script, &(int){0});
 }
 
+/* A handler that is no method. It ignores the errors of its script. */
+static int shop_run_carelessly(mesh_process *self, void *state, mesh_from from, mesh_term message)
+{
+    const char *script = mesh_match(message, ":revoke_and_forget") == MESH_OK ? "fF" : "";
+    (void)shop_run(state, self, script, &(int){0});
+    return mesh_replyf(from, ":ok");
+}
+
 MESH_ACTOR(desk, .durable = false);
-MESH_ACTOR(shop, .durable = true, .init = shop_start, .restore = shop_start);
+MESH_ACTOR(shop, .durable = true, .init = shop_start, .restore = shop_start, .handle_call = shop_run_carelessly);
 
 static int never_reply(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
@@ -588,12 +596,15 @@ TEST(a_send_or_timer_with_invalid_arguments_fails_its_method)
     OK(run("+0")); /* a receiver that is gone is no fault of the arguments */
 }
 
-TEST(a_method_cannot_both_fetch_and_forget)
+TEST(a_handler_cannot_both_fetch_and_forget)
 {
+    mesh_result result;
     begin();
     OK(run("+"));
     assert_int_equal(run("fF"), MESH_ECRASHED);
-    assert_logged("WARN * function=mesh_forget why=*when the response arrives*");
+    assert_logged("WARN * reason=*:forget_refused*when the response arrives*");
+    assert_int_equal(mesh_callf(node, &the_shop, &result, ":revoke_and_forget"), MESH_ECRASHED);
+    mesh_result_release(&result);
     assert_int_equal(run("Ff"), MESH_ECRASHED);
     assert_logged("WARN * function=mesh_fetch why=*when the response arrives*");
     assert_null(mesh_test_next_fetch());
