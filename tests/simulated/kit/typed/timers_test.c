@@ -20,7 +20,7 @@ MESH_METHODS(oven, "Oven", (void, run, (mesh_process *, const char *)), (void, r
 
 static const mesh_request the_oven = {.capability = "c", .module = "Oven", .id = {"o", 1}};
 static mesh_node *node;
-static const char *ring_script;
+static const char *init_script, *ring_script;
 static int failures_left, restores;
 
 static int oven_act(struct oven *o, mesh_process *self, char action)
@@ -74,13 +74,20 @@ static int oven_restore(mesh_process *self, struct oven *o, mesh_term snapshot)
     return oven_run(o, self, o->is_on ? "t" : "");
 }
 
-MESH_ACTOR(oven, .restore = oven_restore);
+static int oven_init(mesh_process *self, struct oven *o, mesh_term argument)
+{
+    (void)argument;
+    return oven_run(o, self, init_script);
+}
+
+MESH_ACTOR(oven, .init = oven_init, .restore = oven_restore);
 
 static void begin(bool has_store, bool has_restore, const char *on_ring)
 {
     mesh_module module = oven_module;
     module.restore = has_restore ? module.restore : NULL;
     mesh_test_begin(1);
+    init_script = "";
     ring_script = on_ring;
     failures_left = restores = 0;
     node = new_node((mesh_node_options){.store = has_store ? mesh_test_store() : NULL, .log = logged_sink});
@@ -131,6 +138,18 @@ TEST(a_chain_outlasts_a_failure_after_its_next_timer_was_set)
         begin(i % 2 == 1, i >= 2, "t?+");
         failures_left = 3;
         OK(run("1t"));
+        assert_int_equal(rings_after(1050), 7);
+        mesh_test_end();
+    }
+}
+
+TEST(a_chain_is_not_doubled_by_a_failure_after_a_commit)
+{
+    for (int i = 0; i < 4; i++) {
+        begin(i % 2 == 1, i >= 2, "t!?+");
+        init_script = "1t";
+        failures_left = 3;
+        OK(run(""));
         assert_int_equal(rings_after(1050), 7);
         mesh_test_end();
     }
