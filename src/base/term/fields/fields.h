@@ -119,6 +119,9 @@ int fields_set_value_default(const mesh_field *row, void *at); /* sets the defau
 int fields_write(const mesh_field *fields, const void *object, mesh_term rest, mesh_buf *out,
                  struct fields_fault *fault);
 
+/* Replaces the last byte of each char[N] that lacks a NUL, at any depth. Returns whether there was one. */
+bool fields_end_strings(const mesh_field *fields, void *object);
+
 /* Appends the value at `at` as a term, in the way that its row describes. */
 int fields_write_value(const mesh_field *row, const void *at, mesh_buf *out, struct fields_fault *fault);
 

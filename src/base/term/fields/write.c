@@ -97,11 +97,17 @@ int fields_write_value(const mesh_field *row, const void *at, mesh_buf *out, str
     }
 }
 
+/* Returns the highest valid count of an array whose elements begin at `first`. */
+static uint32_t fields_max_count(const mesh_field *row, const char *first)
+{
+    return !fields_is_list(row) ? row->capacity : first != NULL ? MESH_BUF_MAX_BYTES : 0;
+}
+
 static int fields_write_array(const mesh_field *row, const void *object, mesh_buf *out, struct fields_fault *fault)
 {
     uint64_t count;
     const char *first = fields_values(row, object, &count);
-    const uint32_t capacity = !fields_is_list(row) ? row->capacity : first != NULL ? MESH_BUF_MAX_BYTES : 0;
+    const uint32_t capacity = fields_max_count(row, first);
     if (count > capacity)
         return fields_fail(fault, MESH_EINVAL, "the count is %" PRId64 ", and the capacity %" PRIu32, (int64_t)count,
                            capacity);
@@ -161,6 +167,28 @@ int fields_write(const mesh_field *fields, const void *object, mesh_term rest, m
     if (error == MESH_OK)
         store_be32(out->data + header + 1, pairs);
     return error;
+}
+
+bool fields_end_strings(const mesh_field *fields, void *object)
+{
+    bool has_cut = false;
+    for (const mesh_field *row = fields; row->kind != MESH_FIELD_END_; row++) {
+        if (row->kind != MESH_FIELD_CHARS_ && row->kind != MESH_FIELD_STRUCT_)
+            continue;
+        uint64_t count;
+        char *at = fields_values(row, object, &count);
+        if (fields_is_array(row) && count > fields_max_count(row, at))
+            continue;
+        for (; count > 0; count--, at += row->size) {
+            if (row->kind == MESH_FIELD_STRUCT_) {
+                has_cut |= fields_end_strings(row->details, at);
+            } else if (memchr(at, '\0', row->size) == NULL) {
+                at[row->size - 1] = '\0';
+                has_cut = true;
+            }
+        }
+    }
+    return has_cut;
 }
 
 int mesh_struct_build(mesh_buf *buf, mesh_arg value, mesh_reason *why)

@@ -20,8 +20,8 @@ MESH_METHODS(purse, "Purse", (int, add, (int)), (int, ticks, (void), const), (vo
              (void, crash, (mesh_process *, bool)), (void, later, (mesh_process *, int)),
              (void, tick, (mesh_process *)), (void, follow, (mesh_process *, bool)),
              (void, defer_failure, (mesh_process *, bool)), (void, flaky, (void)), (void, spoil, (void)),
-             (void, fail_late, (mesh_process *, bool)), (void, follow_stranger, (mesh_process *)),
-             (void, enter, (mesh_process *, mesh_client, bool)));
+             (const char *, code, (void), const), (void, fail_late, (mesh_process *, bool)),
+             (void, follow_stranger, (mesh_process *)), (void, enter, (mesh_process *, mesh_client, bool)));
 
 static const mesh_request ada = {.capability = "c", .module = "Purse", .id = {"ada", 3}};
 static const mesh_request bob = {.capability = "c", .module = "Purse", .id = {"bob", 3}};
@@ -146,6 +146,12 @@ int purse_defer_failure(struct purse *p, mesh_process *self, bool posts)
 int purse_spoil(struct purse *p)
 {
     memcpy(p->code, "full", sizeof p->code);
+    return MESH_OK;
+}
+
+int purse_code(const struct purse *p, const char **code)
+{
+    *code = p->code;
     return MESH_OK;
 }
 
@@ -425,6 +431,33 @@ TEST(a_failure_is_in_the_groups_from_which_findings_are_made)
         assert_string_equal(call("{:fail, \"invalid\"}"), "MESH_ECRASHED");
         crash_groups_each(node->runtime.crash_groups, count_crashes, &count);
         assert_int_equal(count, 1);
+        mesh_test_end();
+    }
+}
+
+TEST(a_text_without_its_end_costs_a_state_in_memory_only_one_byte)
+{
+    for (int moves = 0; moves < 2; moves++) {
+        mesh_test_begin(1);
+        logged_clear();
+        first_tick_ms = -1;
+        node = new_joined_node((mesh_node_options){.name = "a@test", .log = logged_sink});
+        serve_module(node, &purse_module, "c");
+        assert_string_equal(call("{:add, 5}"), "5");
+        assert_string_equal(call(":spoil"), ":ok");
+        if (moves) {
+            mesh_node *other = new_joined_node((mesh_node_options){.name = "b@test", .log = logged_sink});
+            serve_module(other, &purse_module, "c");
+            mesh_test_advance(5000);
+            assert_int_equal(mesh_node_stop(node), MESH_OK);
+            node = other;
+        } else {
+            assert_string_equal(call("{:follow, false}"), ":ok");
+            mesh_test_settle();
+        }
+        assert_int_equal(coins(), 5);
+        assert_string_equal(call(":code"), "\"ful\"");
+        assert_logged("ERROR state has an invalid field * reason=*code*NUL*");
         mesh_test_end();
     }
 }
