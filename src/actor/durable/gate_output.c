@@ -208,10 +208,12 @@ void gate_reply(struct runtime *rt, struct worker *w, struct message *m)
         gate_release(g);
         return;
     }
-    /* A deferred reply from another thread waits for the finished steps, but not for the running handler. */
+    /* A deferred reply from another thread waits for the finished steps, but not for the running handler. Nor does
+     * one that an undo drops: an abort would give it the error of the step that has failed. */
+    const bool is_of_step = own && (c->step->phase != STEP_UNDOING || m->error != MESH_ENOREPLY);
     const int refused = g->refused;
     struct gate_list *tail = refused == MESH_OK ? gate_tail_list(g) : NULL;
-    struct gate_list *list = g->running && (own || m->gate_step != 0) ? &g->current : tail;
+    struct gate_list *list = g->running && (is_of_step || m->gate_step != 0) ? &g->current : tail;
     if (list != NULL)
         gate_append(list, &m->item, gate_reply_bytes(m));
     if (list == &g->current)

@@ -531,6 +531,22 @@ TEST(an_undo_fails_the_deferred_replies_and_keeps_the_timers)
     }
 }
 
+/* Its step was saved, so MESH_ECRASHED would be wrong, and the reason belongs to another caller. */
+TEST(a_deferred_call_does_not_share_the_failure_of_an_undo)
+{
+    for (int setup = 1; setup < SETUPS; setup += 2) {
+        int error = MESH_OK;
+        begin(setup);
+        assert_string_equal(call("{:add, 5}"), "5");
+        assert_int_equal(mesh_call_asyncf(node, &ada, keep_error, &error, ":defer"), MESH_OK);
+        restore_fails = true;
+        assert_fails("{:fail, \"invalid\"}", ":MESH_EINVAL");
+        mesh_test_settle();
+        assert_int_equal(error, MESH_ENOREPLY);
+        mesh_test_end();
+    }
+}
+
 TEST(a_failed_post_or_reminder_is_repeated_and_keeps_the_timers)
 {
     for (int i = 0; i < SETUPS; i++) {
