@@ -212,8 +212,9 @@ static int call_from_handler(struct script_step *s)
     if (op == NULL)
         return MESH_OK;
     step_wait(s);
-    if (journals_is_typed(s->process) && is_durable(s->process))
-        history_on_typed_call(*s->state);
+    const uint32_t running = history.processes[s->process].running[nodes_find(s->node)->number];
+    if (journals_is_typed(s->process) && is_durable(s->process)) /* a restore may precede the old state's terminate */
+        history_on_typed_call(s->site < SITE_SNAPSHOT ? *s->state : running);
     const int rc = call(s->node, op);
     return rc == MESH_ECONTEXT && s->holds_output ? MESH_OK : rc; /* it would have overtaken that output */
 }

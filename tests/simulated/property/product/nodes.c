@@ -327,6 +327,7 @@ void nodes_start(void)
     backlog_serve(node);
     team_serve(node);
     shoppers_serve(node);
+    node->has_registered = true;
     clerks_deploy(node);
     mesh_test_settle();
     if (run.has[USES_ONLY_PLANS])

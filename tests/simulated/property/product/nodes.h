@@ -27,6 +27,7 @@ struct node {
     uint64_t spoiled_casts; /* whose handlers have begun after their ending, and failed */
     char owed_report[96];   /* why its stop must fail, or empty */
 
+    bool has_registered;       /* its capabilities, which the first load may precede */
     bool has_begun_stop;       /* after closing its endpoint */
     bool is_late;              /* its stop has given up the handover or its output */
     bool has_left_before;      /* by a drain or a removal */

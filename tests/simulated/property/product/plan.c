@@ -23,6 +23,8 @@ bool plan_is_refusal(int error)
 
 bool plan_allows_error(const struct node *node, int error)
 {
+    if (error == MESH_ENOCAPABILITY && !node->has_registered && nodes_count(NODE_SERVING) == 1)
+        return true;
     return error == MESH_OK || !plan_is_smooth() || node->life >= NODE_STOPPING || plan_is_refusal(error);
 }
 

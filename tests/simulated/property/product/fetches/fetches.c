@@ -103,8 +103,9 @@ static int submit(const struct script_step *s, const struct fetch *f, bool repla
 int fetches_start(struct script_step *s)
 {
     const bool is_typed_handler = journals_is_typed(s->process) && s->site == SITE_HANDLER;
-    /* A typed handler cannot fetch in a step whose start has forgotten the process. */
-    if (fetch_count == FETCHES_BUDGET || (is_typed_handler && version_at(*s->state)->request == END_FORGET))
+    /* A typed handler cannot fetch in a step that forgets: by its start, or by refusing the only client of a new id. */
+    const bool may_forget = version_at(*s->state)->request == END_FORGET || (s->has_output && s->script->refuses);
+    if (fetch_count == FETCHES_BUDGET || (is_typed_handler && may_forget))
         return MESH_OK;
     const struct fetch f = draw_fetch(s);
     const bool replaces = run.has[USES_CANCELS] && run_one_in(2);
