@@ -129,7 +129,8 @@ void undo_begin(struct step *s)
     struct gate *g = s->gate;
     struct undo u = {.before = step_digest_rows(g),
                      .object_hash = undo_hash_object(s),
-                     .forgets = s->coroutine->self.requests.forget};
+                     .forgets = s->coroutine->self.requests.forget,
+                     .ends = s->coroutine->self.requests.stop};
     u.before.state_hash = g->has_snapshot ? g->hash : step_hash_state(s);
     u.follows_work = !g->has_snapshot && (u.before.rows != NULL || u.before.table_bytes != 0 || gate_has_output(g));
     if (!g->has_snapshot && !u.follows_work) /* the step's savepoint precedes the load, and so lacks the tables */
@@ -235,6 +236,9 @@ bool undo_in_place(struct step *s, const struct undo_refusal *refusal)
     const bool restores = refusal->ends_chain || undo_must_restore(s);
     LOCAL_BUF(saved);
     if (!s->gate->has_snapshot && !undo_spares_start(s, restores))
+        return false;
+    /* The undo withdraws a start's request to end the process, which only another start can repeat. */
+    if (u->ends && !restores)
         return false;
     /* A plain module may hold deferred replies anywhere, and would not expect them to fail while it runs. */
     if (restores && !actor_is_typed(a) && actor_has_deferred(a))

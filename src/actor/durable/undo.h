@@ -43,6 +43,7 @@ struct undo {
     struct step_digest before;
     uint64_t object_hash; /* of the state's own bytes, which include its unsaved members; 0: unknown */
     bool forgets;         /* mesh_forget has preceded the commit */
+    bool ends;            /* a request to stop or forget has preceded the handler or the commit */
     bool follows_work;    /* init or restore has left changes or output in the step, which a rollback would take too */
 };
 

@@ -429,6 +429,21 @@ TEST(a_refusal_may_forget_a_new_id_or_after_a_commit)
     assert_int_equal(stock_after_a_kill(), 0);
 }
 
+TEST(a_failure_does_not_cancel_the_request_of_restore_to_forget)
+{
+    static const char *const scripts[] = {"E", "B", "!E"};
+    begin();
+    for (size_t i = 0; i < sizeof scripts / sizeof *scripts; i++) {
+        OK(run("+"));
+        kill_and_restart();
+        start_script = "F";
+        assert_int_not_equal(run(scripts[i]), MESH_OK);
+        (void)stock();
+        start_script = "";
+        assert_int_equal(stock(), 0);
+    }
+}
+
 TEST(a_commit_is_harmless_in_a_module_that_is_not_durable)
 {
     mesh_module cache = shop_module;

@@ -44,17 +44,8 @@ int step_succeed(struct script_step *s)
     return MESH_OK;
 }
 
-/* A step that is undone takes the request of its start with it, even if a commit has saved that version. */
-static void withdraw_request(const struct script_step *s)
-{
-    struct version *v = version_at(*s->state);
-    if (is_durable(s->process) && v->rank != 0)
-        v->request = END_RETURN;
-}
-
 int step_return_error(struct script_step *s, int error)
 {
-    withdraw_request(s);
     run_trace("[%c] v%u fails", letter_of(s->process), *s->state);
     history.processes[s->process].failed_ms = mesh_test_now_ms();
     version_at(*s->state)->has_failed = true;
@@ -96,7 +87,6 @@ int step_roll_back(const struct script_step *s)
         history.processes[s->process].running[nodes_find(s->node)->number] = 0;
     const bool asks_to_end = !s->script->only_reads && run_one_in(8);
     const bool ends = asks_to_end || version_at(*s->state)->request != END_RETURN;
-    withdraw_request(s);
     if (asks_to_end)
         EXPECT_OK(run_one_in(2) && !s->has_fetched ? mesh_forget(s->self) : mesh_stop(s->self, (mesh_term){0}));
     /* A refusal undoes as much. But right after a commit it has nothing to undo, and a stop takes effect. */
