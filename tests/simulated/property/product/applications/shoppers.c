@@ -17,12 +17,13 @@ struct order {
     bool is_cast;
     uint32_t cast; /* its number in casts.h */
     uint64_t ran_ms;
-    uint64_t checkpoint_ms; /* when a method last asked for a checkpoint of a cart that had it, or 0 */
-    uint64_t confirmed;     /* the moment at which a reply or a listing first showed that the cart has it, or 0 */
-    uint64_t removed;       /* the moment of the reply to a check-out that was sent after that, or 0 */
-    bool has_failed;        /* by its caller's error */
-    bool is_refused;        /* with an error that means "no effect" */
-    bool may_be_gone;       /* a method has discarded a state that had it, or a fault has */
+    uint64_t checkpoint_ms;  /* when a method last asked for a checkpoint of a cart that had it, or 0 */
+    uint64_t confirmed;      /* the moment at which a reply or a listing first showed that the cart has it, or 0 */
+    uint64_t removed;        /* the moment of the reply to a check-out that was sent after that, or 0 */
+    bool has_failed;         /* by its caller's error */
+    bool has_returned_error; /* from its method */
+    bool is_refused;         /* with an error that means "no effect" */
+    bool may_be_gone;        /* a method has discarded a state that had it, or a fault has */
 };
 
 static struct shoppers {
@@ -98,9 +99,16 @@ static void on_missing(struct order *o, uint32_t number)
     o->may_be_gone = true;
 }
 
+/* A node keeps a snapshot or a deletion while its store is down, but only up to a limit. */
+static bool may_have_skipped_save(uint64_t since_ms)
+{
+    return run.has[TINY_UNSAVED_SNAPSHOTS] && run_store_was_down(since_ms);
+}
+
 static void on_present(struct order *o, uint32_t number, uint64_t asked)
 {
-    const bool may_be_older = !shoppers.is_durable && custody_excuses(identity_of_cart(o->cart), o->ran_ms);
+    const bool may_be_older = !shoppers.is_durable && (custody_excuses(identity_of_cart(o->cart), o->ran_ms) ||
+                                                       may_have_skipped_save(o->ran_ms));
     EXPECT(!shoppers.is_durable || (o->way < FIRST_FAILING_WAY && !o->has_failed),
            "cart %u has saved the order %u, which has failed", o->cart, number);
     EXPECT(!o->is_refused, "cart %u has the order %u, whose error means that it had no effect", o->cart, number);
@@ -173,10 +181,11 @@ static void on_outcome(const struct node *from, struct order *o, int rc)
 {
     const uint32_t number = (uint32_t)(o - shoppers.orders);
     const bool has_failed = rc == MESH_EREFUSED || rc == MESH_ECRASHED;
-    const bool may_fail =
-        o->way >= FIRST_FAILING_WAY || (o->way != WAY_PLAIN && (run.has[USES_TIGHT_PLANS] || !plan_is_smooth()));
+    const bool may_be_refused = run.has[USES_TIGHT_PLANS] || !plan_is_smooth(); /* a call of its method */
+    const bool may_fail = o->way >= FIRST_FAILING_WAY || (o->has_returned_error && may_be_refused);
     run_trace("[cart %u] n%d gets %s for the order %u", o->cart, from->number, mesh_error_name(rc), number);
-    EXPECT(allows_error(from, rc) || (has_failed && may_fail), "the order %u fails with %s", number,
+    const bool is_interrupted = rc == MESH_ENOREPLY && !shoppers.is_durable && o->has_returned_error && may_be_refused;
+    EXPECT(allows_error(from, rc) || (has_failed && may_fail) || is_interrupted, "the order %u fails with %s", number,
            mesh_error_name(rc));
     if (o->is_cast)
         return;
@@ -287,7 +296,8 @@ void shoppers_on_method(mesh_process *self, const struct cart *cart, uint32_t nu
 
 void shoppers_on_return(uint32_t number, int error)
 {
-    const struct order *o = &shoppers.orders[number];
+    struct order *o = &shoppers.orders[number];
+    o->has_returned_error |= error != MESH_OK;
     if (o->is_cast && error != MESH_OK)
         casts_on_failure(o->cast);
 }
@@ -298,12 +308,12 @@ void shoppers_on_checkpoint(const struct cart *cart)
         shoppers.orders[cart->lines.items[i].number].checkpoint_ms = mesh_test_now_ms();
 }
 
-/* The process ends without a save. A checkpoint may have failed while the store was down. */
+/* The process ends without a save. */
 static void discard_state(const struct cart *cart, bool keeps_checkpoint)
 {
     for (size_t i = 0; i < cart->lines.count && !shoppers.is_durable; i++) {
         struct order *o = &shoppers.orders[cart->lines.items[i].number];
-        o->may_be_gone |= !keeps_checkpoint || o->checkpoint_ms == 0 || run_store_was_down(o->checkpoint_ms);
+        o->may_be_gone |= !keeps_checkpoint || o->checkpoint_ms == 0 || may_have_skipped_save(o->checkpoint_ms);
     }
 }
 
