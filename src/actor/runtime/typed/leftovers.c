@@ -150,17 +150,17 @@ bool leftovers_contain(struct leftovers *l, const void *address)
 {
     for (; l != NULL; l = l->next) {
         if (arena_contains(l->memory, address) || leftovers_have_loan_at(l->lent, address) ||
-            leftovers_have_loan_at(l->released, address) || pieces_is_in(&l->scope, address, SIZE_MAX, false) ||
+            leftovers_have_loan_at(l->released, address) || pieces_is_in(&l->scope, address) ||
             (l->results_bytes > 0 && leftovers_have_result_at(l, address)))
             return true;
     }
     return false;
 }
 
-void leftovers_claim(struct leftovers *l, mesh_bytes spared)
+void leftovers_claim(struct leftovers *l, const struct pieces_claim *claim)
 {
     for (; l != NULL; l = l->next)
-        pieces_claim(&l->scope, spared);
+        pieces_claim(&l->scope, claim);
 }
 
 /* Releases the results that belong to rt, or all if it is NULL. The lock is held. */
@@ -252,8 +252,8 @@ void leftovers_trim_thread(void)
 
 void leftovers_free_thread(void)
 {
-    leftovers_claim(leftovers_of_thread.older, (mesh_bytes){0});
-    leftovers_claim(leftovers_of_thread.newer, (mesh_bytes){0});
+    leftovers_claim(leftovers_of_thread.older, &(struct pieces_claim){.elsewhere = true});
+    leftovers_claim(leftovers_of_thread.newer, &(struct pieces_claim){.elsewhere = true});
     leftovers_age_thread();
     leftovers_age_thread();
 }

@@ -8,14 +8,12 @@
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/worker.h"
 #include "actor/runtime/typed/leftovers.h"
+#include "actor/runtime/typed/typed_state.h"
 #include "base/containers/arena.h"
 #include "base/containers/stack.h"
 #include "base/term/fields/memory.h"
 
-enum {
-    SCRATCH_LARGE_BYTES = 64 << 20, /* a task that holds more is reported */
-    SCRATCH_RECENT_PIECES = 64      /* how many pieces are searched for the list that contains another list */
-};
+enum { SCRATCH_LARGE_BYTES = 64 << 20 }; /* a task that holds more is reported */
 
 struct scratch *scratch_of(struct coroutine *c)
 {
@@ -27,12 +25,17 @@ struct scratch *scratch_of(struct coroutine *c)
     return c->scratch;
 }
 
-/* Returns the process's state if it has no members that are copied after a callback, and otherwise nothing. */
-static mesh_bytes scratch_uncopied_state(struct actor *a)
+/* Returns the state of the process that runs on c, which is empty in a task. */
+static mesh_bytes scratch_state(const struct coroutine *c)
 {
-    const struct module *module = actor_module(a);
-    return (module->pointers & FIELDS_KEPT) == 0 ? (mesh_bytes){actor_module_state(a), module->ops.state_size}
-                                                 : (mesh_bytes){0};
+    struct actor *a = c->self.actor;
+    return a != NULL ? (mesh_bytes){actor_module_state(a), actor_module(a)->ops.state_size} : (mesh_bytes){0};
+}
+
+/* Whether c runs a process whose state has members that are copied after a callback. */
+static bool scratch_copies_state(const struct coroutine *c)
+{
+    return c->self.actor != NULL && (actor_module(c->self.actor)->pointers & FIELDS_KEPT) != 0;
 }
 
 /* Reports a task whose memory has grown large, once. The checks become rarer, since each takes linear time. */
@@ -59,8 +62,8 @@ static ON_PATH void scratch_note_growth(struct coroutine *c)
 struct arena **scratch_memory_for(const void *owner)
 {
     struct coroutine *c = (struct coroutine *)state_pins_caller(); /* also finds c from its blocking function */
-    if (c == NULL ||
-        (owner != NULL && (c->self.actor == NULL || fields_is_within(scratch_uncopied_state(c->self.actor), owner))))
+    if (c == NULL || (owner != NULL && (c->self.actor == NULL ||
+                                        (!scratch_copies_state(c) && fields_is_within(scratch_state(c), owner)))))
         return NULL;
     scratch_note_growth(c);
     return &c->scratch->memory;
@@ -98,9 +101,20 @@ struct pieces_place scratch_place_of(const void *owner)
     if (c == NULL || c->self.actor != NULL || c->must_not_suspend) /* the last runs the callback of a call */
         return (struct pieces_place){.owner = owner};
     scratch_note_growth(c);
-    struct list *scope = leftovers_scope(scratch_own_leftovers(c));
-    return (struct pieces_place){
-        scope, owner, scratch_is_on_stack(c, owner) || pieces_is_in(scope, owner, SCRATCH_RECENT_PIECES, true)};
+    struct pieces_place place = {leftovers_scope(scratch_own_leftovers(c)), owner, owner,
+                                 .is_local = scratch_is_on_stack(c, owner)};
+    if (!place.is_local && !pieces_find_root(&place))
+        place.is_static = pointers_is_static(owner);
+    return place;
+}
+
+uint64_t scratch_serial(void)
+{
+    static _Atomic uint64_t latest; /* relaxed, since the numbers need only differ */
+    struct coroutine *c = (struct coroutine *)state_pins_caller();
+    if (c != NULL && scratch_of(c)->serial == 0)
+        c->scratch->serial = atomic_fetch_add_explicit(&latest, 1, memory_order_relaxed) + 1;
+    return c != NULL ? c->scratch->serial : 0;
 }
 
 struct leftovers *scratch_hand_over(struct coroutine *c)
@@ -116,14 +130,16 @@ struct leftovers *scratch_hand_over(struct coroutine *c)
     return l;
 }
 
-void scratch_inherit(struct leftovers *leftovers)
+/* A struct from malloc is taken to end with the caller only if that has also spawned the task, as in a fan-out. */
+void scratch_inherit(struct leftovers *leftovers, uint64_t spawner)
 {
     struct coroutine *c = (struct coroutine *)state_pins_caller();
     if (c == NULL) {
         leftovers_keep_on_thread(leftovers);
         return;
     }
-    leftovers_claim(leftovers, c->self.actor != NULL ? scratch_uncopied_state(c->self.actor) : (mesh_bytes){0});
+    leftovers_claim(leftovers, &(struct pieces_claim){scratch_state(c), .in_state = scratch_copies_state(c),
+                                                      .elsewhere = spawner == scratch_serial()});
     leftovers_join(&scratch_of(c)->leftovers, leftovers);
     scratch_note_growth(c);
 }
@@ -137,12 +153,15 @@ int scratch_release_all(void)
         leftovers_free_thread();
         return MESH_OK;
     }
+    const uint64_t serial = c->scratch != NULL ? c->scratch->serial : 0;
     if (c->scratch != NULL)
-        leftovers_claim(c->scratch->leftovers, (mesh_bytes){0});
+        leftovers_claim(c->scratch->leftovers, &(struct pieces_claim){.elsewhere = true});
     struct worker *w = user_end(c);
     c->spare_releases = 0;
     result_release_tracked(w, c);
     user_begin(w);
+    if (serial != 0)
+        scratch_of(c)->serial = serial;
     return MESH_OK;
 }
 

@@ -61,6 +61,9 @@ int pointers_check_state(struct coroutine *c, const mesh_field *fields, void *st
  * unsaved strings or lists, or else the node must check its handlers. */
 bool pointers_is_temporary(const void *address);
 
+/* Whether an address is that of a static variable or a literal. Any thread. */
+bool pointers_is_static(const void *address);
+
 /* Reports hazardous pointers in a state, before a snapshot. */
 void pointers_check_owned(const struct coroutine *c, const mesh_field *fields, const void *state, bool checks_strings);
 

@@ -10,7 +10,10 @@
 #include "base/util/hash_table.h"
 #include "base/util/threads/lock.h"
 
-enum { PIECES_ABANDONED_BYTES = 1 << 20 };
+enum {
+    PIECES_ABANDONED_BYTES = 1 << 20,
+    PIECES_RECENT = 64 /* how many pieces are searched for the list that contains another list */
+};
 
 struct piece {
     struct hash_node hashed; /* must be first; it has the hash of the address */
@@ -18,13 +21,13 @@ struct piece {
     void *value;             /* the address; NULL while only a struct has it, so that a leak checker finds a leak */
     uintptr_t hidden;        /* the complement of the address */
     size_t size;
-    uintptr_t owner;       /* the complement of the struct's address */
+    uintptr_t owner, root; /* the complements of these addresses of its place */
     uint64_t serial;       /* tells the piece from a later one at the same address */
     struct piece *earlier; /* the list's previous memory, which has left the table and ends with this piece */
     struct {
         uint64_t hash, serial; /* the piece from which a copy of a list has taken its elements; serial 0: none */
     } source;
-    bool is_local, is_abandoned;
+    bool is_local, is_static, is_abandoned;
     uint8_t copies; /* how many lists have it as their source, counted up to 2 */
 };
 
@@ -53,9 +56,9 @@ static size_t pieces_cost(const struct piece *piece)
     return sizeof *piece + piece->size;
 }
 
-static bool pieces_is_of(const struct piece *piece, mesh_bytes owners)
+static bool pieces_is_within(mesh_bytes range, uintptr_t complement)
 {
-    return ~piece->owner - (uintptr_t)owners.data < owners.len;
+    return ~complement - (uintptr_t)range.data < range.len;
 }
 
 /* Moves a piece to the end of a list, or out of any if that is NULL. */
@@ -119,7 +122,9 @@ void *pieces_allocate(size_t size, struct pieces_place place)
                             .hidden = ~(uintptr_t)value,
                             .size = size,
                             .owner = ~(uintptr_t)place.owner,
-                            .is_local = place.is_local};
+                            .root = ~(uintptr_t)place.root,
+                            .is_local = place.is_local,
+                            .is_static = place.is_static};
     spin_lock(&pieces_all.lock);
     piece->serial = ++pieces_all.serial;
     hash_table_must_add(&pieces_all.table, &piece->hashed);
@@ -163,16 +168,16 @@ struct piece *pieces_take(const void *address)
 
 /* ---- Scopes ---- */
 
-void pieces_claim(struct list *scope, mesh_bytes spared)
+void pieces_claim(struct list *scope, const struct pieces_claim *claim)
 {
     spin_lock(&pieces_all.lock);
     for (struct list *next, *at = scope->next; at != scope; at = next) {
         struct piece *piece = container_of(at, struct piece, link);
         next = at->next;
-        if (!piece->is_local && pieces_is_of(piece, spared))
+        piece->is_local |=
+            pieces_is_within(claim->state, piece->root) ? claim->in_state : claim->elsewhere && !piece->is_static;
+        if (!piece->is_local)
             pieces_relink(piece, NULL);
-        else
-            piece->is_local = true;
     }
     spin_unlock(&pieces_all.lock);
 }
@@ -181,7 +186,7 @@ bool pieces_give_to(struct list *scope, const void *address, mesh_bytes owners)
 {
     spin_lock(&pieces_all.lock);
     struct piece *piece = pieces_find(hash_table_hash_address(address));
-    const bool is_given = piece != NULL && pieces_is_of(piece, owners);
+    const bool is_given = piece != NULL && pieces_is_within(owners, piece->owner);
     if (is_given) {
         piece->is_local = true;
         pieces_relink(piece, scope);
@@ -197,19 +202,38 @@ static bool pieces_has_address(const struct piece *piece, const void *address)
     return piece != NULL;
 }
 
-bool pieces_is_in(struct list *scope, const void *address, size_t most, bool only_local)
+/* Searches the latest `most` pieces of a scope, and makes the one that it finds the latest. The lock is held. */
+static const struct piece *pieces_search(struct list *scope, const void *address, size_t most)
 {
-    struct piece *found = NULL;
-    spin_lock(&pieces_all.lock);
-    for (struct list *at = scope->prev; at != scope && most > 0 && found == NULL; at = at->prev, most--) {
+    for (struct list *at = scope->prev; at != scope && most > 0; at = at->prev, most--) {
         struct piece *piece = container_of(at, struct piece, link);
-        if ((piece->is_local || !only_local) && pieces_has_address(piece, address))
-            found = piece;
+        if (pieces_has_address(piece, address)) {
+            pieces_relink(piece, scope);
+            return piece;
+        }
     }
-    if (found != NULL)
-        pieces_relink(found, scope);
+    return NULL;
+}
+
+bool pieces_find_root(struct pieces_place *place)
+{
+    spin_lock(&pieces_all.lock);
+    const struct piece *outer = pieces_search(place->scope, place->owner, PIECES_RECENT);
+    if (outer != NULL) {
+        place->root = (const void *)~outer->root;
+        place->is_local = outer->is_local;
+        place->is_static = outer->is_static;
+    }
     spin_unlock(&pieces_all.lock);
-    return found != NULL;
+    return outer != NULL;
+}
+
+bool pieces_is_in(struct list *scope, const void *address)
+{
+    spin_lock(&pieces_all.lock);
+    const bool is_in = pieces_search(scope, address, SIZE_MAX) != NULL;
+    spin_unlock(&pieces_all.lock);
+    return is_in;
 }
 
 size_t pieces_measure(struct list *scope)

@@ -20,7 +20,15 @@ struct piece;
 struct pieces_place {
     struct list *scope; /* the pieces of a task, which only the functions below may touch; NULL outside a task */
     const void *owner;  /* the struct */
-    bool is_local;      /* the struct itself ends with the scope */
+    const void *root;   /* the owner, or the outermost struct whose lists contain it */
+    bool is_local;      /* the root ends with the scope */
+    bool is_static;     /* the root is a static variable */
+};
+
+/* Says which pieces end with a scope, by where their roots lie. Those of a static root never do. */
+struct pieces_claim {
+    mesh_bytes state; /* may be empty */
+    bool in_state, elsewhere;
 };
 
 void *pieces_allocate(size_t size, struct pieces_place place);
@@ -38,19 +46,22 @@ void pieces_free(struct piece *piece);
  * piece, or if its owner is outside `owners`: a stale pointer may meet the piece of another struct. */
 bool pieces_give_to(struct list *scope, const void *address, mesh_bytes owners);
 
-/* Makes all pieces of a scope end with it, except those whose structs lie in `spared`, which leave the scope. */
-void pieces_claim(struct list *scope, mesh_bytes spared);
+/* Makes the claimed pieces of a scope end with it. The others leave it, unless they end with it already. */
+void pieces_claim(struct list *scope, const struct pieces_claim *claim);
 
-/* Whether an address lies in one of the `most` pieces of a scope that were last made or found. With
- * `only_local`, the pieces of structs that outlive the scope do not count. */
-bool pieces_is_in(struct list *scope, const void *address, size_t most, bool only_local);
+/* If the owner of a place lies in one of the pieces of its scope that were last made or found, gives it the root of
+ * that piece and returns true. */
+bool pieces_find_root(struct pieces_place *place);
+
+/* Whether an address lies in a piece of a scope. It takes linear time. */
+bool pieces_is_in(struct list *scope, const void *address);
 
 /* Returns the size of a scope's pieces in bytes. */
 size_t pieces_measure(struct list *scope);
 
-/* Both empty a scope. pieces_free_all frees its pieces. pieces_abandon leaves them to the structs that outlive the scope,
- * and abandons the others. An *abandoned* piece is probably unused, but the program may have passed a copy of its
- * struct on. It is freed once another MiB has been abandoned, unless mesh_struct_free comes first. */
+/* Both empty a scope. pieces_free_all frees its pieces. pieces_abandon leaves them to the structs that outlive the
+ * scope, and abandons the others. An *abandoned* piece is probably unused, but the program may have passed a copy of
+ * its struct on. It is freed once another MiB has been abandoned, unless mesh_struct_free comes first. */
 void pieces_free_all(struct list *scope);
 void pieces_abandon(struct list *scope);
 

@@ -191,12 +191,32 @@ TEST(a_handler_keeps_the_first_results_that_it_releases)
 
 /* ---- Tasks and threads that run for long ---- */
 
-enum round { RELEASES_ALL, RELEASES_REPLY, FREES_STRUCT, SPAWNS, KEEPS_ALL };
+enum round { RELEASES_ALL, RELEASES_REPLY, FREES_STRUCT, FANS_OUT, SPAWNS, KEEPS_ALL };
 enum { ROUND_BYTES = 256 * KIB };
 
 static size_t heap_bytes(void)
 {
     return mallinfo2().uordblks + mallinfo2().hblkhd;
+}
+
+static int push_many(mesh_node *here, void *numbers)
+{
+    (void)here;
+    for (int i = 0; i < ROUND_BYTES / 32; i++)
+        mesh_push((struct numbers *)numbers, i);
+    return MESH_OK;
+}
+
+/* The list is in memory from malloc, but ends with the task that has spawned and awaited its builder. */
+static int fan_out(mesh_node *here)
+{
+    struct numbers *numbers = calloc(1, sizeof *numbers);
+    mesh_task *task;
+    assert_int_equal(mesh_spawn(here, push_many, numbers, &task), MESH_OK);
+    assert_int_equal(mesh_release_all(), MESH_OK);
+    assert_int_equal(mesh_await(task, MESH_NEVER, NULL), MESH_OK);
+    free(numbers);
+    return MESH_OK;
 }
 
 static int play_one(mesh_node *here, void *arg)
@@ -208,9 +228,10 @@ static int play_one(mesh_node *here, void *arg)
     const char *text;
     if (round == SPAWNS)
         return mesh_spawn(here, play_one, &(enum round){KEEPS_ALL}, &task) || mesh_await(task, MESH_NEVER, NULL);
+    if (round == FANS_OUT)
+        return fan_out(here);
     if (round == FREES_STRUCT) {
-        for (int i = 0; i < ROUND_BYTES / 32; i++)
-            mesh_push(&copy.numbers, i);
+        (void)push_many(here, &copy.numbers);
         struct numbers moved = copy.numbers;
         mesh_push(&moved, 0);
         mesh_struct_free(mesh_struct(numbers_fields, &moved));
@@ -244,7 +265,7 @@ static int in_task(mesh_task_fn fn, void *arg)
 
 TEST(a_loop_can_bound_its_memory)
 {
-    for (enum round round = RELEASES_ALL; round <= FREES_STRUCT; round++)
+    for (enum round round = RELEASES_ALL; round <= FANS_OUT; round++)
         assert_in_range(in_task(play, &round), 0, 6);
     assert_in_range(play(node, &(enum round){FREES_STRUCT}), 0, 6);
     assert_in_range(play(node, &(enum round){SPAWNS}), 0, 6);
@@ -280,6 +301,71 @@ TEST(a_struct_outside_a_detached_task_keeps_its_list)
     (void)play(node, &(enum round){FREES_STRUCT}); /* frees whatever has been abandoned */
     assert_int_equal(numbers.items[0], 7);
     mesh_struct_free(mesh_struct(numbers_fields, &numbers));
+}
+
+/* Both structs outlive the handler that awaits their task. */
+struct job {
+    mesh_task *task;
+    struct numbers numbers;
+};
+MESH_LIST(matrix, struct numbers);
+static struct matrix loaded;
+
+static int load(mesh_node *here, void *unused)
+{
+    (void)unused;
+    mesh_push(&loaded, (struct numbers){0});
+    return push_to(here, &loaded.items[0]);
+}
+
+static int jobs_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
+{
+    struct job **job = state;
+    (void)self;
+    if (mesh_match(message, ":load") == MESH_OK)
+        assert_int_equal(in_task(load, NULL), MESH_OK);
+    else if (*job != NULL)
+        assert_int_equal(mesh_await((*job)->task, MESH_NEVER, NULL), MESH_OK);
+    else if ((*job = calloc(1, sizeof **job)) != NULL)
+        assert_int_equal(mesh_spawn(node, push_to, &(*job)->numbers, &(*job)->task), MESH_OK);
+    return mesh_replyf(from, "~u", (uint64_t)(uintptr_t)*job);
+}
+
+static const char *ask_jobs(const char *message)
+{
+    const mesh_module jobs = {
+        .size = sizeof jobs, .name = "Jobs", .state_size = sizeof(struct job *), .handle_call = jobs_call};
+    assert_int_equal(mesh_register_module(node, &jobs), MESH_OK);
+    return mesh_test_call(node, "c", "Jobs", "j", message);
+}
+
+/* Checks a list of push_to, after other lists have had the chance to take its memory. */
+static void assert_pushed(const struct numbers *numbers)
+{
+    struct numbers others[16] = {0};
+    for (size_t i = 0; i < 16; i++)
+        mesh_push(&others[i], 0);
+    for (size_t i = 0; i < 16; i++)
+        assert_ptr_not_equal(others[i].items, numbers->items);
+    assert_int_equal(numbers->items[0], 7);
+    for (size_t i = 0; i < 16; i++)
+        mesh_struct_free(mesh_struct(numbers_fields, &others[i]));
+}
+
+TEST(a_static_struct_keeps_the_lists_of_an_awaited_task)
+{
+    (void)ask_jobs(":load");
+    assert_pushed(&loaded.items[0]);
+    mesh_struct_free(mesh_struct(matrix_fields, &loaded));
+}
+
+TEST(a_struct_keeps_the_list_of_a_task_that_a_later_handler_awaits)
+{
+    (void)ask_jobs(":start");
+    struct job *job = (struct job *)(uintptr_t)strtoull(ask_jobs(":finish"), NULL, 10);
+    assert_pushed(&job->numbers);
+    mesh_struct_free(mesh_struct(numbers_fields, &job->numbers));
+    free(job);
 }
 
 static int tally_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
