@@ -10,17 +10,14 @@
 #include "base/term/fields/pieces.h"
 #include "base/util/alloc.h"
 #include "base/util/container_of.h"
+#include "base/util/hash_table.h"
 
-enum {
-    LEFTOVERS_RELEASED_BYTES = 4 << 20,
-    LEFTOVERS_THREAD_BYTES = 1 << 20,
-    LEFTOVERS_SEARCHED_LOANS = 64 /* the loan of an older reply ends only with the leftovers */
-};
+enum { LEFTOVERS_RELEASED_BYTES = 4 << 20, LEFTOVERS_THREAD_BYTES = 1 << 20 };
 
 /* The memory of a typed result, which also holds this struct. */
 struct leftovers_loan {
-    struct leftovers_loan *next;
-    const struct message *reply; /* only compared */
+    struct hash_node hashed; /* must be first; it has the hash of the reply's address */
+    struct list link;
     struct arena *memory;
     size_t size;
 };
@@ -30,9 +27,9 @@ struct leftovers {
     struct leftovers *next;
     struct arena *memory;
     struct list scope;
-    struct leftovers_loan *lent;                     /* newest first */
-    struct leftovers_loan *released, **released_end; /* oldest first */
-    size_t released_bytes;
+    struct hash_table loans;    /* those of `lent` */
+    struct list lent, released; /* the loans, oldest first, before and after the release of their replies */
+    size_t lent_bytes, released_bytes;
     size_t results_bytes; /* 0 unless `link` is in leftovers_with_results */
     struct list link;
     struct message *results;
@@ -47,7 +44,8 @@ struct leftovers *leftovers_create(void)
 {
     struct leftovers *l = must_calloc(1, sizeof *l);
     list_init(&l->scope);
-    l->released_end = &l->released;
+    list_init(&l->lent);
+    list_init(&l->released);
     return l;
 }
 
@@ -74,42 +72,48 @@ void leftovers_add_results(struct leftovers *l, struct message *results)
 void leftovers_lend(struct leftovers *l, const struct message *reply, struct arena *memory)
 {
     struct leftovers_loan *loan = arena_must_allocate(&memory, sizeof *loan);
-    *loan = (struct leftovers_loan){l->lent, reply, memory, arena_measure(memory)};
-    l->lent = loan;
+    *loan = (struct leftovers_loan){
+        .hashed.hash = hash_table_hash_address(reply), .memory = memory, .size = arena_measure(memory)};
+    hash_table_must_add(&l->loans, &loan->hashed);
+    list_append(&l->lent, &loan->link);
+    l->lent_bytes += loan->size;
 }
 
-/* Frees the first loan of a list. */
-static void leftovers_end_loan(struct leftovers_loan **list)
+static struct leftovers_loan *leftovers_loan_at(struct list *link)
 {
-    struct arena *memory = (*list)->memory;
-    *list = (*list)->next;
-    arena_free(memory);
+    return container_of(link, struct leftovers_loan, link);
+}
+
+/* Frees the first loan of a list, and returns its size. */
+static size_t leftovers_end_loan(struct list *loans)
+{
+    struct leftovers_loan *loan = leftovers_loan_at(loans->next);
+    const size_t size = loan->size;
+    list_unlink(&loan->link);
+    arena_free(loan->memory);
+    return size;
 }
 
 void leftovers_release(struct leftovers *l, const struct message *reply)
 {
-    struct leftovers_loan **at = &l->lent;
-    for (int left = LEFTOVERS_SEARCHED_LOANS; *at != NULL && (*at)->reply != reply && left > 0; left--)
-        at = &(*at)->next;
-    struct leftovers_loan *loan = *at;
-    if (loan == NULL || loan->reply != reply)
+    struct leftovers_loan *loan = (struct leftovers_loan *)hash_table_find(&l->loans, hash_table_hash_address(reply));
+    if (loan == NULL)
         return;
-    *at = loan->next;
-    loan->next = NULL;
-    *l->released_end = loan;
-    l->released_end = &loan->next;
+    hash_table_remove(&l->loans, &loan->hashed);
+    list_unlink(&loan->link);
+    list_append(&l->released, &loan->link);
+    l->lent_bytes -= loan->size;
     l->released_bytes += loan->size;
-    while (l->released_bytes - l->released->size > LEFTOVERS_RELEASED_BYTES) {
-        l->released_bytes -= l->released->size;
-        leftovers_end_loan(&l->released);
-    }
+    while (l->released_bytes - leftovers_loan_at(l->released.next)->size > LEFTOVERS_RELEASED_BYTES)
+        l->released_bytes -= leftovers_end_loan(&l->released);
 }
 
-static bool leftovers_have_loan_at(const struct leftovers_loan *loan, const void *address)
+static bool leftovers_have_loan_at(struct list *loans, const void *address)
 {
-    while (loan != NULL && !arena_contains(loan->memory, address))
-        loan = loan->next;
-    return loan != NULL;
+    struct list *at = loans->next;
+    while (at != loans && !arena_contains(leftovers_loan_at(at)->memory, address))
+        at = at->next;
+    return at != loans;
 }
 
 struct list *leftovers_scope(struct leftovers *l)
@@ -130,11 +134,9 @@ void leftovers_join(struct leftovers **l, struct leftovers *other)
 size_t leftovers_measure(struct leftovers *l)
 {
     size_t size = 0;
-    for (; l != NULL; l = l->next) {
-        size += sizeof *l + arena_measure(l->memory) + pieces_measure(&l->scope) + l->released_bytes + l->results_bytes;
-        for (const struct leftovers_loan *loan = l->lent; loan != NULL; loan = loan->next)
-            size += loan->size;
-    }
+    for (; l != NULL; l = l->next)
+        size += sizeof *l + arena_measure(l->memory) + pieces_measure(&l->scope) + l->lent_bytes + l->released_bytes +
+                l->results_bytes;
     return size;
 }
 
@@ -149,8 +151,8 @@ static bool leftovers_have_result_at(const struct leftovers *l, const void *addr
 bool leftovers_contain(struct leftovers *l, const void *address)
 {
     for (; l != NULL; l = l->next) {
-        if (arena_contains(l->memory, address) || leftovers_have_loan_at(l->lent, address) ||
-            leftovers_have_loan_at(l->released, address) || pieces_is_in(&l->scope, address) ||
+        if (arena_contains(l->memory, address) || leftovers_have_loan_at(&l->lent, address) ||
+            leftovers_have_loan_at(&l->released, address) || pieces_is_in(&l->scope, address) ||
             (l->results_bytes > 0 && leftovers_have_result_at(l, address)))
             return true;
     }
@@ -186,10 +188,11 @@ void leftovers_free(struct leftovers *l, bool in_handler)
             leftovers_release_results(l, NULL);
             pthread_mutex_unlock(&leftovers_lock);
         }
-        while (l->lent != NULL)
-            leftovers_end_loan(&l->lent);
-        while (l->released != NULL)
-            leftovers_end_loan(&l->released);
+        hash_table_fini(&l->loans, NULL);
+        while (!list_is_empty(&l->lent))
+            (void)leftovers_end_loan(&l->lent);
+        while (!list_is_empty(&l->released))
+            (void)leftovers_end_loan(&l->released);
         (in_handler ? pieces_free_all : pieces_abandon)(&l->scope);
         arena_free(l->memory);
         free(l);

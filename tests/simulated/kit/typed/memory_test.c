@@ -191,7 +191,7 @@ TEST(a_handler_keeps_the_first_results_that_it_releases)
 
 /* ---- Tasks and threads that run for long ---- */
 
-enum round { RELEASES_ALL, RELEASES_REPLY, FREES_STRUCT, FANS_OUT, SPAWNS, KEEPS_ALL };
+enum round { RELEASES_ALL, RELEASES_REPLY, RELEASES_BATCH, FREES_STRUCT, FANS_OUT, SPAWNS, KEEPS_ALL };
 enum { ROUND_BYTES = 256 * KIB };
 
 static size_t heap_bytes(void)
@@ -219,6 +219,18 @@ static int fan_out(mesh_node *here)
     return MESH_OK;
 }
 
+static int release_batch(mesh_node *here)
+{
+    enum { CALLS = 70 };
+    mesh_result replies[CALLS];
+    const char *text;
+    for (int i = 0; i < CALLS; i++)
+        assert_int_equal(mesh_invoke(here, &ada, &replies[i], depot_text, i < 2 ? ROUND_BYTES : 1, &text), MESH_OK);
+    for (int i = 0; i < CALLS; i++)
+        mesh_result_release(&replies[i]);
+    return MESH_OK;
+}
+
 static int play_one(mesh_node *here, void *arg)
 {
     const enum round round = *(enum round *)arg;
@@ -228,8 +240,8 @@ static int play_one(mesh_node *here, void *arg)
     const char *text;
     if (round == SPAWNS)
         return mesh_spawn(here, play_one, &(enum round){KEEPS_ALL}, &task) || mesh_await(task, MESH_NEVER, NULL);
-    if (round == FANS_OUT)
-        return fan_out(here);
+    if (round == FANS_OUT || round == RELEASES_BATCH)
+        return round == FANS_OUT ? fan_out(here) : release_batch(here);
     if (round == FREES_STRUCT) {
         (void)push_many(here, &copy.numbers);
         struct numbers moved = copy.numbers;
@@ -249,7 +261,8 @@ static int play_one(mesh_node *here, void *arg)
 static int play(mesh_node *here, void *round)
 {
     const size_t before = heap_bytes();
-    for (int i = 0; i < (*(enum round *)round == KEEPS_ALL ? 350 : 100); i++)
+    const int rounds = *(enum round *)round == KEEPS_ALL ? 350 : *(enum round *)round == RELEASES_BATCH ? 20 : 100;
+    for (int i = 0; i < rounds; i++)
         assert_int_equal(play_one(here, round), MESH_OK);
     return heap_bytes() > before ? (int)((heap_bytes() - before) / MIB) : 0;
 }
