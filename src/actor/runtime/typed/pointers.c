@@ -1,14 +1,10 @@
 /* The checks of the pointers in a state or a result.
  *
  * A pointer to a local variable is always detected. A node with guard_states also reports hazards. To detect pointers
- * to table rows and results that are no longer valid, it keeps a limited number of these until the callback returns.
- *
- * In a typed actor the rows of a scan last until the handler returns, like all that it receives. But a scan of any
- * length must need little memory, so that holds only up to a limit. */
+ * to table rows and results that are no longer valid, it keeps a limited number of these until the callback returns. */
 #include "actor/runtime/typed/typed_state.h"
 
 #include <dlfcn.h>
-#include <string.h>
 
 #include <mesh/messages.h>
 
@@ -27,10 +23,7 @@
 #include "base/term/pattern.h"
 #include "base/util/log/log.h"
 
-enum {
-    POINTERS_VIEWS_MAX = 256,    /* the most rows and results tracked per callback; bugs show in the first few */
-    POINTERS_ROW_BYTES = 8 << 20 /* the most bytes of scanned rows that a typed actor's handler keeps */
-};
+enum { POINTERS_VIEWS_MAX = 256 }; /* the most rows and results tracked per callback; bugs show in the first few */
 
 /* ---- Rows and results ---- */
 
@@ -61,25 +54,14 @@ static const struct pointers_view *pointers_find(const struct coroutine *c, cons
     return view;
 }
 
-/* Copies a row that a typed actor has scanned, and returns true, unless its handler has passed the limit. */
-static bool pointers_keep_row(struct coroutine *c, mesh_bytes *row)
-{
-    if (row->len == 0 || !module_is_typed_c(&actor_module(c->self.actor)->declared))
-        return false;
-    struct scratch *s = scratch_of(c);
-    s->row_bytes += (row->len + _Alignof(max_align_t) - 1) / _Alignof(max_align_t) * _Alignof(max_align_t);
-    if (s->row_bytes > POINTERS_ROW_BYTES)
-        return false;
-    row->data = memcpy(arena_must_allocate(&s->rows, row->len), row->data, row->len);
-    return true;
-}
-
 mesh_bytes pointers_lend_row(struct coroutine *c, uint64_t cursor, mesh_bytes row)
 {
+    if (module_is_typed_c(&actor_module(c->self.actor)->declared))
+        return scanned_rows_add(&scratch_of(c)->rows, cursor, row);
     for (struct pointers_view *view = c->scratch != NULL ? c->scratch->views : NULL; view != NULL; view = view->next)
         if (view->cursor == cursor + 1)
             view->cursor = 0;
-    if (!pointers_keep_row(c, &row) && row.len > 0 && pointers_may_track(c)) {
+    if (row.len > 0 && pointers_may_track(c)) {
         row.data = scratch_copy(c, (mesh_term){.data = row.data, .len = row.len}).data;
         pointers_track(c->scratch, row, cursor + 1);
     }
@@ -88,7 +70,8 @@ mesh_bytes pointers_lend_row(struct coroutine *c, uint64_t cursor, mesh_bytes ro
 
 bool pointers_is_lent(const struct coroutine *c, const void *address)
 {
-    return pointers_find(c, address) != NULL || (c->scratch != NULL && arena_contains(c->scratch->rows, address));
+    return pointers_find(c, address) != NULL ||
+           (c->scratch != NULL && arena_contains(c->scratch->rows.memory, address));
 }
 
 void pointers_retire(struct coroutine *c, mesh_bytes value)
@@ -105,7 +88,7 @@ struct pointers_check {
     mesh_bytes dead;
     const char *dangling;
     bool checks_strings;
-    const char *in_rows; /* a member that points to a row, although the later rows were not kept */
+    const char *in_rows; /* a member that points to a row which may have been overwritten */
 };
 
 static void pointers_report(const struct pointers_check *check, enum hazard hazard)
@@ -121,7 +104,7 @@ bool pointers_is_temporary(const void *address)
            (c->self.callback == IN_HANDLER && c->current != NULL &&
             fields_is_within(payload_bytes(&c->current->body), address)) ||
            fields_is_within(pointers_dead_stack(c, c->stack->top), address) || arena_contains(s->memory, address) ||
-           arena_contains(s->rows, address) || result_list_contains(c->results, address) ||
+           arena_contains(s->rows.memory, address) || result_list_contains(c->results, address) ||
            leftovers_contain(s->leftovers, address);
 }
 
@@ -151,7 +134,7 @@ static bool pointers_check_copied(struct fields_visitor *v, const mesh_field *ro
     if (view != NULL && view->cursor == 0)
         pointers_report(check, HAZARD_ENDED_VIEW);
     const struct scratch *s = check->coroutine->scratch;
-    if (s != NULL && s->row_bytes > POINTERS_ROW_BYTES && arena_contains(s->rows, *(const void **)at))
+    if (s != NULL && scanned_rows_is_stale(&s->rows, *(const void **)at))
         check->in_rows = v->member;
     if (fields_is_within(check->dead, *(const void **)at))
         check->dangling = v->member;
@@ -210,7 +193,7 @@ int pointers_check_result(struct coroutine *c, const mesh_field *row, void *resu
 int pointers_check_state(struct coroutine *c, const mesh_field *fields, void *state, mesh_bytes dead)
 {
     const struct scratch *s = c->scratch;
-    if (!s->tracks_views && s->row_bytes <= POINTERS_ROW_BYTES)
+    if (!s->tracks_views && s->rows.rings == NULL)
         return MESH_OK;
     struct pointers_check check = {
         .visitor = {.visit = pointers_check_copied, .wanted = FIELDS_COPIED | (s->tracks_views ? FIELDS_OPAQUE : 0)},

@@ -195,7 +195,7 @@ void scratch_release(struct coroutine *c)
         return;
     if (s->leftovers != NULL)
         leftovers_free(s->leftovers, c->self.actor != NULL);
-    if (s->rows != NULL)
-        arena_free(s->rows);
+    if (s->rows.memory != NULL)
+        arena_free(s->rows.memory);
     arena_free(s->memory);
 }

@@ -8,6 +8,7 @@
 
 #include <mesh/call.h>
 
+#include "actor/runtime/typed/scanned_rows.h"
 #include "base/term/fields/pieces.h"
 
 struct arena;
@@ -26,9 +27,7 @@ struct scratch {
     size_t uses, uses_at_check;  /* in a task: how often it has grown, and when its size is checked next */
     uint64_t serial;             /* 0 until scratch_serial is called */
 
-    /* The rows that a typed method has scanned (pointers.c). */
-    struct arena *rows;
-    size_t row_bytes; /* of all rows, including those beyond the limit, which are not in `rows` */
+    struct scanned_rows rows;
 
     /* Set only with guard_states, or for a state with unsaved strings or lists (typed_state_begin). */
     const void *block;   /* the state's block when the callback began; also serves to detect an overrun of the state */

@@ -74,7 +74,7 @@ int typed_state_end(mesh_process *self, void *state, mesh_bytes dead, int rc)
     const char *dangling = NULL;
     typed_state_end_reading(self, state);
     const struct scratch *s = self->coroutine->scratch;
-    if (s != NULL && (s->tracks_views || s->row_bytes > 0) &&
+    if (s != NULL && (s->tracks_views || s->rows.rings != NULL) &&
         pointers_check_state(self->coroutine, module->declared.fields, state, dead) != MESH_OK) {
         fields_empty_state(module->declared.fields, state);
         return MESH_ECRASHED;

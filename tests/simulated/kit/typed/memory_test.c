@@ -33,8 +33,9 @@ MESH_FIELDS(depot, (struct range, range), label, (MESH_UNSAVED, own), (MESH_UNSA
             (MESH_UNSAVED, numbers));
 MESH_METHODS(depot, "Depot", (const char *, text, (int), const), (void, cache, (const char *, mesh_term)),
              (const char *, cached, (void)), (void, allocate, (const char *)), (void, fill, (mesh_process *, int, int)),
-             (struct keys, scan, (mesh_process *, bool)), (mesh_bytes, relabel, (mesh_process *)),
-             (int, release_all, (void)), (struct range, swap, (mesh_process *, double, float)));
+             (struct keys, scan, (mesh_process *, bool)), (void, pick, (mesh_process *, int, int)),
+             (mesh_bytes, label, (void)), (mesh_bytes, relabel, (mesh_process *)), (int, release_all, (void)),
+             (struct range, swap, (mesh_process *, double, float)));
 
 static const mesh_request ada = {.capability = "c", .id = {"ada", 3}}, bob = {.capability = "c", .id = {"bob", 3}};
 static mesh_node *node;
@@ -83,6 +84,25 @@ int depot_scan(struct depot *d, mesh_process *self, bool copies, struct keys *ke
     for (mesh_row row; mesh_table_next(self, &cursor, &row) == MESH_OK;)
         if (keys->count < 2)
             mesh_push(keys, copies ? mesh_str(mesh_textf("%.2s", (const char *)row.key.data)) : row.key);
+    return MESH_OK;
+}
+
+/* Keeps the key of one row, and ends the scan at the row `last`. Each row is compared with the one before. */
+int depot_pick(struct depot *d, mesh_process *self, int picked, int last)
+{
+    mesh_cursor cursor;
+    mesh_row row, previous = {.key = {"  ", 2}};
+    assert_int_equal(mesh_table_scan(self, "t", NULL, &cursor), MESH_OK);
+    for (int i = 0; i <= last && mesh_table_next(self, &cursor, &row) == MESH_OK; i++, previous = row) {
+        assert_true(memcmp(previous.key.data, row.key.data, 2) < 0);
+        d->label = i == picked ? row.key : d->label;
+    }
+    return MESH_OK;
+}
+
+int depot_label(struct depot *d, mesh_bytes *label)
+{
+    *label = d->label;
     return MESH_OK;
 }
 
@@ -177,11 +197,16 @@ TEST(the_rows_of_a_scan_last_up_to_a_limit)
     for (int key = 0; key < 3; key++)
         assert_int_equal(mesh_invoke(node, &ada, NULL, depot_fill, key, 10), MESH_OK);
     assert_depot("{:scan, false}", "[\"00\", \"01\"]");
-    for (int key = 3; key < 20; key++)
+    for (int key = 3; key < 26; key++)
         assert_int_equal(mesh_invoke(node, &ada, NULL, depot_fill, key, MIB / 2), MESH_OK);
     assert_depot("{:scan, true}", "[\"00\", \"01\"]");
-    assert_int_equal(mesh_invoke(node, &ada, NULL, depot_scan, false, NULL), MESH_ECRASHED);
-    assert_logged("*{:points_into_long_scan, :result}*");
+    assert_depot("{:scan, false}", "[\"00\", \"01\"]");
+    assert_depot("{:pick, 19, 19}", ":ok"); /* the current row of an open scan */
+    assert_int_equal(mesh_invoke(node, &ada, NULL, depot_pick, 19, 99), MESH_ECRASHED);
+    assert_logged("*{:points_into_long_scan, :label}*");
+    assert_int_equal(mesh_invoke(node, &ada, NULL, depot_pick, 20, 21), MESH_ECRASHED);
+    mesh_test_advance(1000);
+    assert_depot(":label", "\"19\"");
 }
 
 TEST(a_handler_keeps_the_first_results_that_it_releases)
