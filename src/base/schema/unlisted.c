@@ -23,6 +23,7 @@ struct unlisted_struct {
     const mesh_field *rows;
     const char *name;
     size_t size, align;
+    bool hides_alignment;   /* members may be those of an inner struct or union, which has padding of its own */
     const uint8_t *members; /* if the padding is known: the struct's bytes, which are 0 only there */
     mesh_reason places;     /* of unlisted members, as in "after price" */
 };
@@ -49,15 +50,32 @@ static struct unlisted_span unlisted_next(const struct unlisted_struct *s, size_
     return next;
 }
 
+/* Whether a row names a part of a member, as in place.floor, or begins where another does, as in a union. */
+static bool unlisted_has_inner_rows(const mesh_field *rows)
+{
+    struct unlisted_span spans[2];
+    for (const mesh_field *row = rows; row->kind != MESH_FIELD_END_; row++) {
+        if (unlisted_spans_of(row, spans) == 0 || row->name[0] == '\0')
+            continue;
+        if (strchr(row->name, '.') != NULL)
+            return true;
+        for (const mesh_field *other = rows; other != row; other++)
+            if (unlisted_spans_of(other, spans) > 0 && other->name[0] != '\0' && other->offset == row->offset)
+                return true;
+    }
+    return false;
+}
+
 /* Whether the bytes from `begin` up to a listed member cannot all be padding. A member whose alignment is unknown may
  * have any that its offset and its struct allow. */
 static bool unlisted_has_member(const struct unlisted_struct *s, size_t begin, const struct unlisted_span *next)
 {
-    const size_t align = next->align != 0 ? next->align : min_u64(next->begin & -next->begin, s->align);
+    const bool is_known = next->align != 0 && !s->hides_alignment;
+    const size_t align = is_known ? next->align : min_u64(next->begin & -next->begin, s->align);
     for (size_t at = begin; s->members != NULL && at < next->begin; at++)
         if (s->members[at] != 0)
             return true;
-    return next->begin > begin && next->begin - begin >= align;
+    return s->members == NULL && next->begin > begin && next->begin - begin >= align;
 }
 
 static void unlisted_add_place(struct unlisted_struct *s, const char *after)
@@ -127,6 +145,7 @@ static int unlisted_check_table(const mesh_field *rows, mesh_reason *why)
     if (owner == end || fields_is_list(rows))
         return MESH_OK;
     struct unlisted_struct s = {rows, owner->owner_name, owner->owner_size, owner->owner_align, .places = {""}};
+    s.hides_alignment = end->convert != NULL || unlisted_has_inner_rows(rows); /* a probe needs no alignments */
     if (end->convert != NULL)
         unlisted_probe(&s, end);
     else
@@ -150,6 +169,7 @@ static int unlisted_check_class(mesh_members_fn list_members, mesh_reason *why)
     mesh_field *rows = must_calloc(MESH_FIELDS_MAX_ROWS, sizeof *rows);
     const bool has_more = list_members(rows);
     struct unlisted_struct s = {rows, rows->owner_name, rows->owner_size, rows->owner_align, .places = {""}};
+    s.hides_alignment = unlisted_has_inner_rows(rows);
     unlisted_find_gaps(&s, false);
     if (has_more && s.places.text[0] == '\0')
         unlisted_find_gaps(&s, true);

@@ -103,6 +103,46 @@ TEST(a_member_in_padding_is_found_in_a_state_and_in_a_parameter)
     assert_refused(depot_module, "struct parcel has an unlisted member after min");
 }
 
+struct tagged {
+    char kind;
+    union {
+        char text[9];
+        double number;
+    };
+    char last;
+};
+MESH_FIELDS(tagged, kind, (MESH_UNSAVED, text), (MESH_UNSAVED, number), (MESH_UNSAVED, last));
+
+struct grouped {
+    char kind;
+    struct {
+        char first;
+        int64_t second;
+    };
+};
+MESH_FIELDS(grouped, kind, (MESH_UNSAVED, first), second);
+
+struct placed {
+    char kind;
+    struct seat seat;
+};
+
+TEST(the_padding_of_an_inner_struct_or_union_is_no_member)
+{
+#define AT(member) MESH_UNSAVED(struct placed, member)
+#define IN(member) MESH_UNSAVED(struct tagged, member)
+    static const mesh_field by_path[] = {
+        AT(kind),         AT(seat.row), AT(seat.price), AT(seat.holders), AT(seat.holder_count), AT(seat.extra),
+        AT(seat.is_sold), {0}};
+    static const mesh_field by_hand[] = {IN(kind), IN(text), IN(number), IN(last), {0}};
+    const mesh_field *const tables[] = {tagged_fields, grouped_fields, by_path, by_hand};
+    for (size_t i = 0; i < 4; i++) {
+        mesh_module module = module_with(tables[i]);
+        module.name = (const char *[]){"A", "B", "C", "D"}[i];
+        assert_int_equal(mesh_register_module(node, &module), MESH_OK);
+    }
+}
+
 struct flags {
     int count;
     unsigned is_open : 1;

@@ -100,6 +100,16 @@ MESH_FIELDS(tagged, number);
 MESH_FIELDS(displaced, first);
 MESH_FIELDS(sealed, wide, flag);
 
+struct with_union {
+    bool is_real;
+    union {
+        int whole;
+        double real;
+    };
+};
+MESH_FIELDS(with_union, is_real);
+MESH_UNSAVED(with_union, whole, real);
+
 template <class Value> class museum
 {
     std::mutex lock;
@@ -150,7 +160,7 @@ void only_complete_structs_are_registered()
     check_refused<with_methods>(d, "in_gap has an unlisted member after coins");
     CHECK(d.start<museum<in_gap>>(mesh::on_purpose("unlisted_member")) == MESH_OK);
     using complete = std::tuple<nothing, derived, with_base_twice, aligned, padded, with_array, polymorphic,
-                                shared_bases, shared_empty, displaced, sealed>;
+                                shared_bases, shared_empty, displaced, sealed, with_union>;
     CHECK(d.start<museum<complete>>() == MESH_OK);
     CHECK(d.start<with_local_table>(mesh::durable) == MESH_OK && d.call(":put") != ":ok");
     assert_logged("WARN * function=mesh::table why=\"in_row has an unlisted member at its start*");
