@@ -3,11 +3,15 @@
 //     C++                                             term
 //     bool                                            true, false
 //     integers                                        an integer; no match if out of the type's range
-//     float, double                                   a float, :infinity, :neg_infinity or :nan; an exact integer is
-//     read std::string, std::string_view, bytes            a binary const char *                                    a
-//     binary; encoding only atom, kept_atom                                 an atom nil_type nil pid, ref a pid, a
-//     reference term                                            any term; decoded as a view kept_term any term; decoded
-//     as an owned copy
+//     float, double                                   a float, :infinity, :neg_infinity or :nan;
+//                                                     an integer is read too, if a double holds it exactly
+//     std::string, std::string_view, bytes            a binary
+//     const char *                                    a binary; encoding only
+//     atom, kept_atom                                 an atom
+//     nil_type                                        nil
+//     pid, ref                                        a pid, a reference
+//     term                                            any term; decoded as a view
+//     kept_term                                       any term; decoded as an owned copy
 //
 // Beside this header, containers.hpp covers the standard containers, fields.hpp structs, choices.hpp enums and
 // variants, and durations.hpp the types of std::chrono.
