@@ -308,7 +308,9 @@ bool undo_refuse(struct step *s, struct message *m, int rc, struct undo_refusal 
     const bool may_owe_reply = m == NULL && s->handles_call && call == NULL; /* it would report undone work as done */
     const bool is_known = s->gate->has_snapshot || (s->undo != NULL && !actor_is_tentative(c->self.actor));
     refusal->may_continue = is_known && !s->is_undone && !may_owe_reply && !is_overdue;
-    refusal->ends_chain = failure_resumes_timers(c, m);
+    uint64_t next_ms;
+    const bool has_next = m != NULL && m->kind == MESSAGE_INFO && reload_timers_find_next(c, m, &next_ms);
+    refusal->ends_chain = failure_resumes_timers(c, m, has_next ? &next_ms : NULL);
     if (m != NULL)
         message_unref(c->self.runtime, c->worker, m);
     return true;

@@ -10,7 +10,6 @@
 #include "actor/runtime/process/callback.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/state_pins.h"
-#include "actor/runtime/reload/reload.h"
 #include "actor/runtime/runtime.h"
 #include "base/term/local_buf.h"
 
@@ -85,15 +84,15 @@ static bool failure_may_restore(const struct coroutine *c)
 /* Only restore knows whether a chain should go on. But a new start would begin a chain that the last start has begun,
  * so such a timer is repeated instead if restore cannot run, would drop deferred replies, or would fail again at once.
  * Any other timer is repeated only if its undone step has asked for that, since its handler may have had effects. */
-bool failure_resumes_timers(struct coroutine *c, const struct message *m)
+bool failure_resumes_timers(struct coroutine *c, const struct message *m, const uint64_t *next_ms)
 {
     struct actor *a = c->self.actor;
     if (!failure_ends_chain(m) || !failure_is_isolated(a))
         return failure_ends_chain(m);
     const bool may_restore = failure_may_restore(c);
-    uint64_t delay_ms = m->delay_ms;
-    const bool repeats = m->is_of_start ? !may_restore || delay_ms == 0 || actor_has_deferred(a)
-                                        : !may_restore && reload_timers_find_next(c, m, &delay_ms);
+    const uint64_t delay_ms = m->is_of_start || next_ms == NULL ? m->delay_ms : *next_ms;
+    const bool repeats =
+        m->is_of_start ? !may_restore || delay_ms == 0 || actor_has_deferred(a) : !may_restore && next_ms != NULL;
     if (!repeats)
         return may_restore;
     timers_resend(c->worker, m, delay_ms > 0 ? delay_ms : FAILURE_RETRY_MS);
@@ -151,7 +150,7 @@ enum fate failure_handle(struct coroutine *c, struct message *m, int rc)
     bool restores = false;
     if (rc != MESH_EREPLIED) { /* that error only says that a caller has given up */
         if (!a->class->durable && failure_fail_message(c, m, rc))
-            restores = failure_resumes_timers(c, m);
+            restores = failure_resumes_timers(c, m, NULL);
         else if (!a->class->durable && ending_excuses(c, rc))
             failure_interrupt_message(c, m, rc);
         else

@@ -35,8 +35,9 @@ void failure_report(struct coroutine *c, mesh_term reason);
 bool failure_spares_process(struct coroutine *c, const struct message *m, int rc, mesh_buf *refusal);
 
 /* Keeps a chain of timers going after the handler of m has failed, if m is a timer that probably had to set the next
- * one. Returns true if `restore` must run for that. */
-bool failure_resumes_timers(struct coroutine *c, const struct message *m);
+ * one. Returns true if `restore` must run for that.
+ * next_ms: the delay with which its undone step has set the same timer again, or NULL. */
+bool failure_resumes_timers(struct coroutine *c, const struct message *m, const uint64_t *next_ms);
 
 /* Acts on the error rc of m's handler, and consumes m. If the process continues, its requests are still pending. */
 enum fate failure_handle(struct coroutine *c, struct message *m, int rc);
