@@ -155,7 +155,8 @@ int mesh_crash(mesh_process *self, mesh_term reason)
     if (self->callback == IN_HANDLER) {
         self->requests.notes |= NOTED_CRASH;
         self->requests.stop = self->requests.stop || self->coroutine->step == NULL;
-        (void)scratch_of(self->coroutine);
+        if (actor_is_typed(self->actor))
+            (void)scratch_of(self->coroutine);
     }
     return MESH_ECRASHED;
 }
