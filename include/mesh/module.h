@@ -100,7 +100,8 @@ typedef struct mesh_module {
 
     /* Saves the state after each handler, before the handler's replies, casts and other messages are sent, so that no
      * acknowledged change is lost (docs/durability.md). Requires fields, or snapshot and restore, and a node with a
-     * store from mesh_store_open. An error reply is saved like any other: to undo the changes, use mesh_roll_back.
+     * store from mesh_store_open. An error that is sent with mesh_reply is saved like any other reply: to undo the
+     * changes, use mesh_roll_back.
      * Set it to true or false. A typed actor that leaves it out is durable if its node has such a store, it saves a
      * member, and it has no conflict callback. On a node with a custom store, that actor must set it to false. */
     int durable;

@@ -59,7 +59,7 @@ MESH_API int mesh_raise_epoch(mesh_process *self, uint64_t above);
  * Has no effect in snapshot and terminate.
  *
  * A typed actor that is durable only because its node has a store must say what becomes of its state. Unless the
- * handler has called mesh_forget or mesh_checkpoint first, mesh_stop fails with MESH_EINVAL, and so does its method.
+ * handler has called mesh_forget or mesh_checkpoint first, mesh_stop fails with MESH_EINVAL, and so does its callback.
  * reason: the exit reason; :normal if data is NULL.
  * Errors: MESH_EINVAL, MESH_EBADTERM, MESH_ETOOBIG, MESH_ENOMEM.
  * In Elixir: {:stop, reason, state}. */
