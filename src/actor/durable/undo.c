@@ -246,6 +246,7 @@ bool undo_in_place(struct step *s, const struct undo_refusal *refusal)
     callback_withdraw_requests(c);
     user_begin(c->worker);
     const bool has_cancelled = reload_timers_withdraw(c, &u->speculation);
+    reload_timers_resume(c, &u->speculation, restores);
     (void)user_end(c);
     if (!has_cancelled || (restores && !durable_read_state(c, &saved)) || !undo_take_back(s, restores))
         return false;

@@ -1,5 +1,6 @@
 /* Replacing the state of a running process, for a reload, an undone step or a merge. Runs on its coroutine. */
 #include <assert.h>
+#include <stdlib.h>
 
 #include "actor/runtime/actor_module.h"
 #include "actor/runtime/call/deferred_reply.h"
@@ -82,6 +83,7 @@ int process_replace_state(struct coroutine *c, mesh_term snapshot, enum replacem
     assert(c->self.callback == IN_RUNTIME && (v != NULL) == (why == REPLACE_RELOAD));
     if (why == REPLACE_UNDO)
         process_drop_deferred(c);
+    struct reload_timers *handles = why == REPLACE_UNDO && actor_is_typed(a) ? reload_timers_find_handles(c) : NULL;
     c->current = NULL;
     c->deadline_ns = 0;
     c->interrupted = false;
@@ -91,6 +93,9 @@ int process_replace_state(struct coroutine *c, mesh_term snapshot, enum replacem
                        ? process_replace_beside(c, snapshot, v != NULL ? v : instance_version(a), reason)
                        : process_replace_in_place(c, snapshot, why, reason);
     c->self.is_reloading = false;
+    if (rc == MESH_OK)
+        reload_timers_put_handles(a, handles);
+    free(handles);
     if (actor_has_clients(a))
         c->self.runtime->clients.on_reload(c, rc == MESH_OK);
     return rc;

@@ -70,11 +70,21 @@ void reload_timers_free(struct runtime *rt, struct reload_speculation *spec);
 /* Whether the speculation on c has set a single timer with the message of m. If so, sets *delay_ms to its delay. */
 bool reload_timers_find_next(const struct coroutine *c, const struct message *m, uint64_t *delay_ms);
 
-/* reload_timers_withdraw cancels a speculation's timers, takes the messages of those that have fired out of the
- * mailbox, and resumes those that it has cancelled. It returns false if that has failed for one. reload_timers_replace
- * makes them replace the earlier ones, and takes over the list. Both run as user code. */
+/* reload_timers_withdraw cancels a speculation's timers, and takes the messages of those that have fired out of the
+ * mailbox. It returns false if one may still arrive. reload_timers_replace makes them replace the earlier ones, and
+ * takes over the list. Both run as user code. */
 bool reload_timers_withdraw(struct coroutine *c, struct reload_speculation *spec);
 void reload_timers_replace(struct runtime *rt, struct actor *a, struct reload_speculation *spec);
+
+/* Resumes the timers that an undone step has cancelled, as user code. A timer that nobody can cancel any more could do
+ * harm, so if the state is about to be replaced, it resumes only those whose handles it can put back there. */
+void reload_timers_resume(struct coroutine *c, struct reload_speculation *spec, bool replaces_state);
+
+/* An undo keeps the earlier timers, so the new state needs their handles. These return the handles of pending timers
+ * in the process's struct, or NULL; and put them at the same places in its present struct, unless those are in use.
+ * Nothing declares where handles are, so they are found by their values. The caller frees the list. */
+struct reload_timers *reload_timers_find_handles(struct coroutine *c);
+void reload_timers_put_handles(struct actor *a, const struct reload_timers *handles);
 
 /* Whether the process on c is to handle m, the info of a timer, which may have been cancelled or replaced since. */
 bool reload_timers_admit(struct coroutine *c, struct message *m);

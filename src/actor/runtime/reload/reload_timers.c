@@ -2,6 +2,7 @@
 #include "actor/runtime/reload/reload.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "actor/runtime/actor_module.h"
 #include "actor/runtime/hazards/losses.h"
@@ -19,6 +20,7 @@ struct reload_timer {
     struct timers_delay delay;
     mesh_timer timer;
     uint64_t first_ns; /* in a process's list: when its first message is due; 0 once an earlier timer has sent that */
+    size_t handle_end; /* the offset at which its handle ends in the state's struct; 0: none or unknown */
 };
 
 /* A speculation's list has no order, and a process's is sorted. There, entries with the same hash are
@@ -73,7 +75,8 @@ static void reload_timers_note_own(struct coroutine *c, struct timers_delay dela
     if (c->speculation != NULL || c->step != NULL)
         reload_timers_append(c->speculation != NULL ? &c->speculation->timers : &c->step->timers,
                              (struct reload_timer){reload_timers_hash(c->self.runtime, message),
-                                                   c->speculation ? c->speculation->first_serial : 0, delay, set, 0});
+                                                   c->speculation ? c->speculation->first_serial : 0, delay, set, 0,
+                                                   0});
     losses_note_timer(c, set, delay.ms);
 }
 
@@ -106,7 +109,54 @@ static bool reload_timers_remove(struct reload_timers *list, mesh_timer timer)
     return false;
 }
 
-/* A cancelled timer that could not be kept is listed without its message. */
+/* Reads the bytes of the state's struct that end at this offset. */
+static mesh_timer reload_timers_read_handle(struct actor *a, size_t end)
+{
+    mesh_timer bytes;
+    memcpy(&bytes, (const char *)actor_module_state(a) + end - sizeof bytes, sizeof bytes);
+    return bytes;
+}
+
+static void reload_timers_write_handle(struct actor *a, const struct reload_timer *t)
+{
+    memcpy((char *)actor_module_state(a) + t->handle_end - sizeof t->timer, &t->timer, sizeof t->timer);
+}
+
+/* Returns the handle_end of a timer. In a class that is unknown, since the bytes may belong to an optional. */
+static size_t reload_timers_locate(struct actor *a, mesh_timer timer)
+{
+    const struct module *module = actor_module(a);
+    const size_t size = module_is_typed_c(&module->declared) ? module->ops.state_size : 0;
+    for (size_t end = sizeof timer; end <= size; end += _Alignof(mesh_timer)) {
+        const mesh_timer bytes = reload_timers_read_handle(a, end);
+        if (bytes.timer == timer.timer && bytes.ticket == timer.ticket)
+            return end;
+    }
+    return 0;
+}
+
+struct reload_timers *reload_timers_find_handles(struct coroutine *c)
+{
+    struct actor *a = c->self.actor;
+    struct reload_timers *list = NULL;
+    for (size_t end = sizeof(mesh_timer); end <= actor_module(a)->ops.state_size; end += _Alignof(mesh_timer)) {
+        const mesh_timer bytes = reload_timers_read_handle(a, end);
+        if (timers_is_handle(c->self.runtime, bytes))
+            reload_timers_append(&list, (struct reload_timer){.timer = bytes, .handle_end = end});
+    }
+    return list;
+}
+
+void reload_timers_put_handles(struct actor *a, const struct reload_timers *handles)
+{
+    for (size_t i = 0; handles != NULL && i < handles->count; i++) {
+        const mesh_timer present = reload_timers_read_handle(a, handles->at[i].handle_end);
+        if (present.timer == NULL && present.ticket == 0 && present.worker == 0)
+            reload_timers_write_handle(a, &handles->at[i]);
+    }
+}
+
+/* A repeating timer that is just sending a tick cannot be kept, and stays cancelled. */
 int reload_timers_cancel(struct runtime *rt, mesh_timer timer)
 {
     const struct coroutine *c = coroutine_here();
@@ -118,10 +168,10 @@ int reload_timers_cancel(struct runtime *rt, mesh_timer timer)
     if (rc != MESH_OK)
         return rc;
     const bool is_earlier = !reload_timers_remove(spec != NULL ? spec->timers : c->step->timers, timer);
-    const bool is_own = kept == NULL || kept->pid == actor_number(c->self.actor);
-    timer.timer = kept;
-    if (is_earlier && is_own && spec != NULL && actor_is_typed(c->self.actor))
-        reload_timers_append(&spec->cancelled, (struct reload_timer){.timer = timer});
+    struct actor *a = c->self.actor;
+    if (is_earlier && kept != NULL && kept->pid == actor_number(a) && spec != NULL && actor_is_typed(a))
+        reload_timers_append(&spec->cancelled,
+                             (struct reload_timer){.timer = timer, .handle_end = reload_timers_locate(a, timer)});
     else if (kept != NULL)
         message_unref(rt, NULL, kept);
     return MESH_OK;
@@ -130,8 +180,7 @@ int reload_timers_cancel(struct runtime *rt, mesh_timer timer)
 void reload_timers_free(struct runtime *rt, struct reload_speculation *spec)
 {
     for (size_t i = 0; spec->cancelled != NULL && i < spec->cancelled->count; i++)
-        if (spec->cancelled->at[i].timer.timer != NULL)
-            message_unref(rt, NULL, spec->cancelled->at[i].timer.timer);
+        message_unref(rt, NULL, spec->cancelled->at[i].timer.timer);
     free(spec->cancelled);
     free(spec->timers);
 }
@@ -175,13 +224,21 @@ bool reload_timers_withdraw(struct coroutine *c, struct reload_speculation *spec
         const struct reload_timer *t = &spec->timers->at[i];
         has_all = (timers_cancel(c->self.runtime, t->timer) == MESH_OK || reload_timers_drop_fired(c, t)) && has_all;
     }
-    while (spec->cancelled != NULL && spec->cancelled->count > 0) {
-        const mesh_timer timer = spec->cancelled->at[--spec->cancelled->count].timer;
-        if (timer.timer != NULL)
-            timers_resume(c->self.runtime, timer);
-        has_all = has_all && timer.timer != NULL;
-    }
     return has_all;
+}
+
+void reload_timers_resume(struct coroutine *c, struct reload_speculation *spec, bool replaces_state)
+{
+    while (spec->cancelled != NULL && spec->cancelled->count > 0) {
+        const struct reload_timer *t = &spec->cancelled->at[--spec->cancelled->count];
+        if (replaces_state && t->handle_end == 0) {
+            message_unref(c->self.runtime, NULL, t->timer.timer);
+            continue;
+        }
+        if (replaces_state)
+            reload_timers_write_handle(c->self.actor, t);
+        timers_resume(c->self.runtime, t->timer);
+    }
 }
 
 /* The timers of earlier switches are cancelled, so that many reloads do not fill the limit on timers. */

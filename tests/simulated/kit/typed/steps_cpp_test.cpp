@@ -25,6 +25,7 @@ struct vault {
     int coins = 10, misses = 0;
     mesh::table<int, int> receipts{"receipts"};
     mesh::deferred<int> watcher;
+    mesh_timer alarm{};
 
     void take(mesh::process &self, int count)
     {
@@ -61,6 +62,14 @@ struct vault {
     {
         watcher = std::move(reply);
     }
+    void arm(mesh::process &self)
+    {
+        alarm = self.send_after(std::chrono::seconds(1), &vault::take, 1);
+    }
+    bool disarm(mesh::process &self)
+    {
+        return self.node().cancel(alarm);
+    }
     void decline(bool rolls_back)
     {
         rolls_back ? mesh::roll_back("no") : mesh::refuse("no");
@@ -72,8 +81,8 @@ struct vault {
 };
 MESH_FIELDS(vault, coins, misses);
 MESH_TABLES(vault, receipts);
-MESH_UNSAVED(vault, watcher);
-MESH_METHODS(vault, take, order, join, unlock, write_and_read, watch, decline, look);
+MESH_UNSAVED(vault, watcher, alarm);
+MESH_METHODS(vault, take, order, join, unlock, write_and_read, watch, arm, disarm, decline, look);
 
 struct bank : mesh::test {
     static mesh::test_options options()
@@ -139,6 +148,15 @@ void a_refusal_without_a_change_keeps_deferred_replies()
     CHECK(test.has(10, 0, 0, true));
 }
 
+void an_undo_keeps_the_handle_of_a_timer()
+{
+    bank test;
+    const auto main = test.get<vault>("c", "v");
+    main.call(&vault::arm);
+    CHECK(main.try_call(&vault::take, 20).refused());
+    CHECK(main.call(&vault::disarm));
+}
+
 } // namespace
 
 int main()
@@ -146,5 +164,6 @@ int main()
     a_refusal_undoes_its_step_for_every_kind_of_caller();
     a_commit_outlasts_a_refusal_and_precedes_a_call();
     a_refusal_without_a_change_keeps_deferred_replies();
+    an_undo_keeps_the_handle_of_a_timer();
     return failures != 0;
 }

@@ -22,6 +22,14 @@ static const mesh_request the_oven = {.capability = "c", .module = "Oven", .id =
 static mesh_node *node;
 static const char *init_script, *ring_script;
 static int failures_left, restores;
+static bool is_reloadable;
+
+static int oven_move_and_cancel(struct oven *o)
+{
+    const mesh_timer moved = o->timer;
+    o->timer = (mesh_timer){0};
+    return mesh_cancel_timer(node, moved);
+}
 
 static int oven_act(struct oven *o, mesh_process *self, char action)
 {
@@ -36,6 +44,7 @@ static int oven_act(struct oven *o, mesh_process *self, char action)
     case 'e': return mesh_send_everyf(node, 100, &own, &o->timer, mesh_message(oven_ring));
     case 'l': return mesh_send_afterf(node, 60000, &own, &o->timer, mesh_message(oven_ring));
     case 'x': return mesh_cancel_timer(node, o->timer);
+    case 'm': return oven_move_and_cancel(o);
     case '-': o->timer = (mesh_timer){0}; return MESH_OK;
     case '!': return mesh_commit(self);
     case '?': return failures_left-- > 0 ? MESH_ETIMEOUT : MESH_OK;
@@ -90,7 +99,8 @@ static void begin(bool has_store, bool has_restore, const char *on_ring)
     init_script = "";
     ring_script = on_ring;
     failures_left = restores = 0;
-    node = new_node((mesh_node_options){.store = has_store ? mesh_test_store() : NULL, .log = logged_sink});
+    node = new_node((mesh_node_options){
+        .store = has_store ? mesh_test_store() : NULL, .log = logged_sink, .reloadable = is_reloadable});
     serve_module(node, &module, "c");
 }
 
@@ -196,4 +206,41 @@ TEST(a_saved_step_cancels_its_timer_for_good)
         assert_int_equal(rings_after(1000), 0);
         mesh_test_end();
     }
+}
+
+/* ---- Handles ---- */
+
+TEST(a_timer_that_outlasts_an_undo_can_still_be_cancelled)
+{
+    static const char *const scripts[] = {"+E", "+R", "x+E", "x-R", "xl+E"};
+    for (size_t i = 0; i < 4 * sizeof scripts / sizeof *scripts; i++) {
+        is_reloadable = i % 4 >= 2;
+        begin(true, false, "+");
+        OK(run(i % 2 == 0 ? "1t" : "1e"));
+        for (int repeat = 0; repeat < 2; repeat++)
+            assert_int_not_equal(run(scripts[i / 4]), MESH_OK);
+        OK(run("x"));
+        assert_int_equal(rings_after(100000), 0);
+        mesh_test_end();
+    }
+    is_reloadable = false;
+}
+
+TEST(the_handle_of_restore_takes_precedence)
+{
+    begin(true, true, "+");
+    OK(run("1l"));
+    assert_int_equal(run("+E"), MESH_ECRASHED);
+    OK(run("x"));
+    assert_int_equal(rings_after(100000), 0);
+    mesh_test_end();
+}
+
+TEST(a_cancelled_timer_stays_so_if_an_undo_cannot_keep_its_handle)
+{
+    begin(true, false, "+");
+    OK(run("1t"));
+    assert_int_equal(run("m+E"), MESH_ECRASHED);
+    assert_int_equal(rings_after(1000), 0);
+    mesh_test_end();
 }
