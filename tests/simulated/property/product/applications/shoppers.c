@@ -136,6 +136,17 @@ static void check_listing(uint32_t cart, struct lines lines, uint64_t asked)
     }
 }
 
+/* Returns the lines in a list of the caller's own, which must outlast a push onto its copy. */
+static struct lines gather(struct lines lines)
+{
+    struct lines own = {0};
+    for (size_t i = 0; i < lines.count; i++)
+        mesh_push(&own, lines.items[i]);
+    struct lines copy = own;
+    mesh_push(&copy, (struct line){.label = "gift"});
+    return own;
+}
+
 static int list_cart(mesh_node *node, uint32_t cart)
 {
     const mesh_request to = shop_request_to(cart);
@@ -149,7 +160,7 @@ static int list_cart(mesh_node *node, uint32_t cart)
     EXPECT(allows_error(nodes_find(node), rc), "a listing of cart %u fails with %s", cart, mesh_error_name(rc));
     if (rc == MESH_OK && run.phase != PHASE_OVER) {
         EXPECT(!previews || (lines.count > 0 && lines.items[--lines.count].number == 0), "a preview lacks its line");
-        check_listing(cart, lines, asked);
+        check_listing(cart, gather(lines), asked);
     }
     mesh_result_release(&reply);
     return rc;
