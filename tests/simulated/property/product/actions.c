@@ -238,7 +238,7 @@ static int spawn(struct script_step *s)
     while (rc == MESH_ESTOPPING);
     if (rc != MESH_OK)
         nodes_adopt_task(task);
-    return rc != MESH_OK ? rc : value;
+    return rc != MESH_OK ? rc : value == MESH_ECONTEXT && s->holds_output ? MESH_OK : value; /* as in a handler */
 }
 
 static void ask_provider(void *arg)
