@@ -65,7 +65,7 @@ static int cell_call(mesh_process *self, void *state, mesh_from from, mesh_term 
         if (operation == 'r')
             rc = mesh_read_only(self);
         if (operation == 'm')
-            rc = mesh_remind(self, "later", mesh_test_now_ms() + 60000, 0, (mesh_term){0});
+            rc = mesh_remind(self, "later", mesh_now_ms() + 60000, 0, (mesh_term){0});
         if (operation == 's')
             cell_reply_and_suspend(from, *value);
         replied = replied || operation == 's';
