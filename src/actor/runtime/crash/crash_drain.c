@@ -7,6 +7,7 @@
 #include "actor/runtime/crash/crash_drain.h"
 
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "actor/runtime/actor.h"
@@ -156,14 +157,15 @@ static void crash_log(void *arg)
 {
     const struct crash *crash = arg;
     struct actor *a = crash->coroutine->self.actor;
-    const bool has_no_state = a != NULL && ((uintptr_t)actor_module_state(a) & ACTOR_NO_STATE) != 0;
+    const bool may_lack_state =
+        a != NULL && ((uintptr_t)actor_module_state(a) & ACTOR_NO_STATE) != 0 && strcmp(crash->signal, "SIGSEGV") == 0;
     const mesh_log_field fields[] = {
         log_name("signal", mesh_str(crash->signal)),
         log_name("module", mesh_str(a != NULL ? a->class->module->ops.name : "(task)")),
         log_bytes("id", a != NULL ? (mesh_bytes){actor_id(a), a->id_len} : (mesh_bytes){NULL, 0}),
         log_bytes("hint", mesh_str("if the module uses its state, set .fields or .state_size"))};
     log_emit(&crash->coroutine->self.runtime->log, MESH_LOG_ERROR, "handler crashed; draining node and exiting", fields,
-             has_no_state ? 4 : 3);
+             may_lack_state ? 4 : 3);
 }
 
 static void crash_blame(void *arg)

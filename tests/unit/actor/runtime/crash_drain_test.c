@@ -104,7 +104,7 @@ static void await_main_thread(void *context)
 static void start(uint32_t workers, uint32_t drain_ms)
 {
     const mesh_module module = {
-        .size = sizeof module, .name = "Worker", .handle_call = handle_call, .terminate = terminate};
+        .size = sizeof module, .name = "Worker", .state_size = 1, .handle_call = handle_call, .terminate = terminate};
     node = new_node((mesh_node_options){.workers = workers,
                                         .drain_ms = drain_ms,
                                         .log_level = MESH_LOG_ERROR,
