@@ -130,8 +130,9 @@ void failures_name_their_method_and_cause()
     logged_test test;
     test.add<hall>("Plain", mesh::durable(false), mesh::on_purpose("not_durable"));
     CHECK_TEXT(test.get<hall>("app", "a").try_call(&hall::hold, 1).reason().inspect(), ":MESH_EINVAL");
-    assert_logged("WARN message failed * method=hold function=mesh_remind why=\"*: add mesh::durable *\"");
-    CHECK(test.connect("ada").request(test.get<hall>("app", "b"), "click").status != 0);
+    assert_logged("WARN message failed * method=hold function=mesh_remind why=\"*: give the node a store, *\"");
+    CHECK(test.connect("ada").request(test.get<hall>("app", "b"), "click").error == MESH_ECRASHED);
+    assert_logged("WARN message failed * method=click function=mesh_roll_back why=\"*: give the node a store, *\"");
     (void)test.connect("ada").request(test.get<hall>("app", "c"), "sign");
     assert_logged("WARN message failed * method=sign function=mesh_secret why=\"this node has no secret hook-key: *\"");
     test.add<hall>("Hall", mesh::durable, mesh::on_purpose("refused_message"));
