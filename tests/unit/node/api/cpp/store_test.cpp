@@ -147,11 +147,13 @@ int main()
     CHECK(add(path, 4) == 7);
     mesh::store(path.c_str()).copy(copy.c_str());
     CHECK(add(copy, 1) == 8);
-    post_and_remind(path);
-    call_once(path);
+    post_and_remind(folder + "/c.db");
+    call_once(folder + "/d.db");
     CHECK(error_of([&] { mesh::store((folder + "/none/a.db").c_str()); }) == MESH_EINVAL);
-    for (const char *end : {"/a.db", "/a.db.journal", "/b.db", "/b.db.journal"})
-        unlink((folder + end).c_str());
+    for (const char *name : {"/a.db", "/b.db", "/c.db", "/d.db"}) {
+        unlink((folder + name).c_str());
+        unlink((folder + name + ".journal").c_str());
+    }
     CHECK(rmdir(made) == 0);
     return failures != 0;
 }
