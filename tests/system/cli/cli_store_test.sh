@@ -40,8 +40,8 @@ grep -qx 'mesh call: --key: expected 1 to 255 bytes' "$dir/key" || fail "an empt
 if "$program" cast accounts Account carol '{:deposit, 8}' --key july 2>"$dir/key"; then fail "a cast with a key"; fi
 grep -q '^mesh cast: unknown flag "--key"' "$dir/key" || fail "a cast with a key: $(cat "$dir/key")"
 curl -sS --max-time 100 "http://$http/metrics" >"$dir/metrics"
-# Four steps, and the record of the module's types.
-grep -qx 'mesh_store_saved_total 5' "$dir/metrics" || fail "saved: $(grep store "$dir/metrics")"
+# Four steps, and the records of the module's name and of its types.
+grep -qx 'mesh_store_saved_total 6' "$dir/metrics" || fail "saved: $(grep store "$dir/metrics")"
 [ "$(curl -sS --max-time 100 "http://$http/health")" = '{"status":"ok"}' ] || fail "the health of a store that saves"
 kill -KILL "$pid"
 wait "$pid" 2>/dev/null || true
