@@ -18,6 +18,7 @@
 #include "actor/runtime/process/callback.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/relations.h"
+#include "actor/runtime/process/state_pins.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/typed/defaults.h"
 #include "actor/runtime/typed/scratch.h"
@@ -175,10 +176,11 @@ static int step_save_deletion(struct step *s)
 }
 
 /* The first snapshot of an activation is always taken, because `init` or `restore` may have made a state that differs
- * from the stored one. */
+ * from the stored one. So is every one after a task has outlived a step, because a reply may show what it has written.
+ */
 bool step_is_read_only(const struct step *s)
 {
-    return s->coroutine->self.requests.access == ACCESS_READS && s->gate->has_snapshot;
+    return s->coroutine->self.requests.access == ACCESS_READS && s->gate->has_snapshot && !s->gate->shares_state;
 }
 
 /* A state that is over the limit already may stay as large, so that the limit can be lowered. */
@@ -213,6 +215,8 @@ static int step_save_state(struct step *s, bool partial)
     struct gate_step result = {.partial = partial};
     int rc = MESH_OK;
     LOCAL_BUF(state);
+    if (!partial && actor_is_typed(a) && state_pins_has(c->self.runtime, actor_module_state(a)))
+        s->gate->shares_state = true;
     if (!step_is_read_only(s) || c->self.runtime->options.check_read_only) {
         rc = callback_snapshot(c, &state);
         result.state = mesh_buf_bytes(&state);

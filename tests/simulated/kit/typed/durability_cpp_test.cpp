@@ -202,6 +202,36 @@ template <class T> void check_that_a_drawn_value_survives_a_kill()
     CHECK(ada.call(&T::read) == first);
 }
 
+struct report {
+    int value = 0;
+
+    void compute(mesh::process &self)
+    {
+        const mesh::node_ref node = self.node();
+        node.spawn([this, node] { value = node.get<player>("game", "bob").call(&player::win, 42); }).detach();
+    }
+    int read() const
+    {
+        return value;
+    }
+};
+MESH_FIELDS(report, value);
+MESH_METHODS(report, compute, read);
+
+void what_a_detached_task_has_written_is_saved_before_it_is_answered()
+{
+    mesh::test test;
+    test.add<player>("Player");
+    test.add<report>("Report");
+    test.add_capability("game");
+    const auto ada = test.get<report>("game", "ada");
+    ada.call(&report::compute);
+    test.advance(std::chrono::seconds(1));
+    CHECK(ada.call(&report::read) == 42);
+    test.restart();
+    CHECK(ada.call(&report::read) == 42);
+}
+
 } // namespace
 
 int main()
@@ -211,5 +241,6 @@ int main()
     only_a_state_that_a_new_process_would_not_have_is_stored();
     check_that_a_drawn_value_survives_a_kill<coin>();
     check_that_a_drawn_value_survives_a_kill<trial>();
+    what_a_detached_task_has_written_is_saved_before_it_is_answered();
     return failures != 0;
 }
