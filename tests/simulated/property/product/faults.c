@@ -267,7 +267,7 @@ static void pause_node(struct node *node)
 
 void faults_on_forced_claim(void)
 {
-    if (faults.is_pausing)
+    if (faults.is_pausing || run_was_active(FAULT_SHORTAGE, mesh_test_now_ms())) /* a lack of stacks freezes a node */
         expect_merges();
 }
 
