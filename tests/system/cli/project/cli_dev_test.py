@@ -300,11 +300,13 @@ def refuses_as_for_a_real_client(dev: Dev) -> None:
     assert "cannot be reused" in mesh(*keyed, "--as=bob", code=1)
 
 
-def promises_no_state_after_a_rename(dev: Dev) -> None:
-    for old, new in ('"Votes"', '"Polls"'), ('"Polls"', '"Votes"'):
-        edit(old, new)
-        assert dev.expect("^mesh dev: restarting (.*)")[1] == "the node with the same store"
-        dev.expect("^mesh dev: restarted")
+def refuses_a_renamed_module(dev: Dev) -> None:
+    edit('"Votes"', '"Polls"')
+    assert dev.expect("^mesh dev: restarting (.*)")[1] == "the node with the same store"
+    dev.expect("module Votes is gone and Polls is new")
+    dev.expect("^mesh dev: the node has not started")
+    edit('"Polls"', '"Votes"')
+    dev.expect("^mesh dev: (ready|restarted)")
     assert call(":read") == "1305"
 
 
@@ -353,7 +355,7 @@ def runs_the_loop() -> None:
         assert tab.receive() == ["changed", {"total": 5, "last": "bob"}]
     explains_refusals(dev)
     refuses_as_for_a_real_client(dev)
-    promises_no_state_after_a_rename(dev)
+    refuses_a_renamed_module(dev)
     restarts_after_an_overrun(dev)
     restarts_for_a_stuck_handler(dev)
     reports_a_false_read_only_claim(dev)
