@@ -159,7 +159,7 @@ bool leftovers_contain(struct leftovers *l, const void *address)
     return false;
 }
 
-void leftovers_claim(struct leftovers *l, const struct pieces_claim *claim)
+void leftovers_claim(struct leftovers *l, const struct pieces_choice *claim)
 {
     for (; l != NULL; l = l->next)
         pieces_claim(&l->scope, claim);
@@ -255,8 +255,8 @@ void leftovers_trim_thread(void)
 
 void leftovers_free_thread(void)
 {
-    leftovers_claim(leftovers_of_thread.older, &(struct pieces_claim){.elsewhere = true});
-    leftovers_claim(leftovers_of_thread.newer, &(struct pieces_claim){.elsewhere = true});
+    leftovers_claim(leftovers_of_thread.older, &(struct pieces_choice){.elsewhere = true});
+    leftovers_claim(leftovers_of_thread.newer, &(struct pieces_choice){.elsewhere = true});
     leftovers_age_thread();
     leftovers_age_thread();
 }

@@ -18,7 +18,7 @@
 struct arena;
 struct leftovers;
 struct message;
-struct pieces_claim;
+struct pieces_choice;
 struct runtime;
 
 /* Returns empty leftovers. The functions that add to them consume their argument. All abort without memory. */
@@ -44,7 +44,7 @@ size_t leftovers_measure(struct leftovers *l);
 bool leftovers_contain(struct leftovers *l, const void *address);
 
 /* Lets leftovers, which may be NULL, free also the claimed strings and lists of structs outside their tasks. */
-void leftovers_claim(struct leftovers *l, const struct pieces_claim *claim);
+void leftovers_claim(struct leftovers *l, const struct pieces_choice *claim);
 
 /* Frees leftovers, which may be NULL. Unless `in_handler`, strings and lists are only abandoned (pieces.h). */
 void leftovers_free(struct leftovers *l, bool in_handler);

@@ -138,8 +138,8 @@ void scratch_inherit(struct leftovers *leftovers, uint64_t spawner)
         leftovers_keep_on_thread(leftovers);
         return;
     }
-    leftovers_claim(leftovers, &(struct pieces_claim){scratch_state(c), .in_state = scratch_copies_state(c),
-                                                      .elsewhere = spawner == scratch_serial()});
+    leftovers_claim(leftovers, &(struct pieces_choice){scratch_state(c), .in_state = scratch_copies_state(c),
+                                                       .elsewhere = spawner == scratch_serial()});
     leftovers_join(&scratch_of(c)->leftovers, leftovers);
     scratch_note_growth(c);
 }
@@ -155,7 +155,7 @@ int scratch_release_all(void)
     }
     const uint64_t serial = c->scratch != NULL ? c->scratch->serial : 0;
     if (c->scratch != NULL)
-        leftovers_claim(c->scratch->leftovers, &(struct pieces_claim){.elsewhere = true});
+        leftovers_claim(c->scratch->leftovers, &(struct pieces_choice){.elsewhere = true});
     struct worker *w = user_end(c);
     c->spare_releases = 0;
     result_release_tracked(w, c);

@@ -168,7 +168,7 @@ struct piece *pieces_take(const void *address)
 
 /* ---- Scopes ---- */
 
-void pieces_claim(struct list *scope, const struct pieces_claim *claim)
+void pieces_claim(struct list *scope, const struct pieces_choice *claim)
 {
     spin_lock(&pieces_all.lock);
     for (struct list *next, *at = scope->next; at != scope; at = next) {

@@ -26,7 +26,7 @@ struct pieces_place {
 };
 
 /* Says which pieces end with a scope, by where their roots lie. Those of a static root never do. */
-struct pieces_claim {
+struct pieces_choice {
     mesh_bytes state; /* may be empty */
     bool in_state, elsewhere;
 };
@@ -47,7 +47,7 @@ void pieces_free(struct piece *piece);
 bool pieces_give_to(struct list *scope, const void *address, mesh_bytes owners);
 
 /* Makes the claimed pieces of a scope end with it. The others leave it, unless they end with it already. */
-void pieces_claim(struct list *scope, const struct pieces_claim *claim);
+void pieces_claim(struct list *scope, const struct pieces_choice *claim);
 
 /* If the owner of a place lies in one of the pieces of its scope that were last made or found, gives it the root of
  * that piece and returns true. */
