@@ -5,4 +5,5 @@ set(programs $<TARGET_FILE:mesh> ${CMAKE_BINARY_DIR})
 foreach(name examples manual projects)
     mesh_add_test(docs previous_${name} ${CMAKE_CURRENT_SOURCE_DIR}/${name}_test.sh ${programs} LABELS long)
 endforeach()
-set_property(TEST ${MESH_PRESET}.docs.previous_projects APPEND PROPERTY FIXTURES_REQUIRED previous_release)
+set_property(TEST ${MESH_PRESET}.docs.previous_manual ${MESH_PRESET}.docs.previous_projects
+    APPEND PROPERTY FIXTURES_REQUIRED previous_release)

@@ -10,6 +10,10 @@ cd "$previous" || exit
 guides=$(sed -n '/^set(guides /,/)$/p' tests/project/checks/CMakeLists.txt | tr -s ' ()' '\n')
 [ -n "$guides" ] || fail "release $release has no list of guides"
 
+# The pages quote and edit the projects that the previous release writes, which its users still have.
+install_release "$release"
+sed -i "s|^mesh new |'$old/bin/mesh' new |" README.md docs/*.md
+
 # The module of this page has no setting, so it is now durable on a node with a store, and `mesh describe` says so.
 sed -i 's/^module Lamp$/module Lamp, durable/' docs/http.md
 
