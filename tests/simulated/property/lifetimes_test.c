@@ -286,7 +286,7 @@ int keeper_run(struct keeper *k, mesh_process *self, unsigned which, const char 
     (void)self;
     memcpy(p.models, places[which], sizeof p.models);
     check_all(&p);
-    const size_t at = below(2 * VARIABLES);
+    const size_t at = below((size_t)2 * VARIABLES);
     if (at < VARIABLES) {
         p.pages[at] = (struct page){title, page.lines};
         p.models[at] = model_of(given);

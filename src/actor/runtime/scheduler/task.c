@@ -72,6 +72,7 @@ static bool task_admit(struct runtime *rt, bool is_service)
 /* Gives a new task the mark of its spawner c, which is a step or a task that has one. */
 static void task_set_mark(struct mesh_task *t, const struct coroutine *c, bool has_handle)
 {
+    assert(c->step == NULL || c->self.actor != NULL);
     if (c->step != NULL)
         coroutine_step_ops(c)->mark_output(c->step, &t->mark);
     else if (c->follows_step)

@@ -1,6 +1,7 @@
 /* The memory that tasks leave to those who await them: see leftovers.h. */
 #include "actor/runtime/typed/leftovers.h"
 
+#include <assert.h>
 #include <pthread.h>
 #include <stdlib.h>
 
@@ -89,6 +90,7 @@ static size_t leftovers_end_loan(struct list *loans)
 {
     struct leftovers_loan *loan = leftovers_loan_at(loans->next);
     const size_t size = loan->size;
+    assert(loan->link.prev == loans);
     list_unlink(&loan->link);
     arena_free(loan->memory);
     return size;

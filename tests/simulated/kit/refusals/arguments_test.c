@@ -90,14 +90,14 @@ TEST(a_reminder_with_a_delay_or_with_seconds_fails_its_method)
 {
     const uint64_t times[] = {10, 60000, mesh_now_ms() / 1000 + 60};
     for (size_t i = 0; i < 6; i++) {
-        assert_int_not_equal(mesh_invoke(node, &ada, NULL, oven_remind, times[i / 2], i % 2 * 60000), MESH_OK);
+        assert_int_not_equal(mesh_invoke(node, &ada, NULL, oven_remind, times[i / 2], i % 2 == 0 ? 0 : 60000), MESH_OK);
         assert_logged(
             "WARN time of a reminder looks like a delay module=Oven reminder=ring *mesh_now_ms() + delay_ms*");
         mesh_test_advance(1000);
     }
     assert_int_equal(rings_of_ada(), 0);
     for (uint64_t is_timed = 0; is_timed < 2; is_timed++) {
-        assert_int_equal(mesh_invoke(node, &ada, NULL, oven_remind, is_timed * (mesh_now_ms() - 5), 0), MESH_OK);
+        assert_int_equal(mesh_invoke(node, &ada, NULL, oven_remind, is_timed ? mesh_now_ms() - 5 : 0, 0), MESH_OK);
         mesh_test_advance(1000);
     }
     assert_int_equal(rings_of_ada(), 2);

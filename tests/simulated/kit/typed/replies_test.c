@@ -78,7 +78,10 @@ static bool split(char *line, const char *columns[COLUMNS])
         assert_true(count < COLUMNS);
         columns[count++] = at + strspn(at, " ");
     }
-    assert_true(count > FROM_TYPED);
+    if (count <= FROM_TYPED) {
+        fail_msg("a line has only %zu columns", count);
+        return false;
+    }
     columns[FROM_PLAIN] = columns[count - 1];
     return true;
 }
