@@ -8,7 +8,7 @@
 #include <mesh/plugin.h>
 #include <stdio.h>
 
-MESH_METHODS(target, "Target", (void, wait, (uint32_t)));
+MESH_METHODS(target, "Target", (mesh_term, wait, (uint32_t)));
 
 struct scratch {
     /* Arguments. */
