@@ -136,7 +136,7 @@ static void check_listing(uint32_t cart, struct lines lines, uint64_t asked)
     }
 }
 
-/* Returns the lines in a list of the caller's own, which must outlast a push onto its copy. */
+/* Returns the lines in a list of the calling task's own, which must outlast a push onto its copy. */
 static struct lines gather(struct lines lines)
 {
     struct lines own = {0};
@@ -147,7 +147,7 @@ static struct lines gather(struct lines lines)
     return own;
 }
 
-static int list_cart(mesh_node *node, uint32_t cart)
+static int list_cart(mesh_node *node, uint32_t cart, bool in_task)
 {
     const mesh_request to = shop_request_to(cart);
     const uint64_t asked = ++shoppers.moment;
@@ -160,7 +160,7 @@ static int list_cart(mesh_node *node, uint32_t cart)
     EXPECT(allows_error(nodes_find(node), rc), "a listing of cart %u fails with %s", cart, mesh_error_name(rc));
     if (rc == MESH_OK && run.phase != PHASE_OVER) {
         EXPECT(!previews || (lines.count > 0 && lines.items[--lines.count].number == 0), "a preview lacks its line");
-        check_listing(cart, gather(lines), asked);
+        check_listing(cart, in_task ? gather(lines) : lines, asked);
     }
     mesh_result_release(&reply);
     return rc;
@@ -169,7 +169,7 @@ static int list_cart(mesh_node *node, uint32_t cart)
 int shoppers_probe(uint32_t *id)
 {
     for (*id = 0; *id < CARTS && run.has[USES_SHOP]; ++*id) {
-        const int rc = list_cart(nodes_pick(NODE_SERVING)->handle, *id);
+        const int rc = list_cart(nodes_pick(NODE_SERVING)->handle, *id, false);
         if (rc != MESH_OK)
             return rc;
     }
@@ -262,7 +262,7 @@ static int shop_from_task(mesh_node *node, void *unused)
     else if (choice == 1)
         leave(node, cart);
     else if (choice < 10)
-        (void)list_cart(node, cart);
+        (void)list_cart(node, cart, true);
     else if (choice < 14)
         for (int i = 0; i < CAST_BURST; i++)
             send_order(node, cart, true);
