@@ -16,8 +16,10 @@ set(support ${CMAKE_CURRENT_SOURCE_DIR}/support)
 
 # Sanitizers stop at the first finding, so that a test cannot pass with one. The quarantine of freed memory is 32 MB: with
 # the default of 256 MB a test that frees much spends its time in page faults. The BEAM's schedulers do not busy-wait.
+# With gcc 12, ASan guesses the bounds of a loaded library's thread-local storage from its address. A wrong guess crashes
+# the leak check, which finds that storage without it too, so intercept_tls_get_addr is off.
 set(MESH_TEST_ENVIRONMENT
-    "ASAN_OPTIONS=quarantine_size_mb=32:detect_leaks=1:detect_stack_use_after_return=1:strict_string_checks=1:check_initialization_order=1"
+    "ASAN_OPTIONS=quarantine_size_mb=32:detect_leaks=1:detect_stack_use_after_return=1:strict_string_checks=1:check_initialization_order=1:intercept_tls_get_addr=0"
     "UBSAN_OPTIONS=print_stacktrace=1:halt_on_error=1"
     "TSAN_OPTIONS=halt_on_error=1:second_deadlock_stack=1:suppressions=${CMAKE_CURRENT_SOURCE_DIR}/support/tsan.supp"
     "ERL_FLAGS=+sbwt none +sbwtdcpu none +sbwtdio none")
