@@ -257,7 +257,7 @@ static inline mesh_arg mesh_arg_struct_(const mesh_field *fields, const void *da
     .count_kind = MESH_REQUIRE_(MESH_OWNED_CODE_(type), "MESH_FIELD cannot take the type of " #member)
 #define MESH_OWNED_CODE_(type) MESH_CODE_(type, char **: MESH_FIELD_STRING_, mesh_term *: MESH_FIELD_TERM_,)
 
-/* What is known of an unsaved member's type. Only mesh/actor.h, which defines MESH_SLOTS_EXIST_, knows structs. */
+/* The type in an unsaved member's row. A struct's table is found only if mesh/actor.h defines MESH_SLOTS_EXIST_. */
 #define MESH_UNSAVED_AS_(type)                                                                                         \
     .kind = MESH_FIELD_UNSAVED_, .name_count = MESH_COPIED_CODE_(type), .details = MESH_SLOT_OF_(type),                \
     .count_kind = MESH_COPIED_CODE_(type) != 0 || MESH_HAS_SLOT_(type) ? MESH_FIELD_VIEW_ : 0

@@ -37,7 +37,7 @@ void savepoint_end_speculation(struct coroutine *c, struct savepoint_speculation
 
 /* ---- Refusals ---- */
 
-/* What a step was when its handler began or last committed. It serves only to compare. */
+/* A step's baseline, taken when its handler begins or commits. An undo compares the step with it to find changes. */
 struct undo {
     struct reload_speculation speculation;
     struct step_digest before;

@@ -512,7 +512,7 @@ void schema_cache_introduce(struct schema_cache *cache)
     struct schema_job job;
     LOCAL_ITEMS(none);
     if (atomic_exchange(&cache->is_introduced, true) || schema_cache_begin(&job, cache->builds, true) != MESH_OK)
-        return; /* whoever has the turn is about to record the module */
+        return; /* an earlier call, or the job that holds the cache's turn, records the module */
     job.added = &none;
     schema_cache_run_load(&job);
     if (schema_cache_update(&job, false) == MESH_OK && cache->rows.version.count == 0 && !job.is_shared)
