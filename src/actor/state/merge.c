@@ -56,19 +56,35 @@ static bool merge_baseline_is_recent(const struct runtime *rt, const struct acto
                atomic_load_explicit(&rt->partition_tick, memory_order_relaxed);
 }
 
+/* Returns false if the process has no snapshot. */
+static bool merge_hash_state(struct coroutine *c, struct actor *a)
+{
+    LOCAL_BUF(now);
+    if (a->class->module->ops.snapshot == NULL || callback_snapshot(c, &now) != MESH_OK)
+        return false;
+    const struct saved_state own = merge_describe(c->self.runtime, a, mesh_buf_term(&now));
+    if (relations_of(a)->baseline == NULL)
+        a->relations->baseline = must_malloc(sizeof(struct merge_baseline));
+    *a->relations->baseline = (struct merge_baseline){merge_hash(c->self.runtime, own.snapshot), own.version.changed,
+                                                      tick_now() + (uint32_t)(now.len / MERGE_BYTES_PER_TICK)};
+    return true;
+}
+
 void merge_take_baseline(struct coroutine *c, struct actor *a)
 {
-    if (merge_baseline_is_recent(c->self.runtime, a))
-        return;
-    LOCAL_BUF(now);
-    if (a->class->module->ops.snapshot != NULL && callback_snapshot(c, &now) == MESH_OK) {
-        const struct saved_state own = merge_describe(c->self.runtime, a, mesh_buf_term(&now));
-        if (relations_of(a)->baseline == NULL)
-            a->relations->baseline = must_malloc(sizeof(struct merge_baseline));
-        *a->relations->baseline =
-            (struct merge_baseline){merge_hash(c->self.runtime, own.snapshot), own.version.changed,
-                                    tick_now() + (uint32_t)(now.len / MERGE_BYTES_PER_TICK)};
-    }
+    if (!merge_baseline_is_recent(c->self.runtime, a))
+        (void)merge_hash_state(c, a);
+}
+
+/* Records when a state that a merge has restored was changed. If the process was used after that, a baseline holds the
+ * time of the change, so that the process does not look idle. */
+static void merge_date_state(struct coroutine *c, struct actor *a, uint32_t changed, bool is_restored)
+{
+    const uint32_t used = atomic_exchange_explicit(&a->last_use, changed, memory_order_relaxed);
+    if (is_restored && used > changed && !a->class->durable && merge_hash_state(c, a))
+        /* This fails if merge_outdate has run meanwhile, whose time must stay. */
+        (void)atomic_compare_exchange_strong_explicit(&a->last_use, &changed, used, memory_order_relaxed,
+                                                      memory_order_relaxed);
 }
 
 void merge_outdate(struct runtime *rt, struct capability *cap, uint32_t shard)
@@ -216,7 +232,7 @@ static int merge_replace_state(struct coroutine *c, struct actor *a, const struc
     shard_note_start(a);
     /* A store without epoch_of gives no time for its state. That state has won, so use the loser's time for it. */
     const bool undated = merge->incoming.version.epoch == 0 && own > incoming;
-    atomic_store_explicit(&a->last_use, undated ? own : incoming, memory_order_relaxed);
+    merge_date_state(c, a, undated ? own : incoming, rc == MESH_OK);
     if (rc != MESH_OK && merge->own.snapshot.data != NULL && !a->class->durable)
         merge_postpone(c, a, merge);
     return rc == MESH_OK ? MESH_OK : MESH_ECRASHED;

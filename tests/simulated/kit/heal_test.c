@@ -450,6 +450,38 @@ TEST(an_older_client_ends_no_active_process)
     mesh_test_end();
 }
 
+static int passivations;
+
+static void count_passivation(mesh_process *self, void *state, mesh_term reason)
+{
+    (void)self, (void)state;
+    passivations += mesh_match(reason, ":passivate") == MESH_OK;
+}
+
+/* One side has changed the counters long ago, and the other keeps reading them. */
+TEST(a_process_in_use_is_not_idle_after_an_old_change_has_replaced_its_state)
+{
+    enum { IDLE_MS = 30000, READS = 4 };
+    mesh_module module = counter;
+    module.idle_timeout_ms = IDLE_MS;
+    module.terminate = count_passivation;
+    begin(&module);
+    cut();
+    for (int id = 0; id < IDS; id++)
+        assert_int_equal(add(nodes[0], id, 5), 5);
+    for (int read = 0; read < READS; read++) {
+        mesh_test_advance(IDLE_MS / 2);
+        for (int id = 0; id < IDS; id++)
+            assert_int_equal(add(nodes[1], id, 0), 0);
+    }
+    passivations = 0;
+    heal();
+    assert_int_equal(passivations, 0);
+    for (int id = 0; id < IDS; id++)
+        assert_int_equal(add(nodes[id % 2], id, 1), 6);
+    mesh_test_end();
+}
+
 /* Both sides have changed it, and both sleep. The later change is there, also where the other side's process is the
  * newer one: it began when its node took the shard over, after the cut. */
 TEST(the_later_of_two_passivated_states_wins)
