@@ -26,9 +26,8 @@
  * while it is NULL, or points to static memory or to memory from malloc.
  *
  * What a handler or task receives or builds lasts until it returns, and so does what its awaited tasks have received or
- * built. A task frees it earlier with mesh_release_all, mesh_result_release or mesh_struct_free. But a static struct
- * keeps a task's lists and matches until mesh_struct_free. So does any other outside the task's stack, unless the
- * handler or task that has spawned the task also awaits it.
+ * built. A task frees it earlier with mesh_release_all, mesh_result_release or mesh_struct_free. But a struct that may
+ * outlive them, such as a static one or one from malloc, keeps a task's lists and matches until mesh_struct_free.
  *
  * mesh.h does not include this header. In C++ it is empty, and mesh.hpp has the macros of the same names. */
 #ifndef MESH_ACTOR_H

@@ -227,9 +227,9 @@ MESH_API int mesh_await(mesh_task *task, uint32_t timeout_ms, int *value);
 /* Gives up the handle of a task, which continues and is freed when it returns. Does not wait. Ignores NULL. */
 MESH_API void mesh_detach(mesh_task *task);
 
-/* Frees all results, strings and lists that the calling task has received or built, except the lists and matches
- * of a static struct. A task that runs for ever calls this after each round. On a plain thread, it frees those of the
- * tasks that it has awaited.
+/* Frees all results, strings and lists that the calling task has received or built, except those that a struct keeps
+ * (mesh/actor.h). A task that runs for ever calls this after each round. On a plain thread, it frees those of the tasks
+ * that it has awaited.
  * Errors: MESH_ECONTEXT (called from a handler, a completion callback or a function of mesh_blocking). */
 MESH_API int mesh_release_all(void);
 

@@ -96,9 +96,9 @@ struct program {
     struct page pages[VARIABLES];
     struct model models[VARIABLES];
 
-    /* A plain thread releases its replies and frees its structs at its end, each copy included. */
+    /* A plain thread releases its replies, and frees its structs and those of its tasks, each copy included. */
     mesh_result replies[STEPS];
-    struct page dropped[STEPS];
+    struct page dropped[STEPS * VARIABLES];
     size_t reply_count, dropped_count;
 };
 
@@ -207,6 +207,15 @@ static int run_detached(mesh_node *here, void *unused)
     return MESH_OK;
 }
 
+/* The oldest copy comes first, since a list that has been emptied no longer reaches its strings. */
+static void free_pages(struct program *p)
+{
+    for (size_t i = 0; i < p->dropped_count + VARIABLES; i++) {
+        struct page *page = i < p->dropped_count ? &p->dropped[i] : &p->pages[i - p->dropped_count];
+        mesh_struct_free(mesh_struct(page_fields, page));
+    }
+}
+
 /* The children start with the parent's values, and the parent takes one value of each. */
 static void fan_out(struct program *p)
 {
@@ -231,6 +240,8 @@ static void fan_out(struct program *p)
         if (p->context != THREAD) {
             p->pages[i] = children[i].program.pages[0];
             p->models[i] = children[i].program.models[0];
+        } else {
+            free_pages(&children[i].program);
         }
     }
 }
@@ -241,8 +252,8 @@ static void step(struct program *p)
     struct page *page = &p->pages[at];
     struct model *m = &p->models[at];
     const unsigned number = some_number();
-    if (p->context == THREAD)
-        p->dropped[p->dropped_count++] = *page;
+    for (size_t i = 0; i < VARIABLES; i++)
+        p->dropped[p->dropped_count++] = p->pages[i];
     if (action == 0) {
         page->title = obtain_text(p, m->title = number);
     } else if (action == 1) {
@@ -322,10 +333,7 @@ static void run_on_thread(void)
 {
     struct program p = {.context = THREAD};
     run(&p);
-    for (size_t i = 0; i < p.dropped_count + VARIABLES; i++) {
-        struct page *page = i < VARIABLES ? &p.pages[i] : &p.dropped[i - VARIABLES];
-        mesh_struct_free(mesh_struct(page_fields, page));
-    }
+    free_pages(&p);
     for (size_t i = 0; i < p.reply_count; i++)
         mesh_result_release(&p.replies[i]);
     assert_int_equal(mesh_release_all(), MESH_OK);

@@ -5,6 +5,7 @@
 
 #include "actor/runtime/message/message.h"
 #include "actor/runtime/modules.h"
+#include "actor/runtime/process/state_pins.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/worker.h"
@@ -191,13 +192,19 @@ static void result_release_at_home(struct worker *w, struct deferred *p)
 
 /* A program may still point into a result that it has released, and a long loop releases its results to bound its
  * memory. To serve both, a handler whose state or result is copied keeps its first results until it returns, and a task
- * keeps the strings and lists of its latest ones. Returns whether m must stay tracked. */
-static bool result_spare(struct coroutine *c, const struct message *m)
+ * keeps the strings and lists of its latest ones, including those that its blocking function releases. Returns
+ * whether m must stay tracked. */
+static bool result_spare(const struct message *m)
 {
+    struct coroutine *c = (struct coroutine *)state_pins_caller();
+    if (c == NULL || c->spare_releases == 0)
+        return false;
     if (c->self.actor == NULL) {
         leftovers_release(c->scratch->leftovers, m);
         return false;
     }
+    if (m->waiter != WAITER_COROUTINE || c != coroutine_here())
+        return false;
     c->spare_releases = m->reply.len + m->body.len <= RESULT_SPARED_BYTES ? (uint8_t)(c->spare_releases - 1) : 0;
     pointers_retire(c, payload_bytes(&m->reply));
     return true;
@@ -208,7 +215,7 @@ static bool result_spare(struct coroutine *c, const struct message *m)
  * only one that may change the non-atomic reference count. */
 static OFF_PATH void result_release_slow(struct worker *w, struct coroutine *c, struct message *m, bool was_seen)
 {
-    if (was_seen && c != NULL && c->spare_releases > 0 && m->waiter == WAITER_COROUTINE && result_spare(c, m))
+    if (was_seen && result_spare(m))
         return;
     const bool is_own = c != NULL && result_untrack(c, m), is_row = m->kind == MESSAGE_INFO;
     if (m->waiter == WAITER_THREAD && m->done_context != NULL) {

@@ -44,7 +44,6 @@ struct mesh_task {
     struct state_pin *pin;       /* keeps the spawner's state alive until the task ends; may be NULL */
     struct leftovers *leftovers; /* set before TASK_DONE, and taken by the awaiter; may be NULL */
     struct step_mark mark;       /* only the task accesses this after its spawn */
-    uint64_t spawner;            /* its scratch_serial; 0 for a service, or without a handle */
 };
 
 void task_drop(struct mesh_task *task)
@@ -99,8 +98,7 @@ static int task_spawn_as(struct runtime *rt, bool is_service, mesh_task_fn fn, v
         return MESH_ESTOPPING;
     if (!task_admit(rt, is_service))
         return limit_refuse(rt->limits, LIMIT_SUSPENDED, MESH_ESUSPENDED);
-    if (c == NULL)
-        leftovers_trim_thread();
+    scratch_check_leftovers(rt);
     struct mesh_task *t = must_calloc(1, sizeof *t);
     t->helper = is_of_store ? HELPER_STORE : is_service ? HELPER_SERVICE : HELPER_USER;
     t->is_counted = is_service;
@@ -108,7 +106,6 @@ static int task_spawn_as(struct runtime *rt, bool is_service, mesh_task_fn fn, v
     t->arg = arg;
     t->runtime = rt;
     t->trace = tracing_keep(tracing_here());
-    t->spawner = task != NULL && !is_service ? scratch_serial() : 0;
     atomic_init(&t->refs, task != NULL ? 2 : 1);
     if (task != NULL)
         *task = t;
@@ -379,7 +376,7 @@ int task_await(struct mesh_task *task, uint32_t timeout_ms, int *value)
     if (value != NULL)
         *value = task->value;
     if (task->leftovers != NULL)
-        scratch_inherit(task->leftovers, task->spawner);
+        scratch_inherit(task->leftovers);
     task->leftovers = NULL;
     task_drop(task);
     return MESH_OK;

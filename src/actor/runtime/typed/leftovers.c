@@ -8,7 +8,6 @@
 #include "actor/runtime/call/result.h"
 #include "actor/runtime/message/message.h"
 #include "base/containers/arena.h"
-#include "base/term/fields/pieces.h"
 #include "base/util/alloc.h"
 #include "base/util/container_of.h"
 #include "base/util/hash_table.h"
@@ -161,10 +160,10 @@ bool leftovers_contain(struct leftovers *l, const void *address)
     return false;
 }
 
-void leftovers_claim(struct leftovers *l, const struct pieces_choice *claim)
+void leftovers_claim(struct leftovers *l, struct leftovers *outer, pieces_is_local_fn *is_local, const void *context)
 {
     for (; l != NULL; l = l->next)
-        pieces_claim(&l->scope, claim);
+        pieces_claim(&l->scope, outer != NULL ? &outer->scope : NULL, is_local, context);
 }
 
 /* Releases the results that belong to rt, or all if it is NULL. The lock is held. */
@@ -195,7 +194,7 @@ void leftovers_free(struct leftovers *l, bool in_handler)
             (void)leftovers_end_loan(&l->lent);
         while (!list_is_empty(&l->released))
             (void)leftovers_end_loan(&l->released);
-        (in_handler ? pieces_free_all : pieces_abandon)(&l->scope);
+        pieces_end_scope(&l->scope, in_handler);
         arena_free(l->memory);
         free(l);
     }
@@ -227,11 +226,16 @@ static void leftovers_age_thread(void)
     leftovers_of_thread.newer_bytes = 0;
 }
 
+void leftovers_free_thread(void)
+{
+    leftovers_age_thread();
+    leftovers_age_thread();
+}
+
 static void leftovers_on_thread_exit(void *unused)
 {
     (void)unused;
-    leftovers_age_thread();
-    leftovers_age_thread();
+    leftovers_free_thread();
 }
 
 static void leftovers_create_key(void)
@@ -249,16 +253,11 @@ void leftovers_keep_on_thread(struct leftovers *l)
     leftovers_join(&leftovers_of_thread.newer, l);
 }
 
-void leftovers_trim_thread(void)
+bool leftovers_trim_thread(void)
 {
-    if (leftovers_of_thread.newer_bytes > LEFTOVERS_THREAD_BYTES)
-        leftovers_age_thread();
-}
-
-void leftovers_free_thread(void)
-{
-    leftovers_claim(leftovers_of_thread.older, &(struct pieces_choice){.elsewhere = true});
-    leftovers_claim(leftovers_of_thread.newer, &(struct pieces_choice){.elsewhere = true});
+    if (leftovers_of_thread.newer_bytes <= LEFTOVERS_THREAD_BYTES)
+        return false;
+    const bool has_older = leftovers_of_thread.older != NULL;
     leftovers_age_thread();
-    leftovers_age_thread();
+    return has_older;
 }

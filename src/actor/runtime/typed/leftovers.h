@@ -11,14 +11,11 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#include <mesh/bytes.h>
-
-#include "base/util/list.h"
+#include "base/term/fields/pieces.h"
 
 struct arena;
 struct leftovers;
 struct message;
-struct pieces_choice;
 struct runtime;
 
 /* Returns empty leftovers. The functions that add to them consume their argument. All abort without memory. */
@@ -43,8 +40,8 @@ void leftovers_join(struct leftovers **l, struct leftovers *other);
 size_t leftovers_measure(struct leftovers *l);
 bool leftovers_contain(struct leftovers *l, const void *address);
 
-/* Lets leftovers, which may be NULL, free also the claimed strings and lists of structs outside their tasks. */
-void leftovers_claim(struct leftovers *l, const struct pieces_choice *claim);
+/* Calls pieces_claim for the scopes of `l`, which are about to join `outer`. That may be NULL. */
+void leftovers_claim(struct leftovers *l, struct leftovers *outer, pieces_is_local_fn *is_local, const void *context);
 
 /* Frees leftovers, which may be NULL. Unless `in_handler`, strings and lists are only abandoned (pieces.h). */
 void leftovers_free(struct leftovers *l, bool in_handler);
@@ -52,9 +49,11 @@ void leftovers_free(struct leftovers *l, bool in_handler);
 /* Releases the results of a runtime in all leftovers. Call it before the runtime frees its messages. */
 void leftovers_forget_runtime(const struct runtime *rt);
 
-/* These give leftovers to the calling plain thread, free its older ones before it spawns a task, and free all. */
+/* These give leftovers to the calling plain thread, and free all that it has. */
 void leftovers_keep_on_thread(struct leftovers *l);
-void leftovers_trim_thread(void);
 void leftovers_free_thread(void);
+
+/* Frees the older leftovers of a plain thread that spawns a task. Returns whether there were any. */
+bool leftovers_trim_thread(void);
 
 #endif

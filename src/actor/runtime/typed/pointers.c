@@ -141,7 +141,7 @@ static bool pointers_check_copied(struct fields_visitor *v, const mesh_field *ro
     return check->dangling == NULL;
 }
 
-bool pointers_is_static(const void *address)
+static bool pointers_is_static(const void *address)
 {
     return dladdr(address, &(Dl_info){0}) != 0;
 }

@@ -13,7 +13,7 @@
 #include "base/containers/stack.h"
 #include "base/term/fields/memory.h"
 
-enum { SCRATCH_LARGE_BYTES = 64 << 20 }; /* a task that holds more is reported */
+enum { SCRATCH_LARGE_BYTES = 64 << 20 }; /* more is reported, in a task or in the structs that tasks have filled */
 
 struct scratch *scratch_of(struct coroutine *c)
 {
@@ -103,18 +103,9 @@ struct pieces_place scratch_place_of(const void *owner)
     scratch_note_growth(c);
     struct pieces_place place = {leftovers_scope(scratch_own_leftovers(c)), owner, owner,
                                  .is_local = scratch_is_on_stack(c, owner)};
-    if (!place.is_local && !pieces_find_root(&place))
-        place.is_static = pointers_is_static(owner);
+    if (!place.is_local && !pieces_find_root(&place)) /* the search of the arena comes last, since it may be long */
+        place.is_local = arena_contains(c->scratch->memory, owner);
     return place;
-}
-
-uint64_t scratch_serial(void)
-{
-    static _Atomic uint64_t latest; /* relaxed, since the numbers need only differ */
-    struct coroutine *c = (struct coroutine *)state_pins_caller();
-    if (c != NULL && scratch_of(c)->serial == 0)
-        c->scratch->serial = atomic_fetch_add_explicit(&latest, 1, memory_order_relaxed) + 1;
-    return c != NULL ? c->scratch->serial : 0;
 }
 
 struct leftovers *scratch_hand_over(struct coroutine *c)
@@ -130,18 +121,41 @@ struct leftovers *scratch_hand_over(struct coroutine *c)
     return l;
 }
 
-/* A struct from malloc is taken to end with the caller only if that has also spawned the task, as in a fan-out. */
-void scratch_inherit(struct leftovers *leftovers, uint64_t spawner)
+/* Whether an address lies in memory that ends, or is copied, when the code on the coroutine returns. */
+static bool scratch_is_local(const void *coroutine, const void *address)
+{
+    const struct coroutine *c = coroutine;
+    if (scratch_copies_state(c)) {
+        const void *block = typed_state_block(actor_module(c->self.actor), actor_module_state(c->self.actor));
+        if (fields_is_within(scratch_state(c), address) || fields_is_within(fields_block_bytes(block), address))
+            return true;
+    }
+    return scratch_is_on_stack(c, address) || arena_contains(c->scratch->memory, address);
+}
+
+void scratch_inherit(struct leftovers *leftovers)
 {
     struct coroutine *c = (struct coroutine *)state_pins_caller();
     if (c == NULL) {
         leftovers_keep_on_thread(leftovers);
         return;
     }
-    leftovers_claim(leftovers, &(struct pieces_choice){scratch_state(c), .in_state = scratch_copies_state(c),
-                                                       .elsewhere = spawner == scratch_serial()});
-    leftovers_join(&scratch_of(c)->leftovers, leftovers);
+    struct scratch *s = scratch_of(c);
+    leftovers_claim(leftovers, s->leftovers, scratch_is_local, c);
+    leftovers_join(&s->leftovers, leftovers);
     scratch_note_growth(c);
+}
+
+void scratch_check_leftovers(struct runtime *rt)
+{
+    static atomic_flag has_reported_thread = ATOMIC_FLAG_INIT, has_reported_structs = ATOMIC_FLAG_INIT;
+    if (state_pins_caller() == NULL && leftovers_trim_thread() && !atomic_flag_test_and_set(&has_reported_thread))
+        log_write(&rt->log, MESH_LOG_WARN, "thread loses the memory of earlier tasks",
+                  log_bytes("hint", mesh_str("copy what you need of their results, and call mesh_release_all()")));
+    const size_t size = pieces_measure_left();
+    if (size > SCRATCH_LARGE_BYTES && !atomic_flag_test_and_set(&has_reported_structs))
+        log_write(&rt->log, MESH_LOG_WARN, "tasks have left much memory to structs", log_number("bytes", (int64_t)size),
+                  log_bytes("hint", mesh_str("call mesh_struct_free before you free a struct that a task has filled")));
 }
 
 int scratch_release_all(void)
@@ -153,15 +167,11 @@ int scratch_release_all(void)
         leftovers_free_thread();
         return MESH_OK;
     }
-    const uint64_t serial = c->scratch != NULL ? c->scratch->serial : 0;
-    if (c->scratch != NULL)
-        leftovers_claim(c->scratch->leftovers, &(struct pieces_choice){.elsewhere = true});
     struct worker *w = user_end(c);
     c->spare_releases = 0;
     result_release_tracked(w, c);
     user_begin(w);
-    if (serial != 0)
-        scratch_of(c)->serial = serial;
+    scratch_check_leftovers(c->self.runtime);
     return MESH_OK;
 }
 

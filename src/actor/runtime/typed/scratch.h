@@ -15,6 +15,7 @@ struct arena;
 struct coroutine;
 struct leftovers;
 struct pointers_view;
+struct runtime;
 
 struct scratch {
     struct arena *memory;     /* the arena, which also holds this struct */
@@ -25,7 +26,6 @@ struct scratch {
 
     struct leftovers *leftovers; /* of the awaited tasks, or NULL. In a task, the first has its own pieces */
     size_t uses, uses_at_check;  /* in a task: how often it has grown, and when its size is checked next */
-    uint64_t serial;             /* 0 until scratch_serial is called */
 
     struct scanned_rows rows;
 
@@ -52,12 +52,11 @@ void scratch_lend(struct coroutine *c, const mesh_result *reply, struct arena *m
 /* Takes the scratch and the results of the task on c, or returns NULL if it has neither. Call it inside the runtime. */
 struct leftovers *scratch_hand_over(struct coroutine *c);
 
-/* Returns a number that no other run of a callback or task has, or 0 on a plain thread. */
-uint64_t scratch_serial(void);
+/* Gives the leftovers of an awaited task to the calling handler, task or plain thread. */
+void scratch_inherit(struct leftovers *leftovers);
 
-/* Gives the leftovers of an awaited task to the calling handler, task or plain thread. spawner: the scratch_serial of
- * the code that has spawned the task. */
-void scratch_inherit(struct leftovers *leftovers, uint64_t spawner);
+/* Bounds or reports the memory that tasks have left. A plain thread calls it only to spawn a task. */
+void scratch_check_leftovers(struct runtime *rt);
 
 /* Implements mesh_release_all, in user code on any thread. */
 int scratch_release_all(void);

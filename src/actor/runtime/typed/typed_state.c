@@ -31,8 +31,8 @@ static void typed_state_release(mesh_process *self, void *state)
     relations_drop_unknown_fields(self->actor->relations);
 }
 
-/* Returns the block that holds a state's copied values, or NULL. Its address is stored right after the state. */
-static const void *typed_state_block(const struct module *module, void *state)
+/* The block's address is stored right after the state. */
+const void *typed_state_block(const struct module *module, void *state)
 {
     return (module->pointers & FIELDS_KEPT) != 0 ? *(void **)fields_tail(module->declared.fields, state) : NULL;
 }

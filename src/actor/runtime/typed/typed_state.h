@@ -10,6 +10,7 @@
 #include <mesh/module.h>
 
 struct coroutine;
+struct module;
 
 /* Validates the field table, if any, and the typed methods of a module. Fails with
  * MESH_EINVAL, and the reason in why, which may be NULL. */
@@ -17,6 +18,9 @@ int typed_state_check(const mesh_module *module, mesh_reason *why);
 
 /* Installs the wrappers and the size of the state, if the module has a table. */
 void typed_state_wrap(mesh_module *ops);
+
+/* Returns the block that holds a state's copied values, or NULL. */
+const void *typed_state_block(const struct module *module, void *state);
 
 /* Call these around a callback that may change the state. typed_state_end copies what the state points to (memory.h),
  * and returns the callback's result rc, or an error that fails its message. dead: from pointers_dead_stack. */
@@ -60,9 +64,6 @@ int pointers_check_state(struct coroutine *c, const mesh_field *fields, void *st
 /* Whether an address is in memory that ends with the running callback, or with the state's block. The state must have
  * unsaved strings or lists, or else the node must check its handlers. */
 bool pointers_is_temporary(const void *address);
-
-/* Whether an address is that of a static variable or a literal. Any thread. */
-bool pointers_is_static(const void *address);
 
 /* Reports hazardous pointers in a state, before a snapshot. */
 void pointers_check_owned(const struct coroutine *c, const mesh_field *fields, const void *state, bool checks_strings);

@@ -2,6 +2,7 @@
 #include "base/term/fields/pieces.h"
 
 #include <assert.h>
+#include <stdatomic.h>
 #include <stdint.h>
 #include <stdlib.h>
 
@@ -27,7 +28,7 @@ struct piece {
     struct {
         uint64_t hash, serial; /* the piece from which a copy of a list has taken its elements; serial 0: none */
     } source;
-    bool is_local, is_static, is_abandoned;
+    bool is_local, is_left, is_abandoned;
     uint8_t copies; /* how many lists have it as their source, counted up to 2 */
 };
 
@@ -37,6 +38,7 @@ static struct {
     uint64_t serial;
     struct list abandoned; /* oldest first */
     size_t abandoned_bytes;
+    _Atomic size_t left_bytes; /* relaxed, since it is read without the lock only for a warning */
 } pieces_all = {.abandoned = {&pieces_all.abandoned, &pieces_all.abandoned}};
 
 /* ---- With the lock held ---- */
@@ -56,14 +58,12 @@ static size_t pieces_cost(const struct piece *piece)
     return sizeof *piece + piece->size;
 }
 
-static bool pieces_is_within(mesh_bytes range, uintptr_t complement)
-{
-    return ~complement - (uintptr_t)range.data < range.len;
-}
-
 /* Moves a piece to the end of a list, or out of any if that is NULL. */
 static void pieces_relink(struct piece *piece, struct list *list)
 {
+    if (piece->is_left)
+        atomic_fetch_sub_explicit(&pieces_all.left_bytes, pieces_cost(piece), memory_order_relaxed);
+    piece->is_left = false;
     pieces_all.abandoned_bytes -= piece->is_abandoned ? pieces_cost(piece) : 0;
     piece->is_abandoned = list == &pieces_all.abandoned;
     pieces_all.abandoned_bytes += piece->is_abandoned ? pieces_cost(piece) : 0;
@@ -123,8 +123,7 @@ void *pieces_allocate(size_t size, struct pieces_place place)
                             .size = size,
                             .owner = ~(uintptr_t)place.owner,
                             .root = ~(uintptr_t)place.root,
-                            .is_local = place.is_local,
-                            .is_static = place.is_static};
+                            .is_local = place.is_local};
     spin_lock(&pieces_all.lock);
     piece->serial = ++pieces_all.serial;
     hash_table_must_add(&pieces_all.table, &piece->hashed);
@@ -168,25 +167,11 @@ struct piece *pieces_take(const void *address)
 
 /* ---- Scopes ---- */
 
-void pieces_claim(struct list *scope, const struct pieces_choice *claim)
-{
-    spin_lock(&pieces_all.lock);
-    for (struct list *next, *at = scope->next; at != scope; at = next) {
-        struct piece *piece = container_of(at, struct piece, link);
-        next = at->next;
-        piece->is_local |=
-            pieces_is_within(claim->state, piece->root) ? claim->in_state : claim->elsewhere && !piece->is_static;
-        if (!piece->is_local)
-            pieces_relink(piece, NULL);
-    }
-    spin_unlock(&pieces_all.lock);
-}
-
 bool pieces_give_to(struct list *scope, const void *address, mesh_bytes owners)
 {
     spin_lock(&pieces_all.lock);
     struct piece *piece = pieces_find(hash_table_hash_address(address));
-    const bool is_given = piece != NULL && pieces_is_within(owners, piece->owner);
+    const bool is_given = piece != NULL && ~piece->owner - (uintptr_t)owners.data < owners.len;
     if (is_given) {
         piece->is_local = true;
         pieces_relink(piece, scope);
@@ -215,17 +200,45 @@ static const struct piece *pieces_search(struct list *scope, const void *address
     return NULL;
 }
 
-bool pieces_find_root(struct pieces_place *place)
+/* pieces_find_root, with the lock held. */
+static bool pieces_take_root(struct pieces_place *place)
 {
-    spin_lock(&pieces_all.lock);
-    const struct piece *outer = pieces_search(place->scope, place->owner, PIECES_RECENT);
+    const struct piece *outer = place->scope != NULL ? pieces_search(place->scope, place->root, PIECES_RECENT) : NULL;
     if (outer != NULL) {
         place->root = (const void *)~outer->root;
         place->is_local = outer->is_local;
-        place->is_static = outer->is_static;
+    }
+    return outer != NULL;
+}
+
+bool pieces_find_root(struct pieces_place *place)
+{
+    spin_lock(&pieces_all.lock);
+    const bool is_found = pieces_take_root(place);
+    spin_unlock(&pieces_all.lock);
+    return is_found;
+}
+
+/* The pieces of one struct usually follow each other, so the place of the previous root is remembered. */
+void pieces_claim(struct list *scope, struct list *outer, pieces_is_local_fn *is_local, const void *context)
+{
+    struct pieces_place place = {0};
+    assert(scope != outer);
+    spin_lock(&pieces_all.lock);
+    for (struct list *at = scope->next; at != scope; at = at->next) {
+        struct piece *piece = container_of(at, struct piece, link);
+        const void *root = (const void *)~piece->root;
+        if (piece->is_local)
+            continue;
+        if (root != place.owner) {
+            place = (struct pieces_place){outer, root, root, is_local(context, root)};
+            if (!place.is_local)
+                (void)pieces_take_root(&place);
+        }
+        piece->root = ~(uintptr_t)place.root;
+        piece->is_local = place.is_local;
     }
     spin_unlock(&pieces_all.lock);
-    return outer != NULL;
 }
 
 bool pieces_is_in(struct list *scope, const void *address)
@@ -246,26 +259,29 @@ size_t pieces_measure(struct list *scope)
     return size;
 }
 
-void pieces_free_all(struct list *scope)
+void pieces_end_scope(struct list *scope, bool at_once)
 {
     struct piece *chain = NULL;
     spin_lock(&pieces_all.lock);
     for (struct piece *piece; (piece = pieces_first(scope)) != NULL;) {
+        if (!piece->is_local) {
+            pieces_relink(piece, NULL);
+            piece->is_left = true;
+            atomic_fetch_add_explicit(&pieces_all.left_bytes, pieces_cost(piece), memory_order_relaxed);
+            continue;
+        }
         piece->source.serial = 0; /* the source is in this scope, or is not the scope's to free */
-        chain = pieces_collect(piece, chain);
+        if (at_once)
+            chain = pieces_collect(piece, chain);
+        else
+            pieces_relink(piece, &pieces_all.abandoned);
     }
+    chain = pieces_collect_expired(chain);
     spin_unlock(&pieces_all.lock);
     pieces_free(chain);
 }
 
-void pieces_abandon(struct list *scope)
+size_t pieces_measure_left(void)
 {
-    spin_lock(&pieces_all.lock);
-    for (struct piece *piece; (piece = pieces_first(scope)) != NULL;) {
-        piece->source.serial = piece->is_local ? 0 : piece->source.serial;
-        pieces_relink(piece, piece->is_local ? &pieces_all.abandoned : NULL);
-    }
-    struct piece *expired = pieces_collect_expired(NULL);
-    spin_unlock(&pieces_all.lock);
-    pieces_free(expired);
+    return atomic_load_explicit(&pieces_all.left_bytes, memory_order_relaxed);
 }

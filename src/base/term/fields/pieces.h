@@ -1,6 +1,7 @@
 /* The strings and lists that the library allocates one by one, outside a handler. Such a *piece* belongs to the struct
  * that points to it, and mesh_struct_free frees it. A piece that a task has made is also in that task's *scope*, so
- * that it can end with the task, or with the handler that awaits it.
+ * that it can end with the task, or with the handler that awaits it. It does so only if its struct is known to end then
+ * too. Nobody can tell when a struct from malloc ends, so the scope *leaves* the piece to such a struct.
  *
  * A table has all pieces, because a member may also point elsewhere, such as to a literal. Any thread may call these
  * functions. They abort without memory. */
@@ -22,14 +23,10 @@ struct pieces_place {
     const void *owner;  /* the struct */
     const void *root;   /* the owner, or the outermost struct whose lists contain it */
     bool is_local;      /* the root ends with the scope */
-    bool is_static;     /* the root is a static variable */
 };
 
-/* Says which pieces end with a scope, by where their roots lie. Those of a static root never do. */
-struct pieces_choice {
-    mesh_bytes state; /* may be empty */
-    bool in_state, elsewhere;
-};
+/* Says whether an address lies in memory that ends with a scope, other than a piece. It must take no lock. */
+typedef bool pieces_is_local_fn(const void *context, const void *address);
 
 void *pieces_allocate(size_t size, struct pieces_place place);
 
@@ -46,11 +43,12 @@ void pieces_free(struct piece *piece);
  * piece, or if its owner is outside `owners`: a stale pointer may meet the piece of another struct. */
 bool pieces_give_to(struct list *scope, const void *address, mesh_bytes owners);
 
-/* Makes the claimed pieces of a scope end with it. The others leave it, unless they end with it already. */
-void pieces_claim(struct list *scope, const struct pieces_choice *claim);
+/* Marks the pieces of a scope whose roots end with the code that takes the scope over. outer: that code's scope, or
+ * NULL. */
+void pieces_claim(struct list *scope, struct list *outer, pieces_is_local_fn *is_local, const void *context);
 
-/* If the owner of a place lies in one of the pieces of its scope that were last made or found, gives it the root of
- * that piece and returns true. */
+/* If the root of a place lies in one of the pieces of its scope that were last made or found, gives the place the root
+ * of that piece and returns true. */
 bool pieces_find_root(struct pieces_place *place);
 
 /* Whether an address lies in a piece of a scope. It takes linear time. */
@@ -59,10 +57,12 @@ bool pieces_is_in(struct list *scope, const void *address);
 /* Returns the size of a scope's pieces in bytes. */
 size_t pieces_measure(struct list *scope);
 
-/* Both empty a scope. pieces_free_all frees its pieces. pieces_abandon leaves them to the structs that outlive the
- * scope, and abandons the others. An *abandoned* piece is probably unused, but the program may have passed a copy of
- * its struct on. It is freed once another MiB has been abandoned, unless mesh_struct_free comes first. */
-void pieces_free_all(struct list *scope);
-void pieces_abandon(struct list *scope);
+/* Empties a scope. Its local pieces are freed if `at_once`, and otherwise abandoned. An *abandoned* piece is probably
+ * unused, but the program may have passed a copy of its struct on. It is freed once another MiB has been abandoned,
+ * unless mesh_struct_free comes first. */
+void pieces_end_scope(struct list *scope, bool at_once);
+
+/* Returns the size in bytes of the pieces that scopes have left, and that still exist. It takes no lock. */
+size_t pieces_measure_left(void);
 
 #endif

@@ -14,6 +14,7 @@
 enum { KIB = 1024, MIB = KIB * KIB };
 
 MESH_LIST(numbers, int64_t);
+MESH_LIST(matrix, struct numbers);
 MESH_LIST(keys, mesh_bytes);
 
 struct range {
@@ -28,14 +29,15 @@ struct depot {
     const char *own, *names[2];
     mesh_term term;
     struct numbers numbers;
+    struct matrix matrix;
 };
 MESH_FIELDS(depot, (struct range, range), label, (MESH_UNSAVED, own), (MESH_UNSAVED, names), (MESH_UNSAVED, term),
-            (MESH_UNSAVED, numbers));
+            (MESH_UNSAVED, numbers), (MESH_UNSAVED, matrix));
 MESH_METHODS(depot, "Depot", (const char *, text, (int), const), (void, cache, (const char *, mesh_term)),
              (const char *, cached, (void)), (void, allocate, (const char *)), (void, fill, (mesh_process *, int, int)),
              (struct keys, scan, (mesh_process *, bool)), (void, pick, (mesh_process *, int, int)),
              (mesh_bytes, label, (void)), (mesh_bytes, relabel, (mesh_process *)), (int, release_all, (void)),
-             (struct range, swap, (mesh_process *, double, float)));
+             (void, refill, (void)), (struct range, swap, (mesh_process *, double, float)));
 
 static const mesh_request ada = {.capability = "c", .id = {"ada", 3}}, bob = {.capability = "c", .id = {"bob", 3}};
 static mesh_node *node;
@@ -216,7 +218,7 @@ TEST(a_handler_keeps_the_first_results_that_it_releases)
 
 /* ---- Tasks and threads that run for long ---- */
 
-enum round { RELEASES_ALL, RELEASES_REPLY, RELEASES_BATCH, FREES_STRUCT, FANS_OUT, SPAWNS, KEEPS_ALL };
+enum round { RELEASES_ALL, RELEASES_REPLY, RELEASES_BATCH, BLOCKS, FREES_STRUCT, FANS_OUT, SPAWNS, KEEPS_ALL };
 enum { ROUND_BYTES = 256 * KIB };
 
 static size_t heap_bytes(void)
@@ -232,16 +234,48 @@ static int push_many(mesh_node *here, void *numbers)
     return MESH_OK;
 }
 
-/* The list is in memory from malloc, but ends with the task that has spawned and awaited its builder. */
-static int fan_out(mesh_node *here)
+static int in_task(mesh_task_fn fn, void *arg)
 {
-    struct numbers *numbers = calloc(1, sizeof *numbers);
     mesh_task *task;
-    assert_int_equal(mesh_spawn(here, push_many, numbers, &task), MESH_OK);
-    assert_int_equal(mesh_release_all(), MESH_OK);
-    assert_int_equal(mesh_await(task, MESH_NEVER, NULL), MESH_OK);
-    free(numbers);
+    int value;
+    assert_int_equal(mesh_spawn(node, fn, arg, &task), MESH_OK);
+    assert_int_equal(mesh_await(task, MESH_NEVER, &value), MESH_OK);
+    return value;
+}
+
+static int delegate(mesh_node *here, void *numbers)
+{
+    (void)here;
+    return in_task(push_many, numbers);
+}
+
+static int ask_text(mesh_node *here, void *text)
+{
+    return mesh_invoke(here, &ada, NULL, depot_text, ROUND_BYTES, (const char **)text);
+}
+
+/* All that the tasks build ends with the caller: for a local variable, for an element of a local list, and a result. */
+static int fan_out(void)
+{
+    struct numbers numbers = {0};
+    struct matrix matrix = {0};
+    const char **text = calloc(1, sizeof *text);
+    mesh_push(&matrix, numbers);
+    assert_int_equal(in_task(delegate, &numbers), MESH_OK);
+    assert_int_equal(in_task(delegate, &matrix.items[0]), MESH_OK);
+    assert_int_equal(in_task(ask_text, text), MESH_OK);
+    free(text);
     return MESH_OK;
+}
+
+static void ask_and_release(void *unused)
+{
+    mesh_result reply;
+    const char *text;
+    (void)unused;
+    assert_int_equal(mesh_invoke(node, &ada, &reply, depot_text, ROUND_BYTES, &text), MESH_OK);
+    mesh_result_release(&reply);
+    assert_int_equal(text[0], '0');
 }
 
 static int release_batch(mesh_node *here)
@@ -265,8 +299,12 @@ static int play_one(mesh_node *here, void *arg)
     const char *text;
     if (round == SPAWNS)
         return mesh_spawn(here, play_one, &(enum round){KEEPS_ALL}, &task) || mesh_await(task, MESH_NEVER, NULL);
-    if (round == FANS_OUT || round == RELEASES_BATCH)
-        return round == FANS_OUT ? fan_out(here) : release_batch(here);
+    if (round == FANS_OUT)
+        return fan_out() || mesh_release_all();
+    if (round == RELEASES_BATCH)
+        return release_batch(here);
+    if (round == BLOCKS)
+        return mesh_blocking(here, ask_and_release, NULL);
     if (round == FREES_STRUCT) {
         (void)push_many(here, &copy.numbers);
         struct numbers moved = copy.numbers;
@@ -292,22 +330,66 @@ static int play(mesh_node *here, void *round)
     return heap_bytes() > before ? (int)((heap_bytes() - before) / MIB) : 0;
 }
 
-static int in_task(mesh_task_fn fn, void *arg)
-{
-    mesh_task *task;
-    int value;
-    assert_int_equal(mesh_spawn(node, fn, arg, &task), MESH_OK);
-    assert_int_equal(mesh_await(task, MESH_NEVER, &value), MESH_OK);
-    return value;
-}
-
 TEST(a_loop_can_bound_its_memory)
 {
-    for (enum round round = RELEASES_ALL; round <= FANS_OUT; round++)
+    for (enum round round = RELEASES_ALL; round <= FANS_OUT; round++) {
         assert_in_range(in_task(play, &round), 0, 6);
+        assert_int_equal(mesh_release_all(), MESH_OK);
+    }
     assert_in_range(play(node, &(enum round){FREES_STRUCT}), 0, 6);
-    assert_in_range(play(node, &(enum round){SPAWNS}), 0, 6);
     assert_int_equal(logged_count("WARN*"), 0);
+}
+
+/* The lists lie in the handler's memory, and from the second call on also in that of the state. */
+int depot_refill(struct depot *d)
+{
+    struct matrix local = {0};
+    mesh_push(&local, (struct numbers){0});
+    if (d->matrix.count == 0)
+        mesh_push(&d->matrix, (struct numbers){0});
+    d->matrix.items[0].count = 0;
+    return in_task(push_many, &local.items[0]) || in_task(push_many, &d->matrix.items[0]);
+}
+
+TEST(a_handler_frees_what_its_tasks_push_into_the_elements_of_its_lists)
+{
+    const size_t before = heap_bytes();
+    for (int i = 0; i < 100; i++)
+        assert_depot(":refill", ":ok");
+    assert_true(heap_bytes() <= before + (size_t)4 * MIB);
+}
+
+TEST(a_thread_that_spawns_in_a_loop_is_told_once_that_earlier_memory_ends)
+{
+    assert_in_range(play(node, &(enum round){SPAWNS}), 0, 6);
+    assert_logged("WARN thread loses the memory of earlier tasks*mesh_release_all*");
+    assert_int_equal(logged_count("WARN*"), 0);
+}
+
+static int push_mib(mesh_node *here, void *blocks)
+{
+    (void)here;
+    (void)mesh_list_append(blocks, MIB / 4); /* a new list has room for four elements */
+    return MESH_OK;
+}
+
+TEST(structs_that_nobody_frees_are_reported)
+{
+    enum { LISTS = 70 };
+    struct numbers *lists = calloc(LISTS, sizeof *lists);
+    for (int round = 0; round < 2; round++) {
+        assert_int_equal(logged_count("WARN*"), 0);
+        for (int i = 0; i < LISTS; i++) {
+            assert_int_equal(in_task(push_mib, &lists[i]) || mesh_release_all(), MESH_OK);
+            if (round == 0)
+                mesh_struct_free(mesh_struct(numbers_fields, &lists[i]));
+        }
+    }
+    assert_logged("WARN tasks have left much memory to structs*mesh_struct_free*");
+    assert_int_equal(logged_count("WARN*"), 0);
+    for (int i = 0; i < LISTS; i++)
+        mesh_struct_free(mesh_struct(numbers_fields, &lists[i]));
+    free(lists);
 }
 
 TEST(a_task_that_keeps_everything_is_reported)
@@ -346,14 +428,14 @@ struct job {
     mesh_task *task;
     struct numbers numbers;
 };
-MESH_LIST(matrix, struct numbers);
 static struct matrix loaded;
 
 static int load(mesh_node *here, void *unused)
 {
+    (void)here;
     (void)unused;
     mesh_push(&loaded, (struct numbers){0});
-    return push_to(here, &loaded.items[0]);
+    return MESH_OK;
 }
 
 static int jobs_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
@@ -361,11 +443,13 @@ static int jobs_call(mesh_process *self, void *state, mesh_from from, mesh_term 
     struct job **job = state;
     (void)self;
     if (mesh_match(message, ":load") == MESH_OK)
-        assert_int_equal(in_task(load, NULL), MESH_OK);
+        assert_int_equal(in_task(load, NULL) || in_task(push_to, &loaded.items[0]), MESH_OK);
     else if (*job != NULL)
         assert_int_equal(mesh_await((*job)->task, MESH_NEVER, NULL), MESH_OK);
     else if ((*job = calloc(1, sizeof **job)) != NULL)
         assert_int_equal(mesh_spawn(node, push_to, &(*job)->numbers, &(*job)->task), MESH_OK);
+    if (mesh_match(message, ":run") == MESH_OK)
+        assert_int_equal(mesh_await((*job)->task, MESH_NEVER, NULL), MESH_OK);
     return mesh_replyf(from, "~u", (uint64_t)(uintptr_t)*job);
 }
 
@@ -397,13 +481,29 @@ TEST(a_static_struct_keeps_the_lists_of_an_awaited_task)
     mesh_struct_free(mesh_struct(matrix_fields, &loaded));
 }
 
-TEST(a_struct_keeps_the_list_of_a_task_that_a_later_handler_awaits)
+static void finish_job(const char *message)
 {
-    (void)ask_jobs(":start");
-    struct job *job = (struct job *)(uintptr_t)strtoull(ask_jobs(":finish"), NULL, 10);
+    struct job *job = (struct job *)(uintptr_t)strtoull(ask_jobs(message), NULL, 10);
     assert_pushed(&job->numbers);
     mesh_struct_free(mesh_struct(numbers_fields, &job->numbers));
     free(job);
+}
+
+TEST(a_struct_keeps_the_list_of_a_task_that_a_later_handler_awaits)
+{
+    (void)ask_jobs(":start");
+    finish_job(":finish");
+}
+
+TEST(a_struct_keeps_the_list_of_a_task_that_its_spawner_awaits)
+{
+    finish_job(":run");
+}
+
+static int delegate_push(mesh_node *here, void *numbers)
+{
+    (void)here;
+    return in_task(push_to, numbers);
 }
 
 static int tally_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
@@ -412,7 +512,7 @@ static int tally_call(mesh_process *self, void *state, mesh_from from, mesh_term
     int64_t sum = 0;
     (void)self;
     (void)message;
-    assert_int_equal(in_task(push_to, state), MESH_OK);
+    assert_int_equal(in_task(numbers->count == 0 ? delegate_push : push_to, state), MESH_OK);
     for (size_t i = 0; i < numbers->count; i++)
         sum += numbers->items[i];
     return mesh_replyf(from, "~i", sum);
