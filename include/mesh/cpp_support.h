@@ -71,6 +71,11 @@ MESH_API int mesh_cpp_keep_fields(const mesh_reader *at, const mesh_cpp_layout *
 MESH_API int mesh_cpp_put_fields(mesh_buf *buf, const mesh_cpp_layout *of, const void *object,
                                  const mesh_cpp_rest *rest);
 
+/* Handles the error of `field` in the map at offset `header`, whose fields go on until `end`. Removes the field and
+ * returns MESH_OK if a state would otherwise be lost, and else returns the error. */
+MESH_API int mesh_cpp_omit_field(mesh_buf *buf, size_t header, const mesh_cpp_field *field, const mesh_cpp_field *end,
+                                 int error);
+
 /* ---- Values of Elixir. MESH_ENOMATCH describes the problem in `why`, unless the term is of another kind ---- */
 
 /* Advances to the key of the next element of a keyword list. */

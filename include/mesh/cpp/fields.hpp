@@ -82,12 +82,17 @@ struct struct_access {
             const mesh_cpp_rest kept = {unknown->map_.view(), unknown->absent_.view()};
             return mesh_cpp_put_fields(buf, &of, object, &kept);
         }
-        int error = wire::put_map(buf, static_cast<std::uint32_t>(of.count));
-        for (const mesh_cpp_field *f = of.fields; error == MESH_OK && f != of.fields + of.count; f++) {
-            error = put_name(buf, {f->name, f->name_len});
+        const std::size_t header = buf->len;
+        if (const int error = wire::put_map(buf, static_cast<std::uint32_t>(of.count)))
+            return error;
+        for (const mesh_cpp_field *f = of.fields, *const end = f + of.count; f != end; f++) {
+            int error = put_name(buf, {f->name, f->name_len});
             error = error != MESH_OK ? error : f->put(buf, object);
+            if (__builtin_expect(error != MESH_OK, 0))
+                if (const int failure = mesh_cpp_omit_field(buf, header, f, end, error))
+                    return failure;
         }
-        return error;
+        return MESH_OK;
     }
 
     // Reads a map or a keyword list into an object. Its unknown fields replace *unknown, if that is not null.

@@ -26,6 +26,7 @@
 #include "actor/runtime/process/relations.h"
 #include "actor/runtime/routing/shard_table.h"
 #include "actor/runtime/runtime.h"
+#include "actor/runtime/typed/salvage.h"
 #include "actor/runtime/typed/scratch.h"
 #include "actor/runtime/typed/typed_state.h"
 #include "actor/state/merge.h"
@@ -276,7 +277,8 @@ static const struct fields_host durable_fields_host = {.is_in_row = tables_is_in
                                                        .warn = typed_state_warn,
                                                        .memory = scratch_memory_for,
                                                        .place = scratch_place_of,
-                                                       .is_temporary = pointers_is_temporary};
+                                                       .is_temporary = pointers_is_temporary,
+                                                       .salvages = salvage_is_running};
 
 void durable_init(struct durable *durable, struct runtime *rt, const mesh_store *store)
 {

@@ -75,6 +75,7 @@ mesh_sources(
     typed/leftovers.c
     typed/methods.c
     typed/pointers.c
+    typed/salvage.c
     typed/scanned_rows.c
     typed/scratch.c
     typed/typed_state.c

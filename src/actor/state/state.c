@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "actor/runtime/actor_module.h"
 #include "actor/runtime/call/ticket.h"
 #include "actor/runtime/metrics/stats.h"
 #include "actor/runtime/process/callback.h"
@@ -17,11 +16,10 @@
 #include "actor/runtime/routing/route.h"
 #include "actor/runtime/routing/shard_table.h"
 #include "actor/runtime/runtime.h"
+#include "actor/runtime/typed/salvage.h"
 #include "actor/state/merge.h"
 #include "actor/state/stored/awake_beacon.h"
 #include "actor/state/stored/store_adapter.h"
-#include "base/term/fields/fields.h"
-#include "base/term/fields/method.h"
 #include "base/term/local_buf.h"
 #include "base/term/snapshot.h"
 #include "base/util/clock.h"
@@ -301,30 +299,22 @@ static bool state_has_snapshots(const struct actor *a)
     return a->class->state_ops->put != NULL && a->class->module->ops.snapshot != NULL;
 }
 
-/* Cuts the unterminated strings of a typed actor, which strncpy leaves, and returns whether there were any. */
-static bool state_end_strings(struct actor *a)
-{
-    const mesh_module *module = &actor_module(a)->declared;
-    return module_is_typed_c(module) && module->fields != NULL &&
-           fields_end_strings(module->fields, actor_module_state(a));
-}
-
-/* Takes a valid snapshot, or logs why it cannot. An activation's last snapshot may exceed max_state, or lose the last
- * byte of a string, since the state is in memory already and has no other copy. */
+/* Takes a valid snapshot, or logs why it cannot. An activation's last snapshot may exceed max_state, or lose its
+ * invalid fields, since the state is in memory already and has no other copy. */
 static bool state_take(struct coroutine *c, struct actor *a, bool is_last, mesh_buf *out, struct saved_state *state)
 {
     struct runtime *rt = c->self.runtime;
     const uint32_t limit = is_last ? MESH_SNAPSHOT_MAX_BYTES : rt->options.max_state;
     int rc = callback_snapshot(c, out);
-    if (rc != MESH_OK && is_last && state_end_strings(a))
-        rc = callback_snapshot(c, out);
-    if (rc == MESH_OK && !state_check_size(rt, a, out->len) && out->len > limit) {
+    if (rc == MESH_OK)
+        rc = state_check_snapshot(rt, out);
+    if (rc != MESH_OK && is_last)
+        rc = salvage_snapshot(c, rc, out);
+    if ((rc == MESH_OK || rc == MESH_ETOOBIG) && !state_check_size(rt, a, out->len) && out->len > limit) {
         uint8_t space[MESSAGE_INLINE];
         state_report_reason(c, a, "cannot save snapshot", state_size_reason(out->len, limit, space));
         return false;
     }
-    if (rc == MESH_OK)
-        rc = state_check_snapshot(rt, out);
     if (rc != MESH_OK) {
         state_report_failure(c, a, "cannot save snapshot", rc);
         return false;

@@ -237,6 +237,8 @@ int mesh_cpp_put_fields(mesh_buf *buf, const mesh_cpp_layout *of, const void *ob
         mesh_term default_value;
         const bool was_absent = items_find(rest->absent, of->fields[i].name, &default_value);
         map.rc = cpp_map_put(&map, &of->fields[i], object, was_absent ? default_value : (mesh_term){0});
+        if (map.rc != MESH_OK)
+            map.rc = fields_omit(buf, map.header_at, map.pairs, map.rc);
     }
     mesh_reader r = mesh_reader_of(rest->unknown);
     uint32_t pairs = 0;
@@ -247,6 +249,15 @@ int mesh_cpp_put_fields(mesh_buf *buf, const mesh_cpp_layout *of, const void *ob
         cpp_map_copy(&map, &pair);
     }
     return cpp_map_end(&map);
+}
+
+int mesh_cpp_omit_field(mesh_buf *buf, size_t header, const mesh_cpp_field *field, const mesh_cpp_field *end, int error)
+{
+    const uint32_t pairs = load_be32(buf->data + header + 1);
+    const int rc = fields_omit(buf, header, pairs - (uint32_t)(end - field), error);
+    if (rc == MESH_OK)
+        store_be32(buf->data + header + 1, pairs - 1);
+    return rc;
 }
 
 /* ---- Values of Elixir ---- */

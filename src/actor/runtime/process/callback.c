@@ -83,15 +83,11 @@ OFF_PATH int callback_drop_call(const struct coroutine *c, mesh_from from)
 int callback_snapshot(struct coroutine *c, mesh_buf *out)
 {
     const struct module *module = c->self.actor->class->module;
-    const uint8_t outer = c->self.callback;
     if (atomic_load_explicit(&module->skips_snapshot, memory_order_relaxed))
         return MESH_ECRASHED;
-    c->must_not_suspend = true;
-    callback_enter(c->worker, c, IN_SNAPSHOT);
+    const uint8_t outer = callback_enter_snapshot(c);
     const int rc = module->ops.snapshot(&c->self, actor_state(c->self.actor), out);
-    (void)user_end(c);
-    c->self.callback = outer;
-    c->must_not_suspend = false;
+    callback_leave_snapshot(c, outer);
     return rc;
 }
 

@@ -38,6 +38,23 @@ static ON_PATH void callback_enter(struct worker *w, struct coroutine *c, enum c
     user_begin(w);
 }
 
+/* These enclose user code that runs under the rules of `snapshot`: it can neither suspend nor stop the process. The
+ * first returns the callback that it interrupts, which the second takes. */
+static inline uint8_t callback_enter_snapshot(struct coroutine *c)
+{
+    const uint8_t outer = c->self.callback;
+    c->must_not_suspend = true;
+    callback_enter(c->worker, c, IN_SNAPSHOT);
+    return outer;
+}
+
+static inline void callback_leave_snapshot(struct coroutine *c, uint8_t outer)
+{
+    (void)user_end(c);
+    c->self.callback = outer;
+    c->must_not_suspend = false;
+}
+
 /* Cancels what a callback has requested, such as a stop or a checkpoint, because its work is discarded. */
 static inline void callback_withdraw_requests(struct coroutine *c)
 {

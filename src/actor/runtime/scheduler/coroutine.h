@@ -134,6 +134,7 @@ struct coroutine {
     uint8_t probes_sent;          /* the deadlock probes started during this wait; valid once `armed` */
     bool must_not_suspend;        /* the snapshot callback or an asynchronous call's callback is running */
     bool follows_step;            /* the running task has a struct step_mark. call_admit tests both fields at once */
+    bool salvages;                /* the running snapshot omits the fields that it cannot write: salvage.h */
     bool interrupted;             /* mesh_await has returned MESH_ESTOPPING to this handler */
     bool has_replied;             /* the handler of a call has answered it with mesh_reply */
     uint8_t spare_releases;       /* if not 0, mesh_result_release may leave the memory valid: result_release_slow */

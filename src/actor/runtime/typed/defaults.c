@@ -25,16 +25,11 @@ static int typed_defaults_write_struct(const struct module *module, mesh_buf *ou
     return rc;
 }
 
-/* A constructor runs under the rules of `snapshot`, so it can neither suspend nor stop the process. */
 static int typed_defaults_write_class(struct coroutine *c, const mesh_module_details *details, mesh_buf *out)
 {
-    const uint8_t outer = c->self.callback;
-    c->must_not_suspend = true;
-    callback_enter(c->worker, c, IN_SNAPSHOT);
+    const uint8_t outer = callback_enter_snapshot(c);
     const int rc = details->write_defaults(out);
-    (void)user_end(c);
-    c->self.callback = outer;
-    c->must_not_suspend = false;
+    callback_leave_snapshot(c, outer);
     return rc;
 }
 

@@ -119,8 +119,12 @@ int fields_set_value_default(const mesh_field *row, void *at); /* sets the defau
 int fields_write(const mesh_field *fields, const void *object, mesh_term rest, mesh_buf *out,
                  struct fields_fault *fault);
 
-/* Replaces the last byte of each char[N] that lacks a NUL, at any depth. Returns whether there was one. */
-bool fields_end_strings(const mesh_field *fields, void *object);
+/* Handles the error of a member that follows `pairs` complete pairs in the map at offset `header`. While the host
+ * salvages a state, this removes what was written of the member and returns MESH_OK. Else it returns the error. */
+__attribute__((cold)) int fields_omit(mesh_buf *out, size_t header, uint32_t pairs, int error);
+
+/* Ends each char[N] that lacks a NUL, and lowers each count that exceeds its array, at any depth. */
+void fields_trim(const mesh_field *fields, void *object);
 
 /* Appends the value at `at` as a term, in the way that its row describes. */
 int fields_write_value(const mesh_field *row, const void *at, mesh_buf *out, struct fields_fault *fault);
@@ -161,12 +165,14 @@ struct fields_host {
     struct arena **(*memory)(const void *owner);     /* the arena for the struct `owner`; NULL if it owns its values */
     struct pieces_place (*place)(const void *owner); /* who else frees the values that it owns; may be NULL */
     bool (*is_temporary)(const void *address);       /* whether an address ends with the running handler; may be NULL */
+    bool (*salvages)(void); /* whether a state is being written that is lost unless the write succeeds; may be NULL */
 };
 void fields_set_host(const struct fields_host *host);
 bool fields_warn(const char *problem);                /* calls the runtime's `warn`; false if none is registered */
 struct arena **fields_host_memory(const void *owner); /* calls the runtime's `memory`; NULL if none is registered */
 struct pieces_place fields_host_place(const void *owner);
 bool fields_host_is_temporary(const void *address);
+bool fields_host_salvages(void);
 
 /* Read a term into a validated mesh_struct argument, all or nothing. fields_stage reads into a new copy of the struct,
  * and sets *copy only on success. fields_settle frees the copy, after moving it into the struct if `commit` is true. */

@@ -72,6 +72,12 @@ bool fields_host_is_temporary(const void *address)
            (host->is_temporary(address) || host->is_in_row(address));
 }
 
+bool fields_host_salvages(void)
+{
+    const struct fields_host *host = atomic_load_explicit(&fields_host, memory_order_relaxed);
+    return host != NULL && host->salvages != NULL && host->salvages();
+}
+
 static bool fields_is_typed(const struct fields_input *in)
 {
     return in->source >= FIELDS_ARGUMENT;

@@ -157,10 +157,13 @@ int fields_write(const mesh_field *fields, const void *object, mesh_term rest, m
     for (const mesh_field *row = fields; row->kind != MESH_FIELD_END_ && error == MESH_OK; row++) {
         if (row->kind == MESH_FIELD_REST_)
             rest = *(const mesh_term *)(const void *)((const char *)object + row->offset);
-        if (fields_is_member(row)) {
-            error = fields_write_member(row, object, out, fault);
+        if (!fields_is_member(row))
+            continue;
+        error = fields_write_member(row, object, out, fault);
+        if (error == MESH_OK)
             pairs++;
-        }
+        else
+            error = fields_omit(out, header, pairs, error);
     }
     if (error == MESH_OK && rest.len > 0)
         error = fields_write_rest(rest, &pairs, out, fault);
@@ -169,9 +172,40 @@ int fields_write(const mesh_field *fields, const void *object, mesh_term rest, m
     return error;
 }
 
-bool fields_end_strings(const mesh_field *fields, void *object)
+/* A value that is too large or too deep is omitted only from the outermost map, since what remained of it could still
+ * exceed a limit of its reader. */
+int fields_omit(mesh_buf *out, size_t header, uint32_t pairs, int error)
 {
-    bool has_cut = false;
+    if (!(error == MESH_EINVAL || (error == MESH_ETOOBIG && header == 0)) || !fields_host_salvages())
+        return error;
+    const size_t first = header + 1 + sizeof(uint32_t);
+    mesh_reader r = mesh_reader_of((mesh_term){.data = out->data + first, .len = out->len - first});
+    for (uint32_t i = 0; i < 2 * pairs; i++)
+        if (mesh_read_skip(&r) != MESH_OK)
+            return error;
+    out->len = (size_t)(r.at - out->data);
+    return MESH_OK;
+}
+
+/* Makes the count of an array valid. It becomes 0 if it has fallen below that, or if it counts elements with pointers,
+ * whose targets are not kept while the count is invalid. */
+static void fields_trim_count(const mesh_field *fields, const mesh_field *array, void *object)
+{
+    const uint64_t count = fields_count(array, object);
+    if (count <= array->capacity)
+        return;
+    bool empties = count >> (8 * array->count_size - 1) != 0;
+    for (const mesh_field *row = fields; row->kind != MESH_FIELD_END_; row++)
+        if (row->count_size != 0 && row->count_offset == array->count_offset)
+            empties |= (fields_row_pointers(row) & (FIELDS_KEPT | FIELDS_OWNED)) != 0;
+    fields_store((char *)object + array->count_offset, array->count_size, empties ? 0 : array->capacity);
+}
+
+void fields_trim(const mesh_field *fields, void *object)
+{
+    for (const mesh_field *row = fields; row->kind != MESH_FIELD_END_; row++)
+        if (fields_is_member(row) && row->count_size != 0)
+            fields_trim_count(fields, row, object);
     for (const mesh_field *row = fields; row->kind != MESH_FIELD_END_; row++) {
         if (row->kind != MESH_FIELD_CHARS_ && row->kind != MESH_FIELD_STRUCT_)
             continue;
@@ -180,15 +214,12 @@ bool fields_end_strings(const mesh_field *fields, void *object)
         if (fields_is_array(row) && count > fields_max_count(row, at))
             continue;
         for (; count > 0; count--, at += row->size) {
-            if (row->kind == MESH_FIELD_STRUCT_) {
-                has_cut |= fields_end_strings(row->details, at);
-            } else if (memchr(at, '\0', row->size) == NULL) {
+            if (row->kind == MESH_FIELD_STRUCT_)
+                fields_trim(row->details, at);
+            else if (memchr(at, '\0', row->size) == NULL)
                 at[row->size - 1] = '\0';
-                has_cut = true;
-            }
         }
     }
-    return has_cut;
 }
 
 int mesh_struct_build(mesh_buf *buf, mesh_arg value, mesh_reason *why)
