@@ -32,7 +32,6 @@ struct comparison {
     enum schema_verdict worst;
     bool loses_facts;   /* the new types cannot express all that the saved types did; for schema_subsumes */
     bool adds_field;    /* the new types write a field that the saved ones did not */
-    bool keeps_field;   /* the new types read a field that the saved ones wrote */
     bool is_unrecorded; /* adds_field holds for every saved version of the current part */
     bool is_rename;     /* of the difference that the next compare_report reports */
     struct hash_table reported, visited;

@@ -71,6 +71,7 @@ static void compare_gone(struct comparison *c, const struct catalog_part *gone, 
     const bool in_c = c->next.flags & SCHEMA_IN_C, keeps = next->flags & MESH_SHAPE_KEEPS_;
     const bool moves_rows = heir != NULL && c->at->mode & COMPARE_IN_KEY;
     mesh_reason *remedy = &c->remedy;
+    c->is_rename = next->kind == MESH_SHAPE_STRUCT_ && c->is_unrecorded;   /* the new field may be in any struct */
     if (heir != NULL && keeps && strcmp(heir->declared, gone->label) == 0) /* MESH_SAVED_AS came after the rename */
         reason_write(remedy, "if no build has saved %s, remove that MESH_SAVED_AS; else merge %s in upgrade_fields",
                      heir->label, gone->label);
@@ -82,7 +83,10 @@ static void compare_gone(struct comparison *c, const struct catalog_part *gone, 
         reason_write(remedy, "add the row `%s\"%s\", function)`", COMPARE_ROW(c, "MESH_CONVERT"), gone->label);
     else if (heir != NULL)
         reason_write(remedy, "convert it in `static void upgrade_fields(mesh::rest &fields)`");
-    const char *before = heir != NULL ? ", or " : "";
+    else if (c->is_rename)
+        reason_write(remedy, "if it has moved to another struct, convert it with %s",
+                     in_c ? "MESH_CONVERT" : "upgrade_fields");
+    const char *before = heir != NULL || c->is_rename ? ", or " : "";
     if (next->kind == MESH_SHAPE_STRUCT_ && in_c)
         reason_write(remedy, "%s%sdiscard it with the row `%s\"%s\")`", remedy->text, before,
                      COMPARE_ROW(c, "MESH_DROPPED"), gone->label);
@@ -91,7 +95,6 @@ static void compare_gone(struct comparison *c, const struct catalog_part *gone, 
                      c->unread.text);
     else if (heir != NULL)
         reason_write(remedy, "%s if it was renamed, or else keep the value", remedy->text);
-    c->is_rename = heir != NULL && next->kind == MESH_SHAPE_STRUCT_ && c->is_unrecorded;
     compare_report(c,
                    moves_rows ? SCHEMA_MISREADS
                    : keeps    ? SCHEMA_ORPHANS
@@ -159,8 +162,8 @@ void compare_members(struct comparison *c)
     for (const struct catalog_part *p = next->parts; p != next->parts + next->count; p++) {
         const struct catalog_part *older = compare_reader(saved, p->label);
         is_new[p - next->parts] = p->declared[0] != '\0' && older == NULL;
-        if (next->kind == MESH_SHAPE_STRUCT_ && p->declared[0] != '\0')
-            *(compare_writes(saved, p->label) ? &c->keeps_field : &c->adds_field) = true;
+        if (next->kind == MESH_SHAPE_STRUCT_ && p->declared[0] != '\0' && !compare_writes(saved, p->label))
+            c->adds_field = true;
         if (older != NULL && older->type->kind == MESH_SHAPE_VOID_ && p->type->kind != MESH_SHAPE_VOID_)
             compare_report(c, SCHEMA_ONE_WAY, p->label, "the older build lists it as dropped, and discards its values");
         if (p->declared[0] == '\0')

@@ -192,25 +192,6 @@ bool schema_subsumes(mesh_term next, mesh_term saved)
     return schema_walk(&c, saved, next) && (!c.saved.id.is_listed || c.next.id.is_listed) && !c.loses_facts;
 }
 
-bool schema_resembles(mesh_term saved, mesh_term next)
-{
-    struct comparison c = {0};
-    struct schema_id id;
-    mesh_term part;
-    bool reads_state = false, shares_name = false;
-    for (struct item_cursor at = items_of(saved); items_next(&at, &part);) {
-        if (!schema_identify(part, &id) || id.kind == SCHEMA_METHOD || id.is_dropped || !id.is_listed)
-            continue;
-        c = (struct comparison){0};
-        if (!schema_part_open(&c.saved, part) || !schema_part_open(&c.next, schema_find(next, id.kind, id.name)))
-            return false;
-        compare_walk(&c);
-        reads_state |= id.kind == SCHEMA_STATE && c.worst <= SCHEMA_ONE_WAY;
-        shares_name |= id.kind == SCHEMA_TABLE || c.keeps_field;
-    }
-    return reads_state && shares_name;
-}
-
 const char *schema_path(const struct schema_id *id, char *text, size_t size)
 {
     static const char *const roots[] = {"state", "methods.", "tables."};

@@ -85,10 +85,6 @@ enum schema_verdict schema_compare(mesh_term saved, mesh_term next, schema_repor
 /* Compares two schemas like schema_compare, but a harmful difference counts even if the module converts the value. */
 enum schema_verdict schema_compare_strictly(mesh_term saved, mesh_term next, schema_report_fn *report, void *context);
 
-/* Whether the schema `next` seems to be that of the module which has saved the list of parts: it has all of their
- * tables, reads one of their states in full, and shares at least one field or table with them. */
-bool schema_resembles(mesh_term saved, mesh_term next);
-
 /* Reports the variants of a schema whose tags depend on the order of their alternatives. */
 enum schema_verdict schema_advise(mesh_term schema, schema_report_fn *report, void *context);
 

@@ -1,9 +1,8 @@
 /* The checks for renames at a registration: see renames.h. base/schema judges fields and tables.
  *
  * Modules are judged only in a store that no other node uses, since elsewhere other nodes may serve other modules. A
- * program usually registers its modules before their capability, so the node then knows which are gone. A module that
- * follows a capability may itself be followed by others, so it is refused only if it has the fields of a missing one.
- */
+ * program usually registers its modules before their capability, so the node then knows which are gone. A new module
+ * that follows a capability is judged at once, since it could serve calls before a missing one is registered. */
 #include "node/api/renames.h"
 
 #include <string.h>
@@ -25,7 +24,6 @@ struct renames_check {
     const mesh_module *module; /* that is being registered; NULL if capabilities are */
     const mesh_module *const *batch;
     size_t count;
-    mesh_term schema; /* of `module` */
     int rc;
     mesh_reason *why;
 };
@@ -69,20 +67,11 @@ static bool renames_is_new(mesh_node *node, const char *capability, const char *
            store_list_ids(node->durable.store, &like, NULL, 1, renames_on_id, &has_states) == MESH_OK && !has_states;
 }
 
-/* Whether the module that is being registered has the state and the tables that were recorded for the module `gone`. */
-static bool renames_resembles(const struct renames_check *c, const char *gone)
-{
-    LOCAL_BUF(records);
-    return schemas_read(&c->node->runtime, gone, &records) == MESH_OK &&
-           schema_resembles(mesh_buf_term(&records), c->schema);
-}
-
-/* Returns the name of a module that seems to have taken the place of `gone`, or NULL. */
-static const char *renames_find_heir(const struct renames_check *c, const char *capability, const char *gone)
+/* Returns the name of a module that is new to a capability, or NULL. */
+static const char *renames_find_heir(const struct renames_check *c, const char *capability)
 {
     if (c->module != NULL)
-        return renames_resembles(c, gone) && renames_is_new(c->node, capability, c->module->name) ? c->module->name
-                                                                                                  : NULL;
+        return renames_is_new(c->node, capability, c->module->name) ? c->module->name : NULL;
     for (const struct module *m = modules_newest(&c->node->runtime); m != NULL; m = m->next)
         if (schemas_cover(&module_serving(m)->declared) && renames_is_new(c->node, capability, m->ops.name))
             return m->ops.name;
@@ -104,7 +93,7 @@ static void renames_judge_module(void *context, const char *capability, const ch
     struct renames_check *c = context;
     const bool is_served = c->module == NULL || runtime_capability(&c->node->runtime, capability) != NULL;
     const char *heir =
-        c->rc == MESH_OK && is_served && renames_is_gone(c, module) ? renames_find_heir(c, capability, module) : NULL;
+        c->rc == MESH_OK && is_served && renames_is_gone(c, module) ? renames_find_heir(c, capability) : NULL;
     (void)id;
     if (heir != NULL)
         c->rc =
@@ -170,8 +159,7 @@ int renames_check_module(mesh_node *node, const mesh_module *module, const mesh_
     if (node->durable.store == NULL || !schemas_cover(module) || runtime_module(&node->runtime, module->name) != NULL ||
         schemas_read(&node->runtime, module->name, &records) != MESH_OK || schema_of_module(module, &schema) != MESH_OK)
         return MESH_OK;
-    c.schema = mesh_buf_term(&schema);
-    (void)schema_compare(mesh_buf_term(&records), c.schema, renames_on_difference, &c);
+    (void)schema_compare(mesh_buf_term(&records), mesh_buf_term(&schema), renames_on_difference, &c);
     if (items_of(mesh_buf_term(&records)).left == 0 && renames_judges_modules(node) && renames_has_capability(node))
         (void)missing_modules_list_stored(node, NULL, renames_judge_module, &c);
     return c.rc;

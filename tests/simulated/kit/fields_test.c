@@ -43,8 +43,11 @@ static const mesh_field second_fields[] = {
     MESH_DROPPED("scores"),          {0}};
 
 /* Adds a field to the nested struct. */
-static const mesh_field third_fields[] = {
-    MESH_FIELD(struct user, level), MESH_STRUCT(struct user, spot, spot_fields), {0}};
+static const mesh_field third_fields[] = {MESH_FIELD(struct user, level),
+                                          MESH_FIELD(struct user, name),
+                                          MESH_STRUCT(struct user, spot, spot_fields),
+                                          MESH_ARRAY(struct user, scores, score_count),
+                                          {0}};
 
 static int restore_error;
 static char last_name[16];

@@ -22,11 +22,26 @@ static int count(mesh_process *self, void *state, mesh_from from, mesh_term mess
 #define SECOND(name) MESH_FIELD(struct account, second), MESH_RENAMED(name)
 #define NO_SECOND MESH_UNSAVED(struct account, second)
 static const mesh_field euros[] = {FIRST("euros"), NO_SECOND, {0}};
-static const mesh_field euros_and_visits[] = {FIRST("euros"), SECOND("visits"), {0}};
 static const mesh_field cents[] = {FIRST("cents"), NO_SECOND, {0}};
 static const mesh_field cents_and_visits[] = {FIRST("cents"), SECOND("visits"), MESH_DROPPED("euros"), {0}};
 static const mesh_field cents_instead[] = {FIRST("cents"), NO_SECOND, MESH_DROPPED("euros"), {0}};
 static const mesh_field cents_as_euros[] = {FIRST("cents"), MESH_RENAMED("euros"), NO_SECOND, {0}};
+
+/* Two builds, between which `euros` moves into a struct that both have. */
+struct purse {
+    int euros, coins;
+};
+struct customer {
+    int euros;
+    struct purse purse;
+};
+static const mesh_field coins_only[] = {MESH_UNSAVED(struct purse, euros), MESH_FIELD(struct purse, coins), {0}};
+static const mesh_field full_purse[] = {MESH_FIELD(struct purse, euros), MESH_FIELD(struct purse, coins), {0}};
+#define PURSE(fields) MESH_STRUCT(struct customer, purse, fields)
+#define NO_EUROS MESH_UNSAVED(struct customer, euros)
+static const mesh_field euros_outside[] = {MESH_FIELD(struct customer, euros), PURSE(coins_only), {0}};
+static const mesh_field euros_inside[] = {NO_EUROS, PURSE(full_purse), {0}};
+static const mesh_field euros_nowhere[] = {NO_EUROS, PURSE(coins_only), {0}};
 
 static mesh_store *store;
 static mesh_node *node;
@@ -100,6 +115,16 @@ TEST(a_renamed_field_refuses_each_start_until_a_remedy_is_written)
     assert_string_equal(run(cents_instead), "1");
 }
 
+TEST(a_field_that_moves_to_another_struct_is_refused)
+{
+    assert_string_equal(run(euros_outside), "1");
+    restart();
+    assert_error(add("Account", euros_inside), MESH_ENOMATCH);
+    assert_logged("WARN definition refused * why=\"*euros is gone*another struct*MESH_CONVERT*MESH_DROPPED*\"");
+    assert_string_equal(run(euros_nowhere), "1");
+    assert_string_equal(run(euros_outside), "2");
+}
+
 TEST(a_renamed_field_refuses_a_reload)
 {
     mesh_reason why;
@@ -151,7 +176,7 @@ TEST(a_renamed_module_is_refused_before_or_after_its_capability)
         assert_logged("WARN definition refused function=mesh_register_capability name=app %s", why);
         restart();
         assert_int_equal(serve(), MESH_OK);
-        assert_error(add("Wallet", euros_and_visits), MESH_ENOMATCH);
+        assert_error(add("Wallet", cents), MESH_ENOMATCH);
         assert_logged("WARN definition refused function=mesh_register_module name=Wallet %s", why);
     }
     restart();
@@ -162,13 +187,16 @@ TEST(a_renamed_module_is_refused_before_or_after_its_capability)
     assert_string_equal(run(euros), "2");
 }
 
-TEST(a_new_module_may_precede_an_old_one)
+TEST(a_new_module_may_precede_an_old_one_only_before_their_capability)
 {
     assert_string_equal(run(euros), "1");
     restart();
     assert_true(add("Twin", euros) == MESH_OK && add("Account", euros) == MESH_OK && serve() == MESH_OK);
     restart();
-    assert_true(serve() == MESH_OK && add("Other", cents) == MESH_OK && add("Account", euros) == MESH_OK);
+    assert_true(serve() == MESH_OK && add("Twin", euros) == MESH_OK);
+    assert_error(add("Other", cents), MESH_ENOMATCH);
+    assert_logged("WARN definition refused * why=\"module Account is gone*register it first\"");
+    assert_true(add("Account", euros) == MESH_OK && add("Other", cents) == MESH_OK);
     assert_string_equal(call("Account"), "2");
 }
 
