@@ -68,7 +68,7 @@ MESH_API __attribute__((format(printf, 1, 2))) const char *mesh_textf(const char
  * List every member, if only as (MESH_UNSAVED, name): a module that uses an incomplete list cannot be registered. */
 #define MESH_FIELDS(tag, ...)                                                                                          \
     MESH_MAP_(MESH_MEMBER_CHECK_, tag, __VA_ARGS__)                                                                    \
-    MESH_PROBE_(tag, __VA_ARGS__)                                                                                      \
+    MESH_PROBE_(tag, __VA_ARGS__) /* needs MESH_UNSAVED for an _Atomic, and MESH_FIELD rows for a flexible array */    \
     static const mesh_field tag##_fields[] MESH_UNUSED_ = {MESH_MAP_(MESH_MEMBER_, tag, __VA_ARGS__)                   \
         {.name = #tag, .owner_size = sizeof(struct tag), .count_kind = MESH_PROBE_KIND_, .convert = tag##_probe_}};    \
     MESH_FILL_SLOT_(tag, __COUNTER__)
