@@ -258,6 +258,7 @@ static const struct state_ops durable_ops = {
     .digest = step_take_digest,
     .has_changed = step_has_changed,
     .on_handler = step_on_handler,
+    .on_refusal = undo_on_refusal,
     .on_suspend = step_on_suspend,
     .admit_call = output_admit_call,
     .mark_output = output_mark,

@@ -6,6 +6,7 @@
 #include "actor/durable/durable.h"
 #include "actor/durable/keys/keys.h"
 #include "actor/durable/tables/overlay.h"
+#include "actor/durable/undo.h"
 #include "actor/runtime/call/ticket.h"
 #include "actor/runtime/routing/route.h"
 #include "actor/runtime/runtime.h"
@@ -189,6 +190,8 @@ void gate_reply(struct runtime *rt, struct worker *w, struct message *m)
     if (__builtin_expect(rt->options.guard_states, 0) && own && c->current == m &&
         rt->clients.is_refusal(payload_term(&m->reply)))
         c->self.requests.notes |= NOTED_REFUSAL;
+    if (own && m->client && m->error == MESH_OK && rt->clients.refuses_hook(m))
+        undo_note_refusal(c, m);
     m->gated = false;
     m->item.deliver = gate_emit_reply;
     spin_lock(&g->lock);

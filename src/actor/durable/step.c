@@ -128,7 +128,7 @@ static int step_submit(struct step *s, struct gate_step result)
     const int rc = gate_save(s->gate, s->coroutine->worker, &result);
     if (rc != MESH_OK)
         return rc;
-    s->has_sent = s->holds_messages = false;
+    s->has_sent = s->holds_messages = s->has_refused = false;
     step_end_watch(s, MESH_OK);
     if (result.partial)
         *s->begun = savepoint_of(s->gate);

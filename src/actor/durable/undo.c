@@ -167,21 +167,53 @@ static bool undo_has_acted(const struct step *s)
     return s->has_sent || s->undo->speculation.cancelled != NULL;
 }
 
+/* Whether a refusal by the running handler undoes its changes. */
+static bool undo_follows_refusal(const struct step *s)
+{
+    const struct coroutine *c = s->coroutine;
+    return s->undo != NULL && s->delivery == NULL && c->self.callback == IN_HANDLER && actor_is_typed(c->self.actor) &&
+           !hazard_is_on_purpose(&actor_module(c->self.actor)->declared, HAZARD_COMMITTED_REFUSAL);
+}
+
+/* Whether a refused step has anything to undo, which is then logged. The refusal itself forgets a tentative process. */
+static bool undo_finds_change(struct step *s)
+{
+    const struct coroutine *c = s->coroutine;
+    if (s->void_error != MESH_OK || (c->self.requests.notes & NOTED_CRASH) != 0)
+        return false;
+    const bool is_stored = s->gate->hash != 0 && s->gate->defaults.len == 0 && !actor_is_tentative(c->self.actor);
+    const bool deletes = c->self.requests.forget && !s->undo->forgets && is_stored;
+    const bool has_changed = undo_has_acted(s) || deletes || undo_changes_data(s);
+    if (has_changed)
+        step_warn_of_refusal(s);
+    return has_changed;
+}
+
 bool undo_is_needed(struct step *s)
 {
-    struct coroutine *c = s->coroutine;
-    if (s->undo == NULL || s->delivery != NULL || s->void_error != MESH_OK || c->self.callback != IN_HANDLER ||
-        (c->self.requests.notes & NOTED_CRASH) != 0 ||
-        hazard_is_on_purpose(&actor_module(c->self.actor)->declared, HAZARD_COMMITTED_REFUSAL))
+    if (!undo_follows_refusal(s))
         return false;
-    (void)user_end(c);
-    const bool is_stored = s->gate->hash != 0 && s->gate->defaults.len == 0;
-    const bool deletes = c->self.requests.forget && !s->undo->forgets && is_stored;
-    const bool is_needed = undo_has_acted(s) || deletes || undo_changes_data(s);
-    if (is_needed)
-        step_warn_of_refusal(s);
-    user_begin(c->worker);
+    (void)user_end(s->coroutine);
+    const bool is_needed = undo_finds_change(s);
+    user_begin(s->coroutine->worker);
     return is_needed;
+}
+
+void undo_note_refusal(const struct coroutine *c, const struct message *m)
+{
+    if (c != NULL && c->step != NULL && c->current == m && undo_follows_refusal(c->step))
+        c->step->has_refused = true;
+}
+
+void undo_on_refusal(struct step *s)
+{
+    mesh_process *self = &s->coroutine->self;
+    if (self->requests.roll_back || !undo_finds_change(s)) {
+        s->has_refused = false;
+        return;
+    }
+    (void)process_set_reason(self, mesh_constant("{:refused, nil}")); /* it fits without memory */
+    self->requests.roll_back = true;
 }
 
 /* Whether the state must be replaced. A step that has changed rows, tables or timers may have noted that behind a
@@ -294,17 +326,20 @@ bool undo_refuse(struct step *s, struct message *m, int rc, struct undo_refusal 
         (void)process_set_reason(&c->self, s->reason); /* it fits without memory */
     if (!failure_spares_process(c, m, rc, &reply))
         return false;
-    const mesh_term outcome = reply.len > 0 ? mesh_buf_term(&reply) : process_reason_of(c, rc, space);
-    refusal->uses_key = undo_uses_key(s, outcome);
+    mesh_term outcome = reply.len > 0 ? mesh_buf_term(&reply) : process_reason_of(c, rc, space);
     if (m != NULL && m->kind == MESSAGE_CALL) /* a refusal ends a client's join at once; an error replaces it below */
         ticket_answer_on(c->self.runtime, c->worker, (mesh_from){m, ticket_value(m)},
                          reply.len > 0 ? outcome : mesh_constant("{:error, nil}"));
     struct message *call = refusal->call = gate_take_reply(s->gate);
-    if (call != NULL) { /* the handler may have replied before it failed */
+    if (call != NULL && s->has_refused && c->self.requests.roll_back && reply.len > 0) {
+        outcome = payload_term(&call->reply);
+    } else if (call != NULL) { /* the handler may have replied before it failed */
         payload_drop(&call->reply);
         const bool is_set = payload_set(&call->reply, call->inline_reply, outcome) == MESH_OK;
         call->error = is_set && reply.len > 0 ? MESH_OK : MESH_ECRASHED;
     }
+    refusal->uses_key = undo_uses_key(s, outcome);
+    s->has_refused = false;
     payload_drop(&c->self.reason);
     const bool may_owe_reply = m == NULL && s->handles_call && call == NULL; /* it would report undone work as done */
     const bool is_known = s->gate->has_snapshot || (s->undo != NULL && !actor_is_tentative(c->self.actor));

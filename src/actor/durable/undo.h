@@ -64,6 +64,13 @@ void undo_end(struct step *s);
  * reply is enough. Runs as user code. */
 bool undo_is_needed(struct step *s);
 
+/* Records that user code on c answers the call m with a refusal and goes on, as a hook does with a status of 400. That
+ * counts only for the call of the running step. c may be NULL, and need not run a step. */
+void undo_note_refusal(const struct coroutine *c, const struct message *m);
+
+/* Implements state_ops.on_refusal. The caller keeps the reply that the handler has given. */
+void undo_on_refusal(struct step *s);
+
 /* Whether the error rc fails only the message (failure_spares_process). If so, consumes m, and sets *refusal. m NULL:
  * the handler has succeeded, but not its snapshot. */
 bool undo_refuse(struct step *s, struct message *m, int rc, struct undo_refusal *refusal);

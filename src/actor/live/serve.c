@@ -244,12 +244,12 @@ static void serve_settle(struct coroutine *c, struct worker *w, const struct sig
 }
 
 /* An invalid reply refuses a hook, since its sender gets 500. */
-static bool serve_accepts_request(mesh_term call, mesh_term reply)
+static bool serve_refuses_hook(const struct message *m)
 {
-    if (!hook_terms_read_request(call, &(mesh_hook_request){0}))
-        return !clients_read_outcome(reply).refused;
-    const mesh_hook_outcome outcome = hook_terms_read_reply(reply);
-    return outcome.error == MESH_OK && outcome.status < 400;
+    if (!hook_terms_read_request(payload_term(&m->body), &(mesh_hook_request){0}))
+        return false;
+    const mesh_hook_outcome outcome = hook_terms_read_reply(payload_term(&m->reply));
+    return outcome.error != MESH_OK || outcome.status >= 400;
 }
 
 /* Returns the signal that describes the outcome of the watched call m. Its term is a view into the reply. */
@@ -264,7 +264,7 @@ static struct signal serve_describe(const struct message *m)
         return outcome;
     const mesh_term reply = payload_term(&m->reply);
     const bool accepts = outcome.from != 0 ? clients_is_acceptance(reply, &outcome.term)
-                                           : serve_accepts_request(payload_term(&m->body), reply);
+                                           : !clients_read_outcome(reply).refused && !serve_refuses_hook(m);
     outcome.code = accepts ? CLIENTS_ACCEPTED : CLIENTS_REFUSED;
     return outcome;
 }
@@ -424,4 +424,5 @@ void serve_install_hooks(struct runtime *rt)
     rt->clients.on_undo = serve_on_undo;
     rt->clients.handles_leave = serve_handles_leave;
     rt->clients.is_refusal = serve_is_refusal;
+    rt->clients.refuses_hook = serve_refuses_hook;
 }

@@ -60,6 +60,8 @@ struct client_hooks {
     bool (*handles_leave)(struct actor *a);
     /* Whether this reply refuses a request. Any thread. */
     bool (*is_refusal)(mesh_term reply);
+    /* Whether the call m is the request of a hook, and its reply refuses it. */
+    bool (*refuses_hook)(const struct message *m);
     /* Called, on any thread, when a process that has clients has ended. */
     void (*on_exit)(struct runtime *rt, struct actor *a);
     void *context;

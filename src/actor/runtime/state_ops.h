@@ -103,6 +103,8 @@ struct state_ops {
     bool (*has_changed)(struct step *s, const struct step_digest *before);
     /* Called before a handler runs with this message. */
     void (*on_handler)(struct step *s, mesh_term message);
+    /* Called when a handler has returned with its step's has_refused set. It may request a roll-back. */
+    void (*on_refusal)(struct step *s);
     /* Called before the handler suspends. call: the handler's call, if any, which must not overtake its output. Only
      * such a call can fail, as with `admit_call`. */
     int (*on_suspend)(struct worker *w, struct coroutine *c, const struct dispatch *call);

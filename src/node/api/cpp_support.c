@@ -327,15 +327,18 @@ static int cpp_refuse(mesh_process *self, const mesh_from *call, mesh_term reaso
     return rc ? rc : cpp_replied(mesh_reply(*call, mesh_buf_term(&reply)));
 }
 
-/* Whether the refusal of the method that self runs must undo its step. self may be NULL. */
-static bool cpp_refusal_rolls_back(const mesh_process *self)
+/* Whether the refusal of the method that self runs must undo its step now. Without self, the refusal is that of a
+ * mesh::deferred, whose method goes on, and may be undone when it returns. */
+static bool cpp_refusal_rolls_back(const mesh_process *self, const mesh_from *call)
 {
+    if (self == NULL && call != NULL && call->ticket == ticket_value(call->call))
+        undo_note_refusal(coroutine_here(), call->call);
     return self != NULL && self->coroutine->step != NULL && undo_is_needed(self->coroutine->step);
 }
 
 int mesh_cpp_refuse_with_status(mesh_process *self, const mesh_from *call, int status, mesh_term reason)
 {
-    if (cpp_refusal_rolls_back(self))
+    if (cpp_refusal_rolls_back(self, call))
         return mesh_roll_back(self, status, reason);
     if (call == NULL || status == 0)
         return cpp_refuse(self, call, reason);
@@ -485,7 +488,7 @@ static int cpp_accept(mesh_from call, mesh_term value)
 
 int mesh_cpp_reply_to_client(mesh_process *self, const mesh_from *call, int status, mesh_term value)
 {
-    if (status != MESH_CPP_ACCEPTS && cpp_refusal_rolls_back(self))
+    if (status != MESH_CPP_ACCEPTS && cpp_refusal_rolls_back(self, call))
         return mesh_roll_back(self, status, value);
     if (call == NULL)
         return MESH_OK;

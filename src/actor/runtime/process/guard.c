@@ -177,7 +177,7 @@ static int guard_end_handler(const struct guard_run *run, const mesh_process *se
     if ((guard_end(run, rc) != MESH_OK && rc != MESH_EREPLIED) || requests->roll_back || requests->forget ||
         (requests->notes & NOTED_CRASH) != 0)
         return rc;
-    const bool has_changed = c->step != NULL &&
+    const bool has_changed = c->step != NULL && !c->step->has_refused && /* that undoes any change */
                              (requests->notes & (NOTED_REFUSAL | NOTED_TIMER | NOTED_CAST | NOTED_CAUSE)) != 0 &&
                              coroutine_step_ops(c)->has_changed(c->step, &run->before);
     diagnosis_check_ignored(c, has_changed);

@@ -125,13 +125,20 @@ static OFF_PATH int process_note_failure(struct coroutine *c, const struct messa
     return rc;
 }
 
-/* Returns a handler's result, or an error if its durable step has failed or was rolled back, or it has asked to crash.
- */
+/* Returns a handler's result, or an error if its step has failed or must be rolled back, or it has asked to crash. */
+static int process_result_in_step(struct coroutine *c, int rc)
+{
+    if (c->step->has_refused && (rc == MESH_OK || rc == MESH_EREPLIED))
+        coroutine_step_ops(c)->on_refusal(c->step);
+    if (c->step->void_error != MESH_OK)
+        return c->step->void_error;
+    return c->self.requests.roll_back || (c->self.requests.notes & NOTED_CRASH) != 0 ? MESH_ECRASHED : rc;
+}
+
 static ON_PATH int process_result_of(struct coroutine *c, const struct message *m, const mesh_term *term, int rc)
 {
-    if (__builtin_expect(c->step != NULL, 0) &&
-        (c->step->void_error != MESH_OK || c->self.requests.roll_back || (c->self.requests.notes & NOTED_CRASH) != 0))
-        rc = c->step->void_error != MESH_OK ? c->step->void_error : MESH_ECRASHED;
+    if (__builtin_expect(c->step != NULL, 0))
+        rc = process_result_in_step(c, rc);
     return __builtin_expect(rc == MESH_OK, 1) ? rc : process_note_failure(c, m, term, rc);
 }
 

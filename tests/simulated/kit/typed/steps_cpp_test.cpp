@@ -62,6 +62,25 @@ struct vault {
     {
         watcher = std::move(reply);
     }
+    mesh::http::reply charge(const mesh::http::request &)
+    {
+        coins--;
+        return {401, "unsigned"};
+    }
+    void reserve(mesh::deferred<int> &reply)
+    {
+        coins--;
+        reply.refuse(409, "taken");
+    }
+    void book(mesh::deferred<int> &reply, const mesh::requester &)
+    {
+        reserve(reply);
+    }
+    void dismiss()
+    {
+        misses++;
+        watcher.refuse("closed");
+    }
     void arm(mesh::process &self)
     {
         alarm = self.send_after(std::chrono::seconds(1), &vault::take, 1);
@@ -82,7 +101,8 @@ struct vault {
 MESH_FIELDS(vault, coins, misses);
 MESH_TABLES(vault, receipts);
 MESH_UNSAVED(vault, watcher, alarm);
-MESH_METHODS(vault, take, order, join, unlock, write_and_read, watch, arm, disarm, decline, look);
+MESH_METHODS(vault, take, order, join, unlock, write_and_read, watch, charge, reserve, book, dismiss, arm, disarm,
+             decline, look);
 
 struct bank : mesh::test {
     static mesh::test_options options()
@@ -120,6 +140,21 @@ void a_refusal_undoes_its_step_for_every_kind_of_caller()
     CHECK(test.get<ledger>("c", "log").call(&ledger::read) == 1);
 }
 
+void so_does_the_status_of_a_hook_or_a_deferred_refusal_of_the_running_call()
+{
+    bank test;
+    const auto main = test.get<vault>("c", "v");
+    mesh::test_client ada = test.connect("ada");
+    main.call(&vault::take, 1);
+    const mesh::http::reply got = test.hook("c", "Vault", "v", {});
+    CHECK(got.status == 401 && got.body == "unsigned");
+    CHECK(test.has(9, 0, 1, false));
+    CHECK_TEXT(main.try_call(&vault::reserve).reason().inspect(), "\"taken\"");
+    for (const char *key : {"key", "key", "other"})
+        CHECK(ada.request(main, "book", 0, key).status == 409);
+    CHECK(test.has(9, 0, 1, false));
+}
+
 void a_commit_outlasts_a_refusal_and_precedes_a_call()
 {
     bank test;
@@ -146,6 +181,8 @@ void a_refusal_without_a_change_keeps_deferred_replies()
     test.settle();
     CHECK(main.try_call(&vault::decline, false).refused() && main.try_call(&vault::decline, true).refused());
     CHECK(test.has(10, 0, 0, true));
+    main.call(&vault::dismiss); // which refuses another call
+    CHECK(test.has(10, 1, 0, false));
 }
 
 void an_undo_keeps_the_handle_of_a_timer()
@@ -162,6 +199,7 @@ void an_undo_keeps_the_handle_of_a_timer()
 int main()
 {
     a_refusal_undoes_its_step_for_every_kind_of_caller();
+    so_does_the_status_of_a_hook_or_a_deferred_refusal_of_the_running_call();
     a_commit_outlasts_a_refusal_and_precedes_a_call();
     a_refusal_without_a_change_keeps_deferred_replies();
     an_undo_keeps_the_handle_of_a_timer();

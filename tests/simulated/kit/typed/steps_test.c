@@ -1,5 +1,6 @@
 /* Where the step of a typed method in C ends, and what its refusal or failure leaves. */
 #include <mesh/actor.h>
+#include <mesh/http.h>
 #include <mesh_test.h>
 
 #include "actor/durable/step.h"
@@ -193,9 +194,21 @@ static int shop_start(mesh_process *self, struct shop *s, mesh_term term)
     return shop_run(s, self, start_script, &(int){0});
 }
 
+/* The body of a hook is a script, in which '=' replies with the status 401, and '~' with 200. */
+static int shop_serve_hook(mesh_process *self, struct shop *s, mesh_from from, mesh_bytes body)
+{
+    int rc = MESH_OK;
+    for (const char *at = body.data; at < (const char *)body.data + body.len && rc == MESH_OK; at++)
+        rc = *at == '=' || *at == '~' ? mesh_hook_reply(from, *at == '=' ? 401 : 200, "said") : shop_act(s, self, *at);
+    return rc;
+}
+
 /* A handler that is no method. It ignores the errors of its script. */
 static int shop_run_carelessly(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
+    mesh_hook_request hook;
+    if (mesh_hook_read(message, &hook) == MESH_OK)
+        return shop_serve_hook(self, state, from, hook.body);
     const char *script = mesh_match(message, ":revoke_and_forget") == MESH_OK ? "fF" : "";
     (void)shop_run(state, self, script, &(int){0});
     return mesh_replyf(from, ":ok");
@@ -333,6 +346,34 @@ TEST(a_client_gets_the_status_of_a_refusal_that_undoes)
     assert_int_equal(stock_after_a_kill(), 1);
 }
 
+static int status_of_hook(const char *script)
+{
+    const mesh_hook_outcome got =
+        mesh_test_hook(node, "c", "Shop", "s", &(mesh_hook_request){.body = mesh_str(script)});
+    OK(got.error);
+    assert_int_equal(got.body.len, strlen("said"));
+    return got.status;
+}
+
+TEST(the_error_status_of_a_hook_undoes_its_step)
+{
+    static const char *const scripts[] = {"+=", "=+", "c=", "m=", "F=", "+o="};
+    begin();
+    assert_int_equal(status_of_hook("+c="), 401);
+    assert_int_equal(status_of_hook("+~"), 200);
+    for (size_t i = 0; i < 2 * sizeof scripts / sizeof *scripts; i++) {
+        if (i % 2 == 1)
+            kill_and_restart();
+        assert_int_equal(status_of_hook(scripts[i / 2]), 401);
+        mesh_test_advance(1000);
+        assert_int_equal(stock(), 1);
+        assert_int_equal(heard(), 0);
+    }
+    assert_logged("WARN refusal has undone a change *");
+    assert_int_equal(status_of_hook("+!+="), 401);
+    assert_int_equal(stock_after_a_kill(), 2);
+}
+
 TEST(a_refusal_that_undoes_a_change_is_logged_once_for_each_method)
 {
     begin();
@@ -355,9 +396,10 @@ TEST(a_module_may_commit_its_refusals_on_purpose)
     begin_with(&counting);
     assert_int_equal(run("+cR"), MESH_EREFUSED);
     assert_int_equal(run("+B"), MESH_EREFUSED);
+    assert_int_equal(status_of_hook("+="), 401);
     assert_int_equal(heard(), 1);
     assert_int_equal(logged_count("WARN *"), 0);
-    assert_int_equal(stock_after_a_kill(), 1);
+    assert_int_equal(stock_after_a_kill(), 2);
 }
 
 TEST(a_failure_without_a_change_keeps_the_process_and_its_unsaved_members)

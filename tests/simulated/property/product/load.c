@@ -195,10 +195,12 @@ static void send_keyed_request(void)
 static void send_hook(void)
 {
     const bool is_bare = run_one_in(2);
-    const struct script script = is_bare ? (struct script){.refuses = true} : actions_draw_script(VIA_REQUEST);
+    struct script script = is_bare ? (struct script){.refuses = true} : actions_draw_script(VIA_REQUEST);
     int process = actions_pick_process(is_bare && run.has[USES_DURABLE]);
     if (is_bare || run_one_in(4))
         process += IDS - 1 - process % IDS;
+    if (script.refuses && journals_is_typed(process) && is_durable(process)) /* the refusal would undo any change */
+        script = (struct script){.only_reads = true, .refuses = true};
     struct op *op = op_add(VIA_REQUEST, process, script, 0);
     op->is_hook = true;
     send_op(op, NULL);
