@@ -137,6 +137,8 @@ static enum fate durable_run_step(struct coroutine *c, struct actor *a, struct m
     struct undo undo;
     if (!step_open(&step, &begun, &undo, c, m))
         return step_fail(&step, STEP_STALE, m, MESH_ENOTSAVED);
+    if (step.gate->shares_state && step.gate->has_snapshot)
+        step_save_task_writes(&step);
     if (actor_is_dormant(a) && durable_needs_module(m) && durable_start(c, m) != MESH_OK)
         return step_fail(&step, STEP_FAILED_START, m, MESH_EINIT);
     const bool has_fetches = step.gate->rows != NULL && rows_count(step.gate->rows, STORE_FETCH) > 0;

@@ -102,7 +102,7 @@ struct gate {
     bool copies_state;                  /* a step has failed among many rows, so state_copy is kept. Owner only */
     bool has_ended;                     /* its activation. Owner only */
     bool has_snapshot;                  /* the newest state is a snapshot of this activation. Owner only */
-    bool shares_state;                  /* a task has outlived one of its steps, and may write. Owner only */
+    bool shares_state;                  /* a task may have written to the state since its last save. Owner only */
     bool saves_alone;                   /* it has begun soon after a permanent error. Owner only */
     bool may_be_stray;                  /* of the loaded state: actor/state/stored/awake_beacon.h. Owner only */
     bool has_effect;                    /* it has sent, called or scheduled something: serve.c. Owner only */

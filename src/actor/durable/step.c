@@ -176,8 +176,7 @@ static int step_save_deletion(struct step *s)
 }
 
 /* The first snapshot of an activation is always taken, because `init` or `restore` may have made a state that differs
- * from the stored one. So is every one after a task has outlived a step, because a reply may show what it has written.
- */
+ * from the stored one. So is every one while a task may write, because a reply may show what it has written. */
 bool step_is_read_only(const struct step *s)
 {
     return s->coroutine->self.requests.access == ACCESS_READS && s->gate->has_snapshot && !s->gate->shares_state;
@@ -230,6 +229,16 @@ static int step_save_state(struct step *s, bool partial)
         rc = step_save(s, result);
     s->gate->has_snapshot = s->gate->has_snapshot || rc == MESH_OK;
     return rc;
+}
+
+void step_save_task_writes(struct step *s)
+{
+    struct gate *g = s->gate;
+    assert(!s->ran_user_code && g->shares_state);
+    const bool has_tasks = state_pins_has(g->runtime, actor_module_state(s->coroutine->self.actor));
+    if (step_hash_state(s) == g->hash || step_save_state(s, true) == MESH_OK)
+        g->shares_state = has_tasks;
+    s->reason = (mesh_term){0}; /* only the snapshot at the handler's end can fail the step */
 }
 
 int step_end(struct step *s)

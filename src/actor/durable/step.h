@@ -69,6 +69,10 @@ int step_on_suspend(struct worker *w, struct coroutine *c, const struct dispatch
 /* Implements mesh_commit, as user code that may suspend. */
 int step_commit(struct step *s);
 
+/* Saves what tasks have written to the state since the last step, so that a failure of this one cannot undo it. Call it
+ * before any user code if the gate's shares_state is set. If it fails, those changes remain part of the step. */
+void step_save_task_writes(struct step *s);
+
 /* Passes the step's changes to the store, and closes it. After an error, step_fail must follow. */
 int step_end(struct step *s);
 

@@ -100,6 +100,13 @@ static int read_in_inner_task(mesh_node *own, void *desk)
     return await(read_in_task, desk);
 }
 
+static int restock_later(mesh_node *own, void *shop)
+{
+    (void)own, (void)wait_for(100);
+    ((struct shop *)shop)->stock += 100;
+    return MESH_OK;
+}
+
 static int shop_act(struct shop *s, mesh_process *self, char action)
 {
     const mesh_request nobody = {.capability = "c", .module = "Nobody", .id = {"n", 1}};
@@ -128,6 +135,7 @@ static int shop_act(struct shop *s, mesh_process *self, char action)
     case 'A': return await(read_in_inner_task, &the_desk);
     case 'O': return await(read_in_task, &other_desk);
     case 'd': return mesh_spawn(node, read_in_task, (void *)&the_desk, NULL);
+    case 'k': return mesh_spawn(node, restock_later, s, NULL);
     case 'o': return mesh_invoke(node, &other_desk, NULL, desk_read, NULL);
     case 'z': return wait_for(100);
     case 'Z': return wait_for(2000) == MESH_ETIMEOUT ? MESH_OK : MESH_EINVAL;
@@ -415,6 +423,20 @@ TEST(a_failure_without_a_change_keeps_the_process_and_its_unsaved_members)
         assert_int_equal(visits(), 2);
         assert_int_equal(starts, round + 1);
         kill_and_restart();
+    }
+}
+
+TEST(a_failure_keeps_what_a_detached_task_has_written_before_it)
+{
+    static const char *const scripts[] = {"R", "+R", "+E", "+X"};
+    begin();
+    for (int i = 0; i < 4; i++) {
+        OK(run("k"));
+        mesh_test_advance(1000);
+        assert_int_not_equal(run(scripts[i]), MESH_OK);
+        assert_int_equal(logged_count("WARN refusal has undone *"), i == 1);
+        logged_clear();
+        assert_int_equal(stock_after_a_kill(), 100 * (i + 1));
     }
 }
 
