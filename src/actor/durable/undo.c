@@ -270,7 +270,8 @@ bool undo_in_place(struct step *s, const struct undo_refusal *refusal)
     if (!s->gate->has_snapshot && !undo_spares_start(s, restores))
         return false;
     /* The undo withdraws a start's request to end the process, which only another start can repeat. */
-    if (u->ends && !restores)
+    const bool has_forgotten = u->forgets && s->has_committed;
+    if (u->ends && !restores && !has_forgotten)
         return false;
     /* A plain module may hold deferred replies anywhere, and would not expect them to fail while it runs. */
     if (restores && !actor_is_typed(a) && actor_has_deferred(a))
@@ -284,8 +285,12 @@ bool undo_in_place(struct step *s, const struct undo_refusal *refusal)
         return false;
     undo_end(s);
     s->ran_user_code = s->ran_user_code && s->gate->hash != 0; /* a new process is saved by its next step */
-    return !restores || (process_replace_state(c, mesh_buf_term(&saved), REPLACE_UNDO, NULL) == MESH_OK &&
-                         s->void_error == MESH_OK && !c->self.requests.stop);
+    if (restores && (process_replace_state(c, mesh_buf_term(&saved), REPLACE_UNDO, NULL) != MESH_OK ||
+                     s->void_error != MESH_OK || c->self.requests.stop))
+        return false;
+    if (has_forgotten)
+        c->self.requests.forget = c->self.requests.stop = true;
+    return true;
 }
 
 /* Whether a repeat of the call would be refused too. */
