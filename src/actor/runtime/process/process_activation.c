@@ -547,11 +547,9 @@ struct process_ending process_note_failed_start(struct coroutine *c, struct mess
             e.reason = process_atom_term(signal, space);
         tracing_fail(c, rc, (mesh_term){0});
     }
-    if (rc != MESH_EINIT || (c->self.requests.notes & NOTED_FAILURE) == 0) /* neither init nor restore has failed */
-        return e;
-    if (ending_excuses(c, c->refused)) /* use a reason that does not crash the processes that they have linked to */
-        e.reason = process_atom_term("shutdown", space);
-    else if (e.cause == ENDING_FAILED_START) /* the cause may pass, or lie in m's init_arg */
+    if (rc == MESH_EINIT && (c->self.requests.notes & NOTED_FAILURE) != 0 && ending_excuses(c, c->refused))
+        e.reason = process_atom_term("shutdown", space); /* it crashes no process that init or restore has linked to */
+    else if (e.cause == ENDING_FAILED_START)             /* the cause may pass, or lie in m's init_arg */
         e.keeps_queue = failure_is_isolated(a) && !process_backs_off(c->self.runtime, c->worker, a);
     return e;
 }

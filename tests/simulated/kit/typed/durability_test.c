@@ -308,6 +308,32 @@ TEST(a_custom_store_demands_a_setting)
     assert_logged("WARN definition refused * name=Player why=\"a custom store * set .durable = false*");
 }
 
+static int failing_loads;
+
+static int load_after_failures(void *context, const mesh_store_key *key, mesh_buf *out)
+{
+    return failing_loads-- > 0 ? MESH_ESYSTEM : load_nothing(context, key, out);
+}
+
+TEST(queued_casts_outlast_a_failed_load_until_their_id_backs_off)
+{
+    static const mesh_store flaky = {.size = sizeof flaky, .save = save_nowhere, .load = load_after_failures};
+    const mesh_request to = {.capability = "game", .module = "Player", .id = ada.id};
+    store = &flaky;
+    module.durable = false;
+    start();
+    for (int keeps_failing = 0; keeps_failing < 2; keeps_failing++) {
+        failing_loads = keeps_failing ? 1000 : 1;
+        for (int repeat = 0; repeat < 10; repeat++)
+            assert_int_equal(mesh_castf(node, &to, mesh_message(player_win, 1)), MESH_OK);
+        mesh_test_advance(10000);
+        assert_int_equal(stats_of(node).dropped, keeps_failing ? 11 : 1);
+        failing_loads = 0;
+        assert_int_equal(score(), keeps_failing ? 0 : 9);
+        passivate();
+    }
+}
+
 /* As in a rolling upgrade from a release without the default, and in its roll-back. */
 TEST(a_state_passes_between_nodes_that_differ_in_durability)
 {
