@@ -8,12 +8,16 @@
 #include "support/store/disk.h"
 #include "support/store/folder.h"
 
+enum { CHECKPOINTED_SUMMAND = 1000000 };
+
 static int add(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
     int64_t *sum = state, n;
     if (mesh_match(message, "~i", &n) != MESH_OK)
         return mesh_crash(self, message);
     *sum += n;
+    if (n == CHECKPOINTED_SUMMAND)
+        mesh_checkpoint(self);
     if (n < 0)
         mesh_stop(self, (mesh_term){0});
     mesh_buf reply;
@@ -139,6 +143,18 @@ TEST(mesh_stop_forgets_a_snapshot)
     assert_int_equal(call(node, "Plain", "x", 2), 4);
     assert_int_equal(mesh_node_stop(node), MESH_OK);
     assert_int_equal(mesh_store_close(store), MESH_OK);
+}
+
+TEST(mesh_stop_keeps_a_checkpoint_from_before_the_file_was_reopened)
+{
+    const int summands[] = {CHECKPOINTED_SUMMAND, -1, 5, -1, 0}, above_checkpoint[] = {0, -1, 5, 4, 5};
+    for (size_t i = 0; i < sizeof summands / sizeof *summands; i++) {
+        mesh_store *store = open_store("a.db");
+        mesh_node *node = start(store, 0);
+        assert_int_equal(call(node, "Plain", "x", summands[i]), CHECKPOINTED_SUMMAND + above_checkpoint[i]);
+        assert_int_equal(mesh_node_stop(node), MESH_OK);
+        assert_int_equal(mesh_store_close(store), MESH_OK);
+    }
 }
 
 /* A disk that takes nothing more holds up neither the end of a node nor that of its store. */
