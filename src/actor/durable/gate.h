@@ -234,8 +234,9 @@ void gate_note_effect(const struct coroutine *c);
 bool gate_has_output(struct gate *g);
 size_t gate_output_bytes(struct gate *g);
 
-/* Calls `visit` for the output of the running step, other than replies, oldest first. It holds no lock meanwhile. */
-void gate_visit_output(struct gate *g, void (*visit)(struct pending_output *out, void *context), void *context);
+/* Calls `visit` for the output of the running step, other than replies, oldest first, while it returns true. It holds
+ * no lock meanwhile. */
+void gate_visit_output(struct gate *g, bool (*visit)(struct pending_output *out, void *context), void *context);
 
 /* Sends the reply in m, or queues it until its state is saved. w: the running worker or NULL. */
 void gate_reply(struct runtime *rt, struct worker *w, struct message *m);

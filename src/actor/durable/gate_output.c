@@ -287,14 +287,14 @@ size_t gate_output_bytes(struct gate *g)
 }
 
 /* Other threads only append to the list, so all links but the last one are constant. */
-void gate_visit_output(struct gate *g, void (*visit)(struct pending_output *out, void *context), void *context)
+void gate_visit_output(struct gate *g, bool (*visit)(struct pending_output *out, void *context), void *context)
 {
     spin_lock(&g->lock);
     const struct gate_list list = g->current;
     spin_unlock(&g->lock);
     for (struct deferred *p = list.first; p != NULL; p = &p->next != list.last ? p->next : NULL)
-        if (p->deliver == gate_emit_output)
-            visit((struct pending_output *)p, context);
+        if (p->deliver == gate_emit_output && !visit((struct pending_output *)p, context))
+            return;
 }
 
 /* ---- Aborted steps ---- */

@@ -21,6 +21,7 @@
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/typed/scratch.h"
 #include "base/util/bytes.h"
+#include "base/util/container_of.h"
 #include "base/util/log/limits.h"
 #include "base/util/siphash.h"
 
@@ -97,6 +98,12 @@ bool output_may_precede(const struct gate *g, const struct dispatch *call)
                                                                  : output_address_of_server(call->server));
 }
 
+/* The process that a call is for, by each address that this node knows for it. */
+struct output_receiver {
+    uint64_t by_id, by_server; /* hashes of the addresses; 0: unknown */
+    uint64_t number;           /* of a running local process, or 0 */
+};
+
 /* A local process has two addresses, its id and its pid. Not inlined, because of the buffer. */
 __attribute__((noinline)) static struct output_receiver output_receiver_of(struct runtime *rt,
                                                                            const struct dispatch *call)
@@ -120,9 +127,11 @@ __attribute__((noinline)) static struct output_receiver output_receiver_of(struc
     return to;
 }
 
-static bool output_is_addressed_to(const struct pending_message *m, const struct output_receiver *receiver)
+static bool output_reaches(const struct pending_message *m, const struct output_receiver *receiver)
 {
-    return m->address == receiver->by_id || m->address == receiver->by_server;
+    if (m->reaches != NULL)
+        return receiver->number != 0 && m->reaches(m, receiver->number);
+    return m->address.hash == receiver->by_id || m->address.hash == receiver->by_server;
 }
 
 /* ---- Holding ---- */
@@ -144,16 +153,38 @@ int output_check_room(const struct step *s)
         diagnosis_explain("", MESH_ELIMIT, "%s", "the step holds too many unsent messages; call mesh_commit"));
 }
 
-void output_hold(struct step *s, struct pending_message *m, size_t bytes)
+static void output_hold(struct step *s, struct pending_message *m, uint64_t address, size_t bytes)
 {
     m->output.emit = output_emit;
+    m->address = (struct hash_node){.next = s->unsent.unindexed, .hash = address};
     m->is_of_handler = s->coroutine->self.callback == IN_HANDLER;
     m->is_sent = false;
     m->number = s->held_count++;
-    s->holds_messages = s->gate->has_effect = true;
-    if (m->address != 0)
-        s->gate->current_receivers |= output_filter_bits(m->address);
+    if (m->is_of_handler)
+        s->unsent.unindexed = &m->address;
+    else
+        s->unsent.of_start++;
+    s->gate->has_effect = true;
+    if (m->reaches == NULL)
+        s->gate->current_receivers |= output_filter_bits(address);
     gate_add_output(s->gate, &m->output, bytes);
+}
+
+void output_hold_publication(struct step *s, struct pending_message *m, mesh_bytes topic, size_t bytes)
+{
+    output_hold(s, m, output_hash(UINT64_MAX, topic), bytes);
+}
+
+bool output_is_held(const struct step *s)
+{
+    return s->unsent.of_start > 0 || s->unsent.unindexed != NULL || s->unsent.by_address.count > 0;
+}
+
+void output_clear(struct step *s)
+{
+    if (s->unsent.by_address.size > 0)
+        hash_table_fini(&s->unsent.by_address, NULL);
+    s->unsent = (struct step_unsent){0};
 }
 
 /* ---- Messages ahead of a call ---- */
@@ -161,47 +192,76 @@ void output_hold(struct step *s, struct pending_message *m, size_t bytes)
 struct output_search {
     struct worker *worker;                  /* NULL: nothing can be sent now */
     const struct output_receiver *receiver; /* NULL: any */
+    uint32_t unvisited, unsent;
     bool is_overtaken;
-    bool holds_messages;
 };
 
-static void output_visit(struct pending_output *out, void *context)
+static bool output_visit_start(struct pending_output *out, void *context)
 {
     struct output_search *search = context;
     struct pending_message *m = (struct pending_message *)out;
-    if (out->emit != output_emit || m->is_sent)
-        return;
-    const bool is_ahead = search->receiver == NULL || m->reaches(m, search->receiver);
-    m->is_sent = is_ahead && !m->is_of_handler && search->worker != NULL;
+    if (out->emit != output_emit || m->is_of_handler || m->is_sent)
+        return true;
+    const bool is_ahead = search->receiver == NULL || output_reaches(m, search->receiver);
+    m->is_sent = is_ahead && search->worker != NULL;
     if (m->is_sent)
         m->send(search->worker, m);
     search->is_overtaken = search->is_overtaken || (is_ahead && !m->is_sent);
-    search->holds_messages = search->holds_messages || !m->is_sent;
+    search->unsent += !m->is_sent;
+    return --search->unvisited > 0;
 }
 
-/* Sends what init and restore have for the receiver, and returns whether other messages for it remain. */
-static bool output_send_to(struct step *s, struct worker *w, const struct output_receiver *receiver)
+/* Sends what init and restore have for the receiver. False: some of it remains, since w is NULL. */
+static bool output_send_start(struct step *s, struct worker *w, const struct output_receiver *receiver)
 {
-    struct output_search search = {.worker = w, .receiver = receiver};
-    gate_visit_output(s->gate, output_visit, &search);
-    s->holds_messages = search.holds_messages;
-    return search.is_overtaken;
+    struct output_search search = {.worker = w, .receiver = receiver, .unvisited = s->unsent.of_start};
+    if (search.unvisited > 0)
+        gate_visit_output(s->gate, output_visit_start, &search);
+    s->unsent.of_start = search.unsent;
+    return !search.is_overtaken;
 }
 
 void output_send_early(struct step *s)
 {
     gate_note_effect(s->coroutine);
     gate_wait(s->gate, s->coroutine->worker, s->coroutine); /* they follow the output of finished steps */
-    (void)output_send_to(s, s->coroutine->worker, NULL);
+    (void)output_send_start(s, s->coroutine->worker, NULL);
+}
+
+/* Only a call builds the index, so a step that just sends allocates nothing for it. */
+static void output_index(struct step_unsent *unsent)
+{
+    for (struct hash_node *node; (node = unsent->unindexed) != NULL;) {
+        struct pending_message *m = container_of(node, struct pending_message, address);
+        unsent->unindexed = node->next;
+        if (hash_table_find(&unsent->by_address, node->hash) != NULL)
+            continue;
+        hash_table_must_add(&unsent->by_address, node);
+        if (m->reaches != NULL) {
+            m->next_publication = unsent->publications;
+            unsent->publications = m;
+        }
+    }
+}
+
+/* Whether the handler has an unsent message for the receiver. */
+static bool output_is_held_for(struct step_unsent *unsent, const struct output_receiver *receiver)
+{
+    output_index(unsent);
+    for (const struct pending_message *m = unsent->publications; m != NULL; m = m->next_publication)
+        if (output_reaches(m, receiver))
+            return true;
+    return hash_table_find(&unsent->by_address, receiver->by_id) != NULL ||
+           hash_table_find(&unsent->by_address, receiver->by_server) != NULL;
 }
 
 int output_admit_call(struct worker *w, struct coroutine *c, const struct dispatch *call)
 {
     struct step *s = c->step;
-    if (!s->holds_messages || !actor_is_typed(c->self.actor))
+    if (!output_is_held(s) || !actor_is_typed(c->self.actor))
         return MESH_OK;
     const struct output_receiver receiver = output_receiver_of(c->self.runtime, call);
-    if (!output_send_to(s, w, &receiver))
+    if (output_send_start(s, w, &receiver) && !output_is_held_for(&s->unsent, &receiver))
         return MESH_OK;
     step_warn_of_overtaking(s);
     return diagnosis_explain(
@@ -214,7 +274,7 @@ int output_admit_call(struct worker *w, struct coroutine *c, const struct dispat
 void output_mark(const struct step *s, struct step_mark *mark)
 {
     struct gate *g = s->gate;
-    if (s->has_sent && s->holds_messages && actor_is_typed(s->coroutine->self.actor))
+    if (s->has_sent && output_is_held(s) && actor_is_typed(s->coroutine->self.actor))
         *mark = (struct step_mark){g->class->state_ops, g, g->step, g->current_receivers, s->held_count, true};
 }
 
@@ -229,7 +289,7 @@ static bool output_is_ahead_of_task(const struct pending_output *out, const void
     const struct output_task_call *call = context;
     const struct pending_message *m = (const struct pending_message *)out;
     return out->emit == output_emit && call->mark->gate->step == call->mark->step && m->number < call->mark->count &&
-           m->is_of_handler && m->address != 0 && output_is_addressed_to(m, &call->receiver);
+           m->is_of_handler && m->reaches == NULL && output_reaches(m, &call->receiver);
 }
 
 int output_admit_task_call(struct worker *w, struct coroutine *c, struct step_mark *mark, const struct dispatch *call)
@@ -288,8 +348,7 @@ int output_cast(struct runtime *rt, struct worker *w, struct coroutine *c, const
     if (cast == NULL)
         return MESH_ENOMEM;
     uint8_t *at = cast->bytes;
-    cast->message = (struct pending_message){
-        .send = output_send_cast, .reaches = output_is_addressed_to, .address = output_address_of_request(request)};
+    cast->message = (struct pending_message){.send = output_send_cast};
     cast->trace = tracing_keep(tracing_of(c));
     cast->request = *request;
     cast->request.module = output_copy(&at, request->module, module);
@@ -297,7 +356,7 @@ int output_cast(struct runtime *rt, struct worker *w, struct coroutine *c, const
     cast->request.id.data = output_copy(&at, request->id.data, request->id.len);
     cast->request.payload = output_copy_term(&at, request->payload);
     cast->request.init_arg = output_copy_term(&at, request->init_arg);
-    output_hold(c->step, &cast->message, bytes);
+    output_hold(c->step, &cast->message, output_address_of_request(request), bytes);
     return MESH_OK;
 }
 
@@ -334,8 +393,7 @@ int output_server_cast(struct coroutine *c, const struct call_server *to)
     if (s == NULL)
         return MESH_ENOMEM;
     uint8_t *at = s->bytes;
-    s->message = (struct pending_message){
-        .send = output_send_server_cast, .reaches = output_is_addressed_to, .address = output_address_of_server(to)};
+    s->message = (struct pending_message){.send = output_send_server_cast};
     s->from = actor_number(c->self.actor);
     s->to = *to;
     s->trace = tracing_keep(to->trace);
@@ -347,7 +405,7 @@ int output_server_cast(struct coroutine *c, const struct call_server *to)
     s->to.name.data = output_copy(&at, to->name.data, to->name.len);
     s->to.node.data = output_copy(&at, to->node.data, to->node.len);
     s->to.message = output_copy_term(&at, to->message);
-    output_hold(c->step, &s->message, bytes);
+    output_hold(c->step, &s->message, output_address_of_server(to), bytes);
     return MESH_OK;
 }
 
@@ -378,12 +436,11 @@ int output_signal(struct coroutine *c, const mesh_pid *pid, const struct signal 
     if (s == NULL)
         return MESH_ENOMEM;
     uint8_t *at = s->bytes;
-    s->message = (struct pending_message){
-        .send = output_send_signal, .reaches = output_is_addressed_to, .address = output_address_of_server(&to)};
+    s->message = (struct pending_message){.send = output_send_signal};
     s->pid = *pid;
     s->signal = *signal;
     s->signal.from = actor_number(c->self.actor);
     s->signal.term = output_copy_term(&at, signal->term);
-    output_hold(c->step, &s->message, bytes);
+    output_hold(c->step, &s->message, output_address_of_server(&to), bytes);
     return MESH_OK;
 }

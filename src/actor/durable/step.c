@@ -61,6 +61,7 @@ void step_set_phase(struct step *s, enum step_phase phase)
         return;
     if (s->gate->overlay != NULL)
         tables_end_step(s->gate);
+    output_clear(s);
     undo_end(s);
     delivery_free(s);
     s->coroutine->step = NULL;
@@ -128,7 +129,8 @@ static int step_submit(struct step *s, struct gate_step result)
     const int rc = gate_save(s->gate, s->coroutine->worker, &result);
     if (rc != MESH_OK)
         return rc;
-    s->has_sent = s->holds_messages = s->has_refused = false;
+    s->has_sent = s->has_refused = false;
+    output_clear(s);
     step_end_watch(s, MESH_OK);
     if (result.partial)
         *s->begun = savepoint_of(s->gate);
@@ -371,7 +373,7 @@ int step_on_suspend(struct worker *w, struct coroutine *c, const struct dispatch
         gate_wait(s->gate, w, c); /* it may now act outside Mesh on what earlier reminders have left unsaved */
     }
     const int rc = call != NULL ? output_admit_call(w, c, call) : MESH_OK;
-    if (rc == MESH_OK && (s->has_sent || s->holds_messages) && actor_is_typed(c->self.actor))
+    if (rc == MESH_OK && (s->has_sent || output_is_held(s)) && actor_is_typed(c->self.actor))
         step_watch_wait(s);
     return rc;
 }

@@ -84,28 +84,29 @@ enum fate step_fail(struct step *s, enum step_cause cause, struct message *m, in
  *
  * The process's handler calls these functions, in a step. It may be an overrunning handler. */
 
-/* The process that a call is for, by each address that this node knows for it. */
-struct output_receiver {
-    uint64_t by_id, by_server; /* hashes of the addresses; 0: unknown */
-    uint64_t number;           /* of a running local process, or 0 */
-};
-
 /* A cast, signal or publication that waits for its step. It begins an allocation of malloc. */
 struct pending_message {
     struct pending_output output; /* first */
     void (*send)(struct worker *w, struct pending_message *m);
-    bool (*reaches)(const struct pending_message *m, const struct output_receiver *receiver);
-    uint64_t address;   /* the hash of its receiver's address; 0 for a publication */
-    uint32_t number;    /* in its step, from 0 */
-    bool is_of_handler; /* and not of init, restore or terminate */
-    bool is_sent;       /* ahead of the save: output_send_early */
+    bool (*reaches)(const struct pending_message *m, uint64_t number); /* a local process. Only for a publication */
+    struct hash_node address;                 /* its hash identifies the receiver or the topic */
+    struct pending_message *next_publication; /* in struct step_unsent */
+    uint32_t number;                          /* in its step, from 0 */
+    bool is_of_handler;                       /* and not of init, restore or terminate */
+    bool is_sent;                             /* ahead of the save: output_send_early */
 };
 
 /* MESH_ELIMIT: the step's output has reached step_rows_max_bytes, so it may send nothing more. */
 int output_check_room(const struct step *s);
 
-/* Adds m, whose `send`, `reaches` and `address` are set, to the step, and takes ownership of it. */
-void output_hold(struct step *s, struct pending_message *m, size_t bytes);
+/* Adds m, whose `send` and `reaches` are set, to the step, and takes ownership of it. */
+void output_hold_publication(struct step *s, struct pending_message *m, mesh_bytes topic, size_t bytes);
+
+/* Whether the step has an unsent message. */
+bool output_is_held(const struct step *s);
+
+/* Empties s->unsent, once the step's output is saved or discarded. */
+void output_clear(struct step *s);
 
 /* Implements mesh_cast. w: the running worker or NULL. Errors: those of runtime_class, MESH_ELIMIT and MESH_ENOMEM. */
 int output_cast(struct runtime *rt, struct worker *w, struct coroutine *c, const mesh_request *request);

@@ -239,7 +239,8 @@ static bool undo_take_back(struct step *s, bool restores)
     struct coroutine *c = s->coroutine;
     if (!s->undo->follows_work) {
         gate_undo_output(s->gate, c->worker);
-        s->has_sent = s->holds_messages = false;
+        output_clear(s);
+        s->has_sent = false;
     }
     if (actor_has_clients(c->self.actor))
         c->self.runtime->clients.on_undo(c, restores);

@@ -7,6 +7,7 @@
 #include <stdint.h>
 
 #include "actor/runtime/message/message.h"
+#include "base/util/hash_table.h"
 
 struct state_ops;
 
@@ -43,6 +44,14 @@ struct step_mark {
     bool may_be_awaited; /* by the handler, so the task must not wait for the step's end */
 };
 
+/* The unsent messages of a step, indexed so that a call need not search them. The gate owns them: pending_output.c. */
+struct step_unsent {
+    uint32_t of_start;                    /* at least the number of those of init and restore, which are not indexed */
+    struct hash_node *unindexed;          /* the handler's messages since its last call */
+    struct hash_table by_address;         /* one of its earlier messages for each receiver or topic */
+    struct pending_message *publications; /* those of by_address that are for a topic */
+};
+
 /* A running step. It is on its coroutine's stack, and only the owner of the process may access it. */
 struct step {
     struct coroutine *coroutine;
@@ -58,14 +67,14 @@ struct step {
     bool is_split;          /* some of the step's changes were saved when the handler suspended */
     bool has_committed;     /* the handler has called mesh_commit or mesh_cast_wait */
     bool has_sent;          /* since the last save, the handler has sent a message, even one without a receiver */
-    bool holds_messages;    /* a struct pending_message of this step waits for its next save */
     bool has_refused;       /* the unsaved reply to its call is a refusal that must undo it: undo_note_refusal */
     bool casts_at_once;     /* mesh_cast_wait is running, so its cast bypasses the gate */
     bool is_undone;      /* the step was undone, and the activation kept. If this save fails too, the activation ends */
     int void_error;      /* the error that makes the step fail whatever its handler returns, or MESH_OK */
     uint32_t held_count; /* numbers its pending messages */
     uint64_t woken_ms;   /* for a MESSAGE_DUE, the Unix time at which the step looked for due work; otherwise 0 */
-    struct savepoint *begun; /* the savepoint to which a failure rolls back */
+    struct step_unsent unsent; /* its messages that wait for its next save */
+    struct savepoint *begun;   /* the savepoint to which a failure rolls back */
     struct undo *undo; /* the data that undoes the step without ending the activation; NULL if that is impossible */
     struct undo *undo_space;      /* the memory to which `undo` points */
     mesh_term message;            /* of the running handler, for the name of its method */

@@ -212,11 +212,10 @@ static void publish_send_pending(struct worker *w, struct pending_message *m)
 }
 
 /* Only the subscribers of this node are known. */
-static bool publish_reaches(const struct pending_message *m, const struct output_receiver *receiver)
+static bool publish_reaches(const struct pending_message *m, uint64_t number)
 {
     const struct publish_pending *p = (const struct publish_pending *)m;
-    return receiver->number != 0 &&
-           topics_is_subscribed(p->groups->topics, (mesh_bytes){p->bytes, p->topic_len}, receiver->number);
+    return topics_is_subscribed(p->groups->topics, (mesh_bytes){p->bytes, p->topic_len}, number);
 }
 
 static int publish_defer(struct groups *g, struct coroutine *c, mesh_bytes topic, mesh_term message)
@@ -233,7 +232,7 @@ static int publish_defer(struct groups *g, struct coroutine *c, mesh_bytes topic
                                   message.len};
     bytes_put(p->bytes, topic.data, topic.len);
     memcpy(p->bytes + topic.len, message.data, message.len);
-    output_hold(c->step, &p->message, sizeof *p + topic.len + message.len);
+    output_hold_publication(c->step, &p->message, topic, sizeof *p + topic.len + message.len);
     return MESH_OK;
 }
 

@@ -4,6 +4,7 @@
 #include <mesh_test.h>
 
 #include "actor/durable/step.h"
+#include "actor/runtime/scheduler/coroutine.h"
 #include "support/check.h"
 #include "support/fixtures/setup.h"
 #include "support/limits.h"
@@ -38,7 +39,7 @@ static mesh_store *store;
 static mesh_pid desk_pid;
 static const char *start_script; /* of init and restore */
 static uint64_t row_count;
-static int starts, last_error, last_read;
+static int starts, examined, last_error, last_read;
 
 int desk_hear(struct desk *d)
 {
@@ -69,6 +70,27 @@ static int read_by_pid(void)
     mesh_result result;
     const int rc = mesh_gen_callf(node, &(mesh_server){.pid = &desk_pid}, 0, &result, ":read");
     return rc ? rc : mesh_match(result.value, "~i", &last_read);
+}
+
+static void send_nowhere(struct worker *w, struct pending_message *m)
+{
+    (void)w, (void)m;
+}
+
+static bool count_examination(const struct pending_message *m, uint64_t number)
+{
+    (void)m, (void)number;
+    examined++;
+    return false;
+}
+
+/* Adds a publication to the step that counts how often a call examines it. */
+static int hold_counting_message(mesh_process *self)
+{
+    struct pending_message *m = malloc(sizeof *m);
+    *m = (struct pending_message){.send = send_nowhere, .reaches = count_examination};
+    output_hold_publication(self->coroutine->step, m, mesh_str("counted"), sizeof *m);
+    return MESH_OK;
 }
 
 /* Calls a process that never answers. */
@@ -127,6 +149,7 @@ static int shop_act(struct shop *s, mesh_process *self, char action)
     case 'w': return mesh_cast_waitf(node, &the_desk, ":hear");
     case 's': return mesh_sendf(node, &desk_pid, ":hear");
     case 'p': return mesh_publishf(node, mesh_str("news"), ":hear");
+    case 'h': return hold_counting_message(self);
     case 'b': return mesh_broadcastf(self, "event", "%{}");
     case '?': return mesh_invoke(node, &the_desk, NULL, desk_read, &last_read);
     case '@': return read_by_pid();
@@ -630,6 +653,15 @@ TEST(the_call_of_a_detached_task_waits_for_the_messages_before_it)
         assert_int_equal(last_read, cases[i].heard);
         assert_int_equal(heard(), cases[i].heard);
     }
+}
+
+TEST(a_call_does_not_search_the_messages_of_its_step)
+{
+    begin();
+    OK(run("o"));
+    examined = 0;
+    OK(run("hohohohohohohoho"));
+    assert_int_equal(examined, 8);
 }
 
 TEST(a_message_of_a_start_precedes_a_call)
