@@ -253,7 +253,8 @@ void gate_add_output(struct gate *g, struct pending_output *out, size_t bytes);
 /* Whether the node's unsaved output has reached its limit. New calls and casts are then refused. */
 bool gate_is_full(const struct runtime *rt);
 
-/* Suspends the running coroutine until all output of finished steps is emitted or discarded. */
+/* Suspends the running coroutine until all output of finished steps is emitted or discarded. w NULL: a blocking
+ * function of c calls this, and its thread waits. */
 void gate_wait(struct gate *g, struct worker *w, struct coroutine *c);
 
 /* Selects output of the running step, other than replies. `matches` runs under the gate's lock. */

@@ -16,6 +16,7 @@
 #include "base/util/clock.h"
 #include "base/util/container_of.h"
 #include "base/util/hot_path.h"
+#include "base/util/threads/wait.h"
 
 /* ---- The limit on unsaved output ----
  *
@@ -368,7 +369,8 @@ struct message *gate_take_reply(struct gate *g)
 struct gate_waiter {
     struct pending_output output; /* first */
     struct coroutine *coroutine;
-    struct worker *home;
+    struct worker *home;       /* NULL: a blocking function waits */
+    _Atomic uint32_t is_woken; /* its futex word. The release in gate_wake_waiter orders the output before its call */
 };
 
 static void gate_resume_waiter(struct worker *w, struct deferred *p)
@@ -380,12 +382,15 @@ static void gate_wake_waiter(struct worker *w, struct pending_output *out, int o
 {
     struct gate_waiter *waiter = (struct gate_waiter *)out;
     (void)outcome;
-    if (waiter->home == w) {
+    if (waiter->home == NULL) {
+        atomic_store_explicit(&waiter->is_woken, true, memory_order_release);
+        wait_wake_all(&waiter->is_woken); /* the waiter may be gone, but a spurious wake-up is harmless */
+    } else if (waiter->home == w) {
         coroutine_resume(w, waiter->coroutine, MESH_OK);
-        return;
+    } else {
+        out->item.deliver = gate_resume_waiter;
+        worker_defer(waiter->home, &out->item);
     }
-    out->item.deliver = gate_resume_waiter;
-    worker_defer(waiter->home, &out->item);
 }
 
 /* Lock held. */
@@ -408,8 +413,10 @@ bool gate_wait_behind(struct gate *g, struct worker *w, struct coroutine *c, con
     if (list != NULL)
         gate_append(list, &waiter.output.item, 0);
     spin_unlock(&g->lock);
-    if (list != NULL)
+    if (list != NULL && w != NULL)
         coroutine_suspend_unreserved(w, c);
+    while (list != NULL && w == NULL && !atomic_load_explicit(&waiter.is_woken, memory_order_acquire))
+        wait_on_word(&waiter.is_woken, false, UINT64_MAX);
     return !has_match || list != NULL;
 }
 

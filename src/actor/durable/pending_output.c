@@ -258,12 +258,17 @@ static bool output_is_held_for(struct step_unsent *unsent, const struct output_r
 int output_admit_call(struct worker *w, struct coroutine *c, const struct dispatch *call)
 {
     struct step *s = c->step;
-    if (!output_is_held(s) || !actor_is_typed(c->self.actor))
+    const bool is_blocking = c != coroutine_here();
+    if (!actor_is_typed(c->self.actor))
+        return MESH_OK;
+    if (is_blocking && output_may_precede(s->gate, call))
+        gate_wait(s->gate, NULL, c);
+    if (!output_is_held(s))
         return MESH_OK;
     const struct output_receiver receiver = output_receiver_of(c->self.runtime, call);
     if (output_send_start(s, w, &receiver) && !output_is_held_for(&s->unsent, &receiver))
         return MESH_OK;
-    step_warn_of_overtaking(s);
+    step_warn_of_overtaking(s->gate, is_blocking ? mesh_str("blocking") : step_method(s));
     return diagnosis_explain(
         "", MESH_ECONTEXT, "%s",
         "the call would overtake a message that waits for the step's save; call mesh_commit first");
@@ -274,8 +279,9 @@ int output_admit_call(struct worker *w, struct coroutine *c, const struct dispat
 void output_mark(const struct step *s, struct step_mark *mark)
 {
     struct gate *g = s->gate;
-    if (s->has_sent && output_is_held(s) && actor_is_typed(s->coroutine->self.actor))
-        *mark = (struct step_mark){g->class->state_ops, g, g->step, g->current_receivers, s->held_count, true};
+    const uint64_t receivers = g->receivers | (s->has_sent ? g->current_receivers : 0);
+    if (receivers != 0 && actor_is_typed(s->coroutine->self.actor))
+        *mark = (struct step_mark){g->class->state_ops, g, g->step, receivers, s->held_count, true};
 }
 
 struct output_task_call {
@@ -294,14 +300,14 @@ static bool output_is_ahead_of_task(const struct pending_output *out, const void
 
 int output_admit_task_call(struct worker *w, struct coroutine *c, struct step_mark *mark, const struct dispatch *call)
 {
-    const struct output_task_call own = {mark, output_receiver_of(w->runtime, call)};
+    const struct output_task_call own = {mark, output_receiver_of(c->self.runtime, call)};
     if (!output_filter_has(mark->receivers, own.receiver.by_id) &&
         !output_filter_has(mark->receivers, own.receiver.by_server))
         return MESH_OK;
     const struct gate_query query = {output_is_ahead_of_task, &own, !mark->may_be_awaited};
     const bool is_last_wait = !gate_runs_step(mark->gate, mark->step);
     if (!gate_wait_behind(mark->gate, w, c, &query)) {
-        step_warn_of_task(mark->gate);
+        step_warn_of_overtaking(mark->gate, mesh_str("task"));
         return MESH_ECONTEXT;
     }
     if (is_last_wait) {

@@ -15,9 +15,9 @@
  * A step normally ends with its handler, or with mesh_commit. If the handler replies and then suspends, the step is
  * split, and its first part is saved before the suspension: a reply must reach its caller even if the handler goes on
  * to call that same process. In a plain module, any other message does the same, even one that has no receiver, so that
- * a cast arrives before a later call. In a typed module such a call fails instead, also in a task (struct step_mark).
- * The output of init and restore never splits a step. A step that consumes saved work or a key is never split, and
- * neither is a reload.
+ * a cast arrives before a later call. In a typed module such a call fails instead, also in a blocking function or a
+ * task (struct step_mark). The output of init and restore never splits a step. A step that consumes saved work or a key
+ * is never split, and neither is a reload.
  *
  * All functions run on the process's coroutine. */
 #ifndef ACTOR_DURABLE_STEP_H
@@ -127,15 +127,17 @@ void output_send_early(struct step *s);
 /* Implements state_ops.admit_call. In a typed module, a message of init or restore for the callee is sent first. */
 int output_admit_call(struct worker *w, struct coroutine *c, const struct dispatch *call);
 
-/* Implement state_ops.mark_output and admit_task_call. The second runs on the task's coroutine. */
+/* Implement state_ops.mark_output and admit_task_call. The second runs in the task. */
 void output_mark(const struct step *s, struct step_mark *mark);
 int output_admit_task_call(struct worker *w, struct coroutine *c, struct step_mark *mark, const struct dispatch *call);
 
 /* ---- step_warnings.c: the warnings of typed modules, each of which is logged once for each method ---- */
 
+/* Returns the name of the running method, which lasts until its coroutine diagnoses another. */
+mesh_bytes step_method(struct step *s);
+
 void step_warn_of_refusal(struct step *s);
-void step_warn_of_overtaking(struct step *s);
-void step_warn_of_task(const struct gate *g); /* whose call would overtake a message. Any thread */
+void step_warn_of_overtaking(const struct gate *g, mesh_bytes method); /* any thread */
 
 /* Called when the step suspends with unsent messages, and when it is saved or fails with `error`. The warning follows
  * a long wait, or a timeout. The worker is entered. */

@@ -1,5 +1,5 @@
 /* The warnings about valid methods that may need mesh_commit: see step.h. Each is logged once for a module and method,
- * since correct code can cause it at every call. Runs on the worker of the step. */
+ * since correct code can cause it at every call. Runs on the worker of the step, unless step.h says otherwise. */
 #include "actor/durable/step.h"
 
 #include "actor/durable/durable.h"
@@ -14,8 +14,7 @@
 enum step_warning { STEP_WARNS_OF_REFUSAL, STEP_WARNS_OF_OVERTAKING, STEP_WARNS_OF_WAIT };
 enum { STEP_LONG_WAIT_MS = 1000 };
 
-/* Returns the name of the running method, which lasts until its coroutine diagnoses another. */
-static mesh_bytes step_method(struct step *s)
+mesh_bytes step_method(struct step *s)
 {
     mesh_bytes event;
     if (s->is_of_client && mesh_match(s->message, "{:event, _, ~b, _}", &event) == MESH_OK)
@@ -62,7 +61,7 @@ void step_warn_of_refusal(struct step *s)
                     GATE_LOG_FIELDS(s->gate));
 }
 
-static void step_log_overtaking(const struct gate *g, mesh_bytes method)
+void step_warn_of_overtaking(const struct gate *g, mesh_bytes method)
 {
     struct runtime *rt = g->runtime;
     if (step_warning_is_new(g, STEP_WARNS_OF_OVERTAKING, method))
@@ -71,16 +70,6 @@ static void step_log_overtaking(const struct gate *g, mesh_bytes method)
                     step_hint(g, "call mesh_commit between them, or make the message a call",
                               "call self.commit() (mesh_commit) between them, or make the message a call"),
                     GATE_LOG_FIELDS(g));
-}
-
-void step_warn_of_overtaking(struct step *s)
-{
-    step_log_overtaking(s->gate, step_method(s));
-}
-
-void step_warn_of_task(const struct gate *g)
-{
-    step_log_overtaking(g, mesh_str("task"));
 }
 
 static void step_warn_of_wait(struct step *s)

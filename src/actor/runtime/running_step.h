@@ -34,7 +34,7 @@ struct step_digest {
     bool is_saved; /* the step has changed nothing */
 };
 
-/* The messages that a typed step holds when it spawns a task. The task's calls must not overtake them. */
+/* The messages that a typed process holds when it spawns a task. The task's calls must not overtake them. */
 struct step_mark {
     const struct state_ops *ops;
     struct gate *gate; /* referenced; NULL: there are no such messages, or they have left */

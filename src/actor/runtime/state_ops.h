@@ -108,12 +108,14 @@ struct state_ops {
     /* Called before the handler suspends. call: the handler's call, if any, which must not overtake its output. Only
      * such a call can fail, as with `admit_call`. */
     int (*on_suspend)(struct worker *w, struct coroutine *c, const struct dispatch *call);
-    /* Returns MESH_ECONTEXT if a call would overtake a message of the running step. w: c's worker, entered, or NULL. */
+    /* Returns MESH_ECONTEXT if a call would overtake a message of the running step. w: c's worker, entered, or NULL.
+     * A blocking function of c may call it, and then also waits for the messages of finished steps. */
     int (*admit_call)(struct worker *w, struct coroutine *c, const struct dispatch *call);
     /* Sets *mark for a task that the step's user code spawns, and leaves it unchanged if no message waits. */
     void (*mark_output)(const struct step *s, struct step_mark *mark);
-    /* Admits the call of such a task, which runs on c and the entered worker w. It waits for the marked messages to the
-     * callee, or returns MESH_ECONTEXT if their handler may be awaiting the task. It may release the mark's gate. */
+    /* Admits the call of such a task, which runs on c and the entered worker w, or NULL in its blocking function. It
+     * waits for the marked messages to the callee, or returns MESH_ECONTEXT if their handler may be awaiting the task.
+     * It may release the mark's gate. */
     int (*admit_task_call)(struct worker *w, struct coroutine *c, struct step_mark *mark, const struct dispatch *call);
     /* Called when the handler has an effect that a refused save cannot undo. */
     void (*on_effect)(const struct coroutine *c);

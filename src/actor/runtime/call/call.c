@@ -22,6 +22,7 @@
 #include "actor/runtime/metrics/stats.h"
 #include "actor/runtime/metrics/tracing.h"
 #include "actor/runtime/process/overload.h"
+#include "actor/runtime/process/state_pins.h"
 #include "actor/runtime/routing/absent.h"
 #include "actor/runtime/routing/closing.h"
 #include "actor/runtime/routing/route.h"
@@ -304,12 +305,29 @@ __attribute__((noinline)) static int call_other_node(struct runtime *rt, struct 
 
 /* ---- Entry points ---- */
 
+OFF_PATH int call_admit_blocking(struct runtime *rt, const struct coroutine *blocked, const struct dispatch *d)
+{
+    struct coroutine *c = (struct coroutine *)blocked; /* nothing else accesses its step or mark until it resumes */
+    if (c->self.runtime != rt)
+        return MESH_OK;
+    if (c->step != NULL)
+        return coroutine_step_ops(c)->admit_call(NULL, c, d);
+    return c->follows_step ? task_admit_call(NULL, c, d) : MESH_OK;
+}
+
+static int call_without_coroutine(struct runtime *rt, const struct dispatch *d, mesh_result *result)
+{
+    const struct coroutine *blocked = state_pins_caller();
+    const int rc = blocked != NULL ? call_admit_blocking(rt, blocked, d) : MESH_OK;
+    return rc == MESH_OK ? call_in_thread(rt, d, 0, result) : rc;
+}
+
 static int call_wait(struct runtime *rt, const struct dispatch *d, mesh_result *result)
 {
     result_clear(result);
     struct coroutine *c = coroutine_here();
     if (c == NULL)
-        return call_in_thread(rt, d, 0, result);
+        return call_without_coroutine(rt, d, result);
     const int refusal = c->self.runtime == rt && worker_enter() == NULL ? call_check_overrunning(rt, c, d) : MESH_OK;
     if (refusal != MESH_OK)
         return refusal;

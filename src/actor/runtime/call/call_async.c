@@ -18,6 +18,7 @@
 #include "actor/runtime/routing/route.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
+#include "actor/runtime/scheduler/task.h"
 #include "actor/runtime/scheduler/worker.h"
 #include "actor/runtime/typed/scratch.h"
 #include "base/containers/wheel.h"
@@ -117,22 +118,30 @@ int call_async_on(struct runtime *rt, struct worker *w, const mesh_request *requ
     return call_async_send(rt, w, request, trace, done, context, NULL);
 }
 
-static OFF_PATH int call_async_admit_in_step(struct runtime *rt, struct worker *w, struct coroutine *c,
-                                             const mesh_request *request)
+/* Keeps the call behind the messages of a durable step. `caller` runs that step or one of its tasks. */
+static OFF_PATH int call_async_admit(struct runtime *rt, const struct coroutine *caller, const mesh_request *request)
 {
+    const struct dispatch d = {.request = request};
+    struct coroutine *c = coroutine_here();
+    if (c == NULL)
+        return call_admit_blocking(rt, caller, &d);
     coroutine_note_effect(c);
-    return c->self.runtime == rt ? coroutine_step_ops(c)->admit_call(w, c, &(struct dispatch){.request = request})
-                                 : MESH_OK;
+    if (c->self.runtime != rt)
+        return MESH_OK;
+    struct worker *w = c->step != NULL ? worker_enter() : user_end(c); /* a task may wait, so it needs its worker */
+    const int rc = c->step != NULL ? coroutine_step_ops(c)->admit_call(w, c, &d) : task_admit_call(w, c, &d);
+    if (w != NULL)
+        user_begin(w);
+    return rc;
 }
 
 int call_async(struct runtime *rt, const mesh_request *request, mesh_done_fn done, void *context)
 {
-    struct worker *w = worker_enter();
-    struct coroutine *c = coroutine_here();
-    if (__builtin_expect(c != NULL && c->step != NULL, 0) && call_async_admit_in_step(rt, w, c, request) != MESH_OK) {
-        worker_leave(w);
+    const struct coroutine *c = state_pins_caller();
+    if (__builtin_expect(c != NULL && (c->step != NULL || c->follows_step), 0) &&
+        call_async_admit(rt, c, request) != MESH_OK)
         return MESH_ECONTEXT;
-    }
+    struct worker *w = worker_enter();
     struct state_pin *pin = state_pins_hold(rt);
     int rc = call_async_send(rt, w != NULL && w->runtime == rt ? w : NULL, request, tracing_here(), done, context, pin);
     if (rc != MESH_OK)

@@ -47,7 +47,7 @@ MUST_CHECK bool task_start_unless_stopping(struct runtime *rt, struct worker *w,
 /* Runs a task on c, the running coroutine. */
 void task_run(struct worker *w, struct coroutine *c, struct mesh_task *task);
 
-/* Applies state_ops.admit_task_call to the task on c, whose follows_step is set. w: its worker, entered. */
+/* Applies state_ops.admit_task_call to the task on c, whose follows_step is set. */
 MUST_CHECK int task_admit_call(struct worker *w, struct coroutine *c, const struct dispatch *call);
 
 /* Implements mesh_await, in user code on any thread. On success, it frees the task. value may be NULL. */

@@ -106,6 +106,31 @@ static int read_in_task(mesh_node *own, void *desk)
     return mesh_invoke(own, desk, NULL, desk_read, &last_read);
 }
 
+static void note_read(void *context, int error, const mesh_result *result)
+{
+    (void)context;
+    OK(error);
+    OK(mesh_match(result->value, "~i", &last_read));
+}
+
+static int read_asynchronously(mesh_node *own, void *desk)
+{
+    return mesh_call_asyncf(own, desk, note_read, NULL, ":read");
+}
+
+static void read_on_thread(void *outcome)
+{
+    *(int *)outcome = read_in_task(node, (void *)&the_desk);
+}
+
+static int read_in_blocking(mesh_node *own, void *unused)
+{
+    int outcome;
+    (void)unused;
+    OK(mesh_blocking(own, read_on_thread, &outcome));
+    return outcome;
+}
+
 /* Runs a task, and returns its result. */
 static int await(mesh_task_fn function, const mesh_request *desk)
 {
@@ -159,6 +184,11 @@ static int shop_act(struct shop *s, mesh_process *self, char action)
     case 'O': return await(read_in_task, &other_desk);
     case 'd': return mesh_spawn(node, read_in_task, (void *)&the_desk, NULL);
     case 'k': return mesh_spawn(node, restock_later, s, NULL);
+    case 'y': return await(read_asynchronously, &the_desk);
+    case 'Y': return mesh_spawn(node, read_asynchronously, (void *)&the_desk, NULL);
+    case 'l': return read_in_blocking(node, NULL);
+    case 'L': return await(read_in_blocking, NULL);
+    case 'D': return mesh_spawn(node, read_in_blocking, NULL, NULL);
     case 'o': return mesh_invoke(node, &other_desk, NULL, desk_read, NULL);
     case 'z': return wait_for(100);
     case 'Z': return wait_for(2000) == MESH_ETIMEOUT ? MESH_OK : MESH_EINVAL;
@@ -601,7 +631,7 @@ TEST(the_handler_of_a_post_cannot_commit)
 
 TEST(a_call_fails_instead_of_overtaking_a_message)
 {
-    static const char *const scripts[] = {"+c?", "+c@", "+c&", "+s?", "+s@", "+p?", "+p@"};
+    static const char *const scripts[] = {"+c?", "+c@", "+c&", "+s?", "+s@", "+p?", "+p@", "+cl", "+pl"};
     begin();
     OK(run(""));
     for (size_t i = 0; i < sizeof scripts / sizeof *scripts; i++) {
@@ -623,7 +653,7 @@ TEST(a_call_fails_instead_of_overtaking_a_message)
 
 TEST(so_does_the_call_of_an_awaited_task)
 {
-    static const char *const scripts[] = {"+ca", "+sa", "+cA"};
+    static const char *const scripts[] = {"+ca", "+sa", "+cA", "+cy", "+cL"};
     begin();
     for (size_t i = 0; i < sizeof scripts / sizeof *scripts; i++) {
         last_error = MESH_OK;
@@ -643,7 +673,7 @@ TEST(the_call_of_a_detached_task_waits_for_the_messages_before_it)
     static const struct {
         const char *script;
         int heard;
-    } cases[] = {{"+cd", 1}, {"+cdo", 2}, {"+cdo!", 3}, {"+cdoB", 3}, {"+cdoX", 3}};
+    } cases[] = {{"+cd", 1}, {"+cdo", 2}, {"+cdo!", 3}, {"+cdoB", 3}, {"+cdoX", 3}, {"+cYo", 4}, {"+cD", 5}};
     begin();
     OK(run("+"));
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
@@ -662,6 +692,19 @@ TEST(a_call_does_not_search_the_messages_of_its_step)
     examined = 0;
     OK(run("hohohohohohohoho"));
     assert_int_equal(examined, 8);
+}
+
+TEST(a_call_waits_for_the_messages_of_an_earlier_step)
+{
+    static const char *const scripts[] = {"?", "a", "d", "y", "l", "L"};
+    begin();
+    OK(run("+"));
+    for (int i = 0; i < 60; i++) {
+        OK(mesh_castf(node, &the_shop, "{:run, \"+c\"}"));
+        OK(run(scripts[i % 6]));
+        mesh_test_settle();
+        assert_int_equal(last_read, i + 1);
+    }
 }
 
 TEST(a_message_of_a_start_precedes_a_call)
