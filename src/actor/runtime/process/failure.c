@@ -101,13 +101,23 @@ bool failure_resumes_timers(struct coroutine *c, const struct message *m, const 
 
 /* ---- A process that is not durable ---- */
 
-/* Cancels a requested stop, which would delete the state, unless the process was started only for a client that it has
- * not accepted. */
+void failure_note_start(struct coroutine *c)
+{
+    struct process_requests *requests = &c->self.requests;
+    requests->start_stops = requests->stop;
+    requests->start_checkpoints = requests->checkpoint;
+    requests->start_forgets = requests->forget;
+}
+
+/* Cancels a stop that the handler has requested, which would delete the state, unless the process was started only for
+ * a client that it has not accepted. */
 static void failure_cancel_stop(struct coroutine *c)
 {
     struct process_requests *requests = &c->self.requests;
-    requests->stop = requests->stop && actor_is_tentative(c->self.actor) && !actor_has_deferred(c->self.actor);
-    requests->forget = requests->forget && requests->stop;
+    if (actor_is_tentative(c->self.actor) && !actor_has_deferred(c->self.actor))
+        return;
+    requests->stop = requests->start_stops;
+    requests->forget = requests->start_forgets;
 }
 
 /* Fails m and returns true, if failure_spares_process. A plain process must crash to set a chained timer again. */
@@ -118,7 +128,7 @@ static bool failure_fail_message(struct coroutine *c, struct message *m, int rc)
     if ((failure_ends_chain(m) && !failure_is_contained(c, m)) || !failure_spares_process(c, m, rc, &refusal))
         return false;
     failure_cancel_stop(c);
-    c->self.requests.checkpoint = false;
+    c->self.requests.checkpoint = c->self.requests.start_checkpoints;
     if (m->conflict) /* the state that has lost is not merged */
         process_discard(c->worker, c->self.actor->class, m, DISCARD_CONFLICT, MESH_OK);
     else if (m->kind == MESSAGE_CALL && refusal.len > 0)

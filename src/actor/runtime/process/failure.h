@@ -39,6 +39,9 @@ bool failure_spares_process(struct coroutine *c, const struct message *m, int rc
  * next_ms: the delay with which its undone step has set the same timer again, or NULL. */
 bool failure_resumes_timers(struct coroutine *c, const struct message *m, const uint64_t *next_ms);
 
+/* Records the requests of init or restore, which has just returned, so that a failed handler does not cancel them. */
+void failure_note_start(struct coroutine *c);
+
 /* Acts on the error rc of m's handler, and consumes m. If the process continues, its requests are still pending. */
 enum fate failure_handle(struct coroutine *c, struct message *m, int rc);
 

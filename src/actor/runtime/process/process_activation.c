@@ -132,6 +132,7 @@ __attribute__((noinline)) int process_start(struct coroutine *c, struct actor *a
     rc = kind->restore != NULL ? process_restore(c, a, m, snapshot) : MESH_ENOPROCESS;
     if (rc == MESH_ENOPROCESS)
         rc = process_run_init(c, a, m);
+    failure_note_start(c);
     shard_note_start(a);
     ending_note_cast(rt, a, m); /* a move or a stop may have begun during init or restore */
     c->current = NULL;

@@ -65,9 +65,11 @@ struct diagnosis {
 /* The requests that the callbacks have made while handling one message. They are reset before the next message. */
 struct process_requests {
     bool stop, checkpoint, forget;
-    uint8_t access;  /* enum state_access */
-    uint8_t notes;   /* a mask of enum process_note */
-    bool roll_back;  /* mesh_roll_back was called, with the reason {:refused, Reason}; or an ending was refused */
+    uint8_t access;     /* enum state_access */
+    uint8_t notes;      /* a mask of enum process_note */
+    bool roll_back : 1; /* mesh_roll_back was called, with the reason {:refused, Reason}; or an ending was refused */
+    /* The requests that init or restore has made. A failure of the first handler does not cancel them. */
+    bool start_stops : 1, start_checkpoints : 1, start_forgets : 1;
     uint16_t status; /* the HTTP status of that refusal, or 0 */
 };
 

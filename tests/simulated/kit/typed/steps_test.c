@@ -195,6 +195,8 @@ static int shop_act(struct shop *s, mesh_process *self, char action)
     case '!': return mesh_commit(self);
     case 'f': return mesh_fetch(self, "f", &fetch, NULL);
     case 'F': return mesh_forget(self);
+    case 'S': return mesh_stop(self, mesh_constant(":normal"));
+    case 'C': return mesh_checkpoint(self);
     case 'R': return mesh_refusef(409, ":no");
     case 'B': return mesh_roll_backf(self, 409, ":no");
     case 'E': return MESH_EBADID;
@@ -573,6 +575,32 @@ TEST(a_failure_does_not_cancel_the_request_of_restore_to_forget)
         (void)stock();
         start_script = "";
         assert_int_equal(stock(), 0);
+    }
+}
+
+TEST(a_failure_in_memory_cancels_only_the_requests_of_its_handler)
+{
+    static const struct {
+        const char *of_start, *of_handler;
+        int starts, stock;
+    } cases[] = {{"", "+FE", 1, 2},  {"", "+SE", 1, 2},  {"F", "+E", 2, 0},
+                 {"S", "+FE", 2, 1}, {"CS", "+E", 2, 2}, {"S", "+CE", 2, 1}};
+    mesh_module cache = shop_module;
+    cache.durable = false;
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        if (i > 0)
+            mesh_test_end();
+        begin_with(&cache);
+        OK(run("+C"));
+        mesh_test_advance(100);
+        mesh_test_crash(node);
+        start_with(&cache);
+        starts = 0;
+        start_script = cases[i].of_start;
+        assert_int_equal(run(cases[i].of_handler), MESH_ECRASHED);
+        start_script = "";
+        assert_int_equal(stock(), cases[i].stock);
+        assert_int_equal(starts, cases[i].starts);
     }
 }
 
