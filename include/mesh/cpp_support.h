@@ -7,6 +7,7 @@
 
 #include <mesh/call.h>
 #include <mesh/describe.h>
+#include <mesh/process.h>
 
 #ifdef __cplusplus
 extern "C" {
@@ -138,6 +139,14 @@ MESH_API bool mesh_cpp_warn(const char *problem);
 
 /* Logs the exception of a task that nobody has taken, or prints it to standard error if the node has stopped. */
 MESH_API void mesh_cpp_task_failed(mesh_node *node, const char *reason);
+
+/* ---- Timers ---- */
+
+/* The two halves of mesh_send_after, or of mesh_send_every if `repeats` is set. The first sets the timer, and the
+ * second takes its handle. If that is refused, with MESH_ECONTEXT, the timer is cancelled. */
+MESH_API int mesh_cpp_start_timer(mesh_node *node, uint64_t ms, bool repeats, const mesh_pid *pid, mesh_term message,
+                                  mesh_timer *timer);
+MESH_API int mesh_cpp_take_timer(mesh_node *node, mesh_timer timer);
 
 /* ---- Typed tables. These functions also have the errors of mesh/table.h ---- */
 

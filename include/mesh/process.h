@@ -171,18 +171,19 @@ typedef struct mesh_timer {
 /* Starts a timer that sends message to the handle_info of a local process after delay_ms, which may be up to 30 years.
  * The timer fires about 1 ms late, unless its worker is busy. If the mailbox is full then, the message is dropped
  * and counted. The timers of a process that has ended are freed.
- * timer: may be NULL; receives a handle for mesh_cancel_timer.
+ * timer: may be NULL; receives a handle for mesh_cancel_timer. If a typed actor takes one, the timer ends when an undo,
+ * a reload or a merge replaces its unsaved members, and its restore must set the timer again.
  * Errors: MESH_EINVAL (NULL, or a longer delay, such as a date), MESH_EBADTERM, MESH_ETOOBIG, MESH_ENOMEM,
  * MESH_ESTOPPING, MESH_ENOPROCESS (pid is not of this node), MESH_ELIMIT (too many timers), MESH_EBUSY (the message has
- * 1 KiB or more, and the node's memory for queued messages is full).
- * In Elixir: Process.send_after/3. */
+ * 1 KiB or more, and the node's memory for queued messages is full), MESH_ECONTEXT (a typed actor with fields but
+ * without restore takes the handle, and defers no reply). In Elixir: Process.send_after/3. */
 MESH_API int mesh_send_after(mesh_node *node, uint64_t delay_ms, const mesh_pid *pid, mesh_term message,
                              mesh_timer *timer);
 
 /* Starts a timer that sends message to the handle_info of a local process at each multiple of interval_ms from now,
  * until it is cancelled or the process ends. A late tick does not delay the later ones. A tick is skipped while the
  * previous one is queued or being handled, and is dropped and counted if the mailbox is full.
- * timer: may be NULL; receives a handle for mesh_cancel_timer.
+ * timer: as in mesh_send_after.
  * Errors: those of mesh_send_after; MESH_EINVAL also for an interval of 0. */
 MESH_API int mesh_send_every(mesh_node *node, uint64_t interval_ms, const mesh_pid *pid, mesh_term message,
                              mesh_timer *timer);

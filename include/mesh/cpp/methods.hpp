@@ -73,6 +73,10 @@ template <class C, class R, class... A> method_shape<C, true, R, A...> shape_fro
 template <class M> using shape = decltype(shape_from(std::declval<M>()));
 template <class M> using owner_of = typename shape<M>::owner;
 
+template <class List> constexpr bool any_defers = false;
+template <class... Members>
+constexpr bool any_defers<members<Members...>> = (shape<decltype(Members::value)>::defers || ...);
+
 // The type in which a caller receives an R: the same, unless R is a view.
 template <class R> struct received {
     using type = R;

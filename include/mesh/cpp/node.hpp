@@ -16,6 +16,7 @@
 #include <mesh/cluster.h>
 #include <mesh/cpp/call.hpp>
 #include <mesh/cpp/clock.hpp>
+#include <mesh/cpp_support.h>
 #include <mesh/groups.h>
 #include <mesh/process.h>
 #include <mesh/reload.h>
@@ -58,6 +59,32 @@ template <class F> std::string filled_string(const char *doing, F fill)
     check(fill(&buf), doing);
     return std::string(reinterpret_cast<const char *>(buf.data), buf.len);
 }
+
+// A timer that has just been set. The conversion to mesh_timer takes its handle, as described at mesh_send_after.
+class new_timer
+{
+  public:
+    template <class M>
+    new_timer(mesh_node *node, saturating_ms time, bool repeats, const mesh_pid &to, const M &message) : node_(node)
+    {
+        const message_of<M> encoded(message);
+        check(encoded.error(), "setting a timer");
+        const std::uint64_t ms = time.count() <= 0 ? 0 : static_cast<std::uint64_t>(time.count());
+        check(mesh_cpp_start_timer(node, ms, repeats, &to, encoded.view(), &timer_), "setting a timer");
+    }
+    new_timer(const new_timer &) = delete; // to keep a timer, convert it to mesh_timer
+    new_timer &operator=(const new_timer &) = delete;
+
+    operator mesh_timer() const
+    {
+        check(mesh_cpp_take_timer(node_, timer_), "taking the handle of a timer");
+        return timer_;
+    }
+
+  private:
+    mesh_node *node_;
+    mesh_timer timer_{};
+};
 
 } // namespace detail
 
@@ -290,25 +317,18 @@ class node_ref
     {
         check(try_send(to, message), "sending to a process");
     }
-    template <class M> mesh_timer send_after(detail::saturating_ms delay, const mesh_pid &to, const M &message) const
+    // Starts a timer; see mesh_send_after. The result converts to mesh_timer, which takes the handle.
+    template <class M>
+    detail::new_timer send_after(detail::saturating_ms delay, const mesh_pid &to, const M &message) const
     {
-        const detail::message_of<M> encoded(message);
-        check(encoded.error(), "setting a timer");
-        mesh_timer timer{};
-        const std::uint64_t delay_ms = delay.count() <= 0 ? 0 : static_cast<std::uint64_t>(delay.count());
-        check(mesh_send_after(node_, delay_ms, &to, encoded.view(), &timer), "setting a timer");
-        return timer;
+        return {node_, delay, false, to, message};
     }
     // Starts a repeating timer; see mesh_send_every.
-    template <class M> mesh_timer send_every(detail::saturating_ms interval, const mesh_pid &to, const M &message) const
+    template <class M>
+    detail::new_timer send_every(detail::saturating_ms interval, const mesh_pid &to, const M &message) const
     {
         check(interval.count() > 0 ? MESH_OK : MESH_EINVAL, "the interval of a timer is not positive");
-        const detail::message_of<M> encoded(message);
-        check(encoded.error(), "setting a timer");
-        mesh_timer timer{};
-        check(mesh_send_every(node_, static_cast<std::uint64_t>(interval.count()), &to, encoded.view(), &timer),
-              "setting a timer");
-        return timer;
+        return {node_, interval, true, to, message};
     }
     // Cancels a timer. Returns false if it has fired its only time, or has been cancelled.
     bool cancel(mesh_timer timer) const noexcept

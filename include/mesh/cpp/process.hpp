@@ -419,26 +419,28 @@ class process
         check(mesh_unsubscribe(self_, detail::bytes_of(topic)), "unsubscribing");
     }
 
-    // Sends a message to this process's own handle_info after a delay, and returns the timer.
+    // Sends a message to this process's own handle_info after a delay. The result converts to mesh_timer.
     template <class M, class = std::enable_if_t<!std::is_member_function_pointer_v<M>>>
-    mesh_timer send_after(detail::saturating_ms delay, const M &message)
+    detail::new_timer send_after(detail::saturating_ms delay, const M &message)
     {
         return node().send_after(delay, pid(), message);
     }
     // Invokes a method of this process after a delay. Unlike a reminder, the timer ends with the process.
     template <class M, class... Args, class = typename detail::checked_call<detail::owner_of<M>, M, Args...>::is_valid>
-    mesh_timer send_after(detail::saturating_ms delay, M method, Args &&...args) MESH_IF_LISTED_(detail::owner_of<M>)
+    detail::new_timer send_after(detail::saturating_ms delay, M method, Args &&...args)
+        MESH_IF_LISTED_(detail::owner_of<M>)
     {
         return send_after(delay, message_for(method, std::forward<Args>(args)...));
     }
     // The same at each multiple of an interval, until node().cancel or the end of the process; see mesh_send_every.
     template <class M, class = std::enable_if_t<!std::is_member_function_pointer_v<M>>>
-    mesh_timer every(detail::saturating_ms interval, const M &message)
+    detail::new_timer every(detail::saturating_ms interval, const M &message)
     {
         return node().send_every(interval, pid(), message);
     }
     template <class M, class... Args, class = typename detail::checked_call<detail::owner_of<M>, M, Args...>::is_valid>
-    mesh_timer every(detail::saturating_ms interval, M method, Args &&...args) MESH_IF_LISTED_(detail::owner_of<M>)
+    detail::new_timer every(detail::saturating_ms interval, M method, Args &&...args)
+        MESH_IF_LISTED_(detail::owner_of<M>)
     {
         return every(interval, message_for(method, std::forward<Args>(args)...));
     }

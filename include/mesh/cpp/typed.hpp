@@ -369,6 +369,8 @@ template <class T, class... Settings> mesh_module typed_module(const char *name,
         made.traits |= MESH_MODULE_PLAIN_RESTORE_;
     if constexpr (!detail::is_detected<detail::init_of, T> && !detail::is_detected<detail::plain_init_of, T>)
         made.traits |= MESH_MODULE_NO_INIT_;
+    if constexpr (detail::any_defers<detail::methods_of<T>> || detail::is_detected<detail::call_with_from_of, T>)
+        made.traits |= MESH_MODULE_DEFERS_;
     if constexpr (detail::has_saved_data<T>())
         made.durable = MESH_DURABLE_UNSET_;
     if constexpr (saves)

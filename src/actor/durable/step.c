@@ -287,7 +287,7 @@ static int step_save_part(struct step *s)
     assert(!callback_is_start(&c->self));
     const int rc = step_save_state(s, true);
     if (rc == MESH_OK && s->undo != NULL) {
-        if (s->undo->speculation.timers != NULL && c->current != NULL && c->current->kind == MESSAGE_INFO)
+        if (reload_timers_has_own(&s->undo->speculation) && c->current != NULL && c->current->kind == MESSAGE_INFO)
             c->current->is_chained = false; /* a failure no longer withdraws the next timer */
         undo_end(s);
         undo_begin(s);

@@ -306,6 +306,8 @@ __attribute__((noinline, cold)) enum fate step_fail(struct step *s, enum step_ca
     rule->describe(s, &f);
 
     const bool continues = f.refusal.may_continue && undo_in_place(s, &f.refusal);
+    if (!continues && cause != STEP_FATAL_SIGNAL)
+        undo_abandon(s);
     if (!continues)
         step_roll_back(s, &f, s->begun->rows);
     if (rule->keep != NULL)

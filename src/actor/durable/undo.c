@@ -155,16 +155,12 @@ void undo_end(struct step *s)
 static bool undo_changes_data(struct step *s)
 {
     const struct step_digest *before = &s->undo->before, now = step_digest_rows(s->gate);
-    if (s->undo->speculation.timers != NULL || now.rows != before->rows || now.table_bytes != before->table_bytes)
+    const struct reload_speculation *spec = &s->undo->speculation;
+    if (spec->timers != NULL || spec->cancelled != NULL || now.rows != before->rows ||
+        now.table_bytes != before->table_bytes)
         return true;
     return s->coroutine->self.requests.access != ACCESS_READS &&
            (before->state_hash == 0 || step_hash_state(s) != before->state_hash);
-}
-
-/* Whether the handler has sent a message, or cancelled a timer. */
-static bool undo_has_acted(const struct step *s)
-{
-    return s->has_sent || s->undo->speculation.cancelled != NULL;
 }
 
 /* Whether a refusal by the running handler undoes its changes. */
@@ -183,7 +179,7 @@ static bool undo_finds_change(struct step *s)
         return false;
     const bool is_stored = s->gate->hash != 0 && s->gate->defaults.len == 0 && !actor_is_tentative(c->self.actor);
     const bool deletes = c->self.requests.forget && !s->undo->forgets && is_stored;
-    const bool has_changed = undo_has_acted(s) || deletes || undo_changes_data(s);
+    const bool has_changed = s->has_sent || deletes || undo_changes_data(s);
     if (has_changed)
         step_warn_of_refusal(s);
     return has_changed;
@@ -218,8 +214,8 @@ void undo_on_refusal(struct step *s)
 
 /* Whether the state must be replaced. A step that has changed rows, tables or timers may have noted that behind a
  * pointer, where no comparison sees it. A method that only fails leaves its unsaved members as they are, as in a
- * process that is not durable, unless they may record a message or a cancellation that is now withdrawn, or the failure
- * may have dropped the request on which a tentative process depends (serve.c). */
+ * process that is not durable, unless they may record a message that is now withdrawn, or the failure may have dropped
+ * the request on which a tentative process depends (serve.c). */
 static bool undo_must_restore(struct step *s)
 {
     const struct coroutine *c = s->coroutine;
@@ -227,7 +223,7 @@ static bool undo_must_restore(struct step *s)
         return false;
     const uint64_t before = s->undo->object_hash, now = undo_hash_object(s);
     const bool differs = before != 0 && now != 0 && now != before;
-    const bool may_keep = !c->self.requests.roll_back && !undo_has_acted(s) && !actor_is_tentative(c->self.actor);
+    const bool may_keep = !c->self.requests.roll_back && !s->has_sent && !actor_is_tentative(c->self.actor);
     if (actor_is_typed(c->self.actor) ? differs && !may_keep : differs || before == 0 || now == 0)
         return true;
     return undo_changes_data(s);
@@ -280,7 +276,7 @@ bool undo_in_place(struct step *s, const struct undo_refusal *refusal)
     callback_withdraw_requests(c);
     user_begin(c->worker);
     const bool has_cancelled = reload_timers_withdraw(c, &u->speculation);
-    reload_timers_resume(c, &u->speculation, restores);
+    reload_timers_resume(c->self.runtime, &u->speculation);
     (void)user_end(c);
     if (!has_cancelled || (restores && !durable_read_state(c, &saved)) || !undo_take_back(s, restores))
         return false;
@@ -292,6 +288,16 @@ bool undo_in_place(struct step *s, const struct undo_refusal *refusal)
     if (has_forgotten)
         c->self.requests.forget = c->self.requests.stop = true;
     return true;
+}
+
+void undo_abandon(struct step *s)
+{
+    struct coroutine *c = s->coroutine;
+    if (s->undo == NULL || !actor_is_typed(c->self.actor))
+        return;
+    user_begin(c->worker);
+    (void)reload_timers_withdraw(c, &s->undo->speculation);
+    (void)user_end(c);
 }
 
 /* Whether a repeat of the call would be refused too. */

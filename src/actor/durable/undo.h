@@ -78,6 +78,10 @@ bool undo_refuse(struct step *s, struct message *m, int rc, struct undo_refusal 
 /* Takes back the step. False: the activation cannot continue. */
 bool undo_in_place(struct step *s, const struct undo_refusal *refusal);
 
+/* Withdraws the timers of a step that is not undone in place. Those for other processes would outlast the activation.
+ */
+void undo_abandon(struct step *s);
+
 /* Adds the refusal to the step, after its rollback. */
 void undo_reply(struct step *s, const struct undo_refusal *refusal);
 

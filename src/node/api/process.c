@@ -259,31 +259,59 @@ void mesh_trap_exits(mesh_process *self, bool trap)
     route_end_interruption(self->runtime, self->actor);
 }
 
-static int api_process_start_timer(mesh_node *node, struct timers_delay delay, const mesh_pid *pid, mesh_term message,
-                                   mesh_timer *timer)
+static const char *api_process_timer_function(bool repeats)
 {
-    const char *function = delay.repeats ? "mesh_send_every" : "mesh_send_after";
-    if (delay.ms > API_PROCESS_DELAY_MAX_MS)
+    return repeats ? "mesh_send_every" : "mesh_send_after";
+}
+
+int mesh_cpp_start_timer(mesh_node *node, uint64_t ms, bool repeats, const mesh_pid *pid, mesh_term message,
+                         mesh_timer *timer)
+{
+    const char *function = api_process_timer_function(repeats);
+    if (ms > API_PROCESS_DELAY_MAX_MS)
         return scratch_note_send(diagnosis_explain(function, MESH_EINVAL, "the delay is over 30 years: pass no date"));
-    if (!is_live(node) || pid == NULL || (delay.repeats && delay.ms == 0))
+    if (!is_live(node) || pid == NULL || (repeats && ms == 0))
         return diagnosis_send_result(function, check_error(node));
     int rc = check_term_argument(&node->runtime, function, "message", message);
-    uint64_t number = runtime_number(&node->runtime, pid);
+    const uint64_t number = runtime_number(&node->runtime, pid);
     if (rc == MESH_OK && number == 0)
         rc = MESH_ENOPROCESS;
-    return diagnosis_send_result(function,
-                                 rc ? rc : reload_timers_send_after(&node->runtime, delay, number, message, timer));
+    if (rc == MESH_OK)
+        rc = reload_timers_send_after(&node->runtime, (struct timers_delay){ms, repeats}, number, message, timer);
+    return diagnosis_send_result(function, rc);
+}
+
+int mesh_cpp_take_timer(mesh_node *node, mesh_timer timer)
+{
+    if (!is_live(node) || reload_timers_hold(&node->runtime, timer))
+        return MESH_OK;
+    return diagnosis_explain("mesh_timer", MESH_ECONTEXT, "%s",
+                             "a handle is not saved: set the timer again in after_restore, or use self.remind");
+}
+
+static int api_process_start_timer(mesh_node *node, uint64_t ms, bool repeats, const mesh_pid *pid, mesh_term message,
+                                   mesh_timer *timer)
+{
+    mesh_timer set;
+    const int rc = mesh_cpp_start_timer(node, ms, repeats, pid, message, &set);
+    if (rc != MESH_OK || timer == NULL)
+        return rc;
+    if (!reload_timers_hold(&node->runtime, set))
+        return scratch_note_effect(
+            diagnosis_explain(api_process_timer_function(repeats), MESH_ECONTEXT, "%s",
+                              "a handle is not saved: set the timer again in .restore, pass NULL, or use mesh_remind"));
+    *timer = set;
+    return MESH_OK;
 }
 
 int mesh_send_after(mesh_node *node, uint64_t delay_ms, const mesh_pid *pid, mesh_term message, mesh_timer *timer)
 {
-    return api_process_start_timer(node, (struct timers_delay){.ms = delay_ms}, pid, message, timer);
+    return api_process_start_timer(node, delay_ms, false, pid, message, timer);
 }
 
 int mesh_send_every(mesh_node *node, uint64_t interval_ms, const mesh_pid *pid, mesh_term message, mesh_timer *timer)
 {
-    return api_process_start_timer(node, (struct timers_delay){.ms = interval_ms, .repeats = true}, pid, message,
-                                   timer);
+    return api_process_start_timer(node, interval_ms, true, pid, message, timer);
 }
 
 int mesh_cancel_timer(mesh_node *node, mesh_timer timer)

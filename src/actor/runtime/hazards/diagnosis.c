@@ -28,8 +28,7 @@ static void diagnosis_read_name(mesh_term message, bool takes_string, mesh_bytes
         (void)mesh_read_binary(&r, name);
 }
 
-/* Sets *name to the method of a message. Unwraps reminders, fetch results and live clients' calls to find it. */
-static void diagnosis_find_method(mesh_term message, bool takes_string, mesh_bytes *name)
+void diagnosis_find_method(mesh_term message, bool takes_string, mesh_bytes *name)
 {
     diagnosis_read_name(message, takes_string, name);
     const bool is_of_fetch = bytes_equal((mesh_bytes){name->data, min_u64(name->len, 5)}, mesh_str("fetch"));

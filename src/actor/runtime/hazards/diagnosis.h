@@ -9,6 +9,10 @@
 
 struct log_limit;
 
+/* Sets *name to the method that a message names, if any. Unwraps reminders, fetch results and live clients' calls to
+ * find it. If takes_string is set, a string also counts as a name. */
+void diagnosis_find_method(mesh_term message, bool takes_string, mesh_bytes *name);
+
 /* Records the method that a message names, or else the callback's name. message may be empty. */
 void diagnosis_note_method(struct coroutine *c, const char *callback, mesh_term message);
 

@@ -29,8 +29,7 @@ static bool losses_has_state(const struct actor *a)
     return hazard_is_of_class(module) ? (module->traits & MESH_MODULE_HAS_STATE_) != 0 : module->state_size > 0;
 }
 
-/* Whether the process has snapshots, and restoring one runs no user code. */
-static bool losses_has_plain_restore(const struct actor *a)
+bool losses_has_plain_restore(const struct actor *a)
 {
     const mesh_module *module = &actor_module(a)->declared;
     return losses_has_snapshots(a) && (module->restore == NULL || (module->traits & MESH_MODULE_PLAIN_RESTORE_) != 0);

@@ -8,9 +8,13 @@
 
 #include "actor/runtime/process/fate.h"
 
+struct actor;
 struct coroutine;
 struct message;
 struct process_ending;
+
+/* Whether the process has snapshots, and restoring one runs no user code. */
+bool losses_has_plain_restore(const struct actor *a);
 
 /* Reports a hazard if init sets up `subject`, such as a timer, and no user code would do so again after a restore. */
 void losses_note_setup(const struct coroutine *c, const char *subject);

@@ -140,18 +140,6 @@ void message_pool_put_batch(struct message_pool *pool, struct message *batch)
     message_pool_count_taken(pool, -MESSAGE_BATCH);
 }
 
-bool message_pool_has(struct message_pool *pool, const void *address)
-{
-    bool has = false;
-    spin_lock(&pool->lock);
-    for (struct message_region *region = pool->regions; region != NULL && !has; region = region->next) {
-        const uintptr_t offset = (uintptr_t)address - (uintptr_t)message_pool_slab(region, 1);
-        has = offset < (POOL_SLABS - 1) * (uintptr_t)POOL_SLAB_BYTES && offset % sizeof(struct message) == 0;
-    }
-    spin_unlock(&pool->lock);
-    return has;
-}
-
 /* Marks a list of messages as free in their regions. */
 static void message_pool_sort(struct message_pool *pool, const struct message *list)
 {

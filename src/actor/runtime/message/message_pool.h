@@ -49,9 +49,6 @@ bool message_pool_take_batch(struct message_pool *pool, struct message_cache *ca
 /* Gives the pool a list of exactly MESSAGE_BATCH messages. The caller holds the lock. */
 void message_pool_put_batch(struct message_pool *pool, struct message *batch);
 
-/* Whether any address is that of a message of the pool, in use or not. Takes the lock. */
-bool message_pool_has(struct message_pool *pool, const void *address);
-
 void message_cache_flush(struct message_pool *pool, struct message_cache *cache);
 
 struct message_pool_usage {

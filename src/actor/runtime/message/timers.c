@@ -326,18 +326,6 @@ void timers_resume(struct runtime *rt, mesh_timer timer)
     timers_wake_worker(rt, &rt->workers[timer.worker]);
 }
 
-bool timers_is_handle(struct runtime *rt, mesh_timer bytes)
-{
-    if ((bytes.ticket & TICKET_OPEN) == 0 || bytes.worker >= rt->worker_count ||
-        !message_pool_has(&rt->messages, bytes.timer))
-        return false;
-    const struct message *m = bytes.timer;
-    spin_lock(&rt->workers[bytes.worker].timers_lock);
-    const bool is_timer = timers_ticket(m) == bytes.ticket && m->kind == MESSAGE_INFO; /* a call has a ticket too */
-    spin_unlock(&rt->workers[bytes.worker].timers_lock);
-    return is_timer;
-}
-
 uint64_t timers_due_ns(struct runtime *rt, mesh_timer timer)
 {
     struct worker *at = &rt->workers[timer.worker];

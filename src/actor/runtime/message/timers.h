@@ -40,9 +40,6 @@ void timers_resend(struct worker *w, const struct message *fired, uint64_t delay
 MUST_CHECK int timers_send_unlimited(struct runtime *rt, struct timers_delay delay, uint64_t number, mesh_term term,
                                      mesh_timer *timer);
 
-/* Whether bytes that may be anything are the handle of a pending timer. Thread-safe. */
-bool timers_is_handle(struct runtime *rt, mesh_timer bytes);
-
 /* Read and change when a timer fires next. They return 0 and false if it has fired or is cancelled. Thread-safe. */
 uint64_t timers_due_ns(struct runtime *rt, mesh_timer timer);
 bool timers_move(struct runtime *rt, mesh_timer timer, uint64_t due_ns);

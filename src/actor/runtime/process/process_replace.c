@@ -1,6 +1,5 @@
 /* Replacing the state of a running process, for a reload, an undone step or a merge. Runs on its coroutine. */
 #include <assert.h>
-#include <stdlib.h>
 
 #include "actor/runtime/actor_module.h"
 #include "actor/runtime/call/deferred_reply.h"
@@ -81,9 +80,11 @@ int process_replace_state(struct coroutine *c, mesh_term snapshot, enum replacem
     uint8_t space[MESSAGE_INLINE];
     const mesh_term reason = process_atom_term(why == REPLACE_MERGE ? "shutdown" : "reload", space);
     assert(c->self.callback == IN_RUNTIME && (v != NULL) == (why == REPLACE_RELOAD));
+    /* A timer may have served only a deferred reply, or the state that has lost a merge. */
+    const bool expects_renewal = why != REPLACE_MERGE && !actor_has_deferred(a);
     if (why == REPLACE_UNDO)
         process_drop_deferred(c);
-    struct reload_timers *handles = why == REPLACE_UNDO && actor_is_typed(a) ? reload_timers_find_handles(c) : NULL;
+    struct reload_timers *held = reload_timers_detach_held(a);
     c->current = NULL;
     c->deadline_ns = 0;
     c->interrupted = false;
@@ -94,8 +95,9 @@ int process_replace_state(struct coroutine *c, mesh_term snapshot, enum replacem
                        : process_replace_in_place(c, snapshot, why, reason);
     c->self.is_reloading = false;
     if (rc == MESH_OK)
-        reload_timers_put_handles(a, handles);
-    free(handles);
+        reload_timers_end_held(c, held, expects_renewal);
+    else
+        reload_timers_attach_held(a, held);
     if (actor_has_clients(a))
         c->self.runtime->clients.on_reload(c, rc == MESH_OK);
     return rc;

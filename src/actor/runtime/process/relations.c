@@ -39,6 +39,7 @@ void relations_free(struct relations *relations)
     relations_drop_unknown_fields(relations);
     free(relations->overload);
     free(relations->timers);
+    free(relations->held_timers);
     if (relations->gate == NULL)
         free(relations->baseline);
     free(relations);

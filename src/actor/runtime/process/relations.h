@@ -58,6 +58,7 @@ struct relations {
     struct owned_transfers *transfers;  /* its HTTP requests in progress (fetch_hooks.h), or NULL */
     struct overload_process *overload;  /* the state of load shedding (overload.h); owned, or NULL */
     struct reload_timers *timers;       /* timers that have replaced earlier ones (reload.h); owned, or NULL */
+    struct reload_timers *held_timers;  /* timers whose handles its state may hold (reload.h); owned, or NULL */
     struct losses_timers *own_timers[]; /* its timers, for hazards/losses.h; one owned entry, if class->is_checked */
 };
 

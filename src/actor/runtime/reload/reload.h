@@ -25,7 +25,7 @@ struct reload_timers;
 struct reload_speculation {
     struct reload_speculation *outer; /* the enclosing speculation, or NULL */
     uint64_t first_serial;            /* the timers that were set before it have lower serials */
-    struct reload_timers *timers;     /* the timers that it has set for its own process, or NULL */
+    struct reload_timers *timers;     /* the timers that it has set, or NULL */
     struct reload_timers *cancelled;  /* the earlier ones that a typed handler has cancelled, or NULL */
 };
 
@@ -53,38 +53,49 @@ void reload_start_sweep(struct runtime *rt);
 /* ---- Timers: reload_timers.c ----
  *
  * A restore sets the timers that a process needs, but one whose state is replaced still has its old ones. So a timer
- * that such a restore sets for its own process replaces the earlier ones with the same message. It keeps the phase of
- * one with the same delay, or frequent replacements would postpone it forever. Timers cannot be found by their process,
- * so most replaced ones are recognized when they arrive, by their `serial`. */
+ * that such a restore sets for its own process replaces the earlier ones with the same message. In a typed actor the
+ * same method suffices, or a chain such as tick(n) would double. The timer keeps the phase of one with the same message
+ * and delay, or frequent replacements would postpone it forever. Timers cannot be found by their process, so most
+ * replaced ones are recognized when they arrive, by their `serial`.
+ *
+ * A timer is *held* if a typed actor has taken its handle. It ends with the state that may contain that handle, since a
+ * timer that nobody can cancel any more could do harm. */
 
-/* Like timers_send_after, for user code. It records the timers that a speculation sets for its own process, and ignores
- * those that the terminate of a replaced state sets. */
+/* Like timers_send_after, for user code. It records the timers of a speculation, in a plain module only those for its
+ * own process. It ignores those that the terminate of a replaced state sets for its process: *timer is then zero. */
 MUST_CHECK int reload_timers_send_after(struct runtime *rt, struct timers_delay delay, uint64_t number,
                                         mesh_term message, mesh_timer *timer);
 
 /* Implements mesh_cancel_timer, like timers_cancel. A durable step then need not withdraw a timer that it has set. A
- * typed step keeps any earlier timer of its process, until it is undone or reload_timers_free ends its speculation. */
+ * typed step keeps any earlier timer, until it is undone or reload_timers_free ends its speculation. */
 int reload_timers_cancel(struct runtime *rt, mesh_timer timer);
 void reload_timers_free(struct runtime *rt, struct reload_speculation *spec);
+
+/* Whether a speculation has set a timer for its own process. */
+bool reload_timers_has_own(const struct reload_speculation *spec);
 
 /* Whether the speculation on c has set a single timer with the message of m. If so, sets *delay_ms to its delay. */
 bool reload_timers_find_next(const struct coroutine *c, const struct message *m, uint64_t *delay_ms);
 
 /* reload_timers_withdraw cancels a speculation's timers, and takes the messages of those that have fired out of the
- * mailbox. It returns false if one may still arrive. reload_timers_replace makes them replace the earlier ones, and
- * takes over the list. Both run as user code. */
+ * mailbox. It returns false if one may still arrive there. reload_timers_replace makes them replace the earlier ones,
+ * and takes over the list. Both run as user code. */
 bool reload_timers_withdraw(struct coroutine *c, struct reload_speculation *spec);
 void reload_timers_replace(struct runtime *rt, struct actor *a, struct reload_speculation *spec);
 
-/* Resumes the timers that an undone step has cancelled, as user code. A timer that nobody can cancel any more could do
- * harm, so if the state is about to be replaced, it resumes only those whose handles it can put back there. */
-void reload_timers_resume(struct coroutine *c, struct reload_speculation *spec, bool replaces_state);
+/* Resumes the timers that an undone step has cancelled, as user code. */
+void reload_timers_resume(struct runtime *rt, struct reload_speculation *spec);
 
-/* An undo keeps the earlier timers, so the new state needs their handles. These return the handles of pending timers
- * in the process's struct, or NULL; and put them at the same places in its present struct, unless those are in use.
- * Nothing declares where handles are, so they are found by their values. The caller frees the list. */
-struct reload_timers *reload_timers_find_handles(struct coroutine *c);
-void reload_timers_put_handles(struct actor *a, const struct reload_timers *handles);
+/* Notes that the running user code takes the handle of a timer. If nothing could set that held timer again, it cancels
+ * the timer instead, and returns false. */
+MUST_CHECK bool reload_timers_hold(struct runtime *rt, mesh_timer timer);
+
+/* Before a state is replaced, reload_timers_detach_held takes the list of its held timers, which may be NULL. One of
+ * the other two functions consumes the list: reload_timers_attach_held if the replacement has failed, and otherwise
+ * reload_timers_end_held. With expects_renewal, that reports a hazard for a timer that restore has not set again. */
+struct reload_timers *reload_timers_detach_held(struct actor *a);
+void reload_timers_attach_held(struct actor *a, struct reload_timers *held);
+void reload_timers_end_held(struct coroutine *c, struct reload_timers *held, bool expects_renewal);
 
 /* Whether the process on c is to handle m, the info of a timer, which may have been cancelled or replaced since. */
 bool reload_timers_admit(struct coroutine *c, struct message *m);

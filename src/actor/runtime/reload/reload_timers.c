@@ -1,159 +1,144 @@
-/* The timers that a durable step, or the restore of a running process, sets and cancels: see reload.h. */
+/* What an undone step or a replaced state does to the timers of a process: see reload.h. */
 #include "actor/runtime/reload/reload.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "actor/runtime/actor_module.h"
+#include "actor/runtime/hazards/diagnosis.h"
+#include "actor/runtime/hazards/hazards.h"
 #include "actor/runtime/hazards/losses.h"
 #include "actor/runtime/message/signals.h"
 #include "actor/runtime/message/timers.h"
 #include "actor/runtime/process/callback.h"
 #include "actor/runtime/process/relations.h"
 #include "actor/runtime/runtime.h"
+#include "base/term/fields/method.h"
 #include "base/term/nil.h"
 #include "base/util/array.h"
 
-struct reload_timer {
-    uint64_t hash;         /* the hash of its message, under the node's secret key */
-    uint64_t first_serial; /* timers with lower serials are older than its speculation */
-    struct timers_delay delay;
-    mesh_timer timer;
-    uint64_t first_ns; /* in a process's list: when its first message is due; 0 once an earlier timer has sent that */
-    size_t handle_end; /* the offset at which its handle ends in the state's struct; 0: none or unknown */
+/* What a timer is compared by. The hashes use the node's secret key, and include the receiver. */
+struct reload_key {
+    uint64_t method;  /* the hash of the method, if a typed actor sends it to itself; otherwise equal to `message` */
+    uint64_t message; /* the hash of the message */
+    uint64_t delay_ms;
 };
 
-/* A speculation's list has no order, and a process's is sorted. There, entries with the same hash are
- * from the same speculation. */
+/* In the lists of cancelled and of held timers, only `timer` is set. */
+struct reload_timer {
+    struct reload_key key;
+    mesh_timer timer;
+    uint64_t first_serial; /* timers with lower serials are older than its speculation */
+    uint64_t first_ns; /* in a process's list: when its first message is due; 0 once an earlier timer has sent that */
+    bool repeats, is_own;
+};
+
+/* Only relations->timers is sorted. There, entries with the same method are from the same speculation. */
 struct reload_timers {
     size_t count, capacity;
     struct reload_timer at[];
 };
 
-static uint64_t reload_timers_hash(const struct runtime *rt, mesh_term message)
+/* ---- Lists ---- */
+
+static struct reload_key reload_timers_key(const struct coroutine *c, uint64_t number, mesh_term message,
+                                           uint64_t delay_ms)
 {
+    const struct runtime *rt = c->self.runtime;
+    mesh_bytes method = {0};
     message = term_or_nil(message);
-    return siphash13(rt->key, message.data, message.len);
+    if (number == actor_number(c->self.actor) && actor_is_typed(c->self.actor))
+        diagnosis_find_method(message, false, &method);
+    const uint64_t hash = siphash13(rt->key, message.data, message.len) ^ number;
+    return (struct reload_key){method.len > 0 ? siphash13(rt->key, method.data, method.len) : hash, hash, delay_ms};
 }
 
-static int reload_timers_compare_hashes(const void *a, const void *b)
+static struct reload_key reload_timers_key_of(const struct coroutine *c, const struct message *m)
 {
-    const uint64_t x = ((const struct reload_timer *)a)->hash, y = ((const struct reload_timer *)b)->hash;
-    return (x > y) - (x < y);
+    return reload_timers_key(c, m->pid, payload_term(&m->body), m->delay_ms);
+}
+
+static int reload_timers_compare_methods(const void *a, const void *b)
+{
+    const struct reload_timer *x = a, *y = b;
+    return (x->key.method > y->key.method) - (x->key.method < y->key.method);
 }
 
 static int reload_timers_compare(const void *a, const void *b)
 {
-    const struct reload_timer *x = a, *y = b;
-    return x->hash != y->hash ? reload_timers_compare_hashes(a, b)
-                              : (x->delay.ms > y->delay.ms) - (x->delay.ms < y->delay.ms);
+    const struct reload_key *x = &((const struct reload_timer *)a)->key, *y = &((const struct reload_timer *)b)->key;
+    if (x->method != y->method)
+        return reload_timers_compare_methods(a, b);
+    if (x->message != y->message)
+        return x->message > y->message ? 1 : -1;
+    return (x->delay_ms > y->delay_ms) - (x->delay_ms < y->delay_ms);
 }
 
-/* Returns a timer with this hash, if possible one with this delay; or NULL. */
-static struct reload_timer *reload_timers_find(struct reload_timer *sorted, size_t count, uint64_t hash,
-                                               uint64_t delay_ms)
+static bool reload_timers_has_key(const struct reload_timer *t, struct reload_key key)
 {
-    const struct reload_timer key = {.hash = hash, .delay.ms = delay_ms};
-    struct reload_timer *same = bsearch(&key, sorted, count, sizeof key, reload_timers_compare);
-    return same != NULL ? same : bsearch(&key, sorted, count, sizeof key, reload_timers_compare_hashes);
+    return t->key.message == key.message && t->key.delay_ms == key.delay_ms;
+}
+
+/* Returns a timer with the key's method, if possible one with the whole key; or NULL. */
+static struct reload_timer *reload_timers_find(struct reload_timer *sorted, size_t count, struct reload_key key)
+{
+    const struct reload_timer wanted = {.key = key};
+    struct reload_timer *same = bsearch(&wanted, sorted, count, sizeof wanted, reload_timers_compare);
+    return same != NULL ? same : bsearch(&wanted, sorted, count, sizeof wanted, reload_timers_compare_methods);
+}
+
+/* Returns a timer's entry in a list, which may be NULL; or NULL. */
+static struct reload_timer *reload_timers_entry(struct reload_timers *list, mesh_timer timer)
+{
+    for (size_t i = list != NULL ? list->count : 0; i-- > 0;)
+        if (list->at[i].timer.timer == timer.timer && list->at[i].timer.ticket == timer.ticket)
+            return &list->at[i];
+    return NULL;
+}
+
+static void reload_timers_grow(struct reload_timers **list)
+{
+    const size_t capacity = *list != NULL ? (*list)->capacity : 0, grown = ARRAY_DOUBLED(capacity, 1);
+    const size_t bytes = *list != NULL ? sizeof **list + capacity * sizeof *(*list)->at : 0;
+    *list = array_must_resize(*list, bytes, sizeof **list + grown * sizeof *(*list)->at, 1);
+    (*list)->capacity = grown;
 }
 
 static void reload_timers_append(struct reload_timers **list, struct reload_timer timer)
 {
-    const size_t capacity = *list != NULL ? (*list)->capacity : 0;
-    if (*list == NULL || (*list)->count == capacity) {
-        const size_t grown = ARRAY_DOUBLED(capacity, 1), bytes = sizeof **list + capacity * sizeof timer;
-        *list = array_must_resize(*list, *list != NULL ? bytes : 0, sizeof **list + grown * sizeof timer, 1);
-        (*list)->capacity = grown;
-    }
+    if (*list == NULL || (*list)->count == (*list)->capacity)
+        reload_timers_grow(list);
     (*list)->at[(*list)->count++] = timer;
 }
 
-/* Records a timer that a process has set for itself. */
-static void reload_timers_note_own(struct coroutine *c, struct timers_delay delay, mesh_term message, mesh_timer set)
+/* ---- Steps and speculations ---- */
+
+/* Records a timer that the process on c has set. */
+static void reload_timers_note(struct coroutine *c, struct timers_delay delay, uint64_t number, mesh_term message,
+                               mesh_timer set)
 {
-    if (c->speculation != NULL || c->step != NULL)
-        reload_timers_append(c->speculation != NULL ? &c->speculation->timers : &c->step->timers,
-                             (struct reload_timer){reload_timers_hash(c->self.runtime, message),
-                                                   c->speculation ? c->speculation->first_serial : 0, delay, set, 0,
-                                                   0});
-    losses_note_timer(c, set, delay.ms);
+    struct reload_speculation *spec = c->speculation;
+    const bool is_own = number == actor_number(c->self.actor);
+    if ((spec != NULL || c->step != NULL) && (is_own || actor_is_typed(c->self.actor)))
+        reload_timers_append(spec != NULL ? &spec->timers : &c->step->timers,
+                             (struct reload_timer){.key = reload_timers_key(c, number, message, delay.ms),
+                                                   .timer = set,
+                                                   .first_serial = spec != NULL ? spec->first_serial : 0,
+                                                   .repeats = delay.repeats,
+                                                   .is_own = is_own});
+    if (is_own)
+        losses_note_timer(c, set, delay.ms);
 }
 
 int reload_timers_send_after(struct runtime *rt, struct timers_delay delay, uint64_t number, mesh_term message,
                              mesh_timer *timer)
 {
-    struct coroutine *c = coroutine_here();
-    mesh_timer set = {0};
-    int rc = MESH_OK;
-    if (callback_rule_for(callback_of(rt, number), OPERATION_RELATE) == ALLOW)
-        rc = timers_send_after(rt, delay, number, message, &set);
-    if (rc != MESH_OK)
-        return rc;
-    if (set.timer != NULL && c != NULL && signal_running(rt) == number)
-        reload_timers_note_own(c, delay, message, set);
-    if (timer != NULL)
-        *timer = set;
-    return MESH_OK;
-}
-
-/* Removes a timer from a list, which may be NULL, and returns whether it was there. */
-static bool reload_timers_remove(struct reload_timers *list, mesh_timer timer)
-{
-    for (size_t i = list != NULL ? list->count : 0; i-- > 0;) {
-        if (list->at[i].timer.timer == timer.timer && list->at[i].timer.ticket == timer.ticket) {
-            list->at[i] = list->at[--list->count];
-            return true;
-        }
-    }
-    return false;
-}
-
-/* Reads the bytes of the state's struct that end at this offset. */
-static mesh_timer reload_timers_read_handle(struct actor *a, size_t end)
-{
-    mesh_timer bytes;
-    memcpy(&bytes, (const char *)actor_module_state(a) + end - sizeof bytes, sizeof bytes);
-    return bytes;
-}
-
-static void reload_timers_write_handle(struct actor *a, const struct reload_timer *t)
-{
-    memcpy((char *)actor_module_state(a) + t->handle_end - sizeof t->timer, &t->timer, sizeof t->timer);
-}
-
-/* Returns the handle_end of a timer. In a class that is unknown, since the bytes may belong to an optional. */
-static size_t reload_timers_locate(struct actor *a, mesh_timer timer)
-{
-    const struct module *module = actor_module(a);
-    const size_t size = module_is_typed_c(&module->declared) ? module->ops.state_size : 0;
-    for (size_t end = sizeof timer; end <= size; end += _Alignof(mesh_timer)) {
-        const mesh_timer bytes = reload_timers_read_handle(a, end);
-        if (bytes.timer == timer.timer && bytes.ticket == timer.ticket)
-            return end;
-    }
-    return 0;
-}
-
-struct reload_timers *reload_timers_find_handles(struct coroutine *c)
-{
-    struct actor *a = c->self.actor;
-    struct reload_timers *list = NULL;
-    for (size_t end = sizeof(mesh_timer); end <= actor_module(a)->ops.state_size; end += _Alignof(mesh_timer)) {
-        const mesh_timer bytes = reload_timers_read_handle(a, end);
-        if (timers_is_handle(c->self.runtime, bytes))
-            reload_timers_append(&list, (struct reload_timer){.timer = bytes, .handle_end = end});
-    }
-    return list;
-}
-
-void reload_timers_put_handles(struct actor *a, const struct reload_timers *handles)
-{
-    for (size_t i = 0; handles != NULL && i < handles->count; i++) {
-        const mesh_timer present = reload_timers_read_handle(a, handles->at[i].handle_end);
-        if (present.timer == NULL && present.ticket == 0 && present.worker == 0)
-            reload_timers_write_handle(a, &handles->at[i]);
-    }
+    *timer = (mesh_timer){0};
+    if (callback_rule_for(callback_of(rt, number), OPERATION_RELATE) != ALLOW)
+        return MESH_OK;
+    const int rc = timers_send_after(rt, delay, number, message, timer);
+    if (rc == MESH_OK && signal_running(rt) != 0)
+        reload_timers_note(coroutine_here(), delay, number, message, *timer);
+    return rc;
 }
 
 /* A repeating timer that is just sending a tick cannot be kept, and stays cancelled. */
@@ -167,11 +152,12 @@ int reload_timers_cancel(struct runtime *rt, mesh_timer timer)
     const int rc = timers_suspend(rt, timer, &kept);
     if (rc != MESH_OK)
         return rc;
-    const bool is_earlier = !reload_timers_remove(spec != NULL ? spec->timers : c->step->timers, timer);
-    struct actor *a = c->self.actor;
-    if (is_earlier && kept != NULL && kept->pid == actor_number(a) && spec != NULL && actor_is_typed(a))
-        reload_timers_append(&spec->cancelled,
-                             (struct reload_timer){.timer = timer, .handle_end = reload_timers_locate(a, timer)});
+    struct reload_timers *set = spec != NULL ? spec->timers : c->step->timers;
+    struct reload_timer *entry = reload_timers_entry(set, timer);
+    if (entry != NULL)
+        *entry = set->at[--set->count];
+    if (kept != NULL && entry == NULL && spec != NULL && actor_is_typed(c->self.actor))
+        reload_timers_append(&spec->cancelled, (struct reload_timer){.timer = timer});
     else if (kept != NULL)
         message_unref(rt, NULL, kept);
     return MESH_OK;
@@ -185,13 +171,21 @@ void reload_timers_free(struct runtime *rt, struct reload_speculation *spec)
     free(spec->timers);
 }
 
+bool reload_timers_has_own(const struct reload_speculation *spec)
+{
+    for (size_t i = 0; spec->timers != NULL && i < spec->timers->count; i++)
+        if (spec->timers->at[i].is_own)
+            return true;
+    return false;
+}
+
 bool reload_timers_find_next(const struct coroutine *c, const struct message *m, uint64_t *delay_ms)
 {
     const struct reload_timers *list = c->speculation != NULL ? c->speculation->timers : NULL;
-    const uint64_t hash = reload_timers_hash(c->self.runtime, payload_term(&m->body));
+    const struct reload_key key = reload_timers_key_of(c, m);
     for (size_t i = 0; list != NULL && i < list->count; i++) {
-        if (list->at[i].hash == hash && !list->at[i].delay.repeats) {
-            *delay_ms = list->at[i].delay.ms;
+        if (list->at[i].key.message == key.message && !list->at[i].repeats) {
+            *delay_ms = list->at[i].key.delay_ms;
             return true;
         }
     }
@@ -199,7 +193,7 @@ bool reload_timers_find_next(const struct coroutine *c, const struct message *m,
 }
 
 /* Drops the message of a single timer that has fired, and returns whether it was in the mailbox. That message is the
- * timer itself. If it was refused, its memory may serve another timer by now, so the hash must match too. */
+ * timer itself. If it was refused, its memory may serve another timer by now, so the key must match too. */
 static bool reload_timers_drop_fired(struct coroutine *c, const struct reload_timer *fired)
 {
     struct actor *a = c->self.actor;
@@ -209,7 +203,7 @@ static bool reload_timers_drop_fired(struct coroutine *c, const struct reload_ti
         at = (struct message **)&(*at)->item.next;
     struct message *m = *at;
     if (m == NULL || m->kind != MESSAGE_INFO || !m->from_timer ||
-        reload_timers_hash(c->self.runtime, payload_term(&m->body)) != fired->hash)
+        !reload_timers_has_key(fired, reload_timers_key_of(c, m)))
         return false;
     *at = (struct message *)m->item.next;
     actor_count_taken(a, 1);
@@ -222,24 +216,19 @@ bool reload_timers_withdraw(struct coroutine *c, struct reload_speculation *spec
     bool has_all = true;
     for (size_t i = 0; spec->timers != NULL && i < spec->timers->count; i++) {
         const struct reload_timer *t = &spec->timers->at[i];
-        has_all = (timers_cancel(c->self.runtime, t->timer) == MESH_OK || reload_timers_drop_fired(c, t)) && has_all;
+        if (timers_cancel(c->self.runtime, t->timer) != MESH_OK && t->is_own && !reload_timers_drop_fired(c, t))
+            has_all = false;
     }
     return has_all;
 }
 
-void reload_timers_resume(struct coroutine *c, struct reload_speculation *spec, bool replaces_state)
+void reload_timers_resume(struct runtime *rt, struct reload_speculation *spec)
 {
-    while (spec->cancelled != NULL && spec->cancelled->count > 0) {
-        const struct reload_timer *t = &spec->cancelled->at[--spec->cancelled->count];
-        if (replaces_state && t->handle_end == 0) {
-            message_unref(c->self.runtime, NULL, t->timer.timer);
-            continue;
-        }
-        if (replaces_state)
-            reload_timers_write_handle(c->self.actor, t);
-        timers_resume(c->self.runtime, t->timer);
-    }
+    while (spec->cancelled != NULL && spec->cancelled->count > 0)
+        timers_resume(rt, spec->cancelled->at[--spec->cancelled->count].timer);
 }
+
+/* ---- Timers that replace earlier ones ---- */
 
 /* The timers of earlier switches are cancelled, so that many reloads do not fill the limit on timers. */
 void reload_timers_replace(struct runtime *rt, struct actor *a, struct reload_speculation *spec)
@@ -252,11 +241,12 @@ void reload_timers_replace(struct runtime *rt, struct actor *a, struct reload_sp
     qsort(list->at, count, sizeof *list->at, reload_timers_compare);
     for (size_t i = 0; old != NULL && i < old->count; i++) {
         const struct reload_timer *earlier = &old->at[i];
-        const struct reload_timer *later = reload_timers_find(list->at, count, earlier->hash, earlier->delay.ms);
+        const struct reload_timer *later = reload_timers_find(list->at, count, earlier->key);
         const uint64_t due_ns = timers_due_ns(rt, earlier->timer);
         if (later == NULL)
             reload_timers_append(&list, *earlier);
-        else if (timers_cancel(rt, earlier->timer) == MESH_OK && due_ns != 0 && later->delay.ms == earlier->delay.ms)
+        else if (timers_cancel(rt, earlier->timer) == MESH_OK && due_ns != 0 &&
+                 reload_timers_has_key(later, earlier->key))
             (void)timers_move(rt, later->timer, due_ns);
     }
     for (size_t i = 0; i < count; i++)
@@ -275,7 +265,7 @@ static bool reload_timers_adopt(struct coroutine *c, struct reload_timer *later,
     later->first_ns = 0;
     m->serial = later->first_serial;
     payload_drop(&m->init_arg); /* m is no longer a tick of the ended series */
-    if (later->delay.repeats)
+    if (later->repeats)
         return timers_move(c->self.runtime, later->timer, timers_next_tick_ns(m, c->worker->now_ns));
     user_begin(c->worker);
     const int rc = timers_cancel(c->self.runtime, later->timer);
@@ -283,16 +273,120 @@ static bool reload_timers_adopt(struct coroutine *c, struct reload_timer *later,
     return rc == MESH_OK;
 }
 
-bool reload_timers_admit(struct coroutine *c, struct message *m)
+/* Returns a timer that has replaced the one of the message m, or NULL. *is_same: it has that message and delay. */
+static struct reload_timer *reload_timers_successor(const struct coroutine *c, const struct message *m, bool *is_same)
 {
     const struct relations *relations = c->self.actor->relations;
     struct reload_timers *list = relations != NULL ? relations->timers : NULL;
-    struct reload_timer *later = NULL;
-    if (list != NULL)
-        later = reload_timers_find(list->at, list->count, reload_timers_hash(c->self.runtime, payload_term(&m->body)),
-                                   m->delay_ms);
-    if (later == NULL || m->serial >= later->first_serial)
+    if (list == NULL)
+        return NULL;
+    const struct reload_key key = reload_timers_key_of(c, m);
+    struct reload_timer *later = reload_timers_find(list->at, list->count, key);
+    *is_same = later != NULL && reload_timers_has_key(later, key);
+    return later != NULL && m->serial < later->first_serial ? later : NULL;
+}
+
+bool reload_timers_admit(struct coroutine *c, struct message *m)
+{
+    bool is_same = false;
+    struct reload_timer *later = reload_timers_successor(c, m, &is_same);
+    if (later == NULL)
         return !timers_series_has_ended(m);
     timers_end_series(m);
-    return later->delay.ms == m->delay_ms && reload_timers_adopt(c, later, m);
+    return is_same && reload_timers_adopt(c, later, m);
+}
+
+/* ---- Held timers ---- */
+
+/* Whether the process owes a reply, or the running handler can defer its own. In C, only handle_call can. In C++, the
+ * library knows only whether some method of the class can. */
+static bool reload_timers_may_defer(const struct coroutine *c)
+{
+    const mesh_module *module = &actor_module(c->self.actor)->declared;
+    if (actor_has_deferred(c->self.actor))
+        return true;
+    if (c->self.callback != IN_HANDLER || c->current == NULL || c->current->kind != MESSAGE_CALL)
+        return false;
+    if (!module_is_typed_c(module))
+        return (module->traits & MESH_MODULE_DEFERS_) != 0;
+    mesh_bytes name = mesh_str("");
+    diagnosis_find_method(payload_term(&c->current->body), true, &name);
+    return module->handle_call != NULL && method_find(module->methods, name) == NULL;
+}
+
+/* Removes the timers that have ended from a full list, apart from those that an undo may resume. If that frees little,
+ * the list grows, so that it is not searched again soon. */
+static void reload_timers_prune(const struct coroutine *c, struct reload_timers **held)
+{
+    struct reload_timers *list = *held, *cancelled = c->speculation != NULL ? c->speculation->cancelled : NULL;
+    for (size_t i = list->count; i-- > 0;)
+        if (timers_due_ns(c->self.runtime, list->at[i].timer) == 0 &&
+            reload_timers_entry(cancelled, list->at[i].timer) == NULL)
+            list->at[i] = list->at[--list->count];
+    if (list->count > list->capacity / 2)
+        reload_timers_grow(held);
+}
+
+bool reload_timers_hold(struct runtime *rt, mesh_timer timer)
+{
+    const struct coroutine *c = signal_running(rt) != 0 ? coroutine_here() : NULL;
+    if (c == NULL || !actor_is_typed(c->self.actor) || (c->self.callback != IN_HANDLER && !callback_is_start(&c->self)))
+        return true;
+    if (losses_has_plain_restore(c->self.actor) && !reload_timers_may_defer(c)) {
+        (void)reload_timers_cancel(rt, timer);
+        return false;
+    }
+    struct reload_timers **held = &relations_of(c->self.actor)->held_timers;
+    if (*held != NULL && (*held)->count == (*held)->capacity)
+        reload_timers_prune(c, held);
+    reload_timers_append(held, (struct reload_timer){.timer = timer});
+    return true;
+}
+
+struct reload_timers *reload_timers_detach_held(struct actor *a)
+{
+    struct reload_timers *held = a->relations != NULL ? a->relations->held_timers : NULL;
+    if (held != NULL)
+        a->relations->held_timers = NULL;
+    return held;
+}
+
+/* The timers of the failed restore have been withdrawn. */
+void reload_timers_attach_held(struct actor *a, struct reload_timers *held)
+{
+    free(reload_timers_detach_held(a));
+    if (held != NULL)
+        a->relations->held_timers = held;
+}
+
+/* Cancels a held timer, and passes its phase on to the same timer of the new state. */
+static void reload_timers_end_one(struct coroutine *c, mesh_timer timer, bool expects_renewal)
+{
+    struct runtime *rt = c->self.runtime;
+    const uint64_t due_ns = timers_due_ns(rt, timer);
+    struct message *m = NULL;
+    if (timers_suspend(rt, timer, &m) != MESH_OK || m == NULL)
+        return;
+    bool is_same = false;
+    struct reload_timer *later = reload_timers_successor(c, m, &is_same);
+    if (later != NULL && is_same && timers_move(rt, later->timer, due_ns))
+        later->first_ns = due_ns;
+    if (later == NULL && expects_renewal) {
+        mesh_bytes method = mesh_str("handle_info");
+        diagnosis_find_method(payload_term(&m->body), false, &method);
+        hazard_report_in(c, HAZARD_NOT_RENEWED, log_name("method", method),
+                         "its handle was lost with a replaced state");
+    }
+    message_unref(rt, NULL, m);
+}
+
+void reload_timers_end_held(struct coroutine *c, struct reload_timers *held, bool expects_renewal)
+{
+    if (held == NULL)
+        return;
+    user_begin(c->worker);
+    for (size_t i = 0; i < held->count; i++)
+        reload_timers_end_one(c, held->at[i].timer, expects_renewal);
+    (void)user_end(c);
+    free(held);
 }

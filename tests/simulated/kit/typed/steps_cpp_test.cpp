@@ -1,4 +1,6 @@
 // Where the step of a typed method in C++ ends, and what its refusal leaves.
+#include <set>
+
 #include <mesh_test.hpp>
 
 #include "unit/node/api/cpp/check.hpp"
@@ -25,7 +27,6 @@ struct vault {
     int coins = 10, misses = 0;
     mesh::table<int, int> receipts{"receipts"};
     mesh::deferred<int> watcher;
-    mesh_timer alarm{};
 
     void take(mesh::process &self, int count)
     {
@@ -58,8 +59,9 @@ struct vault {
             self.commit();
         return log.call(&ledger::read);
     }
-    void watch(mesh::deferred<int> &reply)
+    void watch(mesh::process &self, mesh::deferred<int> &reply)
     {
+        [[maybe_unused]] const mesh_timer timeout = self.send_after(std::chrono::hours(1), &vault::look);
         watcher = std::move(reply);
     }
     mesh::http::reply charge(const mesh::http::request &)
@@ -81,14 +83,6 @@ struct vault {
         misses++;
         watcher.refuse("closed");
     }
-    void arm(mesh::process &self)
-    {
-        alarm = self.send_after(std::chrono::seconds(1), &vault::take, 1);
-    }
-    bool disarm(mesh::process &self)
-    {
-        return self.node().cancel(alarm);
-    }
     void decline(bool rolls_back)
     {
         rolls_back ? mesh::roll_back("no") : mesh::refuse("no");
@@ -100,9 +94,56 @@ struct vault {
 };
 MESH_FIELDS(vault, coins, misses);
 MESH_TABLES(vault, receipts);
-MESH_UNSAVED(vault, watcher, alarm);
-MESH_METHODS(vault, take, order, join, unlock, write_and_read, watch, charge, reserve, book, dismiss, arm, disarm,
-             decline, look);
+MESH_UNSAVED(vault, watcher);
+MESH_METHODS(vault, take, order, join, unlock, write_and_read, watch, charge, reserve, book, dismiss, decline, look);
+
+// Its holds cannot be renewed.
+struct bench {
+    std::set<int> held;
+    int releases = 0;
+    std::map<int, std::optional<mesh_timer>> timers;
+
+    void hold(mesh::process &self, int seat)
+    {
+        held.insert(seat);
+        timers[seat] = self.send_after(std::chrono::seconds(1), &bench::release, seat);
+    }
+    void hold_for_good(mesh::process &self, int seat)
+    {
+        self.send_after(std::chrono::seconds(1), &bench::release, seat);
+    }
+    bool pay(mesh::process &self, int seat, bool is_covered)
+    {
+        const bool is_in_time = timers[seat] && self.node().cancel(*timers[seat]);
+        held.erase(seat);
+        if (!is_covered)
+            mesh::refuse("declined");
+        return is_in_time;
+    }
+    int release(int seat)
+    {
+        held.erase(seat);
+        return ++releases;
+    }
+    int released() const
+    {
+        return releases;
+    }
+};
+MESH_FIELDS(bench, held, releases);
+MESH_UNSAVED(bench, timers);
+MESH_METHODS(bench, hold, hold_for_good, pay, release, released);
+
+struct hall : bench {
+    void after_restore(mesh::process &self)
+    {
+        for (const int seat : held)
+            hold(self, seat);
+    }
+};
+MESH_FIELDS(hall, held, releases);
+MESH_UNSAVED(hall, timers);
+MESH_METHODS(hall, hold, pay, release, released);
 
 struct bank : mesh::test {
     static mesh::test_options options()
@@ -115,6 +156,8 @@ struct bank : mesh::test {
     {
         add<ledger>("Ledger", mesh::durable);
         add<vault>("Vault", mesh::durable);
+        add<bench>("Bench");
+        add<hall>("Hall");
         add_capability("c");
     }
     bool has(int coins, int misses, std::size_t receipts, bool is_watched)
@@ -185,13 +228,31 @@ void a_refusal_without_a_change_keeps_deferred_replies()
     CHECK(test.has(10, 1, 0, false));
 }
 
-void an_undo_keeps_the_handle_of_a_timer()
+void an_undo_leaves_each_timer_with_its_handle_and_its_time()
 {
     bank test;
-    const auto main = test.get<vault>("c", "v");
-    main.call(&vault::arm);
-    CHECK(main.try_call(&vault::take, 20).refused());
-    CHECK(main.call(&vault::disarm));
+    const auto main = test.get<hall>("c", "h");
+    for (int seat = 0; seat < 3; seat++)
+        main.call(&hall::hold, seat);
+    mesh_test_advance(600);
+    CHECK(main.try_call(&hall::pay, 0, false).refused());
+    CHECK(main.call(&hall::pay, 1, true));
+    mesh_test_advance(300);
+    CHECK(main.call(&hall::released) == 0);
+    mesh_test_advance(200);
+    CHECK(main.call(&hall::released) == 2);
+    mesh_test_advance(5000);
+    CHECK(main.call(&hall::released) == 2);
+}
+
+void only_a_conversion_takes_a_handle()
+{
+    bank test;
+    const auto main = test.get<bench>("c", "b");
+    CHECK(error_of([&] { main.call(&bench::hold, 0); }) == MESH_ECRASHED);
+    main.call(&bench::hold_for_good, 1);
+    mesh_test_advance(5000);
+    CHECK(main.call(&bench::released) == 1);
 }
 
 } // namespace
@@ -202,6 +263,7 @@ int main()
     so_does_the_status_of_a_hook_or_a_deferred_refusal_of_the_running_call();
     a_commit_outlasts_a_refusal_and_precedes_a_call();
     a_refusal_without_a_change_keeps_deferred_replies();
-    an_undo_keeps_the_handle_of_a_timer();
+    an_undo_leaves_each_timer_with_its_handle_and_its_time();
+    only_a_conversion_takes_a_handle();
     return failures != 0;
 }

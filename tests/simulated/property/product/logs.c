@@ -53,7 +53,7 @@ static bool may_have_hazard(mesh_bytes hazard, mesh_bytes module)
     } hazards[] = {
         {"plain_payload", !is_counter && has[USES_RELOADS]},
         {"discarded_state", is_stateless},
-        {"not_renewed", is_stateless || is_cart},
+        {"not_renewed", is_stateless || is_cart || has[USES_REPEATING_TIMERS]}, /* restore renews none of those */
         {"not_durable", is_cart},
         {"invalid_request", is_cart},
         {"committed_refusal", has_steps && (has[USES_PUBLIC] || has[USES_PUBLIC_KEYS] || has[USES_CLIENTS])},
