@@ -266,9 +266,9 @@ bool undo_in_place(struct step *s, const struct undo_refusal *refusal)
     LOCAL_BUF(saved);
     if (!s->gate->has_snapshot && !undo_spares_start(s, restores))
         return false;
-    /* The undo withdraws a start's request to end the process, which only another start can repeat. */
-    const bool has_forgotten = u->forgets && s->has_committed;
-    if (u->ends && !restores && !has_forgotten)
+    /* The undo withdraws all requests. It repeats an earlier one to forget, but only a start can repeat one to stop. */
+    const bool forgets = u->forgets && s->delivery == NULL; /* no request is carried out after a failed attempt */
+    if (u->ends && !restores && !forgets)
         return false;
     /* A plain module may hold deferred replies anywhere, and would not expect them to fail while it runs. */
     if (restores && !actor_is_typed(a) && actor_has_deferred(a))
@@ -285,7 +285,7 @@ bool undo_in_place(struct step *s, const struct undo_refusal *refusal)
     if (restores && (process_replace_state(c, mesh_buf_term(&saved), REPLACE_UNDO, NULL) != MESH_OK ||
                      s->void_error != MESH_OK || c->self.requests.stop))
         return false;
-    if (has_forgotten)
+    if (forgets)
         c->self.requests.forget = c->self.requests.stop = true;
     return true;
 }

@@ -42,8 +42,8 @@ struct undo {
     struct reload_speculation speculation;
     struct step_digest before;
     uint64_t object_hash; /* of the state's own bytes, which include its unsaved members; 0: unknown */
-    bool forgets;         /* mesh_forget has preceded the commit */
-    bool ends;            /* a request to stop or forget has preceded the handler or the commit */
+    bool forgets;         /* mesh_forget has preceded the handler or the commit */
+    bool ends;            /* so has a request to stop or forget */
     bool follows_work;    /* init or restore has left changes or output in the step, which a rollback would take too */
 };
 
