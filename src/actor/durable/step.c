@@ -129,7 +129,7 @@ static int step_submit(struct step *s, struct gate_step result)
     const int rc = gate_save(s->gate, s->coroutine->worker, &result);
     if (rc != MESH_OK)
         return rc;
-    s->has_sent = s->has_refused = false;
+    s->has_sent = s->has_refused = s->has_unsubscribed = false;
     output_clear(s);
     step_end_watch(s, MESH_OK);
     if (result.partial)

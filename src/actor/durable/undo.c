@@ -215,10 +215,12 @@ void undo_on_refusal(struct step *s)
 /* Whether the state must be replaced. A step that has changed rows, tables or timers may have noted that behind a
  * pointer, where no comparison sees it. A method that only fails leaves its unsaved members as they are, as in a
  * process that is not durable, unless they may record a message that is now withdrawn, or the failure may have dropped
- * the request on which a tentative process depends (serve.c). */
+ * the request on which a tentative process depends (serve.c). Only restore can renew a subscription. */
 static bool undo_must_restore(struct step *s)
 {
     const struct coroutine *c = s->coroutine;
+    if (s->has_unsubscribed)
+        return true;
     if (c->self.requests.access == ACCESS_READS)
         return false;
     const uint64_t before = s->undo->object_hash, now = undo_hash_object(s);

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "actor/durable/step.h"
-#include "actor/runtime/actor.h"
+#include "actor/runtime/actor_module.h"
 #include "actor/runtime/message/fanout.h"
 #include "actor/runtime/message/signals.h"
 #include "actor/runtime/runtime.h"
@@ -320,6 +320,9 @@ int groups_subscribe(struct groups *g, struct mesh_process *self, mesh_bytes top
 
 void groups_unsubscribe(struct groups *g, struct mesh_process *self, mesh_bytes topic)
 {
+    struct step *step = self->callback == IN_HANDLER && actor_is_typed(self->actor) ? self->coroutine->step : NULL;
+    if (step != NULL && topics_is_subscribed(g->topics, topic, actor_number(self->actor)))
+        step->has_unsubscribed = true;
     topics_remove(g->topics, topic, actor_number(self->actor));
     groups_update_member_flag(g, self);
 }

@@ -175,6 +175,8 @@ static int shop_act(struct shop *s, mesh_process *self, char action)
     case 's': return mesh_sendf(node, &desk_pid, ":hear");
     case 'p': return mesh_publishf(node, mesh_str("news"), ":hear");
     case 'h': return hold_counting_message(self);
+    case 'u': return mesh_subscribe(self, mesh_str("supplies"));
+    case 'U': return mesh_unsubscribe(self, mesh_str("supplies"));
     case 'b': return mesh_broadcastf(self, "event", "%{}");
     case '?': return mesh_invoke(node, &the_desk, NULL, desk_read, &last_read);
     case '@': return read_by_pid();
@@ -492,6 +494,23 @@ TEST(a_failure_keeps_what_a_detached_task_has_written_before_it)
         assert_int_equal(logged_count("WARN refusal has undone *"), i == 1);
         logged_clear();
         assert_int_equal(stock_after_a_kill(), 100 * (i + 1));
+    }
+}
+
+TEST(restore_renews_the_subscription_that_a_failed_step_has_ended)
+{
+    static const struct {
+        const char *script;
+        int stock;
+    } cases[] = {{"UE", 1}, {"UB", 2}, {"U+R", 3}, {"U!E", 3}};
+    begin();
+    start_script = "u";
+    OK(run(""));
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        assert_int_not_equal(run(cases[i].script), MESH_OK);
+        OK(mesh_publishf(node, mesh_str("supplies"), "{:run, \"+\"}"));
+        mesh_test_settle();
+        assert_int_equal(stock(), cases[i].stock);
     }
 }
 
