@@ -302,8 +302,10 @@ static int step_save_part(struct step *s)
 static int step_certain_failure(const struct step *s)
 {
     const struct coroutine *c = s->coroutine;
-    if (s->void_error != MESH_OK || c->self.requests.roll_back || (c->self.requests.notes & NOTED_CRASH) != 0)
-        return s->void_error != MESH_OK ? s->void_error : MESH_ECRASHED;
+    if (s->void_error != MESH_OK)
+        return s->void_error;
+    if (c->self.requests.roll_back || (c->self.requests.notes & NOTED_CRASH) != 0)
+        return MESH_ECRASHED;
     return c->scratch != NULL && module_is_typed_c(&actor_module(c->self.actor)->declared) ? c->scratch->failure
                                                                                            : MESH_OK;
 }

@@ -19,7 +19,7 @@
  * task (struct step_mark). The output of init and restore never splits a step. A step that consumes saved work or a key
  * is never split, and neither is a reload.
  *
- * All functions run on the process's coroutine. */
+ * All functions run on the process's coroutine, unless noted. */
 #ifndef ACTOR_DURABLE_STEP_H
 #define ACTOR_DURABLE_STEP_H
 
@@ -124,7 +124,8 @@ bool output_may_precede(const struct gate *g, const struct dispatch *call);
  * need not wait for its save. The worker is entered. */
 void output_send_early(struct step *s);
 
-/* Implements state_ops.admit_call. In a typed module, a message of init or restore for the callee is sent first. */
+/* Implements state_ops.admit_call, also for a blocking function. In a typed module, a message of init or restore for
+ * the callee is sent first. */
 int output_admit_call(struct worker *w, struct coroutine *c, const struct dispatch *call);
 
 /* Implement state_ops.mark_output and admit_task_call. The second runs in the task. */

@@ -1,8 +1,9 @@
 /* Undoing a durable step while its activation continues. That follows a refused speculation, a failure over a caller's
- * value, such as a key that is too long to be put, a call of mesh_roll_back, or a method's refusal after a change.
+ * value, such as a key that is too long to be put, a call of mesh_roll_back, or a typed process's error, or its refusal
+ * after a change.
  *
- * In the last three cases, a crash would discard the step too, but it would also end all joins, fail the queued calls
- * and start a back-off. Instead the caller gets a refusal. The step's rows, tables, output and timers are taken back
+ * In all but the first case, a crash would discard the step too, but it would also end all joins, fail the queued calls
+ * and start a back-off. Instead only the message fails. The step's rows, tables, output and timers are taken back
  * like those of a speculation (reload.h), and the state is restored from the store. So a step that succeeds takes no
  * extra snapshot. A restore wipes what is not saved, such as the deferred replies of others, so a state that shows no
  * change is kept.
