@@ -58,6 +58,7 @@ static void end_process(const struct script_step *s, enum ending ending)
     for (int name = 0; forgets && name < FETCH_NAMES; name++)
         causes_on_revocation(v->fetches[name].number);
     history.processes[s->process].may_be_deleted |= !is_durable(s->process);
+    causes_on_step(s->process, nodes_find(s->node), true);
     EXPECT_OK(forgets ? mesh_forget(s->self) : mesh_stop(s->self, (mesh_term){0}));
 }
 
