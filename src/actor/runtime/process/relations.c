@@ -38,8 +38,11 @@ void relations_free(struct relations *relations)
     block_release(relations->parent);
     relations_drop_unknown_fields(relations);
     free(relations->overload);
-    free(relations->timers);
-    free(relations->held_timers);
+    if (relations->timers != NULL) {
+        free(relations->timers->replacing);
+        free(relations->timers->held);
+        free(relations->timers);
+    }
     if (relations->gate == NULL)
         free(relations->baseline);
     free(relations);

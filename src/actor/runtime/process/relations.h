@@ -34,6 +34,12 @@ struct relation_list {
     uint32_t count, capacity;
 };
 
+/* The timers that reload.h tracks, which few processes have. Each list is owned, or NULL. */
+struct relations_timers {
+    struct reload_timers *replacing; /* those that have replaced earlier ones */
+    struct reload_timers *held;      /* those whose handles the state may hold */
+};
+
 struct relations {
     struct relation_list watchers; /* the monitors that watch this process */
     struct relation_list watching; /* the monitors that this process has set */
@@ -57,8 +63,7 @@ struct relations {
     mesh_term *unknown_fields;          /* a map of the restored fields that the module does not know, or NULL */
     struct owned_transfers *transfers;  /* its HTTP requests in progress (fetch_hooks.h), or NULL */
     struct overload_process *overload;  /* the state of load shedding (overload.h); owned, or NULL */
-    struct reload_timers *timers;       /* timers that have replaced earlier ones (reload.h); owned, or NULL */
-    struct reload_timers *held_timers;  /* timers whose handles its state may hold (reload.h); owned, or NULL */
+    struct relations_timers *timers;    /* owned, or NULL */
     struct losses_timers *own_timers[]; /* its timers, for hazards/losses.h; one owned entry, if class->is_checked */
 };
 

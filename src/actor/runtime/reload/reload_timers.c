@@ -14,6 +14,7 @@
 #include "actor/runtime/runtime.h"
 #include "base/term/fields/method.h"
 #include "base/term/nil.h"
+#include "base/util/alloc.h"
 #include "base/util/array.h"
 
 /* What a timer is compared by. The hashes use the node's secret key, and include the receiver. */
@@ -32,13 +33,27 @@ struct reload_timer {
     bool repeats, is_own;
 };
 
-/* Only relations->timers is sorted. There, entries with the same method are from the same speculation. */
+/* Only a process's `replacing` is sorted. There, entries with the same method are from the same speculation. */
 struct reload_timers {
     size_t count, capacity;
     struct reload_timer at[];
 };
 
 /* ---- Lists ---- */
+
+/* Returns the lists of a process, and allocates them on first use. */
+static struct relations_timers *reload_timers_of(struct actor *a)
+{
+    struct relations *relations = relations_of(a);
+    if (relations->timers == NULL)
+        relations->timers = must_calloc(1, sizeof *relations->timers);
+    return relations->timers;
+}
+
+static struct relations_timers *reload_timers_if_any(const struct actor *a)
+{
+    return a->relations != NULL ? a->relations->timers : NULL;
+}
 
 static struct reload_key reload_timers_key(const struct coroutine *c, uint64_t number, mesh_term message,
                                            uint64_t delay_ms)
@@ -236,7 +251,7 @@ void reload_timers_replace(struct runtime *rt, struct actor *a, struct reload_sp
     struct reload_timers *list = spec->timers;
     if (list == NULL)
         return;
-    struct reload_timers *old = relations_of(a)->timers;
+    struct reload_timers *old = reload_timers_of(a)->replacing;
     const size_t count = list->count;
     qsort(list->at, count, sizeof *list->at, reload_timers_compare);
     for (size_t i = 0; old != NULL && i < old->count; i++) {
@@ -254,7 +269,7 @@ void reload_timers_replace(struct runtime *rt, struct actor *a, struct reload_sp
     qsort(list->at, list->count, sizeof *list->at, reload_timers_compare);
     free(old);
     spec->timers = NULL;
-    a->relations->timers = list;
+    reload_timers_of(a)->replacing = list;
 }
 
 /* Makes m, from a replaced timer, count as the first message of `later`. False: that has fired, or is cancelled. */
@@ -276,8 +291,8 @@ static bool reload_timers_adopt(struct coroutine *c, struct reload_timer *later,
 /* Returns a timer that has replaced the one of the message m, or NULL. *is_same: it has that message and delay. */
 static struct reload_timer *reload_timers_successor(const struct coroutine *c, const struct message *m, bool *is_same)
 {
-    const struct relations *relations = c->self.actor->relations;
-    struct reload_timers *list = relations != NULL ? relations->timers : NULL;
+    const struct relations_timers *lists = reload_timers_if_any(c->self.actor);
+    struct reload_timers *list = lists != NULL ? lists->replacing : NULL;
     if (list == NULL)
         return NULL;
     const struct reload_key key = reload_timers_key_of(c, m);
@@ -336,7 +351,7 @@ bool reload_timers_hold(struct runtime *rt, mesh_timer timer)
         (void)reload_timers_cancel(rt, timer);
         return false;
     }
-    struct reload_timers **held = &relations_of(c->self.actor)->held_timers;
+    struct reload_timers **held = &reload_timers_of(c->self.actor)->held;
     if (*held != NULL && (*held)->count == (*held)->capacity)
         reload_timers_prune(c, held);
     reload_timers_append(held, (struct reload_timer){.timer = timer});
@@ -345,9 +360,10 @@ bool reload_timers_hold(struct runtime *rt, mesh_timer timer)
 
 struct reload_timers *reload_timers_detach_held(struct actor *a)
 {
-    struct reload_timers *held = a->relations != NULL ? a->relations->held_timers : NULL;
+    struct relations_timers *lists = reload_timers_if_any(a);
+    struct reload_timers *held = lists != NULL ? lists->held : NULL;
     if (held != NULL)
-        a->relations->held_timers = NULL;
+        lists->held = NULL;
     return held;
 }
 
@@ -356,7 +372,7 @@ void reload_timers_attach_held(struct actor *a, struct reload_timers *held)
 {
     free(reload_timers_detach_held(a));
     if (held != NULL)
-        a->relations->held_timers = held;
+        reload_timers_of(a)->held = held;
 }
 
 /* Cancels a held timer, and passes its phase on to the same timer of the new state. */
