@@ -75,14 +75,23 @@ static bool is_large(const mesh_process *self)
     return run.has[USES_LARGE_STATES] && !is_durable(process_of(self)) && process_of(self) % IDS == 0;
 }
 
+/* Whether this restore undoes the rest of a typed step that has committed a request to forget, which stays. */
+static bool follows_committed_forget(const struct script_step *s)
+{
+    const uint32_t running = history.processes[s->process].running[nodes_find(s->node)->number];
+    return journals_is_typed(s->process) && mesh_is_reloading(s->self) &&
+           version_at(*s->state)->request == END_FORGET && version_at(running)->request == END_FORGET;
+}
+
 static int start(struct script_step *s)
 {
+    const bool must_forget = follows_committed_forget(s);
     s->site = SITE_START;
     if (journals_is_typed(s->process) && is_large(s->self))
         ((struct journal *)s->state)->ballast = run_ballast();
     fetches_on_start(s);
     struct version *v = step_change(s);
-    v->request = END_RETURN;
+    v->request = must_forget ? END_FORGET : END_RETURN;
     run_note((enum trait)(USES_DURABLE + s->process / IDS));
     if (run.has[USES_TOPICS] && run.phase == PHASE_FAULTS && run_one_in(3))
         EXPECT_OK(mesh_subscribe(s->self, mesh_str(TOPIC)));

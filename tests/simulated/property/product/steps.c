@@ -82,8 +82,9 @@ int step_roll_back(const struct script_step *s)
     run_note(USES_ROLL_BACKS);
     history_on_roll_back(*s->state, s->op);
     causes_on_step(s->process, nodes_find(s->node), true);
-    /* A handler that only reads has no version of its own, but undoes the start that shares its step. */
-    if (s->script->only_reads && observed_first_step(s->self))
+    /* A handler that only reads has no version of its own, but undoes the start that shares its step. That start's
+     * request to forget stays. */
+    if (s->script->only_reads && observed_first_step(s->self) && version_at(*s->state)->request != END_FORGET)
         history.processes[s->process].running[nodes_find(s->node)->number] = 0;
     const bool asks_to_end = !s->script->only_reads && run_one_in(8);
     const bool ends = asks_to_end || version_at(*s->state)->request != END_RETURN;
