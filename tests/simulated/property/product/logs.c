@@ -39,8 +39,8 @@ static mesh_bytes field_of(const mesh_log_event *event, const char *key)
     return mesh_str("");
 }
 
-/* Whether the scripts of this seed can have the hazard. */
-static bool may_have_hazard(mesh_bytes hazard, mesh_bytes module)
+/* Whether the scripts of this seed can have the hazard at that place. */
+static bool may_have_hazard(mesh_bytes hazard, mesh_bytes module, mesh_bytes place)
 {
     const bool *has = run.has;
     const bool has_steps = bytes_equal_text(module, "Durable") || bytes_equal_text(module, "ShortLived");
@@ -53,7 +53,7 @@ static bool may_have_hazard(mesh_bytes hazard, mesh_bytes module)
     } hazards[] = {
         {"plain_payload", !is_counter && has[USES_RELOADS]},
         {"discarded_state", is_stateless},
-        {"not_renewed", is_stateless || is_cart || has[USES_REPEATING_TIMERS]}, /* restore renews none of those */
+        {"not_renewed", is_stateless || is_cart || bytes_equal_text(place, "every")}, /* schedules.c holds its handle */
         {"not_durable", is_cart},
         {"invalid_request", is_cart},
         {"committed_refusal", has_steps && (has[USES_PUBLIC] || has[USES_PUBLIC_KEYS] || has[USES_CLIENTS])},
@@ -83,7 +83,8 @@ static void check_hazard(struct node *node, const mesh_log_event *event)
     snprintf(entry, sizeof entry, "(%.*s of %.*s, %s=%.*s)", (int)hazard.len, (const char *)hazard.data,
              (int)module.len, (const char *)module.data, place->key, (int)place->bytes.len,
              (const char *)place->bytes.data);
-    EXPECT(may_have_hazard(hazard, module), "n%d logs a hazard that no script has %s", node->number, entry);
+    EXPECT(may_have_hazard(hazard, module, place->bytes), "n%d logs a hazard that no script has %s", node->number,
+           entry);
     EXPECT(strstr(node->hazards, entry) == NULL, "n%d logs a hazard twice %s", node->number, entry);
     const size_t at = strlen(node->hazards), room = sizeof node->hazards - at;
     EXPECT((size_t)snprintf(node->hazards + at, room, "%s", entry) < room, "n%d logs too many hazards", node->number);
