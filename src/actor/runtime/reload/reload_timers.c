@@ -1,4 +1,4 @@
-/* What an undone step or a replaced state does to the timers of a process: see reload.h. */
+/* Withdraws, resumes and replaces the timers of a process when a step is undone or a state replaced: see reload.h. */
 #include "actor/runtime/reload/reload.h"
 
 #include <stdlib.h>
@@ -17,7 +17,7 @@
 #include "base/util/alloc.h"
 #include "base/util/array.h"
 
-/* What a timer is compared by. The hashes use the node's secret key, and include the receiver. */
+/* The key by which timers are compared. Its hashes use the node's secret key, and include the receiver. */
 struct reload_key {
     uint64_t method;  /* the hash of the method, if a typed actor sends it to itself; otherwise equal to `message` */
     uint64_t message; /* the hash of the message */
