@@ -280,7 +280,10 @@ static bool check_roll_back(struct op *op, mesh_term reply)
 {
     const char id = letter_of(op->process);
     uint32_t status = 0, refused = 0;
-    if (mesh_match(reply, "{:error, %{run: ~u}}", &refused) != MESH_OK)
+    mesh_bytes body;
+    if (mesh_match(reply, "{:http, ~u, _, ~b}", &status, &body) == MESH_OK)
+        (void)mesh_match(((mesh_term){body.data, body.len, NULL}), "%{run: ~u}", &refused);
+    else if (mesh_match(reply, "{:error, %{run: ~u}}", &refused) != MESH_OK)
         (void)mesh_match(reply, "{:error, ~u, %{run: ~u}}", &status, &refused);
     EXPECT(op->refused_run == 0 || op->refused_run == refused || op_may_have_expired(op),
            "%c has not repeated its refusal of op%u", id, op->number);

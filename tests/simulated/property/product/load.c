@@ -199,8 +199,8 @@ static void send_hook(void)
     int process = actions_pick_process(is_bare && run.has[USES_DURABLE]);
     if (is_bare || run_one_in(4))
         process += IDS - 1 - process % IDS;
-    if (script.refuses && journals_is_typed(process) && is_durable(process)) /* the refusal would undo any change */
-        script = (struct script){.only_reads = true, .refuses = true};
+    if (script.refuses && script.reply == REPLY_FIRST && journals_is_typed(process) && is_durable(process))
+        script.reply = REPLY_LAST; /* the model cannot tell whether a later wait has saved the step before its undo */
     struct op *op = op_add(VIA_REQUEST, process, script, 0);
     op->is_hook = true;
     send_op(op, NULL);

@@ -298,6 +298,21 @@ static int fail_op(struct script_step *s, int error)
     return error == MESH_OK && op->via >= VIA_POST && op->script.refuses ? mesh_refusef(0, ":not_now") : rc;
 }
 
+/* Whether the op is a hook whose own refusal must undo its step. */
+static bool is_undone_by_status(const struct op *op)
+{
+    return op->is_hook && op->script.refuses && op->script.reply == REPLY_LAST && !op->script.only_reads &&
+           journals_is_typed(op->process) && is_durable(op->process);
+}
+
+static int refuse_hook(const struct script_step *s, mesh_from from)
+{
+    LOCAL_BUF(body);
+    step_note_roll_back(s);
+    EXPECT_OK(mesh_build(&body, "%{run: ~u}", s->op->runs));
+    return mesh_hook_reply_with(from, ROLL_BACK_STATUS, mesh_constant("[]"), mesh_buf_bytes(&body));
+}
+
 /* from.call is NULL unless the op is an untyped call. note: the argument of a typed op, or NULL. */
 static int handle_op(mesh_process *self, void *state, mesh_from from, struct op *op, const char *note)
 {
@@ -345,6 +360,8 @@ static int handle_op(mesh_process *self, void *state, mesh_from from, struct op 
     }
     if (draws_roll_back(&s))
         return step_roll_back(&s);
+    if (is_undone_by_status(op))
+        return refuse_hook(&s, from);
     if (op->script.only_reads && op->number % 3 == 1) /* the declaration may come late, or not at all */
         EXPECT_OK(mesh_read_only(self));
     (void)step_succeed(&s);

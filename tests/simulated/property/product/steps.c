@@ -75,8 +75,7 @@ int step_pass_on(struct script_step *s, int error)
     return step_return_error(s, rc);
 }
 
-/* Neither a request to end nor the handler's result may make a difference. */
-int step_roll_back(const struct script_step *s)
+void step_note_roll_back(const struct script_step *s)
 {
     run_trace("[%c] v%u rolls back", letter_of(s->process), *s->state);
     run_note(USES_ROLL_BACKS);
@@ -86,6 +85,12 @@ int step_roll_back(const struct script_step *s)
      * request to forget stays. */
     if (s->script->only_reads && observed_first_step(s->self) && version_at(*s->state)->request != END_FORGET)
         history.processes[s->process].running[nodes_find(s->node)->number] = 0;
+}
+
+/* Neither a request to end nor the handler's result may make a difference. */
+int step_roll_back(const struct script_step *s)
+{
+    step_note_roll_back(s);
     const bool asks_to_end = !s->script->only_reads && run_one_in(8);
     const bool ends = asks_to_end || version_at(*s->state)->request != END_RETURN;
     if (asks_to_end)

@@ -17,6 +17,9 @@ int step_succeed(struct script_step *s);
 int step_return_error(struct script_step *s, int error);
 int step_roll_back(const struct script_step *s);
 
+/* Records that the running handler refuses in a way that must undo its step. */
+void step_note_roll_back(const struct script_step *s);
+
 /* Fails a handler with the error of an action or, if that is MESH_OK, by a bug. */
 int step_pass_on(struct script_step *s, int error);
 
