@@ -304,7 +304,7 @@ static int step_certain_failure(const struct step *s)
     const struct coroutine *c = s->coroutine;
     if (s->void_error != MESH_OK)
         return s->void_error;
-    if (c->self.requests.roll_back || (c->self.requests.notes & NOTED_CRASH) != 0)
+    if (requests_fail_handler(&c->self.requests))
         return MESH_ECRASHED;
     return c->scratch != NULL && module_is_typed_c(&actor_module(c->self.actor)->declared) ? c->scratch->failure
                                                                                            : MESH_OK;

@@ -70,8 +70,8 @@ bool ending_excuses(const struct coroutine *c, int rc)
 {
     const struct runtime *rt = c->self.runtime;
     struct actor *a = c->self.actor;
-    const bool wants_crash = (c->self.requests.notes & NOTED_CRASH) != 0 || c->self.requests.roll_back ||
-                             c->self.is_terminated || (rc == MESH_ECRASHED && c->self.reason.data != NULL);
+    const bool wants_crash = requests_fail_handler(&c->self.requests) || c->self.is_terminated ||
+                             (rc == MESH_ECRASHED && c->self.reason.data != NULL);
     if (wants_crash || rc == MESH_EREPLIED || ending_blames_program(rc))
         return false;
     if (rc == MESH_ETIMEOUT) /* only a closing capability explains a timeout: it delays the timers that send replies */

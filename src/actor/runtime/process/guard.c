@@ -174,8 +174,7 @@ static int guard_end_handler(const struct guard_run *run, const mesh_process *se
 {
     struct coroutine *c = self->coroutine;
     const struct process_requests *requests = &self->requests;
-    if ((guard_end(run, rc) != MESH_OK && rc != MESH_EREPLIED) || requests->roll_back || requests->forget ||
-        (requests->notes & NOTED_CRASH) != 0)
+    if ((guard_end(run, rc) != MESH_OK && rc != MESH_EREPLIED) || requests_fail_handler(requests) || requests->forget)
         return rc;
     const bool has_changed = c->step != NULL && !c->step->has_refused && /* that undoes any change */
                              (requests->notes & (NOTED_REFUSAL | NOTED_TIMER | NOTED_CAST | NOTED_CAUSE)) != 0 &&

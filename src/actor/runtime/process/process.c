@@ -132,7 +132,7 @@ static int process_result_in_step(struct coroutine *c, int rc)
         coroutine_step_ops(c)->on_refusal(c->step);
     if (c->step->void_error != MESH_OK)
         return c->step->void_error;
-    return c->self.requests.roll_back || (c->self.requests.notes & NOTED_CRASH) != 0 ? MESH_ECRASHED : rc;
+    return requests_fail_handler(&c->self.requests) ? MESH_ECRASHED : rc;
 }
 
 static ON_PATH int process_result_of(struct coroutine *c, const struct message *m, const mesh_term *term, int rc)

@@ -73,6 +73,12 @@ struct process_requests {
     uint16_t status; /* the HTTP status of that refusal, or 0 */
 };
 
+/* Whether the handler has asked for a roll-back or a crash, and so fails whatever it returns. */
+static inline bool requests_fail_handler(const struct process_requests *requests)
+{
+    return requests->roll_back || (requests->notes & NOTED_CRASH) != 0;
+}
+
 /* Which callback a process is running. callback.h has the rules for each. */
 enum callback {
     IN_RUNTIME,           /* no callback is running */
