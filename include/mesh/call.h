@@ -100,9 +100,10 @@ typedef void (*mesh_done_fn)(void *context, int error, const mesh_result *result
 
 /* Calls a process without waiting. If this returns MESH_OK, done is called exactly once with the outcome, which may be
  * any error of mesh_call. Otherwise nothing was sent and done is never called. Thread-safe, and allowed in handlers.
- * Only a detached task of a durable typed actor may wait here, for the unsent messages of the step that spawned it.
- * Errors: those of mesh_cast; MESH_EINVAL also if done is NULL, MESH_EBUSY if 4,194,304 calls are incomplete, and
- * MESH_ECONTEXT if the call would overtake an unsent message of its step (see mesh_commit). */
+ * Only a task or blocking function of a durable typed actor may wait here, for unsent messages of that actor.
+ * Errors: those of mesh_cast; MESH_EINVAL also if done is NULL, MESH_EBUSY if 4,194,304 calls are incomplete,
+ * MESH_ECONTEXT if the call would overtake an unsent message of its step (see mesh_commit), and MESH_ETIMEOUT if a
+ * blocking function's wait exceeds the timeout. */
 MESH_API int mesh_call_async(mesh_node *node, const mesh_request *request, mesh_done_fn done, void *context);
 
 /* ---- Calls with an idempotency key ----

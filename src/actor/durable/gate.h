@@ -253,8 +253,7 @@ void gate_add_output(struct gate *g, struct pending_output *out, size_t bytes);
 /* Whether the node's unsaved output has reached its limit. New calls and casts are then refused. */
 bool gate_is_full(const struct runtime *rt);
 
-/* Suspends the running coroutine until all output of finished steps is emitted or discarded. w NULL: a blocking
- * function of c calls this, and its thread waits. */
+/* Suspends the running coroutine until all output of finished steps is emitted or discarded. */
 void gate_wait(struct gate *g, struct worker *w, struct coroutine *c);
 
 /* Selects output of the running step, other than replies. `matches` runs under the gate's lock. */
@@ -267,6 +266,9 @@ struct gate_query {
 /* Like gate_wait, for any coroutine. If the running step has matching output, it also waits for that, or returns false
  * at once if it may not. query may be NULL. */
 bool gate_wait_behind(struct gate *g, struct worker *w, struct coroutine *c, const struct gate_query *query);
+
+/* The same for the thread of a blocking function, with the timeout of a call. Errors: MESH_ECONTEXT, MESH_ETIMEOUT. */
+int gate_wait_in_thread(struct gate *g, const struct gate_query *query, uint32_t timeout_ms);
 
 /* The error with which a save has been refused, or MESH_OK; whether there is one. */
 int gate_refusal(struct gate *g);

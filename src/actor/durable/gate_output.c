@@ -7,12 +7,14 @@
 #include "actor/durable/keys/keys.h"
 #include "actor/durable/tables/overlay.h"
 #include "actor/durable/undo.h"
+#include "actor/runtime/call/dispatch.h"
 #include "actor/runtime/call/ticket.h"
 #include "actor/runtime/routing/route.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/worker.h"
 #include "base/term/local_buf.h"
+#include "base/util/alloc.h"
 #include "base/util/clock.h"
 #include "base/util/container_of.h"
 #include "base/util/hot_path.h"
@@ -369,8 +371,7 @@ struct message *gate_take_reply(struct gate *g)
 struct gate_waiter {
     struct pending_output output; /* first */
     struct coroutine *coroutine;
-    struct worker *home;       /* NULL: a blocking function waits */
-    _Atomic uint32_t is_woken; /* its futex word. The release in gate_wake_waiter orders the output before its call */
+    struct worker *home;
 };
 
 static void gate_resume_waiter(struct worker *w, struct deferred *p)
@@ -382,10 +383,7 @@ static void gate_wake_waiter(struct worker *w, struct pending_output *out, int o
 {
     struct gate_waiter *waiter = (struct gate_waiter *)out;
     (void)outcome;
-    if (waiter->home == NULL) {
-        atomic_store_explicit(&waiter->is_woken, true, memory_order_release);
-        wait_wake_all(&waiter->is_woken); /* the waiter may be gone, but a spurious wake-up is harmless */
-    } else if (waiter->home == w) {
+    if (waiter->home == w) {
         coroutine_resume(w, waiter->coroutine, MESH_OK);
     } else {
         out->item.deliver = gate_resume_waiter;
@@ -402,25 +400,66 @@ static bool gate_has_match(const struct gate *g, const struct gate_query *query)
     return false;
 }
 
-bool gate_wait_behind(struct gate *g, struct worker *w, struct coroutine *c, const struct gate_query *query)
+/* Queues a waiter behind the output that it waits for, if there is any. Returns false if the query forbids the wait. */
+static bool gate_add_waiter(struct gate *g, struct pending_output *out, size_t bytes, const struct gate_query *query,
+                            bool *is_added)
 {
-    struct gate_waiter waiter = {.coroutine = c, .home = w};
-    waiter.output.emit = gate_wake_waiter;
-    waiter.output.item.deliver = gate_emit_output;
+    out->item.deliver = gate_emit_output;
     spin_lock(&g->lock);
     const bool has_match = query != NULL && gate_has_match(g, query);
     struct gate_list *list = !has_match ? gate_tail_list(g) : query->may_wait ? &g->current : NULL;
     if (list != NULL)
-        gate_append(list, &waiter.output.item, 0);
+        gate_append(list, &out->item, bytes);
+    if (list != NULL && list != &g->current)
+        gate_count_unsaved(g, (int64_t)bytes);
     spin_unlock(&g->lock);
-    if (list != NULL && w != NULL)
-        coroutine_suspend_unreserved(w, c);
-    while (list != NULL && w == NULL && !atomic_load_explicit(&waiter.is_woken, memory_order_acquire))
-        wait_on_word(&waiter.is_woken, false, UINT64_MAX);
+    *is_added = list != NULL;
     return !has_match || list != NULL;
+}
+
+bool gate_wait_behind(struct gate *g, struct worker *w, struct coroutine *c, const struct gate_query *query)
+{
+    struct gate_waiter waiter = {.output.emit = gate_wake_waiter, .coroutine = c, .home = w};
+    bool is_added;
+    const bool is_allowed = gate_add_waiter(g, &waiter.output, 0, query, &is_added);
+    if (is_added)
+        coroutine_suspend_unreserved(w, c);
+    return is_allowed;
 }
 
 void gate_wait(struct gate *g, struct worker *w, struct coroutine *c)
 {
     (void)gate_wait_behind(g, w, c, NULL);
+}
+
+/* A thread that waits. It stays queued after a timeout, so the second of the thread and the gate to finish frees it. */
+struct gate_sleeper {
+    struct pending_output output; /* first */
+    _Atomic uint32_t is_finished; /* the futex word. Its exchanges order the output before the thread's call */
+};
+
+static void gate_wake_sleeper(struct worker *w, struct pending_output *out, int outcome)
+{
+    struct gate_sleeper *sleeper = (struct gate_sleeper *)out;
+    (void)w, (void)outcome;
+    if (atomic_exchange_explicit(&sleeper->is_finished, true, memory_order_acq_rel))
+        free(sleeper);
+    else
+        wait_wake_all(&sleeper->is_finished); /* the sleeper may be gone, but a spurious wake-up is harmless */
+}
+
+int gate_wait_in_thread(struct gate *g, const struct gate_query *query, uint32_t timeout_ms)
+{
+    const uint64_t deadline_ns = dispatch_deadline_ns(clock_now_ns(), timeout_ms, 0);
+    const uint64_t until_ns = deadline_ns != 0 ? deadline_ns : UINT64_MAX;
+    struct gate_sleeper *sleeper = must_calloc(1, sizeof *sleeper);
+    bool is_added;
+    sleeper->output.emit = gate_wake_sleeper;
+    const bool is_allowed = gate_add_waiter(g, &sleeper->output, sizeof *sleeper, query, &is_added);
+    while (is_added && !atomic_load_explicit(&sleeper->is_finished, memory_order_relaxed) && clock_now_ns() < until_ns)
+        wait_on_word(&sleeper->is_finished, false, until_ns);
+    if (is_added && !atomic_exchange_explicit(&sleeper->is_finished, true, memory_order_acq_rel))
+        return MESH_ETIMEOUT;
+    free(sleeper);
+    return is_allowed ? MESH_OK : MESH_ECONTEXT;
 }

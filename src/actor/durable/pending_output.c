@@ -261,8 +261,9 @@ int output_admit_call(struct worker *w, struct coroutine *c, const struct dispat
     const bool is_blocking = c != coroutine_here();
     if (!actor_is_typed(c->self.actor))
         return MESH_OK;
-    if (is_blocking && output_may_precede(s->gate, call))
-        gate_wait(s->gate, NULL, c);
+    if (is_blocking && output_may_precede(s->gate, call) &&
+        gate_wait_in_thread(s->gate, NULL, call->timeout_ms) != MESH_OK)
+        return MESH_ETIMEOUT;
     if (!output_is_held(s))
         return MESH_OK;
     const struct output_receiver receiver = output_receiver_of(c->self.runtime, call);
@@ -306,10 +307,13 @@ int output_admit_task_call(struct worker *w, struct coroutine *c, struct step_ma
         return MESH_OK;
     const struct gate_query query = {output_is_ahead_of_task, &own, !mark->may_be_awaited};
     const bool is_last_wait = !gate_runs_step(mark->gate, mark->step);
-    if (!gate_wait_behind(mark->gate, w, c, &query)) {
+    const int refusal = w == NULL ? gate_wait_in_thread(mark->gate, &query, call->timeout_ms)
+                        : gate_wait_behind(mark->gate, w, c, &query) ? MESH_OK
+                                                                     : MESH_ECONTEXT;
+    if (refusal == MESH_ECONTEXT)
         step_warn_of_overtaking(mark->gate, mesh_str("task"));
-        return MESH_ECONTEXT;
-    }
+    if (refusal != MESH_OK)
+        return refusal;
     if (is_last_wait) {
         gate_release(mark->gate);
         mark->gate = NULL;

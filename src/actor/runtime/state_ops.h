@@ -109,7 +109,8 @@ struct state_ops {
      * such a call can fail, as with `admit_call`. */
     int (*on_suspend)(struct worker *w, struct coroutine *c, const struct dispatch *call);
     /* Returns MESH_ECONTEXT if a call would overtake a message of the running step. w: c's worker, entered, or NULL.
-     * A blocking function of c may call it, and then also waits for the messages of finished steps. */
+     * A blocking function of c may call it, and then also waits for the messages of finished steps, or gets
+     * MESH_ETIMEOUT. */
     int (*admit_call)(struct worker *w, struct coroutine *c, const struct dispatch *call);
     /* Sets *mark for a task that the step's user code spawns, and leaves it unchanged if no message waits. */
     void (*mark_output)(const struct step *s, struct step_mark *mark);

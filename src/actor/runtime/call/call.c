@@ -318,8 +318,11 @@ OFF_PATH int call_admit_blocking(struct runtime *rt, const struct coroutine *blo
 static int call_without_coroutine(struct runtime *rt, const struct dispatch *d, mesh_result *result)
 {
     const struct coroutine *blocked = state_pins_caller();
-    const int rc = blocked != NULL ? call_admit_blocking(rt, blocked, d) : MESH_OK;
-    return rc == MESH_OK ? call_in_thread(rt, d, 0, result) : rc;
+    if (blocked == NULL)
+        return call_in_thread(rt, d, 0, result);
+    const uint64_t deadline_ns = dispatch_deadline_ns(clock_now_ns(), d->timeout_ms, 0); /* includes the admission */
+    const int rc = call_admit_blocking(rt, blocked, d);
+    return rc == MESH_OK ? call_in_thread(rt, d, deadline_ns, result) : rc;
 }
 
 static int call_wait(struct runtime *rt, const struct dispatch *d, mesh_result *result)

@@ -93,7 +93,7 @@ void call_async_complete(struct worker *w, struct coroutine *c);
 int call_in_thread(struct runtime *rt, const struct dispatch *d, uint64_t latest_ns, mesh_result *result);
 
 /* Keeps a call of the blocking function for which `blocked` waits behind the messages of a durable step. It may wait
- * for them. Errors: MESH_ECONTEXT. */
+ * for them. Errors: MESH_ECONTEXT, MESH_ETIMEOUT. */
 int call_admit_blocking(struct runtime *rt, const struct coroutine *blocked, const struct dispatch *d);
 
 /* Wakes the thread that waits for the call m, whose reply has been written. w is the running worker or NULL. */

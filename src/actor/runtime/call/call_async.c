@@ -121,7 +121,7 @@ int call_async_on(struct runtime *rt, struct worker *w, const mesh_request *requ
 /* Keeps the call behind the messages of a durable step. `caller` runs that step or one of its tasks. */
 static OFF_PATH int call_async_admit(struct runtime *rt, const struct coroutine *caller, const mesh_request *request)
 {
-    const struct dispatch d = {.request = request};
+    const struct dispatch d = {.request = request, .timeout_ms = request->timeout_ms};
     struct coroutine *c = coroutine_here();
     if (c == NULL)
         return call_admit_blocking(rt, caller, &d);
@@ -138,9 +138,11 @@ static OFF_PATH int call_async_admit(struct runtime *rt, const struct coroutine 
 int call_async(struct runtime *rt, const mesh_request *request, mesh_done_fn done, void *context)
 {
     const struct coroutine *c = state_pins_caller();
-    if (__builtin_expect(c != NULL && (c->step != NULL || c->follows_step), 0) &&
-        call_async_admit(rt, c, request) != MESH_OK)
-        return MESH_ECONTEXT;
+    if (__builtin_expect(c != NULL && (c->step != NULL || c->follows_step), 0)) {
+        const int refusal = call_async_admit(rt, c, request);
+        if (refusal != MESH_OK)
+            return refusal;
+    }
     struct worker *w = worker_enter();
     struct state_pin *pin = state_pins_hold(rt);
     int rc = call_async_send(rt, w != NULL && w->runtime == rt ? w : NULL, request, tracing_here(), done, context, pin);

@@ -131,6 +131,20 @@ static int read_in_blocking(mesh_node *own, void *unused)
     return outcome;
 }
 
+static void read_impatiently(void *unused)
+{
+    mesh_request desk = the_desk;
+    (void)unused;
+    desk.timeout_ms = 100;
+    last_error = read_in_task(node, &desk);
+    last_error = last_error != MESH_ETIMEOUT ? last_error : read_asynchronously(node, &desk);
+}
+
+static int read_impatiently_in_blocking(mesh_node *own, void *unused)
+{
+    return mesh_blocking(own, read_impatiently, unused);
+}
+
 /* Runs a task, and returns its result. */
 static int await(mesh_task_fn function, const mesh_request *desk)
 {
@@ -191,6 +205,7 @@ static int shop_act(struct shop *s, mesh_process *self, char action)
     case 'l': return read_in_blocking(node, NULL);
     case 'L': return await(read_in_blocking, NULL);
     case 'D': return mesh_spawn(node, read_in_blocking, NULL, NULL);
+    case 'I': return mesh_spawn(node, read_impatiently_in_blocking, NULL, NULL);
     case 'o': return mesh_invoke(node, &other_desk, NULL, desk_read, NULL);
     case 'z': return wait_for(100);
     case 'Z': return wait_for(2000) == MESH_ETIMEOUT ? MESH_OK : MESH_EINVAL;
@@ -730,6 +745,18 @@ TEST(the_call_of_a_detached_task_waits_for_the_messages_before_it)
         assert_int_equal(last_read, cases[i].heard);
         assert_int_equal(heard(), cases[i].heard);
     }
+}
+
+TEST(a_blocking_function_waits_for_those_messages_only_until_its_timeout)
+{
+    begin();
+    OK(run("+"));
+    last_error = MESH_OK;
+    last_read = -1;
+    OK(run("+cIZ"));
+    assert_int_equal(last_error, MESH_ETIMEOUT);
+    assert_int_equal(heard(), 1);
+    assert_int_equal(last_read, -1);
 }
 
 TEST(a_call_does_not_search_the_messages_of_its_step)
