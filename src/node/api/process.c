@@ -292,7 +292,7 @@ int mesh_cpp_take_timer(mesh_node *node, mesh_timer timer)
 static int api_process_start_timer(mesh_node *node, uint64_t ms, bool repeats, const mesh_pid *pid, mesh_term message,
                                    mesh_timer *timer)
 {
-    mesh_timer set;
+    mesh_timer set = {0};
     const int rc = mesh_cpp_start_timer(node, ms, repeats, pid, message, &set);
     if (rc != MESH_OK || timer == NULL)
         return rc;
