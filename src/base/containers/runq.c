@@ -1,6 +1,7 @@
 /* A worker's queue of runnable actors and tasks, as two growing ring buffers: see runq.h. */
 #include "base/containers/runq.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 #include "base/util/alloc.h"
@@ -33,36 +34,49 @@ static OFF_PATH void runq_grow(struct runq_ring *ring)
     free(old.entries);
 }
 
-static ON_PATH void runq_push_to(struct runq *q, struct runq_ring *ring, struct work work)
+static ON_PATH void runq_append(struct runq_ring *ring, struct work work)
 {
-    spin_lock(&q->lock);
     if (__builtin_expect(runq_length(ring) == ring->capacity, 0))
         runq_grow(ring);
     *runq_entry(ring, ring->tail++) = work;
-    runq_add_to_count(q, 1);
-    spin_unlock(&q->lock);
 }
 
 ON_PATH void runq_push(struct runq *q, struct work work)
 {
-    runq_push_to(q, &q->fifo, work);
+    spin_lock(&q->lock);
+    runq_append(&q->fifo, work);
+    runq_add_to_count(q, 1);
+    spin_unlock(&q->lock);
 }
 
-void runq_push_child(struct runq *q, struct actor *child)
+void runq_push_child(struct runq *q, struct actor *child, uintptr_t sender_depth)
 {
-    runq_push_to(q, &q->children, (struct work){.actor = child});
+    const struct work work = {.actor = child, .depth = sender_depth % RUNQ_MAX_DEPTH + 1};
+    spin_lock(&q->lock);
+    if (work.depth > 1)
+        runq_append(&q->descendants, work);
+    runq_append(&q->fifo, work.depth > 1 ? (struct work){0} : work);
+    runq_add_to_count(q, 1);
+    spin_unlock(&q->lock);
+}
+
+/* Dequeues the first entry of a queue that is not empty. A place goes to the oldest descendant if `oldest` is set. */
+static ON_PATH struct work runq_dequeue(struct runq *q, bool oldest)
+{
+    struct runq_ring *stack = &q->descendants;
+    const struct work work = *runq_entry(&q->fifo, q->fifo.head++);
+    runq_add_to_count(q, -1);
+    if (__builtin_expect(work.actor != NULL, 1) || work.task != NULL)
+        return work;
+    assert(runq_length(stack) > 0);
+    return *runq_entry(stack, oldest || ++q->turns % RUNQ_OLDEST_TURNS == 0 ? stack->head++ : --stack->tail);
 }
 
 ON_PATH bool runq_take_locked(struct runq *q, struct work *work)
 {
-    struct runq_ring *fifo = &q->fifo, *children = &q->children;
-    if (runq_length(children) > 0 && (++q->turns % 2 == 0 || runq_length(fifo) == 0))
-        *work = *runq_entry(children, q->turns % RUNQ_OLDEST_TURNS == 0 ? children->head++ : --children->tail);
-    else if (runq_length(fifo) > 0)
-        *work = *runq_entry(fifo, fifo->head++);
-    else
+    if (runq_length(&q->fifo) == 0)
         return false;
-    runq_add_to_count(q, -1);
+    *work = runq_dequeue(q, false);
     return true;
 }
 
@@ -70,10 +84,8 @@ uint32_t runq_steal(struct runq *q, struct work *work, uint32_t max)
 {
     uint32_t count = 0;
     spin_lock(&q->lock);
-    for (; count < max && runq_count(q) > 0; runq_add_to_count(q, -1)) {
-        struct runq_ring *ring = runq_length(&q->fifo) > 0 ? &q->fifo : &q->children;
-        work[count++] = *runq_entry(ring, ring->head++);
-    }
+    while (count < max && runq_length(&q->fifo) > 0)
+        work[count++] = runq_dequeue(q, true);
     spin_unlock(&q->lock);
     return count;
 }
@@ -84,9 +96,9 @@ void runq_trim(struct runq *q)
     spin_lock(&q->lock);
     if (runq_count(q) == 0) {
         unused.fifo = q->fifo;
-        unused.children = q->children;
+        unused.descendants = q->descendants;
         q->fifo = (struct runq_ring){.head = q->fifo.head, .tail = q->fifo.tail};
-        q->children = (struct runq_ring){0};
+        q->descendants = (struct runq_ring){0};
     }
     spin_unlock(&q->lock);
     runq_fini(&unused);
@@ -95,7 +107,7 @@ void runq_trim(struct runq *q)
 void runq_fini(struct runq *q)
 {
     free(q->fifo.entries);
-    free(q->children.entries);
+    free(q->descendants.entries);
 }
 
 uint32_t runq_position(struct runq *q)

@@ -1,9 +1,13 @@
 /* Run queue: a worker's runnable actors and tasks. Thread-safe.
  *
- * Work runs in the order of its arrival, except for *children*, which are processes that a cast from the same worker
- * has started. The newest of them runs first, so a tree of processes unfolds depth first, and only a few of its
- * branches are alive at a time. Children get every second turn while other work waits, and the oldest child gets one
- * turn in RUNQ_OLDEST_TURNS. So no work starves. */
+ * Work runs in the order of its arrival, so a producer queues behind the processes that it starts. In that order alone,
+ * all leaves of a tree of processes would be alive at once. The *depth* of a process that a cast has started is one
+ * more than that of its sender, and is 0 after its first turn. Beyond depth 1, such a process is a *descendant*. It
+ * goes on a stack, and adds a *place* to the queue, in which the newest descendant will run. So a tree unfolds depth
+ * first, while other work still waits for as many turns as there was work before it.
+ *
+ * Two bounds keep the stack from growing or starving. The oldest descendant gets one place in RUNQ_OLDEST_TURNS. After
+ * RUNQ_MAX_DEPTH the depth starts again at 1, which makes an endless chain of processes wait for its side branches. */
 #ifndef BASE_CONTAINERS_RUNQ_H
 #define BASE_CONTAINERS_RUNQ_H
 
@@ -16,12 +20,15 @@
 struct actor;
 struct mesh_task;
 
-enum { RUNQ_OLDEST_TURNS = 64 };
+enum { RUNQ_OLDEST_TURNS = 64, RUNQ_MAX_DEPTH = 32 };
 
-/* Either an actor with messages or a task that has not started. */
+/* Either an actor with messages or a task that has not started. In the queue, a zeroed entry is a place. */
 struct work {
     struct actor *actor;
-    struct mesh_task *task;
+    union {
+        struct mesh_task *task; /* if `actor` is NULL */
+        uintptr_t depth;        /* otherwise */
+    };
 };
 
 struct runq_ring {
@@ -33,13 +40,16 @@ struct runq_ring {
 /* A worker's run queue. That worker pushes and takes; other threads push and steal. A zeroed struct is empty. */
 struct runq {
     struct spin lock;       /* protects all fields */
-    _Atomic uint32_t count; /* the number of entries in both rings; may be read without the lock */
-    struct runq_ring fifo, children;
-    uint32_t turns; /* counts dequeues while `children` has entries; decides which ring is served next */
+    _Atomic uint32_t count; /* the length of `fifo`; may be read without the lock */
+    struct runq_ring fifo, descendants;
+    uint32_t turns; /* counts the places that have been served */
 };
 
 void runq_push(struct runq *q, struct work work);
-void runq_push_child(struct runq *q, struct actor *child);
+
+/* Enqueues a process that a cast has started. sender_depth is 0 unless the sender is such a process in its first turn.
+ */
+void runq_push_child(struct runq *q, struct actor *child, uintptr_t sender_depth);
 
 /* Dequeues the next work to run, or returns false if the queue is empty. The caller holds the lock. */
 bool runq_take_locked(struct runq *q, struct work *work);
@@ -47,7 +57,7 @@ bool runq_take_locked(struct runq *q, struct work *work);
 /* Dequeues up to max of the oldest entries into work, and returns their number. */
 uint32_t runq_steal(struct runq *q, struct work *work, uint32_t max);
 
-/* Returns the actor at position `at` of a ring buffer, or NULL if that entry is a task or does not exist. The caller
+/* Returns the actor at position `at` of a ring buffer, or NULL if that entry has none or does not exist. The caller
  * holds the queue's lock, so the actor cannot be dequeued and freed meanwhile. */
 static inline struct actor *runq_actor_at(const struct runq_ring *ring, uint32_t at)
 {

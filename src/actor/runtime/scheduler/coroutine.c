@@ -211,6 +211,7 @@ static bool coroutine_others_wait(struct worker *w)
 static void coroutine_run_work(struct worker *w, struct coroutine *self, struct work work)
 {
     w->streak = w->min_streak;
+    self->turn = work;
     if (work.actor != NULL)
         process_run(w, self, work.actor, NULL);
     else

@@ -155,6 +155,7 @@ struct coroutine {
     uint64_t saved_message; /* identifies, on every node, the post or reminder being delivered; 0: none */
     struct mesh_process self;
     struct coroutine *noted_next;
+    struct work turn;          /* the work that it last took from the run queue, which may have ended */
     struct list waiting;       /* the link in worker->waiting, while `armed` */
     struct mesh_task *on_task; /* for WAIT_TASK: the awaited task */
     struct stack *stack;

@@ -246,7 +246,7 @@ void worker_queue(struct runtime *rt, struct worker *from, struct work work);
 /* Like worker_queue, for a process, and inlined on hot paths. */
 void worker_queue_inline(struct runtime *rt, struct worker *from, struct actor *a);
 
-/* Enqueues a *child*: a process that a cast from the calling worker has started. The newest runs first (runq.h). */
+/* Enqueues a *child*: a process that a cast from the calling worker has started. runq.h has the order. */
 void worker_queue_child(struct worker *w, struct actor *child);
 
 /* Picks a worker for a plain thread's message. It prefers the spinning worker, then the first sleeping one, so that a

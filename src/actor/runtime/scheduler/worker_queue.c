@@ -12,6 +12,7 @@
 #include "actor/runtime/actor.h"
 #include "actor/runtime/process/relations.h"
 #include "actor/runtime/runtime.h"
+#include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/defer_chain.h"
 #include "base/util/clock.h"
 
@@ -172,22 +173,32 @@ void worker_queue_at(struct worker *to, struct work work)
     worker_wake(to);
 }
 
+/* Wakes another worker after w has added to its own queue, unless w is polling and will run its only item next. */
+static ON_PATH void worker_share_queue(struct worker *w)
+{
+    if (!w->polls || runq_count(&w->queue) > 1)
+        worker_wake_one(w->runtime, w);
+}
+
 static ON_PATH void worker_queue_own(struct worker *w, struct work work)
 {
     runq_push(&w->queue, work);
-    if (!w->polls || runq_count(&w->queue) > 1)
-        worker_wake_one(w->runtime, w); /* skipped if this worker is polling and will run its only item next */
+    worker_share_queue(w);
 }
 
-/* Use the FIFO queue during a poll, when no handler runs, and in a simulation, which promises arrival order. */
+/* Returns the depth (runq.h) of the code that w runs. A simulation promises the order of arrival, so it has no depths.
+ */
+static uintptr_t worker_depth(struct worker *w)
+{
+    const struct coroutine *c = worker_running(w);
+    const bool is_in_turn = c != NULL && c->self.actor != NULL && c->self.actor == c->turn.actor;
+    return is_in_turn && w->runtime->simulation == NULL ? c->turn.depth : 0;
+}
+
 void worker_queue_child(struct worker *w, struct actor *child)
 {
-    if (w->polls || w->runtime->simulation != NULL) {
-        worker_queue(w->runtime, w, (struct work){.actor = child});
-        return;
-    }
-    runq_push_child(&w->queue, child);
-    worker_wake_one(w->runtime, w);
+    runq_push_child(&w->queue, child, worker_depth(w));
+    worker_share_queue(w);
 }
 
 void worker_queue(struct runtime *rt, struct worker *from, struct work work)
@@ -290,9 +301,9 @@ uint32_t worker_inspect_queue(struct worker *w, uint32_t at, uint32_t step, stru
     struct runq *q = &w->queue;
     uint32_t n = 0;
     spin_lock(&q->lock);
-    const uint32_t count = runq_count(q), in_fifo = q->fifo.tail - q->fifo.head;
+    const uint32_t in_fifo = runq_count(q), count = in_fifo + (q->descendants.tail - q->descendants.head);
     for (uint32_t looked = 0; looked < max && at < count; looked++, at += step) {
-        struct actor *a = at < in_fifo ? runq_actor_at(&q->fifo, at) : runq_actor_at(&q->children, at - in_fifo);
+        struct actor *a = at < in_fifo ? runq_actor_at(&q->fifo, at) : runq_actor_at(&q->descendants, at - in_fifo);
         if (a != NULL)
             found[n++] = (struct queued_process){actor_number(a), actor_queued(a)};
     }

@@ -1,4 +1,4 @@
-/* Tests of the run queue: FIFO order during growth, positions, and the turns of children. */
+/* Tests of the run queue: FIFO order during growth, positions, and the turns of descendants. */
 
 #include "base/containers/runq.h"
 #include "support/check.h"
@@ -39,19 +39,43 @@ TEST(a_position_is_passed_once_earlier_work_is_dequeued)
     }
 }
 
-static void push_child(struct runq *q, int i)
+static void push_child(struct runq *q, int i, uintptr_t sender_depth)
 {
-    runq_push_child(q, (struct actor *)&things[i]);
+    runq_push_child(q, (struct actor *)&things[i], sender_depth);
 }
 
-TEST(the_newest_child_runs_first_and_the_oldest_is_stolen)
+static void take_child(struct runq *q, int expected, uintptr_t depth)
+{
+    struct work work;
+    assert_true(runq_take_locked(q, &work));
+    assert_ptr_equal(work.actor, &things[expected]);
+    assert_int_equal(work.depth, depth);
+}
+
+TEST(only_descendants_change_places)
+{
+    struct runq q = {0};
+    push_child(&q, 0, 0);
+    push_child(&q, 1, 1);
+    push(&q, 2);
+    push_child(&q, 3, 5);
+    push_child(&q, 4, RUNQ_MAX_DEPTH);
+    take_child(&q, 0, 1);
+    take_child(&q, 3, 6);
+    take(&q, 2);
+    take_child(&q, 1, 2);
+    take_child(&q, 4, 1);
+    assert_int_equal(runq_count(&q), 0);
+    runq_fini(&q);
+}
+
+TEST(the_newest_descendant_runs_first_and_the_oldest_is_stolen)
 {
     struct runq q = {0};
     struct work work[MANY];
     for (int i = 0; i < 200; i++)
-        push_child(&q, i);
-    assert_true(runq_take_locked(&q, work));
-    assert_ptr_equal(work[0].actor, &things[199]);
+        push_child(&q, i, 1);
+    take_child(&q, 199, 2);
     assert_int_equal(runq_steal(&q, work, MANY), 199);
     for (int i = 0; i < 199; i++)
         assert_ptr_equal(work[i].actor, &things[i]);
@@ -60,28 +84,28 @@ TEST(the_newest_child_runs_first_and_the_oldest_is_stolen)
     runq_fini(&q);
 }
 
-/* Each child starts another one, without end. */
-TEST(a_chain_of_children_starves_nobody)
+/* A new descendant arrives in each turn, without end. */
+TEST(new_descendants_starve_nobody)
 {
-    enum { WAITING = 10, CHAIN = MANY - 1 };
+    enum { WAITING = 10, NEW = MANY - 1 };
     struct runq q = {0};
-    int tasks = 0, children = 0;
+    int tasks = 0, descendants = 0;
     for (int i = 0; i < WAITING; i++) {
         push(&q, i);
-        push_child(&q, i);
+        push_child(&q, i, 1);
     }
-    push_child(&q, CHAIN);
-    for (int turn = 1; turn <= WAITING * RUNQ_OLDEST_TURNS; turn++) {
+    push_child(&q, NEW, 1);
+    for (int turn = 1; turn <= WAITING * (RUNQ_OLDEST_TURNS + 1); turn++) {
         struct work work;
         assert_true(runq_take_locked(&q, &work));
-        if (work.task != NULL)
+        if (work.actor == NULL)
             assert_ptr_equal(work.task, &things[tasks++]);
-        else if (work.actor != (struct actor *)&things[CHAIN])
-            assert_ptr_equal(work.actor, &things[children++]);
+        else if (work.actor != (struct actor *)&things[NEW])
+            assert_ptr_equal(work.actor, &things[descendants++]);
         else
-            push_child(&q, CHAIN);
+            push_child(&q, NEW, 1);
         assert_true(turn < 2 * WAITING || tasks == WAITING);
     }
-    assert_int_equal(children, WAITING);
+    assert_int_equal(descendants, WAITING);
     runq_fini(&q);
 }

@@ -253,10 +253,8 @@ TEST(a_run_queue_is_sampled_in_parts)
     check_queue(w, COUNT, 7, 8);
     struct work work[COUNT];
     assert_int_equal(runq_steal(&w->queue, work, COUNT), COUNT);
-    for (int i = 0; i < COUNT / 2; i++) { /* as if a handler had started the second half */
-        runq_push(&w->queue, work[i]);
-        runq_push_child(&w->queue, work[COUNT / 2 + i].actor);
-    }
+    for (int i = 0; i < COUNT; i++) /* as if the last 12 were descendants, whose places the samples skip */
+        runq_push_child(&w->queue, work[i].actor, i >= COUNT - 12);
     check_queue(w, COUNT, 1, 8);
     check_queue(w, COUNT, 3, 2);
     hold_end(&hold);
