@@ -4,9 +4,8 @@
  *     mesh_subscribe(self, mesh_str("prices"));                         // usually in init
  *     mesh_publishf(node, mesh_str("prices"), "{:price, ~s, ~i}", …);   // reaches each subscriber's handle_info
  *
- * Subscriptions and memberships end when the process ends. A process that has any is not passivated by an idle timeout.
- * It does end when its shard moves to another node: set `awake` in the module to restart it there immediately, and
- * subscribe or join in both init and restore. */
+ * A process with a subscription or a membership is not passivated. Those of a typed actor move and are saved with its
+ * state, as its timers do. In a plain module they end with the process: set `awake`, and renew them in restore. */
 #ifndef MESH_GROUPS_H
 #define MESH_GROUPS_H
 

@@ -60,7 +60,7 @@ typedef struct mesh_module {
 
     /* Initializes a new process, before it handles the message that started it. init_arg comes from that request, and
      * is nil if the request has none. Any result but MESH_OK aborts the start, and the caller gets MESH_EINIT.
-     * A process with a saved state runs restore instead, so set timers and subscribe in both. */
+     * A process with a saved state runs restore instead, so a plain module sets timers and subscribes in both. */
     int (*init)(mesh_process *self, void *state, mesh_term init_arg);
 
     /* Handles a call. Answer it with mesh_reply(from, term), now or later from any thread. */
@@ -107,9 +107,10 @@ typedef struct mesh_module {
     int durable;
 
     /* Restarts a running process on its new node as soon as its shard moves or its node drains, instead of at its next
-     * message. Use it for processes driven by timers; snapshot is not required. If the module has snapshots and the
-     * node has a store from mesh_store_open, the process is also restarted after its node was killed or was the last to
-     * stop; otherwise it is not. Its start and its end then each cost a commit. */
+     * message; snapshot is not required. If the module has snapshots and the node has a store from mesh_store_open, the
+     * process is also restarted after its node was killed or was the last to stop; otherwise it is not. Its start and
+     * its end then each cost a commit. A typed actor needs no setting while it has a timer, a subscription, a group or
+     * a name. */
     bool awake;
 
     /* Minimum time in ms for which a durable process keeps the reply to a call with an idempotency key

@@ -171,8 +171,9 @@ typedef struct mesh_timer {
 /* Starts a timer that sends message to the handle_info of a local process after delay_ms, which may be up to 30 years.
  * The timer fires about 1 ms late, unless its worker is busy. If the mailbox is full then, the message is dropped
  * and counted. The timers of a process that has ended are freed.
- * timer: may be NULL; receives a handle for mesh_cancel_timer. If a typed actor takes one, the timer ends when an undo,
- * a reload or a merge replaces its unsaved members, and its restore must set the timer again.
+ * timer: may be NULL; receives a handle for mesh_cancel_timer. A timer that a typed actor sets for itself moves and is
+ * saved with its state, unless the actor takes the handle. The timer then ends with the actor's unsaved members, as in
+ * a move, an undo or a reload, and restore must set it again.
  * Errors: MESH_EINVAL (NULL, or a longer delay, such as a date), MESH_EBADTERM, MESH_ETOOBIG, MESH_ENOMEM,
  * MESH_ESTOPPING, MESH_ENOPROCESS (pid is not of this node), MESH_ELIMIT (too many timers), MESH_EBUSY (the message has
  * 1 KiB or more, and the node's memory for queued messages is full), MESH_ECONTEXT (a typed actor with fields but

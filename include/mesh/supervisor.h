@@ -95,7 +95,7 @@ MESH_API int mesh_supervisor_stop(mesh_node *node, const mesh_pid *pid, uint32_t
 /* ---- Local names ---- */
 
 /* Registers a name for a local process, until the process ends. BEAM processes can then address it as {name, node}, and
- * mesh_gen_call with mesh_server_named.
+ * mesh_gen_call with mesh_server_named. A name that a typed actor registers for itself moves with its state.
  * Errors: MESH_EINVAL (node or pid is NULL), MESH_EBADNAME (also NULL, and the reserved name mesh), MESH_EEXISTS (a
  * running process has the name), MESH_ENOPROCESS, MESH_ELIMIT (the node has 65,536 names).
  * In Elixir: Process.register/2. */

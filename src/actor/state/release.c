@@ -7,7 +7,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#include "actor/runtime/actor.h"
+#include "actor/runtime/actor_module.h"
 #include "actor/runtime/process/process.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/routing/route_pid.h"
@@ -224,7 +224,8 @@ enum fate release_process(struct coroutine *c, struct actor *a, struct message *
     if (rival.len > 0)
         end.rival = merge_loser_of(mesh_buf_term(&rival));
     /* A process whose snapshot has failed is not restarted: it would begin with an empty state. */
-    end.state.awake = module->awake && !actor_is_dormant(a) && (taken || module->restore == NULL || kind->load == NULL);
+    const bool is_awake = module->awake || (actor_is_typed(a) && actor_is_member(a));
+    end.state.awake = is_awake && !actor_is_dormant(a) && (taken || module->restore == NULL || kind->load == NULL);
     return process_end(c, &end.ending);
 }
 

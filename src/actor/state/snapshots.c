@@ -540,6 +540,9 @@ int snapshots_forget(struct snapshots *s, const mesh_store_key *key, uint64_t ep
 bool snapshots_clear_awake(struct snapshots *s, const mesh_store_key *key)
 {
     struct id_table_stripe *stripe;
+    /* Relaxed: a process that its flag starts has got a message since the flag was counted. */
+    if (atomic_load_explicit(&s->awake, memory_order_relaxed) == 0)
+        return false;
     struct snapshot_entry *k = snapshots_lock(s, key, &stripe);
     if (k == NULL)
         return false;

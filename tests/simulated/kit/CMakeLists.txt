@@ -10,6 +10,7 @@ mesh_test(unit kit_replies typed/replies_test.c ../../system/modules/inquirer.c 
     DETERMINISTIC COSTLY)
 mesh_test(unit kit_errors typed/errors_test.c DETERMINISTIC)
 mesh_test(unit kit_timers typed/timers_test.c DETERMINISTIC)
+mesh_test(unit kit_ties typed/ties_test.c DETERMINISTIC)
 mesh_test(unit kit_errors_cpp typed/errors_cpp_test.cpp DETERMINISTIC)
 mesh_test(unit kit_steps typed/steps_test.c DETERMINISTIC)
 mesh_test(unit kit_salvage typed/salvage_test.c DETERMINISTIC)

@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "actor/runtime/actor.h"
+#include "actor/runtime/actor_module.h"
 #include "actor/runtime/call/deferred_reply.h"
 #include "actor/runtime/call/ticket.h"
 #include "actor/runtime/crash/crash_groups.h"
@@ -125,7 +125,7 @@ __attribute__((noinline)) int process_start(struct coroutine *c, struct actor *a
         return rc == MESH_ENOPROCESS ? MESH_OK : rc;
     }
     actor_set_phase(a, PHASE_RUNNING);
-    if (a->class->module->ops.awake && !rt->kinds.begin_awake(c, m))
+    if ((a->class->module->ops.awake || actor_is_typed(a)) && !rt->kinds.begin_awake(c, m))
         return MESH_EEXISTS;
     c->current = m;
     c->deadline_ns = message_inherited_deadline_ns(m);

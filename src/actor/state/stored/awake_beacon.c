@@ -117,7 +117,7 @@ bool awake_beacon_on_start(struct coroutine *c, const struct message *m)
     if (message_has_trait(m, NEEDS_MODULE) && !snapshots_clear_awake(&c->self.runtime->state->snapshots, &key) &&
         is_wake && !is_restart)
         return false;
-    if (!awake_beacon_is_stored(c))
+    if (!a->class->module->ops.awake || !awake_beacon_is_stored(c))
         return true;
     const int rc = awake_beacon_edit(c, a, is_restart ? awake_beacon_count_restart : awake_beacon_set);
     if (is_restart && rc == MESH_EEXISTS)
