@@ -28,6 +28,8 @@ mesh_test(property runtime_deadlock runtime/deadlock_test.c DETERMINISTIC RELEAS
 mesh_test(property reads reads_test.c DETERMINISTIC)
 mesh_test(property answered answered_test.c UNTIMED NOT_UNDER thread)
 mesh_test(property order order_test.c DETERMINISTIC RELEASE_TOO)
+mesh_test(property delivery delivery/delivery_test.c delivery/actors.c delivery/ledger.c delivery/nodes.c
+    delivery/program.c DETERMINISTIC RELEASE_TOO)
 mesh_test(property product product/product_test.c product/actions.c product/applications/backlog.c
     product/applications/clerks.c product/applications/counters.c product/applications/shop.c
     product/applications/shoppers.c product/applications/team.c product/beam.c

@@ -1,0 +1,31 @@
+/* The typed modules that carry out a program, and the client's way to them.
+ *
+ * They are written as a beginner would: they set nothing but `durable`, take no handle of a timer, and make no call to
+ * pace their casts. They report each send and each handler to the ledger. */
+#ifndef TESTS_PROPERTY_DELIVERY_ACTORS_H
+#define TESTS_PROPERTY_DELIVERY_ACTORS_H
+
+#include <mesh.h>
+
+#include "simulated/property/delivery/program.h"
+
+#define ACTORS_CAPABILITY "app"
+
+enum { ACTORS_PATIENCE_MS = 300000 }; /* longer than all handlers of a program take together */
+
+/* What an actor's state says at the end. */
+struct outcome {
+    int64_t sum;       /* of a hash of each job that it has got by id or from a timer */
+    int64_t sends;     /* that those jobs have made */
+    int64_t last_news; /* a bit for each channel on which it has heard them */
+    int64_t changes;   /* by any letter. It differs between runs, since a change may silence a channel for a while. */
+};
+
+void actors_register(mesh_node *node);
+
+/* Sends a job as the client, and returns the result. */
+int actors_send(mesh_node *node, int job, enum means means);
+
+int actors_read(mesh_node *node, int actor, struct outcome *outcome);
+
+#endif
