@@ -149,8 +149,8 @@ groups:
       # The selector lists the discards that are no losses, so that a cause of a later release alerts.
       - alert: MeshDataLost
         expr: |
-          increase(mesh_discarded_total{kind!="info",
-            cause!~"on_purpose|no_snapshots|last_node|crash|failed_start|no_handler|no_process|refused|full_mailbox|overdue|excused_error"
+          increase(mesh_discarded_total{
+            cause!~"on_purpose|no_snapshots|last_node|crash|no_process|full_mailbox|overdue|excused_error"
           }[15m]) > 0
         labels: {severity: warning}
         annotations:

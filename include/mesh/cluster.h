@@ -144,7 +144,7 @@ MESH_API int mesh_wait_for(mesh_node *node, uint32_t count, uint32_t timeout_ms)
  * drains first. Deferred calls that delay a move for twice drain_ms fail with MESH_ENOREPLY, and the calls of a handler
  * that delays the drain for six times drain_ms return MESH_ESTOPPING.
  * Errors: MESH_EINVAL (NULL, or this node is not in a cluster), MESH_ETIMEOUT (the drain continues), MESH_ENOTSAVED
- * (the drain is complete, but states were not handed over, or mesh_discard_read has new losses), and those of
+ * (the drain is complete, but states were not handed over, or a discard has failed it), and those of
  * mesh_blocking. */
 MESH_API int mesh_drain(mesh_node *node, uint32_t timeout_ms);
 

@@ -136,7 +136,7 @@ MESH_API int mesh_node_begin_stop(mesh_node *node);
 
 /* Like mesh_node_stop, with or without mesh_node_begin_stop.
  * unsaved: after MESH_OK or MESH_ESTUCK, receives the number of losses: changes that neither the store nor a peer has
- * confirmed, the losses of mesh_discard_read since the stop began, and 1 for any output that the peers have not taken.
+ * confirmed, the discards that fail a stop (mesh_discard_read), and 1 for any output that the peers have not taken.
  * The stop has failed unless it is 0.
  * Errors: MESH_EINVAL (NULL), and those of mesh_node_stop. */
 MESH_API int mesh_node_finish_stop(mesh_node *node, uint64_t *unsaved);

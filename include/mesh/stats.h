@@ -95,7 +95,7 @@ MESH_API int mesh_limit_read(mesh_node *node, size_t index, const char **name, u
 typedef struct mesh_discard {
     const char *kind;  /* a constant string: "state", "cast", "info" or "reply" */
     const char *cause; /* a constant string such as "crash"; docs/reference/stopping.md lists them */
-    bool is_loss;      /* whether such a discard fails a drain or a stop during which it happens */
+    bool is_loss;      /* whether the application has not asked for it, so that it is logged and alerted */
     uint64_t count;
 } mesh_discard;
 

@@ -408,6 +408,7 @@ void runtime_fini(struct runtime *rt)
     slab_fini(&rt->arrays);
     free(rt->class_by_index);
     limits_report(rt->limits, &rt->log, UINT64_MAX);
+    discards_report(rt, UINT64_MAX);
     log_report(&rt->log, UINT64_MAX);
     if (rt->uses_log_queue)
         log_queue_close();

@@ -293,7 +293,10 @@ static bool remote_on_message(struct remote *f, struct worker *w, mesh_bytes pee
         remote_serve_mesh(f, w, peer, c->message);
         return true;
     }
-    return number != 0 && remote_serve_process(f, w, number, c->message, c->trace);
+    const bool exists = number != 0 && remote_serve_process(f, w, number, c->message, c->trace);
+    if (!exists && remote_is_one_way(c))
+        remote_discard(f->runtime, c->message, DISCARD_NO_PROCESS);
+    return exists;
 }
 
 static bool remote_on_exit_signal(struct remote *f, struct worker *w, const struct control *c)
@@ -363,8 +366,11 @@ bool remote_deliver(struct remote *f, struct worker *w, mesh_bytes peer, const s
 {
     if (message->kind == CONTROL_SEND && remote_client_on_reply(f, w, peer, message))
         return true;
-    if (remote_is_denied(f, peer, message))
+    if (remote_is_denied(f, peer, message)) {
+        if (remote_is_one_way(message))
+            remote_discard(f->runtime, message->message, DISCARD_REFUSED);
         return false;
+    }
     switch (message->kind) {
     case CONTROL_SEND:
     case CONTROL_SEND_NAME:

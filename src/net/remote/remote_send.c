@@ -68,9 +68,7 @@ static int remote_enqueue(struct remote *f, struct remote_peer *peer, const stru
     return MESH_OK;
 }
 
-/* Whether a control message expects no answer, so that its sender would not notice its loss. That holds for an exit
- * signal, and for any message but a call. */
-static bool remote_is_one_way(const struct control *c)
+bool remote_is_one_way(const struct control *c)
 {
     struct service_call call;
     return (c->kind == CONTROL_SEND || c->kind == CONTROL_SEND_NAME || c->kind == CONTROL_EXIT2) &&
@@ -80,7 +78,10 @@ static bool remote_is_one_way(const struct control *c)
 void remote_discard(struct runtime *rt, mesh_term message, enum discard_cause cause)
 {
     const bool is_cast = message.data != NULL && mesh_match(message, "{:\"$gen_cast\", _}") == MESH_OK;
-    discard_message(rt, NULL, CLASS_UNLISTED, is_cast ? DISCARD_CAST : DISCARD_INFO, cause);
+    if (cause == DISCARD_NO_PROCESS) /* BEAM nodes routinely send to names that a node lacks, so that is no `dropped` */
+        discard(rt, NULL, is_cast ? DISCARD_CAST : DISCARD_INFO, cause);
+    else
+        discard_message(rt, NULL, CLASS_UNLISTED, is_cast ? DISCARD_CAST : DISCARD_INFO, cause);
 }
 
 void remote_empty_queue(struct remote *f, struct remote_peer *peer, bool send)

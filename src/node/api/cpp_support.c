@@ -384,6 +384,9 @@ int mesh_cpp_reject(mesh_process *self, const mesh_from *call, mesh_term message
     int rc = cpp_build_rejection(&reason, cpp_method_of(message), problem);
     if (rc == MESH_OK && call != NULL && problem == NULL)
         diagnosis_log_unknown_method(self->coroutine);
+    if (call == NULL && mesh_attempt(self) == 0) /* a saved message is tried again, and then kept as a dead letter */
+        discard(self->runtime, NULL, self->coroutine->current->kind == MESSAGE_CAST ? DISCARD_CAST : DISCARD_INFO,
+                DISCARD_NO_HANDLER);
     return rc ? rc : cpp_refuse(self, call, mesh_buf_term(&reason));
 }
 

@@ -257,12 +257,12 @@ tests:
         eval_time: 60m
         exp_samples: [{labels: '{alertname="MeshStateLost"}', value: 1}]
 
-  # Infos and exempt causes are no losses. A single loss alerts for 15 minutes.
+  # Some causes are no losses. A single loss alerts for 15 minutes.
   - interval: 1m
     input_series:
-      - {series: 'mesh_discarded_total{kind="info",cause="limit"}', values: '0+9x80'}
+      - {series: 'mesh_discarded_total{kind="info",cause="no_process"}', values: '0+9x80'}
       - {series: 'mesh_discarded_total{kind="state",cause="crash"}', values: '0+9x80'}
-      - {series: 'mesh_discarded_total{kind="cast",cause="crash_in_ending"}', values: '0x54 1x25'}
+      - {series: 'mesh_discarded_total{kind="info",cause="limit"}', values: '0x54 1x25'}
     promql_expr_test:
       - {expr: ALERTS, eval_time: 29m, exp_samples: []}
       - expr: count by (alertname) (ALERTS{alertstate="firing"})

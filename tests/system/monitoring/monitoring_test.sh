@@ -41,14 +41,16 @@ await sh -c "curl -s http://$server/metrics | grep '^mesh_letters{'"
 await sh -c "curl -s http://$server/metrics | grep '^mesh_largest_table_bytes{'"
 run 0 curl -sS "http://$server/call/hall/Nobody/1" -H 'Content-Type: application/json' -d 1 # for a series of errors
 
-# An exempt discard is only counted. A loss is also a finding, and only one.
+# A loss is a finding, and only one.
 doctor() { "$program" doctor --cookie mesh --node server@127.0.0.1 >"$dir/out" 2>"$dir/err" || true; }
 await_discard() { await sh -c "curl -s http://$1/metrics | grep -Fx 'mesh_discarded_total{$2} 1'"; }
+doctor
+has ' on 2 nodes'
+! grep -q 'data lost' "$dir/out" || fail "a node that has lost nothing has that finding"
 run 0 curl -fsS "http://$server/cast/hall/Echo/1" -H 'Content-Type: application/json' -d 1
 await_discard "$server" 'kind="cast",cause="no_handler"'
 doctor
-has ' on 2 nodes'
-! grep -q 'data lost' "$dir/out" || fail "an exempt discard is a finding"
+has 'Has lost a cast with the cause no_handler 1 time'
 run 0 curl -fsS "http://$gateway/call/attic/Unsavable/1" -H 'Content-Type: application/json' -d 1
 start heir --module "$unsavable" --capability attic
 await sh -c "'$program' ring attic --cookie mesh --node gateway@127.0.0.1 | grep '^heir@'"
@@ -90,13 +92,13 @@ has_line 'MeshHandlerStuck: no node exports mesh_stuck'
 has '^MeshNodeDown: no case has it silent'
 
 # The alert and both panels list exactly the exempt causes, and the runbook has a remedy for each of the others.
-causes() { sed -n "s/^DISCARD([A-Z_]*, \"\(.*\)\", .*, $1).*/\1/p" "$root/src/actor/runtime/process/discard.def"; }
-exempt=$(causes true | paste -sd '|')
+causes() { sed -n "s/^DISCARD([A-Z_]*, \"\(.*\)\", .*, $1)$/\1/p" "$root/src/actor/runtime/process/discard.def"; }
+exempt=$(causes NO_LOSS | paste -sd '|')
 run 0 grep -F "cause!~\"$exempt\"" "$alerts"
 run 0 grep -F "cause!~\\\"$exempt\\\"" "$grafana"
 run 0 grep -F "cause=~\\\"$exempt\\\"" "$grafana"
 run 0 sed -n '/^### MeshDataLost/,/^### /s/^| [^a-z]\([a-z_]*\). |.*/\1/p' "$root/docs/runbook.md"
-[ "$(cat "$dir/out")" = "$(causes false)" ] || fail "the runbook lists other causes than those of losses"
+[ "$(cat "$dir/out")" = "$(causes '\(ENDING_\)*LOSS')" ] || fail "the runbook lists other causes than those of losses"
 
 anchor() { echo "$1" | tr '[:upper:]' '[:lower:]'; }
 

@@ -6,21 +6,34 @@
 #include "actor/runtime/metrics/stats.h"
 #include "actor/runtime/runtime.h"
 #include "base/util/clock.h"
+#include "base/util/threads/simulation.h"
 
 enum { STATES = 1 << DISCARD_STATE, MESSAGES = 1 << DISCARD_CAST | 1 << DISCARD_INFO, REPLIES = 1 << DISCARD_REPLY };
+
+enum discard_weight { NO_LOSS, LOSS, ENDING_LOSS };
+
+#define DISCARD_REPORT_NS UINT64_C(1000000000)
+
+static const char *const discard_kind_names[DISCARD_KINDS] = {"state", "cast", "info", "reply"};
 
 static const struct discard_rule {
     const char *name;
     unsigned kinds;
-    bool is_exempt;
+    enum discard_weight weight;
 } discard_rules[DISCARD_CAUSES] = {
-#define DISCARD(cause, name, kinds, is_exempt) {name, kinds, is_exempt},
+#define DISCARD(cause, name, kinds, weight) {name, kinds, weight},
 #include "actor/runtime/process/discard.def"
 };
 
-static bool discard_is_loss(enum discard_kind kind, enum discard_cause cause)
+static bool discard_is_loss(enum discard_cause cause)
 {
-    return kind != DISCARD_INFO && !discard_rules[cause].is_exempt;
+    return discard_rules[cause].weight != NO_LOSS;
+}
+
+/* An info does not, since a node cannot keep others from sending to the pids that its drain or stop ends. */
+static bool discard_fails_ending(enum discard_kind kind, enum discard_cause cause)
+{
+    return kind != DISCARD_INFO && discard_rules[cause].weight == ENDING_LOSS;
 }
 
 void discards_init(struct discards *discards)
@@ -34,7 +47,7 @@ enum discard_cause discard_cause_of(int error)
 {
     switch (error) {
     case MESH_ECRASHED:
-        return DISCARD_CRASH;
+        return DISCARD_BEHIND_CRASH;
     case MESH_EINIT:
         return DISCARD_FAILED_START;
     case MESH_ENOPROCESS:
@@ -65,7 +78,10 @@ OFF_PATH void discard(struct runtime *rt, const struct worker *w, enum discard_k
 {
     assert((discard_rules[cause].kinds >> kind & 1) != 0);
     const uint32_t stripe = w != NULL ? w->index % DISCARD_STRIPES : 0;
-    atomic_fetch_add_explicit(&rt->discards.count[stripe][kind][cause], 1, memory_order_relaxed);
+    atomic_fetch_add(&rt->discards.count[stripe][kind][cause], 1);
+    if (kind != DISCARD_STATE && discard_is_loss(cause) && !atomic_load(&rt->discards.is_unreported) &&
+        !atomic_exchange(&rt->discards.is_unreported, true))
+        watchdog_notice(&rt->watchdog);
 }
 
 void discard_state(struct runtime *rt, enum discard_cause cause, const mesh_store_key *key)
@@ -94,15 +110,35 @@ static uint64_t discard_count(const struct runtime *rt, enum discard_kind kind, 
 {
     uint64_t count = 0;
     for (size_t stripe = 0; stripe < DISCARD_STRIPES; stripe++)
-        count += atomic_load_explicit(&rt->discards.count[stripe][kind][cause], memory_order_relaxed);
+        count += atomic_load(&rt->discards.count[stripe][kind][cause]);
     return count;
+}
+
+void discards_report(struct runtime *rt, uint64_t now_ns)
+{
+    struct discards *d = &rt->discards;
+    if (!atomic_load(&d->is_unreported) || now_ns < d->next_report_ns ||
+        (rt->simulation != NULL && rt->simulation->is_ending)) /* a test may end with work in progress */
+        return;
+    atomic_store(&d->is_unreported, false);
+    d->next_report_ns = now_ns != UINT64_MAX ? now_ns + DISCARD_REPORT_NS : 0;
+    for (enum discard_kind kind = DISCARD_CAST; kind < DISCARD_KINDS; kind++) {
+        for (enum discard_cause cause = 0; cause < DISCARD_CAUSES; cause++) {
+            const uint64_t count = discard_count(rt, kind, cause) - d->reported[kind][cause];
+            d->reported[kind][cause] += count;
+            if (count > 0 && discard_is_loss(cause))
+                log_write(&rt->log, MESH_LOG_WARN, "accepted messages lost",
+                          log_name("kind", mesh_str(discard_kind_names[kind])),
+                          log_name("cause", mesh_str(discard_rules[cause].name)), log_number("count", (int64_t)count));
+        }
+    }
 }
 
 static uint64_t discard_count_losses(const struct runtime *rt, enum discard_kind kind)
 {
     uint64_t count = 0;
     for (enum discard_cause cause = 0; cause < DISCARD_CAUSES; cause++)
-        count += discard_is_loss(kind, cause) ? discard_count(rt, kind, cause) : 0;
+        count += discard_fails_ending(kind, cause) ? discard_count(rt, kind, cause) : 0;
     return count;
 }
 
@@ -121,12 +157,11 @@ uint64_t discard_losses(const struct runtime *rt, const struct discard_account *
 
 bool discard_read(const struct runtime *rt, size_t index, mesh_discard *out)
 {
-    static const char *const kinds[DISCARD_KINDS] = {"state", "cast", "info", "reply"};
     for (enum discard_kind kind = 0; kind < DISCARD_KINDS; kind++) {
         for (enum discard_cause cause = 0; cause < DISCARD_CAUSES; cause++) {
             if ((discard_rules[cause].kinds >> kind & 1) == 0 || index-- > 0)
                 continue;
-            *out = (mesh_discard){kinds[kind], discard_rules[cause].name, discard_is_loss(kind, cause),
+            *out = (mesh_discard){discard_kind_names[kind], discard_rules[cause].name, discard_is_loss(cause),
                                   discard_count(rt, kind, cause)};
             return true;
         }

@@ -1,7 +1,7 @@
-/* Counts the states and accepted messages that are discarded, so that a drain or a stop can tell if it lost any.
+/* Counts the states and accepted messages that are discarded, so that no loss goes unnoticed.
  *
- * Every discard is counted by its kind and its cause. A discard is a *loss* unless it is an info or discard.def exempts
- * its cause. A loss fails any drain or stop in progress. All functions are thread-safe, and w is the running worker or
+ * Every discard is counted by its kind and its cause. discard.def says which causes are *losses*, and which of those
+ * fail a drain or a stop in progress. All functions but discards_report are thread-safe, and w is the running worker or
  * NULL. Those that log must be called without a lock. */
 #ifndef ACTOR_RUNTIME_PROCESS_DISCARD_H
 #define ACTOR_RUNTIME_PROCESS_DISCARD_H
@@ -18,7 +18,7 @@ struct worker;
 enum discard_kind { DISCARD_STATE, DISCARD_CAST, DISCARD_INFO, DISCARD_REPLY, DISCARD_KINDS };
 
 enum discard_cause {
-#define DISCARD(cause, name, kinds, is_exempt) DISCARD_##cause,
+#define DISCARD(cause, name, kinds, weight) DISCARD_##cause,
 #include "actor/runtime/process/discard.def"
     DISCARD_CAUSES
 };
@@ -30,12 +30,16 @@ struct discard_account {
 
 enum { DISCARD_STRIPES = 8 }; /* copies of each counter, so that workers rarely write the same one */
 
-/* The counters are relaxed, because a drain or stop reads them only after all work that could add to them has ended. */
 struct discards {
     _Alignas(64) _Atomic uint64_t count[DISCARD_STRIPES][DISCARD_KINDS][DISCARD_CAUSES];
     struct discard_account drain, stop;
     atomic_bool has_stop; /* a stop has begun, and `stop` is valid */
     struct log_limit log_casts[DISCARD_CAUSES], log_states;
+
+    /* A message was lost since the last report. It is set after the count, and cleared before the counts are read, all
+     * sequentially consistent. So a report sees the count, or leaves this set. */
+    atomic_bool is_unreported;
+    uint64_t reported[DISCARD_KINDS][DISCARD_CAUSES], next_report_ns; /* only for discards_report */
 };
 
 void discards_init(struct discards *discards);
@@ -49,7 +53,7 @@ static inline enum discard_cause discard_cause_of_refusal(int error)
     return error == MESH_EBUSY ? DISCARD_FULL_MAILBOX : discard_cause_of(error);
 }
 
-/* Counts a discard without logging it. If the discard is a loss, the caller must log it. */
+/* Counts a discard. discards_report logs a lost message later, but the caller must log a lost state. */
 void discard(struct runtime *rt, const struct worker *w, enum discard_kind kind, enum discard_cause cause);
 
 /* Counts a discarded state, and logs it with its key. */
@@ -63,7 +67,12 @@ void discard_message(struct runtime *rt, struct worker *w, uint32_t class_index,
 void discard_log_cast(struct runtime *rt, enum discard_cause cause, mesh_bytes capability, mesh_bytes module,
                       int error);
 
-/* discard_open_account records the current counts, and discard_losses returns the losses of a kind since then. */
+/* Logs the messages that were lost since the last report, unless that was less than a second ago. If now_ns is
+ * UINT64_MAX, it logs them at once. One thread at a time calls it. */
+void discards_report(struct runtime *rt, uint64_t now_ns);
+
+/* discard_open_account records the current counts. discard_losses returns the losses of a kind since then that fail a
+ * drain or a stop. */
 void discard_open_account(struct runtime *rt, struct discard_account *account);
 uint64_t discard_losses(const struct runtime *rt, const struct discard_account *account, enum discard_kind kind);
 

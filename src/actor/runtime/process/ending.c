@@ -116,6 +116,11 @@ void ending_discard_state(struct coroutine *c, enum discard_cause cause)
         discard(rt, c->worker, DISCARD_STATE, ends_with_node ? DISCARD_LAST_NODE : cause);
 }
 
+enum discard_cause ending_crash_cause(const struct coroutine *c)
+{
+    return ending_is_near(c->self.runtime, c->self.actor) ? DISCARD_CRASH_IN_ENDING : DISCARD_CRASH;
+}
+
 void ending_account_state(struct coroutine *c, enum ending_cause cause)
 {
     struct actor *a = c->self.actor;
@@ -128,7 +133,7 @@ void ending_account_state(struct coroutine *c, enum ending_cause cause)
     else if (module->ops.snapshot == NULL || a->class->state_ops->put == NULL)
         ending_discard_state(c, DISCARD_NO_SNAPSHOTS);
     else if (outcome == ENDING_LOSES)
-        ending_discard_state(c, ending_is_near(c->self.runtime, a) ? DISCARD_CRASH_IN_ENDING : DISCARD_CRASH);
+        ending_discard_state(c, ending_crash_cause(c));
     else if (outcome == ENDING_DROPS)
         ending_discard_state(c, DISCARD_ON_PURPOSE);
 }
@@ -141,5 +146,5 @@ enum discard_cause ending_mailbox_cause(const struct coroutine *c, enum ending_c
         return ending_excuses(c, c->refused) ? DISCARD_INTERRUPTED : DISCARD_FAILED_START;
     if (error == MESH_ECRASHED && ending_is_near(c->self.runtime, c->self.actor))
         return DISCARD_CRASH_IN_ENDING;
-    return discard_cause_of(error);
+    return cause == ENDING_EXIT ? DISCARD_ON_PURPOSE : discard_cause_of(error);
 }

@@ -69,6 +69,9 @@ bool ending_excuses(const struct coroutine *c, int rc);
 /* Counts the state of the process as discarded. The caller has logged why it was not saved. */
 void ending_discard_state(struct coroutine *c, enum discard_cause cause);
 
+/* Returns the discard cause for the state of a process that crashes, and for the message that it was handling. */
+enum discard_cause ending_crash_cause(const struct coroutine *c);
+
 /* Counts an ending process's state as discarded, unless this cause preserves it or the process is durable. */
 void ending_account_state(struct coroutine *c, enum ending_cause cause);
 

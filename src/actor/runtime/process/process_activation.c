@@ -163,6 +163,13 @@ void process_refuse(struct runtime *rt, struct worker *w, const struct class *cl
     process_refuse_for(discard_cause_of(error), w, class, m, error, reason);
 }
 
+/* Whether m has come from a timer, and is dropped only because its process ends. It is then no more of a loss than a
+ * timer that was not due yet. */
+static bool process_ends_timer(const struct message *m, enum discard_cause cause)
+{
+    return m->kind == MESSAGE_INFO && m->from_timer && cause != DISCARD_LIMIT && cause != DISCARD_NOT_SAVED;
+}
+
 OFF_PATH void process_refuse_for(enum discard_cause cause, struct worker *w, const struct class *class,
                                  struct message *m, int error, mesh_term reason)
 {
@@ -179,7 +186,7 @@ OFF_PATH void process_refuse_for(enum discard_cause cause, struct worker *w, con
     case MESSAGE_CAST:
     case MESSAGE_INFO:
         stats_note(rt, w, class_index_of(class), COUNT_DROPPED);
-        process_discard(w, class, m, cause, error);
+        process_discard(w, class, m, process_ends_timer(m, cause) ? DISCARD_NO_PROCESS : cause, error);
         break;
     case MESSAGE_RELEASE:
     case MESSAGE_ANSWER:
@@ -514,7 +521,7 @@ struct process_ending process_note_crash(struct coroutine *c, struct message *m,
     if ((e.cause == ENDING_INTERRUPTED_STEP || e.cause == ENDING_LINK_ENDED) && message_has_trait(m, IS_ORDINARY))
         process_discard(c->worker, class, m, DISCARD_INTERRUPTED, MESH_ESTOPPING);
     else if (m->conflict || (class->state_ops->put == NULL && m->kind == MESSAGE_CAST))
-        process_discard(c->worker, class, m, ending_mailbox_cause(c, e.cause, MESH_ECRASHED), MESH_OK);
+        process_discard(c->worker, class, m, ending_crash_cause(c), MESH_OK);
     message_finish(c->self.runtime, c->worker, m);
     return e;
 }

@@ -194,7 +194,7 @@ static bool watchdog_watch_all(struct runtime *rt)
 static bool watchdog_may_park(const struct runtime *rt)
 {
     return atomic_load(&rt->sleepers) == rt->worker_count && !limits_are_unreported(rt->limits) &&
-           !log_has_unreported(&rt->log);
+           !log_has_unreported(&rt->log) && !atomic_load(&rt->discards.is_unreported);
 }
 
 static void *watchdog_run(void *arg)
@@ -218,6 +218,7 @@ static void *watchdog_run(void *arg)
         crash_notice(dog->runtime);
         idle = watchdog_watch_all(dog->runtime) ? 0 : idle + 1;
         limits_report(dog->runtime->limits, &dog->runtime->log, dog->turn_ns);
+        discards_report(dog->runtime, dog->turn_ns);
         log_report(&dog->runtime->log, dog->turn_ns);
         pthread_mutex_lock(&dog->lock);
     }

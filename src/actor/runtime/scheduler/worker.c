@@ -414,6 +414,7 @@ enum worker_turn_result worker_turn(struct worker *w, uint64_t any)
     if (w->runtime->simulation->bounds_pools)
         coroutine_cache_trim(w, 1); /* empty the cache, so that each wait needs a new stack and can fail */
     limits_report(w->runtime->limits, &w->runtime->log, w->now_ns); /* a simulation has no watchdog */
+    discards_report(w->runtime, w->now_ns);
     log_report(&w->runtime->log, w->now_ns);
     const bool user = thread->has_run_user_code;
     thread_slot_release(thread);

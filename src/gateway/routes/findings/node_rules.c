@@ -89,8 +89,9 @@ static uint64_t rules_lost_data(struct findings *f, mesh_term vitals, struct cul
         const bool is_state = bytes_equal_text(kind, "state");
         states += is_state ? count : 0;
         findings_add(f, FINDING_DATA_LOST, FINDINGS_CAUSE(node, kind, cause),
-                     "Has lost a %.*s with the cause %.*s %s since its start, last %s ago.%s", FINDINGS_TEXT(kind),
-                     FINDINGS_TEXT(cause), findings_count(count, "time").text, findings_time(ago_ms).text,
+                     "Has lost %s %.*s with the cause %.*s %s since its start, last %s ago.%s",
+                     bytes_equal_text(kind, "info") ? "an" : "a", FINDINGS_TEXT(kind), FINDINGS_TEXT(cause),
+                     findings_count(count, "time").text, findings_time(ago_ms).text,
                      is_state ? FINDINGS_LOGGED(vitals, "cannot save snapshot").text : "");
     }
     return states;

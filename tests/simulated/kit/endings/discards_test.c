@@ -1,6 +1,8 @@
 /* The counts of discarded states and messages, and which of them fail a stop (docs/reference/stopping.md). */
 #include "support/check.h"
 
+#include <mesh/actor.h>
+
 #include "subject.h"
 #include "support/fixtures/setup.h"
 #include "support/logged.h"
@@ -22,9 +24,7 @@ TEST(the_manual_lists_every_cause)
         char row[64];
         snprintf(row, sizeof row, "\n| `%s` | %s |", d.cause, d.is_loss ? "yes" : "no");
         assert_int_equal(d.count, 0);
-        if (strcmp(d.kind, "info") == 0)
-            assert_false(d.is_loss);
-        else if (strstr(page, row) == NULL)
+        if (strstr(page, row) == NULL)
             fail_msg("the manual lacks this row:%s", row);
     }
     assert_true(i > 0);
@@ -33,7 +33,7 @@ TEST(the_manual_lists_every_cause)
     assert_int_equal(mesh_discard_read(NULL, 0, &d), MESH_EINVAL);
 }
 
-TEST(exempt_discards_are_counted)
+TEST(discards_that_the_program_causes_fail_no_stop)
 {
     const mesh_request gate = {.capability = "c", .module = "Gate", .id = mesh_str("g")};
     mesh_result result;
@@ -58,6 +58,82 @@ TEST(exempt_discards_are_counted)
     assert_int_equal(subject_discards(node, "cast", "no_handler"), 1);
     assert_int_equal(subject_discards(node, "cast", "failed_start"), 1);
     assert_int_equal(subject_stop(node), 0);
+    assert_logged("WARN accepted messages lost kind=cast cause=no_handler count=1");
+    assert_logged("WARN accepted messages lost kind=cast cause=failed_start count=1");
+    assert_int_equal(logged_count("WARN accepted messages lost *"), 0);
+}
+
+static mesh_pid pid_of(mesh_node *node, const char *id)
+{
+    mesh_result result;
+    const mesh_request to = {.capability = "c", .module = "Subject", .id = mesh_str(id)};
+    assert_int_equal(mesh_callf(node, &to, &result, ":pid"), MESH_OK);
+    const mesh_pid pid = result.pid;
+    mesh_result_release(&result);
+    return pid;
+}
+
+TEST(messages_behind_a_crash_are_losses_unlike_those_behind_an_exit_signal)
+{
+    for (int crashes = 0; crashes <= 1; crashes++) {
+        subject_begin(0);
+        mesh_node *node = subject_node("a@test", true);
+        const mesh_pid pid = pid_of(node, "s");
+        if (crashes)
+            subject_cast(node, "s", ":crash");
+        else
+            assert_int_equal(mesh_exitf(node, &pid, ":kill"), MESH_OK);
+        subject_cast(node, "s", "{:add, 1}");
+        assert_int_equal(mesh_sendf(node, &pid, ":late"), MESH_OK);
+        mesh_test_advance(2000);
+        assert_int_equal(subject_discards(node, "cast", crashes ? "behind_crash" : "on_purpose"), 1);
+        assert_int_equal(logged_count("WARN accepted messages lost kind=cast cause=behind_crash count=1"), crashes);
+        assert_int_equal(logged_count("WARN accepted messages lost kind=info cause=behind_crash count=1"), crashes);
+        assert_int_equal(logged_count("WARN accepted messages lost *"), 2 * crashes);
+    }
+}
+
+TEST(a_message_from_another_node_to_a_pid_that_has_ended_is_counted)
+{
+    subject_begin(MEMBER);
+    mesh_node *a = subject_node("a@test", true), *b = subject_node("b@test", false);
+    const mesh_pid pid = pid_of(b, "s");
+    const mesh_server server = mesh_server_pid(&pid);
+    (void)subject_call(b, "s", ":stop");
+    mesh_test_settle();
+    assert_int_equal(mesh_gen_castf(b, &server, "{:add, 1}"), MESH_OK);
+    assert_int_equal(mesh_sendf(b, &pid, ":late"), MESH_OK);
+    mesh_test_settle();
+    assert_int_equal(subject_discards(a, "cast", "no_process"), 1);
+    assert_int_equal(subject_discards(a, "info", "no_process"), 1);
+}
+
+struct tally {
+    int total;
+};
+MESH_FIELDS(tally, total);
+MESH_METHODS(tally, "Tally", (void, add, (int)));
+
+int tally_add(struct tally *t, int amount)
+{
+    t->total += amount;
+    return amount > 0 ? MESH_OK : mesh_refusef(0, ":not_positive");
+}
+
+MESH_ACTOR(tally);
+
+TEST(a_cast_that_no_method_takes_is_a_loss)
+{
+    const mesh_request to = {.capability = "c", .module = "Tally", .id = mesh_str("t")};
+    subject_begin(0);
+    mesh_node *node = subject_node("a@test", true);
+    assert_int_equal(mesh_register_module(node, &tally_module), MESH_OK);
+    assert_int_equal(mesh_castf(node, &to, "{:subtract, 1}"), MESH_OK);
+    assert_int_equal(mesh_castf(node, &to, "{:add, :one}"), MESH_OK);
+    assert_int_equal(mesh_castf(node, &to, "{:add, 0}"), MESH_OK); /* its method has run */
+    mesh_test_advance(2000);
+    assert_int_equal(subject_discards(node, "cast", "no_handler"), 2);
+    assert_true(logged_count("WARN accepted messages lost kind=cast cause=no_handler *") > 0);
 }
 
 TEST(a_state_without_snapshots_is_counted)

@@ -112,7 +112,7 @@ TEST(a_process_that_is_not_marked_crashes_and_fails_no_drain)
     mesh_test_advance(10);
     assert_string_equal(subject.reason, ":MESH_ENOPROCESS");
     assert_int_equal(subject_discards(a, "state", "crash"), 1);
-    assert_int_equal(subject_discards(a, "cast", "crash"), 1);
+    assert_int_equal(subject_discards(a, "cast", "behind_crash"), 1);
     assert_int_equal(mesh_drain(a, SUBJECT_WAIT_MS), MESH_OK);
 }
 

@@ -19,10 +19,16 @@ static struct discards_model {
 
 static bool is_loss(const mesh_discard *d)
 {
-    static const char *const exempt[] = {"on_purpose",   "no_snapshots", "last_node",    "crash",
-                                         "failed_start", "no_handler",   "no_process",   "refused",
-                                         "full_mailbox", "overdue",      "excused_error"};
-    return strcmp(d->kind, "info") != 0 && !bytes_text_is_among(d->cause, exempt, sizeof exempt / sizeof *exempt);
+    static const char *const wanted[] = {"on_purpose", "no_snapshots", "last_node", "crash",
+                                         "no_process", "full_mailbox", "overdue",   "excused_error"};
+    return !bytes_text_is_among(d->cause, wanted, sizeof wanted / sizeof *wanted);
+}
+
+static bool fails_stop(const mesh_discard *d)
+{
+    static const char *const bugs[] = {"behind_crash", "failed_start", "no_handler", "refused"};
+    return is_loss(d) && strcmp(d->kind, "info") != 0 &&
+           !bytes_text_is_among(d->cause, bugs, sizeof bugs / sizeof *bugs);
 }
 
 static void add_count(struct discard_counts *c, const mesh_discard *d)
@@ -31,7 +37,7 @@ static void add_count(struct discard_counts *c, const mesh_discard *d)
         return;
     const bool is_cast = strcmp(d->kind, "cast") == 0, is_state = strcmp(d->kind, "state") == 0;
     EXPECT(d->is_loss == is_loss(d), "a discard for the cause %s is %s loss", d->cause, d->is_loss ? "a" : "no");
-    if (is_loss(d))
+    if (fails_stop(d))
         *(is_cast ? &c->lost_casts : is_state ? &c->lost_states : &c->lost_replies) += d->count;
     c->casts += is_cast ? d->count : 0;
     c->overflown_casts += is_cast && strcmp(d->cause, "full_mailbox") == 0 ? d->count : 0;
