@@ -1,5 +1,5 @@
 /* Pending output of a durable process: its casts and signals are copied into its gate (gate.h), and sent when their
- * step is saved. They are dropped silently if the receiver is gone by then, and with a count if its mailbox or link is
+ * step is saved. They are dropped silently if the receiver is gone by then, and with a count if its node or link is
  * full. Each copy is one allocation that ends with its variable-length data. */
 #include "actor/durable/step.h"
 
@@ -41,7 +41,7 @@ static mesh_term output_copy_term(uint8_t **at, mesh_term term)
 static void output_count_drop(struct worker *w, enum discard_kind kind, int rc)
 {
     if (rc != MESH_OK && rc != MESH_ENOPROCESS)
-        discard_message(w->runtime, w, CLASS_UNLISTED, kind, discard_cause_of_refusal(rc));
+        discard_message(w->runtime, w, CLASS_UNLISTED, kind, discard_cause_of(rc));
 }
 
 /* Whether the link to a node has room for the output. If not, that is discarded. */
@@ -336,8 +336,8 @@ static void output_send_cast(struct worker *w, struct pending_message *m)
     const mesh_request *r = &cast->request;
     const int rc = call_cast_traced(w->runtime, w, r, tracing_from_copy(&cast->trace));
     if (rc != MESH_OK) { /* the statistics have it as a refusal */
-        discard(w->runtime, w, DISCARD_CAST, discard_cause_of_refusal(rc));
-        discard_log_cast(w->runtime, discard_cause_of_refusal(rc), mesh_str(r->capability), mesh_str(r->module), rc);
+        discard(w->runtime, w, DISCARD_CAST, discard_cause_of(rc));
+        discard_log_cast(w->runtime, discard_cause_of(rc), mesh_str(r->capability), mesh_str(r->module), rc);
     }
 }
 
@@ -385,7 +385,7 @@ static void output_send_server_cast(struct worker *w, struct pending_message *m)
 {
     const struct output_server_copy *s = (struct output_server_copy *)m;
     struct runtime *rt = w->runtime;
-    const struct signal cast = {.kind = MESSAGE_CAST, .term = s->to.message, .trace = s->to.trace};
+    const struct signal cast = {.kind = MESSAGE_CAST, .is_accepted = true, .term = s->to.message, .trace = s->to.trace};
     if (s->to.number != 0)
         output_count_drop(w, DISCARD_CAST, signal_push(rt, w, s->to.number, &cast));
     else if (rt->remote.call != NULL &&
@@ -449,6 +449,7 @@ int output_signal(struct coroutine *c, const mesh_pid *pid, const struct signal 
     s->message = (struct pending_message){.send = output_send_signal};
     s->pid = *pid;
     s->signal = *signal;
+    s->signal.is_accepted = signal->kind == MESSAGE_INFO;
     s->signal.from = actor_number(c->self.actor);
     s->signal.term = output_copy_term(&at, signal->term);
     output_hold(c->step, &s->message, output_address_of_server(&to), bytes);

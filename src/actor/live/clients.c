@@ -38,6 +38,7 @@ void clients_init(struct clients *clients, struct runtime *rt)
     *clients = (struct clients){.max_clients = CLIENTS_MAX, .max_unanswered = CLIENTS_UNANSWERED_MAX};
     list_init(&clients->endpoints);
     rt->clients = (struct client_hooks){.may_queue = turns_may_queue,
+                                        .is_endpoint = clients_is_endpoint,
                                         .tenant = turns_tenant,
                                         .handle = clients_handle,
                                         .on_reload = clients_on_reload,

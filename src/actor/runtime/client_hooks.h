@@ -14,6 +14,7 @@
 #include "actor/runtime/process/fate.h"
 
 struct actor;
+struct class;
 struct coroutine;
 struct message;
 struct runtime;
@@ -36,6 +37,8 @@ enum client_signal {
 struct client_hooks {
     /* Whether a client's call may enter the last quarter of a mailbox. Any thread, while a cannot be freed. */
     bool (*may_queue)(const struct actor *a, const struct message *m);
+    /* Whether this is the class of the endpoints. Called only for a supervised class, on any thread. */
+    bool (*is_endpoint)(const struct class *class);
     /* Returns a hash that identifies the user who made a client's call, or 0 if unknown. The caller owns a. */
     uint64_t (*tenant)(const struct actor *a, const struct message *m);
     /* Checks a client's call before it starts a process or a durable step. False: the hook has refused and freed m. */

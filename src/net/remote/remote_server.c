@@ -200,7 +200,7 @@ bool remote_serve_process(struct remote *f, struct worker *w, uint64_t number, m
                           const mesh_trace *trace)
 {
     struct service_call call;
-    struct signal signal = {.kind = MESSAGE_INFO, .term = message};
+    struct signal signal = {.kind = MESSAGE_INFO, .is_accepted = true, .term = message};
     int rc;
     const bool is_call = service_is_call(message, &call);
     if (is_call || service_is_system(message, &call)) {
@@ -215,7 +215,7 @@ bool remote_serve_process(struct remote *f, struct worker *w, uint64_t number, m
         }
         rc = signal_push(f->runtime, w, number, &signal);
         if (rc != MESH_OK && rc != MESH_ENOPROCESS)
-            remote_discard(f->runtime, message, discard_cause_of_refusal(rc));
+            remote_discard(f->runtime, message, discard_cause_of(rc));
     }
     if (rc != MESH_OK && rc != MESH_ENOPROCESS)
         clients_on_dropped(f->runtime, w, number, message);
@@ -425,7 +425,7 @@ static void remote_report_dropped(struct remote *f, mesh_bytes peer, const struc
     mesh_bytes option = {"", 0};
     if (parsed->bad_option.len > 0)
         (void)mesh_match(parsed->bad_option, "~a", &option);
-    discard_message(rt, NULL, CLASS_UNLISTED, DISCARD_CAST, discard_cause_of_refusal(error));
+    discard_message(rt, NULL, CLASS_UNLISTED, DISCARD_CAST, discard_cause_of(error));
     log_limited(&rt->log, &f->log_dropped, clock_now_ns(), MESH_LOG_WARN, "message to the server mesh dropped",
                 log_name("peer", peer), log_name("error", mesh_str(mesh_error_name(error))),
                 log_name("capability", mesh_str(parsed->capability)), log_name("module", mesh_str(parsed->module)),

@@ -155,8 +155,7 @@ struct group {
     struct record of[ROLES];
     _Atomic int accepted; /* casts and reminders for the subject */
     _Atomic int begun, running, uses, first_error;
-    _Atomic int late_missing; /* casts of the stream that were sent after the subject had ended, and not handled */
-    _Atomic int excused;      /* casts whose failure is no loss */
+    _Atomic int excused; /* casts whose failure is no loss */
     _Atomic bool was_interrupted, may_have_lost_cast, has_crashed_marked, has_crashed_unmarked;
 };
 
@@ -254,9 +253,6 @@ void nodes_stop_all(void);
 
 /* Returns the sum of the losses in mesh_discard_read, on the running nodes from this index on. */
 uint64_t nodes_count_losses(size_t first);
-
-/* Whether the peer or the joiner has counted a cast as `full_mailbox`. */
-bool nodes_report_full_mailbox(void);
 
 /* ---- play.c ---- */
 

@@ -180,17 +180,6 @@ uint64_t nodes_count_losses(size_t first)
     return losses;
 }
 
-bool nodes_report_full_mailbox(void)
-{
-    bool found = false;
-    mesh_discard discard;
-    for (size_t n = NODE_PEER; n <= NODE_JOINER; n++)
-        for (size_t i = 0; run.nodes[n] != NULL && mesh_discard_read(run.nodes[n], i, &discard) == MESH_OK; i++)
-            found |=
-                discard.count > 0 && strcmp(discard.kind, "cast") == 0 && strcmp(discard.cause, "full_mailbox") == 0;
-    return found;
-}
-
 /* ---- A stuck stop ---- */
 
 static _Atomic(mesh_task *) stuck_task;

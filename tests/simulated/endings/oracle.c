@@ -207,14 +207,6 @@ static const char *check_state(const struct group *group, enum role role, const 
     return NULL;
 }
 
-/* A stream overfills a small mailbox on purpose. The casts that move with the process must all arrive. But one later
- * cast can reach the other node at the same instant, and a full mailbox drops and counts it like any remote cast. */
-static bool has_overflowed(const struct group *group)
-{
-    return run.is[LIMITS] == SMALL_LIMITS && run.is[LINK] != THROUGH_LINK && capability_leaves() &&
-           group->late_missing > 0 && nodes_report_full_mailbox();
-}
-
 static const char *check_casts(const struct group *group, const struct tally tallies[ROLES], struct losses *l)
 {
     const struct record *subject = &group->of[SUBJECT];
@@ -227,7 +219,7 @@ static const char *check_casts(const struct group *group, const struct tally tal
         return describe(group, "a reminder is lost");
     /* The mailbox of an unmarked process is dropped with its crash. */
     if (!group->has_crashed_unmarked)
-        add_losses(l, group, missing - group->excused - has_overflowed(group), "a lost cast is not reported");
+        add_losses(l, group, missing - group->excused, "a lost cast is not reported");
     add_losses(l, group, tallies[SUBJECT].sent - count_effects(group, TARGET, &tallies[TARGET]),
                "a lost cast to a target is not reported");
     l->are_possible |=

@@ -91,10 +91,7 @@ static int stream_casts(mesh_node *node, void *unused)
     (void)unused;
     for (int i = 0;
          i < STREAM_CASTS && process_wait(node, 0, run.world->hold_ms[BRIEF] / (2 * SMALL_MAILBOX)) == MESH_OK; i++)
-        if (run.groups[0].of[SUBJECT].endings == 0)
-            cast(node, 0, mesh_constant(":count"));
-        else
-            run.groups[0].late_missing += cast(node, 0, mesh_constant(":late")) == MESH_OK;
+        cast(node, 0, mesh_constant(":count"));
     run.pending--;
     return MESH_OK;
 }

@@ -198,7 +198,6 @@ static int member_call(mesh_process *self, void *state, mesh_from from, mesh_ter
 
 static int member_cast(mesh_process *self, void *state, mesh_term message)
 {
-    run.groups[group_of(self)].late_missing -= IS(":late");
     return IS(":ignore") ? MESH_OK : count_effect(self, state, IS(":use") ? use_function(self, state, NULL) : MESH_OK);
 }
 

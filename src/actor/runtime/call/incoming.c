@@ -69,7 +69,7 @@ static ON_PATH int incoming_fill(struct message *m, const struct incoming_reques
     m->class_index = class_index_of(s->class);
     m->deadline_ns = s->deadline_ns;
     m->conflict = s->conflict;
-    m->has_waited = s->has_waited;
+    m->is_accepted = s->is_accepted;
     m->allowed = s->permit != 0;
     message_set_once(m, s->once);
     tracing_attach(m, s->trace);
@@ -122,8 +122,9 @@ ON_PATH int incoming_send_inline(struct runtime *rt, struct worker *w, const str
         rc = s->via_routing ? route_to_cluster(rt, w, &r) : route_to_id(rt, w, &r);
     if (rc == MESH_OK)
         return MESH_OK;
-    /* Count the refusal, unless the message will be retried: after a move, or if it is a post or MESSAGE_DUE. */
-    if (rc != MESH_EMOVED && s->once != MESSAGE_ONCE_POST && s->signal != MESSAGE_DUE)
+    /* Count the refusal, unless the message will be retried: after a move, as a post, MESSAGE_DUE or waiting cast. */
+    const bool waits = s->is_accepted && rc == MESH_ELIMIT;
+    if (rc != MESH_EMOVED && !waits && s->once != MESSAGE_ONCE_POST && s->signal != MESSAGE_DUE)
         stats_note_refused(rt, w, s->class, rc);
     message_put(&rt->messages, worker_messages(w), m);
     return rc;

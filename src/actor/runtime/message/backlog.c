@@ -84,6 +84,29 @@ ON_PATH int backlog_admit(struct runtime *rt, const struct actor *a, struct mess
     return is_small && backlog_has_room(rt) ? MESH_OK : backlog_admit_slow(rt, a, m);
 }
 
+bool backlog_may_accept(struct runtime *rt, const struct class *class)
+{
+    return !backlog_exceeds(rt, backlog_bound_of(rt, class) / 4 * 5);
+}
+
+uint32_t backlog_crowded_length(struct runtime *rt, const struct class *class)
+{
+    const uint32_t max = atomic_load_explicit(&class->max_mailbox, memory_order_relaxed);
+    return max > BACKLOG_SHORT && backlog_exceeds(rt, backlog_bound_of(rt, class) / 4 * 3) ? BACKLOG_SHORT : max;
+}
+
+int backlog_admit_accepted(struct runtime *rt, const struct actor *a, struct message *m, uint32_t queued)
+{
+    if (queued >= backlog_crowded_length(rt, a->class)) {
+        if (queued >= BACKLOG_SHORT && !backlog_may_accept(rt, a->class))
+            return limit_refuse(rt->limits, LIMIT_QUEUED_BYTES, MESH_EBUSY);
+        atomic_fetch_add_explicit(&rt->backlog.crowdings, 1, memory_order_relaxed);
+    }
+    if (m->kind != MESSAGE_SHORT)
+        backlog_charge_payload(rt, m);
+    return MESH_OK;
+}
+
 static bool backlog_is_repeatable(const struct actor *a, const struct message *m)
 {
     if (m->kind != MESSAGE_EXIT)

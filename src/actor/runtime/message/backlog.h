@@ -4,6 +4,10 @@
  * holds BACKLOG_MAX_BYTES, each mailbox accepts only BACKLOG_SHORT messages. Processes that keep up are then served as
  * before, so those that fill the node cannot lock out the others.
  *
+ * A message is *accepted* if its sender already has MESH_OK, as after a link or a save (message.is_accepted). Refusing
+ * it would lose it, so it may exceed max_mailbox. It may also exceed the bound by a quarter, which new messages
+ * therefore cannot take from it.
+ *
  * The message pool counts whole messages, a batch at a time. Only other memory is charged here: the short messages of a
  * fan-out, and large payloads that wait in a long mailbox or a timer. A message to an idle process costs nothing. */
 #ifndef ACTOR_RUNTIME_MESSAGE_BACKLOG_H
@@ -29,6 +33,7 @@ struct backlog {
     uint64_t max_bytes, max_timers; /* constant: BACKLOG_MAX_BYTES and TIMERS_MAX, except in tests */
     _Atomic uint64_t bytes;
     _Atomic uint64_t peak_bytes; /* the maximum of `bytes` since trim.c last reset it */
+    _Atomic uint32_t crowdings;  /* see backlog_count_crowdings */
 };
 
 /* The functions below are thread-safe, and may be called under any lock. */
@@ -50,6 +55,24 @@ bool backlog_has_room(struct runtime *rt);
 
 /* Admits or refuses a message to a mailbox of at least BACKLOG_SHORT messages. MESH_EBUSY: the node is full. */
 int backlog_admit(struct runtime *rt, const struct actor *a, struct message *m);
+
+/* Whether another accepted message fits, for a class's mailboxes (NULL: by the lowest bound). */
+bool backlog_may_accept(struct runtime *rt, const struct class *class);
+
+/* Returns the length from which a mailbox of this class is *crowded*, so that senders on other nodes should slow down.
+ * That is max_mailbox, but at most BACKLOG_SHORT once the node has reached three quarters of its bound. */
+uint32_t backlog_crowded_length(struct runtime *rt, const struct class *class);
+
+/* Admits an accepted message to a mailbox of `queued` messages, which is full or has at least BACKLOG_SHORT.
+ * MESH_EBUSY: the node is full, and the caller must count the loss. */
+int backlog_admit_accepted(struct runtime *rt, const struct actor *a, struct message *m, uint32_t queued);
+
+/* Counts the accepted messages that have entered a crowded mailbox, and may wrap. A sender that reads the same number
+ * before and after a push thus knows, without a lookup, that its receiver was not crowded. */
+static inline uint32_t backlog_count_crowdings(struct backlog *backlog)
+{
+    return atomic_load_explicit(&backlog->crowdings, memory_order_relaxed);
+}
 
 /* Admits or refuses a signal. Only those that a sender can repeat without end are refused (monitors, links, and exits
  * that will be trapped), and only if both the mailbox and the node are full. */

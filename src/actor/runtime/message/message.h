@@ -162,8 +162,8 @@ struct message {
     bool local;   /* both sides run on one worker, so refs needs no atomic read-modify-write */
     bool handed;  /* WAITER_COROUTINE: the call was handed straight to the callee, past its mailbox. Home worker only */
     union {
-        bool completing; /* WAITER_DONE: the completion callback is queued or has run (call_async.c) */
-        bool has_waited; /* MESSAGE_CAST: the cast was accepted while no node held its shard */
+        bool completing;  /* WAITER_DONE: the completion callback is queued or has run (call_async.c) */
+        bool is_accepted; /* a cast or info whose sender can no longer be told of a refusal: see backlog.h */
     };
     union {
         bool timed_out;  /* WAITER_DONE: the deadline has passed */
@@ -268,6 +268,12 @@ static ON_PATH bool message_has_trait(const struct message *m, enum message_trai
 static inline bool message_is_post(const struct message *m)
 {
     return m->kind == MESSAGE_CALL && m->once == MESSAGE_ONCE_POST;
+}
+
+/* Whether m is a cast or an info that may exceed max_mailbox. The kind is tested first, because of the union. */
+static inline bool message_is_accepted(const struct message *m)
+{
+    return (m->kind == MESSAGE_CAST || m->kind == MESSAGE_INFO || m->kind == MESSAGE_SHORT) && m->is_accepted;
 }
 
 /* Whether m holds a reference to a payload block or an absent class, which freeing m must release. */

@@ -37,6 +37,7 @@ int signal_push(struct runtime *rt, struct worker *w, uint64_t to, const struct 
     m->from = signal->from;
     m->ref = signal->ref;
     m->by_link = signal->by_link;
+    m->is_accepted = signal->is_accepted;
     m->done_context = signal->context;
     tracing_attach(m, signal->trace);
     if (signal->who != NULL)

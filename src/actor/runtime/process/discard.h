@@ -47,12 +47,6 @@ void discards_init(struct discards *discards);
 /* Returns the discard cause for a message that was accepted, and then fails with this error. */
 enum discard_cause discard_cause_of(int error);
 
-/* Like discard_cause_of, for a message that is refused on arrival. There, MESH_EBUSY means a full mailbox. */
-static inline enum discard_cause discard_cause_of_refusal(int error)
-{
-    return error == MESH_EBUSY ? DISCARD_FULL_MAILBOX : discard_cause_of(error);
-}
-
 /* Counts a discard. discards_report logs a lost message later, but the caller must log a lost state. */
 void discard(struct runtime *rt, const struct worker *w, enum discard_kind kind, enum discard_cause cause);
 

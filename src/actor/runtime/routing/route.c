@@ -193,12 +193,15 @@ static OFF_PATH int route_admit_post(struct runtime *rt, struct actor *a, struct
     return rc;
 }
 
-/* Whether a cast may exceed max_mailbox. One that carries a peer's state may, because the state would be lost. So may
- * casts that waited for their shard: they arrive in a burst, and each full mailbox would force a retry of them all. */
-static bool route_may_exceed_mailbox(const struct message *m, uint32_t queued)
+/* A full mailbox admits only what a refusal would lose: an accepted message, or a cast that carries a peer's state. A
+ * gateway's endpoint takes no more, since its clients are told of a gap. */
+static OFF_PATH int route_admit_to_full(struct runtime *rt, struct actor *a, struct message *m, uint32_t queued)
 {
-    enum { ROUTE_WAITED_MAX = 16384 };
-    return m->kind == MESSAGE_CAST && (m->conflict || (m->has_waited && queued < ROUTE_WAITED_MAX));
+    if (message_is_accepted(m) && !(a->class->capability->supervised && rt->clients.is_endpoint(a->class)))
+        return backlog_admit_accepted(rt, a, m, queued);
+    if (m->kind == MESSAGE_CAST && m->conflict)
+        return backlog_admit(rt, a, m);
+    return limit_refuse(rt->limits, LIMIT_MAILBOX, MESH_EBUSY);
 }
 
 ON_PATH int route_admit(struct runtime *rt, struct actor *a, struct message *m)
@@ -211,10 +214,12 @@ ON_PATH int route_admit(struct runtime *rt, struct actor *a, struct message *m)
         return m->kind == MESSAGE_OFFER ? offer_admit(rt, a, m) : backlog_admit_signal(rt, a, m);
     const uint32_t queued = actor_queued(a);
     const uint32_t max = atomic_load_explicit(&a->class->max_mailbox, memory_order_relaxed);
-    if (queued >= max && !route_may_exceed_mailbox(m, queued))
-        return limit_refuse(rt->limits, LIMIT_MAILBOX, MESH_EBUSY);
+    if (queued >= max)
+        return route_admit_to_full(rt, a, m, queued);
     if (queued < BACKLOG_SHORT)
         return MESH_OK;
+    if (message_is_accepted(m))
+        return backlog_admit_accepted(rt, a, m, queued);
     if (message_is_post(m))
         return route_admit_post(rt, a, m, queued, max);
     if (m->kind == MESSAGE_CALL && m->client && queued >= max - max / 4)

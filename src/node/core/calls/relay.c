@@ -56,7 +56,9 @@ enum send_rank relay_rank(const struct request *q)
 {
     if (!q->cast)
         return SEND_CALL;
-    return request_has_waited(q) && q->from == NULL ? SEND_FORCED : SEND_ONE_WAY;
+    if (request_has_waited(q) && q->from == NULL)
+        return SEND_FORCED;
+    return request_is_accepted_cast(q) ? SEND_ACCEPTED : SEND_ONE_WAY;
 }
 
 int relay_check_room(const struct node_link *link, const struct request *q)
@@ -232,7 +234,7 @@ static void relay_fill_envelope(struct membership *m, const struct request *q, s
     e->once = q->once;
     e->traceparent = q->traceparent;
     e->left_ms = relay_left_ms(q->deadline_ns, clock_now_ns());
-    /* Tell the peer that the cast has already waited, by a left_ms below CAST_WAIT_MS (request_waited_at_peer). */
+    /* Tell the peer that the cast has already waited, by a left_ms below CAST_WAIT_MS (request_from_peer). */
     if (q->cast && q->parked_ns != 0 && e->left_ms >= CAST_WAIT_MS)
         e->left_ms = CAST_WAIT_MS - 1;
     e->hops = q->hops + 1U;

@@ -22,6 +22,10 @@
 /* What each waiting request adds to the delay before a retry, because a retry reroutes all of a shard's requests. */
 #define REQUEST_RETRY_NS UINT64_C(2000)
 
+/* While no waiting cast is delivered, the delay also grows by this fraction of that time, up to REQUEST_RETRY_MAX_MS.
+ */
+enum { REQUEST_RETRY_FRACTION = 8, REQUEST_RETRY_MAX_MS = 1000 };
+
 /* ---- deciding; with the lock ---- */
 
 /* Builds the query for cluster_route. A request that has waited here is allowed at least one more hop. A `recallable`
@@ -81,7 +85,7 @@ static void request_relieve(struct membership *m, const struct request *q, uint3
 /* Returns how many requests may wait for the mailbox of q's process. */
 static uint32_t request_places(const struct membership *m, const struct request *q)
 {
-    const uint32_t places = (m->max_requests + 3) / 4;
+    const uint32_t places = request_places_max(m);
     return q->class != NULL && !q->class->absent && q->class->max_mailbox < places ? q->class->max_mailbox : places;
 }
 
@@ -90,7 +94,8 @@ static uint32_t request_places(const struct membership *m, const struct request 
 static int request_park(struct membership *m, struct request *q, bool behind_release)
 {
     const uint32_t places = request_places(m, q);
-    if (behind_release && !request_has_waited(q) && m->requests.parked_by_hash[q->hash % REQUEST_CELLS] >= places)
+    const bool is_new = !request_has_waited(q) && !request_is_accepted_cast(q);
+    if (behind_release && is_new && m->requests.parked_by_hash[q->hash % REQUEST_CELLS] >= places)
         return limit_refuse(m->runtime->limits, LIMIT_MAILBOX, MESH_EBUSY);
     q->behind_release = behind_release;
     if (behind_release && q->cast)
@@ -206,19 +211,31 @@ void request_submit(struct membership *m, struct request *q, struct request_deci
     }
 }
 
+/* Checks whether q may join the waiting requests. Casts from peers take no room from the others, so that a flood for
+ * one process cannot make this node refuse calls. */
+static int request_check_waiting(struct membership *m, const struct request *q)
+{
+    struct runtime *rt = m->runtime;
+    if (!request_is_accepted_cast(q)) {
+        const bool has_room = m->requests.count - m->requests.foreign < m->max_requests;
+        return has_room ? MESH_OK : limit_refuse(rt->limits, LIMIT_WAITING_REQUESTS, MESH_EBUSY);
+    }
+    const bool fits = m->requests.count < BACKLOG_SHORT || backlog_may_accept(rt, NULL);
+    return fits ? MESH_OK : limit_refuse(rt->limits, LIMIT_QUEUED_BYTES, MESH_EBUSY);
+}
+
 /* Checks the limits before a new request is queued, because a queued cast is later sent even if the link is full. A
  * cast to a BEAM node also needs room in the pending-call table. Errors: MESH_EBUSY, and those of cluster_route. */
 static int request_check_room(struct membership *m, struct request *q)
 {
     uint16_t peer = 0;
     uint32_t shards;
-    int error;
-    if (m->requests.count >= m->max_requests)
-        return limit_refuse(m->runtime->limits, LIMIT_WAITING_REQUESTS, MESH_EBUSY);
-    if (!m->runner.running || !q->cast || q->from != NULL)
-        return MESH_OK;
+    int error = request_check_waiting(m, q);
+    if (error != MESH_OK || !m->runner.running || !q->cast || q->from != NULL)
+        return error;
     const enum cluster_decision where = request_query_cluster(m, q, &shards, &peer, &error);
-    if (where == CLUSTER_SERVE && q->parked_ns == 0 && request_count_ahead(m, q->hash) >= request_places(m, q))
+    if (where == CLUSTER_SERVE && !request_is_accepted_cast(q) &&
+        request_count_ahead(m, q->hash) >= request_places(m, q))
         return limit_refuse(m->runtime->limits, LIMIT_MAILBOX, MESH_EBUSY);
     const struct node_link *link = where == CLUSTER_TO || where == CLUSTER_FOLLOW ? m->links[peer] : NULL;
     if (link == NULL)
@@ -255,34 +272,62 @@ static int request_serve_local(struct membership *m, struct worker *w, struct re
         return message_not_durable(q->once);
     r.message->allowed = true;
     if (q->cast)
-        r.message->has_waited = request_has_waited(q);
+        r.message->is_accepted = request_is_accepted_cast(q);
     route_prepare(m->runtime, w, &r);
     return route_to_id(m->runtime, w, &r);
 }
 
-/* Whether a refused cast may wait for room, which requires that it has waited before. A full mailbox empties, so that
- * wait is unlimited. A limit on processes may never clear, so that wait ends after CAST_WAIT_MS. */
+/* Returns for how long q has waited without any waiting cast being delivered. */
+static uint64_t request_stalled_ns(struct membership *m, const struct request *q)
+{
+    const uint64_t delivered_ns = atomic_load_explicit(&m->requests.delivered_ns, memory_order_relaxed);
+    const uint64_t now_ns = clock_now_ns();
+    return q->parked_ns != 0 ? now_ns - min_u64(max_u64(q->parked_ns, delivered_ns), now_ns) : 0;
+}
+
+/* Whether a refused request waits for room, which only an accepted cast does. At queued_bytes, it must have waited
+ * before, and so take no more memory. */
 static bool request_awaits_room(const struct request *q, int error)
 {
-    const bool is_late = q->parked_ns != 0 && clock_now_ns() > q->parked_ns + CAST_WAIT_MS * NS_PER_MS;
-    return q->cast && request_has_waited(q) && (error == MESH_EBUSY || (error == MESH_ELIMIT && !is_late));
+    return request_is_accepted_cast(q) && (error == MESH_ELIMIT || (error == MESH_EBUSY && q->accepted));
+}
+
+/* Whether a cast must give up its wait for room. A limit on processes may never clear, and too many waiting casts would
+ * then keep the node from taking those for its running processes. Requires the lock. */
+static bool request_is_surplus(struct membership *m, const struct request *q)
+{
+    return m->requests.count >= request_places_max(m) && request_stalled_ns(m, q) > CAST_STALL_MS * NS_PER_MS;
+}
+
+static uint64_t request_retry_delay_ns(struct membership *m, const struct request *q)
+{
+    return NS_PER_MS + m->requests.count * REQUEST_RETRY_NS +
+           min_u64(request_stalled_ns(m, q) / REQUEST_RETRY_FRACTION, REQUEST_RETRY_MAX_MS * NS_PER_MS);
+}
+
+static void request_note_delivered(struct membership *m)
+{
+    atomic_fetch_add_explicit(&m->requests.delivered, 1, memory_order_relaxed);
+    atomic_store_explicit(&m->requests.delivered_ns, clock_now_ns(), memory_order_relaxed);
 }
 
 /* Makes a request that its process refused wait, ahead of later ones, until the shard changes or the mailbox reopens.
- * If a mailbox has reopened since the decision, the request is woken at once. `retries` means that a limit refused the
- * request. No event announces free room, so a timer then retries it. */
-static int request_keep_place(struct membership *m, struct request *q, const struct request_decision *d, bool retries)
+ * If a mailbox has reopened since the decision, the request is woken at once. Any refusal but MESH_EMOVED is by a
+ * limit. No event announces free room, so a timer then retries the request. */
+static int request_keep_place(struct membership *m, struct request *q, const struct request_decision *d, int refusal)
 {
+    const bool retries = refusal != MESH_EMOVED;
     int rc = MESH_OK;
     pthread_mutex_lock(&m->lock);
     m->stats.served -= q->from != NULL;
     if (m->closed) {
         rc = MESH_ESTOPPING;
+    } else if (refusal == MESH_ELIMIT && request_is_surplus(m, q)) {
+        rc = refusal;
     } else {
         rc = request_park(m, q, retries || d->permit == 1);
         if (retries) {
-            wheel_add(&m->requests.deadlines, &q->timer,
-                      clock_now_ns() + NS_PER_MS + m->requests.count * REQUEST_RETRY_NS);
+            wheel_add(&m->requests.deadlines, &q->timer, clock_now_ns() + request_retry_delay_ns(m, q));
             runner_wake(m); /* the runner must set its timer for the retry */
         }
         if (d->reopenings != m->requests.reopenings)
@@ -307,14 +352,14 @@ int request_execute(struct membership *m, struct worker *w, struct request *q, c
     case DECISION_SERVE:
         rc = q->message != NULL ? request_serve_local(m, w, q, d->permit) : relay_serve(m, w, q, d->permit);
         if (rc == MESH_OK) {
+            if (q->cast && q->parked_ns != 0)
+                request_note_delivered(m);
             q->accepted = false; /* the mailbox has the message now, so request_free loses no cast */
             request_free(q);
             return MESH_OK;
         }
         if (rc == MESH_EMOVED ? d->by_runner : request_awaits_room(q, rc))
-            return request_keep_place(m, q, d, rc != MESH_EMOVED);
-        if (rc == MESH_EBUSY)
-            q->found_full_mailbox = true;
+            return request_keep_place(m, q, d, rc);
         break;
     case DECISION_SEND:
         rc = relay_forward(m, NULL, q, &d->res, d->follow);
@@ -350,6 +395,8 @@ PATH_ENTRY int request_route_message(void *context, struct worker *w, const stru
     const uint64_t version = routes_state(&m->routes);
     const uint16_t peer = r->permit == 0 ? routes_find(&m->routes, r->class, hash) : 0;
     const int rc = peer != 0 ? relay_send(m, w, r, hash, pending_tables_find(&m->pending, peer), version) : MESH_EMOVED;
+    if (rc == MESH_EBUSY && message_is_accepted(r->message)) /* the link has more room for it (relay_rank) */
+        return request_route_uncached(m, w, r, hash);
     if (rc == MESH_EBUSY && r->obstacle != NULL)
         r->obstacle->peer = peer;
     return rc != MESH_EMOVED ? rc : request_route_uncached(m, w, r, hash);
@@ -360,13 +407,13 @@ ON_PATH bool request_needs_cluster(struct membership *m, uint64_t now_ns)
     return !routes_serve(&m->routes) || now_ns >= atomic_load_explicit(&m->fresh_until_ns, memory_order_relaxed);
 }
 
-/* Answers a peer's call with an error, or reports its cast as dropped. Here MESH_EBUSY means a full mailbox. */
+/* Answers a peer's call with an error, or reports its cast as dropped. */
 static void request_reject_envelope(struct node_link *from, const struct envelope *e, int error)
 {
     if (e->op == ENVELOPE_CALL)
         relay_reject(from->m, from, e->number, error);
     else
-        request_report_dropped(from->m, e->capability, e->module, error, discard_cause_of_refusal(error));
+        request_report_dropped(from->m, e->capability, e->module, error, discard_cause_of(error));
 }
 
 /* The fast path: delivers a peer's request without consulting the cluster. It works only while the route cache is open,
@@ -381,7 +428,7 @@ static ON_PATH bool request_serve_at_once(struct node_link *from, struct worker 
     if (routing_has_waiting(&m->runtime->routing) && request_count_ahead(m, phash2_binary(e->id)) > 0)
         return false;
     int rc = relay_serve_envelope(from, w, e, e->op == ENVELOPE_CAST ? 0 : request_deadline_ns(e, now_ns));
-    if (rc != MESH_OK && (rc == MESH_EMOVED || request_waited_at_peer(e)))
+    if (rc != MESH_OK && (rc == MESH_EMOVED || (rc == MESH_ELIMIT && e->op == ENVELOPE_CAST)))
         return false;
     membership_observe_clock(m, e->clock);
     pending_increment(&calls->received);
@@ -392,8 +439,8 @@ static ON_PATH bool request_serve_at_once(struct node_link *from, struct worker 
     return true;
 }
 
-/* Takes back one of this node's casts, which a peer has returned. Returns false if no recall is open for it, or if the
- * peer returns implausibly many. The caller then routes it like any other cast from that peer. */
+/* Takes back one of this node's casts, which a peer has returned. Returns false if no recall is open for it, or if
+ * there is no room. The caller then routes it like any other cast from that peer. */
 static OFF_PATH bool request_take_returned(struct node_link *from, mesh_bytes bytes, const struct envelope *e)
 {
     struct membership *m = from->m;
@@ -402,7 +449,7 @@ static OFF_PATH bool request_take_returned(struct node_link *from, mesh_bytes by
         return false;
     pthread_mutex_lock(&m->lock);
     request_make_local(q);
-    const bool taken = m->requests.count < 2 * (uint64_t)m->max_requests && recalls_take_back(from, q, e->node);
+    const bool taken = request_check_waiting(m, q) == MESH_OK && recalls_take_back(from, q, e->node);
     pthread_mutex_unlock(&m->lock);
     if (!taken)
         request_free(q);

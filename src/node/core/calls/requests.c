@@ -125,7 +125,7 @@ struct request *request_from_peer(struct node_link *from, mesh_bytes bytes, cons
     q->direct = e->hops == 1 && e->way == ENVELOPE_DEFAULT;
     q->woken = e->way == ENVELOPE_RETURNED; /* a returned cast gets another hop, even back to the peer */
     q->deadline_ns = request_deadline_ns(e, clock_now_ns());
-    q->parked_ns = request_waited_at_peer(e) ? clock_now_ns() : 0;
+    q->parked_ns = q->cast && e->left_ms < CAST_WAIT_MS ? clock_now_ns() : 0;
     q->capability = request_in_copy(e->capability, bytes, copy);
     q->module = request_in_copy(e->module, bytes, copy);
     q->id = request_in_copy(e->id, bytes, copy);
@@ -174,8 +174,7 @@ void request_end(struct membership *m, struct worker *w, struct request *q, int 
 {
     assert(q->state == REQUEST_FREE);
     if (q->cast) {
-        const enum discard_cause cause = q->found_full_mailbox ? DISCARD_FULL_MAILBOX : discard_cause_of(error);
-        request_report_dropped(m, q->capability, q->module, error, cause);
+        request_report_dropped(m, q->capability, q->module, error, discard_cause_of(error));
         if (q->message != NULL)
             stats_note(m->runtime, w, class_index_of(q->class), COUNT_DROPPED);
         request_finish_cast(m, w, q);
@@ -209,6 +208,11 @@ void request_count_waiting(struct membership *m, uint32_t key, bool waits)
 uint32_t request_count_ahead(struct membership *m, uint32_t key)
 {
     return atomic_load_explicit(&m->requests.waiting[key % REQUEST_CELLS], memory_order_acquire);
+}
+
+uint32_t request_places_max(const struct membership *m)
+{
+    return (m->max_requests + 3) / 4;
 }
 
 /* Read the shard's counter first: a recalled request enters its id's counter before the shard's counter drops. */
@@ -256,6 +260,27 @@ struct list *request_bucket(struct membership *m, mesh_bytes capability, uint32_
     return &m->requests.parked[hash % REQUEST_BUCKETS];
 }
 
+static uint64_t request_foreign_bytes(const struct request *q)
+{
+    return sizeof *q + q->block->len;
+}
+
+static void request_count_foreign(struct membership *m, struct request *q)
+{
+    m->requests.foreign++;
+    backlog_charge(m->runtime, request_foreign_bytes(q));
+    q->is_spread = request_count_ahead(m, q->hash) < request_places_max(m);
+    atomic_fetch_add_explicit(&m->requests.spread, q->is_spread, memory_order_relaxed);
+}
+
+static void request_uncount_foreign(struct membership *m, const struct request *q)
+{
+    assert(m->requests.foreign > 0);
+    m->requests.foreign--;
+    backlog_refund(m->runtime, request_foreign_bytes(q));
+    atomic_fetch_sub_explicit(&m->requests.spread, q->is_spread, memory_order_relaxed);
+}
+
 void request_enlist(struct membership *m, struct request *q, enum request_state state)
 {
     struct list *list = &m->runner.queue;
@@ -268,6 +293,8 @@ void request_enlist(struct membership *m, struct request *q, enum request_state 
     q->accepted = true;
     list_append(list, &q->item.in);
     m->requests.count++;
+    if (request_is_foreign_cast(q))
+        request_count_foreign(m, q);
     m->requests.parked_count += state == REQUEST_PARKED;
     m->requests.parked_by_hash[q->hash % REQUEST_CELLS] += state == REQUEST_PARKED;
     /* A peer's queued request needs no count: the fast path for peers is off while the runner has a queue. */
@@ -285,6 +312,8 @@ void request_delist(struct membership *m, struct request *q)
     assert(q->state != REQUEST_FREE && m->requests.count > 0);
     list_remove(&q->item.in);
     m->requests.count--;
+    if (request_is_foreign_cast(q))
+        request_uncount_foreign(m, q);
     assert(q->state != REQUEST_PARKED || m->requests.parked_by_hash[q->hash % REQUEST_CELLS] > 0);
     m->requests.parked_count -= q->state == REQUEST_PARKED;
     m->requests.parked_by_hash[q->hash % REQUEST_CELLS] -= q->state == REQUEST_PARKED;

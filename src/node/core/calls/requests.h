@@ -36,7 +36,8 @@ enum {
     REQUESTS_MAX = 65536, /* the most requests that wait here, and the most calls pending at one peer */
     REQUEST_BUCKETS = 1024,
     REQUEST_CELLS = 4096,
-    CAST_WAIT_MS = 5000, /* how long a cast waits for a node to accept it */
+    CAST_WAIT_MS = 5000,   /* how long a cast waits for a node to accept it */
+    CAST_STALL_MS = 60000, /* how long a great many casts may wait at a limit on processes, while none is delivered */
 };
 
 enum request_state { REQUEST_FREE, REQUEST_QUEUED, REQUEST_PARKED };
@@ -66,11 +67,10 @@ struct request {
     uint8_t hops;
     uint8_t tries; /* the number of reroutes in a row; request_requeue parks the request after too many */
     bool cast;
-    uint8_t once;            /* enum message_once: a post, a call with a key, or a client's call; 0 for a cast */
-    bool followed;           /* a peer has sent the request here because its process is still busy on this node */
-    bool woken;              /* the request has waited here, and is therefore allowed one more hop */
-    bool accepted;           /* the request was queued or parked; a local cast's sender has then returned */
-    bool found_full_mailbox; /* the request was refused by a full mailbox, and may not wait for room */
+    uint8_t once;  /* enum message_once: a post, a call with a key, or a client's call; 0 for a cast */
+    bool followed; /* a peer has sent the request here because its process is still busy on this node */
+    bool woken;    /* the request has waited here, and is therefore allowed one more hop */
+    bool accepted; /* the request was queued or parked; a local cast's sender has then returned */
 
     /* These keep requests in order while their route changes (recalls.h). */
     bool direct;         /* the request came straight from its origin, which may recall it */
@@ -78,6 +78,7 @@ struct request {
     bool relayed;        /* the request is local, and the next node is to forward it to the holder */
     bool ordered;        /* the request keeps its order: later ones from its node to its id wait behind it */
     bool behind_release; /* the request is parked until its process ends, reopens its mailbox or has room */
+    bool is_spread;      /* the request is counted in requests->spread */
     bool counted;        /* the request is counted in requests->waiting */
 
     /* These are used only if the receiver is an actor on a BEAM node (beam_state.h). */
@@ -97,10 +98,16 @@ struct requests {
     struct list parked[REQUEST_BUCKETS]; /* the parked requests, hashed by capability and shard */
     uint32_t count;                      /* the number of queued and parked requests */
     uint32_t parked_count;
-    bool awaits_discovery; /* some requests may be parked until discovery has found their capability */
+    uint32_t foreign;        /* those that are casts from peers. queued_bytes bounds them, and not max_requests */
+    _Atomic uint32_t spread; /* the foreign casts, up to request_places_max for each id. Also read without the lock */
+    bool awaits_discovery;   /* some requests may be parked until discovery has found their capability */
     struct wheel deadlines;
     uint32_t parked_by_hash[REQUEST_CELLS];
     uint64_t reopenings; /* how often a process has reopened its mailbox (request_on_reopened) */
+
+    /* How many casts were delivered after a wait, which may wrap, and when the last one was. Relaxed; need no lock. */
+    _Atomic uint32_t delivered;
+    _Atomic uint64_t delivered_ns;
 
     /* Counts of the waiting requests that the lock-free paths must not overtake, indexed by id hash or by shard. A
      * collision only sends a request down the slow path. runtime->routing.waiting is the sum. */
@@ -109,15 +116,22 @@ struct requests {
 
 void requests_init(struct requests *requests);
 
-/* Whether q has waited before, which allows it to wait for room too. Being queued counts only for a local request. */
+/* Whether q has waited before. Being queued counts only for a local request. */
 static inline bool request_has_waited(const struct request *q)
 {
     return q->parked_ns != 0 || (q->accepted && q->from == NULL);
 }
 
-static inline bool request_waited_at_peer(const struct envelope *e)
+/* Whether q is a cast that has come over a link. That includes this node's own casts, if a peer has returned them. */
+static inline bool request_is_foreign_cast(const struct request *q)
 {
-    return e->op == ENVELOPE_CAST && e->left_ms < CAST_WAIT_MS;
+    return q->cast && q->message == NULL;
+}
+
+/* Whether q is a cast whose sender can no longer be told of a refusal. Only queued_bytes may refuse it. */
+static inline bool request_is_accepted_cast(const struct request *q)
+{
+    return q->cast && (q->message == NULL || q->message->is_accepted || request_has_waited(q));
 }
 
 /* ---- without the lock ---- */
@@ -164,6 +178,9 @@ bool request_is_remote_call(const struct message *call);
 void request_count_waiting(struct membership *m, uint32_t key, bool waits);
 
 uint32_t request_count_ahead(struct membership *m, uint32_t key);
+
+/* Returns the most new requests that may wait for one process. */
+uint32_t request_places_max(const struct membership *m);
 
 /* The `has_waiting` and `reopened` hooks of runtime->routing. */
 bool request_has_waiting(void *context, const struct class *class, mesh_bytes id);

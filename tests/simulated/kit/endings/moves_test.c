@@ -182,7 +182,7 @@ TEST(casts_that_have_waited_find_room_below_max_processes)
     assert_int_equal(handled, CASTS);
 }
 
-TEST(a_cast_that_finds_no_room_in_time_is_a_loss)
+TEST(a_cast_that_finds_no_room_is_a_loss_at_the_stop)
 {
     begin(IN_MEMORY, (mesh_node_options){.max_shard = 1});
     const struct move move = begin_move(start_nodes());
@@ -190,7 +190,8 @@ TEST(a_cast_that_finds_no_room_in_time_is_a_loss)
     cast(move.to, "y", 1);
     mesh_test_advance((uint64_t)2 * SUBJECT_SETTLE_MS);
     assert_int_equal(handled, 1);
-    assert_int_equal(subject_discards(move.to, "cast", "limit"), 1);
+    assert_no_cast_is_discarded(move.to);
+    assert_int_equal(subject_stop(move.to), 1);
 }
 
 TEST(casts_for_a_busy_process_rarely_return_to_their_origin)

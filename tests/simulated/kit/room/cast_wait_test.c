@@ -410,20 +410,6 @@ TEST(senders_leave_the_queue_when_either_node_ends)
     }
 }
 
-TEST(another_node_drops_and_counts_at_a_full_mailbox)
-{
-    sink_begin(1, MAILBOX);
-    a = sink_node("a@h", NULL);
-    b = sink_node("b@h", NULL);
-    assert_string_equal(mesh_test_call(a, "b", "Sink", "b1", ":listen"), ":ok");
-    sink_fill(b, "b1", HOLD_MS, MAILBOX);
-    start_senders("b1", 1, 5);
-    OK(sink.senders[0].rc);
-    mesh_test_advance(SINK_SETTLE_MS);
-    assert_int_equal(sink.count, MAILBOX);
-    assert_int_equal(sink_discarded_casts(b), 5);
-}
-
 int main(void)
 {
     return cases_run(NULL, sink_end);

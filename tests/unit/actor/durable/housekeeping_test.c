@@ -462,15 +462,15 @@ static void overfill_own_mailbox(mesh_process *self)
     assert_int_equal(mesh_gen_cast(node, &(mesh_server){.pid = &pid}, nil), MESH_OK);
 }
 
-TEST(output_that_meets_a_full_mailbox_is_counted)
+TEST(output_exceeds_a_full_mailbox)
 {
     begin(FAKE_FILE, KEY_MS);
     act = overfill_own_mailbox;
     assert_int_equal(call(1, ":act").error, MESH_OK);
     const uint64_t dropped = stats_of(node).dropped;
-    assert_int_equal(times_reached(node, "max_mailbox"), 2);
+    assert_int_equal(times_reached(node, "max_mailbox"), 0);
     end();
-    assert_int_equal(dropped, 2);
+    assert_int_equal(dropped, 0);
 }
 
 enum { RECEIVERS = 300 }; /* more than POSTS_IN_FLIGHT_MAX */

@@ -472,7 +472,7 @@ TEST(test_full_mailbox)
     expect_counts(0, 0);
     assert_true(come_send(&x, ":info"));
     assert_int_equal(stats_of(node).busy, 1);
-    assert_int_equal(stats_of(node).dropped, 1);
+    assert_int_equal(stats_of(node).dropped, 0); /* its sender cannot be told, so the info exceeds the mailbox */
     gate_add(&go);
     expect(answer("small", 1, ":ok"));
     expect(answer("small", 1, ":ok"));

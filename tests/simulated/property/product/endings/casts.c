@@ -116,18 +116,12 @@ static bool is_in_lost_state(const struct cast *c)
     return c->op != NULL && c->op->runs > 0 && discards_of(&nodes.all[c->op->ran_on]).lost_states > 0;
 }
 
-/* A cast from a durable step is accepted before it meets the mailbox, and so is one from another node. */
-static bool may_overflow(const struct cast *c, const struct node *at)
-{
-    return c->from != at || (c->op != NULL ? c->op->origin != 0 || c->op->depth > 0 : c->who < FIRST_MEMBER);
-}
-
 /* Newest first: a later cast has fewer discards to choose from. */
 static const struct cast *find_uncounted(void)
 {
     uint64_t open = 0;
     for (const struct cast *c = casts + ledger.count; c-- > casts;) {
-        const bool must_run = plan_is_smooth() && !run.has[TINY_MAILBOX] && !run.has[TINY_WAITING_REQUESTS];
+        const bool must_run = plan_is_smooth();
         if (!is_open(c) || c->is_excused || is_in_lost_state(c))
             continue;
         if (++open > ledger.counted - c->counted_before || (must_run && !c->has_run && !c->may_be_discarded))
@@ -138,15 +132,12 @@ static const struct cast *find_uncounted(void)
 
 static void check_counts(const struct node *at, uint64_t lost_casts)
 {
-    uint64_t failed = 0, overflows = 0;
-    for (const struct cast *c = casts; c < casts + ledger.count; c++) {
+    uint64_t failed = 0;
+    for (const struct cast *c = casts; c < casts + ledger.count; c++)
         failed += is_open(c) || c->has_failed || (c->op != NULL && (c->op->failures > 0 || c->op->runs == 0));
-        overflows += (is_open(c) || (c->op != NULL && c->op->runs == 0)) && may_overflow(c, at);
-    }
     EXPECT(lost_casts <= failed || !plan_is_smooth(), "the nodes count %d lost casts, but only %d have failed",
            (int)lost_casts, (int)failed);
-    EXPECT(discards_of(at).overflown_casts <= overflows || !run.has[USES_ONLY_PLANS],
-           "a full mailbox of n%d has dropped a cast that the same node had accepted", at->number);
+    EXPECT(discards_of(at).overflown_casts == 0, "a full mailbox of n%d has dropped an accepted cast", at->number);
     EXPECT(discards_of(at).lost_casts >= at->spoiled_casts || at->life == NODE_KILLED,
            "an ending on n%d has spoiled %d queued casts, and counts %d as lost", at->number, (int)at->spoiled_casts,
            (int)discards_of(at).lost_casts);
