@@ -160,12 +160,11 @@ groups:
       # A failed last save raises only MeshDataLost.
       - alert: MeshStateLost
         expr: |
-          increase(mesh_snapshots_dropped_total[15m]) > 0
-          or (increase(mesh_save_failures_total[15m]) > 0 unless on (job, instance)
-            increase(mesh_discarded_total{kind="state", cause=~"not_saved|not_handed_over|conflict"}[15m]) > 0)
+          increase(mesh_save_failures_total[15m]) > 0 unless on (job, instance)
+            increase(mesh_discarded_total{kind="state", cause=~"not_saved|not_handed_over|conflict"}[15m]) > 0
         labels: {severity: warning}
         annotations:
-          summary: Snapshots were not saved, or were dropped
+          summary: Snapshots were not saved
           runbook: docs/runbook.md#meshstatelost
 
       - alert: MeshTypesRefused

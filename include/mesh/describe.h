@@ -99,7 +99,8 @@ enum {
     MESH_SHAPE_UNTYPED_ = 64,       /* a module that is not a typed actor, and has no description */
     MESH_SHAPE_OWN_RESTORE_ = 128,  /* a module whose hand-written restore may read more than its state's type */
     MESH_SHAPE_OWN_HANDLERS_ = 256, /* a module with handle_cast or handle_info, for messages that name no method */
-    MESH_SHAPE_REPEATS_ = 512       /* a set that may have equal elements */
+    MESH_SHAPE_REPEATS_ = 512,      /* a set that may have equal elements */
+    MESH_SHAPE_UNSAVED_ = 1024      /* a struct or a module with MESH_UNSAVED; schemas do not record it */
 };
 
 /* Decodes saved data and discards the result. It needs no node, and runs constructors, codecs and upgrade_fields, but

@@ -94,7 +94,7 @@ typedef struct mesh_module {
     int (*conflict)(mesh_process *self, void *state, mesh_term snapshot);
 
     /* Time in ms without a message after which a process is passivated (saved and freed). Default: the node's setting.
-     * MESH_NEVER disables it. */
+     * MESH_NEVER disables it, and also keeps the process when the node is short of memory. */
     uint32_t idle_timeout_ms;
     uint32_t max_mailbox; /* maximum queued messages per process; default: the node's setting */
 

@@ -49,9 +49,10 @@ typedef struct mesh_node_options {
     /* Maximum number of suspended handlers and tasks; more get MESH_ESUSPENDED. Default 16,384; at most 524,288. */
     uint32_t max_suspended;
     uint32_t max_mailbox; /* maximum queued messages per process, then MESH_EBUSY; default 4,096 */
-    /* Maximum number of running processes; default: no limit. At the limit, starting a process passivates the one idle
-     * longest, regardless of its module's settings, or fails with MESH_ELIMIT if all are busy. A post may then start
-     * one process beyond the limit, and a supervisor its children. */
+    /* Maximum number of running processes; default: as many as fit into memory (docs/lifecycle.md). At the limit,
+     * starting a process passivates the one idle longest, or fails with MESH_ELIMIT if there is none. A state without
+     * snapshots is exempt, unless its module has an idle timeout. A post may start one process beyond the limit, and a
+     * supervisor its children. */
     uint64_t max_processes;
     uint32_t max_shard;   /* running processes per shard (a post may add one), then MESH_ELIMIT; default 1,048,576 */
     uint32_t max_threads; /* maximum concurrent functions of mesh_blocking; default 512, at most 32,768 */
@@ -74,8 +75,8 @@ typedef struct mesh_node_options {
     void *log_context;        /* first argument of the log callback */
     mesh_log_level log_level; /* least severe level that is logged; default MESH_LOG_INFO */
     const mesh_store *store;  /* snapshot store, from mesh_store_open or your own; default: the node's memory */
-    /* Maximum bytes of snapshots kept in the node's memory; default: no limit. At the limit, the snapshots of running
-     * processes are evicted first, then the oldest. */
+    /* Without a store: the bytes of snapshots in the node's memory at which a new id of a module with snapshots gets
+     * MESH_ELIMIT; default: no limit. Other ids are still served and saved. */
     uint64_t max_snapshot_bytes;
     /* Time in ms for which an id is quarantined after its handler has ended a node with a fatal signal; default 30,000.
      * It doubles with each further signal, up to an hour. */
@@ -98,8 +99,8 @@ typedef struct mesh_node_options {
     /* Maximum bytes of memory for the cached rows of all tables; default 16 MiB. Rows that were not used recently are
      * evicted. */
     uint64_t max_table_cache;
-    /* Memory in bytes for the changes that a file store has not yet merged into its table; default 64 MiB, at least 1
-     * MiB. Saves slow down when they approach it. */
+    /* Memory in bytes for the changes that a file store has not yet merged into its table; at least 1 MiB. Default: 64
+     * MiB, or an eighth of the program's memory limit if that is less. Saves slow down when they approach it. */
     uint64_t max_store_memory;
     /* Allows mesh_replace_modules (mesh/reload.h). Each state is then a separate allocation, and each message takes a
      * slower path. */

@@ -42,8 +42,7 @@ typedef struct mesh_stats {
     uint64_t call_p50_ns, call_p90_ns, call_p99_ns, call_p999_ns, call_max_ns;
 
     /* Snapshots kept in the node's memory; reported only for the whole node. */
-    uint64_t snapshot_bytes;    /* bytes that in-memory snapshots currently occupy */
-    uint64_t snapshots_dropped; /* snapshots evicted because of max_snapshot_bytes since the node started */
+    uint64_t snapshot_bytes; /* bytes that in-memory snapshots currently occupy */
 
     /* Counters of saved messages: posts, returned posts, reminders and outcomes of fetches. */
     uint64_t failed_attempts; /* handlers that failed on one */

@@ -134,6 +134,7 @@ template <class T, class... Members> constexpr detailed_shape shape_of_struct(co
                       0, list.type_name, nullptr, &described<T>::value)
         .flag(MESH_SHAPE_KEEPS_, described<T>::rests > 0)
         .flag(MESH_SHAPE_UPGRADES_, is_detected<upgrade_name, T>)
+        .flag(MESH_SHAPE_UNSAVED_, is_detected<unsaved_of, T>)
         .named(qualified_name<T>::value.text)
         .declares(field_labels<T>::list.names)
         .listed_by(member_lister<T>(list));
@@ -316,6 +317,7 @@ constexpr detailed_shape shape_of_module(const char *const *labels) noexcept
         made.details.list_members = &list_unsaved_members<T>;
     return made.named(qualified_name<T>::value.text)
         .flag(MESH_SHAPE_UNTYPED_, !Typed)
+        .flag(MESH_SHAPE_UNSAVED_, is_detected<unsaved_of, T>)
         .flag(MESH_SHAPE_OWN_RESTORE_, is_detected<snapshot_of, T>)
         .flag(MESH_SHAPE_OWN_HANDLERS_, has_own_handlers<T>);
 }

@@ -40,6 +40,9 @@ struct state_ops {
 
     /* ---- Start and end of a process ---- */
 
+    /* Whether the saved states have reached max_snapshot_bytes, and whether an id has one. Only for the kind memory. */
+    bool (*is_full)(const struct runtime *rt);
+    bool (*has_id)(struct runtime *rt, const struct class *class, mesh_bytes id);
     /* Whether there is capacity to start a process for a call. Only the durable kind sets this member. */
     bool (*may_start)(struct runtime *rt);
     /* Whether the start of the process must wait for capacity. If so, m is put back into the mailbox. If *fate is then

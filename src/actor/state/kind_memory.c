@@ -6,18 +6,24 @@
 #include "actor/state/release.h"
 #include "actor/state/state.h"
 
+static bool memory_is_full(const struct runtime *rt)
+{
+    const uint64_t max = rt->options.max_snapshot_bytes;
+    return max != 0 && atomic_load_explicit(&rt->state->snapshots.bytes, memory_order_relaxed) >= max;
+}
+
+static bool memory_has_id(struct runtime *rt, const struct class *class, mesh_bytes id)
+{
+    return snapshots_has(&rt->state->snapshots,
+                         &(mesh_store_key){class->capability->name, class->module->ops.name, id});
+}
+
 static int memory_load(struct runtime *rt, struct actor *a, mesh_buf *out, uint32_t *changed)
 {
     const mesh_store_key key = state_key_of(a);
     const int rc = snapshots_load(&rt->state->snapshots, &key, out, changed);
     actor_set_fact(a, ACTOR_HAS_CHECKPOINT, rc == MESH_OK && snapshots_has_checkpoint(&rt->state->snapshots, &key));
     return rc;
-}
-
-static void memory_on_restored(struct runtime *rt, struct actor *a)
-{
-    const mesh_store_key key = state_key_of(a);
-    snapshots_restored(&rt->state->snapshots, &key);
 }
 
 /* Saves a process's snapshot. If that replaces an unmerged snapshot from a peer, the latter is queued for a merge. */
@@ -85,6 +91,8 @@ static void memory_on_merged(struct runtime *rt, struct actor *a, const struct s
 
 const struct state_ops state_memory_ops = {
     .in_memory = true,
+    .is_full = memory_is_full,
+    .has_id = memory_has_id,
     .restore = state_restore,
     .save = state_save,
     .renew = state_renew,
@@ -96,7 +104,6 @@ const struct state_ops state_memory_ops = {
     .merge = merge_handle,
     .requeue = merge_requeue,
     .load = memory_load,
-    .on_restored = memory_on_restored,
     .put = memory_put,
     .remove = memory_remove,
     .adopt = memory_adopt,

@@ -1,4 +1,4 @@
-/* The in-memory snapshot store: its table, its eviction list, and the operations on one shard's snapshots. */
+/* The in-memory snapshot store: its table, and the operations on one shard's snapshots. */
 #include "actor/state/snapshots.h"
 
 #include <assert.h>
@@ -7,10 +7,6 @@
 #include "base/placement/phash2.h"
 #include "base/term/local_buf.h"
 #include "base/util/bytes.h"
-#include "base/util/clock.h"
-#include "base/util/log/log.h"
-
-enum { SNAPSHOT_LOG_INTERVAL_S = 60 };
 
 /* The number of stripes in the table. Like its shard, an id's stripe is its phash2 modulo the count. */
 enum { SNAPSHOT_STRIPES = 4096, SNAPSHOT_STRIPE_BITS = 12 };
@@ -38,11 +34,6 @@ static mesh_store_key snapshots_key_of(const struct snapshot_entry *head, const 
     return (mesh_store_key){.capability = bytes, .module = module, .id = {module + head->module_len + 1, head->id_len}};
 }
 
-/* An entry's links in the eviction list. They are stored before the entry, and only if there is a memory limit. */
-struct snapshot_links {
-    struct snapshot_entry *older, *newer;
-};
-
 /* Capability, module and id as one byte string. It is unambiguous, because names contain no NUL. */
 struct flat_key {
     char bytes[2 * 256 + 4096];
@@ -53,25 +44,15 @@ struct flat_key {
 
 /* ---- Entries ---- */
 
-static size_t snapshots_links_bytes(const struct snapshots *s)
-{
-    return s->max_bytes != 0 ? sizeof(struct snapshot_links) : 0;
-}
-
-static struct snapshot_links *snapshots_links_of(struct snapshot_entry *k)
-{
-    return (struct snapshot_links *)(void *)k - 1;
-}
-
 /* The size of an entry's allocation. snapshots_cost adds its share of the table. */
-static size_t snapshots_bytes(const struct snapshots *s, size_t key_len, size_t len)
+static size_t snapshots_bytes(size_t key_len, size_t len)
 {
-    return snapshots_links_bytes(s) + offsetof(struct snapshot_entry, bytes) + key_len + len;
+    return offsetof(struct snapshot_entry, bytes) + key_len + len;
 }
 
-static size_t snapshots_cost(const struct snapshots *s, const struct snapshot_entry *k)
+static size_t snapshots_cost(const struct snapshot_entry *k)
 {
-    return snapshots_bytes(s, snapshots_key_bytes(k), k->len) + 2 * sizeof(uint64_t);
+    return snapshots_bytes(snapshots_key_bytes(k), k->len) + 2 * sizeof(uint64_t);
 }
 
 /* Hashes a key. The upper bits select the shard's stripe, and the rest is a keyed hash. */
@@ -99,11 +80,10 @@ static void snapshots_flatten(const struct snapshots *s, const mesh_store_key *k
 static struct snapshot_entry *snapshots_copy_in(struct snapshots *s, const struct flat_key *flat,
                                                 const struct saved_state *state)
 {
-    size_t bytes = snapshots_bytes(s, flat->len, state->snapshot.len);
-    char *cell = bytes <= SLAB_MAX_BYTES ? slab_get(&s->cells, NULL, bytes) : malloc(bytes);
-    if (cell == NULL)
+    size_t bytes = snapshots_bytes(flat->len, state->snapshot.len);
+    struct snapshot_entry *fresh = bytes <= SLAB_MAX_BYTES ? slab_get(&s->cells, NULL, bytes) : malloc(bytes);
+    if (fresh == NULL)
         return NULL;
-    struct snapshot_entry *fresh = (struct snapshot_entry *)(void *)(cell + snapshots_links_bytes(s));
     fresh->phash2 = flat->phash2;
     fresh->epoch = state->version.epoch;
     fresh->changed = state->version.changed;
@@ -123,12 +103,11 @@ void snapshots_free(struct snapshots *s, struct snapshot_entry *taken)
 {
     if (taken == NULL)
         return;
-    size_t bytes = snapshots_bytes(s, snapshots_key_bytes(taken), taken->len);
-    char *cell = (char *)taken - snapshots_links_bytes(s);
+    size_t bytes = snapshots_bytes(snapshots_key_bytes(taken), taken->len);
     if (bytes <= SLAB_MAX_BYTES)
-        slab_put(&s->cells, NULL, cell, bytes);
+        slab_put(&s->cells, NULL, taken, bytes);
     else
-        free(cell); // NOLINT(clang-analyzer-unix.Malloc): snapshots_links_bytes is constant
+        free(taken);
 }
 
 struct saved_state snapshots_view(const struct snapshot_entry *k)
@@ -164,12 +143,6 @@ void snapshots_fini(struct snapshots *s)
     slab_fini(&s->arrays);
 }
 
-void snapshots_limit(struct snapshots *s, uint64_t max_bytes, struct logger *log)
-{
-    s->max_bytes = max_bytes;
-    s->log = log;
-}
-
 /* Creates the table on first use. */
 static int snapshots_ensure_table(struct snapshots *s)
 {
@@ -199,26 +172,6 @@ static struct snapshot_entry *snapshots_find(const struct id_table_stripe *strip
     return (struct snapshot_entry *)id_table_find(stripe, flat->hash, snapshots_key_matches, flat);
 }
 
-/* ---- The eviction list; stripe lock and list lock held ---- */
-
-static void snapshots_unlink(struct snapshots *s, struct snapshot_entry *k)
-{
-    struct snapshot_links *at = snapshots_links_of(k);
-    assert((at->older == NULL) == (s->oldest == k) && (at->newer == NULL) == (s->newest == k));
-    *(at->older != NULL ? &snapshots_links_of(at->older)->newer : &s->oldest) = at->newer;
-    *(at->newer != NULL ? &snapshots_links_of(at->newer)->older : &s->newest) = at->older;
-}
-
-static void snapshots_link(struct snapshots *s, struct snapshot_entry *k, bool first)
-{
-    struct snapshot_links *at = snapshots_links_of(k);
-    assert(s->max_bytes != 0 && (s->oldest == NULL) == (s->newest == NULL));
-    at->older = first ? NULL : s->newest;
-    at->newer = first ? s->oldest : NULL;
-    *(at->older != NULL ? &snapshots_links_of(at->older)->newer : &s->oldest) = k;
-    *(at->newer != NULL ? &snapshots_links_of(at->newer)->older : &s->newest) = k;
-}
-
 /* ---- Insertion and removal; stripe lock held ---- */
 
 static int snapshots_add(struct snapshots *s, struct id_table_stripe *stripe, uint64_t hash, struct snapshot_entry *k)
@@ -226,23 +179,10 @@ static int snapshots_add(struct snapshots *s, struct id_table_stripe *stripe, ui
     int rc = id_table_insert(&s->table, stripe, hash, &k->entry);
     if (rc != MESH_OK)
         return rc;
-    if (s->max_bytes != 0) {
-        spin_lock(&s->list_lock);
-        snapshots_link(s, k, false);
-        spin_unlock(&s->list_lock);
-    }
-    atomic_fetch_add_explicit(&s->bytes, snapshots_cost(s, k), memory_order_relaxed);
+    atomic_fetch_add_explicit(&s->bytes, snapshots_cost(k), memory_order_relaxed);
     atomic_fetch_add_explicit(&s->awake, k->awake, memory_order_relaxed);
     atomic_fetch_add_explicit(&s->count, 1, memory_order_release);
     return MESH_OK;
-}
-
-static void snapshots_count_removal(struct snapshots *s, const struct snapshot_entry *k)
-{
-    assert(atomic_load_explicit(&s->bytes, memory_order_relaxed) >= snapshots_cost(s, k));
-    atomic_fetch_sub_explicit(&s->bytes, snapshots_cost(s, k), memory_order_relaxed);
-    atomic_fetch_sub_explicit(&s->awake, k->awake, memory_order_relaxed);
-    atomic_fetch_sub_explicit(&s->count, 1, memory_order_release);
 }
 
 static void snapshots_set_awake(struct snapshots *s, struct snapshot_entry *k, bool awake)
@@ -257,69 +197,10 @@ static void snapshots_set_awake(struct snapshots *s, struct snapshot_entry *k, b
 static void snapshots_remove(struct snapshots *s, struct id_table_stripe *stripe, struct snapshot_entry *k)
 {
     id_table_remove(&s->table, stripe, &k->entry);
-    if (s->max_bytes != 0) {
-        spin_lock(&s->list_lock);
-        snapshots_unlink(s, k);
-        spin_unlock(&s->list_lock);
-    }
-    snapshots_count_removal(s, k);
-}
-
-/* ---- Eviction ---- */
-
-/* Removes and returns the next entry to evict, or NULL. Taking the list lock first is against the lock order, so the
- * stripe is locked with trylock. */
-static struct snapshot_entry *snapshots_take_oldest(struct snapshots *s)
-{
-    for (;;) {
-        spin_lock(&s->list_lock);
-        struct snapshot_entry *k = s->oldest;
-        bool taken = k == NULL;
-        if (k != NULL) {
-            uint64_t hash = snapshots_hash(s, k->phash2, k->bytes, snapshots_key_bytes(k));
-            struct id_table_stripe *stripe = id_table_stripe_of(&s->table, hash);
-            taken = spin_trylock(&stripe->lock);
-            if (taken) {
-                id_table_remove(&s->table, stripe, &k->entry);
-                snapshots_unlink(s, k);
-                id_table_unlock(stripe);
-            }
-        }
-        spin_unlock(&s->list_lock);
-        if (taken)
-            return k;
-        spin_pause();
-    }
-}
-
-/* Logs evictions, at most once a minute. */
-static void snapshots_log_eviction(struct snapshots *s)
-{
-    uint64_t now = clock_now_ns(), logged = atomic_load_explicit(&s->logged_ns, memory_order_relaxed);
-    if (s->log == NULL || (logged != 0 && now < logged + SNAPSHOT_LOG_INTERVAL_S * UINT64_C(1000000000)) ||
-        !atomic_compare_exchange_strong_explicit(&s->logged_ns, &logged, now, memory_order_relaxed,
-                                                 memory_order_relaxed))
-        return;
-    log_write(s->log, MESH_LOG_WARN, "snapshot memory limit reached; evicting oldest snapshots",
-              log_number("dropped", (int64_t)atomic_load_explicit(&s->dropped, memory_order_relaxed)),
-              log_number("kept", (int64_t)atomic_load_explicit(&s->count, memory_order_relaxed)),
-              log_number("max_snapshot_bytes", (int64_t)s->max_bytes));
-}
-
-static void snapshots_evict(struct snapshots *s)
-{
-    struct snapshot_entry *oldest;
-    while (s->max_bytes != 0 && atomic_load_explicit(&s->bytes, memory_order_relaxed) > s->max_bytes &&
-           (oldest = snapshots_take_oldest(s)) != NULL) {
-        snapshots_count_removal(s, oldest);
-        atomic_fetch_add_explicit(&s->dropped_adopted, oldest->adopted && oldest->len > 0, memory_order_relaxed);
-        const mesh_store_key key = snapshots_key_of(oldest, oldest->bytes);
-        if (s->on_evicted != NULL)
-            s->on_evicted(s->context, &key, oldest->len > 0);
-        snapshots_free(s, oldest);
-        atomic_fetch_add_explicit(&s->dropped, 1, memory_order_relaxed);
-        snapshots_log_eviction(s);
-    }
+    assert(atomic_load_explicit(&s->bytes, memory_order_relaxed) >= snapshots_cost(k));
+    atomic_fetch_sub_explicit(&s->bytes, snapshots_cost(k), memory_order_relaxed);
+    atomic_fetch_sub_explicit(&s->awake, k->awake, memory_order_relaxed);
+    atomic_fetch_sub_explicit(&s->count, 1, memory_order_release);
 }
 
 /* ---- Saving ---- */
@@ -353,10 +234,6 @@ static int snapshots_put(struct snapshots *s, const mesh_store_key *key, const s
     if (fresh == NULL)
         return MESH_ENOMEM;
     fresh->adopted = conflict != NULL;
-    if (s->max_bytes != 0 && snapshots_cost(s, fresh) > s->max_bytes) {
-        snapshots_free(s, fresh);
-        return MESH_ETOOBIG;
-    }
     struct id_table_stripe *stripe = id_table_stripe_of(&s->table, flat.hash);
     id_table_lock(stripe);
     struct snapshot_entry *old = snapshots_find(stripe, &flat);
@@ -376,7 +253,6 @@ static int snapshots_put(struct snapshots *s, const mesh_store_key *key, const s
         *replaced = old;
     else
         snapshots_free(s, unused);
-    snapshots_evict(s);
     return rc;
 }
 
@@ -448,6 +324,15 @@ int snapshots_load(struct snapshots *s, const mesh_store_key *key, mesh_buf *out
     }
 }
 
+bool snapshots_has(struct snapshots *s, const mesh_store_key *key)
+{
+    struct id_table_stripe *stripe;
+    if (snapshots_lock(s, key, &stripe) == NULL)
+        return false;
+    id_table_unlock(stripe);
+    return true;
+}
+
 bool snapshots_has_other(struct snapshots *s, const mesh_store_key *key, const struct saved_state *state)
 {
     struct id_table_stripe *stripe;
@@ -491,21 +376,6 @@ uint64_t snapshots_epoch_of(struct snapshots *s, const mesh_store_key *key, mesh
         snapshots_same(k, &(struct saved_state){.version.epoch = k->epoch, .snapshot = snapshot}) ? k->epoch : 0;
     id_table_unlock(stripe);
     return epoch;
-}
-
-void snapshots_restored(struct snapshots *s, const mesh_store_key *key)
-{
-    struct id_table_stripe *stripe;
-    if (s->max_bytes == 0)
-        return;
-    struct snapshot_entry *k = snapshots_lock_state(s, key, &stripe);
-    if (k == NULL)
-        return;
-    spin_lock(&s->list_lock);
-    snapshots_unlink(s, k);
-    snapshots_link(s, k, true);
-    spin_unlock(&s->list_lock);
-    id_table_unlock(stripe);
 }
 
 /* ---- Removal ---- */

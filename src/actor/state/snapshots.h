@@ -6,8 +6,8 @@
  * The table's stripes (its separately locked parts) are chosen like shards, so a moving shard's snapshots are found
  * without a list for each shard. An entry is a 28-byte header, the key and the term.
  *
- * With a memory limit, entries are also on an eviction list. Those of running processes, which will save a new one, are
- * evicted first, then the oldest. */
+ * The store drops and refuses nothing, since a snapshot is the only copy of its state. The node bounds it by refusing
+ * new ids (kind_memory.c). */
 #ifndef ACTOR_STATE_SNAPSHOTS_H
 #define ACTOR_STATE_SNAPSHOTS_H
 
@@ -23,45 +23,28 @@
 #include "base/util/siphash.h"
 #include "base/util/threads/lock.h"
 
-struct logger;
 struct snapshot_entry;
 
 struct snapshots {
-    struct siphash_key key; /* the hash key. It and the next four fields are constant after the first save */
-    uint64_t max_bytes;     /* the memory limit, or 0 for none */
-    struct logger *log;
-    void (*on_evicted)(void *context, const mesh_store_key *key, bool has_state); /* called without a lock; or NULL */
-    void *context;
+    struct siphash_key key; /* the hash key; constant */
     _Atomic uint64_t count, bytes;
-    _Atomic uint64_t awake;           /* the number of entries with the `awake` flag */
-    _Atomic uint64_t dropped;         /* total number of evictions */
-    _Atomic uint64_t dropped_adopted; /* evictions of peers' snapshots. Relaxed: read by the evicting thread */
-    _Atomic uint64_t logged_ns;       /* when evictions were last logged */
+    _Atomic uint64_t awake; /* the number of entries with the `awake` flag */
 
     struct slab_pool cells, arrays; /* memory for the entries and for the table */
     struct id_table table;          /* created by the first save */
     struct spin create_lock;
     _Atomic bool created; /* `table` exists; written under create_lock */
-
-    struct spin list_lock; /* guards the eviction list; taken after a stripe lock */
-    struct snapshot_entry *oldest, *newest;
 };
 
 void snapshots_init(struct snapshots *s, struct siphash_key key);
 void snapshots_fini(struct snapshots *s);
 
-/* Sets the memory limit (0: none) and the log for evictions. Call it before the first save. */
-void snapshots_limit(struct snapshots *s, uint64_t max_bytes, struct logger *log);
-
-/* Makes a snapshot the first to be evicted, because a process has started from it. */
-void snapshots_restored(struct snapshots *s, const mesh_store_key *key);
-
 /* Deletes a snapshot. MESH_EMOVED: the snapshot's epoch is higher than `epoch`, so it stays. */
 int snapshots_forget(struct snapshots *s, const mesh_store_key *key, uint64_t epoch);
 
-/* Saves a local process's snapshot. MESH_EMOVED: the saved one has a higher epoch. MESH_ETOOBIG: this one alone exceeds
- * the memory limit. MESH_ENOMEM, MESH_ELIMIT: the table cannot grow. If it replaces an entry and `replaced` is not
- * NULL, *replaced receives that entry, for snapshots_free. */
+/* Saves a local process's snapshot. MESH_EMOVED: the saved one has a higher epoch. MESH_ENOMEM, MESH_ELIMIT: the table
+ * cannot grow. If it replaces an entry and `replaced` is not NULL, *replaced receives that entry, for snapshots_free.
+ */
 int snapshots_save(struct snapshots *s, const mesh_store_key *key, const struct saved_state *state,
                    struct snapshot_entry **replaced);
 
@@ -73,6 +56,9 @@ int snapshots_adopt(struct snapshots *s, const mesh_store_key *key, const struct
 /* Copies a snapshot into `out`. Only a starting process passes `changed`, which receives the time of the last change;
  * the snapshot then no longer counts as adopted. MESH_ENOPROCESS: there is no snapshot. */
 int snapshots_load(struct snapshots *s, const mesh_store_key *key, mesh_buf *out, uint32_t *changed);
+
+/* Whether the key has an entry. */
+bool snapshots_has(struct snapshots *s, const mesh_store_key *key);
 
 /* Whether the key has a snapshot that differs from `state`. A peer may resend the same one after a broken link. */
 bool snapshots_has_other(struct snapshots *s, const mesh_store_key *key, const struct saved_state *state);

@@ -12,8 +12,6 @@
 #include "actor/runtime/process/process.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/relations.h"
-#include "actor/runtime/routing/closing.h"
-#include "actor/runtime/routing/route.h"
 #include "actor/runtime/routing/shard_table.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/typed/salvage.h"
@@ -54,18 +52,6 @@ static int state_probe_store(struct background *job)
 
 static const struct background_type state_stop_probe = {"stop probe", state_probe_store, .retry = {.first_ms = 100}};
 
-/* Counts an evicted state as lost, unless its process is running and will save it again. */
-static void state_on_evicted(void *context, const mesh_store_key *key, bool has_state)
-{
-    struct runtime *rt = context;
-    struct class *class;
-    const bool is_served = runtime_class_here(rt, key->module, key->capability, &class) == MESH_OK;
-    const bool ends_with_node = is_served && capability_is_closing(class->capability) && state_stop_began_ns(rt) != 0;
-    limit_reached(rt->limits, LIMIT_SNAPSHOT_BYTES);
-    if (has_state && (!is_served || route_number(rt, class, key->id) == 0))
-        discard(rt, NULL, DISCARD_STATE, ends_with_node ? DISCARD_LAST_NODE : DISCARD_LIMIT);
-}
-
 void state_init(struct state *state, struct runtime *rt, const mesh_store *store)
 {
     *state = (struct state){.log_conflicts = LOG_LIMIT(10),
@@ -76,9 +62,6 @@ void state_init(struct state *state, struct runtime *rt, const mesh_store *store
     unsaved_init(&state->unsaved);
     arrivals_init(&state->arrivals);
     snapshots_init(&state->snapshots, rt->key);
-    snapshots_limit(&state->snapshots, rt->options.max_snapshot_bytes, &rt->log);
-    state->snapshots.on_evicted = state_on_evicted;
-    state->snapshots.context = rt;
     if (store != NULL)
         state->store = *store;
     if (store_of(store) != NULL) {
@@ -117,7 +100,6 @@ void state_read_stats(const struct runtime *rt, mesh_stats *stats)
     const struct snapshots *s = &rt->state->snapshots;
     stats->snapshots = atomic_load_explicit(&s->count, memory_order_relaxed);
     stats->snapshot_bytes = atomic_load_explicit(&s->bytes, memory_order_relaxed);
-    stats->snapshots_dropped = atomic_load_explicit(&s->dropped, memory_order_relaxed);
     stats->unsaved_snapshots = atomic_load_explicit(&rt->state->unsaved.count, memory_order_relaxed);
 }
 
@@ -247,9 +229,11 @@ int state_restore(struct coroutine *c, struct actor *a, bool discard)
         process_blame(&c->self, "load", rc, NULL);
     if (rc != MESH_OK)
         return rc == MESH_ENOPROCESS ? rc : MESH_EINIT;
-    user_begin(c->worker);
-    kind->on_restored(c->self.runtime, a);
-    (void)process_after_user(c);
+    if (kind->on_restored != NULL) {
+        user_begin(c->worker);
+        kind->on_restored(c->self.runtime, a);
+        (void)process_after_user(c);
+    }
     atomic_store_explicit(&a->last_use, changed, memory_order_relaxed);
     return MESH_OK;
 }

@@ -89,7 +89,7 @@ static mesh_shape type_graph_shape(struct type_graph *g, const mesh_shape *shape
         type_graph_part(g, shape->layout->dropped[i], TYPE_GRAPH_SHAPE, &type_graph_void, NULL);
     mesh_shape named = *shape;
     named.name = details->type_name != NULL ? details->type_name : shape->name;
-    g->current->type.flags = details->flags;
+    g->current->type.flags = details->flags & ~(uint32_t)MESH_SHAPE_UNSAVED_;
     return named;
 }
 

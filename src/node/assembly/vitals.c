@@ -122,8 +122,7 @@ static int vitals_read_sample(struct vitals *v, uint64_t now_ns, struct vitals_s
     if (rc != MESH_OK)
         return rc;
     *sample = (struct vitals_sample){.at_ns = now_ns};
-    sample->lost_states =
-        vitals_follow(v->samples[0].lost_states, stats.save_failures + stats.snapshots_dropped, now_ns);
+    sample->lost_states = vitals_follow(v->samples[0].lost_states, stats.save_failures, now_ns);
     sample->schema_refusals = vitals_follow(v->samples[0].schema_refusals, stats.schema_refusals, now_ns);
     for (size_t i = 0; discard_read(&node->runtime, i, &d); i++)
         sample->discards[i] = vitals_follow(v->samples[0].discards[i], d.count, now_ns);

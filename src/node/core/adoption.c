@@ -187,12 +187,8 @@ static void adoption_save_in_memory(struct membership *m, const struct cluster_a
     bool conflict = false;
     if (!adoption_init(&adoption, m, a))
         return;
-    const _Atomic uint64_t *evicted = &m->runtime->state->snapshots.dropped_adopted;
-    const uint64_t before = atomic_load_explicit(evicted, memory_order_relaxed);
     const int rc = adoption_save_winner(&adoption, &conflict);
-    uint64_t dropped =
-        atomic_load_explicit(evicted, memory_order_relaxed) - before + (rc != MESH_OK && rc != MESH_EMOVED);
-    for (; link != NULL && dropped > 0; dropped--)
+    if (link != NULL && rc != MESH_OK && rc != MESH_EMOVED)
         link_announce_drop(link);
     if (conflict)
         merge_log(m->runtime, &adoption.arrival.key, adoption_sender(m, link), rc == MESH_OK);

@@ -250,7 +250,6 @@ tests:
   - interval: 1m
     input_series:
       - {series: 'mesh_save_failures_total', values: '0x54 1x5'}
-      - {series: 'mesh_snapshots_dropped_total', values: '0x60'}
     promql_expr_test:
       - {expr: ALERTS, eval_time: 29m, exp_samples: []}
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
@@ -292,16 +291,6 @@ tests:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 60m
         exp_samples: [{labels: '{alertname="MeshTypesRefused"}', value: 1}]
-
-  - interval: 1m
-    input_series:
-      - {series: 'mesh_save_failures_total', values: '0x60'}
-      - {series: 'mesh_snapshots_dropped_total', values: '0x54 1x5'}
-    promql_expr_test:
-      - {expr: ALERTS, eval_time: 29m, exp_samples: []}
-      - expr: count by (alertname) (ALERTS{alertstate="firing"})
-        eval_time: 60m
-        exp_samples: [{labels: '{alertname="MeshStateLost"}', value: 1}]
 
   - interval: 1m
     input_series:

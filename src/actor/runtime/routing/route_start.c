@@ -237,6 +237,24 @@ static OFF_PATH int route_refuse_quarantined(struct runtime *rt, struct worker *
     return MESH_OK;
 }
 
+/* Whether a start goes ahead although the node is short of memory: its id is in memory already, as a snapshot or on its
+ * way from another node; or the message frees memory; or a refusal would end a supervision tree. */
+static OFF_PATH bool route_must_start(struct runtime *rt, const struct route *r)
+{
+    const struct message *m = r->message;
+    const struct state_ops *kind = r->class->state_ops;
+    return m->conflict || m->kind == MESSAGE_WAKE || m->kind == MESSAGE_FORGET || r->class->capability->supervised ||
+           (kind->has_id != NULL && kind->has_id(rt, r->class, r->id));
+}
+
+static int route_check_memory(struct runtime *rt, const struct route *r)
+{
+    const struct state_ops *kind = r->class->state_ops;
+    if (kind->is_full != NULL && kind->is_full(rt) && !route_must_start(rt, r))
+        return limit_refuse(rt->limits, LIMIT_SNAPSHOT_BYTES, MESH_ELIMIT);
+    return MESH_OK;
+}
+
 static int route_try_to_activate(struct runtime *rt, struct worker *w, struct route *r, uint32_t spare, bool *full)
 {
     if (atomic_load_explicit(&rt->stopping, memory_order_relaxed))
@@ -248,8 +266,9 @@ static int route_try_to_activate(struct runtime *rt, struct worker *w, struct ro
         return route_refuse_quarantined(rt, w, r, signal);
     if (backoff_refuses(&rt->backoff, class_index_of(r->class), r->id, w != NULL ? w->now_ns : clock_now_ns()))
         return MESH_EBACKOFF;
-    int rc = MESH_OK;
-    if (r->init_arg.data != NULL && r->message->init_arg.data == NULL) /* route_to_cluster may have copied it */
+    int rc = route_check_memory(rt, r);
+    if (rc == MESH_OK && r->init_arg.data != NULL &&
+        r->message->init_arg.data == NULL) /* route_to_cluster may have copied it */
         rc = payload_set_slow(&r->message->init_arg, r->init_arg);
     struct actor *a = NULL;
     uint32_t slot = 0;

@@ -15,7 +15,6 @@
     STAT(suspended, "suspended", "Suspended handlers and tasks.")                                                      \
     STAT(snapshots, "snapshots", "Snapshots in the node's memory.")                                                    \
     STAT(snapshot_bytes, "snapshot_bytes", "Memory used by these snapshots.")                                          \
-    STAT(snapshots_dropped, "snapshots_dropped_total", "Snapshots dropped because their limit was reached.")           \
     STAT(unsaved_snapshots, "unsaved_snapshots", "Snapshots that are kept until the store can save them.")             \
     COUNTER(COUNT_CALLS, calls, "calls_total", "Calls delivered to a process.")                                        \
     COUNTER(COUNT_CASTS, casts, "casts_total", "Casts delivered to a process.")                                        \

@@ -111,8 +111,7 @@ static void rules_saved_data(struct findings *f, mesh_term vitals, struct culpri
         return;
     const struct finding_quote quote =
         FINDINGS_LOGGED(vitals, "cannot save snapshot", "cannot delete snapshot", "cannot store migrated snapshot",
-                        "store cannot save a process", "dropping a kept snapshot; the store has a later one",
-                        "snapshot memory limit reached; evicting oldest snapshots");
+                        "store cannot save a process", "dropping a kept snapshot; the store has a later one");
     findings_add(f, FINDING_STATES_LOST, FINDINGS_CAUSE(node, (mesh_bytes){quote.text, strcspn(quote.text, ",")}),
                  "Has dropped or failed to save %s since its start.%s", findings_count(count, "snapshot").text,
                  quote.text);

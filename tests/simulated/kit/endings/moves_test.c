@@ -261,25 +261,15 @@ TEST(a_drain_fails_if_its_only_taker_has_died)
 
 /* ---- A receiver at max_snapshot_bytes ---- */
 
-TEST(evicted_states_are_losses_at_both_nodes)
+TEST(a_full_receiver_takes_every_state)
 {
     mesh_stats stats = {.size = sizeof stats};
     begin(IN_MEMORY, (mesh_node_options){.max_snapshot_bytes = 1000});
     const struct move move = start_nodes();
     cast_to_many(move.from);
     mesh_test_settle();
-    assert_int_equal(mesh_drain(move.from, DRAIN_MS), MESH_ENOTSAVED);
+    assert_int_equal(mesh_drain(move.from, DRAIN_MS), MESH_OK);
     assert_int_equal(node_read_stats(move.to, NULL, NULL, &stats), MESH_OK);
-    assert_in_range(stats.snapshots, 1, CASTS - 1);
-    assert_int_equal(subject_discards(move.to, "state", "limit"), CASTS - stats.snapshots);
-    assert_int_equal(subject_discards(move.from, "state", "not_handed_over"), CASTS - stats.snapshots);
-}
-
-TEST(evictions_in_the_stop_of_the_last_node_are_no_losses)
-{
-    begin(IN_MEMORY, (mesh_node_options){.max_snapshot_bytes = 1000});
-    mesh_node *node = serve(start("a@test"));
-    mesh_test_advance(SUBJECT_SETTLE_MS);
-    cast_to_many(node);
-    assert_int_equal(subject_stop(node), 0);
+    assert_int_equal(stats.snapshots, CASTS);
+    assert_int_equal(subject_stop(move.to), 0);
 }

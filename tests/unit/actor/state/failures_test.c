@@ -12,6 +12,8 @@
 #include "actor/state/stored/store_adapter.h"
 #include "base/util/clock.h"
 #include "node/assembly/node.h"
+#include "node/core/links.h"
+#include "node/core/membership.h"
 #include "simulated/property/slow_store.h"
 #include "support/fixtures/setup.h"
 #include "support/logged.h"
@@ -681,30 +683,27 @@ TEST(a_drain_does_not_wait_for_deletions_that_a_peer_has_taken)
     writes_fail = false;
 }
 
-/* Drains a node whose processes run to one with this limit, and returns the receiver's statistics. */
-static mesh_stats expect_the_drain_to_report_losses(uint64_t max_bytes)
+TEST(a_peer_keeps_the_states_that_exceed_its_limit)
 {
-    mesh_stats stats = {.size = sizeof stats};
-    int lost = 0;
-    max_snapshot_bytes = max_bytes;
+    max_snapshot_bytes = 1;
     mesh_node *a = start_with("a@test", NULL, false), *b = start_with("b@test", NULL, false);
     for (int id = 0; id < IDS; id++)
         assert_string_equal(ask(a, id, "1"), "1");
-    assert_int_equal(mesh_drain(a, SETTLE_MS), MESH_ENOTSAVED);
+    assert_int_equal(mesh_drain(a, SETTLE_MS), MESH_OK);
     for (int id = 0; id < IDS; id++)
-        lost += strcmp(ask(b, id, "0"), "1") != 0;
-    assert_int_equal(logged_count("ERROR peer has dropped a moved state peer=b@test*"), lost);
-    assert_int_equal(node_read_stats(b, NULL, NULL, &stats), MESH_OK);
-    assert_int_equal(stats.snapshots_dropped + stats.save_failures, lost);
-    return stats;
+        assert_string_equal(ask(b, id, "0"), "1");
 }
 
-TEST(a_drain_fails_if_the_peer_evicts_its_states)
+/* A peer says so if it has no memory for the state. One of release 0.6 also does at its max_snapshot_bytes. */
+TEST(a_state_that_a_peer_has_dropped_is_a_loss)
 {
-    assert_true(expect_the_drain_to_report_losses(100).snapshots_dropped > 0);
-}
-
-TEST(a_drain_fails_if_its_states_exceed_the_limit_of_the_peer)
-{
-    assert_true(expect_the_drain_to_report_losses(1).save_failures > 0);
+    size_t count;
+    (void)start_with("a@test", NULL, false);
+    mesh_node *b = start_with("b@test", NULL, false);
+    struct node_link **links = membership_hold_peers(b->membership, &count);
+    assert_int_equal(count, 1);
+    link_announce_drop(links[0]);
+    membership_drop_peers(links, count);
+    mesh_test_advance(SETTLE_MS);
+    assert_int_equal(logged_count("ERROR peer has dropped a moved state peer=b@test*"), 1);
 }

@@ -1,11 +1,10 @@
-/* The in-memory snapshot store: keys, epochs, eviction, growth and concurrent use. */
+/* The in-memory snapshot store: keys, epochs, growth and concurrent use. */
 #include "actor/state/snapshots.h"
 
 #include <pthread.h>
 
 #include <mesh/node.h>
 
-#include "base/util/log/log.h"
 #include "support/check.h"
 #include "support/id_count.h"
 
@@ -88,80 +87,6 @@ TEST(memory_is_freed)
     assert_int_equal(store.cells.empty, 16); /* chunks kept for reuse; the others have returned their pages */
 }
 
-static void count_message(void *count, const mesh_log_event *event)
-{
-    (void)event;
-    ++*(int *)count;
-}
-
-/* Another thread may log between this one's reading of the clock and of the last message's time. */
-TEST(an_eviction_is_not_logged_before_a_later_message)
-{
-    struct logger log;
-    int messages = 0;
-    mesh_store_key first = key_of("c", "m", "1"), second = key_of("c", "m", "2");
-    log_init(&log, MESH_LOG_WARN, count_message, &messages);
-    snapshots_limit(&store, UINT64_MAX, &log);
-    assert_int_equal(save(&first, 1, 0), MESH_OK);
-    store.max_bytes = atomic_load(&store.bytes);
-    atomic_store(&store.logged_ns, UINT64_MAX / 2);
-    assert_int_equal(save(&second, 1, 0), MESH_OK);
-    assert_int_equal(atomic_load(&store.dropped), 1);
-    assert_int_equal(messages, 0);
-}
-
-TEST(the_oldest_snapshot_is_evicted_first)
-{
-    enum { MANY = 1000, ROOM = 100 };
-    char id[16];
-    snapshots_limit(&store, UINT64_MAX, NULL);
-    mesh_store_key first = key_of("c", "m", "0000");
-    assert_int_equal(save(&first, 1, 0), MESH_OK);
-    store.max_bytes = ROOM * atomic_load(&store.bytes); /* all entries have the same size */
-    for (int i = 1; i < MANY; i++) {
-        snprintf(id, sizeof id, "%04d", i);
-        mesh_store_key key = key_of("c", "m", id);
-        assert_int_equal(save(&key, 1, 0), MESH_OK);
-        assert_int_equal(save(&first, 1, 0), MESH_OK); /* refreshed, so never evicted */
-    }
-    assert_int_equal(atomic_load(&store.count), ROOM);
-    assert_int_equal(atomic_load(&store.dropped), MANY - ROOM);
-    for (int i = 0; i < MANY; i++) {
-        snprintf(id, sizeof id, "%04d", i);
-        mesh_store_key key = key_of("c", "m", id);
-        assert_int_equal(load(&key), i == 0 || i > MANY - ROOM ? 0 : -1);
-    }
-}
-
-/* Its process is running, and will save a new snapshot. */
-TEST(a_restored_snapshot_is_evicted_before_the_oldest)
-{
-    char id[16];
-    snapshots_limit(&store, UINT64_MAX, NULL);
-    for (int i = 0; i < 5; i++) {
-        snprintf(id, sizeof id, "%d", i);
-        mesh_store_key key = key_of("c", "m", id);
-        assert_int_equal(save(&key, 1, i), MESH_OK);
-    }
-    mesh_store_key alive = key_of("c", "m", "3"), fresh = key_of("c", "m", "x");
-    snapshots_restored(&store, &alive);
-    store.max_bytes = atomic_load(&store.bytes);
-    assert_int_equal(save(&fresh, 1, 0), MESH_OK);
-    assert_int_equal(load(&alive), -1);
-    assert_int_equal(atomic_load(&store.count), 5);
-}
-
-/* It would evict all others, and still not fit. */
-TEST(a_snapshot_over_the_limit_is_refused)
-{
-    static const uint8_t large[2000] = {109, 0, 0, 7, 203};
-    mesh_store_key key = key_of("c", "m", "x"), other = key_of("c", "m", "y");
-    snapshots_limit(&store, 1000, NULL);
-    assert_int_equal(save(&key, 1, 1), MESH_OK);
-    assert_int_equal(save_term(&other, 1, (mesh_term){.data = large, .len = sizeof large}), MESH_ETOOBIG);
-    assert_int_equal(load(&key), 1);
-}
-
 TEST(an_older_epoch_cannot_delete_a_snapshot)
 {
     mesh_store_key key = key_of("c", "m", "x");
@@ -186,16 +111,14 @@ static void *save_many(void *arg)
     return NULL;
 }
 
-TEST(threads_share_the_limit)
+TEST(threads_share_the_table)
 {
     static char names[3][2] = {"a", "b", "c"};
     pthread_t threads[3];
-    snapshots_limit(&store, 10000, NULL);
     for (int i = 0; i < 3; i++)
         assert_int_equal(pthread_create(&threads[i], NULL, save_many, names[i]), 0);
     for (int i = 0; i < 3; i++)
         assert_int_equal(pthread_join(threads[i], NULL), 0);
-    assert_in_range(atomic_load(&store.bytes), 5000, 10000);
     assert_int_equal(count_ids(&store.table), atomic_load(&store.count));
 }
 
@@ -214,7 +137,7 @@ TEST(a_snapshot_is_kept_until_it_is_forgotten)
     assert_int_equal(save(&key, 1, 7), MESH_OK);
     assert_false(snapshots_empty(&store));
     assert_int_equal(load(&key), 7);
-    snapshots_restored(&store, &key);
+    assert_true(snapshots_has(&store, &key));
     assert_int_equal(load(&key), 7); /* kept for a restart after a crash */
     forget(&key);
     assert_int_equal(load(&key), -1);

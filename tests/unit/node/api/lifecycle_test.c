@@ -695,28 +695,29 @@ TEST(test_all_stores_behave_alike)
     node = agent_node(NULL);
 }
 
-/* Over the limit, the snapshots that were saved first are dropped. */
+/* At the limit, new ids are refused until others are forgotten, and every earlier id keeps its state. */
 TEST(test_snapshots_have_a_limit)
 {
-    enum { IDS = 100, BYTES = 2000 };
+    enum { BYTES = 2000 };
     mesh_node_options o = {.max_snapshot_bytes = BYTES};
-    mesh_stats stats = {.size = sizeof stats};
+    const mesh_request to_new = {.capability = "test", .module = "Keeper", .id = mesh_str("new")};
     char id[16];
+    int ids = 0;
     use_snapshots(&o);
-    for (int i = 0; i < IDS; i++) {
-        snprintf(id, sizeof id, "id%d", i);
+    while (stats_of(node).snapshot_bytes < BYTES) {
+        snprintf(id, sizeof id, "id%d", ids++);
         assert_int_equal(keeper_number(id, act_add), 1);
         agent_passivate(node, 1);
     }
-    assert_int_equal(mesh_stats_read(node, NULL, NULL, &stats), MESH_OK);
-    assert_int_equal(stats.snapshots + stats.snapshots_dropped, IDS);
-    assert_int_equal(times_reached(node, "max_snapshot_bytes"), stats.snapshots_dropped);
-    assert_true(stats.snapshots_dropped > 0);
-    assert_in_range(stats.snapshot_bytes, BYTES / 2, BYTES);
-    assert_int_equal(keeper_number("id99", act_add), 2);
-    assert_int_equal(keeper_number("id0", act_add), 1);
-    agent_passivate(node, 2);
-    assert_int_equal(keeper_number("id0", act_add), 2);
+    assert_int_equal(mesh_castf(node, &to_new, "nil"), MESH_ELIMIT);
+    assert_int_equal(times_reached(node, "max_snapshot_bytes"), 1);
+    for (int i = 0; i < ids; i++) {
+        snprintf(id, sizeof id, "id%d", i);
+        assert_int_equal(keeper_number(id, act_add), 2);
+    }
+    assert_int_equal(keeper_number("id0", act_stop), 0);
+    script_await(&script.terminates, ids + 1);
+    assert_int_equal(keeper_number("new", act_add), 1);
     record_recovery("max_snapshot_bytes");
 }
 
