@@ -249,7 +249,7 @@ mesh_node *agent_node(const mesh_node_options *options)
         o.workers = workers_or(2);
     if (o.drain_ms == 0)
         o.drain_ms = PATIENCE_MS;
-    mesh_module module = agent_module(false);
+    mesh_module module = agent_module(o.max_processes != 0); /* without snapshots, it would never make room */
     script_reset();
     mesh_node *node = new_node(o);
     serve_module(node, &module, "test");

@@ -41,6 +41,7 @@ struct module {
     uint32_t index;
     uint8_t pointers; /* the kinds of pointers in the state, as flags like FIELDS_COPIED (base/term/fields/fields.h) */
     bool is_plain;    /* a typed method may take the fast path: no state values need copying, and guard_states is off */
+    bool has_unsaved; /* the state has members that its snapshots leave out */
     int durable_setting; /* may be MESH_DURABLE_UNSET_, whereas the three definitions above say true or false */
     _Atomic(mesh_term *) defaults; /* owned: the snapshot of a new state, once it is needed (typed/defaults.h) */
     bool watches_pointers; /* callbacks need pointers_is_temporary: for unsaved strings or lists, or for guard_states */
@@ -88,6 +89,13 @@ struct capability {
     _Atomic(struct capability *) next;
 };
 
+/* For which limits the node may passivate a class's idle processes. */
+enum class_eviction {
+    EVICTS_NEVER,         /* they have a state without snapshots, and their module sets no idle timeout */
+    EVICTS_FOR_PROCESSES, /* only for max_processes (lru.h), which the program has asked for */
+    EVICTS_FOR_MEMORY,    /* also when memory is short (pressure.h): a passivation frees memory, and loses no data */
+};
+
 /* A module in a capability: the settings that all its processes share. */
 struct class
 {
@@ -98,8 +106,9 @@ struct class
     uint32_t id_at;
     uint32_t guard_bytes;   /* the number of guard bytes between the state and the id, to detect overruns (guard.h) */
     _Atomic uint32_t index; /* selects the class's statistics and cached routes; read it with class_index_of */
-    _Atomic uint32_t max_mailbox;     /* a reload may change this and the next field */
+    _Atomic uint32_t max_mailbox;     /* a reload may change this and the next two fields */
     _Atomic uint32_t idle_timeout_ms; /* MESH_NEVER: its processes have no idle timeout */
+    _Atomic uint8_t eviction;         /* an enum class_eviction */
     bool reloadable; /* the state is allocated apart from the actor, so a reload can replace it (versions.h) */
     bool durable;    /* its processes are durable, so calls to them wait for a store */
     bool is_checked; /* the node checks this class's handlers for hazards (the option guard_states) */

@@ -19,6 +19,7 @@
 #include "actor/runtime/scheduler/trim.h"
 #include "actor/runtime/scheduler/worker.h"
 #include "base/containers/slab.h"
+#include "base/term/fields/fields.h"
 #include "base/util/alloc.h"
 #include "base/util/hot_path.h"
 #include "base/util/literals.h"
@@ -194,12 +195,34 @@ static void class_lay_out(const struct runtime *rt, struct class *c)
         c->id_at += (uint32_t)sizeof(uint32_t); /* room for the time at which the process started (shard_note_start) */
 }
 
+static bool class_has_state(const struct module *m)
+{
+    const mesh_module *declared = &m->declared;
+    if ((declared->traits & MESH_MODULE_CLASS_) == 0)
+        return m->ops.state_size > 0;
+    return (declared->traits & MESH_MODULE_HAS_STATE_) != 0 || declared->snapshot != NULL || m->has_unsaved;
+}
+
+/* Snapshots in the node's memory take about as much of it as their processes. */
+static enum class_eviction class_eviction_of(const struct class *c, const struct module *m)
+{
+    const mesh_module *ops = &m->ops;
+    const bool has_state = class_has_state(m), has_timeout = ops->idle_timeout_ms != 0;
+    const bool is_saved = c->durable || (ops->snapshot != NULL && ops->restore != NULL &&
+                                         (ops->fields == NULL || fields_save_something(ops->fields)));
+    if (c->capability->supervised || (has_state && !is_saved && (!has_timeout || ops->idle_timeout_ms == MESH_NEVER)))
+        return EVICTS_NEVER;
+    const bool keeps_state = !has_state || (is_saved && !m->has_unsaved && !c->state_ops->in_memory);
+    return keeps_state && !ops->awake && ops->idle_timeout_ms != MESH_NEVER ? EVICTS_FOR_MEMORY : EVICTS_FOR_PROCESSES;
+}
+
 /* Sets a class's mailbox limit and idle timeout from its module or the node's defaults, and adapts the idle scan. */
 static void class_set_limits(struct runtime *rt, struct class *c)
 {
     const mesh_module *ops = &versions_latest(c->module)->ops;
     const uint32_t idle_ms = ops->idle_timeout_ms != 0 ? ops->idle_timeout_ms : rt->options.idle_timeout_ms;
     c->max_mailbox = ops->max_mailbox != 0 ? ops->max_mailbox : rt->options.max_mailbox;
+    c->eviction = (uint8_t)class_eviction_of(c, versions_latest(c->module));
     c->idle_timeout_ms = idle_ms != 0 ? idle_ms : MESH_NEVER;
     if (c->idle_timeout_ms == MESH_NEVER)
         return;

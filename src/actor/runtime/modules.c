@@ -106,6 +106,7 @@ void module_init(struct module *m, struct runtime *rt, const mesh_module *defini
     build_init(&m->build, module_code_of(&m->ops));
     m->declared = m->ops;
     m->pointers = m->ops.fields != NULL ? (uint8_t)fields_pointers(m->ops.fields) : 0;
+    m->has_unsaved = unlisted_has_unsaved(definition) || hazard_is_listed(definition->on_purpose, UNLISTED_MARKER);
     m->watches_pointers = (m->pointers & FIELDS_CACHED) != 0 || rt->options.guard_states;
     m->is_plain = (m->pointers & FIELDS_KEPT) == 0 && !rt->options.guard_states;
     typed_state_wrap(&m->ops);

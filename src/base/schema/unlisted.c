@@ -229,3 +229,36 @@ int unlisted_check_module(const mesh_module *module, bool saves_nothing, mesh_re
         (void)details->tables(unlisted_on_table, &all);
     return all.rc;
 }
+
+/* ---- Members that are left out on purpose ---- */
+
+static bool unlisted_node_has_unsaved(const struct type_graph_node *n)
+{
+    if (n->form == TYPE_GRAPH_SHAPE)
+        return (((const mesh_shape *)n->data)->details.flags & MESH_SHAPE_UNSAVED_) != 0;
+    for (const mesh_field *row = n->data; n->form == TYPE_GRAPH_TABLE && row->kind != MESH_FIELD_END_; row++)
+        if (row->kind == MESH_FIELD_UNSAVED_)
+            return true;
+    return false;
+}
+
+static bool unlisted_type_has_unsaved(enum type_graph_form form, const void *type)
+{
+    struct type_graph graph;
+    type_graph_init(&graph, form, type);
+    bool has_unsaved = graph.problem != NULL;
+    for (const struct type_graph_node *n = &graph.root; n != NULL && !has_unsaved; n = n->next)
+        has_unsaved = unlisted_node_has_unsaved(n);
+    type_graph_fini(&graph);
+    return has_unsaved;
+}
+
+bool unlisted_has_unsaved(const mesh_module *module)
+{
+    const mesh_module_details *details = mesh_module_details_(module->shape);
+    if (details == NULL)
+        return module->fields != NULL && unlisted_type_has_unsaved(TYPE_GRAPH_TABLE, module->fields);
+    const mesh_shape_details *own = &module->shape->details;
+    return (own->flags & MESH_SHAPE_UNSAVED_) != 0 || (own->list_members != NULL && details->tables == NULL) ||
+           (details->state != NULL && unlisted_type_has_unsaved(TYPE_GRAPH_SHAPE, details->state));
+}

@@ -20,4 +20,8 @@ int unlisted_check_type(enum type_graph_form form, const void *type, mesh_reason
  * constructs an object of a class that has tables. saves_nothing: a class without MESH_FIELDS may have data. */
 int unlisted_check_module(const mesh_module *module, bool saves_nothing, mesh_reason *why);
 
+/* Whether a valid module's state has a member in MESH_UNSAVED, at any depth, or is a typed class that has data but no
+ * MESH_FIELDS. */
+bool unlisted_has_unsaved(const mesh_module *module);
+
 #endif

@@ -159,10 +159,11 @@ bool lru_remove(struct lru *lru, struct actor *a)
     return evicting;
 }
 
+/* A process whose state would be lost counts as busy. */
 static bool lru_is_idle(struct actor *a)
 {
     return atomic_load_explicit(&a->inbox, memory_order_seq_cst) == INBOX_IDLE && !actor_has_listeners(a) &&
-           !actor_has_deferred(a) && !actor_has_flag(a, ACTOR_EVICTING);
+           !actor_has_deferred(a) && !actor_has_flag(a, ACTOR_EVICTING) && a->class->eviction != EVICTS_NEVER;
 }
 
 /* If a process is busy, sets its `unlisted` flag, so that it rejoins the lists once idle, and returns true. */

@@ -588,6 +588,8 @@ static const mesh_shape *describe(void)
 /* Builds differ in the size of their states, and some lack presence. */
 static mesh_module define_untyped(enum kind kind)
 {
+    enum { LONG_IDLE_MS = 1000000000 }; /* a state without snapshots makes room only if its module has a timeout */
+    const bool needs_timeout = kind == KIND_STATELESS && run.has[TINY_PROCESSES] && settings.idle_ms == 0;
     return (mesh_module){.size = sizeof(mesh_module),
                          .name = request_to((int)kind * IDS).module,
                          .state_size = sizeof(uint32_t) * (1 + settings.builds),
@@ -600,7 +602,7 @@ static mesh_module define_untyped(enum kind kind)
                          .terminate = on_terminate,
                          .snapshot = kind != KIND_STATELESS ? on_snapshot : NULL,
                          .restore = kind != KIND_STATELESS ? on_restore : NULL,
-                         .idle_timeout_ms = settings.idle_ms,
+                         .idle_timeout_ms = needs_timeout ? LONG_IDLE_MS : settings.idle_ms,
                          .durable = kind <= KIND_SHORT_LIVED,
                          .short_lived = kind == KIND_SHORT_LIVED,
                          .awake = kind == KIND_AWAKE,

@@ -187,6 +187,22 @@ TEST_WITH(test_the_longest_idle_process_is_evicted, set_up_clock, tear_down_cloc
     assert_int_equal(act_number(node, "id0", act_add, NULL), 3);
 }
 
+TEST_WITH(test_a_state_without_snapshots_is_evicted_only_with_its_consent, set_up_clock, tear_down_clock)
+{
+    static const uint32_t timeouts_ms[] = {0, MESH_NEVER, 60000};
+    for (size_t i = 0; i < sizeof timeouts_ms / sizeof *timeouts_ms; i++) {
+        mesh_module module = agent_module(false);
+        module.idle_timeout_ms = timeouts_ms[i];
+        agent_stop(node);
+        node = new_node((mesh_node_options){.max_processes = 1, .idle_timeout_ms = 60000, .log_level = MESH_LOG_ERROR});
+        serve_module(node, &module, "test");
+        const bool consents = timeouts_ms[i] == 60000;
+        assert_int_equal(act_number(node, "first", act_add, NULL), 1);
+        assert_int_equal(act_call(node, "second", act_add, NULL, NULL), consents ? MESH_OK : MESH_ELIMIT);
+        assert_int_equal(act_number(node, "first", act_add, NULL), consents ? 1 : 2);
+    }
+}
+
 /* Lists the running process as would a thread that has read the clock a second later. */
 static int evict_with_a_stale_clock(struct scene *s)
 {
