@@ -169,8 +169,8 @@ typedef struct mesh_timer {
 } mesh_timer;
 
 /* Starts a timer that sends message to the handle_info of a local process after delay_ms, which may be up to 30 years.
- * The timer fires about 1 ms late, unless its worker is busy. If the mailbox is full then, the message is dropped
- * and counted. The timers of a process that has ended are freed.
+ * The timer fires about 1 ms late, unless its worker is busy, and even a full mailbox takes its message. One that a
+ * process has set for itself passes a backlog, unless its delay is 0. The timers of a process that has ended are freed.
  * timer: may be NULL; receives a handle for mesh_cancel_timer. A timer that a typed actor sets for itself moves and is
  * saved with its state, unless the actor takes the handle. The timer then ends with the actor's unsaved members, as in
  * a move, an undo or a reload, and restore must set it again.
@@ -183,7 +183,7 @@ MESH_API int mesh_send_after(mesh_node *node, uint64_t delay_ms, const mesh_pid 
 
 /* Starts a timer that sends message to the handle_info of a local process at each multiple of interval_ms from now,
  * until it is cancelled or the process ends. A late tick does not delay the later ones. A tick is skipped while the
- * previous one is queued or being handled, and is dropped and counted if the mailbox is full.
+ * previous one is queued or being handled.
  * timer: as in mesh_send_after.
  * Errors: those of mesh_send_after; MESH_EINVAL also for an interval of 0. */
 MESH_API int mesh_send_every(mesh_node *node, uint64_t interval_ms, const mesh_pid *pid, mesh_term message,

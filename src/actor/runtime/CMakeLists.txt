@@ -39,6 +39,7 @@ mesh_sources(
     modules.c
     routing/overdue.c
     process/overload.c
+    process/overtake.c
     call/probe.c
     process/process.c
     process/process_activation.c

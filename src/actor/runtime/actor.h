@@ -166,6 +166,8 @@ enum actor_fact {
     ACTOR_HAS_DEFERRED = 32,  /* the process owes deferred replies; written under their lock (deferred_reply.h) */
     ACTOR_HAS_OPEN_PACK = 64, /* the newest message is a pack that senders may append to; they set this (pack.h) */
     ACTOR_HAS_OFFERS = 128,   /* senders may be waiting for room in the mailbox; they set this (offer.h) */
+    ACTOR_HAS_TIMERS = 256,   /* the mailbox may hold timers that the process has set for itself (overtake.h) */
+    ACTOR_LATE_POST = 512,    /* the bits from this one on count the posts in a long mailbox (route_admit_post) */
 };
 
 struct relations;
@@ -186,8 +188,7 @@ struct actor {
     _Atomic uint32_t last_use; /* when the process last handled a message, in ticks of 2^TICK_SHIFT ns */
     _Atomic uint32_t waiting;  /* the worker and coroutine of the suspended handler (packed by waiting_at), or 0 */
     uint16_t id_len;
-    _Atomic uint8_t facts;      /* a set of enum actor_fact flags. Relaxed */
-    _Atomic uint8_t late_posts; /* counts posts admitted to a long mailbox, to limit them (route_admit_post). Relaxed */
+    _Atomic uint16_t facts;      /* a set of enum actor_fact flags. Relaxed */
     struct relations *relations; /* links, monitors and the like; usually NULL. Owner only */
 };
 
@@ -242,9 +243,14 @@ static ON_PATH void actor_set_fact(struct actor *a, enum actor_fact fact, bool h
     if (actor_has_fact(a, fact) == holds)
         return;
     if (holds)
-        atomic_fetch_or_explicit(&a->facts, (uint8_t)fact, memory_order_relaxed);
+        atomic_fetch_or_explicit(&a->facts, (uint16_t)fact, memory_order_relaxed);
     else
-        atomic_fetch_and_explicit(&a->facts, (uint8_t) ~(unsigned)fact, memory_order_relaxed);
+        atomic_fetch_and_explicit(&a->facts, (uint16_t) ~(unsigned)fact, memory_order_relaxed);
+}
+
+static ON_PATH unsigned actor_late_posts(const struct actor *a)
+{
+    return atomic_load_explicit(&a->facts, memory_order_relaxed) / ACTOR_LATE_POST;
 }
 
 static inline bool actor_has_clients(const struct actor *a)
@@ -408,8 +414,8 @@ static ON_PATH struct message *actor_next_on(struct actor *a, struct worker *w)
             continue;
         }
         a->pending = (struct message *)m->item.next;
-        if (__builtin_expect(atomic_load_explicit(&a->late_posts, memory_order_relaxed) > 0, 0) && message_is_post(m))
-            atomic_fetch_sub_explicit(&a->late_posts, 1, memory_order_relaxed);
+        if (__builtin_expect(actor_late_posts(a) > 0, 0) && message_is_post(m))
+            atomic_fetch_sub_explicit(&a->facts, ACTOR_LATE_POST, memory_order_relaxed);
         if (__builtin_expect(m->kind == MESSAGE_SHORT, 0))
             m = fanout_expand(w, m);
     }

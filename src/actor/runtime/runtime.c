@@ -230,6 +230,8 @@ int runtime_init(struct runtime *rt, const mesh_node_options *options)
     message_pool_init(&rt->messages, rt);
     rt->backlog.max_bytes = BACKLOG_MAX_BYTES;
     rt->backlog.max_timers = TIMERS_MAX;
+    rt->backlog.late_timers = must_calloc(1, sizeof *rt->backlog.late_timers);
+    atomic_init(&rt->backlog.late_timers->refs, 1);
     rt->max_relations = RELATIONS_MAX;
     backoff_init(&rt->backoff, rt->key);
     rt->crash_groups = crash_groups_create();
@@ -392,6 +394,7 @@ void runtime_fini(struct runtime *rt)
     if (rt->stacks.chunks != NULL)
         stack_pool_fini(&rt->stacks);
     message_pool_fini(&rt->messages);
+    block_release(rt->backlog.late_timers);
     lru_fini(&rt->lru);
     registered_fini(&rt->registered);
     pthread_mutex_destroy(&rt->supervised_lock);

@@ -56,7 +56,7 @@ static struct message *deferred_reply_unlink(struct actor *a, struct message *m)
     m->replier = NULL;
     /* Sequentially consistent, so that an eviction and this thread cannot miss each other's change: see lru.h. */
     if (a->relations->deferred_replies == NULL)
-        atomic_fetch_and_explicit(&a->facts, (uint8_t)~ACTOR_HAS_DEFERRED, memory_order_seq_cst);
+        atomic_fetch_and_explicit(&a->facts, (uint16_t)~ACTOR_HAS_DEFERRED, memory_order_seq_cst);
     struct message *releases = a->relations->deferred_replies == NULL ? a->relations->releases : NULL;
     if (releases != NULL)
         a->relations->releases = NULL;

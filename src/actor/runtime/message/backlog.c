@@ -58,10 +58,21 @@ void backlog_charge_payload(struct runtime *rt, struct message *m)
     backlog_charge(rt, m->charged_bytes);
 }
 
-/* Whether m is exempt from the bound. A timer's message or a peer's state is in memory already, and would be lost. */
+/* The message holds the reference in place of a reply, so the code that frees a message need not know about timers. */
+void backlog_charge_timer(struct runtime *rt, struct message *m)
+{
+    m->reply.block = block_hold(rt->backlog.late_timers);
+}
+
+uint64_t backlog_late_timers(const struct runtime *rt)
+{
+    return atomic_load_explicit(&rt->backlog.late_timers->refs, memory_order_relaxed) - 1;
+}
+
+/* Whether m is exempt from the bound. A peer's state is in memory already, and would be lost. */
 static bool backlog_is_exempt(const struct message *m)
 {
-    return m->from_timer || (m->kind == MESSAGE_CAST && m->conflict);
+    return m->kind == MESSAGE_CAST && m->conflict;
 }
 
 static OFF_PATH int backlog_admit_slow(struct runtime *rt, const struct actor *a, struct message *m)

@@ -18,6 +18,7 @@
 #include <stdint.h>
 
 struct actor;
+struct block;
 struct class;
 struct message;
 struct runtime;
@@ -34,6 +35,7 @@ struct backlog {
     _Atomic uint64_t bytes;
     _Atomic uint64_t peak_bytes; /* the maximum of `bytes` since trim.c last reset it */
     _Atomic uint32_t crowdings;  /* see backlog_count_crowdings */
+    struct block *late_timers;   /* constant: an empty block, whose references count for backlog_late_timers */
 };
 
 /* The functions below are thread-safe, and may be called under any lock. */
@@ -49,6 +51,10 @@ bool backlog_is_nearly_full(struct runtime *rt, const struct class *class);
 
 /* Counts a large payload against the bound, until its message is freed. */
 void backlog_charge_payload(struct runtime *rt, struct message *m);
+
+/* Keeps counting a fired timer that exceeds max_mailbox against the limit on timers, until its message is freed. */
+void backlog_charge_timer(struct runtime *rt, struct message *m);
+uint64_t backlog_late_timers(const struct runtime *rt);
 
 /* Whether backlog_admit is certain to accept a small message. */
 bool backlog_has_room(struct runtime *rt);

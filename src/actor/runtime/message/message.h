@@ -208,7 +208,7 @@ struct message {
         struct state_pin *pin; /* WAITER_DONE: keeps the caller's state allocated until the callback has run, or NULL */
         struct mesh_queue *queue; /* for a completion of queue.h: the queue that gets it */
     };
-    uint64_t since_ns; /* when the call was made */
+    uint64_t since_ns; /* when the call was made, or when a queued timer began to wait (overtake.c) */
     union {
         mesh_done_fn done;      /* WAITER_DONE, WAITER_PID_CALL */
         peer_done_fn peer_done; /* WAITER_PEER, WAITER_OPEN */
@@ -249,6 +249,9 @@ struct message {
     bool is_far;          /* for a timer: it is in its worker's coarse wheel, far_timers */
     bool is_chained : 1;  /* for a timer: its handler may have to set the next timer (timers_note_chain) */
     bool is_of_start : 1; /* for a chained timer: init or restore has set the first timer of its chain */
+    bool is_own : 1;      /* for a timer: its receiver has set it. This and the next two are for overtake.h */
+    bool is_oldest : 1;   /* for an own timer: it has set ACTOR_HAS_TIMERS */
+    bool is_of_batch : 1; /* for a fired timer: it counts in its process's batch */
 
     /* The trace context of a call or a cast (tracing.h). Valid only if `traced` is set. */
     mesh_trace trace;
@@ -274,6 +277,12 @@ static inline bool message_is_post(const struct message *m)
 static inline bool message_is_accepted(const struct message *m)
 {
     return (m->kind == MESSAGE_CAST || m->kind == MESSAGE_INFO || m->kind == MESSAGE_SHORT) && m->is_accepted;
+}
+
+/* Whether m is the message of a timer that user code has set. */
+static inline bool message_is_timer(const struct message *m)
+{
+    return m->kind == MESSAGE_INFO && m->from_timer;
 }
 
 /* Whether m holds a reference to a payload block or an absent class, which freeing m must release. */

@@ -14,6 +14,7 @@
 
 #include "actor/runtime/actor_module.h"
 #include "actor/runtime/call/ticket.h"
+#include "actor/runtime/message/signals.h"
 #include "actor/runtime/process/callback.h"
 #include "actor/runtime/routing/closing.h"
 #include "actor/runtime/routing/route_pid.h"
@@ -160,21 +161,32 @@ static void timers_start(struct runtime *rt, struct worker *w, uint64_t number, 
 
 uint64_t timers_count(struct runtime *rt)
 {
-    uint64_t count = 0;
+    uint64_t count = backlog_late_timers(rt);
     for (uint32_t i = 0; i < rt->worker_count; i++)
         count += atomic_load_explicit(&rt->workers[i].timer_count, memory_order_relaxed);
     return count;
 }
 
+/* Whether a new timer is for a full mailbox of another process, while those in such mailboxes take half of the limit.
+ * The other half is kept, so that a process that is stuck does not stop the timers of all. */
+static bool timers_would_pile_up(struct runtime *rt, uint64_t number)
+{
+    struct process_info info;
+    return backlog_late_timers(rt) >= rt->backlog.max_timers / 2 && number != signal_running(rt) &&
+           route_inspect(rt, number, &info, NULL) && info.messages >= info.class->max_mailbox;
+}
+
 /* Checks the limits for a new timer. Each timer is a message, so timers are counted only if many messages exist. */
-static int timers_admit(struct runtime *rt, mesh_term term)
+static int timers_admit(struct runtime *rt, uint64_t number, mesh_term term)
 {
     if (term.len >= BACKLOG_LARGE_BYTES && backlog_is_full(rt))
         return limit_refuse(rt->limits, LIMIT_QUEUED_BYTES, MESH_EBUSY);
     if (atomic_load_explicit(&rt->messages.taken, memory_order_relaxed) >= rt->backlog.max_timers &&
         timers_count(rt) >= rt->backlog.max_timers + TIMERS_PER_PROCESS * runtime_live(rt))
         return limit_refuse(rt->limits, LIMIT_TIMERS, MESH_ELIMIT);
-    return shortage_strikes(SHORTAGE_TIMER) ? limit_refuse(rt->limits, LIMIT_TIMERS, MESH_ELIMIT) : MESH_OK;
+    if (timers_would_pile_up(rt, number) || shortage_strikes(SHORTAGE_TIMER))
+        return limit_refuse(rt->limits, LIMIT_TIMERS, MESH_ELIMIT);
+    return MESH_OK;
 }
 
 /* Sets is_chained on the one-shot timer m if a process sets it for itself while starting or handling another timer.
@@ -193,7 +205,7 @@ static void timers_note_chain(struct runtime *rt, uint64_t number, struct messag
 
 int timers_send_after(struct runtime *rt, struct timers_delay delay, uint64_t number, mesh_term term, mesh_timer *timer)
 {
-    const int rc = timers_admit(rt, term);
+    const int rc = timers_admit(rt, number, term);
     return rc == MESH_OK ? timers_send_unlimited(rt, delay, number, term, timer) : rc;
 }
 
@@ -213,6 +225,7 @@ int timers_send_unlimited(struct runtime *rt, struct timers_delay delay, uint64_
         m->kind = MESSAGE_INFO;
         m->serial = runtime_ref(rt);
         m->delay_ms = delay.ms;
+        m->is_own = number == signal_running(rt);
         timers_note_chain(rt, number, m);
         backlog_charge_payload(rt, m);
         timers_start(rt, own, number, m, clock_now_ns() + delay.ms * 1000000, timer);
@@ -238,6 +251,7 @@ void timers_resend(struct worker *w, const struct message *fired, uint64_t delay
     m->delay_ms = delay_ms;
     m->is_chained = fired->is_chained;
     m->is_of_start = fired->is_of_start;
+    m->is_own = fired->is_own;
     backlog_charge_payload(rt, m);
     timers_start(rt, w, fired->pid, m, clock_now_ns() + delay_ms * 1000000, NULL);
 }
@@ -366,13 +380,12 @@ static void timers_move_near(struct worker *w)
     }
 }
 
-/* Sends the message of a fired timer, and consumes it. Returns the error of route_to_pid. */
+/* Sends the message of a fired timer, and consumes it. It fails only with MESH_ENOPROCESS. */
 static int timers_deliver(struct worker *w, struct message *m)
 {
     m->from_timer = true;
-    const int rc = route_to_pid(w->runtime, w, m->pid, m);
-    if (rc == MESH_EBUSY)
-        discard_message(w->runtime, w, m->class_index, DISCARD_INFO, DISCARD_FULL_MAILBOX);
+    m->is_of_batch = false;
+    const int rc = message_is_timer(m) ? route_timer(w->runtime, w, m) : route_to_pid(w->runtime, w, m->pid, m);
     if (rc != MESH_OK)
         message_unref(w->runtime, w, m);
     return rc;
@@ -389,6 +402,7 @@ static void timers_send_tick(struct worker *w, const struct message *timer)
     tick->kind = MESSAGE_INFO;
     tick->pid = timer->pid;
     tick->is_chained = tick->is_of_start = false;
+    tick->is_own = timer->is_own;
     tick->serial = timer->serial;
     tick->delay_ms = timer->delay_ms;
     tick->deadline.timer.deadline_ns = timer->deadline.timer.deadline_ns;

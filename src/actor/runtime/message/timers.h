@@ -66,7 +66,7 @@ void timers_fire(struct worker *w, void (*advance)(struct wheel *wheel, uint64_t
 /* Returns when the worker must call timers_fire next, or UINT64_MAX. Thread-safe. */
 uint64_t timers_next_ns(struct worker *w);
 
-/* Returns the number of pending timers. Thread-safe, under any lock. */
+/* Returns the number of timers that are pending, or queued beyond max_mailbox. Thread-safe, under any lock. */
 uint64_t timers_count(struct runtime *rt);
 
 /* Drops the timers of processes that have ended. Thread-safe. */

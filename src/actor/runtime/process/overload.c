@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "actor/runtime/metrics/stats.h"
+#include "actor/runtime/process/overtake.h"
 #include "actor/runtime/process/process.h"
 #include "actor/runtime/process/relations.h"
 #include "actor/runtime/runtime.h"
@@ -24,6 +25,7 @@ struct overload_process {
     uint64_t began_ns; /* when the running call began; 0 if none runs, or it is exempt from shedding */
     uint64_t count;    /* the number of handler durations recorded so far */
     uint64_t took_ns[OVERLOAD_SAMPLES];
+    struct overtake overtake;
 };
 
 /* How likely a call is to be answered in time. OVERLOAD_TIGHT means in time, but with less than the safety margin. */
@@ -134,6 +136,24 @@ static bool overload_refuses_start(struct worker *w, struct actor *a, const stru
 
 /* ---- Running processes ---- */
 
+static struct overload_process *overload_process_of(struct actor *a)
+{
+    struct relations *relations = relations_of(a);
+    if (relations->overload == NULL)
+        relations->overload = must_calloc(1, sizeof *relations->overload);
+    return relations->overload;
+}
+
+struct overtake *overload_overtake_of(struct actor *a)
+{
+    return &overload_process_of(a)->overtake;
+}
+
+struct overtake *overload_find_overtake(const struct actor *a)
+{
+    return a->relations != NULL && a->relations->overload != NULL ? &a->relations->overload->overtake : NULL;
+}
+
 /* Returns the second longest of the recent handler times, so that one slow call changes nothing. */
 static uint64_t overload_handler_ns(const struct overload_process *p)
 {
@@ -160,11 +180,9 @@ void overload_note_expired(struct worker *w, struct actor *a, const struct messa
     if (actor_is_fresh(a)) {
         overload_note_missed_start(overload_starts_of(w, a), m, w->now_ns);
     } else if (process_has_messages(a)) {
-        struct relations *relations = relations_of(a);
-        if (relations->overload == NULL)
-            relations->overload = must_calloc(1, sizeof *relations->overload);
+        struct overload_process *p = overload_process_of(a);
         atomic_fetch_or_explicit(&a->flags, ACTOR_SLOW, memory_order_relaxed);
-        overload_note_miss(&relations->overload->overload, m, overload_handler_ns(relations->overload), w->now_ns);
+        overload_note_miss(&p->overload, m, overload_handler_ns(p), w->now_ns);
     }
 }
 
@@ -193,10 +211,11 @@ void overload_after_message(struct worker *w, struct actor *a)
     if (p->began_ns != 0)
         p->took_ns[p->count++ % OVERLOAD_SAMPLES] = worker_clock(w) - p->began_ns;
     p->began_ns = 0;
-    if (w->now_ns < p->overload.until_ns)
+    if (overtake_after_message(w, a, &p->overtake) || w->now_ns < p->overload.until_ns)
         return;
+    const bool has_shed = p->overload.until_ns != 0;
     free(p);
     a->relations->overload = NULL;
-    if (!a->class->durable && !a->class->reloadable)
+    if (has_shed && !a->class->durable && !a->class->reloadable)
         atomic_fetch_and_explicit(&a->flags, (uint16_t)~ACTOR_SLOW, memory_order_relaxed);
 }

@@ -20,6 +20,7 @@
 #include "actor/runtime/process/failure.h"
 #include "actor/runtime/process/lru.h"
 #include "actor/runtime/process/overload.h"
+#include "actor/runtime/process/overtake.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/relations.h"
 #include "actor/runtime/reload/reload.h"
@@ -241,6 +242,12 @@ __attribute__((noinline)) static enum fate process_reject_stale_pid(struct runti
     return process_keep_or_remove(rt, w, a);
 }
 
+static OFF_PATH bool process_admit_timer(struct worker *w, struct coroutine *c, struct actor *a, struct message *m)
+{
+    overtake_before_timer(w, a, m);
+    return reload_timers_admit(c, m);
+}
+
 static OFF_PATH enum fate process_skip_tick(struct runtime *rt, struct worker *w, struct actor *a, struct message *m)
 {
     message_finish(rt, w, m);
@@ -452,7 +459,7 @@ enum fate process_admit(struct worker *w, struct coroutine *c, struct actor *a, 
             return process_accept_offer(w, c, a, m);
         if (m->pid != actor_number(a) || (m->kind == MESSAGE_SYSTEM && actor_is_fresh(a)))
             return process_reject_stale_pid(rt, w, a, m);
-        if (m->kind == MESSAGE_INFO && m->from_timer && !reload_timers_admit(c, m))
+        if (message_is_timer(m) && !process_admit_timer(w, c, a, m))
             return process_skip_tick(rt, w, a, m);
     }
     if (__builtin_expect(m->kind == MESSAGE_CALL && process_call_has_expired(w, m), 0))
@@ -573,6 +580,8 @@ static ON_PATH struct message *process_next(struct worker *w, struct actor *a, u
         /* Yield only after at least one message, so that a stolen process does not return to its old worker at once. */
         if (waits && count > 0 && process_yield(w, a, count, began_ns))
             return NULL;
+        if (waits && __builtin_expect(actor_has_fact(a, ACTOR_HAS_TIMERS), 0))
+            overtake_arrange(w, a);
         struct message *m = waits ? actor_next_on(a, w) : call_batch_take_for(w, a);
         if (waits && __builtin_expect(actor_has_fact(a, ACTOR_HAS_OFFERS), 0) && m != NULL &&
             message_has_trait(m, IS_ORDINARY))

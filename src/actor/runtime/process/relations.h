@@ -62,7 +62,7 @@ struct relations {
     struct gate *gate;                  /* where a durable process's output waits for its save, or NULL */
     mesh_term *unknown_fields;          /* a map of the restored fields that the module does not know, or NULL */
     struct owned_transfers *transfers;  /* its HTTP requests in progress (fetch_hooks.h), or NULL */
-    struct overload_process *overload;  /* the state of load shedding (overload.h); owned, or NULL */
+    struct overload_process *overload;  /* the state of a process that is behind (overload.h); owned, or NULL */
     struct relations_timers *timers;    /* owned, or NULL */
     struct losses_timers *own_timers[]; /* its timers, for hazards/losses.h; one owned entry, if class->is_checked */
 };

@@ -183,13 +183,12 @@ static OFF_PATH int route_admit_to_last_quarter(struct runtime *rt, const struct
 static OFF_PATH int route_admit_post(struct runtime *rt, struct actor *a, struct message *m, uint32_t queued,
                                      uint32_t max)
 {
-    const uint8_t late = atomic_load_explicit(&a->late_posts, memory_order_relaxed);
     const bool is_late = queued >= max / 4;
-    if (is_late && late >= min_u64(max / 16 + 1, UINT8_MAX))
+    if (is_late && actor_late_posts(a) >= min_u64(max / 16 + 1, UINT16_MAX / ACTOR_LATE_POST))
         return MESH_EBUSY; /* not counted as a refusal: the post's sender retries, and counts the retry */
     const int rc = backlog_admit(rt, a, m);
     if (rc == MESH_OK && is_late)
-        atomic_fetch_add_explicit(&a->late_posts, 1, memory_order_relaxed);
+        atomic_fetch_add_explicit(&a->facts, ACTOR_LATE_POST, memory_order_relaxed);
     return rc;
 }
 

@@ -6,6 +6,7 @@
 
 #include "actor/runtime/actor.h"
 #include "actor/runtime/message/message.h"
+#include "actor/runtime/process/overtake.h"
 #include "actor/runtime/process/process.h"
 #include "actor/runtime/process/relations.h"
 #include "actor/runtime/routing/route.h"
@@ -121,6 +122,23 @@ bool route_mark_overdue(struct runtime *rt, uint64_t number)
         atomic_fetch_or_explicit(&a->flags, ACTOR_OVERDUE, memory_order_relaxed);
     id_table_unlock(stripe);
     return marks;
+}
+
+int route_timer(struct runtime *rt, struct worker *w, struct message *m)
+{
+    struct id_table_stripe *stripe;
+    struct actor *a = route_lock_actor(rt, m->pid, &stripe);
+    if (a == NULL)
+        return MESH_ENOPROCESS;
+    m->by_pid = true;
+    m->class_index = class_index_of(a->class);
+    if (actor_queued(a) >= atomic_load_explicit(&a->class->max_mailbox, memory_order_relaxed))
+        backlog_charge_timer(rt, m);
+    const bool queue = m->is_own ? overtake_push(a, m) : actor_push(a, m);
+    id_table_unlock(stripe);
+    if (queue)
+        worker_queue(rt, w, (struct work){.actor = a});
+    return MESH_OK;
 }
 
 int route_to_pid(struct runtime *rt, struct worker *w, uint64_t number, struct message *m)

@@ -14,6 +14,9 @@ struct worker;
 /* Pushes a message. Fails with MESH_ENOPROCESS or, unless m is a signal, MESH_EBUSY. w: the running worker or NULL. */
 int route_to_pid(struct runtime *rt, struct worker *w, uint64_t number, struct message *m);
 
+/* Like route_to_pid, for the info of a fired timer, whose receiver is m->pid. No limit refuses it. */
+int route_timer(struct runtime *rt, struct worker *w, struct message *m);
+
 /* Clears ACTOR_ENDING, so that the process may make calls again. Call it on its coroutine, after it has dequeued,
  * unlinked or trapped the exit signal. Does nothing if it is ending or overdue, or another such signal is queued. */
 void route_end_interruption(struct runtime *rt, struct actor *a);

@@ -206,7 +206,7 @@ TEST_RUNS(one_tick_waits_behind_a_slow_handler, PLAIN_AND_DURABLE)
     expect_within(90, ":t@420 :t@450 :t@500");
 }
 
-TEST_RUNS(a_full_mailbox_does_not_end_the_timer, PLAIN_AND_DURABLE)
+TEST_RUNS(a_full_mailbox_takes_one_tick, PLAIN_AND_DURABLE)
 {
     start(*state != NULL, false);
     call("{:every, 50}", ":ok");
@@ -214,8 +214,8 @@ TEST_RUNS(a_full_mailbox_does_not_end_the_timer, PLAIN_AND_DURABLE)
     mesh_test_settle();
     for (int i = 0; i < MAILBOX; i++)
         assert_int_equal(cast(":filler"), MESH_OK);
-    expect_within(250, ":t@200 :t@250");
-    assert_int_equal(times_reached(node, "max_mailbox"), 3);
+    expect_within(250, ":t@170 :t@200 :t@250");
+    assert_int_equal(times_reached(node, "max_mailbox"), 0);
 }
 
 TEST_RUNS(a_cancel_discards_the_queued_tick, PLAIN_AND_DURABLE)

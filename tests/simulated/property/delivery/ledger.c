@@ -6,9 +6,15 @@
 
 #include "support/check.h"
 
-enum { LETTERS_MAX = 4 * JOBS_MAX, OVERTAKERS_MAX = 8, TIMER_SLACK_MS = 2 };
+enum { LETTERS_MAX = 4 * JOBS_MAX, FLOOD = 64, LATE_OVERTAKERS_MAX = 8, TIMER_SLACK_MS = 2 };
 
 #define NOT_CALM UINT64_MAX
+
+/* The letters that are handled while a timer is due. */
+struct overtakers {
+    int count, late;
+    uint64_t first_ms;
+};
 
 struct letter {
     int job, sender;
@@ -16,7 +22,7 @@ struct letter {
     int stay; /* two letters of a sender have the same one if it has not moved between them */
     enum { SENDING, ACCEPTED, REFUSED, REPEATED } state;
     bool is_saved, was_calm;
-    int overtakers; /* of a timer that is due */
+    struct overtakers overtakers;
     uint64_t sent_ms;
     uint32_t owed, allowed, handled; /* a bit for each actor that must, may, and did handle it */
 };
@@ -30,7 +36,7 @@ static struct ledger {
         uint32_t channels;
         uint64_t toggled_ms[CHANNELS];
         uint64_t ticks, tick_due_ms; /* the latest time at which the next tick is due, or 0 */
-        int tick_overtakers;
+        struct overtakers tick_overtakers;
     } account[ACTORS_MAX];
     uint64_t calm_ms, event_ms;
     bool is_traced;
@@ -200,6 +206,15 @@ static bool is_overdue(uint64_t due_ms)
     return ledger.calm_ms <= due_ms && due_ms + TIMER_SLACK_MS < mesh_test_now_ms();
 }
 
+/* A timer lets fewer letters than a flood go first, and only for a thirty-second of its delay. A few more may take the
+ * share of time that the mailbox has after other timers. */
+static bool may_overtake(struct overtakers *o, uint32_t delay_ms)
+{
+    o->first_ms = o->count++ == 0 ? mesh_test_now_ms() : o->first_ms;
+    o->late += mesh_test_now_ms() > o->first_ms + delay_ms / 32 + 1;
+    return o->count < FLOOD && o->late <= LATE_OVERTAKERS_MAX;
+}
+
 /* The actor handles a letter of its mailbox. */
 static void check_punctuality(int actor)
 {
@@ -207,9 +222,11 @@ static void check_punctuality(int actor)
     for (struct letter *l = ledger.letter; l < ledger.letter + ledger.letters; l++)
         if (l->means == BY_TIMER && l->sender == actor && l->handled == 0 &&
             is_overdue(l->sent_ms + job_of(l)->delay_ms))
-            EXPECT(++l->overtakers <= OVERTAKERS_MAX, "%s is due, and waits behind a flood", describe(l));
+            EXPECT(may_overtake(&l->overtakers, job_of(l)->delay_ms), "%s is due, and waits behind a flood",
+                   describe(l));
     if (a->tick_due_ms != 0 && is_overdue(a->tick_due_ms))
-        EXPECT(++a->tick_overtakers <= OVERTAKERS_MAX, "a tick of [%d] is due, and waits behind a flood", actor);
+        EXPECT(may_overtake(&a->tick_overtakers, program.role[actor].tick_ms),
+               "a tick of [%d] is due, and waits behind a flood", actor);
 }
 
 static void note_place(int actor, int node)
@@ -251,7 +268,7 @@ void ledger_on_return(void)
 void ledger_on_ticks_started(int actor)
 {
     ledger.account[actor].tick_due_ms = mesh_test_now_ms() + program.role[actor].tick_ms;
-    ledger.account[actor].tick_overtakers = 0;
+    ledger.account[actor].tick_overtakers = (struct overtakers){0};
 }
 
 void ledger_on_tick(int actor, int node)

@@ -112,8 +112,8 @@ struct script actions_draw_script(enum via via)
     if (run.has[USES_ONLY_PLANS]) {
         s.delay_ms = 1 + s.delay_ms % PLAN_DELAY_MAX_MS;
         const bool rolls_back = run.has[USES_ROLL_BACKS] || (run.has[USES_HOOKS] && run.has[USES_TYPED_ACTORS]);
-        if (s.reply >= REPLY_BY_TIMER) /* a stop, a roll-back or a dropped timer would leave the call unanswered */
-            s.reply = run.has[USES_FORGETTING] || rolls_back || run.has[TINY_MAILBOX] ? REPLY_LAST : REPLY_BY_TIMER;
+        if (s.reply >= REPLY_BY_TIMER) /* a stop or a roll-back would leave the call unanswered */
+            s.reply = run.has[USES_FORGETTING] || rolls_back ? REPLY_LAST : REPLY_BY_TIMER;
     }
     return s;
 }

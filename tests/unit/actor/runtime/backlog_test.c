@@ -10,7 +10,7 @@
 #include "support/fixtures/setup.h"
 #include "support/limits.h"
 
-enum { RECEIVERS = 100, MAILBOX = 200, BOUND_BYTES = 1 << 20 };
+enum { RECEIVERS = 100, MAILBOX = 200, BOUND_BYTES = 1 << 20, STALL_MS = 500 };
 
 static mesh_node *node;
 static mesh_pid pids[RECEIVERS + 1]; /* the last one is in another topic and group */
@@ -20,11 +20,22 @@ static int receiver_call(mesh_process *self, void *state, mesh_from from, mesh_t
 {
     (void)state;
     mesh_bytes topic;
+    if (mesh_match(message, ":silence") == MESH_OK)
+        return MESH_OK;
     if (mesh_match(message, "~b", &topic) != MESH_OK)
         return mesh_stop(self, (mesh_term){0});
     assert_int_equal(mesh_subscribe(self, topic), MESH_OK);
     assert_int_equal(mesh_group_join(self, NULL, message), MESH_OK);
     return mesh_reply(from, message);
+}
+
+static int stall(void)
+{
+    const mesh_request to = {.capability = "test", .module = "Receiver", .id = {"silent", 6}, .timeout_ms = STALL_MS};
+    mesh_result result;
+    assert_int_equal(mesh_callf(node, &to, &result, ":silence"), MESH_ETIMEOUT);
+    mesh_result_release(&result);
+    return MESH_OK;
 }
 
 /* The state is the highest number that has arrived. */
@@ -33,6 +44,8 @@ static int receiver_info(mesh_process *self, void *state, mesh_term message)
     int number;
     if (mesh_match(message, ":crash") == MESH_OK)
         return mesh_crash(self, message);
+    if (mesh_match(message, ":stall") == MESH_OK)
+        return stall();
     assert_int_equal(mesh_match(message, "{~i, _}", &number), MESH_OK);
     disordered += number < *(int *)state;
     *(int *)state = number;
@@ -192,18 +205,35 @@ TEST(packed_messages_are_bounded_by_their_bytes)
     assert_int_equal(heard, sent);
 }
 
-TEST(a_timer_that_meets_a_full_mailbox_is_counted)
+TEST(timers_join_a_full_mailbox_in_their_place)
 {
-    for (int i = 0; i < MAILBOX + 3; i++)
-        assert_int_equal(mesh_send_after(node, 5, &pids[0], numbered(i, 0), NULL), MESH_OK);
+    for (int i = 0; i < MAILBOX; i++)
+        assert_int_equal(mesh_send(node, &pids[0], numbered(i, 0)), MESH_OK);
+    assert_int_equal(mesh_send(node, &pids[0], numbered(MAILBOX, 0)), MESH_EBUSY);
+    assert_int_equal(times_reached(node, "max_mailbox"), 1);
+    for (int i = MAILBOX; i < 3 * MAILBOX; i++)
+        assert_int_equal(mesh_send_after(node, 0, &pids[0], numbered(i, 0), NULL), MESH_OK);
     mesh_test_advance(5);
-    assert_int_equal(heard, MAILBOX);
-    assert_int_equal(stats_of(node).dropped, 3);
-    assert_int_equal(times_reached(node, "max_mailbox"), 3);
-    assert_int_equal(mesh_send_after(node, 5, &pids[0], numbered(MAILBOX + 3, 0), NULL), MESH_OK);
-    mesh_test_advance(5);
-    assert_int_equal(heard, MAILBOX + 1);
+    assert_int_equal(heard, 3 * MAILBOX);
+    assert_int_equal(stats_of(node).dropped, 0);
+    assert_int_equal(mesh_send(node, &pids[0], numbered(3 * MAILBOX, 0)), MESH_OK);
     record_recovery("max_mailbox");
+}
+
+TEST(timers_for_a_stuck_process_leave_half_of_the_limit_to_others)
+{
+    enum { MAX = 1000 };
+    int set = 0;
+    node->runtime.backlog.max_timers = MAX;
+    assert_int_equal(mesh_sendf(node, &pids[0], ":stall"), MESH_OK);
+    for (; set < MAX && mesh_send_after(node, 0, &pids[0], numbered(set, 0), NULL) == MESH_OK; set++)
+        mesh_test_settle();
+    assert_int_equal(set, MAILBOX + MAX / 2);
+    assert_int_equal(times_reached(node, "timers"), 1);
+    assert_int_equal(mesh_send_after(node, 0, &pids[1], numbered(0, 0), NULL), MESH_OK);
+    mesh_test_advance(STALL_MS);
+    assert_int_equal(heard, set + 1);
+    assert_int_equal(backlog_late_timers(&node->runtime), 0);
 }
 
 TEST(timers_are_limited_and_go_with_their_process)

@@ -1,0 +1,46 @@
+/* Overtaking: how the timers that a process has set for itself pass a backlog in its mailbox.
+ *
+ * A fired timer joins the mailbox like any message, so endings, undos and inspections need no second queue. Between two
+ * messages, the owner moves its own timers to the front, as one *batch*:
+ *
+ * - In a *flooded* mailbox, one that is full or has OVERTAKE_FLOOD messages, it does so at once. In a shorter one, a
+ *   timer first waits for a small part of its delay, so that a timeout seldom passes the answer that came in time.
+ * - A timer of 0 ms is meant to yield, and never moves. Timers keep their order, so the later ones wait for it.
+ * - After a batch, the other messages get a quarter of its time, so that slow ticks cannot starve them.
+ *
+ * The functions run on the coroutine that owns the actor, except overtake_push. */
+#ifndef ACTOR_RUNTIME_PROCESS_OVERTAKE_H
+#define ACTOR_RUNTIME_PROCESS_OVERTAKE_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct actor;
+struct message;
+struct worker;
+
+enum { OVERTAKE_FLOOD = 64 };
+
+/* The last batch of a process. It is initially zeroed. */
+struct overtake {
+    uint32_t left;      /* its timers that are still queued, including one of 0 ms that has ended it */
+    uint32_t taken;     /* actor->taken after the last of them that was handled */
+    bool is_handling;   /* one of them is being handled */
+    uint64_t began_ns;  /* when that one began */
+    uint64_t pause_ns;  /* the time that the other messages are owed */
+    uint64_t resume_ns; /* when they have had it */
+};
+
+/* Like actor_push, for the message of a process's own timer. Any thread, under the stripe lock. */
+bool overtake_push(struct actor *a, struct message *m);
+
+/* Forms a batch if it is time for one. Call it before taking a message, if ACTOR_HAS_TIMERS is set. */
+void overtake_arrange(struct worker *w, struct actor *a);
+
+/* Call it before handling the message of any timer. */
+void overtake_before_timer(const struct worker *w, struct actor *a, struct message *m);
+
+/* Call it after each message that has left the fast path. Returns whether o is still needed. */
+bool overtake_after_message(struct worker *w, const struct actor *a, struct overtake *o);
+
+#endif
