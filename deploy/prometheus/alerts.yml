@@ -150,7 +150,7 @@ groups:
       - alert: MeshDataLost
         expr: |
           increase(mesh_discarded_total{
-            cause!~"on_purpose|no_snapshots|last_node|crash|no_process|full_mailbox|overdue|excused_error"
+            cause!~"on_purpose|no_snapshots|last_node|crash|no_process|overdue|excused_error"
           }[15m]) > 0
         labels: {severity: warning}
         annotations:

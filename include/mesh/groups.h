@@ -40,11 +40,11 @@ MESH_API int mesh_subscribe(mesh_process *self, mesh_bytes topic);
 MESH_API int mesh_unsubscribe(mesh_process *self, mesh_bytes topic);
 
 /* Publishes a message to a topic's subscribers, if any, on all nodes. Returns when the message is in the local
- * subscribers' mailboxes and queued for the other nodes. A subscriber with a full mailbox misses it, which counts as a
- * dropped message of its module. In a durable handler the message is sent once the handler's state is saved.
- * Thread-safe.
+ * subscribers' mailboxes, even full ones, and queued for the other nodes. Only when a node's memory for queued messages
+ * runs short does a subscriber that is behind miss it, which is a loss. In a durable handler the message is sent once
+ * the handler's state is saved. Thread-safe.
  * Errors: MESH_EINVAL, MESH_EBADTERM, MESH_ETOOBIG, MESH_ENOMEM, MESH_EBUSY (the node's memory for queued messages is
- * full and most local subscribers are behind, or the queue for another node is full; nothing was sent).
+ * short and most local subscribers are behind, or the queue for another node is full; nothing was sent).
  * In Elixir: Phoenix.PubSub.broadcast/3. */
 MESH_API int mesh_publish(mesh_node *node, mesh_bytes topic, mesh_term message);
 

@@ -312,7 +312,7 @@ int topics_admit(struct topics *t, mesh_bytes topic)
 {
     uint64_t samples[FANOUT_SAMPLES];
     uint32_t copied = 0;
-    if (backlog_is_nearly_full(t->rt, NULL))
+    if (backlog_is_half_full(t->rt, NULL))
         topics_sample(t, topic, samples, FANOUT_SAMPLES, &copied);
     return copied > 0 ? fanout_admit(t->rt, samples, copied) : MESH_OK;
 }

@@ -50,12 +50,22 @@ bool backlog_is_nearly_full(struct runtime *rt, const struct class *class)
     return backlog_exceeds(rt, backlog_bound_of(rt, class) / 8 * 7);
 }
 
-void backlog_charge_payload(struct runtime *rt, struct message *m)
+bool backlog_is_half_full(struct runtime *rt, const struct class *class)
 {
-    if (m->body.block == NULL || m->body.len < BACKLOG_LARGE_BYTES || m->charged_bytes != 0)
+    return backlog_exceeds(rt, backlog_bound_of(rt, class) / 2);
+}
+
+static void backlog_charge_block(struct runtime *rt, struct message *m, size_t min_bytes)
+{
+    if (m->body.block == NULL || m->body.len < min_bytes || m->charged_bytes != 0)
         return;
     m->charged_bytes = (uint32_t)m->body.len;
     backlog_charge(rt, m->charged_bytes);
+}
+
+void backlog_charge_payload(struct runtime *rt, struct message *m)
+{
+    backlog_charge_block(rt, m, BACKLOG_LARGE_BYTES);
 }
 
 /* The message holds the reference in place of a reply, so the code that frees a message need not know about timers. */
@@ -106,15 +116,25 @@ uint32_t backlog_crowded_length(struct runtime *rt, const struct class *class)
     return max > BACKLOG_SHORT && backlog_exceeds(rt, backlog_bound_of(rt, class) / 4 * 3) ? BACKLOG_SHORT : max;
 }
 
+/* Whether an accepted message is lost. Nothing slows down the senders of infos. So a full mailbox takes those only up
+ * to five eighths of the bound, or one subscriber that is stuck would crowd all mailboxes of the node. */
+static bool backlog_must_drop(struct runtime *rt, const struct class *class, const struct message *m, uint32_t queued)
+{
+    if (m->kind != MESSAGE_CAST && queued >= atomic_load_explicit(&class->max_mailbox, memory_order_relaxed))
+        return backlog_exceeds(rt, backlog_bound_of(rt, class) / 8 * 5);
+    return !backlog_may_accept(rt, class);
+}
+
 int backlog_admit_accepted(struct runtime *rt, const struct actor *a, struct message *m, uint32_t queued)
 {
-    if (queued >= backlog_crowded_length(rt, a->class)) {
-        if (queued >= BACKLOG_SHORT && !backlog_may_accept(rt, a->class))
+    const bool is_crowded = queued >= backlog_crowded_length(rt, a->class);
+    if (is_crowded) {
+        if (queued >= BACKLOG_SHORT && backlog_must_drop(rt, a->class, m, queued))
             return limit_refuse(rt->limits, LIMIT_QUEUED_BYTES, MESH_EBUSY);
         atomic_fetch_add_explicit(&rt->backlog.crowdings, 1, memory_order_relaxed);
     }
-    if (m->kind != MESSAGE_SHORT)
-        backlog_charge_payload(rt, m);
+    if (m->kind != MESSAGE_SHORT) /* only the bound limits a crowded mailbox, so its smaller payloads count too */
+        backlog_charge_block(rt, m, is_crowded ? 0 : BACKLOG_LARGE_BYTES);
     return MESH_OK;
 }
 

@@ -49,6 +49,10 @@ bool backlog_is_full(struct runtime *rt);
  * fan-outs are then refused, so that the accepted ones still fit. */
 bool backlog_is_nearly_full(struct runtime *rt, const struct class *class);
 
+/* Likewise for half of the bound. New fan-outs to full mailboxes are then refused, shortly before they would be lost.
+ */
+bool backlog_is_half_full(struct runtime *rt, const struct class *class);
+
 /* Counts a large payload against the bound, until its message is freed. */
 void backlog_charge_payload(struct runtime *rt, struct message *m);
 

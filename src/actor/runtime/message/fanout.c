@@ -99,12 +99,13 @@ struct message *fanout_expand(struct worker *w, struct message *entry)
 
 /* ---- Sending ---- */
 
-/* Pushes m to a process, and counts a drop if its mailbox is full. If this returns false, the caller still owns m. */
+/* Pushes m to a process, and counts a loss if the node has no room. If this returns false, the caller still owns m. */
 static bool fanout_deliver(struct runtime *rt, struct worker *w, uint64_t to, struct message *m)
 {
+    m->is_accepted = true;
     const int rc = route_to_pid(rt, w, to, m);
     if (rc == MESH_EBUSY)
-        discard_message(rt, w, m->class_index, DISCARD_INFO, DISCARD_FULL_MAILBOX);
+        discard_message(rt, w, m->class_index, DISCARD_INFO, DISCARD_LIMIT);
     return rc == MESH_OK;
 }
 
@@ -202,16 +203,23 @@ int fanout_send(struct runtime *rt, const uint64_t *to, uint32_t count, mesh_ter
     return rc;
 }
 
+/* Whether more messages for this process would soon be lost. */
+static bool fanout_is_behind(struct runtime *rt, uint64_t number)
+{
+    struct process_info info;
+    if (!route_inspect(rt, number, &info, NULL) || info.messages < BACKLOG_SHORT)
+        return false;
+    return info.messages >= info.class->max_mailbox ? backlog_is_half_full(rt, info.class)
+                                                    : backlog_is_nearly_full(rt, info.class);
+}
+
 int fanout_admit(struct runtime *rt, const uint64_t *to, uint32_t count)
 {
     const uint32_t samples = count < FANOUT_SAMPLES ? count : FANOUT_SAMPLES;
     uint32_t behind = 0;
-    if (!backlog_is_nearly_full(rt, NULL))
+    if (!backlog_is_half_full(rt, NULL))
         return MESH_OK;
-    for (uint32_t i = 0; i < samples; i++) {
-        struct process_info info;
-        behind += route_inspect(rt, to[(uint64_t)i * count / samples], &info, NULL) && info.messages >= BACKLOG_SHORT &&
-                  backlog_is_nearly_full(rt, info.class);
-    }
+    for (uint32_t i = 0; i < samples; i++)
+        behind += fanout_is_behind(rt, to[(uint64_t)i * count / samples]);
     return behind > samples / 2 ? limit_refuse(rt->limits, LIMIT_QUEUED_BYTES, MESH_EBUSY) : MESH_OK;
 }

@@ -15,11 +15,11 @@ struct worker;
 
 enum { FANOUT_SAMPLES = 16 };
 
-/* Decides whether a fan-out to these processes may start. Returns MESH_EBUSY if the node is nearly full (backlog.h),
- * and most of FANOUT_SAMPLES sampled receivers have long mailboxes. Thread-safe. */
+/* Decides whether a fan-out to these processes may start. Returns MESH_EBUSY if most of FANOUT_SAMPLES sampled
+ * receivers would soon lose messages (backlog.h). A few slow ones thus cannot stop it for the others. Thread-safe. */
 int fanout_admit(struct runtime *rt, const uint64_t *to, uint32_t count);
 
-/* Sends to the processes with these numbers. Skips ended ones, and counts a drop for each full mailbox. w: the running
+/* Sends an accepted message (backlog.h) to the processes with these numbers, and skips ended ones. w: the running
  * worker, after worker_enter, or NULL. After MESH_ENOMEM, some processes may have received the message. */
 int fanout_push(struct runtime *rt, struct worker *w, const uint64_t *to, uint32_t count, mesh_term message);
 

@@ -82,7 +82,6 @@ static void cast_to_many(mesh_node *node)
 
 static void assert_no_cast_is_discarded(mesh_node *node)
 {
-    assert_int_equal(subject_discards(node, "cast", "full_mailbox"), 0);
     assert_int_equal(subject_discards(node, "cast", "limit"), 0);
 }
 

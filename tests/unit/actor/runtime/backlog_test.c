@@ -142,6 +142,66 @@ TEST(a_group_send_is_refused_while_slow_members_fill_the_node)
     fill_node(send_to_group);
 }
 
+/* Sends to the only receiver of "other" until that is refused. */
+static void outrun_receiver(int (*send)(mesh_term message))
+{
+    enum { PADDING = BACKLOG_LARGE_BYTES - 100 };
+    int sent = 0;
+    while (send(numbered(sent, PADDING)) == MESH_OK && sent < 100 * MAILBOX)
+        sent++;
+    assert_in_range(sent, 2 * MAILBOX, MAILBOX + BOUND_BYTES / 2 / (sizeof(struct message) + PADDING));
+    mesh_test_settle();
+    assert_int_equal(heard, sent);
+    assert_int_equal(stats_of(node).dropped, 0);
+    assert_int_equal(send(numbered(sent, 0)), MESH_OK);
+}
+
+static int publish_to_other(mesh_term message)
+{
+    return mesh_publish(node, mesh_str("other"), message);
+}
+
+static int send_to_other_group(mesh_term message)
+{
+    return mesh_group_send(node, NULL, mesh_constant("\"other\""), message);
+}
+
+TEST(publications_exceed_a_full_mailbox_until_the_publisher_is_refused)
+{
+    outrun_receiver(publish_to_other);
+}
+
+TEST(group_messages_exceed_a_full_mailbox_until_the_sender_is_refused)
+{
+    outrun_receiver(send_to_other_group);
+}
+
+static uint64_t count_lost_infos(void)
+{
+    uint64_t count = 0;
+    mesh_discard d;
+    for (size_t i = 0; mesh_discard_read(node, i, &d) == MESH_OK; i++)
+        count += d.is_loss && strcmp(d.kind, "info") == 0 && strcmp(d.cause, "limit") == 0 ? d.count : 0;
+    return count;
+}
+
+TEST(a_stuck_subscriber_stops_no_other_and_leaves_room_on_the_node)
+{
+    enum { SENT = 6 * MAILBOX };
+    assert_int_equal(mesh_sendf(node, &pids[0], ":stall"), MESH_OK);
+    for (int i = 0; i < SENT; i++) {
+        assert_int_equal(publish_to_all(numbered(i, 0)), MESH_OK);
+        mesh_test_settle();
+    }
+    assert_int_equal(heard, SENT * (RECEIVERS - 1));
+    const uint64_t lost = count_lost_infos();
+    assert_in_range(lost, 1, SENT - 2 * MAILBOX);
+    for (int i = 0; i < MAILBOX; i++)
+        assert_int_equal(mesh_send(node, &pids[RECEIVERS], numbered(i, MESSAGE_INLINE)), MESH_OK);
+    mesh_test_advance(STALL_MS);
+    assert_int_equal((uint64_t)heard + lost, SENT * RECEIVERS + MAILBOX);
+}
+
 TEST(fanouts_keep_their_place_among_other_messages)
 {
     mesh_test_message queued[3];

@@ -137,7 +137,6 @@ static void check_counts(const struct node *at, uint64_t lost_casts)
         failed += is_open(c) || c->has_failed || (c->op != NULL && (c->op->failures > 0 || c->op->runs == 0));
     EXPECT(lost_casts <= failed || !plan_is_smooth(), "the nodes count %d lost casts, but only %d have failed",
            (int)lost_casts, (int)failed);
-    EXPECT(discards_of(at).overflown_casts == 0, "a full mailbox of n%d has dropped an accepted cast", at->number);
     EXPECT(discards_of(at).lost_casts >= at->spoiled_casts || at->life == NODE_KILLED,
            "an ending on n%d has spoiled %d queued casts, and counts %d as lost", at->number, (int)at->spoiled_casts,
            (int)discards_of(at).lost_casts);

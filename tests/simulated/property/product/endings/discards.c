@@ -19,8 +19,8 @@ static struct discards_model {
 
 static bool is_loss(const mesh_discard *d)
 {
-    static const char *const wanted[] = {"on_purpose", "no_snapshots", "last_node", "crash",
-                                         "no_process", "full_mailbox", "overdue",   "excused_error"};
+    static const char *const wanted[] = {"on_purpose", "no_snapshots", "last_node",    "crash",
+                                         "no_process", "overdue",      "excused_error"};
     return !bytes_text_is_among(d->cause, wanted, sizeof wanted / sizeof *wanted);
 }
 
@@ -40,7 +40,6 @@ static void add_count(struct discard_counts *c, const mesh_discard *d)
     if (fails_stop(d))
         *(is_cast ? &c->lost_casts : is_state ? &c->lost_states : &c->lost_replies) += d->count;
     c->casts += is_cast ? d->count : 0;
-    c->overflown_casts += is_cast && strcmp(d->cause, "full_mailbox") == 0 ? d->count : 0;
     c->last_states += strcmp(d->cause, "last_node") == 0 ? d->count : 0;
 }
 
@@ -86,7 +85,6 @@ struct discard_counts discards_of_all(void)
         all.lost_replies += c.lost_replies;
         all.last_states += c.last_states;
         all.casts += c.casts;
-        all.overflown_casts += c.overflown_casts;
     }
     if (all.lost_states + all.last_states + discards.unconfirmed > discards.counted) {
         discards.counted = all.lost_states + all.last_states + discards.unconfirmed;

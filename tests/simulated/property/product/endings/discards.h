@@ -13,7 +13,6 @@ struct discard_counts {
     uint64_t lost_states, lost_casts, lost_replies;
     uint64_t last_states; /* which have ended with the last node */
     uint64_t casts;       /* for any cause */
-    uint64_t overflown_casts;
 };
 
 void discards_begin(void);
