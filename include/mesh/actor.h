@@ -511,7 +511,7 @@ MESH_SLOTS_(MESH_EMPTY_SLOT_, ~)
 #define MESH_SETTINGS_(f)                                                                                              \
     f(handle_call) f(handle_cast) f(handle_info) f(terminate) f(conflict) f(idle_timeout_ms) f(max_mailbox) f(durable) \
     f(awake) f(key_ms) f(post_attempts) f(post_retry_ms) f(reminder_attempts) f(reminder_retry_ms) f(short_lived)      \
-    f(presence) f(on_purpose)
+    f(presence) f(on_purpose) f(handle_returned)
 #define MESH_SETTING_(m) __typeof__(MESH_OF_(mesh_module, m)) m;
 #define MESH_COPY_(m) .m = mesh_given_->m,
 

@@ -21,10 +21,10 @@ extern "C" {
  * kills, partitions and outages of any length. Posts to one receiver arrive in order. The receiving handler is saved as
  * a single step even if it makes calls, and its own casts and messages are sent after it returns.
  *
- * An undeliverable post is not handled, and comes back to the sender's handle_info as {:returned, reason, {capability,
- * module, id}, payload}. The reason is :crashed (it has used up the receiver's post_attempts), :not_durable (the
- * receiver is not durable), :too_big (it is too large for a link) or :dropped (by an operator). The node
- * logs the return, and the sender must undo its half of the work.
+ * An undeliverable post is not handled, and comes back to the sender's handle_returned (mesh/module.h). The reason is
+ * :crashed (it has used up the receiver's post_attempts), :not_durable (the receiver is not durable), :too_big (it is
+ * too large for a link) or :dropped (by an operator). The node logs the return, and the sender must undo its half of
+ * the work.
  * request: copied; its timeout_ms is ignored.
  * Errors: MESH_EINVAL (NULL, or self is not durable), MESH_ECONTEXT (called from terminate), MESH_EBADNAME,
  * MESH_EBADID, MESH_EBADTERM, MESH_ETOOBIG, MESH_ENOMEM, MESH_ELIMIT (the process has 100,000 unacknowledged posts, or

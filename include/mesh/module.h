@@ -73,6 +73,10 @@ typedef struct mesh_module {
      * reason} from monitors, and {:EXIT, pid, reason} for trapped exits. */
     int (*handle_info)(mesh_process *self, void *state, mesh_term message);
 
+    /* Handles a post of this process that could not be delivered (mesh_post): {:returned, reason, {capability, module,
+     * id}, payload}. Without it, such a post becomes a dead letter, or goes to the handle_info of a plain module. */
+    int (*handle_returned)(mesh_process *self, void *state, mesh_term message);
+
     /* Runs when the process ends, except after a failed init, and should free the resources in state. reason is
      * :normal, :shutdown, :passivate, :reload (mesh/reload.h), or the reason of a crash or exit signal.
      * docs/reference/callbacks.md lists the functions that it and snapshot may use. */

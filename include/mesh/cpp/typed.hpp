@@ -146,15 +146,14 @@ template <class T> using returned_name = decltype(&T::handle_returned);
     }
 }
 
-// If an info is a reminder, replaces it with the reminder's message. Returns whether it is a returned post.
-[[gnu::noinline]] inline bool open_saved_message(process &self, term &message) noexcept
+// If an info is a reminder, replaces it with the reminder's message.
+[[gnu::noinline]] inline void open_reminder(process &self, term &message) noexcept
 {
     std::uint64_t missed = 0;
     if (self.attempt() == 0)
-        return false;
-    const bool is_reminder = mesh_match(message, "{:reminder, _, _, ~u, ~t}", &missed, &message) == MESH_OK;
+        return;
+    (void)mesh_match(message, "{:reminder, _, _, ~u, ~t}", &missed, &message);
     process_access::set_missed(self, missed);
-    return !is_reminder;
 }
 
 // Whether a message is an atom, or a tuple or list that begins with one.
@@ -225,21 +224,18 @@ template <class T> class host
         from none;
         term message = info;
         fetch_news news;
-        const bool is_news = news.read(info), returned = !is_news && open_saved_message(self, message);
+        const bool is_news = news.read(info);
         if (is_news)
             message = news.message;
+        else
+            open_reminder(self, message);
         // A string in a message for the class's own handler is data, which a user may have written.
-        const bool may_invoke = !returned && (!is_detected<info_of, T> || begins_with_atom(message));
+        const bool may_invoke = !is_detected<info_of, T> || begins_with_atom(message);
         if (may_invoke && methods().dispatch(std::addressof(object_), self, none, message,
                                              is_news && news.first.len > 0 ? &news.first : nullptr))
             return;
-        if constexpr (is_detected<returned_of, T>)
-            if (returned)
-                return static_cast<void>(object_.handle_returned(self, returned_post_of(info)));
         if constexpr (is_detected<info_of, T>)
             object_.handle_info(self, info);
-        else if (returned)
-            throw_error(mesh_cpp_crash(self.get(), nullptr, &info, nullptr), nullptr); // it becomes a dead letter
         else if (is_news && news.first.len > 0) // a stream without its events must not succeed
             throw_error(mesh_cpp_crash(self.get(), "unknown_method", &message, nullptr), nullptr);
         else if (!mesh_cpp_is_left(message) && !(is_news && news.is_unwanted_start()))
@@ -283,6 +279,12 @@ template <class T> class host
                 struct_access::merge(*described<T>::rest_of(own.object_, &own.unknown_), unknown);
             }
         });
+    }
+
+    static int take_back(mesh_process *raw, void *state, mesh_term post) noexcept
+    {
+        T &object = entries<host>::object(state).object_;
+        return guarded(raw, [&](process &self) { object.handle_returned(self, returned_post_of(post)); });
     }
 
     static void end(mesh_process *raw, void *state, mesh_term reason) noexcept
@@ -379,6 +381,8 @@ template <class T, class... Settings> mesh_module typed_module(const char *name,
         made.restore = nullptr;
     if constexpr (detail::is_detected<detail::conflict_of, T> || detail::is_detected<detail::typed_conflict_of, T>)
         made.conflict = &host::merge;
+    if constexpr (detail::is_detected<detail::returned_of, T>)
+        made.handle_returned = &host::take_back;
     if constexpr (detail::is_detected<detail::terminate_of, T>)
         made.terminate = &host::end;
     using state = std::conditional_t<host::saves_fields, detail::state_of<T>, void>;

@@ -37,7 +37,8 @@ struct module {
     mesh_module ops;      /* the callbacks that the runtime calls, including all wrappers; owns its name */
     mesh_module given;    /* `ops` without the wrappers that check guard bytes (guard.h) */
     mesh_module declared; /* the definition as registered, without the wrappers of guard.h and typed_state.h */
-    struct build build;   /* identifies the binary that contains the module's handlers */
+    int (*handle_other_info)(mesh_process *, void *, mesh_term); /* gets the infos that are no returned posts */
+    struct build build; /* identifies the binary that contains the module's handlers */
     uint32_t index;
     uint8_t pointers; /* the kinds of pointers in the state, as flags like FIELDS_COPIED (base/term/fields/fields.h) */
     bool is_plain;    /* a typed method may take the fast path: no state values need copying, and guard_states is off */

@@ -4,8 +4,13 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include <mesh/durable.h>
+#include <mesh/pattern.h>
+
+#include "actor/runtime/actor_module.h"
 #include "actor/runtime/hazards/diagnosis.h"
 #include "actor/runtime/hazards/hazards.h"
+#include "actor/runtime/process/callback.h"
 #include "actor/runtime/process/guard.h"
 #include "actor/runtime/reload/instance.h"
 #include "actor/runtime/reload/reload.h"
@@ -66,12 +71,13 @@ static bool module_equals(const mesh_module *a, const mesh_module *b)
 {
     return a->state_size == b->state_size && a->init == b->init && a->handle_call == b->handle_call &&
            a->handle_cast == b->handle_cast && a->handle_info == b->handle_info && a->terminate == b->terminate &&
-           a->snapshot == b->snapshot && a->restore == b->restore && a->conflict == b->conflict &&
-           a->idle_timeout_ms == b->idle_timeout_ms && a->max_mailbox == b->max_mailbox && a->durable == b->durable &&
-           a->awake == b->awake && a->key_ms == b->key_ms && a->post_attempts == b->post_attempts &&
-           a->post_retry_ms == b->post_retry_ms && a->reminder_attempts == b->reminder_attempts &&
-           a->reminder_retry_ms == b->reminder_retry_ms && a->short_lived == b->short_lived && a->fields == b->fields &&
-           a->methods == b->methods && a->presence == b->presence && a->ignores_init_arg == b->ignores_init_arg &&
+           a->handle_returned == b->handle_returned && a->snapshot == b->snapshot && a->restore == b->restore &&
+           a->conflict == b->conflict && a->idle_timeout_ms == b->idle_timeout_ms && a->max_mailbox == b->max_mailbox &&
+           a->durable == b->durable && a->awake == b->awake && a->key_ms == b->key_ms &&
+           a->post_attempts == b->post_attempts && a->post_retry_ms == b->post_retry_ms &&
+           a->reminder_attempts == b->reminder_attempts && a->reminder_retry_ms == b->reminder_retry_ms &&
+           a->short_lived == b->short_lived && a->fields == b->fields && a->methods == b->methods &&
+           a->presence == b->presence && a->ignores_init_arg == b->ignores_init_arg &&
            bytes_equal(mesh_str(a->on_purpose), mesh_str(b->on_purpose));
 }
 
@@ -97,6 +103,22 @@ static uintptr_t module_code_of(const mesh_module *ops)
     return 0;
 }
 
+/* A returned post arrives as an info. Only a saved message can be one, whatever another info looks like. */
+static int module_handle_info_or_return(mesh_process *self, void *state, mesh_term info)
+{
+    const struct module *m = actor_module(self->actor);
+    if (mesh_attempt(self) == 0 || mesh_match(info, "{:returned, _, _, _}") != MESH_OK)
+        return m->handle_other_info != NULL ? m->handle_other_info(self, state, info)
+                                            : callback_drop_message(self, info);
+    return m->declared.fields != NULL ? typed_state_handle_returned(self, state, info)
+                                      : m->declared.handle_returned(self, state, info);
+}
+
+bool module_takes_returns(const struct module *m)
+{
+    return m->declared.handle_returned != NULL || (!module_has_typed_methods(m) && m->declared.handle_info != NULL);
+}
+
 void module_init(struct module *m, struct runtime *rt, const mesh_module *definition)
 {
     m->ops = *definition;
@@ -110,6 +132,9 @@ void module_init(struct module *m, struct runtime *rt, const mesh_module *defini
     m->watches_pointers = (m->pointers & FIELDS_CACHED) != 0 || rt->options.guard_states;
     m->is_plain = (m->pointers & FIELDS_KEPT) == 0 && !rt->options.guard_states;
     typed_state_wrap(&m->ops);
+    m->handle_other_info = m->ops.handle_info;
+    if (m->ops.handle_returned != NULL)
+        m->ops.handle_info = module_handle_info_or_return;
     if (rt->kinds.wrap != NULL)
         rt->kinds.wrap(rt, m);
     m->given = m->ops;

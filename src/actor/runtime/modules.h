@@ -20,6 +20,10 @@ bool module_defaults_to_durable(const mesh_module *definition);
 /* Whether a valid definition is durable on a node that has a built-in store, or on one that has none. */
 bool module_is_durable(const mesh_module *definition, bool has_store);
 
+/* Whether the module asks for its returned posts. The handle_info of a typed module does not: it serves other ends, and
+ * ignores what it does not know. */
+bool module_takes_returns(const struct module *m);
+
 /* Fills a zeroed module from a definition, and installs the wrappers that the node's options need. */
 void module_init(struct module *m, struct runtime *rt, const mesh_module *definition);
 void module_fini(struct module *m);

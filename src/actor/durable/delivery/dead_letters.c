@@ -104,6 +104,13 @@ uint64_t dead_letters_next_ms(const struct gate *g, uint64_t now_ms, const struc
     return next_ms;
 }
 
+const char *dead_letters_lack_of_handler(const struct actor *a, bool is_return)
+{
+    if (is_return)
+        return module_takes_returns(actor_module(a)) ? NULL : "the sender has no handle_returned";
+    return actor_module(a)->ops.handle_info != NULL ? NULL : "the process has no handle_info";
+}
+
 struct dead_letter {
     mesh_bytes name;
     struct letter_dead dead;
@@ -133,14 +140,15 @@ enum fate dead_letters_retry(struct step *s, struct message *m, const struct sto
         .before = dead_letters_resume, .handled = dead_letters_delete, .given_up = dead_letters_keep};
     struct dead_letter l = {.name = row->name};
     (void)letter_decode_dead(row->value, &l.dead); /* dead_letters_next_ms has checked it */
-    const bool has_handler = actor_module(s->coroutine->self.actor)->ops.handle_info != NULL;
+    const bool is_reminder = dead_letters_is_reminder(row);
     struct delivery_message message = {.kind = LETTER_DEAD,
                                        .name = row->name,
                                        .subject = l.dead.died_ms,
                                        .key = l.dead.key.data,
-                                       .undeliverable = has_handler ? NULL : "the sender has no handle_info",
+                                       .undeliverable =
+                                           dead_letters_lack_of_handler(s->coroutine->self.actor, !is_reminder),
                                        .term = l.dead.info,
-                                       .is_reminder = dead_letters_is_reminder(row)};
+                                       .is_reminder = is_reminder};
     (void)mesh_match(l.dead.info, "{:reminder, _, ~u, _, _}", &message.due_ms);
     return deliver_traced(s, m, &message, &ops, &l);
 }

@@ -1,6 +1,6 @@
 /* Dead letters: reminders and returned posts that were given up, and stay in the store with their reason.
  *
- * A dead letter is a row of its process (letter_rows.h) with the message that handle_info would have received. When an
+ * A dead letter is a row of its process (letter_rows.h) with the message that its handler would have received. When an
  * operator requests a retry, the row becomes due, and is delivered like any saved message, with new attempts and its
  * old key. All functions need ownership of the process, and those that take a coroutine run in a step. */
 #ifndef ACTOR_DURABLE_DELIVERY_DEAD_LETTERS_H
@@ -14,6 +14,7 @@
 
 #include "actor/runtime/process/fate.h"
 
+struct actor;
 struct coroutine;
 struct gate;
 struct message;
@@ -26,6 +27,9 @@ enum { DEAD_LETTERS_MAX = 10000 }; /* per process */
  * repeating: the name of a repeating reminder, whose earlier dead letter is replaced; else empty. stopped: its
  * Every if it is stopped; else empty. Errors: MESH_ELIMIT, MESH_ENOMEM. */
 int dead_letters_add(struct coroutine *c, mesh_term info, mesh_bytes repeating, mesh_term stopped);
+
+/* Returns why the process can take no returned post, or no reminder; or NULL if it can. */
+const char *dead_letters_lack_of_handler(const struct actor *a, bool is_return);
 
 /* A source of the agenda: the dead letters whose retry is requested. */
 uint64_t dead_letters_next_ms(const struct gate *g, uint64_t now_ms, const struct store_row **row);

@@ -470,12 +470,11 @@ static int posts_give_up_return(struct step *s, void *letter)
     return rc == MESH_OK ? posts_end_return(s, letter) : rc;
 }
 
-/* A handler in C that ignores unknown infos would drop the post without a trace. */
+/* A plain handle_info that ignores unknown infos would drop the post without a trace. */
 static void posts_log_return(const struct gate *g, const struct posts_view *v, uint8_t reason)
 {
-    const char *hint = reason == LETTER_NOT_DURABLE
-                           ? "make the receiver's module durable"
-                           : "the sender must undo it, for {:returned, ...} or in handle_returned";
+    const char *hint = reason == LETTER_NOT_DURABLE ? "make the receiver's module durable"
+                                                    : "the sender must undo it in handle_returned";
     log_limited(&g->runtime->log, &g->runtime->durable->log_returns, clock_now_ns(), MESH_LOG_WARN,
                 "post returned to its sender", log_name("module", g->class->module_name),
                 log_bytes("id", gate_id(g).id), log_name("to_module", v->module), log_bytes("to_id", v->id),
@@ -497,9 +496,8 @@ __attribute__((noinline)) static enum fate posts_return(struct coroutine *c, str
         .content = v->tag != 0 ? posts_number_name(v->tag, tag) : (mesh_bytes){0}, /* a reserved number can recur */
         .trace = v->trace,
         .returned = posts_return_reason(c->step->gate->rows, item->number, m->from, v),
-        .undeliverable = durable_is_forgotten(c->self.actor)                    ? "the sender was forgotten"
-                         : actor_module(c->self.actor)->ops.handle_info == NULL ? "the sender has no handle_info"
-                                                                                : NULL};
+        .undeliverable = durable_is_forgotten(c->self.actor) ? "the sender was forgotten"
+                                                             : dead_letters_lack_of_handler(c->self.actor, true)};
     if (posts_saved_return(c->step->gate->rows, item->number) == LETTER_NOT_RETURNED) /* the first attempt */
         posts_log_return(c->step->gate, v, message.returned);
     LOCAL_BUF(info);

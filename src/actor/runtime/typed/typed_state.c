@@ -113,6 +113,11 @@ int typed_state_handle_info(mesh_process *self, void *state, mesh_term message)
     return typed_state_run(self, state, message, typed_state_module(self)->handle_info);
 }
 
+int typed_state_handle_returned(mesh_process *self, void *state, mesh_term message)
+{
+    return typed_state_run(self, state, message, typed_state_module(self)->handle_returned);
+}
+
 static int typed_state_conflict(mesh_process *self, void *state, mesh_term snapshot)
 {
     return typed_state_run(self, state, snapshot, typed_state_module(self)->conflict);

@@ -34,6 +34,7 @@ void typed_state_end_reading(mesh_process *self, void *state);
 int typed_state_handle_call(mesh_process *self, void *state, mesh_from from, mesh_term message);
 int typed_state_handle_cast(mesh_process *self, void *state, mesh_term message);
 int typed_state_handle_info(mesh_process *self, void *state, mesh_term message);
+int typed_state_handle_returned(mesh_process *self, void *state, mesh_term message);
 
 /* Reports a snapshot that has failed with rc because of an invalid field. */
 void typed_state_report_text(mesh_process *self, int rc, const char *problem);

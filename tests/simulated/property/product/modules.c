@@ -624,6 +624,7 @@ static mesh_module define(enum kind kind)
     module.fields = memcpy(tables[settings.builds % 64], journal_fields, sizeof journal_fields);
     module.methods = journal_module.methods;
     module.traits = journal_module.traits;
+    module.handle_returned = on_message;
     module.state_size = 0;
     module.shape = NULL;
     module.snapshot = NULL;

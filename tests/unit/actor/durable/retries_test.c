@@ -768,7 +768,7 @@ TEST_RUNS(a_retry_without_handle_info_keeps_the_dead_letter, BOTH_STORES)
     mesh_test_advance(20000);
     retry_dead_letter("a");
     mesh_test_advance(20000);
-    expect_letters("a", 0, 1, "the sender has no handle_info");
+    expect_letters("a", 0, 1, "the sender has no handle_returned");
     t.module.handle_info = subject_info;
     retry_dead_letter("a");
     mesh_test_advance(20000);
