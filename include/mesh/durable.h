@@ -35,7 +35,8 @@ MESH_API int mesh_post(mesh_process *self, const mesh_request *request);
  * name, at, missed, message}, even if the process was passivated, its node restarted or its shard moved. at is the due
  * time, and missed counts the later repeats that have also passed and are skipped. mesh_forget cancels all reminders.
  * name: 1 to 255 bytes of UTF-8, delivered as a binary. Replaces any reminder of the same name. In init and
- * restore, one that is already due is delivered first, and replaced afterwards.
+ * restore, one that is already due is delivered first, and replaced afterwards; and one that repeats with the same
+ * interval and message keeps its times.
  * at_ms: the due time in milliseconds since 1970 (UTC), by the node's clock. A past time fires immediately, and
  * its repeats count from that time. 0 means at once, and its repeats count from now.
  * every_ms: the repeat interval; 0 for once. A repeat fires only after the handling of the previous one is saved.

@@ -9,7 +9,6 @@
 #include "actor/durable/durable.h"
 #include "actor/durable/rows.h"
 #include "actor/durable/step.h"
-#include "actor/runtime/hazards/hazards.h"
 #include "actor/runtime/process/callback.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
@@ -157,14 +156,13 @@ static int reminders_schedule(struct coroutine *c, mesh_bytes name, uint64_t at_
     const uint64_t now_ms = clock_wall_ms();
     const bool fires_first =
         callback_is_start(&c->self) && pending->due_ms <= now_ms && !rows_is_of_step(rows, pending);
-    const bool has_same_time = pending->due_ms == due_ms || (fires_first && due_ms <= now_ms);
+    const bool renews_series =
+        callback_is_start(&c->self) && mesh_match(every, "0") != MESH_OK && !rows_is_of_step(rows, pending);
+    const bool has_same_time = pending->due_ms == due_ms || (fires_first && due_ms <= now_ms) || renews_series;
     if (has_same_time && reminders_row_has(pending, every, message)) { /* it keeps its attempts and its key */
         rows->ahead_version = 0;
         return delivery_drop_row(rows, LETTER_SUCCESSOR, name);
     }
-    if (callback_is_start(&c->self) && !fires_first && due_ms > pending->due_ms && mesh_match(every, "0") != MESH_OK &&
-        reminders_row_has(pending, every, message) && !rows_is_of_step(rows, pending))
-        hazard_report_in(c, HAZARD_POSTPONED_REMINDER, log_name("method", mesh_str("restore")), NULL);
     return fires_first ? reminders_put_successor(rows, pending, due_ms, every, message)
                        : reminders_replace(c->step, name, due_ms, every, message);
 }

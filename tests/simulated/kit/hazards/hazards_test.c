@@ -224,28 +224,23 @@ TEST(a_link_to_a_passivated_process_loses_no_state)
 
 /* ---- Reminders and posts ---- */
 
-static bool keeps_phase;
-
 static int remind_hourly(mesh_process *self, void *state, mesh_term argument)
 {
     (void)state, (void)argument;
-    return keeps_phase ? mesh_remind_everyf(self, "r", 3600000, "[]")
-                       : mesh_remindf(self, "r", mesh_now_ms() + 3600000, 3600000, "[]");
+    return mesh_remindf(self, "r", mesh_now_ms() + 3600000, 3600000, "{:add, 1}");
 }
 
-TEST(a_reminder_that_each_start_postpones_is_reported)
+TEST(a_repeating_reminder_that_each_start_sets_keeps_its_times)
 {
     mesh_module module = till_module(true);
     module.init = module.restore = remind_hourly;
     till_begin(module);
     for (int i = 0; i < 3; i++) {
-        assert_int_equal(logged_count("* hazard=*"), 0);
-        keeps_phase = i < 2;
-        (void)till_call("{:reply, []}");
-        mesh_test_advance(1000);
+        assert_string_equal(till_call("{:reply, []}"), "0");
         till_passivate();
+        mesh_test_advance(1300000);
     }
-    assert_logged("WARN each start postpones a repeating reminder, * hazard=postponed_reminder *");
+    assert_string_equal(till_call("{:reply, []}"), "1");
     till_end();
 }
 

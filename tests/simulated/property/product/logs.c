@@ -59,7 +59,6 @@ static bool may_have_hazard(mesh_bytes hazard, mesh_bytes module, mesh_bytes pla
         {"committed_refusal", has_steps && (has[USES_PUBLIC] || has[USES_PUBLIC_KEYS] || has[USES_CLIENTS])},
         {"split_step", has_steps && (has[USES_NESTED_CALLS] || has[USES_TASKS] || has[USES_BLOCKING])},
         {"unsaved_cast", has_steps || is_counter},
-        {"postponed_reminder", has_steps && has[USES_REPEATS]},
         {"unsent_fetch", has[USES_FETCHES] && has[USES_FORGETTING]},
         {"work_in_terminate", has[USES_BUSY_ENDS]},
         {"ignored_error", true}, /* a script records the error of a call, and goes on */
