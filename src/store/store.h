@@ -75,6 +75,7 @@ enum store_part {
     STORE_CRON = 15,   /* a reminder that repeats by the calendar */
     STORE_FETCH = 16,  /* an HTTP request of the process, or its outcome: fetch_record.h */
     STORE_CLOCK = 17,  /* a system row: actor/durable/delivery/watermark.h */
+    STORE_TIE = 18,    /* a timer, subscription, group or name of the process: actor/runtime/process/tie_record.h */
     STORE_PART_MAX = 127,
     STORE_MORE_MARKS, /* pseudo-rows from store_load: further marks or keys may exist, which store_find can fetch */
     STORE_MORE_KEYS,
@@ -105,6 +106,10 @@ enum { STORE_DUE_AT_ONCE = 1 }; /* a due_ms that has passed on every clock */
 
 /* The state row of a process that is not durable has this due_ms if its id has made a checkpoint, and otherwise 0. */
 enum { STORE_CHECKPOINT_NOTE = 2 };
+
+/* This is added to the due_ms of a state row that is saved with rows of the part STORE_TIE. Release 0.6 skips those
+ * rows, and saves a state without this note. So they are valid only as long as the state has it. */
+#define STORE_TIES_NOTE (UINT64_C(1) << 52)
 
 enum { STORE_SHARDS = 4096 };
 

@@ -75,6 +75,7 @@ mesh_fuzz(store store_record store_record)
 mesh_fuzz(store store_wal store_wal)
 mesh_fuzz(actor fetch_record fetch_record)
 mesh_fuzz(actor letter_rows letter_rows)
+mesh_fuzz(actor tie_record tie_record)
 
 # libei has no pkg-config file, and its header is in a folder of Erlang's.
 find_path(EI_INCLUDE ei.h PATHS /usr/lib/erlang/usr/include)

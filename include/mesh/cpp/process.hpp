@@ -425,7 +425,7 @@ class process
     {
         return node().send_after(delay, pid(), message);
     }
-    // Invokes a method of this process after a delay. Unlike a reminder, the timer ends with the process.
+    // Invokes a method of this process after a delay. In a typed actor, the timer is saved with the state.
     template <class M, class... Args, class = typename detail::checked_call<detail::owner_of<M>, M, Args...>::is_valid>
     detail::new_timer send_after(detail::saturating_ms delay, M method, Args &&...args)
         MESH_IF_LISTED_(detail::owner_of<M>)

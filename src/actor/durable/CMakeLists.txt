@@ -49,4 +49,5 @@ mesh_sources(
     tables/tables.c
     tables/tables_load.c
     tables/tables_types.c
+    tie_rows.c
     undo.c)

@@ -1,4 +1,4 @@
-/* Restart of the `.awake` processes that have a stored beacon: see awake_restart.h. */
+/* Restart of the awake processes that have a stored beacon: see awake_restart.h. */
 #include "actor/durable/awake_restart.h"
 
 #include "actor/durable/delivery/due.h"
@@ -6,6 +6,7 @@
 #include "actor/durable/gate.h"
 #include "actor/durable/rows.h"
 #include "actor/durable/step.h"
+#include "actor/runtime/actor_module.h"
 #include "actor/runtime/crash/quarantine.h"
 #include "actor/runtime/modules.h"
 #include "actor/runtime/process/process.h"
@@ -34,9 +35,10 @@ struct awake_pass {
     uint64_t delay_ms; /* of the restart that waits the shortest time; UINT64_MAX: none waits */
 };
 
-static bool awake_is_marked_module(const mesh_module *module)
+bool awake_may_have_beacon(const struct module *module)
 {
-    return module->awake && (module->snapshot != NULL || module->restore != NULL);
+    const mesh_module *ops = &module->ops;
+    return (ops->awake || module_has_typed_methods(module)) && (ops->snapshot != NULL || ops->restore != NULL);
 }
 
 static void awake_visit(struct awake_pass *pass, struct capability *cap, const struct store_entry *entry)
@@ -48,9 +50,11 @@ static void awake_visit(struct awake_pass *pass, struct capability *cap, const s
         !shard_is_held(cap, phash2_range(id, cap->shards)))
         return;
     bytes_to_text(module, entry->of.module);
-    if (runtime_class_here(pass->rt, module, cap->name, &class) != MESH_OK ||
-        !awake_is_marked_module(&class->module->ops) || quarantine_look_up(pass->rt, class, id, 0).remaining_ms > 0)
+    if (runtime_class_here(pass->rt, module, cap->name, &class) != MESH_OK || !awake_may_have_beacon(class->module) ||
+        quarantine_look_up(pass->rt, class, id, 0).remaining_ms > 0)
         return;
+    if (snapshots_is_awake(&pass->rt->state->snapshots, &(mesh_store_key){cap->name, module, id}))
+        return; /* awake.c starts it, perhaps only when its timer is due */
     const uint64_t delay_ms = awake_beacon_delay_ms(awake_beacon_read(entry->row.value), clock_wall_ms());
     if (route_number(pass->rt, class, id) != 0) {
         pass->incomplete = pass->incomplete || pass->is_first; /* it may be dormant, or about to end */
@@ -83,7 +87,7 @@ static int awake_scan_capability(struct awake_pass *pass, struct capability *cap
 static bool awake_has_marked_module(struct runtime *rt)
 {
     const struct module *m = modules_newest(rt);
-    while (m != NULL && !awake_is_marked_module(&m->ops))
+    while (m != NULL && !awake_may_have_beacon(m))
         m = m->next;
     return m != NULL;
 }
@@ -135,14 +139,35 @@ static int awake_put_row(struct gate *g, struct awake_beacon beacon)
     return rc ? rc : rows_put(gate_rows(g), &(struct store_row){STORE_AWAKE, mesh_str(""), mesh_buf_bytes(&value), 0});
 }
 
+int awake_drop_rows(struct rows *rows)
+{
+    int rc = rows_drop(rows, STORE_AWAKE, mesh_str(""));
+    for (const struct store_row *row, *next = rows_next(rows, STORE_TIE, NULL);
+         rc == MESH_OK && (row = next) != NULL;) {
+        next = rows_next(rows, STORE_TIE, row);
+        rc = rows_drop(rows, STORE_TIE, row->name);
+    }
+    return rc;
+}
+
+static bool awake_is_wanted(const struct gate *g)
+{
+    return g->class->module->ops.awake || rows_count(g->rows, STORE_TIE) > 0;
+}
+
 int awake_end_step(struct coroutine *c)
 {
-    if (c->ending != NULL && ending_rules[c->ending->cause].restart == RESTART_NEVER)
-        return rows_drop(c->step->gate->rows, STORE_AWAKE, mesh_str(""));
-    const struct store_row *row = awake_find_row(c->step->gate);
-    if (row == NULL || c->step->gate->version.count < AWAKE_FIRST_VERSION ||
-        (c->ending != NULL && awake_beacon_read(row->value).restarts > 0))
-        return awake_put_row(c->step->gate, (struct awake_beacon){0});
+    struct gate *g = c->step->gate;
+    const struct ending_rule *rule = c->ending != NULL ? &ending_rules[c->ending->cause] : NULL;
+    if (rule != NULL && rule->state == ENDING_DROPS)
+        return awake_drop_rows(g->rows);
+    if (rows_count(g->rows, STORE_TIE) == 0 &&
+        (!awake_is_wanted(g) || (rule != NULL && rule->restart == RESTART_NEVER)))
+        return rows_drop(g->rows, STORE_AWAKE, mesh_str(""));
+    const struct store_row *row = awake_find_row(g);
+    if (row == NULL || (g->class->module->ops.awake && g->version.count < AWAKE_FIRST_VERSION) ||
+        (rule != NULL && awake_beacon_read(row->value).restarts > 0))
+        return awake_put_row(g, (struct awake_beacon){0});
     return MESH_OK;
 }
 
@@ -157,15 +182,15 @@ static bool awake_follows_death(struct runtime *rt, struct awake_beacon beacon)
 void awake_drop_stale_beacon(struct step *s)
 {
     const struct actor *a = s->coroutine->self.actor;
-    if (durable_is_forgotten(a) || (actor_is_dormant(a) && !a->class->module->ops.awake))
-        (void)rows_drop(s->gate->rows, STORE_AWAKE, mesh_str("")); /* or else the next scan does */
+    if (durable_is_forgotten(a) || (actor_is_dormant(a) && !awake_is_wanted(s->gate)))
+        (void)awake_drop_rows(s->gate->rows); /* or else the next scan does */
 }
 
 /* No poll finds a beacon, so the time stays within the scheduler's horizon. */
 uint64_t awake_next_ms(const struct gate *g, uint64_t now_ms, const struct store_row **row)
 {
     (void)row;
-    if (!g->class->module->ops.awake || g->dormant_state.data == NULL || awake_find_row(g) == NULL ||
+    if (!awake_is_wanted(g) || g->dormant_state.data == NULL || awake_find_row(g) == NULL ||
         quarantine_look_up(g->runtime, g->class, gate_id(g).id, 0).remaining_ms > 0)
         return UINT64_MAX;
     const struct awake_beacon beacon = awake_beacon_read(awake_find_row(g)->value);

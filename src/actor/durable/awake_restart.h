@@ -1,4 +1,4 @@
-/* Restarts the `.awake` processes that have a stored beacon (awake_beacon.h), as their shards arrive.
+/* Restarts the awake processes that have a stored beacon (awake_beacon.h), as their shards arrive.
  *
  * A background job finds them, and due.h wakes them. The scan is repeated until they all run, since a
  * start can fail. A quarantined process is left out. A durable process changes its beacon in its own steps, so it is
@@ -7,6 +7,7 @@
 #define ACTOR_DURABLE_AWAKE_RESTART_H
 
 #include <stdatomic.h>
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "actor/runtime/process/fate.h"
@@ -15,6 +16,8 @@
 struct coroutine;
 struct gate;
 struct message;
+struct module;
+struct rows;
 struct runtime;
 struct step;
 struct store_row;
@@ -26,15 +29,21 @@ struct awake_scans {
 
 void awake_init_scans(struct awake_scans *scans, struct runtime *rt);
 
+/* Whether a module has snapshots, and is `.awake` or can have ties. */
+bool awake_may_have_beacon(const struct module *module);
+
 /* Requests a scan, because shards have arrived or a process has crashed. Thread-safe. */
 void awake_request_scan(struct runtime *rt, uint32_t delay_ms);
 
 /* ---- In a step of a durable process ---- */
 
-/* Updates the beacon, before the state of an `.awake` process is saved. Errors: MESH_ENOMEM. */
+/* Deletes the beacon and the ties. rows may be NULL, and need not be a step's. Errors: MESH_ENOMEM. */
+int awake_drop_rows(struct rows *rows);
+
+/* Updates the beacon, before the state of a process is saved that is `.awake` or has had ties. Errors: MESH_ENOMEM. */
 int awake_end_step(struct coroutine *c);
 
-/* Deletes the beacon of a dormant process that is forgotten, or whose module is no longer awake. */
+/* Deletes the beacon of a dormant process that is forgotten, or is no longer awake. */
 void awake_drop_stale_beacon(struct step *s);
 
 /* A source of the agenda: starts the module of a marked, dormant process. */

@@ -67,6 +67,7 @@ void durable_inherit(struct actor *a, struct gate *old, uint64_t generation)
         rows_count(old->rows, STORE_FETCH) > 0)
         return;
     gate_set_loaded(g, old->stored, old->state_copy);
+    g->has_ties_note = old->has_ties_note;
     if (generation != 0)
         (void)gate_overlay(g, generation);
     g->rows = old->rows;
@@ -192,7 +193,7 @@ static enum fate durable_handle(struct coroutine *c, struct actor *a, struct mes
 int durable_forget_rows(struct rows *rows)
 {
     const int rc = reminders_forget(rows);
-    return rc == MESH_OK ? rows_drop(rows, STORE_AWAKE, mesh_str("")) : rc;
+    return rc == MESH_OK ? awake_drop_rows(rows) : rc;
 }
 
 /* mesh_stop deletes nothing. The reply to a request is sent when the deletion is saved. */
@@ -226,7 +227,7 @@ static bool durable_flush(struct coroutine *c, struct actor *a)
     if (a->relations == NULL || a->relations->gate == NULL)
         return false;
     gate_wait(a->relations->gate, c->worker, c);
-    agenda_on_exit(a, a->relations->gate);
+    agenda_on_exit(a, a->relations->gate, c->ending->cause == ENDING_PASSIVATION);
     return !has_failed && rc == MESH_OK && !gate_is_stale(a->relations->gate);
 }
 

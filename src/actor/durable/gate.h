@@ -104,6 +104,7 @@ struct gate {
     bool has_snapshot;                  /* the newest state is a snapshot of this activation. Owner only */
     bool shares_state;                  /* a task may have written to the state since its last save. Owner only */
     bool saves_alone;                   /* it has begun soon after a permanent error. Owner only */
+    bool has_ties_note;                 /* the newest state has STORE_TIES_NOTE. Owner only */
     bool may_be_stray;                  /* of the loaded state: actor/state/stored/awake_beacon.h. Owner only */
     bool has_effect;                    /* it has sent, called or scheduled something: serve.c. Owner only */
     _Atomic bool has_replied;           /* `current` has a reply. Relaxed: it orders no other data */

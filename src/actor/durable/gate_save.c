@@ -101,7 +101,7 @@ static void gate_start_save(struct gate *g)
     s->has_tables = g->overlay != NULL && overlay_begin_save(g->overlay);
     /* A save without rows is a version check or a deletion. */
     s->save.row_count = g->changes && !g->deletes && (s->row.value.data != NULL || g->deletes_state);
-    s->row.due_ms = clock_wall_ms(); /* for a state row, the time of the save */
+    s->row.due_ms |= clock_wall_ms(); /* for a state row, the time of the save */
     s->steps = g->queued_steps;
     g->queued_steps = (struct gate_steps){0};
     g->changes = false;
@@ -279,13 +279,15 @@ int gate_save(struct gate *g, struct worker *w, const struct gate_step *step)
     const bool owes_state = changes_rows && g->defaults.len > 0; /* a process without a state counts as forgotten */
     const mesh_bytes state = owes_state && step->state.data == NULL ? g->defaults : step->state;
     const uint64_t hash = state.data != NULL && !step->deletes ? gate_hash(g, state) : 0;
-    const bool differs = hash != 0 && (hash != g->hash || owes_state);
+    const bool has_ties = rows_count(g->rows, STORE_TIE) > 0;
+    const bool differs = hash != 0 && (hash != g->hash || owes_state || (has_ties && !g->has_ties_note));
     const bool changes = differs || step->deletes || changes_rows;
     struct gate_save_request *s = NULL; /* allocated before locking, although it may be unused */
     if (changes || store_is_shared(g->runtime->durable->store)) {
         s = gate_create_save(g, differs ? state : (mesh_bytes){0});
         if (s == NULL)
             return MESH_ENOMEM;
+        s->row.due_ms = has_ties ? STORE_TIES_NOTE : 0;
     }
     spin_lock(&g->lock);
     const int refused = g->refused;
@@ -315,6 +317,7 @@ int gate_save(struct gate *g, struct worker *w, const struct gate_step *step)
         gate_submit(g, w);
     if (differs || step->deletes) {
         g->defaults = (mesh_bytes){0};
+        g->has_ties_note = differs && has_ties;
         gate_copy_state(g, differs ? state : (mesh_bytes){0});
     }
     if (refused != MESH_OK && changes && g->permanent_error != NULL)

@@ -9,11 +9,13 @@
 #include "actor/durable/posts/posts.h"
 #include "actor/durable/rows.h"
 #include "actor/durable/step.h"
+#include "actor/durable/tie_rows.h"
 #include "actor/runtime/actor.h"
 #include "actor/runtime/crash/quarantine.h"
 #include "actor/runtime/modules.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/relations.h"
+#include "actor/runtime/process/ties.h"
 #include "actor/runtime/routing/shard.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
@@ -163,6 +165,7 @@ static int durable_load_stored(struct coroutine *c, mesh_buf *state)
     if (rc != MESH_OK)
         return rc;
     (void)delivery_drop_stale_rows(g->rows); /* without memory: at the next load */
+    g->has_ties_note = (q.saved_ms & STORE_TIES_NOTE) != 0;
     g->may_be_stray = q.saved_ms == 0 && stray_beacon_is_possible(mesh_buf_term(state), version.count);
     gate_set_loaded(g, version, version.count > 0 && state->len > 0 ? mesh_buf_bytes(state) : (mesh_bytes){0});
     return MESH_OK;
@@ -179,6 +182,7 @@ static int durable_load(struct coroutine *c, mesh_buf *state)
     if (rc != MESH_OK)
         return rc;
     posts_resume(c);
+    tie_rows_load(c->self.actor, g);
     const struct fetch_hooks *fetches = &g->runtime->fetches;
     /* No poll prompts it to mark its waiting rows, and one may be too late for a key that an earlier sweep lacked. */
     const bool has_waiting = fetch_hooks_have_waiters(fetches) && fetches->resume(c);
@@ -246,6 +250,8 @@ int durable_start(struct coroutine *c, struct message *m)
     const mesh_bytes state = c->step->gate->dormant_state;
     actor_set_phase(a, PHASE_RUNNING);
     c->load_failed = false;
+    if (ties_if_any(a) != NULL)
+        awake_clear(c->self.runtime, a);
     c->current = m;
     c->deadline_ns = message_inherited_deadline_ns(m);
     const mesh_term snapshot = {.data = state.data, .len = state.len};

@@ -53,6 +53,8 @@ static unsigned rows_table_of_part(unsigned part)
 {
     if (part <= STORE_AWAKE)
         return part;
+    if (part == STORE_TIE)
+        return ROWS_TIES;
     return part == STORE_CRON ? STORE_REMINDER : part == STORE_FETCH ? ROWS_FETCHES : ROWS_PARTS;
 }
 

@@ -1,5 +1,5 @@
-/* The rows that a durable process stores beside its state: posts, marks, reminders, fetches, idempotency keys, attempts
- * and dead letters.
+/* The rows that a durable process stores beside its state: posts, marks, reminders, fetches, idempotency keys,
+ * attempts, dead letters and ties.
  *
  * They are loaded with the process and stay in memory, except marks and keys if there are many. A step's
  * changes are saved atomically with its state, even if that is unchanged, or discarded if the step fails. The gate owns
@@ -48,7 +48,7 @@ void reminders_order_fini(struct reminders_order *order);
 /* ---- Rows ---- */
 
 /* The tables in memory. Up to STORE_AWAKE, a part is its own index. */
-enum { ROWS_FETCHES = STORE_AWAKE + 1, ROWS_ANCHOR, ROWS_PARTS };
+enum { ROWS_FETCHES = STORE_AWAKE + 1, ROWS_TIES, ROWS_ANCHOR, ROWS_PARTS };
 
 /* The anchor, as it is stored. */
 extern const struct store_row rows_anchor;

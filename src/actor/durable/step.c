@@ -12,6 +12,7 @@
 #include "actor/durable/schemas/schemas.h"
 #include "actor/durable/tables/overlay.h"
 #include "actor/durable/tables/tables.h"
+#include "actor/durable/tie_rows.h"
 #include "actor/durable/undo.h"
 #include "actor/runtime/actor_module.h"
 #include "actor/runtime/hazards/diagnosis.h"
@@ -19,6 +20,7 @@
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/relations.h"
 #include "actor/runtime/process/state_pins.h"
+#include "actor/runtime/process/ties.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/typed/defaults.h"
 #include "actor/runtime/typed/scratch.h"
@@ -129,7 +131,7 @@ static int step_submit(struct step *s, struct gate_step result)
     const int rc = gate_save(s->gate, s->coroutine->worker, &result);
     if (rc != MESH_OK)
         return rc;
-    s->has_sent = s->has_refused = s->has_unsubscribed = false;
+    s->has_sent = s->has_refused = false;
     output_clear(s);
     step_end_watch(s, MESH_OK);
     if (result.partial)
@@ -208,6 +210,14 @@ static void step_skip_defaults(struct step *s, mesh_bytes state)
         gate_set_defaults(s->gate, defaults);
 }
 
+/* Adds the ties and the beacon to the step. Only a lack of memory fails it afterwards, which ends the activation. */
+static int step_save_ties(struct step *s, mesh_bytes state)
+{
+    int rc = s->checks != NULL ? schemas_run_checks(s->coroutine) : MESH_OK;
+    rc = rc ? rc : tie_rows_end_step(s, state);
+    return rc ? rc : awake_end_step(s->coroutine);
+}
+
 /* partial: the handler continues after this save. */
 static int step_save_state(struct step *s, bool partial)
 {
@@ -218,15 +228,16 @@ static int step_save_state(struct step *s, bool partial)
     LOCAL_BUF(state);
     if (!partial && actor_is_typed(a) && state_pins_has(c->self.runtime, actor_module_state(a)))
         s->gate->shares_state = true;
-    if (!step_is_read_only(s) || c->self.runtime->options.check_read_only) {
+    const bool lacks_note = !s->gate->has_ties_note && ties_exist(a);
+    if (!step_is_read_only(s) || c->self.runtime->options.check_read_only || lacks_note) {
         rc = callback_snapshot(c, &state);
         result.state = mesh_buf_bytes(&state);
         rc = rc == MESH_OK ? step_check_snapshot(s, &state) : rc;
     }
     if (rc == MESH_OK && s->gate->hash == 0)
         step_skip_defaults(s, result.state);
-    if (rc == MESH_OK && a->class->module->ops.awake)
-        rc = awake_end_step(c);
+    if (rc == MESH_OK && (a->class->module->ops.awake || ties_if_any(a) != NULL))
+        rc = step_save_ties(s, result.state);
     if (rc == MESH_OK)
         rc = step_save(s, result);
     s->gate->has_snapshot = s->gate->has_snapshot || rc == MESH_OK;

@@ -25,6 +25,7 @@
 #include "actor/durable/gate_output.h"
 #include "actor/durable/schemas/schemas.h"
 #include "actor/durable/step.h"
+#include "actor/durable/tie_rows.h"
 #include "actor/durable/undo.h"
 #include "actor/runtime/hazards/hazards.h"
 #include "actor/runtime/metrics/stats.h"
@@ -33,6 +34,7 @@
 #include "actor/runtime/process/process.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/state_pins.h"
+#include "actor/runtime/process/ties.h"
 #include "actor/runtime/runtime.h"
 #include "actor/state/state.h"
 #include "base/term/local_buf.h"
@@ -231,13 +233,16 @@ static void step_roll_back(struct step *s, struct step_failure *f, struct rows_p
 }
 
 /* Without memory nothing survives: an attempt is not counted, and the claims stay. */
-static void step_save_remains(struct step *s, struct step_failure *f)
+static void step_save_remains(struct step *s, enum step_cause cause, struct step_failure *f)
 {
     struct coroutine *c = s->coroutine;
     if (actor_has_transfers(c->self.actor) && !gate_is_stale(s->gate))
         c->self.runtime->fetches.withdraw(c);
     if (ending_rules[f->ending.cause].restart == RESTART_NEVER) /* or else its beacon causes one more restart */
-        (void)rows_drop(s->gate->rows, STORE_AWAKE, mesh_str(""));
+        (void)awake_drop_rows(s->gate->rows);
+    else if (cause == STEP_BAD_VALUE || cause == STEP_REFUSED_SNAPSHOT ||
+             (cause == STEP_CRASH && ending_rules[f->ending.cause].restart == RESTART_AFTER_CRASH))
+        tie_rows_end_failed_step(s);
     if ((rows_are_changed(s->gate->rows) || gate_has_output(s->gate)) &&
         gate_save(s->gate, c->worker, &(struct gate_step){0}) != MESH_OK)
         step_roll_back(s, f, (struct rows_position){0});
@@ -275,7 +280,8 @@ static bool step_plan_restart(struct step *s, enum step_cause cause, struct step
     if (!f->rolls_back && state_pins_has(g->runtime, actor_state(c->self.actor)))
         return false;
     /* If a refusal ends a process that was running, or should be, restore sets the timers and subscriptions again. */
-    if (cause == STEP_BAD_VALUE && g->hash != 0 && (g->has_snapshot || g->class->module->ops.awake)) {
+    if (cause == STEP_BAD_VALUE && g->hash != 0 &&
+        (g->has_snapshot || g->class->module->ops.awake || ties_are_inherited(c->self.actor))) {
         f->ending.cause = ENDING_ROLL_BACK;
         (void)process_wake_next(c, MESSAGE_WAKE, (mesh_term){0});
     }
@@ -316,7 +322,7 @@ __attribute__((noinline, cold)) enum fate step_fail(struct step *s, enum step_ca
         step_continue(s, cause, f.message);
         return ACTOR_KEPT;
     }
-    step_save_remains(s, &f);
+    step_save_remains(s, cause, &f);
     if (cause != STEP_FATAL_SIGNAL) {
         marker_end(c);
         step_end_watch(s, MESH_OK); /* of a restore that has failed */

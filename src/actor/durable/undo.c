@@ -18,6 +18,7 @@
 #include "actor/runtime/process/failure.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/state_pins.h"
+#include "actor/runtime/process/ties.h"
 #include "actor/runtime/runtime.h"
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"
@@ -179,7 +180,7 @@ static bool undo_finds_change(struct step *s)
         return false;
     const bool is_stored = s->gate->hash != 0 && s->gate->defaults.len == 0 && !actor_is_tentative(c->self.actor);
     const bool deletes = c->self.requests.forget && !s->undo->forgets && is_stored;
-    const bool has_changed = s->has_sent || deletes || undo_changes_data(s);
+    const bool has_changed = s->has_sent || deletes || ties_have_changed(c->self.actor) || undo_changes_data(s);
     if (has_changed)
         step_warn_of_refusal(s);
     return has_changed;
@@ -215,12 +216,10 @@ void undo_on_refusal(struct step *s)
 /* Whether the state must be replaced. A step that has changed rows, tables or timers may have noted that behind a
  * pointer, where no comparison sees it. A method that only fails leaves its unsaved members as they are, as in a
  * process that is not durable, unless they may record a message that is now withdrawn, or the failure may have dropped
- * the request on which a tentative process depends (serve.c). Only restore can renew a subscription. */
+ * the request on which a tentative process depends (serve.c). */
 static bool undo_must_restore(struct step *s)
 {
     const struct coroutine *c = s->coroutine;
-    if (s->has_unsubscribed)
-        return true;
     if (c->self.requests.access == ACCESS_READS)
         return false;
     const uint64_t before = s->undo->object_hash, now = undo_hash_object(s);
@@ -283,6 +282,7 @@ bool undo_in_place(struct step *s, const struct undo_refusal *refusal)
     if (!has_cancelled || (restores && !durable_read_state(c, &saved)) || !undo_take_back(s, restores))
         return false;
     undo_end(s);
+    ties_undo(c);
     s->ran_user_code = s->ran_user_code && s->gate->hash != 0; /* a new process is saved by its next step */
     if (restores && (process_replace_state(c, mesh_buf_term(&saved), REPLACE_UNDO, NULL) != MESH_OK ||
                      s->void_error != MESH_OK || c->self.requests.stop))

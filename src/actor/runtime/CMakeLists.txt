@@ -69,6 +69,9 @@ mesh_sources(
     scheduler/task.c
     scheduler/thread_slot.c
     call/ticket.c
+    process/tie_record.c
+    process/ties.c
+    process/ties_saved.c
     message/timers.c
     metrics/tracing.c
     scheduler/trim.c

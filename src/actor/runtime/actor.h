@@ -148,7 +148,7 @@ enum actor_flags {
     ACTOR_SAVED = 128, /* this activation has saved a snapshot */
     ACTOR_EVICTING = 256,     /* the process is being evicted, and no longer counts against max_processes (lru.h) */
     ACTOR_COMPARES = 512,     /* before its next message, the process must check the store for a later state */
-    ACTOR_MEMBER = 1024,      /* the process is in a group or a topic (registered.h), so it stays in memory */
+    ACTOR_MEMBER = 1024,      /* it stays in memory for a group or a topic (registered.h), or a tie (ties.h) */
     ACTOR_CLOSED = 2048,      /* the process is about to move, so the mailbox refuses new requests (route_admit) */
     ACTOR_AWAITED = 4096,     /* the closed mailbox has refused a request; call routing.reopened when it reopens */
     ACTOR_STALLED = 8192,     /* the process is in no run queue until the node's lease is renewed (lease.h) */

@@ -68,7 +68,6 @@ struct step {
     bool has_committed;     /* the handler has called mesh_commit or mesh_cast_wait */
     bool has_sent;          /* since the last save, the handler has sent a message, even one without a receiver */
     bool has_refused;       /* the unsaved reply to its call is a refusal that must undo it: undo_note_refusal */
-    bool has_unsubscribed;  /* since the last save, the handler has left a topic */
     bool casts_at_once;     /* mesh_cast_wait is running, so its cast bypasses the gate */
     bool is_undone;      /* the step was undone, and the activation kept. If this save fails too, the activation ends */
     int void_error;      /* the error that makes the step fail whatever its handler returns, or MESH_OK */

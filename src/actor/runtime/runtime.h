@@ -26,6 +26,7 @@
 #include "actor/runtime/process/discard.h"
 #include "actor/runtime/process/lru.h"
 #include "actor/runtime/process/registered.h"
+#include "actor/runtime/process/tie_record.h"
 #include "actor/runtime/routing/lease.h"
 #include "actor/runtime/routing/shard_table.h"
 #include "actor/runtime/scheduler/background.h"
@@ -145,6 +146,8 @@ struct runtime {
     struct worker *workers;
     uint32_t worker_count;
     struct state_kinds kinds;
+    /* Makes or ends a tie other than a timer (ties.h) through the public functions, as user code of its process. */
+    int (*apply_tie)(mesh_process *self, enum tie_type type, mesh_term subject, bool is_made);
     struct state *state; /* the data of the snapshot layer, which the runtime does not access (actor/state/state.h) */
     struct durable *durable; /* the data of the durable layer, likewise opaque (actor/durable/durable.h) */
     uint64_t started_ns;

@@ -138,8 +138,8 @@ struct state_ops {
 
     /* ---- Snapshots, for src/actor/state. All but `prepare_merge` run as user code, since a store may suspend ---- */
 
-    /* Reads the snapshot and the time of its last change, and sets ACTOR_HAS_CHECKPOINT. MESH_ENOPROCESS: there is
-     * none. */
+    /* Reads the snapshot and the time of its last change, sets ACTOR_HAS_CHECKPOINT, and loads the ties (ties.h).
+     * MESH_ENOPROCESS: there is none. */
     int (*load)(struct runtime *rt, struct actor *a, mesh_buf *out, uint32_t *changed);
     /* Called when the process has started from the loaded snapshot. */
     void (*on_restored)(struct runtime *rt, struct actor *a);
@@ -166,8 +166,8 @@ struct state_kinds {
     bool may_be_durable; /* the node has a built-in store */
     /* Whether a stopping node must keep waiting for its store, which has a deadline of its own. */
     bool (*delays_stop)(struct runtime *rt);
-    /* Record in the store that an `.awake` process is starting for m, or ending (stored/awake_beacon.h). begin_awake
-     * returns false if m is an outdated MESSAGE_WAKE, which must not start the process. */
+    /* Record in the store that a process which may be awake is starting for m, or ending (stored/awake_beacon.h).
+     * begin_awake returns false if m is an outdated MESSAGE_WAKE, which must not start the process. */
     bool (*begin_awake)(struct coroutine *c, const struct message *m);
     void (*end_awake)(struct coroutine *c);
     /* Restarts the `.awake` processes that are recorded as running but are not (durable/awake_restart.h). */

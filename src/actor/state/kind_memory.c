@@ -23,7 +23,7 @@ static int memory_load(struct runtime *rt, struct actor *a, mesh_buf *out, uint3
     const mesh_store_key key = state_key_of(a);
     const int rc = snapshots_load(&rt->state->snapshots, &key, out, changed);
     actor_set_fact(a, ACTOR_HAS_CHECKPOINT, rc == MESH_OK && snapshots_has_checkpoint(&rt->state->snapshots, &key));
-    return rc;
+    return rc == MESH_OK ? awake_load_ties(rt, a) : rc;
 }
 
 /* Saves a process's snapshot. If that replaces an unmerged snapshot from a peer, the latter is queued for a merge. */

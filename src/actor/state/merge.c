@@ -13,6 +13,7 @@
 #include "actor/runtime/process/process.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/relations.h"
+#include "actor/runtime/process/ties.h"
 #include "actor/runtime/routing/shard.h"
 #include "actor/runtime/routing/shard_table.h"
 #include "actor/runtime/runtime.h"
@@ -98,7 +99,7 @@ void merge_outdate(struct runtime *rt, struct capability *cap, uint32_t shard)
     snapshots_set_changed(&rt->state->snapshots, cap->name, shard, cap->shards, STATE_LONG_AGO);
 }
 
-/* ---- Conflict messages: casts with the payload {Peer, Epoch, Changed, Exact, HasCheckpoint, Snapshot} ---- */
+/* ---- Conflict messages: casts with the payload {Peer, Epoch, Changed, Exact, HasCheckpoint, Snapshot, Ties} ---- */
 
 bool merge_needs_process(struct runtime *rt, const struct class *class, const mesh_store_key *key,
                          const struct saved_state *state)
@@ -146,8 +147,8 @@ int merge_send(struct runtime *rt, const mesh_store_key *key, const struct saved
     if (rc != MESH_OK)
         return rc;
     LOCAL_BUF(payload);
-    rc = mesh_build(&payload, "{~b, ~u, ~u, ~o, ~o, ~t}", peer, v->epoch, (uint64_t)v->changed, v->exact,
-                    state->has_checkpoint, state->snapshot);
+    rc = mesh_build(&payload, "{~b, ~u, ~u, ~o, ~o, ~t, ~b}", peer, v->epoch, (uint64_t)v->changed, v->exact,
+                    state->has_checkpoint, state->snapshot, state->ties);
     if (rc == MESH_OK) {
         s.payload = mesh_buf_term(&payload);
         s.permit = merge_permit(s.class, key->id);
@@ -161,8 +162,9 @@ static int merge_decode(const struct message *m, struct merge *merge)
     struct state_version *v = &merge->incoming.version;
     uint64_t changed = 0;
     *merge = (struct merge){0};
-    const int rc = mesh_match(payload_term(&m->body), "{~b, ~u, ~u, ~o, ~o, ~t}", &merge->peer, &v->epoch, &changed,
-                              &v->exact, &merge->incoming.has_checkpoint, &merge->incoming.snapshot);
+    const int rc =
+        mesh_match(payload_term(&m->body), "{~b, ~u, ~u, ~o, ~o, ~t, ~b}", &merge->peer, &v->epoch, &changed, &v->exact,
+                   &merge->incoming.has_checkpoint, &merge->incoming.snapshot, &merge->incoming.ties);
     v->changed = (uint32_t)changed;
     return rc;
 }
@@ -201,10 +203,15 @@ void merge_log(struct runtime *rt, const mesh_store_key *key, mesh_bytes peer, b
 
 int merge_take_own(struct coroutine *c, struct actor *a, mesh_buf *out, struct saved_state *own)
 {
-    const int rc = a->class->module->ops.snapshot != NULL ? callback_snapshot(c, out) : MESH_OK;
-    if (rc != MESH_OK)
+    int rc = a->class->module->ops.snapshot != NULL ? callback_snapshot(c, out) : MESH_OK;
+    if (rc == MESH_OK)
+        *own = merge_describe(c->self.runtime, a, mesh_buf_term(out));
+    if (rc == MESH_OK && out->len > 0)
+        rc = state_add_ties(a, out, own);
+    if (rc != MESH_OK) {
         state_report_failure(c, a, "cannot save snapshot", rc);
-    *own = rc == MESH_OK ? merge_describe(c->self.runtime, a, mesh_buf_term(out)) : (struct saved_state){0};
+        *own = (struct saved_state){0};
+    }
     return rc;
 }
 
@@ -228,6 +235,7 @@ static void merge_postpone(struct coroutine *c, struct actor *a, const struct me
 static int merge_replace_state(struct coroutine *c, struct actor *a, const struct merge *merge)
 {
     const uint32_t own = merge->own.version.changed, incoming = merge->incoming.version.changed;
+    ties_load(c->self.runtime, a, merge->incoming.ties, false);
     const int rc = process_replace_state(c, merge->incoming.snapshot, REPLACE_MERGE, NULL);
     shard_note_start(a);
     /* A store without epoch_of gives no time for its state. That state has won, so use the loser's time for it. */

@@ -7,9 +7,10 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#include "actor/runtime/actor_module.h"
+#include "actor/runtime/actor.h"
 #include "actor/runtime/process/process.h"
 #include "actor/runtime/process/process_activation.h"
+#include "actor/runtime/process/ties.h"
 #include "actor/runtime/routing/route_pid.h"
 #include "actor/runtime/routing/shard.h"
 #include "actor/runtime/runtime.h"
@@ -50,7 +51,7 @@ struct spare {
     struct spare *next;
     mesh_store_key key;
     struct saved_state state;
-    uint8_t bytes[]; /* the id and the snapshot */
+    uint8_t bytes[]; /* the id, the snapshot and the ties */
 };
 
 /* Removes and returns the next copy. If there is none, returns NULL and counts the calling task as ended. */
@@ -97,7 +98,7 @@ static void release_keep_spare(struct runtime *rt, const struct class *class, me
 {
     if (!crash_has_happened(rt) || class->state_ops->in_memory || state->snapshot.data == NULL)
         return;
-    struct spare *s = malloc(sizeof *s + id.len + state->snapshot.len);
+    struct spare *s = malloc(sizeof *s + id.len + state->snapshot.len + state->ties.len);
     if (s == NULL) /* no copy is kept; the handover may still succeed */
         return;
     uint8_t *to = s->bytes;
@@ -106,6 +107,7 @@ static void release_keep_spare(struct runtime *rt, const struct class *class, me
     const mesh_bytes snapshot = bytes_pack(&to, (mesh_bytes){state->snapshot.data, state->snapshot.len});
     s->state = (struct saved_state){.version = state->version,
                                     .snapshot = {.data = snapshot.data, .len = snapshot.len},
+                                    .ties = bytes_pack(&to, state->ties),
                                     .has_checkpoint = state->has_checkpoint};
     struct spares *all = &rt->state->spares;
     spin_lock(&all->lock);
@@ -150,6 +152,8 @@ static void release_emit(const struct release *r, const struct class *class, mes
         saved.snapshot.data != NULL && (!has_own || (two && state_version_wins(&saved.version, &own.version)));
     struct saved_state winner = saved_wins ? saved : own, loser = saved_wins ? own : saved;
     winner.awake = own.awake || saved.awake;
+    if (winner.snapshot.data == NULL && winner.ties.len == 0)
+        winner.ties = saved.ties;
     loser.awake = false;
     r->ops->snapshot(r->context, &key, &winner);
     if (two)
@@ -224,8 +228,10 @@ enum fate release_process(struct coroutine *c, struct actor *a, struct message *
     if (rival.len > 0)
         end.rival = merge_loser_of(mesh_buf_term(&rival));
     /* A process whose snapshot has failed is not restarted: it would begin with an empty state. */
-    const bool is_awake = module->awake || (actor_is_typed(a) && actor_is_member(a));
-    end.state.awake = is_awake && !actor_is_dormant(a) && (taken || module->restore == NULL || kind->load == NULL);
+    end.state.awake = (module->awake || ties_exist(a)) && !actor_is_dormant(a) &&
+                      (taken || module->restore == NULL || kind->load == NULL);
+    if (end.state.awake && kind->load == NULL && state_add_ties(a, &snapshot, &end.state) != MESH_OK)
+        ending_discard_state(c, DISCARD_NOT_HANDED_OVER);
     return process_end(c, &end.ending);
 }
 

@@ -20,12 +20,47 @@ struct snapshot_entry {
     uint16_t id_len;
     uint8_t capability_len, module_len;                         /* the lengths of the names, without their NULs */
     bool awake : 1, exact : 1, adopted : 1, has_checkpoint : 1; /* the flags of struct saved_state and its version */
-    char bytes[]; /* the capability and the module, each with a NUL, the id and the term */
+    bool has_tail : 1;
+    char bytes[]; /* the capability and the module, each with a NUL, the id, the term, and the tail with the ties */
+};
+
+/* The further fields of an entry that was made with ties or with the `awake` flag. It is not aligned. */
+struct snapshot_tail {
+    uint64_t wake_ns, ties_len;
 };
 
 static size_t snapshots_key_bytes(const struct snapshot_entry *k)
 {
     return (size_t)k->capability_len + 1 + k->module_len + 1 + k->id_len;
+}
+
+static struct snapshot_tail snapshots_tail_of(const struct snapshot_entry *k)
+{
+    struct snapshot_tail tail = {0};
+    if (k->has_tail)
+        memcpy(&tail, k->bytes + snapshots_key_bytes(k) + k->len, sizeof tail);
+    return tail;
+}
+
+/* Does nothing to an entry without a tail. */
+static void snapshots_set_wake(struct snapshot_entry *k, uint64_t wake_ns)
+{
+    if (k->has_tail)
+        memcpy(k->bytes + snapshots_key_bytes(k) + k->len + offsetof(struct snapshot_tail, wake_ns), &wake_ns,
+               sizeof wake_ns);
+}
+
+static mesh_bytes snapshots_ties_of(const struct snapshot_entry *k)
+{
+    const char *tail = k->bytes + snapshots_key_bytes(k) + k->len;
+    return k->has_tail ? (mesh_bytes){tail + sizeof(struct snapshot_tail), snapshots_tail_of(k).ties_len}
+                       : (mesh_bytes){0};
+}
+
+/* The size of all that follows the key. */
+static size_t snapshots_value_bytes(const struct snapshot_entry *k)
+{
+    return k->len + (k->has_tail ? sizeof(struct snapshot_tail) + snapshots_tail_of(k).ties_len : 0);
 }
 
 static mesh_store_key snapshots_key_of(const struct snapshot_entry *head, const char *bytes)
@@ -52,7 +87,7 @@ static size_t snapshots_bytes(size_t key_len, size_t len)
 
 static size_t snapshots_cost(const struct snapshot_entry *k)
 {
-    return snapshots_bytes(snapshots_key_bytes(k), k->len) + 2 * sizeof(uint64_t);
+    return snapshots_bytes(snapshots_key_bytes(k), snapshots_value_bytes(k)) + 2 * sizeof(uint64_t);
 }
 
 /* Hashes a key. The upper bits select the shard's stripe, and the rest is a keyed hash. */
@@ -80,7 +115,9 @@ static void snapshots_flatten(const struct snapshots *s, const mesh_store_key *k
 static struct snapshot_entry *snapshots_copy_in(struct snapshots *s, const struct flat_key *flat,
                                                 const struct saved_state *state)
 {
-    size_t bytes = snapshots_bytes(flat->len, state->snapshot.len);
+    const struct snapshot_tail tail = {state->wake_ns, state->ties.len};
+    const size_t tail_bytes = state->awake || tail.ties_len > 0 ? sizeof tail + tail.ties_len : 0;
+    size_t bytes = snapshots_bytes(flat->len, state->snapshot.len + tail_bytes);
     struct snapshot_entry *fresh = bytes <= SLAB_MAX_BYTES ? slab_get(&s->cells, NULL, bytes) : malloc(bytes);
     if (fresh == NULL)
         return NULL;
@@ -96,6 +133,12 @@ static struct snapshot_entry *snapshots_copy_in(struct snapshots *s, const struc
     fresh->exact = state->version.exact;
     memcpy(fresh->bytes, flat->bytes, flat->len);
     bytes_put((uint8_t *)fresh->bytes + flat->len, state->snapshot.data, state->snapshot.len);
+    fresh->has_tail = tail_bytes > 0;
+    if (fresh->has_tail) {
+        uint8_t *at = (uint8_t *)fresh->bytes + flat->len + fresh->len;
+        memcpy(at, &tail, sizeof tail);
+        bytes_put(at + sizeof tail, state->ties.data, state->ties.len);
+    }
     return fresh;
 }
 
@@ -103,7 +146,7 @@ void snapshots_free(struct snapshots *s, struct snapshot_entry *taken)
 {
     if (taken == NULL)
         return;
-    size_t bytes = snapshots_bytes(snapshots_key_bytes(taken), taken->len);
+    size_t bytes = snapshots_bytes(snapshots_key_bytes(taken), snapshots_value_bytes(taken));
     if (bytes <= SLAB_MAX_BYTES)
         slab_put(&s->cells, NULL, taken, bytes);
     else
@@ -113,9 +156,10 @@ void snapshots_free(struct snapshots *s, struct snapshot_entry *taken)
 struct saved_state snapshots_view(const struct snapshot_entry *k)
 {
     if (k->len == 0)
-        return saved_beacon(k->epoch);
+        return (struct saved_state){.version.epoch = k->epoch, .ties = snapshots_ties_of(k), .awake = true};
     return (struct saved_state){.version = {.epoch = k->epoch, .changed = k->changed, .exact = k->exact},
                                 .snapshot = {.data = (const uint8_t *)k->bytes + snapshots_key_bytes(k), .len = k->len},
+                                .ties = snapshots_ties_of(k),
                                 .awake = k->awake,
                                 .has_checkpoint = k->has_checkpoint,
                                 .adopted = k->adopted};
@@ -181,6 +225,7 @@ static int snapshots_add(struct snapshots *s, struct id_table_stripe *stripe, ui
         return rc;
     atomic_fetch_add_explicit(&s->bytes, snapshots_cost(k), memory_order_relaxed);
     atomic_fetch_add_explicit(&s->awake, k->awake, memory_order_relaxed);
+    atomic_fetch_add_explicit(&s->tails, k->has_tail, memory_order_relaxed);
     atomic_fetch_add_explicit(&s->count, 1, memory_order_release);
     return MESH_OK;
 }
@@ -200,6 +245,7 @@ static void snapshots_remove(struct snapshots *s, struct id_table_stripe *stripe
     assert(atomic_load_explicit(&s->bytes, memory_order_relaxed) >= snapshots_cost(k));
     atomic_fetch_sub_explicit(&s->bytes, snapshots_cost(k), memory_order_relaxed);
     atomic_fetch_sub_explicit(&s->awake, k->awake, memory_order_relaxed);
+    atomic_fetch_sub_explicit(&s->tails, k->has_tail, memory_order_relaxed);
     atomic_fetch_sub_explicit(&s->count, 1, memory_order_release);
 }
 
@@ -237,8 +283,10 @@ static int snapshots_put(struct snapshots *s, const mesh_store_key *key, const s
     struct id_table_stripe *stripe = id_table_stripe_of(&s->table, flat.hash);
     id_table_lock(stripe);
     struct snapshot_entry *old = snapshots_find(stripe, &flat);
-    if (old != NULL && old->awake && fresh->adopted)
+    if (old != NULL && old->awake && fresh->adopted && !fresh->awake) {
         fresh->awake = true;
+        snapshots_set_wake(fresh, snapshots_tail_of(old).wake_ns);
+    }
     rc = old == NULL || snapshots_is_replaced(old, state, conflict) ? snapshots_add(s, stripe, flat.hash, fresh)
                                                                     : MESH_EMOVED;
     if (rc == MESH_OK) {
@@ -247,6 +295,7 @@ static int snapshots_put(struct snapshots *s, const mesh_store_key *key, const s
             snapshots_remove(s, stripe, old);
     } else if (old != NULL && rc == MESH_EMOVED && state->awake) {
         snapshots_set_awake(s, old, true);
+        snapshots_set_wake(old, state->wake_ns);
     }
     id_table_unlock(stripe);
     if (rc == MESH_OK && replaced != NULL)
@@ -331,6 +380,50 @@ bool snapshots_has(struct snapshots *s, const mesh_store_key *key)
         return false;
     id_table_unlock(stripe);
     return true;
+}
+
+int snapshots_load_ties(struct snapshots *s, const mesh_store_key *key, mesh_buf *out)
+{
+    struct id_table_stripe *stripe;
+    int rc = MESH_OK;
+    /* Relaxed: the caller has seen the entry, or has got the message that it has caused. */
+    while (rc == MESH_OK && atomic_load_explicit(&s->tails, memory_order_relaxed) > 0) {
+        const struct snapshot_entry *k = snapshots_lock(s, key, &stripe);
+        if (k == NULL)
+            break;
+        const mesh_bytes ties = snapshots_ties_of(k);
+        const bool fits = ties.len <= out->cap - out->len; /* if not, grow `out` without the lock, and retry */
+        if (fits)
+            rc = mesh_buf_append(out, ties.data, ties.len);
+        id_table_unlock(stripe);
+        if (fits)
+            break;
+        rc = mesh_buf_reserve(out, ties.len);
+    }
+    return rc;
+}
+
+bool snapshots_is_awake(struct snapshots *s, const mesh_store_key *key)
+{
+    struct id_table_stripe *stripe;
+    const struct snapshot_entry *k = snapshots_lock(s, key, &stripe);
+    if (k == NULL)
+        return false;
+    const bool is_awake = k->awake;
+    id_table_unlock(stripe);
+    return is_awake;
+}
+
+bool snapshots_delay_awake(struct snapshots *s, const mesh_store_key *key, uint64_t wake_ns)
+{
+    struct id_table_stripe *stripe;
+    struct snapshot_entry *k = snapshots_lock(s, key, &stripe);
+    if (k == NULL)
+        return false;
+    const bool is_delayed = k->awake && k->has_tail;
+    snapshots_set_wake(k, wake_ns);
+    id_table_unlock(stripe);
+    return is_delayed;
 }
 
 bool snapshots_has_other(struct snapshots *s, const mesh_store_key *key, const struct saved_state *state)
@@ -451,10 +544,28 @@ void snapshots_list_prefix(struct snapshots *s, mesh_bytes prefix, size_t max, m
 
 /* ---- The snapshots of one shard ---- */
 
-/* Appends the keys of a shard's entries in one stripe, each as the entry's header and key. The stripe is locked only
+/* Selects the entries of a shard, or else the beacons of all shards whose time has come. */
+struct snapshots_query {
+    const char *capability; /* NULL for those beacons */
+    uint32_t shard, shards;
+    bool awake;               /* in a shard: only the beacons without a time */
+    uint64_t now_ns, next_ns; /* next_ns is lowered to the time of any later beacon */
+};
+
+static bool snapshots_is_selected(const struct snapshot_entry *k, struct snapshots_query *q)
+{
+    const uint64_t wake_ns = k->awake ? snapshots_tail_of(k).wake_ns : 0;
+    if (q->capability != NULL)
+        return k->phash2 % q->shards == q->shard && (!q->awake || (k->awake && wake_ns == 0)) &&
+               strcmp(k->bytes, q->capability) == 0;
+    if (wake_ns > q->now_ns && wake_ns < q->next_ns)
+        q->next_ns = wake_ns;
+    return wake_ns != 0 && wake_ns <= q->now_ns;
+}
+
+/* Appends the keys of the selected entries in one stripe, each as the entry's header and key. The stripe is locked only
  * while they are copied. */
-static void snapshots_list(struct id_table_stripe *stripe, const char *capability, uint32_t shard, uint32_t shards,
-                           bool awake, mesh_buf *keys)
+static void snapshots_list(struct id_table_stripe *stripe, struct snapshots_query *query, mesh_buf *keys)
 {
     const size_t before = keys->len;
     size_t need = 0, capacity;
@@ -468,7 +579,7 @@ static void snapshots_list(struct id_table_stripe *stripe, const char *capabilit
         id_table_lock(stripe);
         for (struct id_table_entry *e; (e = id_table_next(stripe, &cursor)) != NULL;) {
             const struct snapshot_entry *k = (const struct snapshot_entry *)e;
-            if (k->phash2 % shards != shard || (awake && !k->awake) || strcmp(k->bytes, capability) != 0)
+            if (!snapshots_is_selected(k, query))
                 continue;
             size_t bytes = offsetof(struct snapshot_entry, bytes) + snapshots_key_bytes(k);
             need += bytes;
@@ -519,7 +630,8 @@ void snapshots_take_shard(struct snapshots *s, const char *capability, uint32_t 
     uint32_t step = snapshots_stripe_step(shards);
     for (uint32_t stripe = shard % step; stripe < SNAPSHOT_STRIPES; stripe += step) {
         mesh_buf_clear(&keys);
-        snapshots_list(&s->table.stripes[stripe], capability, shard, shards, false, &keys);
+        snapshots_list(&s->table.stripes[stripe], &(struct snapshots_query){capability, shard, shards, .awake = false},
+                       &keys);
         snapshots_take_listed(s, &keys, taker);
     }
 }
@@ -544,5 +656,15 @@ void snapshots_list_awake(struct snapshots *s, const char *capability, uint32_t 
 {
     uint32_t step = snapshots_stripe_step(shards);
     for (uint32_t stripe = shard % step; !snapshots_empty(s) && stripe < SNAPSHOT_STRIPES; stripe += step)
-        snapshots_list(&s->table.stripes[stripe], capability, shard, shards, true, keys);
+        snapshots_list(&s->table.stripes[stripe], &(struct snapshots_query){capability, shard, shards, .awake = true},
+                       keys);
+}
+
+uint64_t snapshots_list_due(struct snapshots *s, uint64_t now_ns, mesh_buf *keys)
+{
+    struct snapshots_query query = {.now_ns = now_ns, .next_ns = UINT64_MAX};
+    const bool has_beacons = !snapshots_empty(s) && atomic_load_explicit(&s->awake, memory_order_relaxed) > 0;
+    for (uint32_t stripe = 0; has_beacons && stripe < SNAPSHOT_STRIPES; stripe++)
+        snapshots_list(&s->table.stripes[stripe], &query, keys);
+    return query.next_ns;
 }

@@ -29,6 +29,7 @@ struct snapshots {
     struct siphash_key key; /* the hash key; constant */
     _Atomic uint64_t count, bytes;
     _Atomic uint64_t awake; /* the number of entries with the `awake` flag */
+    _Atomic uint64_t tails; /* the number of entries that may have ties */
 
     struct slab_pool cells, arrays; /* memory for the entries and for the table */
     struct id_table table;          /* created by the first save */
@@ -59,6 +60,14 @@ int snapshots_load(struct snapshots *s, const mesh_store_key *key, mesh_buf *out
 
 /* Whether the key has an entry. */
 bool snapshots_has(struct snapshots *s, const mesh_store_key *key);
+
+/* Appends the ties of the key's entry to `out`, if there are any. Errors: MESH_ENOMEM. */
+int snapshots_load_ties(struct snapshots *s, const mesh_store_key *key, mesh_buf *out);
+
+/* Test the entry's `awake` flag, and set its time. The second returns false if the flag is not set, or was added to an
+ * entry without ties, which has no room for a time. */
+bool snapshots_is_awake(struct snapshots *s, const mesh_store_key *key);
+bool snapshots_delay_awake(struct snapshots *s, const mesh_store_key *key, uint64_t wake_ns);
 
 /* Whether the key has a snapshot that differs from `state`. A peer may resend the same one after a broken link. */
 bool snapshots_has_other(struct snapshots *s, const mesh_store_key *key, const struct saved_state *state);
@@ -109,9 +118,12 @@ void snapshots_take_shard(struct snapshots *s, const char *capability, uint32_t 
 /* Sets the time of the last change to `tick` in all of a shard's snapshots that have changed since `init`. */
 void snapshots_set_changed(struct snapshots *s, const char *capability, uint32_t shard, uint32_t shards, uint32_t tick);
 
-/* Appends the keys of a shard's entries that have the `awake` flag. snapshots_next_key iterates over them: *at starts
- * at 0, each key points into `keys`, and false marks the end. */
+/* Appends the keys of a shard's entries that have the `awake` flag without a time. snapshots_next_key iterates over
+ * them: *at starts at 0, each key points into `keys`, and false marks the end. */
 void snapshots_list_awake(struct snapshots *s, const char *capability, uint32_t shard, uint32_t shards, mesh_buf *keys);
 bool snapshots_next_key(const mesh_buf *keys, size_t *at, mesh_store_key *key);
+
+/* Likewise appends the keys of all entries whose flag has a time up to now_ns. Returns the next time, or UINT64_MAX. */
+uint64_t snapshots_list_due(struct snapshots *s, uint64_t now_ns, mesh_buf *keys);
 
 #endif

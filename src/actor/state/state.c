@@ -12,6 +12,7 @@
 #include "actor/runtime/process/process.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/relations.h"
+#include "actor/runtime/process/ties.h"
 #include "actor/runtime/routing/shard_table.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/typed/salvage.h"
@@ -58,6 +59,7 @@ void state_init(struct state *state, struct runtime *rt, const mesh_store *store
                             .log_failures = LOG_LIMIT(10),
                             .log_large = LOG_LIMIT(10),
                             .log_awake = LOG_LIMIT(10)};
+    background_init(&state->alarms, rt, &awake_alarms);
     background_init(&state->stop_probe, rt, &state_stop_probe);
     unsaved_init(&state->unsaved);
     arrivals_init(&state->arrivals);
@@ -122,7 +124,7 @@ int state_read(struct runtime *rt, const mesh_store_key *key, mesh_buf *out)
     int rc;
     if (rt->kinds.snapshots->in_memory)
         return snapshots_load(&rt->state->snapshots, key, out, NULL);
-    return unsaved_read(rt, key, out, &(struct unsaved_write){0}, &rc) ? rc : state_store_read(rt, key, out);
+    return unsaved_read(rt, key, out, NULL, &(struct unsaved_write){0}, &rc) ? rc : state_store_read(rt, key, out);
 }
 
 int state_adopt(struct runtime *rt, const mesh_store_key *key, const struct saved_state *state, bool *conflict)
@@ -278,13 +280,27 @@ mesh_term state_size_reason(size_t bytes, uint32_t limit, uint8_t space[MESSAGE_
     return (mesh_term){.data = space, .len = len};
 }
 
+int state_add_ties(struct actor *a, mesh_buf *out, struct saved_state *state)
+{
+    if (!ties_exist(a) || a->class->durable)
+        return MESH_OK;
+    LOCAL_BUF(series);
+    const size_t len = out->len;
+    int rc = ties_encode(a, &series);
+    rc = rc ? rc : mesh_buf_append(out, series.data, series.len);
+    if (state->snapshot.data != NULL)
+        state->snapshot.data = out->data;
+    state->ties = (mesh_bytes){out->data + len, out->len - len};
+    return rc;
+}
+
 static bool state_has_snapshots(const struct actor *a)
 {
     return a->class->state_ops->put != NULL && a->class->module->ops.snapshot != NULL;
 }
 
 /* Takes a valid snapshot, or logs why it cannot. An activation's last snapshot may exceed max_state, or lose its
- * invalid fields, since the state is in memory already and has no other copy. */
+ * invalid fields, since the state is in memory already and has no other copy. A stop ends the ties. */
 static bool state_take(struct coroutine *c, struct actor *a, bool is_last, mesh_buf *out, struct saved_state *state)
 {
     struct runtime *rt = c->self.runtime;
@@ -299,12 +315,15 @@ static bool state_take(struct coroutine *c, struct actor *a, bool is_last, mesh_
         state_report_reason(c, a, "cannot save snapshot", state_size_reason(out->len, limit, space));
         return false;
     }
-    if (rc != MESH_OK) {
-        state_report_failure(c, a, "cannot save snapshot", rc);
-        return false;
+    if (rc == MESH_OK) {
+        *state = merge_describe(rt, a, mesh_buf_term(out));
+        rc = c->self.requests.stop && c->ending == NULL ? MESH_OK : state_add_ties(a, out, state);
     }
-    *state = merge_describe(rt, a, mesh_buf_term(out));
-    return true;
+    if (rc != MESH_OK) {
+        *state = (struct saved_state){0};
+        state_report_failure(c, a, "cannot save snapshot", rc);
+    }
+    return rc == MESH_OK;
 }
 
 bool state_take_for_move(struct coroutine *c, struct actor *a, mesh_buf *out, struct saved_state *state)
@@ -348,6 +367,30 @@ bool state_save(struct coroutine *c, struct actor *a, bool is_last)
     if (!saved && is_last)
         ending_discard_state(c, DISCARD_NOT_SAVED);
     return saved;
+}
+
+void state_drop_saved_ties(struct coroutine *c, struct actor *a, bool drops_all)
+{
+    const bool is_settled = c->self.is_settled;
+    struct saved_state state = {0};
+    LOCAL_BUF(out);
+    ties_stop(c, false);
+    user_begin(c->worker);
+    int rc = a->class->state_ops->load(c->self.runtime, a, &out, &state.version.changed);
+    (void)process_after_user(c);
+    if (rc == MESH_OK && ties_exist(a)) {
+        state.snapshot = mesh_buf_term(&out);
+        state.has_checkpoint = actor_has_fact(a, ACTOR_HAS_CHECKPOINT);
+        if (drops_all)
+            ties_stop(c, false);
+        else
+            ties_drop_crashed(a);
+        if ((rc = state_add_ties(a, &out, &state)) == MESH_OK)
+            (void)state_put(c, a, &state);
+    }
+    if (rc != MESH_OK && rc != MESH_ENOPROCESS)
+        state_report_failure(c, a, "cannot save snapshot", rc);
+    c->self.is_settled = is_settled;
 }
 
 /* For strict tests: passivates and restores a process before it handles m. The snapshot is not saved. */

@@ -31,14 +31,16 @@ struct store_health;
 /* The state layer of one node. */
 struct state {
     mesh_store store;           /* the program's store; all zero if it has none */
-    struct snapshots snapshots; /* the snapshots in memory; with a store, only which processes to restart (`awake`) */
+    struct snapshots snapshots; /* the snapshots in memory; with a store, only which processes to restart (awake.c) */
     struct spares spares;
     struct unsaved unsaved;
     struct arrivals arrivals;
     struct load_slots loads;
     uint16_t retry_group; /* the built-in store's group in which `unsaved` retries its saves; constant */
     struct background stop_probe;
-    _Atomic uint64_t stop_ns; /* the beginning of the node's stop, or 0. Relaxed: it orders nothing */
+    struct background alarms;        /* starts the processes whose beacons have a time: awake.c */
+    _Atomic uint64_t alarms_rest_ns; /* its next run begins no earlier. Relaxed: it orders nothing */
+    _Atomic uint64_t stop_ns;        /* the beginning of the node's stop, or 0. Relaxed: it orders nothing */
     struct log_limit log_conflicts, log_failures, log_large, log_awake;
     /* Returns a conflicting state to the cluster, because its process cannot merge it now. The context is
      * runtime->routing.context. NULL: the node is in no cluster. */
@@ -81,9 +83,20 @@ int state_read(struct runtime *rt, const mesh_store_key *key, mesh_buf *out);
  * lost. Other errors are the store's. Sets *conflict if the node's memory had a different changed state. May block. */
 int state_adopt(struct runtime *rt, const mesh_store_key *key, const struct saved_state *state, bool *conflict);
 
-/* Starts, in small batches, the `.awake` processes that were running when their shard moved here. Does nothing if the
+/* Starts, in small batches, the awake processes that were running when their shard moved here. Does nothing if the
  * shard is not held, or starts still need the cluster's permit; call it again later. Call without a lock. */
 void awake_start(struct runtime *rt, struct capability *cap, uint32_t shard);
+
+/* Leaves a beacon for the ending process, which starts it again at wake_ns. With 0, the caller sees to that start. */
+void awake_set(struct coroutine *c, uint64_t wake_ns);
+
+/* Clears the beacon of a process, and returns whether it had one. */
+bool awake_clear(struct runtime *rt, struct actor *a);
+
+/* Gives a starting process the ties of its snapshot or its beacon in memory. */
+int awake_load_ties(struct runtime *rt, struct actor *a);
+
+extern const struct background_type awake_alarms;
 
 /* ---- For the kinds of state ---- */
 
@@ -106,6 +119,14 @@ mesh_term state_size_reason(size_t bytes, uint32_t limit, uint8_t space[MESSAGE_
 /* Takes a valid snapshot of a process that moves, with the time of its last change. *state points into `out`. False:
  * the process saves no snapshots, or `snapshot` has failed, which is logged and counted. */
 bool state_take_for_move(struct coroutine *c, struct actor *a, mesh_buf *out, struct saved_state *state);
+
+/* Appends the ties of a process that is not durable to `out`, which is empty or has state->snapshot, and makes *state
+ * point to both. Errors: those of ties_encode. */
+int state_add_ties(struct actor *a, mesh_buf *out, struct saved_state *state);
+
+/* Deletes ties from the last snapshot of an ending process, which saves no other: all, or as ties_drop_crashed does.
+ * The process then has those that remain, without their timers. */
+void state_drop_saved_ties(struct coroutine *c, struct actor *a, bool drops_all);
 
 /* Returns the epoch under which this node holds the process's shard. */
 uint64_t state_hold_epoch(const struct actor *a);

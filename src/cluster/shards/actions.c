@@ -46,12 +46,14 @@ static void action_append(struct cluster *c, const struct cluster_action *is)
 
 void action_add(struct cluster *c, struct cluster_action a)
 {
-    a.block = action_block_of(a.capability.len + a.key.module.len + a.key.id.len + a.state.snapshot.len + a.text.len);
+    a.block = action_block_of(a.capability.len + a.key.module.len + a.key.id.len + a.state.snapshot.len +
+                              a.state.ties.len + a.text.len);
     uint8_t *at = a.block->bytes;
     a.capability = a.key.capability = bytes_pack(&at, a.capability);
     a.key.module = bytes_pack(&at, a.key.module);
     a.key.id = bytes_pack(&at, a.key.id);
     a.state.snapshot = bytes_pack(&at, a.state.snapshot);
+    a.state.ties = bytes_pack(&at, a.state.ties);
     a.text = bytes_pack(&at, a.text);
     action_append(c, &a);
 }

@@ -252,6 +252,7 @@ struct cluster_state {
     uint64_t epoch;      /* the epoch (the timestamp of the shard's hold) under which the process last ran */
     uint64_t age_ms;     /* the time since the last change, or CLUSTER_UNCHANGED if there was none since `init` */
     mesh_bytes snapshot; /* a validated term; empty if there is no state */
+    mesh_bytes ties;     /* the process's timers and subscriptions, which are opaque here; may be empty */
     bool awake;          /* the shard's next holder must start the process at once; `snapshot` is not empty */
     bool stateless;      /* the entry only carries `awake`; `snapshot` is a placeholder, not a state */
     bool exact;          /* a store must save the state under exactly this epoch */

@@ -117,35 +117,48 @@ static void handoff_remove(struct handoff *out, struct migration *before)
 
 /* ---- sending ---- */
 
-/* Sends the start of a snapshot in `piece` messages until the rest fits into a `parcel`. Returns the bytes sent. */
+static void handoff_send_piece(struct cluster *c, uint16_t to, const struct migration *p, mesh_bytes data,
+                               mesh_bytes ties)
+{
+    struct writer w;
+    assert(data.len + ties.len > 0);
+    writer_begin(&w, MESSAGE_VERSION, OP_PIECE);
+    writer_bytes(&w, F_CAP, capability_name(p->cap));
+    writer_bytes(&w, F_DATA, data);
+    if (ties.len > 0)
+        writer_bytes(&w, F_TIES, ties);
+    action_send(c, to, &w);
+}
+
+/* Sends the ties and the start of a snapshot in `piece` messages until the rest fits into a `parcel`. Returns the bytes
+ * sent, of which those of the ties come first. */
 static size_t handoff_send_pieces(struct cluster *c, uint16_t to, const struct migration *p)
 {
-    const uint8_t *snapshot = migration_state(c, p).snapshot.data;
+    const struct cluster_state state = migration_state(c, p);
     const size_t room = handoff_room(c, to);
     size_t sent = 0;
     while (migration_cost(p) - sent > room) {
-        const size_t len = min_u64(room, p->snapshot_len - sent - 1);
-        struct writer w;
-        assert(len > 0);
-        writer_begin(&w, MESSAGE_VERSION, OP_PIECE);
-        writer_bytes(&w, F_CAP, capability_name(p->cap));
-        writer_bytes(&w, F_DATA, (mesh_bytes){snapshot + sent, len});
-        action_send(c, to, &w);
-        sent += len;
+        const bool is_of_ties = sent < p->ties_len;
+        const size_t at = is_of_ties ? sent : sent - p->ties_len;
+        const mesh_bytes piece = {(const uint8_t *)(is_of_ties ? state.ties : state.snapshot).data + at,
+                                  min_u64(room, is_of_ties ? p->ties_len - at : p->snapshot_len - at - 1)};
+        handoff_send_piece(c, to, p, is_of_ties ? mesh_str("") : piece, is_of_ties ? piece : mesh_str(""));
+        sent += piece.len;
     }
     return sent;
 }
 
-/* Encodes one item of a `parcel`. `sent` is the number of its snapshot's bytes that were already sent in pieces. */
+/* Encodes one item of a `parcel`. `sent` is the result of handoff_send_pieces. */
 static void handoff_put_item(const struct cluster *c, struct writer *w, const struct migration *p, size_t sent)
 {
     const struct cluster_state state = migration_state(c, p);
-    const mesh_bytes rest = {(const uint8_t *)state.snapshot.data + sent, state.snapshot.len - sent};
+    const size_t of_ties = min_u64(sent, p->ties_len), of_snapshot = sent - of_ties;
+    const mesh_bytes rest = {(const uint8_t *)state.snapshot.data + of_snapshot, state.snapshot.len - of_snapshot};
     const bool flags[] = {p->awake, p->exact, p->deleted, p->has_checkpoint};
     uint32_t flag_count = sizeof flags / sizeof *flags;
-    while (flag_count > 0 && !flags[flag_count - 1])
+    while (p->ties_len == 0 && flag_count > 0 && !flags[flag_count - 1])
         flag_count--;
-    writer_item(w, F_ITEMS, p->snapshot_len == 0 ? 4 : 6 + flag_count);
+    writer_item(w, F_ITEMS, p->snapshot_len == 0 ? 4 : 6 + flag_count + (p->ties_len > 0));
     writer_must(mesh_put_uint(&w->buf, p->shard));
     writer_must(mesh_put_binary(&w->buf, (mesh_bytes){p->bytes, p->module_len}));
     writer_must(mesh_put_binary(&w->buf, (mesh_bytes){p->bytes + p->module_len, p->id_len}));
@@ -156,6 +169,9 @@ static void handoff_put_item(const struct cluster *c, struct writer *w, const st
     writer_must(mesh_put_uint(&w->buf, state.age_ms));
     for (uint32_t i = 0; i < flag_count; i++)
         writer_must(mesh_put_uint(&w->buf, flags[i]));
+    if (p->ties_len > 0)
+        writer_must(
+            mesh_put_binary(&w->buf, (mesh_bytes){(const uint8_t *)state.ties.data + of_ties, p->ties_len - of_ties}));
 }
 
 /* Sends one `parcel` message, starting at out->unsent. */
@@ -534,6 +550,10 @@ static void handoff_receive_item(struct cluster *c, struct cluster_cap *cap, uin
         action_shard(c, CLUSTER_WAKE, cap, key->shard, 0);
 }
 
+struct handoff_pieces {
+    mesh_buf snapshot, ties;
+};
+
 static int handoff_append_piece(mesh_buf *pieces, mesh_bytes piece)
 {
     return piece.len > MESH_SNAPSHOT_MAX_BYTES - pieces->len ? MESH_ETOOBIG
@@ -542,8 +562,10 @@ static int handoff_append_piece(mesh_buf *pieces, mesh_bytes piece)
 
 static void handoff_drop_pieces(struct member *from)
 {
-    if (from->pieces != NULL)
-        mesh_buf_fini(from->pieces);
+    if (from->pieces != NULL) {
+        mesh_buf_fini(&from->pieces->snapshot);
+        mesh_buf_fini(&from->pieces->ties);
+    }
     free(from->pieces);
     from->pieces = NULL;
 }
@@ -562,16 +584,18 @@ int handoff_receive_piece(struct cluster *c, uint16_t slot, const struct cluster
     struct member *from = &c->members[slot];
     if (from->pieces == NULL) {
         from->pieces = must_calloc(1, sizeof *from->pieces);
-        mesh_buf_init(from->pieces);
+        mesh_buf_init(&from->pieces->snapshot);
+        mesh_buf_init(&from->pieces->ties);
     }
     progress_note(c, slot);
     handoff_send_ack(c, slot, 0);
-    return handoff_append_piece(from->pieces, message_bytes(m, F_DATA));
+    const int error = handoff_append_piece(&from->pieces->snapshot, message_bytes(m, F_DATA));
+    return error ? error : handoff_append_piece(&from->pieces->ties, message_bytes(m, F_TIES));
 }
 
 /* Decodes a process's state from a `parcel`. `pieces`, if not NULL, has the snapshot's start and receives the rest. An
  * empty snapshot stands for a deletion, or for a beacon: a request to start the process, without a state. */
-static int handoff_read_state(uint64_t late_ms, struct items *it, uint32_t arity, mesh_buf *pieces,
+static int handoff_read_state(uint64_t late_ms, struct items *it, uint32_t arity, struct handoff_pieces *pieces,
                               struct cluster_state *state)
 {
     int error = arity == 5 ? MESH_EBADTERM : MESH_OK; /* a snapshot comes with its age */
@@ -579,8 +603,8 @@ static int handoff_read_state(uint64_t late_ms, struct items *it, uint32_t arity
     if (arity > 4)
         state->snapshot = items_bytes(it, &error);
     if (!error && pieces != NULL) {
-        error = handoff_append_piece(pieces, state->snapshot);
-        state->snapshot = mesh_buf_bytes(pieces);
+        error = handoff_append_piece(&pieces->snapshot, state->snapshot);
+        state->snapshot = mesh_buf_bytes(&pieces->snapshot);
     }
     state->age_ms = arity > 5 ? items_number(it, INT64_MAX, &error) : 0;
     if (state->age_ms < CLUSTER_UNCHANGED - late_ms)
@@ -589,11 +613,17 @@ static int handoff_read_state(uint64_t late_ms, struct items *it, uint32_t arity
     state->exact = arity > 7 && items_number(it, INT64_MAX, &error) == 1;
     state->deleted = arity > 8 && items_number(it, INT64_MAX, &error) == 1 && state->exact;
     state->has_checkpoint = arity > 9 && items_number(it, INT64_MAX, &error) == 1;
+    if (arity > 10)
+        state->ties = items_bytes(it, &error);
+    if (!error && arity > 10 && pieces != NULL) {
+        error = handoff_append_piece(&pieces->ties, state->ties);
+        state->ties = mesh_buf_bytes(&pieces->ties);
+    }
     state->awake = state->awake && !state->deleted;
     state->stateless = state->awake && state->snapshot.len == 0;
     if (state->deleted || state->stateless)
         state->snapshot = (mesh_bytes){term_nil().data, term_nil().len};
-    items_close(it, arity, arity > 9 ? 10 : arity, &error);
+    items_close(it, arity, arity > 10 ? 11 : arity, &error);
     if (!error && state->snapshot.len > 0)
         error = term_check_snapshot(state->snapshot);
     return error;

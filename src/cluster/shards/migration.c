@@ -13,7 +13,7 @@ struct migration *migration_create(const struct cluster *c, struct cluster_cap *
                                    const struct cluster_state *state)
 {
     const mesh_bytes snapshot = state->snapshot;
-    struct migration *p = must_calloc(1, sizeof *p + key->module.len + key->id.len + snapshot.len);
+    struct migration *p = must_calloc(1, sizeof *p + key->module.len + key->id.len + snapshot.len + state->ties.len);
     p->cap = cap;
     p->shard = key->shard;
     p->epoch = state->epoch;
@@ -22,6 +22,7 @@ struct migration *migration_create(const struct cluster *c, struct cluster_cap *
     p->module_len = (uint32_t)key->module.len;
     p->id_len = (uint32_t)key->id.len;
     p->snapshot_len = (uint32_t)snapshot.len;
+    p->ties_len = (uint32_t)state->ties.len;
     p->awake = state->awake;
     p->stateless = state->stateless;
     p->exact = state->exact;
@@ -30,6 +31,7 @@ struct migration *migration_create(const struct cluster *c, struct cluster_cap *
     memcpy(p->bytes, key->module.data, key->module.len);
     memcpy(p->bytes + p->module_len, key->id.data, key->id.len);
     bytes_put(p->bytes + p->module_len + p->id_len, snapshot.data, snapshot.len);
+    bytes_put(p->bytes + p->module_len + p->id_len + p->snapshot_len, state->ties.data, state->ties.len);
     return p;
 }
 
@@ -47,6 +49,7 @@ struct cluster_state migration_state(const struct cluster *c, const struct migra
                                                 ? CLUSTER_UNCHANGED
                                                 : (uint64_t)((int64_t)c->now_ms - p->changed_ms),
                                   .snapshot = {p->bytes + p->module_len + p->id_len, p->snapshot_len},
+                                  .ties = {p->bytes + p->module_len + p->id_len + p->snapshot_len, p->ties_len},
                                   .awake = p->awake,
                                   .stateless = p->stateless,
                                   .exact = p->exact,
@@ -56,7 +59,7 @@ struct cluster_state migration_state(const struct cluster *c, const struct migra
 
 size_t migration_cost(const struct migration *p)
 {
-    return MIGRATION_COST + (size_t)p->module_len + p->id_len + p->snapshot_len;
+    return MIGRATION_COST + (size_t)p->module_len + p->id_len + p->snapshot_len + p->ties_len;
 }
 
 void migration_outdate(const struct cluster *c, struct migration *p)

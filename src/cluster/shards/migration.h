@@ -20,6 +20,7 @@ struct migration {
         uint32_t orphan_releases; /* for a grant: cap->orphan_releases at the time when it was queued */
     };
     uint32_t module_len, id_len, snapshot_len; /* snapshot_len 0: the entry only ends the peer's wait */
+    uint32_t ties_len;
     bool is_grant;
     bool awake, stateless, exact, deleted, has_checkpoint; /* as in struct cluster_state */
     uint8_t bytes[];

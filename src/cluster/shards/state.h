@@ -156,15 +156,15 @@ struct member {
 
     uint32_t downs; /* the number of recent failures of the link */
     uint64_t down_ms;
-    uint64_t damped_ms; /* flap damping: the member causes no rebalancing until this time */
-    bool probed;        /* the peer has not answered the probe that this node sent after a pause */
-    bool in_doubt;      /* the peer is starting, and a node that it has not reached may be running */
-    bool backs;         /* the peer has the policy `majority` */
-    bool is_refused;    /* its hello was refused, so the link is closing, and its messages are ignored */
-    uint64_t room;      /* the most snapshot bytes that the peer takes per message */
-    mesh_buf *pieces;   /* the start of a large snapshot, received in `piece` messages; or NULL */
-    bool lost;          /* the link is down, and the peer may still be serving */
-    bool returned;      /* this creation of the peer was linked before, so it has not just started */
+    uint64_t damped_ms;            /* flap damping: the member causes no rebalancing until this time */
+    bool probed;                   /* the peer has not answered the probe that this node sent after a pause */
+    bool in_doubt;                 /* the peer is starting, and a node that it has not reached may be running */
+    bool backs;                    /* the peer has the policy `majority` */
+    bool is_refused;               /* its hello was refused, so the link is closing, and its messages are ignored */
+    uint64_t room;                 /* the most snapshot bytes that the peer takes per message */
+    struct handoff_pieces *pieces; /* the start of a large snapshot, received in `piece` messages; or NULL */
+    bool lost;                     /* the link is down, and the peer may still be serving */
+    bool returned;                 /* this creation of the peer was linked before, so it has not just started */
     bool overdue;       /* a wait between this node and the peer timed out, and the peer has been silent since */
     bool has_lost;      /* the peer reports that it has lost peers */
     uint64_t heard_ms;  /* when the peer's last message arrived */

@@ -6,9 +6,9 @@
 #include <string.h>
 
 #include "actor/durable/step.h"
-#include "actor/runtime/actor_module.h"
 #include "actor/runtime/message/fanout.h"
 #include "actor/runtime/message/signals.h"
+#include "actor/runtime/process/ties.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/task.h"
@@ -278,7 +278,7 @@ bool groups_deliver(struct groups *g, struct worker *w, mesh_bytes peer, uint64_
 static void groups_update_member_flag(struct groups *g, struct mesh_process *self)
 {
     const uint64_t number = actor_number(self->actor);
-    bool member = topics_has_subscriber(g->topics, number);
+    bool member = ties_prevent_passivation(self->actor) || topics_has_subscriber(g->topics, number);
     pthread_mutex_lock(&g->lock);
     for (const struct scope *s = g->scopes; !member && s != NULL; s = s->next)
         member = pg_is_member(s->pg, number);
@@ -320,9 +320,6 @@ int groups_subscribe(struct groups *g, struct mesh_process *self, mesh_bytes top
 
 void groups_unsubscribe(struct groups *g, struct mesh_process *self, mesh_bytes topic)
 {
-    struct step *step = self->callback == IN_HANDLER && actor_is_typed(self->actor) ? self->coroutine->step : NULL;
-    if (step != NULL && topics_is_subscribed(g->topics, topic, actor_number(self->actor)))
-        step->has_unsubscribed = true;
     topics_remove(g->topics, topic, actor_number(self->actor));
     groups_update_member_flag(g, self);
 }

@@ -106,7 +106,8 @@ static void persistence_on_row(void *context, const struct store_row *row)
     s->has_generation = s->has_generation || row->part == STORE_GENERATION;
     if (row->part != STORE_STATE)
         return;
-    s->saved_ms = row->due_ms != STORE_CHECKPOINT_NOTE ? row->due_ms : 0;
+    const uint64_t note = row->due_ms & ~STORE_TIES_NOTE;
+    s->saved_ms = note != STORE_CHECKPOINT_NOTE ? note : 0;
     s->rc = mesh_buf_append(&s->term, row->value.data, row->value.len);
 }
 

@@ -30,6 +30,7 @@ mesh_sources(
     table.c
     test/test.c
     test/test_clients.c
+    ties.c
     trace.c
     type_check/trial.c
     type_check/type_check.c)

@@ -13,6 +13,7 @@
 #include "base/term/nil.h"
 #include "net/groups/groups.h"
 #include "node/api/check.h"
+#include "node/api/ties.h"
 #include "node/core/node.h"
 
 static struct groups *api_groups_of(const mesh_process *self)
@@ -32,7 +33,10 @@ int mesh_subscribe(mesh_process *self, mesh_bytes topic)
     if (self == NULL || !api_groups_is_topic(topic))
         return MESH_EINVAL;
     losses_note_setup(self->coroutine, "a subscription");
-    return callback_may(self, OPERATION_RELATE) ? groups_subscribe(api_groups_of(self), self, topic) : MESH_OK;
+    if (!callback_may(self, OPERATION_RELATE))
+        return MESH_OK;
+    const int rc = groups_subscribe(api_groups_of(self), self, topic);
+    return rc == MESH_OK ? api_ties_note_text(self->coroutine, TIE_TOPIC, topic, true) : rc;
 }
 
 int mesh_unsubscribe(mesh_process *self, mesh_bytes topic)
@@ -41,9 +45,10 @@ int mesh_unsubscribe(mesh_process *self, mesh_bytes topic)
         return MESH_ECONTEXT;
     if (self == NULL || !api_groups_is_topic(topic))
         return MESH_EINVAL;
-    if (callback_may(self, OPERATION_RELATE))
-        groups_unsubscribe(api_groups_of(self), self, topic);
-    return MESH_OK;
+    if (!callback_may(self, OPERATION_RELATE))
+        return MESH_OK;
+    groups_unsubscribe(api_groups_of(self), self, topic);
+    return api_ties_note_text(self->coroutine, TIE_TOPIC, topic, false);
 }
 
 int mesh_publish(mesh_node *node, mesh_bytes topic, mesh_term message)
@@ -72,20 +77,23 @@ int mesh_group_join(mesh_process *self, const char *scope, mesh_term group)
 {
     if (check_is_foreign(self, __func__))
         return MESH_ECONTEXT;
-    const int rc = self == NULL ? MESH_EINVAL : api_groups_check(self->runtime, "mesh_group_join", &scope, group);
-    if (rc == MESH_OK)
-        losses_note_setup(self->coroutine, "a group");
-    return rc == MESH_OK && callback_may(self, OPERATION_RELATE) ? groups_join(api_groups_of(self), self, scope, group)
-                                                                 : rc;
+    int rc = self == NULL ? MESH_EINVAL : api_groups_check(self->runtime, "mesh_group_join", &scope, group);
+    if (rc != MESH_OK || !callback_may(self, OPERATION_RELATE))
+        return rc;
+    losses_note_setup(self->coroutine, "a group");
+    rc = groups_join(api_groups_of(self), self, scope, group);
+    return rc == MESH_OK ? api_ties_note_group(self->coroutine, scope, group, true) : rc;
 }
 
 int mesh_group_leave(mesh_process *self, const char *scope, mesh_term group)
 {
     if (check_is_foreign(self, __func__))
         return MESH_ECONTEXT;
-    const int rc = self == NULL ? MESH_EINVAL : api_groups_check(self->runtime, "mesh_group_leave", &scope, group);
-    return rc == MESH_OK && callback_may(self, OPERATION_RELATE) ? groups_leave(api_groups_of(self), self, scope, group)
-                                                                 : rc;
+    int rc = self == NULL ? MESH_EINVAL : api_groups_check(self->runtime, "mesh_group_leave", &scope, group);
+    if (rc != MESH_OK || !callback_may(self, OPERATION_RELATE))
+        return rc;
+    rc = groups_leave(api_groups_of(self), self, scope, group);
+    return rc == MESH_OK ? api_ties_note_group(self->coroutine, scope, group, false) : rc;
 }
 
 int mesh_group_members(mesh_node *node, const char *scope, mesh_term group, mesh_pid *pids, size_t max, size_t *count)

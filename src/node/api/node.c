@@ -19,6 +19,7 @@
 #include "node/admin/saved.h"
 #include "node/api/check.h"
 #include "node/api/renames.h"
+#include "node/api/ties.h"
 #include "node/assembly/node.h"
 #include "node/core/capabilities.h"
 #include "node/core/leaving.h"
@@ -80,6 +81,7 @@ int mesh_node_start(const mesh_node_options *options, mesh_node **node)
     rc = rc == MESH_OK ? node_create(&o, node) : rc;
     if (rc != MESH_OK)
         return rc;
+    (*node)->runtime.apply_tie = api_ties_apply;
     background_init(&(*node)->letter_count, &(*node)->runtime, &letters_census);
     background_init(&(*node)->table_count, &(*node)->runtime, &saved_tables_census);
     return MESH_OK;

@@ -10,6 +10,7 @@
 #include "actor/supervisor/supervisor.h"
 #include "base/util/bytes.h"
 #include "node/api/check.h"
+#include "node/api/ties.h"
 #include "node/transport/services/services.h"
 
 /* Returns the node's junction if it can use global names (it is a visible cluster member), or NULL. */
@@ -96,15 +97,23 @@ int mesh_supervisor_stop(mesh_node *node, const mesh_pid *pid, uint32_t timeout_
                                                                         : MESH_EINVAL;
 }
 
-/* Prepares to register a local or global name, and reports one that only init registers. Returns false if the process
- * has kept the name while its state is being replaced. incumbent: the process that has the name, or 0. */
-static bool api_supervisor_prepare_name(const struct runtime *rt, const mesh_pid *pid, uint64_t incumbent)
+/* Returns the calling coroutine if it runs a callback of the process `number`, or else NULL. */
+static struct coroutine *api_supervisor_coroutine_of(const struct runtime *rt, uint64_t number)
 {
-    const uint64_t number = runtime_number(rt, pid);
-    const enum callback callback = callback_of(rt, number);
-    if (callback == IN_START)
-        losses_note_setup(coroutine_here(), "a name");
-    return number != incumbent || (callback != IN_REPLACING_RESTORE && callback != IN_REPLACED_TERMINATE);
+    return callback_of(rt, number) != IN_RUNTIME ? coroutine_here() : NULL;
+}
+
+/* Prepares to register a local or global name, and reports one that only init registers. Returns false if the process
+ * has kept the name through a replaced state, or is typed and may have got it back at its start. c: its coroutine, or
+ * NULL. incumbent: the process that has the name, or 0. */
+static bool api_supervisor_prepare_name(const struct coroutine *c, uint64_t incumbent)
+{
+    if (c == NULL)
+        return true;
+    losses_note_setup(c, "a name");
+    return actor_number(c->self.actor) != incumbent ||
+           (c->self.callback != IN_REPLACING_RESTORE && c->self.callback != IN_REPLACED_TERMINATE &&
+            !ties_are_inherited(c->self.actor));
 }
 
 int mesh_register_name(mesh_node *node, const char *name, const mesh_pid *pid)
@@ -113,19 +122,24 @@ int mesh_register_name(mesh_node *node, const char *name, const mesh_pid *pid)
         return check_error(node);
     if (check_name(name) != MESH_OK || strcmp(name, "mesh") == 0)
         return MESH_EBADNAME;
-    if (!api_supervisor_prepare_name(&node->runtime, pid, registered_find(&node->runtime, mesh_str(name))))
-        return MESH_OK;
-    return registered_add(&node->runtime, mesh_str(name), runtime_number(&node->runtime, pid));
+    struct runtime *rt = &node->runtime;
+    const uint64_t number = runtime_number(rt, pid);
+    struct coroutine *c = api_supervisor_coroutine_of(rt, number);
+    const int rc = api_supervisor_prepare_name(c, registered_find(rt, mesh_str(name)))
+                       ? registered_add(rt, mesh_str(name), number)
+                       : MESH_OK;
+    return rc == MESH_OK && c != NULL ? api_ties_note_text(c, TIE_NAME, mesh_str(name), true) : rc;
 }
 
 int mesh_unregister_name(mesh_node *node, const char *name)
 {
     if (!is_live(node) || name == NULL)
         return check_error(node);
-    if (callback_rule_for(callback_of(&node->runtime, registered_find(&node->runtime, mesh_str(name))),
-                          OPERATION_RELATE) == IGNORE)
+    struct coroutine *c = api_supervisor_coroutine_of(&node->runtime, registered_find(&node->runtime, mesh_str(name)));
+    if (c != NULL && !callback_may(&c->self, OPERATION_RELATE))
         return MESH_OK;
-    return registered_remove(&node->runtime, mesh_str(name));
+    const int rc = registered_remove(&node->runtime, mesh_str(name));
+    return rc == MESH_OK && c != NULL ? api_ties_note_text(c, TIE_NAME, mesh_str(name), false) : rc;
 }
 
 int mesh_whereis(mesh_node *node, const char *name, mesh_pid *pid)
@@ -159,18 +173,28 @@ static uint64_t api_supervisor_incumbent_of(mesh_node *node, mesh_term name)
 int mesh_register_global(mesh_node *node, mesh_term name, const mesh_pid *pid, uint32_t timeout_ms)
 {
     int rc = pid == NULL ? check_error(node) : api_supervisor_check_global(node, "mesh_register_global", name);
-    if (rc != MESH_OK || !api_supervisor_prepare_name(&node->runtime, pid, api_supervisor_incumbent_of(node, name)))
+    if (rc != MESH_OK)
         return rc;
-    return junction_register(api_supervisor_junction(node), name, pid, timeout_ms);
+    struct coroutine *c = api_supervisor_coroutine_of(&node->runtime, runtime_number(&node->runtime, pid));
+    if (api_supervisor_prepare_name(c, api_supervisor_incumbent_of(node, name)))
+        rc = junction_register(api_supervisor_junction(node), name, pid, timeout_ms);
+    if (rc == MESH_OK && c != NULL)
+        ties_note(c, TIE_GLOBAL, name, true);
+    return rc;
 }
 
 int mesh_unregister_global(mesh_node *node, mesh_term name, uint32_t timeout_ms)
 {
     int rc = api_supervisor_check_global(node, "mesh_unregister_global", name);
-    if (rc != MESH_OK || callback_rule_for(callback_of(&node->runtime, api_supervisor_incumbent_of(node, name)),
-                                           OPERATION_RELATE) == IGNORE)
+    if (rc != MESH_OK)
         return rc;
-    return junction_unregister(api_supervisor_junction(node), name, timeout_ms);
+    struct coroutine *c = api_supervisor_coroutine_of(&node->runtime, api_supervisor_incumbent_of(node, name));
+    if (c != NULL && !callback_may(&c->self, OPERATION_RELATE))
+        return MESH_OK;
+    rc = junction_unregister(api_supervisor_junction(node), name, timeout_ms);
+    if (rc == MESH_OK && c != NULL)
+        ties_note(c, TIE_GLOBAL, name, false);
+    return rc;
 }
 
 int mesh_whereis_global(mesh_node *node, mesh_term name, mesh_pid *pid)

@@ -59,6 +59,7 @@ struct cluster_state action_state_of(const struct saved_state *saved)
     return (struct cluster_state){.epoch = saved->version.epoch,
                                   .age_ms = state_age_ms(saved->version.changed),
                                   .snapshot = {snapshot.data, snapshot.len},
+                                  .ties = saved->ties,
                                   .awake = saved->awake,
                                   .stateless = saved_is_beacon(saved),
                                   .exact = saved->version.exact,

@@ -25,10 +25,11 @@ static mesh_bytes adoption_sender(const struct membership *m, const struct node_
 static struct saved_state adoption_state(const struct cluster_action *a)
 {
     if (a->state.stateless)
-        return saved_beacon(a->state.epoch);
+        return (struct saved_state){.version.epoch = a->state.epoch, .ties = a->state.ties, .awake = true};
     return (struct saved_state){
         .version = {.epoch = a->state.epoch, .changed = state_changed_of_age(a->state.age_ms), .exact = a->state.exact},
         .snapshot = {.data = a->state.snapshot.data, .len = a->state.snapshot.len},
+        .ties = a->state.ties,
         .awake = a->state.awake,
         .deleted = a->state.deleted,
         .has_checkpoint = a->state.has_checkpoint};

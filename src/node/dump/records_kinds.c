@@ -153,6 +153,15 @@ const struct records_kind records_kinds[] = {
     /* actor/state/stored/awake_beacon.h */
     {"awake", STORE_AWAKE, .members = {RECORDS_COUNT("restarts", 0), RECORDS_COUNT("restarted_ms", 0)}},
 
+    /* actor/runtime/process/tie_record.h */
+    {"tie", STORE_TIE,
+     .members = {{"number", RECORDS_NUMBER, RECORDS_IN_NAME, .min = 1, .max = INT64_MAX},
+                 {"type", RECORDS_TERM, .place = RECORDS_IN_TUPLE},
+                 {"subject", RECORDS_TERM, .place = RECORDS_IN_TUPLE},
+                 RECORDS_COUNT("at_ms", 0),
+                 RECORDS_COUNT("delay_ms", 0),
+                 {"of_start", RECORDS_BOOL, RECORDS_IN_TUPLE, .presence = RECORDS_DEFAULTED}}},
+
     /* store/tables.h. A value of the greatest depth does not fit into a record, so it needs the raw kind. */
     {"table_row", STORE_TABLE_ROW,
      .members = {RECORDS_TABLE_NAME("table", true),

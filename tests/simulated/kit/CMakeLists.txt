@@ -11,6 +11,7 @@ mesh_test(unit kit_replies typed/replies_test.c ../../system/modules/inquirer.c 
 mesh_test(unit kit_errors typed/errors_test.c DETERMINISTIC)
 mesh_test(unit kit_timers typed/timers_test.c DETERMINISTIC)
 mesh_test(unit kit_ties typed/ties_test.c DETERMINISTIC)
+mesh_test(unit kit_ties_cpp typed/ties_cpp_test.cpp DETERMINISTIC)
 mesh_test(unit kit_errors_cpp typed/errors_cpp_test.cpp DETERMINISTIC)
 mesh_test(unit kit_steps typed/steps_test.c DETERMINISTIC)
 mesh_test(unit kit_returns typed/returns_test.c DETERMINISTIC)

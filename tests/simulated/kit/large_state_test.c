@@ -282,13 +282,13 @@ TEST_WITH(a_retry_does_not_write_a_stored_snapshot_again, NULL, NULL)
     struct fake fake;
     fake_init(&fake);
     struct store *shared = fake_open(&fake, true);
-    assert_int_equal(store_adapter_retry(shared, 0, &key, &(struct unsaved_write){5, .snapshot = one}), MESH_OK);
+    assert_int_equal(store_adapter_retry(shared, 0, &key, NULL, &(struct unsaved_write){5, .snapshot = one}), MESH_OK);
     (void)fake_state(&fake, &of, &first);
-    assert_int_equal(store_adapter_retry(shared, 0, &key, &(struct unsaved_write){5, .snapshot = one}), MESH_OK);
+    assert_int_equal(store_adapter_retry(shared, 0, &key, NULL, &(struct unsaved_write){5, .snapshot = one}), MESH_OK);
     assert_string_equal(fake_state(&fake, &of, &second), "a\1");
     assert_true(store_version_same(first, second));
     assert_int_equal(fake.commits, 2); /* the version check confirms it */
-    assert_int_equal(store_adapter_retry(shared, 0, &key, &(struct unsaved_write){5, .snapshot = two}), MESH_OK);
+    assert_int_equal(store_adapter_retry(shared, 0, &key, NULL, &(struct unsaved_write){5, .snapshot = two}), MESH_OK);
     assert_string_equal(fake_state(&fake, &of, &second), "a\2");
     store_close(shared, 0);
     fake_fini(&fake);

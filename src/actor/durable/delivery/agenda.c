@@ -196,30 +196,27 @@ void agenda_settle(struct step *s)
         agenda_schedule(g->runtime, g->class, gate_id(g).id, next.at_ms);
 }
 
-static bool agenda_must_restart(const struct actor *a, const struct gate *g)
-{
-    return rows_count(g->rows, STORE_AWAKE) > 0 && !actor_is_dormant(a);
-}
-
 /* Whether an ending activation leaves work that no source shows, or has rows that the store has refused. */
-static bool agenda_is_interrupted(struct actor *a, struct gate *g)
+static bool agenda_is_interrupted(struct gate *g)
 {
     const bool is_refused = rows_are_changed(g->rows) || (g->has_failed_work && gate_is_stale(g));
     const bool has_claims =
         g->rows->reminders.count < rows_count(g->rows, STORE_REMINDER) + rows_count(g->rows, STORE_FETCH);
     const bool has_withheld = g->rows->waiting > 0 && state_stop_began_ns(g->runtime) != 0; /* no lane offers those */
-    return has_claims || has_withheld || rows_count(g->rows, STORE_POST) > 0 || is_refused || agenda_must_restart(a, g);
+    return has_claims || has_withheld || rows_count(g->rows, STORE_POST) > 0 || is_refused;
 }
 
-void agenda_on_exit(struct actor *a, struct gate *g)
+void agenda_on_exit(struct actor *a, struct gate *g, bool is_passivated)
 {
+    const bool must_restart = rows_count(g->rows, STORE_AWAKE) > 0 && !actor_is_dormant(a) && !is_passivated;
     const uint64_t now_ms = clock_wall_ms();
     uint64_t at_ms = agenda_next(g, now_ms).at_ms;
-    if (agenda_must_restart(a, g) && !g->has_snapshot) /* all its work waits for the start that has just failed */
+    if (must_restart && !g->has_snapshot) /* all its work waits for the start that has just failed */
         at_ms = now_ms + AGENDA_RETRY_MS;
     else if (at_ms <= now_ms)
         at_ms = now_ms + durable_start_delay_ms(g->runtime, a);
-    if (g->rows != NULL && agenda_is_interrupted(a, g)) /* a failed attempt delays only its own message */
+    if (must_restart ||
+        (g->rows != NULL && agenda_is_interrupted(g))) /* a failed attempt delays only its own message */
         at_ms = min_u64(at_ms, now_ms + (g->has_failed_work ? 0 : AGENDA_RETRY_MS));
     at_ms = max_u64(at_ms, agenda_earliest_ms(g));
     if (fetch_hooks_have_waiters(&g->runtime->fetches))

@@ -27,8 +27,9 @@ static inline bool agenda_is_unsettled(const struct step *s)
 /* Arranges the next MESSAGE_DUE: after the step's save, or at once if its work may share that commit. */
 void agenda_settle(struct step *s);
 
-/* Schedules the next activation of an ending process. Its saves have ended. */
-void agenda_on_exit(struct actor *a, struct gate *g);
+/* Schedules the next activation of an ending process. Its saves have ended. The timers of a passivated one are left to
+ * actor/state/awake.c. */
+void agenda_on_exit(struct actor *a, struct gate *g, bool is_passivated);
 
 /* Implements state_ops.on_dropped: repeats a MESSAGE_DUE, whose work is unknown if the load has failed. */
 void agenda_on_dropped(struct runtime *rt, struct actor *a, const struct message *failed,

@@ -251,7 +251,7 @@ void due_add(struct runtime *rt, struct class *class, mesh_bytes id, uint64_t at
 {
     if (rt->durable->store == NULL || due_add_or_poll(rt, class, id, at_ms))
         return;
-    if (class->module->ops.awake) /* no poll finds its beacon */
+    if (awake_may_have_beacon(class->module)) /* no poll finds its beacon */
         awake_request_scan(rt, DUE_LATER_MS);
 }
 

@@ -9,6 +9,7 @@
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/relations.h"
 #include "actor/runtime/process/state_pins.h"
+#include "actor/runtime/process/ties.h"
 #include "actor/runtime/routing/closing.h"
 #include "actor/runtime/routing/shard.h"
 #include "actor/runtime/runtime.h"
@@ -37,7 +38,7 @@ bool losses_has_plain_restore(const struct actor *a)
 
 void losses_note_setup(const struct coroutine *c, const char *subject)
 {
-    if (c->self.callback == IN_START && losses_has_plain_restore(c->self.actor))
+    if (c->self.callback == IN_START && losses_has_plain_restore(c->self.actor) && !ties_apply_to(c->self.actor))
         hazard_report_in(c, HAZARD_ONLY_IN_INIT, log_name("method", mesh_str("init")), subject);
 }
 
@@ -70,7 +71,7 @@ void losses_note_timer(struct coroutine *c, mesh_timer timer, uint64_t delay_ms)
         losses_note_setup(c, "a timer");
     if (!c->self.actor->class->is_checked)
         return;
-    if (delay_ms >= LOSSES_LONG_TIMER_MS && losses_has_plain_restore(c->self.actor))
+    if (!ties_apply_to(c->self.actor) && delay_ms >= LOSSES_LONG_TIMER_MS && losses_has_plain_restore(c->self.actor))
         c->self.requests.notes |= NOTED_TIMER;
     struct losses_timers *list = relations_of(c->self.actor)->own_timers[0];
     if (list == NULL || (list->count == list->capacity && losses_count_timers(c) > list->capacity / 2)) {
@@ -87,6 +88,14 @@ void losses_note_timer(struct coroutine *c, mesh_timer timer, uint64_t delay_ms)
 }
 
 /* ---- The end of an activation ---- */
+
+/* The ties of a typed process are lost only if the last node stops with a custom store. */
+static void losses_check_ties(struct coroutine *c, bool is_last)
+{
+    const struct actor *a = c->self.actor;
+    if (is_last && losses_has_plain_restore(a) && ties_exist(a) && !ties_can_be_saved(c->self.runtime, a))
+        hazard_report_in(c, HAZARD_NOT_RENEWED, log_name("cause", mesh_str("stop")), "a custom store cannot save it");
+}
 
 void losses_check_end(struct coroutine *c, const struct process_ending *e)
 {
@@ -114,6 +123,8 @@ void losses_check_end(struct coroutine *c, const struct process_ending *e)
         return;
     if (!losses_has_snapshots(a) && losses_has_state(a))
         hazard_report_in(c, HAZARD_DISCARDED_STATE, log_name("cause", mesh_str(occasion)), NULL);
+    else if (ties_apply_to(c->self.actor))
+        losses_check_ties(c, is_last);
     else if (losses_has_plain_restore(a) && losses_count_timers(c) > 0)
         hazard_report_in(c, HAZARD_NOT_RENEWED, log_name("method", mesh_str(a->relations->own_timers[0]->method)),
                          occasion);
@@ -129,7 +140,7 @@ static bool losses_has_dependants(const struct coroutine *c)
     struct actor *a = c->self.actor;
     const struct relations *r = a->relations;
     return (r != NULL && r->links.count + r->watchers.count + r->watching.count > 0) || losses_count_timers(c) > 0 ||
-           state_pins_has(c->self.runtime, actor_module_state(a));
+           ties_exist(a) || state_pins_has(c->self.runtime, actor_module_state(a));
 }
 
 /* Skips the report if the process may have kept the call's mesh_from: its state contains the call's address, or it has

@@ -236,24 +236,41 @@ int timers_send_unlimited(struct runtime *rt, struct timers_delay delay, uint64_
     return rc;
 }
 
-void timers_resend(struct worker *w, const struct message *fired, uint64_t delay_ms)
+bool timers_resend(struct worker *w, const struct timers_again *again, mesh_timer *timer)
 {
     struct runtime *rt = w->runtime;
     struct message *m = message_get(&rt->messages, &w->messages);
-    if (m == NULL || payload_set(&m->body, m->inline_body, payload_term(&fired->body)) != MESH_OK) {
+    if (m == NULL || payload_set(&m->body, m->inline_body, again->message) != MESH_OK ||
+        (again->delay.repeats && timers_create_series(m) != MESH_OK)) {
         limit_reached(rt->limits, LIMIT_TIMERS);
         if (m != NULL)
             message_put(&rt->messages, &w->messages, m);
-        return;
+        return false;
     }
     m->kind = MESSAGE_INFO;
     m->serial = runtime_ref(rt);
-    m->delay_ms = delay_ms;
-    m->is_chained = fired->is_chained;
-    m->is_of_start = fired->is_of_start;
-    m->is_own = fired->is_own;
+    m->delay_ms = again->delay.ms;
+    m->is_chained = again->is_chained;
+    m->is_of_start = again->is_of_start;
+    m->is_own = again->is_own;
     backlog_charge_payload(rt, m);
-    timers_start(rt, w, fired->pid, m, clock_now_ns() + delay_ms * 1000000, NULL);
+    timers_start(rt, w, again->number, m, again->due_ns, timer);
+    return true;
+}
+
+/* That message is the timer itself. If it was refused, its memory may serve another message by now. */
+bool timers_drop_fired(struct runtime *rt, struct actor *a, mesh_timer timer)
+{
+    struct message **at = &a->pending;
+    while ((*at != NULL || (*at = actor_take(a)) != NULL) && *at != timer.timer)
+        at = (struct message **)&(*at)->item.next;
+    struct message *m = *at;
+    if (m == NULL || !message_is_timer(m) || timers_is_tick(m) || (timers_ticket(m) | TICKET_OPEN) != timer.ticket)
+        return false;
+    *at = (struct message *)m->item.next;
+    actor_count_taken(a, 1);
+    message_unref(rt, NULL, m);
+    return true;
 }
 
 static bool timers_try_signal(struct worker *w, const struct timers_signal *signal)

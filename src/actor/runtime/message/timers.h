@@ -10,6 +10,7 @@
 #include "actor/runtime/message/message.h"
 #include "base/util/threads/shortage.h"
 
+struct actor;
 struct runtime;
 struct worker;
 
@@ -32,9 +33,22 @@ int timers_cancel(struct runtime *rt, mesh_timer timer);
 int timers_suspend(struct runtime *rt, mesh_timer timer, struct message **kept);
 void timers_resume(struct runtime *rt, mesh_timer timer);
 
-/* Sends the message of a single timer that has fired once more, after delay_ms. It takes that timer's place, so no
- * limit applies. Inside the runtime, on the running worker w. */
-void timers_resend(struct worker *w, const struct message *fired, uint64_t delay_ms);
+/* A timer that a process has had before: one that is saved, or whose handler has failed. */
+struct timers_again {
+    uint64_t number;
+    mesh_term message;
+    struct timers_delay delay;
+    uint64_t due_ns;
+    bool is_chained, is_of_start, is_own; /* as in struct message */
+};
+
+/* Starts such a timer. It was admitted before, so no limit applies. Returns false without memory. Inside the runtime,
+ * on the running worker w. */
+bool timers_resend(struct worker *w, const struct timers_again *again, mesh_timer *timer);
+
+/* Takes the message of a single timer that has fired out of the mailbox of its process, which the caller owns. Returns
+ * whether it was there. */
+bool timers_drop_fired(struct runtime *rt, struct actor *a, mesh_timer timer);
 
 /* Like timers_send_after, for the library's own processes. It ignores the limits, since user code can exhaust them. */
 MUST_CHECK int timers_send_unlimited(struct runtime *rt, struct timers_delay delay, uint64_t number, mesh_term term,

@@ -8,6 +8,7 @@
 #include "actor/runtime/process/discard.h"
 #include "actor/runtime/process/process.h"
 #include "actor/runtime/process/process_activation.h"
+#include "actor/runtime/process/ties.h"
 #include "base/util/log/log.h"
 
 /* The permissions of each callback; the default is ALLOW. A test compares them with the manual and the API. */
@@ -45,6 +46,8 @@ int callback_start(struct coroutine *c, enum callback callback, const mesh_term 
         rc = ops->restore(&c->self, actor_state(a), *snapshot);
     else if (ops->init != NULL)
         rc = ops->init(&c->self, actor_state(a), payload_term(&c->current->init_arg));
+    if (rc == MESH_OK && a->relations != NULL)
+        ties_resume(c);
     struct worker *w = process_after_user(c);
     c->self.callback = IN_RUNTIME;
     if (a->class->capability->supervised)

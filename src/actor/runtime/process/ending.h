@@ -44,7 +44,7 @@ enum ending_state {
     ENDING_LOSES, /* the next activation starts from the last save */
 };
 
-/* When the runtime restarts an ended process of an `.awake` module, without waiting for a message. */
+/* When the runtime restarts an ended process that has ties or an `.awake` module, without waiting for a message. */
 enum ending_restart { RESTART_NEVER, RESTART_AT_ONCE, RESTART_ON_NEXT_HOLDER, RESTART_AFTER_CRASH };
 
 struct ending_rule {

@@ -5,11 +5,11 @@
 #include "actor/runtime/call/deferred_reply.h"
 #include "actor/runtime/call/ticket.h"
 #include "actor/runtime/hazards/diagnosis.h"
-#include "actor/runtime/message/timers.h"
 #include "actor/runtime/metrics/stats.h"
 #include "actor/runtime/process/callback.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/state_pins.h"
+#include "actor/runtime/process/ties.h"
 #include "actor/runtime/runtime.h"
 #include "base/term/local_buf.h"
 
@@ -81,9 +81,10 @@ static bool failure_may_restore(const struct coroutine *c)
            !state_pins_has(c->self.runtime, actor_module_state(a));
 }
 
-/* Only restore knows whether a chain should go on. But a new start would begin a chain that the last start has begun,
- * so such a timer is repeated instead if restore cannot run, would drop deferred replies, or would fail again at once.
- * Any other timer is repeated only if its undone step has asked for that, since its handler may have had effects. */
+/* A chain that a start has begun must go on, so its timer is repeated. restore runs too, and may replace that timer,
+ * unless it would drop deferred replies or fail again at once. Only restore knows whether another chain should go on.
+ * Without it, such a timer is repeated only if its undone step has asked for that, since its handler may have had
+ * effects. */
 bool failure_resumes_timers(struct coroutine *c, const struct message *m, const uint64_t *next_ms)
 {
     struct actor *a = c->self.actor;
@@ -91,12 +92,9 @@ bool failure_resumes_timers(struct coroutine *c, const struct message *m, const 
         return failure_ends_chain(m);
     const bool may_restore = failure_may_restore(c);
     const uint64_t delay_ms = m->is_of_start || next_ms == NULL ? m->delay_ms : *next_ms;
-    const bool repeats =
-        m->is_of_start ? !may_restore || delay_ms == 0 || actor_has_deferred(a) : !may_restore && next_ms != NULL;
-    if (!repeats)
-        return may_restore;
-    timers_resend(c->worker, m, delay_ms > 0 ? delay_ms : FAILURE_RETRY_MS);
-    return false;
+    if (m->is_of_start || (!may_restore && next_ms != NULL))
+        (void)ties_repeat_timer(c, m, delay_ms > 0 ? delay_ms : FAILURE_RETRY_MS); /* a failure counts for a limit */
+    return may_restore && !(m->is_of_start && (delay_ms == 0 || actor_has_deferred(a)));
 }
 
 /* ---- A process that is not durable ---- */

@@ -23,6 +23,7 @@
 #include "actor/runtime/process/overtake.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/relations.h"
+#include "actor/runtime/process/ties.h"
 #include "actor/runtime/reload/reload.h"
 #include "actor/runtime/routing/route.h"
 #include "actor/runtime/routing/shard.h"
@@ -173,6 +174,8 @@ int process_run_handler(struct worker *w, struct coroutine *c, struct actor *a, 
     if (m->kind == MESSAGE_CALL)
         return process_result_of(
             c, m, &term, m->client ? w->runtime->clients.run(c, a, m, term) : process_run_call(w, c, a, m, term, true));
+    if (message_is_timer(m))
+        ties_note_fired(a, m);
     return process_result_of(c, m, &term, process_run_one_way(w, c, a, m, term));
 }
 

@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "actor/runtime/actor_module.h"
+#include "actor/runtime/actor.h"
 #include "actor/runtime/call/deferred_reply.h"
 #include "actor/runtime/call/ticket.h"
 #include "actor/runtime/crash/crash_groups.h"
@@ -24,6 +24,7 @@
 #include "actor/runtime/process/overload.h"
 #include "actor/runtime/process/process.h"
 #include "actor/runtime/process/relations.h"
+#include "actor/runtime/process/ties.h"
 #include "actor/runtime/reload/instance.h"
 #include "actor/runtime/routing/closing.h"
 #include "actor/runtime/routing/route.h"
@@ -125,7 +126,7 @@ __attribute__((noinline)) int process_start(struct coroutine *c, struct actor *a
         return rc == MESH_ENOPROCESS ? MESH_OK : rc;
     }
     actor_set_phase(a, PHASE_RUNNING);
-    if ((a->class->module->ops.awake || actor_is_typed(a)) && !rt->kinds.begin_awake(c, m))
+    if ((a->class->module->ops.awake || ties_apply_to(a)) && !rt->kinds.begin_awake(c, m))
         return MESH_EEXISTS;
     c->current = m;
     c->deadline_ns = message_inherited_deadline_ns(m);
@@ -356,10 +357,12 @@ __attribute__((noinline)) enum fate process_end(struct coroutine *c, const struc
     const bool is_saved = kind->flush == NULL || kind->flush(c, a);
     if (rule->state == ENDING_SAVES && kind->save != NULL)
         (void)kind->save(c, a, true);
-    if (class->module->ops.awake && !dormant)
+    if (!dormant && (class->module->ops.awake || ties_if_any(a) != NULL || e->cause == ENDING_STOP))
         rt->kinds.end_awake(c);
     if (e->started && !dormant && !c->self.is_terminated)
         callback_terminate(c, is_saved ? IN_TERMINATE : IN_UNSAVED_TERMINATE, e->reason);
+    if (a->relations != NULL)
+        ties_stop(c, rule->state != ENDING_DROPS && (rule->state != ENDING_LOSES || class->durable));
     struct worker *w = c->worker;
     if (class->reloadable)
         instance_end(rt, a);
@@ -508,10 +511,12 @@ struct process_ending process_note_crash(struct coroutine *c, struct message *m,
     struct process_ending e = {.cause = failure_is_isolated(c->self.actor) ? ENDING_TYPED_CRASH : ENDING_CRASH,
                                .reason = process_reason_of(c, rc, space),
                                .started = true};
-    if (m != NULL && ending_excuses(c, rc))
+    if (m != NULL && ending_excuses(c, rc)) {
         e = process_note_interruption(c, rc, space);
-    else
+    } else {
         process_report_crash(c, &e);
+        ties_note_crash(c->self.actor, m);
+    }
     if (m == NULL || m->kind == MESSAGE_CALL) {
         e.failed = m;
         return e;

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "actor/runtime/actor.h"
+#include "actor/runtime/process/ties.h"
 #include "base/term/block.h"
 #include "base/util/alloc.h"
 
@@ -16,6 +17,14 @@ struct relations *relations_of(struct actor *a)
     if (a->relations == NULL)
         a->relations = must_calloc(1, sizeof *a->relations + (a->class->is_checked ? sizeof(void *) : 0));
     return a->relations;
+}
+
+struct relations_timers *relations_timers_of(struct actor *a)
+{
+    struct relations *relations = relations_of(a);
+    if (relations->timers == NULL)
+        relations->timers = must_calloc(1, sizeof *relations->timers);
+    return relations->timers;
 }
 
 void relations_drop_unknown_fields(struct relations *relations)
@@ -41,6 +50,7 @@ void relations_free(struct relations *relations)
     if (relations->timers != NULL) {
         free(relations->timers->replacing);
         free(relations->timers->held);
+        ties_free(relations->timers->ties);
         free(relations->timers);
     }
     if (relations->gate == NULL)

@@ -19,6 +19,7 @@ struct losses_timers;
 struct overload_process;
 struct owned_transfers;
 struct reload_timers;
+struct ties;
 
 /* The most subscriptions, groups in a scope, or monitors that one process may have. Links need no limit, because there
  * is at most one to each process. */
@@ -34,10 +35,11 @@ struct relation_list {
     uint32_t count, capacity;
 };
 
-/* The timers that reload.h tracks, which few processes have. Each list is owned, or NULL. */
+/* The timers that reload.h and ties.h track, which few processes have. Each list is owned, or NULL. */
 struct relations_timers {
     struct reload_timers *replacing; /* those that have replaced earlier ones */
     struct reload_timers *held;      /* those whose handles the state may hold */
+    struct ties *ties;               /* those of a typed process, with its subscriptions, groups and names */
 };
 
 struct relations {
@@ -67,8 +69,9 @@ struct relations {
     struct losses_timers *own_timers[]; /* its timers, for hazards/losses.h; one owned entry, if class->is_checked */
 };
 
-/* Returns the actor's relations, and allocates them on first use. */
+/* Return the actor's relations or its lists of timers, and allocate them on first use. */
 struct relations *relations_of(struct actor *a);
+struct relations_timers *relations_timers_of(struct actor *a);
 void relations_free(struct relations *relations);
 
 /* Frees relations->unknown_fields and sets it to NULL. relations may be NULL. */

@@ -12,6 +12,7 @@
 #include "actor/runtime/process/process.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/state_pins.h"
+#include "actor/runtime/process/ties.h"
 #include "actor/runtime/reload/instance.h"
 #include "actor/runtime/routing/shard_table.h"
 #include "actor/runtime/runtime.h"
@@ -47,6 +48,7 @@ static void reload_end_speculation(struct coroutine *c, enum callback callback, 
         if (c->step == NULL && actor_has_transfers(c->self.actor))
             c->self.runtime->fetches.withdraw(c);
     } else if (callback == IN_REPLACING_RESTORE) {
+        ties_resume(c); /* first, since it may move the new timers */
         reload_timers_replace(c->self.runtime, c->self.actor, spec);
     }
     (void)user_end(c);

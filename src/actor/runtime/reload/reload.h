@@ -56,7 +56,7 @@ void reload_start_sweep(struct runtime *rt);
  * that such a restore sets for its own process replaces the earlier ones with the same message. In a typed actor the
  * same method suffices, or a chain such as tick(n) would double. The timer keeps the phase of one with the same message
  * and delay, or frequent replacements would postpone it forever. Timers cannot be found by their process, so most
- * replaced ones are recognized when they arrive, by their `serial`.
+ * replaced ones are recognized when they arrive, by their `serial`. Those that are ties (ties.h) end at once.
  *
  * A timer is *held* if a typed actor has taken its handle. It ends with the state that may contain that handle, since a
  * timer that nobody can cancel any more could do harm. */

@@ -11,10 +11,10 @@
 #include "actor/runtime/message/timers.h"
 #include "actor/runtime/process/callback.h"
 #include "actor/runtime/process/relations.h"
+#include "actor/runtime/process/ties.h"
 #include "actor/runtime/runtime.h"
 #include "base/term/fields/method.h"
 #include "base/term/nil.h"
-#include "base/util/alloc.h"
 #include "base/util/array.h"
 
 /* The key by which timers are compared. Its hashes use the node's secret key, and include the receiver. */
@@ -40,15 +40,6 @@ struct reload_timers {
 };
 
 /* ---- Lists ---- */
-
-/* Returns the lists of a process, and allocates them on first use. */
-static struct relations_timers *reload_timers_of(struct actor *a)
-{
-    struct relations *relations = relations_of(a);
-    if (relations->timers == NULL)
-        relations->timers = must_calloc(1, sizeof *relations->timers);
-    return relations->timers;
-}
 
 static struct relations_timers *reload_timers_if_any(const struct actor *a)
 {
@@ -140,8 +131,10 @@ static void reload_timers_note(struct coroutine *c, struct timers_delay delay, u
                                                    .first_serial = spec != NULL ? spec->first_serial : 0,
                                                    .repeats = delay.repeats,
                                                    .is_own = is_own});
-    if (is_own)
-        losses_note_timer(c, set, delay.ms);
+    if (!is_own)
+        return;
+    ties_note_timer(c, set, delay, message);
+    losses_note_timer(c, set, delay.ms);
 }
 
 int reload_timers_send_after(struct runtime *rt, struct timers_delay delay, uint64_t number, mesh_term message,
@@ -159,14 +152,15 @@ int reload_timers_send_after(struct runtime *rt, struct timers_delay delay, uint
 /* A repeating timer that is just sending a tick cannot be kept, and stays cancelled. */
 int reload_timers_cancel(struct runtime *rt, mesh_timer timer)
 {
-    const struct coroutine *c = coroutine_here();
-    if (c == NULL || c->step == NULL || c->self.callback != IN_HANDLER || c->self.runtime != rt)
-        return timers_cancel(rt, timer);
-    struct reload_speculation *spec = c->speculation;
+    const struct coroutine *c = signal_running(rt) != 0 ? coroutine_here() : NULL;
+    const bool may_undo = c != NULL && c->step != NULL && c->self.callback == IN_HANDLER;
     struct message *kept = NULL;
-    const int rc = timers_suspend(rt, timer, &kept);
-    if (rc != MESH_OK)
+    const int rc = timers_suspend(rt, timer, may_undo ? &kept : NULL);
+    if (rc == MESH_OK && c != NULL)
+        ties_note_cancelled(c->self.actor, timer);
+    if (rc != MESH_OK || !may_undo)
         return rc;
+    struct reload_speculation *spec = c->speculation;
     struct reload_timers *set = spec != NULL ? spec->timers : c->step->timers;
     struct reload_timer *entry = reload_timers_entry(set, timer);
     if (entry != NULL)
@@ -207,31 +201,14 @@ bool reload_timers_find_next(const struct coroutine *c, const struct message *m,
     return false;
 }
 
-/* Drops the message of a single timer that has fired, and returns whether it was in the mailbox. That message is the
- * timer itself. If it was refused, its memory may serve another timer by now, so the key must match too. */
-static bool reload_timers_drop_fired(struct coroutine *c, const struct reload_timer *fired)
-{
-    struct actor *a = c->self.actor;
-    struct message **at = &a->pending;
-    actor_take_all(a);
-    while (*at != NULL && *at != fired->timer.timer)
-        at = (struct message **)&(*at)->item.next;
-    struct message *m = *at;
-    if (m == NULL || m->kind != MESSAGE_INFO || !m->from_timer ||
-        !reload_timers_has_key(fired, reload_timers_key_of(c, m)))
-        return false;
-    *at = (struct message *)m->item.next;
-    actor_count_taken(a, 1);
-    message_unref(c->self.runtime, NULL, m);
-    return true;
-}
-
 bool reload_timers_withdraw(struct coroutine *c, struct reload_speculation *spec)
 {
     bool has_all = true;
     for (size_t i = 0; spec->timers != NULL && i < spec->timers->count; i++) {
         const struct reload_timer *t = &spec->timers->at[i];
-        if (timers_cancel(c->self.runtime, t->timer) != MESH_OK && t->is_own && !reload_timers_drop_fired(c, t))
+        ties_note_cancelled(c->self.actor, t->timer);
+        if (timers_cancel(c->self.runtime, t->timer) != MESH_OK && t->is_own &&
+            !timers_drop_fired(c->self.runtime, c->self.actor, t->timer))
             has_all = false;
     }
     return has_all;
@@ -251,7 +228,7 @@ void reload_timers_replace(struct runtime *rt, struct actor *a, struct reload_sp
     struct reload_timers *list = spec->timers;
     if (list == NULL)
         return;
-    struct reload_timers *old = reload_timers_of(a)->replacing;
+    struct reload_timers *old = relations_timers_of(a)->replacing;
     const size_t count = list->count;
     qsort(list->at, count, sizeof *list->at, reload_timers_compare);
     for (size_t i = 0; old != NULL && i < old->count; i++) {
@@ -269,7 +246,7 @@ void reload_timers_replace(struct runtime *rt, struct actor *a, struct reload_sp
     qsort(list->at, list->count, sizeof *list->at, reload_timers_compare);
     free(old);
     spec->timers = NULL;
-    reload_timers_of(a)->replacing = list;
+    relations_timers_of(a)->replacing = list;
 }
 
 /* Makes m, from a replaced timer, count as the first message of `later`. False: that has fired, or is cancelled. */
@@ -285,6 +262,8 @@ static bool reload_timers_adopt(struct coroutine *c, struct reload_timer *later,
     user_begin(c->worker);
     const int rc = timers_cancel(c->self.runtime, later->timer);
     (void)user_end(c);
+    if (rc == MESH_OK)
+        ties_note_cancelled(c->self.actor, later->timer);
     return rc == MESH_OK;
 }
 
@@ -351,7 +330,8 @@ bool reload_timers_hold(struct runtime *rt, mesh_timer timer)
         (void)reload_timers_cancel(rt, timer);
         return false;
     }
-    struct reload_timers **held = &reload_timers_of(c->self.actor)->held;
+    ties_note_handle(c, timer, !losses_has_plain_restore(c->self.actor));
+    struct reload_timers **held = &relations_timers_of(c->self.actor)->held;
     if (*held != NULL && (*held)->count == (*held)->capacity)
         reload_timers_prune(c, held);
     reload_timers_append(held, (struct reload_timer){.timer = timer});
@@ -372,7 +352,7 @@ void reload_timers_attach_held(struct actor *a, struct reload_timers *held)
 {
     free(reload_timers_detach_held(a));
     if (held != NULL)
-        reload_timers_of(a)->held = held;
+        relations_timers_of(a)->held = held;
 }
 
 /* Cancels a held timer, and passes its phase on to the same timer of the new state. */
@@ -383,6 +363,7 @@ static void reload_timers_end_one(struct coroutine *c, mesh_timer timer, bool ex
     struct message *m = NULL;
     if (timers_suspend(rt, timer, &m) != MESH_OK || m == NULL)
         return;
+    ties_note_cancelled(c->self.actor, timer);
     bool is_same = false;
     struct reload_timer *later = reload_timers_successor(c, m, &is_same);
     if (later != NULL && is_same && timers_move(rt, later->timer, due_ns))

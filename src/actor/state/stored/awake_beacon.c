@@ -1,4 +1,4 @@
-/* The stored beacon of a running `.awake` process: see awake_beacon.h. */
+/* The stored beacon of an awake process: see awake_beacon.h. */
 #include "actor/state/stored/awake_beacon.h"
 
 #include "actor/runtime/process/callback.h"
@@ -6,6 +6,7 @@
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/relations.h"
 #include "actor/runtime/process/state_pins.h"
+#include "actor/runtime/process/ties.h"
 #include "actor/runtime/reload/reload.h"
 #include "actor/runtime/routing/shard.h"
 #include "actor/runtime/runtime.h"
@@ -15,6 +16,7 @@
 #include "base/term/nil.h"
 #include "base/util/bytes.h"
 #include "base/util/clock.h"
+#include "base/util/durations.h"
 #include "base/util/retry_policy.h"
 #include "store/store.h"
 
@@ -112,12 +114,17 @@ static bool awake_beacon_is_stored(const struct coroutine *c)
 bool awake_beacon_on_start(struct coroutine *c, const struct message *m)
 {
     struct actor *a = c->self.actor;
-    const mesh_store_key key = state_key_of(a);
+    struct runtime *rt = c->self.runtime;
     const bool is_wake = m->kind == MESSAGE_WAKE, is_restart = is_wake && m->body.data == NULL;
-    if (message_has_trait(m, NEEDS_MODULE) && !snapshots_clear_awake(&c->self.runtime->state->snapshots, &key) &&
-        is_wake && !is_restart)
+    const bool is_marked = a->class->module->ops.awake;
+    if (!ties_can_be_saved(rt, a) && awake_load_ties(rt, a) != MESH_OK)
+        state_report_failure(c, a, "cannot save whether process is awake", MESH_ENOMEM);
+    const bool had_beacon = message_has_trait(m, NEEDS_MODULE) && awake_clear(rt, a);
+    if (is_wake && !is_restart && !had_beacon)
         return false;
-    if (!a->class->module->ops.awake || !awake_beacon_is_stored(c))
+    if (!is_marked && (had_beacon || (is_restart && !a->class->durable)))
+        ties_note_inherited(rt, a);
+    if (!awake_beacon_is_stored(c) || (!is_marked && !is_restart))
         return true;
     const int rc = awake_beacon_edit(c, a, is_restart ? awake_beacon_count_restart : awake_beacon_set);
     if (is_restart && rc == MESH_EEXISTS)
@@ -135,30 +142,61 @@ static enum ending_restart awake_beacon_restart_of(const struct process_ending *
     return restart == RESTART_AFTER_CRASH && !has_run ? RESTART_NEVER : restart;
 }
 
+/* Whether the last snapshot of a process that is not durable may have ties. */
+static bool awake_beacon_has_saved_ties(const struct runtime *rt, const struct actor *a)
+{
+    return ties_if_any(a) != NULL && !a->class->durable && a->class->state_ops->load != NULL &&
+           ties_can_be_saved(rt, a) && (ties_are_inherited(a) || actor_has_flag(a, ACTOR_SAVED));
+}
+
+/* Updates the beacon in memory. Returns whether the process has ended for good. */
+static bool awake_beacon_end_in_memory(struct coroutine *c, enum ending_restart restart)
+{
+    struct runtime *rt = c->self.runtime;
+    struct actor *a = c->self.actor;
+    const enum ending_cause cause = c->ending->cause;
+    const bool is_marked = a->class->module->ops.awake;
+    const uint64_t later_ns = clock_now_ns() + AWAKE_AFTER_CRASH_MS * NS_PER_MS;
+    const uint64_t due_ns = cause == ENDING_PASSIVATION ? ties_first_due_ns(a) : UINT64_MAX;
+    if (due_ns != UINT64_MAX) {
+        awake_set(c, due_ns);
+    } else if (restart == RESTART_NEVER) {
+        (void)awake_clear(rt, a);
+    } else if (cause == ENDING_LINK_ENDED && (is_marked || ties_exist(a))) {
+        /* Each start may make a link that ends the process. If its shard is leaving too, the beacon goes along. */
+        const bool waits = is_marked ? shard_has_just_started(a) : ties_have_just_begun(a);
+        awake_set(c, waits && !is_marked ? later_ns : 0);
+        if (!waits)
+            (void)process_wake_next(c, MESSAGE_WAKE, term_nil());
+        else if (is_marked)
+            rt->kinds.restart_awake(rt, AWAKE_AFTER_CRASH_MS);
+    } else if (restart == RESTART_AFTER_CRASH && !is_marked &&
+               (cause == ENDING_FAILED_START ? ties_are_inherited(a) : awake_beacon_has_saved_ties(rt, a))) {
+        awake_set(c, later_ns);
+    }
+    return restart == RESTART_NEVER && due_ns == UINT64_MAX;
+}
+
+/* A timer that has crashed its process would do so again after each restart. */
 void awake_beacon_on_end(struct coroutine *c)
 {
     struct runtime *rt = c->self.runtime;
     struct actor *a = c->self.actor;
-    const mesh_store_key key = state_key_of(a);
-    const enum ending_restart restart = awake_beacon_restart_of(c->ending, a);
-    if (restart == RESTART_NEVER) {
-        (void)snapshots_clear_awake(&rt->state->snapshots, &key);
-    } else if (c->ending->cause == ENDING_LINK_ENDED) { /* if its shard is leaving too, the beacon goes along */
-        const struct saved_state beacon = saved_beacon(state_hold_epoch(a));
-        (void)snapshots_adopt(&rt->state->snapshots, &key, &beacon, &(bool){false});
-        if (shard_has_just_started(a)) /* wait, since each start may make a link that ends the process */
-            rt->kinds.restart_awake(rt, AWAKE_AFTER_CRASH_MS);
-        else
-            (void)process_wake_next(c, MESSAGE_WAKE, term_nil());
-    }
+    const struct ending_rule *rule = &ending_rules[c->ending->cause];
+    const bool is_marked = a->class->module->ops.awake;
+    const enum ending_restart restart = is_marked ? awake_beacon_restart_of(c->ending, a) : rule->restart;
+    const bool drops = rule->state == ENDING_DROPS && !actor_is_fresh(a) && !c->self.requests.forget;
+    if (awake_beacon_has_saved_ties(rt, a) && (drops || ties_has_crashed(a)))
+        state_drop_saved_ties(c, a, drops);
+    const bool is_final = awake_beacon_end_in_memory(c, restart);
     if (!awake_beacon_is_stored(c))
         return;
-    if (restart == RESTART_NEVER)
+    if (is_final && (is_marked || awake_beacon_start_of(a) == AWAKE_BEACON_COUNTED))
         awake_beacon_edit(c, a, awake_beacon_delete);
-    else if (restart == RESTART_AFTER_CRASH)
+    else if (restart == RESTART_AFTER_CRASH && is_marked)
         rt->kinds.restart_awake(rt, AWAKE_AFTER_CRASH_MS);
-    else if (awake_beacon_start_of(a) == AWAKE_BEACON_COUNTED)
-        awake_beacon_edit(c, a, awake_beacon_clear_count);
+    else if (restart != RESTART_AFTER_CRASH && awake_beacon_start_of(a) == AWAKE_BEACON_COUNTED)
+        awake_beacon_edit(c, a, is_marked || ties_exist(a) ? awake_beacon_clear_count : awake_beacon_delete);
 }
 
 /* ---- Beacons that an earlier release has saved as states ---- */

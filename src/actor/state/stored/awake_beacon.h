@@ -1,5 +1,6 @@
-/* The beacon by which a built-in store remembers that an `.awake` process is running. With it, the process is restarted
- * after its node was killed, or was the last to stop (actor/durable/awake_restart.h).
+/* The beacon by which a built-in store remembers that a process is awake. With it, the process is restarted after its
+ * node was killed, or was the last to stop (actor/durable/awake_restart.h). A process of an `.awake` module sets it at
+ * its start. Any other has it as long as it has saved ties, and changes both in one commit.
  *
  * The beacon is a row of the part STORE_AWAKE with an empty name, and is never due. Its value is {Restarts, At}: the
  * number of restarts in quick succession, and the Unix time in ms of the last. A restart is counted before the module

@@ -8,10 +8,10 @@
  * A write that fails in any other way is kept for a retry (unsaved.h), and from then on counts as saved. */
 #include <string.h>
 
-#include "actor/runtime/message/timers.h"
 #include "actor/runtime/metrics/tracing.h"
 #include "actor/runtime/process/process.h"
 #include "actor/runtime/process/process_activation.h"
+#include "actor/runtime/process/ties.h"
 #include "actor/runtime/routing/epochs.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/task.h"
@@ -68,17 +68,17 @@ static void kind_add_ancestor(const struct runtime *rt, struct actor *a, struct 
 
 /* ---- Loading ---- */
 
-static int kind_read(struct runtime *rt, const mesh_store_key *key, mesh_buf *out, bool *has_checkpoint)
+static int kind_read(struct runtime *rt, const mesh_store_key *key, mesh_buf *out, struct store_adapter_extras *extras)
 {
     const enum helper_kind before = task_set_helper_kind(HELPER_STORE);
-    const int rc = store_adapter_load(&rt->state->store, key, out, has_checkpoint);
+    const int rc = store_adapter_load(&rt->state->store, key, out, extras);
     task_set_helper_kind(before);
     return rc;
 }
 
 int state_store_read(struct runtime *rt, const mesh_store_key *key, mesh_buf *out)
 {
-    return kind_read(rt, key, out, &(bool){false});
+    return kind_read(rt, key, out, &(struct store_adapter_extras){0});
 }
 
 /* Whether the store has the snapshot with this hash. */
@@ -110,11 +110,16 @@ static int kind_load(struct runtime *rt, struct actor *a, mesh_buf *out, uint32_
 {
     const mesh_store_key key = state_key_of(a);
     struct unsaved_write last = {0};
+    LOCAL_BUF(ties);
+    struct store_adapter_extras extras = {.ties = &ties};
     int rc;
-    if (unsaved_settle(rt, &key) == MESH_OK || !unsaved_read(rt, &key, out, &last, &rc)) {
-        rc = kind_read(rt, &key, out, &last.has_checkpoint);
+    if (unsaved_settle(rt, &key) == MESH_OK || !unsaved_read(rt, &key, out, &ties, &last, &rc)) {
+        rc = kind_read(rt, &key, out, &extras);
+        last.has_checkpoint = extras.has_checkpoint;
         last.epoch = rc == MESH_OK ? kind_stored_epoch(rt, &key) : 0;
     }
+    if (rc == MESH_OK && ties_can_be_saved(rt, a)) /* otherwise its beacon has brought them */
+        ties_load(rt, a, mesh_buf_bytes(&ties), extras.ties_are_outdated);
     const uint64_t epoch = last.epoch;
     actor_set_fact(a, ACTOR_HAS_CHECKPOINT, last.has_checkpoint);
     const bool partitioned = atomic_load_explicit(&rt->partition_tick, memory_order_relaxed) != 0;
@@ -158,7 +163,7 @@ static int kind_write_through(struct runtime *rt, const mesh_store_key *key, con
     const bool forgets = write->snapshot.data == NULL;
     int rc = kind_prepare_write(rt, key, write);
     if (rc == MESH_OK && !forgets)
-        rc = store_adapter_save(store, key, write);
+        rc = store_adapter_save(store, key, runtime_module(rt, key->module), write);
     else if (forgets && store->forget != NULL)
         rc = store->forget(store->context, key, write->epoch);
     task_set_helper_kind(before);
@@ -172,7 +177,7 @@ static int kind_write_again(struct runtime *rt, const mesh_store_key *key, const
     if (store == NULL)
         return kind_write_through(rt, key, write);
     const int rc = kind_prepare_write(rt, key, write);
-    return rc ? rc : store_adapter_retry(store, rt->state->retry_group, key, write);
+    return rc ? rc : store_adapter_retry(store, rt->state->retry_group, key, runtime_module(rt, key->module), write);
 }
 
 static bool kind_is_stalled(struct runtime *rt)
@@ -236,7 +241,7 @@ static int kind_replace(struct runtime *rt, struct actor *a, uint64_t *epoch, co
 {
     const mesh_store_key key = state_key_of(a);
     const mesh_term snapshot = state->snapshot;
-    struct unsaved_write write = {*epoch, kind_ancestor(a).hash, snapshot, state->has_checkpoint};
+    struct unsaved_write write = {*epoch, kind_ancestor(a).hash, snapshot, state->has_checkpoint, state->ties};
     int rc = kind_write_or_keep(rt, &key, &write);
     if (rc == MESH_EMOVED && !unsaved_has(rt, &key))
         rc = kind_write_higher(rt, &key, &write, kind_write_or_keep);
@@ -250,10 +255,11 @@ static int kind_replace(struct runtime *rt, struct actor *a, uint64_t *epoch, co
     return rc;
 }
 
-/* Whether this is the id's first checkpoint, which a built-in store must record even if it has the state. */
-static bool kind_lacks_mark(struct runtime *rt, const struct actor *a, const struct saved_state *state)
+/* Whether a built-in store must be written even if it has the state: for the id's first checkpoint, or for ties. */
+static bool kind_lacks_extras(struct runtime *rt, const struct actor *a, const struct saved_state *state)
 {
-    return state->has_checkpoint && !actor_has_fact(a, ACTOR_HAS_CHECKPOINT) && store_of(&rt->state->store) != NULL;
+    const bool lacks_mark = state->has_checkpoint && !actor_has_fact(a, ACTOR_HAS_CHECKPOINT);
+    return (lacks_mark || ties_if_any(a) != NULL) && store_of(&rt->state->store) != NULL;
 }
 
 static int kind_put(struct runtime *rt, struct actor *a, struct saved_state *state)
@@ -263,8 +269,8 @@ static int kind_put(struct runtime *rt, struct actor *a, struct saved_state *sta
     kind_add_ancestor(rt, a, state);
     uint64_t epoch = state_version_store_epoch(rt, v);
     if (v->equals_ancestor) { /* the state is saved or kept already, so a failure loses nothing */
-        struct unsaved_write again = {epoch, 0, state->snapshot, state->has_checkpoint};
-        if (kind_lacks_mark(rt, a, state)) {
+        struct unsaved_write again = {epoch, 0, state->snapshot, state->has_checkpoint, state->ties};
+        if (kind_lacks_extras(rt, a, state)) {
             again.epoch = max_u64(epoch, v->ancestor_epoch);
             (void)kind_write_or_keep(rt, &key, &again);
         } else if (!unsaved_has(rt, &key) && !kind_is_stalled(rt)) {
@@ -362,7 +368,7 @@ static int kind_replace_future(struct runtime *rt, const mesh_store_key *key, co
     const uint64_t sender_ms = (state->version.epoch >> EPOCH_COUNTER_BITS) + state_age_ms(state->version.changed);
     const uint64_t future_ms = max_u64(sender_ms, clock_wall_ms()) + KIND_FUTURE_MS;
     *epoch = kind_stored_epoch(rt, key) + 1;
-    const struct unsaved_write write = {*epoch, 0, state->snapshot, state->has_checkpoint};
+    const struct unsaved_write write = {*epoch, 0, state->snapshot, state->has_checkpoint, state->ties};
     return *epoch >> EPOCH_COUNTER_BITS > future_ms ? kind_write_or_keep(rt, key, &write) : MESH_EMOVED;
 }
 
@@ -370,7 +376,7 @@ int state_store_adopt(struct runtime *rt, const mesh_store_key *key, const struc
 {
     uint64_t epoch = state_version_store_epoch(rt, &state->version);
     const struct unsaved_write write = {epoch, 0, state->deleted ? (mesh_term){0} : state->snapshot,
-                                        state->has_checkpoint};
+                                        state->has_checkpoint, state->ties};
     int rc = kind_write_or_keep(rt, key, &write);
     if (rc == MESH_EMOVED && !state->version.exact && epoch != STATE_LOWEST_EPOCH)
         rc = kind_replace_future(rt, key, state, &epoch);
@@ -384,7 +390,9 @@ int state_store_adopt(struct runtime *rt, const mesh_store_key *key, const struc
 
 bool state_store_beacon(struct runtime *rt, const mesh_store_key *key, const struct saved_state *state)
 {
-    const struct saved_state beacon = saved_beacon(state->version.epoch);
+    struct saved_state beacon = saved_beacon(state->version.epoch);
+    if (saved_is_beacon(state) || store_of(&rt->state->store) == NULL)
+        beacon.ties = state->ties;
     if (state->awake)
         (void)snapshots_adopt(&rt->state->snapshots, key, &beacon, &(bool){false});
     return !saved_is_beacon(state);
@@ -424,24 +432,25 @@ static void kind_on_merged(struct runtime *rt, struct actor *a, const struct sav
         kind_set_ancestor(rt, a, incoming->snapshot, kind_stored_epoch(rt, &key));
 }
 
-/* Completes the merge of merge->own with a state that another node has saved, which is loaded into `stored`. The store
- * picks the winner: it accepts the own state, or refuses it. MESH_ENOPROCESS: no other node has saved. */
-static int kind_let_store_decide(struct runtime *rt, struct actor *a, mesh_buf *stored, struct merge *merge)
+/* Completes the merge of merge->own with a state that another node has saved, which is loaded into `stored` and `ties`.
+ * The store picks the winner: it accepts the own state, or refuses it. MESH_ENOPROCESS: no other node has saved. */
+static int kind_let_store_decide(struct runtime *rt, struct actor *a, mesh_buf *stored, mesh_buf *ties,
+                                 struct merge *merge)
 {
     const mesh_store_key key = state_key_of(a);
     struct saved_state *own = &merge->own;
     int rc = unsaved_settle(rt, &key);
     if (rc != MESH_OK)
         return rc == MESH_ENOPROCESS ? MESH_ESYSTEM : rc;
-    bool has_checkpoint = false;
-    rc = kind_read(rt, &key, stored, &has_checkpoint);
+    struct store_adapter_extras extras = {.ties = ties};
+    rc = kind_read(rt, &key, stored, &extras);
     const mesh_term other = mesh_buf_term(stored);
     if (rc != MESH_OK || kind_is_ancestor(rt, a, other))
         return rc == MESH_OK ? MESH_ENOPROCESS : rc;
-    own->has_checkpoint = own->has_checkpoint || has_checkpoint;
+    own->has_checkpoint = own->has_checkpoint || extras.has_checkpoint;
     kind_add_ancestor(rt, a, own); /* without the epoch of the hold, which was renewed when the partition healed */
     const uint64_t other_epoch = kind_stored_epoch(rt, &key), epoch = state_version_store_epoch(rt, &own->version);
-    const struct unsaved_write write = {epoch, 0, own->snapshot, own->has_checkpoint};
+    const struct unsaved_write write = {epoch, 0, own->snapshot, own->has_checkpoint, own->ties};
     rc = own->snapshot.data != NULL ? kind_write_through(rt, &key, &write) : MESH_EMOVED;
     if (rc != MESH_OK && rc != MESH_EMOVED)
         return rc;
@@ -449,7 +458,8 @@ static int kind_let_store_decide(struct runtime *rt, struct actor *a, mesh_buf *
     kind_set_ancestor(rt, a, refused ? other : own->snapshot, refused ? other_epoch : epoch);
     merge->incoming = (struct saved_state){.version.changed = state_changed_of_epoch(rt, other_epoch),
                                            .snapshot = other,
-                                           .has_checkpoint = has_checkpoint};
+                                           .ties = extras.ties_are_outdated ? (mesh_bytes){0} : mesh_buf_bytes(ties),
+                                           .has_checkpoint = extras.has_checkpoint};
     merge->incoming_wins = refused;
     /* A stored state that loses even to one without a dated change has no change to report. */
     merge->is_conflict = own->version.changed > (refused ? STATE_UNCHANGED : STATE_LONG_AGO);
@@ -465,9 +475,10 @@ static int kind_merge_stored(struct coroutine *c, struct actor *a, struct messag
     struct merge merge = {.peer = mesh_str("the store")};
     LOCAL_BUF(own);
     LOCAL_BUF(stored);
+    LOCAL_BUF(ties);
     (void)merge_take_own(c, a, &own, &merge.own);
     user_begin(c->worker);
-    const int rc = kind_let_store_decide(rt, a, &stored, &merge);
+    const int rc = kind_let_store_decide(rt, a, &stored, &ties, &merge);
     process_after_user(c);
     if (rc == MESH_OK && merge.is_conflict && merge_message_has(m, &merge.incoming)) {
         *fate = process_after_handler(rt, c, a, m, merge_apply(c, a, m, &merge));
@@ -484,17 +495,12 @@ static int kind_merge_stored(struct coroutine *c, struct actor *a, struct messag
 }
 
 /* Consumes a one-shot timer's message and sets the timer again: the process continues, so no start would renew it. */
-static bool kind_postpone_timer(struct coroutine *c, const struct actor *a, struct message *m)
+static bool kind_postpone_timer(struct coroutine *c, struct message *m)
 {
-    const struct timers_delay delay = {.ms = KIND_TIMER_RETRY_MS};
-    if (m->kind != MESSAGE_INFO || !m->from_timer || timers_is_tick(m))
+    if (m->kind != MESSAGE_INFO || !m->from_timer || timers_is_tick(m) || !ties_repeat_timer(c, m, KIND_TIMER_RETRY_MS))
         return false;
-    user_begin(c->worker);
-    const int rc = timers_send_unlimited(c->self.runtime, delay, actor_number(a), payload_term(&m->body), NULL);
-    process_after_user(c);
-    if (rc == MESH_OK)
-        message_finish(c->self.runtime, c->worker, m);
-    return rc == MESH_OK;
+    message_finish(c->self.runtime, c->worker, m);
+    return true;
 }
 
 /* Merges with the store before m. If it cannot be read, requests are refused: they might run on a losing state. */
@@ -515,7 +521,7 @@ static enum fate kind_compare(struct coroutine *c, struct actor *a, struct messa
     atomic_fetch_or_explicit(&a->flags, ACTOR_COMPARES, memory_order_relaxed);
     if (!message_has_trait(m, IS_ORDINARY) || m->conflict)
         return process_dispatch(c, a, m);
-    if (kind_postpone_timer(c, a, m))
+    if (kind_postpone_timer(c, m))
         return ACTOR_KEPT;
     uint8_t space[MESSAGE_INLINE];
     const mesh_term reason = process_atom_term(mesh_error_name(rc), space);

@@ -5,18 +5,25 @@
  * their gate saves directly (actor/durable/gate.h). */
 #include "actor/state/stored/store_adapter.h"
 
+#include <stdlib.h>
+
+#include "actor/runtime/actor_module.h"
+#include "actor/runtime/process/tie_record.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/task.h"
 #include "actor/runtime/scheduler/worker.h"
+#include "actor/state/stored/awake_beacon.h"
 #include "actor/state/stored/load_slots.h"
 #include "actor/state/stored/unsaved.h"
 #include "base/term/local_buf.h"
 #include "base/term/snapshot.h"
+#include "base/util/alloc.h"
 #include "base/util/bytes.h"
+#include "base/util/load.h"
 #include "base/util/siphash.h"
 #include "store/edit.h"
 
-enum { ADAPTER_LARGE_BYTES = 1 << 20 }; /* above this, a save avoids fetching the stored snapshot */
+enum { ADAPTER_LARGE_BYTES = 1 << 20 }; /* above this, a save without ties avoids fetching the stored snapshot */
 
 /* ---- Saving ---- */
 
@@ -53,7 +60,8 @@ struct adapter_query {
     struct store_id of;
     struct store_version version;
     mesh_buf *out;
-    bool found, has_checkpoint;
+    bool found, has_ties;
+    struct store_adapter_extras extras;
     int rc;
 };
 
@@ -108,10 +116,14 @@ static int adapter_run_query(struct adapter_query *q, store_row_fn row)
 static void adapter_on_row(void *context, const struct store_row *row)
 {
     struct adapter_query *q = context;
+    q->has_ties = q->has_ties || row->part == STORE_TIE;
+    if (row->part == STORE_TIE && q->rc == MESH_OK && q->extras.ties != NULL)
+        q->rc = tie_series_append(q->extras.ties, row->value);
     if (row->part != STORE_STATE || q->rc != MESH_OK)
         return;
     q->found = true;
-    q->has_checkpoint = row->due_ms == STORE_CHECKPOINT_NOTE;
+    q->extras.has_checkpoint = (row->due_ms & ~STORE_TIES_NOTE) == STORE_CHECKPOINT_NOTE;
+    q->extras.ties_are_outdated = (row->due_ms & STORE_TIES_NOTE) == 0;
     q->rc = mesh_buf_append(q->out, row->value.data, row->value.len);
 }
 
@@ -126,13 +138,13 @@ static struct store_id adapter_id_of(const mesh_store_key *key)
     return (struct store_id){mesh_str(key->capability), mesh_str(key->module), key->id};
 }
 
-/* Whether the store has this snapshot, under the version that `known` has read. */
+/* Whether the store has this snapshot and no ties, under the version that `known` has read. */
 static bool adapter_has(const struct store_try *known, mesh_term snapshot, bool has_checkpoint)
 {
     LOCAL_BUF(stored);
     struct adapter_query q = {.store = known->store, .of = known->save.of, .out = &stored};
     return adapter_load_snapshot(&q) == MESH_OK && store_version_same(q.version, known->save.expected) &&
-           q.has_checkpoint == has_checkpoint &&
+           q.extras.has_checkpoint == has_checkpoint && !q.has_ties &&
            bytes_equal(mesh_buf_bytes(&stored), (mesh_bytes){snapshot.data, snapshot.len});
 }
 
@@ -140,9 +152,49 @@ struct adapter_write {
     uint64_t epoch;
     mesh_term snapshot; /* data NULL: a deletion */
     bool has_checkpoint;
+    mesh_bytes ties;
+    const struct module *module; /* may be NULL */
     uint16_t group;
     bool is_retry;
 };
+
+/* Commits a snapshot with the rows that replace the loaded ties. The beacon begins and ends with those, unless the
+ * module is `.awake`. The loaded rows are only ties and the beacon. */
+static int adapter_commit_with_ties(const struct adapter_write *w, const struct store_try *loaded,
+                                    struct store_save save)
+{
+    uint32_t count = 0;
+    bool has_beacon = false;
+    mesh_bytes series = w->ties, value;
+    while (tie_series_next(&series, &value))
+        count++;
+    const size_t capacity = (size_t)count + loaded->count + 2;
+    struct store_row *rows = must_calloc(capacity, sizeof *rows + TIE_ROW_NAME_BYTES), *end = rows;
+    uint8_t *name = (uint8_t *)(rows + capacity);
+    *end++ = *save.rows;
+    series = w->ties;
+    for (uint64_t number = 1; tie_series_next(&series, &value); number++, name += TIE_ROW_NAME_BYTES) {
+        store_be64(name, number);
+        *end++ = (struct store_row){STORE_TIE, {name, TIE_ROW_NAME_BYTES}, value, 0};
+    }
+    for (const struct store_row *old = loaded->rows; old < loaded->rows + loaded->count; old++) {
+        const uint64_t number = old->name.len == TIE_ROW_NAME_BYTES ? load_be64(old->name.data) : 0;
+        has_beacon = has_beacon || old->part == STORE_AWAKE;
+        if (old->part == STORE_TIE && (number == 0 || number > count))
+            *end++ = (struct store_row){.part = STORE_TIE, .name = old->name};
+    }
+    LOCAL_BUF(beacon);
+    int rc = awake_beacon_write((struct awake_beacon){0}, &beacon);
+    if (count > 0 && !has_beacon)
+        *end++ = (struct store_row){STORE_AWAKE, mesh_str(""), mesh_buf_bytes(&beacon), 0};
+    else if (count == 0 && has_beacon && w->module != NULL && !w->module->ops.awake)
+        *end++ = (struct store_row){.part = STORE_AWAKE, .name = mesh_str("")};
+    save.rows = rows;
+    save.row_count = (uint32_t)(end - rows);
+    rc = rc ? rc : store_adapter_commit(loaded->store, &save, true);
+    free(rows);
+    return rc;
+}
 
 /* A retry whose earlier attempt was committed late only checks the version. Otherwise a snapshot so large that its
  * commit counts as a stall would be written again for ever. */
@@ -154,14 +206,17 @@ static int adapter_change_snapshot(void *context, const struct store_try *loaded
     save.version.count = w->epoch + 1;
     save.rows = &(struct store_row){.part = STORE_STATE,
                                     .value = {w->snapshot.data, w->snapshot.len},
-                                    .due_ms = w->has_checkpoint ? STORE_CHECKPOINT_NOTE : 0};
+                                    .due_ms = (w->has_checkpoint ? STORE_CHECKPOINT_NOTE : 0) |
+                                              (w->ties.len > 0 ? STORE_TIES_NOTE : 0)};
     if (save.expected.count > save.version.count)
         return MESH_EMOVED;
     if (w->snapshot.data == NULL) /* a deletion has no row, and leaves no version */
         save.version = (struct store_version){0};
-    else if (w->is_retry && save.expected.count == save.version.count &&
+    else if (w->is_retry && w->ties.len == 0 && save.expected.count == save.version.count &&
              adapter_has(loaded, w->snapshot, w->has_checkpoint))
         save.version = save.expected;
+    else if (w->ties.len > 0 || loaded->count > 0)
+        return adapter_commit_with_ties(w, loaded, save);
     else
         save.row_count = 1;
     return store_adapter_commit(loaded->store, &save, true);
@@ -169,19 +224,22 @@ static int adapter_change_snapshot(void *context, const struct store_try *loaded
 
 static int adapter_run_write(struct store *store, const mesh_store_key *key, struct adapter_write w)
 {
-    const bool is_large = w.snapshot.len >= ADAPTER_LARGE_BYTES && store_is_database(store) && store_can_find(store);
+    const bool may_have_ties = w.ties.len > 0 || (w.module != NULL && module_has_typed_methods(w.module));
+    const bool is_large =
+        !may_have_ties && w.snapshot.len >= ADAPTER_LARGE_BYTES && store_is_database(store) && store_can_find(store);
     return store_edit(store, &(struct store_edit_plan){.of = adapter_id_of(key),
+                                                       .parts = 1U << STORE_TIE | 1U << STORE_AWAKE,
                                                        .load = is_large ? adapter_read_version : store_adapter_read,
                                                        .change = adapter_change_snapshot,
                                                        .context = &w});
 }
 
-int store_adapter_retry(struct store *store, uint16_t group, const mesh_store_key *key,
+int store_adapter_retry(struct store *store, uint16_t group, const mesh_store_key *key, const struct module *module,
                         const struct unsaved_write *write)
 {
-    return adapter_run_write(
-        store, key,
-        (struct adapter_write){write->epoch, write->snapshot, write->has_checkpoint, group, .is_retry = true});
+    return adapter_run_write(store, key,
+                             (struct adapter_write){write->epoch, write->snapshot, write->has_checkpoint, write->ties,
+                                                    module, group, .is_retry = true});
 }
 
 int store_adapter_confirm(struct store *store, const struct store_id *of, struct store_version loaded, uint64_t session)
@@ -197,9 +255,11 @@ static int adapter_save(void *context, const mesh_store_key *key, uint64_t epoch
     return adapter_run_write(context, key, (struct adapter_write){.epoch = epoch, .snapshot = snapshot});
 }
 
-int store_adapter_save(const mesh_store *store, const mesh_store_key *key, const struct unsaved_write *write)
+int store_adapter_save(const mesh_store *store, const mesh_store_key *key, const struct module *module,
+                       const struct unsaved_write *write)
 {
-    const struct adapter_write w = {write->epoch, write->snapshot, .has_checkpoint = write->has_checkpoint};
+    const struct adapter_write w = {write->epoch, write->snapshot, write->has_checkpoint, write->ties,
+                                    .module = module};
     return store->save == adapter_save ? adapter_run_write(store->context, key, w)
                                        : store->save(store->context, key, w.epoch, w.snapshot);
 }
@@ -236,25 +296,27 @@ __attribute__((noinline)) static bool adapter_take_cached_version(struct adapter
     return true;
 }
 
-static int adapter_load_marked(struct store *store, const mesh_store_key *key, mesh_buf *out, bool *has_checkpoint)
+static int adapter_load_marked(struct store *store, const mesh_store_key *key, mesh_buf *out,
+                               struct store_adapter_extras *extras)
 {
-    struct adapter_query q = {.store = store, .of = adapter_id_of(key), .out = out};
+    struct adapter_query q = {.store = store, .of = adapter_id_of(key), .out = out, .extras = *extras};
     const int rc = adapter_load_snapshot(&q);
     if (rc != MESH_OK)
         return rc;
     adapter_cache_version(&q);
-    *has_checkpoint = q.has_checkpoint;
+    *extras = q.extras;
     return MESH_OK;
 }
 
 static int adapter_load(void *context, const mesh_store_key *key, mesh_buf *out)
 {
-    return adapter_load_marked(context, key, out, &(bool){false});
+    return adapter_load_marked(context, key, out, &(struct store_adapter_extras){0});
 }
 
-int store_adapter_load(const mesh_store *store, const mesh_store_key *key, mesh_buf *out, bool *has_checkpoint)
+int store_adapter_load(const mesh_store *store, const mesh_store_key *key, mesh_buf *out,
+                       struct store_adapter_extras *extras)
 {
-    return store->load == adapter_load ? adapter_load_marked(store->context, key, out, has_checkpoint)
+    return store->load == adapter_load ? adapter_load_marked(store->context, key, out, extras)
                                        : store->load(store->context, key, out);
 }
 

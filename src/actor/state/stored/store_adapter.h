@@ -6,19 +6,28 @@
 
 #include "store/reads.h"
 
+struct module;
 struct unsaved_write;
 
 /* Wraps a built-in store as a mesh_store. The result borrows the store, and store_of returns it again. */
 mesh_store store_adapter_of(struct store *store);
 
-/* Call the `load` and the `save` of any mesh_store. Only a built-in one records that an id has made a checkpoint; with
- * another, *has_checkpoint is not set. */
-int store_adapter_load(const mesh_store *store, const mesh_store_key *key, mesh_buf *out, bool *has_checkpoint);
-int store_adapter_save(const mesh_store *store, const mesh_store_key *key, const struct unsaved_write *write);
+/* What only a built-in store keeps beside a snapshot. With another store, a load leaves it unchanged. */
+struct store_adapter_extras {
+    bool has_checkpoint;
+    bool ties_are_outdated; /* release 0.6 has saved the snapshot since */
+    mesh_buf *ties;         /* receives their series; may be NULL */
+};
+
+/* Call the `load` and the `save` of any mesh_store. module: that of the key, or NULL if the node lacks it. */
+int store_adapter_load(const mesh_store *store, const mesh_store_key *key, mesh_buf *out,
+                       struct store_adapter_extras *extras);
+int store_adapter_save(const mesh_store *store, const mesh_store_key *key, const struct module *module,
+                       const struct unsaved_write *write);
 
 /* Repeats a failed `save` of a built-in store, or its `forget` if the write has no snapshot. group: see
  * store_new_group. MESH_ETIMEOUT: the store is stalled. MESH_ENOTSAVED: the version was different at every attempt. */
-int store_adapter_retry(struct store *store, uint16_t group, const mesh_store_key *key,
+int store_adapter_retry(struct store *store, uint16_t group, const mesh_store_key *key, const struct module *module,
                         const struct unsaved_write *write);
 
 /* Returns once a commit has confirmed a load of a process, so that a failover cannot undo what it has read. `session`

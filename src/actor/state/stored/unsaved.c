@@ -43,7 +43,7 @@ struct unsaved_entry {
     struct id_table_entry entry; /* must be first */
     struct list queued, aged;    /* in `queue`, unless it is being written; in `by_age` */
     uint64_t hash, since_ns;
-    struct unsaved_write write; /* owns its snapshot */
+    struct unsaved_write write; /* owns its snapshot, which its ties follow in the same allocation */
     bool rewritten;             /* `write` was replaced while it was being written */
     bool moved;                 /* the entry was removed during its write, and only keeps later writes in order */
     mesh_store_key key;         /* constant views of `names` */
@@ -128,7 +128,8 @@ static void unsaved_unlink(struct unsaved *u, struct unsaved_entry *e)
     list_remove(&e->queued);
     list_unlink(&e->aged);
     atomic_fetch_sub_explicit(&u->count, 1, memory_order_relaxed);
-    atomic_fetch_sub_explicit(&u->bytes, unsaved_entry_bytes(&e->key) + e->write.snapshot.len, memory_order_relaxed);
+    atomic_fetch_sub_explicit(&u->bytes, unsaved_entry_bytes(&e->key) + e->write.snapshot.len + e->write.ties.len,
+                              memory_order_relaxed);
 }
 
 /* Frees an entry and its snapshot. e may be NULL. */
@@ -185,9 +186,11 @@ static int unsaved_write_entry(struct runtime *rt, struct unsaved_entry *e)
     struct unsaved *u = &rt->state->unsaved;
     struct unsaved_write write = e->write;
     LOCAL_BUF(copy);
-    int rc = mesh_buf_append(&copy, write.snapshot.data, write.snapshot.len);
-    if (write.snapshot.data != NULL)
-        write.snapshot = mesh_buf_term(&copy);
+    int rc = mesh_buf_append(&copy, write.snapshot.data, write.snapshot.len + write.ties.len);
+    if (write.snapshot.data != NULL) {
+        write.snapshot.data = copy.data;
+        write.ties.data = rc == MESH_OK ? copy.data + write.snapshot.len : NULL;
+    }
     assert(unsaved_is_being_written(e) && !e->moved);
     e->rewritten = false;
     pthread_mutex_unlock(&u->lock);
@@ -380,11 +383,12 @@ static int unsaved_set(struct runtime *rt, struct unsaved_entry *e, const mesh_s
 {
     struct unsaved *u = &rt->state->unsaved;
     const mesh_term snapshot = write->snapshot;
+    const mesh_bytes ties = snapshot.data != NULL ? write->ties : (mesh_bytes){0};
     if (e != NULL && !e->moved && e->write.epoch > write->epoch)
         return MESH_EMOVED;
     if (e == NULL && snapshot.data == NULL && unsaved_is_full(u))
         return limit_refuse(rt->limits, LIMIT_UNSAVED_SNAPSHOTS, MESH_ELIMIT);
-    uint8_t *copy = snapshot.data != NULL ? malloc(snapshot.len) : NULL;
+    uint8_t *copy = snapshot.data != NULL ? malloc(snapshot.len + ties.len) : NULL;
     if (snapshot.data != NULL && copy == NULL)
         return MESH_ENOMEM;
     const uint64_t ancestor_hash = e == NULL || e->moved ? write->ancestor_hash : e->write.ancestor_hash;
@@ -393,13 +397,18 @@ static int unsaved_set(struct runtime *rt, struct unsaved_entry *e, const mesh_s
         free(copy);
         return rc;
     }
-    if (copy != NULL)
+    if (copy != NULL) {
         memcpy(copy, snapshot.data, snapshot.len);
-    atomic_fetch_add_explicit(&u->bytes, snapshot.len, memory_order_relaxed);
-    atomic_fetch_sub_explicit(&u->bytes, e->write.snapshot.len, memory_order_relaxed);
+        bytes_put(copy + snapshot.len, ties.data, ties.len);
+    }
+    atomic_fetch_add_explicit(&u->bytes, snapshot.len + ties.len, memory_order_relaxed);
+    atomic_fetch_sub_explicit(&u->bytes, e->write.snapshot.len + e->write.ties.len, memory_order_relaxed);
     free((void *)(uintptr_t)e->write.snapshot.data);
-    e->write =
-        (struct unsaved_write){write->epoch, ancestor_hash, {.data = copy, .len = snapshot.len}, write->has_checkpoint};
+    e->write = (struct unsaved_write){write->epoch,
+                                      ancestor_hash,
+                                      {.data = copy, .len = snapshot.len},
+                                      write->has_checkpoint,
+                                      {copy != NULL ? copy + snapshot.len : NULL, ties.len}};
     e->rewritten = true;
     e->moved = false;
     return MESH_OK;
@@ -489,7 +498,8 @@ bool unsaved_has_module(struct runtime *rt, const char *capability, const char *
     return has;
 }
 
-bool unsaved_read(struct runtime *rt, const mesh_store_key *key, mesh_buf *out, struct unsaved_write *write, int *rc)
+bool unsaved_read(struct runtime *rt, const mesh_store_key *key, mesh_buf *out, mesh_buf *ties,
+                  struct unsaved_write *write, int *rc)
 {
     const struct unsaved_entry *e = unsaved_lock_entry(rt, key);
     if (e == NULL)
@@ -497,7 +507,10 @@ bool unsaved_read(struct runtime *rt, const mesh_store_key *key, mesh_buf *out, 
     const mesh_term snapshot = e->write.snapshot;
     *write = e->write;
     write->snapshot = (mesh_term){0};
+    write->ties = (mesh_bytes){0};
     *rc = snapshot.data != NULL ? mesh_buf_append(out, snapshot.data, snapshot.len) : MESH_ENOPROCESS;
+    if (*rc == MESH_OK && ties != NULL)
+        *rc = mesh_buf_append(ties, e->write.ties.data, e->write.ties.len);
     pthread_mutex_unlock(&rt->state->unsaved.lock);
     return true;
 }
@@ -527,7 +540,7 @@ bool unsaved_take(struct runtime *rt, const mesh_store_key *key, mesh_buf *out, 
     const struct unsaved_write write = e->write;
     const bool deleted = write.snapshot.data == NULL;
     const mesh_term snapshot = deleted ? term_nil() : write.snapshot;
-    const bool taken = mesh_buf_append(out, snapshot.data, snapshot.len) == MESH_OK;
+    const bool taken = mesh_buf_append(out, snapshot.data, snapshot.len + write.ties.len) == MESH_OK;
     if (taken)
         unsaved_remove(u, e);
     pthread_mutex_unlock(&u->lock);
@@ -536,7 +549,8 @@ bool unsaved_take(struct runtime *rt, const mesh_store_key *key, mesh_buf *out, 
     const uint32_t changed =
         write.epoch > STATE_LOWEST_EPOCH ? state_changed_of_epoch(rt, write.epoch) : STATE_UNCHANGED;
     *state = (struct saved_state){.version = {.epoch = write.epoch, .changed = changed, .exact = true},
-                                  .snapshot = mesh_buf_term(out),
+                                  .snapshot = {.data = out->data, .len = snapshot.len},
+                                  .ties = {out->data + snapshot.len, write.ties.len},
                                   .deleted = deleted,
                                   .has_checkpoint = write.has_checkpoint};
     return true;

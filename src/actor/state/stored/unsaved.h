@@ -29,7 +29,8 @@ struct unsaved_write {
     uint64_t epoch;
     uint64_t ancestor_hash; /* merge_hash of the stored snapshot that it descends from, or 0 */
     mesh_term snapshot;     /* a view; data NULL: a deletion */
-    bool has_checkpoint;    /* as in struct saved_state */
+    bool has_checkpoint;    /* this and the next field are as in struct saved_state */
+    mesh_bytes ties;
 };
 
 struct unsaved {
@@ -78,9 +79,10 @@ bool unsaved_has_any(struct runtime *rt);
 /* Whether a process of the module has a snapshot here. Deletions do not count. */
 bool unsaved_has_module(struct runtime *rt, const char *capability, const char *module);
 
-/* Returns whether the key has an entry. If so, sets *write, without its snapshot, and sets `out` and *rc like the
- * `load` of a mesh_store. */
-bool unsaved_read(struct runtime *rt, const mesh_store_key *key, mesh_buf *out, struct unsaved_write *write, int *rc);
+/* Returns whether the key has an entry. If so, sets *write, without its snapshot and its ties, and sets `out` and
+ * *rc like the `load` of a mesh_store. The ties are appended to `ties`, unless that is NULL. */
+bool unsaved_read(struct runtime *rt, const mesh_store_key *key, mesh_buf *out, mesh_buf *ties,
+                  struct unsaved_write *write, int *rc);
 
 /* Retries the key's entry now, as user code. MESH_OK: none is left, so the store has the latest state. */
 int unsaved_settle(struct runtime *rt, const mesh_store_key *key);

@@ -184,7 +184,6 @@ void the_library_knows_which_classes_restore_and_have_a_state()
     assert_logged("WARN * method=handle_call module=Untyped * hazard=no_handler *");
     assert_logged("WARN * method=handle_call module=Stateful * hazard=no_handler *");
     CHECK(test.passivate("app") == 3);
-    assert_logged("WARN * module=Listener detail=\"a subscription\" hint=\"*after_restore*\" hazard=only_in_init *");
     assert_logged("WARN * module=Stateful hint=\"define both snapshot and restore\" hazard=discarded_state *");
 }
 

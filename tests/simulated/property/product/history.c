@@ -210,7 +210,9 @@ void history_on_run(struct op *op, int node)
            "%c runs op%u again, although its key has a refusal", id, op->number);
     EXPECT(op->via != VIA_TIMER || !versions[op->origin].is_undone, "%c gets the timer op%u, which was rolled back", id,
            op->number);
-    EXPECT(op->via != VIA_TIMER || mesh_test_now_ms() >= op->due_ms, "%c gets the timer op%u early", id, op->number);
+    const bool follows_clock = journals_is_typed(op->process) && run_was_active(FAULT_CLOCK, op->made_ms); /* saved */
+    EXPECT(op->via != VIA_TIMER || mesh_test_now_ms() >= op->due_ms || follows_clock, "%c gets the timer op%u early",
+           id, op->number);
     EXPECT(op->via != VIA_REMINDER || mesh_now_ms() >= op->due_ms || run_was_active(FAULT_CLOCK, op->made_ms),
            "%c gets the reminder op%u early", id, op->number);
     for (const struct op *later = op->behind; later != NULL && op->runs == 0; later = later->behind) {

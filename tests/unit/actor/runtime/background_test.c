@@ -206,6 +206,8 @@ static void expect_recovery(struct background *job)
     lab.fake.away_until_ns = lab.peer_fake.away_until_ns = clock_now_ns() + 2000 * NS_PER_MS;
     mesh_test_advance(1900);
     assert_true(job->ended_ns > ended_ns);
+    if (job == &lab.node->state.alarms) /* it does not use the store */
+        return;
     assert_true(job->failures > 0 || lab.peer != NULL); /* the cluster counts the failures of a proof */
 
     mesh_test_advance(5000);

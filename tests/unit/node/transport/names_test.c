@@ -3,6 +3,8 @@
 
 #include <stdio.h>
 
+#include <mesh/actor.h>
+
 #include "base/term/local_buf.h"
 #include "net/otp/global_state.h"
 #include "node/transport/junction.h"
@@ -283,4 +285,39 @@ TEST(a_name_that_only_init_registers_is_a_hazard)
     mesh_result_release(&result);
     agent_stop(node);
     assert_int_equal(logged_count("WARN * hazard=only_in_init *"), 1);
+}
+
+struct lobby {
+    int guests;
+};
+MESH_FIELDS(lobby, guests);
+MESH_METHODS(lobby, "Lobby", (void, open, (mesh_process *)));
+
+int lobby_open(struct lobby *l, mesh_process *self)
+{
+    return register_room(self, l, (mesh_term){0});
+}
+
+MESH_ACTOR(lobby, .durable = false);
+
+static bool is_room_on(mesh_node *node)
+{
+    mesh_pid pid;
+    return mesh_whereis_global(node, mesh_buf_term(&room), &pid) == MESH_OK &&
+           strcmp(pid.node, mesh_node_name(node)) == 0;
+}
+
+TEST(the_global_name_of_a_typed_actor_moves_with_it)
+{
+    const mesh_request to = {.capability = "test", .id = mesh_str("a"), .timeout_ms = PATIENCE_MS};
+    for (int i = 0; i < 2; i++)
+        assert_int_equal(mesh_register_module(nodes[i], &lobby_module), MESH_OK);
+    nodes_give(nodes, 2);
+    assert_int_equal(mesh_invoke(nodes[0], &to, NULL, lobby_open), MESH_OK);
+    const int holder = is_room_on(nodes[1]);
+    assert_int_equal(mesh_drain(nodes[holder], PATIENCE_MS), MESH_OK);
+    for (const uint64_t until_ms = now_ms() + PATIENCE_MS; !is_room_on(nodes[!holder]);) {
+        assert_true(now_ms() < until_ms);
+        nanosleep(&(struct timespec){0, 2000000}, NULL); /* nobody tells when a name has come */
+    }
 }

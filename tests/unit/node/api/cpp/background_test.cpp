@@ -171,8 +171,9 @@ void after_restore_renews_the_handle_without_doubling_the_timer()
 
     test.main().call(&room::start);
     test.restart();
-    CHECK(test.score_after(500ms) == switched + 10);
-    CHECK(test.score_after(500ms) == switched + 20);
+    const int restarted = test.score_after(500ms);
+    CHECK(restarted > switched + 10); // the timer has kept the process awake
+    CHECK(test.score_after(500ms) == restarted + 10);
 }
 
 void an_undone_step_takes_back_its_timer(bool reloadable)

@@ -1,0 +1,116 @@
+/* The *ties* of a typed process: the timers that it has set for itself, its subscriptions, its groups and its names.
+ *
+ * They belong to its id, so they are saved with its state and move with it. The wheels, topics and name tables know
+ * only pids, and cannot be searched by process. So each process lists its ties as its callbacks make and end them.
+ *
+ * A start loads the saved ties, runs init or restore, and then renews those that the callback has not made or ended
+ * itself. A timer that the callback sets replaces all earlier ones of its method, or a chain such as tick(n) would
+ * double. It takes over the time of one with the same message and delay, or frequent starts would postpone it for ever.
+ *
+ * A timer whose handle is taken is *held*. It is not saved, since a timer that nobody can cancel could do harm. Only
+ * the fact is, so that the process restarts and its `restore` sets the timer again.
+ *
+ * A process with ties is awake (actor/state/awake.c). If they are all timers that can be saved, it may be passivated
+ * until the first is due. Any other tie sets ACTOR_MEMBER.
+ *
+ * Every function needs ownership of the process, and accepts one without ties. tie_record.h has their saved form. */
+#ifndef ACTOR_RUNTIME_PROCESS_TIES_H
+#define ACTOR_RUNTIME_PROCESS_TIES_H
+
+#include "actor/runtime/actor.h"
+#include "actor/runtime/message/timers.h"
+#include "actor/runtime/process/relations.h"
+#include "actor/runtime/process/tie_record.h"
+
+/* Returns the list of a process, or NULL if its activation has never had a tie. */
+static inline struct ties *ties_if_any(const struct actor *a)
+{
+    return a->relations != NULL && a->relations->timers != NULL ? a->relations->timers->ties : NULL;
+}
+
+/* Whether a process can have ties: it is typed, and has no supervisor. */
+bool ties_apply_to(struct actor *a);
+
+/* Whether its kind of state saves them. Otherwise they only move. */
+bool ties_can_be_saved(const struct runtime *rt, const struct actor *a);
+
+/* Whether it has any; whether one of them prevents its passivation. */
+bool ties_exist(const struct actor *a);
+bool ties_prevent_passivation(const struct actor *a);
+
+void ties_free(struct ties *ties);
+
+/* ---- ties.c: what the callbacks of the process on c do. As user code ---- */
+
+/* Notes that a tie other than a timer was made or ended. */
+void ties_note(struct coroutine *c, enum tie_type type, mesh_term subject, bool is_made);
+
+/* Note that the process has set a timer for itself, or has taken its handle. is_renewed: a start can set it again. */
+void ties_note_timer(struct coroutine *c, mesh_timer timer, struct timers_delay delay, mesh_term message);
+void ties_note_handle(const struct coroutine *c, mesh_timer timer, bool is_renewed);
+
+/* Notes that a timer is cancelled. Also inside the runtime. */
+void ties_note_cancelled(struct actor *a, mesh_timer timer);
+
+/* ---- ties.c: inside the runtime ---- */
+
+/* Notes that the handler of m, the message of a timer, begins. */
+void ties_note_fired(struct actor *a, const struct message *m);
+
+/* Sends the message of a single timer that has fired once more, after delay_ms. Returns false without memory. */
+bool ties_repeat_timer(struct coroutine *c, const struct message *fired, uint64_t delay_ms);
+
+/* Whether the running durable handler has made or ended a tie other than a timer. ties_undo takes that back. */
+bool ties_have_changed(const struct actor *a);
+void ties_undo(struct coroutine *c);
+
+/* Cancels the timers of an ending process, and empties its list. is_saved: those that have fired will fire again, so
+ * their messages leave the mailbox without counting as discarded. */
+void ties_stop(struct coroutine *c, bool is_saved);
+
+/* ---- ties_saved.c: starts ---- */
+
+/* Add saved ties, before init or restore runs: a series of records, or one stored row with a number above 0. A row that
+ * `is_outdated` is only deleted. It counts as lost, like a record that cannot be read, unless value.data is NULL. Also
+ * as user code. */
+void ties_load(struct runtime *rt, struct actor *a, mesh_bytes series, bool is_outdated);
+void ties_load_row(struct runtime *rt, struct actor *a, uint64_t row, mesh_bytes value, bool is_outdated);
+
+/* Note and test that an earlier activation has left ties, which need not have been loaded. */
+void ties_note_inherited(struct runtime *rt, struct actor *a);
+bool ties_are_inherited(const struct actor *a);
+
+/* Renews the loaded ties, after init or restore has succeeded. Runs as user code of that callback, and may suspend. */
+void ties_resume(struct coroutine *c);
+
+/* Whether the process has made or loaded its first tie in the current tick. */
+bool ties_have_just_begun(const struct actor *a);
+
+/* ---- ties_saved.c: saves ---- */
+
+/* Appends the series of the process's ties to `out`. Errors: those of tie_series_append. */
+int ties_encode(struct actor *a, mesh_buf *out);
+
+/* Returns when its first timer is due, as a time of clock_now_ns, or UINT64_MAX. */
+uint64_t ties_first_due_ns(const struct actor *a);
+
+/* ties_note_crash notes that the handler of m, which may be NULL, has crashed. If m is a timer, ties_has_crashed is
+ * true from then on, and ties_drop_crashed ends the loaded timers of its method that are due. */
+void ties_note_crash(struct actor *a, const struct message *m);
+bool ties_has_crashed(const struct actor *a);
+void ties_drop_crashed(struct actor *a);
+
+/* Whether a row of a durable process is outdated; whether its step must save for that. It need not if a held timer has
+ * ended, or if short timers have only set their successors, since a restart can go on from the saved ones. */
+bool ties_are_unsaved(const struct actor *a);
+bool ties_need_save(const struct actor *a);
+
+/* What ties_save_rows writes: the changes of timers only, all changes, or also the next times of repeating timers. */
+enum ties_extent { TIES_TIMERS, TIES_CHANGES, TIES_LAST };
+
+/* Passes the unsaved changes of a durable process to `write`, whose value has data NULL for a deletion. Returns its
+ * first error, or MESH_ENOMEM; the remaining changes then stay. */
+typedef int (*ties_write_fn)(void *context, uint64_t row, mesh_bytes value);
+int ties_save_rows(struct actor *a, enum ties_extent extent, ties_write_fn write, void *context);
+
+#endif
