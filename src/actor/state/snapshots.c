@@ -4,6 +4,9 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include <mesh/call.h>
+#include <mesh/node.h>
+
 #include "base/placement/phash2.h"
 #include "base/term/local_buf.h"
 #include "base/util/bytes.h"

@@ -1,6 +1,7 @@
 /* Invocation of a module's callbacks: see callback.h. */
 #include "actor/runtime/process/callback.h"
 
+#include "actor/runtime/actor_module.h"
 #include "actor/runtime/call/ticket.h"
 #include "actor/runtime/hazards/diagnosis.h"
 #include "actor/runtime/hazards/hazards.h"
