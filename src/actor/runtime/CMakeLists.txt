@@ -53,7 +53,7 @@ mesh_sources(
     reload/reload.c
     reload/reload_timers.c
     call/result.c
-    call/offer.c
+    call/lobby.c call/offer.c
     routing/route.c
     routing/route_pid.c
     routing/route_start.c

@@ -118,6 +118,7 @@ struct class
     const struct state_ops *state_ops;
     mesh_bytes module_name, capability_name; /* borrowed from the module and the capability */
     _Atomic(struct class *) next;            /* the next class in the same bucket of runtime->buckets */
+    _Atomic uint32_t paced_until_tick;       /* until then, senders count as waiting for room (lobby.c). Relaxed */
     struct class *sibling;                   /* the next class of the same capability */
 };
 
@@ -166,7 +167,7 @@ enum actor_fact {
     ACTOR_HAS_STOPPED = 16,   /* the previous activation ended by mesh_stop or mesh_forget */
     ACTOR_HAS_DEFERRED = 32,  /* the process owes deferred replies; written under their lock (deferred_reply.h) */
     ACTOR_HAS_OPEN_PACK = 64, /* the newest message is a pack that senders may append to; they set this (pack.h) */
-    ACTOR_HAS_OFFERS = 128,   /* senders may be waiting for room in the mailbox; they set this (offer.h) */
+    ACTOR_HAS_OFFERS = 128,   /* senders may be waiting for room (lobby.h); written under the stripe lock */
     ACTOR_HAS_TIMERS = 256,   /* the mailbox may hold timers that the process has set for itself (overtake.h) */
     ACTOR_LATE_POST = 512,    /* the bits from this one on count the posts in a long mailbox (route_admit_post) */
 };

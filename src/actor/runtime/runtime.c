@@ -243,6 +243,8 @@ int runtime_init(struct runtime *rt, const mesh_node_options *options)
     if (rc == MESH_OK)
         rc = id_table_init(&rt->table, 0, &rt->arrays);
     if (rc == MESH_OK)
+        rt->lobbies = must_calloc(rt->table.stripe_count, sizeof(struct lobby *));
+    if (rc == MESH_OK)
         rc = lru_init(&rt->lru, rt->options.max_processes, clock_now_ns());
     if (rc == MESH_OK)
         rc = runtime_init_coroutines(rt);
@@ -402,6 +404,7 @@ void runtime_fini(struct runtime *rt)
     quarantine_fini(rt);
     if (rt->table.stripes != NULL)
         id_table_fini(&rt->table);
+    free(rt->lobbies);
     pids_fini(&rt->pids);
     stats_fini(rt);
     classes_fini(rt);

@@ -197,6 +197,7 @@ struct runtime {
     struct crash_state crash;
     struct hazards hazards;
     struct offer_queue offers;
+    struct lobby **lobbies; /* a list for each stripe of `table`, under its lock */
     struct spin deferred_replies[DEFERRED_REPLY_LOCKS];
 
     /* The registry of classes.h. Written under `lock`. Nothing is freed, so the atomic links are read without it. */

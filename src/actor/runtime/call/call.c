@@ -425,9 +425,11 @@ static int call_send_cast(struct runtime *rt, struct worker *w, const mesh_reque
         return rc;
     if (rc == MESH_ELIMIT && is_accepted && rt->routing.take != NULL && (rc = route_to_cluster(rt, w, &r)) == MESH_OK)
         return rc; /* it waits there until its process can start */
-    if (rc == MESH_EBUSY && obstacle != NULL)
+    if (obstacle != NULL) {
+        obstacle->may_pass = rc == MESH_EBUSY || rc == MESH_ELIMIT;
         obstacle->code = (uint8_t)r.message->code;
-    else
+    }
+    if (obstacle == NULL || !obstacle->may_pass || !obstacle->will_wait)
         stats_note_error(rt, w, r.class, stats_note_refused(rt, w, r.class, rc));
     message_put(&rt->messages, worker_messages(w), r.message);
     return rc;

@@ -56,7 +56,7 @@ int call_edit(struct runtime *rt, const mesh_request *request, mesh_result *resu
 int call_server_run(struct runtime *rt, const struct call_server *to, uint32_t timeout_ms, mesh_result *result);
 
 /* call_cast casts to an id, and call_server_cast to a pid or name. User code on any thread may call them, and they
- * never wait. After MESH_EBUSY, *obstacle (may be NULL) tells which mailbox or link was full. */
+ * never wait. After an error, *obstacle (may be NULL) tells whether something was full, and what. */
 int call_cast(struct runtime *rt, const mesh_request *request, struct route_obstacle *obstacle);
 int call_server_cast(struct runtime *rt, const struct call_server *to);
 

@@ -9,6 +9,7 @@
 
 #include "actor/runtime/actor.h"
 #include "actor/runtime/call/call.h"
+#include "actor/runtime/call/lobby.h"
 #include "actor/runtime/call/ticket.h"
 #include "actor/runtime/metrics/stats.h"
 #include "actor/runtime/routing/route.h"
@@ -59,9 +60,15 @@ static struct message *deadlock_find_queued(const struct runtime *rt, struct mes
     return NULL;
 }
 
-/* Returns the state of the call that the probe follows, and sets *queued if it is in the mailbox. */
-static enum probe_call deadlock_find_call(const struct runtime *rt, const struct coroutine *c,
-                                          const struct deadlock_probe *q, struct message **queued)
+static bool deadlock_is_offer(struct message *m, const void *q)
+{
+    return deadlock_is_call(m->runtime, m, q);
+}
+
+/* Returns the state of the call that the probe follows. Sets *queued if it is in the mailbox or the lobby; in the
+ * second case, the caller gets a reference to it. */
+static enum probe_call deadlock_find_call(struct runtime *rt, const struct coroutine *c, const struct deadlock_probe *q,
+                                          struct message **queued)
 {
     if (q->task != NULL)
         return task_is_awaited(q->task, q->probe.at.call ^ rt->routing.hash) ? PROBE_BEGUN : PROBE_GONE;
@@ -70,13 +77,15 @@ static enum probe_call deadlock_find_call(const struct runtime *rt, const struct
     *queued = deadlock_find_queued(rt, c->self.actor->pending, q);
     if (*queued == NULL) /* acquire: pairs with the release in actor_push */
         *queued = deadlock_find_queued(rt, atomic_load_explicit(&c->self.actor->inbox, memory_order_acquire), q);
+    if (*queued == NULL && actor_has_fact(c->self.actor, ACTOR_HAS_OFFERS))
+        *queued = lobby_find(rt, c->self.actor, deadlock_is_offer, q);
     return *queued != NULL ? PROBE_QUEUED : PROBE_GONE;
 }
 
 static struct probe_observation deadlock_observe(struct worker *w, const struct coroutine *c,
                                                  const struct deadlock_probe *q, struct message **queued)
 {
-    const struct runtime *rt = w->runtime;
+    struct runtime *rt = w->runtime;
     const bool is_suspended = !c->ready && (c->self.actor != NULL || c->task != NULL);
     const bool has_sent_call = c->wait == WAIT_CALL && c->route == NULL;
     struct probe_observation seen = {.waits = is_suspended && (c->wait == WAIT_TASK || has_sent_call)};
@@ -157,9 +166,10 @@ static void deadlock_break_cycle(struct worker *w, struct actor *a, struct messa
     log_limited(&rt->log, &rt->log_cycles, w->now_ns, MESH_LOG_WARN, "deadlock detected",
                 log_number("calls", q->probe.span), log_bytes("ring", mesh_str(text)));
     stats_note_refused(rt, w, a->class, MESH_ECYCLE);
-    deadlock_dequeue(a, m);
+    if (m->kind != MESSAGE_OFFER)
+        deadlock_dequeue(a, m);
     ticket_fail(rt, w, m, MESH_ECYCLE, reason);
-    message_unref(rt, w, m); /* drops the mailbox's reference */
+    message_unref(rt, w, m); /* drops the reference of the mailbox, or that from lobby_find */
 }
 
 /* ---- Forwarding ---- */
@@ -239,6 +249,8 @@ static void deadlock_step(struct worker *w, const struct coroutine *c, struct de
     const enum probe_next next = probe_step(&q->probe, &seen);
     if (next == PROBE_BREAK_CYCLE && queued != NULL) /* PROBE_BREAK_CYCLE implies that `queued` is set */
         deadlock_break_cycle(w, c->self.actor, queued, q);
+    else if (queued != NULL && queued->kind == MESSAGE_OFFER)
+        message_unref(w->runtime, w, queued);
     if (next != PROBE_FORWARD) {
         deadlock_end(q);
         return;

@@ -85,10 +85,10 @@ ON_PATH int dispatch_send(struct runtime *rt, struct worker *w, const struct act
 {
     if (__builtin_expect(r->server == NULL, 1))
         return route_to_id(rt, w, r);
+    if (r->server->waiter != NULL)
+        return offer_submit(rt, w, r->server->waiter, r->message);
     if (r->server->number != 0)
         return route_to_pid(rt, w, r->server->number, r->message);
-    if (r->server->waiter != NULL)
-        return offer_begin_sleep(rt, w, r->server->waiter, r->message);
     if (rt->remote.call == NULL)
         return MESH_ELOST;
     return rt->remote.call(rt->remote.context, w, r->server, from != NULL ? actor_number(from) : 0, r->message,

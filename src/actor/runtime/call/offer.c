@@ -1,4 +1,4 @@
-/* Casts that wait for room in a full mailbox or on a full link to a peer (mesh_cast_wait): see offer.h. */
+/* Casts that wait for room at a limit (mesh_cast_wait): see offer.h. */
 #include "actor/runtime/call/offer.h"
 
 #include "actor/runtime/actor.h"
@@ -8,12 +8,17 @@
 #include "actor/runtime/call/ticket.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
+#include "actor/runtime/scheduler/task.h"
 #include "base/util/container_of.h"
 #include "base/util/durations.h"
-#include "base/util/log/limits.h"
 #include "base/util/minmax.h"
 
-enum { OFFER_RETRY_MS = 1, OFFER_BATCHES = 4 /* how often senders are woken while a full mailbox empties */ };
+enum {
+    OFFER_RETRY_MS = 1,
+    OFFER_FIRST_MS = 1000, /* the first wait in a lobby, which is doubled up to OFFER_DOUBLINGS times */
+    OFFER_DOUBLINGS = 6,
+    OFFER_LONG_QUEUE = 512, /* the length of a run queue from which a start makes its sender yield */
+};
 
 /* ---- The queue for links ---- */
 
@@ -61,7 +66,7 @@ static bool offer_join_queue(struct offer_queue *q, struct offer_waiter *waiter)
     return is_behind;
 }
 
-int offer_begin_sleep(struct runtime *rt, struct worker *w, struct offer_waiter *waiter, struct message *offer)
+static int offer_begin_sleep(struct runtime *rt, struct worker *w, struct offer_waiter *waiter, struct message *offer)
 {
     spin_lock(&rt->offers.lock);
     const bool is_woken = waiter->sleeps_long && !waiter->is_behind;
@@ -73,6 +78,32 @@ int offer_begin_sleep(struct runtime *rt, struct worker *w, struct offer_waiter 
     return MESH_OK;
 }
 
+/* ---- Run queues ---- */
+
+/* A handler or task queues processes at its own worker, and a plain thread at any. */
+static bool offer_finds_long_queue(struct runtime *rt)
+{
+    const struct coroutine *c = coroutine_here();
+    if (c != NULL && c->self.runtime == rt)
+        return runq_count(&c->worker->queue) >= OFFER_LONG_QUEUE;
+    for (uint32_t i = 0; i < rt->worker_count; i++)
+        if (runq_count(&rt->workers[i].queue) >= OFFER_LONG_QUEUE)
+            return true;
+    return false;
+}
+
+/* A task that wakes the sender of an offer, and drops a reference to it. */
+static int offer_end_yield(mesh_node *node, void *arg)
+{
+    struct message *offer = arg;
+    (void)node;
+    (void)ticket_drop((mesh_from){offer, ticket_value(offer)}); /* fails harmlessly if the sender has given up */
+    struct worker *w = worker_enter();
+    message_unref(offer->runtime, w, offer);
+    worker_leave(w);
+    return MESH_OK;
+}
+
 /* ---- The sender ---- */
 
 int offer_make(const struct offer_waiter *waiter, struct message *m)
@@ -81,6 +112,16 @@ int offer_make(const struct offer_waiter *waiter, struct message *m)
     m->kind = MESSAGE_OFFER;
     m->code = waiter->obstacle.code;
     return init_arg.data != NULL && waiter->obstacle.pid != 0 ? payload_set_slow(&m->init_arg, init_arg) : MESH_OK;
+}
+
+int offer_submit(struct runtime *rt, struct worker *w, struct offer_waiter *waiter, struct message *offer)
+{
+    const uint64_t pid = waiter->obstacle.pid;
+    if (waiter->yields) {
+        task_start_on(rt, w, offer_end_yield, offer);
+        return MESH_OK;
+    }
+    return pid != 0 ? lobby_enter(rt, w, pid, &waiter->place, offer) : offer_begin_sleep(rt, w, waiter, offer);
 }
 
 /* Offers the cast to the process whose mailbox was full. If something else was full, it only sleeps. */
@@ -95,12 +136,23 @@ static int offer_send(struct runtime *rt, struct offer_waiter *waiter, uint32_t 
     return rc;
 }
 
+/* Waits in a lobby, but not for ever. A mailbox can get room unnoticed, as when a queued message is withdrawn, or is
+ * taken just as ACTOR_HAS_OFFERS is set. The waits are long, because each begins the search for a deadlock anew. */
+static int offer_wait_in_lobby(struct runtime *rt, struct offer_waiter *waiter, uint32_t left_ms)
+{
+    const uint64_t longest_ms = (uint64_t)OFFER_FIRST_MS << min_u64(waiter->offers, OFFER_DOUBLINGS);
+    const int rc = offer_send(rt, waiter, (uint32_t)min_u64(left_ms, longest_ms));
+    waiter->offers += rc == MESH_ETIMEOUT;
+    return rc;
+}
+
 /* Waits for room once. Returns MESH_OK if the cast was sent, and MESH_EBUSY to try again. Other errors are final. */
 static int offer_wait(struct runtime *rt, struct offer_waiter *waiter, uint32_t left_ms)
 {
     waiter->sleeps_long = offer_join_queue(&rt->offers, waiter);
-    int rc = waiter->obstacle.pid != 0 ? offer_send(rt, waiter, left_ms) : MESH_EBUSY;
+    int rc = waiter->obstacle.pid != 0 ? offer_wait_in_lobby(rt, waiter, left_ms) : MESH_EBUSY;
     if (rc == MESH_EBUSY) {
+        lobby_leave(rt, &waiter->place);
         waiter->obstacle.pid = 0;
         rc = offer_send(rt, waiter, waiter->sleeps_long ? left_ms : OFFER_RETRY_MS);
     }
@@ -109,30 +161,59 @@ static int offer_wait(struct runtime *rt, struct offer_waiter *waiter, uint32_t 
     return is_final ? rc : MESH_EBUSY;
 }
 
-static int offer_try(struct runtime *rt, struct offer_waiter *waiter)
+/* Casts once. Returns MESH_EBUSY if any limit that may pass has refused the cast. */
+static int offer_try(struct runtime *rt, struct offer_waiter *waiter, bool will_wait)
 {
-    waiter->obstacle = (struct route_obstacle){0};
-    return call_cast(rt, waiter->request, &waiter->obstacle);
+    waiter->obstacle = (struct route_obstacle){.will_wait = will_wait};
+    const int rc = call_cast(rt, waiter->request, &waiter->obstacle);
+    return waiter->obstacle.may_pass ? MESH_EBUSY : rc;
 }
 
-/* Casts, and waits for room until the timeout or latest_ns (unless 0). The statistics count at most one refusal. */
+/* Returns the time until a deadline (0: none) as a request's timeout, or 0 if it has passed. */
+static uint32_t offer_left_ms(uint64_t deadline_ns)
+{
+    const uint64_t now_ns = clock_now_ns();
+    if (deadline_ns == 0)
+        return MESH_NEVER;
+    return now_ns < deadline_ns ? (uint32_t)((deadline_ns - now_ns + NS_PER_MS - 1) / NS_PER_MS) : 0;
+}
+
+/* Repeats a refused cast until the deadline. The statistics count at most one refusal. */
+static int offer_retry(struct runtime *rt, struct offer_waiter *waiter, uint64_t deadline_ns)
+{
+    int rc = MESH_EBUSY;
+    for (uint32_t left_ms; rc == MESH_EBUSY && (left_ms = offer_left_ms(deadline_ns)) != 0;) {
+        rc = offer_wait(rt, waiter, left_ms);
+        if (rc == MESH_EBUSY)
+            rc = offer_try(rt, waiter, true);
+    }
+    offer_leave_queue(&rt->offers, waiter);
+    lobby_leave(rt, &waiter->place);
+    if (rc == MESH_EBUSY)
+        rc = offer_try(rt, waiter, false);
+    return rc == MESH_EBUSY ? MESH_ETIMEOUT : rc;
+}
+
+static bool offer_must_yield(struct runtime *rt, const struct offer_waiter *waiter)
+{
+    return waiter->obstacle.has_started && offer_finds_long_queue(rt);
+}
+
+/* Casts, and waits until the timeout or latest_ns (unless 0) at most. */
 static int offer_cast_by(struct runtime *rt, const mesh_request *request, uint64_t latest_ns)
 {
     struct offer_waiter waiter = {.request = request};
-    int rc = offer_try(rt, &waiter);
-    if (rc != MESH_EBUSY)
+    int rc = offer_try(rt, &waiter, true);
+    if (rc != MESH_EBUSY && !offer_must_yield(rt, &waiter))
         return rc;
     const uint64_t deadline_ns = dispatch_deadline_ns(clock_now_ns(), request->timeout_ms, latest_ns);
-    for (uint64_t now_ns; rc == MESH_EBUSY && ((now_ns = clock_now_ns()) < deadline_ns || deadline_ns == 0);) {
-        const uint64_t left_ms = deadline_ns == 0 ? MESH_NEVER : (deadline_ns - now_ns + NS_PER_MS - 1) / NS_PER_MS;
-        rc = offer_wait(rt, &waiter, (uint32_t)left_ms);
-        if (rc == MESH_EBUSY)
-            rc = offer_try(rt, &waiter);
-    }
-    offer_leave_queue(&rt->offers, &waiter);
     if (rc == MESH_EBUSY)
-        rc = call_cast(rt, request, NULL);
-    return rc == MESH_EBUSY ? MESH_ETIMEOUT : rc;
+        rc = offer_retry(rt, &waiter, deadline_ns);
+    const uint32_t left_ms = offer_left_ms(deadline_ns);
+    waiter.yields = left_ms != 0 && offer_must_yield(rt, &waiter);
+    if (waiter.yields)
+        (void)offer_send(rt, &waiter, left_ms); /* the cast was sent, however this wait ends */
+    return rc;
 }
 
 int offer_cast_wait(struct runtime *rt, const mesh_request *request)
@@ -146,97 +227,4 @@ int offer_cast_wait(struct runtime *rt, const mesh_request *request)
     const int rc = offer_cast_by(rt, request, latest_ns);
     atomic_fetch_sub_explicit(&rt->callers, 1, memory_order_release);
     return rc;
-}
-
-/* ---- The mailbox ---- */
-
-/* An offer that has timed out stays in the mailbox until the process reaches it, so offers need their own limit. */
-int offer_admit(struct runtime *rt, struct actor *a, struct message *offer)
-{
-    const uint32_t queued = actor_queued(a), max = atomic_load_explicit(&a->class->max_mailbox, memory_order_relaxed);
-    if (queued < max - max / OFFER_BATCHES || actor_has_flag(a, ACTOR_CLOSED))
-        return MESH_ENOPROCESS; /* the mailbox has room or is closed, so the sender retries at once */
-    if (queued >= (uint64_t)max + rt->options.max_suspended)
-        return limit_refuse(rt->limits, LIMIT_MAILBOX, MESH_EBUSY);
-    actor_set_fact(a, ACTOR_HAS_OFFERS, true);
-    return queued < BACKLOG_SHORT ? MESH_OK : backlog_admit(rt, a, offer);
-}
-
-static void offer_move_cast(struct message *cast, struct message *offer)
-{
-    cast->kind = MESSAGE_CAST;
-    cast->class_index = offer->class_index;
-    cast->ref = offer->ref;
-    cast->traced = offer->traced;
-    cast->trace = offer->trace;
-    cast->traced_ns = offer->traced_ns;
-    cast->init_arg = offer->init_arg;
-    cast->charged_bytes = offer->charged_bytes;
-    if (offer->body.block != NULL)
-        cast->body = offer->body;
-    else
-        (void)payload_set(&cast->body, cast->inline_body, payload_term(&offer->body)); /* a short body cannot fail */
-    offer->body = offer->init_arg = (struct payload){0};
-    offer->charged_bytes = 0;
-}
-
-/* Tells an offer's sender that its cast is accepted, and consumes the offer. Returns the cast, or NULL if the sender
- * has given up or there is no memory. */
-static struct message *offer_accept(struct worker *w, struct message *offer)
-{
-    struct runtime *rt = w->runtime;
-    struct message *cast = NULL;
-    bool deferred;
-    if (ticket_close(offer, ticket_value(offer), &deferred)) {
-        cast = message_get(&rt->messages, worker_messages(w));
-        if (cast != NULL)
-            offer_move_cast(cast, offer);
-        ticket_refuse(rt, w, offer, cast != NULL ? MESH_OK : MESH_ENOMEM);
-    }
-    message_unref(rt, w, offer);
-    return cast;
-}
-
-void offer_accept_next(struct worker *w, struct actor *a, struct message *offer)
-{
-    struct message *cast = offer_accept(w, offer);
-    if (cast != NULL)
-        actor_put_first(a, cast);
-}
-
-/* Replaces the offer at *at with its cast, or removes it. */
-static void offer_accept_at(struct worker *w, struct actor *a, struct message **at)
-{
-    struct deferred *next = (*at)->item.next;
-    struct message *cast = offer_accept(w, *at);
-    if (cast != NULL)
-        cast->item.next = next;
-    else
-        actor_count_taken(a, 1);
-    *at = cast != NULL ? cast : message_of_item(next);
-}
-
-/* The walk stops at a signal that may end the process, since the casts behind it would be dropped. Clearing
- * ACTOR_HAS_OFFERS may race with a sender that sets it. That sender's offer is then accepted when it is dequeued. */
-OFF_PATH void offer_accept_due(struct worker *w, struct actor *a)
-{
-    const uint32_t max = atomic_load_explicit(&a->class->max_mailbox, memory_order_relaxed);
-    if (atomic_load_explicit(&a->taken, memory_order_relaxed) % max_u64(max / OFFER_BATCHES, 1) != 0)
-        return;
-    struct message **at = &a->pending;
-    for (uint64_t ahead = 0; *at != NULL || (*at = actor_take(a)) != NULL;) {
-        struct message *m = *at;
-        if (ahead >= max || !message_has_trait(m, MAY_BE_PASSED))
-            return;
-        if (m->kind == MESSAGE_OFFER) {
-            offer_accept_at(w, a, at);
-            continue;
-        }
-        at = (struct message **)&m->item.next;
-        /* Do not read the newest message's count: if it is a pack of casts, a sender may still be adding to it. */
-        if (*at == NULL && (*at = actor_take(a)) == NULL)
-            break;
-        ahead += m->kind == MESSAGE_PACK ? m->pack.count : 1;
-    }
-    actor_set_fact(a, ACTOR_HAS_OFFERS, false);
 }

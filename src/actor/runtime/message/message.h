@@ -59,7 +59,7 @@ enum message_trait {
     NEEDS_MODULE = 32,     /* a dormant process must start its module before it handles the message */
     FOLLOWS_RELOAD = 64,   /* a process with outdated code is reloaded before it handles the message */
     IS_HOUSEKEEPING = 128, /* the message loads a durable process, but starts its module only if a handler must run */
-    MAY_BE_PASSED = 256,   /* live clients' calls (actor/live/turns.c) and waiting casts may be reordered past it */
+    MAY_BE_PASSED = 256,   /* live clients' calls (actor/live/turns.c) may be reordered past it */
     FOR_HANDLER = RUNS_HANDLER | NEEDS_LEASE | FOLLOWS_RELOAD, /* an abbreviation for kinds.def */
 };
 

@@ -9,7 +9,7 @@
 
 #include "actor/runtime/call/call_batch.h"
 #include "actor/runtime/call/deferred_reply.h"
-#include "actor/runtime/call/offer.h"
+#include "actor/runtime/call/lobby.h"
 #include "actor/runtime/call/ticket.h"
 #include "actor/runtime/hazards/diagnosis.h"
 #include "actor/runtime/hazards/losses.h"
@@ -257,14 +257,6 @@ static OFF_PATH enum fate process_skip_tick(struct runtime *rt, struct worker *w
     return process_keep_or_remove(rt, w, a);
 }
 
-static OFF_PATH enum fate process_accept_offer(struct worker *w, struct coroutine *c, struct actor *a,
-                                               struct message *m)
-{
-    tracing_postpone(c);
-    offer_accept_next(w, a, m);
-    return process_keep_or_remove(w->runtime, w, a);
-}
-
 /* Skips a call whose caller has already timed out. */
 __attribute__((noinline)) static enum fate process_reject_expired(struct runtime *rt, struct worker *w, struct actor *a,
                                                                   struct message *m)
@@ -343,6 +335,8 @@ __attribute__((noinline, cold)) static bool process_divert_paused(struct runtime
             actor_count_taken(a, -1);
         }
     }
+    if (actor_has_fact(a, ACTOR_HAS_OFFERS))
+        lobby_dismiss(rt, w, a);
     return true;
 }
 
@@ -458,8 +452,6 @@ enum fate process_admit(struct worker *w, struct coroutine *c, struct actor *a, 
         return process_keep_or_remove(rt, w, a);
     }
     if (__builtin_expect(m->by_pid, 0)) {
-        if (m->kind == MESSAGE_OFFER)
-            return process_accept_offer(w, c, a, m);
         if (m->pid != actor_number(a) || (m->kind == MESSAGE_SYSTEM && actor_is_fresh(a)))
             return process_reject_stale_pid(rt, w, a, m);
         if (message_is_timer(m) && !process_admit_timer(w, c, a, m))
@@ -586,9 +578,8 @@ static ON_PATH struct message *process_next(struct worker *w, struct actor *a, u
         if (waits && __builtin_expect(actor_has_fact(a, ACTOR_HAS_TIMERS), 0))
             overtake_arrange(w, a);
         struct message *m = waits ? actor_next_on(a, w) : call_batch_take_for(w, a);
-        if (waits && __builtin_expect(actor_has_fact(a, ACTOR_HAS_OFFERS), 0) && m != NULL &&
-            message_has_trait(m, IS_ORDINARY))
-            offer_accept_due(w, a);
+        if (waits && __builtin_expect(actor_has_fact(a, ACTOR_HAS_OFFERS), 0))
+            lobby_note_room(w, a);
         if (__builtin_expect(m != NULL, 1))
             return m;
         const uint32_t slot = a->slot;

@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "actor/runtime/actor.h"
-#include "actor/runtime/call/offer.h"
+#include "actor/runtime/call/lobby.h"
 #include "actor/runtime/classes.h"
 #include "actor/runtime/message/message.h"
 #include "actor/runtime/message/pack.h"
@@ -122,8 +122,7 @@ static bool route_queue_known(struct worker *w, const struct route *r)
     return true;
 }
 
-/* Whether the receiver is suspended in a call that led to m. Under the stripe lock. */
-static bool route_is_cycle(struct runtime *rt, struct actor *a, const struct message *m)
+ON_PATH bool route_is_cycle(struct runtime *rt, struct actor *a, const struct message *m)
 {
     uint32_t waiting = atomic_load_explicit(&a->waiting, memory_order_acquire);
     if (waiting == 0)
@@ -173,6 +172,11 @@ void route_reopen(struct runtime *rt, struct actor *a)
         rt->routing.reopened(rt->routing.context, a->class, a->shard);
 }
 
+OFF_PATH int route_refuse(struct runtime *rt, const struct route *r, enum limit limit, int error)
+{
+    return r->obstacle != NULL && r->obstacle->will_wait ? error : limit_refuse(rt->limits, limit, error);
+}
+
 static OFF_PATH int route_admit_to_last_quarter(struct runtime *rt, const struct actor *a, struct message *m)
 {
     return rt->clients.may_queue(a, m) ? backlog_admit(rt, a, m) : limit_refuse(rt->limits, LIMIT_MAILBOX, MESH_EBUSY);
@@ -210,10 +214,10 @@ ON_PATH int route_admit(struct runtime *rt, struct actor *a, struct message *m)
     if ((atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_CLOSED) != 0 && route_is_closed_to(a, m))
         return MESH_EMOVED;
     if (!message_has_trait(m, IS_ORDINARY))
-        return m->kind == MESSAGE_OFFER ? offer_admit(rt, a, m) : backlog_admit_signal(rt, a, m);
+        return backlog_admit_signal(rt, a, m);
     const uint32_t queued = actor_queued(a);
     const uint32_t max = atomic_load_explicit(&a->class->max_mailbox, memory_order_relaxed);
-    if (queued >= max)
+    if (queued >= max && (message_is_accepted(m) || !lobby_leaves_room(a, queued)))
         return route_admit_to_full(rt, a, m, queued);
     if (queued < BACKLOG_SHORT)
         return MESH_OK;
@@ -242,7 +246,8 @@ ON_PATH int route_deliver(struct runtime *rt, struct worker *w, struct actor *a,
     if (r->obstacle != NULL && actor_queued(a) >= atomic_load_explicit(&a->class->max_mailbox, memory_order_relaxed) &&
         (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_CLOSED) == 0) {
         r->obstacle->pid = actor_number(a);
-        return MESH_EBUSY;
+        lobby_announce(a);
+        return route_refuse(rt, r, LIMIT_MAILBOX, MESH_EBUSY);
     }
     int rc = route_admit(rt, a, r->message);
     if (rc == MESH_OK && r->init_arg.data != NULL && r->message->init_arg.data == NULL)

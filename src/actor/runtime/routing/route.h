@@ -7,6 +7,8 @@
 
 #include <mesh/call.h>
 
+#include "base/util/log/limits.h"
+
 struct actor;
 struct call_server;
 struct class;
@@ -15,12 +17,14 @@ struct local_shard;
 struct runtime;
 struct worker;
 
-/* Says what was full when a cast got MESH_EBUSY, so that its sender can wait for room (offer.h). Such a refusal is not
- * counted as a reached limit. */
+/* Says what was full when a cast was refused, so that its sender can wait for room (offer.h). */
 struct route_obstacle {
-    uint64_t pid;  /* the number of the process whose mailbox is full, or 0 */
-    uint16_t peer; /* the slot of the peer whose link is full, or 0 */
-    uint8_t code;  /* message.code of the refused cast */
+    bool will_wait;   /* in: this is not the last attempt, so a refusal is not counted */
+    bool has_started; /* the cast was sent, and has started a process, which the sender should not outrun */
+    bool may_pass;    /* a limit has refused the cast, and may have room later */
+    uint64_t pid;     /* the number of the process whose mailbox is full, or 0 */
+    uint16_t peer;    /* the slot of the peer whose link is full, or 0 */
+    uint8_t code;     /* message.code of the refused cast */
 };
 
 /* A message and its destination. */
@@ -35,7 +39,7 @@ struct route {
     uint64_t permit;
     uint32_t timeout_ms;             /* the call's timeout, from which call_batch.c computes the deadline */
     struct actor *actor;             /* out: the actor, if `direct` has acquired it; the message was then not pushed */
-    struct route_obstacle *obstacle; /* out: the full queue or limit, after MESH_EBUSY; may be NULL */
+    struct route_obstacle *obstacle; /* for a sender that can wait for room; otherwise NULL */
 
     /* Set by route_prepare. */
     uint64_t hash, hint;       /* the id's hashes for the id table (0 until needed) and for the worker's hints */
@@ -101,6 +105,12 @@ bool route_has_ordered_requests(const struct actor *a);
 
 /* Clears ACTOR_CLOSED, and tells the cluster layer if the mailbox has refused a request meanwhile. Owner only. */
 void route_reopen(struct runtime *rt, struct actor *a);
+
+/* Whether the receiver is suspended in a call that led to m. Under the stripe lock. */
+bool route_is_cycle(struct runtime *rt, struct actor *a, const struct message *m);
+
+/* Like limit_refuse, but counts nothing if the route's sender will wait for room. */
+int route_refuse(struct runtime *rt, const struct route *r, enum limit limit, int error);
 
 /* Checks whether m may be pushed to a: MESH_ECYCLE, MESH_EBUSY, or MESH_EMOVED if closed. Under the stripe lock. */
 int route_admit(struct runtime *rt, struct actor *a, struct message *m);

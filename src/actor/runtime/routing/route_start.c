@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "actor/runtime/actor.h"
+#include "actor/runtime/call/lobby.h"
 #include "actor/runtime/crash/quarantine.h"
 #include "actor/runtime/message/message.h"
 #include "actor/runtime/metrics/stats.h"
@@ -91,7 +92,7 @@ static int route_shard_add(struct runtime *rt, struct actor *a, const struct rou
     if (!local->held || (local->guarded && local->epoch != r->permit))
         rc = MESH_EMOVED;
     else if (local->count >= max && (local->count > max || r->message->once != MESSAGE_ONCE_POST))
-        rc = limit_refuse(rt->limits, LIMIT_SHARD, MESH_ELIMIT);
+        rc = route_refuse(rt, r, LIMIT_SHARD, MESH_ELIMIT);
     else if (local->count == local->capacity) {
         rc = route_shard_grow(rt, local);
     }
@@ -251,7 +252,7 @@ static int route_check_memory(struct runtime *rt, const struct route *r)
 {
     const struct state_ops *kind = r->class->state_ops;
     if (kind->is_full != NULL && kind->is_full(rt) && !route_must_start(rt, r))
-        return limit_refuse(rt->limits, LIMIT_SNAPSHOT_BYTES, MESH_ELIMIT);
+        return route_refuse(rt, r, LIMIT_SNAPSHOT_BYTES, MESH_ELIMIT);
     return MESH_OK;
 }
 
@@ -300,6 +301,8 @@ static int route_try_to_activate(struct runtime *rt, struct worker *w, struct ro
         pids_release_slot(&rt->pids, route_slots_of(w), a->slot);
         route_discard(rt, w, a);
     }
+    if (used && r->obstacle != NULL)
+        r->obstacle->has_started = true;
     if (queue && used && is_child)
         worker_queue_child(w, a);
     else if (queue)
@@ -326,7 +329,7 @@ int route_activate(struct runtime *rt, struct worker *w, struct route *r)
             return rc;
         if (!lru_evict(rt, w)) {
             if (spare == route_spare_places(r->message))
-                return limit_refuse(rt->limits, LIMIT_PROCESSES, rc);
+                return route_refuse(rt, r, LIMIT_PROCESSES, rc);
             spare = route_spare_places(r->message);
         }
         r->direct = false;
@@ -356,6 +359,7 @@ bool route_remove(struct runtime *rt, struct worker *w, struct actor *a)
         return false;
     }
     assert(!actor_has_deferred(a));
+    struct message *offers = actor_has_fact(a, ACTOR_HAS_OFFERS) ? lobby_empty(rt, w, a) : NULL;
     id_table_remove(&rt->table, stripe, &a->entry);
     route_shard_remove(rt, a);
     const bool counted_out = rt->options.max_processes != 0 && lru_remove(&rt->lru, a);
@@ -363,6 +367,8 @@ bool route_remove(struct runtime *rt, struct worker *w, struct actor *a)
     id_table_unlock(stripe);
     if (closed != 0)
         route_reopen(rt, a);
+    if (offers != NULL)
+        lobby_answer(rt, w, offers);
     pids_release_slot(&rt->pids, route_slots_of(w), a->slot);
     if (!state_pins_keep_actor(rt, a))
         route_discard(rt, w, a);

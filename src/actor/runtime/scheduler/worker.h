@@ -19,6 +19,7 @@
 #include <uv.h>
 
 #include "actor/runtime/call/call_batch.h"
+#include "actor/runtime/call/lobby.h"
 #include "actor/runtime/classes.h"
 #include "actor/runtime/message/message.h"
 #include "actor/runtime/metrics/handler_samples.h"
@@ -148,6 +149,7 @@ struct worker {
     uint64_t batch_ns;
     bool ready_to_fini; /* worker_init has opened the loop, so worker_fini must close it */
     struct handler_sampler sampler;
+    struct lobby_callback admission;
     struct timers_signal *unscheduled; /* internal signals whose timers could not be allocated, to be retried */
     _Atomic uint64_t stackless_ns; /* since when work has waited for a free coroutine, or 0. Others read it; relaxed */
 

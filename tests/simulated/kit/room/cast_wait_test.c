@@ -59,25 +59,110 @@ TEST(each_kind_of_sender_waits_and_is_no_refusal)
     }
 }
 
-TEST(senders_get_room_in_order_and_in_batches)
+/* The receiver suspends in each handler, and one place in its mailbox is then free. */
+TEST(senders_get_room_in_order_and_whenever_the_receiver_suspends)
 {
     for (uint64_t seed = 0; seed < SEEDS; seed++) {
-        uint32_t batches = 0;
         begin_full(seed);
         sink.delay_ms = 100;
         start_senders("a1", SINK_SENDERS, 1);
         assert_int_equal(count_sent(), 0);
-        for (uint32_t ms = 0, sent = 0; ms < 4000; ms += 10, sent = count_sent()) {
+        for (uint32_t ms = 0; ms < 4000; ms += 10) {
             mesh_test_advance(10);
-            batches += count_sent() > sent;
             assert_in_range(mesh_test_mailbox(a, "a", "Sink", "a1", NULL, 0), 0, MAILBOX);
-            assert_true(count_sent() <= sink.count && count_sent() + MAILBOX / 4 > min_u64(sink.count, SINK_SENDERS));
+            assert_int_equal(count_sent(), min_u64(sink.count, SINK_SENDERS));
         }
-        assert_in_range(batches, 1, SINK_SENDERS / (MAILBOX / 4) + 1);
         expect_all_to_arrive();
         for (uint32_t i = 0; i < SINK_SENDERS; i++)
             assert_int_equal(sink.records[MAILBOX + i], (i + 1) * SINK_STRIDE);
     }
+}
+
+/* For each of its messages, a process sends one to the other. So one of the two mailboxes always has room. */
+TEST(processes_that_feed_each_other_do_not_deadlock)
+{
+    enum { PLACES = 9, QUEUED = PLACES - 1 };
+    _Static_assert(2 * QUEUED <= SINK_SENDERS, "each message has its own sender");
+    for (uint64_t seed = 0; seed < UINT64_C(8) * SEEDS; seed++) {
+        sink_begin(seed, PLACES);
+        a = sink_node("a@h", NULL);
+        sink_fill(a, "a1", HOLD_MS, 0);
+        sink_fill(a, "a2", HOLD_MS + (uint32_t)seed % 2 * HOLD_MS, 0);
+        for (uint32_t i = 0; i < 2 * QUEUED; i++) {
+            const mesh_request to = sink_at(i % 2 == 0 ? "a1" : "a2");
+            (void)sender_add(a, i % 2 == 0 ? "a2" : "a1", 1);
+            OK(mesh_castf(a, &to, "{:run, ~u}", i));
+        }
+        expect_all_to_arrive();
+    }
+}
+
+static void count_outcome(void *counts, int error, const mesh_result *result)
+{
+    (void)result;
+    ((uint32_t *)counts)[error != MESH_OK]++;
+}
+
+TEST(waiting_senders_neither_refuse_nor_delay_other_messages)
+{
+    const mesh_request to = sink_at("a1");
+    uint32_t outcomes[2] = {0};
+    begin_full(1);
+    start_senders("a1", SINK_SENDERS, 10);
+    OK(mesh_call_asyncf(a, &to, count_outcome, outcomes, "~u", MAILBOX + 1));
+    OK(mesh_castf(a, &to, "~u", MAILBOX + 2));
+    assert_int_equal(mesh_castf(a, &to, "nil"), MESH_EBUSY); /* only a quarter more */
+    expect_all_to_arrive();
+    assert_int_equal(outcomes[0], 1);
+    sink_expect_numbers(MAILBOX + 2);
+
+    sink_fill(a, "a1", HOLD_MS, MAILBOX); /* once nobody waits, the usual limit applies again */
+    assert_int_equal(mesh_castf(a, &to, "nil"), MESH_EBUSY);
+}
+
+TEST(every_call_is_answered_while_senders_keep_the_mailbox_full)
+{
+    for (uint32_t senders = 1; senders <= SINK_SENDERS; senders *= 4) {
+        begin_full(senders);
+        sink.delay_ms = 1;
+        start_senders("a1", senders, 320 / senders);
+        for (int i = 0; i < 10; i++)
+            assert_string_equal(mesh_test_call(a, "a", "Sink", "a1", "nil"), ":ok");
+        assert_in_range(count_sent(), 10, 319);
+        mesh_test_advance(SINK_SETTLE_MS);
+        expect_all_to_arrive();
+    }
+}
+
+/* The test refills the mailbox beyond max_mailbox before each of the receiver's messages ends. */
+TEST(a_flood_does_not_starve_waiting_senders)
+{
+    const mesh_request to = sink_at("a1");
+    begin_full(1);
+    sink.delay_ms = 50;
+    start_senders("a1", SINK_SENDERS, 1);
+    while (sink.count < 2 * SINK_SENDERS + 1) {
+        while (mesh_castf(a, &to, "nil") == MESH_OK)
+            assert_in_range(mesh_test_mailbox(a, "a", "Sink", "a1", NULL, 0), 0, MAILBOX + MAILBOX / 4);
+        mesh_test_advance(10);
+    }
+    assert_int_equal(count_sent(), SINK_SENDERS);
+    expect_all_to_arrive();
+}
+
+/* Each sender looks for room again after 1 s and after 3 s, and they began at different times. */
+TEST(a_long_wait_keeps_its_place)
+{
+    sink_begin(1, MAILBOX);
+    a = sink_node("a@h", NULL);
+    sink_fill(a, "a1", 3500, MAILBOX);
+    for (uint32_t i = 0; i < 4; i++) {
+        start_senders("a1", 1, 1);
+        mesh_test_advance(400);
+    }
+    expect_all_to_arrive();
+    for (uint32_t i = 0; i < 4; i++)
+        assert_int_equal(sink.records[MAILBOX + i], (i + 1) * SINK_STRIDE);
 }
 
 TEST(many_senders_keep_their_order_in_any_mailbox)
@@ -130,6 +215,48 @@ TEST(senders_that_outrun_a_receiver_do_not_sleep)
         expect_all_to_arrive();
         for (uint32_t i = 0; i < 4; i++)
             assert_int_equal(sink.senders[i].end_ms, began_ms);
+    }
+}
+
+/* ---- Room for a process ---- */
+
+/* The only place is taken by "a1", which is busy for HOLD_MS and then stops. */
+static void begin_without_place(uint64_t seed, bool in_shard)
+{
+    sink_begin(seed, MAILBOX);
+    sink.options.max_processes = in_shard ? 0 : 2; /* the sleeping process calls another one */
+    sink.options.max_shard = in_shard ? 2 : 0;
+    a = sink_node("a@h", NULL);
+    sink_fill(a, "a1", HOLD_MS, 0);
+    sink_cast(a, "a1", ":stop");
+}
+
+TEST(a_sender_waits_until_its_receiver_can_start)
+{
+    for (uint32_t i = 0; i < 4; i++) {
+        begin_without_place(i, i % 2 == 1);
+        const mesh_request to = sink_at("a2");
+        assert_int_equal(mesh_castf(a, &to, "nil"), MESH_ELIMIT);
+        sender_start(sender_add(a, "a2", 20), i < 2 ? TASK : THREAD);
+        expect_all_to_arrive();
+        assert_int_equal(sink.count, 20);
+        assert_int_equal(stats_of(a).refused, 1);
+        assert_int_equal(times_reached(a, i % 2 == 1 ? "max_shard" : "max_processes"), 1);
+    }
+}
+
+TEST(a_wait_for_a_start_counts_as_one_refusal_if_it_times_out)
+{
+    for (uint32_t i = 0; i < 2; i++) {
+        begin_without_place(i, i == 1);
+        struct sender *s = sender_add(a, "a2", 1);
+        s->to.timeout_ms = 100;
+        sender_start(s, TASK);
+        mesh_test_advance(SINK_SETTLE_MS);
+        assert_int_equal(s->rc, MESH_ETIMEOUT);
+        assert_int_equal(sink.count + sink_discarded_casts(a), 0);
+        assert_int_equal(stats_of(a).refused, 1);
+        assert_int_equal(times_reached(a, i == 1 ? "max_shard" : "max_processes"), 1);
     }
 }
 
@@ -231,7 +358,7 @@ TEST(a_sender_that_cannot_wait_fails_even_if_there_is_room)
     assert_int_equal(mesh_cast_wait(NULL, &to), MESH_EINVAL);
 }
 
-TEST(waits_and_withdrawn_casts_are_bounded)
+TEST(waits_are_bounded_and_leave_nothing_behind)
 {
     enum { SUSPENDED = 4 };
     struct process_info info;
@@ -253,7 +380,7 @@ TEST(waits_and_withdrawn_casts_are_bounded)
         assert_int_equal(s->rc, MESH_ETIMEOUT);
     }
     assert_true(route_inspect(&a->runtime, sink.pid.number, &info, NULL));
-    assert_int_equal(info.messages, MAILBOX + SUSPENDED);
+    assert_int_equal(info.messages, MAILBOX);
     sender_start(sender_add(a, "a1", 100), THREAD);
     mesh_test_advance(SINK_SETTLE_MS);
     assert_int_equal(count_sent(), 100);

@@ -5,11 +5,12 @@
 
 #include <mesh.h>
 
+#include "base/util/clock.h"
 #include "base/util/threads/wait.h"
 #include "support/check.h"
 #include "support/fixtures/setup.h"
 
-enum { JOBS = 20000, BATCH = 10, FEW = JOBS / 5, PATIENCE_MS = 120000 };
+enum { JOBS = 16000, BATCH = 10, FEW = JOBS / 4, PATIENCE_MS = 120000 };
 
 /* How the producer gets its next turn. */
 enum loop { CASTS_TO_ITSELF, ASKS_A_PARTNER, STARTS_A_SUCCESSOR_FIRST, STARTS_A_SUCCESSOR_LAST, LOOPS };
@@ -17,14 +18,15 @@ enum loop { CASTS_TO_ITSELF, ASKS_A_PARTNER, STARTS_A_SUCCESSOR_FIRST, STARTS_A_
 static struct run {
     mesh_node *node;
     enum loop loop;
-    int64_t levels; /* below each job of the producer */
+    int64_t levels;  /* below each job of the producer */
+    uint64_t job_ns; /* how long each job computes */
     _Atomic int64_t started, finished, batches, most_waiting, last_id, overtaken, errors;
     atomic_bool has_ended;
 } run;
 
 static mesh_request request_to(const char *module, const int64_t *id)
 {
-    return (mesh_request){.capability = "c", .module = module, .id = {id, sizeof *id}};
+    return (mesh_request){.capability = "c", .module = module, .id = {id, sizeof *id}, .timeout_ms = PATIENCE_MS};
 }
 
 static void cast_number(const char *module, int64_t id, int64_t number)
@@ -33,13 +35,18 @@ static void cast_number(const char *module, int64_t id, int64_t number)
     run.errors += mesh_castf(run.node, &to, "~i", number) != MESH_OK;
 }
 
+static void note_waiting(int64_t started)
+{
+    const int64_t waiting = started - run.finished;
+    if (waiting > run.most_waiting)
+        run.most_waiting = waiting;
+}
+
 static void start_batch(int64_t levels)
 {
     for (int i = 0; i < BATCH; i++)
         cast_number("Job", run.started++, levels);
-    const int64_t waiting = run.started - run.finished;
-    if (waiting > run.most_waiting)
-        run.most_waiting = waiting;
+    note_waiting(run.started);
 }
 
 static int job_cast(mesh_process *self, void *state, mesh_term message)
@@ -48,6 +55,8 @@ static int job_cast(mesh_process *self, void *state, mesh_term message)
     (void)state;
     run.errors += mesh_match(message, "~i", &levels) != MESH_OK;
     memcpy(&id, mesh_id(self).data, sizeof id);
+    for (const uint64_t end_ns = clock_now_ns() + run.job_ns; clock_now_ns() < end_ns;)
+        continue;
     if (levels > 0)
         start_batch(levels - 1);
     run.overtaken += id < atomic_exchange(&run.last_id, id);
@@ -116,6 +125,30 @@ TEST(a_producer_does_not_outrun_their_descendants)
     cast_number("Producer", 0, 0);
     finish();
     assert_in_range(run.most_waiting, BATCH, FEW);
+}
+
+static int start_all_jobs(mesh_node *node, void *arg)
+{
+    (void)arg;
+    for (int64_t id = 0; id < JOBS; id++) {
+        const mesh_request to = request_to("Job", &id);
+        note_waiting(++run.started);
+        run.errors += mesh_cast_waitf(node, &to, "0") != MESH_OK;
+    }
+    run.has_ended = true;
+    return MESH_OK;
+}
+
+TEST(a_loop_of_waiting_casts_does_not_outrun_them_either)
+{
+    for (int in_task = 0; in_task < 2; in_task++) {
+        begin(CASTS_TO_ITSELF, 0);
+        run.job_ns = 10000;
+        assert_int_equal(in_task ? mesh_spawn(run.node, start_all_jobs, NULL, NULL) : start_all_jobs(run.node, NULL),
+                         MESH_OK);
+        finish();
+        assert_in_range(run.most_waiting, 1, FEW);
+    }
 }
 
 TEST(the_processes_of_a_producer_start_in_order)

@@ -42,7 +42,8 @@ uint32_t casts_add(const struct node *from, int who, const struct op *op)
 
 int casts_after_wait(int error)
 {
-    EXPECT(error != MESH_EBUSY, "a cast that waits for room fails with MESH_EBUSY");
+    EXPECT(error != MESH_EBUSY && error != MESH_ELIMIT, "a cast that waits for room fails with %s",
+           mesh_error_name(error));
     return error == MESH_ETIMEOUT ? MESH_EBUSY : error;
 }
 
