@@ -42,6 +42,8 @@ RESPONSE = {
 }
 DEVICE = {"model": "t-1000", "owner": "ada", "power": ":on", "level": 0.75, "ports": [80, 443]}
 LEDGER = {"seal": BYTES, "entries": [{"note": "rent", "cents": -500}]}
+LIMITS = [":infinity", ":neg_infinity", ":nan"]
+TIES_NOTE, CHECKPOINT_NOTE = 2**52, 2
 
 
 def written(process: str, after_ms: int = 0, up_to_ms: int = 0) -> Rule:
@@ -81,6 +83,8 @@ class Contents:
             self.raw_records()
         if release.has_fetches:
             self.fetches()
+        if release.has_ties:
+            self.ties()
 
     def compare(self, what: str, found: list[Record]) -> None:
         """A sender notes after some seconds that "away" has no node. Whether it has done so depends on timing."""
@@ -104,10 +108,10 @@ class Contents:
     def durable(self, process: str, state: Any = kept()) -> None:
         self.begin(process, "state", saved_ms=written(process), state=state)
 
-    def not_durable(self, process: str, state: Any) -> None:
+    def not_durable(self, process: str, state: Any, **members: Any) -> None:
         start_ms = LATE_MS if process.startswith("late/") else EARLY_MS
         epoch = between(start_ms << 16, (start_ms + RECIPE_MS) << 16)
-        self.begin(process, "state", version=epoch, state=state)
+        self.begin(process, "state", version=epoch, state=state, **members)
 
     def post(self, number: Any, to: str, payload: Any, kind: str = "post", **members: Any) -> None:
         receiver = dict(zip(("to_capability", "to_module", "to_id"), to.split("/")))
@@ -150,6 +154,10 @@ class Contents:
         self.add("anchor")
         usual = request | content | messages | limits | progress | times
         self.add("fetch", name=name, key=binary(random=16), **(usual | members))
+
+    def tie(self, number: int, kind: str, subject: Any, delay_ms: int = 0) -> None:
+        at_ms = written(self.process, delay_ms) if delay_ms else 0
+        self.add("tie", number=number, type=kind, subject=subject, at_ms=at_ms, delay_ms=delay_ms, of_start=False)
 
     # ---- The processes ----
 
@@ -296,6 +304,19 @@ class Contents:
         if self.release.has_typed_c:
             self.durable("early/Ledger/ledger", LEDGER)
             self.reminder("interest", written(self.process, DAY_MS), tup(":add", {"note": "interest", "cents": 3}))
+
+    def ties(self) -> None:
+        saved_ms = between(TIES_NOTE + EARLY_MS, TIES_NOTE + EARLY_MS + RECIPE_MS)
+        self.begin("early/Lamp/lamp", "state", saved_ms=saved_ms, state={"heard": 0, "limits": LIMITS})
+        self.add("awake", restarts=0, restarted_ms=0)
+        self.tie(1, ":timer", tup(":hear", 1), DAY_MS)
+        self.tie(2, ":interval", tup(":hear", 2), DAY_MS)
+        self.tie(3, ":topic", "news")
+        self.tie(4, ":group", tup("lamps", tup(":hall", 1)))
+        self.tie(5, ":name", "lamp")
+        self.not_durable("early/Candle/candle", {"lights": 1}, saved_ms=TIES_NOTE + CHECKPOINT_NOTE)
+        self.add("awake", restarts=0, restarted_ms=0)
+        self.tie(1, ":timer", ":go_out", DAY_MS)
 
     def raw_records(self) -> None:
         self.begin("early/Keeper/raw", "raw_state", value=binary(b"\xffno term"))

@@ -115,6 +115,8 @@ def write_tables_and_types(node: Node) -> None:
         node.call("early/Keeper/tables", tup(":tag", name, value))
     for process in ["Sample/sample", "Device/device"] + ["Ledger/ledger"] * release.has_typed_c:
         node.call(f"early/{process}", ":fill")
+    for process in ["Lamp/lamp", "Candle/candle"] * release.has_ties:
+        node.call(f"early/{process}", ":fill")
 
 
 def write_fetches(node: Node) -> None:

@@ -55,6 +55,8 @@ def check_records(release: Release, records: list[Record]) -> None:
         expect("the name of a record", bytes_of(row["name"]), hashlib.sha256(bytes_of(row["value"])).digest()[:8])
     # Each module has one for its state, and one for each method and typed table.
     modules = ["Device"] + ["Sample"] * 11 + ["Ledger"] * 4 * release.has_typed_c
+    modules += (["Lamp"] * 5 + ["Candle"]) * release.has_ties
+    modules += ["Sample"] * 3 * release.has_name_records  # one with the name of each declared table
     expect_set("the records of types", [row["id"] for row in rows], modules * release.has_type_records)
     if release.has_export and kind != "postgres":  # the release's own export has the random values of its file store
         theirs = parse_export((VECTORS / release.name / "export.jsonl").read_text(encoding="utf-8"))

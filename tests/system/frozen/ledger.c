@@ -1,5 +1,7 @@
 /* The C actors of the frozen stores whose states are fields: `fill` saves a member of each kind. Device has a field
- * table, and Ledger is a typed actor, for the releases that have those. */
+ * table, and Ledger is a typed actor, for the releases that have those. Lamp and Candle have ties. */
+#include <math.h>
+#include <stdio.h>
 #include <string.h>
 
 #include <mesh.h>
@@ -75,4 +77,89 @@ int ledger_get(const struct ledger *l, struct ledger *out)
 }
 
 MESH_ACTOR(ledger, .durable = true);
+#endif
+
+#if defined(MESH_VERSION_NUMBER) && MESH_VERSION_NUMBER >= 7000
+enum { DAY_MS = 86400000 };
+enum { BY_TIMER = 1, BY_INTERVAL = 2, BY_TOPIC = 4, BY_GROUP = 8, BY_NAME = 16 };
+
+struct lamp {
+    int heard; /* a bit for each way by which a message has come */
+    double limits[3];
+};
+MESH_FIELDS(lamp, heard, limits);
+MESH_METHODS(lamp, "Lamp", (void, fill, (mesh_process *)), (void, hear, (int)), (void, probe, (mesh_process *)),
+             (struct lamp, get, (void), const));
+
+int lamp_fill(struct lamp *l, mesh_process *self)
+{
+    mesh_node *node = mesh_process_node(self);
+    mesh_pid own;
+    *l = (struct lamp){.limits = {INFINITY, -INFINITY, NAN}};
+    mesh_self(self, &own);
+    int rc = mesh_send_afterf(node, DAY_MS, &own, NULL, mesh_message(lamp_hear, BY_TIMER));
+    rc = rc ? rc : mesh_send_everyf(node, DAY_MS, &own, NULL, mesh_message(lamp_hear, BY_INTERVAL));
+    rc = rc ? rc : mesh_subscribe(self, mesh_str("news"));
+    rc = rc ? rc : mesh_group_join(self, "lamps", mesh_constant("{:hall, 1}"));
+    return rc ? rc : mesh_register_name(node, "lamp", &own);
+}
+
+/* The test waits for the line, since a call would start the process itself. */
+int lamp_hear(struct lamp *l, int way)
+{
+    l->heard |= way;
+    puts("heard lamp");
+    return fflush(stdout) == 0 ? MESH_OK : MESH_ESYSTEM;
+}
+
+int lamp_probe(struct lamp *l, mesh_process *self)
+{
+    mesh_node *node = mesh_process_node(self);
+    mesh_pid named;
+    (void)l;
+    int rc = mesh_publishf(node, mesh_str("news"), mesh_message(lamp_hear, BY_TOPIC));
+    rc = rc ? rc : mesh_group_sendf(node, "lamps", mesh_constant("{:hall, 1}"), mesh_message(lamp_hear, BY_GROUP));
+    rc = rc ? rc : mesh_whereis(node, "lamp", &named);
+    return rc ? rc : mesh_sendf(node, &named, mesh_message(lamp_hear, BY_NAME));
+}
+
+int lamp_get(const struct lamp *l, struct lamp *out)
+{
+    *out = *l;
+    return MESH_OK;
+}
+
+MESH_ACTOR(lamp);
+
+struct candle {
+    int lights;
+};
+MESH_FIELDS(candle, lights);
+MESH_METHODS(candle, "Candle", (void, fill, (mesh_process *)), (void, go_out, (mesh_process *)),
+             (int, get, (void), const));
+
+int candle_fill(struct candle *c, mesh_process *self)
+{
+    mesh_pid own;
+    c->lights++;
+    mesh_self(self, &own);
+    const int rc = mesh_send_afterf(mesh_process_node(self), DAY_MS, &own, NULL, mesh_message(candle_go_out));
+    return rc ? rc : mesh_checkpoint(self);
+}
+
+/* The stop leaves the state, because it is marked as a checkpoint. */
+int candle_go_out(struct candle *c, mesh_process *self)
+{
+    (void)c;
+    puts("heard candle");
+    return fflush(stdout) == 0 ? mesh_stopf(self, ":normal") : MESH_ESYSTEM;
+}
+
+int candle_get(const struct candle *c, int *lights)
+{
+    *lights = c->lights;
+    return MESH_OK;
+}
+
+MESH_ACTOR(candle, .durable = false);
 #endif

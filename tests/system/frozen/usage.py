@@ -8,7 +8,7 @@ import json
 from datetime import datetime, timezone
 from typing import Any
 
-from contents import ATTEMPT_KEY, CRON_MS, DEVICE, LEDGER, RESPONSE, reminded
+from contents import ATTEMPT_KEY, CRON_MS, DEVICE, LEDGER, LIMITS, RESPONSE, reminded
 from harness import Node, Record, Request, token_of, wait_until
 from inputs import DUE_MS, EARLY_MS, ROWS, SORTED, TAGS, TERM, UNSORTED, Release, tup
 from matching import between, bytes_of, expect, expect_set
@@ -63,6 +63,8 @@ class Usage:
             self.types()
         if self.release.has_fetches:
             self.fetches(requests, has_orphans)
+        if self.release.has_ties:
+            self.ties()
 
     def states(self) -> None:
         if self.release.has_awake_rows:
@@ -164,6 +166,14 @@ class Usage:
         if self.release.has_typed_c:
             entries = [{"note": "rent", "cents": -500}, {"note": "interest", "cents": 3}]
             self.await_reply("early/Ledger/ledger", ":get", LEDGER | {"entries": entries})
+
+    def ties(self) -> None:
+        self.node.await_output("heard lamp\n", 2)
+        self.node.call("early/Lamp/lamp", ":probe")
+        wait_until(lambda: self.node.call("early/Lamp/lamp", ":get")["heard"] == 31, "a message by each tie")
+        self.expect_reply("early/Lamp/lamp", ":get", {"heard": 31, "limits": LIMITS})
+        self.node.await_output("heard candle\n")
+        self.expect_reply("early/Candle/candle", ":get", 1)
 
     def fetches(self, requests: list[Request], has_orphans: bool) -> None:
         passed = passed_firsts_of_february()  # the node may have counted just before one
