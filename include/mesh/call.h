@@ -79,15 +79,14 @@ MESH_API void mesh_result_release(mesh_result *result);
  * Thread-safe.
  * Errors, after which nothing was sent: MESH_EINVAL, MESH_EBADNAME, MESH_EBADID, MESH_EBADTERM, MESH_ETOOBIG,
  * MESH_ENOMODULE, MESH_ENOCAPABILITY, MESH_ENOQUORUM, MESH_ELIMIT, MESH_EBACKOFF, MESH_ENOMEM, MESH_ESTOPPING,
- * MESH_EBUSY (the local mailbox or the queue for the process's node is full: see mesh_cast_wait).
+ * MESH_EBUSY (the mailbox, on any node, or the queue for the process's node is full: see mesh_cast_wait).
  * In Elixir: Mesh.cast/1. */
 MESH_API int mesh_cast(mesh_node *node, const mesh_request *request);
 
-/* Casts like mesh_cast, but waits for room where that would fail with MESH_EBUSY: in a local mailbox, or in the queue
- * for the process's node. It suspends a handler or task, and blocks a plain thread, until the deadline that a call
- * would have. Senders get room in the order in which they began to wait. It does not wait for a mailbox on another
- * node, which drops and counts the casts that it has no room for; make a call now and then instead. A durable handler
- * first commits its step, as with mesh_commit.
+/* Casts like mesh_cast, but waits for room where that would fail with MESH_EBUSY: in a mailbox on any node, or in the
+ * queue for the process's node. It suspends a handler or task, and blocks a plain thread, until the deadline that a
+ * call would have. Senders get room in the order in which they began to wait. A durable handler first commits its step,
+ * as with mesh_commit.
  * Errors, after which nothing was sent: those of mesh_cast but MESH_EBUSY; MESH_ETIMEOUT; MESH_ECYCLE (the receiver
  * waits for the sender, or is the sender); MESH_ESTOPPING (also if the sender must end); MESH_ESUSPENDED; MESH_ECONTEXT
  * (called from snapshot or a completion callback); those of mesh_commit. */
@@ -205,7 +204,7 @@ MESH_API int mesh_gen_call(mesh_node *node, const mesh_server *to, mesh_term req
 /* Sends a message to the handle_cast of a C process or GenServer, by pid or name, without waiting. MESH_OK means that
  * the message was sent, not that it arrived. Thread-safe, and allowed in handlers.
  * Errors: MESH_EINVAL, MESH_EBADNAME, MESH_EBADTERM, MESH_ETOOBIG, MESH_ENOPROCESS (no such local process or global
- * name, or the target is remote and this node is not in a cluster), MESH_EBUSY (the local mailbox or the queue for
+ * name, or the target is remote and this node is not in a cluster), MESH_EBUSY (the mailbox or the queue for
  * the link is full), MESH_ENOMEM, MESH_ESTOPPING.
  * In Elixir: GenServer.cast/2. */
 MESH_API int mesh_gen_cast(mesh_node *node, const mesh_server *to, mesh_term message);

@@ -84,11 +84,29 @@ struct routing_hooks {
     void (*reopened)(void *context, const struct class *class, uint32_t shard);
     /* Whether any node of the cluster has a capability. Called without a lock. */
     bool (*has_capability)(void *context, const char *name);
+    /* Takes the credit for a new cast or info to a remote server. MESH_EBUSY: that is crowded, and has given none.
+     * Called without a lock, and only while `accounts` is not 0. */
+    int (*take_credit)(void *context, const struct call_server *to);
+    /* Slows down a peer if the local process `number` is crowded (backlog.h). name is the registered name that the peer
+     * has sent to, or has NULL data. Called without a lock. May be NULL. */
+    void (*check_crowd)(void *context, mesh_bytes peer, uint64_t number, mesh_bytes name);
     uint64_t hash; /* identifies this node in deadlock probes */
     /* Counts the requests that wait in the cluster layer. The decrement after a delivery is a release, which pairs with
      * the acquire in routing_has_waiting. */
     _Atomic uint32_t waiting;
+    _Atomic uint32_t accounts; /* counts the remote receivers for which senders need credit. Relaxed */
 };
+
+static inline bool routing_has_accounts(struct routing_hooks *e)
+{
+    return __builtin_expect(atomic_load_explicit(&e->accounts, memory_order_relaxed) != 0, 0);
+}
+
+/* Admits a new cast or info to a remote server, or returns MESH_EBUSY because that is crowded. */
+static inline int routing_take_credit(struct routing_hooks *e, const struct call_server *to)
+{
+    return routing_has_accounts(e) ? e->take_credit(e->context, to) : MESH_OK;
+}
 
 /* Whether has_waiting could be true for any id. Any thread. */
 static inline bool routing_has_waiting(struct routing_hooks *e)

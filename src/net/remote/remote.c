@@ -286,6 +286,17 @@ static void remote_on_unlink_ack(struct remote *f, mesh_bytes peer, const struct
 
 /* ---- messages and exit signals; without the lock ---- */
 
+/* Asks the peer to slow down, if it is a member and the receiver of c is crowded. */
+static void remote_check_crowd(struct remote *f, mesh_bytes peer, uint64_t number, const struct control *c)
+{
+    const struct routing_hooks *routing = &f->runtime->routing;
+    mesh_bytes name = {NULL, 0};
+    if (c->kind == CONTROL_SEND_NAME)
+        (void)mesh_match(c->to, "~a", &name);
+    if (routing->check_crowd != NULL)
+        routing->check_crowd(routing->context, peer, number, name);
+}
+
 static bool remote_on_message(struct remote *f, struct worker *w, mesh_bytes peer, const struct control *c)
 {
     uint64_t number = c->kind == CONTROL_SEND ? remote_local_number(f, c->to) : remote_named_number(f, c->to);
@@ -293,7 +304,10 @@ static bool remote_on_message(struct remote *f, struct worker *w, mesh_bytes pee
         remote_serve_mesh(f, w, peer, c->message);
         return true;
     }
+    const uint32_t crowdings = backlog_count_crowdings(&f->runtime->backlog);
     const bool exists = number != 0 && remote_serve_process(f, w, number, c->message, c->trace);
+    if (exists && backlog_count_crowdings(&f->runtime->backlog) != crowdings)
+        remote_check_crowd(f, peer, number, c);
     if (!exists && remote_is_one_way(c))
         remote_discard(f->runtime, c->message, DISCARD_NO_PROCESS);
     return exists;

@@ -1,6 +1,8 @@
 mesh_sources(
     actions.c
     adoption.c
+    calls/credits.c
+    calls/crowds.c
     calls/pending_calls.c
     calls/probes.c
     calls/recalls.c
@@ -20,6 +22,7 @@ mesh_sources(
     missing_modules.c
     runner.c
     wire/compact.c
+    wire/credit_message.c
     wire/envelope.c
     wire/envelope_any.c
     wire/probe_message.c)

@@ -130,6 +130,7 @@ void node_link_down(struct node_link *link, struct worker *w)
     list_init(&lost);
     groups_peer_down(((struct mesh_node *)m->runtime->owner)->groups, mesh_str(link->self.node));
     reply_batches_flush(&m->replies, w);
+    credits_end_link(link);
     pthread_mutex_lock(&m->lock);
     assert(!link->is_down);
     link->is_down = true;
@@ -254,7 +255,9 @@ static OFF_PATH int link_receive_other(struct node_link *link, mesh_bytes messag
     }
     if (bytes_equal(message, link_crash_message()))
         atomic_store_explicit(&link->has_crashed, true, memory_order_relaxed);
-    int rc = probes_receive(link, message);
+    int rc = credits_receive(link, message);
+    if (rc == MESH_ENOMATCH)
+        rc = probes_receive(link, message);
     if (rc == MESH_ENOMATCH)
         rc = quarantine_spread_receive(link, message);
     return rc == MESH_ENOMATCH ? link_queue_message(link, message) : rc;

@@ -49,6 +49,8 @@ struct node_link {
     uint64_t synced;      /* the highest SYNC number that the peer has confirmed */
     uint64_t event_bytes; /* total size of this link's events in the runner's queue */
 
+    uint32_t accounts; /* the receivers for which the peer wants credit; guarded by credits.lock */
+
     struct class *class_cache[LINK_CLASSES];     /* the classes of recent requests, by hash; link's thread only */
     struct link_share shares[PENDING_PARTS_MAX]; /* reference counts, one for each part of the pending-call table */
 };

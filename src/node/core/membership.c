@@ -113,6 +113,7 @@ struct membership *membership_create(struct mesh_node *node, const struct member
     runner_init(&m->runner);
     requests_init(&m->requests);
     recalls_init(&m->recalls);
+    crowds_init(&m->crowds);
     reply_batches_init(&m->replies, rt->worker_count);
     m->beams = beams_create(m, options->max_known);
     m->cluster = cluster_create(&config, clock_boot_ms(), epochs_ms_at(rt, clock_now_ns()));
@@ -128,6 +129,8 @@ struct membership *membership_create(struct mesh_node *node, const struct member
                                          .has_waiting = request_has_waiting,
                                          .reopened = request_on_reopened,
                                          .has_capability = membership_has_capability,
+                                         .take_credit = credits_take_for_server,
+                                         .check_crowd = crowds_check_process,
                                          .hash = m->self_hash};
     node->membership = m;
     pthread_mutex_lock(&m->lock);
@@ -371,6 +374,7 @@ void membership_unlink(struct membership *m)
         link_drop(m->links[i]);
         m->links[i] = NULL;
     }
+    crowds_close(&m->crowds);
     beams_destroy(m->beams);
 }
 
@@ -382,6 +386,8 @@ void membership_destroy(struct membership *m)
     for (struct pending_calls *calls; (calls = pending_tables_next(&m->pending, &slot)) != NULL;)
         pending_destroy(calls);
     reply_batches_fini(&m->replies);
+    credits_fini(&m->credits);
+    crowds_fini(&m->crowds);
     free(m->actions.guarded);
     pthread_cond_destroy(&m->changed);
     pthread_mutex_destroy(&m->lock);

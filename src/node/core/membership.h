@@ -19,6 +19,7 @@
  *    routes, recalls               the lock-free route cache, and message order when a route changes
  *    pending_calls, reply_batch    calls that await a peer, and their replies' path to the calling worker
  *    relay, relay_serve            requests and replies exchanged with C nodes; node/beam/ has those of Elixir Mesh
+ *    credits, crowds               how senders take the pace of a receiver on another node
  *    probes                        deadlock detection across nodes */
 #ifndef NODE_CORE_MEMBERSHIP_H
 #define NODE_CORE_MEMBERSHIP_H
@@ -33,6 +34,8 @@
 #include "actor/runtime/scheduler/background.h"
 #include "base/util/list.h"
 #include "cluster/shards/cluster.h"
+#include "node/core/calls/credits.h"
+#include "node/core/calls/crowds.h"
 #include "node/core/calls/pending_calls.h"
 #include "node/core/calls/recalls.h"
 #include "node/core/calls/reply_batch.h"
@@ -101,6 +104,8 @@ struct membership {
     _Atomic uint64_t fresh_until_ns; /* requests may bypass the cluster until this time of clock_now_ns */
     struct pending_tables pending;
     struct reply_batches replies;
+    struct credits credits;
+    struct crowds crowds;
 
     pthread_mutex_t lock;   /* guards the fields below */
     pthread_cond_t changed; /* signalled when the runner ends, a SYNCED arrives or the membership closes */

@@ -66,6 +66,19 @@ static bool offer_join_queue(struct offer_queue *q, struct offer_waiter *waiter)
     return is_behind;
 }
 
+void offer_wake(struct runtime *rt, uint16_t peer)
+{
+    mesh_from sleeper = {0};
+    bool deferred;
+    spin_lock(&rt->offers.lock);
+    LIST_FOR_EACH (struct offer_waiter, waiter, &rt->offers.waiters, link)
+        if (waiter->peer == peer && !waiter->is_behind)
+            sleeper = waiter->sleep;
+    spin_unlock(&rt->offers.lock);
+    if (sleeper.call != NULL && ticket_close(sleeper.call, sleeper.ticket, &deferred))
+        ticket_refuse(rt, NULL, sleeper.call, MESH_ENOREPLY);
+}
+
 static int offer_begin_sleep(struct runtime *rt, struct worker *w, struct offer_waiter *waiter, struct message *offer)
 {
     spin_lock(&rt->offers.lock);

@@ -9,6 +9,8 @@
  * Links, and other limits. Nothing signals when these have room. So the sender sleeps, by waiting on an offer that has
  * no receiver, and then retries. Of the senders for one link, only the first retries; it wakes the next.
  *
+ * Mailboxes on other nodes. Their senders queue like those for a link, but new credit wakes the first.
+ *
  * Run queues. They have no limit, so a sender that never had to wait could start processes faster than they run. After
  * a start into a long queue, it therefore sleeps until a task at the end of the queue wakes it. */
 #ifndef ACTOR_RUNTIME_CALL_OFFER_H
@@ -46,6 +48,9 @@ struct offer_waiter {
 
 /* Implements mesh_cast_wait for validated arguments, in user code on any thread. */
 int offer_cast_wait(struct runtime *rt, const mesh_request *request);
+
+/* Makes the first sender that has got this route_obstacle.peer try again now. Call it inside the runtime. */
+void offer_wake(struct runtime *rt, uint16_t peer);
 
 /* ---- For dispatch.c ---- */
 

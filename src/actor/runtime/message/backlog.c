@@ -110,10 +110,15 @@ bool backlog_may_accept(struct runtime *rt, const struct class *class)
     return !backlog_exceeds(rt, backlog_bound_of(rt, class) / 4 * 5);
 }
 
+bool backlog_is_crowded(struct runtime *rt, const struct class *class)
+{
+    return backlog_exceeds(rt, backlog_bound_of(rt, class) / 4 * 3);
+}
+
 uint32_t backlog_crowded_length(struct runtime *rt, const struct class *class)
 {
     const uint32_t max = atomic_load_explicit(&class->max_mailbox, memory_order_relaxed);
-    return max > BACKLOG_SHORT && backlog_exceeds(rt, backlog_bound_of(rt, class) / 4 * 3) ? BACKLOG_SHORT : max;
+    return max > BACKLOG_SHORT && backlog_is_crowded(rt, class) ? BACKLOG_SHORT : max;
 }
 
 /* Whether an accepted message is lost. Nothing slows down the senders of infos. So a full mailbox takes those only up
@@ -129,9 +134,9 @@ int backlog_admit_accepted(struct runtime *rt, const struct actor *a, struct mes
 {
     const bool is_crowded = queued >= backlog_crowded_length(rt, a->class);
     if (is_crowded) {
+        atomic_fetch_add_explicit(&rt->backlog.crowdings, 1, memory_order_relaxed);
         if (queued >= BACKLOG_SHORT && backlog_must_drop(rt, a->class, m, queued))
             return limit_refuse(rt->limits, LIMIT_QUEUED_BYTES, MESH_EBUSY);
-        atomic_fetch_add_explicit(&rt->backlog.crowdings, 1, memory_order_relaxed);
     }
     if (m->kind != MESSAGE_SHORT) /* only the bound limits a crowded mailbox, so its smaller payloads count too */
         backlog_charge_block(rt, m, is_crowded ? 0 : BACKLOG_LARGE_BYTES);

@@ -69,15 +69,18 @@ int backlog_admit(struct runtime *rt, const struct actor *a, struct message *m);
 /* Whether another accepted message fits, for a class's mailboxes (NULL: by the lowest bound). */
 bool backlog_may_accept(struct runtime *rt, const struct class *class);
 
+/* Whether queued messages take over three quarters of the bound for a class's mailboxes (NULL: the lowest bound). */
+bool backlog_is_crowded(struct runtime *rt, const struct class *class);
+
 /* Returns the length from which a mailbox of this class is *crowded*, so that senders on other nodes should slow down.
- * That is max_mailbox, but at most BACKLOG_SHORT once the node has reached three quarters of its bound. */
+ * That is max_mailbox, but at most BACKLOG_SHORT while backlog_is_crowded. */
 uint32_t backlog_crowded_length(struct runtime *rt, const struct class *class);
 
 /* Admits an accepted message to a mailbox of `queued` messages, which is full or has at least BACKLOG_SHORT.
  * MESH_EBUSY: the node is full, and the caller must count the loss. */
 int backlog_admit_accepted(struct runtime *rt, const struct actor *a, struct message *m, uint32_t queued);
 
-/* Counts the accepted messages that have entered a crowded mailbox, and may wrap. A sender that reads the same number
+/* Counts the accepted messages that have met a crowded mailbox, and may wrap. A sender that reads the same number
  * before and after a push thus knows, without a lookup, that its receiver was not crowded. */
 static inline uint32_t backlog_count_crowdings(struct backlog *backlog)
 {

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "actor/runtime/actor.h"
+#include "actor/runtime/call/call.h"
 #include "actor/runtime/metrics/tracing.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/relations.h"
@@ -140,7 +141,10 @@ static int signal_send_to_pid(struct runtime *rt, const mesh_pid *pid, struct si
 int signal_info(struct runtime *rt, const mesh_pid *pid, mesh_term message, enum send_rank rank)
 {
     struct signal signal = {.kind = MESSAGE_INFO, .term = message};
-    const int rc = signal_is_remote(rt, pid) ? signal_admit(rt, mesh_str(pid->node), message.len, rank) : MESH_OK;
+    const bool is_remote = signal_is_remote(rt, pid);
+    int rc = is_remote ? signal_admit(rt, mesh_str(pid->node), message.len, rank) : MESH_OK;
+    if (rc == MESH_OK && is_remote && rank == SEND_ONE_WAY)
+        rc = routing_take_credit(&rt->routing, &(struct call_server){.pid = pid});
     return rc == MESH_OK ? signal_send_to_pid(rt, pid, &signal) : rc;
 }
 

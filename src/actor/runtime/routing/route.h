@@ -23,7 +23,7 @@ struct route_obstacle {
     bool has_started; /* the cast was sent, and has started a process, which the sender should not outrun */
     bool may_pass;    /* a limit has refused the cast, and may have room later */
     uint64_t pid;     /* the number of the process whose mailbox is full, or 0 */
-    uint16_t peer;    /* the slot of the peer whose link is full, or 0 */
+    uint16_t peer;    /* the slot of the peer whose link is full, a higher number for a lack of credit, or 0 */
     uint8_t code;     /* message.code of the refused cast */
 };
 

@@ -46,6 +46,7 @@ bool route_inspect(struct runtime *rt, uint64_t number, struct process_info *inf
         return false;
     *info = (struct process_info){.class = a->class,
                                   .messages = actor_queued(a),
+                                  .taken = atomic_load_explicit(&a->taken, memory_order_relaxed),
                                   .waiting = atomic_load_explicit(&a->waiting, memory_order_acquire),
                                   .id_len = a->id_len,
                                   .last_use = atomic_load_explicit(&a->last_use, memory_order_relaxed),

@@ -7,7 +7,6 @@
 #include "actor/runtime/call/call.h"
 #include "actor/runtime/routing/route.h"
 #include "actor/runtime/runtime.h"
-#include "base/placement/phash2.h"
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"
 #include "node/core/calls/relay.h"
@@ -16,29 +15,6 @@
 #include "node/core/wire/probe_message.h"
 
 enum { PROBES_HOPS_MAX = 4 }; /* the most times that a probe is forwarded in search of one process */
-
-/* Returns a new reference to the link to a process's node, or NULL if that is unknown or does not support probes. */
-static struct node_link *probes_find_link(struct membership *m, const struct class *class, mesh_bytes id)
-{
-    const uint32_t hash = phash2_binary(id);
-    struct cluster_request r = {.key = {mesh_str(class->capability->name), mesh_str(class->module->ops.name), id, 0}};
-    struct node_link *link = NULL;
-    uint16_t peer = 0;
-    struct cluster_view view;
-    int error;
-    pthread_mutex_lock(&m->lock);
-    if (!m->closed && cluster_get_view(m->cluster, r.key.capability, &view)) {
-        membership_refresh(m);
-        r.key.shard = hash % view.shards;
-        const enum cluster_decision decision = cluster_route(m->cluster, &r, &peer, &error);
-        if ((decision == CLUSTER_TO || decision == CLUSTER_FOLLOW) && cluster_is_ready(m->cluster, peer))
-            link = m->links[peer];
-    }
-    if (link != NULL)
-        link_hold(link);
-    pthread_mutex_unlock(&m->lock);
-    return link;
-}
 
 /* Sends a probe to a peer. Errors are ignored, since a lost probe is repeated. */
 static void probes_transmit(struct node_link *to, const struct probe_message *message)
@@ -59,7 +35,7 @@ void probes_send(void *context, const struct class *class, mesh_bytes id, const 
     struct membership *m = context;
     if (q->hops >= PROBES_HOPS_MAX)
         return;
-    struct node_link *to = probes_find_link(m, class, id);
+    struct node_link *to = relay_find_link(m, class, id);
     if (to == NULL)
         return;
     struct probe_message message = {
@@ -69,26 +45,12 @@ void probes_send(void *context, const struct class *class, mesh_bytes id, const 
     link_drop(to);
 }
 
-/* Returns a new reference to the link to a named node, or NULL unless it is a C node whose hello has arrived. */
-static struct node_link *probes_find_node(struct membership *m, const char *name)
-{
-    uint16_t peer = 0;
-    struct node_link *link = NULL;
-    pthread_mutex_lock(&m->lock);
-    if (!m->closed && cluster_peer(m->cluster, mesh_str(name), &peer) && cluster_is_ready(m->cluster, peer))
-        link = m->links[peer];
-    if (link != NULL)
-        link_hold(link);
-    pthread_mutex_unlock(&m->lock);
-    return link;
-}
-
 void probes_send_to_server(void *context, const struct route *r, const struct deadlock_probe *q)
 {
     struct membership *m = context;
     const struct remote_hooks *remote = &m->runtime->remote;
     const mesh_pid *pid = r->server->pid;
-    struct node_link *to = pid != NULL && remote->put_call_id != NULL ? probes_find_node(m, pid->node) : NULL;
+    struct node_link *to = pid != NULL && remote->put_call_id != NULL ? relay_find_node(m, mesh_str(pid->node)) : NULL;
     if (to == NULL)
         return;
     struct probe_message message = {.server = pid->number};

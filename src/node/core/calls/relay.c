@@ -9,6 +9,7 @@
 #include "actor/runtime/routing/route.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/worker.h"
+#include "base/placement/phash2.h"
 #include "base/util/clock.h"
 #include "base/util/hot_path.h"
 #include "base/util/log/limits.h"
@@ -19,6 +20,43 @@
 #include "node/core/links.h"
 #include "node/core/membership.h"
 #include "node/core/wire/compact.h"
+
+/* ---- finding links ---- */
+
+struct node_link *relay_find_link(struct membership *m, const struct class *class, mesh_bytes id)
+{
+    const uint32_t hash = phash2_binary(id);
+    struct cluster_request r = {.key = {mesh_str(class->capability->name), mesh_str(class->module->ops.name), id, 0}};
+    struct node_link *link = NULL;
+    uint16_t peer = 0;
+    struct cluster_view view;
+    int error;
+    pthread_mutex_lock(&m->lock);
+    if (!m->closed && cluster_get_view(m->cluster, r.key.capability, &view)) {
+        membership_refresh(m);
+        r.key.shard = hash % view.shards;
+        const enum cluster_decision decision = cluster_route(m->cluster, &r, &peer, &error);
+        if ((decision == CLUSTER_TO || decision == CLUSTER_FOLLOW) && cluster_is_ready(m->cluster, peer))
+            link = m->links[peer];
+    }
+    if (link != NULL)
+        link_hold(link);
+    pthread_mutex_unlock(&m->lock);
+    return link;
+}
+
+struct node_link *relay_find_node(struct membership *m, mesh_bytes name)
+{
+    uint16_t peer = 0;
+    struct node_link *link = NULL;
+    pthread_mutex_lock(&m->lock);
+    if (!m->closed && cluster_peer(m->cluster, name, &peer) && cluster_is_ready(m->cluster, peer))
+        link = m->links[peer];
+    if (link != NULL)
+        link_hold(link);
+    pthread_mutex_unlock(&m->lock);
+    return link;
+}
 
 /* ---- sending requests ---- */
 

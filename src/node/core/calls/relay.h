@@ -29,6 +29,11 @@ struct request;
 struct route;
 struct worker;
 
+/* These return a new reference to the link to the node of an id, or to a named node. They return NULL unless that is
+ * another C node whose hello has arrived. */
+struct node_link *relay_find_link(struct membership *m, const struct class *class, mesh_bytes id);
+struct node_link *relay_find_node(struct membership *m, mesh_bytes name);
+
 /* Sends a local message along a cached route (routes.h). `hash` is the id's phash2, and `version` the routes_state from
  * before the lookup. MESH_OK takes ownership of the message. MESH_EMOVED: the link is down or the route is stale, and
  * nothing was sent. */

@@ -296,7 +296,8 @@ static bool request_awaits_room(const struct request *q, int error)
  * then keep the node from taking those for its running processes. Requires the lock. */
 static bool request_is_surplus(struct membership *m, const struct request *q)
 {
-    return m->requests.count >= request_places_max(m) && request_stalled_ns(m, q) > CAST_STALL_MS * NS_PER_MS;
+    return (m->requests.count >= request_places_max(m) || backlog_is_crowded(m->runtime, NULL)) &&
+           request_stalled_ns(m, q) > CAST_STALL_MS * NS_PER_MS;
 }
 
 static uint64_t request_retry_delay_ns(struct membership *m, const struct request *q)
@@ -388,9 +389,17 @@ static OFF_PATH int request_route_uncached(struct membership *m, struct worker *
     return rc;
 }
 
+/* Whether r has a new cast, whose sender can still be told of a refusal. */
+static bool request_needs_credit(const struct route *r)
+{
+    return r->message->kind == MESSAGE_CAST && !r->message->is_accepted && r->permit == 0;
+}
+
 PATH_ENTRY int request_route_message(void *context, struct worker *w, const struct route *r)
 {
     struct membership *m = context;
+    if (routing_has_accounts(&m->runtime->routing) && request_needs_credit(r) && credits_take(m, r) != MESH_OK)
+        return MESH_EBUSY;
     const uint32_t hash = phash2_binary(r->id);
     const uint64_t version = routes_state(&m->routes);
     const uint16_t peer = r->permit == 0 ? routes_find(&m->routes, r->class, hash) : 0;
@@ -427,6 +436,7 @@ static ON_PATH bool request_serve_at_once(struct node_link *from, struct worker 
         return false;
     if (routing_has_waiting(&m->runtime->routing) && request_count_ahead(m, phash2_binary(e->id)) > 0)
         return false;
+    const uint32_t crowdings = backlog_count_crowdings(&m->runtime->backlog);
     int rc = relay_serve_envelope(from, w, e, e->op == ENVELOPE_CAST ? 0 : request_deadline_ns(e, now_ns));
     if (rc != MESH_OK && (rc == MESH_EMOVED || (rc == MESH_ELIMIT && e->op == ENVELOPE_CAST)))
         return false;
@@ -436,6 +446,8 @@ static ON_PATH bool request_serve_at_once(struct node_link *from, struct worker 
         pending_increment(&calls->served);
     else
         request_reject_envelope(from, e, rc);
+    if (__builtin_expect(backlog_count_crowdings(&m->runtime->backlog) != crowdings, 0) && e->op == ENVELOPE_CAST)
+        crowds_check_cast(from, e);
     return true;
 }
 
@@ -475,7 +487,9 @@ static OFF_PATH void request_route_received(struct node_link *from, struct worke
     int rc = request_execute(m, w, q, &d);
     if (rc != MESH_OK)
         request_end(m, w, q, rc);
-} // NOLINT(clang-analyzer-unix.Malloc): q is in a list
+    if (e->op == ENVELOPE_CAST) // NOLINT(clang-analyzer-unix.Malloc): q is in a list
+        crowds_check_cast(from, e);
+}
 
 ON_PATH void request_receive(struct node_link *from, struct worker *w, mesh_bytes bytes, const struct envelope *e)
 {

@@ -1,8 +1,11 @@
-/* Tests that a cast or an info that was accepted on one node is handled on another, whatever limit it meets there. */
+/* Tests that a cast or an info that was accepted on one node is handled on another, whatever limit it meets there, and
+ * that the sending nodes are slowed down. */
 #include "simulated/kit/room/sink.h"
 
 #include <stdio.h>
 
+#include "actor/runtime/routing/route_pid.h"
+#include "base/util/minmax.h"
 #include "node/core/membership.h"
 #include "node/core/node.h"
 #include "support/fixtures/setup.h"
@@ -184,6 +187,227 @@ TEST(a_burst_follows_a_busy_process_that_moves)
         sink_expect_numbers(BURST);
         assert_int_equal(sink_discarded_casts(a) + sink_discarded_casts(b) + sink_discarded_casts(c), 0);
     }
+}
+
+/* ---- The senders are told ---- */
+
+static uint32_t count_queued(void)
+{
+    struct process_info info;
+    assert_true(route_inspect(&b->runtime, sink.pid.number, &info, NULL));
+    return info.messages;
+}
+
+/* Overfills the mailbox of "b1", which sleeps for ms. The burst follows `first`, unless that is NULL. */
+static void begin_crowded(enum way way, uint32_t ms, const char *first)
+{
+    sink_begin(way, MAILBOX);
+    begin_nodes();
+    sink_fill(b, "b1", ms, 0);
+    if (first != NULL)
+        sink_cast(b, "b1", first);
+    send_burst(way, 2 * MAILBOX, 0);
+    mesh_test_settle();
+    assert_int_equal(send_number(way, 0, 0), MESH_EBUSY);
+}
+
+static void expect_no_account(mesh_node *node)
+{
+    assert_int_equal(atomic_load(&node->runtime.routing.accounts), 0);
+}
+
+TEST(a_crowded_process_refuses_remote_senders_until_it_has_room)
+{
+    for (enum way way = 0; way < WAYS; way++) {
+        begin_crowded(way, 60000, NULL);
+        mesh_test_advance(59000);
+        assert_int_equal(send_number(way, 0, 0), MESH_EBUSY);
+        assert_int_equal(times_reached(a, "max_mailbox"), 2);
+        mesh_test_advance(1100);
+        expect_no_account(a);
+        OK(send_number(way, 2 * MAILBOX + 1, 0));
+        mesh_test_settle();
+        sink_expect_numbers(2 * MAILBOX + 1);
+    }
+}
+
+TEST(a_crowded_name_refuses_remote_senders)
+{
+    const mesh_server to = {.name = "sink", .node = "b@h"};
+    sink_begin(1, MAILBOX);
+    begin_nodes();
+    OK(mesh_register_name(b, "sink", &sink.pid));
+    sink_fill(b, "b1", HOLD_MS, 0);
+    for (uint32_t n = 1; n <= BURST; n++)
+        OK(mesh_gen_castf(a, &to, "~u", n));
+    mesh_test_settle();
+    assert_int_equal(mesh_gen_castf(a, &to, "0"), MESH_EBUSY);
+    mesh_test_advance(SINK_SETTLE_MS);
+    OK(mesh_gen_castf(a, &to, "~u", (uint32_t)BURST + 1));
+    mesh_test_settle();
+    sink_expect_numbers(BURST + 1);
+}
+
+TEST(a_crowded_process_stops_no_other_on_its_link)
+{
+    for (enum way way = 0; way < WAYS; way++) {
+        begin_crowded(way, HOLD_MS, NULL);
+        sink_cast(a, "b2", "1");
+        mesh_test_settle();
+        assert_string_equal(mesh_test_call(a, "b", "Sink", "b3", "2"), ":ok");
+        mesh_test_settle();
+        sink_expect_numbers(2);
+    }
+}
+
+/* After the first burst, no sender waits much longer than for a local mailbox, and calls find room again. */
+TEST(waiting_senders_take_the_pace_of_a_remote_process)
+{
+    enum { ROOMY = 64, EACH = 400, DELAY_MS = 10 };
+    for (uint64_t seed = 0; seed < SEEDS; seed++) {
+        uint32_t longest = 0;
+        sink_begin(seed, ROOMY);
+        begin_nodes();
+        mesh_node *c = sink_node("c@h", NULL);
+        assert_string_equal(mesh_test_call(c, "b", "Sink", "b1", ":listen"), ":ok");
+        sink.delay_ms = DELAY_MS;
+        for (uint32_t n = 1; n <= BURST; n++) {
+            sink_cast(a, "b1", "nil");
+            sink_cast(c, "b1", "nil");
+        }
+        mesh_test_settle();
+        for (uint32_t i = 0; i < 4; i++) {
+            struct sender *s = sender_add(i < 2 ? a : c, "b1", EACH);
+            s->to.timeout_ms = 50 * DELAY_MS;
+            sender_start(s, i % 2 == 0 ? HANDLER : TASK);
+        }
+        mesh_test_advance(UINT64_C(3) * BURST * DELAY_MS);
+        for (int i = 0; i < 50; i++) {
+            mesh_test_advance(100);
+            longest = (uint32_t)max_u64(longest, count_queued());
+        }
+        assert_in_range(longest, 1, ROOMY - 1);
+        mesh_test_advance(UINT64_C(4) * EACH * DELAY_MS);
+        for (uint32_t i = 0; i < 4; i++)
+            OK(sink.senders[i].rc);
+        sink_expect_senders();
+        assert_int_equal(stats_of(a).busy + times_reached(a, "max_mailbox") + times_reached(b, "max_mailbox"), 0);
+    }
+}
+
+TEST(a_wait_for_a_remote_process_times_out)
+{
+    begin_crowded(BY_ID, 3000, NULL);
+    struct sender *s = sender_add(a, "b1", 1);
+    s->to.timeout_ms = 100;
+    sender_start(s, THREAD);
+    assert_int_equal(s->rc, MESH_ETIMEOUT);
+    mesh_test_advance(SINK_SETTLE_MS);
+    sink_expect_senders();
+}
+
+TEST(the_end_of_the_process_releases_its_senders)
+{
+    for (enum way way = 0; way < WAYS; way++) {
+        begin_crowded(way, HOLD_MS, way % 2 == 0 ? ":crash" : ":stop");
+        mesh_test_advance(HOLD_MS + 100);
+        expect_no_account(a);
+    }
+}
+
+TEST(the_end_of_the_link_releases_its_senders)
+{
+    for (enum way way = 0; way < WAYS; way++) {
+        begin_crowded(way, 60000, NULL);
+        mesh_test_cut_one_way(b, a);
+        mesh_test_advance(SINK_SETTLE_MS);
+        expect_no_account(a);
+        assert_int_equal(b->membership->crowds.table.count, 0);
+        mesh_test_heal();
+        mesh_test_advance(SINK_SETTLE_MS);
+        OK(send_number(way, 2 * MAILBOX + 1, 0)); /* which the new link learns from */
+        mesh_test_settle();
+        assert_int_equal(send_number(way, 0, 0), MESH_EBUSY);
+    }
+}
+
+TEST(a_waiting_sender_follows_a_crowded_process_that_moves)
+{
+    for (uint64_t seed = 0; seed < SEEDS; seed++) {
+        sink_begin(seed, MAILBOX);
+        a = sink_node("a@h", NULL);
+        b = sink_node("b@h", "c");
+        mesh_node *c = sink_node("c@h", NULL);
+        sink.delay_ms = 20;
+        for (uint32_t n = 1; n <= BURST; n++)
+            sink_cast(a, "c1", "nil");
+        mesh_test_settle();
+        sender_start(sender_add(a, "c1", 900), TASK);
+        OK(mesh_drain(b, 30000));
+        assert_int_equal(sink.senders[0].rc, SINK_RUNNING);
+        mesh_test_advance(30000);
+        OK(sink.senders[0].rc);
+        sink_expect_senders();
+        expect_no_account(a);
+        assert_int_equal(count_losses(a) + count_losses(b) + count_losses(c), 0);
+    }
+}
+
+TEST(casts_that_wait_for_places_slow_down_their_node)
+{
+    enum { REQUESTS = 16, BUSY_MS = 3000 };
+    const mesh_request other = sink_at("b3");
+    begin_with_few_processes(1);
+    b->membership->max_requests = REQUESTS;
+    sink_fill(b, "b2", BUSY_MS, 0);
+    cast_to_new_ids(1, REQUESTS);
+    mesh_test_settle();
+    assert_int_equal(mesh_cast(a, &other), MESH_EBUSY);
+    assert_int_equal(times_reached(a, "waiting_requests"), 1);
+    sender_start(sender_add(a, "b3", 5), THREAD);
+    OK(sink.senders[0].rc);
+    mesh_test_advance(SINK_SETTLE_MS);
+    assert_int_equal(sink.count, REQUESTS + 5);
+    expect_no_account(a);
+}
+
+TEST(a_node_that_is_nearly_full_slows_down_senders_before_max_mailbox)
+{
+    sink_begin(1, 4 * BURST);
+    begin_nodes();
+    b->runtime.backlog.max_bytes = 0; /* which leaves 1 KiB for each place of the mailbox */
+    sink_fill(b, "b1", HOLD_MS, 0);
+    uint32_t sent = 0;
+    for (; sent < 4 * BURST && send_number(BY_ID, sent + 1, BACKLOG_LARGE_BYTES) == MESH_OK; sent++)
+        mesh_test_settle();
+    assert_in_range(sent, BURST, 3 * BURST);
+    mesh_test_advance(SINK_SETTLE_MS);
+    sink_expect_numbers(sent);
+}
+
+TEST(too_many_crowded_processes_slow_down_their_link)
+{
+    enum { IDS = CREDITS_RECEIVERS_MAX + 10 };
+    const mesh_request other = sink_at("b2");
+    sink_begin(1, 1);
+    begin_nodes();
+    for (uint32_t n = 0; n < 3 * IDS; n++) {
+        char id[16];
+        snprintf(id, sizeof id, "b-%u", n % IDS);
+        const mesh_request to = sink_at(id);
+        if (n < IDS)
+            OK(mesh_castf(b, &to, "{:sleep, 20}"));
+        else
+            OK(mesh_castf(a, &to, ":stop"));
+        if (n == IDS - 1)
+            mesh_test_settle();
+    }
+    mesh_test_settle();
+    assert_int_equal(b->membership->crowds.table.count, CREDITS_RECEIVERS_MAX + 1);
+    assert_int_equal(mesh_cast(a, &other), MESH_EBUSY);
+    mesh_test_advance(SINK_SETTLE_MS);
+    expect_no_account(a);
+    OK(mesh_cast(a, &other));
 }
 
 int main(void)

@@ -19,7 +19,7 @@
 enum { POLL_MS = 100, SILENCE_MS = 40000, TICK_WINDOW_MS = 3200, TRIES_MAX = 1000 };
 
 /* The traits whose promises the runtime does not keep yet. */
-#define UNKEPT "SMALL_MAILBOXES,FEW_PROCESSES,NARROW_LINKS"
+#define UNKEPT "FEW_PROCESSES"
 
 struct result {
     struct outcome outcome[ACTORS_MAX];

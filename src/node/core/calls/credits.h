@@ -1,0 +1,54 @@
+/* Credits: how a node's senders take the pace of a receiver on another node.
+ *
+ * Casts and infos normally need no credit, and cost one test here. When a receiver is crowded, its node sends `credit`
+ * (crowds.h). Each new message to it then takes one credit, and gets MESH_EBUSY if there is none, as at a local
+ * mailbox. Calls, accepted messages and other receivers are not affected.
+ *
+ * An account ends when the peer says so, or with its link. A link loses no message while it lasts, so no sender can
+ * wait for a credit that was lost. All functions are thread-safe, and must be called without a lock. */
+#ifndef NODE_CORE_CALLS_CREDITS_H
+#define NODE_CORE_CALLS_CREDITS_H
+
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+#include <mesh/bytes.h>
+
+#include "base/util/hash_table.h"
+#include "base/util/threads/lock.h"
+
+struct call_server;
+struct membership;
+struct node_link;
+struct route;
+
+/* The most receivers for which a node gives credit, besides one account for each whole link. So it is also the most
+ * that one peer can ask for. */
+enum { CREDITS_RECEIVERS_MAX = 4096 };
+
+/* runtime->routing.accounts counts the accounts. */
+struct credits {
+    struct spin lock;             /* a leaf lock; guards the table, and node_link.accounts */
+    struct hash_table accounts;   /* by receiver; two peers may each have one for an id that moves */
+    _Atomic uint32_t whole_links; /* the accounts with CREDIT_KEY_ALL. Relaxed; also read without the lock */
+};
+
+/* Handles a peer's message if it is a `credit`. Returns the errors of credit_message_read, such as MESH_ENOMATCH. */
+int credits_receive(struct node_link *from, mesh_bytes bytes);
+
+/* Ends the accounts of a link, after its last message. */
+void credits_end_link(struct node_link *link);
+
+void credits_fini(struct credits *credits);
+
+/* Takes the credit for a new local cast by id. MESH_EBUSY: there is none, and r->obstacle is set unless it is NULL. */
+int credits_take(struct membership *m, const struct route *r);
+
+/* The hook routing.take_credit. */
+int credits_take_for_server(void *context, const struct call_server *to);
+
+/* Whether casts to the id with this key need credit. */
+bool credits_are_needed(struct membership *m, mesh_bytes capability, uint64_t key);
+
+#endif

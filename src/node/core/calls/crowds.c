@@ -1,0 +1,335 @@
+/* The receiver's side of credits: see crowds.h. */
+#include "node/core/calls/crowds.h"
+
+#include <stdlib.h>
+
+#include "actor/runtime/routing/route.h"
+#include "actor/runtime/routing/route_pid.h"
+#include "actor/runtime/runtime.h"
+#include "base/placement/phash2.h"
+#include "base/term/local_buf.h"
+#include "base/util/bytes.h"
+#include "base/util/clock.h"
+#include "base/util/container_of.h"
+#include "base/util/durations.h"
+#include "base/util/minmax.h"
+#include "node/core/calls/credits.h"
+#include "node/core/calls/relay.h"
+#include "node/core/links.h"
+#include "node/core/membership.h"
+#include "node/core/wire/credit_message.h"
+
+enum {
+    CROWD_POLL_MS = 5,
+    /* A long mailbox gets one credit for this many messages that it takes. It shrinks even if the credit is given
+     * thrice: for its id, its pid and its name. */
+    CROWD_SHRINKING_RATIO = 4,
+    CROWD_WAITING_MIN = 64, /* fewer waiting requests are no crowd, since other ids share their counter */
+};
+
+/* A receiver, as its peer addresses it. Without an id and a number, it is the whole link. */
+struct crowd_address {
+    uint64_t key;                      /* as in struct credit_message */
+    mesh_bytes capability, module, id; /* empty unless it is addressed by id */
+    uint64_t number;                   /* of its pid, if it is addressed by pid or name */
+};
+
+struct crowd_load {
+    uint64_t number;               /* of the process, or 0 if it does not run here */
+    uint32_t queued, max_queued;   /* its mailbox, and the length from which that is crowded */
+    uint32_t waiting, max_waiting; /* likewise, the requests that wait for it in the cluster layer */
+    uint32_t taken;                /* counts its progress, and may wrap */
+    bool is_blocked;               /* it has no room for another reason */
+};
+
+struct crowd {
+    struct hash_node hashed; /* must be first */
+    struct list in;          /* in crowds->fresh or crowds->seen */
+    struct node_link *link;  /* holds a reference */
+    struct crowd_address address;
+    uint64_t since_ns;
+
+    /* Only the alarm changes these. */
+    bool is_told;       /* the peer knows that it needs credit */
+    uint64_t number;    /* the process that the next two fields refer to */
+    uint32_t seen;      /* its `taken` at the last look */
+    uint32_t unmatched; /* the messages that it has taken, and for which no credit was given yet */
+
+    uint8_t bytes[]; /* the address's names and id */
+};
+
+/* ---- Loads ---- */
+
+static void crowd_read_mailbox(struct runtime *rt, uint64_t number, struct crowd_load *load)
+{
+    struct process_info info;
+    if (number == 0 || !route_inspect(rt, number, &info, NULL))
+        return;
+    load->number = number;
+    load->queued = info.messages;
+    load->max_queued = backlog_crowded_length(rt, info.class);
+    load->taken = info.taken;
+}
+
+/* Returns the waiting casts from which a receiver is crowded, given how many it takes while the node has memory. */
+static uint32_t crowd_max_waiting(struct runtime *rt, uint32_t max)
+{
+    return backlog_is_crowded(rt, NULL) ? (uint32_t)min_u64(max, BACKLOG_SHORT) : max;
+}
+
+/* An id whose casts this node forwards is blocked if the next node wants credit for them. Two nodes could each wait for
+ * the other in that way, so it counts only for a time. */
+static struct crowd_load crowd_load_of_id(struct membership *m, const struct crowd_address *a, uint64_t age_ns)
+{
+    struct runtime *rt = m->runtime;
+    struct crowd_load load = {.max_queued = request_places_max(m)};
+    struct class *class;
+    if (relay_find_class(m, a->module, a->capability, &class) == MESH_OK) {
+        load.max_queued = backlog_crowded_length(rt, class);
+        crowd_read_mailbox(rt, route_number(rt, class, a->id), &load);
+    }
+    load.waiting = request_count_ahead(m, phash2_binary(a->id));
+    load.max_waiting = (uint32_t)max_u64(crowd_max_waiting(rt, load.max_queued), CROWD_WAITING_MIN);
+    load.is_blocked = routing_has_accounts(&rt->routing) && age_ns < CAST_WAIT_MS * NS_PER_MS &&
+                      credits_are_needed(m, a->capability, a->key);
+    return load;
+}
+
+static struct crowd_load crowd_load_of_link(struct membership *m)
+{
+    const uint32_t max = crowd_max_waiting(m->runtime, 2 * request_places_max(m));
+    return (struct crowd_load){.max_queued = max,
+                               .waiting = atomic_load_explicit(&m->requests.spread, memory_order_relaxed),
+                               .max_waiting = max,
+                               .taken = atomic_load_explicit(&m->requests.delivered, memory_order_relaxed)};
+}
+
+static struct crowd_load crowd_load_of_process(struct runtime *rt, uint64_t number)
+{
+    struct crowd_load load = {.max_queued = 1, .max_waiting = 1};
+    crowd_read_mailbox(rt, number, &load);
+    return load;
+}
+
+static bool crowd_is_crowded(const struct crowd_load *load)
+{
+    return load->is_blocked || load->queued >= load->max_queued || load->waiting >= load->max_waiting;
+}
+
+/* Whether the receiver needs no more credit. `progress` is what it has taken since the last look; with a shorter
+ * mailbox than that, it would be idle before the next credit. */
+static bool crowd_is_gone(const struct crowd_load *load, uint32_t progress)
+{
+    return !load->is_blocked && load->waiting <= load->max_waiting / 2 &&
+           load->queued <= max_u64(load->max_queued / 8, progress);
+}
+
+/* ---- Recording ---- */
+
+static uint64_t crowd_hash(const struct crowd_address *a)
+{
+    return a->key + (a->capability.len > 0 ? phash2_binary(a->capability) : 0);
+}
+
+/* Requires the lock. */
+static bool crowds_contain(struct crowds *crowds, const struct node_link *link, uint64_t hash)
+{
+    const struct hash_node *n = hash_table_find(&crowds->table, hash);
+    while (n != NULL && ((const struct crowd *)n)->link != link)
+        n = hash_table_find_next(n);
+    return n != NULL;
+}
+
+/* Returns false without memory. Requires the lock. */
+static bool crowds_add(struct node_link *link, const struct crowd_address *a, const struct crowd_load *load)
+{
+    struct crowds *crowds = &link->m->crowds;
+    struct crowd *c = malloc(sizeof *c + a->capability.len + a->module.len + a->id.len);
+    if (c == NULL)
+        return false;
+    *c = (struct crowd){.hashed.hash = crowd_hash(a),
+                        .address = *a,
+                        .since_ns = clock_now_ns(),
+                        .number = load->number,
+                        .seen = load->taken};
+    uint8_t *at = c->bytes;
+    c->address.capability = bytes_pack(&at, a->capability);
+    c->address.module = bytes_pack(&at, a->module);
+    c->address.id = bytes_pack(&at, a->id);
+    if (!hash_table_add(&crowds->table, &c->hashed)) {
+        free(c);
+        return false;
+    }
+    c->link = link_hold(link);
+    list_append(&crowds->fresh, &c->in);
+    return true;
+}
+
+/* Records a crowd, or the whole link if the table is full. After a lack of memory, the next message tries again. */
+static void crowds_record(struct node_link *link, const struct crowd_address *address, const struct crowd_load *load)
+{
+    static const struct crowd_address whole_link = {.key = CREDIT_KEY_ALL};
+    struct membership *m = link->m;
+    struct crowds *crowds = &m->crowds;
+    spin_lock(&crowds->lock);
+    if (crowds->table.count >= CREDITS_RECEIVERS_MAX && !crowds_contain(crowds, link, crowd_hash(address)))
+        address = &whole_link;
+    const bool is_new = !crowds_contain(crowds, link, crowd_hash(address)) && crowds_add(link, address, load);
+    spin_unlock(&crowds->lock);
+    if (is_new)
+        alarm_set(m->runtime, &crowds->alarm, 0);
+}
+
+void crowds_check_cast(struct node_link *from, const struct envelope *cast)
+{
+    const struct crowd_address id = {credit_key_of_id(cast->module, cast->id), cast->capability, cast->module, cast->id,
+                                     0};
+    const struct crowd_load of_id = crowd_load_of_id(from->m, &id, 0), of_link = crowd_load_of_link(from->m);
+    if (crowd_is_crowded(&of_id))
+        crowds_record(from, &id, &of_id);
+    if (crowd_is_crowded(&of_link))
+        crowds_record(from, &(struct crowd_address){.key = CREDIT_KEY_ALL}, &of_link);
+}
+
+void crowds_check_process(void *context, mesh_bytes peer, uint64_t number, mesh_bytes name)
+{
+    struct membership *m = context;
+    const struct crowd_load load = crowd_load_of_process(m->runtime, number);
+    struct node_link *from = crowd_is_crowded(&load) ? relay_find_node(m, peer) : NULL;
+    if (from == NULL)
+        return;
+    const uint64_t key = name.data != NULL ? credit_key_of_name(name) : credit_key_of_pid(number);
+    crowds_record(from, &(struct crowd_address){.key = key, .number = number}, &load);
+    link_drop(from);
+}
+
+/* ---- The alarm ---- */
+
+static struct crowd_load crowd_read_load(const struct crowd *c, uint64_t now_ns)
+{
+    struct membership *m = c->link->m;
+    if (c->address.id.len > 0)
+        return crowd_load_of_id(m, &c->address, now_ns - min_u64(c->since_ns, now_ns));
+    if (c->address.number != 0)
+        return crowd_load_of_process(m->runtime, c->address.number);
+    struct crowd_load load = crowd_load_of_link(m);
+    spin_lock(&m->crowds.lock);
+    load.is_blocked = m->crowds.table.count > CREDITS_RECEIVERS_MAX / 4 * 3;
+    spin_unlock(&m->crowds.lock);
+    return load;
+}
+
+/* Returns what the receiver has taken since the last look. A message that it puts back makes `taken` fall. */
+static uint32_t crowd_take_progress(struct crowd *c, const struct crowd_load *load)
+{
+    const int32_t progress = load->number == c->number ? (int32_t)(load->taken - c->seen) : 0;
+    c->number = load->number;
+    c->seen = load->taken;
+    return progress > 0 ? (uint32_t)progress : 0;
+}
+
+/* Returns how many messages the receiver must take for one credit. The links that send to it get equal shares. */
+static uint32_t crowd_price(const struct crowd *c, const struct crowd_load *load)
+{
+    struct crowds *crowds = &c->link->m->crowds;
+    uint32_t links = 0;
+    spin_lock(&crowds->lock);
+    for (struct hash_node *n = hash_table_find(&crowds->table, c->hashed.hash); n != NULL; n = hash_table_find_next(n))
+        links++;
+    spin_unlock(&crowds->lock);
+    const bool is_long = (uint64_t)load->queued + load->waiting > load->max_queued - load->max_queued / 4;
+    return (uint32_t)max_u64(links, 1) * (is_long ? CROWD_SHRINKING_RATIO : 1);
+}
+
+/* The message is urgent, so that it does not wait behind a flood in the other direction. */
+static bool crowd_send(const struct crowd *c, uint32_t more, uint32_t max)
+{
+    const struct credit_message message = {c->address.capability, c->address.key, more, max};
+    const struct send_options opts = {.rank = SEND_FORCED, .urgent = true};
+    LOCAL_BUF(out);
+    return credit_message_write(&message, &out) == MESH_OK &&
+           c->link->m->transport.ops->send(c->link->peer, mesh_buf_bytes(&out), NULL, opts) == MESH_OK;
+}
+
+/* Sends the peer what is due, and returns whether the crowd remains. A failed send is repeated at the next look. */
+static bool crowd_look(struct crowd *c, uint64_t now_ns)
+{
+    if (atomic_load_explicit(&c->link->is_down, memory_order_relaxed))
+        return false;
+    const struct crowd_load load = crowd_read_load(c, now_ns);
+    const uint32_t progress = crowd_take_progress(c, &load);
+    if (crowd_is_gone(&load, progress))
+        return c->is_told && !crowd_send(c, 0, 0);
+    c->unmatched += progress;
+    const uint32_t price = crowd_price(c, &load), more = c->unmatched / price;
+    if ((more > 0 || !c->is_told) && crowd_send(c, more, load.max_queued)) {
+        c->is_told = true;
+        c->unmatched %= price;
+    }
+    return true;
+}
+
+static void crowd_free(struct hash_node *hashed)
+{
+    link_drop(((struct crowd *)hashed)->link);
+    free(hashed);
+}
+
+static void crowds_look_at(struct crowds *crowds, struct list *list, uint64_t now_ns)
+{
+    LIST_FOR_EACH_SAFE (struct crowd, c, list, in) {
+        if (crowd_look(c, now_ns))
+            continue;
+        list_remove(&c->in);
+        spin_lock(&crowds->lock);
+        hash_table_remove(&crowds->table, &c->hashed);
+        spin_unlock(&crowds->lock);
+        crowd_free(&c->hashed);
+    }
+}
+
+static void crowds_on_alarm(struct worker *w, struct alarm *alarm)
+{
+    struct membership *m = container_of(alarm, struct membership, crowds.alarm);
+    struct crowds *crowds = &m->crowds;
+    const uint64_t now_ns = clock_now_ns();
+    struct list fresh;
+    (void)w;
+    list_init(&fresh);
+    pthread_mutex_lock(&crowds->alarm_lock);
+    spin_lock(&crowds->lock);
+    list_prepend_all(&fresh, &crowds->fresh);
+    spin_unlock(&crowds->lock);
+    if (now_ns >= crowds->due_ns) {
+        crowds->due_ns = now_ns + CROWD_POLL_MS * NS_PER_MS;
+        crowds_look_at(crowds, &crowds->seen, now_ns);
+    }
+    crowds_look_at(crowds, &fresh, now_ns);
+    list_prepend_all(&crowds->seen, &fresh);
+    if (!list_is_empty(&crowds->seen))
+        alarm_set(m->runtime, alarm, crowds->due_ns);
+    pthread_mutex_unlock(&crowds->alarm_lock);
+}
+
+void crowds_init(struct crowds *crowds)
+{
+    list_init(&crowds->fresh);
+    list_init(&crowds->seen);
+    pthread_mutex_init(&crowds->alarm_lock, NULL);
+    alarm_init(&crowds->alarm, crowds_on_alarm);
+    crowds->alarm.is_prompt = true;
+}
+
+void crowds_close(struct crowds *crowds)
+{
+    pthread_mutex_lock(&crowds->alarm_lock);
+    hash_table_fini(&crowds->table, crowd_free);
+    list_init(&crowds->fresh);
+    list_init(&crowds->seen);
+    pthread_mutex_unlock(&crowds->alarm_lock);
+}
+
+void crowds_fini(struct crowds *crowds)
+{
+    pthread_mutex_destroy(&crowds->alarm_lock);
+}
