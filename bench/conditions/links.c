@@ -1,5 +1,5 @@
-/* Benchmarks busy_casts and full_link: one node sends to another as fast as it may. Both run in this program, and are
- * linked by TCP. */
+/* Benchmarks busy_casts, flooded_link and full_link: one node sends to another as fast as it may. Both run in this
+ * program, and are linked by TCP. */
 #include <arpa/inet.h>
 #include <errno.h>
 #include <pthread.h>
@@ -14,6 +14,7 @@
 
 enum { PRODUCERS = 3, SINKS = 16, CASTS_UNDER_WAY = 60000, ROUNDS = 6, ROUND_MS = 500, WARM_UP_MS = 50 };
 enum { LINK_BYTES_PER_S = 12500000, LINK_SLICE_BYTES = 16384, PUBLISHED_BYTES = 10000, PUBLISH_MS = 5000 };
+enum { FLOODERS = 8, CASTS_PER_PAUSE = 100, TIMED_CALLS = 3000 };
 enum { PATIENCE_MS = 10000, RETRY_NS = 100000 };
 
 static struct {
@@ -185,6 +186,75 @@ void bench_busy_casts(const struct bench_options *options)
     bench_report("busy_casts", changed_ns / calm_ns, "x");
     bench_report("busy_casts_changed", changed_ns * 1e-3, "us");
     bench_report("busy_casts_calm", calm_ns * 1e-3, "us");
+}
+
+/* ---- flooded_link ---- */
+
+static void pause_briefly(void *arg)
+{
+    (void)arg;
+    bench_sleep_ms(1);
+}
+
+static int slow_cast(mesh_process *self, void *state, mesh_term message)
+{
+    (void)state, (void)message;
+    return ++pair.handled % CASTS_PER_PAUSE == 0 ? mesh_blocking(mesh_process_node(self), pause_briefly, NULL)
+                                                 : MESH_OK;
+}
+
+static void *flood(void *arg)
+{
+    const mesh_request to = {.capability = "bench", .module = "Slow", .id = {"s", 1}};
+    while (!pair.stops)
+        note_sent(mesh_cast_wait(pair.sender, &to));
+    return arg;
+}
+
+struct latency {
+    double p50_ns, p99_ns;
+};
+
+static struct latency time_calls(uint32_t count)
+{
+    static uint64_t took_ns[TIMED_CALLS];
+    for (uint32_t i = 0; i < count; i++) {
+        bench_sleep_ms(1);
+        const uint64_t from_ns = bench_now_ns();
+        call_sink(i % SINKS);
+        took_ns[i] = bench_now_ns() - from_ns;
+    }
+    return (struct latency){(double)bench_percentile(took_ns, count, 0.5),
+                            (double)bench_percentile(took_ns, count, 0.99)};
+}
+
+void bench_flooded_link(const struct bench_options *options)
+{
+    const mesh_module slow = {.size = sizeof slow, .name = "Slow", .handle_cast = slow_cast, .max_mailbox = 4096};
+    const uint32_t count = options->quick ? TIMED_CALLS / 10 : TIMED_CALLS;
+    pthread_t senders[FLOODERS];
+    const uint16_t port = start_server();
+    bench_must(mesh_register_module(pair.server, &slow), "registering the module");
+    start_sender(port);
+    const struct latency calm = time_calls(count);
+    for (int i = 0; i < FLOODERS; i++)
+        senders[i] = start_thread(flood, NULL);
+    const struct latency flooded = time_calls(count);
+    pair.stops = true;
+    for (int i = 0; i < FLOODERS; i++)
+        pthread_join(senders[i], NULL);
+    for (uint64_t before = UINT64_MAX; pair.handled < pair.sent && pair.handled != before; bench_sleep_ms(ROUND_MS))
+        before = pair.handled;
+    if (pair.handled != pair.sent)
+        bench_die("%llu casts were lost", (unsigned long long)(pair.sent - pair.handled));
+    if (options->verbose)
+        fprintf(stderr, "%llu casts; p99 %.0f us, and %.0f us when calm\n", (unsigned long long)pair.sent,
+                flooded.p99_ns * 1e-3, calm.p99_ns * 1e-3);
+    bench_report("flooded_link", flooded.p50_ns / calm.p50_ns, "x");
+    bench_report("flooded_link_call", flooded.p50_ns * 1e-3, "us");
+    bench_report("flooded_link_calm", calm.p50_ns * 1e-3, "us");
+    bench_stop(pair.sender);
+    bench_stop(pair.server);
 }
 
 /* ---- full_link ---- */

@@ -101,6 +101,7 @@ void bench_overload(const struct bench_options *options);
 void bench_round_trips(const struct bench_options *options);
 void bench_sequential_far(const struct bench_options *options); /* round_trips.c */
 void bench_busy_casts(const struct bench_options *options);     /* links.c */
+void bench_flooded_link(const struct bench_options *options);
 void bench_full_link(const struct bench_options *options);
 void bench_herd(const struct bench_options *options);
 void bench_refusal(const struct bench_options *options);

@@ -61,6 +61,7 @@ static const struct bench benches[] = {
     {"round_trips", "queries and commits of busy processes and cold ids, with a distant database", bench_round_trips},
     {"sequential_far", "one caller of durable processes, with a distant database", bench_sequential_far},
     {"busy_casts", "the CPU time of sustained casts to a peer after a change in the cluster", bench_busy_casts},
+    {"flooded_link", "calls beside senders that flood one slow process of the same peer", bench_flooded_link},
     {"full_link", "calls beside a publisher that outruns a link of 100 Mbit/s", bench_full_link},
     {"herd", "100,000 reminders in PostgreSQL are due together and fetch, while calls go on", bench_herd},
     {"refusal", "the CPU time of a refusal at max_processes, relative to a first call", bench_refusal},

@@ -52,6 +52,10 @@ mesh_chaos_program(mesh_chaos main.c report.c scenarios.c plays/plays.c plays/pl
 add_dependencies(mesh_chaos chaos_wall_clock)
 mesh_chaos_program(mesh_poison poison.c poison_cluster.c)
 add_dependencies(mesh_poison chaos_poison)
+add_executable(mesh_flood flood.c)
+target_link_libraries(mesh_flood PRIVATE mesh_static mesh_flags)
+set_target_properties(mesh_flood PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/chaos)
+add_dependencies(chaos_programs mesh_flood)
 mesh_chaos_program(with_database with_database.c)
 add_executable(bank_ledger ${PROJECT_SOURCE_DIR}/examples/bank/main.c modules/bank_ledger.c modules/ledger.c)
 target_link_libraries(bank_ledger PRIVATE mesh_static mesh_flags)
@@ -85,6 +89,7 @@ if(MESH_TESTS)
             --out ${CMAKE_BINARY_DIR}/chaos/brief_failover failover_pooled)
         mesh_add_test(chaos brief_poison mesh_poison --brief --mesh $<TARGET_FILE:mesh>
             --module $<TARGET_FILE:chaos_poison> --out ${CMAKE_BINARY_DIR}/chaos/brief_poison)
+        mesh_add_test(chaos brief_flood mesh_flood --brief)
         mesh_add_test(chaos brief_mixed ${CMAKE_CURRENT_SOURCE_DIR}/mixed/run.sh ${CMAKE_BINARY_DIR}
             ${CMAKE_BINARY_DIR}/chaos/brief_mixed --brief --untimed --seed 1 --shared-stops 0)
         if(MESH_PRESET STREQUAL "release") # its nodes run as another user, who could not write a profile

@@ -77,6 +77,7 @@ def others(brief: str, flags: str) -> list[Job]:
         Job("live", f"scripts/test/npm.sh clients; MESH={MESH} ROOM={BUILT}/live_room.so {WORKERS} chaos.live "
             f'{database} "$(command -v node)" tests/chaos/live.mjs {brief}', HEAVY),
         Job("poison", f"{BUILT}/mesh_poison --mesh {MESH} --module {BUILT}/poison.so --out {OUT} {brief}", BURSTY),
+        Job("flood", f"{WORKERS} chaos.flood {BUILT}/mesh_flood {brief}", BURSTY),
     ]
 
 
