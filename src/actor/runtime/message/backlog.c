@@ -121,11 +121,11 @@ uint32_t backlog_crowded_length(struct runtime *rt, const struct class *class)
     return max > BACKLOG_SHORT && backlog_is_crowded(rt, class) ? BACKLOG_SHORT : max;
 }
 
-/* Whether an accepted message is lost. Nothing slows down the senders of infos. So a full mailbox takes those only up
+/* Whether an accepted message is lost. One receiver slows down no fan-out. So a full mailbox takes those only up
  * to five eighths of the bound, or one subscriber that is stuck would crowd all mailboxes of the node. */
 static bool backlog_must_drop(struct runtime *rt, const struct class *class, const struct message *m, uint32_t queued)
 {
-    if (m->kind != MESSAGE_CAST && queued >= atomic_load_explicit(&class->max_mailbox, memory_order_relaxed))
+    if (m->is_fanout && queued >= atomic_load_explicit(&class->max_mailbox, memory_order_relaxed))
         return backlog_exceeds(rt, backlog_bound_of(rt, class) / 8 * 5);
     return !backlog_may_accept(rt, class);
 }

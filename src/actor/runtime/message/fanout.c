@@ -102,7 +102,7 @@ struct message *fanout_expand(struct worker *w, struct message *entry)
 /* Pushes m to a process, and counts a loss if the node has no room. If this returns false, the caller still owns m. */
 static bool fanout_deliver(struct runtime *rt, struct worker *w, uint64_t to, struct message *m)
 {
-    m->is_accepted = true;
+    m->is_accepted = m->is_fanout = true;
     const int rc = route_to_pid(rt, w, to, m);
     if (rc == MESH_EBUSY)
         discard_message(rt, w, m->class_index, DISCARD_INFO, DISCARD_LIMIT);

@@ -169,8 +169,11 @@ struct message {
         bool timed_out;  /* WAITER_DONE: the deadline has passed */
         bool from_timer; /* MESSAGE_INFO: a timer has sent the message */
     };
-    bool answered; /* WAITER_DONE, if timed_out: the reply has arrived before the callback ran */
-    bool traced;   /* `trace` is valid */
+    union {
+        bool answered;  /* WAITER_DONE, if timed_out: the reply has arrived before the callback ran */
+        bool is_fanout; /* MESSAGE_INFO, MESSAGE_SHORT: the message is one of many copies (fanout.h) */
+    };
+    bool traced; /* `trace` is valid */
 
     _Atomic uint64_t ticket; /* odd while the call is open; a mesh_from carries the odd value */
     _Atomic uint32_t refs;

@@ -90,16 +90,17 @@ TEST(local_senders_cannot_take_the_room_of_accepted_messages)
     }
 }
 
-TEST(a_cast_beyond_queued_bytes_is_a_loss)
+TEST(only_a_message_beyond_queued_bytes_is_a_loss)
 {
-    for (enum way way = 0; way < INFO_BY_PID; way++) {
+    for (enum way way = 0; way < WAYS; way++) {
         sink_begin(way, MAILBOX);
         begin_nodes();
         b->runtime.backlog.max_bytes = UINT64_C(1) << 20;
         sink_fill(b, "b1", HOLD_MS, 0);
         send_burst(way, 10 * BURST, BACKLOG_LARGE_BYTES);
         mesh_test_advance(SINK_SETTLE_MS);
-        assert_in_range(sink.count, BURST, 5 * BURST);
+        assert_in_range(sink.count, b->runtime.backlog.max_bytes / (sizeof(struct message) + BACKLOG_LARGE_BYTES),
+                        5 * BURST);
         assert_int_equal(count_losses(b), 10 * BURST - sink.count);
         assert_int_equal(times_reached(b, "queued_bytes"), 10 * BURST - sink.count);
     }
