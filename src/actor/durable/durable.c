@@ -284,9 +284,12 @@ static const struct fields_host durable_fields_host = {.is_in_row = tables_is_in
                                                        .is_temporary = pointers_is_temporary,
                                                        .salvages = salvage_is_running};
 
+enum { DURABLE_UNSAVED_MAX = 1 << 30 };
+
 void durable_init(struct durable *durable, struct runtime *rt, const mesh_store *store)
 {
     *durable = (struct durable){.store = store_of(store),
+                                .unsaved_max = (int64_t)pressure_fit(&rt->pressure, DURABLE_UNSAVED_MAX),
                                 .posts_window = POSTS_WINDOW_MAX,
                                 .log_posts = LOG_LIMIT(10),
                                 .log_returns = LOG_LIMIT(10),

@@ -44,7 +44,7 @@ struct durable {
     void *peers_context;
 
     struct store *store;             /* from mesh_store_open; NULL: the node cannot have durable processes. Constant */
-    int64_t unsaved_max;             /* a limit for `unsaved` in tests; 0: GATE_UNSAVED_MAX */
+    int64_t unsaved_max;             /* the limit for `unsaved`; constant, except in tests */
     uint32_t posts_window;           /* POSTS_WINDOW_MAX, except in tests */
     struct due_scheduler *scheduler; /* constant */
     struct log_limit log_posts, log_returns; /* for posts that wait or are given up */

@@ -26,16 +26,9 @@
  * read of a saved state never counts. Each worker collects small amounts in its own share, so the shared counter is off
  * by less than 1/256 of the limit. Relaxed: the counters order no other data. */
 
-enum { GATE_UNSAVED_MAX = 1 << 30 };
-
-static int64_t gate_unsaved_max(const struct durable *durable)
-{
-    return durable->unsaved_max != 0 ? durable->unsaved_max : GATE_UNSAVED_MAX;
-}
-
 bool gate_is_full(const struct runtime *rt)
 {
-    return atomic_load_explicit(&rt->durable->unsaved, memory_order_relaxed) >= gate_unsaved_max(rt->durable);
+    return atomic_load_explicit(&rt->durable->unsaved, memory_order_relaxed) >= rt->durable->unsaved_max;
 }
 
 void gate_count_unsaved(struct gate *g, int64_t bytes)
@@ -45,7 +38,7 @@ void gate_count_unsaved(struct gate *g, int64_t bytes)
     struct durable *durable = g->runtime->durable;
     _Atomic int64_t *share = &durable->shares[g->worker % DURABLE_SHARES].bytes;
     const int64_t collected = atomic_fetch_add_explicit(share, bytes, memory_order_relaxed) + bytes;
-    if (llabs(collected) < gate_unsaved_max(durable) / 256 / DURABLE_SHARES)
+    if (llabs(collected) < durable->unsaved_max / 256 / DURABLE_SHARES)
         return;
     const int64_t taken = atomic_exchange_explicit(share, 0, memory_order_relaxed);
     atomic_fetch_add_explicit(&durable->unsaved, taken, memory_order_relaxed);

@@ -66,6 +66,7 @@ mesh_sources(
     metrics/stats.c
     process/sweep.c
     process/sys.c
+    scheduler/pressure.c
     scheduler/task.c
     scheduler/thread_slot.c
     call/ticket.c

@@ -228,7 +228,8 @@ int runtime_init(struct runtime *rt, const mesh_node_options *options)
     slab_init(&rt->cells, offsetof(struct actor, inbox), offsetof(struct actor, pending));
     slab_init(&rt->arrays, 0, sizeof(void *));
     message_pool_init(&rt->messages, rt);
-    rt->backlog.max_bytes = BACKLOG_MAX_BYTES;
+    pressure_init(&rt->pressure);
+    rt->backlog.max_bytes = pressure_fit(&rt->pressure, BACKLOG_MAX_BYTES);
     rt->backlog.max_timers = TIMERS_MAX;
     rt->backlog.late_timers = must_calloc(1, sizeof *rt->backlog.late_timers);
     atomic_init(&rt->backlog.late_timers->refs, 1);
@@ -398,6 +399,7 @@ void runtime_fini(struct runtime *rt)
     message_pool_fini(&rt->messages);
     block_release(rt->backlog.late_timers);
     lru_fini(&rt->lru);
+    pressure_fini(&rt->pressure);
     registered_fini(&rt->registered);
     pthread_mutex_destroy(&rt->supervised_lock);
     backoff_fini(&rt->backoff);

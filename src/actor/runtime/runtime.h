@@ -31,6 +31,7 @@
 #include "actor/runtime/routing/shard_table.h"
 #include "actor/runtime/scheduler/background.h"
 #include "actor/runtime/scheduler/helpers.h"
+#include "actor/runtime/scheduler/pressure.h"
 #include "actor/runtime/scheduler/watchdog.h"
 #include "actor/runtime/state_ops.h"
 #include "base/containers/backoff.h"
@@ -280,6 +281,7 @@ struct runtime {
     _Atomic uint64_t min_token;               /* a lower bound for the fencing tokens of all shards */
 
     struct discards discards;
+    _Alignas(64) struct pressure pressure;
 };
 
 /* Whether the node is draining, stopping, or removing a capability. Each increments `leaving` before it can cause an

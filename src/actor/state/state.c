@@ -22,6 +22,7 @@
 #include "base/term/local_buf.h"
 #include "base/term/snapshot.h"
 #include "base/util/clock.h"
+#include "base/util/defs/defaults.h"
 #include "base/util/log/limits.h"
 #include "store/store.h"
 
@@ -62,14 +63,17 @@ void state_init(struct state *state, struct runtime *rt, const mesh_store *store
     background_init(&state->alarms, rt, &awake_alarms);
     background_init(&state->stop_probe, rt, &state_stop_probe);
     unsaved_init(&state->unsaved);
+    state->unsaved.max_bytes = pressure_fit(&rt->pressure, UNSAVED_MAX_BYTES);
     arrivals_init(&state->arrivals);
     snapshots_init(&state->snapshots, rt->key);
     if (store != NULL)
         state->store = *store;
     if (store_of(store) != NULL) {
         store_attach(store_of(store), &rt->log);
-        if (rt->options.max_store_memory != 0)
-            store_limit_memory(store_of(store), rt->options.max_store_memory);
+        const uint64_t fitting = pressure_fit(&rt->pressure, DEFAULT_MAX_STORE_MEMORY);
+        if (rt->options.max_store_memory != 0 || fitting < DEFAULT_MAX_STORE_MEMORY)
+            store_limit_memory(store_of(store),
+                               rt->options.max_store_memory != 0 ? rt->options.max_store_memory : fitting);
         state->retry_group = store_new_group(store_of(store));
     }
     rt->state = state;

@@ -9,6 +9,12 @@
 #include "base/util/hot_path.h"
 #include "base/util/pages.h"
 
+struct pids_segment {
+    struct pid_slot slots[PIDS_SEGMENT]; /* must be first */
+    /* For each slot, serial << 32 | the number of holds; or NULL. Stored with release, and loaded with acquire. */
+    _Atomic(_Atomic uint64_t *) holds;
+};
+
 void pids_init(struct pids *pids)
 {
     *pids = (struct pids){0};
@@ -18,8 +24,11 @@ void pids_init(struct pids *pids)
 
 void pids_fini(struct pids *pids)
 {
-    for (uint32_t i = 0; i < PIDS_SEGMENTS && pids->segments[i] != NULL; i++)
-        free(pids->segments[i]);
+    for (uint32_t i = 0; i < PIDS_SEGMENTS && pids->segments[i] != NULL; i++) {
+        struct pids_segment *segment = (struct pids_segment *)pids->segments[i];
+        free(segment->holds);
+        free(segment);
+    }
     free(pids->segments);
     *pids = (struct pids){0};
 }
@@ -42,7 +51,7 @@ static int pids_extend(struct pids *pids)
         return MESH_ELIMIT;
     if (pids->segments[segment] != NULL)
         return MESH_OK;
-    struct pid_slot *slots = calloc(PIDS_SEGMENT, sizeof *slots);
+    struct pid_slot *slots = calloc(1, sizeof(struct pids_segment));
     if (slots == NULL)
         return MESH_ENOMEM;
     if (segment > 0) /* the first segment is not prefaulted, which saves memory on small nodes */
@@ -118,4 +127,72 @@ void pids_release_slot(struct pids *pids, struct pids_cache *cache, uint32_t slo
     spin_lock(&pids->lock);
     own->count -= pids_move(pids, &own->free, &pids->free, PIDS_BATCH);
     spin_unlock(&pids->lock);
+}
+
+uint32_t pids_count_slots(struct pids *pids)
+{
+    spin_lock(&pids->lock);
+    const uint32_t used = pids->used;
+    spin_unlock(&pids->lock);
+    return used;
+}
+
+/* ---- Holds ---- */
+
+static struct pids_segment *pids_segment_of(const struct pids *pids, uint64_t number)
+{
+    return (struct pids_segment *)pids_slot(pids, (uint32_t)number / PIDS_SEGMENT * PIDS_SEGMENT);
+}
+
+/* Returns the word that counts the holds of a number's slot, or NULL if its segment has none. */
+static _Atomic uint64_t *pids_find_holds(const struct pids *pids, uint64_t number)
+{
+    struct pids_segment *segment = pids_segment_of(pids, number);
+    _Atomic uint64_t *holds = segment != NULL ? atomic_load_explicit(&segment->holds, memory_order_acquire) : NULL;
+    return holds != NULL ? &holds[(uint32_t)number % PIDS_SEGMENT] : NULL;
+}
+
+static uint32_t pids_count_holds(uint64_t word, uint64_t number)
+{
+    return word >> 32 == number >> 32 ? (uint32_t)word : 0;
+}
+
+static OFF_PATH void pids_create_holds(struct pids_segment *segment)
+{
+    _Atomic uint64_t *none = NULL, *fresh = must_calloc(PIDS_SEGMENT, sizeof *fresh);
+    if (!atomic_compare_exchange_strong_explicit(&segment->holds, &none, fresh, memory_order_acq_rel,
+                                                 memory_order_acquire))
+        free(fresh);
+}
+
+/* The serial is checked after each reading of the word, so that a late hold cannot replace those of the next pid. */
+void pids_hold(struct pids *pids, uint64_t number)
+{
+    const struct pid_slot *slot = pids_slot(pids, (uint32_t)number);
+    if (slot == NULL)
+        return;
+    if (pids_find_holds(pids, number) == NULL)
+        pids_create_holds(pids_segment_of(pids, number));
+    _Atomic uint64_t *holds = pids_find_holds(pids, number);
+    uint64_t word = atomic_load_explicit(holds, memory_order_acquire);
+    while (atomic_load_explicit(&slot->serial, memory_order_relaxed) == number >> 32 &&
+           !atomic_compare_exchange_weak_explicit(holds, &word,
+                                                  (number >> 32 << 32) + pids_count_holds(word, number) + 1,
+                                                  memory_order_acq_rel, memory_order_acquire))
+        ;
+}
+
+void pids_unhold(struct pids *pids, uint64_t number)
+{
+    _Atomic uint64_t *holds = pids_find_holds(pids, number);
+    uint64_t word = holds != NULL ? atomic_load_explicit(holds, memory_order_relaxed) : 0;
+    while (pids_count_holds(word, number) > 0 &&
+           !atomic_compare_exchange_weak_explicit(holds, &word, word - 1, memory_order_release, memory_order_relaxed))
+        ;
+}
+
+bool pids_is_held(const struct pids *pids, uint64_t number)
+{
+    _Atomic uint64_t *holds = pids_find_holds(pids, number);
+    return holds != NULL && pids_count_holds(atomic_load_explicit(holds, memory_order_acquire), number) > 0;
 }

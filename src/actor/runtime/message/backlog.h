@@ -31,7 +31,7 @@ enum {
 
 /* All fields are relaxed: the bound is approximate. */
 struct backlog {
-    uint64_t max_bytes, max_timers; /* constant: BACKLOG_MAX_BYTES and TIMERS_MAX, except in tests */
+    uint64_t max_bytes, max_timers; /* constant: at most BACKLOG_MAX_BYTES and TIMERS_MAX */
     _Atomic uint64_t bytes;
     _Atomic uint64_t peak_bytes; /* the maximum of `bytes` since trim.c last reset it */
     _Atomic uint32_t crowdings;  /* see backlog_count_crowdings */

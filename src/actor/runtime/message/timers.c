@@ -5,7 +5,10 @@
  * timers of one revolution. Later ones wait in a coarse wheel, and move over TIMERS_NEAR_NS before they are due.
  *
  * A repeating timer never enters a mailbox. It sends copies of itself, its *ticks*, which share a block with it. The
- * block's reference count tells whether a tick still exists, so the code that frees a tick need not report that. */
+ * block's reference count tells whether a tick still exists, so the code that frees a tick need not report that.
+ *
+ * A timer with an info holds its pid (pids.h) until it is delivered or has ended, so that the process stays in memory.
+ */
 #include "actor/runtime/message/timers.h"
 
 #include <stddef.h>
@@ -146,6 +149,8 @@ static void timers_start(struct runtime *rt, struct worker *w, uint64_t number, 
 {
     struct worker *at = w != NULL ? w : &rt->workers[number % rt->worker_count];
     m->pid = number;
+    if (m->kind == MESSAGE_INFO)
+        pids_hold(&rt->pids, number);
     const uint64_t now_ns = clock_now_ns();
     spin_lock(&at->timers_lock);
     uint64_t before = timers_next_locked_ns(at);
@@ -312,6 +317,7 @@ int timers_suspend(struct runtime *rt, mesh_timer timer, struct message **kept)
     if (timers_ticket(m) == timer.ticket && callback_rule_for(callback_of(rt, m->pid), OPERATION_RELATE) == ALLOW) {
         is_removed = wheel_remove(m->is_far ? &at->far_timers : &at->timers, &m->deadline.timer);
         cancelled = true;
+        pids_unhold(&rt->pids, m->pid);
         timers_end_series(m);
         timers_close_ticket(m);
         timers_publish_count(at);
@@ -353,6 +359,7 @@ void timers_resume(struct runtime *rt, mesh_timer timer)
     struct timers_series *series = timers_series_of(m);
     if (series != NULL)
         atomic_store_explicit(&series->has_ended, false, memory_order_relaxed);
+    pids_hold(&rt->pids, m->pid);
     timers_reopen(&rt->workers[timer.worker], m, timers_due_of(m), clock_now_ns());
     timers_wake_worker(rt, &rt->workers[timer.worker]);
 }
@@ -408,6 +415,15 @@ static int timers_deliver(struct worker *w, struct message *m)
     return rc;
 }
 
+static void timers_deliver_once(struct worker *w, struct message *m)
+{
+    const uint64_t number = m->pid;
+    const bool holds_pid = m->kind == MESSAGE_INFO;
+    (void)timers_deliver(w, m);
+    if (holds_pid)
+        pids_unhold(&w->runtime->pids, number);
+}
+
 /* Sends a tick of a repeating timer, and ends the timer if its process is gone. */
 static void timers_send_tick(struct worker *w, const struct message *timer)
 {
@@ -441,7 +457,9 @@ static void timers_repeat(struct worker *w, struct message *m)
         timers_send_tick(w, m);
     perturb();
     spin_lock(&w->timers_lock);
-    const bool has_ended = timers_series_has_ended(m); /* timers_cancel sets it under this lock */
+    const bool has_ended = timers_series_has_ended(m);      /* timers_cancel sets it under this lock */
+    if (has_ended && (timers_ticket(m) & TICKET_OPEN) != 0) /* it was not cancelled */
+        pids_unhold(&w->runtime->pids, m->pid);
     if (has_ended)
         timers_close_ticket(m);
     else
@@ -474,7 +492,7 @@ void timers_fire(struct worker *w, void (*advance)(struct wheel *wheel, uint64_t
         else if (m->kind == MESSAGE_INFO && closing_delays_timers(w->runtime, m->pid))
             timers_reopen(w, m, w->now_ns + TIMERS_CLOSING_NS, w->now_ns);
         else
-            (void)timers_deliver(w, m);
+            timers_deliver_once(w, m);
     }
 }
 

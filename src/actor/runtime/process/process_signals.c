@@ -53,9 +53,10 @@ static int process_run_info(struct worker *w, struct coroutine *c, struct actor 
 
 enum { PROCESS_RESAVE_TICKS = 448 }; /* about a minute: the delay before a failed save is repeated */
 
-/* Saves an idle process for its passivation. Returns false if the process must stay, for one of two reasons:
+/* Saves an idle process for its passivation. Returns false if the process must stay, for one of three reasons:
  * - The save has failed. Until the process handles a message, the next attempt would probably fail too, and is delayed.
- * - Requests have arrived during the save, and the shard has left. No new activation could handle them here. */
+ * - Requests have arrived during the save, and the shard has left. No new activation could handle them here.
+ * - It is passivated for memory, and has got a message, a timer or a name during the save, which need its pid. */
 static bool process_save_idle(struct coroutine *c, struct actor *a, struct wait_group *group)
 {
     const struct state_ops *kind = a->class->state_ops;
@@ -64,7 +65,10 @@ static bool process_save_idle(struct coroutine *c, struct actor *a, struct wait_
         return false;
     wait_group_count_ending(group, 1);
     const bool saved = kind->save == NULL || kind->save(c, a, false);
-    if (saved && (!route_has_ordered_requests(a) || shard_is_held(a->class->capability, a->shard)))
+    /* A timer that fires is in the mailbox before it releases its pid, so the mailbox is read last. */
+    const bool is_needed = pressure_has_asked(c->self.runtime, group) &&
+                           (!pressure_may_passivate(c->self.runtime, a) || process_has_messages(a));
+    if (saved && !is_needed && (!route_has_ordered_requests(a) || shard_is_held(a->class->capability, a->shard)))
         return true;
     wait_group_count_ending(group, -1);
     if (!saved)
@@ -86,7 +90,8 @@ static enum fate process_passivate(struct runtime *rt, struct worker *w, struct 
     bool used = atomic_load_explicit(&a->last_use, memory_order_relaxed) != (uint32_t)m->last_use;
     message_unref(rt, w, m);
     const bool has_timed_out = d == NULL && !actor_has_flag(a, ACTOR_EVICTING);
-    if (used || !process_is_idle(rt, a, has_timed_out) || !process_save_idle(c, a, d)) {
+    const bool would_lose = pressure_has_asked(rt, d) && !pressure_may_passivate(rt, a);
+    if (used || would_lose || !process_is_idle(rt, a, has_timed_out) || !process_save_idle(c, a, d)) {
         if ((atomic_fetch_and_explicit(&a->flags, (uint16_t)~ACTOR_EVICTING, memory_order_relaxed) & ACTOR_EVICTING) !=
             0)
             lru_cancel_eviction(rt);

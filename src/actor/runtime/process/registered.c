@@ -52,6 +52,7 @@ static struct registered_name *registered_lookup(struct runtime *rt, mesh_bytes 
 
 static void registered_delete(struct runtime *rt, struct registered_name *entry)
 {
+    pids_unhold(&rt->pids, entry->number);
     hash_table_remove(&rt->registered.table, &entry->hashed);
     free(entry);
 }
@@ -94,6 +95,7 @@ static int registered_put(struct runtime *rt, mesh_bytes name, uint64_t number)
     memcpy(n->text, name.data, name.len);
     n->hashed.hash = siphash13(rt->key, name.data, name.len);
     hash_table_must_add(&rt->registered.table, &n->hashed);
+    pids_hold(&rt->pids, number);
     return MESH_OK;
 }
 

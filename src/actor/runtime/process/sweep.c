@@ -13,6 +13,7 @@
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/trim.h"
 #include "actor/runtime/scheduler/worker.h"
+#include "base/util/minmax.h"
 
 enum {
     SWEEP_SHARDS = 512, /* shards that the cursor scans per turn */
@@ -67,8 +68,7 @@ void sweep_init(struct sweep *s)
     s->begin.run = sweep_begin;
 }
 
-/* Makes worker 0 poll again at once. */
-static void sweep_wake(struct worker *w)
+void sweep_wake(struct worker *w)
 {
     spin_lock(&w->sweep.lock);
     bool notify = !w->sweep.wake_pending;
@@ -245,7 +245,7 @@ static uint64_t sweep_advance_cursor(struct worker *w)
 uint64_t sweep_turn(struct worker *w)
 {
     assert(w->index == 0);
-    uint64_t jobs_ns = sweep_jobs(w);
+    const uint64_t round_ns = pressure_turn(w), jobs_ns = min_u64(sweep_jobs(w), round_ns);
     if (w->now_ns >= w->sweep.cursor_ns)
         w->sweep.cursor_ns = sweep_advance_cursor(w);
     const uint64_t trim_ns = trim_turn(w), next_ns = jobs_ns < trim_ns ? jobs_ns : trim_ns;
@@ -255,5 +255,6 @@ uint64_t sweep_turn(struct worker *w)
 bool sweep_is_needed(struct worker *w)
 {
     const struct runtime *rt = w->runtime;
-    return atomic_load_explicit(&rt->passivates, memory_order_relaxed) || sweep_has_jobs(&w->sweep);
+    return atomic_load_explicit(&rt->passivates, memory_order_relaxed) || sweep_has_jobs(&w->sweep) ||
+           rt->pressure.measure != NULL;
 }

@@ -30,10 +30,13 @@ void sweep_init(struct sweep *s);
  * runs the rest. Any thread that holds no runtime lock may call this. */
 void sweep_start(struct runtime *rt, struct sweep_job *job);
 
+/* Makes worker 0, which is w, take a turn at once. Thread-safe. */
+void sweep_wake(struct worker *w);
+
 /* Whether any job is queued. Thread-safe. */
 bool sweep_has_jobs(struct sweep *s);
 
-/* Advances the jobs and the passivation scan, and returns the time of the next turn. Worker 0, between handlers. */
+/* Advances the jobs and the passivation scans, and returns the time of the next turn. Worker 0, between handlers. */
 uint64_t sweep_turn(struct worker *w);
 
 /* Whether sweep_turn has work, now or later. Worker 0 only. */

@@ -79,6 +79,14 @@ void wait_group_done(struct wait_group *g, bool ended)
     wait_group_unref(g);
 }
 
+struct wait_group_counts wait_group_read(struct wait_group *g)
+{
+    pthread_mutex_lock(&g->lock);
+    const struct wait_group_counts counts = {g->pending, g->settled, g->ended};
+    pthread_mutex_unlock(&g->lock);
+    return counts;
+}
+
 bool wait_group_wait(struct wait_group *g, uint32_t timeout_ms)
 {
     pthread_mutex_lock(&g->lock);

@@ -36,6 +36,12 @@ void wait_group_count_ending(struct wait_group *g, int change);
 /* Removes a pending item. Pass true for `ended` if the item is a process that has ended, rather than refused to. */
 void wait_group_done(struct wait_group *g, bool ended);
 
+struct wait_group_counts {
+    uint64_t pending, settled, ended;
+};
+
+struct wait_group_counts wait_group_read(struct wait_group *g);
+
 /* Waits until nothing is pending. Returns false if timeout_ms pass in which no item finishes. */
 bool wait_group_wait(struct wait_group *g, uint32_t timeout_ms);
 

@@ -248,11 +248,13 @@ static OFF_PATH bool route_must_start(struct runtime *rt, const struct route *r)
            (kind->has_id != NULL && kind->has_id(rt, r->class, r->id));
 }
 
-static int route_check_memory(struct runtime *rt, const struct route *r)
+static int route_check_memory(struct runtime *rt, const struct route *r, uint64_t now_ns)
 {
     const struct state_ops *kind = r->class->state_ops;
     if (kind->is_full != NULL && kind->is_full(rt) && !route_must_start(rt, r))
         return route_refuse(rt, r, LIMIT_SNAPSHOT_BYTES, MESH_ELIMIT);
+    if (pressure_is_full(rt, now_ns) && !route_must_start(rt, r))
+        return route_refuse(rt, r, LIMIT_MEMORY, MESH_ELIMIT);
     return MESH_OK;
 }
 
@@ -265,11 +267,12 @@ static int route_try_to_activate(struct runtime *rt, struct worker *w, struct ro
     const char *signal = quarantine_refusal(rt, r->class, r->id, r->message);
     if (signal != NULL)
         return route_refuse_quarantined(rt, w, r, signal);
-    if (backoff_refuses(&rt->backoff, class_index_of(r->class), r->id, w != NULL ? w->now_ns : clock_now_ns()))
+    const uint64_t now_ns = w != NULL ? w->now_ns : clock_now_ns();
+    if (backoff_refuses(&rt->backoff, class_index_of(r->class), r->id, now_ns))
         return MESH_EBACKOFF;
-    int rc = route_check_memory(rt, r);
-    if (rc == MESH_OK && r->init_arg.data != NULL &&
-        r->message->init_arg.data == NULL) /* route_to_cluster may have copied it */
+    int rc = route_check_memory(rt, r, now_ns);
+    /* route_to_cluster may have copied the init_arg already. */
+    if (rc == MESH_OK && r->init_arg.data != NULL && r->message->init_arg.data == NULL)
         rc = payload_set_slow(&r->message->init_arg, r->init_arg);
     struct actor *a = NULL;
     uint32_t slot = 0;

@@ -74,6 +74,12 @@ void trim_request(struct runtime *rt)
     atomic_store_explicit(&rt->trim->requested, true, memory_order_relaxed);
 }
 
+void trim_at_once(struct worker *w)
+{
+    trim_request(w->runtime);
+    w->runtime->trim->turn_ns = 0;
+}
+
 void trim_note_freed(struct runtime *rt, uint64_t objects)
 {
     if (objects >= TRIM_OBJECTS_MIN)

@@ -25,6 +25,9 @@ void trim_stop(struct trim *trim);
 /* Makes the next check of worker 0 return free memory to the system. Thread-safe. */
 void trim_request(struct runtime *rt);
 
+/* Like trim_request, but the next trim_turn starts the trim, unless one is running. Worker 0 only. */
+void trim_at_once(struct worker *w);
+
 /* Reports freed objects that worker 0 does not track, such as subscriptions. Many cause a trim. Thread-safe. */
 void trim_note_freed(struct runtime *rt, uint64_t objects);
 

@@ -20,6 +20,7 @@ struct logger;
     X(LIMIT_OVERLOAD, "overload")                                                                                      \
     X(LIMIT_SUSPENDED, "max_suspended")                                                                                \
     X(LIMIT_PROCESSES, "max_processes")                                                                                \
+    X(LIMIT_MEMORY, "memory")                                                                                          \
     X(LIMIT_SHARD, "max_shard")                                                                                        \
     X(LIMIT_CLASSES, "classes")                                                                                        \
     X(LIMIT_REGISTERED_NAMES, "registered_names")                                                                      \

@@ -11,11 +11,12 @@
 #include <unistd.h>
 
 #include "base/util/bytes.h"
+#include "base/util/minmax.h"
 #include "base/util/os/os_file.h"
 
 /* The last values that were read successfully. Accesses are relaxed, because the values are independent. */
 static struct {
-    _Atomic uint64_t mapped, resident, code, files, limit, start;
+    _Atomic uint64_t mapped, resident, code, own, data, files, limit, start;
 } os_last;
 
 /* Saves and returns a reading. If the reading is 0, which means that it failed, returns the last saved one. */
@@ -38,7 +39,7 @@ void os_usage_prepare(void)
 /* Reads /proc/self/statm, whose fields are numbers of pages. */
 struct os_memory os_memory_read(void)
 {
-    enum { MAPPED, RESIDENT, SHARED, CODE, FIELDS };
+    enum { MAPPED, RESIDENT, SHARED, CODE, UNUSED, DATA, FIELDS };
     uint64_t bytes[FIELDS];
     char text[128] = "", *at = text;
     (void)os_file_read("/proc/self/statm", text, sizeof text - 1);
@@ -46,7 +47,10 @@ struct os_memory os_memory_read(void)
         bytes[i] = strtoull(at, &at, 10) * (uint64_t)sysconf(_SC_PAGESIZE);
     return (struct os_memory){.mapped_bytes = os_remember(&os_last.mapped, bytes[MAPPED]),
                               .resident_bytes = os_remember(&os_last.resident, bytes[RESIDENT]),
-                              .code_bytes = os_remember(&os_last.code, bytes[CODE])};
+                              .code_bytes = os_remember(&os_last.code, bytes[CODE]),
+                              .own_bytes =
+                                  os_remember(&os_last.own, bytes[RESIDENT] - min_u64(bytes[SHARED], bytes[RESIDENT])),
+                              .data_bytes = os_remember(&os_last.data, bytes[DATA])};
 }
 
 uint64_t os_resident_bytes(void)
@@ -171,4 +175,46 @@ uint64_t os_memory_limit(void)
         os_lower(machine, os_group_lowest("/sys/fs/cgroup", "/proc/self/cgroup", "memory", os_group_memory));
     const bool can_open = os_file_read("/proc/self/cgroup", &first, 1) >= 0;
     return os_lower(limit, os_remember(&os_last.limit, can_open ? limit : 0));
+}
+
+/* ---- The room in memory ---- */
+
+uint64_t os_available_bytes(const char *meminfo)
+{
+    static const char name[] = "MemAvailable:";
+    const char *line = strstr(meminfo, name);
+    char *end = NULL;
+    const uint64_t kib = line != NULL ? strtoull(line + sizeof name - 1, &end, 10) : 0;
+    return end != NULL && strncmp(end, " kB", 3) == 0 && kib < UINT64_C(1) << 50 ? kib << 10 : UINT64_MAX;
+}
+
+void os_limits_read(struct os_limits *limits)
+{
+    struct rlimit data, mapped;
+    char meminfo[256] = "";
+    (void)os_file_read("/proc/meminfo", meminfo, sizeof meminfo - 1);
+    const uint64_t available = os_available_bytes(meminfo), own = os_memory_limit();
+    limits->own_bytes = own != 0 ? own : UINT64_MAX;
+    limits->unshared_bytes = available != UINT64_MAX ? available + os_memory_read().own_bytes : UINT64_MAX;
+    limits->data_bytes = getrlimit(RLIMIT_DATA, &data) == 0 && data.rlim_cur != 0 ? data.rlim_cur : UINT64_MAX;
+    limits->mapped_bytes = getrlimit(RLIMIT_AS, &mapped) == 0 ? mapped.rlim_cur : UINT64_MAX;
+}
+
+static uint64_t os_left(uint64_t limit, uint64_t used)
+{
+    return limit == UINT64_MAX ? limit : limit - min_u64(used, limit);
+}
+
+/* Allocators keep their mappings when they return pages. So under an rlimit, memory that was resident once counts as
+ * room too. It may not suit the next allocation, so it at most doubles the room. */
+struct os_room os_room_of(struct os_limits *limits, struct os_memory usage)
+{
+    const uint64_t unmapped =
+        min_u64(os_left(limits->data_bytes, usage.data_bytes), os_left(limits->mapped_bytes, usage.mapped_bytes));
+    uint64_t capacity = min_u64(limits->own_bytes, limits->unshared_bytes);
+    limits->peak_bytes = max_u64(limits->peak_bytes, usage.own_bytes);
+    if (unmapped < capacity)
+        capacity =
+            min_u64(capacity, usage.own_bytes + unmapped + min_u64(limits->peak_bytes - usage.own_bytes, unmapped));
+    return (struct os_room){capacity, capacity - min_u64(usage.own_bytes, capacity), unmapped != UINT64_MAX};
 }

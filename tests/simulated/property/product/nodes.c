@@ -79,6 +79,14 @@ static void draw_limits(void)
     }
 }
 
+/* Memory that is always short, and shrinks for some seconds at a time, but never so far that a start is refused. */
+static struct os_room measure_short_memory(struct runtime *rt)
+{
+    (void)rt;
+    const uint64_t room_mib = 79 - mesh_test_now_ms() / 200 % 32;
+    return (struct os_room){.capacity_bytes = 256 << 20, .bytes = room_mib << 20};
+}
+
 /* Lowers the limits that have no option. */
 static void lower_limits(mesh_node *n)
 {
@@ -96,6 +104,10 @@ static void lower_limits(mesh_node *n)
     if (!run.has[USES_STANDALONE]) {
         LOWER(TINY_BEAM_JOINS, n->remote->limits.joins);
         LOWER(TINY_WAITING_REQUESTS, n->membership->max_requests);
+    }
+    if (run.has[TINY_PROCESSES] && nodes.started % 2 != 0) {
+        n->runtime.pressure.measure = measure_short_memory;
+        n->runtime.pressure.due_ns = 0;
     }
     n->durable.watermark.is_written = true;
     n->durable.posts_window = run_one_in(3) ? 1 + run_below(4) : POSTS_WINDOW_MAX;

@@ -639,7 +639,7 @@ static void delay_first_commit(struct fake *f)
     assert_int_equal(times_reached(shelf.node, "table_queue"), 1);
     shelf.node->durable.unsaved_max = 4 << 20;
     assert_error(shelf_call("y", nothing), MESH_EBUSY);
-    shelf.node->durable.unsaved_max = 0;
+    shelf.node->durable.unsaved_max = 1 << 30;
 }
 
 static void a_process_waits_for_a_slow_store(void **state)

@@ -56,3 +56,27 @@ TEST(a_worker_that_starts_and_ends_processes_leaves_the_shared_list_alone)
     assert_int_equal(h.pids.used, PIDS_RESERVED + PIDS_BATCH);
     pids_fini(&h.pids);
 }
+
+TEST(holds_end_with_their_pid)
+{
+    struct pids table;
+    uint32_t slot = 0;
+    pids_init(&table);
+    assert_int_equal(pids_acquire_slot(&table, NULL, &slot), MESH_OK);
+    const uint64_t first = slot, second = first + (UINT64_C(1) << 32), invalid = (uint64_t)5 * PIDS_SEGMENT;
+    pids_hold(&table, first);
+    pids_hold(&table, first);
+    pids_unhold(&table, first);
+    assert_true(pids_is_held(&table, first));
+    pids_slot(&table, slot)->serial++;
+    assert_false(pids_is_held(&table, second));
+    pids_hold(&table, second);
+    pids_hold(&table, first);
+    pids_unhold(&table, first);
+    assert_true(pids_is_held(&table, second));
+    pids_unhold(&table, second);
+    assert_false(pids_is_held(&table, second));
+    pids_hold(&table, invalid);
+    assert_false(pids_is_held(&table, invalid));
+    pids_fini(&table);
+}

@@ -152,6 +152,56 @@ TEST(the_lowest_memory_limit_applies)
     tree_remove(&tree);
 }
 
+enum { MIB = 1 << 20 };
+
+static const struct os_limits no_limits = {UINT64_MAX, UINT64_MAX, UINT64_MAX, UINT64_MAX, 0};
+
+static uint64_t room_mib(struct os_limits *limits, uint64_t own_mib, uint64_t data_mib)
+{
+    const struct os_memory usage = {
+        .own_bytes = own_mib * MIB, .data_bytes = data_mib * MIB, .mapped_bytes = 2 * data_mib * MIB};
+    const struct os_room room = os_room_of(limits, usage);
+    assert_true(room.bytes == 0 || room.capacity_bytes == room.bytes + usage.own_bytes);
+    return room.bytes / MIB;
+}
+
+TEST(the_room_ends_at_the_first_limit)
+{
+    struct tree tree;
+    struct os_limits limits = no_limits;
+    tree_init(&tree, "0::/pod\n");
+    write_file(&tree, "pod/memory.max", "268435456\n");
+    limits.own_bytes = memory_limit_of(&tree);
+    tree_remove(&tree);
+    assert_int_equal(room_mib(&limits, 100, 1000), 156); /* a control group counts no untouched page */
+    limits.unshared_bytes = (uint64_t)200 * MIB;
+    assert_int_equal(room_mib(&limits, 100, 1000), 100);
+    limits.data_bytes = (uint64_t)1070 * MIB;
+    assert_int_equal(room_mib(&limits, 100, 1000), 70);
+    limits.mapped_bytes = (uint64_t)2040 * MIB;
+    assert_int_equal(room_mib(&limits, 100, 1000), 40);
+    assert_int_equal(room_mib(&limits, 100, 1100), 0);
+    assert_int_equal(room_mib(&limits, 300, 300), 0);
+}
+
+TEST(returned_pages_are_room_under_an_rlimit)
+{
+    struct os_limits limits = no_limits;
+    limits.data_bytes = (uint64_t)256 * MIB;
+    assert_int_equal(room_mib(&limits, 150, 226), 30);
+    assert_int_equal(room_mib(&limits, 140, 226), 40);
+    assert_int_equal(room_mib(&limits, 10, 226), 60);
+    assert_int_equal(room_mib(&limits, 10, 256), 0);
+}
+
+TEST(available_memory_is_read_or_unknown)
+{
+    assert_int_equal(os_available_bytes("MemTotal: 9 kB\nMemAvailable:    2048 kB\nBuffers: 1 kB\n"), 2 * MIB);
+    assert_true(os_available_bytes("MemTotal: 9 kB\n") == UINT64_MAX);
+    assert_true(os_available_bytes("MemAvailable:    20") == UINT64_MAX);
+    assert_true(os_available_bytes("MemAvailable: 99999999999999999999999 kB\n") == UINT64_MAX);
+}
+
 TEST(a_path_of_the_host_falls_back_to_the_root)
 {
     struct tree tree;

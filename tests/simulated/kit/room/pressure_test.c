@@ -1,0 +1,256 @@
+/* A node that is short of memory: which processes it passivates, and which ids it refuses. */
+#include <mesh/actor.h>
+#include <mesh_test.h>
+
+#include "actor/runtime/scheduler/task.h"
+#include "simulated/kit/room/memory_gauge.h"
+#include "support/check.h"
+#include "support/fixtures/setup.h"
+#include "support/limits.h"
+#include "support/logged.h"
+
+#define OK(call) assert_int_equal(call, MESH_OK)
+
+enum { MANY = 4 * GAUGE_MIB, HOUR_MS = 3600000, SETTLE_MS = 5000 };
+
+static mesh_node *node;
+static mesh_pid pids[MANY];
+static bool is_running[MANY];
+static mesh_timer timer;
+static mesh_ref monitor;
+
+static int number_of(mesh_process *self)
+{
+    char text[16] = "";
+    memcpy(text, mesh_id(self).data, mesh_id(self).len);
+    return (int)strtol(text, NULL, 10);
+}
+
+static int nap(mesh_node *at, void *arg)
+{
+    (void)at, (void)arg;
+    return task_sleep(20 * SETTLE_MS);
+}
+
+/* The modules are plain, so that nothing but the shortage decides whether a process stays. */
+struct tally {
+    int64_t count;
+    int64_t cache;
+};
+
+static int act(mesh_process *self, char action)
+{
+    const mesh_pid *own = &pids[number_of(self)];
+    /* clang-format off */
+    switch (action) {
+    case 't': return mesh_send_afterf(node, HOUR_MS, own, &timer, ":ring");
+    case 'e': return mesh_send_everyf(node, HOUR_MS, own, &timer, ":ring");
+    case 'f': return mesh_send_afterf(node, 20 * SETTLE_MS, own, NULL, ":ring");
+    case 'x': return mesh_cancel_timer(node, timer);
+    case 'n': return mesh_register_name(node, "keeper", own);
+    case 'N': return mesh_unregister_name(node, "keeper");
+    case 's': return mesh_subscribe(self, mesh_str("news"));
+    case 'S': return mesh_unsubscribe(self, mesh_str("news"));
+    case 'm': return mesh_monitor(self, &pids[1], &monitor);
+    case 'M': return mesh_demonitor(self, &monitor);
+    case 'l': return mesh_link(self, &pids[1]);
+    case 'L': return mesh_unlink(self, &pids[1]);
+    case 'k': return mesh_spawn(node, nap, NULL, NULL);
+    case '-': return mesh_forget(self);
+    default: return MESH_OK;
+    }
+    /* clang-format on */
+}
+
+static int on_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
+{
+    int action = 0;
+    OK(mesh_match(message, "~i", &action));
+    mesh_self(self, &pids[number_of(self)]);
+    is_running[number_of(self)] = true;
+    OK(act(self, (char)action));
+    return mesh_replyf(from, "~i", ++((struct tally *)state)->count);
+}
+
+static int on_info(mesh_process *self, void *state, mesh_term message)
+{
+    (void)self, (void)state, (void)message;
+    return MESH_OK;
+}
+
+static void on_terminate(mesh_process *self, void *state, mesh_term reason)
+{
+    (void)state, (void)reason;
+    is_running[number_of(self)] = false;
+}
+
+static const mesh_field all_saved[] = {MESH_FIELD(struct tally, count), MESH_FIELD(struct tally, cache), {0}};
+static const mesh_field one_unsaved[] = {MESH_FIELD(struct tally, count), MESH_UNSAVED(struct tally, cache), {0}};
+
+static void begin(bool has_store, mesh_module module)
+{
+    mesh_test_begin(1);
+    memset(is_running, 0, sizeof is_running);
+    module.size = sizeof module;
+    module.name = "Tally";
+    module.handle_call = on_call;
+    module.handle_info = on_info;
+    module.terminate = on_terminate;
+    node = new_node((mesh_node_options){.store = has_store ? mesh_test_store() : NULL, .log = logged_sink});
+    OK(mesh_register_module(node, &module));
+    serve_shards(node, "c", 4);
+    gauge_set(node, 0);
+}
+
+/* Returns the count of the process, or the negated error. */
+static int64_t call(int number, char action)
+{
+    char id[16];
+    mesh_result result;
+    int64_t count = 0;
+    snprintf(id, sizeof id, "%d", number);
+    const mesh_request to = {.capability = "c", .module = "Tally", .id = mesh_str(id)};
+    const int rc = mesh_callf(node, &to, &result, "~i", action);
+    if (rc == MESH_OK)
+        OK(mesh_match(result.value, "~i", &count));
+    mesh_result_release(&result);
+    mesh_test_advance(20);
+    return rc == MESH_OK ? count : -rc;
+}
+
+/* Starts new ids until one is refused, and returns its number. */
+static int fill(void)
+{
+    int number = 0;
+    while (call(number, 0) == 1)
+        assert_true(++number < GAUGE_MIB);
+    assert_int_equal(call(number, 0), -MESH_ELIMIT);
+    assert_true(number > GAUGE_MIB * 3 / 4);
+    return number;
+}
+
+static void take_all_memory(void)
+{
+    gauge_set(node, GAUGE_MIB);
+    mesh_test_advance(SETTLE_MS);
+}
+
+TEST(with_a_store_every_id_is_served_and_keeps_its_state)
+{
+    for (int is_durable = 0; is_durable <= 1; is_durable++) {
+        begin(true, (mesh_module){.fields = all_saved, .durable = is_durable});
+        for (int i = 0; i < 2 * MANY; i++) {
+            assert_int_equal(call(i % MANY, 0), 1 + i / MANY);
+            assert_in_range(stats_of(node).processes, i < GAUGE_MIB ? 1 : GAUGE_MIB / 4, GAUGE_MIB * 3 / 4);
+        }
+        mesh_test_end();
+    }
+}
+
+TEST(the_longest_idle_processes_go_first)
+{
+    begin(true, (mesh_module){.fields = all_saved});
+    for (int i = 0; i < MANY; i++) {
+        assert_int_equal(call(i, 0), 1);
+        assert_true(is_running[0] && is_running[i - i % 50]);
+        assert_true(i < GAUGE_MIB || !is_running[i - GAUGE_MIB + 1]);
+        assert_int_equal(call(0, 0), 2 + i);
+    }
+    mesh_test_end();
+}
+
+TEST(idle_processes_that_must_stay_do_not_shield_younger_ones)
+{
+    begin(true, (mesh_module){.fields = all_saved});
+    assert_int_equal(call(1, 0), 1);
+    for (int i = 2; i < MANY; i++)
+        assert_int_equal(call(i, i < GAUGE_MIB / 2 ? 'm' : 0), 1);
+    assert_true(is_running[1] && is_running[2]);
+    mesh_test_end();
+}
+
+TEST(without_a_store_new_ids_are_refused_until_others_end)
+{
+    begin(false, (mesh_module){.fields = all_saved});
+    const int served = fill();
+    assert_true(times_reached(node, "memory") >= 2);
+    for (int i = 0; i < served; i++)
+        assert_int_equal(call(i, 0), 2);
+    assert_int_equal(stats_of(node).passivations, 0);
+    assert_int_equal(call(0, '-'), 3);
+    assert_int_equal(call(served, 0), 1);
+    record_recovery("memory");
+    mesh_test_end();
+}
+
+TEST(an_id_with_a_snapshot_in_memory_is_not_new)
+{
+    begin(false, (mesh_module){.fields = all_saved});
+    assert_int_equal(call(0, 0), 1);
+    OK(mesh_passivate(node, "c", 0, NULL));
+    take_all_memory();
+    assert_int_equal(call(1, 0), -MESH_ELIMIT);
+    assert_int_equal(call(0, 0), 2);
+    mesh_test_end();
+}
+
+TEST(a_module_that_would_lose_something_keeps_its_processes)
+{
+    const mesh_module modules[] = {{.state_size = sizeof(struct tally)},
+                                   {.state_size = sizeof(struct tally), .idle_timeout_ms = HOUR_MS},
+                                   {.fields = one_unsaved},
+                                   {.fields = one_unsaved, .durable = true},
+                                   {.fields = all_saved, .awake = true},
+                                   {.fields = all_saved, .idle_timeout_ms = MESH_NEVER}};
+    for (size_t i = 0; i < sizeof modules / sizeof *modules; i++) {
+        begin(true, modules[i]);
+        const int served = fill();
+        take_all_memory();
+        assert_int_equal(stats_of(node).processes, served);
+        assert_int_equal(call(0, 0), 2);
+        mesh_test_end();
+    }
+}
+
+/* Each pair ties the process 0, and unties it. A link and a monitor also tie the process 1. Time ends 'f' and 'k'. */
+TEST(a_process_stays_while_something_would_end_with_its_pid)
+{
+    static const char *const pairs[] = {"tx", "ex", "f.", "nN", "sS", "mM", "lL", "k."};
+    for (size_t i = 0; i < 2 * sizeof pairs / sizeof *pairs; i++) {
+        const char *pair = pairs[i / 2];
+        begin(true, (mesh_module){.fields = all_saved, .durable = i % 2 != 0});
+        assert_int_equal(call(1, 0), 1);
+        assert_int_equal(call(0, pair[0]), 1);
+        take_all_memory();
+        assert_true(is_running[0]);
+        assert_int_equal(is_running[1], pair[0] == 'm' || pair[0] == 'l');
+        assert_int_equal(call(0, pair[1]), 2);
+        mesh_test_advance(pair[1] == '.' ? 21 * SETTLE_MS : SETTLE_MS);
+        assert_int_equal(stats_of(node).processes, 0);
+        mesh_test_end();
+    }
+}
+
+TEST(a_timer_that_another_has_set_keeps_its_process)
+{
+    begin(true, (mesh_module){.fields = all_saved});
+    assert_int_equal(call(0, 0), 1);
+    OK(mesh_send_afterf(node, 2 * SETTLE_MS, &pids[0], NULL, ":ring"));
+    take_all_memory();
+    assert_true(is_running[0]);
+    mesh_test_advance((uint64_t)2 * SETTLE_MS);
+    assert_int_equal(stats_of(node).infos, 1);
+    assert_false(is_running[0]);
+    mesh_test_end();
+}
+
+TEST(memory_that_others_hold_does_not_cost_the_processes_in_use)
+{
+    begin(true, (mesh_module){.fields = all_saved});
+    gauge_set(node, GAUGE_MIB * 3 / 4);
+    mesh_test_advance(SETTLE_MS);
+    for (int i = 0; i < MANY; i++)
+        assert_int_equal(call(i % 2, 0), 1 + i / 2);
+    assert_int_equal(stats_of(node).passivations, 0);
+    mesh_test_end();
+}
