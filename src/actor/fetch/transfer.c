@@ -93,6 +93,54 @@ void transfer_count_in(struct transfer *t, uint32_t *responses)
     pthread_mutex_unlock(&t->fetches->lock);
 }
 
+/* Lock held, as for the next four. Charges the node for what the transfer holds now. */
+static void transfer_charge(struct transfer *t)
+{
+    const size_t bytes = t->headers.capacity + t->received.capacity + t->partial_bytes;
+    t->fetches->response_bytes += bytes - t->response_bytes;
+    t->response_bytes = bytes;
+}
+
+static uint64_t *transfer_overdrafts(const struct transfer *t)
+{
+    return &t->fetches->overdrafts[t->record.service.len == 0];
+}
+
+/* Whether a transfer may receive more, for which it may get an overdraft. The first one is granted whatever its size.
+ * A process with an unhandled response gets none, or one that is stuck could collect any number of responses. */
+static bool transfer_may_grow(struct transfer *t)
+{
+    const struct fetches *f = t->fetches;
+    uint64_t *granted = transfer_overdrafts(t);
+    if (t->has_overdraft || f->response_bytes <= f->response_max ||
+        t->received.len + t->partial_bytes < TRANSFER_SMALL_BYTES)
+        return true;
+    if ((t->responses != NULL && *t->responses > 0) ||
+        (*granted > 0 && *granted + t->record.max_body > f->response_max / 4))
+        return false;
+    *granted += t->record.max_body;
+    t->has_overdraft = true;
+    return true;
+}
+
+static void transfer_end_overdraft(struct transfer *t)
+{
+    if (t->has_overdraft)
+        *transfer_overdrafts(t) -= t->record.max_body;
+    t->has_overdraft = false;
+}
+
+/* Resumes the starved transfers that may grow again. The limits on open transfers bound their number. */
+static void transfer_feed_starved(struct fetches *f)
+{
+    LIST_FOR_EACH_SAFE (struct transfer, t, &f->starved, starved) {
+        if (!transfer_may_grow(t))
+            continue;
+        list_unlink(&t->starved);
+        f->engine.resume(f->engine.context, &t->web);
+    }
+}
+
 /* ---- Starting ---- */
 
 static void transfer_start_all(struct list *ready, struct worker *w);
@@ -158,11 +206,19 @@ static bool transfer_on_data(struct web_transfer *web, mesh_bytes data)
 {
     struct transfer *t = container_of(web, struct transfer, web);
     pthread_mutex_lock(&t->fetches->lock);
-    const bool pauses = t->is_paused = t->has_result || (t->is_stream && t->received.len >= TRANSFER_BUFFER_BYTES);
+    const bool is_unread = t->has_result || (t->is_stream && t->received.len >= TRANSFER_BUFFER_BYTES);
+    const bool starves = !is_unread && !transfer_may_grow(t), pauses = is_unread || starves;
+    t->is_paused = is_unread;
+    list_remove(&t->starved);
+    if (starves) {
+        list_append(&t->fetches->starved, &t->starved);
+        limit_reached(t->fetches->runtime->limits, LIMIT_FETCH_RESPONSES);
+    }
     if (!pauses && !t->is_stream && data.len > t->record.max_body - t->received.len)
         transfer_refuse_size(t, "the response exceeds max_body");
     else if (!pauses && !transfer_append(&t->received, data))
         transfer_refuse_size(t, "out of memory");
+    transfer_charge(t);
     transfer_unlock(t, NULL, !pauses && (t->is_stream || t->has_result));
     return !pauses;
 }
@@ -184,11 +240,12 @@ static void transfer_on_end(struct web_transfer *web, const struct web_end *end)
     pthread_mutex_lock(&t->fetches->lock);
     const bool is_news = !t->has_result;
     transfer_set_result(t, errors[end->error], end->detail);
-    if (!t->is_stream) {
-        t->response_bytes = t->received.capacity + t->headers.capacity;
-        t->fetches->response_bytes += t->response_bytes;
+    if (!t->is_stream)
         transfer_set_unhandled(t, is_news);
-    }
+    transfer_charge(t);
+    list_remove(&t->starved);
+    transfer_end_overdraft(t);
+    transfer_feed_starved(t->fetches);
     t->fetches->open--;
     transfer_close(t, &ready);
     transfer_unlock(t, NULL, is_news);
@@ -440,6 +497,7 @@ void transfer_release(struct transfer *t)
     assert(t->open.places == 0);
     waiters_pass_on(t->fetches, &t->claim); /* if it was never submitted */
     t->fetches->response_bytes -= t->response_bytes;
+    transfer_feed_starved(t->fetches);
     if (!t->is_saved)
         lanes_discharge(t->open.lane, t->bytes);
     lanes_release(t->fetches, t->open.lane);
@@ -509,6 +567,18 @@ static void transfer_take(struct transfer *t)
     t->is_paused = false;
 }
 
+/* Lock held. Records the size of the incomplete event. The overdraft is for one event, and ends with it. */
+static void transfer_note_partial(struct transfer *t, size_t bytes)
+{
+    const bool was_large = t->partial_bytes > bytes && (t->has_overdraft || t->partial_bytes >= TRANSFER_BUFFER_BYTES);
+    t->partial_bytes = bytes;
+    transfer_charge(t);
+    if (!was_large)
+        return;
+    transfer_end_overdraft(t);
+    transfer_feed_starved(t->fetches);
+}
+
 /* Reads the next event. It is called with the lock held, and releases it meanwhile. */
 static bool transfer_read_event(struct transfer *t, struct web_event *event)
 {
@@ -520,6 +590,7 @@ static bool transfer_read_event(struct transfer *t, struct web_event *event)
         t->stream = web_stream_create((enum web_framing)t->record.stream, t->record.max_body);
     const enum web_stream_result read = web_stream_next(t->stream, &t->unread, is_last, event);
     pthread_mutex_lock(&t->fetches->lock);
+    transfer_note_partial(t, read == WEB_STREAM_EMPTY ? web_stream_buffered(t->stream) : 0);
     if (read == WEB_STREAM_TOO_BIG) {
         transfer_end_stream(t, FETCH_TOO_BIG, "an event exceeds max_body");
         transfer_refuse_size(t, "");

@@ -4,9 +4,11 @@
  * the response to a buffer, and notifies the process with a MESSAGE_FETCH. At most one such message is queued for a
  * transfer, so no mailbox refuses it, and a full buffer pauses the transfer. The process splits the bytes into events.
  *
- * Whole responses that wait for their handlers have a budget for the node. Beyond it, a transfer does not start while
- * its process has such a response. It returns to the process instead, which submits it again after it has handled
- * those. */
+ * Responses have a budget for the node, from their first byte until they are handled. Beyond it, a transfer does not
+ * start while its process has an unhandled response. It returns to the process instead, which submits it again after it
+ * has handled those. A response or an event that is arriving then pauses at TRANSFER_SMALL_BYTES, unless it gets an
+ * *overdraft*: room for its whole max_body, so that some always finish. Services and absolute URLs have separate
+ * overdrafts, so that a stranger's server cannot delay a service. */
 #ifndef ACTOR_FETCH_TRANSFER_H
 #define ACTOR_FETCH_TRANSFER_H
 
@@ -32,7 +34,8 @@ enum {
     TRANSFER_ORIGIN_MAX = 32,       /* open transfers to one origin of absolute URLs */
     TRANSFER_UNTRUSTED_MAX = 512,   /* … and to all of them */
     TRANSFER_LANE_BYTES = 64 << 20, /* of a lane's claims, and of its other transfers; 4 times that in the shared one */
-    TRANSFER_RESPONSE_BYTES = 128 << 20, /* of the node's unhandled responses */
+    TRANSFER_RESPONSE_BYTES = 128 << 20, /* of the node's responses; its overdrafts add up to half of that */
+    TRANSFER_SMALL_BYTES = 32 << 10,     /* of a response or an event, which never waits for the budget */
     TRANSFER_HEADERS_MS = 60000,         /* after which own_headers may have expired, and the attempt is given back */
     TRANSFER_FAILING_MAX = 16,           /* servers whose errors are remembered; the oldest is replaced */
     TRANSFER_BUFFER_BYTES = 8 << 10,     /* unread bytes at which a stream pauses */
@@ -61,7 +64,7 @@ struct fetches {
     struct runtime *runtime;
     struct services *services;
     size_t lane_bytes;                                             /* TRANSFER_LANE_BYTES, except in tests */
-    size_t response_max;                                           /* TRANSFER_RESPONSE_BYTES, likewise */
+    size_t response_max;                                           /* at most TRANSFER_RESPONSE_BYTES */
     uint32_t process_max;                                          /* FETCHES_MAX, likewise */
     uint32_t waiters_max;                                          /* WAITERS_MAX, likewise */
     struct log_limit log_retry, log_failed, log_held, log_dropped; /* report.c */
@@ -80,6 +83,8 @@ struct fetches {
     struct alarm alarm;        /* for both */
     uint64_t open, waiting;    /* transfers; the rows of waiters count as waiting too */
     size_t response_bytes;
+    uint64_t overdrafts[2]; /* their bytes, for services and for absolute URLs */
+    struct list starved;    /* the transfers that are paused for the budget, oldest first */
 };
 
 enum transfer_stage {
@@ -128,6 +133,9 @@ struct transfer {
     uint64_t process;      /* the number of its pid; 0 between two activations */
     uint32_t *responses;   /* of that activation: the count of those that it has yet to handle; or NULL */
     size_t response_bytes; /* charged to the node */
+    size_t partial_bytes;  /* of the incomplete event in `stream` */
+    struct list starved;   /* in fetches->starved */
+    bool has_overdraft;
     enum transfer_stage stage;
     struct lanes_ticket open, claim; /* with one constant lane, and one reference to it */
     bool is_sent;                    /* it was given to the engine */

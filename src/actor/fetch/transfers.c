@@ -8,6 +8,7 @@
 
 #include "actor/fetch/fetch.h"
 #include "actor/fetch/waiters.h"
+#include "actor/runtime/runtime.h"
 #include "base/util/alloc.h"
 
 struct fetches *transfers_create(struct runtime *rt, struct services *services)
@@ -16,7 +17,7 @@ struct fetches *transfers_create(struct runtime *rt, struct services *services)
     *f = (struct fetches){.runtime = rt,
                           .services = services,
                           .lane_bytes = TRANSFER_LANE_BYTES,
-                          .response_max = TRANSFER_RESPONSE_BYTES,
+                          .response_max = pressure_fit(&rt->pressure, TRANSFER_RESPONSE_BYTES),
                           .process_max = FETCHES_MAX,
                           .log_retry = LOG_LIMIT(10),
                           .log_failed = LOG_LIMIT(10),
@@ -25,6 +26,7 @@ struct fetches *transfers_create(struct runtime *rt, struct services *services)
     pthread_mutex_init(&f->engine_lock, NULL);
     pthread_mutex_init(&f->servers_lock, NULL);
     pthread_mutex_init(&f->lock, NULL);
+    list_init(&f->starved);
     waiters_init(f);
     return f;
 }
@@ -39,6 +41,7 @@ void transfers_destroy(struct fetches *f)
 {
     waiters_fini(f);
     assert(f->lanes.count == 0 && f->open == 0 && f->waiting == 0 && f->response_bytes == 0);
+    assert(list_is_empty(&f->starved) && f->overdrafts[0] == 0 && f->overdrafts[1] == 0);
     hash_table_fini(&f->lanes, NULL);
     pthread_mutex_destroy(&f->lock);
     pthread_mutex_destroy(&f->engine_lock);

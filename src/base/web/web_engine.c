@@ -412,6 +412,9 @@ static void web_engine_serve(struct web_engine *e, struct web_job *job)
         list_append(&e->all, &job->all);
         job->deadline_ns = e->now_ns + (uint64_t)job->transfer->request.timeout_ms * NS_PER_MS;
     }
+    if (resumes && job->offers_http2)
+        LIST_FOR_EACH (const struct web_socket, s, &job->sockets, link)
+            web_engine_watch(e, s->fd, s->wanted);
     if (is_new || resumes) {
         job->is_paused = false;
         job->active_ns = e->now_ns;
@@ -482,7 +485,9 @@ static void web_engine_on_event(struct web_engine *e, int fd, uint32_t events)
     const int ready = (events & ~(uint32_t)EPOLLOUT ? CURL_POLL_IN : 0) | (events & EPOLLOUT ? CURL_POLL_OUT : 0);
     if (s->job != NULL)
         s->job->active_ns = e->now_ns;
-    if (s->multi != NULL)
+    if (s->multi != NULL && s->job != NULL && s->job->is_paused && s->job->offers_http2)
+        web_engine_watch(e, fd, 0); /* libcurl would buffer a whole window of HTTP/2 */
+    else if (s->multi != NULL)
         web_engine_drive(s->multi, fd, ready);
     else if (s->job != NULL)
         (void)web_engine_discard_if_closed(e, s->job);

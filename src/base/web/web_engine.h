@@ -35,7 +35,7 @@ struct web_request {
     struct web_route route;
     uint32_t timeout_ms; /* the time limit for the whole transfer; must not be 0 */
     uint32_t silence_ms; /* the longest time without traffic, not counting pauses; must not be 0 */
-    bool allows_http2;   /* allows HTTP/2 over TLS; unsuitable if the transfer pauses, as libcurl keeps buffering */
+    bool allows_http2;   /* allows HTTP/2 over TLS; unsuitable for a stream, as libcurl may buffer in a pause */
 };
 
 enum web_error {

@@ -50,6 +50,11 @@ void web_stream_destroy(struct web_stream *s)
     free(s);
 }
 
+size_t web_stream_buffered(const struct web_stream *s)
+{
+    return s->line.len + s->data.len + s->name.len;
+}
+
 /* Removes and returns the first len bytes. */
 static mesh_bytes web_stream_take(mesh_bytes *from, size_t len)
 {

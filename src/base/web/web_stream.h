@@ -34,6 +34,9 @@ struct web_stream *web_stream_create(enum web_framing framing, size_t max_bytes)
 /* Frees the stream. stream may be NULL. */
 void web_stream_destroy(struct web_stream *stream);
 
+/* Returns the bytes that the stream holds of an incomplete event, after WEB_STREAM_EMPTY. */
+size_t web_stream_buffered(const struct web_stream *stream);
+
 /* Consumes *input up to the end of the next event. is_last says that the body ends with this input, so a final line
  * needs no line break, and a final event needs no empty line. */
 enum web_stream_result web_stream_next(struct web_stream *stream, mesh_bytes *input, bool is_last,

@@ -413,6 +413,52 @@ TEST_RUNS(a_full_lane_refuses_plain_fetches_and_holds_saved_ones, BOTH)
     scene_end();
 }
 
+/* Starts fetches whose servers send a large part and then stall. They finish in the end. */
+static void stall_large_responses(const char *module, bool is_stream)
+{
+    enum { FETCHES = 40, PART_BYTES = 400 << 10, BUDGET_BYTES = 2 << 20 };
+    static char part[PART_BYTES];
+    mesh_test_fetch *requests[FETCHES];
+    memset(part, 'x', sizeof part);
+    scene_begin(module);
+    struct fetches *fetches = scene.node->runtime.fetches.context;
+    fetches->response_max = BUDGET_BYTES;
+    scene.request.attempts = 1;
+    scene.request.max_body = 512 << 10;
+    scene.request.stream = is_stream ? MESH_FETCH_LINES : MESH_FETCH_WHOLE;
+    assert_string_equal(ask("{:many, 40}"), ":ok");
+    for (int i = 0; i < FETCHES; i++)
+        requests[i] = await_request(0);
+    for (int i = 0; i < FETCHES; i++) {
+        mesh_test_stream(requests[i], (mesh_bytes){part, sizeof part});
+    }
+    mesh_test_advance(1000);
+    assert_in_range(fetches->response_bytes, BUDGET_BYTES, BUDGET_BYTES * 3 / 2 + FETCHES * (64 << 10));
+    assert_true(times_reached(scene.node, "fetch_responses") > 0);
+    scene.id = "bob";
+    scene.request.stream = MESH_FETCH_WHOLE;
+    assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
+    respond(await_request(0), 200, "small");
+    mesh_test_settle();
+    assert_int_equal(scene_stats().open_transfers, FETCHES);
+    for (int i = 0; i < FETCHES; i++)
+        mesh_test_end_fetch(requests[i], MESH_TEST_COMPLETE);
+    mesh_test_advance(1000);
+    assert_int_equal(scene_stats().open_transfers + scene_stats().fetch_errors + fetches->response_bytes, 0);
+    assert_int_equal(scene.event_bytes, is_stream ? FETCHES * PART_BYTES : 0);
+    scene_end();
+}
+
+TEST_RUNS(responses_count_while_they_arrive, BOTH)
+{
+    stall_large_responses(*state, false);
+}
+
+TEST_RUNS(events_count_while_they_arrive, BOTH)
+{
+    stall_large_responses(*state, true);
+}
+
 TEST_RUNS(unhandled_responses_hold_back_only_their_own_process, BOTH)
 {
     const mesh_request to = {.capability = "shop", .module = *state, .id = mesh_str("ada")};

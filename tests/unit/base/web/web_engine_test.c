@@ -823,6 +823,19 @@ TEST(repeats_only_what_http2_has_refused)
     }
 }
 
+TEST(resumes_a_paused_http2_response)
+{
+    struct http2_server *s = http2_server_start("ba");
+    struct call *paused = post_http2(s);
+    paused->manner = PAUSES_ONCE;
+    assert_true(reaches(&start(paused)->offers, 1));
+    web_engine_resume(engine, &paused->transfer);
+    assert_int_equal(finish(paused), WEB_OK);
+    assert_int_equal(paused->body.len, HTTP2_BODY_BYTES);
+    assert_int_equal(run(post_http2(s)), WEB_OK);
+    assert_int_equal(http2_server_stop(s), 2);
+}
+
 TEST(skips_a_closed_http2_connection)
 {
     struct http2_server *s = http2_server_start("ana");

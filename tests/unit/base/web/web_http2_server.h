@@ -6,6 +6,7 @@
  *     r  resets with REFUSED_STREAM            k  sends a GOAWAY that includes the request, and cuts
  *     e  resets with INTERNAL_ERROR            c  cuts the connection
  *     d  resets with HTTP_1_1_REQUIRED         n  answers, and sends a PING and close_notify, but no GOAWAY
+ *     b  answers with a body of 250 bytes, each in a frame of its own
  */
 #ifndef TESTS_WEB_HTTP2_SERVER_H
 #define TESTS_WEB_HTTP2_SERVER_H
@@ -24,6 +25,7 @@
 #include "support/net/certificates.h"
 
 enum { HTTP2_HEADERS = 1, HTTP2_RESET = 3, HTTP2_SETTINGS = 4, HTTP2_PING = 6, HTTP2_GOAWAY = 7, HTTP2_PEERS_MAX = 8 };
+enum { HTTP2_DATA = 0, HTTP2_BODY_BYTES = 250 };
 enum { HTTP2_END_STREAM = 1, HTTP2_ACK = 1, HTTP2_END_HEADERS = 4 };
 
 struct http2_server {
@@ -68,8 +70,11 @@ static bool http2_answer(struct http2_server *s, SSL *ssl, uint8_t stream)
         http2_send(ssl, HTTP2_GOAWAY, 0, 0, (uint8_t[8]){[3] = last}, 8);
     if (strchr("red", act) != NULL)
         http2_send(ssl, HTTP2_RESET, 0, stream, (uint8_t[4]){[3] = act == 'r' ? 7 : act == 'e' ? 2 : 13}, 4);
-    if (strchr("alhn", act) != NULL)
-        http2_send(ssl, HTTP2_HEADERS, HTTP2_END_HEADERS | (act != 'h' ? HTTP2_END_STREAM : 0), stream, status_200, 1);
+    if (strchr("alhnb", act) != NULL)
+        http2_send(ssl, HTTP2_HEADERS, HTTP2_END_HEADERS | (strchr("hb", act) == NULL ? HTTP2_END_STREAM : 0), stream,
+                   status_200, 1);
+    for (int i = 1; act == 'b' && i <= HTTP2_BODY_BYTES; i++)
+        http2_send(ssl, HTTP2_DATA, i == HTTP2_BODY_BYTES ? HTTP2_END_STREAM : 0, stream, (uint8_t[1]){'x'}, 1);
     if (act == 'n') {
         s->before_close();
         http2_send(ssl, HTTP2_PING, 0, 0, (uint8_t[8]){0}, 8);
