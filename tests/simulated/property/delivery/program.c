@@ -185,6 +185,20 @@ static int *append_toggle(int *end)
     return append(end, (struct job){.means = BY_CALL, .effect = TOGGLES, .to = actor, .channel = channel});
 }
 
+/* Fills the mailboxes of two actors with jobs that each send a waiting cast to the other. */
+static int *append_exchange(int *end)
+{
+    const int first = below(program.workers - 1);
+    for (uint32_t i = 0; i < 2 * (program.max_mailbox + 1); i++) {
+        const int to = first + (int)(i % 2), other = first + (int)(1 - i % 2);
+        end = append(end,
+                     (struct job){.means = BY_CAST, .to = to, .stay_ms = i < 2 ? 100 : 0, .delay_ms = i < 3 ? 10 : 0});
+        (void)append(&program.job[program.jobs - 1].first_child,
+                     (struct job){.means = BY_WAITING_CAST, .to = other, .may_deadlock = other < to});
+    }
+    return end;
+}
+
 void program_generate(uint64_t seed, const char *without)
 {
     chance = seed;
@@ -198,6 +212,8 @@ void program_generate(uint64_t seed, const char *without)
     int *end = append_starts(&program.first_root);
     for (int i = 0; i < ROOTS; i++) {
         end = append_toggle(end);
+        if (program.has[MUTUAL_WAITS] && program.jobs < JOBS_USUAL && one_in(10))
+            end = append_exchange(end);
         jobs_wanted = program.jobs + (program.jobs > JOBS_USUAL ? 1 : one_in(4) ? 2 * BURST_MAX : 8);
         end = append_burst(end, CLIENT, 0);
     }
