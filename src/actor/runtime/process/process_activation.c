@@ -222,6 +222,7 @@ struct process_refusal {
     int error;
     enum discard_cause cause;
     bool moves;
+    uint64_t typed_pid; /* of the process if it is typed, or else 0 */
 };
 
 /* Refuses m, with two exceptions: a moved process's request is forwarded, and a state to merge is queued again. */
@@ -233,6 +234,11 @@ static OFF_PATH void process_refuse_or_pass_on(struct worker *w, struct message 
         how.class->state_ops->requeue(rt, how.class, how.id, m);
         message_unref(rt, w, m);
         return;
+    }
+    /* A typed process keeps its state and its names in a move, so it also keeps the casts that its pid has accepted. */
+    if (how.id.data != NULL && how.moves && m->kind == MESSAGE_CAST && m->by_pid && m->pid == how.typed_pid) {
+        m->by_pid = false;
+        m->pid = 0;
     }
     if (how.id.data != NULL && how.moves && wanted && !m->by_pid) {
         const struct route r = {.class = (struct class *)how.class, .id = how.id, .message = m, .permit = 1};
@@ -321,6 +327,7 @@ static OFF_PATH enum fate process_remove_and_refuse(struct coroutine *c, const s
                                   e->reason, error != MESH_OK ? error : MESH_ECRASHED,
                                   cause,     .moves = error == MESH_EMOVED};
     const bool is_overdue = actor_is_overdue(a);
+    how.typed_pid = module_has_typed_methods(a->class->module) ? actor_number(a) : 0;
     /* Increment rt->callers, so that a node's stop keeps waiting after the removal, until the losses are counted. */
     atomic_fetch_add_explicit(&rt->callers, 1, memory_order_relaxed);
     if (rt->routing.take != NULL)

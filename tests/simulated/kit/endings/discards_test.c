@@ -112,12 +112,21 @@ struct tally {
     int total;
 };
 MESH_FIELDS(tally, total);
-MESH_METHODS(tally, "Tally", (void, add, (int)));
+MESH_METHODS(tally, "Tally", (int, add, (int)), (void, wait, (mesh_process *)));
 
-int tally_add(struct tally *t, int amount)
+int tally_add(struct tally *t, int amount, int *total)
 {
-    t->total += amount;
+    *total = t->total += amount;
     return amount > 0 ? MESH_OK : mesh_refusef(0, ":not_positive");
+}
+
+int tally_wait(struct tally *t, mesh_process *self)
+{
+    const mesh_request gate = {.capability = "gate", .module = "Gate", .id = mesh_str("g"), .timeout_ms = 4000};
+    mesh_result result;
+    (void)t;
+    assert_int_equal(mesh_call(mesh_process_node(self), &gate, &result), MESH_ETIMEOUT);
+    return MESH_OK;
 }
 
 MESH_ACTOR(tally);
@@ -134,6 +143,33 @@ TEST(a_cast_that_no_method_takes_is_a_loss)
     mesh_test_advance(2000);
     assert_int_equal(subject_discards(node, "cast", "no_handler"), 2);
     assert_true(logged_count("WARN accepted messages lost kind=cast cause=no_handler *") > 0);
+}
+
+TEST(a_cast_to_the_pid_of_a_typed_actor_follows_its_move)
+{
+    const mesh_request to = {.capability = "c", .module = "Tally", .id = mesh_str("t")};
+    mesh_result result;
+    subject_begin(MEMBER);
+    mesh_node *a = subject_node("a@test", true);
+    subject_serve(a, "gate");
+    assert_int_equal(mesh_register_module(a, &tally_module), MESH_OK);
+    assert_int_equal(mesh_callf(a, &to, &result, mesh_message(tally_add, 1)), MESH_OK);
+    const mesh_pid pid = result.pid;
+    const mesh_server server = mesh_server_pid(&pid);
+    mesh_result_release(&result);
+    mesh_node *b = subject_node("b@test", false);
+    assert_int_equal(mesh_register_module(b, &tally_module), MESH_OK);
+    assert_int_equal(mesh_castf(a, &to, mesh_message(tally_wait)), MESH_OK);
+    mesh_test_settle();
+    serve_shards(b, "c", 1);
+    mesh_test_settle();
+    assert_int_equal(mesh_drain(a, MESH_NO_WAIT), MESH_ETIMEOUT);
+    mesh_test_advance(2000);
+    assert_int_equal(mesh_gen_castf(a, &server, mesh_message(tally_add, 10)), MESH_OK);
+    assert_int_equal(mesh_gen_castf(b, &server, mesh_message(tally_add, 100)), MESH_OK);
+    mesh_test_advance(SUBJECT_SETTLE_MS);
+    assert_string_equal(mesh_test_call(b, "c", "Tally", "t", "{:add, 1000}"), "1111");
+    assert_int_equal(mesh_gen_castf(a, &server, mesh_message(tally_add, 1)), MESH_ENOPROCESS);
 }
 
 TEST(a_state_without_snapshots_is_counted)

@@ -80,13 +80,15 @@ static void on_log(void *context, const mesh_log_event *event)
     EXPECT(event->level != MESH_LOG_ERROR && !is_failure, "a node logs: %s%s", event->message, text);
 }
 
-/* A message to a channel may meet a listener that has just moved. */
+/* A message to a channel may meet a listener that is moving. The ledger knows whether it was owed. */
 static void check_discards(const struct node *n)
 {
     mesh_discard d;
-    for (size_t i = 0; mesh_discard_read(n->handle, i, &d) == MESH_OK; i++)
-        EXPECT(d.count == 0 || strcmp(d.cause, "no_process") == 0, "n%d has discarded a %s for the cause %s", n->number,
-               d.kind, d.cause);
+    for (size_t i = 0; mesh_discard_read(n->handle, i, &d) == MESH_OK; i++) {
+        const bool has_met_move = strcmp(d.cause, "no_route") == 0 || strcmp(d.cause, "interrupted") == 0;
+        EXPECT(d.count == 0 || strcmp(d.cause, "no_process") == 0 || (has_met_move && strcmp(d.kind, "info") == 0),
+               "n%d has discarded a %s for the cause %s", n->number, d.kind, d.cause);
+    }
 }
 
 /* A node of the kit has no mesh_cluster_stats_read, which gives an operator these facts. */
