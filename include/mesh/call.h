@@ -83,13 +83,14 @@ MESH_API void mesh_result_release(mesh_result *result);
  * In Elixir: Mesh.cast/1. */
 MESH_API int mesh_cast(mesh_node *node, const mesh_request *request);
 
-/* Casts like mesh_cast, but waits for room where that would fail with MESH_EBUSY: in a mailbox on any node, or in the
- * queue for the process's node. It suspends a handler or task, and blocks a plain thread, until the deadline that a
- * call would have. Senders get room in the order in which they began to wait. A durable handler first commits its step,
- * as with mesh_commit.
- * Errors, after which nothing was sent: those of mesh_cast but MESH_EBUSY; MESH_ETIMEOUT; MESH_ECYCLE (the receiver
- * waits for the sender, or is the sender); MESH_ESTOPPING (also if the sender must end); MESH_ESUSPENDED; MESH_ECONTEXT
- * (called from snapshot or a completion callback); those of mesh_commit. */
+/* Casts like mesh_cast, but waits for room where that would fail with MESH_EBUSY or MESH_ELIMIT: in a mailbox on any
+ * node, in the queue for the process's node, or for a new process. It also waits if the processes that it starts fall
+ * behind. It suspends a handler or task, and blocks a plain thread, until the deadline that a call would have. Senders
+ * get room in a mailbox or queue in the order in which they began to wait. A durable handler first commits its step, as
+ * with mesh_commit.
+ * Errors, after which nothing was sent: those of mesh_cast that no wait can cure; MESH_ETIMEOUT; MESH_ECYCLE (the
+ * receiver waits for the sender, or is the sender); MESH_ESTOPPING (also if the sender must end); MESH_ESUSPENDED;
+ * MESH_ECONTEXT (called from snapshot or a completion callback); those of mesh_commit. */
 MESH_API int mesh_cast_wait(mesh_node *node, const mesh_request *request);
 
 /* Completion callback of an asynchronous call. It runs once, on a worker thread, and must not block or suspend

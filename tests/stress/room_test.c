@@ -136,3 +136,64 @@ TEST(accepted_casts_are_handled_once_and_in_order)
     assert_int_equal(atomic_load(&misplaced), 0);
     assert_memory_equal(handled, accepted, sizeof accepted);
 }
+
+/* ---- A crowd of senders ---- */
+
+enum { CROWD = 200, CROWD_MAILBOX = 16, CROWD_CALLS = 100 };
+
+static _Atomic uint32_t crowd_sent, crowd_handled;
+static atomic_bool crowd_must_end;
+
+static int count_cast(mesh_process *self, void *state, mesh_term message)
+{
+    (void)self, (void)state, (void)message;
+    crowd_handled++;
+    return MESH_OK;
+}
+
+static int answer_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
+{
+    (void)self, (void)state, (void)message;
+    return mesh_replyf(from, ":ok");
+}
+
+static int send_until_told(mesh_node *at, void *to)
+{
+    int rc = MESH_OK;
+    while (!crowd_must_end && (rc = mesh_cast_wait(at, to)) == MESH_OK)
+        crowd_sent++;
+    return rc;
+}
+
+static void call_and_expect_answer(const mesh_request *to)
+{
+    mesh_result result;
+    assert_int_equal(mesh_call(node, to, &result), MESH_OK);
+    mesh_result_release(&result);
+}
+
+TEST(a_crowd_of_waiting_senders_fails_no_call)
+{
+    const mesh_module module = {.size = sizeof module,
+                                .name = "Popular",
+                                .handle_call = answer_call,
+                                .handle_cast = count_cast,
+                                .max_mailbox = CROWD_MAILBOX};
+    mesh_request to = {.capability = "c", .module = module.name, .id = {"p", 1}, .timeout_ms = PATIENCE_MS};
+    mesh_task *tasks[CROWD];
+    node = new_node((mesh_node_options){.workers = 3});
+    serve_module(node, &module, "c");
+    for (int i = 0; i < CROWD; i++)
+        assert_int_equal(mesh_spawn(node, send_until_told, &to, &tasks[i]), MESH_OK);
+    for (int ms = 0; crowd_handled < 10 * CROWD && ms < PATIENCE_MS; ms++)
+        stall();
+    for (int i = 0; i < CROWD_CALLS; i++)
+        call_and_expect_answer(&to);
+    crowd_must_end = true;
+    for (int i = 0, rc; i < CROWD; i++) {
+        assert_int_equal(mesh_await(tasks[i], MESH_NEVER, &rc), MESH_OK);
+        assert_int_equal(rc, MESH_OK);
+    }
+    assert_int_equal(mesh_node_stop(node), MESH_OK);
+    assert_int_equal(crowd_handled, crowd_sent);
+}

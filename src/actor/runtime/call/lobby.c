@@ -12,6 +12,7 @@
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/worker.h"
 #include "base/util/container_of.h"
+#include "base/util/minmax.h"
 
 enum {
     LOBBY_TAKES_EACH = 2,   /* a process takes at most this many messages for each offer that it admits */
@@ -30,7 +31,8 @@ static uint32_t lobby_max_mailbox(const struct actor *a)
     return atomic_load_explicit(&a->class->max_mailbox, memory_order_relaxed);
 }
 
-/* Returns a quarter of the mailbox, rounded up. */
+/* Returns a quarter of the mailbox, rounded up. The process takes at most that many messages between two admissions. So
+ * its offers exceed max_mailbox by at most half of it, and leave the rest to other messages. */
 static uint32_t lobby_quarter(uint32_t max)
 {
     return max / 4 + (max % 4 != 0);
@@ -104,7 +106,7 @@ void lobby_announce(struct actor *a)
 OFF_PATH bool lobby_leaves_room(const struct actor *a, uint32_t queued)
 {
     const uint32_t max = lobby_max_mailbox(a);
-    if (queued >= (uint64_t)max + lobby_quarter(max))
+    if (queued >= max + max_u64(lobby_quarter(max), LOBBY_TAKES_EACH))
         return false;
     return actor_has_fact(a, ACTOR_HAS_OFFERS) ||
            tick_now() < atomic_load_explicit(&a->class->paced_until_tick, memory_order_relaxed);
@@ -211,13 +213,14 @@ static struct message *lobby_admit_locked(struct worker *w, struct actor *a, str
     LIST_FOR_EACH_SAFE (struct lobby_place, place, &lobby->places, link) {
         const bool is_owed = (int32_t)(taken - lobby->paid) >= LOBBY_TAKES_EACH;
         if (!is_owed && actor_queued(a) >= lobby_max_mailbox(a))
-            break;
+            return offers;
         if (!lobby_claim(place->offer))
             continue;
         struct message *offer = lobby_vacate(place);
         end = lobby_add_answer(end, offer, lobby_push_cast(w, a, offer, queue));
         lobby->paid = is_owed ? lobby->paid + LOBBY_TAKES_EACH : taken;
     }
+    lobby->paid = taken;
     return offers;
 }
 
@@ -290,8 +293,10 @@ static void lobby_on_callback(struct worker *w, struct deferred *p)
 OFF_PATH void lobby_note_room(struct worker *w, struct actor *a)
 {
     struct lobby_callback *callback = &w->admission;
-    const uint32_t max = lobby_max_mailbox(a);
-    if (actor_queued(a) <= max - lobby_quarter(max) || (callback->is_queued && callback->slot != a->slot)) {
+    const uint32_t max = lobby_max_mailbox(a), quarter = lobby_quarter(max);
+    const bool is_due =
+        actor_queued(a) <= max - quarter || atomic_load_explicit(&a->taken, memory_order_relaxed) % quarter == 0;
+    if (is_due || (callback->is_queued && callback->slot != a->slot)) {
         lobby_admit(w, a->slot);
     } else if (!callback->is_queued) {
         *callback = (struct lobby_callback){.item.deliver = lobby_on_callback, .slot = a->slot, .is_queued = true};

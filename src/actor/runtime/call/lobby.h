@@ -1,8 +1,8 @@
 /* Lobbies: the offers (offer.h) that wait for room in a process's mailbox, oldest first.
  *
  * An offer waits outside the mailbox, so it takes no place from a call, and delays none. To *admit* it is to push its
- * cast and answer its sender. That happens as soon as a quarter of the mailbox is free, and otherwise when the process
- * suspends or its turn ends, so that a fast process does not wake a sender for each message.
+ * cast and answer its sender. That happens when the process suspends, ends its turn, or has taken a quarter of its
+ * mailbox. So room is never left unused for long, and yet a fast process does not wake a sender for each message.
  *
  * Waiting senders keep a mailbox full, so two rules share it with other messages. Those may exceed max_mailbox by a
  * quarter. And however full they keep it, one offer is admitted for every two messages that the process takes.
