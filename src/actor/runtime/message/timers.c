@@ -19,6 +19,7 @@
 #include "actor/runtime/call/ticket.h"
 #include "actor/runtime/message/signals.h"
 #include "actor/runtime/process/callback.h"
+#include "actor/runtime/process/overtake.h"
 #include "actor/runtime/routing/closing.h"
 #include "actor/runtime/routing/route_pid.h"
 #include "actor/runtime/runtime.h"
@@ -263,7 +264,7 @@ bool timers_resend(struct worker *w, const struct timers_again *again, mesh_time
     return true;
 }
 
-/* That message is the timer itself. If it was refused, its memory may serve another message by now. */
+/* That message is the timer itself. If it was handled, its memory may serve another message by now. */
 bool timers_drop_fired(struct runtime *rt, struct actor *a, mesh_timer timer)
 {
     struct message **at = &a->pending;
@@ -274,6 +275,7 @@ bool timers_drop_fired(struct runtime *rt, struct actor *a, mesh_timer timer)
         return false;
     *at = (struct message *)m->item.next;
     actor_count_taken(a, 1);
+    (void)overtake_leave_batch(a, m);
     message_unref(rt, NULL, m);
     return true;
 }

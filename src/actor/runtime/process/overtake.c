@@ -172,13 +172,20 @@ OFF_PATH void overtake_arrange(struct worker *w, struct actor *a)
 
 /* ---- Handling a batch ---- */
 
-void overtake_before_timer(const struct worker *w, struct actor *a, struct message *m)
+struct overtake *overtake_leave_batch(struct actor *a, struct message *m)
 {
     struct overtake *o = m->is_of_batch ? overload_find_overtake(a) : NULL;
     m->is_of_batch = false; /* a message that is put back must not count twice */
-    if (o == NULL || o->left == 0)
+    if (o != NULL && o->left > 0)
+        o->left--;
+    return o;
+}
+
+void overtake_before_timer(const struct worker *w, struct actor *a, struct message *m)
+{
+    struct overtake *o = overtake_leave_batch(a, m);
+    if (o == NULL)
         return;
-    o->left--;
     o->is_handling = true;
     o->began_ns = w->now_ns;
 }

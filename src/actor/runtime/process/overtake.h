@@ -37,6 +37,9 @@ bool overtake_push(struct actor *a, struct message *m);
 /* Forms a batch if it is time for one. Call it before taking a message, if ACTOR_HAS_TIMERS is set. */
 void overtake_arrange(struct worker *w, struct actor *a);
 
+/* Call it for a timer's message that is removed from the mailbox unhandled. Returns its batch, or NULL. */
+struct overtake *overtake_leave_batch(struct actor *a, struct message *m);
+
 /* Call it before handling the message of any timer. */
 void overtake_before_timer(const struct worker *w, struct actor *a, struct message *m);
 

@@ -3,6 +3,8 @@
 #include <mesh/actor.h>
 #include <mesh_test.h>
 
+#include "actor/runtime/message/timers.h"
+#include "actor/runtime/scheduler/coroutine.h"
 #include "base/util/durations.h"
 #include "base/util/threads/simulation.h"
 #include "node/core/node.h"
@@ -21,7 +23,8 @@ MESH_FIELDS(room, changes);
 MESH_METHODS(room, "Room", (void, open, (mesh_process *, bool)), (void, tick, (mesh_process *, bool)),
              (void, input, (int)), (void, stall, (int)), (void, set, (mesh_process *, int, int)), (void, mark, (int)),
              (void, spin, (mesh_process *)), (void, split, (mesh_process *, int)),
-             (void, set_and_refuse, (mesh_process *)));
+             (void, set_failure, (mesh_process *)), (void, fail, (void)), (void, set_pair, (mesh_process *)),
+             (void, withdraw, (mesh_process *)), (void, set_and_refuse, (mesh_process *)));
 
 static const mesh_request hall = {.capability = "c", .module = "Room", .id = {"hall", 4}};
 static mesh_node *node;
@@ -29,6 +32,7 @@ static mesh_node *node;
 static struct seen {
     int tick_work_ms, input_work_ms;
     int ticks, inputs, sent, spins, splits, timer_error;
+    bool restore_opens;
     mesh_timer timer;
     struct {
         int label, inputs;
@@ -130,10 +134,39 @@ int room_set_and_refuse(struct room *r, mesh_process *self)
     return mesh_roll_backf(self, 409, ":no");
 }
 
+int room_set_failure(struct room *r, mesh_process *self)
+{
+    const mesh_pid me = pid_of(self);
+    (void)r;
+    return mesh_send_afterf(node, 1, &me, NULL, mesh_message(room_fail));
+}
+
+int room_fail(struct room *r)
+{
+    (void)r;
+    seen.restore_opens = true;
+    return MESH_EINVAL;
+}
+
+int room_set_pair(struct room *r, mesh_process *self)
+{
+    const mesh_pid me = pid_of(self);
+    (void)r;
+    OK(mesh_send_afterf(node, 1, &me, NULL, mesh_message(room_withdraw)));
+    return mesh_send_afterf(node, 2, &me, &seen.timer, mesh_message(room_mark, -1));
+}
+
+/* Does what the loading of a saved state does to a timer that has fired. */
+int room_withdraw(struct room *r, mesh_process *self)
+{
+    assert_true(timers_drop_fired(&node->runtime, self->actor, seen.timer));
+    return room_open(r, self, false);
+}
+
 static int room_restore(mesh_process *self, struct room *r, mesh_term snapshot)
 {
-    (void)self, (void)r, (void)snapshot;
-    return MESH_OK;
+    (void)snapshot;
+    return seen.restore_opens ? room_open(r, self, false) : MESH_OK;
 }
 
 MESH_ACTOR(room, .restore = room_restore, .max_mailbox = MAILBOX);
@@ -348,6 +381,30 @@ TEST_RUNS(an_undone_step_takes_its_timer_from_a_full_mailbox, RUN("", begin, end
     expect_all_inputs();
     assert_int_equal(seen.mark_count, 1);
     expect_mark(0, 1, 0);
+}
+
+/* Both timers pass the flood together. The first fails, so restore runs, and replaces the second. */
+TEST_RUNS(a_replaced_timer_neither_doubles_nor_delays_the_ticks, BOTH)
+{
+    seen.input_work_ms = 1;
+    OK(mesh_castf(node, &hall, mesh_message(room_set_failure)));
+    OK(mesh_castf(node, &hall, mesh_message(room_open, false)));
+    stall(STALL_MS);
+    flood(2 * MAILBOX, STALL_MS + 20 * TICK_MS + TICK_MS / 2);
+    assert_true(seen.restore_opens);
+    assert_in_range(seen.ticks, 20, 21);
+    expect_all_inputs();
+}
+
+TEST_RUNS(a_timer_that_is_withdrawn_after_passing_delays_no_later_one, RUN("", begin, end_test_kit, NULL))
+{
+    seen.input_work_ms = 1;
+    OK(mesh_castf(node, &hall, mesh_message(room_set_pair)));
+    stall(STALL_MS);
+    flood(2 * MAILBOX, STALL_MS + 20 * TICK_MS + TICK_MS / 2);
+    assert_int_equal(seen.ticks, 20);
+    assert_int_equal(seen.mark_count, 0);
+    expect_all_inputs();
 }
 
 /* ---- The bound ---- */
