@@ -364,7 +364,7 @@ __attribute__((noinline)) enum fate process_end(struct coroutine *c, const struc
     const bool is_saved = kind->flush == NULL || kind->flush(c, a);
     if (rule->state == ENDING_SAVES && kind->save != NULL)
         (void)kind->save(c, a, true);
-    if (!dormant && (class->module->ops.awake || ties_if_any(a) != NULL || e->cause == ENDING_STOP))
+    if (e->cause == ENDING_STOP || (!dormant && (class->module->ops.awake || ties_if_any(a) != NULL)))
         rt->kinds.end_awake(c);
     if (e->started && !dormant && !c->self.is_terminated)
         callback_terminate(c, is_saved ? IN_TERMINATE : IN_UNSAVED_TERMINATE, e->reason);

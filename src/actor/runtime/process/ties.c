@@ -54,6 +54,7 @@ struct ties *ties_of(struct runtime *rt, struct actor *a)
     return lists->ties;
 }
 
+/* `residents` stays, so that ACTOR_MEMBER lasts until the groups have learned of the end. */
 static void ties_empty(struct ties *t)
 {
     hash_table_fini(&t->table, NULL);
@@ -64,7 +65,7 @@ static void ties_empty(struct ties *t)
         free(tie);
     list_init(&t->all);
     list_init(&t->changes);
-    t->residents = t->held = 0;
+    t->held = 0;
 }
 
 void ties_free(struct ties *ties)

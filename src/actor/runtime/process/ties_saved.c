@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "actor/runtime/hazards/losses.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "base/term/local_buf.h"
@@ -208,12 +209,25 @@ static void ties_renew_timers(struct coroutine *c, struct ties *t)
     free(timers);
 }
 
+/* A module with a restore of its own has renewed its ties there, as release 0.6 requires. So they are no loss. */
+static void ties_report_outdated(const struct ties *t)
+{
+    struct actor *a = t->actor;
+    if (losses_has_plain_restore(a))
+        ties_report_loss(t, t->outdated, "any", "an earlier release or a plain module has saved the process since");
+    else if (t->outdated > 0)
+        log_limited(&t->runtime->log, &t->runtime->log_errors, clock_now_ns(), MESH_LOG_INFO,
+                    "leaving outdated timers and subscriptions to restore", log_name("module", a->class->module_name),
+                    log_name("capability", a->class->capability_name),
+                    log_bytes("id", (mesh_bytes){actor_id(a), a->id_len}), log_number("count", t->outdated));
+}
+
 void ties_resume(struct coroutine *c)
 {
     struct ties *t = ties_if_any(c->self.actor);
     if (t == NULL)
         return;
-    ties_report_loss(t, t->outdated, "any", "an earlier release or a plain module has saved the process since");
+    ties_report_outdated(t);
     ties_report_loss(t, t->unreadable, "any", "the record is unreadable");
     t->outdated = t->unreadable = 0;
     ties_replace(t, false);

@@ -4,6 +4,7 @@
 #include <mesh/actor.h>
 #include <mesh_test.h>
 
+#include "actor/durable/stored_edits.h"
 #include "actor/runtime/call/call.h"
 #include "actor/state/stored/store_adapter.h"
 #include "node/core/node.h"
@@ -623,6 +624,19 @@ TEST(forgetting_a_passivated_process_ends_its_timer)
     }
 }
 
+TEST(an_offline_forget_deletes_the_ties)
+{
+    for (enum keeper k = SNAPSHOTS; k < KEEPERS; k++) {
+        begin(k, "", NULL);
+        mesh_node *node = start();
+        OK(run_in(node, 0, "+ts"));
+        OK(mesh_node_stop(node));
+        assert_int_equal(tie_rows(), 3);
+        OK(stored_edits_run(store_of(store), &(struct stored_edit){.of = first_lamp}, 1, UINT64_MAX));
+        assert_int_equal(tie_rows(), 0);
+    }
+}
+
 TEST(a_crash_restarts_the_process_with_its_saved_ties)
 {
     for (enum keeper k = 0; k < KEEPERS; k++) {
@@ -699,9 +713,9 @@ static int save_as_earlier_release(void *deletes, const struct store_try *loaded
 
 TEST(ties_are_dropped_if_an_earlier_release_has_saved_or_forgotten_the_process)
 {
-    for (int i = 0; i < 3; i++) {
-        const bool forgets = i == 2;
-        begin(i == 0 ? SNAPSHOTS : DURABLE, "", NULL);
+    for (int i = 0; i < 4; i++) {
+        const bool forgets = i == 2, has_restore = i == 3;
+        begin(i == 0 ? SNAPSHOTS : DURABLE, "", has_restore ? "" : NULL);
         mesh_node *node = start();
         OK(run_in(node, 0, "+ts"));
         OK(mesh_node_stop(node));
@@ -713,8 +727,10 @@ TEST(ties_are_dropped_if_an_earlier_release_has_saved_or_forgotten_the_process)
         OK(run_in(node, 0, "+"));
         mesh_test_advance(2 * MINUTE_MS);
         assert_int_equal(rings + subscribers(node), 0);
-        assert_int_equal(logged_count("WARN cannot renew *"), !forgets);
-        if (!forgets)
+        assert_int_equal(logged_count("WARN cannot renew *"), !forgets && !has_restore);
+        if (has_restore)
+            assert_logged("INFO leaving outdated timers and subscriptions to restore module=Lamp * count=2");
+        else if (!forgets)
             assert_logged("WARN cannot renew a saved timer, subscription or name module=Lamp * count=2 why=*earlier*");
         OK(mesh_node_stop(node));
         assert_int_equal(tie_rows(), 0);
