@@ -77,7 +77,7 @@ static int send_to_channel(mesh_node *node, int channel, mesh_term message)
         return mesh_publish(node, mesh_str(name_of(channel)), message);
     if (channel < FIRST_NAME)
         return mesh_group_send(node, NULL, group_of(channel), message);
-    mesh_pid pid;
+    mesh_pid pid = {0};
     const mesh_server server = mesh_server_pid(&pid);
     return nodes_find_name(name_of(channel), &pid) ? mesh_gen_cast(node, &server, message) : MESH_ENOPROCESS;
 }
