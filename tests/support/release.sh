@@ -33,14 +33,15 @@ install_release() {
     exec 8>&-
 }
 
-# compile_for_both NAME SOURCE: compiles a file of tests/chaos/modules/ as $dir/old/NAME.so with the headers in $old, and
-# as $dir/new/NAME.so with those of this build. A node loads only module files of its own release.
+# compile_for_both NAME SOURCE [FLAG]: compiles a file of tests/chaos/modules/ as $dir/old/NAME.so with the headers in
+# $old, and as $dir/new/NAME.so with those of this build. A node loads only module files of its own release.
 compile_for_both() {
     compiler=cc
     case "$2" in *.cpp) compiler="c++ -std=c++17" ;; esac
     for side in "old:$old" "new:$root"; do
         mkdir -p "$dir/${side%%:*}"
         # shellcheck disable=SC2086 # a list of words
-        run 0 $compiler -shared -fPIC -I "${side#*:}/include" "$root/tests/chaos/modules/$2" -o "$dir/${side%%:*}/$1.so"
+        run 0 $compiler -shared -fPIC -I "${side#*:}/include" "$root/tests/chaos/modules/$2" ${3:-} \
+            -o "$dir/${side%%:*}/$1.so"
     done
 }

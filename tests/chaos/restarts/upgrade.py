@@ -3,9 +3,10 @@ and rolled back, and lose nothing.
 
     upgrade.py [--brief] OLD NEW FOLDER POSTGRESQL_URL
 
-OLD and NEW are folders with `mesh`, station.so and ledger.so of each release. lanes.py has the load and the oracle for
-processes in memory, and ledgers.py those for durable ones. --brief plays one round instead of three, and lengthens the
-deadlines for a busy machine. The exit code is 77 if the network cannot be set up. upgrade.sh prepares all this.
+OLD and NEW are folders with `mesh`, station.so, ledger.so and alarm.so of each release. lanes.py has the load and the
+oracle for processes in memory, ledgers.py those for durable ones, and alarms.py those for timers. --brief plays one
+round instead of three, and lengthens the deadlines for a busy machine. The exit code is 77 if the network cannot be
+set up. upgrade.sh prepares all this.
 """
 import argparse
 import contextlib
@@ -15,6 +16,7 @@ import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
+from alarms import Alarms
 from cluster import Cluster, create_nodes
 from lanes import DEFAULT_TIMEOUT_MS, Burst, Lanes, Violation
 from ledgers import PUBLIC_PORT, Ledgers, current_minute
@@ -44,6 +46,7 @@ class Upgrade(Cluster):
         super().__init__(Lanes(nodes, PATIENT_MS if args.brief else DEFAULT_TIMEOUT_MS), args.folder, "upgrade")
         self.args = args
         self.ledgers = Ledgers(self.lanes, int(os.environ.get("MESH_TEST_SEED") or 0))
+        self.alarms = Alarms(self.ledgers)
         self.provider = Provider((HUB, 8000), Handler)
         threading.Thread(target=self.provider.serve_forever, daemon=True).start()
 
@@ -51,6 +54,7 @@ class Upgrade(Cluster):
         """Replaces the files of a node that does not run."""
         node.mesh, node.module = str(release / "mesh"), release / "station.so"
         node.flags = [*self.common_flags, f"--module={release}/ledger.so", f"--store={self.args.store}",
+                      f"--module={release}/alarm.so",
                       f"--service=provider,url=http://{HUB}:8000", f"--public={node.host}:{PUBLIC_PORT}",
                       "--public-hook=/hooks/{id}=lanes:Ledger:{id}", *[f"--drain-ms={PATIENT_MS}"] * self.args.brief]
 
@@ -59,6 +63,7 @@ class Upgrade(Cluster):
         self.provider.is_open = False
         self.ledgers.open_more()
         with self.lanes.visited(), self.ledgers.changed():
+            self.alarms.set_more()
             self.stop(node, BURST)
             self.install(node, release)
             self.start(node)
@@ -68,6 +73,7 @@ class Upgrade(Cluster):
             self.ledgers.talk(ledger)
         self.ledgers.repeat_keys([self.args.old / "mesh", self.args.new / "mesh"])
         self.ledgers.audit()
+        self.alarms.audit(waits=False)
         for each in self.args.old, self.args.new:
             self.ledgers.check_export(run(each / "mesh", "export", "--store", self.args.store))
         self.audit()
@@ -92,6 +98,7 @@ class Upgrade(Cluster):
             minute = current_minute()
             until("every cron reminder has been due", lambda: current_minute() > minute, 1)
             self.ledgers.audit()
+        self.alarms.audit(waits=True)
         summary = f"{self.audit()}; {self.ledgers.crossings().total()} durable changes; {self.check_crossings()}"
         for node in self.nodes:
             self.stop(node)

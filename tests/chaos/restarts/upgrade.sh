@@ -10,6 +10,7 @@ shift
 install_release "$release"
 compile_for_both station station.c
 compile_for_both ledger upgrade_ledger.c
+compile_for_both alarm upgrade_alarm.c -DALARM_RENEWS
 ln -s "$old/bin/mesh" "$dir/old/mesh"
 ln -s "$(realpath "$program")" "$dir/new/mesh"
 start_postgres
