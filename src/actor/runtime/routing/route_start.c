@@ -25,6 +25,8 @@
 #include "base/util/hot_path.h"
 #include "base/util/log/limits.h"
 
+enum { ROUTE_ACCEPTED_EXCESS = 16384 }; /* well within the slots that lru.c has beyond max_processes */
+
 /* ---- The memory of an actor ---- */
 
 static struct slab_cache *route_cells_of(struct worker *w)
@@ -83,7 +85,16 @@ static int route_shard_grow(struct runtime *rt, struct local_shard *local)
     return MESH_OK;
 }
 
-/* Adds the actor to its shard's list. A post may exceed max_shard by one, as its sender may occupy the last place. */
+/* Returns by how much m may exceed max_processes and max_shard. A post gets 1, because its sender is busy and may have
+ * the last place. An accepted cast can wait for a place only in a cluster, and would otherwise be lost. */
+static uint32_t route_excess(const struct runtime *rt, const struct message *m)
+{
+    if (m->once == MESSAGE_ONCE_POST)
+        return 1;
+    return rt->routing.take == NULL && message_is_accepted(m) ? ROUTE_ACCEPTED_EXCESS : 0;
+}
+
+/* Adds the actor to its shard's list. */
 static int route_shard_add(struct runtime *rt, struct actor *a, const struct route *r)
 {
     const uint32_t max = rt->options.max_shard;
@@ -91,7 +102,7 @@ static int route_shard_add(struct runtime *rt, struct actor *a, const struct rou
     int rc = MESH_OK;
     if (!local->held || (local->guarded && local->epoch != r->permit))
         rc = MESH_EMOVED;
-    else if (local->count >= max && (local->count > max || r->message->once != MESSAGE_ONCE_POST))
+    else if (local->count >= max && local->count - max >= route_excess(rt, r->message))
         rc = route_refuse(rt, r, LIMIT_SHARD, MESH_ELIMIT);
     else if (local->count == local->capacity) {
         rc = route_shard_grow(rt, local);
@@ -314,13 +325,12 @@ static int route_try_to_activate(struct runtime *rt, struct worker *w, struct ro
 }
 
 /* Returns by how much m may exceed max_processes if no idle process can be evicted; later starts evict the excess. A
- * post gets 1, because its sender is busy and cannot be evicted to make room. A supervised child has no limit, because
- * each refusal would count as a restart, and a few would end the supervision tree. */
-static uint32_t route_spare_places(const struct message *m)
+ * supervised child has no limit, because each refusal would count as a restart, and a few would end its tree. */
+static uint32_t route_spare_places(const struct runtime *rt, const struct message *m)
 {
     if (m->kind == MESSAGE_START && m->from != 0)
         return UINT32_MAX;
-    return m->once == MESSAGE_ONCE_POST ? 1 : 0;
+    return route_excess(rt, m);
 }
 
 int route_activate(struct runtime *rt, struct worker *w, struct route *r)
@@ -331,9 +341,9 @@ int route_activate(struct runtime *rt, struct worker *w, struct route *r)
         if (!full)
             return rc;
         if (!lru_evict(rt, w)) {
-            if (spare == route_spare_places(r->message))
+            if (spare == route_spare_places(rt, r->message))
                 return route_refuse(rt, r, LIMIT_PROCESSES, rc);
-            spare = route_spare_places(r->message);
+            spare = route_spare_places(rt, r->message);
         }
         r->direct = false;
     }

@@ -8,6 +8,7 @@
 #include "base/util/minmax.h"
 #include "node/core/membership.h"
 #include "node/core/node.h"
+#include "support/fixtures/callbacks.h"
 #include "support/fixtures/setup.h"
 #include "support/limits.h"
 #include "support/logged.h"
@@ -125,6 +126,42 @@ static void begin_with_few_processes(uint64_t seed)
     sink.options.max_processes = 3;
     b = sink_node("b@h", NULL);
     assert_string_equal(mesh_test_call(a, "b", "Sink", "b1", ":listen"), ":ok");
+}
+
+static int spray(mesh_process *self, void *state, mesh_from from, mesh_term message)
+{
+    (void)state;
+    (void)message;
+    for (uint32_t n = 1; n <= MAILBOX; n++) {
+        char id[16];
+        snprintf(id, sizeof id, "a%u", n);
+        const mesh_request to = sink_at(id);
+        OK(mesh_castf(mesh_process_node(self), &to, "~u", n));
+    }
+    return mesh_replyf(from, ":ok");
+}
+
+TEST(casts_of_a_durable_step_exceed_the_limits_on_processes_outside_a_cluster)
+{
+    const mesh_module sprayer = {.size = sizeof sprayer,
+                                 .name = "Sprayer",
+                                 .handle_call = spray,
+                                 .snapshot = snapshot_nil,
+                                 .restore = ignore_term,
+                                 .durable = true};
+    for (int is_per_shard = 0; is_per_shard <= 1; is_per_shard++) {
+        sink_begin(0, MAILBOX);
+        sink.options.max_shard = is_per_shard ? 2 : 0;
+        sink.options.max_processes = is_per_shard ? 0 : 2;
+        sink.options.store = mesh_test_store();
+        a = new_node(sink.options);
+        OK(mesh_register_module(a, &sink.module));
+        OK(mesh_register_module(a, &sprayer));
+        serve_shards(a, "a", 1);
+        assert_string_equal(mesh_test_call(a, "a", "Sprayer", "s", ":go"), ":ok");
+        mesh_test_advance(SINK_SETTLE_MS);
+        assert_int_equal(sink.count, MAILBOX);
+    }
 }
 
 TEST(casts_wait_for_a_place_below_max_processes)

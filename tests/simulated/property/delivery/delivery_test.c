@@ -97,7 +97,11 @@ static void read_result(struct result *result)
 {
     for (int actor = 0; actor < program.actors && ledger_failure() == NULL; actor++) {
         struct outcome *outcome = &result->outcome[actor];
-        const int rc = actors_read(nodes_pick(), actor, outcome);
+        int rc = actors_read(nodes_pick(), actor, outcome);
+        for (int tries = 0; rc == MESH_ELIMIT && program.max_shard > 0 && tries < TRIES_MAX; tries++) {
+            nodes_advance(POLL_MS);
+            rc = actors_read(nodes_pick(), actor, outcome);
+        }
         EXPECT(rc == MESH_OK, "[%d] cannot be read: %s", actor, mesh_error_name(rc));
         EXPECT(outcome->changes == ledger_changes(actor), "[%d] has kept %d of its %d changes", actor,
                (int)outcome->changes, (int)ledger_changes(actor));

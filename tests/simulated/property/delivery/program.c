@@ -61,7 +61,7 @@ static void draw_limits(void)
 {
     const uint32_t processes = (uint32_t)(program.workers + 1 + below(3));
     const uint32_t max_mailbox = 2U << below(4), idle_timeout_ms = 50 * duration(40);
-    const bool is_per_shard = one_in(4);
+    const bool is_per_shard = one_in(2) && program.has[IDLE_TIMEOUT]; /* that limit evicts no process */
     program.max_mailbox = program.has[SMALL_MAILBOXES] ? max_mailbox : 0;
     program.idle_timeout_ms = program.has[IDLE_TIMEOUT] ? idle_timeout_ms : 0;
     if (program.has[FEW_PROCESSES])
