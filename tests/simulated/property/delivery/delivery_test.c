@@ -16,10 +16,7 @@
 #include "support/check.h"
 #include "support/random.h"
 
-enum { POLL_MS = 100, SILENCE_MS = 40000, TICK_WINDOW_MS = 3200, TRIES_MAX = 1000 };
-
-/* The traits whose promises the runtime does not keep yet. */
-#define UNKEPT "FEW_PROCESSES"
+enum { SEEDS_USUAL = 12, POLL_MS = 100, SILENCE_MS = 40000, TICK_WINDOW_MS = 3200, TRIES_MAX = 1000 };
 
 struct result {
     struct outcome outcome[ACTORS_MAX];
@@ -152,7 +149,7 @@ static bool play_seed(uint64_t seed)
 {
     const char *without = getenv("WITHOUT");
     struct result one = {0}, three = {0};
-    program_generate(seed, without != NULL ? without : UNKEPT);
+    program_generate(seed, without != NULL ? without : "");
     const bool holds_on_one = play(1, &one), holds_on_three = play(NODES_MAX, &three);
     return holds_on_one && holds_on_three && are_equal(&one, &three);
 }
@@ -160,7 +157,7 @@ static bool play_seed(uint64_t seed)
 TEST(what_was_accepted_arrives_on_one_node_and_on_three)
 {
     const char *chosen = getenv("SEED");
-    const uint64_t seeds = chosen != NULL ? 1 : random_seeds(20);
+    const uint64_t seeds = chosen != NULL ? 1 : random_seeds(SEEDS_USUAL);
     uint64_t failed = 0;
     for (uint64_t seed = 1; seed <= seeds; seed++)
         failed += !play_seed(chosen != NULL ? strtoull(chosen, NULL, 10) : seed);
@@ -169,6 +166,7 @@ TEST(what_was_accepted_arrives_on_one_node_and_on_three)
            " ticks, %" PRIu64 " owed news, %" PRIu64 " moves\n",
            t->letters, t->refusals, t->waits, t->timers, t->ticks, t->owed_news, t->moves);
     assert_int_equal(failed, 0);
-    if (seeds >= 6 && getenv("WITHOUT") == NULL)
-        assert_true(t->moves > 0);
+    if (seeds >= SEEDS_USUAL && getenv("WITHOUT") == NULL)
+        assert_true(t->refusals > 0 && t->waits > 0 && t->timers > 0 && t->ticks > 0 && t->owed_news > 0 &&
+                    t->moves > 0);
 }
