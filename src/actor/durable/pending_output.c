@@ -1,6 +1,6 @@
 /* Pending output of a durable process: its casts and signals are copied into its gate (gate.h), and sent when their
- * step is saved. They are dropped silently if the receiver is gone by then, and with a count if its node or link is
- * full. Each copy is one allocation that ends with its variable-length data. */
+ * step is saved. They are discarded if the receiver is gone by then, or if its node or its link is full.
+ * Each copy is one allocation that ends with its variable-length data. */
 #include "actor/durable/step.h"
 
 #include <stdlib.h>
@@ -40,7 +40,9 @@ static mesh_term output_copy_term(uint8_t **at, mesh_term term)
 /* rc: the result of a send, which the handler can no longer get. */
 static void output_count_drop(struct worker *w, enum discard_kind kind, int rc)
 {
-    if (rc != MESH_OK && rc != MESH_ENOPROCESS)
+    if (rc == MESH_ENOPROCESS)
+        discard(w->runtime, w, kind, DISCARD_NO_PROCESS);
+    else if (rc != MESH_OK)
         discard_message(w->runtime, w, CLASS_UNLISTED, kind, discard_cause_of(rc));
 }
 

@@ -106,6 +106,8 @@ static bool fanout_deliver(struct runtime *rt, struct worker *w, uint64_t to, st
     const int rc = route_to_pid(rt, w, to, m);
     if (rc == MESH_EBUSY)
         discard_message(rt, w, m->class_index, DISCARD_INFO, DISCARD_LIMIT);
+    else if (rc == MESH_ENOPROCESS)
+        discard(rt, w, DISCARD_INFO, DISCARD_NO_PROCESS);
     return rc == MESH_OK;
 }
 

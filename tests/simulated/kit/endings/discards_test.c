@@ -108,6 +108,29 @@ TEST(a_message_from_another_node_to_a_pid_that_has_ended_is_counted)
     assert_int_equal(subject_discards(a, "info", "no_process"), 1);
 }
 
+static mesh_pid receiver;
+
+static int send_and_wait(mesh_process *self)
+{
+    subject.on_start = NULL;
+    assert_int_equal(mesh_sendf(mesh_process_node(self), &receiver, ":late"), MESH_OK);
+    return subject_run(self, "{:wait, 0}");
+}
+
+TEST(the_message_of_a_step_is_counted_if_its_receiver_ends_before_the_save)
+{
+    subject_begin(DURABLE);
+    mesh_node *node = subject_node("a@test", true);
+    subject_serve(node, "gate");
+    receiver = pid_of(node, "r");
+    subject.on_start = send_and_wait;
+    subject_cast(node, "s", "{:add, 1}");
+    mesh_test_advance(10);
+    subject_cast(node, "r", ":stop");
+    mesh_test_advance(SUBJECT_WAIT_MS + SUBJECT_SETTLE_MS);
+    assert_int_equal(subject_discards(node, "info", "no_process"), 1);
+}
+
 struct tally {
     int total;
 };
