@@ -77,6 +77,8 @@ static int visit_some(mesh_node *at, void *expected)
         int rc; /* on a busy machine, callers can outrun the passivations for a moment */
         for (int tries = 0; (rc = visit(number, &visits)) == MESH_ELIMIT && tries < 1000; tries++)
             REQUIRE(task_sleep(10) == MESH_OK);
+        if (rc != MESH_OK || visits != *(const int64_t *)expected)
+            fprintf(stderr, "id %d: %s, %lld visits\n", number, mesh_error_name(rc), (long long)visits);
         REQUIRE(rc == MESH_OK && visits == *(const int64_t *)expected);
     }
     return MESH_OK;

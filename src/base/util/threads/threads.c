@@ -68,7 +68,7 @@ int threads_init(struct threads *pool, const struct threads_options *options)
         .idle_ms = options->idle_ms != 0 ? options->idle_ms : THREADS_DEFAULT_IDLE_MS,
         .nice = getpriority(PRIO_PROCESS, 0),
     };
-    pthread_attr_init(&pool->attr);
+    os_thread_init_attr(&pool->attr);
     pthread_attr_setguardsize(&pool->attr, THREADS_GUARD_BYTES);
     if (options->stack_bytes != 0 && pthread_attr_setstacksize(&pool->attr, options->stack_bytes) != 0) {
         pthread_attr_destroy(&pool->attr);

@@ -21,7 +21,7 @@ struct threads_options {
     size_t max;         /* maximum number of threads; at least 1 */
     size_t keep;        /* the number of threads that stay alive even when they are idle */
     unsigned idle_ms;   /* the idle time after which other threads exit; 0 for THREADS_DEFAULT_IDLE_MS */
-    size_t stack_bytes; /* each thread's stack size; 0 for the system default, usually 8 MiB of address space */
+    size_t stack_bytes; /* each thread's stack size; 0 for that of os_thread_init_attr, usually 8 MiB */
 };
 
 struct threads_thread;
