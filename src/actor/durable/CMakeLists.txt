@@ -26,6 +26,7 @@ mesh_sources(
     tables/overlay_cache.c
     tables/overlay_changes.c
     pending_output.c
+    posts/cast_outbox.c
     posts/posts.c
     posts/posts_queues.c
     posts/posts_receive.c
@@ -33,6 +34,7 @@ mesh_sources(
     posts/posts_rows.c
     posts/posts_send.c
     posts/posts_throttle.c
+    posts/saved_casts.c
     delivery/reminders.c
     delivery/reminders_order.c
     rejections.c

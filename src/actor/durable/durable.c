@@ -11,6 +11,7 @@
 #include "actor/durable/delivery/reminders.h"
 #include "actor/durable/gate.h"
 #include "actor/durable/keys/keys.h"
+#include "actor/durable/posts/cast_outbox.h"
 #include "actor/durable/posts/posts.h"
 #include "actor/durable/posts/posts_queues.h"
 #include "actor/durable/rows.h"
@@ -116,7 +117,8 @@ static enum fate durable_keep_or_end(struct coroutine *c, struct actor *a)
 {
     const struct gate *g = actor_is_dormant(a) ? a->relations->gate : NULL;
     if (g == NULL || process_has_messages(a) || posts_are_pending(g->posts) || keys_are_expiring(g) ||
-        actor_has_transfers(a) || (g->copies_state && rows_are_many(g->rows)))
+        actor_has_transfers(a) || (g->copies_state && rows_are_many(g->rows)) ||
+        cast_outbox_has_streams(g->outbox, true))
         return ACTOR_KEPT;
     return process_end_passivated(c);
 }
@@ -213,7 +215,8 @@ static bool durable_is_busy(struct runtime *rt, const struct actor *a, bool has_
     struct gate *g = a->relations != NULL ? a->relations->gate : NULL;
     const bool may_stay =
         has_timed_out && __atomic_load_n(&actor_shard(a)->count, __ATOMIC_RELAXED) < rt->options.max_shard;
-    return g != NULL && (gate_is_busy(g) || posts_are_in_flight(g->posts) || (may_stay && posts_are_waiting(g->posts)));
+    return g != NULL && (gate_is_busy(g) || posts_are_in_flight(g->posts) || cast_outbox_is_in_flight(g->outbox) ||
+                         (may_stay && (posts_are_waiting(g->posts) || cast_outbox_has_streams(g->outbox, false))));
 }
 
 static bool durable_flush(struct coroutine *c, struct actor *a)
@@ -221,12 +224,15 @@ static bool durable_flush(struct coroutine *c, struct actor *a)
     const bool has_failed = c->step == NULL;
     if (c->step != NULL && actor_has_transfers(a))
         c->self.runtime->fetches.withdraw(c);
+    if (c->step != NULL)
+        saved_casts_end(c->step);
     const int rc = c->step != NULL ? step_end(c->step) : MESH_OK;
     if (rc != MESH_OK)
         (void)step_fail(c->step, STEP_FAILED_END, NULL, rc);
     if (a->relations == NULL || a->relations->gate == NULL)
         return false;
     gate_wait(a->relations->gate, c->worker, c);
+    saved_casts_on_exit(a->relations->gate, c->worker);
     agenda_on_exit(a, a->relations->gate, c->ending->cause == ENDING_PASSIVATION);
     return !has_failed && rc == MESH_OK && !gate_is_stale(a->relations->gate);
 }
@@ -264,6 +270,7 @@ static const struct state_ops durable_ops = {
     .on_refusal = undo_on_refusal,
     .on_suspend = step_on_suspend,
     .admit_call = output_admit_call,
+    .hold_call = output_hold_call,
     .mark_output = output_mark,
     .admit_task_call = output_admit_task_call,
     .on_effect = gate_note_effect,
@@ -298,6 +305,7 @@ void durable_init(struct durable *durable, struct runtime *rt, const mesh_store 
                                 .log_cron = LOG_LIMIT(10),
                                 .log_zone = LOG_LIMIT(10)};
     list_init(&durable->gates);
+    saved_casts_parked_init(&durable->parked);
     overlay_cache_init(&durable->cache, rt->options.max_table_cache);
     fields_set_host(&durable_fields_host);
     durable->scheduler = due_create(rt);
@@ -315,6 +323,7 @@ void durable_fini(struct durable *durable)
 {
     assert(durable->gate_count == 0); /* counted in the test kit only */
     assert(atomic_load_explicit(&durable->posts_weight, memory_order_relaxed) == 0);
+    saved_casts_parked_fini(&durable->parked);
     posts_throttles_fini(&durable->throttles);
     rejections_fini(&durable->rejections);
     schemas_free(durable->schemas);

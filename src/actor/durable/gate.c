@@ -10,6 +10,7 @@
 #include "actor/durable/durable.h"
 #include "actor/durable/gate_output.h"
 #include "actor/durable/keys/keys.h"
+#include "actor/durable/posts/cast_outbox.h"
 #include "actor/durable/posts/posts.h"
 #include "actor/durable/rows.h"
 #include "actor/durable/tables/overlay.h"
@@ -144,6 +145,7 @@ void gate_release(struct gate *g)
     rows_free(g->rows);
     overlay_free(g->overlay);
     posts_free(g->posts);
+    cast_outbox_release(g->outbox);
     keys_free(g->keys);
     free(g);
 }

@@ -34,6 +34,7 @@
 #include "base/util/threads/lock.h"
 #include "store/store.h"
 
+struct cast_outbox;
 struct class;
 struct coroutine;
 struct keys;
@@ -101,6 +102,7 @@ struct gate {
     bool has_failed_work;               /* an attempt of one of its own rows has failed. Owner only */
     bool copies_state;                  /* a step has failed among many rows, so state_copy is kept. Owner only */
     bool has_ended;                     /* its activation. Owner only */
+    bool has_parked;                    /* its outbox is left to the next activation. Owner only */
     bool has_snapshot;                  /* the newest state is a snapshot of this activation. Owner only */
     bool shares_state;                  /* a task may have written to the state since its last save. Owner only */
     bool saves_alone;                   /* it has begun soon after a permanent error. Owner only */
@@ -121,6 +123,7 @@ struct gate {
     struct rows *rows;                     /* NULL: none. rows.h has their locking rules */
     struct overlay *overlay;               /* tables and tags, or NULL. overlay.h has its locking rules */
     struct posts *posts;                   /* outgoing posts, or NULL. Owner only */
+    struct cast_outbox *_Atomic outbox;    /* saved casts, or NULL. The owner sets it once; tasks read it */
     struct keys *keys;                     /* idempotency keys, or NULL. Owner only */
     mesh_bytes dormant_state;              /* owned: the loaded state, until the module starts. Owner only */
     mesh_bytes state_copy;                 /* owned: the newest state, if copies_state; data NULL: none. Owner only */
@@ -207,6 +210,9 @@ uint64_t gate_hash(const struct gate *g, mesh_bytes state);
 /* Whether these bytes are the newest state, saved or not. */
 bool gate_has_state(const struct gate *g, mesh_bytes state);
 
+/* Whether gate_save would change saved data. */
+bool gate_would_change(const struct gate *g, const struct gate_step *step);
+
 /* Ends the running step and saves its state and rows; its output is emitted after the commit. w: the running worker.
  * MESH_ENOMEM: nothing was done. */
 int gate_save(struct gate *g, struct worker *w, const struct gate_step *step);
@@ -250,6 +256,9 @@ void gate_add_reply(struct gate *g, struct message *m);
 
 /* Adds output to the running step. bytes: its size, for gate_is_full. */
 void gate_add_output(struct gate *g, struct pending_output *out, size_t bytes);
+
+/* Adds output behind that of the finished steps. False: none is pending. */
+bool gate_add_behind(struct gate *g, struct pending_output *out);
 
 /* Whether the node's unsaved output has reached its limit. New calls and casts are then refused. */
 bool gate_is_full(const struct runtime *rt);

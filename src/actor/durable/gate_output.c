@@ -257,6 +257,17 @@ void gate_add_output(struct gate *g, struct pending_output *out, size_t bytes)
     spin_unlock(&g->lock);
 }
 
+bool gate_add_behind(struct gate *g, struct pending_output *out)
+{
+    out->item.deliver = gate_emit_output;
+    spin_lock(&g->lock);
+    struct gate_list *tail = gate_tail_list(g);
+    if (tail != NULL)
+        gate_append(tail, &out->item, 0);
+    spin_unlock(&g->lock);
+    return tail != NULL;
+}
+
 void gate_note_effect(const struct coroutine *c)
 {
     struct gate *g = c->step->gate;

@@ -270,6 +270,12 @@ static bool gate_needs_version_check(const struct gate *g, const struct gate_ste
     return (g->current.first != NULL || step->handles_call) && store_is_shared(g->runtime->durable->store);
 }
 
+bool gate_would_change(const struct gate *g, const struct gate_step *step)
+{
+    return step->deletes || rows_are_changed(g->rows) || gate_has_table_changes(g) ||
+           (step->state.data != NULL && !gate_has_state(g, step->state));
+}
+
 int gate_save(struct gate *g, struct worker *w, const struct gate_step *step)
 {
     struct gate_list now;

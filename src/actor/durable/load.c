@@ -181,6 +181,7 @@ static int durable_load(struct coroutine *c, mesh_buf *state)
     c->load_failed = rc != MESH_OK;
     if (rc != MESH_OK)
         return rc;
+    saved_casts_resume(c->step);
     posts_resume(c);
     tie_rows_load(c->self.actor, g);
     const struct fetch_hooks *fetches = &g->runtime->fetches;

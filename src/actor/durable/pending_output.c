@@ -1,5 +1,6 @@
 /* Pending output of a durable process: its casts and signals are copied into its gate (gate.h), and sent when their
  * step is saved. They are discarded if the receiver is gone by then, or if its node or its link is full.
+ * A typed step may also save its casts (saved_casts.h).
  * Each copy is one allocation that ends with its variable-length data. */
 #include "actor/durable/step.h"
 
@@ -7,9 +8,12 @@
 #include <string.h>
 
 #include "actor/durable/gate.h"
+#include "actor/durable/posts/cast_outbox.h"
+#include "actor/durable/posts/saved_casts.h"
 #include "actor/runtime/actor_module.h"
 #include "actor/runtime/call/call.h"
 #include "actor/runtime/call/dispatch.h"
+#include "actor/runtime/call/ticket.h"
 #include "actor/runtime/classes.h"
 #include "actor/runtime/hazards/diagnosis.h"
 #include "actor/runtime/message/signals.h"
@@ -20,7 +24,9 @@
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/typed/scratch.h"
+#include "base/util/alloc.h"
 #include "base/util/bytes.h"
+#include "base/util/clock.h"
 #include "base/util/container_of.h"
 #include "base/util/log/limits.h"
 #include "base/util/siphash.h"
@@ -66,12 +72,12 @@ static uint64_t output_hash(uint64_t seed, mesh_bytes name)
     return siphash13((struct siphash_key){seed, 0}, name.data, name.len) | UINT64_C(1) << 63;
 }
 
-static uint64_t output_address_of_id(mesh_bytes capability, mesh_bytes module, mesh_bytes id)
+uint64_t output_address_of_id(mesh_bytes capability, mesh_bytes module, mesh_bytes id)
 {
     return output_hash(output_hash(output_hash(0, capability), module), id);
 }
 
-static uint64_t output_address_of_request(const mesh_request *to)
+uint64_t output_address_of_request(const mesh_request *to)
 {
     return output_address_of_id(mesh_str(to->capability), mesh_str(to->module), to->id);
 }
@@ -141,7 +147,9 @@ static bool output_reaches(const struct pending_message *m, const struct output_
 static void output_emit(struct worker *w, struct pending_output *out, int outcome)
 {
     struct pending_message *m = (struct pending_message *)out;
-    if (outcome == MESH_OK && !m->is_sent)
+    if (m->saved != NULL)
+        cast_outbox_commit(w, m->saved, outcome == MESH_OK);
+    else if (outcome == MESH_OK && !m->is_sent)
         m->send(w, m);
     free(m);
 }
@@ -161,6 +169,7 @@ static void output_hold(struct step *s, struct pending_message *m, uint64_t addr
     m->address = (struct hash_node){.next = s->unsent.unindexed, .hash = address};
     m->is_of_handler = s->coroutine->self.callback == IN_HANDLER;
     m->is_sent = false;
+    m->saved = NULL;
     m->number = s->held_count++;
     if (m->is_of_handler)
         s->unsent.unindexed = &m->address;
@@ -174,6 +183,7 @@ static void output_hold(struct step *s, struct pending_message *m, uint64_t addr
 
 void output_hold_publication(struct step *s, struct pending_message *m, mesh_bytes topic, size_t bytes)
 {
+    m->is_savable = false;
     output_hold(s, m, output_hash(UINT64_MAX, topic), bytes);
 }
 
@@ -202,7 +212,7 @@ static bool output_visit_start(struct pending_output *out, void *context)
 {
     struct output_search *search = context;
     struct pending_message *m = (struct pending_message *)out;
-    if (out->emit != output_emit || m->is_of_handler || m->is_sent)
+    if (out->emit != output_emit || m->is_of_handler || m->is_sent || m->saved != NULL)
         return true;
     const bool is_ahead = search->receiver == NULL || output_reaches(m, search->receiver);
     m->is_sent = is_ahead && search->worker != NULL;
@@ -257,6 +267,21 @@ static bool output_is_held_for(struct step_unsent *unsent, const struct output_r
            hash_table_find(&unsent->by_address, receiver->by_server) != NULL;
 }
 
+/* A process that waited for its casts to itself would wait for ever. */
+int output_await_casts(struct gate *g, struct worker *w, struct coroutine *c, const struct dispatch *call,
+                       uint32_t tolerated)
+{
+    if (call->request == NULL || !cast_outbox_has_streams(g->outbox, false))
+        return MESH_OK;
+    const struct store_id own = gate_id(g);
+    if (c->step != NULL &&
+        output_address_of_request(call->request) == output_address_of_id(own.capability, own.module, own.id))
+        return MESH_OK;
+    const uint32_t timeout_ms = call->timeout_ms != 0 ? call->timeout_ms : call->request->timeout_ms;
+    return saved_casts_await(g, w, c, call->request, tolerated,
+                             dispatch_deadline_ns(clock_now_ns(), timeout_ms, c->deadline_ns));
+}
+
 int output_admit_call(struct worker *w, struct coroutine *c, const struct dispatch *call)
 {
     struct step *s = c->step;
@@ -266,8 +291,9 @@ int output_admit_call(struct worker *w, struct coroutine *c, const struct dispat
     if (is_blocking && output_may_precede(s->gate, call) &&
         gate_wait_in_thread(s->gate, NULL, call->timeout_ms) != MESH_OK)
         return MESH_ETIMEOUT;
-    if (!output_is_held(s))
-        return MESH_OK;
+    const int rc = is_blocking ? output_await_casts(s->gate, NULL, c, call, 0) : MESH_OK;
+    if (rc != MESH_OK || !output_is_held(s))
+        return rc;
     const struct output_receiver receiver = output_receiver_of(c->self.runtime, call);
     if (output_send_start(s, w, &receiver) && !output_is_held_for(&s->unsent, &receiver))
         return MESH_OK;
@@ -283,7 +309,7 @@ void output_mark(const struct step *s, struct step_mark *mark)
 {
     struct gate *g = s->gate;
     const uint64_t receivers = g->receivers | (s->has_sent ? g->current_receivers : 0);
-    if (receivers != 0 && actor_is_typed(s->coroutine->self.actor))
+    if ((receivers != 0 || cast_outbox_has_streams(g->outbox, false)) && actor_is_typed(s->coroutine->self.actor))
         *mark = (struct step_mark){g->class->state_ops, g, g->step, receivers, s->held_count, true};
 }
 
@@ -306,7 +332,7 @@ int output_admit_task_call(struct worker *w, struct coroutine *c, struct step_ma
     const struct output_task_call own = {mark, output_receiver_of(c->self.runtime, call)};
     if (!output_filter_has(mark->receivers, own.receiver.by_id) &&
         !output_filter_has(mark->receivers, own.receiver.by_server))
-        return MESH_OK;
+        return output_await_casts(mark->gate, w, c, call, 0);
     const struct gate_query query = {output_is_ahead_of_task, &own, !mark->may_be_awaited};
     const bool is_last_wait = !gate_runs_step(mark->gate, mark->step);
     const int refusal = w == NULL ? gate_wait_in_thread(mark->gate, &query, call->timeout_ms)
@@ -316,11 +342,68 @@ int output_admit_task_call(struct worker *w, struct coroutine *c, struct step_ma
         step_warn_of_overtaking(mark->gate, mesh_str("task"));
     if (refusal != MESH_OK)
         return refusal;
-    if (is_last_wait) {
+    const int rc = output_await_casts(mark->gate, w, c, call, 0);
+    if (is_last_wait && !cast_outbox_has_streams(mark->gate->outbox, false)) {
         gate_release(mark->gate);
         mark->gate = NULL;
     }
-    return MESH_OK;
+    return rc;
+}
+
+/* ---- Asynchronous calls ----
+ *
+ * A handler cannot wait in mesh_call_async. So its call follows the output of the finished steps through the gate, and
+ * then their saved casts through the outbox. Its deadline runs meanwhile. */
+
+struct output_call_copy {
+    struct pending_output output; /* first */
+    struct cast_outbox_call call;
+    struct gate *gate; /* which emits it */
+    struct class *class;
+    struct message *message;
+    uint64_t address;
+    mesh_bytes id;
+    uint8_t bytes[];
+};
+
+static void output_send_call(struct worker *w, struct cast_outbox_call *call, int error)
+{
+    struct output_call_copy *held = container_of(call, struct output_call_copy, call);
+    struct message *m = held->message;
+    struct runtime *rt = m->runtime;
+    struct route r;
+    route_init(&r, held->class, held->id, (mesh_term){0}, 0);
+    r.message = m;
+    route_prepare(rt, w, &r);
+    if (error != MESH_OK || (error = route_to_id(rt, w, &r)) != MESH_OK)
+        ticket_end(rt, w, m, error, (mesh_term){0}, 0, NULL);
+    free(held);
+}
+
+static void output_emit_call(struct worker *w, struct pending_output *out, int outcome)
+{
+    struct output_call_copy *held = (struct output_call_copy *)out;
+    if (outcome != MESH_OK || !cast_outbox_add_call(held->gate->outbox, held->address, &held->call))
+        output_send_call(w, &held->call, outcome == MESH_OK ? MESH_OK : MESH_ENOTSAVED);
+}
+
+bool output_hold_call(struct coroutine *c, const struct route *r)
+{
+    struct gate *g = c->step->gate;
+    if ((g->receivers == 0 && g->outbox == NULL) || !actor_is_typed(c->self.actor))
+        return false;
+    const uint64_t address = output_address_of_id(r->class->capability_name, r->class->module_name, r->id);
+    if (!output_filter_has(g->receivers, address) && !cast_outbox_is_busy_for(g->outbox, address))
+        return false;
+    struct output_call_copy *held = must_calloc(1, sizeof *held + r->id.len);
+    *held = (struct output_call_copy){
+        {.emit = output_emit_call}, {output_send_call}, g, r->class, r->message, address, r->id};
+    held->id.data = memcpy(held->bytes, r->id.data, r->id.len);
+    if (r->init_arg.data != NULL && payload_set_slow(&r->message->init_arg, r->init_arg) != MESH_OK)
+        output_send_call(NULL, &held->call, MESH_ENOMEM);
+    else if (!gate_add_behind(g, &held->output))
+        output_emit_call(NULL, &held->output, MESH_OK);
+    return true;
 }
 
 /* ---- Casts ---- */
@@ -332,15 +415,55 @@ struct output_cast_copy {
     uint8_t bytes[];
 };
 
-static void output_send_cast(struct worker *w, struct pending_message *m)
+void output_send_request(struct worker *w, const mesh_request *r, const mesh_trace *trace)
 {
-    const struct output_cast_copy *cast = (struct output_cast_copy *)m;
-    const mesh_request *r = &cast->request;
-    const int rc = call_cast_traced(w->runtime, w, r, tracing_from_copy(&cast->trace));
+    const int rc = call_cast_traced(w->runtime, w, r, trace);
     if (rc != MESH_OK) { /* the statistics have it as a refusal */
         discard(w->runtime, w, DISCARD_CAST, discard_cause_of(rc));
         discard_log_cast(w->runtime, discard_cause_of(rc), mesh_str(r->capability), mesh_str(r->module), rc);
     }
+}
+
+static void output_send_cast(struct worker *w, struct pending_message *m)
+{
+    const struct output_cast_copy *cast = (struct output_cast_copy *)m;
+    output_send_request(w, &cast->request, tracing_from_copy(&cast->trace));
+}
+
+/* A row gains nothing for a receiver that is known not to be durable: it would be deleted before the cast is sent. */
+bool output_may_save(const struct step *s, const struct class *class)
+{
+    return (class->durable || class->absent) && actor_is_typed(s->coroutine->self.actor);
+}
+
+struct output_saving {
+    struct step *step;
+    bool changes;
+    int rc;
+};
+
+static bool output_save_cast(struct pending_output *out, void *context)
+{
+    struct output_saving *saving = context;
+    struct pending_message *m = (struct pending_message *)out;
+    if (out->emit != output_emit || !m->is_savable || m->is_sent || m->saved != NULL ||
+        (!saving->changes && !cast_outbox_is_busy_for(saving->step->gate->outbox, m->address.hash)))
+        return true;
+    const struct output_cast_copy *cast = (struct output_cast_copy *)m;
+    saving->rc = saved_casts_add(saving->step, &cast->request, tracing_from_copy(&cast->trace), &m->saved);
+    return saving->rc == MESH_OK;
+}
+
+int output_save_casts(struct step *s, bool changes)
+{
+    struct output_saving saving = {s, changes, MESH_OK};
+    if (changes || cast_outbox_has_streams(s->gate->outbox, false))
+        gate_visit_output(s->gate, output_save_cast, &saving);
+    if (saving.rc != MESH_OK || s->waiting_cast == NULL || (!changes && !s->saves_waiting_cast))
+        return saving.rc;
+    const int rc = saved_casts_add_last(s, s->waiting_cast, tracing_of(s->coroutine));
+    s->waiting_cast = rc == MESH_OK ? NULL : s->waiting_cast;
+    return rc;
 }
 
 int output_cast(struct runtime *rt, struct worker *w, struct coroutine *c, const mesh_request *request)
@@ -351,16 +474,20 @@ int output_cast(struct runtime *rt, struct worker *w, struct coroutine *c, const
     int rc = output_check_room(c->step);
     if (rc != MESH_OK || (rc = runtime_class(rt, w, request->module, request->capability, &class)) != MESH_OK)
         return rc;
-    if (class->durable)
+    const bool is_savable = output_may_save(c->step, class);
+    if (class->durable && !is_savable)
         c->self.requests.notes |= NOTED_CAST;
     class_release(class);
+    if (is_savable && (rc = saved_casts_check_room(c->step)) != MESH_OK)
+        return rc;
     const size_t bytes = sizeof(struct output_cast_copy) + module + capability + request->id.len +
                          request->payload.len + request->init_arg.len;
     struct output_cast_copy *cast = malloc(bytes);
     if (cast == NULL)
         return MESH_ENOMEM;
     uint8_t *at = cast->bytes;
-    cast->message = (struct pending_message){.send = output_send_cast};
+    cast->message = (struct pending_message){.send = output_send_cast, .is_savable = is_savable};
+    c->step->unsent.savable += is_savable;
     cast->trace = tracing_keep(tracing_of(c));
     cast->request = *request;
     cast->request.module = output_copy(&at, request->module, module);

@@ -7,7 +7,9 @@
 #include "actor/durable/delivery/delivery.h"
 #include "actor/durable/durable.h"
 #include "actor/durable/keys/keys.h"
+#include "actor/durable/posts/cast_outbox.h"
 #include "actor/durable/posts/posts.h"
+#include "actor/durable/posts/saved_casts.h"
 #include "actor/durable/rows.h"
 #include "actor/durable/schemas/schemas.h"
 #include "actor/durable/tables/overlay.h"
@@ -15,6 +17,7 @@
 #include "actor/durable/tie_rows.h"
 #include "actor/durable/undo.h"
 #include "actor/runtime/actor_module.h"
+#include "actor/runtime/call/dispatch.h"
 #include "actor/runtime/hazards/diagnosis.h"
 #include "actor/runtime/process/callback.h"
 #include "actor/runtime/process/process_activation.h"
@@ -159,7 +162,9 @@ void step_delete_empty(struct step *s)
 static int step_save(struct step *s, struct gate_step result)
 {
     struct coroutine *c = s->coroutine;
-    const int rc = s->checks != NULL ? schemas_run_checks(c) : MESH_OK;
+    int rc = s->checks != NULL ? schemas_run_checks(c) : MESH_OK;
+    if (rc == MESH_OK && (s->unsent.savable > 0 || s->waiting_cast != NULL))
+        rc = output_save_casts(s, gate_would_change(s->gate, &result));
     if (rc != MESH_OK)
         return rc;
     posts_end_step(c);
@@ -281,7 +286,8 @@ void step_on_handler(struct step *s, mesh_term message)
 {
     s->ran_user_code = true;
     s->message = message;
-    if (s->undo == NULL && (s->delivery == NULL || s->gate->has_snapshot) && actor_is_typed(s->coroutine->self.actor))
+    if (s->undo == NULL && (!delivery_is_repeatable(s) || s->gate->has_snapshot) &&
+        actor_is_typed(s->coroutine->self.actor))
         undo_begin(s);
 }
 
@@ -296,7 +302,11 @@ static int step_save_part(struct step *s)
 {
     struct coroutine *c = s->coroutine;
     assert(!callback_is_start(&c->self));
-    const int rc = step_save_state(s, true);
+    int rc = delivery_consume_cast(s);
+    if (rc == MESH_OK)
+        rc = step_save_state(s, true);
+    if (rc == MESH_OK && s->delivery != NULL)
+        s->delivery->is_final = true;
     if (rc == MESH_OK && s->undo != NULL) {
         if (reload_timers_has_own(&s->undo->speculation) && c->current != NULL && c->current->kind == MESSAGE_INFO)
             c->current->is_chained = false; /* a failure no longer withdraws the next timer */
@@ -343,7 +353,7 @@ int step_commit(struct step *s)
     struct coroutine *c = s->coroutine;
     const bool in_handler = c->self.callback == IN_HANDLER;
     assert(c == coroutine_here() && !c->must_not_suspend);
-    if (in_handler && s->delivery != NULL)
+    if (in_handler && delivery_is_repeatable(s))
         return diagnosis_explain("", MESH_ECONTEXT, "%s",
                                  "the handler of a post, a reminder or a fetch is saved as one step; use mesh_post, or "
                                  "continue in another message");
@@ -358,6 +368,38 @@ int step_commit(struct step *s)
     else
         output_send_early(s);
     user_begin(c->worker);
+    return rc;
+}
+
+/* Waits, as user code, until the saved casts for a receiver have arrived, except for the newest `tolerated`. */
+static int step_await_casts(struct step *s, const mesh_request *to, uint32_t tolerated, uint32_t timeout_ms)
+{
+    struct coroutine *c = s->coroutine;
+    const struct dispatch wait = {.request = to, .timeout_ms = timeout_ms};
+    const int rc = output_await_casts(s->gate, user_end(c), c, &wait, tolerated);
+    user_begin(c->worker);
+    return rc;
+}
+
+/* A cast without a change is saved only if earlier ones are slow. Otherwise one saved cast would make a loop pay a
+ * commit for each of the others. */
+int step_commit_cast(struct step *s, const mesh_request *cast, bool *is_saved)
+{
+    enum { STEP_CAST_PATIENCE_MS = 100 };
+    int rc = saved_casts_check_room(s);
+    s->waiting_cast = cast;
+    if (rc == MESH_OK)
+        rc = step_commit(s);
+    if (rc == MESH_OK && s->waiting_cast != NULL) {
+        (void)step_await_casts(s, cast, 0, STEP_CAST_PATIENCE_MS);
+        s->saves_waiting_cast = cast_outbox_is_busy_for(s->gate->outbox, output_address_of_request(cast));
+        rc = s->saves_waiting_cast ? step_commit(s) : MESH_OK;
+    }
+    *is_saved = s->waiting_cast == NULL;
+    s->waiting_cast = NULL;
+    s->saves_waiting_cast = false;
+    if (rc == MESH_OK && *is_saved) /* it is accepted, so this wait only slows its sender down */
+        (void)step_await_casts(s, cast, CAST_OUTBOX_WINDOW, cast->timeout_ms);
     return rc;
 }
 
@@ -385,7 +427,9 @@ int step_on_suspend(struct worker *w, struct coroutine *c, const struct dispatch
     } else if (s->delivery != NULL && s->delivery->kind == LETTER_REMINDER) {
         gate_wait(s->gate, w, c); /* it may now act outside Mesh on what earlier reminders have left unsaved */
     }
-    const int rc = call != NULL ? output_admit_call(w, c, call) : MESH_OK;
+    int rc = call != NULL ? output_await_casts(s->gate, w, c, call, 0) : MESH_OK;
+    if (rc == MESH_OK && call != NULL)
+        rc = output_admit_call(w, c, call);
     if (rc == MESH_OK && (s->has_sent || output_is_held(s)) && actor_is_typed(c->self.actor))
         step_watch_wait(s);
     return rc;

@@ -16,8 +16,8 @@
  * split, and its first part is saved before the suspension: a reply must reach its caller even if the handler goes on
  * to call that same process. In a plain module, any other message does the same, even one that has no receiver, so that
  * a cast arrives before a later call. In a typed module such a call fails instead, also in a blocking function or a
- * task (struct step_mark). The output of init and restore never splits a step. A step that consumes saved work or a key
- * is never split, and neither is a reload.
+ * task (struct step_mark). The output of init and restore never splits a step. A step that consumes a key, or saved
+ * work other than a cast, is never split, and neither is a reload.
  *
  * All functions run on the process's coroutine, unless noted. */
 #ifndef ACTOR_DURABLE_STEP_H
@@ -33,6 +33,7 @@
 
 struct call_server;
 struct dispatch;
+struct route;
 struct runtime;
 struct signal;
 
@@ -69,6 +70,10 @@ int step_on_suspend(struct worker *w, struct coroutine *c, const struct dispatch
 /* Implements mesh_commit, as user code that may suspend. */
 int step_commit(struct step *s);
 
+/* The commit of mesh_cast_wait, for a cast that output_may_save. Sets *is_saved if the cast is part of it, and
+ * otherwise leaves the cast to the caller. */
+int step_commit_cast(struct step *s, const mesh_request *cast, bool *is_saved);
+
 /* Saves what tasks have written to the state since the last step, so that a failure of this one cannot undo it. Call it
  * before any user code if the gate's shares_state is set. If it fails, those changes remain part of the step. */
 void step_save_task_writes(struct step *s);
@@ -91,6 +96,8 @@ struct pending_message {
     bool (*reaches)(const struct pending_message *m, uint64_t number); /* a local process. Only for a publication */
     struct hash_node address;                 /* its hash identifies the receiver or the topic */
     struct pending_message *next_publication; /* in struct step_unsent */
+    struct cast_outbox_item *saved;           /* of a cast that has become a row (saved_casts.h); otherwise NULL */
+    bool is_savable;                          /* a cast that its step saves if it changes anything */
     uint32_t number;                          /* in its step, from 0 */
     bool is_of_handler;                       /* and not of init, restore or terminate */
     bool is_sent;                             /* ahead of the save: output_send_early */
@@ -110,6 +117,27 @@ void output_clear(struct step *s);
 
 /* Implements mesh_cast. w: the running worker or NULL. Errors: those of runtime_class, MESH_ELIMIT and MESH_ENOMEM. */
 int output_cast(struct runtime *rt, struct worker *w, struct coroutine *c, const mesh_request *request);
+
+/* Whether a cast of the running step to this class is saved if the step changes anything. */
+bool output_may_save(const struct step *s, const struct class *class);
+
+/* Makes rows of the step's savable casts: of all if the step changes saved data, and otherwise of those that must
+ * follow saved ones. Errors: MESH_ELIMIT, MESH_ENOMEM. */
+int output_save_casts(struct step *s, bool changes);
+
+/* Sends a cast that was accepted earlier, and counts a failure as a loss. */
+void output_send_request(struct worker *w, const mesh_request *request, const mesh_trace *trace);
+
+/* Hashes the address of a process. */
+uint64_t output_address_of_id(mesh_bytes capability, mesh_bytes module, mesh_bytes id);
+uint64_t output_address_of_request(const mesh_request *to);
+
+/* Delays a call, within its timeout, until the saved casts for its receiver have arrived: see saved_casts_await. */
+int output_await_casts(struct gate *g, struct worker *w, struct coroutine *c, const struct dispatch *call,
+                       uint32_t tolerated);
+
+/* Implements state_ops.hold_call. */
+bool output_hold_call(struct coroutine *c, const struct route *r);
 
 /* Implements a cast to a server. Errors: MESH_ELIMIT, MESH_ENOMEM. */
 int output_server_cast(struct coroutine *c, const struct call_server *to);

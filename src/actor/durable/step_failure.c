@@ -27,6 +27,7 @@
 #include "actor/durable/step.h"
 #include "actor/durable/tie_rows.h"
 #include "actor/durable/undo.h"
+#include "actor/runtime/hazards/diagnosis.h"
 #include "actor/runtime/hazards/hazards.h"
 #include "actor/runtime/metrics/stats.h"
 #include "actor/runtime/metrics/tracing.h"
@@ -77,12 +78,28 @@ static bool step_survives_attempt(const struct step *s, const struct step_failur
            !actor_is_overdue(s->coroutine->self.actor);
 }
 
+/* The refusal of a saved cast is final, and no crash. */
+static void step_describe_refused_cast(struct step *s, struct step_failure *f)
+{
+    struct coroutine *c = s->coroutine;
+    diagnosis_log(c, &c->self.runtime->log_bad_values, "handler failed; message refused",
+                  process_reason_of(c, f->error, f->space));
+    payload_drop(&c->self.reason);
+    s->delivery->is_final = f->rolls_back = true;
+    f->ending.reason = process_atom_term("rolled_back", f->space);
+    f->refusal.may_continue = step_survives_attempt(s, f);
+}
+
 /* The stored state is sound, so the next activation serves the other callers at once. */
 static void step_describe_lone_crash(struct step *s, struct step_failure *f)
 {
     struct coroutine *c = s->coroutine;
     if (f->ending.started && s->reason.data == NULL && f->message != NULL && ending_excuses(c, f->error)) {
         f->ending = process_note_interruption(c, f->error, f->space);
+        return;
+    }
+    if (s->delivery != NULL && s->delivery->is_cast && c->self.requests.roll_back && f->message != NULL) {
+        step_describe_refused_cast(s, f);
         return;
     }
     f->ending.cause = ENDING_FAILED_ATTEMPT;
@@ -259,13 +276,14 @@ static void step_end_attempt(struct step *s, struct message *m)
 }
 
 /* Reopens a step that was undone in place, so that step_end saves what survives. */
-static void step_continue(struct step *s, enum step_cause cause, struct message *m)
+static void step_continue(struct step *s, enum step_cause cause, const struct step_failure *f)
 {
     struct coroutine *c = s->coroutine;
-    if (cause == STEP_FAILED_ATTEMPT) { /* otherwise the end of the activation would count it */
+    if (cause == STEP_FAILED_ATTEMPT && !f->rolls_back) /* otherwise the end of the activation would count it */
         stats_count(worker_stats(c->worker, class_index_of(s->gate->class)), COUNT_CRASHES);
+    if (cause == STEP_FAILED_ATTEMPT) {
         actor_set_fact(c->self.actor, ACTOR_FAILED_POST, false);
-        step_end_attempt(s, m);
+        step_end_attempt(s, f->message);
     }
     s->is_undone = true;
     step_set_phase(s, STEP_OPEN);
@@ -280,7 +298,7 @@ static bool step_plan_restart(struct step *s, enum step_cause cause, struct step
     if (!f->rolls_back && state_pins_has(g->runtime, actor_state(c->self.actor)))
         return false;
     /* If a refusal ends a process that was running, or should be, restore sets the timers and subscriptions again. */
-    if (cause == STEP_BAD_VALUE && g->hash != 0 &&
+    if ((cause == STEP_BAD_VALUE || f->rolls_back) && g->hash != 0 &&
         (g->has_snapshot || g->class->module->ops.awake || ties_are_inherited(c->self.actor))) {
         f->ending.cause = ENDING_ROLL_BACK;
         (void)process_wake_next(c, MESSAGE_WAKE, (mesh_term){0});
@@ -319,7 +337,7 @@ __attribute__((noinline, cold)) enum fate step_fail(struct step *s, enum step_ca
     if (rule->keep != NULL)
         rule->keep(s, &f);
     if (continues) {
-        step_continue(s, cause, f.message);
+        step_continue(s, cause, &f);
         return ACTOR_KEPT;
     }
     step_save_remains(s, cause, &f);

@@ -168,7 +168,8 @@ static bool undo_changes_data(struct step *s)
 static bool undo_follows_refusal(const struct step *s)
 {
     const struct coroutine *c = s->coroutine;
-    return s->undo != NULL && s->delivery == NULL && c->self.callback == IN_HANDLER && actor_is_typed(c->self.actor) &&
+    return s->undo != NULL && !delivery_is_repeatable(s) && c->self.callback == IN_HANDLER &&
+           actor_is_typed(c->self.actor) &&
            !hazard_is_on_purpose(&actor_module(c->self.actor)->declared, HAZARD_COMMITTED_REFUSAL);
 }
 

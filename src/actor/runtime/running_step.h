@@ -6,6 +6,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include <mesh/call.h>
+
 #include "actor/runtime/message/message.h"
 #include "base/util/hash_table.h"
 
@@ -47,6 +49,7 @@ struct step_mark {
 /* The unsent messages of a step, indexed so that a call need not search them. The gate owns them: pending_output.c. */
 struct step_unsent {
     uint32_t of_start;                    /* at least the number of those of init and restore, which are not indexed */
+    uint32_t savable;                     /* at least the number of casts that its save may have to make rows of */
     struct hash_node *unindexed;          /* the handler's messages since its last call */
     struct hash_table by_address;         /* one of its earlier messages for each receiver or topic */
     struct pending_message *publications; /* those of by_address that are for a topic */
@@ -58,7 +61,7 @@ struct step {
     struct gate *gate;
     uint8_t phase, resumes; /* enum step_phase: the current phase, and the phase to return to after STEP_LOADING */
     bool ran_user_code;     /* user code has run, so the state may have changed */
-    bool may_split;         /* the changes so far may be saved when the handler suspends. Constant */
+    bool may_split;         /* the changes so far may be saved when the handler suspends */
     bool is_of_client;      /* the message is a live client's call. Constant */
     bool is_of_cast;        /* the message is a cast. Constant */
     bool is_polled;         /* the MESSAGE_DUE is from the node's scheduler, not from the process itself */
@@ -76,13 +79,15 @@ struct step {
     struct step_unsent unsent; /* its messages that wait for its next save */
     struct savepoint *begun;   /* the savepoint to which a failure rolls back */
     struct undo *undo; /* the data that undoes the step without ending the activation; NULL if that is impossible */
-    struct undo *undo_space;      /* the memory to which `undo` points */
-    mesh_term message;            /* of the running handler, for the name of its method */
-    uint64_t held_since_ns;       /* when the handler first waited with unsent messages; 0: `held` is not in use */
-    struct deadline held;         /* in the worker's wheel, for the warning about that wait */
-    struct reload_timers *timers; /* the timers that a roll-back must cancel if `undo` is NULL; owned, or NULL */
-    struct delivery *delivery;    /* the delivery of the saved message that the step handles, or NULL */
-    struct schemas_check *checks; /* the schema checks that must pass before the step is saved */
+    struct undo *undo_space;          /* the memory to which `undo` points */
+    mesh_term message;                /* of the running handler, for the name of its method */
+    uint64_t held_since_ns;           /* when the handler first waited with unsent messages; 0: `held` is not in use */
+    struct deadline held;             /* in the worker's wheel, for the warning about that wait */
+    struct reload_timers *timers;     /* the timers that a roll-back must cancel if `undo` is NULL; owned, or NULL */
+    struct delivery *delivery;        /* the delivery of the saved message that the step handles, or NULL */
+    struct schemas_check *checks;     /* the schema checks that must pass before the step is saved */
+    const mesh_request *waiting_cast; /* that of mesh_cast_wait during its commit, until it is a row; or NULL */
+    bool saves_waiting_cast;          /* even without a change */
     mesh_term reason; /* why the snapshot was refused, or the fatal signal's name; otherwise `data` is NULL */
     uint8_t reason_space[MESSAGE_INLINE];
 };

@@ -29,6 +29,7 @@ struct gate;
 struct message;
 struct process_ending;
 struct module;
+struct route;
 struct runtime;
 struct saved_state;
 struct signal;
@@ -109,12 +110,15 @@ struct state_ops {
     /* Called when a handler has returned with its step's has_refused set. It may request a roll-back. */
     void (*on_refusal)(struct step *s);
     /* Called before the handler suspends. call: the handler's call, if any, which must not overtake its output. Only
-     * such a call can fail, as with `admit_call`. */
+     * such a call can fail, as with `admit_call`, or in its wait for saved casts. */
     int (*on_suspend)(struct worker *w, struct coroutine *c, const struct dispatch *call);
     /* Returns MESH_ECONTEXT if a call would overtake a message of the running step. w: c's worker, entered, or NULL.
      * A blocking function of c may call it, and then also waits for the messages of finished steps, or gets
      * MESH_ETIMEOUT. */
     int (*admit_call)(struct worker *w, struct coroutine *c, const struct dispatch *call);
+    /* Takes over an asynchronous call of the running step that could overtake the messages of a finished one, and
+     * routes it later. False: the caller routes it. */
+    bool (*hold_call)(struct coroutine *c, const struct route *r);
     /* Sets *mark for a task that the step's user code spawns, and leaves it unchanged if no message waits. */
     void (*mark_output)(const struct step *s, struct step_mark *mark);
     /* Admits the call of such a task, which runs on c and the entered worker w, or NULL in its blocking function. It

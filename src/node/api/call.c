@@ -86,9 +86,12 @@ static int api_call_commit_and_cast(struct runtime *rt, struct step *s, const me
     int rc = runtime_class(rt, NULL, request->module, request->capability, &class);
     if (rc != MESH_OK)
         return rc;
+    const bool may_save =
+        s->gate->runtime == rt && s->coroutine->self.callback == IN_HANDLER && output_may_save(s, class);
+    bool is_saved = false;
     class_release(class);
-    rc = scratch_note_effect(step_commit(s));
-    if (rc != MESH_OK)
+    rc = scratch_note_effect(may_save ? step_commit_cast(s, request, &is_saved) : step_commit(s));
+    if (rc != MESH_OK || is_saved)
         return rc;
     s->casts_at_once = true;
     rc = offer_cast_wait(rt, request);

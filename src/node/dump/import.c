@@ -140,7 +140,7 @@ static int import_add_row(struct import *im, const struct records_row *r, uint64
     struct import_process *p = &im->batch[im->count - 1];
     const struct store_row *row = &r->row;
     const uint64_t post = row->part == STORE_POST && !r->is_raw ? posts_number_of(row->name) : 0;
-    if (post > p->post && post <= POSTS_RESERVED) { /* a reserved post needs no "sent" record */
+    if (post > p->post && post <= POSTS_CASTS) { /* a reserved post or a saved cast needs no "sent" record */
         p->post = post;
         p->post_line = line;
     }

@@ -45,7 +45,7 @@ def upgrades(brief: str) -> list[Job]:
     rolling = f"{WORKERS} chaos.upgrade_rolling tests/chaos/restarts/upgrade.sh {MESH} {brief}"
     return [Job("upgrade.rolling", rolling, HEAVY, needs=OLD),
             *(Job(f"upgrade.{name}", f"tests/chaos/upgrade/{name}.sh {MESH}", LIGHT, needs=OLD)
-              for name in ("types", "posts", "schema", "durability", "timers"))]
+              for name in ("types", "posts", "casts", "schema", "durability", "timers"))]
 
 
 def memberships(is_brief: bool, is_untimed: bool) -> list[Job]:

@@ -203,7 +203,7 @@ static bool agenda_is_interrupted(struct gate *g)
     const bool has_claims =
         g->rows->reminders.count < rows_count(g->rows, STORE_REMINDER) + rows_count(g->rows, STORE_FETCH);
     const bool has_withheld = g->rows->waiting > 0 && state_stop_began_ns(g->runtime) != 0; /* no lane offers those */
-    return has_claims || has_withheld || rows_count(g->rows, STORE_POST) > 0 || is_refused;
+    return has_claims || has_withheld || rows_count(g->rows, STORE_POST) > 0 || g->has_parked || is_refused;
 }
 
 void agenda_on_exit(struct actor *a, struct gate *g, bool is_passivated)

@@ -3,6 +3,7 @@
 
 #include "actor/durable/delivery/delivery.h"
 #include "actor/durable/delivery/reminders.h"
+#include "actor/durable/posts/saved_casts.h"
 #include "actor/durable/rows.h"
 #include "actor/durable/step.h"
 #include "actor/runtime/actor.h"
@@ -12,6 +13,7 @@
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "base/term/local_buf.h"
+#include "base/util/bytes.h"
 #include "base/util/clock.h"
 #include "base/util/log/limits.h"
 
@@ -77,6 +79,35 @@ int dead_letters_add(struct coroutine *c, mesh_term info, mesh_bytes repeating, 
     return limit_refuse(c->self.runtime->limits, LIMIT_DEAD_LETTERS, MESH_ELIMIT);
 }
 
+void dead_letters_add_cast(struct coroutine *c, const mesh_request *cast, const char *reason)
+{
+    struct gate *g = c->step->gate;
+    const struct posts_view v = posts_view_of(cast, NULL);
+    const uint8_t no_key[LETTER_KEY_BYTES] = {0};
+    char space[DEAD_LETTERS_NAME_BYTES];
+    LOCAL_BUF(info);
+    LOCAL_BUF(value);
+    int rc =
+        rows_count(g->rows, STORE_DEAD_LETTER) < DEAD_LETTERS_MAX
+            ? mesh_build(&info, "{:cast, {~b, ~b, ~b}, ~t, ~t}", v.capability, v.module, v.id, v.payload, v.init_arg)
+            : limit_refuse(g->runtime->limits, LIMIT_DEAD_LETTERS, MESH_ELIMIT);
+    const struct letter_dead dead = {.info = mesh_buf_term(&info),
+                                     .key = {no_key, sizeof no_key},
+                                     .attempts = 1,
+                                     .died_ms = clock_wall_ms(),
+                                     .reason = mesh_str(reason)};
+    if (rc == MESH_OK)
+        rc = letter_encode_dead(&dead, &value);
+    const struct store_row row = {STORE_DEAD_LETTER, dead_letters_new_name(g, dead.died_ms, space),
+                                  mesh_buf_bytes(&value), 0};
+    if (rc == MESH_OK && (rc = rows_put(gate_rows(g), &row)) == MESH_OK) {
+        dead_letters_report(c, &dead);
+        return;
+    }
+    discard(g->runtime, c->worker, DISCARD_CAST, DISCARD_LIMIT);
+    discard_log_cast(g->runtime, DISCARD_LIMIT, v.capability, v.module, rc);
+}
+
 bool dead_letters_is_reminder(const struct store_row *row)
 {
     struct letter_dead dead;
@@ -134,12 +165,33 @@ static int dead_letters_keep(struct step *s, void *letter)
     return dead_letters_put(s->coroutine, l->name, l->dead.info, l->dead.every);
 }
 
+/* Replaces the dead letter of a cast with a saved cast, from this process. MESH_ENOMATCH: it is another letter. */
+static int dead_letters_resend(struct step *s, const struct dead_letter *l)
+{
+    char capability[MESH_NAME_SIZE], module[MESH_NAME_SIZE];
+    mesh_request cast = {.capability = capability, .module = module};
+    mesh_bytes names[2];
+    if (mesh_match(l->dead.info, "{:cast, {~b, ~b, ~b}, ~t, ~t}", &names[0], &names[1], &cast.id, &cast.payload,
+                   &cast.init_arg) != MESH_OK ||
+        names[0].len >= sizeof capability || names[1].len >= sizeof module || cast.id.len > MESH_ID_MAX)
+        return MESH_ENOMATCH;
+    bytes_to_text(capability, names[0]);
+    bytes_to_text(module, names[1]);
+    const int rc = saved_casts_add_last(s, &cast, NULL);
+    return rc == MESH_OK ? rows_drop(s->gate->rows, STORE_DEAD_LETTER, l->name) : rc;
+}
+
 enum fate dead_letters_retry(struct step *s, struct message *m, const struct store_row *row)
 {
     static const struct letter_ops ops = {
         .before = dead_letters_resume, .handled = dead_letters_delete, .given_up = dead_letters_keep};
     struct dead_letter l = {.name = row->name};
     (void)letter_decode_dead(row->value, &l.dead); /* dead_letters_next_ms has checked it */
+    const int resent = dead_letters_resend(s, &l);
+    if (resent != MESH_ENOMATCH) {
+        message_unref(s->gate->runtime, s->coroutine->worker, m);
+        return resent == MESH_OK ? ACTOR_KEPT : step_fail(s, STEP_CRASH, NULL, MESH_ENOMEM);
+    }
     const bool is_reminder = dead_letters_is_reminder(row);
     struct delivery_message message = {.kind = LETTER_DEAD,
                                        .name = row->name,

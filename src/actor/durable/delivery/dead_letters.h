@@ -1,4 +1,4 @@
-/* Dead letters: reminders and returned posts that were given up, and stay in the store with their reason.
+/* Dead letters: reminders, returned posts and saved casts that were given up, and stay in the store with their reason.
  *
  * A dead letter is a row of its process (letter_rows.h) with the message that its handler would have received. When an
  * operator requests a retry, the row becomes due, and is delivered like any saved message, with new attempts and its
@@ -10,6 +10,7 @@
 #include <stdint.h>
 
 #include <mesh/bytes.h>
+#include <mesh/call.h>
 #include <mesh/term.h>
 
 #include "actor/runtime/process/fate.h"
@@ -27,6 +28,10 @@ enum { DEAD_LETTERS_MAX = 10000 }; /* per process */
  * repeating: the name of a repeating reminder, whose earlier dead letter is replaced; else empty. stopped: its
  * Every if it is stopped; else empty. Errors: MESH_ELIMIT, MESH_ENOMEM. */
 int dead_letters_add(struct coroutine *c, mesh_term info, mesh_bytes repeating, mesh_term stopped);
+
+/* Stores a saved cast that has failed as a dead letter, whose retry sends it again. At the limit it is lost instead,
+ * since it would hold up its sender for ever. */
+void dead_letters_add_cast(struct coroutine *c, const mesh_request *cast, const char *reason);
 
 /* Returns why the process can take no returned post, or no reminder; or NULL if it can. */
 const char *dead_letters_lack_of_handler(const struct actor *a, bool is_return);

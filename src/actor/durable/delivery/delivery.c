@@ -30,6 +30,7 @@
 enum {
     DELIVERY_POSTPONE_MS = 60000,
     DELIVERY_NO_MEMORY_MS = 1000,
+    DELIVERY_CAST_STARTS = 3, /* the failures of init after which a saved cast is given up */
     /* A reminder that is due this soon gets a nonce too, since the clock that fired the earlier one may be ahead. */
     DELIVERY_SKEW_MS = 60000,
 };
@@ -223,9 +224,24 @@ static int delivery_begin_reading_keys(struct step *s)
 
 /* ---- For the handler ---- */
 
+bool delivery_is_repeatable(const struct step *s)
+{
+    return s->delivery != NULL && !s->delivery->is_cast;
+}
+
+int delivery_consume_cast(struct step *s)
+{
+    const struct delivery *d = s->delivery;
+    if (d == NULL || !d->is_cast || posts_mark_of(s->gate->rows, d->name).number == d->attempt.subject)
+        return MESH_OK;
+    const int rc = delivery_drop_row(s->gate->rows, d->kind, d->name);
+    return rc ? rc : posts_put_mark(gate_rows(s->gate), d->name, (struct posts_mark){d->attempt.subject, false});
+}
+
 static struct delivery *delivery_of_handler(const struct coroutine *c)
 {
-    return c->step != NULL && c->self.callback == IN_HANDLER ? c->step->delivery : NULL;
+    return c->step != NULL && c->self.callback == IN_HANDLER && delivery_is_repeatable(c->step) ? c->step->delivery
+                                                                                                : NULL;
 }
 
 uint32_t delivery_attempt(const struct coroutine *c)
@@ -284,7 +300,7 @@ void delivery_free(struct step *s)
 {
     if (s->delivery != NULL && s->delivery->turn_ns != 0)
         delivery_end_turn(s->gate->runtime->durable, s->delivery->turn_ns);
-    if (s->delivery != NULL && s->delivery->kind == LETTER_INCOMING)
+    if (delivery_is_repeatable(s) && s->delivery->kind == LETTER_INCOMING)
         s->gate->round_posts_ns += clock_now_ns() - s->delivery->began_ns;
     free(s->delivery);
     s->delivery = NULL;
@@ -322,6 +338,8 @@ static struct delivery *delivery_create(struct coroutine *c, const struct delive
     d->policy = delivery_policy(c->self.runtime, &actor_module(c->self.actor)->ops, message->is_reminder);
     (void)delivery_read_row(c->step->gate->rows, d->kind, d->name, message->subject, &d->attempt);
     d->attempt.returned = message->returned;
+    d->is_cast = message->is_cast;
+    d->policy.max = d->is_cast ? 1 : d->policy.max;
     d->began_ns = d->kind == LETTER_INCOMING ? clock_now_ns() : 0;
     d->due_ms = message->due_ms;
     d->only_starts = message->term.data == NULL;
@@ -412,6 +430,9 @@ static enum delivery_verdict delivery_begin(struct coroutine *c, const struct de
         delivery_set_reason(d, message->undeliverable);
         return DELIVERY_GIVE_UP;
     }
+    if (d->is_cast && !d->attempt.history.started && d->attempt.history.failed_starts >= DELIVERY_CAST_STARTS &&
+        durable_is_forgotten(c->self.actor))
+        return DELIVERY_GIVE_UP; /* its own init_arg may be the cause */
     delivery_count_rejection(c, d);
     const uint32_t failed_starts = d->attempt.history.started ? 0 : d->attempt.history.failed_starts;
     const struct attempts_decision decision = delivery_decide(c, d, message->is_first);
@@ -433,6 +454,7 @@ static enum delivery_verdict delivery_begin(struct coroutine *c, const struct de
     d->active = true;
     *c->step->begun = savepoint_of(g); /* a failure keeps the outcome of a fetch */
     c->saved_message = delivery_identity(d);
+    c->step->may_split = d->is_cast;
     return DELIVERY_RUN;
 }
 
@@ -508,7 +530,11 @@ void delivery_record_failure(struct step *s, mesh_term reason, bool started)
         return;
     d->active = false;
     s->gate->has_failed_work = d->kind != LETTER_INCOMING;
-    actor_set_fact(a, ACTOR_FAILED_POST, d->kind == LETTER_INCOMING);
+    actor_set_fact(a, ACTOR_FAILED_POST, d->kind == LETTER_INCOMING && !d->is_cast);
+    if (d->is_final && delivery_consume_cast(s) == MESH_OK) {
+        d->wait_ms = 0; /* its next copy is acknowledged as a duplicate */
+        return;
+    }
     if (started && !d->only_starts && !d->is_excused && !delivery_is_interrupted(c)) {
         attempts_on_failure(&d->attempt.history, &d->policy, clock_wall_ms());
         stats_count(worker_stats(c->worker, class_index_of(a->class)), COUNT_FAILED_ATTEMPTS);

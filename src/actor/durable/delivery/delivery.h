@@ -45,6 +45,7 @@ struct delivery_message {
     int error;                 /* why there is no term, which fails the attempt; or MESH_OK */
     uint64_t due_ms;           /* as in struct delivery */
     bool is_first;             /* as in struct attempts_situation */
+    bool is_cast;              /* an incoming saved cast, whose handler must not notice that it is saved */
     bool is_reminder;          /* selects the module's settings for reminders, instead of those for posts */
     bool precedes_send;        /* of a request, which a stop would take back. The message is then held */
 };
@@ -62,6 +63,8 @@ struct delivery {
     bool active;          /* an attempt has begun: a failure of the step is recorded */
     bool only_starts;     /* the module, and runs no handler */
     bool precedes_send;   /* as in struct delivery_message */
+    bool is_cast;         /* as in struct delivery_message */
+    bool is_final;        /* that cast is refused or partly saved, so a failure consumes it too */
     bool is_held;         /* the process cannot take the message now; retry_requested is set too */
     bool is_excused;      /* delivery_excuse_failure */
     bool key_read;        /* by the handler */
@@ -91,6 +94,13 @@ enum fate deliver(struct step *s, struct message *m, const struct delivery_messa
 /* The same in a span of its own. */
 enum fate deliver_traced(struct step *s, struct message *m, const struct delivery_message *message,
                          const struct letter_ops *ops, void *letter);
+
+/* Whether the step delivers a saved message other than a cast. Its handler is one step, and a refusal is a failure. */
+bool delivery_is_repeatable(const struct step *s);
+
+/* Records that the saved cast of the running step is handled, so that a part of the step can be saved. Does nothing in
+ * any other step. Errors: MESH_ENOMEM. */
+int delivery_consume_cast(struct step *s);
 
 /* The node has refused the handler something that a later attempt may get, so a failure of the running step uses up no
  * attempt. Does nothing unless that step delivers a saved message. */

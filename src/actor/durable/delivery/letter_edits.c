@@ -9,6 +9,7 @@
 #include "actor/durable/gate.h"
 #include "actor/durable/posts/posts.h"
 #include "actor/durable/posts/posts_rows.h"
+#include "actor/durable/posts/saved_casts.h"
 #include "actor/durable/rows.h"
 #include "actor/durable/step.h"
 #include "actor/runtime/call/ticket.h"
@@ -93,6 +94,8 @@ static int letter_edits_take_back(struct letter_edit *e, const struct store_row 
     e->outcome = attempt.returned != LETTER_NOT_RETURNED ? "returning" : "unreadable";
     if (attempt.returned != LETTER_NOT_RETURNED || !letter_is_term(row->value) || posts_read(row, &post) != MESH_OK)
         return MESH_OK;
+    if (post.stream != 0) /* a cast returns to nobody */
+        return letter_edits_delete(e, LETTER_OUTGOING);
     e->outcome = "done";
     post.crashes = POSTS_DROPPED;
     return posts_write(e->rows, posts_number_of(e->ref.name), &post);
@@ -183,6 +186,7 @@ enum fate letter_edits_handle(struct coroutine *c, struct message *m)
     if (gate_is_stale(g))
         return ACTOR_KEPT; /* its next message ends the activation */
     posts_reload(c);
+    saved_casts_reload(c->step);
     const struct signal tick = {.kind = MESSAGE_FETCH}; /* ends the transfer of a deleted fetch */
     if (actor_has_transfers(c->self.actor))
         (void)signal_push(c->self.runtime, c->worker, actor_number(c->self.actor), &tick);

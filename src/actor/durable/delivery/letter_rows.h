@@ -65,7 +65,7 @@ struct letter_attempt {
 
 /* The views point into the row. */
 struct letter_dead {
-    mesh_term info;  /* for handle_info: {:reminder, …}, {:fetched, …} or {:returned, …} */
+    mesh_term info;  /* {:reminder, …}, {:fetched, …}, {:returned, …} or {:cast, To, Payload, InitArg} */
     mesh_bytes key;  /* the attempt key: LETTER_KEY_BYTES */
     mesh_term every; /* of a repeating reminder that was stopped with it; otherwise 0, or empty for the encoder */
     uint32_t attempts;

@@ -355,7 +355,9 @@ static void letters_match_method(void *context, const struct letter *letter)
     struct letters_search *search = context;
     mesh_bytes module = letter->kind == LETTERS_POST ? letter->to.module : letter->of.module, name;
     mesh_term message = letter->payload;
-    if (letter->kind == LETTERS_DEAD && mesh_match(message, "{:reminder, _, _, _, ~t}", &message) != MESH_OK &&
+    if (letter->kind == LETTERS_DEAD &&
+        mesh_match(message, "{:cast, {_, ~b, _}, ~t, _}", &module, &message) != MESH_OK &&
+        mesh_match(message, "{:reminder, _, _, _, ~t}", &message) != MESH_OK &&
         mesh_match(message, "{:fetched, _, _, ~t}", &message) != MESH_OK)
         (void)mesh_match(message, "{:returned, _, {_, ~b, _}, ~t}", &module, &message);
     for (unsigned i = 0; i < (letter->fetch != NULL ? FETCH_MESSAGE_COUNT : 1) && bytes_equal(module, search->module);

@@ -17,6 +17,7 @@
 #include "actor/durable/posts/posts_queues.h"
 #include "actor/durable/posts/posts_rows.h"
 #include "actor/durable/posts/posts_throttle.h"
+#include "actor/durable/posts/saved_casts.h"
 #include "actor/durable/rows.h"
 #include "actor/durable/step.h"
 #include "actor/runtime/actor.h"
@@ -135,6 +136,14 @@ static void posts_report_waiting(struct coroutine *c, uint64_t number, const str
                 log_bytes("error", mesh_str(reason)), log_name("from_module", c->step->gate->class->module_name),
                 log_bytes("from_id", gate_id(c->step->gate).id),
                 log_bytes("hint", mesh_str(diagnosis_hint(error, term_nil()))));
+}
+
+void posts_report_row(struct coroutine *c, uint64_t number, int error)
+{
+    const struct store_row *row = posts_row(c->step->gate->rows, number);
+    struct posts_view v;
+    if (row != NULL && posts_read(row, &v) == MESH_OK)
+        posts_report_waiting(c, number, &v, error, mesh_error_name(error));
 }
 
 /* Pauses a queue whose head has failed. cause: the error for due_jitter_ms. */
@@ -342,12 +351,7 @@ int posts_add(struct coroutine *c, const mesh_request *request)
 {
     struct posts *p = posts_of(c);
     struct rows *rows = gate_rows(c->step->gate);
-    struct posts_view v = {.capability = mesh_str(request->capability),
-                           .module = mesh_str(request->module),
-                           .id = request->id,
-                           .trace = tracing_of(c),
-                           .payload = request->payload.data != NULL ? request->payload : term_nil(),
-                           .init_arg = request->init_arg.data != NULL ? request->init_arg : term_nil()};
+    struct posts_view v = posts_view_of(request, tracing_of(c));
     if (p->count >= POSTS_MAX)
         return limit_refuse(c->self.runtime->limits, LIMIT_POSTS, MESH_ELIMIT);
     if (step_check_room(c->step) != MESH_OK)
@@ -391,7 +395,7 @@ static void posts_queue_rows(struct coroutine *c, bool confirmed)
         p->reserved = numbers[count - 1];
     for (uint32_t i = 0; i < count; i++) {
         struct posts_view v;
-        if (posts_read(posts_row(rows, numbers[i]), &v) != MESH_OK)
+        if (posts_read(posts_row(rows, numbers[i]), &v) != MESH_OK || v.stream != 0)
             continue;
         struct posts_item *item = posts_append(p, posts_queue_of(c->worker->runtime, p, &v), numbers[i]);
         item->is_untried = posts_phase_of(&v) == POSTS_RESERVING; /* a delivery follows the save of its nonce */
@@ -640,6 +644,8 @@ static enum fate posts_handle_completion(struct runtime *rt, struct coroutine *c
 
 enum fate posts_handle_event(struct runtime *rt, struct coroutine *c, struct message *m)
 {
+    if (m->from == POSTS_RETRY && m->subject == 0)
+        saved_casts_settle(c->step);
     if (c->step->gate->posts != NULL && m->from >= POSTS_REFUSED)
         return posts_handle_completion(rt, c, m);
     if (c->step->gate->posts != NULL && m->from == POSTS_SAVED)

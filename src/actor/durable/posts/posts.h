@@ -31,6 +31,7 @@
 
 struct actor;
 struct coroutine;
+struct incoming_request;
 struct message;
 struct posts;
 struct posts_view;
@@ -44,7 +45,7 @@ enum {
 };
 
 /* The event in the `from` field of a MESSAGE_POSTS. Its `ref` is the number of a post or a step, or for a pause the
- * hash of a queue. */
+ * hash of a queue. A POSTS_RETRY with 0 is for the outbox of saved casts. */
 enum posts_event {
     POSTS_RETRY,    /* a back-off has ended; must be 0, which timers_signal_at sends */
     POSTS_RELEASED, /* the throttle has ended a pause: posts_throttle.h */
@@ -75,6 +76,9 @@ void posts_resume(struct coroutine *c);
 /* Rebuilds the queues from rows that were edited, and ends all pauses. Every step must be saved. */
 void posts_reload(struct coroutine *c);
 
+/* Logs that the post or saved cast with this number keeps failing, and saves why. */
+void posts_report_row(struct coroutine *c, uint64_t number, int error);
+
 /* Handles and consumes a MESSAGE_POSTS. */
 enum fate posts_handle_event(struct runtime *rt, struct coroutine *c, struct message *m);
 
@@ -104,6 +108,10 @@ struct posts_copy {
 
 /* Needs ownership of the sender a. After MESH_OK exactly one event follows, and after an error none. */
 int posts_send_copy(struct worker *w, struct actor *a, struct posts_copy copy, const struct posts_view *v);
+
+/* Sends the request, which has its id, payload and callback, as a post. Any thread. */
+int posts_send_request(struct runtime *rt, struct worker *w, const char *capability, const char *module,
+                       struct incoming_request *request);
 
 /* Whether the event says that the receiver is absent or overloaded. The copy has then reached no handler, and the posts
  * of other senders would fail too. */

@@ -13,6 +13,10 @@
  * that nonce delivers the post, and :release is answered with :refused. The payloads of :reserve and :release end after
  * Phase. A node of 0.6 also omits a Predecessor of 0 with a First of false, and then a Phase of 0.
  *
+ * A saved cast (saved_casts.h) has its stream for a sender, whose Module is empty. The Phase :retire deletes that
+ * sender's rows. The handler was written for a cast, so it gets one attempt, no round, and a dead letter here if it
+ * fails.
+ *
  * Posts can be sent again, so they must not hold up callers. The posts that are in the mailbox together form a *round*,
  * and may take POSTS_ROUND_NS more than its other messages have taken. The rest is refused with MESH_EBUSY, or skipped.
  * A call therefore waits for the posts of two rounds at most, and each round handles a post however busy the process
@@ -22,6 +26,7 @@
  * the last one it records the post as refused, exactly as if the sender had taken it back. */
 #include "actor/durable/posts/posts.h"
 
+#include "actor/durable/delivery/dead_letters.h"
 #include "actor/durable/delivery/delivery.h"
 #include "actor/durable/durable.h"
 #include "actor/durable/posts/posts_queues.h"
@@ -55,7 +60,7 @@ struct posts_incoming {
     mesh_bytes sender; /* posts_key, or the name of its reservation */
     uint64_t number;
     uint64_t predecessor; /* 0: it is no follower */
-    bool withdrawn, is_first;
+    bool withdrawn, is_first, is_cast;
     mesh_term payload;
     mesh_term phase; /* of a reserved post; otherwise data is NULL */
 };
@@ -78,6 +83,7 @@ static int posts_decode_incoming(struct message *m, char key[POSTS_KEY_BYTES], s
     if (rc != MESH_OK || capability.len > 255 || module.len > 255 || id.len > MESH_ID_MAX)
         return MESH_EBADTERM;
     post->sender = (mesh_bytes){key, posts_key(key, capability, module, id)};
+    post->is_cast = module.len == 0;
     return MESH_OK;
 }
 
@@ -135,9 +141,24 @@ static int posts_postpone(struct step *s, void *letter, uint64_t wait_ms)
     return MESH_OK;
 }
 
+static int posts_give_up_cast(struct step *s, struct posts_incoming *post)
+{
+    const struct class *class = s->gate->class;
+    const mesh_request cast = {.capability = class->capability->name,
+                               .module = class->module->ops.name,
+                               .id = gate_id(s->gate).id,
+                               .payload = post->payload,
+                               .init_arg = payload_term(&post->call->init_arg)};
+    dead_letters_add_cast(s->coroutine, &cast, s->delivery->attempt.reason);
+    const int rc = delivery_drop_row(s->gate->rows, LETTER_INCOMING, post->sender);
+    return rc == MESH_OK ? posts_accept(s, post) : rc;
+}
+
 static int posts_give_up(struct step *s, void *letter)
 {
     const struct gate *g = s->gate;
+    if (((struct posts_incoming *)letter)->is_cast)
+        return posts_give_up_cast(s, letter);
     log_limited(&g->runtime->log, &g->runtime->durable->log_posts, clock_now_ns(), MESH_LOG_WARN,
                 "post given up; it returns to its sender", GATE_LOG_FIELDS(g),
                 log_bytes("reason", mesh_str(s->delivery->attempt.reason)));
@@ -238,10 +259,12 @@ static enum fate posts_receive_new(struct coroutine *c, struct message *m, struc
                                              .name = post->sender,
                                              .subject = post->number,
                                              .term = post->payload,
+                                             .is_cast = post->is_cast,
                                              .is_first = post->is_first || !posts_may_be_exposed(c->step->gate, post)};
     if (post->withdrawn)
         return posts_finish(c, m, posts_refuse(c->step, post));
-    return posts_round_has_time(c, m) ? deliver(c->step, m, &message, &ops, post) : posts_skip(c, m, post);
+    return post->is_cast || posts_round_has_time(c, m) ? deliver(c->step, m, &message, &ops, post)
+                                                       : posts_skip(c, m, post);
 }
 
 /* ---- Reserved posts ---- */
@@ -293,18 +316,33 @@ __attribute__((noinline)) static enum fate posts_receive_reserved(struct corouti
 
 /* ---- Marked posts ---- */
 
+/* Deletes the rows of a stream of saved casts. */
+static int posts_retire(struct coroutine *c, const struct posts_incoming *post)
+{
+    struct rows *rows = c->step->gate->rows;
+    int rc = delivery_drop_row(rows, LETTER_INCOMING, post->sender);
+    if (rc == MESH_OK)
+        rc = rows_drop(rows, STORE_MARK, post->sender);
+    if (rc == MESH_OK)
+        posts_acknowledge(c, post, false);
+    return rc;
+}
+
 enum fate posts_receive(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m)
 {
     char key[POSTS_KEY_BYTES];
     struct posts_incoming post;
     struct posts_mark mark;
     int rc = posts_decode_incoming(m, key, &post);
-    if (rc == MESH_OK && post.phase.data != NULL)
+    if (rc == MESH_OK && post.phase.data != NULL && !post.is_cast)
         return posts_receive_reserved(c, m, post);
     if (rc == MESH_OK)
         rc = posts_load_mark(c, post.sender, &mark);
     if (rc != MESH_OK)
         return posts_finish(c, m, rc);
+    if (post.phase.data != NULL)
+        return posts_finish(c, m,
+                            mesh_match(post.phase, ":retire") == MESH_OK ? posts_retire(c, &post) : MESH_EBADTERM);
     /* A mark that is a refusal must stay until the sender has saved the return. Only a head proves that. */
     const bool is_next = post.predecessor == 0 || (mark.number == post.predecessor && !mark.refused);
     if (post.number > mark.number)

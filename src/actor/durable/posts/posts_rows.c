@@ -13,9 +13,31 @@
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "base/term/local_buf.h"
+#include "base/term/nil.h"
 #include "base/term/traceparent.h"
 #include "base/util/bytes.h"
 #include "base/util/load.h"
+
+struct posts_view posts_view_of(const mesh_request *request, const mesh_trace *trace)
+{
+    return (struct posts_view){.capability = mesh_str(request->capability),
+                               .module = mesh_str(request->module),
+                               .id = request->id,
+                               .trace = trace,
+                               .payload = request->payload.data != NULL ? request->payload : term_nil(),
+                               .init_arg = request->init_arg.data != NULL ? request->init_arg : term_nil()};
+}
+
+static int posts_read_cast(mesh_term term, struct posts_view *v, mesh_bytes *trace)
+{
+    int rc = mesh_match(term, "{~u, ~b, ~b, ~b, ~t, ~t}", &v->stream, &v->capability, &v->module, &v->id, &v->payload,
+                        &v->init_arg);
+    if (rc != MESH_OK)
+        rc = mesh_match(term, "{~u, ~b, ~b, ~b, ~t, ~t, ~b}", &v->stream, &v->capability, &v->module, &v->id,
+                        &v->payload, &v->init_arg, trace);
+    v->crashes = 0;
+    return rc == MESH_OK && v->stream == 0 ? MESH_EBADTERM : rc;
+}
 
 static int posts_read_reserved(mesh_term term, struct posts_view *v, mesh_bytes *trace)
 {
@@ -31,7 +53,7 @@ int posts_read(const struct store_row *row, struct posts_view *v)
 {
     const mesh_term term = {.data = row->value.data, .len = row->value.len};
     mesh_bytes trace = {NULL, 0};
-    v->tag = v->nonce = 0;
+    v->tag = v->nonce = v->stream = 0;
     v->returned = LETTER_NOT_RETURNED;
     int rc = mesh_match(term, "{~b, ~b, ~b, ~u, ~t, ~t}", &v->capability, &v->module, &v->id, &v->crashes, &v->payload,
                         &v->init_arg);
@@ -40,12 +62,20 @@ int posts_read(const struct store_row *row, struct posts_view *v)
                         &v->payload, &v->init_arg, &trace);
     if (rc != MESH_OK)
         rc = posts_read_reserved(term, v, &trace);
+    if (rc != MESH_OK && posts_is_cast_number(posts_number_of(row->name)))
+        rc = posts_read_cast(term, v, &trace);
     v->trace = traceparent_view(trace);
     return rc;
 }
 
 static int posts_build(const struct posts_view *v, mesh_buf *value)
 {
+    if (v->stream != 0 && v->trace == NULL)
+        return mesh_build(value, "{~u, ~b, ~b, ~b, ~t, ~t}", v->stream, v->capability, v->module, v->id, v->payload,
+                          v->init_arg);
+    if (v->stream != 0)
+        return mesh_build(value, "{~u, ~b, ~b, ~b, ~t, ~t, ~b}", v->stream, v->capability, v->module, v->id, v->payload,
+                          v->init_arg, traceparent_bytes(v->trace));
     if (v->tag != 0 && v->trace == NULL)
         return mesh_build(value, "{~b, ~b, ~b, ~u, ~t, ~t, ~u, ~u, ~u}", v->capability, v->module, v->id, v->crashes,
                           v->payload, v->init_arg, v->tag, v->nonce, v->returned);
@@ -93,6 +123,15 @@ mesh_bytes posts_reservation_name(char name[POSTS_KEY_BYTES], mesh_bytes sender,
     (void)posts_number_name(tag, (uint8_t *)name + 1);
     memcpy(name + head, sender.data, len);
     return (mesh_bytes){name, head + len};
+}
+
+mesh_bytes posts_stream_name(char name[MESH_ID_MAX], uint64_t tag, mesh_bytes module, mesh_bytes id)
+{
+    (void)posts_number_name(tag, (uint8_t *)name);
+    uint8_t *end = bytes_put((uint8_t *)name + POSTS_NUMBER_BYTES, module.data, module.len);
+    *end++ = '\0';
+    const size_t room = MESH_ID_MAX - (size_t)(end - (uint8_t *)name);
+    return (mesh_bytes){name, (size_t)(bytes_put(end, id.data, id.len < room ? id.len : room) - (uint8_t *)name)};
 }
 
 /* Big-endian, so that a store that sorts by name has the oldest post first. */

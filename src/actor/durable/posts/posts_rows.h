@@ -7,7 +7,13 @@
  *     {Capability, Module, Id, Crashes, Payload, InitArg, Tag, Nonce, Returned}
  *
  * with the trace as a tenth element. Its number is above POSTS_RESERVED. That orders it among the pending posts, but
- * only the tag identifies it. */
+ * only the tag identifies it.
+ *
+ * A saved cast (saved_casts.h) is a row of the same part, with a number above POSTS_CASTS and the value
+ *
+ *     {Stream, Capability, Module, Id, Payload, InitArg}
+ *
+ * with the trace as a seventh element. A node of 0.6 cannot read that, and so leaves the row alone. */
 #ifndef ACTOR_DURABLE_POSTS_POSTS_ROWS_H
 #define ACTOR_DURABLE_POSTS_POSTS_ROWS_H
 
@@ -16,6 +22,7 @@
 #include <stdint.h>
 
 #include <mesh/bytes.h>
+#include <mesh/call.h>
 #include <mesh/term.h>
 #include <mesh/trace.h>
 
@@ -31,6 +38,19 @@ static inline uint64_t posts_reserved_number_at(uint64_t wall_ms)
     return POSTS_RESERVED + wall_ms * 1000;
 }
 
+#define POSTS_CASTS (UINT64_C(1) << 51)
+
+/* Likewise for saved casts, whose numbers stay below POSTS_RESERVED. */
+static inline uint64_t posts_cast_number_at(uint64_t wall_ms)
+{
+    return POSTS_CASTS + wall_ms * 8;
+}
+
+static inline bool posts_is_cast_number(uint64_t number)
+{
+    return number > POSTS_CASTS && number <= POSTS_RESERVED;
+}
+
 /* The views point into the row. */
 struct posts_view {
     mesh_bytes capability, module, id;
@@ -40,7 +60,11 @@ struct posts_view {
     uint64_t tag;                /* names its reservation; 0: the post is not a reserved one */
     uint64_t nonce;              /* of its reservation; 0: not known yet */
     uint8_t returned;            /* enum letter_return; if set, its reservation is being released */
+    uint64_t stream;             /* the tag of a saved cast's stream; 0: it is a post */
 };
+
+/* Returns the view of a new post or saved cast, which points into the request. */
+struct posts_view posts_view_of(const mesh_request *request, const mesh_trace *trace);
 
 /* The phase of a post at its sender. A post that is not reserved has only the second phase. */
 enum posts_phase { POSTS_RESERVING, POSTS_DELIVERING, POSTS_RELEASING };
@@ -67,6 +91,10 @@ size_t posts_key(char key[POSTS_KEY_BYTES], mesh_bytes capability, mesh_bytes mo
 
 /* Encodes the name of a reservation: NUL, the post's tag, and as much of the sender's posts_key as fits. */
 mesh_bytes posts_reservation_name(char name[POSTS_KEY_BYTES], mesh_bytes sender, uint64_t tag);
+
+/* Encodes the id under which a stream of saved casts is a sender: its tag, the module, NUL, and as much of the
+ * process's id as fits. That sender's module is empty. */
+mesh_bytes posts_stream_name(char name[MESH_ID_MAX], uint64_t tag, mesh_bytes module, mesh_bytes id);
 
 /* Makes a tag or a nonce from a random number: not 0, and exact in the JSON of an export. */
 static inline uint64_t posts_random_id(uint64_t random)

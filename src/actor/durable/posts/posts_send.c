@@ -13,6 +13,7 @@
 #include "actor/runtime/scheduler/worker.h"
 #include "base/term/local_buf.h"
 #include "base/util/bytes.h"
+#include "base/util/clock.h"
 
 #define POSTS_TIMEOUT_NS UINT64_C(30000000000) /* an unacknowledged post is then resent */
 
@@ -59,32 +60,37 @@ static int posts_build_message(struct actor *a, struct posts_copy copy, const st
                       v->payload, v->nonce, copy.predecessor, copy.is_first);
 }
 
+int posts_send_request(struct runtime *rt, struct worker *w, const char *capability, const char *module,
+                       struct incoming_request *request)
+{
+    request->once = MESSAGE_ONCE_POST;
+    request->deadline_ns = (w != NULL ? worker_clock(w) : clock_now_ns()) + POSTS_TIMEOUT_NS;
+    int rc = runtime_class(rt, w, module, capability, &request->class);
+    if (rc != MESH_OK)
+        return rc;
+    rc = capability_is_closing(request->class->capability) ? MESH_ENOCAPABILITY : incoming_send_to_id(rt, w, request);
+    class_release(request->class);
+    return rc;
+}
+
 int posts_send_copy(struct worker *w, struct actor *a, struct posts_copy copy, const struct posts_view *v)
 {
     char module[MESH_NAME_SIZE], capability[MESH_NAME_SIZE];
     struct runtime *rt = w->runtime;
     const bool delivers = posts_phase_of(v) == POSTS_DELIVERING;
     struct incoming_request s = {.id = v->id,
-                                 .once = MESSAGE_ONCE_POST,
                                  .trace = delivers ? v->trace : NULL,
                                  .done = posts_on_completed,
                                  .context = rt,
-                                 .deadline_ns = worker_clock(w) + POSTS_TIMEOUT_NS,
                                  .tags = {actor_number(a), copy.number}};
     if (v->module.len >= sizeof module || v->capability.len >= sizeof capability) /* they are from a stored row */
         return MESH_EBADNAME;
     bytes_to_text(module, v->module);
     bytes_to_text(capability, v->capability);
-    int rc = runtime_class(rt, w, module, capability, &s.class);
-    if (rc != MESH_OK)
-        return rc;
     LOCAL_BUF(payload);
-    rc = posts_build_message(a, copy, v, &payload);
+    const int rc = posts_build_message(a, copy, v, &payload);
     s.payload = mesh_buf_term(&payload);
     if (delivers && mesh_match(v->init_arg, "nil") != MESH_OK)
         s.init_arg = v->init_arg;
-    if (rc == MESH_OK)
-        rc = capability_is_closing(s.class->capability) ? MESH_ENOCAPABILITY : incoming_send_to_id(rt, w, &s);
-    class_release(s.class);
-    return rc;
+    return rc == MESH_OK ? posts_send_request(rt, w, capability, module, &s) : rc;
 }

@@ -139,16 +139,23 @@ static ON_PATH bool call_is_restricted(const struct coroutine *c)
     return __builtin_expect(both != 0, 0);
 }
 
+static OFF_PATH int call_admit_restricted(struct worker *w, struct coroutine *c, const struct dispatch *d)
+{
+    return c->must_not_suspend ? MESH_ECONTEXT : w != NULL ? task_admit_call(w, c, d) : MESH_OK;
+}
+
 /* Checks that c may make a call now, and creates its message and route. w is NULL in an overrunning handler. */
 static ON_PATH int call_admit(struct runtime *rt, struct worker *w, struct coroutine *c, const struct dispatch *d,
                               struct route *r)
 {
-    if (call_is_restricted(c) && (c->must_not_suspend || (w != NULL && task_admit_call(w, c, d) != MESH_OK)))
-        return MESH_ECONTEXT;
+    int refusal;
+    if (call_is_restricted(c) && (refusal = call_admit_restricted(w, c, d)) != MESH_OK)
+        return refusal;
     if (__builtin_expect(call_must_stop(rt, c), 0))
         return MESH_ESTOPPING;
-    if (__builtin_expect(c->step != NULL, 0) && w != NULL && coroutine_step_ops(c)->on_suspend(w, c, d) != MESH_OK)
-        return MESH_ECONTEXT;
+    if (__builtin_expect(c->step != NULL, 0) && w != NULL &&
+        (refusal = coroutine_step_ops(c)->on_suspend(w, c, d)) != MESH_OK)
+        return refusal;
     if (!coroutine_reserve(w)) {
         limit_reached(rt->limits, LIMIT_SUSPENDED);
         return MESH_ESUSPENDED;

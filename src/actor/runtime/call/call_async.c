@@ -72,9 +72,10 @@ static void call_async_on_arm(struct worker *w, struct deferred *p)
 
 /* ---- Calling ---- */
 
-/* Sends the call. On success, the call takes over the caller's reference to `pin` (state_pins.h), which may be NULL. */
+/* Sends the call. On success, the call takes over the caller's reference to `pin` (state_pins.h), which may be NULL.
+ * in_step: the caller, if it runs a durable step of this node; otherwise NULL. */
 static int call_async_send(struct runtime *rt, struct worker *w, const mesh_request *request, const mesh_trace *trace,
-                           mesh_done_fn done, void *context, struct state_pin *pin)
+                           mesh_done_fn done, void *context, struct state_pin *pin, struct coroutine *in_step)
 {
     struct route r;
     if (atomic_load_explicit(&rt->stopping, memory_order_relaxed))
@@ -98,7 +99,7 @@ static int call_async_send(struct runtime *rt, struct worker *w, const mesh_requ
     atomic_fetch_add_explicit(&rt->async, 1, memory_order_relaxed);
     if (w != NULL)
         call_async_arm(w, m);
-    rc = route_to_id(rt, w, &r);
+    rc = in_step != NULL && coroutine_step_ops(in_step)->hold_call(in_step, &r) ? MESH_OK : route_to_id(rt, w, &r);
     if (rc == MESH_OK && w == NULL) {
         m->arm.deliver = call_async_on_arm;
         worker_defer(m->home, &m->arm);
@@ -115,7 +116,7 @@ static int call_async_send(struct runtime *rt, struct worker *w, const mesh_requ
 int call_async_on(struct runtime *rt, struct worker *w, const mesh_request *request, const mesh_trace *trace,
                   mesh_done_fn done, void *context)
 {
-    return call_async_send(rt, w, request, trace, done, context, NULL);
+    return call_async_send(rt, w, request, trace, done, context, NULL, NULL);
 }
 
 /* Keeps the call behind the messages of a durable step. `caller` runs that step or one of its tasks. */
@@ -138,14 +139,17 @@ static OFF_PATH int call_async_admit(struct runtime *rt, const struct coroutine 
 int call_async(struct runtime *rt, const mesh_request *request, mesh_done_fn done, void *context)
 {
     const struct coroutine *c = state_pins_caller();
+    struct coroutine *in_step = NULL;
     if (__builtin_expect(c != NULL && (c->step != NULL || c->follows_step), 0)) {
         const int refusal = call_async_admit(rt, c, request);
         if (refusal != MESH_OK)
             return refusal;
+        in_step = c->step != NULL && c->self.runtime == rt ? coroutine_here() : NULL;
     }
     struct worker *w = worker_enter();
     struct state_pin *pin = state_pins_hold(rt);
-    int rc = call_async_send(rt, w != NULL && w->runtime == rt ? w : NULL, request, tracing_here(), done, context, pin);
+    int rc = call_async_send(rt, w != NULL && w->runtime == rt ? w : NULL, request, tracing_here(), done, context, pin,
+                             in_step);
     if (rc != MESH_OK)
         state_pins_release(rt, pin);
     worker_leave(w);

@@ -140,6 +140,7 @@ static bool cli_forget_on_letter(void *context, mesh_term letter)
 {
     struct cli_forget *f = context;
     f->posts += mesh_match(letter, "%{kind: :post}") == MESH_OK ||
+                mesh_match(letter, "%{kind: :dead, payload: {:cast, _, _, _}}") == MESH_OK ||
                 mesh_match(letter, "%{kind: :dead, payload: {:returned, _, _, _}}") == MESH_OK;
     return true;
 }

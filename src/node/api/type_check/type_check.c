@@ -111,6 +111,7 @@ static bool type_check_read_message(const struct store_row *row, struct trial_va
     } else if (row->part == STORE_DEAD_LETTER && letter_decode_dead(row->value, &dead) == MESH_OK) {
         rc = mesh_match(dead.info, "{:reminder, _, _, _, ~t}", &term);
         rc = rc ? mesh_match(dead.info, "{:fetched, _, _, ~t}", &term) : rc;
+        rc = rc ? mesh_match(dead.info, "{:cast, {_, ~b, _}, ~t, _}", &v->module, &term) : rc;
         rc = rc ? mesh_match(dead.info, "{:returned, _, {_, ~b, _}, ~t}", &v->module, &term) : rc;
     }
     v->part = (struct schema_id){.kind = SCHEMA_METHOD, .name = mesh_str("*")};

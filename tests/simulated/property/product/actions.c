@@ -271,6 +271,8 @@ static int cast(struct script_step *s)
     struct op *op = step_add_op(s, VIA_CAST, actions_pick_process(false));
     mesh_request to = request_to(op->process);
     to.init_arg = run_draw_ballast();
+    op->may_be_saved = journals_is_typed(s->process) && is_durable(s->process) && is_durable(op->process);
+    op->is_saved = op->may_be_saved && s->op != NULL && !s->op->script.only_reads;
     (void)casts_add(nodes_find(s->node), op->process, op);
     const int rc = SEND_OP(op, mesh_castf, s->node, &to);
     plan_on_outcome(nodes_find(s->node), op, rc);

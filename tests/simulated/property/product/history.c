@@ -204,7 +204,8 @@ void history_on_run(struct op *op, int node)
     /* A failed timer of a typed start is repeated where a restore cannot set it again. */
     const bool resumes_chain =
         op->via == VIA_TIMER && journals_is_typed(op->process) && op->cause == NULL && op->failures > 0;
-    const bool may_repeat = op->via >= VIA_POST || op->via == VIA_KEY || op->calls > 1 || resumes_chain;
+    const bool may_repeat =
+        op->via >= VIA_POST || op->via == VIA_KEY || op->calls > 1 || resumes_chain || op->may_be_saved;
     EXPECT(may_repeat || !op->has_effect, "%c runs op%u again, although it has had an effect", id, op->number);
     EXPECT(op->refused_run == 0 || op_may_have_expired(op) || custody_was_split(op->process, op->made_ms),
            "%c runs op%u again, although its key has a refusal", id, op->number);

@@ -109,6 +109,7 @@ struct op {
     bool has_busy_snapshot;         /* which may have given its step an effect */
     bool may_be_requeued;           /* the store has refused a save of its process since it ran there */
     bool is_accepted;               /* a cast */
+    bool may_be_saved, is_saved; /* a cast between durable processes, from a typed one; with a change of its handler */
     bool is_given_up, is_cancelled;
 };
 

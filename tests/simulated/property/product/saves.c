@@ -46,6 +46,10 @@ static void on_dead_letter(int process, mesh_bytes value)
         struct op *op = journals_op_in(message);
         EXPECT(p->was_deleted || op->deaths >= 2, "%c has given up the return of op%u", id, op->number);
         give_up(op);
+    } else if (mesh_match(dead.info, "{:cast, _, ~t, _}", &message) == MESH_OK) {
+        struct op *op = journals_op_in(message);
+        EXPECT(op->may_be_saved && !op->is_given_up, "%c has a dead letter for the cast op%u", id, op->number);
+        op->is_given_up = true;
     } else if (fetches_subject_of(dead.info) != NULL) {
         fetches_on_dead_letter(fetches_subject_of(dead.info), &dead);
     } else if (mesh_match(dead.info, "{:reminder, \"cron\", _, _, _}") == MESH_OK) {

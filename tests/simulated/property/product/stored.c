@@ -51,8 +51,8 @@ uint64_t stored_due_ms(int process)
     return UINT64_MAX;
 }
 
-/* The marks, reservations and dead returns of posts remain. So does the nameless row that gives an equal reminder of
- * the next life another attempt key. */
+/* The marks, reservations and dead letters of posts and casts remain. So does the nameless row that gives an equal
+ * reminder of the next life another attempt key. */
 static bool outlives_process(const struct store_row *row)
 {
     struct letter_dead dead;
@@ -61,7 +61,8 @@ static bool outlives_process(const struct store_row *row)
     if (row->part != STORE_DEAD_LETTER)
         return row->part == STORE_MARK;
     EXPECT_OK(letter_decode_dead(row->value, &dead));
-    return mesh_match(dead.info, "{:returned, _, _, _}") == MESH_OK;
+    return mesh_match(dead.info, "{:returned, _, _, _}") == MESH_OK ||
+           mesh_match(dead.info, "{:cast, _, _, _}") == MESH_OK;
 }
 
 const char *stored_find_leftover(int process)

@@ -104,6 +104,12 @@ TEST(posts_and_marks_have_named_members)
     converts(rows_next(rows, STORE_POST, NULL),
              "kind: \"reserved_post\", number: 4503599627370497, to_capability: \"d\", to_module: \"N\", to_id: \"j\", "
              "crashes: 2, payload: 5, init_arg: 5, tag: 3, nonce: 4, returned: 1");
+    post.stream = 6;
+    assert_int_equal(rows_drop(rows, STORE_POST, rows_next(rows, STORE_POST, NULL)->name), MESH_OK);
+    assert_int_equal(posts_write(rows, POSTS_CASTS + 1, &post), MESH_OK);
+    converts(rows_next(rows, STORE_POST, NULL),
+             "kind: \"saved_cast\", number: 2251799813685249, stream: 6, to_capability: \"d\", to_module: \"N\", "
+             "to_id: \"j\", payload: 5, init_arg: 5");
     assert_int_equal(posts_put_mark(rows, sender, (struct posts_mark){UINT64_MAX, true}), MESH_OK);
     converts(rows_find(rows, STORE_MARK, sender),
              "kind: \"mark\", from_capability: \"d\", from_module: \"N\", from_id: "

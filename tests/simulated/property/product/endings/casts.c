@@ -123,6 +123,10 @@ static const struct cast *find_uncounted(void)
     uint64_t open = 0;
     for (const struct cast *c = casts + ledger.count; c-- > casts;) {
         const bool must_run = plan_is_smooth();
+        if (c->op != NULL && c->op->is_given_up)
+            continue;
+        if (c->op != NULL && c->op->is_saved && is_open(c) && c->op->deaths == 0)
+            return c;
         if (!is_open(c) || c->is_excused || is_in_lost_state(c))
             continue;
         if (++open > ledger.counted - c->counted_before || (must_run && !c->has_run && !c->may_be_discarded))

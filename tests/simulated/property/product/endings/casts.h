@@ -2,7 +2,9 @@
  *
  * Counts have no names, so every cast without an effect needs a discard of its own, counted after its acceptance. A
  * kill or a broken link excuses only the casts that may still have been under way. In a plan (plan.h) the converse
- * holds too: the nodes count no more losses than there are, so a stop or drain that has lost nothing succeeds. */
+ * holds too: the nodes count no more losses than there are, so a stop or drain that has lost nothing succeeds.
+ *
+ * Nothing excuses a cast that is saved with its step: it takes effect, or becomes a dead letter. */
 #ifndef TESTS_PROPERTY_PRODUCT_ENDINGS_CASTS_H
 #define TESTS_PROPERTY_PRODUCT_ENDINGS_CASTS_H
 

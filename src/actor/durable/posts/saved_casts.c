@@ -1,0 +1,561 @@
+/* The rows of saved casts, and what a process does for its outbox: see saved_casts.h. */
+#include "actor/durable/posts/saved_casts.h"
+
+#include <stdlib.h>
+
+#include "actor/durable/delivery/dead_letters.h"
+#include "actor/durable/delivery/delivery.h"
+#include "actor/durable/durable.h"
+#include "actor/durable/posts/cast_outbox.h"
+#include "actor/durable/posts/posts.h"
+#include "actor/durable/rows.h"
+#include "actor/durable/step.h"
+#include "actor/runtime/actor.h"
+#include "actor/runtime/hazards/diagnosis.h"
+#include "actor/runtime/message/signals.h"
+#include "actor/runtime/message/timers.h"
+#include "actor/runtime/process/process_activation.h"
+#include "actor/runtime/runtime.h"
+#include "actor/runtime/scheduler/worker.h"
+#include "actor/runtime/typed/scratch.h"
+#include "base/term/local_buf.h"
+#include "base/util/alloc.h"
+#include "base/util/clock.h"
+#include "base/util/container_of.h"
+#include "base/util/durations.h"
+#include "base/util/log/limits.h"
+#include "base/util/minmax.h"
+#include "base/util/threads/wait.h"
+#include "store/scan.h"
+
+enum {
+    SAVED_CASTS_PARKED_MS = 60000,     /* the scheduler of due work restarts a process with casts much sooner */
+    SAVED_CASTS_MOVE_MS = 250,         /* the longest wait of a moving process for answers */
+    SAVED_CASTS_POLL_NS = 100000,      /* the first pause of a wait, which doubles */
+    SAVED_CASTS_POLL_MAX_NS = 8000000, /* the longest */
+    SAVED_CASTS_REPORTS_MAX = 16,      /* of waiting casts, in one step */
+};
+
+static uint64_t saved_casts_process(const struct step *s)
+{
+    return actor_number(s->coroutine->self.actor);
+}
+
+static struct cast_outbox *saved_casts_outbox(struct step *s)
+{
+    if (s->gate->outbox == NULL)
+        s->gate->outbox = cast_outbox_create(s->gate->runtime, gate_id(s->gate), saved_casts_process(s));
+    return s->gate->outbox;
+}
+
+static struct cast_outbox_stream *saved_casts_first_of(const struct list *streams)
+{
+    return list_is_empty(streams) ? NULL : container_of(streams->next, struct cast_outbox_stream, link);
+}
+
+static mesh_request saved_casts_request_of(const struct cast_outbox_stream *stream, const struct cast_outbox_item *item)
+{
+    return (mesh_request){.capability = stream->capability,
+                          .module = stream->module,
+                          .id = stream->id,
+                          .payload = item->payload,
+                          .init_arg = item->init_arg};
+}
+
+/* ---- Adding ---- */
+
+int saved_casts_check_room(const struct step *s)
+{
+    if (rows_count(s->gate->rows, STORE_POST) < POSTS_MAX)
+        return MESH_OK;
+    limit_reached(s->gate->runtime->limits, LIMIT_POSTS);
+    return scratch_note_effect(diagnosis_explain(
+        "", MESH_ELIMIT, "%s", "too many of the process's saved casts have not arrived; use mesh_cast_wait"));
+}
+
+int saved_casts_add(struct step *s, const mesh_request *request, const mesh_trace *trace,
+                    struct cast_outbox_item **item)
+{
+    struct gate *g = s->gate;
+    struct posts_view v = posts_view_of(request, trace);
+    if (step_check_room(s) != MESH_OK)
+        return MESH_ELIMIT;
+    struct cast_outbox *o = saved_casts_outbox(s);
+    const uint64_t number = o->newest = max_u64(o->newest, posts_cast_number_at(clock_wall_ms())) + 1;
+    struct cast_outbox_item *made = cast_outbox_prepare(o, output_address_of_request(request),
+                                                        posts_random_id(g->version.activation + number), number, &v);
+    const int rc = made != NULL ? posts_write(gate_rows(g), number, &v) : MESH_ENOMEM;
+    if (rc == MESH_OK)
+        *item = made;
+    else if (made != NULL)
+        cast_outbox_commit(NULL, made, false);
+    return rc;
+}
+
+struct saved_casts_output {
+    struct pending_output output; /* first */
+    struct cast_outbox_item *item;
+    struct cast_outbox_stream *retiring; /* if item is NULL */
+};
+
+static void saved_casts_on_saved(struct worker *w, struct pending_output *out, int outcome)
+{
+    const struct saved_casts_output output = *(struct saved_casts_output *)out;
+    free(out);
+    if (output.item != NULL) {
+        cast_outbox_commit(w, output.item, outcome == MESH_OK);
+        return;
+    }
+    struct cast_outbox *o = output.retiring->outbox; /* the gate has a reference */
+    spin_lock(&o->lock);
+    output.retiring->expected--;
+    output.retiring->has_mark = outcome == MESH_OK;
+    cast_outbox_review(output.retiring);
+    spin_unlock(&o->lock);
+    if (outcome == MESH_OK)
+        cast_outbox_send(o, w);
+}
+
+static void saved_casts_add_output(struct step *s, struct cast_outbox_item *item, struct cast_outbox_stream *retiring)
+{
+    struct saved_casts_output *out = must_calloc(1, sizeof *out);
+    *out = (struct saved_casts_output){{.emit = saved_casts_on_saved}, item, retiring};
+    gate_add_output(s->gate, &out->output, sizeof *out);
+}
+
+int saved_casts_add_last(struct step *s, const mesh_request *request, const mesh_trace *trace)
+{
+    struct cast_outbox_item *item;
+    const int rc = saved_casts_add(s, request, trace, &item);
+    if (rc == MESH_OK)
+        saved_casts_add_output(s, item, NULL);
+    return rc;
+}
+
+/* ---- Casts that have arrived ---- */
+
+static void saved_casts_drop_row(struct step *s, uint64_t number)
+{
+    uint8_t name[POSTS_NUMBER_BYTES];
+    if (number != 0 && delivery_drop_letter(s->gate->rows, LETTER_OUTGOING, posts_number_name(number, name)) != MESH_OK)
+        s->gate->outbox->has_stray_rows = true; /* its next load sends that cast again */
+}
+
+static void saved_casts_drop_items(struct step *s, struct cast_outbox_item *done)
+{
+    for (struct cast_outbox_item *next; done != NULL; done = next) {
+        next = done->next;
+        saved_casts_drop_row(s, done->number);
+        free(done);
+    }
+}
+
+/* A drained stream has no cast outside `done`, so this step deletes its last row. */
+static void saved_casts_drop_done(struct step *s)
+{
+    struct cast_outbox *o = s->gate->outbox;
+    struct list drained;
+    if (o == NULL)
+        return;
+    list_init(&drained);
+    spin_lock(&o->lock);
+    struct cast_outbox_item *done = o->done;
+    o->done = NULL;
+    for (struct cast_outbox_stream *stream;
+         (stream = saved_casts_first_of(&o->in_state[CAST_OUTBOX_DRAINED])) != NULL;) {
+        stream->is_retiring = true;
+        stream->expected = 1;
+        stream->failures = 0;
+        list_unlink(&stream->link);
+        list_append(&drained, &stream->link);
+    }
+    spin_unlock(&o->lock);
+    saved_casts_drop_items(s, done);
+    for (struct cast_outbox_stream *stream; (stream = saved_casts_first_of(&drained)) != NULL;) {
+        const bool retires = stream->has_mark && !stream->is_in_doubt && !o->has_stray_rows;
+        spin_lock(&o->lock);
+        stream->has_mark = retires;
+        stream->expected = retires ? 1 : 0;
+        cast_outbox_review(stream);
+        spin_unlock(&o->lock);
+        if (retires)
+            saved_casts_add_output(s, NULL, stream);
+    }
+}
+
+/* ---- Receivers that are not durable ---- */
+
+/* Adds the deletions of the rows of a stream's leading casts to `changed`, and sets stream->predecessor to the last. */
+static int saved_casts_plan_plain(struct cast_outbox_stream *stream, struct rows *changed)
+{
+    uint8_t name[POSTS_NUMBER_BYTES];
+    int rc = MESH_OK;
+    spin_lock(&stream->outbox->lock);
+    const struct cast_outbox_item *item = stream->first;
+    for (int i = 0; i < CAST_OUTBOX_WINDOW && item != NULL && item->is_cast && rc == MESH_OK; i++, item = item->next) {
+        rc = rows_drop_uncached(changed, STORE_POST, posts_number_name(item->number, name));
+        stream->predecessor = item->number;
+    }
+    spin_unlock(&stream->outbox->lock);
+    return rc;
+}
+
+static void saved_casts_send_plain(struct worker *w, struct cast_outbox_stream *stream, bool is_deleted)
+{
+    struct cast_outbox *o = stream->outbox;
+    spin_lock(&o->lock);
+    const struct cast_outbox_item *item;
+    while (is_deleted && (item = stream->first) != NULL && item->is_cast && item->number <= stream->predecessor) {
+        const mesh_request request = saved_casts_request_of(stream, item);
+        spin_unlock(&o->lock);
+        output_send_request(w, &request, tracing_from_copy(&item->trace));
+        spin_lock(&o->lock);
+        cast_outbox_pop(stream);
+    }
+    cast_outbox_resume(stream);
+    spin_unlock(&o->lock);
+}
+
+/* Deletes the rows of the casts for such receivers ahead of the running step, which may be a handler's, and then sends
+ * those casts. Only the owner takes an item from a stream in this state. May suspend. */
+static void saved_casts_hand_over(struct step *s)
+{
+    struct coroutine *c = s->coroutine;
+    struct cast_outbox *o = s->gate->outbox;
+    struct list plain;
+    int rc = MESH_OK;
+    list_init(&plain);
+    spin_lock(&o->lock);
+    list_prepend_all(&plain, &o->in_state[CAST_OUTBOX_PLAIN]);
+    spin_unlock(&o->lock);
+    if (list_is_empty(&plain))
+        return;
+    struct rows *changed = rows_create(s->gate->runtime->key);
+    LIST_FOR_EACH (struct cast_outbox_stream, stream, &plain, link)
+        rc = rc == MESH_OK ? saved_casts_plan_plain(stream, changed) : rc;
+    gate_wait(s->gate, c->worker, c);
+    if (rc == MESH_OK)
+        rc = gate_save_ahead(s->gate, c->worker, changed);
+    rows_free(changed);
+    gate_wait(s->gate, c->worker, c);
+    const bool is_deleted = rc == MESH_OK && !gate_is_stale(s->gate);
+    for (struct cast_outbox_stream *stream; (stream = saved_casts_first_of(&plain)) != NULL;)
+        saved_casts_send_plain(c->worker, stream, is_deleted);
+}
+
+/* ---- Casts that cannot arrive ---- */
+
+/* Makes a dead letter of the oldest cast of a rejected stream. The next one follows its commit, because it would hide
+ * the receiver's record of a refusal. May suspend. */
+static void saved_casts_give_up(struct step *s, struct cast_outbox_stream *stream)
+{
+    struct cast_outbox *o = stream->outbox;
+    const struct cast_outbox_item *item = stream->first;
+    const mesh_request request = saved_casts_request_of(stream, item);
+    const char *reason = stream->error == MESH_EREFUSED ? "its receiver has given it up" : mesh_strerror(stream->error);
+    if (item->is_cast)
+        dead_letters_add_cast(s->coroutine, &request, reason);
+    saved_casts_drop_row(s, item->number);
+    const int rc = step_commit_rows(s);
+    spin_lock(&o->lock);
+    stream->is_in_doubt = stream->is_in_doubt || rc != MESH_OK;
+    cast_outbox_pop(stream);
+    cast_outbox_resume(stream);
+    spin_unlock(&o->lock);
+}
+
+/* Ends the pauses that are over, and reports the casts that have waited long. */
+static void saved_casts_end_pauses(struct step *s, bool ends_all)
+{
+    struct cast_outbox *o = s->gate->outbox;
+    struct {
+        uint64_t number;
+        int error;
+    } waiting[SAVED_CASTS_REPORTS_MAX];
+    uint32_t count = 0;
+    const uint64_t now_ns = clock_now_ns();
+    spin_lock(&o->lock);
+    if (ends_all || o->resume_ns <= now_ns) {
+        o->resume_ns = UINT64_MAX;
+        LIST_FOR_EACH_SAFE (struct cast_outbox_stream, stream, &o->in_state[CAST_OUTBOX_PAUSED], link) {
+            if (!ends_all && stream->retry_ns > now_ns) {
+                o->resume_ns = min_u64(o->resume_ns, stream->retry_ns);
+                continue;
+            }
+            if (stream->failures == CAST_OUTBOX_DOUBLINGS && stream->first != NULL && count < SAVED_CASTS_REPORTS_MAX) {
+                waiting[count].number = stream->first->number;
+                waiting[count++].error = stream->error;
+            }
+            cast_outbox_resume(stream);
+        }
+    }
+    const bool sets_timer = o->resume_ns < o->timer_ns || o->timer_ns <= now_ns;
+    const uint64_t timer_ns = o->timer_ns = sets_timer ? o->resume_ns : o->timer_ns;
+    spin_unlock(&o->lock);
+    if (sets_timer && timer_ns != UINT64_MAX)
+        timers_signal_at(s->coroutine->worker, timer_ns, saved_casts_process(s), MESSAGE_POSTS, 0);
+    for (uint32_t i = 0; i < count; i++)
+        posts_report_row(s->coroutine, waiting[i].number, waiting[i].error);
+}
+
+void saved_casts_settle(struct step *s)
+{
+    struct cast_outbox *o = s->gate->outbox;
+    if (o == NULL)
+        return;
+    for (struct cast_outbox_stream *rejected = NULL; !gate_is_stale(s->gate); saved_casts_give_up(s, rejected)) {
+        spin_lock(&o->lock);
+        o->is_signalled = false;
+        rejected = saved_casts_first_of(&o->in_state[CAST_OUTBOX_REJECTED]);
+        spin_unlock(&o->lock);
+        if (rejected == NULL)
+            break;
+    }
+    if (gate_is_stale(s->gate))
+        return;
+    saved_casts_hand_over(s);
+    saved_casts_drop_done(s);
+    saved_casts_end_pauses(s, false);
+    cast_outbox_send(o, s->coroutine->worker);
+}
+
+void saved_casts_reload(struct step *s)
+{
+    struct cast_outbox *o = s->gate->outbox;
+    uint8_t name[POSTS_NUMBER_BYTES];
+    if (o == NULL)
+        return;
+    spin_lock(&o->lock);
+    for (struct hash_node *node = NULL; (node = hash_table_iterate(&o->streams, node)) != NULL;) {
+        struct cast_outbox_stream *stream = container_of(node, struct cast_outbox_stream, hashed);
+        for (struct cast_outbox_item *item = stream->first; item != NULL; item = item->next)
+            item->is_cast =
+                item->is_cast && rows_find(s->gate->rows, STORE_POST, posts_number_name(item->number, name)) != NULL;
+        if (!stream->is_retiring)
+            cast_outbox_review(stream);
+    }
+    spin_unlock(&o->lock);
+    saved_casts_end_pauses(s, true);
+    cast_outbox_send(o, s->coroutine->worker);
+}
+
+/* ---- The end of an activation, and the start of the next ---- */
+
+void saved_casts_parked_init(struct saved_casts_parked *parked)
+{
+    *parked = (struct saved_casts_parked){.count = 0};
+    list_init(&parked->by_age);
+}
+
+static void saved_casts_release_parked(struct hash_node *node)
+{
+    cast_outbox_release(container_of(node, struct cast_outbox, parked));
+}
+
+void saved_casts_parked_fini(struct saved_casts_parked *parked)
+{
+    hash_table_fini(&parked->by_id, saved_casts_release_parked);
+}
+
+static uint64_t saved_casts_hash_of(const struct gate *g)
+{
+    return siphash13(g->runtime->key, g->names, (size_t)g->capability_len + g->module_len + g->id_len);
+}
+
+/* Lock held. */
+static struct cast_outbox *saved_casts_unpark(struct saved_casts_parked *parked, struct cast_outbox *o)
+{
+    hash_table_remove(&parked->by_id, &o->parked);
+    list_unlink(&o->in_parked);
+    atomic_store_explicit(&parked->count, parked->by_id.count, memory_order_relaxed);
+    return o;
+}
+
+/* Each parking removes an outbox that nobody has come for, as after a move. */
+void saved_casts_on_exit(struct gate *g, struct worker *w)
+{
+    struct saved_casts_parked *parked = &g->runtime->durable->parked;
+    struct cast_outbox *o = g->outbox, *oldest = NULL;
+    if (o == NULL || g->has_parked)
+        return;
+    cast_outbox_release_calls(o, w);
+    if (!cast_outbox_has_streams(o, false) || gate_is_stale(g) || g->saw_other_save)
+        return;
+    g->has_parked = true;
+    o->parked.hash = saved_casts_hash_of(g);
+    o->version = g->stored;
+    o->parked_ns = clock_now_ns();
+    cast_outbox_hold(o);
+    spin_lock(&parked->lock);
+    if (!list_is_empty(&parked->by_age))
+        oldest = container_of(parked->by_age.next, struct cast_outbox, in_parked);
+    oldest = oldest != NULL && oldest->parked_ns + SAVED_CASTS_PARKED_MS * NS_PER_MS < o->parked_ns
+                 ? saved_casts_unpark(parked, oldest)
+                 : NULL;
+    hash_table_must_add(&parked->by_id, &o->parked);
+    list_append(&parked->by_age, &o->in_parked);
+    atomic_store_explicit(&parked->count, parked->by_id.count, memory_order_relaxed);
+    spin_unlock(&parked->lock);
+    cast_outbox_release(oldest);
+}
+
+/* Lock held. */
+static uint32_t saved_casts_count_items(const struct cast_outbox *o)
+{
+    uint32_t count = 0;
+    for (const struct cast_outbox_item *item = o->done; item != NULL; item = item->next)
+        count += item->is_cast;
+    for (struct hash_node *node = NULL; (node = hash_table_iterate(&o->streams, node)) != NULL;)
+        for (const struct cast_outbox_item *item = container_of(node, struct cast_outbox_stream, hashed)->first;
+             item != NULL; item = item->next)
+            count += item->is_cast;
+    return count;
+}
+
+/* Takes over the outbox of the previous activation, if nobody has written since, and it knows of all `count` rows. */
+static bool saved_casts_adopt(struct step *s, uint32_t count)
+{
+    struct gate *g = s->gate;
+    struct saved_casts_parked *parked = &g->runtime->durable->parked;
+    if (atomic_load_explicit(&parked->count, memory_order_relaxed) == 0)
+        return false;
+    const uint64_t hash = saved_casts_hash_of(g);
+    const struct store_id of = gate_id(g);
+    spin_lock(&parked->lock);
+    struct hash_node *node = hash_table_find(&parked->by_id, hash);
+    struct cast_outbox *o =
+        node != NULL ? saved_casts_unpark(parked, container_of(node, struct cast_outbox, parked)) : NULL;
+    spin_unlock(&parked->lock);
+    if (o == NULL)
+        return false;
+    spin_lock(&o->lock);
+    const bool is_current = store_id_matches(&o->of, &of) && store_version_same(o->version, g->loaded) &&
+                            !o->has_stray_rows && saved_casts_count_items(o) >= count;
+    if (is_current) {
+        o->process = saved_casts_process(s);
+        o->timer_ns = UINT64_MAX;
+        o->is_signalled = o->is_watched = false;
+    }
+    spin_unlock(&o->lock);
+    if (is_current)
+        g->outbox = o;
+    else
+        cast_outbox_release(o);
+    return is_current;
+}
+
+static int saved_casts_compare(const void *a, const void *b)
+{
+    const uint64_t x = posts_number_of((*(const struct store_row *const *)a)->name);
+    const uint64_t y = posts_number_of((*(const struct store_row *const *)b)->name);
+    return (x > y) - (x < y);
+}
+
+/* Queues loaded rows. This must not fail: a cast that is left out would be overtaken, and then taken for a duplicate.
+ * With a shared store, the activation that has saved them may still run, so this one first writes. */
+static void saved_casts_queue_rows(struct step *s, const struct store_row **rows, uint32_t count)
+{
+    struct cast_outbox *o = saved_casts_outbox(s);
+    const bool is_shared = store_is_shared(s->gate->runtime->durable->store);
+    qsort((void *)rows, count, sizeof *rows, saved_casts_compare);
+    for (uint32_t i = 0; i < count; i++) {
+        struct posts_view v;
+        (void)posts_read(rows[i], &v);
+        o->newest = posts_number_of(rows[i]->name);
+        struct cast_outbox_item *item =
+            cast_outbox_prepare(o, output_address_of_id(v.capability, v.module, v.id), 0, o->newest, &v);
+        if (item == NULL)
+            abort();
+        if (is_shared)
+            saved_casts_add_output(s, item, NULL);
+        else
+            cast_outbox_commit(s->coroutine->worker, item, true);
+    }
+    if (!is_shared)
+        return;
+    if (rows_put(s->gate->rows, rows[0]) != MESH_OK)
+        s->void_error = MESH_ENOMEM;
+    else
+        (void)step_commit_rows(s); /* without memory, they follow the step's own save */
+}
+
+void saved_casts_resume(struct step *s)
+{
+    const struct rows *all = s->gate->rows;
+    const uint32_t posts = rows_count(all, STORE_POST);
+    const struct store_row **rows = posts > 0 ? must_calloc(posts, sizeof *rows) : NULL;
+    uint32_t count = 0;
+    for (const struct store_row *row = NULL; posts > 0 && (row = rows_next(all, STORE_POST, row)) != NULL;) {
+        struct posts_view v;
+        if (posts_is_cast_number(posts_number_of(row->name)) && posts_read(row, &v) == MESH_OK && v.stream != 0)
+            rows[count++] = row;
+    }
+    if (saved_casts_adopt(s, count))
+        cast_outbox_send(s->gate->outbox, s->coroutine->worker);
+    else if (count > 0)
+        saved_casts_queue_rows(s, rows, count);
+    free((void *)rows);
+}
+
+/* ---- Waiting ----
+ *
+ * A waiter polls, because it also takes the place of the timer of a pause: its process may be unable to handle that. */
+
+static int saved_casts_sleep(struct worker *w, struct coroutine *c, uint64_t pause_ns)
+{
+    if (w == NULL) {
+        wait_ns(pause_ns);
+        return MESH_OK;
+    }
+    if (!coroutine_reserve(w))
+        return limit_refuse(w->runtime->limits, LIMIT_SUSPENDED, MESH_ESUSPENDED);
+    coroutine_set_deadline(w, c, clock_now_ns() + pause_ns);
+    coroutine_suspend(w, c, WAIT_BLOCKING);
+    return MESH_OK;
+}
+
+int saved_casts_await(struct gate *g, struct worker *w, struct coroutine *c, const mesh_request *to, uint32_t tolerated,
+                      uint64_t until_ns)
+{
+    struct cast_outbox *o = g->outbox;
+    if (!cast_outbox_has_streams(o, false))
+        return MESH_OK;
+    struct cast_outbox_wait wait = {.address = output_address_of_request(to), .tolerated = tolerated};
+    int rc;
+    for (uint64_t pause_ns = SAVED_CASTS_POLL_NS; (rc = cast_outbox_poll(o, w, &wait)) == MESH_EBUSY;) {
+        if (until_ns != 0 && clock_now_ns() >= until_ns)
+            return MESH_ETIMEOUT;
+        if (atomic_load_explicit(&g->runtime->stopping, memory_order_relaxed) ||
+            (c->self.actor != NULL && actor_has_flag(c->self.actor, ACTOR_ENDING)))
+            return MESH_ESTOPPING;
+        if (wait.needs_owner && w != NULL && c->step != NULL && !gate_is_stale(g))
+            saved_casts_hand_over(c->step);
+        if ((rc = saved_casts_sleep(w, c, pause_ns)) != MESH_OK)
+            return rc;
+        pause_ns = min_u64(2 * pause_ns, SAVED_CASTS_POLL_MAX_NS);
+    }
+    return rc;
+}
+
+/* The next holder would send them again, and leave their marks. If it runs 0.6, it would leave their rows. */
+static void saved_casts_await_answers(struct step *s)
+{
+    struct coroutine *c = s->coroutine;
+    const uint64_t until_ns = clock_now_ns() + SAVED_CASTS_MOVE_MS * NS_PER_MS;
+    gate_wait(s->gate, c->worker, c);
+    do {
+        saved_casts_hand_over(s);
+        cast_outbox_send(s->gate->outbox, c->worker);
+    } while (cast_outbox_is_in_flight(s->gate->outbox) && clock_now_ns() < until_ns &&
+             saved_casts_sleep(c->worker, c, NS_PER_MS) == MESH_OK);
+}
+
+void saved_casts_end(struct step *s)
+{
+    const struct process_ending *ending = s->coroutine->ending;
+    if (!cast_outbox_has_streams(s->gate->outbox, false))
+        return;
+    if (ending != NULL && ending->cause == ENDING_MOVE)
+        saved_casts_await_answers(s);
+    saved_casts_drop_done(s);
+}

@@ -1,0 +1,75 @@
+/* Saved casts: the casts by id of a typed step that changes saved data. Each is a row (posts_rows.h) of that step, and
+ * stays until its receiver has handled it. cast_outbox.h sends them, and this is the part of their process.
+ *
+ * A durable receiver handles each exactly once. It keeps a mark, as for posts, but for one stream instead of its
+ * sender, so the sender needs no stored number. The sender has that mark deleted when no copy can exist any more: the
+ * rows are deleted, and every copy that it has ever sent is answered. No other activation can have sent one, because an
+ * activation writes before it sends the casts that it has loaded, and the deletion would then be refused. The mark of a
+ * loaded stream stays. So that a mere end of an activation leaves none, its outbox is *parked* for the next one.
+ *
+ * Any other receiver gets a plain cast, once the deletion of the row is committed, and so at most once.
+ *
+ * The functions run in a step, on the process's coroutine, unless noted. */
+#ifndef ACTOR_DURABLE_POSTS_SAVED_CASTS_H
+#define ACTOR_DURABLE_POSTS_SAVED_CASTS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include <mesh/call.h>
+#include <mesh/trace.h>
+
+#include "base/util/hash_table.h"
+#include "base/util/list.h"
+#include "base/util/threads/lock.h"
+
+struct coroutine;
+struct gate;
+struct cast_outbox_item;
+struct step;
+struct worker;
+
+/* The parked outboxes of a node. */
+struct saved_casts_parked {
+    struct spin lock; /* a leaf */
+    struct hash_table by_id;
+    struct list by_age;
+    _Atomic uint32_t count; /* Relaxed: the ownership of a process orders its own entry */
+};
+
+void saved_casts_parked_init(struct saved_casts_parked *parked);
+void saved_casts_parked_fini(struct saved_casts_parked *parked);
+
+/* MESH_ELIMIT: the process has too many casts and posts that have not arrived. */
+int saved_casts_check_room(const struct step *s);
+
+/* Adds the row of a cast to the step. The caller passes *item to cast_outbox_commit when the step is saved or
+ * discarded. Errors: MESH_ELIMIT, MESH_ENOMEM. */
+int saved_casts_add(struct step *s, const mesh_request *request, const mesh_trace *trace,
+                    struct cast_outbox_item **item);
+
+/* Likewise, and commits the item after the step's other output. */
+int saved_casts_add_last(struct step *s, const mesh_request *request, const mesh_trace *trace);
+
+/* Does what the outbox needs: deletes rows, retires streams, ends pauses. No user code has run in the step. */
+void saved_casts_settle(struct step *s);
+
+/* Deletes the rows of the casts that have arrived, in the last step of an activation. May suspend. */
+void saved_casts_end(struct step *s);
+
+/* Sends the casts of a process that was just loaded. May suspend. */
+void saved_casts_resume(struct step *s);
+
+/* Withdraws the casts whose rows an operator has deleted, and ends all pauses. The edit is saved. */
+void saved_casts_reload(struct step *s);
+
+/* Follows the last save of an activation. */
+void saved_casts_on_exit(struct gate *g, struct worker *w);
+
+/* Waits until the saved casts for a receiver have arrived, except for the newest `tolerated`. c runs a step of the
+ * gate or one of its tasks, on the entered worker w; w NULL: its blocking function waits. until_ns 0: no deadline.
+ * Errors: MESH_ETIMEOUT, MESH_ESTOPPING, MESH_ESUSPENDED, and those that say that the receiver is absent. */
+int saved_casts_await(struct gate *g, struct worker *w, struct coroutine *c, const mesh_request *to, uint32_t tolerated,
+                      uint64_t until_ns);
+
+#endif

@@ -1,0 +1,432 @@
+/* The casts of a typed step that changes saved data: they arrive once and in order, and leave no rows. */
+#include <mesh/actor.h>
+#include <mesh_test.h>
+
+#include "actor/durable/delivery/letter_rows.h"
+#include "actor/durable/posts/posts.h"
+#include "actor/runtime/call/call.h"
+#include "node/core/node.h"
+#include "store/scan.h"
+#include "support/check.h"
+#include "support/fixtures/setup.h"
+#include "support/logged.h"
+
+#define OK(call) assert_int_equal(call, MESH_OK)
+
+/* Takes the numbers 1, 2, 3, …, and then runs a script. Each letter of a script is an action. */
+struct ledger {
+    int count, last, misordered;
+};
+MESH_FIELDS(ledger, count, last, misordered);
+MESH_METHODS(ledger, "Ledger", (void, add, (mesh_process *, int, const char *)), (int, count, (void), const),
+             (void, hang, (int)));
+
+struct order {
+    int paid;
+};
+MESH_FIELDS(order, paid);
+MESH_METHODS(order, "Order", (void, run, (mesh_process *, const char *)));
+
+static mesh_store *store;
+static mesh_node *front, *back; /* of the orders, and of the ledger; they may be the same */
+static mesh_request the_ledger;
+static const char *ledger_script;
+static int sent, runs, seen, seen_error;
+static bool is_broken;
+
+static int hang(mesh_node *node, int ms)
+{
+    const mesh_request mute = {.capability = "mute", .module = "Mute", .id = {"m", 1}, .timeout_ms = (uint32_t)ms};
+    (void)mesh_callf(node, &mute, &(mesh_result){0}, ":hello");
+    return MESH_OK;
+}
+
+int ledger_add(struct ledger *l, mesh_process *self, int number, const char *script)
+{
+    int rc = MESH_OK;
+    runs++;
+    l->count++;
+    l->misordered += number <= l->last;
+    l->last = number;
+    for (; *script != '\0' && rc == MESH_OK; script++)
+        rc = *script == 'C'   ? mesh_commit(self)
+             : *script == 'R' ? mesh_refusef(409, ":no")
+             : *script == 'F' ? mesh_forget(self)
+             : *script == 'a' ? (int)mesh_attempt(self)
+             : is_broken      ? MESH_ETIMEOUT
+                              : MESH_OK;
+    return rc;
+}
+
+int ledger_count(const struct ledger *l, int *count)
+{
+    *count = l->misordered == 0 ? l->count : -l->misordered;
+    return MESH_OK;
+}
+
+int ledger_hang(struct ledger *l, int ms)
+{
+    (void)l;
+    return hang(back, ms);
+}
+
+static int look(mesh_node *node, void *unused)
+{
+    (void)unused;
+    return seen_error = mesh_invoke(node, &the_ledger, NULL, ledger_count, &seen);
+}
+
+static void look_on_thread(void *unused)
+{
+    (void)look(front, unused);
+}
+
+static void note_count(void *context, int error, const mesh_result *result)
+{
+    (void)context;
+    seen_error = error ? error : mesh_match(result->value, "~i", &seen);
+}
+
+static int order_act(struct order *o, mesh_process *self, char action)
+{
+    mesh_task *task;
+    int rc = MESH_OK;
+    /* clang-format off */
+    switch (action) {
+    case '+': o->paid++; return MESH_OK;
+    case 'c': return mesh_castf(front, &the_ledger, mesh_message(ledger_add, ++sent, ledger_script));
+    case 'w': return mesh_cast_waitf(front, &the_ledger, mesh_message(ledger_add, ++sent, ledger_script));
+    case 'k': for (int i = 0; i < 1000 && rc == MESH_OK; i++) rc = order_act(o, self, 'c'); return rc;
+    case 'l': return look(front, NULL);
+    case 'a': return mesh_call_asyncf(front, &the_ledger, note_count, NULL, ":count");
+    case 'b': return mesh_blocking(front, look_on_thread, NULL);
+    case 't': return (rc = mesh_spawn(front, look, NULL, &task)) ? rc : mesh_await(task, MESH_NEVER, &rc);
+    case 'h': return hang(front, 1000);
+    case 'C': return mesh_commit(self);
+    case 'F': return mesh_forget(self);
+    case 'R': return mesh_refusef(409, ":no");
+    }
+    /* clang-format on */
+    return MESH_ENOMATCH;
+}
+
+int order_run(struct order *o, mesh_process *self, const char *script)
+{
+    int rc = MESH_OK;
+    for (; *script != '\0' && rc == MESH_OK; script++)
+        rc = order_act(o, self, *script);
+    return rc;
+}
+
+MESH_ACTOR(ledger, .max_mailbox = 64);
+MESH_ACTOR(order, .on_purpose = "crash");
+
+/* ---- The scene ---- */
+
+static int never_reply(mesh_process *self, void *state, mesh_from from, mesh_term message)
+{
+    (void)self, (void)state, (void)from, (void)message;
+    return MESH_OK;
+}
+
+/* Starts a node with the orders, the ledger, or both. */
+static mesh_node *start(const char *name, const mesh_module *orders, const mesh_module *ledger)
+{
+    static const mesh_module mute = {.size = sizeof mute, .name = "Mute", .handle_call = never_reply};
+    const mesh_node_options options = {.name = name, .store = store, .log = logged_sink};
+    mesh_node *node = name != NULL ? new_joined_node(options) : new_node(options);
+    serve_module(node, &mute, "mute");
+    if (orders != NULL)
+        serve_module(node, orders, "front");
+    if (ledger != NULL)
+        serve_module(node, ledger, "back");
+    return node;
+}
+
+static void begin_with(bool has_two_nodes, const mesh_module *ledger)
+{
+    mesh_test_begin(1);
+    logged_clear();
+    store = mesh_test_store();
+    the_ledger = (mesh_request){.capability = "back", .module = "Ledger", .id = {"l", 1}};
+    ledger_script = "";
+    sent = runs = seen = seen_error = 0;
+    is_broken = true;
+    front = has_two_nodes ? start("front@test", &order_module, NULL) : start(NULL, &order_module, ledger);
+    back = has_two_nodes ? start("back@test", NULL, ledger) : front;
+    mesh_test_advance(10000);
+}
+
+static int on_one_node(void **state)
+{
+    (void)state;
+    begin_with(false, &ledger_module);
+    return 0;
+}
+
+static int on_two_nodes(void **state)
+{
+    (void)state;
+    begin_with(true, &ledger_module);
+    return 0;
+}
+
+#define ANYWHERE RUN("_local", on_one_node, end_test_kit, NULL), RUN("_remote", on_two_nodes, end_test_kit, NULL)
+
+static int run_as(const char *id, const char *script)
+{
+    const mesh_request order = {.capability = "front", .id = mesh_str(id), .timeout_ms = 60000};
+    return mesh_invoke(front, &order, NULL, order_run, script);
+}
+
+static int run(const char *script)
+{
+    return run_as("o", script);
+}
+
+static void occupy_ledger(int ms)
+{
+    OK(mesh_castf(back, &the_ledger, mesh_message(ledger_hang, ms)));
+    mesh_test_settle();
+}
+
+static int count(void)
+{
+    mesh_test_advance(60000);
+    OK(look(back, NULL));
+    return seen;
+}
+
+struct census {
+    int of_part[STORE_PART_MAX + 1];
+    uint8_t dead_name[16];
+    size_t dead_len;
+    uint64_t died_ms, cast_number;
+};
+
+static int count_row(void *context, const struct store_scanned *found)
+{
+    struct census *census = context;
+    const struct store_row *row = &found->row;
+    struct letter_dead dead;
+    census->of_part[row->part & STORE_PART_MAX]++;
+    if (row->part == STORE_POST && census->cast_number == 0)
+        census->cast_number = posts_number_of(row->name);
+    if (row->part == STORE_DEAD_LETTER && letter_decode_dead(row->value, &dead) == MESH_OK) {
+        memcpy(census->dead_name, row->name.data, census->dead_len = row->name.len);
+        census->died_ms = dead.died_ms;
+    }
+    return MESH_OK;
+}
+
+static struct census census_of(const char *module)
+{
+    struct census census = {0};
+    const struct store_scan_query query = {.like.module = mesh_str(module)};
+    OK(store_scan(store_of(store), &query, count_row, &census, &(mesh_reason){0}));
+    return census;
+}
+
+static void assert_no_traces(void)
+{
+    mesh_test_advance(60000);
+    assert_int_equal(census_of("Order").of_part[STORE_POST] + census_of("Order").of_part[STORE_MARK], 0);
+    assert_int_equal(census_of("Ledger").of_part[STORE_MARK] + census_of("Ledger").of_part[STORE_ATTEMPT], 0);
+}
+
+static void edit_letter(mesh_node *node, mesh_request of, const char *action, int part, mesh_bytes name,
+                        uint64_t subject)
+{
+    mesh_buf edit;
+    mesh_result result;
+    mesh_buf_init(&edit);
+    OK(mesh_build(&edit, "{~a, [{~i, ~b, ~u}]}", action, part, name, subject));
+    of.payload = mesh_buf_term(&edit);
+    OK(call_edit(&node->runtime, &of, &result));
+    OK(mesh_match(result.value, "[:done]"));
+    mesh_result_release(&result);
+    mesh_buf_fini(&edit);
+}
+
+/* ---- Arrival ---- */
+
+TEST_RUNS(the_cast_of_a_saved_step_survives_a_kill, ANYWHERE)
+{
+    const bool has_two_nodes = front != back;
+    occupy_ledger(3000);
+    OK(run("+c"));
+    OK(run("+w"));
+    OK(run("cC+")); /* it follows those, although its part of the step has changed nothing */
+    mesh_test_crash(front);
+    if (has_two_nodes)
+        mesh_test_crash(back);
+    front = back = start(NULL, &order_module, &ledger_module);
+    assert_int_equal(count(), 3);
+    assert_int_equal(census_of("Order").of_part[STORE_POST], 0);
+}
+
+TEST_WITH(a_cast_that_was_handled_before_the_kill_is_not_handled_again, on_two_nodes, end_test_kit)
+{
+    OK(mesh_castf(front, &((mesh_request){.capability = "front", .id = {"o", 1}}), mesh_message(order_run, "+cCh")));
+    mesh_test_advance(500);
+    assert_int_equal(runs, 1);
+    assert_int_equal(census_of("Order").of_part[STORE_POST], 1);
+    mesh_test_crash(front);
+    front = start("front@test", &order_module, NULL);
+    assert_int_equal(count(), 1);
+    assert_int_equal(census_of("Order").of_part[STORE_POST], 0);
+}
+
+TEST_RUNS(a_burst_from_forgotten_senders_arrives_and_leaves_no_row, ANYWHERE)
+{
+    char id[16];
+    occupy_ledger(3000);
+    for (int i = 0; i < 200; i++) {
+        snprintf(id, sizeof id, "%d", i);
+        OK(run_as(id, "+cF"));
+    }
+    assert_no_traces();
+    assert_int_equal(runs, 200);
+    assert_int_equal(census_of("Order").of_part[STORE_STATE], 0);
+}
+
+TEST_RUNS(a_forgotten_receiver_leaves_no_row, ANYWHERE)
+{
+    ledger_script = "F";
+    OK(run("+c"));
+    assert_no_traces();
+    assert_int_equal(runs, 1);
+    assert_int_equal(census_of("Ledger").of_part[STORE_STATE], 0);
+}
+
+TEST_RUNS(a_step_that_saves_nothing_saves_no_cast, ANYWHERE)
+{
+    occupy_ledger(1000);
+    OK(run("cw"));
+    assert_int_equal(run("+cR"), MESH_EREFUSED);
+    assert_int_equal(census_of("Order").of_part[STORE_POST], 0);
+    assert_int_equal(count(), 2);
+}
+
+/* ---- Order ---- */
+
+TEST_RUNS(later_casts_and_calls_wait_behind_saved_ones, ANYWHERE)
+{
+    static const char *const scripts[] = {"l", "a", "b", "t", "cCl", "wl", "ac"};
+    for (size_t i = 0; i < sizeof scripts / sizeof *scripts; i++) {
+        occupy_ledger(500);
+        OK(run("+k"));
+        const int expected = sent + (strchr("cw", scripts[i][0]) != NULL);
+        seen = 0;
+        OK(run(scripts[i]));
+        mesh_test_advance(5000);
+        OK(seen_error);
+        assert_int_equal(seen, expected);
+    }
+    assert_int_equal(count(), sent);
+    assert_no_traces();
+}
+
+TEST_RUNS(a_saved_cast_leaves_while_its_handler_goes_on, ANYWHERE)
+{
+    OK(run("+cCl"));
+    assert_int_equal(seen, 1);
+}
+
+TEST_WITH(a_call_waits_for_loaded_casts, on_one_node, end_test_kit)
+{
+    occupy_ledger(3000);
+    OK(run("+k"));
+    mesh_test_crash(front);
+    front = back = start(NULL, &order_module, &ledger_module);
+    OK(run("l"));
+    assert_int_equal(seen, 1000);
+}
+
+/* ---- The receiver ---- */
+
+TEST_RUNS(the_receiver_may_commit_and_sees_no_attempt, ANYWHERE)
+{
+    ledger_script = "aC";
+    OK(run("+c"));
+    ledger_script = "CE"; /* the part before the commit must not be repeated */
+    OK(run("+c"));
+    assert_int_equal(count(), 2);
+    assert_int_equal(runs, 2);
+    assert_int_equal(census_of("Ledger").of_part[STORE_DEAD_LETTER], 0);
+    assert_no_traces();
+}
+
+TEST_RUNS(a_refusal_is_final, ANYWHERE)
+{
+    for (int i = 0; i < 4; i++) {
+        ledger_script = i % 2 == 0 ? "R" : "";
+        OK(run("+c"));
+    }
+    assert_int_equal(count(), 2);
+    assert_int_equal(runs, 4);
+    assert_int_equal(stats_of(back).crashes + stats_of(back).dead_letters + stats_of(front).dead_letters, 0);
+    assert_no_traces();
+}
+
+TEST_RUNS(a_failure_is_a_dead_letter_and_holds_nothing_up, ANYWHERE)
+{
+    ledger_script = "E";
+    OK(run("+c"));
+    ledger_script = "";
+    const uint64_t began_ms = mesh_test_now_ms();
+    OK(run("+cCl"));
+    assert_in_range(mesh_test_now_ms() - began_ms, 0, 100);
+    assert_int_equal(seen, 1);
+    assert_int_equal(runs, 2);
+    assert_logged("ERROR message given up; kept as a dead letter module=Ledger *:cast*MESH_ETIMEOUT*");
+    const struct census letters = census_of("Ledger");
+    is_broken = false;
+    edit_letter(back, the_ledger, "retry", STORE_DEAD_LETTER, (mesh_bytes){letters.dead_name, letters.dead_len},
+                letters.died_ms);
+    assert_no_traces();
+    assert_int_equal(runs, 3);
+    assert_int_equal(census_of("Ledger").of_part[STORE_DEAD_LETTER], 0);
+}
+
+TEST_WITH(a_receiver_that_is_not_durable_gets_plain_casts, NULL, end_test_kit)
+{
+    mesh_module in_memory = ledger_module;
+    in_memory.durable = false;
+    begin_with(true, &in_memory);
+    OK(run("+k"));
+    OK(run("+cCl"));
+    assert_int_equal(seen, 1001);
+    assert_no_traces();
+    assert_int_equal(logged_count("*returned*") + logged_count("*dead letter*"), 0);
+}
+
+/* ---- Receivers that are absent, and limits ---- */
+
+TEST_WITH(a_cast_waits_for_its_module_unless_it_is_dropped, NULL, end_test_kit)
+{
+    uint8_t name[POSTS_NUMBER_BYTES];
+    begin_with(true, NULL);
+    serve_shards(back, "back", 4);
+    OK(run("+cc"));
+    assert_int_equal(run("l"), MESH_ECRASHED);
+    assert_int_equal(seen_error, MESH_ENOMODULE);
+    mesh_test_advance(60000);
+    assert_logged("WARN a post waits for its receiver * module=Ledger *");
+    edit_letter(front, (mesh_request){.capability = "front", .module = "Order", .id = {"o", 1}}, "drop", STORE_POST,
+                posts_number_name(census_of("Order").cast_number, name), 0);
+    OK(mesh_register_module(back, &ledger_module));
+    assert_int_equal(count(), 1);
+    assert_no_traces();
+}
+
+TEST_WITH(a_step_fails_whole_at_the_limit_of_posts, on_one_node, end_test_kit)
+{
+    char script[2 + POSTS_MAX / 1000] = "+";
+    memset(script + 1, 'k', POSTS_MAX / 1000);
+    occupy_ledger(1000);
+    OK(run(script));
+    assert_int_equal(run("+c"), MESH_ECRASHED);
+    assert_logged("*message failed*MESH_ELIMIT*");
+    mesh_test_crash(front);
+}
