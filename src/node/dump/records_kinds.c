@@ -43,7 +43,7 @@ const struct records_kind records_kinds[] = {
 
     /* actor/durable/posts/posts_rows.h */
     {"post", STORE_POST,
-     .members = {{"number", RECORDS_NUMBER, RECORDS_IN_NAME, .min = 1, .max = POSTS_RESERVED},
+     .members = {{"number", RECORDS_NUMBER, RECORDS_IN_NAME, .min = 1},
                  {"to_capability", RECORDS_BYTES, RECORDS_IN_TUPLE, .min = 1, .max = RECORDS_NAME_MAX, .is_text = true},
                  {"to_module", RECORDS_BYTES, RECORDS_IN_TUPLE, .min = 1, .max = RECORDS_NAME_MAX, .is_text = true},
                  {"to_id", RECORDS_BYTES, RECORDS_IN_TUPLE, .min = 1, .max = MESH_ID_MAX},

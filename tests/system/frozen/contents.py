@@ -292,8 +292,14 @@ class Contents:
             "when": 1500000000000,
         }
         self.durable("early/Sample/sample", sample)
-        self.post(1, "away/Sample/twin", tup(":add", {"sku": "posted", "qty": 6}))
-        self.sent(1)
+        posted = "away/Sample/twin", tup(":add", {"sku": "posted", "qty": 6})
+        if self.release.has_saved_casts:
+            self.add("saved_cast", number=between(2**51, 2**52), stream=RANDOM, to_capability="away",
+                     to_module="Sample", to_id="cousin", payload=tup(":add", {"sku": "cast", "qty": 7}), init_arg=None)
+            self.post(between(2**52, 2**53), *posted, "reserved_post", tag=RANDOM, nonce=0, returned=0)
+        else:
+            self.post(1, *posted)
+            self.sent(1)
         self.reminder("add", written(self.process, DAY_MS), tup(":add", {"sku": "reminded", "qty": 5}))
         self.add("table_row", table="history", key=2, value="second")
         self.add("table_row", table="orders", key=tup(-3, "ada", ":green", True, 1.5), value={"sku": "oil", "qty": 4})

@@ -28,6 +28,7 @@ class Release:
         self.has_signed_fetches = self.has_watermark = number >= (0, 5)
         self.has_typed_c = number >= (0, 6)
         self.has_ties = self.has_name_records = number >= (0, 7)  # also marks of checkpoints, and infinities
+        self.has_saved_casts = number >= (0, 7)  # also reserved posts of typed actors
         self.saves_stray_nil = number <= (0, 4)
         self.dates_posts = number <= (0, 2)
 

@@ -65,6 +65,9 @@ struct sample {
         self.tag("shade", color::green);
         self.remind("add", 24h, &sample::add, item{"reminded", 5});
         self.get<sample>("away", "twin").post(&sample::add, item{"posted", 6});
+#if defined(MESH_VERSION_NUMBER) && MESH_VERSION_NUMBER >= 7000
+        self.get<sample>("away", "cousin").cast(&sample::add, item{"cast", 7});
+#endif
     }
     void add(const item &one)
     {

@@ -160,6 +160,8 @@ class Usage:
         self.expect_reply(sample, ":append", 3)
         self.await_reply(sample, ":list", [{"sku": "tea", "qty": 2}, {"sku": "reminded", "qty": 5}])
         self.await_reply("away/Sample/twin", ":list", [{"sku": "posted", "qty": 6}])
+        if self.release.has_saved_casts:
+            self.await_reply("away/Sample/cousin", ":list", [{"sku": "cast", "qty": 7}])
         self.expect_found("Sample", "uptime?equal=%7B30,:minute%7D", "sample", tup(1800, ":second"))
         self.expect_found("Sample", "shade?equal=:green", "sample", ":green")
         self.expect_reply("early/Device/device", ":get", DEVICE)

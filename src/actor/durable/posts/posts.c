@@ -41,6 +41,7 @@
 
 enum {
     POSTS_IN_FLIGHT_MAX = 256, /* heads of queues, per process */
+    POSTS_BACKLOG = 4,         /* reserved posts to one receiver, behind which a typed module's get marks */
     POSTS_DOUBLINGS = 9,       /* maximum doublings of the back-off */
     /* the maximum if the store may be the cause, so that posts resume soon after an outage */
     POSTS_DOUBLINGS_SHORT = 6,
@@ -195,7 +196,7 @@ static struct posts_copy posts_copy_of(const struct posts_item *item, uint64_t p
     return (struct posts_copy){item->number, predecessor, item->is_untried};
 }
 
-/* Fills the window. Reserved posts come after all others, and are never followers. */
+/* Fills the window. Reserved posts are never followers. */
 static void posts_send_followers(struct coroutine *c, struct posts_queue *queue)
 {
     struct posts *p = c->step->gate->posts;
@@ -331,18 +332,34 @@ static void posts_handle_saved(struct coroutine *c, uint64_t step)
     }
 }
 
-/* Gives a new post its number, and a reserved one its tag. After a reserved post all are reserved, even if the module
- * does not ask for it, because a lower number would overtake it at the next load. No row keeps the last reserved
- * number, so the time keeps an operator's edit from naming a later post. Errors: MESH_ENOMEM. */
-static int posts_assign_number(struct coroutine *c, struct posts_view *v, uint64_t *number)
+/* Whether a new post is reserved. That of a typed module is, unless its receiver has a backlog, which needs a window.
+ * In another module, all posts after a reserved one are, since the module may have been `.short_lived` before. */
+static bool posts_is_reserved(struct coroutine *c, const struct posts_queue *queue)
+{
+    struct gate *g = c->step->gate;
+    if (g->class->module->ops.short_lived)
+        return true;
+    if (!actor_is_typed(c->self.actor))
+        return g->posts->reserved != 0;
+    uint32_t ahead = 0;
+    const struct posts_item *item = queue->first;
+    for (; item != NULL && item->is_reserved && ahead < POSTS_BACKLOG; item = item->next)
+        ahead++;
+    return item == NULL && ahead < POSTS_BACKLOG;
+}
+
+/* Gives a new post its number, and a reserved one its tag. After a reserved post all numbers are as high, because a
+ * lower one would overtake it at the next load. No row keeps the last reserved number, so the time keeps an operator's
+ * edit from naming a later post. Errors: MESH_ENOMEM. */
+static int posts_assign_number(struct coroutine *c, bool is_reserved, struct posts_view *v, uint64_t *number)
 {
     struct gate *g = c->step->gate;
     struct posts *p = g->posts;
-    if (!g->class->module->ops.short_lived && p->reserved == 0) {
-        *number = posts_mark_of(g->rows, (mesh_bytes){0}).number + 1;
+    *number = posts_mark_of(g->rows, (mesh_bytes){0}).number + 1;
+    if (is_reserved || p->reserved != 0 || *number > POSTS_RESERVED)
+        *number = p->reserved = max_u64(*number, max_u64(p->reserved, posts_reserved_number_at(clock_wall_ms())) + 1);
+    if (!is_reserved)
         return posts_put_mark(g->rows, (mesh_bytes){0}, (struct posts_mark){*number, false});
-    }
-    *number = p->reserved = max_u64(p->reserved, posts_reserved_number_at(clock_wall_ms())) + 1;
     v->tag = posts_random_id(g->version.activation + *number);
     return MESH_OK;
 }
@@ -358,13 +375,14 @@ int posts_add(struct coroutine *c, const mesh_request *request)
         return MESH_ELIMIT;
     uint64_t number;
     struct posts_queue *queue = posts_queue_of(c->self.runtime, p, &v);
-    int rc = posts_assign_number(c, &v, &number);
+    int rc = posts_assign_number(c, posts_is_reserved(c, queue), &v, &number);
     if (rc == MESH_OK)
         rc = posts_write(rows, number, &v);
     if (rc != MESH_OK)
         return rc; /* an empty queue stays until the next post or the end of the process */
     struct posts_item *item = posts_append(p, queue, number);
     item->is_untried = true;
+    item->is_reserved = v.tag != 0;
     posts_await_step(p, item);
     return MESH_OK;
 }
@@ -399,6 +417,7 @@ static void posts_queue_rows(struct coroutine *c, bool confirmed)
             continue;
         struct posts_item *item = posts_append(p, posts_queue_of(c->worker->runtime, p, &v), numbers[i]);
         item->is_untried = posts_phase_of(&v) == POSTS_RESERVING; /* a delivery follows the save of its nonce */
+        item->is_reserved = v.tag != 0;
         if (!confirmed)
             posts_await_step(p, item);
     }

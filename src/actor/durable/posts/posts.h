@@ -12,9 +12,9 @@
  * - A post is given up or taken back only by the receiver recording it as refused. Later posts to that receiver
  *   wait until the sender has saved the return, because a higher mark would hide the refusal.
  *
- * Those rows stay for ever. So the posts of a `.short_lived` module are *reserved* instead: the receiver keeps a row
- * from before the first copy is sent until the post is handled, and handles no post without one.
- * docs/internals/durable.md has the phases, and says why they are safe.
+ * Those rows stay for ever. So the posts of a `.short_lived` module, and those of a typed one that have no backlog
+ * before them, are *reserved* instead: the receiver keeps a row from before the first copy is sent until the post is
+ * handled, and handles no post without one. docs/internals/durable.md has the phases, and says why they are safe.
  *
  * The process sends its posts itself between handlers, driven by MESSAGE_POSTS. If it has ended, the scheduler of due
  * work (due.h) restarts it. All functions except posts_free need ownership of the process. */

@@ -26,6 +26,7 @@ struct posts_item {
     uint64_t step;
     uint32_t weight; /* while it is in flight as a follower (see below), else 0 */
     bool returned;   /* returned to the sender; later posts wait until that is saved */
+    bool is_reserved;
     bool is_untried; /* no copy that has ended can have reached a handler */
 };
 
@@ -55,7 +56,7 @@ struct posts {
     _Atomic uint32_t *node_weight;     /* includes that; NULL before the first follower */
     uint64_t step, saved; /* the running step and the last saved step; a post that need not wait has step 0 */
     bool fresh;           /* the running step has added items */
-    uint64_t reserved;    /* the highest number of a reserved post in this activation; 0: none */
+    uint64_t reserved;    /* the highest number above POSTS_RESERVED in this activation; 0: none */
     struct posts_item *steps, **steps_last;
     struct posts_queue *ready, **ready_last;
 };

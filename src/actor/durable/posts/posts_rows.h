@@ -7,7 +7,7 @@
  *     {Capability, Module, Id, Crashes, Payload, InitArg, Tag, Nonce, Returned}
  *
  * with the trace as a tenth element. Its number is above POSTS_RESERVED. That orders it among the pending posts, but
- * only the tag identifies it.
+ * only the tag identifies it. The posts that follow it have such numbers too.
  *
  * A saved cast (saved_casts.h) is a row of the same part, with a number above POSTS_CASTS and the value
  *

@@ -96,6 +96,7 @@ static int order_act(struct order *o, mesh_process *self, char action)
     case '+': o->paid++; return MESH_OK;
     case 'c': return mesh_castf(front, &the_ledger, mesh_message(ledger_add, ++sent, ledger_script));
     case 'w': return mesh_cast_waitf(front, &the_ledger, mesh_message(ledger_add, ++sent, ledger_script));
+    case 'p': return mesh_postf(self, &the_ledger, mesh_message(ledger_add, ++sent, ledger_script));
     case 'k': for (int i = 0; i < 1000 && rc == MESH_OK; i++) rc = order_act(o, self, 'c'); return rc;
     case 'l': return look(front, NULL);
     case 'a': return mesh_call_asyncf(front, &the_ledger, note_count, NULL, ":count");
@@ -297,6 +298,27 @@ TEST_RUNS(a_forgotten_receiver_leaves_no_row, ANYWHERE)
     assert_no_traces();
     assert_int_equal(runs, 1);
     assert_int_equal(census_of("Ledger").of_part[STORE_STATE], 0);
+}
+
+TEST_RUNS(nor_does_a_forgotten_sender_of_a_few_posts, ANYWHERE)
+{
+    OK(run("+pppF"));
+    assert_no_traces();
+    assert_int_equal(count(), 3);
+    assert_int_equal(census_of("Order").of_part[STORE_STATE], 0);
+}
+
+TEST_WITH(a_backlog_of_posts_changes_to_marks_and_stays_in_order, on_one_node, end_test_kit)
+{
+    for (int round = 1; round <= 3; round++) {
+        occupy_ledger(3000);
+        OK(run("+pppppppppp"));
+        mesh_test_crash(front);
+        front = back = start(NULL, &order_module, &ledger_module);
+        OK(run("+p"));
+        assert_int_equal(count(), 11 * round);
+    }
+    assert_int_equal(census_of("Ledger").of_part[STORE_MARK], 1);
 }
 
 TEST_RUNS(a_step_that_saves_nothing_saves_no_cast, ANYWHERE)
