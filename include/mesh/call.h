@@ -76,7 +76,7 @@ MESH_API void mesh_result_release(mesh_result *result);
 /* Sends a message to a process's handle_cast, starting the process if necessary, and returns without waiting. Failures
  * that occur later, such as a failing init, are only counted and logged. In a durable handler the message is sent once
  * the handler's state is saved, and a method that calls the receiver before then gets MESH_ECONTEXT: see mesh_commit.
- * Thread-safe.
+ * If a typed method changes saved data, its casts are saved with the change (docs/durability.md). Thread-safe.
  * Errors, after which nothing was sent: MESH_EINVAL, MESH_EBADNAME, MESH_EBADID, MESH_EBADTERM, MESH_ETOOBIG,
  * MESH_ENOMODULE, MESH_ENOCAPABILITY, MESH_ENOQUORUM, MESH_ELIMIT, MESH_EBACKOFF, MESH_ENOMEM, MESH_ESTOPPING,
  * MESH_EBUSY (the mailbox, on any node, or the queue for the process's node is full: see mesh_cast_wait).
@@ -87,7 +87,7 @@ MESH_API int mesh_cast(mesh_node *node, const mesh_request *request);
  * node, in the queue for the process's node, or for a new process. It also waits if the processes that it starts fall
  * behind. It suspends a handler or task, and blocks a plain thread, until the deadline that a call would have. Senders
  * get room in a mailbox or queue in the order in which they began to wait. A durable handler first commits its step, as
- * with mesh_commit.
+ * with mesh_commit; a method's cast is saved with the changes of that commit.
  * Errors, after which nothing was sent: those of mesh_cast that no wait can cure; MESH_ETIMEOUT; MESH_ECYCLE (the
  * receiver waits for the sender, or is the sender); MESH_ESTOPPING (also if the sender must end); MESH_ESUSPENDED;
  * MESH_ECONTEXT (called from snapshot or a completion callback); those of mesh_commit. */
@@ -100,10 +100,10 @@ typedef void (*mesh_done_fn)(void *context, int error, const mesh_result *result
 
 /* Calls a process without waiting. If this returns MESH_OK, done is called exactly once with the outcome, which may be
  * any error of mesh_call. Otherwise nothing was sent and done is never called. Thread-safe, and allowed in handlers.
- * Only a task or blocking function of a durable typed actor may wait here, for unsent messages of that actor.
+ * Only a task or blocking function of a durable typed actor may wait here, for that actor's earlier casts.
  * Errors: those of mesh_cast; MESH_EINVAL also if done is NULL, MESH_EBUSY if 4,194,304 calls are incomplete,
- * MESH_ECONTEXT if the call would overtake an unsent message of its step (see mesh_commit), and MESH_ETIMEOUT if a
- * blocking function's wait exceeds the timeout. */
+ * MESH_ECONTEXT if the call would overtake an unsent message of its step (see mesh_commit), and MESH_ETIMEOUT if that
+ * wait exceeds the timeout. */
 MESH_API int mesh_call_async(mesh_node *node, const mesh_request *request, mesh_done_fn done, void *context);
 
 /* ---- Calls with an idempotency key ----

@@ -62,8 +62,8 @@ MESH_API int mesh_cancel_reminder(mesh_process *self, const char *name);
  *
  * In a call with an idempotency key, it uses up the key: if the call then gets no reply, a repeat gets MESH_ENOREPLY.
  * In init and restore it saves nothing, and only sends their casts, messages and publications.
- * Errors: MESH_EINVAL (NULL); MESH_ECONTEXT (the handler has a saved message, or has answered its call with a key, and
- * so must be saved as one step; or the caller is snapshot or another thread); those of the snapshot, such as
+ * Errors: MESH_EINVAL (NULL); MESH_ECONTEXT (the handler has a post, reminder or fetch, or has answered its call with a
+ * key, and so must be saved as one step; or the caller is snapshot or another thread); those of the snapshot, such as
  * MESH_ETOOBIG; MESH_ENOTSAVED and MESH_ELOST (the store has refused the save, so the step fails); that of an earlier
  * roll-back, or of a failure that fails the typed method. */
 MESH_API int mesh_commit(mesh_process *self);
