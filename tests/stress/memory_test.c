@@ -24,13 +24,13 @@ struct page {
     const char *text;
 };
 MESH_FIELDS(page, visits, text);
-MESH_METHODS(page, "Page", (int64_t, visit, (void)));
+MESH_METHODS(page, "Page", (int64_t, visit, (int)));
 
-int page_visit(struct page *page, int64_t *visits)
+int page_visit(struct page *page, int more, int64_t *visits)
 {
-    if (page->visits == 0)
+    if (page->visits == 0 && more > 0)
         page->text = mesh_textf("%*s", TEXT_BYTES, "");
-    *visits = strlen(page->text) == TEXT_BYTES ? ++page->visits : -1;
+    *visits = page->text != NULL && strlen(page->text) == TEXT_BYTES ? page->visits += more : -1;
     return MESH_OK;
 }
 
@@ -41,11 +41,11 @@ struct sheet {
     char title[LARGE_BYTES];
 };
 MESH_FIELDS(sheet, visits, title);
-MESH_METHODS(sheet, "Sheet", (int64_t, visit, (void)));
+MESH_METHODS(sheet, "Sheet", (int64_t, visit, (int)));
 
-int sheet_visit(struct sheet *sheet, int64_t *visits)
+int sheet_visit(struct sheet *sheet, int more, int64_t *visits)
 {
-    *visits = ++sheet->visits;
+    *visits = sheet->visits += more;
     return MESH_OK;
 }
 
@@ -60,37 +60,37 @@ static bool is_long;
 static int ids;
 static atomic_int next_id;
 
-static int visit(int number, int64_t *visits)
+static int visit(int number, int more, int64_t *visits)
 {
     char id[16];
     snprintf(id, sizeof id, "%d", number);
     const mesh_request to = {.capability = "site", .id = mesh_str(id), .timeout_ms = PATIENCE_MS};
-    return is_long ? mesh_invoke(node, &to, NULL, page_visit, visits)
-                   : mesh_invoke(node, &to, NULL, sheet_visit, visits);
+    return is_long ? mesh_invoke(node, &to, NULL, page_visit, more, visits)
+                   : mesh_invoke(node, &to, NULL, sheet_visit, more, visits);
 }
 
-static int visit_some(mesh_node *at, void *expected)
+static int visit_some(mesh_node *at, void *more)
 {
     (void)at;
     int64_t visits = 0;
     for (int number; (number = atomic_fetch_add(&next_id, 1)) < ids;) {
         int rc; /* on a busy machine, callers can outrun the passivations for a moment */
-        for (int tries = 0; (rc = visit(number, &visits)) == MESH_ELIMIT && tries < 1000; tries++)
+        for (int tries = 0; (rc = visit(number, *(const int *)more, &visits)) == MESH_ELIMIT && tries < 1000; tries++)
             REQUIRE(task_sleep(10) == MESH_OK);
-        if (rc != MESH_OK || visits != *(const int64_t *)expected)
+        if (rc != MESH_OK || visits != 1)
             fprintf(stderr, "id %d: %s, %lld visits\n", number, mesh_error_name(rc), (long long)visits);
-        REQUIRE(rc == MESH_OK && visits == *(const int64_t *)expected);
+        REQUIRE(rc == MESH_OK && visits == 1);
     }
     return MESH_OK;
 }
 
-static void visit_all(int64_t expected)
+static void visit_all(int callers, int more)
 {
     mesh_task *tasks[CALLERS];
     atomic_store(&next_id, 0);
-    for (int i = 0; i < CALLERS; i++)
-        REQUIRE(mesh_spawn(node, visit_some, &expected, &tasks[i]) == MESH_OK);
-    for (int i = 0; i < CALLERS; i++)
+    for (int i = 0; i < callers; i++)
+        REQUIRE(mesh_spawn(node, visit_some, &more, &tasks[i]) == MESH_OK);
+    for (int i = 0; i < callers; i++)
         REQUIRE(mesh_await(tasks[i], PATIENCE_MS, NULL) == MESH_OK);
 }
 
@@ -107,8 +107,8 @@ static void start_node(const char *store_path)
 static void serve_with_a_store(const char *store_path)
 {
     start_node(store_path);
-    visit_all(1);
-    visit_all(2);
+    visit_all(CALLERS, 1);
+    visit_all(CALLERS / 6, 0); /* a load waits on a second stack, and each takes up to 2 MiB of the limit */
     const uint64_t refusals = times_reached(node, "memory");
     printf("%d ids, %llu refusals, %llu running\n", ids, (unsigned long long)refusals,
            (unsigned long long)stats_of(node).processes);
@@ -122,14 +122,14 @@ static void serve_without_a_store(const char *store_path)
     int served = 0, rc = MESH_OK;
     start_node(NULL);
     for (int number = 0; number < ids; number++) {
-        rc = visit(served, &visits);
+        rc = visit(served, 1, &visits);
         REQUIRE(rc == MESH_ELIMIT || (rc == MESH_OK && visits == 1));
         served += rc == MESH_OK;
     }
     printf("%d of %d ids\n", served, ids);
     REQUIRE(rc == MESH_ELIMIT && served > ids / 20);
     for (int number = 0; number < served; number++)
-        REQUIRE(visit(number, &visits) == MESH_OK && visits == 2);
+        REQUIRE(visit(number, 1, &visits) == MESH_OK && visits == 2);
 }
 
 /* ---- The tests ---- */

@@ -12,7 +12,8 @@
  *    the reserve                                  starts a process only in the place of one that has ended
  *    half of the reserve                          starts none
  *
- * The third line is apart from the second because the allocators reuse memory that they cannot return to the kernel.
+ * The last two lines differ because the allocators reuse memory that they cannot return to the kernel. Under an rlimit,
+ * passivation begins earlier.
  *
  * Passivation runs in *rounds* on worker 0. A list in the order of use, as in lru.h, would cost every process memory
  * and every start a lock. So a round scans the pid table: first to count the processes by age, and then to ask the
