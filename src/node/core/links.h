@@ -51,6 +51,7 @@ struct node_link {
 
     uint32_t accounts; /* the receivers for which the peer wants credit; guarded by credits.lock */
 
+    uint32_t crowdings; /* backlog_count_crowdings after the peer's previous cast; link's thread only */
     struct class *class_cache[LINK_CLASSES];     /* the classes of recent requests, by hash; link's thread only */
     struct link_share shares[PENDING_PARTS_MAX]; /* reference counts, one for each part of the pending-call table */
 };

@@ -115,6 +115,11 @@ bool backlog_is_crowded(struct runtime *rt, const struct class *class)
     return backlog_exceeds(rt, backlog_bound_of(rt, class) / 4 * 3);
 }
 
+ON_PATH bool backlog_fits_uncrowded(struct runtime *rt, const struct message *m)
+{
+    return (m->kind == MESSAGE_SHORT || m->body.block == NULL) && backlog_bytes(rt) <= rt->backlog.max_bytes / 2;
+}
+
 uint32_t backlog_crowded_length(struct runtime *rt, const struct class *class)
 {
     const uint32_t max = atomic_load_explicit(&class->max_mailbox, memory_order_relaxed);

@@ -76,6 +76,10 @@ bool backlog_is_crowded(struct runtime *rt, const struct class *class);
  * That is max_mailbox, but at most BACKLOG_SHORT while backlog_is_crowded. */
 uint32_t backlog_crowded_length(struct runtime *rt, const struct class *class);
 
+/* Whether m is small and the node far from full, so that a mailbox below max_mailbox needs no backlog_admit_accepted.
+ */
+bool backlog_fits_uncrowded(struct runtime *rt, const struct message *m);
+
 /* Admits an accepted message to a mailbox of `queued` messages, which is full or has at least BACKLOG_SHORT.
  * MESH_EBUSY: the node is full, and the caller must count the loss. */
 int backlog_admit_accepted(struct runtime *rt, const struct actor *a, struct message *m, uint32_t queued);

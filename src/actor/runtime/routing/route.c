@@ -222,7 +222,7 @@ ON_PATH int route_admit(struct runtime *rt, struct actor *a, struct message *m)
     if (queued < BACKLOG_SHORT)
         return MESH_OK;
     if (message_is_accepted(m))
-        return backlog_admit_accepted(rt, a, m, queued);
+        return backlog_fits_uncrowded(rt, m) ? MESH_OK : backlog_admit_accepted(rt, a, m, queued);
     if (message_is_post(m))
         return route_admit_post(rt, a, m, queued, max);
     if (m->kind == MESSAGE_CALL && m->client && queued >= max - max / 4)

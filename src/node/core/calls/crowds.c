@@ -180,15 +180,28 @@ static void crowds_record(struct node_link *link, const struct crowd_address *ad
         alarm_set(m->runtime, &crowds->alarm, 0);
 }
 
-void crowds_check_cast(struct node_link *from, const struct envelope *cast)
+static void crowds_check_id(struct node_link *from, const struct envelope *cast)
 {
     const struct crowd_address id = {credit_key_of_id(cast->module, cast->id), cast->capability, cast->module, cast->id,
                                      0};
-    const struct crowd_load of_id = crowd_load_of_id(from->m, &id, 0), of_link = crowd_load_of_link(from->m);
-    if (crowd_is_crowded(&of_id))
-        crowds_record(from, &id, &of_id);
-    if (crowd_is_crowded(&of_link))
-        crowds_record(from, &(struct crowd_address){.key = CREDIT_KEY_ALL}, &of_link);
+    const struct crowd_load load = crowd_load_of_id(from->m, &id, 0);
+    if (crowd_is_crowded(&load))
+        crowds_record(from, &id, &load);
+}
+
+/* The process is looked up only if one of the three causes of a crowd is possible. */
+OFF_PATH void crowds_check_cast(struct node_link *from, const struct envelope *cast)
+{
+    struct membership *m = from->m;
+    struct runtime *rt = m->runtime;
+    const uint32_t crowdings = backlog_count_crowdings(&rt->backlog);
+    if (crowdings != from->crowdings || routing_has_accounts(&rt->routing) ||
+        (routing_has_waiting(&rt->routing) && request_count_ahead(m, phash2_binary(cast->id)) >= CROWD_WAITING_MIN))
+        crowds_check_id(from, cast);
+    from->crowdings = crowdings;
+    const struct crowd_load load = crowd_load_of_link(m);
+    if (crowd_is_crowded(&load))
+        crowds_record(from, &(struct crowd_address){.key = CREDIT_KEY_ALL}, &load);
 }
 
 void crowds_check_process(void *context, mesh_bytes peer, uint64_t number, mesh_bytes name)

@@ -436,7 +436,6 @@ static ON_PATH bool request_serve_at_once(struct node_link *from, struct worker 
         return false;
     if (routing_has_waiting(&m->runtime->routing) && request_count_ahead(m, phash2_binary(e->id)) > 0)
         return false;
-    const uint32_t crowdings = backlog_count_crowdings(&m->runtime->backlog);
     int rc = relay_serve_envelope(from, w, e, e->op == ENVELOPE_CAST ? 0 : request_deadline_ns(e, now_ns));
     if (rc != MESH_OK && (rc == MESH_EMOVED || (rc == MESH_ELIMIT && e->op == ENVELOPE_CAST)))
         return false;
@@ -446,7 +445,7 @@ static ON_PATH bool request_serve_at_once(struct node_link *from, struct worker 
         pending_increment(&calls->served);
     else
         request_reject_envelope(from, e, rc);
-    if (__builtin_expect(backlog_count_crowdings(&m->runtime->backlog) != crowdings, 0) && e->op == ENVELOPE_CAST)
+    if (e->op == ENVELOPE_CAST && __builtin_expect(backlog_count_crowdings(&m->runtime->backlog) != from->crowdings, 0))
         crowds_check_cast(from, e);
     return true;
 }
