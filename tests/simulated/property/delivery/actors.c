@@ -177,8 +177,9 @@ static int send_children(struct outcome *outcome, mesh_process *self, const stru
             return rc;
         has_unsent = means == BY_CAST || means == BY_CHANNEL || (means == BY_TIMER && has_unsent);
         outcome->sends += job->effect == ADDS;
+        const bool are_durable = program_is_durable(actor_of(self)) && program_is_durable(program.job[child].to);
         (void)send_job(mesh_process_node(self), self, child, means,
-                       means == BY_CAST && job->effect == ADDS && program_is_durable(actor_of(self)));
+                       means == BY_CAST && job->effect == ADDS && are_durable);
     }
     return MESH_OK;
 }

@@ -4,7 +4,7 @@
  *
  * - An accepted letter is handled once, and a refused one never.
  * - Letters of one sender to one id or channel are handled in order. If the sender moves between two of them, that
- *   holds only where the first is a cast of a step that has saved a change.
+ *   holds only where the first is a saved cast.
  * - Only a limit that the program has lowered refuses a letter. It refuses no timer, and a waiting cast only in a
  *   deadlock with a full mailbox.
  * - A timer is not early. Once it or a tick is due, few other letters are handled before it.
@@ -38,7 +38,7 @@ const char *ledger_failure(void);
 
 /* ---- Events. A node is given by its number, which no later node has. ---- */
 
-/* Returns the number of a new letter. is_saved: it is a cast of a durable step that has changed its state. */
+/* Returns the number of a new letter. is_saved: it is a cast between durable actors, from a step with a change. */
 int ledger_on_send(int job, enum means means, int sender, int node, bool is_saved);
 void ledger_on_result(int letter, int error);
 
