@@ -336,7 +336,8 @@ static int cast_outbox_build_copy(const struct cast_outbox_stream *s, const stru
 /* Sends a copy of the item, or if that is NULL the request to delete the mark. The answer may free the item. Not
  * inlined, because of the buffers. */
 __attribute__((noinline)) static void cast_outbox_send_copy(struct worker *w, struct cast_outbox_stream *s,
-                                                            const struct cast_outbox_item *item, struct posts_copy copy)
+                                                            const struct cast_outbox_item *item, struct posts_copy copy,
+                                                            bool is_awaited)
 {
     struct incoming_request request = {.id = s->id, .done = cast_outbox_on_answer, .context = s, .tags = {copy.number}};
     LOCAL_BUF(payload);
@@ -348,7 +349,7 @@ __attribute__((noinline)) static void cast_outbox_send_copy(struct worker *w, st
     int rc = cast_outbox_build_copy(s, item, copy, &payload);
     request.payload = mesh_buf_term(&payload);
     if (rc == MESH_OK)
-        rc = posts_send_request(s->outbox->runtime, w, s->capability, s->module, &request);
+        rc = posts_send_request(s->outbox->runtime, w, s->capability, s->module, is_awaited, &request);
     if (rc != MESH_OK)
         cast_outbox_end_copy(s, copy.number, rc, mesh_constant("nil"), true);
 }
@@ -360,7 +361,7 @@ static void cast_outbox_send_next(struct worker *w, struct cast_outbox_stream *s
     struct cast_outbox_item *item = s->unsent;
     struct posts_copy copy = {.number = CAST_OUTBOX_RETIRE};
     struct cast_outbox_call *call = item != NULL ? item->call : NULL;
-    const bool is_copy = item == NULL || item->is_cast;
+    const bool is_copy = item == NULL || item->is_cast, is_awaited = s->is_awaited || o->calls > 0;
     if (item != NULL && is_copy) {
         copy = (struct posts_copy){item->number, item != s->first ? s->predecessor : 0, item->is_untried};
         s->predecessor = item->number;
@@ -374,7 +375,7 @@ static void cast_outbox_send_next(struct worker *w, struct cast_outbox_stream *s
     cast_outbox_set_state(s, CAST_OUTBOX_OPEN);
     spin_unlock(&o->lock);
     if (is_copy)
-        cast_outbox_send_copy(w, s, item, copy);
+        cast_outbox_send_copy(w, s, item, copy, is_awaited);
     else if (call != NULL)
         call->send(w, call, MESH_OK);
     spin_lock(&o->lock);
@@ -518,6 +519,8 @@ int cast_outbox_poll(struct cast_outbox *o, struct worker *w, struct cast_outbox
         wait->has_retried = true;
         cast_outbox_resume(s);
     }
+    if (s != NULL)
+        s->is_awaited = rc == MESH_EBUSY;
     wait->needs_owner = rc == MESH_EBUSY && s->state == CAST_OUTBOX_PLAIN;
     cast_outbox_send_and_unlock(o, w);
     return rc;

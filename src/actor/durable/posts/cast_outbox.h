@@ -77,6 +77,7 @@ struct cast_outbox_stream {
     int error;        /* of `failed`; MESH_OK: it was skipped */
     uint8_t state;
     bool has_mark;    /* the receiver may have rows for it */
+    bool is_awaited;  /* a handler has found it busy, and will poll again */
     bool is_in_doubt; /* a copy may exist that will get no answer here, so that mark must stay */
     bool is_retiring; /* it takes no items, and only has its mark deleted */
     char *capability, *module;

@@ -109,9 +109,10 @@ struct posts_copy {
 /* Needs ownership of the sender a. After MESH_OK exactly one event follows, and after an error none. */
 int posts_send_copy(struct worker *w, struct actor *a, struct posts_copy copy, const struct posts_view *v);
 
-/* Sends the request, which has its id, payload and callback, as a post. Any thread. */
+/* Sends the request, which has its id, payload and callback, as a post. A closing capability refuses it,
+ * unless a handler waits for it, whose work the capability must finish. Any thread. */
 int posts_send_request(struct runtime *rt, struct worker *w, const char *capability, const char *module,
-                       struct incoming_request *request);
+                       bool is_awaited, struct incoming_request *request);
 
 /* Whether the event says that the receiver is absent or overloaded. The copy has then reached no handler, and the posts
  * of other senders would fail too. */

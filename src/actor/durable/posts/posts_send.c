@@ -61,14 +61,15 @@ static int posts_build_message(struct actor *a, struct posts_copy copy, const st
 }
 
 int posts_send_request(struct runtime *rt, struct worker *w, const char *capability, const char *module,
-                       struct incoming_request *request)
+                       bool is_awaited, struct incoming_request *request)
 {
     request->once = MESSAGE_ONCE_POST;
     request->deadline_ns = (w != NULL ? worker_clock(w) : clock_now_ns()) + POSTS_TIMEOUT_NS;
     int rc = runtime_class(rt, w, module, capability, &request->class);
     if (rc != MESH_OK)
         return rc;
-    rc = capability_is_closing(request->class->capability) ? MESH_ENOCAPABILITY : incoming_send_to_id(rt, w, request);
+    const bool is_postponed = !is_awaited && capability_is_closing(request->class->capability);
+    rc = is_postponed ? MESH_ENOCAPABILITY : incoming_send_to_id(rt, w, request);
     class_release(request->class);
     return rc;
 }
@@ -92,5 +93,5 @@ int posts_send_copy(struct worker *w, struct actor *a, struct posts_copy copy, c
     s.payload = mesh_buf_term(&payload);
     if (delivers && mesh_match(v->init_arg, "nil") != MESH_OK)
         s.init_arg = v->init_arg;
-    return rc == MESH_OK ? posts_send_request(rt, w, capability, module, &s) : rc;
+    return rc == MESH_OK ? posts_send_request(rt, w, capability, module, false, &s) : rc;
 }

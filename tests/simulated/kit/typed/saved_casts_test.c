@@ -452,3 +452,14 @@ TEST_WITH(a_step_fails_whole_at_the_limit_of_posts, on_one_node, end_test_kit)
     assert_logged("*message failed*MESH_ELIMIT*");
     mesh_test_crash(front);
 }
+
+TEST_WITH(a_call_behind_a_saved_cast_is_served_while_the_last_node_stops, on_one_node, end_test_kit)
+{
+    const mesh_request to = {.capability = "front", .module = "Order", .id = {"o", 1}};
+    uint64_t losses = 1;
+    OK(mesh_castf(front, &to, mesh_message(order_run, "+cCl")));
+    OK(mesh_node_finish_stop(front, &losses));
+    assert_int_equal(seen_error, MESH_OK);
+    assert_int_equal(seen, 1);
+    assert_int_equal(losses, 0);
+}
