@@ -30,8 +30,9 @@ static struct nodes {
     mesh_capability_options placement;
 } nodes;
 
-#define FOR_EACH_NODE(n)                                                                                               \
-    for (struct node *n = nodes.all; n < nodes.all + NODES_MAX; n++)                                                   \
+/* Visits the running nodes among the first `count` places, as n. */
+#define FOR_EACH_NODE(count)                                                                                           \
+    for (struct node *n = nodes.all; n < nodes.all + (count); n++)                                                     \
         if (n->handle != NULL)
 
 static uint32_t below(uint32_t n)
@@ -56,7 +57,7 @@ mesh_node *nodes_pick(void)
 bool nodes_find_name(const char *name, mesh_pid *pid)
 {
     int found = 0;
-    FOR_EACH_NODE (n)
+    FOR_EACH_NODE (nodes.most)
         found += mesh_whereis(n->handle, name, pid) == MESH_OK;
     EXPECT(found <= 1 || !nodes.is_calm, "%d nodes have the name %s", found, name);
     return found > 0;
@@ -94,7 +95,7 @@ static void check_discards(const struct node *n)
 /* A node of the kit has no mesh_cluster_stats_read, which gives an operator these facts. */
 static bool is_moving(void)
 {
-    FOR_EACH_NODE (n) {
+    FOR_EACH_NODE (nodes.most) {
         struct membership_stats stats = {0};
         if (nodes.is_cluster)
             membership_read_stats(n->handle->membership, &stats);
@@ -132,14 +133,14 @@ static void begin_change(const char *what, int number)
 static int count_serving(void)
 {
     int count = 0;
-    FOR_EACH_NODE (n)
+    FOR_EACH_NODE (nodes.most)
         count += !n->drains;
     return count;
 }
 
 static void delay_links(const struct node *newcomer)
 {
-    FOR_EACH_NODE (n)
+    FOR_EACH_NODE (nodes.most)
         if (n != newcomer) {
             mesh_test_delay(n->handle, newcomer->handle, below(DELAY_MAX_MS));
             mesh_test_delay(newcomer->handle, n->handle, below(DELAY_MAX_MS));
@@ -199,10 +200,10 @@ static void stop(struct node *n)
 /* The drained nodes stop first, since they need a peer. */
 static void stop_all(void)
 {
-    FOR_EACH_NODE (n)
+    FOR_EACH_NODE (nodes.most)
         if (n->drains)
             stop(n);
-    FOR_EACH_NODE (n)
+    FOR_EACH_NODE (nodes.most)
         stop(n);
 }
 
