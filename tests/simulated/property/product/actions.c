@@ -262,7 +262,8 @@ static int set_timer(struct script_step *s)
     const uint32_t delay_ms = run_duration(10000);
     mesh_pid me;
     mesh_self(s->self, &me);
-    op->due_ms = mesh_test_now_ms() + delay_ms;
+    op->delay_ms = delay_ms;
+    op->due_ms = mesh_now_ms() + delay_ms;
     return SEND_OP(op, mesh_send_afterf, s->node, delay_ms, &me, NULL);
 }
 

@@ -103,6 +103,11 @@ bool op_may_have_expired(const struct op *op)
     return (op->via == VIA_KEY || op->is_keyed_request) && mesh_test_now_ms() >= op->made_ms + history.key_ms;
 }
 
+uint32_t op_repeats_after_failures(const struct op *op)
+{
+    return op->via == VIA_TIMER && journals_is_typed(op->process) && op->cause == NULL ? op->failures : 0;
+}
+
 bool op_is_open_cast(const struct op *op)
 {
     const struct version *origin = &versions[op->origin];
@@ -192,7 +197,27 @@ mesh_bytes history_tag_of(uint32_t version, mesh_buf *key)
     return mesh_buf_bytes(key);
 }
 
-void history_on_run(struct op *op, int node)
+/* Whether a fault has lost the last run of a typed timer, so that its process has returned to a save that still has it.
+ * version: the present state of that process. */
+static bool has_lost_run_of_timer(const struct op *op, uint32_t version)
+{
+    if (op->via != VIA_TIMER || !journals_is_typed(op->process))
+        return false;
+    for (; version > op->origin; version = versions[version].parent)
+        if (versions[version].op == op)
+            return false;
+    return custody_was_disturbed(op->process, op->last_run_ms);
+}
+
+/* A saved timer follows the wall clock of the node that renews it. A clock that has stepped may have stepped back. */
+static bool is_timer_due(const struct op *op)
+{
+    return mesh_test_now_ms() >= op->made_ms + op->delay_ms ||
+           (journals_is_typed(op->process) &&
+            (mesh_now_ms() >= op->due_ms || run_was_active(FAULT_CLOCK, op->made_ms)));
+}
+
+void history_on_run(struct op *op, int node, uint32_t version)
 {
     const char id = letter_of(op->process);
     if (op->via == VIA_CAST)
@@ -201,19 +226,14 @@ void history_on_run(struct op *op, int node)
         history_on_output(op->origin);
     if (op->cause != NULL)
         op->cause->has_effect = true;
-    /* A failed timer of a typed start is repeated where a restore cannot set it again. */
-    const bool resumes_chain =
-        op->via == VIA_TIMER && journals_is_typed(op->process) && op->cause == NULL && op->failures > 0;
-    const bool may_repeat =
-        op->via >= VIA_POST || op->via == VIA_KEY || op->calls > 1 || resumes_chain || op->may_be_saved;
+    const bool may_repeat = op->via >= VIA_POST || op->via == VIA_KEY || op->calls > 1 || op->may_be_saved ||
+                            op_repeats_after_failures(op) > 0 || has_lost_run_of_timer(op, version);
     EXPECT(may_repeat || !op->has_effect, "%c runs op%u again, although it has had an effect", id, op->number);
     EXPECT(op->refused_run == 0 || op_may_have_expired(op) || custody_was_split(op->process, op->made_ms),
            "%c runs op%u again, although its key has a refusal", id, op->number);
     EXPECT(op->via != VIA_TIMER || !versions[op->origin].is_undone, "%c gets the timer op%u, which was rolled back", id,
            op->number);
-    const bool follows_clock = journals_is_typed(op->process) && run_was_active(FAULT_CLOCK, op->made_ms); /* saved */
-    EXPECT(op->via != VIA_TIMER || mesh_test_now_ms() >= op->due_ms || follows_clock, "%c gets the timer op%u early",
-           id, op->number);
+    EXPECT(op->via != VIA_TIMER || is_timer_due(op), "%c gets the timer op%u early", id, op->number);
     EXPECT(op->via != VIA_REMINDER || mesh_now_ms() >= op->due_ms || run_was_active(FAULT_CLOCK, op->made_ms),
            "%c gets the reminder op%u early", id, op->number);
     for (const struct op *later = op->behind; later != NULL && op->runs == 0; later = later->behind) {
@@ -227,6 +247,7 @@ void history_on_run(struct op *op, int node)
     history.processes[op->process].last_op = op;
     op->runs++;
     op->ran_on = node;
+    op->last_run_ms = mesh_test_now_ms();
     op->has_effect |= !is_durable(op->process);
 }
 

@@ -88,7 +88,9 @@ struct op {
     uint32_t depth;               /* handlers between the test and this one */
     uint32_t least;               /* the rank of the latest version that its process had answered before */
     uint64_t made_ms;
-    uint64_t due_ms; /* of a timer, by the kit's clock; of a reminder, by the wall clock */
+    uint64_t due_ms;      /* of a timer or a reminder, by the wall clock */
+    uint32_t delay_ms;    /* of a timer */
+    uint64_t last_run_ms; /* when its latest run began */
 
     const char *subject;     /* of a request in a crowd, or NULL */
     const struct op *behind; /* the next request of that crowd */
@@ -212,6 +214,9 @@ bool op_is_pending(const struct op *op);
 /* Whether the op has a key that is so old that a repeat may run as a new call. */
 bool op_may_have_expired(const struct op *op);
 
+/* Returns how often the timer op may be repeated: once for each failure, if a typed start has set it. */
+uint32_t op_repeats_after_failures(const struct op *op);
+
 /* Whether a cast is accepted and sent, but not handled. */
 bool op_is_open_cast(const struct op *op);
 
@@ -244,7 +249,9 @@ void history_on_reminder(uint32_t version);
 /* Encodes the tag that a version sets: as many seconds, in a type and unit that vary. */
 mesh_bytes history_tag_of(uint32_t version, mesh_buf *key);
 
-void history_on_run(struct op *op, int node);
+/* The handler of op begins with this version. */
+void history_on_run(struct op *op, int node, uint32_t version);
+
 void history_on_outcome(struct op *op, int error, const mesh_result *result);
 void history_on_death(int node);
 

@@ -327,7 +327,7 @@ static int handle_op(mesh_process *self, void *state, mesh_from from, struct op 
     if (op->is_hook) /* a retry after a conflict finds the state of another node */
         op->has_started = is_bare_refusal(&s);
     fetches_check_names(&s);
-    history_on_run(op, nodes_find(mesh_process_node(self))->number);
+    history_on_run(op, nodes_find(mesh_process_node(self))->number, *s.state);
     nodes_note_windows();
     if (ending == END_KILL_NODE)
         return kill_node(&s);

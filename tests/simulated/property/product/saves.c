@@ -63,7 +63,9 @@ static void on_dead_letter(int process, mesh_bytes value)
 static void on_handled(struct op *op)
 {
     const char id = letter_of(op->process);
-    EXPECT(++op->saves == 1 || op_may_have_expired(op), "%c has saved op%u twice", id, op->number);
+    /* A handler that fails may have committed a part of its work. */
+    EXPECT(++op->saves <= 1 + op_repeats_after_failures(op) || op_may_have_expired(op), "%c has saved op%u twice", id,
+           op->number);
     EXPECT(op->refused_run == 0 || op_may_have_expired(op), "%c has saved the refused op%u", id, op->number);
     EXPECT(!op->is_given_up && !op->is_cancelled, "%c has saved op%u, which was given up", id, op->number);
     if (op->via != VIA_POST)

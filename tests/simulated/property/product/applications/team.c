@@ -27,6 +27,7 @@ struct member_model {
     uint64_t linked_ms;      /* 0: that pid has no link */
     uint64_t failed_ms, passivated_ms;
     bool must_tick;
+    bool is_linking; /* its partner may not have received the link yet */
 };
 
 static struct team {
@@ -152,9 +153,14 @@ static int on_member_info(mesh_process *self, void *state, mesh_term message)
     if (mesh_match(message, ":tick") == MESH_OK) {
         m->ticked_ms = mesh_test_now_ms();
         add_to_member(self, state, id % 2);
+    } else if (mesh_match(message, ":linked") == MESH_OK) {
+        partner->is_linking = false;
     } else if (partner->node != NULL && mesh_link(self, &partner->pid) == MESH_OK) {
         run_trace("[&%u] links to [&%u]", id, id ^ 1);
         m->linked_ms = partner->linked_ms = mesh_test_now_ms();
+        /* A busy connection delays the link, and this message behind it. */
+        m->is_linking = run.has[USES_BANDWIDTH] && partner->node != m->node &&
+                        mesh_sendf(mesh_process_node(self), &partner->pid, ":linked") == MESH_OK;
     }
     return MESH_OK;
 }
@@ -193,11 +199,16 @@ static bool was_idle(const mesh_process *self)
            (team.sweeper == nodes_find(mesh_process_node(self)) && custody_was_idle(who, self, team.sweep_ms));
 }
 
+static bool has_linked_too_late(const struct member_model *m, mesh_term reason)
+{
+    return m->linked_ms != 0 && m->is_linking && mesh_match(reason, ":noproc") == MESH_OK;
+}
+
 /* Whether the end of its partner, or of the way to it, explains this exit reason. */
 static bool has_failed_link(const struct member_model *m, const struct member_model *partner, mesh_term reason)
 {
     if (mesh_match(reason, ":noconnection") == MESH_OK || mesh_match(reason, ":noproc") == MESH_OK)
-        return m->linked_ms != 0 && !plan_is_smooth();
+        return (m->linked_ms != 0 && !plan_is_smooth()) || has_linked_too_late(m, reason);
     return m->linked_ms != 0 && partner->failed_ms >= m->linked_ms && mesh_match(reason, ":shutdown") != MESH_OK &&
            mesh_match(reason, ":passivate") != MESH_OK;
 }
@@ -211,7 +222,7 @@ static void on_member_end(mesh_process *self, void *state, mesh_term reason)
     char text[64];
     mesh_inspect_text(reason, text, sizeof text);
     run_trace("[&%u] n%d terminates it with %u: %s", id, node->number, ((struct member *)state)->count, text);
-    EXPECT(plan_allows_exit(reason), "&%u has crashed with %s", id, text);
+    EXPECT(plan_allows_exit(reason) || has_linked_too_late(m, reason), "&%u has crashed with %s", id, text);
     if (has_failed_link(m, partner, reason)) {
         custody_on_error(identity_of_member(id), self, MESH_OK, VERDICT_CRASHES);
         custody_excuse(identity_of_member(id), mesh_test_now_ms());
