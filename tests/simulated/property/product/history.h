@@ -100,7 +100,7 @@ struct op {
     uint32_t answer;                /* a version */
     uint32_t undone_run;            /* the latest one that has rolled back, or 0 */
     uint32_t refused_run;           /* the one whose refusal a keyed call has got, or 0 */
-    uint32_t stamp;                 /* of its latest run, or 0 */
+    uint32_t stamp;                 /* of its latest run, or of the first if it may be a saved cast; or 0 */
     uint32_t runs, failures, kills; /* of its handler */
     uint32_t deaths;                /* of nodes, while it was saved and unfinished */
     uint32_t saves;                 /* of steps that have handled it */

@@ -44,7 +44,8 @@ void stamps_write(struct script_step *s)
     const int rc = step_note_effect(s, deletes ? delete_stamp(s->self, place) : put_stamp(s->self, place, serial));
     if (rc == MESH_OK && deletes)
         stamps.deleted[s->process][place] = serial;
-    s->op->stamp = rc == MESH_OK ? serial : 0;
+    if (!s->op->may_be_saved || s->op->stamp == 0) /* a saved cast may also run on a stale state, which is not saved */
+        s->op->stamp = rc == MESH_OK ? serial : 0;
 }
 
 void stamps_on_deletion(int process)
