@@ -72,7 +72,9 @@ mesh_sources(
     call/ticket.c
     process/tie_record.c
     process/ties.c
-    process/ties_saved.c
+    process/ties_chains.c
+    process/ties_renew.c
+    process/ties_save.c
     message/timers.c
     metrics/tracing.c
     scheduler/trim.c

@@ -165,8 +165,7 @@ struct runtime {
     struct worker *workers;
     uint32_t worker_count;
     struct state_kinds kinds;
-    /* Makes or ends a tie other than a timer (ties.h) through the public functions, as user code of its process. */
-    int (*apply_tie)(mesh_process *self, enum tie_type type, mesh_term subject, bool is_made);
+    struct tie_hooks ties;
     struct state *state; /* the data of the snapshot layer, which the runtime does not access (actor/state/state.h) */
     struct durable *durable; /* the data of the durable layer, likewise opaque (actor/durable/durable.h) */
     uint64_t started_ns;

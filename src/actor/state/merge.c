@@ -265,6 +265,8 @@ int merge_apply(struct coroutine *c, struct actor *a, struct message *m, const s
     }
     if (rc != MESH_OK || !merge->is_conflict)
         return rc;
+    if (!merge->incoming_wins)
+        ties_merge_loser(c, merge->incoming.ties);
     if (actor_module(a)->ops.conflict != NULL)
         return process_run_handler(c->worker, c, a, m,
                                    (merge->incoming_wins ? &merge->own : &merge->incoming)->snapshot);

@@ -81,7 +81,7 @@ int mesh_node_start(const mesh_node_options *options, mesh_node **node)
     rc = rc == MESH_OK ? node_create(&o, node) : rc;
     if (rc != MESH_OK)
         return rc;
-    (*node)->runtime.apply_tie = api_ties_apply;
+    (*node)->runtime.ties = api_ties_hooks;
     background_init(&(*node)->letter_count, &(*node)->runtime, &letters_census);
     background_init(&(*node)->table_count, &(*node)->runtime, &saved_tables_census);
     return MESH_OK;

@@ -11,6 +11,8 @@
 #include "actor/runtime/scheduler/task.h"
 #include "base/term/local_buf.h"
 #include "base/util/bytes.h"
+#include "base/util/container_of.h"
+#include "node/core/node.h"
 
 /* The previous holder of a process releases its global name in the background, so a start waits for that. */
 enum { API_TIES_GLOBAL_TRIES = 40, API_TIES_GLOBAL_PAUSE_MS = 50 };
@@ -46,7 +48,7 @@ static int api_ties_register_global(mesh_node *node, mesh_term name, const mesh_
     return rc;
 }
 
-int api_ties_apply(mesh_process *self, enum tie_type type, mesh_term subject, bool is_made)
+static int api_ties_apply(mesh_process *self, enum tie_type type, mesh_term subject, bool is_made)
 {
     mesh_node *node = mesh_process_node(self);
     char name[MESH_NAME_SIZE];
@@ -68,3 +70,15 @@ int api_ties_apply(mesh_process *self, enum tie_type type, mesh_term subject, bo
         return is_made ? mesh_group_join(self, name, group) : mesh_group_leave(self, name, group);
     return is_made ? mesh_register_name(node, name, &pid) : mesh_unregister_name(node, name);
 }
+
+static bool api_ties_has_lost_name(struct runtime *rt, uint64_t number, enum tie_type type, mesh_term subject)
+{
+    mesh_bytes name;
+    mesh_pid pid;
+    if (type == TIE_NAME)
+        return mesh_match(subject, "~b", &name) != MESH_OK || registered_find(rt, name) != number;
+    const int rc = mesh_whereis_global(container_of(rt, mesh_node, runtime), subject, &pid);
+    return rc == MESH_ENOPROCESS || (rc == MESH_OK && runtime_number(rt, &pid) != number);
+}
+
+const struct tie_hooks api_ties_hooks = {api_ties_apply, api_ties_has_lost_name};

@@ -1,5 +1,4 @@
-/* Converts between the arguments of the public functions and the subjects of ties (actor/runtime/process/ties.h). All
- * functions run as user code of the process. */
+/* Converts between the arguments of the public functions and the subjects of ties (actor/runtime/process/ties.h). */
 #ifndef NODE_API_TIES_H
 #define NODE_API_TIES_H
 
@@ -9,8 +8,6 @@
 int api_ties_note_text(struct coroutine *c, enum tie_type type, mesh_bytes text, bool is_made);
 int api_ties_note_group(struct coroutine *c, const char *scope, mesh_term group, bool is_made);
 
-/* Implements runtime.apply_tie. The subject may be any valid term. Returns the error of the public function, or
- * MESH_ENOMATCH. */
-int api_ties_apply(mesh_process *self, enum tie_type type, mesh_term subject, bool is_made);
+extern const struct tie_hooks api_ties_hooks;
 
 #endif

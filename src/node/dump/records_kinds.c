@@ -170,7 +170,9 @@ const struct records_kind records_kinds[] = {
                  {"subject", RECORDS_TERM, .place = RECORDS_IN_TUPLE},
                  RECORDS_COUNT("at_ms", 0),
                  RECORDS_COUNT("delay_ms", 0),
-                 {"of_start", RECORDS_BOOL, RECORDS_IN_TUPLE, .presence = RECORDS_DEFAULTED}}},
+                 {"of_start", RECORDS_BOOL, RECORDS_IN_TUPLE, .presence = RECORDS_DEFAULTED},
+                 RECORDS_COUNT("generation", 0),
+                 RECORDS_COUNT("root", 0)}},
 
     /* store/tables.h. A value of the greatest depth does not fit into a record, so it needs the raw kind. */
     {"table_row", STORE_TABLE_ROW,

@@ -25,6 +25,7 @@ static void check_record(mesh_bytes value)
     must(tie_record_decode(mesh_buf_bytes(&encoded), &again) == MESH_OK);
     must(again.type == record.type && again.subject.len == record.subject.len);
     must(again.at_ms == record.at_ms && again.delay_ms == record.delay_ms && again.is_of_start == record.is_of_start);
+    must(again.chain.generation == record.chain.generation && again.chain.root == record.chain.root);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

@@ -157,7 +157,9 @@ class Contents:
 
     def tie(self, number: int, kind: str, subject: Any, delay_ms: int = 0) -> None:
         at_ms = written(self.process, delay_ms) if delay_ms else 0
-        self.add("tie", number=number, type=kind, subject=subject, at_ms=at_ms, delay_ms=delay_ms, of_start=False)
+        times = {"at_ms": at_ms, "delay_ms": delay_ms, "of_start": False}
+        chain = {"generation": 1, "root": between(1, 2**32)} if delay_ms else {"generation": 0, "root": 0}
+        self.add("tie", number=number, type=kind, subject=subject, **times, **chain)
 
     # ---- The processes ----
 

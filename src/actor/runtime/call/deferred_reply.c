@@ -7,6 +7,7 @@
 #include "actor/runtime/call/deferred_reply.h"
 
 #include <assert.h>
+#include <string.h>
 
 #include "actor/runtime/actor.h"
 #include "actor/runtime/actor_module.h"
@@ -204,6 +205,25 @@ void deferred_reply_count_given_up(struct runtime *rt, struct actor *a)
             (m->deadline_ns == 0 || m->deadline_ns > now_ns))
             discard(rt, NULL, DISCARD_REPLY, stops ? DISCARD_INTERRUPTED : DISCARD_OVERDUE);
     spin_unlock(lock);
+}
+
+bool deferred_reply_is_in(const struct message *m, mesh_term term)
+{
+    const uintptr_t address = (uintptr_t)m;
+    return memmem(term.data, term.len, &address, sizeof address) != NULL;
+}
+
+bool deferred_reply_is_any_in(struct runtime *rt, struct actor *a, mesh_term term)
+{
+    if (a->relations == NULL)
+        return false;
+    struct spin *lock = deferred_reply_lock(rt, a);
+    spin_lock(lock);
+    const struct message *m = a->relations->deferred_replies;
+    while (m != NULL && !deferred_reply_is_in(m, term))
+        m = m->reply_next;
+    spin_unlock(lock);
+    return m != NULL;
 }
 
 /* Selects the calls whose callers have given up. */

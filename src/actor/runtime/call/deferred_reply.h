@@ -60,6 +60,10 @@ void deferred_reply_fail_all(struct runtime *rt, struct worker *w, struct actor 
 /* Counts a discarded reply for each deferred call that a remote caller still waits for. Owner only. */
 void deferred_reply_count_given_up(struct runtime *rt, struct actor *a);
 
+/* Whether the bytes of a term contain the mesh_from of the call m; or that of any deferred call of a. Owner only. */
+bool deferred_reply_is_in(const struct message *m, mesh_term term);
+bool deferred_reply_is_any_in(struct runtime *rt, struct actor *a, mesh_term term);
+
 /* These fail the deferred calls whose callers have given up, with MESH_ETIMEOUT. deferred_reply_expire checks deadlines
  * and monitors. If the process may run no more handlers (ACTOR_SUPERSEDED), it fails all calls with MESH_ENOREPLY.
  * deferred_reply_on_demonitor checks only monitors, and leaves a long list to the next timed check. Owner only. */

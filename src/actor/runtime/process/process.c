@@ -174,8 +174,10 @@ int process_run_handler(struct worker *w, struct coroutine *c, struct actor *a, 
     if (m->kind == MESSAGE_CALL)
         return process_result_of(
             c, m, &term, m->client ? w->runtime->clients.run(c, a, m, term) : process_run_call(w, c, a, m, term, true));
-    if (message_is_timer(m))
-        ties_note_fired(a, m);
+    if (message_is_timer(m)) {
+        ties_note_fired(c, m);
+        w = c->worker;
+    }
     return process_result_of(c, m, &term, process_run_one_way(w, c, a, m, term));
 }
 

@@ -18,12 +18,14 @@ const char *tie_type_name(enum tie_type type)
 
 int tie_record_encode(const struct tie_record *record, mesh_buf *out)
 {
-    int rc = mesh_put_tuple(out, 5);
+    int rc = mesh_put_tuple(out, 7);
     rc = rc ? rc : mesh_put_atom(out, mesh_str(tie_type_name(record->type)));
     rc = rc ? rc : mesh_put_term(out, record->subject);
     rc = rc ? rc : mesh_put_uint(out, record->at_ms);
     rc = rc ? rc : mesh_put_uint(out, record->delay_ms);
-    return rc ? rc : mesh_put_bool(out, record->is_of_start);
+    rc = rc ? rc : mesh_put_bool(out, record->is_of_start);
+    rc = rc ? rc : mesh_put_uint(out, record->chain.generation);
+    return rc ? rc : mesh_put_uint(out, record->chain.root);
 }
 
 int tie_record_decode(mesh_bytes value, struct tie_record *record)
@@ -32,7 +34,8 @@ int tie_record_decode(mesh_bytes value, struct tie_record *record)
     const mesh_term term = {.data = value.data, .len = value.len};
     mesh_bytes type;
     if (term_check_snapshot(value) != MESH_OK ||
-        mesh_match(term, "{~a, ~t, ~u, ~u, ~o}", &type, &r.subject, &r.at_ms, &r.delay_ms, &r.is_of_start) != MESH_OK)
+        mesh_match(term, "{~a, ~t, ~u, ~u, ~o, ~u, ~u}", &type, &r.subject, &r.at_ms, &r.delay_ms, &r.is_of_start,
+                   &r.chain.generation, &r.chain.root) != MESH_OK)
         return MESH_EBADTERM;
     while (r.type < TIE_TYPES && !bytes_equal_text(type, tie_type_name(r.type)))
         r.type++;

@@ -1,6 +1,6 @@
 /* The saved form of a tie (ties.h). Pure functions.
  *
- * A record is the term {Type, Subject, AtMs, DelayMs, IsOfStart}:
+ * A record is the term {Type, Subject, AtMs, DelayMs, IsOfStart, Generation, Root}:
  *
  *   Type        Subject
  *   :timer      the message
@@ -11,8 +11,8 @@
  *   :global     the global name
  *   :handle     nil. The process holds the handle of a timer, so only its `restore` can set that again
  *
- * The last three elements concern timers: the Unix time at which one is next due, its delay or interval, and whether
- * init or restore has begun its chain (failure.h).
+ * The last five elements concern timers: the Unix time at which one is next due, its delay or interval, whether init or
+ * restore has begun its chain (failure.h), and the members of struct tie_chain.
  *
  * A store has each record in a row of the part STORE_TIE, whose name is a number of 8 big-endian bytes. In memory and
  * between nodes, the records of a process are a *series*: each is preceded by its length in 4 big-endian bytes. */
@@ -22,6 +22,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include <mesh/process.h>
 #include <mesh/term.h>
 
 enum tie_type { TIE_TIMER, TIE_INTERVAL, TIE_TOPIC, TIE_GROUP, TIE_NAME, TIE_GLOBAL, TIE_HANDLE, TIE_TYPES };
@@ -30,11 +31,29 @@ enum { TIE_ROW_NAME_BYTES = 8 };
 
 #define TIE_DELAY_MAX_MS (UINT64_C(1) << 40) /* above the 30 years that a timer may have */
 
+/* The origin of a timer, which the timers that its handler sets inherit (ties_chains.c). */
+struct tie_chain {
+    uint32_t generation; /* of the state that has set the first timer; a later state has a higher one */
+    uint32_t root;       /* the phash2_binary of the first timer's message */
+};
+
 struct tie_record {
     enum tie_type type;
     mesh_term subject; /* a view */
     uint64_t at_ms, delay_ms;
     bool is_of_start;
+    struct tie_chain chain;
+};
+
+struct runtime;
+
+/* The access to topics, groups and names, which belong to higher layers. A subject may be any valid term. */
+struct tie_hooks {
+    /* Makes or ends a tie other than a timer, as user code of its process. Returns the error of the public function
+     * that does so, or MESH_ENOMATCH. */
+    int (*apply)(mesh_process *self, enum tie_type type, mesh_term subject, bool is_made);
+    /* Whether a local or global name is no longer that of the process `number`. Any thread. */
+    bool (*has_lost_name)(struct runtime *rt, uint64_t number, enum tie_type type, mesh_term subject);
 };
 
 static inline bool tie_type_is_timer(enum tie_type type)

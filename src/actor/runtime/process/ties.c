@@ -1,4 +1,4 @@
-/* The list of a process's ties, and what its callbacks do to it: see ties.h. */
+/* The list of a process's ties, and the changes that its callbacks make: see ties.h. */
 #include "actor/runtime/process/ties_list.h"
 
 #include <assert.h>
@@ -6,14 +6,15 @@
 #include <string.h>
 
 #include "actor/runtime/actor_module.h"
+#include "actor/runtime/call/deferred_reply.h"
 #include "actor/runtime/call/ticket.h"
 #include "actor/runtime/hazards/diagnosis.h"
 #include "actor/runtime/process/callback.h"
 #include "actor/runtime/process/failure.h"
 #include "actor/runtime/runtime.h"
+#include "base/placement/phash2.h"
 #include "base/term/nil.h"
 #include "base/util/alloc.h"
-#include "base/util/bytes.h"
 #include "base/util/clock.h"
 #include "base/util/durations.h"
 
@@ -47,7 +48,8 @@ struct ties *ties_of(struct runtime *rt, struct actor *a)
     struct relations_timers *lists = relations_timers_of(a);
     if (lists->ties == NULL) {
         lists->ties = must_malloc(sizeof *lists->ties);
-        *lists->ties = (struct ties){.runtime = rt, .actor = a, .prunes_at = TIES_PRUNE_MIN, .first_tick = tick_now()};
+        *lists->ties = (struct ties){
+            .runtime = rt, .actor = a, .prunes_at = TIES_PRUNE_MIN, .first_tick = tick_now(), .generation = 1};
         list_init(&lists->ties->all);
         list_init(&lists->ties->changes);
     }
@@ -119,11 +121,6 @@ static uint64_t ties_hash(const struct ties *t, enum tie_type type, mesh_term su
     return siphash13(t->runtime->key, subject.data, subject.len) + type;
 }
 
-static bool ties_has_subject(const struct tie *tie, mesh_term subject)
-{
-    return bytes_equal((mesh_bytes){tie->subject, tie->len}, (mesh_bytes){subject.data, subject.len});
-}
-
 struct tie *ties_find(const struct ties *t, enum tie_type type, mesh_term subject)
 {
     struct hash_node *n = hash_table_find(&t->table, ties_hash(t, type, subject));
@@ -147,6 +144,7 @@ struct tie *ties_add(struct ties *t, const struct tie_record *record)
     struct tie *tie = must_malloc(sizeof *tie + record->subject.len);
     *tie = (struct tie){.at_ms = record->at_ms,
                         .delay_ms = record->delay_ms,
+                        .chain = record->chain,
                         .len = (uint32_t)record->subject.len,
                         .type = (uint8_t)record->type,
                         .is_of_start = record->is_of_start,
@@ -172,6 +170,10 @@ static void ties_set_timer(struct ties *t, struct tie *tie, mesh_timer timer)
     tie->hashed.hash = hash_table_hash_address(timer.timer);
     hash_table_must_add(&t->table, &tie->hashed);
     ties_activate(t, tie);
+    if (t->first_generation == 0)
+        t->first_generation = tie->chain.generation;
+    t->has_generations = t->has_generations || tie->chain.generation != t->first_generation;
+    t->has_new_interval = t->has_new_interval || tie->type == TIE_INTERVAL;
 }
 
 bool ties_start_timer(struct ties *t, struct worker *w, struct tie *tie, uint64_t due_ns, bool is_chained)
@@ -222,14 +224,26 @@ void ties_end(struct ties *t, struct tie *tie)
         ties_settle(t, tie);
 }
 
-void ties_prune(struct ties *t, bool looks)
+static bool ties_has_ended_elsewhere(const struct ties *t, const struct tie *tie)
 {
-    if (looks && t->held > 0) {
+    if (tie->is_held)
+        return !tie->is_new && timers_due_ns(t->runtime, tie->timer) == 0;
+    return (tie->type == TIE_NAME || tie->type == TIE_GLOBAL) && !tie->is_waiting &&
+           t->runtime->ties.has_lost_name(t->runtime, actor_number(t->actor), tie->type, ties_subject_of(tie));
+}
+
+void ties_prune(struct ties *t)
+{
+    if (t->residents > 0)
         LIST_FOR_EACH_SAFE (struct tie, tie, &t->all, listed)
-            if (tie->is_held && !tie->is_new && timers_due_ns(t->runtime, tie->timer) == 0)
+            if (ties_has_ended_elsewhere(t, tie))
                 ties_end(t, tie);
-        t->prunes_at = t->held + t->table.count + TIES_PRUNE_MIN;
-    }
+    t->prunes_at = t->held + t->table.count + TIES_PRUNE_MIN;
+    ties_prune_handle(t);
+}
+
+void ties_prune_handle(struct ties *t)
+{
     struct tie *handle = t->held == 0 ? ties_find(t, TIE_HANDLE, term_nil()) : NULL;
     if (handle != NULL && !handle->has_ended && !handle->is_waiting)
         ties_end(t, handle);
@@ -297,7 +311,7 @@ void ties_undo(struct coroutine *c)
         if (!tie->is_touched)
             continue;
         const int rc = tie->existed == tie->has_ended
-                           ? t->runtime->apply_tie(&c->self, tie->type, ties_subject_of(tie), tie->existed)
+                           ? t->runtime->ties.apply(&c->self, tie->type, ties_subject_of(tie), tie->existed)
                            : MESH_OK;
         if (rc != MESH_OK && tie->existed)
             ties_report_loss(t, 1, tie_type_name(tie->type), mesh_error_name(rc));
@@ -317,47 +331,52 @@ void ties_cancel(struct ties *t, const struct tie *tie, bool drops_message)
         (void)timers_drop_fired(t->runtime, t->actor, tie->timer);
 }
 
-/* A handler that starts a repeating timer once in each activation would otherwise add one at each move. */
-static void ties_replace_interval(struct ties *t, const struct tie *later)
+static struct tie_chain ties_begin_chain(const struct ties *t, mesh_term message)
 {
-    t->has_inherited_interval = false;
-    LIST_FOR_EACH_SAFE (struct tie, tie, &t->all, listed) {
-        if (tie->type != TIE_INTERVAL || !tie->is_inherited)
-            continue;
-        if (tie->delay_ms != later->delay_ms || !ties_has_subject(tie, ties_subject_of(later))) {
-            t->has_inherited_interval = true;
-            continue;
-        }
-        ties_cancel(t, tie, false);
-        ties_end(t, tie);
-    }
+    return (struct tie_chain){t->generation, phash2_binary((mesh_bytes){message.data, message.len})};
 }
 
-/* Whether a message contains the mesh_from of the call m, which may be NULL. */
-static bool ties_carries_call(mesh_term message, const struct message *m)
+/* Whether the running callback handles a single timer that was a tie. t may be NULL. */
+static bool ties_is_in_chain(const struct ties *t, const struct coroutine *c)
 {
-    const uintptr_t address = (uintptr_t)m;
-    return m != NULL && m->kind == MESSAGE_CALL && message.len >= sizeof(mesh_from) &&
-           memmem(message.data, message.len, &address, sizeof address) != NULL;
+    const struct message *m = c->current;
+    return t != NULL && c->self.callback == IN_HANDLER && m != NULL && message_is_timer(m) &&
+           m->serial == t->fired.serial;
+}
+
+/* Whether a timer's message contains the mesh_from of the running call, or has got one from an earlier timer. */
+static bool ties_carries_call(const struct coroutine *c, mesh_term message)
+{
+    const struct message *m = c->current;
+    if (m == NULL || message.len < sizeof(mesh_from))
+        return false;
+    if (m->kind == MESSAGE_CALL)
+        return deferred_reply_is_in(m, message);
+    return message_is_timer(m) && !timers_is_tick(m) && !ties_is_in_chain(ties_if_any(c->self.actor), c) &&
+           deferred_reply_is_any_in(c->self.runtime, c->self.actor, message);
 }
 
 /* A timer that is to answer a call ends with that call. In another program, its mesh_from would be a wild pointer. */
 void ties_note_timer(struct coroutine *c, mesh_timer timer, struct timers_delay delay, mesh_term message)
 {
     const struct message *m = c->current;
-    if (!ties_apply_to(c->self.actor) || ties_carries_call(message, m))
+    if (!ties_apply_to(c->self.actor) || ties_carries_call(c, message))
         return;
     struct ties *t = ties_of(c->self.runtime, c->self.actor);
     const bool is_start = callback_is_start(&c->self), follows = m != NULL && message_is_timer(m);
-    struct tie *tie = ties_add(t, &(struct tie_record){.type = delay.repeats ? TIE_INTERVAL : TIE_TIMER,
-                                                       .subject = term_or_nil(message),
-                                                       .delay_ms = delay.ms,
-                                                       .is_of_start = follows ? m->is_of_start : is_start});
+    const bool continues = !delay.repeats && ties_is_in_chain(t, c);
+    struct tie_record record = {.type = delay.repeats ? TIE_INTERVAL : TIE_TIMER,
+                                .subject = term_or_nil(message),
+                                .delay_ms = delay.ms,
+                                .is_of_start = follows ? m->is_of_start : is_start};
+    record.chain = continues ? t->fired.chain : ties_begin_chain(t, record.subject);
+    struct tie *tie = ties_add(t, &record);
     tie->is_new = is_start;
+    tie->is_compared = continues && t->fired.is_compared;
     ties_set_timer(t, tie, timer);
     ties_mark(t, tie);
-    if (delay.repeats && !is_start && t->has_inherited_interval)
-        ties_replace_interval(t, tie);
+    if (continues && t->has_generations)
+        ties_join_chains(t, payload_term(&m->body), tie);
 }
 
 void ties_note_handle(const struct coroutine *c, mesh_timer timer, bool is_renewed)
@@ -379,7 +398,7 @@ void ties_note_handle(const struct coroutine *c, mesh_timer timer, bool is_renew
         ties_settle(t, tie);
     ties_change(t, TIE_HANDLE, term_nil(), true, false);
     if (t->held >= t->prunes_at)
-        ties_prune(t, true);
+        ties_prune(t);
 }
 
 void ties_note_cancelled(struct actor *a, mesh_timer timer)
@@ -390,8 +409,13 @@ void ties_note_cancelled(struct actor *a, mesh_timer timer)
 }
 
 /* A tick is a copy of its timer, so it does not lead to its tie. Long intervals are rare enough for a search. */
-static void ties_note_tick(struct ties *t, const struct message *m)
+static void ties_note_tick(struct coroutine *c, struct ties *t, const struct message *m)
 {
+    if (t->has_new_interval && t->has_generations) {
+        user_begin(c->worker);
+        ties_join_intervals(t);
+        (void)user_end(c);
+    }
     if (m->delay_ms < TIES_SHORT_MS || !t->actor->class->durable)
         return;
     LIST_FOR_EACH (struct tie, tie, &t->all, listed)
@@ -399,14 +423,17 @@ static void ties_note_tick(struct ties *t, const struct message *m)
             ties_mark(t, tie);
 }
 
-void ties_note_fired(struct actor *a, const struct message *m)
+void ties_note_fired(struct coroutine *c, const struct message *m)
 {
-    struct ties *t = ties_if_any(a);
+    struct ties *t = ties_if_any(c->self.actor);
     struct tie *tie = ties_find_timer(t, m, atomic_load_explicit(&m->ticket, memory_order_relaxed));
     if (t != NULL && timers_is_tick(m))
-        ties_note_tick(t, m);
+        ties_note_tick(c, t, m);
     if (tie == NULL)
         return;
+    t->fired.serial = m->serial;
+    t->fired.chain = tie->chain;
+    t->fired.is_compared = tie->is_compared;
     tie->has_fired = true;
     ties_end(t, tie);
 }
@@ -427,8 +454,11 @@ bool ties_repeat_timer(struct coroutine *c, const struct message *fired, uint64_
     if (!ties_apply_to(a) || !fired->is_own)
         return true;
     struct ties *t = ties_of(c->self.runtime, a);
-    ties_note_fired(a, fired);
-    struct tie *tie = ties_add(t, &(struct tie_record){TIE_TIMER, again.message, 0, delay_ms, again.is_of_start});
+    ties_note_fired(c, fired);
+    const struct tie_chain chain =
+        fired->serial == t->fired.serial ? t->fired.chain : ties_begin_chain(t, again.message);
+    struct tie *tie =
+        ties_add(t, &(struct tie_record){TIE_TIMER, again.message, 0, delay_ms, again.is_of_start, chain});
     ties_set_timer(t, tie, timer);
     ties_mark(t, tie);
     return true;

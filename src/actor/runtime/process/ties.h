@@ -6,6 +6,7 @@
  * A start loads the saved ties, runs init or restore, and then renews those that the callback has not made or ended
  * itself. A timer that the callback sets replaces all earlier ones of its method, or a chain such as tick(n) would
  * double. It takes over the time of one with the same message and delay, or frequent starts would postpone it for ever.
+ * A chain that a handler begins again is left to ties_chains.c.
  *
  * A timer whose handle is taken is *held*. It is not saved, since a timer that nobody can cancel could do harm. Only
  * the fact is, so that the process restarts and its `restore` sets the timer again.
@@ -40,7 +41,7 @@ bool ties_prevent_passivation(const struct actor *a);
 
 void ties_free(struct ties *ties);
 
-/* ---- ties.c: what the callbacks of the process on c do. As user code ---- */
+/* ---- ties.c: the calls that the process on c makes, as user code ---- */
 
 /* Notes that a tie other than a timer was made or ended. */
 void ties_note(struct coroutine *c, enum tie_type type, mesh_term subject, bool is_made);
@@ -54,8 +55,8 @@ void ties_note_cancelled(struct actor *a, mesh_timer timer);
 
 /* ---- ties.c: inside the runtime ---- */
 
-/* Notes that the handler of m, the message of a timer, begins. */
-void ties_note_fired(struct actor *a, const struct message *m);
+/* Notes that the handler of m, the message of a timer, begins. c->worker may change. */
+void ties_note_fired(struct coroutine *c, const struct message *m);
 
 /* Sends the message of a single timer that has fired once more, after delay_ms. Returns false without memory. */
 bool ties_repeat_timer(struct coroutine *c, const struct message *fired, uint64_t delay_ms);
@@ -68,7 +69,7 @@ void ties_undo(struct coroutine *c);
  * their messages leave the mailbox without counting as discarded. */
 void ties_stop(struct coroutine *c, bool is_saved);
 
-/* ---- ties_saved.c: starts ---- */
+/* ---- ties_renew.c: starts and merges ---- */
 
 /* Add saved ties, before init or restore runs: a series of records, or one stored row with a number above 0. A row that
  * `is_outdated` is only deleted. It counts as lost, like a record that cannot be read, unless value.data is NULL. Also
@@ -83,13 +84,12 @@ bool ties_are_inherited(const struct actor *a);
 /* Renews the loaded ties, after init or restore has succeeded. Runs as user code of that callback, and may suspend. */
 void ties_resume(struct coroutine *c);
 
+/* Adds the ties of a state that has lost a merge against the running one, which would keep its own if it had lost. The
+ * winner's timers replace those of the same method. Inside the runtime; may suspend. */
+void ties_merge_loser(struct coroutine *c, mesh_bytes series);
+
 /* Whether the process has made or loaded its first tie in the current tick. */
 bool ties_have_just_begun(const struct actor *a);
-
-/* ---- ties_saved.c: saves ---- */
-
-/* Appends the series of the process's ties to `out`. Errors: those of tie_series_append. */
-int ties_encode(struct actor *a, mesh_buf *out);
 
 /* Returns when its first timer is due, as a time of clock_now_ns, or UINT64_MAX. */
 uint64_t ties_first_due_ns(const struct actor *a);
@@ -100,12 +100,18 @@ void ties_note_crash(struct actor *a, const struct message *m);
 bool ties_has_crashed(const struct actor *a);
 void ties_drop_crashed(struct actor *a);
 
+/* ---- ties_save.c: saves ---- */
+
+/* Appends the series of the process's ties to `out`. Errors: those of tie_series_append. */
+int ties_encode(struct actor *a, mesh_buf *out);
+
 /* Whether a row of a durable process is outdated; whether its step must save for that. It need not if a held timer has
  * ended, or if short timers have only set their successors, since a restart can go on from the saved ones. */
 bool ties_are_unsaved(const struct actor *a);
 bool ties_need_save(const struct actor *a);
 
-/* What ties_save_rows writes: the changes of timers only, all changes, or also the next times of repeating timers. */
+/* The rows that ties_save_rows writes: the changes of timers only, all changes, or also the next times of repeating
+ * timers. */
 enum ties_extent { TIES_TIMERS, TIES_CHANGES, TIES_LAST };
 
 /* Passes the unsaved changes of a durable process to `write`, whose value has data NULL for a deletion. Returns its

@@ -1,8 +1,9 @@
-/* The list of a process's ties, which ties.c and ties_saved.c share. */
+/* The list of a process's ties, which the files that implement ties.h share. */
 #ifndef ACTOR_RUNTIME_PROCESS_TIES_LIST_H
 #define ACTOR_RUNTIME_PROCESS_TIES_LIST_H
 
 #include "actor/runtime/process/ties.h"
+#include "base/util/bytes.h"
 #include "base/util/hash_table.h"
 #include "base/util/list.h"
 
@@ -16,12 +17,13 @@ struct tie {
     uint64_t row;            /* the number of its stored row, or 0 */
     mesh_timer timer;        /* zero unless it is a running timer */
     uint64_t at_ms, delay_ms;
+    struct tie_chain chain;
     uint32_t len; /* of the subject */
     uint8_t type; /* enum tie_type */
     bool is_of_start : 1;
-    bool is_waiting : 1;   /* it is loaded, but not renewed yet */
-    bool is_inherited : 1; /* it was loaded */
-    bool is_new : 1;       /* the running init or restore has set the timer */
+    bool is_waiting : 1;  /* it is loaded, but not renewed yet */
+    bool is_compared : 1; /* ties_chains.c has looked for doubles of its chain */
+    bool is_new : 1;      /* the running init or restore has set the timer */
     bool is_held : 1;
     bool has_fired : 1;
     bool has_ended : 1;  /* it remains only as a change */
@@ -43,8 +45,16 @@ struct ties {
     uint32_t held, prunes_at;      /* the number of held timers, and the number at which ended ones are looked for */
     uint32_t outdated, unreadable; /* the loaded records that are lost */
     uint32_t first_tick;
+    uint32_t generation;       /* of the chains that begin now; above 0 */
+    uint32_t first_generation; /* of the first timer that was started, or 0 */
+    struct {
+        uint64_t serial; /* of its message */
+        struct tie_chain chain;
+        bool is_compared;
+    } fired; /* the single timer that was handled last */
     bool is_inherited;
-    bool has_inherited_interval;
+    bool has_generations;  /* a timer of another generation than the first was started */
+    bool has_new_interval; /* a repeating timer is not compared yet */
 };
 
 /* Returns the list of a process, and creates it on first use. */
@@ -53,6 +63,11 @@ struct ties *ties_of(struct runtime *rt, struct actor *a);
 static inline mesh_term ties_subject_of(const struct tie *tie)
 {
     return (mesh_term){.data = tie->subject, .len = tie->len};
+}
+
+static inline bool ties_has_subject(const struct tie *tie, mesh_term subject)
+{
+    return bytes_equal((mesh_bytes){tie->subject, tie->len}, (mesh_bytes){subject.data, subject.len});
 }
 
 /* Adds a tie, whose timer is not running yet. A tie of another type must not exist. That is no change. */
@@ -72,9 +87,10 @@ void ties_mark(struct ties *t, struct tie *tie);
 void ties_end(struct ties *t, struct tie *tie);
 void ties_settle(struct ties *t, struct tie *tie);
 
-/* Ends the tie of the type TIE_HANDLE if no timer is held. With `looks`, first finds those that others have cancelled.
- */
-void ties_prune(struct ties *t, bool looks);
+/* ties_prune ends the ties that other threads have ended: cancelled timers, and unregistered names. Then it does what
+ * ties_prune_handle does: it ends the tie of the type TIE_HANDLE if no timer is held. */
+void ties_prune(struct ties *t);
+void ties_prune_handle(struct ties *t);
 
 /* Cancels the timer of a tie, as user code. drops_message: one that has fired leaves the mailbox. */
 void ties_cancel(struct ties *t, const struct tie *tie, bool drops_message);
@@ -82,7 +98,19 @@ void ties_cancel(struct ties *t, const struct tie *tie, bool drops_message);
 /* Identifies the method of a timer's message, or else the whole message; never 0. */
 uint64_t ties_method_of(const struct ties *t, mesh_term message);
 
+/* Returns when a loaded or running timer is due, as a time of clock_now_ns; 0 if it has fired or is cancelled. */
+uint64_t ties_due_ns(const struct ties *t, const struct tie *tie);
+
 /* Counts and logs ties that are lost. */
 void ties_report_loss(const struct ties *t, uint32_t count, const char *type, const char *why);
+
+/* ---- ties_chains.c: as user code ---- */
+
+/* Ends a chain that doubles another, now that the handler of the timer with the message `fired` has set `next`. That
+ * may end `next`. */
+void ties_join_chains(struct ties *t, mesh_term fired, struct tie *next);
+
+/* Ends the repeating timers that double others. */
+void ties_join_intervals(struct ties *t);
 
 #endif

@@ -24,16 +24,18 @@ enum keeper { MEMORY, SNAPSHOTS, DURABLE, KEEPERS };
 struct lamp {
     int changes;
     mesh_timer timer;
+    bool has_begun;
 };
-MESH_FIELDS(lamp, changes, (MESH_UNSAVED, timer));
+MESH_FIELDS(lamp, changes, (MESH_UNSAVED, timer), (MESH_UNSAVED, has_begun));
 MESH_METHODS(lamp, "Lamp", (void, run, (mesh_process *, const char *)), (void, hear, (void)),
              (void, ring, (mesh_process *)), (void, count, (mesh_process *, int)),
+             (void, watch, (mesh_process *, int, int)), (void, rest, (mesh_process *)),
              (void, peek, (mesh_process *, const char *), const));
 
 static enum keeper keeper;
 static mesh_store *store;
 static mesh_node_options options;
-static const char *init_script, *restore_script, *ring_script;
+static const char *init_script, *restore_script, *ring_script, *setup_script;
 static int heard, rings, counts;
 static uint64_t rung_ms; /* when the last timer has rung */
 static bool has_begun;
@@ -66,6 +68,10 @@ static int lamp_act(struct lamp *l, mesh_process *self, char action)
     case 'q': return mesh_send_afterf(node, 50, &own, NULL, mesh_message(lamp_ring));
     case 'e': return mesh_send_everyf(node, MINUTE_MS, &own, NULL, mesh_message(lamp_ring));
     case 'c': return mesh_send_afterf(node, 50, &own, NULL, mesh_message(lamp_count, 0));
+    case 'r': return mesh_send_afterf(node, 50, &own, NULL, mesh_message(lamp_rest));
+    case '1': case '2': return mesh_send_afterf(node, 50, &own, NULL, mesh_message(lamp_watch, action, 0));
+    case 'm': return mesh_sendf(node, &own, mesh_message(lamp_run, setup_script));
+    case 'o': return l->has_begun ? MESH_OK : (l->has_begun = true, lamp_run(l, self, setup_script));
     case 'h': return mesh_send_afterf(node, MINUTE_MS, &own, &l->timer, mesh_message(lamp_ring));
     case 'x': return mesh_cancel_timer(node, l->timer);
     case 'k': return mesh_checkpoint(self), MESH_OK;
@@ -110,6 +116,21 @@ int lamp_count(struct lamp *l, mesh_process *self, int count)
     return mesh_send_afterf(mesh_process_node(self), 50, &own, NULL, mesh_message(lamp_count, count + 1));
 }
 
+int lamp_watch(struct lamp *l, mesh_process *self, int item, int round)
+{
+    mesh_pid own;
+    (void)l;
+    mesh_self(self, &own);
+    counts++;
+    return mesh_send_afterf(mesh_process_node(self), 50, &own, NULL, mesh_message(lamp_watch, item, round + 1));
+}
+
+int lamp_rest(struct lamp *l, mesh_process *self)
+{
+    counts++;
+    return lamp_run(l, self, "q");
+}
+
 int lamp_peek(const struct lamp *l, mesh_process *self, const char *script)
 {
     struct lamp copy = *l;
@@ -128,17 +149,27 @@ static int lamp_restore(mesh_process *self, struct lamp *l, mesh_term snapshot)
     return lamp_run(l, self, restore_script);
 }
 
+/* Sets a timer with the message again. */
+static int lamp_handle_info(mesh_process *self, void *state, mesh_term message)
+{
+    mesh_pid own;
+    (void)state;
+    mesh_self(self, &own);
+    return mesh_send_after(mesh_process_node(self), MINUTE_MS, &own, message, NULL);
+}
+
 /* Leaves the reply to a timer. */
 static int lamp_handle_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
     mesh_pid own;
     (void)state, (void)message;
     mesh_self(self, &own);
-    return mesh_send_afterf(mesh_process_node(self), MINUTE_MS, &own, NULL, "{:answer, ~b}",
+    return mesh_send_afterf(mesh_process_node(self), 50, &own, NULL, "{:answer, ~b}",
                             ((mesh_bytes){&from, sizeof from}));
 }
 
-MESH_ACTOR(lamp, .init = lamp_init, .restore = lamp_restore, .handle_call = lamp_handle_call);
+MESH_ACTOR(lamp, .init = lamp_init, .restore = lamp_restore, .handle_call = lamp_handle_call,
+           .handle_info = lamp_handle_info);
 
 /* restore_with NULL: the module has no restore. */
 static void begin(enum keeper kept_by, const char *init_with, const char *restore_with)
@@ -335,6 +366,104 @@ TEST(a_handler_that_repeats_an_inherited_interval_does_not_double_it)
     assert_int_equal(rings, 2 * IDS);
 }
 
+/* Returns how many chains of 50 ms each lamp has, once they have settled. */
+static int chains(void)
+{
+    mesh_test_advance(1000);
+    rings = counts = 0;
+    mesh_test_advance(1000);
+    assert_int_equal((rings + counts) % (20 * IDS), 0);
+    return (rings + counts) / (20 * IDS);
+}
+
+/* The chains have no arguments, a counter, an item and a counter, or two methods. */
+TEST(a_chain_that_each_start_makes_a_method_begin_is_not_doubled)
+{
+    static const struct {
+        const char *setup, *ring;
+    } programs[] = {{"q", "q"}, {"qqq", "q"}, {"c", ""}, {"12", ""}, {"q", "r"}};
+    for (size_t i = 0; i < 2 * KEEPERS * sizeof programs / sizeof *programs; i++) {
+        const bool uses_flag = i % 2 == 0;
+        begin((enum keeper)(i / 2 % KEEPERS), uses_flag ? "" : "m", uses_flag ? NULL : "m");
+        setup_script = programs[i / 2 / KEEPERS].setup;
+        ring_script = programs[i / 2 / KEEPERS].ring;
+        mesh_node *a = join("a@test");
+        run_all(a, uses_flag ? "o" : "");
+        mesh_node *b = join("b@test");
+        run_all(a, uses_flag ? "o" : "");
+        OK(mesh_node_stop(a));
+        run_all(b, uses_flag ? "o" : "");
+        assert_int_equal(chains(), strlen(setup_script));
+        assert_logged("INFO ending a timer that doubles a saved one module=Lamp capability=c id=*");
+    }
+}
+
+TEST(restarts_before_the_first_tick_neither_add_a_tick_nor_postpone_it)
+{
+    for (int i = 0; i < 4; i++) {
+        begin(i % 2 ? DURABLE : SNAPSHOTS, "m", "m");
+        setup_script = i < 2 ? "t" : "e";
+        ring_script = i < 2 ? "t" : "";
+        mesh_node *node = start();
+        const uint64_t set_ms = mesh_test_now_ms();
+        OK(run_in(node, 0, "+"));
+        mesh_test_advance(1000);
+        (void)restart(restart(node, false), false);
+        mesh_test_advance(3 * MINUTE_MS);
+        assert_int_equal(rings, 3);
+        assert_in_range(rung_ms, set_ms + 3 * MINUTE_MS, set_ms + 3 * MINUTE_MS + 100);
+    }
+}
+
+TEST(an_undo_that_clears_an_unsaved_flag_doubles_no_chain)
+{
+    begin(DURABLE, "", NULL);
+    setup_script = "c";
+    mesh_node *node = start();
+    run_all(node, "o");
+    for (int id = 0; id < IDS; id++)
+        assert_int_equal(run_in(node, id, "+R"), MESH_EREFUSED);
+    run_all(node, "o");
+    assert_int_equal(chains(), 1);
+}
+
+TEST(other_chains_and_single_timers_are_all_kept)
+{
+    static const char *const scripts[][2] = {{"1", "2"}, {"qq", "q"}, {"q", "c"}};
+    for (int i = 0; i < 3; i++) {
+        begin(DURABLE, "", NULL);
+        ring_script = "q";
+        mesh_node *node = start();
+        run_all(node, scripts[i][0]);
+        run_all(restart(node, false), scripts[i][1]);
+        assert_int_equal(chains(), strlen(scripts[i][0]) + 1);
+    }
+    begin(DURABLE, "", NULL);
+    mesh_node *node = start();
+    run_all(node, "t");
+    run_all(restart(node, false), "t");
+    mesh_test_advance(2 * MINUTE_MS);
+    assert_int_equal(rings, 2 * IDS);
+}
+
+TEST(a_name_moves_unless_another_thread_has_unregistered_it)
+{
+    for (enum keeper k = 0; k < KEEPERS; k++) {
+        begin(k, "", NULL);
+        mesh_node *a = join("a@test");
+        run_all(a, "n");
+        OK(mesh_unregister_name(a, "lamp0"));
+        mesh_node *b = join("b@test");
+        OK(mesh_node_stop(a));
+        mesh_test_advance(SETTLE_MS);
+        if (k != MEMORY) {
+            OK(mesh_node_stop(b));
+            b = join("c@test");
+        }
+        assert_int_equal(names(b), IDS - 1);
+    }
+}
+
 TEST(many_timers_move_in_pieces)
 {
     enum { TIMERS = 600 };
@@ -395,19 +524,23 @@ TEST(with_a_custom_store_ties_move_and_their_loss_at_the_last_stop_is_reported)
     assert_logged("WARN * detail=\"a custom store cannot save it\" * hazard=not_renewed *");
 }
 
-TEST(a_late_state_brings_its_timers)
+/* Each side has a chain, and one of them also has a timer and a subscription. */
+TEST(a_merge_keeps_the_ties_of_both_states_and_doubles_no_chain)
 {
-    begin(MEMORY, "", NULL);
-    mesh_node *a = join("a@test"), *b = join("b@test");
-    mesh_test_cut(a, b);
-    mesh_test_advance(SETTLE_MS);
-    run_all(a, "+");
-    mesh_test_advance(2000);
-    run_all(b, "+ts");
-    mesh_test_heal();
-    mesh_test_advance(MINUTE_MS + SETTLE_MS);
-    assert_int_equal(rings, IDS);
-    assert_int_equal(subscribers(a), IDS);
+    for (int i = 0; i < 2; i++) {
+        begin(MEMORY, "", NULL);
+        mesh_node *a = join("a@test"), *b = join("b@test");
+        mesh_test_cut(a, b);
+        mesh_test_advance(SETTLE_MS);
+        run_all(a, i == 0 ? "+c" : "+cts");
+        mesh_test_advance(2000);
+        run_all(b, i == 0 ? "+cts" : "+c");
+        mesh_test_heal();
+        mesh_test_advance(MINUTE_MS + SETTLE_MS);
+        assert_int_equal(rings, IDS);
+        assert_int_equal(subscribers(a), IDS);
+        assert_int_equal(chains(), 1);
+    }
 }
 
 /* ---- Restarts ---- */
@@ -477,7 +610,7 @@ TEST(a_timer_of_a_const_method_is_saved_and_fires_once)
     assert_int_equal(stats_of(node).processes, 0);
 }
 
-TEST(a_timer_that_carries_a_call_is_not_saved)
+TEST(no_timer_of_a_chain_that_carries_a_call_is_saved)
 {
     begin(DURABLE, "", NULL);
     mesh_node *node = start();
@@ -648,6 +781,23 @@ TEST(a_crash_restarts_the_process_with_its_saved_ties)
         assert_int_equal(subscribers(node), 1);
         mesh_test_advance(2 * MINUTE_MS);
         assert_int_equal(rings, 1);
+    }
+}
+
+/* Only the back-off limits the attempts, since giving up would lose the ties. */
+TEST(a_start_that_fails_is_repeated_ever_more_rarely_until_it_succeeds)
+{
+    for (enum keeper k = 0; k < KEEPERS; k++) {
+        begin(k, "", "E");
+        mesh_node *node = start();
+        OK(run_in(node, 0, "tsk"));
+        assert_int_equal(run_in(node, 0, "X"), MESH_ECRASHED);
+        mesh_test_advance(10 * MINUTE_MS);
+        assert_in_range(stats_of(node).crashes, 5, 40);
+        restore_script = "";
+        mesh_test_advance(10 * MINUTE_MS);
+        assert_int_equal(rings, 1);
+        assert_int_equal(subscribers(node), 1);
     }
 }
 

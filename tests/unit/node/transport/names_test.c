@@ -291,7 +291,13 @@ struct lobby {
     int guests;
 };
 MESH_FIELDS(lobby, guests);
-MESH_METHODS(lobby, "Lobby", (void, open, (mesh_process *)));
+MESH_METHODS(lobby, "Lobby", (void, open, (mesh_process *)), (void, greet, (void)));
+
+int lobby_greet(struct lobby *l)
+{
+    l->guests++;
+    return MESH_OK;
+}
 
 int lobby_open(struct lobby *l, mesh_process *self)
 {
@@ -307,17 +313,33 @@ static bool is_room_on(mesh_node *node)
            strcmp(pid.node, mesh_node_name(node)) == 0;
 }
 
-TEST(the_global_name_of_a_typed_actor_moves_with_it)
+static const mesh_request to_lobby = {.capability = "test", .id = {"a", 1}, .timeout_ms = PATIENCE_MS};
+
+/* Returns the index of the lobby's node. */
+static int open_lobby(void)
 {
-    const mesh_request to = {.capability = "test", .id = mesh_str("a"), .timeout_ms = PATIENCE_MS};
     for (int i = 0; i < 2; i++)
         assert_int_equal(mesh_register_module(nodes[i], &lobby_module), MESH_OK);
     nodes_give(nodes, 2);
-    assert_int_equal(mesh_invoke(nodes[0], &to, NULL, lobby_open), MESH_OK);
-    const int holder = is_room_on(nodes[1]);
+    assert_int_equal(mesh_invoke(nodes[0], &to_lobby, NULL, lobby_open), MESH_OK);
+    return is_room_on(nodes[1]);
+}
+
+TEST(the_global_name_of_a_typed_actor_moves_with_it)
+{
+    const int holder = open_lobby();
     assert_int_equal(mesh_drain(nodes[holder], PATIENCE_MS), MESH_OK);
     for (const uint64_t until_ms = now_ms() + PATIENCE_MS; !is_room_on(nodes[!holder]);) {
         assert_true(now_ms() < until_ms);
         nanosleep(&(struct timespec){0, 2000000}, NULL); /* nobody tells when a name has come */
     }
+}
+
+TEST(a_global_name_that_another_thread_has_unregistered_does_not_move)
+{
+    const int holder = open_lobby();
+    assert_int_equal(mesh_unregister_global(nodes[holder], mesh_buf_term(&room), PATIENCE_MS), MESH_OK);
+    assert_int_equal(mesh_drain(nodes[holder], PATIENCE_MS), MESH_OK);
+    assert_int_equal(mesh_invoke(nodes[!holder], &to_lobby, NULL, lobby_greet), MESH_OK);
+    assert_false(is_room_on(nodes[!holder]));
 }
