@@ -75,7 +75,7 @@ enum store_part {
     STORE_CRON = 15,   /* a reminder that repeats by the calendar */
     STORE_FETCH = 16,  /* an HTTP request of the process, or its outcome: fetch_record.h */
     STORE_CLOCK = 17,  /* a system row: actor/durable/delivery/watermark.h */
-    STORE_TIE = 18,    /* a timer, subscription, group or name of the process: actor/runtime/process/tie_record.h */
+    STORE_TIE = 18,    /* a timer, subscription, group or name of the process: actor/runtime/ties/tie_record.h */
     STORE_PART_MAX = 127,
     STORE_MORE_MARKS, /* pseudo-rows from store_load: further marks or keys may exist, which store_find can fetch */
     STORE_MORE_KEYS,

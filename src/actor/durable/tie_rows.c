@@ -4,7 +4,7 @@
 #include "actor/durable/rows.h"
 #include "actor/durable/step.h"
 #include "actor/runtime/process/process_activation.h"
-#include "actor/runtime/process/ties.h"
+#include "actor/runtime/ties/ties.h"
 #include "base/util/load.h"
 
 /* A row of a process that release 0.6 has forgotten is no loss, so it is deleted without a word. A row with another

@@ -1,4 +1,4 @@
-/* The rows in which a durable process saves its ties (actor/runtime/process/ties.h).
+/* The rows in which a durable process saves its ties (actor/runtime/ties/ties.h).
  *
  * The process's list of ties collects their changes, and the end of a step turns those into rows. So a timer that is
  * set and cancelled in one step has none. All functions run on the process's coroutine. */

@@ -18,8 +18,8 @@
 #include "actor/runtime/process/failure.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/state_pins.h"
-#include "actor/runtime/process/ties.h"
 #include "actor/runtime/runtime.h"
+#include "actor/runtime/ties/ties.h"
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"
 

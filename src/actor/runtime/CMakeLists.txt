@@ -70,11 +70,11 @@ mesh_sources(
     scheduler/task.c
     scheduler/thread_slot.c
     call/ticket.c
-    process/tie_record.c
-    process/ties.c
-    process/ties_chains.c
-    process/ties_renew.c
-    process/ties_save.c
+    ties/tie_record.c
+    ties/ties.c
+    ties/ties_chains.c
+    ties/ties_renew.c
+    ties/ties_save.c
     message/timers.c
     metrics/tracing.c
     scheduler/trim.c

@@ -1,4 +1,4 @@
-/* Restarts awake processes: those with ties (actor/runtime/process/ties.h), and those of `.awake` modules.
+/* Restarts awake processes: those with ties (actor/runtime/ties/ties.h), and those of `.awake` modules.
  *
  * A *beacon* records that a process is to run. It is the `awake` flag of the process's entry in snapshots.h. That entry
  * has no snapshot if the process has left none, or if the node has a store. It then carries the ties that no store can
@@ -15,10 +15,10 @@
 #include "actor/runtime/actor_module.h"
 #include "actor/runtime/call/incoming.h"
 #include "actor/runtime/process/sweep.h"
-#include "actor/runtime/process/ties.h"
 #include "actor/runtime/routing/shard_table.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
+#include "actor/runtime/ties/ties.h"
 #include "actor/state/snapshots.h"
 #include "actor/state/state.h"
 #include "base/placement/phash2.h"

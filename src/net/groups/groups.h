@@ -11,7 +11,7 @@
  * send to each other, without consulting those groups.
  *
  * Memberships and subscriptions end with the process's activation, and prevent its passivation (ACTOR_MEMBER). The next
- * activation of a typed process renews them (actor/runtime/process/ties.h).
+ * activation of a typed process renews them (actor/runtime/ties/ties.h).
  *
  * Functions that take `self` must be called by that process's handler; the others are thread-safe. `w` is the current
  * worker if the caller has entered the runtime, and otherwise NULL. */

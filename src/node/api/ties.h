@@ -1,8 +1,8 @@
-/* Converts between the arguments of the public functions and the subjects of ties (actor/runtime/process/ties.h). */
+/* Converts between the arguments of the public functions and the subjects of ties (actor/runtime/ties/ties.h). */
 #ifndef NODE_API_TIES_H
 #define NODE_API_TIES_H
 
-#include "actor/runtime/process/ties.h"
+#include "actor/runtime/ties/ties.h"
 
 /* Like ties_note, for a topic or a local name, and for a group. MESH_ENOMEM: the change will not be saved. */
 int api_ties_note_text(struct coroutine *c, enum tie_type type, mesh_bytes text, bool is_made);

@@ -163,7 +163,7 @@ const struct records_kind records_kinds[] = {
     /* actor/state/stored/awake_beacon.h */
     {"awake", STORE_AWAKE, .members = {RECORDS_COUNT("restarts", 0), RECORDS_COUNT("restarted_ms", 0)}},
 
-    /* actor/runtime/process/tie_record.h */
+    /* actor/runtime/ties/tie_record.h */
     {"tie", STORE_TIE,
      .members = {{"number", RECORDS_NUMBER, RECORDS_IN_NAME, .min = 1, .max = INT64_MAX},
                  {"type", RECORDS_TERM, .place = RECORDS_IN_TUPLE},

@@ -4,7 +4,7 @@
 
 #include <stdlib.h>
 
-#include "actor/runtime/process/tie_record.h"
+#include "actor/runtime/ties/tie_record.h"
 #include "base/term/local_buf.h"
 
 static void must(bool ok)

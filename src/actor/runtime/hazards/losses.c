@@ -9,10 +9,10 @@
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/relations.h"
 #include "actor/runtime/process/state_pins.h"
-#include "actor/runtime/process/ties.h"
 #include "actor/runtime/routing/closing.h"
 #include "actor/runtime/routing/shard.h"
 #include "actor/runtime/runtime.h"
+#include "actor/runtime/ties/ties.h"
 #include "base/util/array.h"
 #include "base/util/threads/simulation.h"
 

@@ -9,7 +9,7 @@
 #include "actor/runtime/process/discard.h"
 #include "actor/runtime/process/process.h"
 #include "actor/runtime/process/process_activation.h"
-#include "actor/runtime/process/ties.h"
+#include "actor/runtime/ties/ties.h"
 #include "base/util/log/log.h"
 
 /* The permissions of each callback; the default is ALLOW. A test compares them with the manual and the API. */

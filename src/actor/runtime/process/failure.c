@@ -9,8 +9,8 @@
 #include "actor/runtime/process/callback.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/state_pins.h"
-#include "actor/runtime/process/ties.h"
 #include "actor/runtime/runtime.h"
+#include "actor/runtime/ties/ties.h"
 #include "base/term/local_buf.h"
 
 enum { FAILURE_RETRY_MS = 1000 }; /* the delay before a timer that had no delay is repeated */

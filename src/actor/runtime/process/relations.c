@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "actor/runtime/actor.h"
-#include "actor/runtime/process/ties.h"
+#include "actor/runtime/ties/ties.h"
 #include "base/term/block.h"
 #include "base/util/alloc.h"
 

@@ -8,10 +8,10 @@
 #include <stdlib.h>
 
 #include "actor/runtime/actor_module.h"
-#include "actor/runtime/process/tie_record.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/task.h"
 #include "actor/runtime/scheduler/worker.h"
+#include "actor/runtime/ties/tie_record.h"
 #include "actor/state/stored/awake_beacon.h"
 #include "actor/state/stored/load_slots.h"
 #include "actor/state/stored/unsaved.h"

@@ -16,8 +16,8 @@
  *
  * A store has each record in a row of the part STORE_TIE, whose name is a number of 8 big-endian bytes. In memory and
  * between nodes, the records of a process are a *series*: each is preceded by its length in 4 big-endian bytes. */
-#ifndef ACTOR_RUNTIME_PROCESS_TIE_RECORD_H
-#define ACTOR_RUNTIME_PROCESS_TIE_RECORD_H
+#ifndef ACTOR_RUNTIME_TIES_TIE_RECORD_H
+#define ACTOR_RUNTIME_TIES_TIE_RECORD_H
 
 #include <stdbool.h>
 #include <stdint.h>

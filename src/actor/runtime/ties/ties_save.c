@@ -1,5 +1,5 @@
 /* Saves the ties of a process, beside its snapshot or as rows: see ties.h. */
-#include "actor/runtime/process/ties_list.h"
+#include "actor/runtime/ties/ties_list.h"
 
 #include "base/term/local_buf.h"
 #include "base/term/nil.h"

@@ -1,5 +1,5 @@
 /* The saved form of a tie: see tie_record.h. */
-#include "actor/runtime/process/tie_record.h"
+#include "actor/runtime/ties/tie_record.h"
 
 #include <mesh/module.h>
 #include <mesh/pattern.h>

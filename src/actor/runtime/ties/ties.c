@@ -1,5 +1,5 @@
 /* The list of a process's ties, and the changes that its callbacks make: see ties.h. */
-#include "actor/runtime/process/ties_list.h"
+#include "actor/runtime/ties/ties_list.h"
 
 #include <assert.h>
 #include <stdlib.h>

@@ -1,8 +1,8 @@
 /* The list of a process's ties, which the files that implement ties.h share. */
-#ifndef ACTOR_RUNTIME_PROCESS_TIES_LIST_H
-#define ACTOR_RUNTIME_PROCESS_TIES_LIST_H
+#ifndef ACTOR_RUNTIME_TIES_TIES_LIST_H
+#define ACTOR_RUNTIME_TIES_TIES_LIST_H
 
-#include "actor/runtime/process/ties.h"
+#include "actor/runtime/ties/ties.h"
 #include "base/util/bytes.h"
 #include "base/util/hash_table.h"
 #include "base/util/list.h"

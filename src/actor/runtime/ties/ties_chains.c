@@ -10,7 +10,7 @@
  *
  * Generations with different numbers of equal chains are not joined, since the later one has not repeated the setup
  * of the earlier one. All functions run as user code of the process. */
-#include "actor/runtime/process/ties_list.h"
+#include "actor/runtime/ties/ties_list.h"
 
 #include "actor/runtime/runtime.h"
 #include "base/placement/phash2.h"

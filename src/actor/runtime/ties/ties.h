@@ -15,13 +15,13 @@
  * until the first is due. Any other tie sets ACTOR_MEMBER.
  *
  * Every function needs ownership of the process, and accepts one without ties. tie_record.h has their saved form. */
-#ifndef ACTOR_RUNTIME_PROCESS_TIES_H
-#define ACTOR_RUNTIME_PROCESS_TIES_H
+#ifndef ACTOR_RUNTIME_TIES_TIES_H
+#define ACTOR_RUNTIME_TIES_TIES_H
 
 #include "actor/runtime/actor.h"
 #include "actor/runtime/message/timers.h"
 #include "actor/runtime/process/relations.h"
-#include "actor/runtime/process/tie_record.h"
+#include "actor/runtime/ties/tie_record.h"
 
 /* Returns the list of a process, or NULL if its activation has never had a tie. */
 static inline struct ties *ties_if_any(const struct actor *a)

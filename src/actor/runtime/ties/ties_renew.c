@@ -1,5 +1,5 @@
 /* Loads the saved ties of a process, and renews them at its start or in a merge: see ties.h. */
-#include "actor/runtime/process/ties_list.h"
+#include "actor/runtime/ties/ties_list.h"
 
 #include <stdlib.h>
 
