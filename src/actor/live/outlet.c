@@ -85,7 +85,7 @@ static bool outlet_report_unsent(struct worker *w, const struct outlet_route *ro
 static bool outlet_transmit(struct worker *w, const struct outlet_route *route, mesh_term message)
 {
     struct runtime *rt = route->runtime;
-    const struct signal info = {.kind = MESSAGE_INFO, .from = route->process, .term = message};
+    const struct signal info = {.kind = MESSAGE_INFO, .from = route->process, .is_monitored = true, .term = message};
     if (route->is_droppable && !signal_link_admits(rt, mesh_str(route->endpoint.node), message.len, SEND_ACCEPTED)) {
         limit_reached(rt->limits, LIMIT_ENDPOINT_QUEUE);
         return false;

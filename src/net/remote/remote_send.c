@@ -54,7 +54,8 @@ static int remote_enqueue(struct remote *f, struct remote_peer *peer, const stru
     struct queued_control *w = malloc(sizeof *w + len);
     if (w == NULL)
         return MESH_ENOMEM;
-    *w = (struct queued_control){.control = {.kind = c->kind, .id = c->id}, .sender = sender};
+    *w = (struct queued_control){.control = {.kind = c->kind, .id = c->id, .is_monitored = c->is_monitored},
+                                 .sender = sender};
     w->control.from = remote_copy_term(w, c->from);
     w->control.to = remote_copy_term(w, c->to);
     w->control.ref = remote_copy_term(w, c->ref);
@@ -93,7 +94,8 @@ void remote_empty_queue(struct remote *f, struct remote_peer *peer, bool send)
         if (send)
             send = f->ops.send(f->context, remote_peer_name(peer), &w->control, w->sender) != MESH_ENOPROCESS;
         if (!send && remote_is_one_way(&w->control))
-            remote_discard(f->runtime, w->control.message, DISCARD_NO_ROUTE);
+            remote_discard(f->runtime, w->control.message,
+                           w->control.is_monitored ? DISCARD_NO_PROCESS : DISCARD_NO_ROUTE);
         assert(waiting > 0 && f->waiting_bytes >= w->len);
         waiting--;
         f->waiting_bytes -= w->len;
@@ -202,7 +204,8 @@ static bool remote_hook_admit(void *context, mesh_bytes peer, size_t bytes, enum
 static int remote_hook_send(void *context, const mesh_pid *pid, const struct signal *signal)
 {
     struct remote *f = context;
-    struct control c = {.kind = signal->kind == MESSAGE_INFO ? CONTROL_SEND : CONTROL_EXIT2};
+    struct control c = {.kind = signal->kind == MESSAGE_INFO ? CONTROL_SEND : CONTROL_EXIT2,
+                        .is_monitored = signal->is_monitored};
     uint64_t from_number = signal->from;
     LOCAL_BUF(to);
     LOCAL_BUF(from);

@@ -148,11 +148,11 @@ int remote_put_local_pid(const struct remote *f, mesh_buf *out, uint64_t number)
  * remote_send_or_connect requests one and queues the message (errors: MESH_EBUSY, MESH_ENOMEM), whereas
  * remote_send_follow_up drops it. */
 int remote_send_or_connect(struct remote *f, mesh_bytes peer, const struct control *c, uint64_t sender);
+void remote_send_follow_up(struct remote *f, mesh_bytes peer, const struct control *c, uint64_t sender);
 
 /* Whether a control message expects no answer, so that its sender would not notice its loss. That holds for an exit
  * signal, and for any message but a call. */
 bool remote_is_one_way(const struct control *c);
-void remote_send_follow_up(struct remote *f, mesh_bytes peer, const struct control *c, uint64_t sender);
 
 /* The exit of a local process that a remote one monitors (CONTROL_DOWN) or is linked to (CONTROL_EXIT). */
 struct exit_notice {

@@ -22,6 +22,7 @@ struct signal {
     };
     bool by_link;
     bool is_accepted;  /* CAST, INFO: the sender can no longer be told of a refusal (backlog.h) */
+    bool is_monitored; /* INFO: it matters only while its sender's monitor lasts, so a lost node makes it no loss */
     struct block *who; /* DOWN, EXIT: the encoded pid, if `from` cannot identify it; or NULL. Borrowed */
     void *context;     /* the struct wait_group of a request to end the process; for a call, the argument of `done` */
     mesh_term term;

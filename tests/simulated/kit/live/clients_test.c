@@ -657,6 +657,19 @@ TEST(a_lost_link_or_gateway_is_told_to_both_sides)
     assert_string_equal(k.left, "ada g bob ");
 }
 
+TEST(an_event_for_a_lost_gateway_is_no_loss)
+{
+    const mesh_request to = {.capability = "rooms", .module = "Room", .id = mesh_str("r")};
+    mesh_discard d;
+    joined(k.front, "ada", "Room");
+    OK(mesh_castf(k.node, &to, "{:suspend, 1000}"));
+    mesh_test_settle();
+    mesh_test_crash(k.front);
+    mesh_test_advance(30000);
+    for (size_t i = 0; mesh_discard_read(k.node, i, &d) == MESH_OK; i++)
+        assert_true(!d.is_loss || d.count == 0);
+}
+
 static void hold_endpoint(bool holds)
 {
     struct class *class;
