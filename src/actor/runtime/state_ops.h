@@ -174,6 +174,8 @@ struct state_kinds {
      * begin_awake returns false if m is an outdated MESSAGE_WAKE, which must not start the process. */
     bool (*begin_awake)(struct coroutine *c, const struct message *m);
     void (*end_awake)(struct coroutine *c);
+    /* Lets a process's shard move without it. request is its MESSAGE_RELEASE. Owner only. */
+    void (*report_busy)(const struct class *class, struct message *request);
     /* Restarts the `.awake` processes that are recorded as running but are not (durable/awake_restart.h). */
     void (*restart_awake)(struct runtime *rt, uint32_t delay_ms);
     /* `wrap` adds the type checks to a new module, under runtime->lock. `before_save` must succeed before a snapshot is

@@ -176,21 +176,25 @@ struct release_ending {
     struct process_alarm alarm;
 };
 
-/* Reports a process that is slow to end as busy, so that its shard can move: `terminate` may be waiting for that. */
-static void release_on_slow_end(struct process_alarm *alarm)
+void release_report_busy(const struct class *class, struct message *request)
 {
-    struct release_ending *e = container_of(alarm, struct release_ending, alarm);
-    const struct release *r = release_of(e->request);
-    struct wait_group *group = e->request->done_context;
-    const mesh_store_key key = {.capability = r->capability->name,
-                                .module = e->class->module->ops.name,
-                                .id = {e->request->body.data, e->request->body.len}};
+    const struct release *r = release_of(request);
+    struct wait_group *group = request->done_context;
+    const mesh_store_key key = {r->capability->name, class->module->ops.name, {request->body.data, request->body.len}};
     if (group == r->all || crash_has_happened(r->runtime)) /* after a crash, another thread may end the release */
         return;
     r->ops->busy(r->context, &key);
     wait_group_add(r->all);
-    e->request->done_context = e->ending.group = r->all;
+    request->done_context = r->all;
     wait_group_done(group, false);
+}
+
+/* Reports a process that is slow to end as busy, so that its shard can move: `terminate` may be waiting for that. */
+static void release_on_slow_end(struct process_alarm *alarm)
+{
+    struct release_ending *e = container_of(alarm, struct release_ending, alarm);
+    release_report_busy(e->class, e->request);
+    e->ending.group = e->request->done_context;
 }
 
 /* Passes on the state before the actor leaves the id table. After that, a scan would report that it has no state. */

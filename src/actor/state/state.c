@@ -78,6 +78,7 @@ void state_init(struct state *state, struct runtime *rt, const mesh_store *store
     }
     rt->state = state;
     rt->kinds.delays_stop = state_delays_stop;
+    rt->kinds.report_busy = release_report_busy;
     rt->kinds.begin_awake = awake_beacon_on_start;
     rt->kinds.end_awake = awake_beacon_on_end;
     rt->kinds.none = &state_none_ops;

@@ -274,7 +274,7 @@ TEST_RUNS(a_delayed_timer_can_be_cancelled, ALONE_AND_MEMBER(0))
     assert_no_state_is_lost(start("b@test"));
 }
 
-TEST_RUNS(a_cast_by_pid_is_refused_or_reported, WITH(MEMBER))
+TEST_RUNS(a_cast_by_pid_is_refused_or_handled, WITH(MEMBER))
 {
     mesh_pid pid;
     assert_int_equal(call_room(run.node, 0, 0, &(int64_t){0}, &pid), MESH_OK);
@@ -285,7 +285,9 @@ TEST_RUNS(a_cast_by_pid_is_refused_or_reported, WITH(MEMBER))
     assert_int_equal(mesh_gen_cast(run.node, &room, mesh_constant("{:step, 1}")), MESH_ESTOPPING);
     (void)start("b@test");
     assert_int_equal(mesh_gen_cast(run.node, &room, mesh_constant("{:step, 1}")), MESH_OK); /* behind its release */
-    assert_int_equal(mesh_drain(run.node, DRAIN_MS), MESH_ENOTSAVED);
+    const int steps = (int)run.steps;
+    assert_int_equal(mesh_drain(run.node, DRAIN_MS), MESH_OK);
+    assert_int_equal(run.steps, steps + 1);
 }
 
 TEST_RUNS(timers_do_not_delay_a_stop, ALONE_AND_MEMBER(0), ALONE_AND_MEMBER(DURABLE))

@@ -157,10 +157,13 @@ struct message {
     uint32_t class_index; /* the index of the receiver's class, under which statistics are counted */
 
     /* These flags are adjacent, so that one store clears them. */
-    bool by_link; /* MESSAGE_EXIT: a link has caused the signal, which is ignored if the link was removed since */
-    bool by_pid;  /* the message was sent to a pid, so it is dropped rather than kept for the next activation */
-    bool local;   /* both sides run on one worker, so refs needs no atomic read-modify-write */
-    bool handed;  /* WAITER_COROUTINE: the call was handed straight to the callee, past its mailbox. Home worker only */
+    union {
+        bool by_link; /* MESSAGE_EXIT: a link has caused the signal, which is ignored if the link was removed since */
+        bool is_late; /* MESSAGE_CALL: it takes one of the few places that a long mailbox keeps (route_admit_late) */
+    };
+    bool by_pid; /* the message was sent to a pid, so it is dropped rather than kept for the next activation */
+    bool local;  /* both sides run on one worker, so refs needs no atomic read-modify-write */
+    bool handed; /* WAITER_COROUTINE: the call was handed straight to the callee, past its mailbox. Home worker only */
     union {
         bool completing;  /* WAITER_DONE: the completion callback is queued or has run (call_async.c) */
         bool is_accepted; /* a cast or info whose sender can no longer be told of a refusal: see backlog.h */
@@ -220,13 +223,14 @@ struct message {
     void *done_context;
     union {
         struct {
-            uint64_t from;         /* the sender's pid as an integer; 0: none */
-            union {                /* the member depends on the kind; `ref` is used to copy or clear any of them */
-                uint64_t ref;      /* a monitor's reference */
-                uint64_t code;     /* EXIT, CAST, CLIENTS, RETRY_RELEASE, RELOAD: a constant of that kind */
-                uint64_t subject;  /* ANSWER, POSTS, FETCH: identifies the key, the post or queue, or the fetch */
-                uint64_t last_use; /* PASSIVATE: the process's last_use when it was found idle */
-                uint64_t serial;   /* a timer and its ticks: a number that orders timers by age (reload.h) */
+            uint64_t from;             /* the sender's pid as an integer; 0: none */
+            union {                    /* the member depends on the kind; `ref` is used to copy or clear any of them */
+                uint64_t ref;          /* a monitor's reference */
+                uint64_t code;         /* EXIT, CAST, CLIENTS, RETRY_RELEASE, RELOAD: a constant of that kind */
+                uint64_t subject;      /* ANSWER, POSTS, FETCH: identifies the key, the post or queue, or the fetch */
+                uint64_t last_use;     /* PASSIVATE: the process's last_use when it was found idle */
+                uint64_t last_pass_ns; /* RELEASE: until when messages to the pid may pass it; 0 before the first */
+                uint64_t serial;       /* a timer and its ticks: a number that orders timers by age (reload.h) */
             };
         };
         uint64_t tags[2]; /* WAITER_PEER, WAITER_OPEN: passed to peer_done */

@@ -241,9 +241,10 @@ __attribute__((noinline)) static enum fate process_reject_stale_pid(struct runti
 {
     uint8_t space[MESSAGE_INLINE];
     tracing_fail(worker_running(w), MESH_ENOPROCESS, (mesh_term){0});
-    const bool has_stopped = m->pid != actor_number(a) && actor_has_fact(a, ACTOR_HAS_STOPPED);
-    process_refuse_for(!has_stopped && ending_has_begun(rt, a) ? DISCARD_INTERRUPTED : DISCARD_NO_PROCESS, w, a->class,
-                       m, MESH_ENOPROCESS, process_atom_term("noproc", space));
+    const bool has_moved = m->kind == MESSAGE_INFO && actor_has_flag(a, ACTOR_CLOSED);
+    const bool came_too_late = m->pid != actor_number(a) && (actor_has_fact(a, ACTOR_HAS_STOPPED) || has_moved);
+    process_refuse_for(!came_too_late && ending_has_begun(rt, a) ? DISCARD_INTERRUPTED : DISCARD_NO_PROCESS, w,
+                       a->class, m, MESH_ENOPROCESS, process_atom_term("noproc", space));
     return process_keep_or_remove(rt, w, a);
 }
 

@@ -78,11 +78,7 @@ static int process_may_start(struct runtime *rt, struct worker *w, struct actor 
         return MESH_ESTOPPING;
     if (a->class->capability->supervised)
         return MESH_ENOPROCESS;
-    struct local_shard *local = actor_shard(a);
-    spin_lock(&local->lock);
-    const bool free_to_start = local->held && !local->guarded;
-    spin_unlock(&local->lock);
-    if (!free_to_start)
+    if (!shard_is_free_to_start(a->class->capability, a->shard))
         return MESH_EMOVED;
     if (!m->by_pid && failure_is_isolated(a)) /* m was accepted before the crash, and must not be lost by it */
         return MESH_OK;
@@ -221,7 +217,7 @@ struct process_refusal {
     mesh_term reason;
     int error;
     enum discard_cause cause;
-    bool moves;
+    bool moves, has_caught_up;
     uint64_t typed_pid; /* of the process if it is typed, or else 0 */
 };
 
@@ -250,6 +246,8 @@ static OFF_PATH void process_refuse_or_pass_on(struct worker *w, struct message 
             return;
         how.cause = discard_cause_of(how.error);
     }
+    if (how.has_caught_up && m->kind == MESSAGE_INFO) /* as if it had come a moment later */
+        how.cause = DISCARD_NO_PROCESS;
     process_refuse_for(how.cause, w, how.class, m, how.error, how.reason);
 }
 
@@ -327,6 +325,7 @@ static OFF_PATH enum fate process_remove_and_refuse(struct coroutine *c, const s
                                   e->reason, error != MESH_OK ? error : MESH_ECRASHED,
                                   cause,     .moves = error == MESH_EMOVED};
     const bool is_overdue = actor_is_overdue(a);
+    how.has_caught_up = e->has_caught_up;
     how.typed_pid = module_has_typed_methods(a->class->module) ? actor_number(a) : 0;
     /* Increment rt->callers, so that a node's stop keeps waiting after the removal, until the losses are counted. */
     atomic_fetch_add_explicit(&rt->callers, 1, memory_order_relaxed);

@@ -31,10 +31,11 @@ struct process_alarm {
 /* How a process ends. */
 struct process_ending {
     enum ending_cause cause;
-    mesh_term reason; /* the exit reason, which terminate, monitors and links get */
-    bool started;     /* init or restore has succeeded, so terminate must run */
-    bool keeps_queue; /* for ENDING_FAILED_START: the queued messages wait for the next activation */
-    int refusal;      /* for ENDING_REFUSED_START: the error with which the queued messages fail */
+    mesh_term reason;   /* the exit reason, which terminate, monitors and links get */
+    bool started;       /* init or restore has succeeded, so terminate must run */
+    bool keeps_queue;   /* for ENDING_FAILED_START: the queued messages wait for the next activation */
+    bool has_caught_up; /* for ENDING_MOVE: any info in the mailbox has come after the end began */
+    int refusal;        /* for ENDING_REFUSED_START: the error with which the queued messages fail */
     /* Called after monitors and links are notified, and before the actor leaves the id table. May be NULL. */
     void (*before_removal)(const struct process_ending *e);
     struct wait_group *group;    /* if a move ends the process: the group that waits for this end; or NULL */

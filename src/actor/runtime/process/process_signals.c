@@ -20,6 +20,9 @@
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/worker.h"
 #include "base/term/local_buf.h"
+#include "base/util/clock.h"
+#include "base/util/durations.h"
+#include "base/util/minmax.h"
 
 /* ---- Signals that become infos ---- */
 
@@ -51,11 +54,12 @@ static int process_run_info(struct worker *w, struct coroutine *c, struct actor 
 
 /* ---- Requests to end ---- */
 
+enum { PROCESS_CATCH_UP_MS = 2000 }; /* the longest that messages to its pid delay the move of a process */
 enum { PROCESS_RESAVE_TICKS = 448 }; /* about a minute: the delay before a failed save is repeated */
 
 /* Saves an idle process for its passivation. Returns false if the process must stay, for one of three reasons:
  * - The save has failed. Until the process handles a message, the next attempt would probably fail too, and is delayed.
- * - Requests have arrived during the save, and the shard has left. No new activation could handle them here.
+ * - Requests have arrived during the save, and the shard is moving. No new activation could take them over.
  * - It is passivated for memory, and has got a message, a timer or a name during the save, which need its pid. */
 static bool process_save_idle(struct coroutine *c, struct actor *a, struct wait_group *group)
 {
@@ -68,7 +72,8 @@ static bool process_save_idle(struct coroutine *c, struct actor *a, struct wait_
     /* A timer that fires is in the mailbox before it releases its pid, so the mailbox is read last. */
     const bool is_needed = pressure_has_asked(c->self.runtime, group) &&
                            (!pressure_may_passivate(c->self.runtime, a) || process_has_messages(a));
-    if (saved && !is_needed && (!route_has_ordered_requests(a) || shard_is_held(a->class->capability, a->shard)))
+    if (saved && !is_needed &&
+        (!route_has_ordered_requests(a) || shard_is_free_to_start(a->class->capability, a->shard)))
         return true;
     wait_group_count_ending(group, -1);
     if (!saved)
@@ -117,6 +122,40 @@ static bool process_postpones_release(struct runtime *rt, struct worker *w, stru
            route_to_pid(rt, w, actor_number(a), m) == MESH_OK;
 }
 
+/* Whether m is a message to the pid that a move would drop or reorder. A timer is saved or ends, and a call is told. */
+static bool process_needs_pid(const struct message *m)
+{
+    return message_has_trait(m, IS_ORDINARY) && m->kind != MESSAGE_CALL && m->by_pid && !message_is_timer(m);
+}
+
+/* Returns the link to the first queued message that needs the pid, or else the NULL at the end of the mailbox. */
+static struct message **process_find_for_pid(struct actor *a)
+{
+    struct message **at = &a->pending;
+    while ((*at != NULL || (*at = actor_take(a)) != NULL) && !process_needs_pid(*at))
+        at = (struct message **)&(*at)->item.next;
+    return at;
+}
+
+/* Lets the message at `at` pass the move request m, unless others have done so for too long: requests wait meanwhile.
+ * Its handler may call into the shard, so that must not wait for this process. */
+static bool process_lets_pass(struct coroutine *c, struct actor *a, struct message *m, struct message **at)
+{
+    struct runtime *rt = c->self.runtime;
+    struct message *passing = *at;
+    const uint64_t now_ns = clock_now_ns();
+    if (m->last_pass_ns == 0)
+        m->last_pass_ns = now_ns + min_u64(rt->options.drain_ms / 5 * 2, PROCESS_CATCH_UP_MS) * NS_PER_MS;
+    if (now_ns >= m->last_pass_ns || actor_has_flag(a, ACTOR_SUPERSEDED) || crash_has_happened(rt))
+        return false;
+    rt->kinds.report_busy(a->class, m);
+    *at = message_of_item(passing->item.next);
+    process_put_back(c, a, m);
+    passing->item.next = &m->item;
+    a->pending = passing;
+    return true;
+}
+
 __attribute__((noinline)) static enum fate process_release(struct runtime *rt, struct worker *w, struct coroutine *c,
                                                            struct actor *a, struct message *m)
 {
@@ -126,10 +165,14 @@ __attribute__((noinline)) static enum fate process_release(struct runtime *rt, s
     if ((has_transfers && c->self.runtime->fetches.delays_end(c, m)) ||
         (!shutdown && process_postpones_release(rt, w, a, m)))
         return ACTOR_KEPT;
+    struct message **for_pid = shutdown ? NULL : process_find_for_pid(a);
+    if (!shutdown && *for_pid != NULL && process_lets_pass(c, a, m, for_pid))
+        return ACTOR_KEPT;
     deferred_reply_count_given_up(rt, a);
     const struct process_ending e = {.cause = shutdown ? ENDING_SHUTDOWN : ENDING_MOVE,
                                      .reason = process_atom_term("shutdown", space),
-                                     .started = true};
+                                     .started = true,
+                                     .has_caught_up = !shutdown && *for_pid == NULL};
     const enum fate fate = shutdown ? process_end(c, &e) : a->class->state_ops->release(c, a, m, &e);
     wait_group_done(m->done_context, true);
     message_unref(rt, c->worker, m);

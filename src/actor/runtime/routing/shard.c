@@ -127,6 +127,14 @@ bool shard_is_held(struct capability *cap, uint32_t shard)
     return held;
 }
 
+bool shard_is_free_to_start(struct capability *cap, uint32_t shard)
+{
+    struct local_shard *local = shard_lock(cap, shard);
+    const bool is_free = local->held && !local->guarded;
+    spin_unlock(&local->lock);
+    return is_free;
+}
+
 bool shard_has_process(struct capability *cap, uint32_t shard, const mesh_store_key *key)
 {
     struct local_shard *local = shard_lock(cap, shard);

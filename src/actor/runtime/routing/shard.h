@@ -45,6 +45,9 @@ void shard_reset_clients(struct runtime *rt, struct capability *cap, uint32_t sh
 
 bool shard_is_held(struct capability *cap, uint32_t shard);
 
+/* Whether a process may start without the cluster's permit: the shard is held, and has none left at another node. */
+bool shard_is_free_to_start(struct capability *cap, uint32_t shard);
+
 /* The number of processes that run in the shard. */
 uint32_t shard_count(struct capability *cap, uint32_t shard);
 
