@@ -119,6 +119,7 @@ struct class
     mesh_bytes module_name, capability_name; /* borrowed from the module and the capability */
     _Atomic(struct class *) next;            /* the next class in the same bucket of runtime->buckets */
     _Atomic uint32_t paced_until_tick;       /* until then, senders count as waiting for room (lobby.c). Relaxed */
+    _Atomic uint32_t crowded_until_tick;     /* until then, full mailboxes take calls (route_note_crowd). Relaxed */
     struct class *sibling;                   /* the next class of the same capability */
 };
 
@@ -169,7 +170,7 @@ enum actor_fact {
     ACTOR_HAS_OPEN_PACK = 64, /* the newest message is a pack that senders may append to; they set this (pack.h) */
     ACTOR_HAS_OFFERS = 128,   /* senders may be waiting for room (lobby.h); written under the stripe lock */
     ACTOR_HAS_TIMERS = 256,   /* the mailbox may hold timers that the process has set for itself (overtake.h) */
-    ACTOR_LATE_POST = 512,    /* the bits from this one on count the posts in a long mailbox (route_admit_post) */
+    ACTOR_LATE_CALL = 512,    /* the bits from this one on count the queued calls that have message.is_late */
 };
 
 struct relations;
@@ -250,9 +251,18 @@ static ON_PATH void actor_set_fact(struct actor *a, enum actor_fact fact, bool h
         atomic_fetch_and_explicit(&a->facts, (uint16_t) ~(unsigned)fact, memory_order_relaxed);
 }
 
-static ON_PATH unsigned actor_late_posts(const struct actor *a)
+static ON_PATH unsigned actor_late_calls(const struct actor *a)
 {
-    return atomic_load_explicit(&a->facts, memory_order_relaxed) / ACTOR_LATE_POST;
+    return atomic_load_explicit(&a->facts, memory_order_relaxed) / ACTOR_LATE_CALL;
+}
+
+/* Stops counting a message that leaves the mailbox, if it is a late call. Owner only. */
+static ON_PATH void actor_uncount_late(struct actor *a, struct message *m)
+{
+    if (__builtin_expect(actor_late_calls(a) == 0, 1) || m->kind != MESSAGE_CALL || !m->is_late)
+        return;
+    m->is_late = false;
+    atomic_fetch_sub_explicit(&a->facts, ACTOR_LATE_CALL, memory_order_relaxed);
 }
 
 static inline bool actor_has_clients(const struct actor *a)
@@ -416,8 +426,7 @@ static ON_PATH struct message *actor_next_on(struct actor *a, struct worker *w)
             continue;
         }
         a->pending = (struct message *)m->item.next;
-        if (__builtin_expect(actor_late_posts(a) > 0, 0) && message_is_post(m))
-            atomic_fetch_sub_explicit(&a->facts, ACTOR_LATE_POST, memory_order_relaxed);
+        actor_uncount_late(a, m);
         if (__builtin_expect(m->kind == MESSAGE_SHORT, 0))
             m = fanout_expand(w, m);
     }

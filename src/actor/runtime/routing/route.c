@@ -23,6 +23,8 @@
 #include "base/util/log/limits.h"
 #include "base/util/minmax.h"
 
+enum { ROUTE_CROWD_TICKS = 2 }; /* outlasts the time between two calls of route_note_crowd */
+
 /* ---- Hints ----
  *
  * A worker's set-associative cache from class and id to actor. Handlers that have lost the worker read it too.
@@ -182,29 +184,49 @@ static OFF_PATH int route_admit_to_last_quarter(struct runtime *rt, const struct
     return rt->clients.may_queue(a, m) ? backlog_admit(rt, a, m) : limit_refuse(rt->limits, LIMIT_MAILBOX, MESH_EBUSY);
 }
 
+/* Admits a call or a post to one of `places` that a long mailbox keeps for them. MESH_EBUSY, which is not counted. */
+static OFF_PATH int route_admit_late(struct runtime *rt, struct actor *a, struct message *m, uint32_t places)
+{
+    if (actor_late_calls(a) >= min_u64(places, UINT16_MAX / ACTOR_LATE_CALL) || backlog_admit(rt, a, m) != MESH_OK)
+        return MESH_EBUSY;
+    m->is_late = true;
+    atomic_fetch_add_explicit(&a->facts, ACTOR_LATE_CALL, memory_order_relaxed);
+    return MESH_OK;
+}
+
 /* Admits a post to a long mailbox. Posts can be sent again, so they leave most of the room to callers: once the mailbox
- * is a quarter full, posts may take only another sixteenth of it. */
+ * is a quarter full, posts may take only another sixteenth of it. Their sender retries, and counts the retry. */
 static OFF_PATH int route_admit_post(struct runtime *rt, struct actor *a, struct message *m, uint32_t queued,
                                      uint32_t max)
 {
-    const bool is_late = queued >= max / 4;
-    if (is_late && actor_late_posts(a) >= min_u64(max / 16 + 1, UINT16_MAX / ACTOR_LATE_POST))
-        return MESH_EBUSY; /* not counted as a refusal: the post's sender retries, and counts the retry */
-    const int rc = backlog_admit(rt, a, m);
-    if (rc == MESH_OK && is_late)
-        atomic_fetch_add_explicit(&a->facts, ACTOR_LATE_POST, memory_order_relaxed);
-    return rc;
+    return queued < max / 4 ? backlog_admit(rt, a, m) : route_admit_late(rt, a, m, max / 16 + 1);
 }
 
-/* A full mailbox admits only what a refusal would lose: an accepted message, or a cast that carries a peer's state. A
- * gateway's endpoint takes no more, since its clients are told of a gap. */
+/* An actor has no space for a time, so its class has it. */
+void route_note_crowd(struct class *class)
+{
+    const uint32_t until = tick_now() + ROUTE_CROWD_TICKS;
+    if (atomic_load_explicit(&class->crowded_until_tick, memory_order_relaxed) != until)
+        atomic_store_explicit(&class->crowded_until_tick, until, memory_order_relaxed);
+}
+
+static bool route_admits_call_to_crowd(struct runtime *rt, struct actor *a, struct message *m)
+{
+    const uint32_t max = atomic_load_explicit(&a->class->max_mailbox, memory_order_relaxed);
+    return m->kind == MESSAGE_CALL && !message_is_post(m) && !m->client &&
+           tick_now() < atomic_load_explicit(&a->class->crowded_until_tick, memory_order_relaxed) &&
+           route_admit_late(rt, a, m, max / 4 + (max % 4 != 0)) == MESH_OK;
+}
+
+/* A full mailbox admits what a refusal would lose: an accepted message, or a cast that carries a peer's state. A
+ * gateway's endpoint takes no more, since its clients are told of a gap. A crowded one also admits a few calls. */
 static OFF_PATH int route_admit_to_full(struct runtime *rt, struct actor *a, struct message *m, uint32_t queued)
 {
     if (message_is_accepted(m) && !(a->class->capability->supervised && rt->clients.is_endpoint(a->class)))
         return backlog_admit_accepted(rt, a, m, queued);
     if (m->kind == MESSAGE_CAST && m->conflict)
         return backlog_admit(rt, a, m);
-    return limit_refuse(rt->limits, LIMIT_MAILBOX, MESH_EBUSY);
+    return route_admits_call_to_crowd(rt, a, m) ? MESH_OK : limit_refuse(rt->limits, LIMIT_MAILBOX, MESH_EBUSY);
 }
 
 ON_PATH int route_admit(struct runtime *rt, struct actor *a, struct message *m)

@@ -19,12 +19,13 @@ struct worker;
 
 /* Says what was full when a cast was refused, so that its sender can wait for room (offer.h). */
 struct route_obstacle {
-    bool will_wait;   /* in: this is not the last attempt, so a refusal is not counted */
-    bool has_started; /* the cast was sent, and has started a process, which the sender should not outrun */
-    bool may_pass;    /* a limit has refused the cast, and may have room later */
-    uint64_t pid;     /* the number of the process whose mailbox is full, or 0 */
-    uint16_t peer;    /* the slot of the peer whose link is full, a higher number for a lack of credit, or 0 */
-    uint8_t code;     /* message.code of the refused cast */
+    bool will_wait;    /* in: this is not the last attempt, so a refusal is not counted */
+    bool has_started;  /* the cast was sent, and has started a process, which the sender should not outrun */
+    bool may_pass;     /* a limit has refused the cast, and may have room later */
+    bool needs_credit; /* the mailbox of a process on another node is full */
+    uint64_t pid;      /* the number of the process whose mailbox is full, or 0 */
+    uint16_t peer;     /* the slot of the peer whose link is full, a higher number for a lack of credit, or 0 */
+    uint8_t code;      /* message.code of the refused cast */
 };
 
 /* A message and its destination. */
@@ -100,6 +101,10 @@ void route_discard(struct runtime *rt, struct worker *w, struct actor *a);
 
 /* Whether the mailbox has a request that could be overtaken if it were forwarded to another node. Owner only. */
 bool route_has_ordered_requests(const struct actor *a);
+
+/* Notes that senders on other nodes keep a mailbox of this class full. For about a quarter of a second, its full
+ * mailboxes then admit some calls, so that those senders do not starve them. Thread-safe. */
+void route_note_crowd(struct class *class);
 
 /* ---- For the other route_*.c files ---- */
 
