@@ -9,9 +9,13 @@
 
 #include "actor/runtime/actor.h"
 #include "actor/runtime/call/call.h"
+#include "actor/runtime/call/dispatch.h"
 #include "actor/runtime/call/lobby.h"
+#include "actor/runtime/call/offer.h"
 #include "actor/runtime/call/ticket.h"
+#include "actor/runtime/classes.h"
 #include "actor/runtime/metrics/stats.h"
+#include "actor/runtime/routing/absent.h"
 #include "actor/runtime/routing/route.h"
 #include "actor/runtime/routing/route_pid.h"
 #include "actor/runtime/runtime.h"
@@ -72,6 +76,8 @@ static enum probe_call deadlock_find_call(struct runtime *rt, const struct corou
 {
     if (q->task != NULL)
         return task_is_awaited(q->task, q->probe.at.call ^ rt->routing.hash) ? PROBE_BEGUN : PROBE_GONE;
+    if (q->is_for_credit) /* a suspended process gives none */
+        return PROBE_QUEUED;
     if (deadlock_is_call(rt, c->current, q))
         return PROBE_BEGUN;
     *queued = deadlock_find_queued(rt, c->self.actor->pending, q);
@@ -143,7 +149,7 @@ static void deadlock_print_cycle(mesh_term ring, char *text, size_t size)
 
 /* Removes m from the mailbox of a process that is suspended on this worker, which owns it. The message cannot stay
  * there, because its link field is needed to deliver the reply. */
-static void deadlock_dequeue(struct actor *a, const struct message *m)
+static void deadlock_dequeue(struct actor *a, struct message *m)
 {
     struct message **at = &a->pending;
     actor_take_all(a);
@@ -151,10 +157,11 @@ static void deadlock_dequeue(struct actor *a, const struct message *m)
         at = (struct message **)&(*at)->item.next;
     *at = message_of_item(m->item.next);
     actor_count_taken(a, 1);
+    actor_uncount_late(a, m);
 }
 
-/* Fails the call m, which is queued at a and closes a cycle, with MESH_ECYCLE and the cycle as the reason. */
-static void deadlock_break_cycle(struct worker *w, struct actor *a, struct message *m, const struct deadlock_probe *q)
+/* Fails the call m, which closes a cycle, with MESH_ECYCLE and the cycle as the reason. */
+static void deadlock_fail_victim(struct worker *w, struct message *m, const struct deadlock_probe *q)
 {
     struct runtime *rt = w->runtime;
     char text[512];
@@ -165,11 +172,17 @@ static void deadlock_break_cycle(struct worker *w, struct actor *a, struct messa
     deadlock_print_cycle(reason, text, sizeof text);
     log_limited(&rt->log, &rt->log_cycles, w->now_ns, MESH_LOG_WARN, "deadlock detected",
                 log_number("calls", q->probe.span), log_bytes("ring", mesh_str(text)));
-    stats_note_refused(rt, w, a->class, MESH_ECYCLE);
+    ticket_fail(rt, w, m, MESH_ECYCLE, reason);
+}
+
+/* Breaks a cycle at the call m, which is in the mailbox or the lobby of a. */
+static void deadlock_break_cycle(struct worker *w, struct actor *a, struct message *m, const struct deadlock_probe *q)
+{
+    stats_note_refused(w->runtime, w, a->class, MESH_ECYCLE);
     if (m->kind != MESSAGE_OFFER)
         deadlock_dequeue(a, m);
-    ticket_fail(rt, w, m, MESH_ECYCLE, reason);
-    message_unref(rt, w, m); /* drops the reference of the mailbox, or that from lobby_find */
+    deadlock_fail_victim(w, m, q);
+    message_unref(w->runtime, w, m); /* drops the reference of the mailbox, or that from lobby_find */
 }
 
 /* ---- Forwarding ---- */
@@ -223,10 +236,34 @@ void deadlock_follow(struct runtime *rt, const struct class *class, mesh_bytes i
     free(q);
 }
 
+/* Returns the cast for which c waits for credit, or NULL. */
+static const mesh_request *deadlock_find_cast(const struct coroutine *c)
+{
+    if (c->wait != WAIT_CALL || !dispatch_is_offer(c->on_route))
+        return NULL;
+    const struct offer_waiter *waiter = c->on_route->server->waiter;
+    return waiter->obstacle.needs_credit ? waiter->request : NULL;
+}
+
+static void deadlock_follow_cast(struct worker *w, const mesh_request *cast, struct deadlock_probe *q)
+{
+    struct class *class;
+    if (runtime_class(w->runtime, w, cast->module, cast->capability, &class) != MESH_OK) {
+        deadlock_end(q);
+        return;
+    }
+    deadlock_follow(w->runtime, class, cast->id, q);
+    class_release(class);
+}
+
 /* Forwards the probe to the task or process that c waits for. */
 static void deadlock_forward(struct worker *w, const struct coroutine *c, struct deadlock_probe *q)
 {
-    if (c->wait == WAIT_TASK) {
+    const mesh_request *cast = deadlock_find_cast(c);
+    q->is_for_credit = cast != NULL;
+    if (cast != NULL) {
+        deadlock_follow_cast(w, cast, q);
+    } else if (c->wait == WAIT_TASK) {
         task_hold(c->on_task);
         q->task = c->on_task;
         deadlock_send(w->runtime, task_where(q->task), q);
@@ -257,6 +294,11 @@ static void deadlock_step(struct worker *w, const struct coroutine *c, struct de
     }
     if (probe_is_in_cycle(&q->probe))
         deadlock_name(q, c->self.actor);
+    if (probe_has_confirmed(&q->probe) && deadlock_find_cast(c) != NULL) {
+        deadlock_fail_victim(w, c->call, q);
+        deadlock_end(q);
+        return;
+    }
     if (q->task != NULL)
         task_drop(q->task);
     q->task = NULL;

@@ -4,6 +4,8 @@
  * sent to the worker on which the next process is suspended. On that worker, the process cannot run or dequeue, so the
  * call that closes a cycle can be removed from its mailbox without a lock.
  *
+ * A sender that waits for a remote process's credit has no message there. If it is the victim, its own node fails it.
+ *
  * A task that a handler has spawned counts as a process. Any other wait (a blocking function, a deferred reply, a BEAM
  * node) ends the probe, because the source of the reply is unknown. */
 #ifndef ACTOR_RUNTIME_CALL_DEADLOCK_H
@@ -39,8 +41,9 @@ struct deadlock_probe {
     uint64_t from, ref;     /* the monitor that identifies a followed remote call by pid; else ref is 0 */
 
     struct probe probe;
-    uint32_t hops;  /* hops between nodes since the probe last found a process */
-    uint32_t named; /* the number of entries in `names`, each an encoded {Module, Id} */
+    bool is_for_credit; /* the followed wait is no call, but one for room in the mailbox of a remote process */
+    uint32_t hops;      /* hops between nodes since the probe last found a process */
+    uint32_t named;     /* the number of entries in `names`, each an encoded {Module, Id} */
     uint32_t names_len;
     uint8_t names[DEADLOCK_NAMES_BYTES];
 };

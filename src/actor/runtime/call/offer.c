@@ -15,7 +15,8 @@
 
 enum {
     OFFER_RETRY_MS = 1,
-    OFFER_FIRST_MS = 1000, /* the first wait in a lobby, which is doubled up to OFFER_DOUBLINGS times */
+    OFFER_SLEEP_DOUBLINGS = 12, /* how often a sleep for credit is doubled */
+    OFFER_FIRST_MS = 1000,      /* the first wait in a lobby, which is doubled up to OFFER_DOUBLINGS times */
     OFFER_DOUBLINGS = 6,
     OFFER_LONG_QUEUE = 512, /* the length of a run queue from which a start makes its sender yield */
 };
@@ -159,6 +160,16 @@ static int offer_wait_in_lobby(struct runtime *rt, struct offer_waiter *waiter, 
     return rc;
 }
 
+/* Returns how long the first sender of a queue sleeps. Credit wakes it, unless that comes just before the sleep. So it
+ * begins with short sleeps, and reaches those in which a deadlock can be found. */
+static uint32_t offer_sleep_ms(struct offer_waiter *waiter, uint32_t left_ms)
+{
+    if (!waiter->obstacle.needs_credit)
+        return OFFER_RETRY_MS;
+    waiter->sleeps = (uint8_t)min_u64(waiter->sleeps + 1U, OFFER_SLEEP_DOUBLINGS);
+    return (uint32_t)min_u64(left_ms, (uint64_t)OFFER_RETRY_MS << waiter->sleeps);
+}
+
 /* Waits for room once. Returns MESH_OK if the cast was sent, and MESH_EBUSY to try again. Other errors are final. */
 static int offer_wait(struct runtime *rt, struct offer_waiter *waiter, uint32_t left_ms)
 {
@@ -167,7 +178,7 @@ static int offer_wait(struct runtime *rt, struct offer_waiter *waiter, uint32_t 
     if (rc == MESH_EBUSY) {
         lobby_leave(rt, &waiter->place);
         waiter->obstacle.pid = 0;
-        rc = offer_send(rt, waiter, waiter->sleeps_long ? left_ms : OFFER_RETRY_MS);
+        rc = offer_send(rt, waiter, waiter->sleeps_long ? left_ms : offer_sleep_ms(waiter, left_ms));
     }
     const bool is_final =
         rc == MESH_OK || rc == MESH_ECYCLE || rc == MESH_ESTOPPING || rc == MESH_ESUSPENDED || rc == MESH_ENOMEM;

@@ -38,6 +38,7 @@ struct offer_waiter {
     struct route_obstacle obstacle; /* why the last attempt was refused */
     struct lobby_place place;       /* its place, while a mailbox is the obstacle */
     uint32_t offers;                /* counts its offers to a mailbox that have timed out */
+    uint8_t sleeps;                 /* counts its sleeps for credit */
     bool yields;                    /* the cast is sent, and the sender waits for the run queue */
     bool sleeps_long;               /* the sender sleeps until the waiter ahead of it leaves, instead of polling */
     uint16_t peer;                  /* the index of the peer whose link the sender waits for, or 0 */

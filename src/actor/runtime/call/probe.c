@@ -86,11 +86,16 @@ static enum probe_next probe_count(struct probe *q, const struct probe_observati
     return q->victim.pid != 0 ? PROBE_FORWARD : PROBE_END;
 }
 
+bool probe_has_confirmed(const struct probe *q)
+{
+    return probe_is_in_cycle(q) && probe_same(&q->at, &q->victim) && q->steps == q->span && q->sum == q->counted_sum;
+}
+
 static enum probe_next probe_confirm(struct probe *q, const struct probe_observation *seen)
 {
     const bool is_victim = probe_same(&q->at, &q->victim);
     if (is_victim && q->steps > 0) { /* the round is complete */
-        const bool same = q->steps == q->span && q->sum == q->counted_sum && probe_same(&seen->wait, &q->tortoise);
+        const bool same = probe_has_confirmed(q) && probe_same(&seen->wait, &q->tortoise);
         return same && seen->call == PROBE_QUEUED ? PROBE_BREAK_CYCLE : PROBE_END;
     }
     if (is_victim)

@@ -37,9 +37,10 @@ int probe_message_write(const struct probe_message *message, mesh_buf *out)
     return rc ? rc
               : mesh_build(out,
                            "{:mesh, 1, :chase, %{to: ~t, hops: ~u, stage: ~u, left: ~u, steps: ~u, span: ~u, node: ~u, "
-                           "age: ~u, sum: ~u, counted: ~u, waits: ~t, ring: ~t}}",
+                           "age: ~u, sum: ~u, counted: ~u, waits: ~t, ring: ~t, credit: ~u}}",
                            mesh_buf_term(&to), q->hops, (uint32_t)c->stage, c->left, c->steps, c->span, c->node,
-                           c->age_us, c->sum, c->counted_sum, mesh_buf_term(&waits), mesh_buf_term(&ring));
+                           c->age_us, c->sum, c->counted_sum, mesh_buf_term(&waits), mesh_buf_term(&ring),
+                           (uint32_t)q->is_for_credit);
 }
 
 static bool probe_message_read_waits(mesh_term term, struct probe *c)
@@ -87,6 +88,7 @@ static bool probe_message_read_all(mesh_term term, struct probe_message *message
                    &waits, &ring) != MESH_OK)
         return false;
     c->stage = (enum probe_stage)stage;
+    q->is_for_credit = mesh_match(term, "{_, _, _, %{credit: 1}}") == MESH_OK;
     return stage <= PROBE_CONFIRM && c->left <= 4 * PROBE_CYCLE_MAX && probe_message_read_to(to, message) &&
            probe_message_read_waits(waits, c) && probe_message_read_ring(ring, q);
 }

@@ -33,6 +33,7 @@ TEST(test_round_trip)
     mesh_buf out;
     mesh_buf_init(&out);
     for (int named = 0; named < 3; named++) {
+        m.probe.is_for_credit = named == 1;
         assert_int_equal(probe_message_write(&m, &out), MESH_OK);
         memset(&read, 0xff, sizeof read);
         assert_int_equal(probe_message_read(mesh_buf_bytes(&out), &read), MESH_OK);
@@ -42,6 +43,7 @@ TEST(test_round_trip)
         assert_true(read.probe.probe.at.call == UINT64_MAX && read.probe.probe.victim.since_us == 7);
         assert_true(read.probe.probe.sum == UINT64_MAX - 1 && read.probe.probe.age_us == 100000);
         assert_int_equal(read.probe.named, named);
+        assert_int_equal(read.probe.is_for_credit, named == 1);
         assert_int_equal(read.probe.names_len, m.probe.names_len);
         assert_memory_equal(read.probe.names, m.probe.names, m.probe.names_len);
         name(&m.probe, named == 0 ? "a" : "b\n");
