@@ -149,6 +149,7 @@ static int credits_spend(struct membership *m, uint64_t hash, enum limit limit, 
     if (obstacle == NULL || !obstacle->will_wait)
         return limit_refuse(m->runtime->limits, limit, MESH_EBUSY);
     obstacle->peer = credits_queue_of(hash);
+    obstacle->needs_credit = limit == LIMIT_MAILBOX;
     return MESH_EBUSY;
 }
 
@@ -158,10 +159,22 @@ static int credits_spend_of_link(struct membership *m, mesh_bytes peer, struct r
     return credits_spend(m, credits_hash(peer, false, CREDIT_KEY_ALL), LIMIT_WAITING_REQUESTS, obstacle);
 }
 
+static int credits_spend_of_id(struct membership *m, mesh_bytes capability, mesh_bytes module, mesh_bytes id,
+                               struct route_obstacle *obstacle)
+{
+    return credits_spend(m, credits_hash(capability, true, credit_key_of_id(module, id)), LIMIT_MAILBOX, obstacle);
+}
+
+int credits_take_to_forward(struct node_link *to, const struct request *q)
+{
+    struct route_obstacle obstacle = {.will_wait = true};
+    const int rc = credits_spend_of_id(to->m, q->capability, q->module, q->id, &obstacle);
+    return rc == MESH_OK ? credits_spend_of_link(to->m, mesh_str(to->self.node), &obstacle) : rc;
+}
+
 int credits_take(struct membership *m, const struct route *r)
 {
-    const uint64_t key = credit_key_of_id(r->class->module_name, r->id);
-    int rc = credits_spend(m, credits_hash(r->class->capability_name, true, key), LIMIT_MAILBOX, r->obstacle);
+    int rc = credits_spend_of_id(m, r->class->capability_name, r->class->module_name, r->id, r->obstacle);
     if (rc != MESH_OK || atomic_load_explicit(&m->credits.whole_links, memory_order_relaxed) == 0)
         return rc;
     struct node_link *link = relay_find_link(m, r->class, r->id);
@@ -177,13 +190,4 @@ int credits_take_for_server(void *context, const struct call_server *to)
     const uint64_t key = to->pid != NULL ? credit_key_of_pid(to->pid->number) : credit_key_of_name(to->name);
     const int rc = credits_spend(context, credits_hash(peer, false, key), LIMIT_MAILBOX, NULL);
     return rc == MESH_OK ? credits_spend_of_link(context, peer, NULL) : rc;
-}
-
-bool credits_are_needed(struct membership *m, mesh_bytes capability, uint64_t key)
-{
-    const uint64_t hash = credits_hash(capability, true, key);
-    spin_lock(&m->credits.lock);
-    const bool has_account = hash_table_find(&m->credits.accounts, hash) != NULL;
-    spin_unlock(&m->credits.lock);
-    return has_account;
 }

@@ -2,7 +2,7 @@
  *
  * Casts and infos normally need no credit, and cost one test here. When a receiver is crowded, its node sends `credit`
  * (crowds.h). Each new message to it then takes one credit, and gets MESH_EBUSY if there is none, as at a local
- * mailbox. Calls, accepted messages and other receivers are not affected.
+ * mailbox. Calls, other receivers and the accepted messages of this node are not affected.
  *
  * An account ends when the peer says so, or with its link. A link loses no message while it lasts, so no sender can
  * wait for a credit that was lost. All functions are thread-safe, and must be called without a lock. */
@@ -21,6 +21,7 @@
 struct call_server;
 struct membership;
 struct node_link;
+struct request;
 struct route;
 
 /* The most receivers for which a node gives credit, besides one account for each whole link. So it is also the most
@@ -48,7 +49,7 @@ int credits_take(struct membership *m, const struct route *r);
 /* The hook routing.take_credit. */
 int credits_take_for_server(void *context, const struct call_server *to);
 
-/* Whether casts to the id with this key need credit. */
-bool credits_are_needed(struct membership *m, mesh_bytes capability, uint64_t key);
+/* Takes the credit to forward a peer's cast. MESH_EBUSY: there is none, which counts for no limit. */
+int credits_take_to_forward(struct node_link *to, const struct request *q);
 
 #endif

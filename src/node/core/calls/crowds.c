@@ -39,7 +39,7 @@ struct crowd_load {
     uint32_t queued, max_queued;   /* its mailbox, and the length from which that is crowded */
     uint32_t waiting, max_waiting; /* likewise, the requests that wait for it in the cluster layer */
     uint32_t taken;                /* counts its progress, and may wrap */
-    bool is_blocked;               /* it has no room for another reason */
+    bool is_blocked;               /* for the whole link: the table of crowds is nearly full */
 };
 
 struct crowd {
@@ -47,7 +47,6 @@ struct crowd {
     struct list in;          /* in crowds->fresh or crowds->seen */
     struct node_link *link;  /* holds a reference */
     struct crowd_address address;
-    uint64_t since_ns;
 
     /* Only the alarm changes these. */
     bool is_told;       /* the peer knows that it needs credit */
@@ -69,6 +68,8 @@ static void crowd_read_mailbox(struct runtime *rt, uint64_t number, struct crowd
     load->queued = info.messages;
     load->max_queued = backlog_crowded_length(rt, info.class);
     load->taken = info.taken;
+    if (info.messages >= info.class->max_mailbox)
+        route_note_crowd((struct class *)info.class);
 }
 
 /* Returns the waiting casts from which a receiver is crowded, given how many it takes while the node has memory. */
@@ -77,21 +78,21 @@ static uint32_t crowd_max_waiting(struct runtime *rt, uint32_t max)
     return backlog_is_crowded(rt, NULL) ? (uint32_t)min_u64(max, BACKLOG_SHORT) : max;
 }
 
-/* An id whose casts this node forwards is blocked if the next node wants credit for them. Two nodes could each wait for
- * the other in that way, so it counts only for a time. */
-static struct crowd_load crowd_load_of_id(struct membership *m, const struct crowd_address *a, uint64_t age_ns)
+/* If the id has no process here, its casts wait for a place, or to be forwarded. Those that leave are its progress. */
+static struct crowd_load crowd_load_of_id(struct membership *m, const struct crowd_address *a)
 {
     struct runtime *rt = m->runtime;
-    struct crowd_load load = {.max_queued = request_places_max(m)};
+    const uint32_t hash = phash2_binary(a->id);
+    struct crowd_load load = {
+        .max_queued = request_places_max(m),
+        .waiting = request_count_ahead(m, hash),
+        .taken = atomic_load_explicit(&m->requests.delivered_by_hash[hash % REQUEST_CELLS], memory_order_relaxed)};
     struct class *class;
     if (relay_find_class(m, a->module, a->capability, &class) == MESH_OK) {
         load.max_queued = backlog_crowded_length(rt, class);
         crowd_read_mailbox(rt, route_number(rt, class, a->id), &load);
     }
-    load.waiting = request_count_ahead(m, phash2_binary(a->id));
     load.max_waiting = (uint32_t)max_u64(crowd_max_waiting(rt, load.max_queued), CROWD_WAITING_MIN);
-    load.is_blocked = routing_has_accounts(&rt->routing) && age_ns < CAST_WAIT_MS * NS_PER_MS &&
-                      credits_are_needed(m, a->capability, a->key);
     return load;
 }
 
@@ -147,11 +148,7 @@ static bool crowds_add(struct node_link *link, const struct crowd_address *a, co
     struct crowd *c = malloc(sizeof *c + a->capability.len + a->module.len + a->id.len);
     if (c == NULL)
         return false;
-    *c = (struct crowd){.hashed.hash = crowd_hash(a),
-                        .address = *a,
-                        .since_ns = clock_now_ns(),
-                        .number = load->number,
-                        .seen = load->taken};
+    *c = (struct crowd){.hashed.hash = crowd_hash(a), .address = *a, .number = load->number, .seen = load->taken};
     uint8_t *at = c->bytes;
     c->address.capability = bytes_pack(&at, a->capability);
     c->address.module = bytes_pack(&at, a->module);
@@ -184,18 +181,18 @@ static void crowds_check_id(struct node_link *from, const struct envelope *cast)
 {
     const struct crowd_address id = {credit_key_of_id(cast->module, cast->id), cast->capability, cast->module, cast->id,
                                      0};
-    const struct crowd_load load = crowd_load_of_id(from->m, &id, 0);
+    const struct crowd_load load = crowd_load_of_id(from->m, &id);
     if (crowd_is_crowded(&load))
         crowds_record(from, &id, &load);
 }
 
-/* The process is looked up only if one of the three causes of a crowd is possible. */
+/* The process is looked up only if one of the two causes of a crowd is possible. */
 OFF_PATH void crowds_check_cast(struct node_link *from, const struct envelope *cast)
 {
     struct membership *m = from->m;
     struct runtime *rt = m->runtime;
     const uint32_t crowdings = backlog_count_crowdings(&rt->backlog);
-    if (crowdings != from->crowdings || routing_has_accounts(&rt->routing) ||
+    if (crowdings != from->crowdings ||
         (routing_has_waiting(&rt->routing) && request_count_ahead(m, phash2_binary(cast->id)) >= CROWD_WAITING_MIN))
         crowds_check_id(from, cast);
     from->crowdings = crowdings;
@@ -218,11 +215,11 @@ void crowds_check_process(void *context, mesh_bytes peer, uint64_t number, mesh_
 
 /* ---- The alarm ---- */
 
-static struct crowd_load crowd_read_load(const struct crowd *c, uint64_t now_ns)
+static struct crowd_load crowd_read_load(const struct crowd *c)
 {
     struct membership *m = c->link->m;
     if (c->address.id.len > 0)
-        return crowd_load_of_id(m, &c->address, now_ns - min_u64(c->since_ns, now_ns));
+        return crowd_load_of_id(m, &c->address);
     if (c->address.number != 0)
         return crowd_load_of_process(m->runtime, c->address.number);
     struct crowd_load load = crowd_load_of_link(m);
@@ -265,11 +262,11 @@ static bool crowd_send(const struct crowd *c, uint32_t more, uint32_t max)
 }
 
 /* Sends the peer what is due, and returns whether the crowd remains. A failed send is repeated at the next look. */
-static bool crowd_look(struct crowd *c, uint64_t now_ns)
+static bool crowd_look(struct crowd *c)
 {
     if (atomic_load_explicit(&c->link->is_down, memory_order_relaxed))
         return false;
-    const struct crowd_load load = crowd_read_load(c, now_ns);
+    const struct crowd_load load = crowd_read_load(c);
     const uint32_t progress = crowd_take_progress(c, &load);
     if (crowd_is_gone(&load, progress))
         return c->is_told && !crowd_send(c, 0, 0);
@@ -288,10 +285,10 @@ static void crowd_free(struct hash_node *hashed)
     free(hashed);
 }
 
-static void crowds_look_at(struct crowds *crowds, struct list *list, uint64_t now_ns)
+static void crowds_look_at(struct crowds *crowds, struct list *list)
 {
     LIST_FOR_EACH_SAFE (struct crowd, c, list, in) {
-        if (crowd_look(c, now_ns))
+        if (crowd_look(c))
             continue;
         list_remove(&c->in);
         spin_lock(&crowds->lock);
@@ -315,9 +312,9 @@ static void crowds_on_alarm(struct worker *w, struct alarm *alarm)
     spin_unlock(&crowds->lock);
     if (now_ns >= crowds->due_ns) {
         crowds->due_ns = now_ns + CROWD_POLL_MS * NS_PER_MS;
-        crowds_look_at(crowds, &crowds->seen, now_ns);
+        crowds_look_at(crowds, &crowds->seen);
     }
-    crowds_look_at(crowds, &fresh, now_ns);
+    crowds_look_at(crowds, &fresh);
     list_prepend_all(&crowds->seen, &fresh);
     if (!list_is_empty(&crowds->seen))
         alarm_set(m->runtime, alarm, crowds->due_ns);

@@ -1,8 +1,9 @@
 /* Crowds: the receivers on this node for which a peer sends more than they take, and the credit that it gets for them.
  *
- * A peer's cast or info is accepted even at a full mailbox (backlog.h), and so is a cast that must wait for its shard
- * or for a place. Its receiver is then recorded as a *crowd* of that link, and the peer is told that it needs credit
- * (credits.h). If too many casts wait for different ids, or the table is full, the crowd is the whole link.
+ * A peer's cast or info is accepted even at a full mailbox (backlog.h), and so is a cast that must wait for its shard,
+ * for a place, or to be forwarded. Its receiver is then recorded as a *crowd* of that link, and the peer is told that
+ * it needs credit (credits.h). If too many casts wait for different ids, or the table is full, the crowd is the whole
+ * link.
  *
  * An alarm looks at each crowd until it is gone, so the end of a process or a move needs no notice and cannot be
  * missed. It gives as much credit as the process has taken, but less while the mailbox is over three quarters full. So
@@ -30,8 +31,8 @@ struct crowds {
     struct hash_table table; /* all crowds, by receiver */
     struct list fresh;       /* those that the alarm has not seen yet */
 
-    pthread_mutex_t
-        alarm_lock;   /* held while the alarm runs, so that crowds_close can wait for it; guards the next two */
+    /* Held while the alarm runs, so that crowds_close can wait for it. Guards the next two fields. */
+    pthread_mutex_t alarm_lock;
     struct list seen; /* the other crowds */
     uint64_t due_ns;  /* when the alarm looks at them again */
     struct alarm alarm;

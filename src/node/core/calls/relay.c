@@ -60,7 +60,7 @@ struct node_link *relay_find_node(struct membership *m, mesh_bytes name)
 
 /* ---- sending requests ---- */
 
-static void relay_cancel(const struct reservation *res)
+void relay_cancel(const struct reservation *res)
 {
     pending_cancel(res);
     pending_release(res);

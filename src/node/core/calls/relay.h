@@ -34,6 +34,9 @@ struct worker;
 struct node_link *relay_find_link(struct membership *m, const struct class *class, mesh_bytes id);
 struct node_link *relay_find_node(struct membership *m, mesh_bytes name);
 
+/* Gives up a reservation for which nothing was sent. */
+void relay_cancel(const struct reservation *res);
+
 /* Sends a local message along a cached route (routes.h). `hash` is the id's phash2, and `version` the routes_state from
  * before the lookup. MESH_OK takes ownership of the message. MESH_EMOVED: the link is down or the route is stale, and
  * nothing was sent. */

@@ -163,7 +163,8 @@ void request_decide(struct membership *m, struct request *q, struct request_deci
     uint64_t epoch;
     enum cluster_decision where = request_query_cluster(m, q, &shards, &peer, &d->error);
     d->by_runner = false;
-    if (q->ordered && where != CLUSTER_REFUSED && request_decide_behind(m, q, d))
+    d->reopenings = m->requests.reopenings;
+    if (where != CLUSTER_REFUSED && request_decide_behind(m, q, d))
         return;
     if (q->ordered && q->from == NULL) {
         where = request_route_local(m, q, where, shards, &peer);
@@ -178,7 +179,6 @@ void request_decide(struct membership *m, struct request *q, struct request_deci
         m->stats.served += q->from != NULL;
         d->kind = DECISION_SERVE;
         d->permit = epoch != 0 ? epoch : 1;
-        d->reopenings = m->requests.reopenings;
         break;
     case CLUSTER_TO:
     case CLUSTER_FOLLOW:
@@ -306,21 +306,23 @@ static uint64_t request_retry_delay_ns(struct membership *m, const struct reques
            min_u64(request_stalled_ns(m, q) / REQUEST_RETRY_FRACTION, REQUEST_RETRY_MAX_MS * NS_PER_MS);
 }
 
-static void request_note_delivered(struct membership *m)
+/* Counts a cast that has left after a wait. `hash` is that of its id. */
+static void request_note_delivered(struct membership *m, uint32_t hash)
 {
+    atomic_fetch_add_explicit(&m->requests.delivered_by_hash[hash % REQUEST_CELLS], 1, memory_order_relaxed);
     atomic_fetch_add_explicit(&m->requests.delivered, 1, memory_order_relaxed);
     atomic_store_explicit(&m->requests.delivered_ns, clock_now_ns(), memory_order_relaxed);
 }
 
-/* Makes a request that its process refused wait, ahead of later ones, until the shard changes or the mailbox reopens.
- * If a mailbox has reopened since the decision, the request is woken at once. Any refusal but MESH_EMOVED is by a
- * limit. No event announces free room, so a timer then retries the request. */
+/* Makes a request that its process or link refused wait, ahead of later ones, until the shard changes or the mailbox
+ * reopens. If a mailbox has reopened since the decision, the request is woken at once. Any refusal but MESH_EMOVED is
+ * by a limit. No event announces free room, so a timer then retries the request. */
 static int request_keep_place(struct membership *m, struct request *q, const struct request_decision *d, int refusal)
 {
     const bool retries = refusal != MESH_EMOVED;
     int rc = MESH_OK;
     pthread_mutex_lock(&m->lock);
-    m->stats.served -= q->from != NULL;
+    m->stats.served -= d->kind == DECISION_SERVE && q->from != NULL;
     if (m->closed) {
         rc = MESH_ESTOPPING;
     } else if (refusal == MESH_ELIMIT && request_is_surplus(m, q)) {
@@ -336,6 +338,23 @@ static int request_keep_place(struct membership *m, struct request *q, const str
     }
     pthread_mutex_unlock(&m->lock);
     return rc;
+}
+
+/* Forwards a peer's cast to a C node. Without credit or room on the link, it waits here, which in turn slows down its
+ * origin (crowds.h). A node that leaves takes no credit, since the cast is safer at the next one. */
+static int request_forward_cast(struct membership *m, struct request *q, const struct request_decision *d)
+{
+    const uint32_t hash = q->hash;
+    const bool has_waited = q->parked_ns != 0;
+    const bool needs_credit = routing_has_accounts(&m->runtime->routing) && !runtime_is_leaving(m->runtime);
+    int rc = needs_credit ? credits_take_to_forward(d->res.link, q) : MESH_OK;
+    if (rc == MESH_OK)
+        rc = relay_forward(m, NULL, q, &d->res, d->follow);
+    else
+        relay_cancel(&d->res);
+    if (rc == MESH_OK && has_waited)
+        request_note_delivered(m, hash);
+    return rc == MESH_EBUSY ? request_keep_place(m, q, d, rc) : rc;
 }
 
 int request_execute(struct membership *m, struct worker *w, struct request *q, const struct request_decision *d)
@@ -354,7 +373,7 @@ int request_execute(struct membership *m, struct worker *w, struct request *q, c
         rc = q->message != NULL ? request_serve_local(m, w, q, d->permit) : relay_serve(m, w, q, d->permit);
         if (rc == MESH_OK) {
             if (q->cast && q->parked_ns != 0)
-                request_note_delivered(m);
+                request_note_delivered(m, q->hash);
             q->accepted = false; /* the mailbox has the message now, so request_free loses no cast */
             request_free(q);
             return MESH_OK;
@@ -363,7 +382,10 @@ int request_execute(struct membership *m, struct worker *w, struct request *q, c
             return request_keep_place(m, q, d, rc);
         break;
     case DECISION_SEND:
-        rc = relay_forward(m, NULL, q, &d->res, d->follow);
+        if (q->cast && q->from != NULL && d->res.link->kind != CLUSTER_BEAM)
+            rc = request_forward_cast(m, q, d);
+        else
+            rc = relay_forward(m, NULL, q, &d->res, d->follow);
         break;
     }
     if (rc == MESH_EMOVED) /* the shard has moved or the link has ended since the decision */
@@ -379,7 +401,8 @@ static OFF_PATH int request_route_uncached(struct membership *m, struct worker *
     struct request *q = request_from_message(r, hash);
     if (q == NULL)
         return MESH_ENOMEM;
-    q->parked_ns = q->cast && r->permit != 0 ? clock_now_ns() : 0;
+    q->from_mailbox = r->permit != 0;
+    q->parked_ns = q->cast && q->from_mailbox ? clock_now_ns() : 0;
     pthread_mutex_lock(&m->lock);
     request_submit_new(m, q, &d);
     pthread_mutex_unlock(&m->lock);

@@ -36,7 +36,7 @@ struct request_decision {
     int error;
     bool follow;         /* DECISION_SEND: the peer has released the shard, but still has the process */
     bool by_runner;      /* the runner decided, so later requests for the id may be in its queue */
-    uint64_t reopenings; /* for DECISION_SERVE: the value of requests->reopenings at the decision */
+    uint64_t reopenings; /* the value of requests->reopenings at the decision */
     union {
         uint64_t permit; /* the epoch under which the process may start, or 1 if the shard has none */
         struct reservation res;

@@ -77,6 +77,7 @@ struct request {
     bool redirected;     /* the request's origin has been sent `redirect` */
     bool relayed;        /* the request is local, and the next node is to forward it to the holder */
     bool ordered;        /* the request keeps its order: later ones from its node to its id wait behind it */
+    bool from_mailbox;   /* a mailbox has given it back. Its origin is unknown, so all later ones wait behind it */
     bool behind_release; /* the request is parked until its process ends, reopens its mailbox or has room */
     bool is_spread;      /* the request is counted in requests->spread */
     bool counted;        /* the request is counted in requests->waiting */
@@ -106,7 +107,7 @@ struct requests {
     uint64_t reopenings; /* how often a process has reopened its mailbox (request_on_reopened) */
 
     /* How many casts were delivered after a wait, which may wrap, and when the last one was. Relaxed; need no lock. */
-    _Atomic uint32_t delivered;
+    _Atomic uint32_t delivered, delivered_by_hash[REQUEST_CELLS];
     _Atomic uint64_t delivered_ns;
 
     /* Counts of the waiting requests that the lock-free paths must not overtake, indexed by id hash or by shard. A
@@ -195,7 +196,7 @@ uint32_t request_find_shard(struct membership *m, struct request *q);
 struct list *request_bucket(struct membership *m, mesh_bytes capability, uint32_t shard);
 bool request_is_in(const struct request *q, mesh_bytes capability, uint32_t shard);
 
-/* Returns the newest waiting request that q must not overtake (same origin and id, and `ordered`), or NULL. */
+/* Returns the newest waiting request that q must not overtake (request_must_follow), or NULL. */
 const struct request *request_parked_before(struct membership *m, const struct request *q);
 
 /* Makes this node the origin of a peer's cast. The caller must hold a reference to that link. */

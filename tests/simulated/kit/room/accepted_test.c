@@ -10,6 +10,7 @@
 #include "node/core/node.h"
 #include "support/fixtures/callbacks.h"
 #include "support/fixtures/setup.h"
+#include "support/kit/throttle.h"
 #include "support/limits.h"
 #include "support/logged.h"
 
@@ -227,6 +228,32 @@ TEST(a_burst_follows_a_busy_process_that_moves)
     }
 }
 
+/* While "c2" is busy at its old node, "c1" restarts only with a permit, so its mailbox gives back what follows a stop.
+ * That must often wait, because b keeps recalling its casts to "c2" over a slow link. */
+TEST(casts_stay_behind_those_that_a_mailbox_gives_back)
+{
+    enum { BUSY_MS = 30000, DELAY_MS = 200, PAUSE_MS = 20 };
+    const mesh_request to = sink_at("c1");
+    sink_begin(1, BURST);
+    a = sink_node("a@h", "c");
+    b = sink_node("b@h", NULL);
+    mesh_node *sender = sink_node("s@h", NULL);
+    sink_fill(a, "c2", BUSY_MS, 0);
+    sink_serve(b, "c");
+    OK(mesh_spawn(a, unregister, NULL, NULL));
+    mesh_test_advance(SINK_SETTLE_MS);
+    mesh_test_delay(a, b, DELAY_MS);
+    sink_cast(b, "c2", "{:sleep, 1}");
+    for (uint32_t n = 1; n <= BURST; n++) {
+        if (n % 2 == 1)
+            sink_cast(sender, "c1", ":stop");
+        OK(mesh_castf(sender, &to, "~u", n));
+        mesh_test_advance(PAUSE_MS);
+    }
+    mesh_test_advance(BUSY_MS);
+    sink_expect_numbers(BURST);
+}
+
 /* ---- The senders are told ---- */
 
 static uint32_t count_queued(void)
@@ -330,6 +357,61 @@ TEST(waiting_senders_take_the_pace_of_a_remote_process)
             OK(sink.senders[i].rc);
         sink_expect_senders();
         assert_int_equal(stats_of(a).busy + times_reached(a, "max_mailbox") + times_reached(b, "max_mailbox"), 0);
+    }
+}
+
+static void count_outcome(void *counts, int error, const mesh_result *result)
+{
+    (void)result;
+    ((uint32_t *)counts)[error != MESH_OK]++;
+}
+
+/* The second round shows that the room for calls is free again. */
+TEST(a_crowded_process_has_bounded_room_for_calls)
+{
+    enum { ROOM = MAILBOX / 4, CALLS = 10, BUSY_MS = 3000 };
+    const mesh_request to = sink_at("b1");
+    sink_begin(1, MAILBOX);
+    begin_nodes();
+    for (int round = 0; round < 2; round++) {
+        uint32_t counts[2] = {0, 0};
+        sink_fill(b, "b1", BUSY_MS, 0);
+        sender_start(sender_add(a, "b1", BURST), TASK);
+        mesh_test_advance(BUSY_MS - 100);
+        assert_true(count_queued() > MAILBOX);
+        for (int i = 0; i < CALLS; i++)
+            counts[1] += mesh_call_async(round == 0 ? a : b, &to, count_outcome, counts) != MESH_OK;
+        mesh_test_advance(SINK_SETTLE_MS);
+        assert_int_equal(counts[0], ROOM);
+        assert_int_equal(counts[1], CALLS - ROOM);
+    }
+    sink_expect_senders();
+}
+
+/* Each sleeps first, so that its mailbox is crowded when the other begins to wait. */
+TEST(a_deadlock_across_nodes_ends_one_wait)
+{
+    static const char *const of_b1[] = {"{:run, 1}", "{:call, \"a1\", nil}", "{:call, \"a2\", {:call, \"a1\", nil}}"};
+    for (uint64_t seed = 0; seed < UINT64_C(3) * SEEDS; seed++) {
+        sink_begin(seed, MAILBOX);
+        begin_nodes();
+        mesh_test_delay(a, b, (uint32_t)seed * 5);
+        const uint64_t began_ms = mesh_test_now_ms();
+        const struct sender *first = sender_add(a, "b1", BURST);
+        const struct sender *second = seed % 3 == 0 ? sender_add(b, "a1", BURST) : NULL;
+        sink_fill(a, "a1", HOLD_MS, 0);
+        sink_fill(b, "b1", HOLD_MS, 0);
+        sink_cast(a, "a1", "{:run, 0}");
+        sink_cast(b, "b1", of_b1[seed % 3]);
+        for (uint32_t n = 0; n < 2 * MAILBOX; n++) {
+            sink_cast(a, "b1", "nil");
+            sink_cast(b, "a1", "nil");
+        }
+        mesh_test_advance(SINK_SETTLE_MS);
+        assert_int_equal(sink.cycles + (first->rc == MESH_ECYCLE) + (second != NULL && second->rc == MESH_ECYCLE), 1);
+        assert_true(first->rc == MESH_OK || first->rc == MESH_ECYCLE);
+        assert_in_range(first->end_ms - began_ms, 0, 3000);
+        sink_expect_senders();
     }
 }
 
@@ -446,6 +528,130 @@ TEST(too_many_crowded_processes_slow_down_their_link)
     mesh_test_advance(SINK_SETTLE_MS);
     expect_no_account(a);
     OK(mesh_cast(a, &other));
+}
+
+/* ---- Through a third node ---- */
+
+/* Starts a node that forwards a's casts for "c1" to b, since those two have no link. */
+static mesh_node *begin_with_relay(void)
+{
+    a = sink_node("a@h", "c");
+    b = sink_node("b@h", NULL);
+    mesh_node *relay = sink_node("r@h", NULL);
+    OK(mesh_spawn(a, unregister, NULL, NULL));
+    mesh_test_advance(SINK_SETTLE_MS);
+    sink_serve(b, "c");
+    mesh_test_advance(SINK_SETTLE_MS);
+    assert_string_equal(mesh_test_call(b, "c", "Sink", "c1", ":listen"), ":ok");
+    mesh_test_cut(a, b);
+    mesh_test_advance(UINT64_C(3) * SINK_SETTLE_MS);
+    sink_serve(a, "c");
+    mesh_test_advance(SINK_SETTLE_MS);
+    assert_string_equal(mesh_test_call(a, "c", "Sink", "c1", ":listen"), ":ok");
+    assert_string_equal(sink.pid.node, "b@h");
+    return relay;
+}
+
+TEST(a_node_that_forwards_slows_down_the_origin_for_a_full_link)
+{
+    enum { LINK_BYTES_PER_S = 1000000, QUEUE_BYTES = 4096, CASTS = 900 };
+    sink_begin(1, 4 * CASTS);
+    throttle_links(LINK_BYTES_PER_S, QUEUE_BYTES);
+    mesh_node *relay = begin_with_relay();
+    relay->membership->max_requests = 256;
+    struct sender *s = sender_add(a, "c1", CASTS), *rival = sender_add(relay, "c1", CASTS);
+    s->bytes = rival->bytes = 2000;
+    s->to.timeout_ms = rival->to.timeout_ms = 60000;
+    sender_start(rival, TASK);
+    sender_start(s, TASK);
+    mesh_test_advance(60000);
+    OK(s->rc);
+    sink_expect_senders();
+    assert_int_equal(count_losses(relay), 0);
+}
+
+TEST(a_node_that_forwards_slows_down_the_origin_for_a_crowded_process)
+{
+    enum { ROUNDS = 2000, PAUSE_MS = 10, PLACES = 64 };
+    const mesh_request to = sink_at("c1");
+    uint32_t sent = 0;
+    sink_begin(1, MAILBOX);
+    mesh_node *relay = begin_with_relay();
+    relay->membership->max_requests = 4 * PLACES;
+    sink_fill(b, "c1", ROUNDS * PAUSE_MS + HOLD_MS, 0);
+    for (int i = 0; i < ROUNDS; i++) {
+        sent += mesh_castf(a, &to, "~u", sent + 1) == MESH_OK;
+        mesh_test_advance(PAUSE_MS);
+    }
+    assert_in_range(count_queued(), MAILBOX, MAILBOX + 1);
+    assert_in_range(sent, MAILBOX, 2 * MAILBOX + PLACES);
+    mesh_test_advance(SINK_SETTLE_MS);
+    sink_expect_numbers(sent);
+    expect_no_account(a);
+    assert_int_equal(count_losses(relay), 0);
+}
+
+/* ---- Behind a move ---- */
+
+/* Drains a while its subscriber sleeps, and sends it `count` messages that queue behind the move. */
+static void begin_move_with_infos(uint64_t seed, uint32_t count)
+{
+    sink_begin(seed, MAILBOX);
+    a = sink_node("a@h", "c");
+    assert_string_equal(mesh_test_call(a, "c", "Sink", "c1", ":listen"), ":ok");
+    sink_fill(a, "c1", SINK_SETTLE_MS + HOLD_MS, 0);
+    b = sink_node("b@h", NULL);
+    sink_serve(b, "c");
+    assert_int_equal(mesh_drain(a, MESH_NO_WAIT), MESH_ETIMEOUT);
+    mesh_test_advance(HOLD_MS / 2);
+    for (uint32_t n = 1; n <= count; n++) {
+        if (n % 4 == 0)
+            OK(mesh_sendf(b, &sink.pid, "~u", n));
+        else
+            OK(mesh_publishf(n % 2 == 0 ? a : b, mesh_str("topic"), "~u", n));
+        mesh_test_settle();
+    }
+}
+
+TEST(a_process_handles_the_infos_behind_its_move)
+{
+    for (uint64_t seed = 0; seed < SEEDS; seed++) {
+        begin_move_with_infos(seed, MAILBOX - 2);
+        sink.delay_ms = (uint32_t)seed * 10;
+        mesh_test_advance(SINK_SETTLE_MS);
+        sink_expect_numbers(MAILBOX - 2);
+        assert_int_equal(count_losses(a), 0);
+        assert_string_equal(mesh_test_call(a, "c", "Sink", "c1", ":listen"), ":ok");
+        assert_string_equal(sink.pid.node, "b@h");
+    }
+}
+
+static void publish_in_terminate(mesh_process *self, void *state, mesh_term reason)
+{
+    (void)state, (void)reason;
+    OK(mesh_publishf(mesh_process_node(self), mesh_str("topic"), "1"));
+}
+
+TEST(an_info_that_comes_while_its_process_ends_is_no_loss)
+{
+    sink_begin(1, MAILBOX);
+    sink.module.terminate = publish_in_terminate;
+    a = sink_node("a@h", "c");
+    assert_string_equal(mesh_test_call(a, "c", "Sink", "c1", ":listen"), ":ok");
+    b = sink_node("b@h", NULL);
+    sink_serve(b, "c");
+    OK(mesh_drain(a, SINK_SETTLE_MS));
+    assert_int_equal(stats_of(a).dropped, 1);
+    assert_int_equal(count_losses(a), 0);
+}
+
+TEST(infos_delay_a_move_for_two_seconds_at_most)
+{
+    begin_move_with_infos(1, MAILBOX - 2);
+    sink.delay_ms = 700;
+    mesh_test_advance(SINK_SETTLE_MS);
+    assert_int_equal(sink.count, 3);
+    assert_int_equal(count_losses(a), MAILBOX - 2 - 3);
 }
 
 int main(void)
