@@ -233,7 +233,7 @@ static bool durable_flush(struct coroutine *c, struct actor *a)
         return false;
     gate_wait(a->relations->gate, c->worker, c);
     saved_casts_on_exit(a->relations->gate, c->worker);
-    agenda_on_exit(a, a->relations->gate, c->ending->cause == ENDING_PASSIVATION);
+    agenda_on_exit(a, a->relations->gate, c->ending != NULL && c->ending->cause == ENDING_PASSIVATION);
     return !has_failed && rc == MESH_OK && !gate_is_stale(a->relations->gate);
 }
 

@@ -68,7 +68,8 @@ struct state_ops {
      * has_timed_out: the only reason to passivate it is its idle timeout. */
     bool (*is_busy)(struct runtime *rt, const struct actor *a, bool has_timed_out);
     /* Runs first when a process ends, and waits until its pending output is sent. Returns false if the process is
-     * durable and its state may differ from the saved state. */
+     * durable and its state may differ from the saved state. After a fatal signal, c runs a task that acts for the
+     * process, and has neither a step nor an ending. */
     bool (*flush)(struct coroutine *c, struct actor *a);
     /* Called when an ending process is about to refuse `failed` (may be NULL) and the list `refused`. */
     void (*on_dropped)(struct runtime *rt, struct actor *a, const struct message *failed,
