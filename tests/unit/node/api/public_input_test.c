@@ -64,6 +64,8 @@ static const char *new_key(void)
     return key;
 }
 
+enum { ROOM_ROWS = 3 }; /* its state, its timer, and the row that restarts it after a kill */
+
 static size_t rows_of(const char *id)
 {
     mesh_test_settle();
@@ -152,7 +154,7 @@ TEST_RUNS(a_task_cannot_write_to_the_restored_state, RUN("", set_up, tear_down, 
 TEST(a_temporary_failure_does_not_use_up_its_key)
 {
     assert_string_equal(request("den", "forward", too_long, "key"), REFUSAL(500, "MESH_ECRASHED"));
-    assert_int_equal(rows_of("den"), 1);
+    assert_int_equal(rows_of("den"), ROOM_ROWS);
     assert_string_equal(request("den", "ask", NULL, "key"), REFUSAL(500, "MESH_ENOREPLY"));
     for (int i = 0; i < 2; i++)
         assert_string_equal(request("den", "ask", NULL, "key"), DONE);
@@ -190,7 +192,7 @@ TEST(refusals_without_an_effect_store_nothing)
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         assert_memory_equal(request("den", cases[i][0], cases[i][1], new_key()), "{:error, 4", 10);
         assert_memory_equal(request("new", cases[i][0], cases[i][1], new_key()), "{:error, 4", 10);
-        assert_int_equal(rows_of("den"), 1);
+        assert_int_equal(rows_of("den"), ROOM_ROWS);
         assert_int_equal(rows_of("new"), 0);
     }
     assert_string_equal(request("new", "defer", NULL, new_key()), "{:error, 403, \"later\"}");
