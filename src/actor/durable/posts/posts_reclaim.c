@@ -85,6 +85,35 @@ static void reclaim_on_sender_row(void *context, const struct store_row *row)
     *is_finished = *is_finished && row->part != STORE_STATE && row->part != STORE_POST;
 }
 
+struct reclaim_stream {
+    uint64_t tag;
+    bool has_cast;
+};
+
+/* A row that cannot be read may be of any stream. */
+static void reclaim_on_stream_row(void *context, const struct store_row *row)
+{
+    struct reclaim_stream *stream = context;
+    struct posts_view v;
+    if (row->part == STORE_POST && (posts_read(row, &v) != MESH_OK || v.stream == stream->tag))
+        stream->has_cast = true;
+}
+
+/* Sets *is_finished if the name is that of a stream of a requested sender that has none of its casts left. A sender
+ * that is not in this store may be in another. */
+static int reclaim_judge_stream(const struct reclaim *r, mesh_bytes name, bool *is_finished)
+{
+    struct reclaim_stream stream = {0};
+    struct store_id of = {r->request->capability, r->request->module, {NULL, 0}};
+    struct store_version version = {0};
+    *is_finished = false;
+    if (!posts_read_stream_key(name, of.capability, of.module, &stream.tag, &of.id))
+        return MESH_OK;
+    const int rc = store_load(r->store, &of, &version, reclaim_on_stream_row, &stream);
+    *is_finished = rc == MESH_OK && !stream.has_cast && (version.count > 0 || r->request->with_numbers);
+    return rc;
+}
+
 /* Sets *is_finished if the name is that of a requested sender that is in this store, without a state or a post. */
 static int reclaim_judge_sender(const struct reclaim *r, mesh_bytes name, bool *is_finished)
 {
@@ -92,7 +121,7 @@ static int reclaim_judge_sender(const struct reclaim *r, mesh_bytes name, bool *
     const size_t len = posts_key(prefix, r->request->capability, r->request->module, mesh_str(""));
     *is_finished = name.len > len && memcmp(name.data, prefix, len) == 0;
     if (!*is_finished)
-        return MESH_OK;
+        return reclaim_judge_stream(r, name, is_finished);
     const struct store_id of = {
         r->request->capability, r->request->module, {(const char *)name.data + len, name.len - len}};
     struct store_version version = {0};

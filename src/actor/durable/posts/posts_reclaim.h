@@ -2,7 +2,7 @@
  *
  * A mark must stay while a duplicate can arrive. A stale activation can resend a post at any time, and nothing in the
  * store shows that one exists. So no node may be running. Then each send begins with a post's row, and a sender that
- * has none needs no marks.
+ * has none needs no marks. Nor does a stream of saved casts (saved_casts.h) without rows, even if its sender lives.
  *
  * A node may start during a run. So its absence is checked between judging rows and deleting them, and rows are deleted
  * only if their process is unchanged since the scan.

@@ -134,6 +134,22 @@ mesh_bytes posts_stream_name(char name[MESH_ID_MAX], uint64_t tag, mesh_bytes mo
     return (mesh_bytes){name, (size_t)(bytes_put(end, id.data, id.len < room ? id.len : room) - (uint8_t *)name)};
 }
 
+bool posts_read_stream_key(mesh_bytes key, mesh_bytes capability, mesh_bytes module, uint64_t *tag, mesh_bytes *id)
+{
+    char name[MESH_ID_MAX], prefix[POSTS_KEY_BYTES];
+    const size_t name_at = capability.len + 2;
+    if (key.len < name_at + POSTS_NUMBER_BYTES || key.len >= name_at + MESH_ID_MAX)
+        return false;
+    const uint64_t found = load_be64((const uint8_t *)key.data + name_at);
+    const size_t len =
+        posts_key(prefix, capability, mesh_str(""), posts_stream_name(name, found, module, mesh_str("")));
+    if (key.len <= len || memcmp(key.data, prefix, len) != 0)
+        return false;
+    *tag = found;
+    *id = (mesh_bytes){(const char *)key.data + len, key.len - len};
+    return true;
+}
+
 /* Big-endian, so that a store that sorts by name has the oldest post first. */
 mesh_bytes posts_number_name(uint64_t number, uint8_t name[POSTS_NUMBER_BYTES])
 {

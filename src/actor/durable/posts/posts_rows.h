@@ -96,6 +96,10 @@ mesh_bytes posts_reservation_name(char name[POSTS_KEY_BYTES], mesh_bytes sender,
  * process's id as fits. That sender's module is empty. */
 mesh_bytes posts_stream_name(char name[MESH_ID_MAX], uint64_t tag, mesh_bytes module, mesh_bytes id);
 
+/* Decodes the posts_key of such a sender; *id points into it. False: it is no stream of this capability and module, or
+ * the id may be truncated. */
+bool posts_read_stream_key(mesh_bytes key, mesh_bytes capability, mesh_bytes module, uint64_t *tag, mesh_bytes *id);
+
 /* Makes a tag or a nonce from a random number: not 0, and exact in the JSON of an export. */
 static inline uint64_t posts_random_id(uint64_t random)
 {

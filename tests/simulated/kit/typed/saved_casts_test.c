@@ -2,8 +2,10 @@
 #include <mesh/actor.h>
 #include <mesh_test.h>
 
+#include "actor/durable/delivery/dead_letters.h"
 #include "actor/durable/delivery/letter_rows.h"
 #include "actor/durable/posts/posts.h"
+#include "actor/durable/posts/posts_reclaim.h"
 #include "actor/runtime/call/call.h"
 #include "node/core/node.h"
 #include "store/scan.h"
@@ -276,6 +278,26 @@ TEST_WITH(a_cast_that_was_handled_before_the_kill_is_not_handled_again, on_two_n
     front = start("front@test", &order_module, NULL);
     assert_int_equal(count(), 1);
     assert_int_equal(census_of("Order").of_part[STORE_POST], 0);
+}
+
+static uint64_t reclaim_marks(bool are_ids_retired)
+{
+    struct posts_reclaim_request request = {mesh_str("front"), mesh_str("Order"), are_ids_retired, .deletes = true};
+    OK(posts_reclaim(store_of(store), &request, &(mesh_reason){0}));
+    return request.marks;
+}
+
+TEST_WITH(the_mark_that_a_kill_leaves_can_be_reclaimed_once_its_casts_are_gone, on_one_node, end_test_kit)
+{
+    OK(mesh_castf(front, &((mesh_request){.capability = "front", .id = {"o", 1}}), mesh_message(order_run, "+cCh")));
+    mesh_test_advance(500);
+    mesh_test_crash(front);
+    assert_int_equal(reclaim_marks(true), 0);
+    front = back = start(NULL, &order_module, &ledger_module);
+    assert_int_equal(count(), 1);
+    mesh_test_crash(front);
+    assert_int_equal(reclaim_marks(false), 1);
+    assert_no_traces();
 }
 
 TEST_RUNS(a_burst_from_forgotten_senders_arrives_and_leaves_no_row, ANYWHERE)
