@@ -173,14 +173,20 @@ static int step_save(struct step *s, struct gate_step result)
     return step_submit(s, result);
 }
 
-/* Saves a step that called mesh_forget: deletes the state, reminders and fetches, but keeps posts, marks and keys. */
-static int step_save_deletion(struct step *s)
+int step_forget_rows(struct step *s)
 {
-    s->coroutine->self.requests.forget = false;
     const int rc = durable_forget_rows(s->gate->rows);
     if (actor_is_tentative(s->coroutine->self.actor))
         keys_drop_tentative(s->gate);
     keys_on_forget(s->gate);
+    return rc;
+}
+
+/* Saves a step that called mesh_forget. */
+static int step_save_deletion(struct step *s)
+{
+    s->coroutine->self.requests.forget = false;
+    const int rc = step_forget_rows(s);
     return rc == MESH_OK ? step_save(s, (struct gate_step){.deletes = true}) : rc;
 }
 
@@ -340,6 +346,7 @@ static int step_commit_handler(struct step *s)
     if (rc != MESH_OK || (rc = step_save_part(s)) != MESH_OK)
         return rc;
     s->has_committed = true;
+    s->must_forget = c->self.requests.forget;
     gate_wait(s->gate, c->worker, c);
     s->gate->receivers = 0;
     rc = gate_refusal(s->gate);

@@ -181,6 +181,9 @@ struct step_digest step_digest_rows(const struct gate *g);
 /* Takes a snapshot, and returns its hash, or 0 if it fails. That does not fail the step. The worker is entered. */
 uint64_t step_hash_state(struct step *s);
 
+/* Deletes the rows that end with the state, such as reminders. Posts, marks and keys stay. Errors: MESH_ENOMEM. */
+int step_forget_rows(struct step *s);
+
 /* The transition to STEP_CLOSED releases what the step owns. */
 void step_set_phase(struct step *s, enum step_phase phase);
 

@@ -260,8 +260,9 @@ static void step_save_remains(struct step *s, enum step_cause cause, struct step
     else if (cause == STEP_BAD_VALUE || cause == STEP_REFUSED_SNAPSHOT ||
              (cause == STEP_CRASH && ending_rules[f->ending.cause].restart == RESTART_AFTER_CRASH))
         tie_rows_end_failed_step(s);
-    if ((rows_are_changed(s->gate->rows) || gate_has_output(s->gate)) &&
-        gate_save(s->gate, c->worker, &(struct gate_step){0}) != MESH_OK)
+    const bool deletes = s->must_forget && step_forget_rows(s) == MESH_OK;
+    if ((deletes || rows_are_changed(s->gate->rows) || gate_has_output(s->gate)) &&
+        gate_save(s->gate, c->worker, &(struct gate_step){.deletes = deletes}) != MESH_OK)
         step_roll_back(s, f, (struct rows_position){0});
 }
 

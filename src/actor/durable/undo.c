@@ -269,7 +269,7 @@ bool undo_in_place(struct step *s, const struct undo_refusal *refusal)
     if (!s->gate->has_snapshot && !undo_spares_start(s, restores))
         return false;
     /* The undo withdraws all requests. It repeats an earlier one to forget, but only a start can repeat one to stop. */
-    const bool forgets = u->forgets && s->delivery == NULL; /* no request is carried out after a failed attempt */
+    const bool forgets = u->forgets && (s->delivery == NULL || s->must_forget); /* a failed attempt requests nothing */
     if (u->ends && !restores && !forgets)
         return false;
     /* A plain module may hold deferred replies anywhere, and would not expect them to fail while it runs. */

@@ -69,6 +69,7 @@ struct step {
     bool checks_write;      /* a write to a table is being checked, and must not suspend */
     bool is_split;          /* some of the step's changes were saved when the handler suspended */
     bool has_committed;     /* the handler has called mesh_commit or mesh_cast_wait */
+    bool must_forget;       /* that commit has included mesh_forget, so no failure cancels it */
     bool has_sent;          /* since the last save, the handler has sent a message, even one without a receiver */
     bool has_refused;       /* the unsaved reply to its call is a refusal that must undo it: undo_note_refusal */
     bool casts_at_once;     /* mesh_cast_wait is running, so its cast bypasses the gate */

@@ -584,13 +584,14 @@ TEST(a_refusal_may_forget_a_new_id_or_after_a_commit)
 
 TEST(a_failure_does_not_cancel_a_committed_request_to_forget)
 {
-    static const char *const scripts[] = {"F!E", "F!B", "F!+R", "+F!+TE"};
+    static const char *const scripts[] = {"F!E", "F!B", "F!+R", "+F!+TE", "F!k+E", "kF!+R", "F!+X", "tF!+X"};
     begin();
     for (size_t i = 0; i < 2 * sizeof scripts / sizeof *scripts; i++) {
         OK(run("+T"));
         if (i % 2 == 1)
             kill_and_restart();
         assert_int_not_equal(run(scripts[i / 2]), MESH_OK);
+        mesh_test_advance(10000);
         assert_int_equal(stock_after_a_kill(), 0);
         OK(run("#"));
         assert_int_equal(row_count, 0);
