@@ -124,6 +124,7 @@ struct gate {
     struct overlay *overlay;               /* tables and tags, or NULL. overlay.h has its locking rules */
     struct posts *posts;                   /* outgoing posts, or NULL. Owner only */
     struct cast_outbox *_Atomic outbox;    /* saved casts, or NULL. The owner sets it once; tasks read it */
+    struct step *_Atomic lent_step;        /* the running step while it awaits a task, or NULL: see step_lend */
     struct keys *keys;                     /* idempotency keys, or NULL. Owner only */
     mesh_bytes dormant_state;              /* owned: the loaded state, until the module starts. Owner only */
     mesh_bytes state_copy;                 /* owned: the newest state, if copies_state; data NULL: none. Owner only */

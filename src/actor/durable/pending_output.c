@@ -1,12 +1,13 @@
 /* Pending output of a durable process: its casts and signals are copied into its gate (gate.h), and sent when their
- * step is saved. They are discarded if the receiver is gone by then, or if its node or its link is full.
- * A typed step may also save its casts (saved_casts.h).
+ * step is saved. A link takes them then however full it is, since it had room when the handler sent them. unsaved_bytes
+ * bounds that excess. A typed step may also save its casts (saved_casts.h), and does so instead of refusing one.
  * Each copy is one allocation that ends with its variable-length data. */
 #include "actor/durable/step.h"
 
 #include <stdlib.h>
 #include <string.h>
 
+#include "actor/durable/delivery/delivery.h"
 #include "actor/durable/gate.h"
 #include "actor/durable/posts/cast_outbox.h"
 #include "actor/durable/posts/saved_casts.h"
@@ -44,22 +45,12 @@ static mesh_term output_copy_term(uint8_t **at, mesh_term term)
 }
 
 /* rc: the result of a send, which the handler can no longer get. */
-static void output_count_drop(struct worker *w, enum discard_kind kind, int rc)
+static void output_count_drop(struct runtime *rt, struct worker *w, enum discard_kind kind, int rc)
 {
     if (rc == MESH_ENOPROCESS)
-        discard(w->runtime, w, kind, DISCARD_NO_PROCESS);
+        discard(rt, w, kind, DISCARD_NO_PROCESS);
     else if (rc != MESH_OK)
-        discard_message(w->runtime, w, CLASS_UNLISTED, kind, discard_cause_of(rc));
-}
-
-/* Whether the link to a node has room for the output. If not, that is discarded. */
-static bool output_is_admitted(struct worker *w, enum discard_kind kind, mesh_bytes node, size_t bytes,
-                               enum send_rank rank)
-{
-    const bool is_admitted = signal_admit(w->runtime, node, bytes, rank) == MESH_OK;
-    if (!is_admitted)
-        discard_message(w->runtime, w, CLASS_UNLISTED, kind, DISCARD_LIMIT);
-    return is_admitted;
+        discard_message(rt, w, CLASS_UNLISTED, kind, discard_cause_of(rc));
 }
 
 /* ---- Receivers ----
@@ -150,7 +141,7 @@ static void output_emit(struct worker *w, struct pending_output *out, int outcom
     if (m->saved != NULL)
         cast_outbox_commit(w, m->saved, outcome == MESH_OK);
     else if (outcome == MESH_OK && !m->is_sent)
-        m->send(w, m);
+        m->send(w->runtime, w, m);
     free(m);
 }
 
@@ -178,12 +169,13 @@ static void output_hold(struct step *s, struct pending_message *m, uint64_t addr
     s->gate->has_effect = true;
     if (m->reaches == NULL)
         s->gate->current_receivers |= output_filter_bits(address);
+    else if (!m->is_of_handler) /* a task must send it early, if its callee subscribes */
+        s->gate->current_receivers = UINT64_MAX;
     gate_add_output(s->gate, &m->output, bytes);
 }
 
 void output_hold_publication(struct step *s, struct pending_message *m, mesh_bytes topic, size_t bytes)
 {
-    m->is_savable = false;
     output_hold(s, m, output_hash(UINT64_MAX, topic), bytes);
 }
 
@@ -202,10 +194,10 @@ void output_clear(struct step *s)
 /* ---- Messages ahead of a call ---- */
 
 struct output_search {
-    struct worker *worker;                  /* NULL: nothing can be sent now */
+    struct runtime *runtime;
+    struct worker *worker;                  /* may be NULL */
     const struct output_receiver *receiver; /* NULL: any */
     uint32_t unvisited, unsent;
-    bool is_overtaken;
 };
 
 static bool output_visit_start(struct pending_output *out, void *context)
@@ -214,30 +206,27 @@ static bool output_visit_start(struct pending_output *out, void *context)
     struct pending_message *m = (struct pending_message *)out;
     if (out->emit != output_emit || m->is_of_handler || m->is_sent || m->saved != NULL)
         return true;
-    const bool is_ahead = search->receiver == NULL || output_reaches(m, search->receiver);
-    m->is_sent = is_ahead && search->worker != NULL;
+    m->is_sent = search->receiver == NULL || output_reaches(m, search->receiver);
     if (m->is_sent)
-        m->send(search->worker, m);
-    search->is_overtaken = search->is_overtaken || (is_ahead && !m->is_sent);
+        m->send(search->runtime, search->worker, m);
     search->unsent += !m->is_sent;
     return --search->unvisited > 0;
 }
 
-/* Sends what init and restore have for the receiver. False: some of it remains, since w is NULL. */
-static bool output_send_start(struct step *s, struct worker *w, const struct output_receiver *receiver)
+/* Sends the messages that init and restore have for the receiver. */
+static void output_send_start(struct step *s, struct worker *w, const struct output_receiver *receiver)
 {
-    struct output_search search = {.worker = w, .receiver = receiver, .unvisited = s->unsent.of_start};
+    struct output_search search = {s->gate->runtime, w, receiver, .unvisited = s->unsent.of_start};
     if (search.unvisited > 0)
         gate_visit_output(s->gate, output_visit_start, &search);
     s->unsent.of_start = search.unsent;
-    return !search.is_overtaken;
 }
 
 void output_send_early(struct step *s)
 {
     gate_note_effect(s->coroutine);
     gate_wait(s->gate, s->coroutine->worker, s->coroutine); /* they follow the output of finished steps */
-    (void)output_send_start(s, s->coroutine->worker, NULL);
+    output_send_start(s, s->coroutine->worker, NULL);
 }
 
 /* Only a call builds the index, so a step that just sends allocates nothing for it. */
@@ -295,7 +284,8 @@ int output_admit_call(struct worker *w, struct coroutine *c, const struct dispat
     if (rc != MESH_OK || !output_is_held(s))
         return rc;
     const struct output_receiver receiver = output_receiver_of(c->self.runtime, call);
-    if (output_send_start(s, w, &receiver) && !output_is_held_for(&s->unsent, &receiver))
+    output_send_start(s, w, &receiver);
+    if (!output_is_held_for(&s->unsent, &receiver))
         return MESH_OK;
     step_warn_of_overtaking(s->gate, is_blocking ? mesh_str("blocking") : step_method(s));
     return diagnosis_explain(
@@ -308,9 +298,10 @@ int output_admit_call(struct worker *w, struct coroutine *c, const struct dispat
 void output_mark(const struct step *s, struct step_mark *mark)
 {
     struct gate *g = s->gate;
-    const uint64_t receivers = g->receivers | (s->has_sent ? g->current_receivers : 0);
+    const bool follows_start = s->unsent.of_start > 0;
+    const uint64_t receivers = g->receivers | (s->has_sent || follows_start ? g->current_receivers : 0);
     if ((receivers != 0 || cast_outbox_has_streams(g->outbox, false)) && actor_is_typed(s->coroutine->self.actor))
-        *mark = (struct step_mark){g->class->state_ops, g, g->step, receivers, s->held_count, true};
+        *mark = (struct step_mark){g->class->state_ops, g, g->step, receivers, s->held_count, follows_start, true};
 }
 
 struct output_task_call {
@@ -324,7 +315,46 @@ static bool output_is_ahead_of_task(const struct pending_output *out, const void
     const struct output_task_call *call = context;
     const struct pending_message *m = (const struct pending_message *)out;
     return out->emit == output_emit && call->mark->gate->step == call->mark->step && m->number < call->mark->count &&
-           m->is_of_handler && m->reaches == NULL && output_reaches(m, &call->receiver);
+           (m->is_of_handler || !call->mark->may_be_awaited) && m->reaches == NULL &&
+           output_reaches(m, &call->receiver);
+}
+
+/* Waits until the messages of finished steps, and those of the mark that need not be sent early, have been sent. */
+static int output_await_marked(struct worker *w, struct coroutine *c, const struct output_task_call *own,
+                               const struct dispatch *call)
+{
+    struct gate *g = own->mark->gate;
+    const struct gate_query query = {output_is_ahead_of_task, own, !own->mark->may_be_awaited};
+    const int rc = w == NULL                           ? gate_wait_in_thread(g, &query, call->timeout_ms)
+                   : gate_wait_behind(g, w, c, &query) ? MESH_OK
+                                                       : MESH_ECONTEXT;
+    if (rc == MESH_ECONTEXT)
+        step_warn_of_overtaking(g, mesh_str("task"));
+    return rc == MESH_OK ? output_await_casts(g, w, c, call, 0) : rc;
+}
+
+/* Sends the messages of init and restore as soon as their step awaits a task. If it ends instead, it sends them. */
+static int output_send_start_for_task(struct worker *w, struct coroutine *c, const struct output_task_call *own,
+                                      const struct dispatch *call)
+{
+    struct gate *g = own->mark->gate;
+    const uint64_t until_ns = dispatch_deadline_ns(clock_now_ns(), call->timeout_ms, 0);
+    int rc = MESH_OK;
+    for (uint64_t pause_ns = 0; rc == MESH_OK; rc = step_pause(w, c, NULL, &pause_ns)) {
+        if (!gate_runs_step(g, own->mark->step))
+            return output_await_marked(w, c, own, call);
+        struct step *s = step_borrow(g);
+        if (s != NULL && g->step == own->mark->step) {
+            output_send_start(s, w, &own->receiver);
+            step_lend(s);
+            return MESH_OK;
+        }
+        if (s != NULL)
+            step_lend(s);
+        if (until_ns != 0 && clock_now_ns() >= until_ns)
+            return MESH_ETIMEOUT;
+    }
+    return rc;
 }
 
 int output_admit_task_call(struct worker *w, struct coroutine *c, struct step_mark *mark, const struct dispatch *call)
@@ -333,17 +363,11 @@ int output_admit_task_call(struct worker *w, struct coroutine *c, struct step_ma
     if (!output_filter_has(mark->receivers, own.receiver.by_id) &&
         !output_filter_has(mark->receivers, own.receiver.by_server))
         return output_await_casts(mark->gate, w, c, call, 0);
-    const struct gate_query query = {output_is_ahead_of_task, &own, !mark->may_be_awaited};
     const bool is_last_wait = !gate_runs_step(mark->gate, mark->step);
-    const int refusal = w == NULL ? gate_wait_in_thread(mark->gate, &query, call->timeout_ms)
-                        : gate_wait_behind(mark->gate, w, c, &query) ? MESH_OK
-                                                                     : MESH_ECONTEXT;
-    if (refusal == MESH_ECONTEXT)
-        step_warn_of_overtaking(mark->gate, mesh_str("task"));
-    if (refusal != MESH_OK)
-        return refusal;
-    const int rc = output_await_casts(mark->gate, w, c, call, 0);
-    if (is_last_wait && !cast_outbox_has_streams(mark->gate->outbox, false)) {
+    int rc = output_await_marked(w, c, &own, call);
+    if (rc == MESH_OK && !is_last_wait && mark->follows_start && mark->may_be_awaited)
+        rc = output_send_start_for_task(w, c, &own, call);
+    if (rc == MESH_OK && is_last_wait && !cast_outbox_has_streams(mark->gate->outbox, false)) {
         gate_release(mark->gate);
         mark->gate = NULL;
     }
@@ -412,28 +436,45 @@ struct output_cast_copy {
     struct pending_message message; /* first */
     mesh_request request;
     struct tracing_copy trace;
+    bool saves_with_change;
     uint8_t bytes[];
 };
 
-void output_send_request(struct worker *w, const mesh_request *r, const mesh_trace *trace)
+void output_send_request(struct runtime *rt, struct worker *w, const mesh_request *r, const mesh_trace *trace)
 {
-    const int rc = call_cast_traced(w->runtime, w, r, trace);
+    const int rc = call_cast_of_step(rt, w, r, trace);
     if (rc != MESH_OK) { /* the statistics have it as a refusal */
-        discard(w->runtime, w, DISCARD_CAST, discard_cause_of(rc));
-        discard_log_cast(w->runtime, discard_cause_of(rc), mesh_str(r->capability), mesh_str(r->module), rc);
+        discard(rt, w, DISCARD_CAST, discard_cause_of(rc));
+        discard_log_cast(rt, discard_cause_of(rc), mesh_str(r->capability), mesh_str(r->module), rc);
     }
 }
 
-static void output_send_cast(struct worker *w, struct pending_message *m)
+static void output_send_cast(struct runtime *rt, struct worker *w, struct pending_message *m)
 {
     const struct output_cast_copy *cast = (struct output_cast_copy *)m;
-    output_send_request(w, &cast->request, tracing_from_copy(&cast->trace));
+    output_send_request(rt, w, &cast->request, tracing_from_copy(&cast->trace));
 }
 
-/* A row gains nothing for a receiver that is known not to be durable: it would be deleted before the cast is sent. */
-bool output_may_save(const struct step *s, const struct class *class)
+/* A local mailbox takes accepted casts beyond its limit, so only the bound on all mailboxes counts. */
+bool output_has_room_for(struct runtime *rt, struct worker *w, const mesh_request *cast)
 {
-    return (class->durable || class->absent) && actor_is_typed(s->coroutine->self.actor);
+    struct process_info info;
+    struct class *class;
+    if (runtime_class(rt, w, cast->module, cast->capability, &class) != MESH_OK)
+        return true; /* the send reports that error */
+    const uint64_t number = class->absent ? 0 : route_number(rt, class, cast->id);
+    bool has_room = true;
+    if (number != 0 && backlog_is_nearly_full(rt, class))
+        has_room = !route_inspect(rt, number, &info, NULL) || info.messages < BACKLOG_SHORT;
+    else if (number == 0 && rt->routing.admit_cast != NULL)
+        has_room = rt->routing.admit_cast(rt->routing.context, class, cast->id, cast->payload.len);
+    class_release(class);
+    return has_room;
+}
+
+bool output_saves_with_change(const struct class *class)
+{
+    return class->durable || class->absent;
 }
 
 struct output_saving {
@@ -446,18 +487,20 @@ static bool output_save_cast(struct pending_output *out, void *context)
 {
     struct output_saving *saving = context;
     struct pending_message *m = (struct pending_message *)out;
-    if (out->emit != output_emit || !m->is_savable || m->is_sent || m->saved != NULL ||
-        (!saving->changes && !cast_outbox_is_busy_for(saving->step->gate->outbox, m->address.hash)))
+    if (out->emit != output_emit || m->send != output_send_cast || m->is_sent || m->saved != NULL)
         return true;
     const struct output_cast_copy *cast = (struct output_cast_copy *)m;
-    saving->rc = saved_casts_add(saving->step, &cast->request, tracing_from_copy(&cast->trace), &m->saved);
+    struct step *s = saving->step;
+    if ((saving->changes && cast->saves_with_change) || cast_outbox_is_busy_for(s->gate->outbox, m->address.hash) ||
+        !output_has_room_for(s->gate->runtime, s->coroutine->worker, &cast->request))
+        saving->rc = saved_casts_add(s, &cast->request, m->address.hash, tracing_from_copy(&cast->trace), &m->saved);
     return saving->rc == MESH_OK;
 }
 
 int output_save_casts(struct step *s, bool changes)
 {
     struct output_saving saving = {s, changes, MESH_OK};
-    if (changes || cast_outbox_has_streams(s->gate->outbox, false))
+    if (s->unsent.has_typed_cast)
         gate_visit_output(s->gate, output_save_cast, &saving);
     if (saving.rc != MESH_OK || s->waiting_cast == NULL || (!changes && !s->saves_waiting_cast))
         return saving.rc;
@@ -474,20 +517,25 @@ int output_cast(struct runtime *rt, struct worker *w, struct coroutine *c, const
     int rc = output_check_room(c->step);
     if (rc != MESH_OK || (rc = runtime_class(rt, w, request->module, request->capability, &class)) != MESH_OK)
         return rc;
-    const bool is_savable = output_may_save(c->step, class);
-    if (class->durable && !is_savable)
+    const bool is_typed = actor_is_typed(c->self.actor), saves_with_change = output_saves_with_change(class);
+    if (class->durable && !is_typed)
         c->self.requests.notes |= NOTED_CAST;
     class_release(class);
-    if (is_savable && (rc = saved_casts_check_room(c->step)) != MESH_OK)
+    if (is_typed && (rc = saved_casts_check_room(c->step)) != MESH_OK)
         return rc;
+    if (!is_typed && !output_has_room_for(rt, w, request)) {
+        delivery_excuse_failure(c);
+        return MESH_EBUSY;
+    }
     const size_t bytes = sizeof(struct output_cast_copy) + module + capability + request->id.len +
                          request->payload.len + request->init_arg.len;
     struct output_cast_copy *cast = malloc(bytes);
     if (cast == NULL)
         return MESH_ENOMEM;
     uint8_t *at = cast->bytes;
-    cast->message = (struct pending_message){.send = output_send_cast, .is_savable = is_savable};
-    c->step->unsent.savable += is_savable;
+    cast->message = (struct pending_message){.send = output_send_cast};
+    cast->saves_with_change = saves_with_change;
+    c->step->unsent.has_typed_cast = is_typed;
     cast->trace = tracing_keep(tracing_of(c));
     cast->request = *request;
     cast->request.module = output_copy(&at, request->module, module);
@@ -510,16 +558,14 @@ struct output_server_copy {
     uint8_t bytes[];
 };
 
-static void output_send_server_cast(struct worker *w, struct pending_message *m)
+static void output_send_server_cast(struct runtime *rt, struct worker *w, struct pending_message *m)
 {
     const struct output_server_copy *s = (struct output_server_copy *)m;
-    struct runtime *rt = w->runtime;
     const struct signal cast = {.kind = MESSAGE_CAST, .is_accepted = true, .term = s->to.message, .trace = s->to.trace};
     if (s->to.number != 0)
-        output_count_drop(w, DISCARD_CAST, signal_push(rt, w, s->to.number, &cast));
-    else if (rt->remote.call != NULL &&
-             output_is_admitted(w, DISCARD_CAST, call_server_node(&s->to), cast.term.len, SEND_ACCEPTED))
-        output_count_drop(w, DISCARD_CAST,
+        output_count_drop(rt, w, DISCARD_CAST, signal_push(rt, w, s->to.number, &cast));
+    else if (rt->remote.call != NULL && signal_link_admits(rt, call_server_node(&s->to), cast.term.len, SEND_OF_STEP))
+        output_count_drop(rt, w, DISCARD_CAST,
                           rt->remote.call(rt->remote.context, w, &s->to, s->from, NULL, &(uint64_t){0}));
 }
 
@@ -557,12 +603,11 @@ struct output_signal_copy {
     uint8_t bytes[];
 };
 
-static void output_send_signal(struct worker *w, struct pending_message *m)
+static void output_send_signal(struct runtime *rt, struct worker *w, struct pending_message *m)
 {
     const struct output_signal_copy *s = (struct output_signal_copy *)m;
-    const enum send_rank rank = s->signal.kind == MESSAGE_INFO ? SEND_ACCEPTED : SEND_FORCED;
-    if (output_is_admitted(w, DISCARD_INFO, mesh_str(s->pid.node), s->signal.term.len, rank))
-        output_count_drop(w, DISCARD_INFO, signal_push_to_pid(w->runtime, w, &s->pid, &s->signal));
+    if (signal_link_admits(rt, mesh_str(s->pid.node), s->signal.term.len, SEND_OF_STEP))
+        output_count_drop(rt, w, DISCARD_INFO, signal_push_to_pid(rt, w, &s->pid, &s->signal));
 }
 
 int output_signal(struct coroutine *c, const mesh_pid *pid, const struct signal *signal)

@@ -2,6 +2,7 @@
 #include "actor/durable/step.h"
 
 #include <assert.h>
+#include <sched.h>
 
 #include "actor/durable/delivery/agenda.h"
 #include "actor/durable/delivery/delivery.h"
@@ -30,8 +31,11 @@
 #include "actor/state/state.h"
 #include "base/term/fields/method.h"
 #include "base/term/local_buf.h"
+#include "base/util/clock.h"
 #include "base/util/log/limits.h"
+#include "base/util/minmax.h"
 #include "base/util/threads/simulation.h"
+#include "base/util/threads/wait.h"
 
 /* ---- Phases ---- */
 
@@ -163,7 +167,7 @@ static int step_save(struct step *s, struct gate_step result)
 {
     struct coroutine *c = s->coroutine;
     int rc = s->checks != NULL ? schemas_run_checks(c) : MESH_OK;
-    if (rc == MESH_OK && (s->unsent.savable > 0 || s->waiting_cast != NULL))
+    if (rc == MESH_OK && (s->unsent.has_typed_cast || s->waiting_cast != NULL))
         rc = output_save_casts(s, gate_would_change(s->gate, &result));
     if (rc != MESH_OK)
         return rc;
@@ -388,21 +392,32 @@ static int step_await_casts(struct step *s, const mesh_request *to, uint32_t tol
     return rc;
 }
 
-/* A cast without a change is saved only if earlier ones are slow. Otherwise one saved cast would make a loop pay a
- * commit for each of the others. */
-int step_commit_cast(struct step *s, const mesh_request *cast, bool *is_saved)
+/* Whether saved casts for a receiver are still on their way after a short wait. */
+static bool step_stays_behind_casts(struct step *s, const mesh_request *to)
 {
     enum { STEP_CAST_PATIENCE_MS = 100 };
+    if (!cast_outbox_has_streams(s->gate->outbox, false))
+        return false;
+    (void)step_await_casts(s, to, 0, STEP_CAST_PATIENCE_MS);
+    return cast_outbox_is_busy_for(s->gate->outbox, output_address_of_request(to));
+}
+
+/* A cast without a change is saved only if earlier ones are slow. Otherwise one saved cast would make a loop pay a
+ * commit for each of the others. */
+int step_commit_cast(struct step *s, const mesh_request *cast, const struct class *class, bool *is_saved)
+{
     int rc = saved_casts_check_room(s);
-    s->waiting_cast = cast;
+    const bool saves_with_change = output_saves_with_change(class);
+    s->waiting_cast = saves_with_change ? cast : NULL;
     if (rc == MESH_OK)
         rc = step_commit(s);
-    if (rc == MESH_OK && s->waiting_cast != NULL) {
-        (void)step_await_casts(s, cast, 0, STEP_CAST_PATIENCE_MS);
-        s->saves_waiting_cast = cast_outbox_is_busy_for(s->gate->outbox, output_address_of_request(cast));
-        rc = s->saves_waiting_cast ? step_commit(s) : MESH_OK;
+    *is_saved = saves_with_change && s->waiting_cast == NULL;
+    if (rc == MESH_OK && !*is_saved && step_stays_behind_casts(s, cast)) {
+        s->waiting_cast = cast;
+        s->saves_waiting_cast = true;
+        rc = step_commit(s);
+        *is_saved = s->waiting_cast == NULL;
     }
-    *is_saved = s->waiting_cast == NULL;
     s->waiting_cast = NULL;
     s->saves_waiting_cast = false;
     if (rc == MESH_OK && *is_saved) /* it is accepted, so this wait only slows its sender down */
@@ -440,6 +455,43 @@ int step_on_suspend(struct worker *w, struct coroutine *c, const struct dispatch
     if (rc == MESH_OK && (s->has_sent || output_is_held(s)) && actor_is_typed(c->self.actor))
         step_watch_wait(s);
     return rc;
+}
+
+/* ---- Waiting ---- */
+
+/* Release: pairs with the acquire in step_borrow, and passes on all that the step has. */
+void step_lend(struct step *s)
+{
+    atomic_store_explicit(&s->gate->lent_step, s, memory_order_release);
+}
+
+struct step *step_borrow(struct gate *g)
+{
+    return atomic_exchange_explicit(&g->lent_step, NULL, memory_order_acquire);
+}
+
+/* A borrower has it only for a few sends. */
+void step_take_back(struct step *s)
+{
+    while (step_borrow(s->gate) == NULL)
+        sched_yield();
+}
+
+int step_pause(struct worker *w, struct coroutine *c, _Atomic uint32_t *is_woken, uint64_t *pause_ns)
+{
+    enum { STEP_PAUSE_MIN_NS = 100000, STEP_PAUSE_MAX_NS = 8000000 };
+    _Atomic uint32_t never_woken = false;
+    const uint64_t length_ns = max_u64(*pause_ns, STEP_PAUSE_MIN_NS);
+    *pause_ns = min_u64(2 * length_ns, STEP_PAUSE_MAX_NS);
+    if (w == NULL) {
+        wait_on_word(is_woken != NULL ? is_woken : &never_woken, false, clock_now_ns() + length_ns);
+        return MESH_OK;
+    }
+    if (!coroutine_reserve(w))
+        return limit_refuse(w->runtime->limits, LIMIT_SUSPENDED, MESH_ESUSPENDED);
+    coroutine_set_deadline(w, c, clock_now_ns() + length_ns);
+    coroutine_suspend(w, c, WAIT_BLOCKING);
+    return MESH_OK;
 }
 
 /* ---- Digests ----

@@ -67,12 +67,23 @@ void step_on_handler(struct step *s, mesh_term message);
 void step_on_send(const struct coroutine *c);
 int step_on_suspend(struct worker *w, struct coroutine *c, const struct dispatch *call);
 
+/* A step that awaits a task is *lent*: tasks may then do its work for a call that they would otherwise wait for in
+ * vain. Any thread may borrow it, must not suspend meanwhile, and lends it again. step_borrow returns NULL if it is not
+ * lent. step_lend and step_take_back implement the state_ops of those names. */
+void step_lend(struct step *s);
+struct step *step_borrow(struct gate *g);
+void step_take_back(struct step *s);
+
+/* Sleeps between two polls, and doubles *pause_ns, which begins as 0. c runs on the entered worker w; w NULL: its
+ * blocking function sleeps, at most until the futex word is_woken (may be NULL) is set. Errors: MESH_ESUSPENDED. */
+int step_pause(struct worker *w, struct coroutine *c, _Atomic uint32_t *is_woken, uint64_t *pause_ns);
+
 /* Implements mesh_commit, as user code that may suspend. */
 int step_commit(struct step *s);
 
-/* The commit of mesh_cast_wait, for a cast that output_may_save. Sets *is_saved if the cast is part of it, and
+/* The commit of mesh_cast_wait, in a typed handler. Sets *is_saved if the cast is part of it, and
  * otherwise leaves the cast to the caller. */
-int step_commit_cast(struct step *s, const mesh_request *cast, bool *is_saved);
+int step_commit_cast(struct step *s, const mesh_request *cast, const struct class *class, bool *is_saved);
 
 /* Saves what tasks have written to the state since the last step, so that a failure of this one cannot undo it. Call it
  * before any user code if the gate's shares_state is set. If it fails, those changes remain part of the step. */
@@ -91,13 +102,12 @@ enum fate step_fail(struct step *s, enum step_cause cause, struct message *m, in
 
 /* A cast, signal or publication that waits for its step. It begins an allocation of malloc. */
 struct pending_message {
-    struct pending_output output; /* first */
-    void (*send)(struct worker *w, struct pending_message *m);
+    struct pending_output output;                                                  /* first */
+    void (*send)(struct runtime *rt, struct worker *w, struct pending_message *m); /* w may be NULL */
     bool (*reaches)(const struct pending_message *m, uint64_t number); /* a local process. Only for a publication */
     struct hash_node address;                 /* its hash identifies the receiver or the topic */
     struct pending_message *next_publication; /* in struct step_unsent */
     struct cast_outbox_item *saved;           /* of a cast that has become a row (saved_casts.h); otherwise NULL */
-    bool is_savable;                          /* a cast that its step saves if it changes anything */
     uint32_t number;                          /* in its step, from 0 */
     bool is_of_handler;                       /* and not of init, restore or terminate */
     bool is_sent;                             /* ahead of the save: output_send_early */
@@ -115,18 +125,23 @@ bool output_is_held(const struct step *s);
 /* Empties s->unsent, once the step's output is saved or discarded. */
 void output_clear(struct step *s);
 
-/* Implements mesh_cast. w: the running worker or NULL. Errors: those of runtime_class, MESH_ELIMIT and MESH_ENOMEM. */
+/* Implements mesh_cast. w: the running worker or NULL. Errors: those of runtime_class, MESH_ELIMIT, MESH_ENOMEM, and
+ * in a plain module MESH_EBUSY. */
 int output_cast(struct runtime *rt, struct worker *w, struct coroutine *c, const mesh_request *request);
 
-/* Whether a cast of the running step to this class is saved if the step changes anything. */
-bool output_may_save(const struct step *s, const struct class *class);
+/* Whether a typed step that changes saved data saves its casts to this class. A row cannot protect a cast to a receiver
+ * that is known not to be durable: it is deleted before the cast is sent. */
+bool output_saves_with_change(const struct class *class);
 
-/* Makes rows of the step's savable casts: of all if the step changes saved data, and otherwise of those that must
- * follow saved ones. Errors: MESH_ELIMIT, MESH_ENOMEM. */
+/* Admits one unsaved cast. False: its link is full, or its receiver is so far behind that the cast might be lost. */
+bool output_has_room_for(struct runtime *rt, struct worker *w, const mesh_request *cast);
+
+/* Makes rows of a typed step's casts: those that are saved with its change, if it has one; those that must follow saved
+ * ones; and those without room. Errors: MESH_ELIMIT, MESH_ENOMEM. */
 int output_save_casts(struct step *s, bool changes);
 
 /* Sends a cast that was accepted earlier, and counts a failure as a loss. */
-void output_send_request(struct worker *w, const mesh_request *request, const mesh_trace *trace);
+void output_send_request(struct runtime *rt, struct worker *w, const mesh_request *request, const mesh_trace *trace);
 
 /* Hashes the address of a process. */
 uint64_t output_address_of_id(mesh_bytes capability, mesh_bytes module, mesh_bytes id);

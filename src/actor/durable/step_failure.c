@@ -324,6 +324,8 @@ __attribute__((noinline, cold)) enum fate step_fail(struct step *s, enum step_ca
     step_set_phase(s, STEP_UNDOING);
     if (cause != STEP_FATAL_SIGNAL)
         step_end_watch(s, error);
+    else
+        (void)step_borrow(s->gate); /* its handler may have been awaiting the task that crashed */
     if (s->is_split && cause == STEP_CRASH)
         hazard_report(c, HAZARD_SPLIT_STEP, NULL);
     cause = step_find_cause(s, cause, &f);

@@ -43,13 +43,14 @@ struct step_mark {
     uint64_t step;
     uint64_t receivers;  /* a Bloom filter: pending_output.c */
     uint32_t count;      /* the step's held_count */
+    bool follows_start;  /* some of the messages are those of init or restore */
     bool may_be_awaited; /* by the handler, so the task must not wait for the step's end */
 };
 
 /* The unsent messages of a step, indexed so that a call need not search them. The gate owns them: pending_output.c. */
 struct step_unsent {
     uint32_t of_start;                    /* at least the number of those of init and restore, which are not indexed */
-    uint32_t savable;                     /* at least the number of casts that its save may have to make rows of */
+    bool has_typed_cast;                  /* its save may have to make rows of casts */
     struct hash_node *unindexed;          /* the handler's messages since its last call */
     struct hash_table by_address;         /* one of its earlier messages for each receiver or topic */
     struct pending_message *publications; /* those of by_address that are for a topic */

@@ -88,6 +88,9 @@ struct routing_hooks {
     /* Takes the credit for a new cast or info to a remote server. MESH_EBUSY: that is crowded, and has given none.
      * Called without a lock, and only while `accounts` is not 0. */
     int (*take_credit)(void *context, const struct call_server *to);
+    /* Admits a cast that a durable step will send later, and takes its credit. False: the link to its holder is full,
+     * or its receiver is crowded. Called without a lock. */
+    bool (*admit_cast)(void *context, struct class *class, mesh_bytes id, size_t bytes);
     /* Slows down a peer if the local process `number` is crowded (backlog.h). name is the registered name that the peer
      * has sent to, or has NULL data. Called without a lock. May be NULL. */
     void (*check_crowd)(void *context, mesh_bytes peer, uint64_t number, mesh_bytes name);

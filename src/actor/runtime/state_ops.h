@@ -113,6 +113,9 @@ struct state_ops {
     /* Called before the handler suspends. call: the handler's call, if any, which must not overtake its output. Only
      * such a call can fail, as with `admit_call`, or in its wait for saved casts. */
     int (*on_suspend)(struct worker *w, struct coroutine *c, const struct dispatch *call);
+    /* These enclose the wait for a task, which may act for the step meanwhile. */
+    void (*lend)(struct step *s);
+    void (*take_back)(struct step *s);
     /* Returns MESH_ECONTEXT if a call would overtake a message of the running step. w: c's worker, entered, or NULL.
      * A blocking function of c may call it, and then also waits for the messages of finished steps, or gets
      * MESH_ETIMEOUT. */

@@ -274,7 +274,8 @@ static OFF_PATH bool outbox_admit_beyond_limit(struct outbox *o, enum send_rank 
     const size_t queued = outbox_small_bytes(o), limit = o->limits.bytes;
     if (rank == SEND_CALL)
         return queued < limit + max_u64(limit, o->accepted_end > o->dequeued ? o->accepted_end - o->dequeued : 0);
-    if (rank == SEND_ONE_WAY || queued >= (rank == SEND_ACCEPTED ? OUTBOX_ACCEPTED_FACTOR : 2) * limit)
+    if (rank == SEND_ONE_WAY ||
+        (rank != SEND_OF_STEP && queued >= (rank == SEND_ACCEPTED ? OUTBOX_ACCEPTED_FACTOR : 2) * limit))
         return false;
     o->accepted_end = o->dequeued + queued;
     return true;
@@ -284,7 +285,7 @@ static OFF_PATH bool outbox_has_room_for_large(const struct outbox *o, enum send
 {
     static const uint8_t quarters[] = {[SEND_OF_HANDLER] = 1, [SEND_ACCEPTED] = 2, [SEND_CALL] = 4};
     const size_t limit = o->limits.large_bytes;
-    return o->large_bytes < limit + limit / 4 * quarters[rank] + o->urgent_bytes;
+    return rank == SEND_OF_STEP || o->large_bytes < limit + limit / 4 * quarters[rank] + o->urgent_bytes;
 }
 
 /* A payload that may become a large message once its control tuple is added needs room under both limits. */

@@ -20,7 +20,8 @@
  *      SEND_ONE_WAY    the limit                                           the limit
  *      SEND_OF_HANDLER twice the limit                                     1.25 times the limit
  *      SEND_ACCEPTED   OUTBOX_ACCEPTED_FACTOR times the limit              1.5 times the limit
- *      SEND_CALL       the limit again, behind the messages of those three twice the limit
+ *      SEND_OF_STEP    none                                                none
+ *      SEND_CALL       the limit again, behind the messages of those four  twice the limit
  *
  * If the peer has an atom cache (atoms_out.h), a batch is encoded again between filling and writing, when the wire
  * order is known. On a resumable link, written data is retained until the peer acknowledges it (outbox_sent.c).

@@ -167,7 +167,7 @@ static int publish_admit(struct groups *g, mesh_bytes topic, mesh_term message)
     return rc;
 }
 
-/* sender: the publishing process, or 0. Skips the peers whose links have no room for the rank. */
+/* sender: the publishing process, or 0. publish_admit has asked the links, and none refuses this rank. */
 static int publish_to_peers(struct groups *g, uint64_t sender, mesh_bytes topic, mesh_term message, enum send_rank rank)
 {
     struct subscriber_nodes *a = publish_acquire_nodes(g);
@@ -184,10 +184,8 @@ static int publish_to_peers(struct groups *g, uint64_t sender, mesh_bytes topic,
     }
     struct control c = {.from = mesh_buf_term(&from), .message = mesh_buf_term(&body)};
     for (uint32_t i = 0; rc == MESH_OK && i < a->count; i++)
-        if (signal_admit(g->rt, mesh_str(a->peers[i].topics.node), body.len, rank) == MESH_OK)
+        if (signal_link_admits(g->rt, mesh_str(a->peers[i].topics.node), body.len, rank))
             rc = publish_to_peer(g, &a->peers[i], &c, sender != 0 ? sender : PIDS_TOPICS);
-        else if (rank == SEND_ACCEPTED)
-            discard_message(g->rt, NULL, CLASS_UNLISTED, DISCARD_INFO, DISCARD_LIMIT);
     publish_release(a);
     return rc;
 }
@@ -201,13 +199,13 @@ struct publish_pending {
     uint8_t bytes[];
 };
 
-static void publish_send_pending(struct worker *w, struct pending_message *m)
+static void publish_send_pending(struct runtime *rt, struct worker *w, struct pending_message *m)
 {
     const struct publish_pending *p = (struct publish_pending *)m;
     const mesh_bytes topic = {p->bytes, p->topic_len};
     const mesh_term message = {p->bytes + p->topic_len, p->message_len, MESH_TERM_SOUND};
-    if (publish_to_peers(p->groups, p->sender, topic, message, SEND_ACCEPTED) != MESH_OK)
-        discard_message(p->groups->rt, NULL, CLASS_UNLISTED, DISCARD_INFO, DISCARD_LIMIT);
+    if (publish_to_peers(p->groups, p->sender, topic, message, SEND_OF_STEP) != MESH_OK)
+        discard_message(rt, NULL, CLASS_UNLISTED, DISCARD_INFO, DISCARD_LIMIT);
     topics_deliver(p->groups->topics, w, topic, message);
 }
 

@@ -8,6 +8,7 @@
 
 #include "actor/durable/keys/keys.h"
 #include "actor/durable/step.h"
+#include "actor/runtime/actor_module.h"
 #include "actor/runtime/call/call.h"
 #include "actor/runtime/call/offer.h"
 #include "actor/runtime/call/queue.h"
@@ -87,10 +88,10 @@ static int api_call_commit_and_cast(struct runtime *rt, struct step *s, const me
     if (rc != MESH_OK)
         return rc;
     const bool may_save =
-        s->gate->runtime == rt && s->coroutine->self.callback == IN_HANDLER && output_may_save(s, class);
+        s->gate->runtime == rt && s->coroutine->self.callback == IN_HANDLER && actor_is_typed(s->coroutine->self.actor);
     bool is_saved = false;
+    rc = scratch_note_effect(may_save ? step_commit_cast(s, request, class, &is_saved) : step_commit(s));
     class_release(class);
-    rc = scratch_note_effect(may_save ? step_commit_cast(s, request, &is_saved) : step_commit(s));
     if (rc != MESH_OK || is_saved)
         return rc;
     s->casts_at_once = true;

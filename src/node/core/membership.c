@@ -124,6 +124,7 @@ struct membership *membership_create(struct mesh_node *node, const struct member
     node->state.requeue = action_on_unmerged;
     rt->routing = (struct routing_hooks){.context = m,
                                          .take = request_route_message,
+                                         .admit_cast = request_admit_cast,
                                          .send_probe = probes_send,
                                          .send_server_probe = probes_send_to_server,
                                          .has_waiting = request_has_waiting,

@@ -104,7 +104,7 @@ void dead_letters_add_cast(struct coroutine *c, const mesh_request *cast, const 
         dead_letters_report(c, &dead);
         return;
     }
-    discard(g->runtime, c->worker, DISCARD_CAST, DISCARD_LIMIT);
+    discard_message(g->runtime, c->worker, class_index_of(g->class), DISCARD_CAST, DISCARD_LIMIT);
     discard_log_cast(g->runtime, DISCARD_LIMIT, v.capability, v.module, rc);
 }
 

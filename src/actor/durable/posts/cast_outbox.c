@@ -34,6 +34,7 @@ struct cast_outbox *cast_outbox_create(struct runtime *rt, struct store_id of, u
     struct cast_outbox *o = must_calloc(1, sizeof *o + of.capability.len + of.module.len + of.id.len);
     uint8_t *at = (uint8_t *)o->names;
     o->refs = 1;
+    list_init(&o->woken);
     o->runtime = rt;
     o->process = process;
     o->resume_ns = o->timer_ns = UINT64_MAX;
@@ -78,6 +79,12 @@ void cast_outbox_release(struct cast_outbox *o)
 
 /* ---- Streams. Lock held ---- */
 
+static void cast_outbox_wake_waits(struct cast_outbox_stream *s)
+{
+    list_prepend_all(&s->outbox->woken, &s->waits);
+    s->wake_at = UINT64_MAX;
+}
+
 static void cast_outbox_set_state(struct cast_outbox_stream *s, enum cast_outbox_state state)
 {
     if (s->state == state)
@@ -85,6 +92,8 @@ static void cast_outbox_set_state(struct cast_outbox_stream *s, enum cast_outbox
     list_unlink(&s->link);
     list_append(&s->outbox->in_state[state], &s->link);
     s->state = (uint8_t)state;
+    if (state == CAST_OUTBOX_READY || state == CAST_OUTBOX_PLAIN)
+        cast_outbox_wake_waits(s);
 }
 
 static bool cast_outbox_is_empty(const struct cast_outbox_stream *s)
@@ -110,7 +119,7 @@ static bool cast_outbox_is_absence(int error)
     return error == MESH_ENOCAPABILITY || error == MESH_ENOMODULE || error == MESH_EDENIED;
 }
 
-static void cast_outbox_pause(struct cast_outbox_stream *s)
+void cast_outbox_pause(struct cast_outbox_stream *s)
 {
     struct cast_outbox *o = s->outbox;
     const uint32_t doublings = cast_outbox_is_absence(s->error) ? CAST_OUTBOX_DOUBLINGS : CAST_OUTBOX_DOUBLINGS_SHORT;
@@ -157,6 +166,14 @@ static bool cast_outbox_can_send(const struct cast_outbox_stream *s)
     return s->unsent->is_cast ? s->in_flight < s->window : s->unsent == s->first;
 }
 
+static void cast_outbox_drop_stream(struct cast_outbox_stream *s)
+{
+    assert(cast_outbox_is_empty(s) && list_is_empty(&s->waits));
+    list_unlink(&s->link);
+    hash_table_remove(&s->outbox->streams, &s->hashed);
+    free(s);
+}
+
 void cast_outbox_review(struct cast_outbox_stream *s)
 {
     if (s->failed != 0 && s->in_flight == 0)
@@ -186,23 +203,24 @@ void cast_outbox_pop(struct cast_outbox_stream *s)
     s->first = item->next;
     s->unsent = s->unsent == item ? item->next : s->unsent;
     s->last = s->first != NULL ? s->last : &s->first;
-    s->finished++;
+    if (++s->finished >= s->wake_at)
+        cast_outbox_wake_waits(s);
     item->next = s->outbox->done;
     item->stream = NULL;
     s->outbox->done = item;
 }
 
-void cast_outbox_drop_stream(struct cast_outbox_stream *s)
-{
-    assert(cast_outbox_is_empty(s));
-    list_unlink(&s->link);
-    hash_table_remove(&s->outbox->streams, &s->hashed);
-    free(s);
-}
-
-/* Unlocks, and signals the process if it has something to do. */
+/* Unlocks, wakes the waits that are due, and signals the process if it has something to do. */
 static void cast_outbox_unlock(struct cast_outbox *o)
 {
+    while (!list_is_empty(&o->woken)) {
+        struct cast_outbox_wait *wait = container_of(o->woken.next, struct cast_outbox_wait, link);
+        list_unlink(&wait->link);
+        wait->is_watching = false;
+        spin_unlock(&o->lock);
+        wait->wake(wait);
+        spin_lock(&o->lock);
+    }
     bool has_work =
         o->done != NULL || (o->is_watched && o->streams.count == 0) ||
         (!list_is_empty(&o->in_state[CAST_OUTBOX_READY]) && !o->is_sending && o->in_flight < CAST_OUTBOX_IN_FLIGHT_MAX);
@@ -412,6 +430,8 @@ static struct cast_outbox_stream *cast_outbox_create_stream(struct cast_outbox *
     struct cast_outbox_stream *s = must_calloc(1, sizeof *s + v->capability.len + v->module.len + v->id.len + 2);
     *s = (struct cast_outbox_stream){
         .hashed.hash = address, .outbox = o, .last = &s->first, .tag = tag, .window = CAST_OUTBOX_WINDOW};
+    list_init(&s->waits);
+    s->wake_at = UINT64_MAX;
     s->capability = memcpy(s->names, v->capability.data, v->capability.len);
     s->module = memcpy(s->capability + v->capability.len + 1, v->module.data, v->module.len);
     s->id = (mesh_bytes){memcpy(s->module + v->module.len + 1, v->id.data, v->id.len), v->id.len};
@@ -504,6 +524,12 @@ bool cast_outbox_add_call(struct cast_outbox *o, uint64_t address, struct cast_o
 
 /* ---- Waiting ---- */
 
+/* Lock held. s: the present stream of its address, or NULL. */
+static bool cast_outbox_is_over(const struct cast_outbox_stream *s, const struct cast_outbox_wait *wait)
+{
+    return s == NULL || s->tag != wait->tag || s->finished + wait->tolerated >= wait->until;
+}
+
 int cast_outbox_poll(struct cast_outbox *o, struct worker *w, struct cast_outbox_wait *wait)
 {
     spin_lock(&o->lock);
@@ -512,7 +538,7 @@ int cast_outbox_poll(struct cast_outbox *o, struct worker *w, struct cast_outbox
         wait->tag = s->tag;
         wait->until = s->added;
     }
-    int rc = s == NULL || s->tag != wait->tag || s->finished + wait->tolerated >= wait->until ? MESH_OK : MESH_EBUSY;
+    int rc = cast_outbox_is_over(s, wait) ? MESH_OK : MESH_EBUSY;
     if (rc == MESH_EBUSY && s->state == CAST_OUTBOX_PAUSED && wait->has_retried && cast_outbox_is_absence(s->error)) {
         rc = s->error;
     } else if (rc == MESH_EBUSY && s->state == CAST_OUTBOX_PAUSED) {
@@ -521,9 +547,36 @@ int cast_outbox_poll(struct cast_outbox *o, struct worker *w, struct cast_outbox
     }
     if (s != NULL)
         s->is_awaited = rc == MESH_EBUSY;
-    wait->needs_owner = rc == MESH_EBUSY && s->state == CAST_OUTBOX_PLAIN;
+    wait->is_plain = rc == MESH_EBUSY && s->state == CAST_OUTBOX_PLAIN;
     cast_outbox_send_and_unlock(o, w);
     return rc;
+}
+
+bool cast_outbox_watch(struct cast_outbox *o, struct cast_outbox_wait *wait)
+{
+    spin_lock(&o->lock);
+    struct cast_outbox_stream *s = cast_outbox_find(o, wait->address);
+    const bool may_send = !o->is_sending && o->in_flight < CAST_OUTBOX_IN_FLIGHT_MAX;
+    const bool is_due = cast_outbox_is_over(s, wait) || (s->state == CAST_OUTBOX_READY && may_send) ||
+                        (s->state == CAST_OUTBOX_PLAIN && !wait->is_plain);
+    wait->is_watching = !is_due;
+    if (!is_due) {
+        list_append(&s->waits, &wait->link);
+        s->wake_at = min_u64(s->wake_at, wait->until - wait->tolerated);
+    }
+    spin_unlock(&o->lock);
+    return !is_due;
+}
+
+bool cast_outbox_unwatch(struct cast_outbox *o, struct cast_outbox_wait *wait)
+{
+    spin_lock(&o->lock);
+    const bool was_watching = wait->is_watching;
+    if (was_watching)
+        list_unlink(&wait->link);
+    wait->is_watching = false;
+    spin_unlock(&o->lock);
+    return was_watching;
 }
 
 void cast_outbox_release_calls(struct cast_outbox *o, struct worker *w)

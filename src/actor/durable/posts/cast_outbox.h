@@ -26,9 +26,9 @@ struct runtime;
 struct worker;
 
 enum {
-    CAST_OUTBOX_WINDOW = 256,
-    CAST_OUTBOX_DOUBLINGS = 9
-}; /* copies in flight in a stream; doublings of its back-off */
+    CAST_OUTBOX_WINDOW = 256,  /* copies in flight in a stream */
+    CAST_OUTBOX_DOUBLINGS = 9, /* of its back-off */
+};
 
 /* An asynchronous call that follows casts. `send` is called once, without a lock; with an error, it fails the call. */
 struct cast_outbox_call {
@@ -70,6 +70,8 @@ struct cast_outbox_stream {
     uint64_t added, finished; /* counts of items */
     uint64_t failed;          /* the lowest number whose copy was not handled; 0: none since it began again */
     uint64_t retry_ns;
+    struct list waits;  /* which watch it */
+    uint64_t wake_at;   /* the lowest value of `finished` that ends one of them */
     uint32_t expected;  /* the saves that it waits for */
     uint32_t in_flight; /* copies, and one more while a thread sends */
     uint32_t window, failures;
@@ -91,6 +93,7 @@ struct cast_outbox {
     struct hash_table streams;
     struct list in_state[CAST_OUTBOX_STATES];
     struct cast_outbox_item *done; /* the casts whose rows the process must delete */
+    struct list woken;             /* the waits that cast_outbox_unlock must wake */
     uint64_t process;
     uint64_t resume_ns; /* no pause ends earlier */
     uint64_t timer_ns;  /* when the process's timer ends; UINT64_MAX: it has none */
@@ -143,34 +146,43 @@ bool cast_outbox_add_call(struct cast_outbox *o, uint64_t address, struct cast_o
 /* Sends what is ready, unless another thread is doing that. */
 void cast_outbox_send(struct cast_outbox *o, struct worker *w);
 
-/* A wait for the items that a stream has when the wait begins. The caller zeroes it, and sets the first two fields. */
+/* A wait for the items that a stream has when the wait begins. The caller zeroes it, and sets the first three fields.
+ */
 struct cast_outbox_wait {
     uint64_t address;
-    uint32_t tolerated; /* the newest items, which may remain */
+    uint32_t tolerated;                          /* the newest items, which may remain */
+    void (*wake)(struct cast_outbox_wait *wait); /* called without a lock, on any thread */
     uint64_t tag, until;
-    bool has_retried;
-    bool needs_owner; /* out: the stream is CAST_OUTBOX_PLAIN */
+    struct list link; /* in its stream's `waits`, or the outbox's `woken` */
+    bool is_watching, has_retried;
+    bool is_plain; /* out: the stream is CAST_OUTBOX_PLAIN */
 };
 
 /* Ends a pause of the stream, and sends. Returns MESH_OK once the wait is over, MESH_EBUSY until then, or the error
  * with which a new attempt has found the receiver to be absent. */
 int cast_outbox_poll(struct cast_outbox *o, struct worker *w, struct cast_outbox_wait *wait);
 
+/* Has `wake` called once, when a poll is due; the end of a pause does not count. False: one is due already. */
+bool cast_outbox_watch(struct cast_outbox *o, struct cast_outbox_wait *wait);
+
+/* Cancels that. False: `wake` has been called, or is about to be. */
+bool cast_outbox_unwatch(struct cast_outbox *o, struct cast_outbox_wait *wait);
+
 /* Ends the wait of all calls: each is sent if the casts before it are in flight, and otherwise gets MESH_EBUSY. */
 void cast_outbox_release_calls(struct cast_outbox *o, struct worker *w);
 
-/* ---- For the owner, with the lock held ---- */
+/* ---- For saved_casts.c, with the lock held ---- */
 
 /* Moves a stream to the list of the state that its fields imply, unless that is the owner's to change. */
 void cast_outbox_review(struct cast_outbox_stream *s);
+
+/* Lets a stream without copies in flight back off. */
+void cast_outbox_pause(struct cast_outbox_stream *s);
 
 /* Ends a pause, or the state CAST_OUTBOX_PLAIN or CAST_OUTBOX_REJECTED. */
 void cast_outbox_resume(struct cast_outbox_stream *s);
 
 /* Removes the oldest item. A cast goes to `done`. */
 void cast_outbox_pop(struct cast_outbox_stream *s);
-
-/* Frees an empty stream. */
-void cast_outbox_drop_stream(struct cast_outbox_stream *s);
 
 #endif

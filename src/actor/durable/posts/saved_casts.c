@@ -12,13 +12,11 @@
 #include "actor/durable/step.h"
 #include "actor/runtime/actor.h"
 #include "actor/runtime/hazards/diagnosis.h"
-#include "actor/runtime/message/signals.h"
 #include "actor/runtime/message/timers.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/worker.h"
 #include "actor/runtime/typed/scratch.h"
-#include "base/term/local_buf.h"
 #include "base/util/alloc.h"
 #include "base/util/clock.h"
 #include "base/util/container_of.h"
@@ -29,11 +27,9 @@
 #include "store/scan.h"
 
 enum {
-    SAVED_CASTS_PARKED_MS = 60000,     /* the scheduler of due work restarts a process with casts much sooner */
-    SAVED_CASTS_MOVE_MS = 250,         /* the longest wait of a moving process for answers */
-    SAVED_CASTS_POLL_NS = 100000,      /* the first pause of a wait, which doubles */
-    SAVED_CASTS_POLL_MAX_NS = 8000000, /* the longest */
-    SAVED_CASTS_REPORTS_MAX = 16,      /* of waiting casts, in one step */
+    SAVED_CASTS_PARKED_MS = 60000, /* the scheduler of due work restarts a process with casts much sooner */
+    SAVED_CASTS_MOVE_MS = 250,     /* the longest wait of a moving process for answers */
+    SAVED_CASTS_REPORTS_MAX = 16,  /* of waiting casts, in one step */
 };
 
 static uint64_t saved_casts_process(const struct step *s)
@@ -73,7 +69,7 @@ int saved_casts_check_room(const struct step *s)
         "", MESH_ELIMIT, "%s", "too many of the process's saved casts have not arrived; use mesh_cast_wait"));
 }
 
-int saved_casts_add(struct step *s, const mesh_request *request, const mesh_trace *trace,
+int saved_casts_add(struct step *s, const mesh_request *request, uint64_t address, const mesh_trace *trace,
                     struct cast_outbox_item **item)
 {
     struct gate *g = s->gate;
@@ -82,8 +78,8 @@ int saved_casts_add(struct step *s, const mesh_request *request, const mesh_trac
         return MESH_ELIMIT;
     struct cast_outbox *o = saved_casts_outbox(s);
     const uint64_t number = o->newest = max_u64(o->newest, posts_cast_number_at(clock_wall_ms())) + 1;
-    struct cast_outbox_item *made = cast_outbox_prepare(o, output_address_of_request(request),
-                                                        posts_random_id(g->version.activation + number), number, &v);
+    struct cast_outbox_item *made =
+        cast_outbox_prepare(o, address, posts_random_id(g->version.activation + number), number, &v);
     const int rc = made != NULL ? posts_write(gate_rows(g), number, &v) : MESH_ENOMEM;
     if (rc == MESH_OK)
         *item = made;
@@ -126,7 +122,7 @@ static void saved_casts_add_output(struct step *s, struct cast_outbox_item *item
 int saved_casts_add_last(struct step *s, const mesh_request *request, const mesh_trace *trace)
 {
     struct cast_outbox_item *item;
-    const int rc = saved_casts_add(s, request, trace, &item);
+    const int rc = saved_casts_add(s, request, output_address_of_request(request), trace, &item);
     if (rc == MESH_OK)
         saved_casts_add_output(s, item, NULL);
     return rc;
@@ -185,18 +181,27 @@ static void saved_casts_drop_done(struct step *s)
 
 /* ---- Receivers that are not durable ---- */
 
-/* Adds the deletions of the rows of a stream's leading casts to `changed`, and sets stream->predecessor to the last. */
-static int saved_casts_plan_plain(struct cast_outbox_stream *stream, struct rows *changed)
+/* Adds to `changed` the deletions of the rows of a stream's leading casts, as far as its receiver has room, and sets
+ * stream->predecessor to the last. */
+static int saved_casts_plan_plain(struct worker *w, struct cast_outbox_stream *stream, struct rows *changed)
 {
+    struct cast_outbox *o = stream->outbox;
     uint8_t name[POSTS_NUMBER_BYTES];
     int rc = MESH_OK;
-    spin_lock(&stream->outbox->lock);
+    spin_lock(&o->lock);
     const struct cast_outbox_item *item = stream->first;
     for (int i = 0; i < CAST_OUTBOX_WINDOW && item != NULL && item->is_cast && rc == MESH_OK; i++, item = item->next) {
-        rc = rows_drop_uncached(changed, STORE_POST, posts_number_name(item->number, name));
+        const mesh_request request = saved_casts_request_of(stream, item);
+        spin_unlock(&o->lock);
+        const bool has_room = output_has_room_for(o->runtime, w, &request);
+        if (has_room)
+            rc = rows_drop_uncached(changed, STORE_POST, posts_number_name(item->number, name));
+        spin_lock(&o->lock);
+        if (!has_room)
+            break;
         stream->predecessor = item->number;
     }
-    spin_unlock(&stream->outbox->lock);
+    spin_unlock(&o->lock);
     return rc;
 }
 
@@ -208,20 +213,42 @@ static void saved_casts_send_plain(struct worker *w, struct cast_outbox_stream *
     while (is_deleted && (item = stream->first) != NULL && item->is_cast && item->number <= stream->predecessor) {
         const mesh_request request = saved_casts_request_of(stream, item);
         spin_unlock(&o->lock);
-        output_send_request(w, &request, tracing_from_copy(&item->trace));
+        output_send_request(o->runtime, w, &request, tracing_from_copy(&item->trace));
         spin_lock(&o->lock);
         cast_outbox_pop(stream);
+        stream->failures = 0;
     }
-    cast_outbox_resume(stream);
+    stream->error = MESH_EBUSY;
+    if (stream->predecessor != 0 && is_deleted)
+        cast_outbox_resume(stream);
+    else
+        cast_outbox_pause(stream);
     spin_unlock(&o->lock);
 }
 
-/* Deletes the rows of the casts for such receivers ahead of the running step, which may be a handler's, and then sends
- * those casts. Only the owner takes an item from a stream in this state. May suspend. */
-static void saved_casts_hand_over(struct step *s)
+/* Waits until the saves of the finished steps have ended. False: the wait of a blocking function has timed out. */
+static bool saved_casts_await_saves(struct gate *g, struct worker *w, struct coroutine *c)
 {
-    struct coroutine *c = s->coroutine;
-    struct cast_outbox *o = s->gate->outbox;
+    if (w != NULL)
+        gate_wait(g, w, c);
+    return w != NULL || gate_wait_in_thread(g, NULL, 0) == MESH_OK;
+}
+
+/* A task saves in the place of the step that awaits it. */
+static int saved_casts_save_ahead(struct gate *g, const struct coroutine *c, struct rows *changed)
+{
+    struct step *s = c->step != NULL ? c->step : step_borrow(g);
+    const int rc = s != NULL ? gate_save_ahead(g, s->coroutine->worker, changed) : MESH_EBUSY;
+    if (s != NULL && c->step == NULL)
+        step_lend(s);
+    return rc;
+}
+
+/* Deletes the rows of the casts for such receivers ahead of the running step, which may be a handler's, and then sends
+ * those casts. Nobody else removes an item from the streams that it has taken. w and c: as for saved_casts_await. */
+static void saved_casts_hand_over(struct gate *g, struct worker *w, struct coroutine *c)
+{
+    struct cast_outbox *o = g->outbox;
     struct list plain;
     int rc = MESH_OK;
     list_init(&plain);
@@ -230,17 +257,15 @@ static void saved_casts_hand_over(struct step *s)
     spin_unlock(&o->lock);
     if (list_is_empty(&plain))
         return;
-    struct rows *changed = rows_create(s->gate->runtime->key);
+    struct rows *changed = rows_create(g->runtime->key);
     LIST_FOR_EACH (struct cast_outbox_stream, stream, &plain, link)
-        rc = rc == MESH_OK ? saved_casts_plan_plain(stream, changed) : rc;
-    gate_wait(s->gate, c->worker, c);
-    if (rc == MESH_OK)
-        rc = gate_save_ahead(s->gate, c->worker, changed);
+        rc = rc == MESH_OK ? saved_casts_plan_plain(w, stream, changed) : rc;
+    const bool is_deleted = rc == MESH_OK && rows_are_changed(changed) && saved_casts_await_saves(g, w, c) &&
+                            saved_casts_save_ahead(g, c, changed) == MESH_OK && saved_casts_await_saves(g, w, c) &&
+                            !gate_is_stale(g);
     rows_free(changed);
-    gate_wait(s->gate, c->worker, c);
-    const bool is_deleted = rc == MESH_OK && !gate_is_stale(s->gate);
     for (struct cast_outbox_stream *stream; (stream = saved_casts_first_of(&plain)) != NULL;)
-        saved_casts_send_plain(c->worker, stream, is_deleted);
+        saved_casts_send_plain(w, stream, is_deleted);
 }
 
 /* ---- Casts that cannot arrive ---- */
@@ -313,7 +338,7 @@ void saved_casts_settle(struct step *s)
     }
     if (gate_is_stale(s->gate))
         return;
-    saved_casts_hand_over(s);
+    saved_casts_hand_over(s->gate, s->coroutine->worker, s->coroutine);
     saved_casts_drop_done(s);
     saved_casts_end_pauses(s, false);
     cast_outbox_send(o, s->coroutine->worker);
@@ -499,40 +524,69 @@ void saved_casts_resume(struct step *s)
 
 /* ---- Waiting ----
  *
- * A waiter polls, because it also takes the place of the timer of a pause: its process may be unable to handle that. */
+ * The outbox wakes a waiter. That also polls, in the place of the timer of a pause, which its process cannot handle. */
 
-static int saved_casts_sleep(struct worker *w, struct coroutine *c, uint64_t pause_ns)
+struct saved_casts_waiter {
+    struct cast_outbox_wait wait; /* first */
+    struct deferred resumption;
+    struct worker *home; /* NULL: a blocking function waits */
+    struct coroutine *coroutine;
+    _Atomic uint32_t is_woken; /* the futex word. Release and acquire: the waker has finished with this struct */
+};
+
+static void saved_casts_resume_waiter(struct worker *w, struct deferred *p)
 {
-    if (w == NULL) {
-        wait_ns(pause_ns);
-        return MESH_OK;
+    struct saved_casts_waiter *waiter = container_of(p, struct saved_casts_waiter, resumption);
+    atomic_store_explicit(&waiter->is_woken, true, memory_order_release);
+    coroutine_resume(w, waiter->coroutine, MESH_OK);
+}
+
+static void saved_casts_wake(struct cast_outbox_wait *wait)
+{
+    struct saved_casts_waiter *waiter = (struct saved_casts_waiter *)wait;
+    if (waiter->home != NULL) {
+        worker_defer(waiter->home, &waiter->resumption);
+        return;
     }
-    if (!coroutine_reserve(w))
-        return limit_refuse(w->runtime->limits, LIMIT_SUSPENDED, MESH_ESUSPENDED);
-    coroutine_set_deadline(w, c, clock_now_ns() + pause_ns);
-    coroutine_suspend(w, c, WAIT_BLOCKING);
-    return MESH_OK;
+    atomic_store_explicit(&waiter->is_woken, true, memory_order_release);
+    wait_wake_all(&waiter->is_woken); /* the waiter may be gone, but a spurious wake-up is harmless */
+}
+
+/* Sleeps until a poll is due, or for a pause. Errors: MESH_ESUSPENDED. */
+static int saved_casts_sleep(struct cast_outbox *o, struct saved_casts_waiter *waiter, uint64_t *pause_ns)
+{
+    atomic_store_explicit(&waiter->is_woken, false, memory_order_relaxed);
+    if (!cast_outbox_watch(o, &waiter->wait))
+        return MESH_OK;
+    const int rc = step_pause(waiter->home, waiter->coroutine, &waiter->is_woken, pause_ns);
+    if (cast_outbox_unwatch(o, &waiter->wait))
+        return rc;
+    while (!atomic_load_explicit(&waiter->is_woken, memory_order_acquire))
+        if (waiter->home != NULL)
+            coroutine_suspend_unreserved(waiter->home, waiter->coroutine);
+        else
+            wait_on_word(&waiter->is_woken, false, UINT64_MAX);
+    return rc;
 }
 
 int saved_casts_await(struct gate *g, struct worker *w, struct coroutine *c, const mesh_request *to, uint32_t tolerated,
                       uint64_t until_ns)
 {
-    struct cast_outbox *o = g->outbox;
-    if (!cast_outbox_has_streams(o, false))
-        return MESH_OK;
-    struct cast_outbox_wait wait = {.address = output_address_of_request(to), .tolerated = tolerated};
+    struct saved_casts_waiter waiter = {.wait = {output_address_of_request(to), tolerated, .wake = saved_casts_wake},
+                                        .resumption.deliver = saved_casts_resume_waiter,
+                                        .home = w,
+                                        .coroutine = c};
     int rc;
-    for (uint64_t pause_ns = SAVED_CASTS_POLL_NS; (rc = cast_outbox_poll(o, w, &wait)) == MESH_EBUSY;) {
+    for (uint64_t pause_ns = 0; (rc = cast_outbox_poll(g->outbox, w, &waiter.wait)) == MESH_EBUSY;) {
         if (until_ns != 0 && clock_now_ns() >= until_ns)
             return MESH_ETIMEOUT;
         if (atomic_load_explicit(&g->runtime->stopping, memory_order_relaxed) ||
             (c->self.actor != NULL && actor_has_flag(c->self.actor, ACTOR_ENDING)))
             return MESH_ESTOPPING;
-        if (wait.needs_owner && w != NULL && c->step != NULL && !gate_is_stale(g))
-            saved_casts_hand_over(c->step);
-        if ((rc = saved_casts_sleep(w, c, pause_ns)) != MESH_OK)
+        if (waiter.wait.is_plain && (c->step != NULL || g->lent_step != NULL) && !gate_is_stale(g))
+            saved_casts_hand_over(g, w, c);
+        if ((rc = saved_casts_sleep(g->outbox, &waiter, &pause_ns)) != MESH_OK)
             return rc;
-        pause_ns = min_u64(2 * pause_ns, SAVED_CASTS_POLL_MAX_NS);
     }
     return rc;
 }
@@ -544,10 +598,10 @@ static void saved_casts_await_answers(struct step *s)
     const uint64_t until_ns = clock_now_ns() + SAVED_CASTS_MOVE_MS * NS_PER_MS;
     gate_wait(s->gate, c->worker, c);
     do {
-        saved_casts_hand_over(s);
+        saved_casts_hand_over(s->gate, c->worker, c);
         cast_outbox_send(s->gate->outbox, c->worker);
     } while (cast_outbox_is_in_flight(s->gate->outbox) && clock_now_ns() < until_ns &&
-             saved_casts_sleep(c->worker, c, NS_PER_MS) == MESH_OK);
+             step_pause(c->worker, c, NULL, &(uint64_t){NS_PER_MS}) == MESH_OK);
 }
 
 void saved_casts_end(struct step *s)

@@ -1,5 +1,6 @@
-/* Saved casts: the casts by id of a typed step that changes saved data. Each is a row (posts_rows.h) of that step, and
- * stays until its receiver has handled it. cast_outbox.h sends them, and this is the part of their process.
+/* Saved casts: the casts by id of a typed step that changes saved data, and those that find no room on their way. Each
+ * is a row (posts_rows.h) of that step, and stays until its receiver has handled it. cast_outbox.h sends them, and the
+ * functions here change their rows.
  *
  * A durable receiver handles each exactly once. It keeps a mark, as for posts, but for one stream instead of its
  * sender, so the sender needs no stored number. The sender has that mark deleted when no copy can exist any more: the
@@ -7,7 +8,7 @@
  * activation writes before it sends the casts that it has loaded, and the deletion would then be refused. The mark of a
  * loaded stream stays. So that a mere end of an activation leaves none, its outbox is *parked* for the next one.
  *
- * Any other receiver gets a plain cast, once the deletion of the row is committed, and so at most once.
+ * Any other receiver gets a plain cast, once it has room and the deletion of the row is committed, and so at most once.
  *
  * The functions run in a step, on the process's coroutine, unless noted. */
 #ifndef ACTOR_DURABLE_POSTS_SAVED_CASTS_H
@@ -45,7 +46,7 @@ int saved_casts_check_room(const struct step *s);
 
 /* Adds the row of a cast to the step. The caller passes *item to cast_outbox_commit when the step is saved or
  * discarded. Errors: MESH_ELIMIT, MESH_ENOMEM. */
-int saved_casts_add(struct step *s, const mesh_request *request, const mesh_trace *trace,
+int saved_casts_add(struct step *s, const mesh_request *request, uint64_t address, const mesh_trace *trace,
                     struct cast_outbox_item **item);
 
 /* Likewise, and commits the item after the step's other output. */
@@ -66,9 +67,10 @@ void saved_casts_reload(struct step *s);
 /* Follows the last save of an activation. */
 void saved_casts_on_exit(struct gate *g, struct worker *w);
 
-/* Waits until the saved casts for a receiver have arrived, except for the newest `tolerated`. c runs a step of the
- * gate or one of its tasks, on the entered worker w; w NULL: its blocking function waits. until_ns 0: no deadline.
- * Errors: MESH_ETIMEOUT, MESH_ESTOPPING, MESH_ESUSPENDED, and those that say that the receiver is absent. */
+/* Waits until the saved casts for a receiver have arrived, except for the newest `tolerated`. The gate has an outbox.
+ * c runs a step of the gate or one of its tasks, on the entered worker w; w NULL: its blocking function waits. until_ns
+ * 0: no deadline. Errors: MESH_ETIMEOUT, MESH_ESTOPPING, MESH_ESUSPENDED, and those that say that the receiver is
+ * absent. */
 int saved_casts_await(struct gate *g, struct worker *w, struct coroutine *c, const mesh_request *to, uint32_t tolerated,
                       uint64_t until_ns);
 

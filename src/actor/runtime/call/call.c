@@ -414,7 +414,7 @@ int call_server_run(struct runtime *rt, const struct call_server *to, uint32_t t
 /* ---- Casts ---- */
 
 static int call_send_cast(struct runtime *rt, struct worker *w, const mesh_request *request, const mesh_trace *trace,
-                          bool is_accepted, struct route_obstacle *obstacle)
+                          enum send_rank rank, struct route_obstacle *obstacle)
 {
     struct route r;
     if (atomic_load_explicit(&rt->stopping, memory_order_relaxed))
@@ -423,14 +423,16 @@ static int call_send_cast(struct runtime *rt, struct worker *w, const mesh_reque
     if (rc != MESH_OK)
         return rc;
     tracing_attach(r.message, trace);
-    r.message->is_accepted = is_accepted;
+    r.message->is_accepted = rank != SEND_ONE_WAY;
+    r.message->is_of_step = rank == SEND_OF_STEP;
     if (runtime_is_leaving(rt) && capability_is_closing(r.class->capability))
         r.message->code = CAST_FOLLOW_UP;
     r.obstacle = obstacle;
     rc = route_to_id(rt, w, &r);
     if (rc == MESH_OK)
         return rc;
-    if (rc == MESH_ELIMIT && is_accepted && rt->routing.take != NULL && (rc = route_to_cluster(rt, w, &r)) == MESH_OK)
+    if (rc == MESH_ELIMIT && rank != SEND_ONE_WAY && rt->routing.take != NULL &&
+        (rc = route_to_cluster(rt, w, &r)) == MESH_OK)
         return rc; /* it waits there until its process can start */
     if (obstacle != NULL) {
         obstacle->may_pass = rc == MESH_EBUSY || rc == MESH_ELIMIT;
@@ -444,7 +446,12 @@ static int call_send_cast(struct runtime *rt, struct worker *w, const mesh_reque
 
 int call_cast_traced(struct runtime *rt, struct worker *w, const mesh_request *request, const mesh_trace *trace)
 {
-    return call_send_cast(rt, w, request, trace, true, NULL);
+    return call_send_cast(rt, w, request, trace, SEND_ACCEPTED, NULL);
+}
+
+int call_cast_of_step(struct runtime *rt, struct worker *w, const mesh_request *request, const mesh_trace *trace)
+{
+    return call_send_cast(rt, w, request, trace, SEND_OF_STEP, NULL);
 }
 
 /* Whether the casts of c (may be NULL) are delayed until its durable step is saved. */
@@ -474,7 +481,7 @@ int call_cast(struct runtime *rt, const mesh_request *request, struct route_obst
     struct worker *own = w != NULL && w->runtime == rt ? w : NULL;
     struct coroutine *c = w != NULL ? worker_running(w) : coroutine_here();
     int rc = call_is_gated(rt, c) ? coroutine_step_ops(c)->cast(rt, own, c, request)
-                                  : call_send_cast(rt, own, request, tracing_here(), false, obstacle);
+                                  : call_send_cast(rt, own, request, tracing_here(), SEND_ONE_WAY, obstacle);
     if (rc != MESH_OK && own != NULL && c->self.actor != NULL)
         call_note_refused_cast(c, request);
     worker_leave(w);

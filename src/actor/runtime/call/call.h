@@ -67,6 +67,9 @@ bool call_cast_fast(struct runtime *rt, const mesh_request *to, mesh_bytes term)
  * running worker (after worker_enter), or NULL. trace may be NULL. */
 int call_cast_traced(struct runtime *rt, struct worker *w, const mesh_request *request, const mesh_trace *trace);
 
+/* Likewise for a durable step, which has asked routing.admit_cast. No full link refuses this cast. */
+int call_cast_of_step(struct runtime *rt, struct worker *w, const mesh_request *request, const mesh_trace *trace);
+
 /* ---- call_async.c: asynchronous calls (mesh_call_async) ----
  *
  * The callback runs on the call's *home* worker, which is the caller's worker. If the caller is a plain thread, the

@@ -171,6 +171,7 @@ struct message {
     union {
         bool timed_out;  /* WAITER_DONE: the deadline has passed */
         bool from_timer; /* MESSAGE_INFO: a timer has sent the message */
+        bool is_of_step; /* MESSAGE_CAST by id: see call_cast_of_step */
     };
     union {
         bool answered;  /* WAITER_DONE, if timed_out: the reply has arrived before the callback ran */

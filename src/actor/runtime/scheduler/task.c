@@ -325,6 +325,15 @@ static bool task_announce_wait(struct worker *w, struct coroutine *c)
     return (atomic_load_explicit(&a->flags, memory_order_seq_cst) & ACTOR_ENDING) != 0 && !coroutine_grant_grace(c);
 }
 
+static void task_suspend_awaiter(struct worker *w, struct coroutine *c, enum wait_kind wait)
+{
+    if (c->step != NULL)
+        coroutine_step_ops(c)->lend(c->step);
+    coroutine_suspend(w, c, wait);
+    if (c->step != NULL)
+        coroutine_step_ops(c)->take_back(c->step);
+}
+
 static int task_await_in_coroutine(struct worker *w, struct coroutine *c, struct mesh_task *task, uint64_t deadline_ns)
 {
     struct actor *a = c->self.actor;
@@ -340,7 +349,7 @@ static int task_await_in_coroutine(struct worker *w, struct coroutine *c, struct
     int rc = MESH_ESTOPPING;
     if (!task_announce_wait(w, c) || c->interrupted) {
         /* A handler that awaits again after MESH_ESTOPPING needs the task to end, so it is not interrupted twice. */
-        coroutine_suspend(w, c, c->interrupted ? WAIT_BLOCKING : WAIT_TASK);
+        task_suspend_awaiter(w, c, c->interrupted ? WAIT_BLOCKING : WAIT_TASK);
         rc = c->outcome;
         coroutine_refill_reserve(w);
     }

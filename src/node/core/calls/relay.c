@@ -94,6 +94,8 @@ enum send_rank relay_rank(const struct request *q)
 {
     if (!q->cast)
         return SEND_CALL;
+    if (q->message != NULL && q->message->is_of_step)
+        return SEND_OF_STEP;
     if (request_has_waited(q) && q->from == NULL)
         return SEND_FORCED;
     return request_is_accepted_cast(q) ? SEND_ACCEPTED : SEND_ONE_WAY;

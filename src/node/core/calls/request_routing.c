@@ -434,6 +434,21 @@ PATH_ENTRY int request_route_message(void *context, struct worker *w, const stru
     return rc != MESH_EMOVED ? rc : request_route_uncached(m, w, r, hash);
 }
 
+bool request_admit_cast(void *context, struct class *class, mesh_bytes id, size_t bytes)
+{
+    struct membership *m = context;
+    struct node_link *link = relay_find_link(m, class, id);
+    const bool has_room = link == NULL || m->transport.ops->has_room == NULL ||
+                          m->transport.ops->has_room(link->peer, bytes, SEND_OF_HANDLER);
+    link_drop(link);
+    if (!has_room) {
+        limit_reached(m->runtime->limits, LIMIT_SEND_QUEUE);
+        return false;
+    }
+    return !routing_has_accounts(&m->runtime->routing) ||
+           credits_take(m, &(struct route){.class = class, .id = id}) == MESH_OK;
+}
+
 ON_PATH bool request_needs_cluster(struct membership *m, uint64_t now_ns)
 {
     return !routes_serve(&m->routes) || now_ns >= atomic_load_explicit(&m->fresh_until_ns, memory_order_relaxed);

@@ -17,6 +17,7 @@
 #include "node/core/calls/pending_calls.h"
 #include "node/core/wire/envelope.h"
 
+struct class;
 struct membership;
 struct node_link;
 struct request;
@@ -57,6 +58,9 @@ int request_execute(struct membership *m, struct worker *w, struct request *q, c
 
 /* The runtime's hook for routing a local message that has no local process. */
 int request_route_message(void *context, struct worker *w, const struct route *r);
+
+/* The hook routing.admit_cast. */
+bool request_admit_cast(void *context, struct class *class, mesh_bytes id, size_t bytes);
 
 /* Routes a peer's request. *e was decoded from `bytes`. Call without the lock. */
 void request_receive(struct node_link *from, struct worker *w, mesh_bytes bytes, const struct envelope *e);

@@ -219,7 +219,7 @@ TEST(a_burst_is_refused_at_the_limit)
 
 TEST(a_durable_step_is_refused_while_the_link_is_full)
 {
-    for (enum way way = 0; way < CAST_BY_ID; way++) {
+    for (enum way way = 0; way < WAYS; way++) {
         begin(way, SMALL);
         ask_to_send("Durable", 3 * LIMIT_BYTES / SMALL);
         assert_int_equal(run.refused, 0);
@@ -251,16 +251,16 @@ TEST(a_full_link_uses_up_no_attempts_of_a_post)
     mesh_test_end();
 }
 
-TEST(the_output_of_a_huge_step_is_bounded_and_counted)
+TEST(the_output_of_a_huge_step_arrives)
 {
-    for (enum way way = 0; way < CAST_BY_ID; way++) {
+    for (enum way way = 0; way < WAYS; way++) {
         begin(way, SMALL);
         ask_to_send("Durable", BURST_BYTES / SMALL);
-        expect_calls_and_signals_to_pass();
-        assert_in_range(run.received * SMALL, (OUTBOX_ACCEPTED_FACTOR - 1) * LIMIT_BYTES,
-                        OUTBOX_ACCEPTED_FACTOR * LIMIT_BYTES + SMALL);
-        assert_int_equal(stats_of(run.sender).dropped, run.accepted - run.received);
-        assert_int_equal(times_reached(run.sender, "send_queue"), run.accepted - run.received);
+        ask_to_send("Durable", 1);
+        mesh_test_advance(2 * SETTLE_MS);
+        assert_int_equal(run.accepted, BURST_BYTES / SMALL);
+        assert_int_equal(run.received, run.accepted);
+        assert_int_equal(times_reached(run.sender, "send_queue"), 1);
         expect_recovery();
         mesh_test_end();
     }

@@ -6,11 +6,15 @@
 #include "actor/durable/delivery/letter_rows.h"
 #include "actor/durable/posts/posts.h"
 #include "actor/durable/posts/posts_reclaim.h"
+#include "actor/durable/rows.h"
+#include "actor/durable/step.h"
 #include "actor/runtime/call/call.h"
 #include "node/core/node.h"
 #include "store/scan.h"
 #include "support/check.h"
 #include "support/fixtures/setup.h"
+#include "support/kit/throttle.h"
+#include "support/limits.h"
 #include "support/logged.h"
 
 #define OK(call) assert_int_equal(call, MESH_OK)
@@ -35,11 +39,20 @@ static mesh_request the_ledger;
 static const char *ledger_script;
 static int sent, runs, seen, seen_error;
 static bool is_broken;
+static size_t link_bytes; /* the queue of a slow link; 0: links are fast */
 
 static int hang(mesh_node *node, int ms)
 {
     const mesh_request mute = {.capability = "mute", .module = "Mute", .id = {"m", 1}, .timeout_ms = (uint32_t)ms};
     (void)mesh_callf(node, &mute, &(mesh_result){0}, ":hello");
+    return MESH_OK;
+}
+
+static int leave_room_for_one_dead_letter(mesh_process *self)
+{
+    struct rows *rows = gate_rows(self->coroutine->step->gate);
+    for (int i = 1; i < DEAD_LETTERS_MAX; i++)
+        OK(rows_put(rows, &(struct store_row){STORE_DEAD_LETTER, {&i, sizeof i}, mesh_str("?"), 0}));
     return MESH_OK;
 }
 
@@ -54,6 +67,7 @@ int ledger_add(struct ledger *l, mesh_process *self, int number, const char *scr
         rc = *script == 'C'   ? mesh_commit(self)
              : *script == 'R' ? mesh_refusef(409, ":no")
              : *script == 'F' ? mesh_forget(self)
+             : *script == 'D' ? leave_room_for_one_dead_letter(self)
              : *script == 'a' ? (int)mesh_attempt(self)
              : is_broken      ? MESH_ETIMEOUT
                               : MESH_OK;
@@ -149,6 +163,8 @@ static mesh_node *start(const char *name, const mesh_module *orders, const mesh_
 static void begin_with(bool has_two_nodes, const mesh_module *ledger)
 {
     mesh_test_begin(1);
+    if (link_bytes > 0)
+        throttle_links(10 * link_bytes, link_bytes);
     logged_clear();
     store = mesh_test_store();
     the_ledger = (mesh_request){.capability = "back", .module = "Ledger", .id = {"l", 1}};
@@ -377,6 +393,20 @@ TEST_RUNS(a_saved_cast_leaves_while_its_handler_goes_on, ANYWHERE)
     assert_int_equal(seen, 1);
 }
 
+TEST_RUNS(a_call_follows_the_arrival_of_a_saved_cast_at_once, ANYWHERE)
+{
+    for (const char *call = "lbt"; *call != '\0'; call++) {
+        const uint64_t began_ms = mesh_test_now_ms();
+        occupy_ledger(105);
+        OK(look(back, NULL));
+        const uint64_t busy_ms = mesh_test_now_ms() - began_ms;
+        occupy_ledger(105);
+        OK(run((char[]){'+', 'c', 'C', *call, '\0'}));
+        assert_int_equal(seen, sent);
+        assert_in_range(mesh_test_now_ms() - began_ms, 0, 2 * busy_ms + 1);
+    }
+}
+
 TEST_WITH(a_call_waits_for_loaded_casts, on_one_node, end_test_kit)
 {
     occupy_ledger(3000);
@@ -399,6 +429,51 @@ TEST_RUNS(the_receiver_may_commit_and_sees_no_attempt, ANYWHERE)
     assert_int_equal(runs, 2);
     assert_int_equal(census_of("Ledger").of_part[STORE_DEAD_LETTER], 0);
     assert_no_traces();
+}
+
+TEST_RUNS(a_receiver_that_commits_its_end_and_then_fails_is_forgotten, ANYWHERE)
+{
+    OK(run("+c"));
+    ledger_script = "FCE";
+    OK(run("+c"));
+    assert_no_traces();
+    assert_int_equal(runs, 2);
+    assert_int_equal(census_of("Ledger").of_part[STORE_STATE], 0);
+}
+
+static int init_unless_broken(mesh_process *self, void *state, mesh_term arg)
+{
+    (void)self, (void)state, (void)arg;
+    return is_broken ? MESH_EBADTERM : MESH_OK;
+}
+
+TEST_WITH(a_cast_whose_receiver_cannot_start_is_a_dead_letter, NULL, end_test_kit)
+{
+    mesh_module fragile = ledger_module;
+    fragile.init = init_unless_broken;
+    begin_with(false, &fragile);
+    OK(run("+c"));
+    assert_no_traces();
+    const struct census letters = census_of("Ledger");
+    assert_int_equal(letters.of_part[STORE_DEAD_LETTER], 1);
+    is_broken = false;
+    edit_letter(back, the_ledger, "retry", STORE_DEAD_LETTER, (mesh_bytes){letters.dead_name, letters.dead_len},
+                letters.died_ms);
+    assert_int_equal(count(), 1);
+    assert_no_traces();
+}
+
+TEST_WITH(a_failed_cast_beyond_the_limit_of_dead_letters_is_a_loss, on_one_node, end_test_kit)
+{
+    static const char *const scripts[] = {"D", "E", "E", ""};
+    for (size_t i = 0; i < sizeof scripts / sizeof *scripts; i++) {
+        ledger_script = scripts[i];
+        OK(run("+c"));
+    }
+    assert_int_equal(count(), 2);
+    assert_int_equal(census_of("Ledger").of_part[STORE_DEAD_LETTER], DEAD_LETTERS_MAX);
+    assert_int_equal(times_reached(back, "dead_letters"), 1);
+    assert_int_equal(stats_of(back).dropped, 1);
 }
 
 TEST_RUNS(a_refusal_is_final, ANYWHERE)
@@ -437,15 +512,40 @@ TEST_WITH(a_receiver_that_is_not_durable_gets_plain_casts, NULL, end_test_kit)
 {
     mesh_module in_memory = ledger_module;
     in_memory.durable = false;
+    in_memory.max_mailbox = 0; /* or the call might find it full of those casts */
     begin_with(true, &in_memory);
     OK(run("+k"));
     OK(run("+cCl"));
     assert_int_equal(seen, 1001);
+    for (const char *call = "abt"; *call != '\0'; call++) {
+        OK(run((char[]){'+', 'c', 'C', *call, '\0'}));
+        mesh_test_advance(100);
+        OK(seen_error);
+        assert_int_equal(seen, sent);
+    }
     assert_no_traces();
     assert_int_equal(logged_count("*returned*") + logged_count("*dead letter*"), 0);
 }
 
 /* ---- Receivers that are absent, and limits ---- */
+
+/* The sender's node knows that the ledger is not durable, and no step changes anything. */
+TEST_WITH(casts_that_find_the_link_full_are_saved_until_it_has_room, NULL, end_test_kit)
+{
+    mesh_module in_memory = ledger_module;
+    in_memory.durable = false;
+    link_bytes = 4096;
+    begin_with(true, &in_memory);
+    link_bytes = 0;
+    OK(mesh_register_module(front, &in_memory));
+    for (int i = 0; i < 3; i++)
+        OK(run("k"));
+    assert_int_equal(census_of("Order").of_part[STORE_POST], 2000);
+    OK(run("cw"));
+    assert_int_equal(count(), sent);
+    assert_int_equal(stats_of(front).dropped + stats_of(back).dropped, 0);
+    assert_no_traces();
+}
 
 TEST_WITH(a_cast_waits_for_its_module_unless_it_is_dropped, NULL, end_test_kit)
 {

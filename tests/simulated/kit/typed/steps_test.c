@@ -72,9 +72,9 @@ static int read_by_pid(void)
     return rc ? rc : mesh_match(result.value, "~i", &last_read);
 }
 
-static void send_nowhere(struct worker *w, struct pending_message *m)
+static void send_nowhere(struct runtime *rt, struct worker *w, struct pending_message *m)
 {
-    (void)w, (void)m;
+    (void)rt, (void)w, (void)m;
 }
 
 static bool count_examination(const struct pending_message *m, uint64_t number)
@@ -794,6 +794,32 @@ TEST(a_message_of_a_start_precedes_a_call)
     OK(run_once("?", "k"));
     assert_int_equal(last_read, before + 1);
     assert_int_equal(heard(), before + 1);
+}
+
+TEST(it_also_precedes_the_call_of_a_task_or_a_blocking_function)
+{
+    static const struct {
+        const char *of_start, *of_handler;
+    } cases[] = {{"ca", ""}, {"cy", ""},  {"cL", ""}, {"cA", ""}, {"cl", ""},  {"pl", ""},
+                 {"sa", ""}, {"cdo", ""}, {"c", "a"}, {"c", "l"}, {"c", "do"}, {"pa", ""}};
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        if (i > 0)
+            mesh_test_end();
+        begin();
+        last_read = -1;
+        start_script = cases[i].of_start;
+        OK(run(cases[i].of_handler));
+        assert_int_equal(heard(), 1);
+        assert_int_equal(last_read, 1);
+    }
+}
+
+TEST(a_task_that_calls_another_process_sends_nothing_early)
+{
+    begin();
+    start_script = "cOE";
+    assert_int_equal(run(""), MESH_EINIT);
+    assert_int_equal(heard(), 0);
 }
 
 TEST(a_long_wait_with_unsent_messages_is_logged)

@@ -52,8 +52,6 @@ static void draw_traits(const char *without)
     }
     has[DURABLE] &= has[STORE];
     has[RESTARTS] &= has[STORE];
-    /* A durable step's unsaved messages are lost if they exceed the link's reserve: docs/reference/limits.md. */
-    has[NARROW_LINKS] &= !has[DURABLE];
     has[MUTUAL_WAITS] &= has[WAITS];
     has[CALLS] &= !has[MUTUAL_WAITS]; /* the outcome of a call in a deadlock would be unknown */
 }
