@@ -22,9 +22,10 @@ add_executable(mesh_bench baselines/bare_table.c baselines/yardsticks.c cluster/
 # These use internal interfaces: the ring, the store's, and the loader of libpq.
 set_source_files_properties(cluster/ring_1000.c baselines/bare_table.c durable/tables.c durable/tag_find.c
     PROPERTIES INCLUDE_DIRECTORIES ${PROJECT_SOURCE_DIR}/src)
-set(conditions conditions/fetches.c conditions/growth.c conditions/herd.c conditions/instructions.c conditions/ledger.c
-    conditions/links.c conditions/load.c conditions/merge.c conditions/overload.c conditions/provider.c
-    conditions/refusal.c conditions/relay.c conditions/round_trips.c conditions/tick.c conditions/transfers.c)
+set(conditions conditions/fetches.c conditions/flooded_room.c conditions/growth.c conditions/herd.c
+    conditions/instructions.c conditions/ledger.c conditions/links.c conditions/load.c conditions/merge.c
+    conditions/overload.c conditions/provider.c conditions/refusal.c conditions/relay.c conditions/round_trips.c
+    conditions/tick.c conditions/transfers.c)
 target_sources(mesh_bench PRIVATE ${conditions})
 set_source_files_properties(${conditions} PROPERTIES INCLUDE_DIRECTORIES ${PROJECT_SOURCE_DIR}/src)
 target_include_directories(mesh_bench PRIVATE ${PROJECT_SOURCE_DIR}/tests)

@@ -106,6 +106,7 @@ void bench_full_link(const struct bench_options *options);
 void bench_herd(const struct bench_options *options);
 void bench_refusal(const struct bench_options *options);
 void bench_tick(const struct bench_options *options);
+void bench_flooded_room(const struct bench_options *options);
 void bench_streams(const struct bench_options *options); /* fetches.c */
 void bench_streams_tls(const struct bench_options *options);
 void bench_fetch(const struct bench_options *options);

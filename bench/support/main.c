@@ -66,6 +66,7 @@ static const struct bench benches[] = {
     {"herd", "100,000 reminders in PostgreSQL are due together and fetch, while calls go on", bench_herd},
     {"refusal", "the CPU time of a refusal at max_processes, relative to a first call", bench_refusal},
     {"tick", "the rate of the slowest of 5,000 rooms that tick at 20 Hz", bench_tick},
+    {"flooded_room", "the share of its ticks that a room with a full mailbox gets", bench_flooded_room},
     {"streams", "the threads and the memory of 5,000 processes that each read a stream of events", bench_streams},
     {"streams_tls", "the same over TLS", bench_streams_tls},
     {"fetch", "the CPU time of a fetch relative to a bare libcurl loop, with 64 at a time", bench_fetch},
