@@ -11,12 +11,13 @@
 
 #include "actor/runtime/actor.h"
 #include "actor/runtime/message/signals.h"
+#include "actor/runtime/routing/shard_table.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/worker.h"
 #include "base/containers/pids.h"
 #include "base/util/clock.h"
 
-enum { LRU_SPARE = 1 << 16, LRU_EVICTING_MIN = 16 };
+enum { LRU_SPARE = 1 << 16, LRU_EVICTING_MIN = 16, LRU_SHARD_SAMPLE = 64 };
 
 /* ---- Lists; under the lock ---- */
 
@@ -227,6 +228,27 @@ bool lru_evict(struct runtime *rt, struct worker *w)
     if (a != NULL)
         signal_push(rt, w, number, &signal); /* fails harmlessly if the process has ended */
     return a != NULL;
+}
+
+/* A shard has no order of use, so this takes the oldest of a sample, which begins at another place each time. */
+OFF_PATH void lru_evict_from_shard(struct runtime *rt, struct worker *w, struct capability *cap, uint32_t shard)
+{
+    struct signal signal = {.kind = MESSAGE_PASSIVATE};
+    uint64_t number = 0;
+    const uint64_t first = runtime_ref(rt) * LRU_SHARD_SAMPLE;
+    struct local_shard *local = shard_lock(cap, shard);
+    const bool is_full = local->count >= rt->options.max_shard;
+    for (uint32_t i = 0; is_full && i < local->count && i < LRU_SHARD_SAMPLE; i++) {
+        struct actor *a = local->actors[(first + i) % local->count];
+        const uint32_t use = atomic_load_explicit(&a->last_use, memory_order_relaxed);
+        if (lru_is_idle(a) && (number == 0 || (int32_t)(use - (uint32_t)signal.last_use) < 0)) {
+            number = actor_number(a);
+            signal.last_use = use;
+        }
+    }
+    spin_unlock(&local->lock);
+    if (number != 0)
+        signal_push(rt, w, number, &signal); /* fails harmlessly if the process has ended */
 }
 
 void lru_cancel_eviction(struct runtime *rt)

@@ -1,4 +1,4 @@
-/* Eviction of the least recently used process, when a node reaches max_processes.
+/* Eviction of the least recently used process, when a node reaches max_processes, or a shard max_shard.
  *
  * Processes are listed by the tick of their last recorded use. Calls do not update the lists. Instead, eviction
  * examines the oldest entry and moves it to a later list if it has been used since, in amortized constant time.
@@ -16,6 +16,7 @@
 #include "base/util/threads/lock.h"
 
 struct actor;
+struct capability;
 struct runtime;
 struct worker;
 
@@ -41,8 +42,8 @@ struct lru {
     uint64_t evicting;             /* processes being evicted, which do not count against the limit */
 };
 
-/* Initializes the lists, or fails with MESH_ENOMEM. If max_processes is 0, it allocates nothing, and only lru_note_rest
- * and lru_fini may then be called. */
+/* Initializes the lists, or fails with MESH_ENOMEM. If max_processes is 0, it allocates nothing, and only
+ * lru_note_rest, lru_evict_from_shard and lru_fini may then be called. */
 int lru_init(struct lru *lru, uint64_t max_processes, uint64_t now_ns);
 void lru_fini(struct lru *lru);
 
@@ -64,6 +65,10 @@ static inline void lru_note_rest(struct lru *lru, uint32_t slot)
 /* Asks the process that has been idle longest to passivate, and subtracts it from runtime->limited. Returns false if
  * all are busy, or too many are being evicted. w is the running worker or NULL. The caller holds no lock. */
 bool lru_evict(struct runtime *rt, struct worker *w);
+
+/* Asks an idle process of a shard to passivate, if the shard is full. The place is free only once it has ended. This
+ * needs no lists, so it works without max_processes. w and the locks are as for lru_evict. */
+void lru_evict_from_shard(struct runtime *rt, struct worker *w, struct capability *cap, uint32_t shard);
 
 /* Counts a process against the limit again when its eviction is cancelled. The caller has cleared ACTOR_EVICTING. */
 void lru_cancel_eviction(struct runtime *rt);

@@ -333,13 +333,24 @@ static uint32_t route_spare_places(const struct runtime *rt, const struct messag
     return route_excess(rt, m);
 }
 
+/* Whether a message that max_shard refuses will come again, without its sender having been told. */
+static bool route_will_retry(const struct route *r)
+{
+    const struct message *m = r->message;
+    return r->obstacle != NULL || message_is_accepted(m) || message_is_post(m) || m->kind == MESSAGE_WAKE ||
+           m->kind == MESSAGE_DUE;
+}
+
 int route_activate(struct runtime *rt, struct worker *w, struct route *r)
 {
     for (uint32_t spare = 0;;) {
         bool full = false;
         int rc = route_try_to_activate(rt, w, r, spare, &full);
-        if (!full)
+        if (!full) {
+            if (rc == MESH_ELIMIT && route_will_retry(r))
+                lru_evict_from_shard(rt, w, r->class->capability, route_shard(r));
             return rc;
+        }
         if (!lru_evict(rt, w)) {
             if (spare == route_spare_places(rt, r->message))
                 return route_refuse(rt, r, LIMIT_PROCESSES, rc);

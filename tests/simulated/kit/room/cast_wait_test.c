@@ -260,6 +260,24 @@ TEST(a_wait_for_a_start_counts_as_one_refusal_if_it_times_out)
     }
 }
 
+/* Only a sender that waits makes room. */
+TEST(a_sender_makes_an_idle_process_leave_a_full_shard)
+{
+    for (enum sender_kind kind = TASK; kind < SENDER_KINDS; kind++) {
+        sink_begin(kind, MAILBOX);
+        sink.options.max_shard = 1;
+        a = sink_node("a@h", NULL);
+        sink_cast(a, "a1", "nil");
+        mesh_test_advance(SINK_SETTLE_MS);
+        const mesh_request to = sink_at("a2");
+        for (int i = 0; i < 2; i++, mesh_test_advance(SINK_SETTLE_MS))
+            assert_int_equal(mesh_castf(a, &to, "nil"), MESH_ELIMIT);
+        sender_start(sender_add(a, "a2", 20), kind);
+        expect_all_to_arrive();
+        assert_int_equal(sink.count, 1 + 20);
+    }
+}
+
 /* ---- Errors ---- */
 
 TEST(after_a_timeout_nothing_was_sent)
