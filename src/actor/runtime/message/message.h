@@ -257,7 +257,8 @@ struct message {
     bool is_far;          /* for a timer: it is in its worker's coarse wheel, far_timers */
     bool is_chained : 1;  /* for a timer: its handler may have to set the next timer (timers_note_chain) */
     bool is_of_start : 1; /* for a chained timer: init or restore has set the first timer of its chain */
-    bool is_own : 1;      /* for a timer: its receiver has set it. This and the next two are for overtake.h */
+    bool is_own : 1;      /* for a timer: its receiver has set it. This and the next three are for overtake.h */
+    bool yields : 1;      /* for an own timer: it passes no message, unless a later timer does */
     bool is_oldest : 1;   /* for an own timer: it has set ACTOR_HAS_TIMERS */
     bool is_of_batch : 1; /* for a fired timer: it counts in its process's batch */
 

@@ -197,7 +197,9 @@ static int timers_admit(struct runtime *rt, uint64_t number, mesh_term term)
 
 /* Sets is_chained on the one-shot timer m if a process sets it for itself while starting or handling another timer.
  * That other timer now has a successor, so its flag is cleared, except in a durable step, which may be undone.
- * In a typed process, a method's timer counts too: no crash would renew it, and it may be the first of a chain. */
+ * In a typed process, a method's timer counts too: no crash would renew it, and it may be the first of a chain.
+ * Also sets `yields`. A timer of 0 ms that continues a chain with delays does not yield, since it may be a late tick.
+ */
 static void timers_note_chain(struct runtime *rt, uint64_t number, struct message *m)
 {
     const struct coroutine *c = callback_of(rt, number) != IN_RUNTIME ? coroutine_here() : NULL;
@@ -205,6 +207,7 @@ static void timers_note_chain(struct runtime *rt, uint64_t number, struct messag
     m->is_chained = timers_series_of(m) == NULL && c != NULL &&
                     (follows || callback_is_start(&c->self) || actor_is_typed(c->self.actor));
     m->is_of_start = c != NULL && (follows ? c->current->is_of_start : callback_is_start(&c->self));
+    m->yields = m->delay_ms == 0 && (!follows || c->current->yields);
     if (follows && c->step == NULL)
         c->current->is_chained = false;
 }
@@ -259,6 +262,7 @@ bool timers_resend(struct worker *w, const struct timers_again *again, mesh_time
     m->is_chained = again->is_chained;
     m->is_of_start = again->is_of_start;
     m->is_own = again->is_own;
+    m->yields = false;
     backlog_charge_payload(rt, m);
     timers_start(rt, w, again->number, m, again->due_ns, timer);
     return true;
@@ -436,7 +440,7 @@ static void timers_send_tick(struct worker *w, const struct message *timer)
     }
     tick->kind = MESSAGE_INFO;
     tick->pid = timer->pid;
-    tick->is_chained = tick->is_of_start = false;
+    tick->is_chained = tick->is_of_start = tick->yields = false;
     tick->is_own = timer->is_own;
     tick->serial = timer->serial;
     tick->delay_ms = timer->delay_ms;

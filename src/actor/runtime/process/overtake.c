@@ -2,7 +2,8 @@
  *
  * A mailbox may have a million messages, which must not be searched for each tick. So the timer that sets
  * ACTOR_HAS_TIMERS is marked as the oldest. While that one is in the inbox, all others are among the messages that have
- * come since. The fact changes only under the stripe lock. */
+ * come since, apart from yielding ones that an earlier search has counted. The fact changes only under the stripe
+ * lock. */
 #include "actor/runtime/process/overtake.h"
 
 #include "actor/runtime/actor.h"
@@ -14,7 +15,7 @@
 
 enum {
     OVERTAKE_PATIENCE_PARTS = 32, /* in a short mailbox, a timer waits for its delay divided by this, or for 1 ms */
-    OVERTAKE_PAUSE_PARTS = 4,     /* the other messages get the time of a batch divided by this */
+    OVERTAKE_PAUSE_PARTS = 4,     /* the other messages get the time of a timer with a delay, divided by this */
 };
 
 /* Whether m is a timer that this activation has set for itself. */
@@ -38,7 +39,7 @@ bool overtake_push(struct actor *a, struct message *m)
     return was_idle;
 }
 
-/* Clears ACTOR_HAS_TIMERS after a search of a->pending has left no timer behind, unless one has arrived meanwhile. */
+/* Clears ACTOR_HAS_TIMERS after a search of a->pending, unless a timer has arrived meanwhile. */
 static void overtake_end_search(struct runtime *rt, struct actor *a)
 {
     struct id_table_stripe *stripe = route_stripe_of(rt, a);
@@ -62,7 +63,7 @@ static void overtake_count(struct overtake *o, struct message *m)
 }
 
 /* Takes the batch from the newest messages. Returns false, and changes nothing, if that would miss an earlier timer or
- * move one of 0 ms. The acquire pairs with actor_push. Senders change only the newest message, under the lock. */
+ * move a yielding one. The acquire pairs with actor_push. Senders change only the newest message, under the lock. */
 static bool overtake_from_inbox(struct runtime *rt, struct actor *a, struct overtake *o)
 {
     const struct message *oldest = atomic_load_explicit(&a->inbox, memory_order_acquire);
@@ -76,7 +77,7 @@ static bool overtake_from_inbox(struct runtime *rt, struct actor *a, struct over
     id_table_lock(stripe);
     struct message *newest = atomic_load_explicit(&a->inbox, memory_order_relaxed);
     for (const struct message *m = newest; m != end; m = overtake_next(m))
-        may_move = may_move && !(overtake_is_own(a, m) && m->delay_ms == 0);
+        may_move = may_move && !(overtake_is_own(a, m) && m->yields);
     for (struct message **at = &newest, *m; may_move && (m = *at) != end;) {
         if (!overtake_is_own(a, m)) {
             at = (struct message **)&m->item.next;
@@ -93,27 +94,30 @@ static bool overtake_from_inbox(struct runtime *rt, struct actor *a, struct over
     return may_move;
 }
 
-/* Takes the batch from the whole mailbox. A timer of 0 ms ends it, and stays in its place. */
+/* Takes the batch from the whole mailbox. The yielding timers at its end stay in their places. */
 static void overtake_from_all(struct runtime *rt, struct actor *a, struct overtake *o)
 {
-    struct message *batch = NULL, **last = &batch, *m;
+    struct message *batch = NULL, **end = &batch, *last = NULL;
     actor_take_all(a);
-    for (struct message **at = &a->pending; (m = *at) != NULL;) {
+    for (struct message *m = a->pending; m != NULL; m = overtake_next(m))
+        if (overtake_is_own(a, m)) {
+            overtake_count(o, m);
+            last = m->yields ? last : m;
+        }
+    for (struct message **at = &a->pending; last != NULL;) {
+        struct message *m = *at;
         if (!overtake_is_own(a, m)) {
             at = (struct message **)&m->item.next;
             continue;
         }
-        overtake_count(o, m);
-        if (m->delay_ms == 0)
-            break;
         *at = overtake_next(m);
-        *last = m;
-        last = (struct message **)&m->item.next;
+        *end = m;
+        end = (struct message **)&m->item.next;
+        last = m == last ? NULL : last;
     }
-    *last = a->pending;
+    *end = a->pending;
     a->pending = batch;
-    if (m == NULL)
-        overtake_end_search(rt, a);
+    overtake_end_search(rt, a);
 }
 
 /* Whether a timer has waited long enough in a short mailbox. Its wait counts from the first search that finds it. */
@@ -124,9 +128,9 @@ static bool overtake_has_waited(struct worker *w, struct actor *a)
     for (struct message *m = a->pending; m != NULL; m = overtake_next(m)) {
         if (!overtake_is_own(a, m))
             continue;
-        if (m->delay_ms == 0)
-            return false;
         has_timers = true;
+        if (m->yields)
+            continue;
         m->since_ns = m->since_ns != 0 ? m->since_ns : w->now_ns;
         if (w->now_ns >= m->since_ns + max_u64(m->delay_ms * NS_PER_MS / OVERTAKE_PATIENCE_PARTS, NS_PER_MS))
             return true;
@@ -162,11 +166,12 @@ OFF_PATH void overtake_arrange(struct worker *w, struct actor *a)
         return;
     const uint32_t max = atomic_load_explicit(&a->class->max_mailbox, memory_order_relaxed);
     const bool is_flooded = actor_queued(a) >= min_u64(OVERTAKE_FLOOD, (uint64_t)max + 1);
-    if (is_flooded ? o != NULL && o->left > 0 : !overtake_has_waited(w, a))
+    if (!is_flooded && !overtake_has_waited(w, a))
         return;
     o = overload_overtake_of(a);
+    const bool has_earlier_timers = o->left > 0;
     *o = (struct overtake){0};
-    if (!is_flooded || !overtake_from_inbox(w->runtime, a, o))
+    if (!is_flooded || has_earlier_timers || !overtake_from_inbox(w->runtime, a, o))
         overtake_from_all(w->runtime, a, o);
 }
 
@@ -186,15 +191,15 @@ void overtake_before_timer(const struct worker *w, struct actor *a, struct messa
     struct overtake *o = overtake_leave_batch(a, m);
     if (o == NULL)
         return;
-    o->is_handling = true;
+    o->pause_parts = m->delay_ms > 0 ? OVERTAKE_PAUSE_PARTS : 1;
     o->began_ns = w->now_ns;
 }
 
 bool overtake_after_message(struct worker *w, const struct actor *a, struct overtake *o)
 {
-    if (o->is_handling) {
-        o->is_handling = false;
-        o->pause_ns += (max_u64(worker_clock(w), o->began_ns) - o->began_ns) / OVERTAKE_PAUSE_PARTS;
+    if (o->pause_parts > 0) {
+        o->pause_ns += (max_u64(worker_clock(w), o->began_ns) - o->began_ns) / o->pause_parts;
+        o->pause_parts = 0;
         o->resume_ns = w->now_ns + o->pause_ns;
         o->taken = atomic_load_explicit(&a->taken, memory_order_relaxed);
     }

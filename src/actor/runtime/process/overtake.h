@@ -5,8 +5,10 @@
  *
  * - In a *flooded* mailbox, one that is full or has OVERTAKE_FLOOD messages, it does so at once. In a shorter one, a
  *   timer first waits for a small part of its delay, so that a timeout seldom passes the answer that came in time.
- * - A timer of 0 ms is meant to yield, and never moves. Timers keep their order, so the later ones wait for it.
- * - After a batch, the other messages get a quarter of its time, so that slow ticks cannot starve them.
+ * - A timer of 0 ms *yields*: it moves only with a later one, since timers keep their order. One that continues a
+ *   chain with delays does not yield, because a loop with a fixed time step sets such timers when it is late.
+ * - After a batch, the other messages get a quarter of its time, so that slow ticks cannot starve them. For a timer of
+ *   0 ms they get as much as it took.
  *
  * The functions run on the coroutine that owns the actor, except overtake_push. */
 #ifndef ACTOR_RUNTIME_PROCESS_OVERTAKE_H
@@ -23,12 +25,12 @@ enum { OVERTAKE_FLOOD = 64 };
 
 /* The last batch of a process. It is initially zeroed. */
 struct overtake {
-    uint32_t left;      /* its timers that are still queued, including one of 0 ms that has ended it */
-    uint32_t taken;     /* actor->taken after the last of them that was handled */
-    bool is_handling;   /* one of them is being handled */
-    uint64_t began_ns;  /* when that one began */
-    uint64_t pause_ns;  /* the time that the other messages are owed */
-    uint64_t resume_ns; /* when they have had it */
+    uint32_t left;        /* its timers that are still queued, including the yielding ones that have not moved */
+    uint32_t taken;       /* actor->taken after the last of them that was handled */
+    uint32_t pause_parts; /* while one of them is being handled, the divisor of its time for pause_ns; otherwise 0 */
+    uint64_t began_ns;    /* when that one began */
+    uint64_t pause_ns;    /* the time that the other messages are owed */
+    uint64_t resume_ns;   /* when they have had it */
 };
 
 /* Like actor_push, for the message of a process's own timer. Any thread, under the stripe lock. */

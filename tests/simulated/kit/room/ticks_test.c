@@ -1,13 +1,12 @@
 /* Tests what a backlog does to the timers that a typed actor has set for itself. Each case runs with and without a
- * store. A handler that works holds its worker for that long, like one that computes. */
+ * store. */
 #include <mesh/actor.h>
 #include <mesh_test.h>
 
 #include "actor/runtime/message/timers.h"
 #include "actor/runtime/scheduler/coroutine.h"
-#include "base/util/durations.h"
-#include "base/util/threads/simulation.h"
 #include "node/core/node.h"
+#include "simulated/kit/room/work.h"
 #include "support/check.h"
 #include "support/fixtures/setup.h"
 #include "support/limits.h"
@@ -24,7 +23,8 @@ MESH_METHODS(room, "Room", (void, open, (mesh_process *, bool)), (void, tick, (m
              (void, input, (int)), (void, stall, (int)), (void, set, (mesh_process *, int, int)), (void, mark, (int)),
              (void, spin, (mesh_process *)), (void, split, (mesh_process *, int)),
              (void, set_failure, (mesh_process *)), (void, fail, (void)), (void, set_pair, (mesh_process *)),
-             (void, withdraw, (mesh_process *)), (void, set_and_refuse, (mesh_process *)));
+             (void, withdraw, (mesh_process *)), (void, frame, (mesh_process *)), (void, slice, (mesh_process *)),
+             (void, set_and_refuse, (mesh_process *)));
 
 static const mesh_request hall = {.capability = "c", .module = "Room", .id = {"hall", 4}};
 static mesh_node *node;
@@ -33,6 +33,7 @@ static struct seen {
     int tick_work_ms, input_work_ms;
     int ticks, inputs, sent, spins, splits, timer_error;
     bool restore_opens;
+    uint64_t frame_ms; /* when the next frame is due */
     mesh_timer timer;
     struct {
         int label, inputs;
@@ -41,11 +42,6 @@ static struct seen {
 } seen;
 
 /* ---- The module ---- */
-
-static void work(int ms)
-{
-    simulation_here()->now_ns += (uint64_t)ms * NS_PER_MS;
-}
 
 static mesh_pid pid_of(mesh_process *self)
 {
@@ -69,6 +65,28 @@ int room_tick(struct room *r, mesh_process *self, bool repeats)
     seen.ticks++;
     work(seen.tick_work_ms);
     return rc;
+}
+
+/* Keeps a fixed time step, and catches up when it is late. */
+int room_frame(struct room *r, mesh_process *self)
+{
+    const mesh_pid me = pid_of(self);
+    const uint64_t now_ms = mesh_test_now_ms();
+    r->changes++;
+    seen.ticks++;
+    seen.frame_ms += TICK_MS;
+    return mesh_send_afterf(node, seen.frame_ms > now_ms ? seen.frame_ms - now_ms : 0, &me, NULL,
+                            mesh_message(room_frame));
+}
+
+/* Does a part of a long job. */
+int room_slice(struct room *r, mesh_process *self)
+{
+    const mesh_pid me = pid_of(self);
+    (void)r;
+    work(seen.tick_work_ms);
+    return seen.tick_work_ms > 0 ? mesh_send_afterf(node, seen.ticks++ == 0, &me, NULL, mesh_message(room_slice))
+                                 : MESH_OK;
 }
 
 int room_input(struct room *r, int number)
@@ -263,6 +281,29 @@ TEST_RUNS(a_repeating_timer_keeps_its_rate_behind_a_few_slow_messages, BOTH)
     expect_ticks_in_flood(true, 20, 10);
 }
 
+TEST_RUNS(a_loop_with_a_fixed_time_step_catches_up_in_a_flood, BOTH)
+{
+    seen.input_work_ms = 1;
+    seen.frame_ms = mesh_test_now_ms();
+    OK(mesh_invoke(node, &hall, NULL, room_frame));
+    stall(5 * TICK_MS);
+    flood(2 * MAILBOX, 4000);
+    assert_in_range(seen.ticks, 80, 81);
+    expect_all_inputs();
+}
+
+TEST_RUNS(a_chain_without_delays_holds_back_no_tick, BOTH)
+{
+    stall(1);
+    OK(mesh_castf(node, &hall, mesh_message(room_spin)));
+    OK(mesh_castf(node, &hall, mesh_message(room_open, false)));
+    seen.input_work_ms = 3;
+    flood(2 * MAILBOX, 4000);
+    assert_in_range(seen.ticks, 76, 80);
+    assert_in_range(seen.spins, 1, seen.ticks + 2);
+    expect_all_inputs();
+}
+
 /* The inputs must get about a fifth of the time. */
 static void expect_inputs_between_slow_ticks(bool repeats, int tick_work_ms)
 {
@@ -283,6 +324,16 @@ TEST_RUNS(a_tick_that_nearly_takes_its_interval_leaves_time_for_the_mailbox, BOT
 TEST_RUNS(a_chain_that_is_always_due_leaves_time_for_the_mailbox, BOTH)
 {
     expect_inputs_between_slow_ticks(false, 2 * TICK_MS);
+}
+
+TEST_RUNS(a_job_in_slices_that_a_delay_has_begun_leaves_half_of_the_time, BOTH)
+{
+    seen.input_work_ms = 1;
+    seen.tick_work_ms = 10;
+    OK(mesh_castf(node, &hall, mesh_message(room_slice)));
+    flood(2 * MAILBOX, 4000);
+    assert_in_range(seen.inputs, 1950, 2300);
+    expect_all_inputs();
 }
 
 /* ---- Order ---- */
@@ -327,16 +378,28 @@ TEST_RUNS(a_timer_keeps_its_place_behind_a_few_messages, BOTH)
     expect_mark(0, 1, 20);
 }
 
-TEST_RUNS(a_timer_without_delay_yields_to_a_flood_and_later_timers_wait_for_it, BOTH)
+TEST_RUNS(a_timer_without_delay_yields_to_a_flood, BOTH)
+{
+    seen.input_work_ms = 1;
+    stall(STALL_MS);
+    set(0, 1);
+    send_inputs(MAILBOX);
+    const int earlier = seen.sent;
+    flood(2 * MAILBOX, 1000);
+    assert_in_range(seen.marks[0].inputs, earlier, earlier + 3);
+    expect_mark(0, 1, seen.marks[0].inputs);
+    expect_all_inputs();
+}
+
+TEST_RUNS(a_later_timer_takes_one_without_delay_along, BOTH)
 {
     seen.input_work_ms = 1;
     stall(STALL_MS);
     set(20, 2);
     set(0, 1);
     send_inputs(MAILBOX);
-    const int earlier = seen.sent;
     flood(2 * MAILBOX, 1000);
-    assert_in_range(seen.marks[0].inputs, earlier, earlier + 3);
+    assert_in_range(seen.marks[0].inputs, 19, 21);
     expect_mark(0, 1, seen.marks[0].inputs);
     expect_mark(1, 2, seen.marks[0].inputs);
     expect_all_inputs();
