@@ -21,7 +21,7 @@ struct member {
 };
 MESH_FIELDS(member, (struct outcome, outcome), ticks);
 MESH_METHODS(member, "Member", (int, work, (mesh_process *, int)), (void, tick, (mesh_process *)),
-             (struct outcome, read, (void), const));
+             (struct outcome, read, (void), const), (void, nudge, (int), const));
 
 /* An id is a letter for the actor, and the seed, which varies the shards. */
 struct address {
@@ -95,19 +95,19 @@ static int call(mesh_node *node, const mesh_request *request, int job)
     return rc;
 }
 
-/* self is NULL for the client. */
-static int send_job(mesh_node *node, mesh_process *self, int number, enum means means, bool is_saved)
+/* self is NULL for the client and for a task. */
+static int send_job(mesh_node *node, mesh_process *self, struct sender sender, int number, enum means means,
+                    bool is_saved)
 {
     const struct job *job = &program.job[number];
-    const int letter =
-        ledger_on_send(number, means, self != NULL ? actor_of(self) : CLIENT, nodes_number(node), is_saved);
+    const int letter = ledger_on_send(number, means, sender, is_saved);
     struct address address;
     mesh_request *to = address_of(job->to, &address);
     mesh_pid me;
     LOCAL_BUF(message);
     assert_int_equal(mesh_build(&message, mesh_message(member_work, letter)), MESH_OK);
     to->payload = mesh_buf_term(&message);
-    if (job->may_deadlock && self != NULL)
+    if (job->may_deadlock && sender.actor != CLIENT)
         to->timeout_ms = DEADLOCK_MS;
     if (self != NULL)
         mesh_self(self, &me);
@@ -122,7 +122,17 @@ static int send_job(mesh_node *node, mesh_process *self, int number, enum means 
 
 int actors_send(mesh_node *node, int job, enum means means)
 {
-    return send_job(node, NULL, job, means, false);
+    return send_job(node, NULL, (struct sender){.actor = CLIENT, .node = nodes_number(node)}, job, means, false);
+}
+
+void actors_make_room(mesh_node *node, int actor)
+{
+    struct address address;
+    if (program.max_shard == 0)
+        return;
+    ledger_on_nudge(actor, false);
+    const int rc = mesh_cast_waitf(node, address_of(actor, &address), mesh_message(member_nudge, actor));
+    EXPECT(rc == MESH_OK, "[%d] gets no place: %s", actor, mesh_error_name(rc));
 }
 
 int actors_read(mesh_node *node, int actor, struct outcome *outcome)
@@ -166,20 +176,53 @@ static int apply(struct outcome *outcome, mesh_process *self, int number)
     return MESH_OK;
 }
 
+struct errand {
+    struct sender sender;
+    const struct job *job;
+};
+
+static int run_errand(mesh_node *node, void *arg)
+{
+    const struct errand *e = arg;
+    for (int child = e->job->first_child; child != NO_JOB; child = program.job[child].next_sibling)
+        if (program.job[child].means != BY_TIMER)
+            (void)send_job(node, NULL, e->sender, child, program.job[child].means, false);
+    return MESH_OK;
+}
+
+/* Returns false if there is no room for a task. */
+static bool send_by_task(mesh_node *node, struct sender sender, const struct job *job)
+{
+    static int tasks;
+    struct errand errand = {.sender = {sender.actor, sender.node, ++tasks}, .job = job};
+    mesh_task *task;
+    int rc = mesh_spawn(node, run_errand, &errand, &task);
+    if (rc == MESH_ESUSPENDED && program.has[FEW_STACKS])
+        return false;
+    if (rc == MESH_OK)
+        rc = mesh_await(task, MESH_NEVER, NULL);
+    assert_int_equal(rc, MESH_OK);
+    return true;
+}
+
 /* A durable method must commit before it calls an actor to which it has sent something. */
 static int send_children(struct outcome *outcome, mesh_process *self, const struct job *job)
 {
+    mesh_node *node = mesh_process_node(self);
+    const struct sender sender = {.actor = actor_of(self), .node = nodes_number(node)};
+    const bool has_used_task = job->uses_task && job->first_child != NO_JOB && send_by_task(node, sender, job);
     bool has_unsent = false;
     for (int child = job->first_child; child != NO_JOB; child = program.job[child].next_sibling) {
         const enum means means = program.job[child].means;
+        outcome->sends += job->effect == ADDS;
+        if (has_used_task && means != BY_TIMER)
+            continue;
         const int rc = means == BY_CALL && has_unsent ? mesh_commit(self) : MESH_OK;
         if (rc != MESH_OK)
             return rc;
         has_unsent = means == BY_CAST || means == BY_CHANNEL || (means == BY_TIMER && has_unsent);
-        outcome->sends += job->effect == ADDS;
-        const bool are_durable = program_is_durable(actor_of(self)) && program_is_durable(program.job[child].to);
-        (void)send_job(mesh_process_node(self), self, child, means,
-                       means == BY_CAST && job->effect == ADDS && are_durable);
+        const bool are_durable = program_is_durable(sender.actor) && program_is_durable(program.job[child].to);
+        (void)send_job(node, self, sender, child, means, means == BY_CAST && job->effect == ADDS && are_durable);
     }
     return MESH_OK;
 }
@@ -193,7 +236,7 @@ int member_work(struct member *m, mesh_process *self, int letter, int *number)
     if (rc == MESH_OK)
         rc = send_children(&m->outcome, self, job);
     EXPECT(rc == MESH_OK, "the handler of #%d has failed with %s", letter, mesh_error_name(rc));
-    ledger_on_return();
+    ledger_on_return(letter, actor_of(self));
     return rc;
 }
 
@@ -210,11 +253,19 @@ int member_read(const struct member *m, struct outcome *outcome)
     return MESH_OK;
 }
 
+int member_nudge(const struct member *m, int actor)
+{
+    (void)m;
+    ledger_on_nudge(actor, true);
+    return MESH_OK;
+}
+
 static int start(mesh_process *self, struct member *m, mesh_term unused)
 {
     const struct role *role = &program.role[actor_of(self)];
     (void)m;
     (void)unused;
+    ledger_on_start(actor_of(self));
     int rc = role->tick_ms > 0 && role->ticks_at_start ? start_ticks(self) : MESH_OK;
     for (int channel = 0; rc == MESH_OK && channel < CHANNELS; channel++)
         if ((role->channels >> channel & 1) != 0)
@@ -223,7 +274,14 @@ static int start(mesh_process *self, struct member *m, mesh_term unused)
     return rc;
 }
 
-MESH_ACTOR(member, .init = start, .restore = start);
+static void end(mesh_process *self, void *m, mesh_term reason)
+{
+    (void)m;
+    if (mesh_match(reason, ":shutdown") == MESH_OK)
+        ledger_on_departure(actor_of(self));
+}
+
+MESH_ACTOR(member, .init = start, .restore = start, .terminate = end);
 
 void actors_register(mesh_node *node)
 {

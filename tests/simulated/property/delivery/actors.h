@@ -26,6 +26,10 @@ void actors_register(mesh_node *node);
 /* Sends a job as the client, and returns the result. */
 int actors_send(mesh_node *node, int job, enum means means);
 
+/* If the program lowers max_shard, starts an actor with a waiting cast that is no letter. A call evicts nobody there.
+ */
+void actors_make_room(mesh_node *node, int actor);
+
 int actors_read(mesh_node *node, int actor, struct outcome *outcome);
 
 #endif

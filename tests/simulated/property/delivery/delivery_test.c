@@ -4,7 +4,7 @@
  * changes them (nodes.h). The ledger checks the promises for each message (ledger.h). A run ends when the client has
  * repeated every refused job, so both must have the same result.
  *
- *     SEED=7              plays one seed, and SEEDS=1000 the first thousand
+ *     SEED=7              plays one seed, and SEEDS=1000 a thousand from there
  *     TRACE=1             prints every event
  *     WITHOUT=TICKS,SLOW  leaves out these traits, which helps to find the cause of a failure */
 #include <inttypes.h>
@@ -26,17 +26,18 @@ struct result {
 static void await_letters(void)
 {
     while (!ledger_is_settled() && ledger_failure() == NULL && mesh_test_now_ms() < ledger_last_event_ms() + SILENCE_MS)
-        nodes_advance(POLL_MS);
+        mesh_test_advance(POLL_MS);
     ledger_check_settled();
 }
 
 static void repeat_refused_jobs(void)
 {
     for (int job, tries = 0; ledger_failure() == NULL && (job = ledger_take_refused()) != NO_JOB;) {
+        actors_make_room(nodes_pick(), program.job[job].to);
         if (actors_send(nodes_pick(), job, BY_CALL) == MESH_OK)
             continue;
         EXPECT(++tries < TRIES_MAX, "the nodes go on refusing calls");
-        nodes_advance(POLL_MS);
+        mesh_test_advance(POLL_MS);
     }
 }
 
@@ -48,7 +49,7 @@ static void send_roots(void)
         const struct job *job = &program.job[root];
         if (job->delay_ms > 0) {
             nodes_maybe_change();
-            nodes_advance(job->delay_ms);
+            mesh_test_advance(job->delay_ms);
         }
         if (actors_send(nodes_pick(), root, job->means) != MESH_OK && job->means == BY_CALL)
             repeat_refused_jobs();
@@ -72,7 +73,7 @@ static void check_ticks(void)
     uint64_t before[WORKERS_MAX] = {0};
     for (int actor = 0; actor < program.workers; actor++)
         before[actor] = ledger_ticks(actor);
-    nodes_advance(TICK_WINDOW_MS);
+    mesh_test_advance(TICK_WINDOW_MS);
     for (int actor = 0; actor < program.workers; actor++) {
         const uint32_t tick_ms = program.role[actor].tick_ms;
         const int ticks = (int)(ledger_ticks(actor) - before[actor]),
@@ -96,13 +97,14 @@ static void read_result(struct result *result)
         struct outcome *outcome = &result->outcome[actor];
         int rc = actors_read(nodes_pick(), actor, outcome);
         for (int tries = 0; rc == MESH_ELIMIT && program.max_shard > 0 && tries < TRIES_MAX; tries++) {
-            nodes_advance(POLL_MS);
+            actors_make_room(nodes_pick(), actor);
+            mesh_test_advance(POLL_MS);
             rc = actors_read(nodes_pick(), actor, outcome);
         }
         EXPECT(rc == MESH_OK, "[%d] cannot be read: %s", actor, mesh_error_name(rc));
         EXPECT(outcome->changes == ledger_changes(actor), "[%d] has kept %d of its %d changes", actor,
                (int)outcome->changes, (int)ledger_changes(actor));
-        nodes_advance(10);
+        mesh_test_advance(10);
     }
 }
 
@@ -122,6 +124,7 @@ static bool play(int nodes, struct result *result)
     send_roots();
     nodes_await_calm();
     finish_jobs();
+    nodes_await_calm(); /* a busy actor moves late */
     check_ticks();
     send_last_news();
     read_result(result);
@@ -157,10 +160,11 @@ static bool play_seed(uint64_t seed)
 TEST(what_was_accepted_arrives_on_one_node_and_on_three)
 {
     const char *chosen = getenv("SEED");
-    const uint64_t seeds = chosen != NULL ? 1 : random_seeds(SEEDS_USUAL);
+    const uint64_t first = chosen != NULL ? strtoull(chosen, NULL, 10) : 1;
+    const uint64_t seeds = chosen != NULL && getenv("SEEDS") == NULL ? 1 : random_seeds(SEEDS_USUAL);
     uint64_t failed = 0;
-    for (uint64_t seed = 1; seed <= seeds; seed++)
-        failed += !play_seed(chosen != NULL ? strtoull(chosen, NULL, 10) : seed);
+    for (uint64_t seed = first; seed < first + seeds; seed++)
+        failed += !play_seed(seed);
     const struct ledger_totals *t = &ledger_totals;
     printf("%" PRIu64 " letters, %" PRIu64 " refusals, %" PRIu64 " waits, %" PRIu64 " timers, %" PRIu64
            " ticks, %" PRIu64 " owed news, %" PRIu64 " moves\n",

@@ -6,22 +6,24 @@
 
 #include "support/check.h"
 
-enum { LETTERS_MAX = 4 * JOBS_MAX, FLOOD = 64, LATE_OVERTAKERS_MAX = 8, TIMER_SLACK_MS = 2 };
+enum { LETTERS_MAX = 4 * JOBS_MAX, FLOOD = 64, TIMER_SLACK_MS = 2, RETURN_MS = 300 };
+enum { SAVE_MS = 2 }; /* a durable actor may stay busy for this long after a handler */
 
-#define NOT_CALM UINT64_MAX
+#define AWAY UINT64_MAX
 
 /* The letters that are handled while a timer is due. */
 struct overtakers {
-    int count, late;
+    int count;
     uint64_t first_ms;
 };
 
 struct letter {
     int job, sender;
     enum means means;
+    int task;
     int stay; /* two letters of a sender have the same one if it has not moved between them */
     enum { SENDING, ACCEPTED, REFUSED, REPEATED } state;
-    bool is_saved, was_calm;
+    bool is_saved;
     struct overtakers overtakers;
     uint64_t sent_ms;
     uint32_t owed, allowed, handled; /* a bit for each actor that must, may, and did handle it */
@@ -29,26 +31,34 @@ struct letter {
 
 static struct ledger {
     struct letter letter[LETTERS_MAX];
-    int letters, running;
+    int letters, running; /* the operator counts like a handler */
     struct account {
         int node, stay; /* node is -1 before its first handler */
         int64_t changes;
+        int nudges;       /* that are sent, but not handled */
+        uint64_t back_ms; /* since when it has not been away, or AWAY */
         uint32_t channels;
         uint64_t toggled_ms[CHANNELS];
         uint64_t ticks, tick_due_ms; /* the latest time at which the next tick is due, or 0 */
         struct overtakers tick_overtakers;
+        uint64_t began_ms;               /* when its last handler began */
+        uint64_t share_ms, share_end_ms; /* the time that its timers owe the mailbox, and until when they pay it */
     } account[ACTORS_MAX];
-    uint64_t calm_ms, event_ms;
+    uint64_t transit_ms, event_ms, change_ms;
+    uint64_t busy_ms;  /* since when letters were queued or somebody was at work, without a pause */
+    int stopping_node; /* or -1 */
+    uint64_t rest_ms;  /* when the last handler or change has ended, or an actor has departed */
     bool is_traced;
     char failure[300];
 } ledger;
 
 struct ledger_totals ledger_totals;
 
-void ledger_begin(void)
+void ledger_begin(uint64_t transit_ms)
 {
     memset(&ledger, 0, sizeof ledger);
-    ledger.calm_ms = NOT_CALM;
+    ledger.transit_ms = transit_ms;
+    ledger.stopping_node = -1;
     ledger.is_traced = getenv("TRACE") != NULL;
     for (int actor = 0; actor < ACTORS_MAX; actor++)
         ledger.account[actor].node = -1;
@@ -93,10 +103,11 @@ static const char *describe(const struct letter *l)
 {
     static const char *const means[] = {"cast", "waiting cast", "call", "timer"};
     static char text[120];
-    char sender[24] = "the client", receiver[24];
+    char sender[40] = "the client", receiver[24];
     const struct job *job = job_of(l);
     if (l->sender != CLIENT)
-        snprintf(sender, sizeof sender, "%s[%d]", program_is_durable(l->sender) ? "durable " : "", l->sender);
+        snprintf(sender, sizeof sender, "%s%s[%d]", l->task != 0 ? "a task of " : "",
+                 program_is_durable(l->sender) ? "durable " : "", l->sender);
     if (l->means == BY_CHANNEL)
         snprintf(receiver, sizeof receiver, "channel %d", job->channel);
     else
@@ -107,46 +118,78 @@ static const char *describe(const struct letter *l)
     return text;
 }
 
+static bool has_queued_letters(void)
+{
+    for (const struct letter *l = ledger.letter; l < ledger.letter + ledger.letters; l++)
+        if (l->means < BY_TIMER && l->state <= ACCEPTED && l->handled == 0)
+            return true;
+    return false;
+}
+
+/* Accounts for the time in which nobody was at work. Call it before an event changes `running` or `rest_ms`. */
+static void note_pause(void)
+{
+    const uint64_t back_ms = ledger.rest_ms + RETURN_MS;
+    if (ledger.running > 0 || mesh_test_now_ms() <= ledger.rest_ms + SAVE_MS)
+        return;
+    if (!has_queued_letters())
+        ledger.busy_ms = mesh_test_now_ms();
+    for (int actor = 0; actor < program.actors; actor++)
+        if (ledger.account[actor].back_ms == AWAY && back_ms <= mesh_test_now_ms())
+            ledger.account[actor].back_ms = back_ms;
+}
+
 /* ---- Sending ---- */
 
 static void address_to_channel(struct letter *l, int channel)
 {
     for (int actor = 0; actor < program.workers; actor++) {
         const bool listens = ledger_is_listening(actor, channel);
-        const bool is_recent = l->sent_ms <= ledger.account[actor].toggled_ms[channel] + LEDGER_TRANSIT_MS;
+        const struct account *a = &ledger.account[actor];
+        const bool is_recent = l->sent_ms <= a->toggled_ms[channel] + ledger.transit_ms;
+        const bool is_present = a->back_ms != AWAY && l->sent_ms > a->back_ms + ledger.transit_ms;
         l->allowed |= (uint32_t)(listens || is_recent) << actor;
-        l->owed |= (uint32_t)(listens && !is_recent && l->was_calm) << actor;
+        l->owed |= (uint32_t)(listens && !is_recent && is_present) << actor;
     }
 }
 
-int ledger_on_send(int job, enum means means, int sender, int node, bool is_saved)
+int ledger_on_send(int job, enum means means, struct sender sender, bool is_saved)
 {
+    note_pause();
     assert_true(ledger.letters < LETTERS_MAX);
     struct letter *l = &ledger.letter[ledger.letters];
     *l = (struct letter){.job = job,
-                         .sender = sender,
+                         .sender = sender.actor,
+                         .task = sender.task,
                          .means = means,
-                         .stay = sender == CLIENT ? node : ledger.account[sender].stay,
+                         .stay = sender.actor == CLIENT ? sender.node : ledger.account[sender.actor].stay,
                          .is_saved = is_saved,
-                         .was_calm = ledger.calm_ms != NOT_CALM,
                          .sent_ms = ledger.event_ms = mesh_test_now_ms()};
     if (l->means == BY_CHANNEL)
         address_to_channel(l, job_of(l)->channel);
     else
         l->owed = l->allowed = 1U << job_of(l)->to;
     ledger_totals.letters++;
-    ledger_trace("n%d sends %s", node, describe(l));
+    ledger_trace("n%d sends %s", sender.node, describe(l));
     return ledger.letters++;
 }
 
-/* Counts what may be in the mailbox of the letter's receiver, or wait for room there. */
+/* Counts what may be in the mailbox of the letter's receiver, or wait for room there. Saved casts also take places with
+ * Mesh's own messages: their sender is told of their progress, and their receiver of the end of each stream. */
 static uint32_t count_backlog(const struct letter *waiting)
 {
     const int actor = job_of(waiting)->to;
-    uint32_t count = program.role[actor].tick_ms > 0;
-    for (const struct letter *l = ledger.letter; l < ledger.letter + ledger.letters; l++)
+    uint32_t count = (uint32_t)ledger.account[actor].nudges + (program.role[actor].tick_ms > 0), streams = 0;
+    bool has_outbox = false;
+    for (const struct letter *l = ledger.letter; l < ledger.letter + ledger.letters; l++) {
+        const bool may_be_saved =
+            l->sender != CLIENT && l->task == 0 && l->means <= BY_WAITING_CAST && program_is_durable(l->sender);
         count += l != waiting && l->state <= ACCEPTED && ((l->allowed & ~l->handled) >> actor & 1) != 0;
-    return count;
+        has_outbox |= may_be_saved && l->sender == actor;
+        if (may_be_saved && program_is_durable(actor) && (l->handled >> actor & 1) != 0)
+            streams |= 1U << l->sender;
+    }
+    return count + has_outbox + (uint32_t)__builtin_popcount(streams);
 }
 
 static bool may_be_refused(const struct letter *l, int error)
@@ -155,16 +198,21 @@ static bool may_be_refused(const struct letter *l, int error)
     const bool *has = program.has;
     if (l->means == BY_TIMER)
         return false;
+    if (error == MESH_ESUSPENDED)
+        return has[FEW_STACKS] && l->sender != CLIENT && (l->means == BY_WAITING_CAST || l->means == BY_CALL);
     if (l->means == BY_WAITING_CAST && error == MESH_ECYCLE)
         return has[MUTUAL_WAITS] && has[SMALL_MAILBOXES] && count_backlog(l) >= program.max_mailbox;
     if (l->means == BY_WAITING_CAST) /* it has a short timeout */
         return error == MESH_ETIMEOUT && job->may_deadlock &&
-               (has[FEW_PROCESSES] || (has[SMALL_MAILBOXES] && count_backlog(l) > 0));
+               (has[FEW_PROCESSES] || ((has[SMALL_MAILBOXES] || has[LITTLE_MEMORY]) && count_backlog(l) > 0));
     if (error == MESH_ENOPROCESS)
         return l->means == BY_CHANNEL && job->channel >= FIRST_NAME && l->owed == 0;
     if (error == MESH_ELIMIT)
         return has[FEW_PROCESSES] && l->means != BY_CHANNEL;
-    return error == MESH_EBUSY && (has[SMALL_MAILBOXES] || has[NARROW_LINKS] || has[FEW_PROCESSES]);
+    if (error == MESH_EBUSY && l->means == BY_CALL && has[FEW_STACKS] && program_is_durable(job->to))
+        return true; /* the limit store_loads */
+    return error == MESH_EBUSY &&
+           (has[SMALL_MAILBOXES] || has[LITTLE_MEMORY] || has[NARROW_LINKS] || has[FEW_PROCESSES]);
 }
 
 void ledger_on_result(int letter, int error)
@@ -187,7 +235,8 @@ void ledger_on_result(int letter, int error)
 static bool must_precede(const struct letter *first, const struct letter *later)
 {
     const struct job *a = job_of(first), *b = job_of(later);
-    if (first->sender != later->sender || (first->stay != later->stay && !first->is_saved))
+    if (first->sender != later->sender || first->task != later->task ||
+        (first->stay != later->stay && !first->is_saved))
         return false;
     if (first->means == BY_CHANNEL && later->means == BY_CHANNEL) /* a listener that moves has another pid */
         return a->channel == b->channel && (a->channel < FIRST_GROUP || first->owed != 0);
@@ -201,30 +250,33 @@ static void check_order(const struct letter *l, int actor)
                (int)(later - ledger.letter));
 }
 
-static bool is_overdue(uint64_t due_ms)
+static bool is_overdue(const struct account *a, uint64_t due_ms)
 {
-    return ledger.calm_ms <= due_ms && due_ms + TIMER_SLACK_MS < mesh_test_now_ms();
+    return a->back_ms <= due_ms && due_ms + TIMER_SLACK_MS < mesh_test_now_ms();
 }
 
-/* A timer lets fewer letters than a flood go first, and only for a thirty-second of its delay. A few more may take the
- * share of time that the mailbox has after other timers. */
+/* A timer lets fewer letters than a flood go first, and only for a thirty-second of its delay. */
 static bool may_overtake(struct overtakers *o, uint32_t delay_ms)
 {
     o->first_ms = o->count++ == 0 ? mesh_test_now_ms() : o->first_ms;
-    o->late += mesh_test_now_ms() > o->first_ms + delay_ms / 32 + 1;
-    return o->count < FLOOD && o->late <= LATE_OVERTAKERS_MAX;
+    return o->count < FLOOD && mesh_test_now_ms() <= o->first_ms + delay_ms / 32 + 1;
 }
 
 /* The actor handles a letter of its mailbox. */
 static void check_punctuality(int actor)
 {
     struct account *a = &ledger.account[actor];
+    if (a->share_ms > 0)
+        a->share_end_ms = mesh_test_now_ms() + a->share_ms;
+    a->share_ms = 0;
+    if (mesh_test_now_ms() <= a->share_end_ms || a->node == ledger.stopping_node)
+        return;
     for (struct letter *l = ledger.letter; l < ledger.letter + ledger.letters; l++)
-        if (l->means == BY_TIMER && l->sender == actor && l->handled == 0 &&
-            is_overdue(l->sent_ms + job_of(l)->delay_ms))
+        if (l->means == BY_TIMER && l->sender == actor && l->handled == 0 && job_of(l)->delay_ms > 0 &&
+            is_overdue(a, l->sent_ms + job_of(l)->delay_ms))
             EXPECT(may_overtake(&l->overtakers, job_of(l)->delay_ms), "%s is due, and waits behind a flood",
                    describe(l));
-    if (a->tick_due_ms != 0 && is_overdue(a->tick_due_ms))
+    if (a->tick_due_ms != 0 && is_overdue(a, a->tick_due_ms))
         EXPECT(may_overtake(&a->tick_overtakers, program.role[actor].tick_ms),
                "a tick of [%d] is due, and waits behind a flood", actor);
 }
@@ -232,6 +284,7 @@ static void check_punctuality(int actor)
 static void note_place(int actor, int node)
 {
     struct account *a = &ledger.account[actor];
+    ledger_on_start(actor);
     ledger_totals.moves += a->node >= 0 && a->node != node;
     a->stay += a->node != node;
     a->node = node;
@@ -243,8 +296,8 @@ int ledger_on_handler(int letter, int actor, int node)
     const struct job *job = job_of(l);
     ledger_trace("n%d [%d] handles #%d", node, actor, letter);
     ledger.event_ms = mesh_test_now_ms();
-    ledger.running++;
     note_place(actor, node);
+    ledger.running++;
     EXPECT(l->state <= ACCEPTED, "%s is handled, although it was refused", describe(l));
     EXPECT((l->allowed >> actor & 1) != 0, "%s has reached [%d], for which it is not meant", describe(l), actor);
     EXPECT((l->handled >> actor & 1) == 0, "%s is handled twice by [%d]", describe(l), actor);
@@ -254,15 +307,32 @@ int ledger_on_handler(int letter, int actor, int node)
     else
         check_punctuality(actor);
     l->handled |= 1U << actor;
+    ledger.account[actor].began_ms = ledger.event_ms;
     ledger.account[actor].changes += job->effect == ADDS;
     ledger_totals.timers += l->means == BY_TIMER;
     ledger_totals.owed_news += l->means == BY_CHANNEL && (l->owed >> actor & 1) != 0;
     return l->job;
 }
 
-void ledger_on_return(void)
+static void note_rest(void)
 {
     ledger.running--;
+    ledger.rest_ms = mesh_test_now_ms();
+}
+
+void ledger_on_return(int letter, int actor)
+{
+    const struct letter *l = &ledger.letter[letter];
+    struct account *a = &ledger.account[actor];
+    const uint64_t took_ms = mesh_test_now_ms() - a->began_ms;
+    if (l->means == BY_TIMER)
+        a->share_ms += job_of(l)->delay_ms > 0 ? (took_ms + 3) / 4 : took_ms;
+    note_rest();
+}
+
+void ledger_on_nudge(int actor, bool is_handled)
+{
+    ledger.account[actor].nudges += is_handled ? -1 : 1;
 }
 
 void ledger_on_ticks_started(int actor)
@@ -289,7 +359,7 @@ bool ledger_is_listening(int actor, int channel)
 
 static bool is_in_transit(const struct letter *l)
 {
-    return l->means == BY_CHANNEL && (l->state == SENDING || mesh_test_now_ms() <= l->sent_ms + LEDGER_TRANSIT_MS);
+    return l->means == BY_CHANNEL && (l->state == SENDING || mesh_test_now_ms() <= l->sent_ms + ledger.transit_ms);
 }
 
 void ledger_on_listening(int actor, int channel, bool listens)
@@ -306,18 +376,48 @@ void ledger_on_listening(int actor, int channel, bool listens)
         }
 }
 
-void ledger_on_change(void)
+void ledger_on_start(int actor)
 {
-    ledger.calm_ms = NOT_CALM;
-    for (struct letter *l = ledger.letter; l < ledger.letter + ledger.letters; l++)
-        if (is_in_transit(l))
-            l->owed = 0;
+    note_pause();
+    if (ledger.account[actor].back_ms != AWAY)
+        return;
+    ledger_trace("[%d] is back", actor);
+    ledger.account[actor].back_ms = mesh_test_now_ms();
 }
 
-void ledger_on_calm(void)
+void ledger_on_departure(int actor)
 {
-    ledger_trace("all changes have ended");
-    ledger.calm_ms = mesh_test_now_ms();
+    struct account *a = &ledger.account[actor];
+    ledger_trace("[%d] departs", actor);
+    note_pause();
+    a->back_ms = AWAY;
+    a->tick_due_ms = 0; /* a tick that falls into a move is skipped */
+    ledger.change_ms = ledger.rest_ms = mesh_test_now_ms();
+    for (struct letter *l = ledger.letter; l < ledger.letter + ledger.letters; l++)
+        if (l->means == BY_CHANNEL && (l->state == SENDING || l->sent_ms + ledger.transit_ms >= ledger.busy_ms))
+            l->owed &= ~(1U << actor);
+}
+
+void ledger_on_change(void)
+{
+    note_pause();
+    ledger.running++;
+}
+
+void ledger_on_change_done(void)
+{
+    note_rest();
+    ledger.change_ms = mesh_test_now_ms();
+}
+
+void ledger_on_stop(int node)
+{
+    ledger.stopping_node = node;
+}
+
+uint64_t ledger_last_change_ms(void)
+{
+    return ledger.change_ms;
 }
 
 /* ---- The end of a run ---- */

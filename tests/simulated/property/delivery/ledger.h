@@ -3,19 +3,21 @@
  * Each attempt to send a job is a *letter*. The promises are:
  *
  * - An accepted letter is handled once, and a refused one never.
- * - Letters of one sender to one id or channel are handled in order. If the sender moves between two of them, that
- *   holds only where the first is a saved cast.
- * - Only a limit that the program has lowered refuses a letter. It refuses no timer, and a waiting cast only in a
- *   deadlock with a full mailbox.
- * - A timer is not early. Once it or a tick is due, few other letters are handled before it.
+ * - Letters of one sender to one id or channel are handled in order. A task is a sender of its own. If the sender moves
+ *   between two letters, that holds only where the first is a saved cast.
+ * - Only a limit that the program has lowered refuses a letter. It refuses no timer, and a waiting cast only at
+ *   max_suspended, or in a deadlock with a full mailbox.
+ * - A timer is not early. Once a tick or a timer with a delay is due, few other letters are handled before it, apart
+ * from the share of time that the mailbox gets after other timers.
  * - A letter to a channel reaches each actor that has joined, and none that has left. It may miss one only if it is
- * sent while that actor joins or leaves, or while the operator makes a change. */
+ *   under way while that actor joins, leaves or is *away*, or may still be in its mailbox when it departs.
+ *
+ * An actor is away from the terminate of a move or a stop until it runs again. Without a restore it may start unseen,
+ * so it also counts as back once no handler and no operator has been at work for a short time. */
 #ifndef TESTS_PROPERTY_DELIVERY_LEDGER_H
 #define TESTS_PROPERTY_DELIVERY_LEDGER_H
 
 #include "simulated/property/delivery/program.h"
-
-enum { LEDGER_TRANSIT_MS = 300 }; /* a message or a membership crosses a link within this time */
 
 /* The counts of all runs, which show that the promises were put to the test. */
 struct ledger_totals {
@@ -24,7 +26,8 @@ struct ledger_totals {
 
 extern struct ledger_totals ledger_totals;
 
-void ledger_begin(void);
+/* A message or a membership reaches every node within transit_ms. */
+void ledger_begin(uint64_t transit_ms);
 
 /* Prints an event if TRACE is set in the environment. */
 __attribute__((format(printf, 1, 2))) void ledger_trace(const char *format, ...);
@@ -38,13 +41,22 @@ const char *ledger_failure(void);
 
 /* ---- Events. A node is given by its number, which no later node has. ---- */
 
+struct sender {
+    int actor; /* or CLIENT */
+    int node;
+    int task; /* 0, or a number that no other task has */
+};
+
 /* Returns the number of a new letter. is_saved: it is a cast between durable actors, from a step with a change. */
-int ledger_on_send(int job, enum means means, int sender, int node, bool is_saved);
+int ledger_on_send(int job, enum means means, struct sender sender, bool is_saved);
 void ledger_on_result(int letter, int error);
 
 /* Returns the job of the letter. */
 int ledger_on_handler(int letter, int actor, int node);
-void ledger_on_return(void);
+void ledger_on_return(int letter, int actor);
+
+/* A cast of actors_make_room is sent or handled. It takes a place in the mailbox. */
+void ledger_on_nudge(int actor, bool is_handled);
 
 void ledger_on_ticks_started(int actor);
 void ledger_on_tick(int actor, int node);
@@ -53,9 +65,19 @@ void ledger_on_tick(int actor, int node);
 bool ledger_is_listening(int actor, int channel);
 void ledger_on_listening(int actor, int channel, bool listens);
 
-/* The operator begins a change, or sees that all changes have ended. */
+/* An actor runs init or restore, or ends because it moves or its node stops. */
+void ledger_on_start(int actor);
+void ledger_on_departure(int actor);
+
+/* The operator begins and ends a change. Actors may move later because of it. */
 void ledger_on_change(void);
-void ledger_on_calm(void);
+void ledger_on_change_done(void);
+
+/* A node begins its stop, which may postpone its timers. */
+void ledger_on_stop(int node);
+
+/* Returns when a change was last done, or an actor has last departed. */
+uint64_t ledger_last_change_ms(void);
 
 /* ---- The end of a run ---- */
 

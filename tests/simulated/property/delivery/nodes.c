@@ -4,8 +4,6 @@
 #include <inttypes.h>
 #include <mesh_test.h>
 
-#include "node/core/membership.h"
-#include "node/core/membership_view.h"
 #include "node/core/node.h"
 #include "simulated/property/delivery/actors.h"
 #include "simulated/property/delivery/ledger.h"
@@ -15,7 +13,8 @@
 #include "support/kit/throttle.h"
 #include "support/random.h"
 
-enum { DELAY_MAX_MS = 30, POLL_MS = 100, QUIET_MS = 2500, LINK_BYTES_PER_S = 1000000, LINK_QUEUE_BYTES = 1024 };
+enum { DELAY_MAX_MS = 30, QUIET_MS = 2500 };
+enum { LINK_BYTES_PER_S = 1000000, LINK_QUEUE_BYTES = 1024, NARROW_TRANSIT_MS = 300 };
 
 static struct nodes {
     struct node {
@@ -24,8 +23,8 @@ static struct nodes {
         bool drains;
     } all[NODES_MAX];
     int most, started, picked;
-    bool is_cluster, is_calm;
-    uint64_t chance, unrest_ms;
+    bool is_cluster;
+    uint64_t chance;
     mesh_store *store;
     mesh_capability_options placement;
 } nodes;
@@ -59,7 +58,7 @@ bool nodes_find_name(const char *name, mesh_pid *pid)
     int found = 0;
     FOR_EACH_NODE (nodes.most)
         found += mesh_whereis(n->handle, name, pid) == MESH_OK;
-    EXPECT(found <= 1 || !nodes.is_calm, "%d nodes have the name %s", found, name);
+    EXPECT(found <= 1, "%d nodes have the name %s", found, name);
     return found > 0;
 }
 
@@ -92,43 +91,7 @@ static void check_discards(const struct node *n)
     }
 }
 
-/* A node of the kit has no mesh_cluster_stats_read, which gives an operator these facts. */
-static bool is_moving(void)
-{
-    FOR_EACH_NODE (nodes.most) {
-        struct membership_stats stats = {0};
-        if (nodes.is_cluster)
-            membership_read_stats(n->handle->membership, &stats);
-        if (stats.cluster.claiming + stats.cluster.releasing + stats.cluster.awaited > 0 ||
-            stats.draining != stats.drained)
-            return true;
-    }
-    return false;
-}
-
-void nodes_advance(uint64_t ms)
-{
-    for (uint64_t slice; ms > 0; ms -= slice) {
-        slice = nodes.is_calm || ms < POLL_MS ? ms : POLL_MS;
-        mesh_test_advance(slice);
-        if (nodes.is_calm)
-            continue;
-        nodes.unrest_ms = is_moving() ? QUIET_MS : nodes.unrest_ms > slice ? nodes.unrest_ms - slice : 0;
-        nodes.is_calm = nodes.unrest_ms == 0;
-        if (nodes.is_calm)
-            ledger_on_calm();
-    }
-}
-
 /* ---- Changes ---- */
-
-static void begin_change(const char *what, int number)
-{
-    ledger_trace("n%d %s", number, what);
-    ledger_on_change();
-    nodes.is_calm = false;
-    nodes.unrest_ms = QUIET_MS;
-}
 
 static int count_serving(void)
 {
@@ -154,7 +117,7 @@ static void start(struct node *n)
     char name[16];
     *n = (struct node){.number = nodes.started++};
     snprintf(name, sizeof name, "n%d@test", n->number);
-    begin_change("starts", n->number);
+    ledger_trace("n%d starts", n->number);
     mesh_node *handle = new_node((mesh_node_options){.name = name,
                                                      .log = on_log,
                                                      .log_context = n,
@@ -163,8 +126,11 @@ static void start(struct node *n)
                                                      .max_mailbox = program.max_mailbox,
                                                      .max_processes = program.max_processes,
                                                      .max_shard = program.max_shard,
+                                                     .max_suspended = program.max_suspended,
                                                      .idle_timeout_ms = program.idle_timeout_ms});
     n->handle = handle;
+    if (program.has[LITTLE_MEMORY]) /* only the quarter for accepted messages is left */
+        backlog_charge(&handle->runtime, handle->runtime.backlog.max_bytes);
     actors_register(handle);
     if (nodes.is_cluster)
         mesh_test_join(handle);
@@ -178,7 +144,7 @@ static void start(struct node *n)
 
 static void drain(struct node *n)
 {
-    begin_change("drains", n->number);
+    ledger_trace("n%d drains", n->number);
     n->drains = true;
     const int rc = mesh_drain(n->handle, MESH_NO_WAIT);
     EXPECT(rc == MESH_OK || rc == MESH_ETIMEOUT, "the drain of n%d has failed with %s", n->number, mesh_error_name(rc));
@@ -187,11 +153,11 @@ static void drain(struct node *n)
 static void stop(struct node *n)
 {
     uint64_t losses = 0;
-    mesh_node *handle = n->handle;
-    begin_change("stops", n->number);
+    ledger_trace("n%d stops", n->number);
     check_discards(n);
+    ledger_on_stop(n->number);
+    const int rc = mesh_node_finish_stop(n->handle, &losses);
     n->handle = NULL;
-    const int rc = mesh_node_finish_stop(handle, &losses);
     EXPECT(rc == MESH_OK && losses == 0, "the stop of n%d has ended with %s, and %d losses", n->number,
            mesh_error_name(rc), (int)losses);
     mesh_test_advance(UINT64_C(2) * DELAY_MAX_MS);
@@ -219,38 +185,58 @@ static void move(struct node *n)
 
 static void passivate(const struct node *n)
 {
-    begin_change("passivates", n->number);
+    ledger_trace("n%d passivates", n->number);
     const int rc = mesh_passivate(n->handle, ACTORS_CAPABILITY, 0, NULL);
     EXPECT(rc == MESH_OK || n->drains, "mesh_passivate has failed with %s", mesh_error_name(rc));
+}
+
+static void restart_all(void)
+{
+    stop_all();
+    mesh_test_advance(below(3000));
+    for (int i = 0; i < nodes.most; i++)
+        start(&nodes.all[i]);
 }
 
 void nodes_maybe_change(void)
 {
     struct node *n = &nodes.all[below((uint32_t)nodes.most)];
     const uint32_t draw = below(24);
-    if (draw < 5 && program.has[MOVES]) {
-        move(n);
-    } else if (draw == 5 && program.has[PASSIVATION] && n->handle != NULL) {
+    const bool moves = draw < 5 && program.has[MOVES], restarts = draw == 6 && program.has[RESTARTS];
+    if (draw == 5 && program.has[PASSIVATION] && n->handle != NULL)
         passivate(n);
-    } else if (draw == 6 && program.has[RESTARTS]) {
-        stop_all();
-        mesh_test_advance(below(3000));
-        for (int i = 0; i < nodes.most; i++)
-            start(&nodes.all[i]);
-    }
+    if (!moves && !restarts)
+        return;
+    ledger_on_change();
+    if (moves)
+        move(n);
+    else
+        restart_all();
+    ledger_on_change_done();
 }
 
 void nodes_await_calm(void)
 {
+    const uint64_t deadline_ms = mesh_test_now_ms() + ACTORS_PATIENCE_MS;
+    ledger_on_change();
     for (struct node *n = nodes.all; n < nodes.all + nodes.most; n++) {
         if (n->handle != NULL && n->drains)
             stop(n);
         if (n->handle == NULL)
             start(n);
     }
-    for (uint64_t ms = 0; !nodes.is_calm && ms < ACTORS_PATIENCE_MS; ms += POLL_MS)
-        nodes_advance(POLL_MS);
-    EXPECT(nodes.is_calm, "shards do not stop moving");
+    ledger_on_change_done();
+    while (mesh_test_now_ms() < ledger_last_change_ms() + QUIET_MS && mesh_test_now_ms() < deadline_ms)
+        mesh_test_advance(ledger_last_change_ms() + QUIET_MS - mesh_test_now_ms());
+    EXPECT(mesh_test_now_ms() < deadline_ms, "actors do not stop moving");
+}
+
+/* The first membership of a node reaches its peers after a handshake of three messages, as with Erlang's pg. */
+static uint64_t transit_ms(void)
+{
+    if (nodes.most == 1)
+        return 0;
+    return program.has[NARROW_LINKS] ? NARROW_TRANSIT_MS : program.has[DELAYS] ? 3 * DELAY_MAX_MS : 0;
 }
 
 void nodes_begin(int most)
@@ -263,7 +249,7 @@ void nodes_begin(int most)
     nodes.placement.shards = shards[below(4)];
     mesh_test_begin(below(8) == 0 ? 0 : program.seed);
     fibers_model_threads();
-    ledger_begin();
+    ledger_begin(transit_ms());
     if (program.has[NARROW_LINKS])
         throttle_links(LINK_BYTES_PER_S, LINK_QUEUE_BYTES);
     if (program.has[STORE])

@@ -1,7 +1,6 @@
 /* The nodes of a run, and the operator who changes them. No node is killed or cut off.
  *
- * A change has ended when no node has moved a shard for a while. Each stop must
- * succeed, and no node may count a discard or log an error. */
+ * Each stop must succeed, and no node may count a discard or log an error. */
 #ifndef TESTS_PROPERTY_DELIVERY_NODES_H
 #define TESTS_PROPERTY_DELIVERY_NODES_H
 
@@ -18,11 +17,8 @@ void nodes_end(void);
 /* Makes one of the changes that the program's traits allow, or none. */
 void nodes_maybe_change(void);
 
-/* Stops the drained nodes and starts the missing ones. Then waits until all changes have ended. */
+/* Stops the drained nodes and starts the missing ones. Then waits until no actor has moved for a while. */
 void nodes_await_calm(void);
-
-/* Lets time pass, and tells the ledger when the changes have ended. */
-void nodes_advance(uint64_t ms);
 
 /* Returns a running node for the client. It is the same one most of the time. */
 mesh_node *nodes_pick(void);

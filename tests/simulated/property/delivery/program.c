@@ -47,12 +47,15 @@ static void draw_traits(const char *without)
     for (enum trait t = 0; t < TRAITS; t++) {
         snprintf(name, sizeof name, ",%s,", program_trait_names[t]);
         const bool is_frequent = t == STORE || t == MOVES || t == WAITS || t == DURABLE || t == SMALL_MAILBOXES;
-        const bool is_rare = t == STALLS || t == MUTUAL_WAITS || t == FEW_PROCESSES || t == NARROW_LINKS;
+        const bool is_rare = t == STALLS || t == MUTUAL_WAITS || t == FEW_PROCESSES || t == FEW_STACKS ||
+                             t == LITTLE_MEMORY || t == NARROW_LINKS;
         has[t] = below(4) < (is_frequent ? 3 : is_rare ? 1 : 2) && strstr(list, name) == NULL;
     }
     has[DURABLE] &= has[STORE];
     has[RESTARTS] &= has[STORE];
     has[MUTUAL_WAITS] &= has[WAITS];
+    has[SMALL_MAILBOXES] &=
+        !has[LITTLE_MEMORY];          /* a full mailbox then loses publications: docs/reference/processes.md */
     has[CALLS] &= !has[MUTUAL_WAITS]; /* the outcome of a call in a deadlock would be unknown */
 }
 
@@ -61,8 +64,10 @@ static void draw_limits(void)
 {
     const uint32_t processes = (uint32_t)(program.workers + 1 + below(3));
     const uint32_t max_mailbox = 2U << below(4), idle_timeout_ms = 50 * duration(40);
-    const bool is_per_shard = one_in(2) && program.has[IDLE_TIMEOUT]; /* that limit evicts no process */
+    const bool is_per_shard = one_in(2);
+    const uint32_t max_suspended = 2U << below(3);
     program.max_mailbox = program.has[SMALL_MAILBOXES] ? max_mailbox : 0;
+    program.max_suspended = program.has[FEW_STACKS] ? max_suspended : 0;
     program.idle_timeout_ms = program.has[IDLE_TIMEOUT] ? idle_timeout_ms : 0;
     if (program.has[FEW_PROCESSES])
         *(is_per_shard ? &program.max_shard : &program.max_processes) = processes;
@@ -145,7 +150,8 @@ static int *append_burst(int *end, int sender, int depth)
         if (is_spread)
             job.to = program.workers + below(program.actors - program.workers);
         job.effect = one_in(5) ? READS : ADDS;
-        if (job.means == BY_TIMER || (sender == CLIENT && i == 0))
+        job.uses_task = one_in(3) && program.has[TASKS];
+        if ((job.means == BY_TIMER && !one_in(8)) || (sender == CLIENT && i == 0))
             job.delay_ms = duration(job.means == BY_TIMER ? 8000 : 2000);
         if (job.means != BY_CHANNEL && program.role[job.to].is_slow)
             job.stay_ms = duration(40);

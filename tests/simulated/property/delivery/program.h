@@ -14,6 +14,7 @@
     X(WAITS)           /* mesh_cast_wait */                                                                            \
     X(MUTUAL_WAITS)    /* in both directions between two actors */                                                     \
     X(CALLS)           /* from handlers */                                                                             \
+    X(TASKS)           /* a handler lets a task send its jobs, and awaits it */                                        \
     X(TIMERS)          /* single ones, without handles */                                                              \
     X(TICKS)           /* repeating timers */                                                                          \
     X(TOPICS)          /* with subscriptions in init and in methods, */                                                \
@@ -26,6 +27,8 @@
     X(DURABLE)         /* some actors do not opt out of durability */                                                  \
     X(SMALL_MAILBOXES) /* max_mailbox */                                                                               \
     X(FEW_PROCESSES)   /* max_processes or max_shard */                                                                \
+    X(FEW_STACKS)      /* max_suspended */                                                                             \
+    X(LITTLE_MEMORY)   /* others have filled queued_bytes */                                                           \
     X(IDLE_TIMEOUT)    /* idle_timeout_ms */                                                                           \
     X(PASSIVATION)     /* mesh_passivate */                                                                            \
     X(MOVES)           /* nodes join, drain and stop */                                                                \
@@ -60,6 +63,7 @@ struct job {
     int first_child, next_sibling;
     uint32_t delay_ms; /* of a timer; for a job of the client, the pause before it */
     uint32_t stay_ms;  /* the time that its handler takes */
+    bool uses_task;    /* for those of its children that are no timers */
     bool may_deadlock; /* a waiting cast to a lower index */
     bool is_last_news; /* one of the messages with which the client ends the run */
 };
@@ -79,8 +83,8 @@ struct program {
     int actors, workers, jobs;
     int first_root;       /* the client's jobs are this one and its siblings */
     int first_last_news;  /* likewise: one job for each channel in use */
-    uint32_t max_mailbox; /* 0: the default, as for the next three */
-    uint32_t max_processes, max_shard, idle_timeout_ms;
+    uint32_t max_mailbox; /* 0: the default, as for the next four */
+    uint32_t max_processes, max_shard, max_suspended, idle_timeout_ms;
     struct role role[ACTORS_MAX];
     struct job job[JOBS_MAX];
 };
