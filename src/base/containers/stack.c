@@ -15,7 +15,8 @@
  * stack_pool_fini. Only stack_pool_trim releases pages under the lock, for at most max_cached stacks.
  *
  * Where writable memory is limited, even untouched pages count, so a clean stack is also made inaccessible. Elsewhere
- * that is not worth the system calls and the split mappings. */
+ * that is not worth the system calls and the split mappings. A small RLIMIT_DATA selects the fallback, whose guards do
+ * not count as writable. A small RLIMIT_AS selects small chunks. */
 #include "base/containers/stack.h"
 
 #include <assert.h>
@@ -23,7 +24,6 @@
 #include <stdint.h>
 #include <stdlib.h>
 #include <sys/mman.h>
-#include <sys/resource.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -31,15 +31,19 @@
 
 #include "base/util/defs/defaults.h"
 #include "base/util/os/os_file.h"
+#include "base/util/os/os_rlimit.h"
 
-enum { CHUNK_STACKS = 64, STACK_COLOURS = 16, COLOUR_BYTES = 128 };
+/* An rlimit below this allows fewer stacks than vm.max_map_count does. */
+#define STACK_SMALL_LIMIT_BYTES (UINT64_C(16) << 30)
+
+enum { CHUNK_STACKS = 64, SMALL_CHUNK_STACKS = 2, STACK_COLOURS = 16, COLOUR_BYTES = 128 };
 
 /* MADV_GUARD_INSTALL, which older C library headers lack. */
 enum { ADVICE_GUARD_INSTALL = 102 };
 
 struct stack_chunk {
     char *base;
-    struct stack stacks[CHUNK_STACKS];
+    struct stack stacks[];
 };
 
 static size_t stack_stride(const struct stack_pool *pool)
@@ -49,7 +53,7 @@ static size_t stack_stride(const struct stack_pool *pool)
 
 static size_t stack_chunk_limit(const struct stack_pool *pool)
 {
-    return (pool->max + CHUNK_STACKS - 1) / CHUNK_STACKS;
+    return (pool->max + pool->chunk_stacks - 1) / pool->chunk_stacks;
 }
 
 /* Tests for a guard page without faulting: a system call that writes to it fails with EFAULT. getrandom is used because
@@ -75,8 +79,7 @@ static bool stack_has_guard_advice(size_t page_bytes)
 /* Whether RLIMIT_DATA or strict overcommit limits writable memory. */
 static bool stack_has_commit_limit(void)
 {
-    struct rlimit data;
-    if (getrlimit(RLIMIT_DATA, &data) == 0 && data.rlim_cur != RLIM_INFINITY)
+    if (os_rlimit_data_bytes() != UINT64_MAX)
         return true;
     char mode;
     return os_file_read("/proc/sys/vm/overcommit_memory", &mode, 1) == 1 && mode == '2';
@@ -100,7 +103,9 @@ int stack_pool_init(struct stack_pool *pool, const struct stack_options *options
         .page_bytes = page,
         .max = max,
         .max_cached = o->max_cached != 0 ? o->max_cached : STACK_DEFAULT_MAX_CACHED,
-        .guard_by_advice = !o->no_advice && stack_has_guard_advice(page),
+        .chunk_stacks = os_rlimit_mapped_bytes() < STACK_SMALL_LIMIT_BYTES ? SMALL_CHUNK_STACKS : CHUNK_STACKS,
+        .guard_by_advice =
+            !o->no_advice && os_rlimit_data_bytes() >= STACK_SMALL_LIMIT_BYTES && stack_has_guard_advice(page),
         .closes_clean = stack_has_commit_limit(),
     };
     pool->chunks = calloc(stack_chunk_limit(pool), sizeof *pool->chunks);
@@ -117,7 +122,7 @@ void stack_pool_fini(struct stack_pool *pool)
         struct stack_chunk *chunk = atomic_load_explicit(&pool->chunks[i], memory_order_relaxed);
         if (chunk == NULL)
             break;
-        munmap(chunk->base, CHUNK_STACKS * stack_stride(pool));
+        munmap(chunk->base, pool->chunk_stacks * stack_stride(pool));
         free(chunk);
     }
     free(pool->chunks);
@@ -139,15 +144,15 @@ static void *stack_reserve(void *at, size_t len)
  * on first use. Otherwise strict overcommit and mlockall would charge for all its pages, even untouched ones. */
 static struct stack_chunk *stack_map_chunk(const struct stack_pool *pool, size_t first)
 {
-    struct stack_chunk *chunk = malloc(sizeof *chunk);
+    struct stack_chunk *chunk = malloc(sizeof *chunk + pool->chunk_stacks * sizeof *chunk->stacks);
     if (chunk == NULL)
         return NULL;
-    chunk->base = stack_reserve(NULL, CHUNK_STACKS * stack_stride(pool));
+    chunk->base = stack_reserve(NULL, pool->chunk_stacks * stack_stride(pool));
     if (chunk->base == MAP_FAILED) {
         free(chunk);
         return NULL;
     }
-    for (size_t i = 0; i < CHUNK_STACKS; i++) {
+    for (size_t i = 0; i < pool->chunk_stacks; i++) {
         struct stack *s = &chunk->stacks[i];
         s->index = first + i;
         s->low = chunk->base + i * stack_stride(pool) + pool->guard_bytes;
@@ -173,7 +178,7 @@ static struct stack *stack_carve(struct stack_pool *pool)
     size_t index = pool->carved;
     if (index == pool->max)
         return NULL;
-    _Atomic(struct stack_chunk *) *slot = &pool->chunks[index / CHUNK_STACKS];
+    _Atomic(struct stack_chunk *) *slot = &pool->chunks[index / pool->chunk_stacks];
     struct stack_chunk *chunk = atomic_load_explicit(slot, memory_order_relaxed);
     if (chunk == NULL) {
         chunk = stack_map_chunk(pool, index);
@@ -182,7 +187,7 @@ static struct stack *stack_carve(struct stack_pool *pool)
         /* Release: pairs with the acquire in stack_guard_owner, which then sees an initialized chunk. */
         atomic_store_explicit(slot, chunk, memory_order_release);
     }
-    struct stack *stack = &chunk->stacks[index % CHUNK_STACKS];
+    struct stack *stack = &chunk->stacks[index % pool->chunk_stacks];
     if (!stack_open(pool, stack))
         return NULL;
     pool->carved++;
@@ -284,7 +289,7 @@ const struct stack *stack_guard_owner(const struct stack_pool *pool, const void 
         if (chunk == NULL)
             return NULL; /* chunks are mapped in order */
         uintptr_t base = (uintptr_t)chunk->base;
-        if (at < base || at - base >= CHUNK_STACKS * stack_stride(pool))
+        if (at < base || at - base >= pool->chunk_stacks * stack_stride(pool))
             continue;
         bool guard = (at - base) % stack_stride(pool) < pool->guard_bytes;
         return guard ? &chunk->stacks[(at - base) / stack_stride(pool)] : NULL;

@@ -54,6 +54,7 @@ struct stack_pool {
     size_t page_bytes;
     size_t max;
     size_t max_cached;
+    size_t chunk_stacks;
     bool guard_by_advice;
     bool closes_clean; /* if writable memory is limited: a free stack that releases its pages becomes inaccessible */
 

@@ -5,24 +5,36 @@
 #include <pthread.h>
 #include <signal.h>
 #include <stdbool.h>
-
-#include "base/util/os/must_check.h"
-#include <sys/resource.h>
+#include <stdlib.h>
+#if defined(__GLIBC__)
+#include <malloc.h>
+#endif
 
 #include "base/util/minmax.h"
+#include "base/util/os/must_check.h"
+#include "base/util/os/os_rlimit.h"
+
+/* glibc gives threads heaps of their own. Each takes 64 MiB of address space, and keeps its free memory from the
+ * others. Under a small rlimit, this allows one heap for each GiB, unless the user has chosen a number. */
+static inline void os_thread_limit_heaps(void)
+{
+#if defined(__GLIBC__)
+    enum { OS_THREAD_SMALL_LIMIT_GIB = 8 };
+    const uint64_t gib = os_rlimit_lowest_bytes() >> 30;
+    if (gib < OS_THREAD_SMALL_LIMIT_GIB && getenv("MALLOC_ARENA_MAX") == NULL)
+        (void)mallopt(M_ARENA_MAX, (int)max_u64(gib, 1));
+#endif
+}
 
 /* Initializes the attributes of a thread. An rlimit on memory counts whole stacks, of usually 8 MiB, so that a dozen
  * threads would take much of a small one. A stack then gets a 256th of the limit, but at least 2 MiB. */
 static inline void os_thread_init_attr(pthread_attr_t *attr)
 {
     enum { OS_THREAD_STACK_MIN_MIB = 2 };
-    struct rlimit data = {RLIM_INFINITY, RLIM_INFINITY}, mapped = data;
     size_t usual_bytes = 0;
     pthread_attr_init(attr);
     (void)pthread_attr_getstacksize(attr, &usual_bytes);
-    (void)getrlimit(RLIMIT_DATA, &data);
-    (void)getrlimit(RLIMIT_AS, &mapped);
-    const uint64_t mib = max_u64(min_u64(data.rlim_cur, mapped.rlim_cur) / 256 >> 20, OS_THREAD_STACK_MIN_MIB);
+    const uint64_t mib = max_u64(os_rlimit_lowest_bytes() / 256 >> 20, OS_THREAD_STACK_MIN_MIB);
     if (mib << 20 < usual_bytes)
         (void)pthread_attr_setstacksize(attr, (size_t)mib << 20);
 }
@@ -40,6 +52,7 @@ MUST_CHECK static inline bool os_thread_start(pthread_t *id, const pthread_attr_
     pthread_sigmask(SIG_SETMASK, &blocked, &previous);
     pthread_attr_t usual;
     os_thread_init_attr(&usual);
+    os_thread_limit_heaps();
     const bool started = pthread_create(id, attr != NULL ? attr : &usual, run, arg) == 0;
     pthread_attr_destroy(&usual);
     pthread_sigmask(SIG_SETMASK, &previous, NULL);

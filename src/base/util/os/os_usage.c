@@ -13,6 +13,7 @@
 #include "base/util/bytes.h"
 #include "base/util/minmax.h"
 #include "base/util/os/os_file.h"
+#include "base/util/os/os_rlimit.h"
 
 /* The last values that were read successfully. Accesses are relaxed, because the values are independent. */
 static struct {
@@ -190,14 +191,13 @@ uint64_t os_available_bytes(const char *meminfo)
 
 void os_limits_read(struct os_limits *limits)
 {
-    struct rlimit data, mapped;
     char meminfo[256] = "";
     (void)os_file_read("/proc/meminfo", meminfo, sizeof meminfo - 1);
     const uint64_t available = os_available_bytes(meminfo), own = os_memory_limit();
     limits->own_bytes = own != 0 ? own : UINT64_MAX;
     limits->unshared_bytes = available != UINT64_MAX ? available + os_memory_read().own_bytes : UINT64_MAX;
-    limits->data_bytes = getrlimit(RLIMIT_DATA, &data) == 0 && data.rlim_cur != 0 ? data.rlim_cur : UINT64_MAX;
-    limits->mapped_bytes = getrlimit(RLIMIT_AS, &mapped) == 0 ? mapped.rlim_cur : UINT64_MAX;
+    limits->data_bytes = os_rlimit_data_bytes();
+    limits->mapped_bytes = os_rlimit_mapped_bytes();
 }
 
 static uint64_t os_left(uint64_t limit, uint64_t used)
@@ -213,8 +213,9 @@ struct os_room os_room_of(struct os_limits *limits, struct os_memory usage)
         min_u64(os_left(limits->data_bytes, usage.data_bytes), os_left(limits->mapped_bytes, usage.mapped_bytes));
     uint64_t capacity = min_u64(limits->own_bytes, limits->unshared_bytes);
     limits->peak_bytes = max_u64(limits->peak_bytes, usage.own_bytes);
-    if (unmapped < capacity)
+    const bool limits_mappings = unmapped < os_left(capacity, usage.own_bytes);
+    if (limits_mappings)
         capacity =
             min_u64(capacity, usage.own_bytes + unmapped + min_u64(limits->peak_bytes - usage.own_bytes, unmapped));
-    return (struct os_room){capacity, capacity - min_u64(usage.own_bytes, capacity), unmapped != UINT64_MAX};
+    return (struct os_room){capacity, capacity - min_u64(usage.own_bytes, capacity), limits_mappings};
 }

@@ -45,7 +45,7 @@ void os_limits_read(struct os_limits *limits);
 struct os_room {
     uint64_t capacity_bytes; /* the own bytes at which the process would reach its first limit */
     uint64_t bytes;          /* how many more that is than it has */
-    bool limits_mappings;    /* an rlimit is set, so that memory counts even if it is never touched */
+    bool limits_mappings;    /* an rlimit comes first, so that memory counts even if it is never touched */
 };
 
 /* Computes how much more memory a process can use, and raises limits->peak_bytes. It reads no file. */
