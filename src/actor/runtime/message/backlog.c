@@ -65,7 +65,7 @@ static void backlog_charge_block(struct runtime *rt, struct message *m, size_t m
 
 void backlog_charge_payload(struct runtime *rt, struct message *m)
 {
-    backlog_charge_block(rt, m, BACKLOG_LARGE_BYTES);
+    backlog_charge_block(rt, m, backlog_bytes(rt) > rt->backlog.max_bytes / 16 ? 0 : BACKLOG_LARGE_BYTES);
 }
 
 /* The message holds the reference in place of a reply, so the code that frees a message need not know about timers. */
@@ -143,8 +143,8 @@ int backlog_admit_accepted(struct runtime *rt, const struct actor *a, struct mes
         if (queued >= BACKLOG_SHORT && backlog_must_drop(rt, a->class, m, queued))
             return limit_refuse(rt->limits, LIMIT_QUEUED_BYTES, MESH_EBUSY);
     }
-    if (m->kind != MESSAGE_SHORT) /* only the bound limits a crowded mailbox, so its smaller payloads count too */
-        backlog_charge_block(rt, m, is_crowded ? 0 : BACKLOG_LARGE_BYTES);
+    if (m->kind != MESSAGE_SHORT)
+        backlog_charge_payload(rt, m);
     return MESH_OK;
 }
 

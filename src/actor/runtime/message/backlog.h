@@ -26,7 +26,7 @@ struct runtime;
 enum {
     BACKLOG_MAX_BYTES = 512 << 20,
     BACKLOG_SHORT = 16,         /* the length below which a mailbox is not subject to the bound */
-    BACKLOG_LARGE_BYTES = 1024, /* smaller payloads are not charged */
+    BACKLOG_LARGE_BYTES = 1024, /* smaller payloads are charged only beyond a sixteenth of the bound */
 };
 
 /* All fields are relaxed: the bound is approximate. */
