@@ -58,7 +58,7 @@ typedef struct mesh_node_options {
     uint32_t max_threads; /* maximum concurrent functions of mesh_blocking; default 512, at most 32,768 */
     uint32_t max_message; /* maximum size of one message in bytes; default 16 MiB, at most 1 GiB */
     /* Time in ms without a message after which a process is passivated (saved and freed), unless its module overrides
-     * this; default: never. */
+     * this; default: never. A state without snapshots is exempt. */
     uint32_t idle_timeout_ms;
     uint32_t drain_ms; /* time in ms that a stop waits for running handlers, then MESH_ESTUCK; default 5,000 */
     /* Time in microseconds that an idle worker busy-polls before it sleeps, while work tends to arrive that soon. 0

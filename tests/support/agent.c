@@ -250,6 +250,7 @@ mesh_node *agent_node(const mesh_node_options *options)
     if (o.drain_ms == 0)
         o.drain_ms = PATIENCE_MS;
     mesh_module module = agent_module(o.max_processes != 0); /* without snapshots, it would never make room */
+    module.idle_timeout_ms = o.idle_timeout_ms;
     script_reset();
     mesh_node *node = new_node(o);
     serve_module(node, &module, "test");

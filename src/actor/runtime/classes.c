@@ -223,7 +223,7 @@ static void class_set_limits(struct runtime *rt, struct class *c)
     const uint32_t idle_ms = ops->idle_timeout_ms != 0 ? ops->idle_timeout_ms : rt->options.idle_timeout_ms;
     c->max_mailbox = ops->max_mailbox != 0 ? ops->max_mailbox : rt->options.max_mailbox;
     c->eviction = (uint8_t)class_eviction_of(c, versions_latest(c->module));
-    c->idle_timeout_ms = idle_ms != 0 ? idle_ms : MESH_NEVER;
+    c->idle_timeout_ms = idle_ms != 0 && c->eviction != EVICTS_NEVER ? idle_ms : MESH_NEVER;
     if (c->idle_timeout_ms == MESH_NEVER)
         return;
     uint64_t round_ns = (uint64_t)c->idle_timeout_ms * 1000000 / 4;

@@ -112,33 +112,25 @@ TEST(test_passivate_in_a_handler)
     assert_int_equal(act_number(node, "me", act_add, NULL), 1);
 }
 
-TEST(test_idle_timeout)
+/* The node's timeout applies only to a state with snapshots, and a module's own to any. */
+TEST_WITH(test_idle_timeout, set_up_clock, tear_down_clock)
 {
-    mesh_node_options o = {.idle_timeout_ms = 150};
-    restart(&o);
-    mesh_module never = agent_module(false);
-    mesh_buf message;
-    mesh_result result;
-    never.name = "Never";
-    never.idle_timeout_ms = MESH_NEVER;
-    assert_int_equal(mesh_register_module(node, &never), MESH_OK);
-    act_message(&message, act_add, NULL);
-    mesh_request r = act_request("x", &message);
-    r.module = "Never";
-    assert_int_equal(mesh_call(node, &r, &result), MESH_OK);
-    mesh_result_release(&result);
-    assert_int_equal(act_number(node, "x", act_add, NULL), 1);
-    script_await(&script.terminates, 1);
-    assert_string_equal(script.reason, ":passivate");
-    assert_int_equal(act_number(node, "y", act_add, NULL), 1);
-    script_await(&script.terminates, 2);
-    assert_int_equal(act_number(node, "x", act_add, NULL), 1); /* a new life */
-    int64_t n = 0;
-    assert_int_equal(mesh_call(node, &r, &result), MESH_OK);
-    assert_int_equal(mesh_match(result.value, "~i", &n), MESH_OK);
-    assert_int_equal(n, 2); /* the same life */
-    mesh_result_release(&result);
-    mesh_buf_fini(&message);
+    static const struct {
+        uint32_t own_ms;
+        bool has_snapshots, is_passivated;
+    } cases[] = {{0, true, true}, {MESH_NEVER, true, false}, {0, false, false}, {1000, false, true}};
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        mesh_module module = agent_module(cases[i].has_snapshots);
+        module.idle_timeout_ms = cases[i].own_ms;
+        agent_stop(node);
+        node = new_node((mesh_node_options){.idle_timeout_ms = 1000, .log_level = MESH_LOG_ERROR});
+        serve_module(node, &module, "test");
+        assert_int_equal(act_number(node, "x", act_add, NULL), 1);
+        mesh_test_advance(60000);
+        assert_int_equal(stats_of(node).passivations, cases[i].is_passivated);
+        assert_int_equal(act_number(node, "x", act_add, NULL),
+                         cases[i].is_passivated && !cases[i].has_snapshots ? 1 : 2);
+    }
 }
 
 /* ---- Limits ---- */
