@@ -67,6 +67,7 @@ mesh_sources(
     process/sweep.c
     process/sys.c
     scheduler/pressure.c
+    scheduler/relief.c
     scheduler/task.c
     scheduler/thread_slot.c
     call/ticket.c

@@ -90,10 +90,10 @@ struct capability {
     _Atomic(struct capability *) next;
 };
 
-/* For which limits the node may passivate a class's idle processes. */
+/* For which of its own limits and settings the node may passivate a class's idle processes. */
 enum class_eviction {
     EVICTS_NEVER,         /* they have a state without snapshots, and their module sets no idle timeout */
-    EVICTS_FOR_PROCESSES, /* only for max_processes (lru.h), which the program has asked for */
+    EVICTS_FOR_PROCESSES, /* only for an idle timeout or max_processes (lru.h), which the program has set */
     EVICTS_FOR_MEMORY,    /* also when memory is short (pressure.h): a passivation frees memory, and loses no data */
 };
 
@@ -138,11 +138,12 @@ enum actor_phase {
     PHASE_DORMANT,    /* the durable process is loaded, but its module has not started (actor/durable/durable.h) */
     PHASE_NEW = 4,    /* the state is not loaded, and the module has not started */
     PHASE_RESTARTING, /* like NEW, but after an earlier activation: the conditions for a start are checked again */
+    PHASE_DELAYED,    /* like NEW, after it has begun to wait for memory (pressure.h) */
 };
 
 enum actor_flags {
     ACTOR_PHASE = 7,         /* the bits that hold the enum actor_phase, so that the fast path tests a single word */
-    ACTOR_FRESH = PHASE_NEW, /* the bit that only NEW and RESTARTING have */
+    ACTOR_FRESH = PHASE_NEW, /* the bit that only NEW, RESTARTING and DELAYED have */
     ACTOR_ENDING = 8,        /* an untrapped exit signal is in the inbox: calls return MESH_ESTOPPING */
     ACTOR_ENDED = 16,        /* the process's monitors and links have been told that it has ended */
     ACTOR_PAUSED = 32,       /* the shard is paused (shard_pause), so requests go to routing.take first */
@@ -292,12 +293,13 @@ static inline enum actor_phase actor_phase_of(const struct actor *a)
     return (enum actor_phase)(atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_PHASE);
 }
 
-/* Changes the phase: from RUNNING to DORMANT or TENTATIVE, or from any other to RUNNING. Owner only. The XOR keeps the
- * other flags, which other threads may change meanwhile. */
+/* Changes the phase: from RUNNING to DORMANT or TENTATIVE, from NEW to DELAYED, or from any other to RUNNING. Owner
+ * only. The XOR keeps the other flags, which other threads may change meanwhile. */
 static inline void actor_set_phase(struct actor *a, enum actor_phase to)
 {
     const enum actor_phase from = actor_phase_of(a);
-    assert(from == PHASE_RUNNING ? to == PHASE_DORMANT || to == PHASE_TENTATIVE : to == PHASE_RUNNING);
+    assert(from == PHASE_RUNNING ? to == PHASE_DORMANT || to == PHASE_TENTATIVE
+                                 : to == PHASE_RUNNING || (from == PHASE_NEW && to == PHASE_DELAYED));
     atomic_fetch_xor_explicit(&a->flags, (uint16_t)(from ^ to), memory_order_relaxed);
 }
 

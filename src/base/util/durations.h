@@ -5,6 +5,7 @@
 #include <stdint.h>
 
 #define NS_PER_MS UINT64_C(1000000)
+#define NS_PER_S UINT64_C(1000000000)
 
 /* The named units of mesh/cpp/durations.hpp. Each is num / den seconds. */
 enum { DURATION_UNITS = 7 };

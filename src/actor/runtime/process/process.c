@@ -293,13 +293,16 @@ static bool process_is_routable(const struct message *m)
     return message_has_trait(m, IS_REQUEST) && !m->by_pid && !m->conflict;
 }
 
-/* Refuses or delays a request that would start the process while there is no capacity to load it. A cast is never
- * refused, since its sender could not be told. Returns false if the process may start now. */
+/* Refuses or delays a request that would start the process while there is no memory for it, or no capacity to load
+ * it. For the latter a cast is never refused, since its sender could not be told. Returns false if the process may
+ * start now. */
 static OFF_PATH bool process_delay_start(struct worker *w, struct coroutine *c, struct actor *a, struct message *m,
                                          enum fate *fate)
 {
     struct runtime *rt = w->runtime;
     const struct state_ops *kind = a->class->state_ops;
+    if (pressure_delay_start(c, a, m, fate))
+        return true;
     if (m->kind != MESSAGE_CALL || kind->may_start == NULL || kind->may_start(rt))
         return kind->defer_start != NULL && kind->defer_start(c, a, m, fate);
     tracing_fail(c, MESH_EBUSY, (mesh_term){0});

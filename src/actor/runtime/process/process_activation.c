@@ -72,7 +72,7 @@ static int process_may_start(struct runtime *rt, struct worker *w, struct actor 
 {
     if (quarantine_refusal(rt, a->class, (mesh_bytes){actor_id(a), a->id_len}, m) != NULL)
         return MESH_EBACKOFF;
-    if (actor_phase_of(a) == PHASE_NEW && !m->by_pid) /* new, so already checked, unless m was sent to a pid */
+    if (actor_phase_of(a) != PHASE_RESTARTING && !m->by_pid) /* new, so already checked, unless m was sent to a pid */
         return MESH_OK;
     if (atomic_load_explicit(&rt->stopping, memory_order_relaxed))
         return MESH_ESTOPPING;

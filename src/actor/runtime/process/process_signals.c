@@ -69,9 +69,7 @@ static bool process_save_idle(struct coroutine *c, struct actor *a, struct wait_
         return false;
     wait_group_count_ending(group, 1);
     const bool saved = kind->save == NULL || kind->save(c, a, false);
-    /* A timer that fires is in the mailbox before it releases its pid, so the mailbox is read last. */
-    const bool is_needed = pressure_has_asked(c->self.runtime, group) &&
-                           (!pressure_may_passivate(c->self.runtime, a) || process_has_messages(a));
+    const bool is_needed = relief_spares(c->self.runtime, a, group);
     if (saved && !is_needed &&
         (!route_has_ordered_requests(a) || shard_is_free_to_start(a->class->capability, a->shard)))
         return true;
@@ -95,8 +93,7 @@ static enum fate process_passivate(struct runtime *rt, struct worker *w, struct 
     bool used = atomic_load_explicit(&a->last_use, memory_order_relaxed) != (uint32_t)m->last_use;
     message_unref(rt, w, m);
     const bool has_timed_out = d == NULL && !actor_has_flag(a, ACTOR_EVICTING);
-    const bool would_lose = pressure_has_asked(rt, d) && !pressure_may_passivate(rt, a);
-    if (used || would_lose || !process_is_idle(rt, a, has_timed_out) || !process_save_idle(c, a, d)) {
+    if (used || relief_spares(rt, a, d) || !process_is_idle(rt, a, has_timed_out) || !process_save_idle(c, a, d)) {
         if ((atomic_fetch_and_explicit(&a->flags, (uint16_t)~ACTOR_EVICTING, memory_order_relaxed) & ACTOR_EVICTING) !=
             0)
             lru_cancel_eviction(rt);

@@ -82,7 +82,7 @@ void wait_group_done(struct wait_group *g, bool ended)
 struct wait_group_counts wait_group_read(struct wait_group *g)
 {
     pthread_mutex_lock(&g->lock);
-    const struct wait_group_counts counts = {g->pending, g->settled, g->ended};
+    const struct wait_group_counts counts = {g->pending, g->settled, g->ending, g->ended};
     pthread_mutex_unlock(&g->lock);
     return counts;
 }

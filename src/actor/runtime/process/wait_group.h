@@ -37,7 +37,7 @@ void wait_group_count_ending(struct wait_group *g, int change);
 void wait_group_done(struct wait_group *g, bool ended);
 
 struct wait_group_counts {
-    uint64_t pending, settled, ended;
+    uint64_t pending, settled, ending, ended;
 };
 
 struct wait_group_counts wait_group_read(struct wait_group *g);

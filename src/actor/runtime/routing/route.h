@@ -92,6 +92,10 @@ uint64_t route_number(struct runtime *rt, const struct class *class, mesh_bytes 
  * call or cast to a quarantined id is consumed instead, and the call is answered with MESH_EBACKOFF. */
 int route_activate(struct runtime *rt, struct worker *w, struct route *r);
 
+/* Whether m starts its process although the node is short of memory: the id is in memory already, as a snapshot or on
+ * its way from another node; or m frees memory; or a refusal would end a supervision tree. Thread-safe. */
+bool route_must_start(struct runtime *rt, const struct class *class, mesh_bytes id, const struct message *m);
+
 /* Removes an ending actor from all tables and frees it. If messages are queued, returns false instead: the actor gets a
  * new pid, and runs init before the next message. Owner only. */
 bool route_remove(struct runtime *rt, struct worker *w, struct actor *a);

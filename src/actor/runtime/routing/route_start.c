@@ -249,24 +249,20 @@ static OFF_PATH int route_refuse_quarantined(struct runtime *rt, struct worker *
     return MESH_OK;
 }
 
-/* Whether a start goes ahead although the node is short of memory: its id is in memory already, as a snapshot or on its
- * way from another node; or the message frees memory; or a refusal would end a supervision tree. */
-static OFF_PATH bool route_must_start(struct runtime *rt, const struct route *r)
+OFF_PATH bool route_must_start(struct runtime *rt, const struct class *class, mesh_bytes id, const struct message *m)
 {
-    const struct message *m = r->message;
-    const struct state_ops *kind = r->class->state_ops;
-    return m->conflict || m->kind == MESSAGE_WAKE || m->kind == MESSAGE_FORGET || r->class->capability->supervised ||
-           (kind->has_id != NULL && kind->has_id(rt, r->class, r->id));
+    const struct state_ops *kind = class->state_ops;
+    return m->conflict || m->kind == MESSAGE_WAKE || m->kind == MESSAGE_FORGET || class->capability->supervised ||
+           (kind->has_id != NULL && kind->has_id(rt, class, id));
 }
 
 static int route_check_memory(struct runtime *rt, const struct route *r, uint64_t now_ns)
 {
     const struct state_ops *kind = r->class->state_ops;
-    if (kind->is_full != NULL && kind->is_full(rt) && !route_must_start(rt, r))
-        return route_refuse(rt, r, LIMIT_SNAPSHOT_BYTES, MESH_ELIMIT);
-    if (pressure_is_full(rt, now_ns) && !route_must_start(rt, r))
-        return route_refuse(rt, r, LIMIT_MEMORY, MESH_ELIMIT);
-    return MESH_OK;
+    const bool is_full = kind->is_full != NULL && kind->is_full(rt);
+    if ((!is_full && pressure_admits(rt, r, now_ns)) || route_must_start(rt, r->class, r->id, r->message))
+        return MESH_OK;
+    return route_refuse(rt, r, is_full ? LIMIT_SNAPSHOT_BYTES : LIMIT_MEMORY, MESH_ELIMIT);
 }
 
 static int route_try_to_activate(struct runtime *rt, struct worker *w, struct route *r, uint32_t spare, bool *full)

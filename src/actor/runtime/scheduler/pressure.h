@@ -5,19 +5,19 @@
  * memory, and the limit is shared with the rest of the program and its other nodes. A start of a process measures the
  * room, but only if it could have run low since the last measurement. Worker 0 does so too, for processes that grow.
  *
- * A sixteenth of the capacity and 24 MiB are the *reserve*, for the work of the running processes.
+ * The *reserve* is for the work and the messages of the running processes. A node with few processes keeps a small one,
+ * so that it is not held back by memory which the rest of its program uses.
  *
- *    room below                                   the node
- *    a quarter of the capacity, or two reserves   passivates the longest idle processes that lose nothing by it
- *    the reserve                                  starts a process only in the place of one that has ended
- *    half of the reserve                          starts none
+ *    room below             the node
+ *    the low mark           passivates the longest idle processes that lose nothing by it (relief.h)
+ *    the reserve            starts a process only in the place of one that has ended
+ *    half of the reserve    starts none
  *
- * The last two lines differ because the allocators reuse memory that they cannot return to the kernel. Under an rlimit,
- * passivation begins earlier.
+ * The last two lines differ because the allocators reuse memory that they cannot return to the kernel.
  *
- * Passivation runs in *rounds* on worker 0. A list in the order of use, as in lru.h, would cost every process memory
- * and every start a lock. So a round scans the pid table: first to count the processes by age, and then to ask the
- * oldest. It goes on to younger ones if too many decline, and returns the freed pages to the kernel (trim.h).
+ * A new process without a place waits before its start, in order and without a stack, while passivation can still free
+ * memory. Once it cannot, calls are refused. A cast's sender cannot be told, so its process starts anyway, unless the
+ * memory is exhausted.
  *
  * A simulation measures nothing, unless its test sets `measure`. */
 #ifndef ACTOR_RUNTIME_SCHEDULER_PRESSURE_H
@@ -27,35 +27,43 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "actor/runtime/process/fate.h"
+#include "actor/runtime/scheduler/relief.h"
+#include "base/util/list.h"
 #include "base/util/os/os_usage.h"
 #include "base/util/threads/lock.h"
 
 struct actor;
-struct pressure_round;
+struct coroutine;
+struct message;
+struct route;
 struct runtime;
-struct wait_group;
 struct worker;
+
+enum pressure_level {
+    PRESSURE_NONE,
+    PRESSURE_SHORT,     /* the room is below the reserve */
+    PRESSURE_EXHAUSTED, /* it is below a quarter of the reserve */
+};
 
 /* The atomics are relaxed: each is an estimate, and publishes no other data. */
 struct pressure {
     struct os_room (*measure)(struct runtime *rt); /* or NULL; constant, except in tests */
     uint64_t share_bytes;                          /* constant: see pressure_fit */
+    uint64_t rlimit_bytes;                         /* constant: the lower rlimit on memory, or UINT64_MAX */
     _Atomic uint64_t due_ns;                       /* the time of the next measurement */
-    _Atomic uint64_t places;                       /* the live processes at which starts fail; UINT64_MAX: none */
+    _Atomic uint8_t level;                         /* enum pressure_level */
+    _Atomic uint64_t places;                       /* above PRESSURE_NONE: how many processes may run */
 
-    struct spin lock; /* held during a measurement, and only ever tried; guards the next three fields */
+    struct spin lock; /* held during a measurement, and only ever tried; guards the next two fields */
     struct os_limits limits;
-    uint64_t limits_ns;  /* when `limits` was read */
-    uint64_t mark_bytes; /* the room below which the next round begins without a pause */
+    uint64_t limits_ns; /* when `limits` was read */
 
-    /* A measurement sets the flag, and the end of the round clears it. Each is a release that hands the next two fields
-     * to the other side, which acquires them. */
-    _Atomic bool wants_round;
-    struct os_room cause;      /* the measurement that has asked for the round */
-    bool has_grown;            /* it was below mark_bytes */
-    _Atomic uint64_t pause_ns; /* until this time, only growth begins a round */
+    struct spin waiters_lock; /* a leaf lock for the list, and for writing its length */
+    struct list waiters;      /* the processes that wait for a place, oldest first; the list owns them */
+    _Atomic uint32_t waiting;
 
-    struct pressure_round *round; /* owned, or NULL; worker 0 only */
+    struct relief relief;
 };
 
 void pressure_init(struct pressure *p);
@@ -65,16 +73,18 @@ void pressure_fini(struct pressure *p);
  */
 uint64_t pressure_fit(const struct pressure *p, uint64_t bytes);
 
-/* Whether memory is too short for one more process. Any thread that holds no runtime lock. */
-bool pressure_is_full(struct runtime *rt, uint64_t now_ns);
+/* Returns how many stacks the node's own loads, or its saves, may wait on. An rlimit counts each at its whole size. */
+uint64_t pressure_stacks_max(const struct runtime *rt);
 
-/* Advances the round, if one is wanted. Returns when to call again, or UINT64_MAX. Worker 0, between handlers. */
+/* Whether the message of r may create a process, which may then have to wait. The caller holds no runtime lock. */
+bool pressure_admits(struct runtime *rt, const struct route *r, uint64_t now_ns);
+
+/* Makes a process that has not started wait for a place, or refuses its first message m. Returns false if the process
+ * may start now; otherwise sets *fate. Owner only. */
+bool pressure_delay_start(struct coroutine *c, struct actor *a, struct message *m, enum fate *fate);
+
+/* Advances the passivations and the waiting starts. Returns when to call again, or UINT64_MAX. Worker 0, between
+ * handlers. */
 uint64_t pressure_turn(struct worker *w);
-
-/* Whether a request to passivate, which has this group (may be NULL), is from a round. */
-bool pressure_has_asked(const struct runtime *rt, const struct wait_group *group);
-
-/* Whether an idle process would lose nothing by a passivation but its pid. Owner only. */
-bool pressure_may_passivate(struct runtime *rt, struct actor *a);
 
 #endif

@@ -13,6 +13,7 @@
 #include "base/util/clock.h"
 #include "base/util/half_quota.h"
 #include "base/util/log/limits.h"
+#include "base/util/minmax.h"
 #include "store/reads.h"
 
 enum { LOAD_SLOTS_BORROWED_MAX = 2048 }; /* enough to fill the batches of a distant database */
@@ -82,7 +83,8 @@ bool load_slots_try(struct runtime *rt, const struct store *store, bool is_queue
     struct load_slots *loads = &rt->state->loads;
     spin_lock(&loads->lock);
     const bool has_room = load_slots_has_room(rt, store);
-    const bool borrows = !has_room && is_queued && loads->borrowed < LOAD_SLOTS_BORROWED_MAX &&
+    const bool borrows = !has_room && is_queued &&
+                         loads->borrowed < min_u64(LOAD_SLOTS_BORROWED_MAX, pressure_stacks_max(rt)) &&
                          half_quota_acquire(&rt->on_durable, rt->options.max_suspended);
     loads->count += has_room || borrows;
     loads->queued += is_queued && (has_room || borrows);
@@ -112,15 +114,18 @@ bool load_slots_defer_start(struct coroutine *c, struct actor *a, struct message
     struct runtime *rt = c->self.runtime;
     struct load_slots *loads = &rt->state->loads;
     const bool can_wait = (message_has_trait(m, IS_REQUEST) || m->kind == MESSAGE_DUE) && !m->by_pid && !m->conflict;
-    if (half_quota_has_room(&rt->on_durable, rt->options.max_suspended) || !can_wait ||
-        a->class->module->ops.restore == NULL)
+    const bool has_quota = half_quota_has_room(&rt->on_durable, rt->options.max_suspended);
+    const bool has_stacks =
+        has_quota && atomic_load_explicit(&rt->on_durable, memory_order_relaxed) < pressure_stacks_max(rt);
+    if (has_stacks || !can_wait || a->class->module->ops.restore == NULL)
         return false;
     spin_lock(&loads->lock);
     const bool has_waiters = loads->waiters.count > 0;
     spin_unlock(&loads->lock);
     if (!has_waiters)
         return false;
-    limit_reached(rt->limits, LIMIT_STORE_LOADS);
+    if (!has_quota)
+        limit_reached(rt->limits, LIMIT_STORE_LOADS);
     process_put_back(c, a, m);
     struct load_slots_deferred *deferred = must_calloc(1, sizeof *deferred);
     deferred->actor = a;

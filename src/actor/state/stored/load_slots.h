@@ -1,9 +1,9 @@
 /* The limit on concurrent loads from the node's store, and on the stacks that wait for them.
  *
  * While the store is stalled, each load keeps its stack, and one that the store does not queue also blocks a thread. So
- * a load needs a slot, and otherwise waits in a queue. Once half of the stacks wait for the store, further processes
- * wait without one, before they start. Processes that need no store thus always find threads and stacks. All functions
- * are thread-safe. */
+ * a load needs a slot, and otherwise waits in a queue. Once half of the stacks wait for the store, or as many as
+ * an rlimit can spare, further processes wait without one, before they start. Processes that need no store thus always
+ * find threads and stacks. All functions are thread-safe. */
 #ifndef ACTOR_STATE_STORED_LOAD_SLOTS_H
 #define ACTOR_STATE_STORED_LOAD_SLOTS_H
 

@@ -11,9 +11,10 @@
 
 #define OK(call) assert_int_equal(call, MESH_OK)
 
-enum { MANY = 4 * GAUGE_MIB, HOUR_MS = 3600000, SETTLE_MS = 5000 };
+enum { FEW = 100, MANY = 4 * GAUGE_MIB, HOUR_MS = 3600000, SETTLE_MS = 5000 };
 
 static mesh_node *node;
+static mesh_store *store;
 static mesh_pid pids[MANY];
 static bool is_running[MANY];
 static mesh_timer timer;
@@ -56,6 +57,7 @@ static int act(mesh_process *self, char action)
     case 'l': return mesh_link(self, &pids[1]);
     case 'L': return mesh_unlink(self, &pids[1]);
     case 'k': return mesh_spawn(node, nap, NULL, NULL);
+    case 'w': return task_sleep(2000);
     case '-': return mesh_forget(self);
     default: return MESH_OK;
     }
@@ -70,6 +72,13 @@ static int on_call(mesh_process *self, void *state, mesh_from from, mesh_term me
     is_running[number_of(self)] = true;
     OK(act(self, (char)action));
     return mesh_replyf(from, "~i", ++((struct tally *)state)->count);
+}
+
+static int on_cast(mesh_process *self, void *state, mesh_term message)
+{
+    (void)self, (void)message;
+    ((struct tally *)state)->count++;
+    return MESH_OK;
 }
 
 static int on_info(mesh_process *self, void *state, mesh_term message)
@@ -87,19 +96,33 @@ static void on_terminate(mesh_process *self, void *state, mesh_term reason)
 static const mesh_field all_saved[] = {MESH_FIELD(struct tally, count), MESH_FIELD(struct tally, cache), {0}};
 static const mesh_field one_unsaved[] = {MESH_FIELD(struct tally, count), MESH_UNSAVED(struct tally, cache), {0}};
 
+static void start(mesh_module module)
+{
+    module.size = sizeof module;
+    module.name = "Tally";
+    module.handle_call = on_call;
+    module.handle_cast = on_cast;
+    module.handle_info = on_info;
+    module.terminate = on_terminate;
+    node = new_node((mesh_node_options){.store = store, .log = logged_sink});
+    OK(mesh_register_module(node, &module));
+    serve_shards(node, "c", 4);
+    gauge_set(node, 0);
+}
+
 static void begin(bool has_store, mesh_module module)
 {
     mesh_test_begin(1);
     memset(is_running, 0, sizeof is_running);
-    module.size = sizeof module;
-    module.name = "Tally";
-    module.handle_call = on_call;
-    module.handle_info = on_info;
-    module.terminate = on_terminate;
-    node = new_node((mesh_node_options){.store = has_store ? mesh_test_store() : NULL, .log = logged_sink});
-    OK(mesh_register_module(node, &module));
-    serve_shards(node, "c", 4);
-    gauge_set(node, 0);
+    store = has_store ? mesh_test_store() : NULL;
+    start(module);
+}
+
+static int cast(int number)
+{
+    char id[16];
+    snprintf(id, sizeof id, "%d", number);
+    return mesh_castf(node, (&(mesh_request){.capability = "c", .module = "Tally", .id = mesh_str(id)}), ":add");
 }
 
 /* Returns the count of the process, or the negated error. */
@@ -116,6 +139,18 @@ static int64_t call(int number, char action)
     mesh_result_release(&result);
     mesh_test_advance(20);
     return rc == MESH_OK ? count : -rc;
+}
+
+static int keep_busy(mesh_node *at, void *pid)
+{
+    (void)at;
+    char id[16];
+    mesh_result result;
+    snprintf(id, sizeof id, "%d", (int)((mesh_pid *)pid - pids));
+    const mesh_request to = {.capability = "c", .module = "Tally", .id = mesh_str(id)};
+    OK(mesh_callf(node, &to, &result, "~i", 'w'));
+    mesh_result_release(&result);
+    return MESH_OK;
 }
 
 /* Starts new ids until one is refused, and returns its number. */
@@ -143,6 +178,80 @@ TEST(with_a_store_every_id_is_served_and_keeps_its_state)
             assert_int_equal(call(i % MANY, 0), 1 + i / MANY);
             assert_in_range(stats_of(node).processes, i < GAUGE_MIB ? 1 : GAUGE_MIB / 4, GAUGE_MIB * 3 / 4);
         }
+        mesh_test_end();
+    }
+}
+
+/* Starts FEW processes, and lets the rest of the program take nearly all that is left. */
+static void begin_short(mesh_module module)
+{
+    begin(true, module);
+    for (int i = 0; i < FEW; i++)
+        assert_int_equal(call(i, 0), 1);
+    gauge_set(node, GAUGE_MIB - FEW - 11);
+}
+
+TEST(a_start_waits_while_memory_can_be_freed)
+{
+    for (int is_durable = 0; is_durable <= 1; is_durable++) {
+        begin_short((mesh_module){.fields = all_saved, .durable = is_durable});
+        OK(cast(FEW));
+        assert_int_equal(call(FEW + 1, 0), 1);
+        assert_int_equal(call(FEW, 0), 2);
+        assert_int_equal(call(0, 0), 2);
+        assert_int_equal(times_reached(node, "memory"), 0);
+        mesh_test_end();
+    }
+}
+
+TEST(a_start_waits_for_busy_processes_too)
+{
+    begin(true, (mesh_module){.fields = all_saved});
+    for (int i = 0; i < FEW; i++)
+        OK(mesh_spawn(node, keep_busy, &pids[i], NULL));
+    mesh_test_advance(100);
+    gauge_set(node, GAUGE_MIB - FEW - 11);
+    assert_int_equal(call(FEW, 0), 1);
+    mesh_test_end();
+}
+
+TEST(a_stop_handles_the_casts_whose_processes_wait)
+{
+    for (int is_durable = 0; is_durable <= 1; is_durable++) {
+        const mesh_module module = {.fields = all_saved, .durable = is_durable};
+        begin_short(module);
+        for (int i = FEW; i < FEW + 3; i++)
+            OK(cast(i));
+        OK(mesh_node_stop(node));
+        start(module);
+        for (int i = 0; i < FEW + 3; i++)
+            assert_int_equal(call(i, 0), 2);
+        mesh_test_end();
+    }
+}
+
+TEST(an_accepted_cast_is_lost_only_if_memory_is_exhausted)
+{
+    for (int room_mib = 1; room_mib <= 5; room_mib += 4) {
+        begin(false, (mesh_module){.fields = all_saved});
+        OK(cast(0));
+        gauge_set(node, (uint64_t)(GAUGE_MIB - 1 - room_mib));
+        mesh_test_advance(SETTLE_MS);
+        assert_int_equal(stats_of(node).dropped, room_mib == 1);
+        assert_int_equal(call(0, 0), room_mib == 1 ? -MESH_ELIMIT : 2);
+        mesh_test_end();
+    }
+}
+
+TEST(a_small_node_is_not_held_back_by_the_rest_of_its_program)
+{
+    for (int has_store = 0; has_store <= 1; has_store++) {
+        begin(has_store, (mesh_module){.fields = all_saved});
+        gauge_set(node, GAUGE_MIB - (has_store ? 60 : 25));
+        for (int i = 0; i < 5; i++)
+            assert_int_equal(call(i, 0), 1);
+        mesh_test_advance(SETTLE_MS);
+        assert_int_equal(stats_of(node).processes, 5);
         mesh_test_end();
     }
 }
@@ -247,7 +356,7 @@ TEST(a_timer_that_another_has_set_keeps_its_process)
 TEST(memory_that_others_hold_does_not_cost_the_processes_in_use)
 {
     begin(true, (mesh_module){.fields = all_saved});
-    gauge_set(node, GAUGE_MIB * 3 / 4);
+    gauge_set(node, GAUGE_MIB * 7 / 8);
     mesh_test_advance(SETTLE_MS);
     for (int i = 0; i < MANY; i++)
         assert_int_equal(call(i % 2, 0), 1 + i / 2);

@@ -82,9 +82,8 @@ static void draw_limits(void)
 /* Memory that is always short, and shrinks for some seconds at a time, but never so far that a start is refused. */
 static struct os_room measure_short_memory(struct runtime *rt)
 {
-    (void)rt;
-    const uint64_t room_mib = 79 - mesh_test_now_ms() / 200 % 32;
-    return (struct os_room){.capacity_bytes = 256 << 20, .bytes = room_mib << 20};
+    const uint64_t reserve_kib = (12 << 10) + 128 * runtime_live(rt), sixteenths = 56 - mesh_test_now_ms() / 200 % 32;
+    return (struct os_room){.capacity_bytes = UINT64_C(64) << 30, .bytes = reserve_kib * sixteenths / 16 << 10};
 }
 
 /* Lowers the limits that have no option. */
