@@ -59,6 +59,12 @@ struct vault {
             self.commit();
         return log.call(&ledger::read);
     }
+    void pay(mesh::process &self, int count)
+    {
+        coins -= count;
+        while (count-- > 0)
+            self.get<ledger>("c", "log").cast(&ledger::write);
+    }
     void watch(mesh::process &self, mesh::deferred<int> &reply)
     {
         [[maybe_unused]] const mesh_timer timeout = self.send_after(std::chrono::hours(1), &vault::look);
@@ -95,7 +101,7 @@ struct vault {
 MESH_FIELDS(vault, coins, misses);
 MESH_TABLES(vault, receipts);
 MESH_UNSAVED(vault, watcher);
-MESH_METHODS(vault, take, order, join, unlock, write_and_read, watch, charge, reserve, book, dismiss, decline, look);
+MESH_METHODS(vault, take, order, join, unlock, write_and_read, pay, watch, charge, reserve, book, dismiss, decline, look);
 
 // Its holds cannot be renewed.
 struct bench {
@@ -255,6 +261,24 @@ void only_a_conversion_takes_a_handle()
     CHECK(main.call(&bench::released) == 1);
 }
 
+// The server is killed after each number of steps of the simulation, until the casts have arrived before the kill.
+void a_kill_never_parts_a_change_from_its_casts()
+{
+    bool is_settled = false;
+    for (int steps = 0; !is_settled; steps++) {
+        bank test;
+        test.server().get<vault>("c", "v").cast(&vault::pay, 3);
+        for (int i = 0; i < steps && !is_settled; i++)
+            is_settled = !mesh_test_step();
+        test.kill();
+        test.start();
+        mesh_test_advance(60000);
+        const int lines = test.get<ledger>("c", "log").call(&ledger::read);
+        CHECK(test.has(10 - lines, 0, 0, false));
+        CHECK(lines == 3 || (lines == 0 && !is_settled));
+    }
+}
+
 } // namespace
 
 int main()
@@ -265,5 +289,6 @@ int main()
     a_refusal_without_a_change_keeps_deferred_replies();
     an_undo_leaves_each_timer_with_its_handle_and_its_time();
     only_a_conversion_takes_a_handle();
+    a_kill_never_parts_a_change_from_its_casts();
     return failures != 0;
 }

@@ -617,10 +617,13 @@ static int delete_all_and_keep(void *context, mesh_term record)
     return keep_record(context, record);
 }
 
-static void a_reserved_post_needs_no_sent_record(void **state)
+static void a_reserved_post_or_a_saved_cast_needs_no_sent_record(void **state)
 {
     (void)state;
     add("stateless", "a", "version: 1");
+    add("saved_cast", "a",
+        "number: 2251799813685249, stream: 6, to_capability: \"d\", to_module: \"N\", to_id: \"j\", payload: 5, "
+        "init_arg: nil");
     add("reserved_post", "a",
         "number: 4503599627370497, to_capability: \"d\", to_module: \"N\", to_id: \"j\", crashes: 0, payload: 5, "
         "init_arg: nil, tag: 3, nonce: 4, returned: 0");
@@ -866,7 +869,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_higher_count_of_posts_or_another_due_time_is_a_difference, use_file,
                                         folder_remove),
         cmocka_unit_test_setup_teardown(an_export_does_not_write_to_a_backup, use_file, folder_remove),
-        cmocka_unit_test_setup_teardown(a_reserved_post_needs_no_sent_record, use_file, folder_remove),
+        cmocka_unit_test_setup_teardown(a_reserved_post_or_a_saved_cast_needs_no_sent_record, use_file, folder_remove),
         cmocka_unit_test_setup_teardown(a_scan_sees_the_commits_in_the_journal, use_file, folder_remove),
     };
     const struct CMUnitTest database_tests[] = {
