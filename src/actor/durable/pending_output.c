@@ -194,10 +194,11 @@ void output_clear(struct step *s)
 /* ---- Messages ahead of a call ---- */
 
 struct output_search {
-    struct runtime *runtime;
+    struct gate *gate;
     struct worker *worker;                  /* may be NULL */
     const struct output_receiver *receiver; /* NULL: any */
     uint32_t unvisited, unsent;
+    bool is_behind; /* a message must follow saved casts, and all later ones stay behind it */
 };
 
 static bool output_visit_start(struct pending_output *out, void *context)
@@ -206,9 +207,11 @@ static bool output_visit_start(struct pending_output *out, void *context)
     struct pending_message *m = (struct pending_message *)out;
     if (out->emit != output_emit || m->is_of_handler || m->is_sent || m->saved != NULL)
         return true;
-    m->is_sent = search->receiver == NULL || output_reaches(m, search->receiver);
+    if (search->receiver == NULL)
+        search->is_behind = search->is_behind || cast_outbox_is_busy_for(search->gate->outbox, m->address.hash);
+    m->is_sent = search->receiver != NULL ? output_reaches(m, search->receiver) : !search->is_behind;
     if (m->is_sent)
-        m->send(search->runtime, search->worker, m);
+        m->send(search->gate->runtime, search->worker, m);
     search->unsent += !m->is_sent;
     return --search->unvisited > 0;
 }
@@ -216,7 +219,7 @@ static bool output_visit_start(struct pending_output *out, void *context)
 /* Sends the messages that init and restore have for the receiver. */
 static void output_send_start(struct step *s, struct worker *w, const struct output_receiver *receiver)
 {
-    struct output_search search = {s->gate->runtime, w, receiver, .unvisited = s->unsent.of_start};
+    struct output_search search = {s->gate, w, receiver, .unvisited = s->unsent.of_start};
     if (search.unvisited > 0)
         gate_visit_output(s->gate, output_visit_start, &search);
     s->unsent.of_start = search.unsent;
@@ -260,14 +263,15 @@ static bool output_is_held_for(struct step_unsent *unsent, const struct output_r
 int output_await_casts(struct gate *g, struct worker *w, struct coroutine *c, const struct dispatch *call,
                        uint32_t tolerated)
 {
-    if (call->request == NULL || !cast_outbox_has_streams(g->outbox, false))
+    if (!cast_outbox_has_streams(g->outbox, false))
         return MESH_OK;
+    const mesh_request *to = call->request;
+    const uint64_t address = to != NULL ? output_address_of_request(to) : output_receiver_of(g->runtime, call).by_id;
     const struct store_id own = gate_id(g);
-    if (c->step != NULL &&
-        output_address_of_request(call->request) == output_address_of_id(own.capability, own.module, own.id))
+    if (address == 0 || (c->step != NULL && address == output_address_of_id(own.capability, own.module, own.id)))
         return MESH_OK;
-    const uint32_t timeout_ms = call->timeout_ms != 0 ? call->timeout_ms : call->request->timeout_ms;
-    return saved_casts_await(g, w, c, call->request, tolerated,
+    const uint32_t timeout_ms = call->timeout_ms != 0 || to == NULL ? call->timeout_ms : to->timeout_ms;
+    return saved_casts_await(g, w, c, address, tolerated,
                              dispatch_deadline_ns(clock_now_ns(), timeout_ms, c->deadline_ns));
 }
 

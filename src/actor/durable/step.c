@@ -402,10 +402,21 @@ static bool step_stays_behind_casts(struct step *s, const mesh_request *to)
     return cast_outbox_is_busy_for(s->gate->outbox, output_address_of_request(to));
 }
 
+/* The commit of init or restore saves nothing, so a cast that must follow saved ones waits for the step's save. */
+static int step_commit_cast_of_start(struct step *s, const mesh_request *cast, bool *is_held)
+{
+    const int rc = step_commit(s);
+    *is_held = rc == MESH_OK &&
+               (s->unsent.of_start > 0 || cast_outbox_is_busy_for(s->gate->outbox, output_address_of_request(cast)));
+    return *is_held ? output_cast(s->gate->runtime, NULL, s->coroutine, cast) : rc;
+}
+
 /* A cast without a change is saved only if earlier ones are slow. Otherwise one saved cast would make a loop pay a
  * commit for each of the others. */
 int step_commit_cast(struct step *s, const mesh_request *cast, const struct class *class, bool *is_saved)
 {
+    if (s->coroutine->self.callback != IN_HANDLER)
+        return step_commit_cast_of_start(s, cast, is_saved);
     int rc = saved_casts_check_room(s);
     const bool saves_with_change = output_saves_with_change(class);
     s->waiting_cast = saves_with_change ? cast : NULL;

@@ -81,7 +81,7 @@ int step_pause(struct worker *w, struct coroutine *c, _Atomic uint32_t *is_woken
 /* Implements mesh_commit, as user code that may suspend. */
 int step_commit(struct step *s);
 
-/* The commit of mesh_cast_wait, in a typed handler. Sets *is_saved if the cast is part of it, and
+/* The commit of mesh_cast_wait, in a typed module. Sets *is_saved if the step has taken the cast, and
  * otherwise leaves the cast to the caller. */
 int step_commit_cast(struct step *s, const mesh_request *cast, const struct class *class, bool *is_saved);
 
@@ -164,7 +164,7 @@ int output_signal(struct coroutine *c, const mesh_pid *pid, const struct signal 
 bool output_may_precede(const struct gate *g, const struct dispatch *call);
 
 /* Sends the messages that init and restore have left in the step. They do not depend on the handler's changes, so they
- * need not wait for its save. The worker is entered. */
+ * need not wait for its save, unless they follow saved casts. The worker is entered. */
 void output_send_early(struct step *s);
 
 /* Implements state_ops.admit_call, also for a blocking function. In a typed module, a message of init or restore for

@@ -87,8 +87,7 @@ static int api_call_commit_and_cast(struct runtime *rt, struct step *s, const me
     int rc = runtime_class(rt, NULL, request->module, request->capability, &class);
     if (rc != MESH_OK)
         return rc;
-    const bool may_save =
-        s->gate->runtime == rt && s->coroutine->self.callback == IN_HANDLER && actor_is_typed(s->coroutine->self.actor);
+    const bool may_save = s->gate->runtime == rt && actor_is_typed(s->coroutine->self.actor);
     bool is_saved = false;
     rc = scratch_note_effect(may_save ? step_commit_cast(s, request, class, &is_saved) : step_commit(s));
     class_release(class);

@@ -569,10 +569,10 @@ static int saved_casts_sleep(struct cast_outbox *o, struct saved_casts_waiter *w
     return rc;
 }
 
-int saved_casts_await(struct gate *g, struct worker *w, struct coroutine *c, const mesh_request *to, uint32_t tolerated,
+int saved_casts_await(struct gate *g, struct worker *w, struct coroutine *c, uint64_t address, uint32_t tolerated,
                       uint64_t until_ns)
 {
-    struct saved_casts_waiter waiter = {.wait = {output_address_of_request(to), tolerated, .wake = saved_casts_wake},
+    struct saved_casts_waiter waiter = {.wait = {address, tolerated, .wake = saved_casts_wake},
                                         .resumption.deliver = saved_casts_resume_waiter,
                                         .home = w,
                                         .coroutine = c};

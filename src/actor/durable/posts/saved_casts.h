@@ -67,11 +67,11 @@ void saved_casts_reload(struct step *s);
 /* Follows the last save of an activation. */
 void saved_casts_on_exit(struct gate *g, struct worker *w);
 
-/* Waits until the saved casts for a receiver have arrived, except for the newest `tolerated`. The gate has an outbox.
+/* Waits until the saved casts for an address have arrived, except for the newest `tolerated`. The gate has an outbox.
  * c runs a step of the gate or one of its tasks, on the entered worker w; w NULL: its blocking function waits. until_ns
  * 0: no deadline. Errors: MESH_ETIMEOUT, MESH_ESTOPPING, MESH_ESUSPENDED, and those that say that the receiver is
  * absent. */
-int saved_casts_await(struct gate *g, struct worker *w, struct coroutine *c, const mesh_request *to, uint32_t tolerated,
+int saved_casts_await(struct gate *g, struct worker *w, struct coroutine *c, uint64_t address, uint32_t tolerated,
                       uint64_t until_ns);
 
 #endif

@@ -36,6 +36,7 @@ MESH_METHODS(order, "Order", (void, run, (mesh_process *, const char *)));
 static mesh_store *store;
 static mesh_node *front, *back; /* of the orders, and of the ledger; they may be the same */
 static mesh_request the_ledger;
+static mesh_pid ledger_pid;
 static const char *ledger_script;
 static int sent, runs, seen, seen_error;
 static bool is_broken;
@@ -59,6 +60,7 @@ static int leave_room_for_one_dead_letter(mesh_process *self)
 int ledger_add(struct ledger *l, mesh_process *self, int number, const char *script)
 {
     int rc = MESH_OK;
+    mesh_self(self, &ledger_pid);
     runs++;
     l->count++;
     l->misordered += number <= l->last;
@@ -92,6 +94,13 @@ static int look(mesh_node *node, void *unused)
     return seen_error = mesh_invoke(node, &the_ledger, NULL, ledger_count, &seen);
 }
 
+static int look_by_pid(void)
+{
+    mesh_result result;
+    const int rc = mesh_gen_callf(front, &(mesh_server){.pid = &ledger_pid}, 0, &result, ":count");
+    return rc ? rc : mesh_match(result.value, "~i", &seen);
+}
+
 static void look_on_thread(void *unused)
 {
     (void)look(front, unused);
@@ -115,6 +124,7 @@ static int order_act(struct order *o, mesh_process *self, char action)
     case 'p': return mesh_postf(self, &the_ledger, mesh_message(ledger_add, ++sent, ledger_script));
     case 'k': for (int i = 0; i < 1000 && rc == MESH_OK; i++) rc = order_act(o, self, 'c'); return rc;
     case 'l': return look(front, NULL);
+    case 'g': return look_by_pid();
     case 'a': return mesh_call_asyncf(front, &the_ledger, note_count, NULL, ":count");
     case 'b': return mesh_blocking(front, look_on_thread, NULL);
     case 't': return (rc = mesh_spawn(front, look, NULL, &task)) ? rc : mesh_await(task, MESH_NEVER, &rc);
@@ -415,6 +425,38 @@ TEST_WITH(a_call_waits_for_loaded_casts, on_one_node, end_test_kit)
     front = back = start(NULL, &order_module, &ledger_module);
     OK(run("l"));
     assert_int_equal(seen, 1000);
+}
+
+static const char *restore_script;
+
+static int run_restore_script(mesh_process *self, void *state, mesh_term unused)
+{
+    (void)unused;
+    return order_run(state, self, restore_script);
+}
+
+TEST_WITH(so_do_the_casts_that_restore_sends_early, on_one_node, end_test_kit)
+{
+    static const char *const scripts[] = {"cC", "w", "cwc"};
+    mesh_module eager = order_module;
+    eager.restore = run_restore_script;
+    for (size_t i = 0; i < sizeof scripts / sizeof *scripts; i++) {
+        occupy_ledger(3000);
+        OK(run("+k"));
+        mesh_test_crash(front);
+        restore_script = scripts[i];
+        front = back = start(NULL, &eager, &ledger_module);
+        OK(run(""));
+        assert_int_equal(count(), sent);
+    }
+}
+
+TEST_WITH(a_call_by_pid_waits_for_the_saved_casts_to_its_id, on_one_node, end_test_kit)
+{
+    OK(run("+c"));
+    occupy_ledger(500);
+    OK(run("+kCg"));
+    assert_int_equal(seen, sent);
 }
 
 /* ---- The receiver ---- */
