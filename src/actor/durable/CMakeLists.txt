@@ -27,6 +27,7 @@ mesh_sources(
     tables/overlay_changes.c
     pending_output.c
     posts/cast_outbox.c
+    posts/cast_parking.c
     posts/posts.c
     posts/posts_queues.c
     posts/posts_receive.c
@@ -35,6 +36,7 @@ mesh_sources(
     posts/posts_send.c
     posts/posts_throttle.c
     posts/saved_casts.c
+    posts/saved_casts_wait.c
     delivery/reminders.c
     delivery/reminders_order.c
     rejections.c

@@ -14,6 +14,7 @@
 #include "actor/durable/posts/cast_outbox.h"
 #include "actor/durable/posts/posts.h"
 #include "actor/durable/posts/posts_queues.h"
+#include "actor/durable/posts/saved_casts.h"
 #include "actor/durable/rows.h"
 #include "actor/durable/schemas/schemas.h"
 #include "actor/durable/step.h"
@@ -232,7 +233,7 @@ static bool durable_flush(struct coroutine *c, struct actor *a)
     if (a->relations == NULL || a->relations->gate == NULL)
         return false;
     gate_wait(a->relations->gate, c->worker, c);
-    saved_casts_on_exit(a->relations->gate, c->worker);
+    cast_parking_on_exit(a->relations->gate, c->worker);
     agenda_on_exit(a, a->relations->gate, c->ending != NULL && c->ending->cause == ENDING_PASSIVATION);
     return !has_failed && rc == MESH_OK && !gate_is_stale(a->relations->gate);
 }
@@ -307,7 +308,7 @@ void durable_init(struct durable *durable, struct runtime *rt, const mesh_store 
                                 .log_cron = LOG_LIMIT(10),
                                 .log_zone = LOG_LIMIT(10)};
     list_init(&durable->gates);
-    saved_casts_parked_init(&durable->parked);
+    cast_parking_init(&durable->parking);
     overlay_cache_init(&durable->cache, rt->options.max_table_cache);
     fields_set_host(&durable_fields_host);
     durable->scheduler = due_create(rt);
@@ -325,7 +326,7 @@ void durable_fini(struct durable *durable)
 {
     assert(durable->gate_count == 0); /* counted in the test kit only */
     assert(atomic_load_explicit(&durable->posts_weight, memory_order_relaxed) == 0);
-    saved_casts_parked_fini(&durable->parked);
+    cast_parking_fini(&durable->parking);
     posts_throttles_fini(&durable->throttles);
     rejections_fini(&durable->rejections);
     schemas_free(durable->schemas);

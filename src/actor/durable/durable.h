@@ -8,8 +8,8 @@
 
 #include "actor/durable/awake_restart.h"
 #include "actor/durable/delivery/watermark.h"
+#include "actor/durable/posts/cast_parking.h"
 #include "actor/durable/posts/posts_throttle.h"
-#include "actor/durable/posts/saved_casts.h"
 #include "actor/durable/rejections.h"
 #include "actor/durable/tables/overlay_cache.h"
 #include "actor/runtime/classes.h"
@@ -63,7 +63,7 @@ struct durable {
     _Atomic int64_t unsaved; /* bytes of output and table changes that wait for the store: gate_output.c */
     _Atomic uint32_t posts_weight; /* of the followers in flight: posts_queues.h */
     struct posts_throttles throttles;
-    struct saved_casts_parked parked;
+    struct cast_parking parking;
     struct overlay_cache cache; /* of the rows of tables */
 
     /* The gates, for durable_check. Empty outside the test kit. The lock is taken before that of a gate. */

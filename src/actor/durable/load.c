@@ -7,6 +7,7 @@
 #include "actor/durable/durable.h"
 #include "actor/durable/gate.h"
 #include "actor/durable/posts/posts.h"
+#include "actor/durable/posts/saved_casts.h"
 #include "actor/durable/rows.h"
 #include "actor/durable/step.h"
 #include "actor/durable/tie_rows.h"

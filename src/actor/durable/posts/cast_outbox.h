@@ -106,7 +106,7 @@ struct cast_outbox {
     uint64_t newest;     /* the highest number of a cast */
     bool has_stray_rows; /* a row could not be deleted, so no mark may be */
 
-    /* While no activation has it: saved_casts.c */
+    /* While no activation has it: cast_parking.c */
     struct hash_node parked;
     struct list in_parked;
     struct store_version version;

@@ -7,6 +7,7 @@
 #include "actor/durable/delivery/delivery.h"
 #include "actor/durable/durable.h"
 #include "actor/durable/posts/cast_outbox.h"
+#include "actor/durable/posts/cast_parking.h"
 #include "actor/durable/posts/posts.h"
 #include "actor/durable/rows.h"
 #include "actor/durable/step.h"
@@ -23,13 +24,10 @@
 #include "base/util/durations.h"
 #include "base/util/log/limits.h"
 #include "base/util/minmax.h"
-#include "base/util/threads/wait.h"
-#include "store/scan.h"
 
 enum {
-    SAVED_CASTS_PARKED_MS = 60000, /* the scheduler of due work restarts a process with casts much sooner */
-    SAVED_CASTS_MOVE_MS = 250,     /* the longest wait of a moving process for answers */
-    SAVED_CASTS_REPORTS_MAX = 16,  /* of waiting casts, in one step */
+    SAVED_CASTS_MOVE_MS = 250,    /* the longest wait of a moving process for answers */
+    SAVED_CASTS_REPORTS_MAX = 16, /* of waiting casts, in one step */
 };
 
 static uint64_t saved_casts_process(const struct step *s)
@@ -244,9 +242,8 @@ static int saved_casts_save_ahead(struct gate *g, const struct coroutine *c, str
     return rc;
 }
 
-/* Deletes the rows of the casts for such receivers ahead of the running step, which may be a handler's, and then sends
- * those casts. Nobody else removes an item from the streams that it has taken. w and c: as for saved_casts_await. */
-static void saved_casts_hand_over(struct gate *g, struct worker *w, struct coroutine *c)
+/* Nobody else removes an item from the streams that this has taken. */
+void saved_casts_hand_over(struct gate *g, struct worker *w, struct coroutine *c)
 {
     struct cast_outbox *o = g->outbox;
     struct list plain;
@@ -364,110 +361,7 @@ void saved_casts_reload(struct step *s)
     cast_outbox_send(o, s->coroutine->worker);
 }
 
-/* ---- The end of an activation, and the start of the next ---- */
-
-void saved_casts_parked_init(struct saved_casts_parked *parked)
-{
-    *parked = (struct saved_casts_parked){.count = 0};
-    list_init(&parked->by_age);
-}
-
-static void saved_casts_release_parked(struct hash_node *node)
-{
-    cast_outbox_release(container_of(node, struct cast_outbox, parked));
-}
-
-void saved_casts_parked_fini(struct saved_casts_parked *parked)
-{
-    hash_table_fini(&parked->by_id, saved_casts_release_parked);
-}
-
-static uint64_t saved_casts_hash_of(const struct gate *g)
-{
-    return siphash13(g->runtime->key, g->names, (size_t)g->capability_len + g->module_len + g->id_len);
-}
-
-/* Lock held. */
-static struct cast_outbox *saved_casts_unpark(struct saved_casts_parked *parked, struct cast_outbox *o)
-{
-    hash_table_remove(&parked->by_id, &o->parked);
-    list_unlink(&o->in_parked);
-    atomic_store_explicit(&parked->count, parked->by_id.count, memory_order_relaxed);
-    return o;
-}
-
-/* Each parking removes an outbox that nobody has come for, as after a move. */
-void saved_casts_on_exit(struct gate *g, struct worker *w)
-{
-    struct saved_casts_parked *parked = &g->runtime->durable->parked;
-    struct cast_outbox *o = g->outbox, *oldest = NULL;
-    if (o == NULL || g->has_parked)
-        return;
-    cast_outbox_release_calls(o, w);
-    if (!cast_outbox_has_streams(o, false) || gate_is_stale(g) || g->saw_other_save)
-        return;
-    g->has_parked = true;
-    o->parked.hash = saved_casts_hash_of(g);
-    o->version = g->stored;
-    o->parked_ns = clock_now_ns();
-    cast_outbox_hold(o);
-    spin_lock(&parked->lock);
-    if (!list_is_empty(&parked->by_age))
-        oldest = container_of(parked->by_age.next, struct cast_outbox, in_parked);
-    oldest = oldest != NULL && oldest->parked_ns + SAVED_CASTS_PARKED_MS * NS_PER_MS < o->parked_ns
-                 ? saved_casts_unpark(parked, oldest)
-                 : NULL;
-    hash_table_must_add(&parked->by_id, &o->parked);
-    list_append(&parked->by_age, &o->in_parked);
-    atomic_store_explicit(&parked->count, parked->by_id.count, memory_order_relaxed);
-    spin_unlock(&parked->lock);
-    cast_outbox_release(oldest);
-}
-
-/* Lock held. */
-static uint32_t saved_casts_count_items(const struct cast_outbox *o)
-{
-    uint32_t count = 0;
-    for (const struct cast_outbox_item *item = o->done; item != NULL; item = item->next)
-        count += item->is_cast;
-    for (struct hash_node *node = NULL; (node = hash_table_iterate(&o->streams, node)) != NULL;)
-        for (const struct cast_outbox_item *item = container_of(node, struct cast_outbox_stream, hashed)->first;
-             item != NULL; item = item->next)
-            count += item->is_cast;
-    return count;
-}
-
-/* Takes over the outbox of the previous activation, if nobody has written since, and it knows of all `count` rows. */
-static bool saved_casts_adopt(struct step *s, uint32_t count)
-{
-    struct gate *g = s->gate;
-    struct saved_casts_parked *parked = &g->runtime->durable->parked;
-    if (atomic_load_explicit(&parked->count, memory_order_relaxed) == 0)
-        return false;
-    const uint64_t hash = saved_casts_hash_of(g);
-    const struct store_id of = gate_id(g);
-    spin_lock(&parked->lock);
-    struct hash_node *node = hash_table_find(&parked->by_id, hash);
-    struct cast_outbox *o =
-        node != NULL ? saved_casts_unpark(parked, container_of(node, struct cast_outbox, parked)) : NULL;
-    spin_unlock(&parked->lock);
-    if (o == NULL)
-        return false;
-    spin_lock(&o->lock);
-    const bool is_current = store_id_matches(&o->of, &of) && store_version_same(o->version, g->loaded) &&
-                            !o->has_stray_rows && saved_casts_count_items(o) >= count;
-    if (is_current) {
-        o->process = saved_casts_process(s);
-        o->timer_ns = UINT64_MAX;
-        o->is_signalled = o->is_watched = false;
-    }
-    spin_unlock(&o->lock);
-    if (is_current)
-        g->outbox = o;
-    else
-        cast_outbox_release(o);
-    return is_current;
-}
+/* ---- The start and the end of an activation ---- */
 
 static int saved_casts_compare(const void *a, const void *b)
 {
@@ -515,80 +409,11 @@ void saved_casts_resume(struct step *s)
         if (posts_is_cast_number(posts_number_of(row->name)) && posts_read(row, &v) == MESH_OK && v.stream != 0)
             rows[count++] = row;
     }
-    if (saved_casts_adopt(s, count))
+    if (cast_parking_adopt(s->gate, saved_casts_process(s), count))
         cast_outbox_send(s->gate->outbox, s->coroutine->worker);
     else if (count > 0)
         saved_casts_queue_rows(s, rows, count);
     free((void *)rows);
-}
-
-/* ---- Waiting ----
- *
- * The outbox wakes a waiter. That also polls, in the place of the timer of a pause, which its process cannot handle. */
-
-struct saved_casts_waiter {
-    struct cast_outbox_wait wait; /* first */
-    struct deferred resumption;
-    struct worker *home; /* NULL: a blocking function waits */
-    struct coroutine *coroutine;
-    _Atomic uint32_t is_woken; /* the futex word. Release and acquire: the waker has finished with this struct */
-};
-
-static void saved_casts_resume_waiter(struct worker *w, struct deferred *p)
-{
-    struct saved_casts_waiter *waiter = container_of(p, struct saved_casts_waiter, resumption);
-    atomic_store_explicit(&waiter->is_woken, true, memory_order_release);
-    coroutine_resume(w, waiter->coroutine, MESH_OK);
-}
-
-static void saved_casts_wake(struct cast_outbox_wait *wait)
-{
-    struct saved_casts_waiter *waiter = (struct saved_casts_waiter *)wait;
-    if (waiter->home != NULL) {
-        worker_defer(waiter->home, &waiter->resumption);
-        return;
-    }
-    atomic_store_explicit(&waiter->is_woken, true, memory_order_release);
-    wait_wake_all(&waiter->is_woken); /* the waiter may be gone, but a spurious wake-up is harmless */
-}
-
-/* Sleeps until a poll is due, or for a pause. Errors: MESH_ESUSPENDED. */
-static int saved_casts_sleep(struct cast_outbox *o, struct saved_casts_waiter *waiter, uint64_t *pause_ns)
-{
-    atomic_store_explicit(&waiter->is_woken, false, memory_order_relaxed);
-    if (!cast_outbox_watch(o, &waiter->wait))
-        return MESH_OK;
-    const int rc = step_pause(waiter->home, waiter->coroutine, &waiter->is_woken, pause_ns);
-    if (cast_outbox_unwatch(o, &waiter->wait))
-        return rc;
-    while (!atomic_load_explicit(&waiter->is_woken, memory_order_acquire))
-        if (waiter->home != NULL)
-            coroutine_suspend_unreserved(waiter->home, waiter->coroutine);
-        else
-            wait_on_word(&waiter->is_woken, false, UINT64_MAX);
-    return rc;
-}
-
-int saved_casts_await(struct gate *g, struct worker *w, struct coroutine *c, uint64_t address, uint32_t tolerated,
-                      uint64_t until_ns)
-{
-    struct saved_casts_waiter waiter = {.wait = {address, tolerated, .wake = saved_casts_wake},
-                                        .resumption.deliver = saved_casts_resume_waiter,
-                                        .home = w,
-                                        .coroutine = c};
-    int rc;
-    for (uint64_t pause_ns = 0; (rc = cast_outbox_poll(g->outbox, w, &waiter.wait)) == MESH_EBUSY;) {
-        if (until_ns != 0 && clock_now_ns() >= until_ns)
-            return MESH_ETIMEOUT;
-        if (atomic_load_explicit(&g->runtime->stopping, memory_order_relaxed) ||
-            (c->self.actor != NULL && actor_has_flag(c->self.actor, ACTOR_ENDING)))
-            return MESH_ESTOPPING;
-        if (waiter.wait.is_plain && (c->step != NULL || g->lent_step != NULL) && !gate_is_stale(g))
-            saved_casts_hand_over(g, w, c);
-        if ((rc = saved_casts_sleep(g->outbox, &waiter, &pause_ns)) != MESH_OK)
-            return rc;
-    }
-    return rc;
 }
 
 /* The next holder would send them again, and leave their marks. If it runs 0.6, it would leave their rows. */

@@ -6,7 +6,7 @@
  * sender, so the sender needs no stored number. The sender has that mark deleted when no copy can exist any more: the
  * rows are deleted, and every copy that it has ever sent is answered. No other activation can have sent one, because an
  * activation writes before it sends the casts that it has loaded, and the deletion would then be refused. The mark of a
- * loaded stream stays. So that a mere end of an activation leaves none, its outbox is *parked* for the next one.
+ * loaded stream stays, until posts_reclaim.h deletes it. cast_parking.h avoids most loads.
  *
  * Any other receiver gets a plain cast, once it has room and the deletion of the row is committed, and so at most once.
  *
@@ -20,26 +20,11 @@
 #include <mesh/call.h>
 #include <mesh/trace.h>
 
-#include "base/util/hash_table.h"
-#include "base/util/list.h"
-#include "base/util/threads/lock.h"
-
+struct cast_outbox_item;
 struct coroutine;
 struct gate;
-struct cast_outbox_item;
 struct step;
 struct worker;
-
-/* The parked outboxes of a node. */
-struct saved_casts_parked {
-    struct spin lock; /* a leaf */
-    struct hash_table by_id;
-    struct list by_age;
-    _Atomic uint32_t count; /* Relaxed: the ownership of a process orders its own entry */
-};
-
-void saved_casts_parked_init(struct saved_casts_parked *parked);
-void saved_casts_parked_fini(struct saved_casts_parked *parked);
 
 /* MESH_ELIMIT: the process has too many casts and posts that have not arrived. */
 int saved_casts_check_room(const struct step *s);
@@ -64,8 +49,9 @@ void saved_casts_resume(struct step *s);
 /* Withdraws the casts whose rows an operator has deleted, and ends all pauses. The edit is saved. */
 void saved_casts_reload(struct step *s);
 
-/* Follows the last save of an activation. */
-void saved_casts_on_exit(struct gate *g, struct worker *w);
+/* Deletes the rows of casts for receivers that are not durable, ahead of the running step, which may be a handler's.
+ * Then it sends those casts. May suspend. w and c: as for saved_casts_await. */
+void saved_casts_hand_over(struct gate *g, struct worker *w, struct coroutine *c);
 
 /* Waits until the saved casts for an address have arrived, except for the newest `tolerated`. The gate has an outbox.
  * c runs a step of the gate or one of its tasks, on the entered worker w; w NULL: its blocking function waits. until_ns
