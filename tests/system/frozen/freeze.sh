@@ -1,16 +1,22 @@
 #!/bin/sh
 # shellcheck disable=SC1091,SC2154 # the sourced files, which set dir, old, postgres_bin and postgres_url
 # Freezes the stored data of a release: its own programs write tests/support/vectors/store/RELEASE/.
-#   freeze.sh RELEASE    two numbers, as in build/chaos/; releases.txt must have the release
-[ $# = 1 ] || { echo "usage: freeze.sh RELEASE" >&2 && exit 2; }
+#   freeze.sh RELEASE         two numbers, as in build/chaos/; releases.txt must have the release
+#   freeze.sh RELEASE MESH    the release in development, with a program that is built from this tree
+[ $# = 1 ] || [ $# = 2 ] || { echo "usage: freeze.sh RELEASE [MESH]" >&2 && exit 2; }
 here=$(cd "$(dirname "$0")" && pwd)
 root=${here%/tests/*}
 . "$root/tests/support/lib.sh"
 . "$root/tests/support/postgres.sh"
 . "$root/tests/support/release.sh"
 [ ! -e "$root/tests/support/vectors/store/$1" ] || fail "release $1 is frozen already"
-install_release "$1"
-program="$old/bin/mesh"
+if [ $# = 1 ]; then
+    install_release "$1"
+    program="$old/bin/mesh"
+else
+    old=$root
+    program=$(realpath "$2")
+fi
 
 compile() { run 0 "$@" -shared -fPIC -I "$old/include"; }
 compile cc -D _GNU_SOURCE "$root/tests/chaos/modules/wall_clock.c" "$here/shifted_wait.c" -o "$dir/clock.so"

@@ -189,10 +189,13 @@ def test(release: Release, new_schema: list[str]) -> None:
 
 
 def check_coverage(releases: list[Release]) -> None:
-    """Each release from the first with a store is frozen, and the newest has every kind of record that it can."""
+    """Each release from the first with a store is frozen, and the recipe has every kind of record. The release in
+    development may be frozen too."""
     root = SUPPORT.parents[1]
     listed = set(re.findall(r"^(\d+\.\d+)\.\d+ ", (root / "releases.txt").read_text(), re.MULTILINE))
     wanted = [name for name in listed if Release(name).number >= releases[0].number]
+    version = ".".join(re.findall(r"define MESH_VERSION_M\w+ (\d+)", (root / "include/mesh/version.h").read_text()))
+    wanted += [version] * (version == releases[-1].name and version not in listed)
     expect_set("the frozen releases (run freeze.sh)", [release.name for release in releases], wanted)
     kinds = re.findall(r'^    \{"(\w+)",', (root / "src/node/dump/records_kinds.c").read_text(), re.MULTILINE)
     following = Release(f"{releases[-1].number[0]}.{releases[-1].number[1] + 1}")
