@@ -54,8 +54,7 @@ static uint64_t now_ns(void)
     return (uint64_t)t.tv_sec * 1000000000 + (uint64_t)t.tv_nsec;
 }
 
-/* Waits until `count` nodes have reached a stage and `casts` are handled, for as long as the receiver makes progress.
- */
+/* Waits until `count` nodes have reached a stage and `casts` are handled, while the receiver makes progress. */
 static void await_stage(const _Atomic uint32_t *nodes, uint32_t count, uint64_t casts)
 {
     for (uint64_t seen = 0, idle_ms = 0; *nodes < count || board->handled < casts; idle_ms += POLL_MS) {

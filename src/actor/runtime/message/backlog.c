@@ -126,8 +126,8 @@ uint32_t backlog_crowded_length(struct runtime *rt, const struct class *class)
     return max > BACKLOG_SHORT && backlog_is_crowded(rt, class) ? BACKLOG_SHORT : max;
 }
 
-/* Whether an accepted message is lost. One receiver slows down no fan-out. So a full mailbox takes those only up
- * to five eighths of the bound, or one subscriber that is stuck would crowd all mailboxes of the node. */
+/* Whether an accepted message is lost. A single slow receiver does not slow down a fan-out. So a full mailbox takes its
+ * messages only up to five eighths of the bound, or one stuck subscriber would crowd all mailboxes of the node. */
 static bool backlog_must_drop(struct runtime *rt, const struct class *class, const struct message *m, uint32_t queued)
 {
     if (m->is_fanout && queued >= atomic_load_explicit(&class->max_mailbox, memory_order_relaxed))

@@ -49,8 +49,7 @@ bool backlog_is_full(struct runtime *rt);
  * fan-outs are then refused, so that the accepted ones still fit. */
 bool backlog_is_nearly_full(struct runtime *rt, const struct class *class);
 
-/* Likewise for half of the bound. New fan-outs to full mailboxes are then refused, shortly before they would be lost.
- */
+/* Likewise for half of the bound, from which new fan-outs to full mailboxes are refused. */
 bool backlog_is_half_full(struct runtime *rt, const struct class *class);
 
 /* Counts a large payload against the bound, until its message is freed. */
@@ -76,8 +75,7 @@ bool backlog_is_crowded(struct runtime *rt, const struct class *class);
  * That is max_mailbox, but at most BACKLOG_SHORT while backlog_is_crowded. */
 uint32_t backlog_crowded_length(struct runtime *rt, const struct class *class);
 
-/* Whether m is small and the node far from full, so that a mailbox below max_mailbox needs no backlog_admit_accepted.
- */
+/* Whether m is small and the node far from full, so that it fits in any mailbox below max_mailbox. */
 bool backlog_fits_uncrowded(struct runtime *rt, const struct message *m);
 
 /* Admits an accepted message to a mailbox of `queued` messages, which is full or has at least BACKLOG_SHORT.

@@ -134,23 +134,29 @@ static struct message **process_find_for_pid(struct actor *a)
     return at;
 }
 
-/* Lets the message at `at` pass the move request m, unless others have done so for too long: requests wait meanwhile.
- * Its handler may call into the shard, so that must not wait for this process. */
-static bool process_lets_pass(struct coroutine *c, struct actor *a, struct message *m, struct message **at)
+enum catch_up { CATCH_UP_DONE, CATCH_UP_CONTINUES, CATCH_UP_FAILED };
+
+/* Lets the next message that needs the pid pass the move request m, but only for a time: requests wait meanwhile. Its
+ * handler may call into the shard, so that must not wait for this process. */
+static enum catch_up process_catch_up(struct coroutine *c, struct actor *a, struct message *m)
 {
     struct runtime *rt = c->self.runtime;
-    struct message *passing = *at;
+    struct message **at = process_find_for_pid(a), *passing = *at;
+    if (passing == NULL) {
+        m->last_pass_ns = 0;
+        return CATCH_UP_DONE;
+    }
     const uint64_t now_ns = clock_now_ns();
     if (m->last_pass_ns == 0)
         m->last_pass_ns = now_ns + min_u64(rt->options.drain_ms / 5 * 2, PROCESS_CATCH_UP_MS) * NS_PER_MS;
     if (now_ns >= m->last_pass_ns || actor_has_flag(a, ACTOR_SUPERSEDED) || crash_has_happened(rt))
-        return false;
+        return CATCH_UP_FAILED;
     rt->kinds.report_busy(a->class, m);
     *at = message_of_item(passing->item.next);
     process_put_back(c, a, m);
     passing->item.next = &m->item;
     a->pending = passing;
-    return true;
+    return CATCH_UP_CONTINUES;
 }
 
 __attribute__((noinline)) static enum fate process_release(struct runtime *rt, struct worker *w, struct coroutine *c,
@@ -159,17 +165,16 @@ __attribute__((noinline)) static enum fate process_release(struct runtime *rt, s
     uint8_t space[MESSAGE_INLINE];
     bool shutdown = m->kind == MESSAGE_SHUTDOWN;
     const bool has_transfers = a->relations != NULL && a->relations->transfers != NULL;
-    if ((has_transfers && c->self.runtime->fetches.delays_end(c, m)) ||
-        (!shutdown && process_postpones_release(rt, w, a, m)))
+    if (has_transfers && rt->fetches.delays_end(c, m))
         return ACTOR_KEPT;
-    struct message **for_pid = shutdown ? NULL : process_find_for_pid(a);
-    if (!shutdown && *for_pid != NULL && process_lets_pass(c, a, m, for_pid))
+    const enum catch_up catch_up = shutdown ? CATCH_UP_FAILED : process_catch_up(c, a, m);
+    if (catch_up == CATCH_UP_CONTINUES || (!shutdown && process_postpones_release(rt, w, a, m)))
         return ACTOR_KEPT;
     deferred_reply_count_given_up(rt, a);
     const struct process_ending e = {.cause = shutdown ? ENDING_SHUTDOWN : ENDING_MOVE,
                                      .reason = process_atom_term("shutdown", space),
                                      .started = true,
-                                     .has_caught_up = !shutdown && *for_pid == NULL};
+                                     .has_caught_up = catch_up == CATCH_UP_DONE};
     const enum fate fate = shutdown ? process_end(c, &e) : a->class->state_ops->release(c, a, m, &e);
     wait_group_done(m->done_context, true);
     message_unref(rt, c->worker, m);

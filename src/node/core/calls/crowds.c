@@ -21,8 +21,8 @@
 
 enum {
     CROWD_POLL_MS = 5,
-    /* A long mailbox gets one credit for this many messages that it takes. It shrinks even if the credit is given
-     * thrice: for its id, its pid and its name. */
+    /* A long mailbox gets one credit for this many messages that it takes. So it shrinks even if credit is given
+     * three times: for its id, its pid and its name. */
     CROWD_SHRINKING_RATIO = 4,
     CROWD_WAITING_MIN = 64, /* fewer waiting requests are no crowd, since other ids share their counter */
 };

@@ -22,8 +22,7 @@
 /* What each waiting request adds to the delay before a retry, because a retry reroutes all of a shard's requests. */
 #define REQUEST_RETRY_NS UINT64_C(2000)
 
-/* While no waiting cast is delivered, the delay also grows by this fraction of that time, up to REQUEST_RETRY_MAX_MS.
- */
+/* The delay also grows by this fraction of the time since a waiting cast was last delivered, up to a maximum. */
 enum { REQUEST_RETRY_FRACTION = 8, REQUEST_RETRY_MAX_MS = 1000 };
 
 /* ---- deciding; with the lock ---- */
@@ -285,8 +284,8 @@ static uint64_t request_stalled_ns(struct membership *m, const struct request *q
     return q->parked_ns != 0 ? now_ns - min_u64(max_u64(q->parked_ns, delivered_ns), now_ns) : 0;
 }
 
-/* Whether a refused request waits for room, which only an accepted cast does. At queued_bytes, it must have waited
- * before, and so take no more memory. */
+/* Whether a refused request waits for room, which only an accepted cast does. At queued_bytes, it waits only if it
+ * has waited before, since it then takes no more memory. */
 static bool request_awaits_room(const struct request *q, int error)
 {
     return request_is_accepted_cast(q) && (error == MESH_ELIMIT || (error == MESH_EBUSY && q->accepted));

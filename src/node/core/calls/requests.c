@@ -350,25 +350,22 @@ bool request_is_in(const struct request *q, mesh_bytes capability, uint32_t shar
     return (shard == CLUSTER_ALL || q->shard == shard) && bytes_equal(q->capability, capability);
 }
 
-/* Whether q must stay behind an earlier request for its id. One that another node has forwarded has no fixed route, so
- * it keeps its order only among those that wait for room. */
-static bool request_must_follow(const struct request *q, const struct request *before)
+/* Whether two requests belong to one sequence, if they have the same receiver. */
+static bool request_has_same_source(const struct request *q, const struct request *before)
 {
-    if (q->ordered)
-        return before->ordered && (before->from == q->from || before->from_mailbox);
-    return q->from != NULL && before->from == q->from && !before->ordered && before->behind_release;
+    return before->ordered == q->ordered && (before->from == q->from || (q->ordered && before->from_mailbox));
 }
 
 const struct request *request_parked_before(struct membership *m, const struct request *q)
 {
-    if (m->requests.parked_by_hash[q->hash % REQUEST_CELLS] == 0)
+    if (m->requests.parked_by_hash[q->hash % REQUEST_CELLS] == 0 || (!q->ordered && q->from == NULL))
         return NULL;
     const struct list *bucket = request_bucket(m, q->capability, q->shard);
     for (const struct list *at = bucket->prev; at != bucket; at = at->prev) {
         const struct request *before = (const struct request *)at;
-        if (before->hash == q->hash && request_must_follow(q, before) && bytes_equal(before->id, q->id) &&
+        if (before->hash == q->hash && request_has_same_source(q, before) && bytes_equal(before->id, q->id) &&
             bytes_equal(before->module, q->module) && bytes_equal(before->capability, q->capability))
-            return before;
+            return q->ordered || before->behind_release ? before : NULL;
     }
     return NULL;
 }

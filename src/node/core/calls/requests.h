@@ -196,7 +196,8 @@ uint32_t request_find_shard(struct membership *m, struct request *q);
 struct list *request_bucket(struct membership *m, mesh_bytes capability, uint32_t shard);
 bool request_is_in(const struct request *q, mesh_bytes capability, uint32_t shard);
 
-/* Returns the newest waiting request that q must not overtake (request_must_follow), or NULL. */
+/* Returns the newest waiting request that q must not overtake, or NULL. A request that another node has forwarded has
+ * no fixed route, and so keeps its order only behind one that waits for room. */
 const struct request *request_parked_before(struct membership *m, const struct request *q);
 
 /* Makes this node the origin of a peer's cast. The caller must hold a reference to that link. */
