@@ -346,6 +346,8 @@ static struct delivery *delivery_create(struct coroutine *c, const struct delive
     d->precedes_send = message->precedes_send;
     if (message->key != NULL)
         memcpy(d->key, message->key, sizeof d->key);
+    else if (d->is_cast) /* its handler has no key, and the name of its stream is unique */
+        store_le64(d->key, siphash13((struct siphash_key){message->subject, 0}, d->name.data, d->name.len));
     else
         delivery_derive_key(c->step->gate, d, message->content);
     return d;

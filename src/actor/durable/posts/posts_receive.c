@@ -70,16 +70,18 @@ static int posts_decode_incoming(struct message *m, char key[POSTS_KEY_BYTES], s
     mesh_bytes capability, module, id;
     const mesh_term term = payload_term(&m->body);
     *post = (struct posts_incoming){.call = m};
-    int rc = mesh_match(term, "{~b, ~b, ~b, ~u, ~o, ~t, ~t, ~u, ~o}", &capability, &module, &id, &post->number,
-                        &post->withdrawn, &post->payload, &post->phase, &post->predecessor, &post->is_first);
-    if (rc == MESH_OK && mesh_match(post->phase, "0") == MESH_OK)
+    mesh_reader reader = mesh_reader_of(term);
+    uint32_t arity = 0;
+    (void)mesh_read_tuple(&reader, &arity); /* the match reports any other term */
+    const int rc = arity == 6   ? mesh_match(term, "{~b, ~b, ~b, ~u, ~o, ~t}", &capability, &module, &id, &post->number,
+                                             &post->withdrawn, &post->payload)
+                   : arity == 7 ? mesh_match(term, "{~b, ~b, ~b, ~u, ~o, ~t, ~t}", &capability, &module, &id,
+                                             &post->number, &post->withdrawn, &post->payload, &post->phase)
+                                : mesh_match(term, "{~b, ~b, ~b, ~u, ~o, ~t, ~t, ~u, ~o}", &capability, &module, &id,
+                                             &post->number, &post->withdrawn, &post->payload, &post->phase,
+                                             &post->predecessor, &post->is_first);
+    if (rc == MESH_OK && arity == 9 && mesh_match(post->phase, "0") == MESH_OK)
         post->phase = (mesh_term){0};
-    if (rc != MESH_OK)
-        rc = mesh_match(term, "{~b, ~b, ~b, ~u, ~o, ~t, ~t}", &capability, &module, &id, &post->number,
-                        &post->withdrawn, &post->payload, &post->phase);
-    if (rc != MESH_OK)
-        rc = mesh_match(term, "{~b, ~b, ~b, ~u, ~o, ~t}", &capability, &module, &id, &post->number, &post->withdrawn,
-                        &post->payload);
     if (rc != MESH_OK || capability.len > 255 || module.len > 255 || id.len > MESH_ID_MAX)
         return MESH_EBADTERM;
     post->sender = (mesh_bytes){key, posts_key(key, capability, module, id)};

@@ -28,42 +28,47 @@ struct posts_view posts_view_of(const mesh_request *request, const mesh_trace *t
                                .init_arg = request->init_arg.data != NULL ? request->init_arg : term_nil()};
 }
 
-static int posts_read_cast(mesh_term term, struct posts_view *v, mesh_bytes *trace)
+static int posts_read_cast(mesh_term term, bool is_traced, struct posts_view *v, mesh_bytes *trace)
 {
-    int rc = mesh_match(term, "{~u, ~b, ~b, ~b, ~t, ~t}", &v->stream, &v->capability, &v->module, &v->id, &v->payload,
-                        &v->init_arg);
-    if (rc != MESH_OK)
-        rc = mesh_match(term, "{~u, ~b, ~b, ~b, ~t, ~t, ~b}", &v->stream, &v->capability, &v->module, &v->id,
-                        &v->payload, &v->init_arg, trace);
-    v->crashes = 0;
+    const int rc = is_traced ? mesh_match(term, "{~u, ~b, ~b, ~b, ~t, ~t, ~b}", &v->stream, &v->capability, &v->module,
+                                          &v->id, &v->payload, &v->init_arg, trace)
+                             : mesh_match(term, "{~u, ~b, ~b, ~b, ~t, ~t}", &v->stream, &v->capability, &v->module,
+                                          &v->id, &v->payload, &v->init_arg);
     return rc == MESH_OK && v->stream == 0 ? MESH_EBADTERM : rc;
 }
 
-static int posts_read_reserved(mesh_term term, struct posts_view *v, mesh_bytes *trace)
+static int posts_read_reserved(mesh_term term, bool is_traced, struct posts_view *v, mesh_bytes *trace)
 {
-    int rc = mesh_match(term, "{~b, ~b, ~b, ~u, ~t, ~t, ~u, ~u, ~u}", &v->capability, &v->module, &v->id, &v->crashes,
-                        &v->payload, &v->init_arg, &v->tag, &v->nonce, &v->returned);
-    if (rc != MESH_OK)
-        rc = mesh_match(term, "{~b, ~b, ~b, ~u, ~t, ~t, ~u, ~u, ~u, ~b}", &v->capability, &v->module, &v->id,
-                        &v->crashes, &v->payload, &v->init_arg, &v->tag, &v->nonce, &v->returned, trace);
+    const int rc =
+        is_traced ? mesh_match(term, "{~b, ~b, ~b, ~u, ~t, ~t, ~u, ~u, ~u, ~b}", &v->capability, &v->module, &v->id,
+                               &v->crashes, &v->payload, &v->init_arg, &v->tag, &v->nonce, &v->returned, trace)
+                  : mesh_match(term, "{~b, ~b, ~b, ~u, ~t, ~t, ~u, ~u, ~u}", &v->capability, &v->module, &v->id,
+                               &v->crashes, &v->payload, &v->init_arg, &v->tag, &v->nonce, &v->returned);
     return rc == MESH_OK && (v->tag == 0 || v->returned > LETTER_DROPPED) ? MESH_EBADTERM : rc;
 }
 
+static int posts_read_marked(mesh_term term, bool is_traced, struct posts_view *v, mesh_bytes *trace)
+{
+    return is_traced ? mesh_match(term, "{~b, ~b, ~b, ~u, ~t, ~t, ~b}", &v->capability, &v->module, &v->id, &v->crashes,
+                                  &v->payload, &v->init_arg, trace)
+                     : mesh_match(term, "{~b, ~b, ~b, ~u, ~t, ~t}", &v->capability, &v->module, &v->id, &v->crashes,
+                                  &v->payload, &v->init_arg);
+}
+
+/* The arity selects the form, because a match that fails is slow, and a row is read in each phase of its post. */
 int posts_read(const struct store_row *row, struct posts_view *v)
 {
+    enum { POSTS_ARITY = 6, POSTS_RESERVED_ARITY = 9 }; /* without a trace */
     const mesh_term term = {.data = row->value.data, .len = row->value.len};
+    mesh_reader reader = mesh_reader_of(term);
     mesh_bytes trace = {NULL, 0};
-    v->tag = v->nonce = v->stream = 0;
-    v->returned = LETTER_NOT_RETURNED;
-    int rc = mesh_match(term, "{~b, ~b, ~b, ~u, ~t, ~t}", &v->capability, &v->module, &v->id, &v->crashes, &v->payload,
-                        &v->init_arg);
-    if (rc != MESH_OK)
-        rc = mesh_match(term, "{~b, ~b, ~b, ~u, ~t, ~t, ~b}", &v->capability, &v->module, &v->id, &v->crashes,
-                        &v->payload, &v->init_arg, &trace);
-    if (rc != MESH_OK)
-        rc = posts_read_reserved(term, v, &trace);
+    uint32_t arity = 0;
+    *v = (struct posts_view){.returned = LETTER_NOT_RETURNED};
+    (void)mesh_read_tuple(&reader, &arity); /* the match reports any other term */
+    int rc = arity >= POSTS_RESERVED_ARITY ? posts_read_reserved(term, arity > POSTS_RESERVED_ARITY, v, &trace)
+                                           : posts_read_marked(term, arity > POSTS_ARITY, v, &trace);
     if (rc != MESH_OK && posts_is_cast_number(posts_number_of(row->name)))
-        rc = posts_read_cast(term, v, &trace);
+        rc = posts_read_cast(term, arity > POSTS_ARITY, v, &trace);
     v->trace = traceparent_view(trace);
     return rc;
 }
