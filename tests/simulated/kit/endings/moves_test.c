@@ -29,7 +29,8 @@ static int on_cast(mesh_process *self, void *state, mesh_term message)
 {
     struct tally *tally = state;
     int64_t n;
-    (void)self;
+    if (mesh_match(message, ":stay") == MESH_OK) /* a subscriber is never evicted */
+        return mesh_subscribe(self, mesh_str("topic"));
     if (mesh_match(message, "{:block, ~i}", &n) == MESH_OK) /* cannot be interrupted, like mesh_blocking */
         return task_sleep((uint32_t)n);
     assert_int_equal(mesh_match(message, "~i", &n), MESH_OK);
@@ -185,6 +186,8 @@ TEST(a_cast_that_finds_no_room_is_a_loss_at_the_stop)
 {
     begin(IN_MEMORY, (mesh_node_options){.max_shard = 1});
     const struct move move = begin_move(start_nodes());
+    const mesh_request x = to_tally("x");
+    assert_int_equal(mesh_castf(move.to, &x, ":stay"), MESH_OK);
     cast(move.to, "x", 1);
     cast(move.to, "y", 1);
     mesh_test_advance((uint64_t)2 * SUBJECT_SETTLE_MS);
