@@ -70,6 +70,7 @@ struct store {
     /* Set by the second user, and cleared when the last one leaves, since that may have copies which another has
      * outdated. Written under the lock, and read relaxed: a node that just attached has not changed any state yet. */
     _Atomic bool has_several_users;
+    _Atomic uint64_t batch_bytes; /* see store_limit_batches. Relaxed: it orders no other data */
     _Atomic uint32_t groups;      /* calls of store_new_group; relaxed */
     struct log_limit read_errors; /* rate limit for logging read errors */
     struct log_limit save_errors; /* likewise for permanent errors of saves */

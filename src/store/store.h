@@ -386,6 +386,11 @@ bool store_was_left_open(struct store *store);
 /* Sets the limit on the memory of a file store's unmerged changes. Does nothing for another kind. Thread-safe. */
 void store_limit_memory(struct store *store, uint64_t bytes);
 
+/* Makes a commit end with the save that reaches `bytes`, instead of STORE_BATCH_BYTES. A commit needs several copies of
+ * its saves in memory, and one that cannot get them is retried for ever. Thread-safe. */
+enum { STORE_BATCH_BYTES = 16 << 20 };
+void store_limit_batches(struct store *store, uint64_t bytes);
+
 /* Whether other nodes may write to the store. If so, a reply to a read must wait for a version check. */
 bool store_is_shared(const struct store *store);
 

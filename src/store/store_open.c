@@ -129,6 +129,7 @@ static int store_create(const struct store_engine *engine, const char *where, bo
     struct store *store = must_align(_Alignof(struct store), sizeof *store);
     *store = (struct store){.engine = engine,
                             .context = context,
+                            .batch_bytes = STORE_BATCH_BYTES,
                             .identity = info.identity | 1,
                             .name = must_strdup(info.name),
                             .warning = info.warning,

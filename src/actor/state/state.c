@@ -70,6 +70,7 @@ void state_init(struct state *state, struct runtime *rt, const mesh_store *store
         state->store = *store;
     if (store_of(store) != NULL) {
         store_attach(store_of(store), &rt->log);
+        store_limit_batches(store_of(store), pressure_fit(&rt->pressure, UINT64_C(16) * STORE_BATCH_BYTES) / 16);
         const uint64_t fitting = pressure_fit(&rt->pressure, DEFAULT_MAX_STORE_MEMORY);
         if (rt->options.max_store_memory != 0 || fitting < DEFAULT_MAX_STORE_MEMORY)
             store_limit_memory(store_of(store),
