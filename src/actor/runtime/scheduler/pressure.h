@@ -48,12 +48,12 @@ enum pressure_level {
 
 /* The atomics are relaxed: each is an estimate, and publishes no other data. */
 struct pressure {
-    struct os_room (*measure)(struct runtime *rt); /* or NULL; constant, except in tests */
-    uint64_t share_bytes;                          /* constant: see pressure_fit */
-    uint64_t rlimit_bytes;                         /* constant: the lower rlimit on memory, or UINT64_MAX */
-    _Atomic uint64_t due_ns;                       /* the time of the next measurement */
-    _Atomic uint8_t level;                         /* enum pressure_level */
-    _Atomic uint64_t places;                       /* above PRESSURE_NONE: how many processes may run */
+    struct os_room (*_Atomic measure)(struct runtime *rt); /* or NULL; constant, except in tests */
+    uint64_t share_bytes;                                  /* constant: see pressure_fit */
+    uint64_t rlimit_bytes;                                 /* constant: the lower rlimit on memory, or UINT64_MAX */
+    _Atomic uint64_t due_ns;                               /* the time of the next measurement */
+    _Atomic uint8_t level;                                 /* enum pressure_level */
+    _Atomic uint64_t places;                               /* above PRESSURE_NONE: how many processes may run */
 
     struct spin lock; /* held during a measurement, and only ever tried; guards the next two fields */
     struct os_limits limits;
