@@ -15,14 +15,17 @@
 #include "base/util/os/os_rlimit.h"
 
 /* glibc gives threads heaps of their own. Each takes 64 MiB of address space, and keeps its free memory from the
- * others. Under a small rlimit, this allows one heap for each GiB, unless the user has chosen a number. */
+ * others. Under a small rlimit, this allows one heap for each GiB, unless the user has chosen a number. It also keeps
+ * large buffers from extending a heap, which could then rarely shrink again. */
 static inline void os_thread_limit_heaps(void)
 {
 #if defined(__GLIBC__)
-    enum { OS_THREAD_SMALL_LIMIT_GIB = 8 };
+    enum { OS_THREAD_SMALL_LIMIT_GIB = 8, OS_THREAD_LARGE_BYTES = 1 << 20 };
     const uint64_t gib = os_rlimit_lowest_bytes() >> 30;
-    if (gib < OS_THREAD_SMALL_LIMIT_GIB && getenv("MALLOC_ARENA_MAX") == NULL)
-        (void)mallopt(M_ARENA_MAX, (int)max_u64(gib, 1));
+    if (gib >= OS_THREAD_SMALL_LIMIT_GIB || getenv("MALLOC_ARENA_MAX") != NULL)
+        return;
+    (void)mallopt(M_ARENA_MAX, (int)max_u64(gib, 1));
+    (void)mallopt(M_MMAP_THRESHOLD, OS_THREAD_LARGE_BYTES);
 #endif
 }
 
