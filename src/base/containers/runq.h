@@ -47,8 +47,7 @@ struct runq {
 
 void runq_push(struct runq *q, struct work work);
 
-/* Enqueues a process that a cast has started. sender_depth is 0 unless the sender is such a process in its first turn.
- */
+/* Enqueues a process that a cast has started. sender_depth is the depth of the cast's sender. */
 void runq_push_child(struct runq *q, struct actor *child, uintptr_t sender_depth);
 
 /* Dequeues the next work to run, or returns false if the queue is empty. The caller holds the lock. */

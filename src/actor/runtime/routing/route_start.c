@@ -329,7 +329,7 @@ static uint32_t route_spare_places(const struct runtime *rt, const struct messag
     return route_excess(rt, m);
 }
 
-/* Whether a message that max_shard refuses will come again, without its sender having been told. */
+/* Whether a refused message will be tried again, and so would wait for ever unless a process left its full shard. */
 static bool route_will_retry(const struct route *r)
 {
     const struct message *m = r->message;

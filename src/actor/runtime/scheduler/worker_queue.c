@@ -186,8 +186,7 @@ static ON_PATH void worker_queue_own(struct worker *w, struct work work)
     worker_share_queue(w);
 }
 
-/* Returns the depth (runq.h) of the code that w runs. A simulation promises the order of arrival, so it has no depths.
- */
+/* Returns the depth (runq.h) of the code that w runs, or 0 in a simulation, which promises the order of arrival. */
 static uintptr_t worker_depth(struct worker *w)
 {
     const struct coroutine *c = worker_running(w);
