@@ -21,6 +21,7 @@
 
 enum {
     CROWD_POLL_MS = 5,
+    CROWD_STILL_LOOKS = 10, /* without progress, after which a process stands still; well within DEADLOCK_PROBE_MS */
     /* A long mailbox gets one credit for this many messages that it takes. So it shrinks even if credit is given
      * three times: for its id, its pid and its name. */
     CROWD_SHRINKING_RATIO = 4,
@@ -53,6 +54,7 @@ struct crowd {
     uint64_t number;    /* the process that the next two fields refer to */
     uint32_t seen;      /* its `taken` at the last look */
     uint32_t unmatched; /* the messages that it has taken, and for which no credit was given yet */
+    uint32_t still;     /* the looks since its last progress, up to one more than CROWD_STILL_LOOKS */
 
     uint8_t bytes[]; /* the address's names and id */
 };
@@ -251,6 +253,15 @@ static uint32_t crowd_price(const struct crowd *c, const struct crowd_load *load
     return (uint32_t)max_u64(links, 1) * (is_long ? CROWD_SHRINKING_RATIO : 1);
 }
 
+/* Returns the room of a process that has just come to stand still. It may be waiting for the very sender that waits
+ * for credit. The room is given once, because the peer keeps credit that it does not use. */
+static uint32_t crowd_idle_room(const struct crowd *c, const struct crowd_load *load)
+{
+    const uint64_t used = (uint64_t)load->queued + load->waiting;
+    const bool is_due = c->still == CROWD_STILL_LOOKS && load->number != 0;
+    return is_due && used < load->max_queued ? (uint32_t)(load->max_queued - used) : 0;
+}
+
 /* The message is urgent, so that it does not wait behind a flood in the other direction. */
 static bool crowd_send(const struct crowd *c, uint32_t more, uint32_t max)
 {
@@ -271,11 +282,13 @@ static bool crowd_look(struct crowd *c)
     if (crowd_is_gone(&load, progress))
         return c->is_told && !crowd_send(c, 0, 0);
     c->unmatched += progress;
-    const uint32_t price = crowd_price(c, &load), more = c->unmatched / price;
-    if ((more > 0 || !c->is_told) && crowd_send(c, more, load.max_queued)) {
-        c->is_told = true;
-        c->unmatched %= price;
-    }
+    c->still = progress > 0 ? 0 : c->still;
+    const uint32_t price = crowd_price(c, &load), more = c->unmatched / price + crowd_idle_room(c, &load);
+    if ((more > 0 || !c->is_told) && !crowd_send(c, more, load.max_queued))
+        return true;
+    c->is_told = true;
+    c->unmatched %= price;
+    c->still += c->still <= CROWD_STILL_LOOKS;
     return true;
 }
 

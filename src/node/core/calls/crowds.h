@@ -7,7 +7,8 @@
  *
  * An alarm looks at each crowd until it is gone, so the end of a process or a move needs no notice and cannot be
  * missed. It gives as much credit as the process has taken, but less while the mailbox is over three quarters full. So
- * the mailbox shrinks until it has room for calls, and waiting senders never stand still while the process works.
+ * the mailbox shrinks until it has room for calls, and waiting senders never stand still while the process works. A
+ * process that stands still gives credit for all its room.
  *
  * All functions are thread-safe, and must be called without a lock. Only the alarm sends, which keeps the order. */
 #ifndef NODE_CORE_CALLS_CROWDS_H

@@ -296,6 +296,20 @@ TEST(a_crowded_process_refuses_remote_senders_until_it_has_room)
     }
 }
 
+/* The process takes two messages, which is too little for a credit, and then waits for a long time. */
+TEST(the_room_of_a_process_that_stands_still_goes_to_remote_senders)
+{
+    sink_begin(0, MAILBOX);
+    begin_nodes();
+    sink_fill(b, "b1", HOLD_MS, 1);
+    sink_cast(b, "b1", "{:sleep, 2000}");
+    send_burst(BY_ID, MAILBOX - 1, 0);
+    mesh_test_advance(2 * HOLD_MS);
+    OK(send_number(BY_ID, MAILBOX, 0));
+    mesh_test_advance(HOLD_MS);
+    assert_int_equal(send_number(BY_ID, 0, 0), MESH_EBUSY);
+}
+
 TEST(a_crowded_name_refuses_remote_senders)
 {
     const mesh_server to = {.name = "sink", .node = "b@h"};
