@@ -175,7 +175,8 @@ int ledger_on_send(int job, enum means means, struct sender sender, bool is_save
 }
 
 /* Counts what may be in the mailbox of the letter's receiver, or wait for room there. Saved casts also take places with
- * Mesh's own messages: their sender is told of their progress, and their receiver of the end of each stream. */
+ * Mesh's own messages: their sender is told of their progress, and their receiver of the end of each stream. So
+ * does the request to move. */
 static uint32_t count_backlog(const struct letter *waiting)
 {
     const int actor = job_of(waiting)->to;
@@ -189,7 +190,8 @@ static uint32_t count_backlog(const struct letter *waiting)
         if (may_be_saved && program_is_durable(actor) && (l->handled >> actor & 1) != 0)
             streams |= 1U << l->sender;
     }
-    return count + has_outbox + (uint32_t)__builtin_popcount(streams);
+    const bool may_move = program.has[MOVES] || program.has[RESTARTS];
+    return count + has_outbox + may_move + (uint32_t)__builtin_popcount(streams);
 }
 
 static bool may_be_refused(const struct letter *l, int error)
