@@ -280,7 +280,7 @@ bool timers_drop_fired(struct runtime *rt, struct actor *a, mesh_timer timer)
     *at = (struct message *)m->item.next;
     actor_count_taken(a, 1);
     (void)overtake_leave_batch(a, m);
-    message_unref(rt, NULL, m);
+    message_finish(rt, NULL, m);
     return true;
 }
 

@@ -814,6 +814,16 @@ TEST(a_timer_that_crashes_its_process_does_not_fire_again)
     }
 }
 
+TEST(a_timer_that_is_queued_behind_a_crash_fires_after_the_restart)
+{
+    begin(DURABLE, "", NULL);
+    ring_script = "X";
+    OK(run_in(start(), 0, "+qc"));
+    mesh_test_advance(SETTLE_MS);
+    assert_int_equal(rings, 1);
+    assert_true(counts > 0);
+}
+
 TEST(an_undone_step_changes_no_tie)
 {
     static const char *const scripts[] = {"ugntR", "ugntE"};
