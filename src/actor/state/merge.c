@@ -235,7 +235,7 @@ static void merge_postpone(struct coroutine *c, struct actor *a, const struct me
 static int merge_replace_state(struct coroutine *c, struct actor *a, const struct merge *merge)
 {
     const uint32_t own = merge->own.version.changed, incoming = merge->incoming.version.changed;
-    ties_load(c->self.runtime, a, merge->incoming.ties, false);
+    ties_merge_winner(c, merge->incoming.ties);
     const int rc = process_replace_state(c, merge->incoming.snapshot, REPLACE_MERGE, NULL);
     shard_note_start(a);
     /* A store without epoch_of gives no time for its state. That state has won, so use the loser's time for it. */

@@ -84,8 +84,10 @@ bool ties_are_inherited(const struct actor *a);
 /* Renews the loaded ties, after init or restore has succeeded. Runs as user code of that callback, and may suspend. */
 void ties_resume(struct coroutine *c);
 
-/* Adds the ties of a state that has lost a merge against the running one, which would keep its own if it had lost. The
- * winner's timers replace those of the same method. Inside the runtime; may suspend. */
+/* Add the ties of the other state of a merge: those of a winner before its restore runs, or those of a loser. Either
+ * way the process gets the ties of both states, apart from the loser's timers that are due, or whose method has a timer
+ * of the winner. Inside the runtime; ties_merge_loser may suspend. */
+void ties_merge_winner(struct coroutine *c, mesh_bytes series);
 void ties_merge_loser(struct coroutine *c, mesh_bytes series);
 
 /* Whether the process has made or loaded its first tie in the current tick. */

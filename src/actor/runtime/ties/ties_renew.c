@@ -248,19 +248,41 @@ void ties_resume(struct coroutine *c)
         t->generation++;
 }
 
-/* The winner may have handled a timer that is due. */
+/* ---- Merges ---- */
+
+/* Ends the single timers of the losing state that are due, since the winner may have handled them. As user code. */
+static void ties_end_due(struct ties *t, enum ties_selection losers)
+{
+    LIST_FOR_EACH_SAFE (struct tie, tie, &t->all, listed) {
+        if (tie->type != TIE_TIMER || tie->is_held || !ties_is_selected(tie, losers))
+            continue;
+        const uint64_t due_ns = ties_due_ns(t, tie);
+        if (due_ns > clock_now_ns())
+            continue;
+        ties_cancel(t, tie, true);
+        ties_end(t, tie);
+    }
+}
+
+void ties_merge_winner(struct coroutine *c, mesh_bytes series)
+{
+    struct actor *a = c->self.actor;
+    user_begin(c->worker);
+    if (ties_if_any(a) != NULL)
+        ties_end_due(ties_if_any(a), TIES_RUNNING);
+    ties_load(c->self.runtime, a, series, false);
+    (void)user_end(c);
+}
+
 void ties_merge_loser(struct coroutine *c, mesh_bytes series)
 {
     if (series.len == 0)
         return;
     const uint8_t outer = c->self.callback;
-    const uint64_t now_ms = clock_wall_ms();
     struct ties *t = ties_of(c->self.runtime, c->self.actor);
     callback_enter(c->worker, c, IN_REPLACING_RESTORE);
     ties_load(t->runtime, t->actor, series, false);
-    LIST_FOR_EACH_SAFE (struct tie, tie, &t->all, listed)
-        if (tie->type == TIE_TIMER && tie->is_waiting && tie->at_ms <= now_ms)
-            ties_end(t, tie);
+    ties_end_due(t, TIES_LOADED);
     ties_replace(t, TIES_RUNNING);
     ties_renew(c, t);
     (void)user_end(c);
