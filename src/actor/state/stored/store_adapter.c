@@ -177,7 +177,8 @@ static int adapter_commit_with_ties(const struct adapter_write *w, const struct 
         store_be64(name, number);
         *end++ = (struct store_row){STORE_TIE, {name, TIE_ROW_NAME_BYTES}, value, 0};
     }
-    for (const struct store_row *old = loaded->rows; old < loaded->rows + loaded->count; old++) {
+    for (size_t i = 0; i < loaded->count; i++) {
+        const struct store_row *old = &loaded->rows[i];
         const uint64_t number = old->name.len == TIE_ROW_NAME_BYTES ? load_be64(old->name.data) : 0;
         has_beacon = has_beacon || old->part == STORE_AWAKE;
         if (old->part == STORE_TIE && (number == 0 || number > count))
