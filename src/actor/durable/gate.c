@@ -32,7 +32,7 @@ int gate_begin(struct gate *g, struct worker *w)
         g->running = true;
         atomic_store_explicit(&g->has_replied, false, memory_order_relaxed);
         g->step++;
-        g->worker = w->index;
+        g->worker = (uint16_t)w->index;
     }
     spin_unlock(&g->lock);
     return refused;
@@ -139,7 +139,7 @@ void gate_release(struct gate *g)
     assert(g->active_save == NULL && g->current.first == NULL && g->ready.first == NULL && g->failed.first == NULL);
     if (g->runtime->simulation != NULL)
         gate_set_listed(g, false);
-    free((void *)g->dormant_state.data);
+    free(g->dormant_state);
     free((void *)g->state_copy.data);
     free(g->permanent_error);
     rows_free(g->rows);

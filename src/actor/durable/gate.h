@@ -92,7 +92,7 @@ struct gate {
     uint64_t step;                      /* the handler's number, from 1; partial saves do not advance it */
     uint64_t effect_step;               /* the last step with an effect that cannot be undone */
     int refused;                        /* the error that made this activation stale, or MESH_OK */
-    uint32_t worker;                    /* where the process last ran */
+    uint16_t worker;                    /* where the process last ran */
     bool running;                       /* a step is in progress */
     bool is_aborted;                    /* the last step has failed, and no other follows */
     bool emit_scheduled;                /* the `callback` of a save is pending on a worker */
@@ -113,9 +113,10 @@ struct gate {
     _Atomic bool is_woken;              /* it has a MESSAGE_DUE of its own: agenda.c. Sequentially consistent */
     uint8_t capability_len, module_len; /* constant, like `names` */
     uint16_t id_len, shard;
+    uint32_t state_bytes;                  /* of the newest state. Owner only */
+    uint32_t dormant_bytes;                /* of dormant_state. Owner only */
     struct store_version version;          /* of the newest state, saved or not */
     uint64_t hash;                         /* of that state; 0: none */
-    size_t state_bytes;                    /* of that state. Owner only */
     struct store_version stored;           /* in the store, once the save in flight commits */
     struct gate_steps queued_steps;        /* of queued_save */
     struct gate_save_request *active_save; /* in flight, or NULL */
@@ -126,9 +127,9 @@ struct gate {
     struct cast_outbox *_Atomic outbox;    /* saved casts, or NULL. The owner sets it once; tasks read it */
     struct step *_Atomic lent_step;        /* the running step while it awaits a task, or NULL: see step_lend */
     struct keys *keys;                     /* idempotency keys, or NULL. Owner only */
-    mesh_bytes dormant_state;              /* owned: the loaded state, until the module starts. Owner only */
+    void *dormant_state;                   /* owned: the loaded state, until the module starts. Owner only */
     mesh_bytes state_copy;                 /* owned: the newest state, if copies_state; data NULL: none. Owner only */
-    mesh_bytes defaults;           /* the newest state, while the store needs no row for it; or empty. Owner only */
+    const void *defaults;          /* the newest state, while the store needs no row for it; or NULL. Owner only */
     struct store_version loaded;   /* when the activation began. Owner only */
     uint64_t receivers;            /* of the output of finished steps: pending_output.c. Owner only */
     uint64_t current_receivers;    /* the same for the running step */

@@ -43,16 +43,16 @@ void gate_set_loaded(struct gate *g, struct store_version version, mesh_bytes st
     g->stored = g->loaded = version;
     g->version.count = version.count;
     g->hash = state.data != NULL ? gate_hash(g, state) : 0;
-    g->state_bytes = state.len;
+    g->state_bytes = (uint32_t)state.len;
     gate_copy_state(g, state);
 }
 
 void gate_set_defaults(struct gate *g, mesh_bytes defaults)
 {
     assert(g->hash == 0 && defaults.len > 0);
-    g->defaults = defaults;
+    g->defaults = defaults.data;
     g->hash = gate_hash(g, defaults);
-    g->state_bytes = defaults.len;
+    g->state_bytes = (uint32_t)defaults.len;
 }
 
 /* ---- Saving ---- */
@@ -248,7 +248,7 @@ static struct gate_save_request *gate_queue_changes(struct gate *g, struct gate_
     const bool newer = s->row.value.data != NULL || deletes;
     if (newer) {
         g->hash = hash;
-        g->state_bytes = s->row.value.len;
+        g->state_bytes = (uint32_t)s->row.value.len;
         g->deletes = deletes && rows_are_empty(g->rows);
         g->deletes_state = deletes && !g->deletes;
     }
@@ -282,8 +282,9 @@ int gate_save(struct gate *g, struct worker *w, const struct gate_step *step)
     gate_list_init(&now);
     const size_t row_bytes = rows_changed_bytes(g->rows);
     const bool changes_rows = row_bytes > 0 || gate_has_table_changes(g);
-    const bool owes_state = changes_rows && g->defaults.len > 0; /* a process without a state counts as forgotten */
-    const mesh_bytes state = owes_state && step->state.data == NULL ? g->defaults : step->state;
+    const bool owes_state = changes_rows && g->defaults != NULL; /* a process without a state counts as forgotten */
+    const mesh_bytes state =
+        owes_state && step->state.data == NULL ? (mesh_bytes){g->defaults, g->state_bytes} : step->state;
     const uint64_t hash = state.data != NULL && !step->deletes ? gate_hash(g, state) : 0;
     const bool has_ties = rows_count(g->rows, STORE_TIE) > 0;
     const bool differs = hash != 0 && (hash != g->hash || owes_state || (has_ties && !g->has_ties_note));
@@ -322,7 +323,7 @@ int gate_save(struct gate *g, struct worker *w, const struct gate_step *step)
     if (start)
         gate_submit(g, w);
     if (differs || step->deletes) {
-        g->defaults = (mesh_bytes){0};
+        g->defaults = NULL;
         g->has_ties_note = differs && has_ties;
         gate_copy_state(g, differs ? state : (mesh_bytes){0});
     }

@@ -198,8 +198,8 @@ bool durable_read_state(struct coroutine *c, mesh_buf *state)
     struct gate *g = c->step->gate;
     struct durable_query q = {.gate = g, .state = state, .only_state = true};
     gate_wait(g, c->worker, c);
-    if (g->defaults.len > 0)
-        return !gate_is_stale(g) && mesh_buf_append(state, g->defaults.data, g->defaults.len) == MESH_OK;
+    if (g->defaults != NULL)
+        return !gate_is_stale(g) && mesh_buf_append(state, g->defaults, g->state_bytes) == MESH_OK;
     if (g->copies_state)
         return !gate_is_stale(g) && g->hash != 0 &&
                mesh_buf_append(state, g->state_copy.data, g->state_copy.len) == MESH_OK;
@@ -219,8 +219,9 @@ bool durable_is_housekeeping(const struct message *m)
 
 static void durable_make_dormant(struct coroutine *c, struct actor *a, const mesh_buf *state)
 {
-    c->step->gate->dormant_state =
-        (mesh_bytes){state != NULL ? must_copy(state->data, state->len) : NULL, state != NULL ? state->len : 0};
+    struct gate *g = c->step->gate;
+    g->dormant_state = state != NULL ? must_copy(state->data, state->len) : NULL;
+    g->dormant_bytes = state != NULL ? (uint32_t)state->len : 0;
     atomic_store_explicit(&a->last_use, (uint32_t)(c->worker->now_ns >> TICK_SHIFT), memory_order_relaxed);
     actor_set_phase(a, PHASE_DORMANT);
 }
@@ -249,7 +250,7 @@ int durable_start(struct coroutine *c, struct message *m)
     struct actor *a = c->self.actor;
     if (!actor_is_dormant(a))
         return MESH_OK;
-    const mesh_bytes state = c->step->gate->dormant_state;
+    const mesh_bytes state = {c->step->gate->dormant_state, c->step->gate->dormant_bytes};
     actor_set_phase(a, PHASE_RUNNING);
     c->load_failed = false;
     if (ties_if_any(a) != NULL)
@@ -261,14 +262,14 @@ int durable_start(struct coroutine *c, struct message *m)
     c->refused = rc == MESH_ENOPROCESS ? process_run_init(c, a, m) : rc;
     shard_note_start(a);
     c->current = NULL;
-    c->step->gate->dormant_state = (mesh_bytes){0};
+    c->step->gate->dormant_state = NULL;
     free((void *)state.data);
     return c->refused == MESH_OK && c->step->void_error == MESH_OK ? MESH_OK : MESH_EINIT;
 }
 
 bool durable_is_forgotten(const struct actor *a)
 {
-    return actor_is_dormant(a) && a->relations->gate->dormant_state.data == NULL;
+    return actor_is_dormant(a) && a->relations->gate->dormant_state == NULL;
 }
 
 uint32_t durable_start_delay_ms(struct runtime *rt, struct actor *a)

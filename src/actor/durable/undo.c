@@ -179,7 +179,7 @@ static bool undo_finds_change(struct step *s)
     const struct coroutine *c = s->coroutine;
     if (s->void_error != MESH_OK || (c->self.requests.notes & NOTED_CRASH) != 0)
         return false;
-    const bool is_stored = s->gate->hash != 0 && s->gate->defaults.len == 0 && !actor_is_tentative(c->self.actor);
+    const bool is_stored = s->gate->hash != 0 && s->gate->defaults == NULL && !actor_is_tentative(c->self.actor);
     const bool deletes = c->self.requests.forget && !s->undo->forgets && is_stored;
     const bool has_changed = s->has_sent || deletes || ties_have_changed(c->self.actor) || undo_changes_data(s);
     if (has_changed)
