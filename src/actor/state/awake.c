@@ -82,7 +82,7 @@ int awake_load_ties(struct runtime *rt, struct actor *a)
     return rc;
 }
 
-/* Lets the job try a beacon again, unless its process starts before. */
+/* Schedules another try of a beacon, unless its process starts before. */
 static void awake_retry_later(struct runtime *rt, const mesh_store_key *key)
 {
     const uint64_t at_ns = clock_now_ns() + AWAKE_RETRY_MS * NS_PER_MS;

@@ -176,7 +176,7 @@ void cast_outbox_release_calls(struct cast_outbox *o, struct worker *w);
 /* Moves a stream to the list of the state that its fields imply, unless that is the owner's to change. */
 void cast_outbox_review(struct cast_outbox_stream *s);
 
-/* Lets a stream without copies in flight back off. */
+/* Starts the back-off of a stream that has no copies in flight. */
 void cast_outbox_pause(struct cast_outbox_stream *s);
 
 /* Ends a pause, or the state CAST_OUTBOX_PLAIN or CAST_OUTBOX_REJECTED. */

@@ -12,7 +12,7 @@ struct unsaved_write;
 /* Wraps a built-in store as a mesh_store. The result borrows the store, and store_of returns it again. */
 mesh_store store_adapter_of(struct store *store);
 
-/* What only a built-in store keeps beside a snapshot. With another store, a load leaves it unchanged. */
+/* The data that only a built-in store keeps beside a snapshot. With another store, a load leaves it unchanged. */
 struct store_adapter_extras {
     bool has_checkpoint;
     bool ties_are_outdated; /* release 0.6 has saved the snapshot since */

@@ -17,7 +17,7 @@
 
 enum { IDS = 8, SETTLE_MS = 8000, MINUTE_MS = 60000 };
 
-/* Where a lamp's state is kept. */
+/* The place of a lamp's state. */
 enum keeper { MEMORY, SNAPSHOTS, DURABLE, KEEPERS };
 
 /* Its methods run scripts, in which each letter is an action of lamp_act. */

@@ -13,7 +13,7 @@
 
 enum { ACTORS_PATIENCE_MS = 300000 }; /* longer than all handlers of a program take together */
 
-/* What an actor's state says at the end. */
+/* The totals in an actor's final state. */
 struct outcome {
     int64_t sum;       /* of a hash of each job that it has got by id or from a timer */
     int64_t sends;     /* that those jobs have made */

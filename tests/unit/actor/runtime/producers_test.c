@@ -12,7 +12,7 @@
 
 enum { JOBS = 16000, BATCH = 10, FEW = JOBS / 4, PATIENCE_MS = 120000 };
 
-/* How the producer gets its next turn. */
+/* The way in which the producer gets its next turn. */
 enum loop { CASTS_TO_ITSELF, ASKS_A_PARTNER, STARTS_A_SUCCESSOR_FIRST, STARTS_A_SUCCESSOR_LAST, LOOPS };
 
 static struct run {
