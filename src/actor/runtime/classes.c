@@ -216,6 +216,11 @@ static enum class_eviction class_eviction_of(const struct class *c, const struct
     return keeps_state && !ops->awake && ops->idle_timeout_ms != MESH_NEVER ? EVICTS_FOR_MEMORY : EVICTS_FOR_PROCESSES;
 }
 
+bool class_evicts_for_memory(const struct class *c, const struct module *version)
+{
+    return class_eviction_of(c, version) == EVICTS_FOR_MEMORY;
+}
+
 /* Sets a class's mailbox limit and idle timeout from its module or the node's defaults, and adapts the idle scan. */
 static void class_set_limits(struct runtime *rt, struct class *c)
 {

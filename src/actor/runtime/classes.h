@@ -71,6 +71,10 @@ int runtime_class_here(struct runtime *rt, const char *module, const char *capab
 /* Whether the class is durable on this node. */
 bool runtime_is_durable(struct runtime *rt, const char *module, const char *capability);
 
+/* Whether a process of the class that runs this version of its module may be passivated for memory. class->eviction
+ * describes only the newest version. */
+bool class_evicts_for_memory(const struct class *c, const struct module *version);
+
 /* Look up a capability or a module by name; NULL if there is none. A retired capability is found too. */
 struct capability *runtime_capability(struct runtime *rt, const char *name);
 const struct module *runtime_module(struct runtime *rt, const char *name);

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "actor/runtime/actor_module.h"
+#include "actor/runtime/classes.h"
 #include "actor/runtime/message/signals.h"
 #include "actor/runtime/process/process.h"
 #include "actor/runtime/process/relations.h"
@@ -75,7 +76,8 @@ bool relief_spares(struct runtime *rt, struct actor *a, const struct wait_group 
     if (group == NULL || group->context != r)
         return false;
     const bool is_related = own != NULL && own->links.count + own->watchers.count + own->watching.count > 0;
-    if (!is_related && relief_is_candidate(rt, a) && !state_pins_has(rt, actor_module_state(a)))
+    if (!is_related && relief_is_candidate(rt, a) && class_evicts_for_memory(a->class, actor_module(a)) &&
+        !state_pins_has(rt, actor_module_state(a)))
         return process_has_messages(a); /* last: a timer that fires is in the mailbox before it releases its pid */
     atomic_fetch_add_explicit(&r->spared, 1, memory_order_relaxed);
     return true;

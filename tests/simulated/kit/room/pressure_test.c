@@ -1,5 +1,6 @@
 /* A node that is short of memory: which processes it passivates, and which ids it refuses. */
 #include <mesh/actor.h>
+#include <mesh/reload.h>
 #include <mesh_test.h>
 
 #include "actor/runtime/scheduler/task.h"
@@ -15,6 +16,7 @@ enum { FEW = 100, MANY = 4 * GAUGE_MIB, HOUR_MS = 3600000, SETTLE_MS = 5000 };
 
 static mesh_node *node;
 static mesh_store *store;
+static mesh_node_options options;
 static mesh_pid pids[MANY];
 static bool is_running[MANY];
 static mesh_timer timer;
@@ -96,7 +98,7 @@ static void on_terminate(mesh_process *self, void *state, mesh_term reason)
 static const mesh_field all_saved[] = {MESH_FIELD(struct tally, count), MESH_FIELD(struct tally, cache), {0}};
 static const mesh_field one_unsaved[] = {MESH_FIELD(struct tally, count), MESH_UNSAVED(struct tally, cache), {0}};
 
-static void start(mesh_module module)
+static mesh_module tally_module(mesh_module module)
 {
     module.size = sizeof module;
     module.name = "Tally";
@@ -104,18 +106,32 @@ static void start(mesh_module module)
     module.handle_cast = on_cast;
     module.handle_info = on_info;
     module.terminate = on_terminate;
-    node = new_node((mesh_node_options){.store = store, .log = logged_sink});
+    return module;
+}
+
+static void start(mesh_module module)
+{
+    module = tally_module(module);
+    options.store = store;
+    options.log = logged_sink;
+    node = new_node(options);
     OK(mesh_register_module(node, &module));
     serve_shards(node, "c", 4);
     gauge_set(node, 0);
 }
 
-static void begin(bool has_store, mesh_module module)
+static void begin_with(mesh_node_options given, bool has_store, mesh_module module)
 {
     mesh_test_begin(1);
+    options = given;
     memset(is_running, 0, sizeof is_running);
     store = has_store ? mesh_test_store() : NULL;
     start(module);
+}
+
+static void begin(bool has_store, mesh_module module)
+{
+    begin_with((mesh_node_options){0}, has_store, module);
 }
 
 static int cast(int number)
@@ -316,6 +332,28 @@ TEST(a_module_that_would_lose_something_keeps_its_processes)
         const int served = fill();
         take_all_memory();
         assert_int_equal(stats_of(node).processes, served);
+        assert_int_equal(call(0, 0), 2);
+        mesh_test_end();
+    }
+}
+
+static int refuse_state(mesh_process *self, void *state, mesh_term snapshot)
+{
+    (void)self, (void)state, (void)snapshot;
+    return MESH_ENOMATCH;
+}
+
+TEST(a_process_on_old_code_stays_if_that_code_would_lose_something)
+{
+    const mesh_module versions[][2] = {{{.fields = one_unsaved}, {.fields = all_saved, .restore = refuse_state}},
+                                       {{.state_size = sizeof(struct tally)}, {.state_size = 0}}};
+    for (size_t i = 0; i < sizeof versions / sizeof *versions; i++) {
+        const mesh_module next = tally_module(versions[i][1]);
+        begin_with((mesh_node_options){.reloadable = true}, true, versions[i][0]);
+        assert_int_equal(call(0, 0), 1);
+        OK(mesh_replace_modules(node, (const mesh_module *[]){&next}, 1, NULL));
+        take_all_memory();
+        assert_int_equal(stats_of(node).passivations, 0);
         assert_int_equal(call(0, 0), 2);
         mesh_test_end();
     }
