@@ -1,5 +1,6 @@
 /* A node that is short of memory: which processes it passivates, and which ids it refuses. */
 #include <mesh/actor.h>
+#include <mesh/cluster.h>
 #include <mesh/reload.h>
 #include <mesh_test.h>
 
@@ -116,6 +117,8 @@ static void start(mesh_module module)
     options.log = logged_sink;
     node = new_node(options);
     OK(mesh_register_module(node, &module));
+    if (options.name != NULL)
+        mesh_test_join(node);
     serve_shards(node, "c", 4);
     gauge_set(node, 0);
 }
@@ -242,6 +245,33 @@ TEST(a_stop_handles_the_casts_whose_processes_wait)
         start(module);
         for (int i = 0; i < FEW + 3; i++)
             assert_int_equal(call(i, 0), 2);
+        mesh_test_end();
+    }
+}
+
+TEST(a_move_takes_along_the_casts_whose_processes_wait)
+{
+    enum { WAITING = 8, EACH = 3 };
+    for (int is_durable = 0; is_durable <= 1; is_durable++) {
+        const mesh_module module = {.fields = all_saved, .durable = is_durable};
+        begin_with((mesh_node_options){.name = "a@test"}, true, module);
+        mesh_node *first = node;
+        mesh_test_advance(SETTLE_MS);
+        for (int i = 0; i < FEW; i++)
+            OK(mesh_spawn(node, keep_busy, &pids[i], NULL));
+        mesh_test_advance(100);
+        gauge_set(node, GAUGE_MIB - FEW - 11);
+        for (int i = 0; i < WAITING * EACH; i++)
+            OK(cast(FEW + i % WAITING));
+        mesh_test_advance(100);
+        assert_int_equal(stats_of(node).casts, 0);
+        options.name = "b@test";
+        start(module);
+        gauge_set(node, GAUGE_MIB - FEW - 11);
+        OK(mesh_drain(first, 4 * SETTLE_MS));
+        gauge_set(node, 0);
+        for (int i = 0; i < FEW + WAITING; i++)
+            assert_int_equal(call(i, 0), i < FEW ? 2 : EACH + 1);
         mesh_test_end();
     }
 }
