@@ -9,6 +9,7 @@
 #include "actor/runtime/process/callback.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/state_pins.h"
+#include "actor/runtime/running_step.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/ties/ties.h"
 #include "base/term/local_buf.h"
@@ -82,19 +83,21 @@ static bool failure_may_restore(const struct coroutine *c)
 }
 
 /* A chain that a start has begun must go on, so its timer is repeated. restore runs too, and may replace that timer,
- * unless it would drop deferred replies or fail again at once. Only restore knows whether another chain should go on.
- * Without it, such a timer is repeated only if its undone step has asked for that, since its handler may have had
- * effects. */
+ * unless it would drop deferred replies or fail again at once. Only restore knows whether another chain should go on,
+ * or a timer whose step has saved a part. Otherwise a timer is repeated only if its undone step has asked for that,
+ * since its handler may have had effects. */
 bool failure_resumes_timers(struct coroutine *c, const struct message *m, const uint64_t *next_ms)
 {
     struct actor *a = c->self.actor;
     if (!failure_ends_chain(m) || !failure_is_isolated(a))
         return failure_ends_chain(m);
-    const bool may_restore = failure_may_restore(c);
+    const bool restores = failure_may_restore(c) && !(m->is_of_start && (m->delay_ms == 0 || actor_has_deferred(a)));
+    const bool has_saved_part = c->step != NULL && (c->step->has_committed || c->step->is_split);
+    const bool is_left_to_restore = restores && (!m->is_of_start || (has_saved_part && next_ms == NULL));
     const uint64_t delay_ms = m->is_of_start || next_ms == NULL ? m->delay_ms : *next_ms;
-    if (m->is_of_start || (!may_restore && next_ms != NULL))
+    if (!is_left_to_restore && (m->is_of_start || next_ms != NULL))
         (void)ties_repeat_timer(c, m, delay_ms > 0 ? delay_ms : FAILURE_RETRY_MS); /* a failure counts for a limit */
-    return may_restore && !(m->is_of_start && (delay_ms == 0 || actor_has_deferred(a)));
+    return restores;
 }
 
 /* ---- A process that is not durable ---- */

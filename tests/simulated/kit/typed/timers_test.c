@@ -190,6 +190,35 @@ TEST(a_chain_is_not_doubled_by_a_failure_after_a_commit)
     }
 }
 
+/* The ring turns the oven off before its commit, so restore sets no timer. */
+TEST(a_timer_of_a_start_that_has_committed_is_left_to_restore)
+{
+    begin(true, true, "+0!?");
+    init_script = "1t";
+    failures_left = 3;
+    OK(run(""));
+    assert_int_equal(rings_after(1050), 1);
+    assert_int_equal(restores, 1);
+    mesh_test_end();
+}
+
+TEST(a_chain_of_a_start_outlasts_failures_after_commits)
+{
+    static const struct {
+        bool has_restore;
+        const char *restore, *ring;
+    } programs[] = {{true, "t", "+!?t"}, {true, "", "+!t?"}, {false, "", "+!?t"}};
+    for (size_t i = 0; i < sizeof programs / sizeof *programs; i++) {
+        begin(true, programs[i].has_restore, programs[i].ring);
+        init_script = "1t";
+        restore_script = programs[i].restore;
+        failures_left = 3;
+        OK(run(""));
+        assert_int_equal(rings_after(1050), 10);
+        mesh_test_end();
+    }
+}
+
 TEST(a_saved_timer_for_another_process_does_not_continue_a_chain)
 {
     static const mesh_request receiver = {.capability = "c", .module = "Oven", .id = {"r", 1}};
