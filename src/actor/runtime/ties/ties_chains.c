@@ -9,7 +9,8 @@
  * that goes on first ends the other, which thus adds no tick.
  *
  * Generations with different numbers of equal chains are not joined, since the later one has not repeated the setup
- * of the earlier one. All functions run as user code of the process. */
+ * of the earlier one. Nor are the chains of single timers in a process that cannot notice a start: it wants each one
+ * that it begins. All functions run as user code of the process. */
 #include "actor/runtime/ties/ties_list.h"
 
 #include "actor/runtime/runtime.h"
@@ -121,8 +122,11 @@ static void ties_end_doubled_cycle(struct ties *t, struct tie *next)
     }
 }
 
+/* Live clients show a start too, since they join again. */
 void ties_join_chains(struct ties *t, mesh_term fired, struct tie *next)
 {
+    if (!ties_module_notices_restore(t) && !actor_has_clients(t->actor))
+        return;
     if (next->is_compared && t->table.count > TIES_FEW)
         return;
     if (ties_method_of(t, fired) == ties_method_of(t, ties_subject_of(next)))

@@ -101,6 +101,9 @@ uint64_t ties_method_of(const struct ties *t, mesh_term message);
 /* Returns when a loaded or running timer is due, as a time of clock_now_ns; 0 if it has fired or is cancelled. */
 uint64_t ties_due_ns(const struct ties *t, const struct tie *tie);
 
+/* Whether the module can tell a restored state from the one that was saved, and so repeat its setup. */
+bool ties_module_notices_restore(const struct ties *t);
+
 /* Counts and logs ties that are lost. */
 void ties_report_loss(const struct ties *t, uint32_t count, const char *type, const char *why);
 

@@ -234,17 +234,21 @@ static void ties_renew(struct coroutine *c, struct ties *t)
     ties_renew_timers(c, t);
 }
 
-/* A replaced state begins a generation only if the module can tell it from the old one, and so repeat its setup. */
+bool ties_module_notices_restore(const struct ties *t)
+{
+    return actor_module(t->actor)->has_unsaved || !losses_has_plain_restore(t->actor);
+}
+
+/* A replaced state begins a generation only if the module can notice it. */
 void ties_resume(struct coroutine *c)
 {
-    struct actor *a = c->self.actor;
-    struct ties *t = ties_if_any(a);
+    struct ties *t = ties_if_any(c->self.actor);
     if (t == NULL)
         return;
     ties_replace(t, TIES_NEW);
     ties_replace(t, TIES_LOADED); /* timers are still running only if their state has lost a merge */
     ties_renew(c, t);
-    if (c->self.callback == IN_REPLACING_RESTORE && (actor_module(a)->has_unsaved || !losses_has_plain_restore(a)))
+    if (c->self.callback == IN_REPLACING_RESTORE && ties_module_notices_restore(t))
         t->generation++;
 }
 

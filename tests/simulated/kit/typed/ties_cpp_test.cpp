@@ -55,6 +55,43 @@ struct echo {
 };
 MESH_METHODS(echo, listen, ring, hear);
 
+// Each dose is a chain of timers. All its data is saved, so it cannot tell that it has moved.
+struct patient {
+    int health = 0;
+
+    void dose(mesh::process &self)
+    {
+        self.send_after(1min, &patient::heal, 5);
+    }
+    void heal(mesh::process &self, int left)
+    {
+        health++;
+        rings++;
+        if (left > 1)
+            self.send_after(1min, &patient::heal, left - 1);
+    }
+};
+MESH_FIELDS(patient, health);
+MESH_METHODS(patient, dose, heal);
+
+// Each join begins its chain, and its only client joins again after a move.
+struct stage {
+    int shows = 0;
+
+    void join(mesh::process &self, const mesh::client &)
+    {
+        shows++;
+        self.send_after(1min, &stage::play);
+    }
+    void play(mesh::process &self)
+    {
+        rings++;
+        self.send_after(1min, &stage::play);
+    }
+};
+MESH_FIELDS(stage, shows);
+MESH_METHODS(stage, join, play);
+
 template <class T> mesh::node_ref join(const char *name, mesh_store *store)
 {
     mesh_node_options options{};
@@ -92,6 +129,35 @@ template <class T> void check_ties(void (T::*method)(mesh::process &), bool has_
     mesh_test_end();
 }
 
+void check_equal_chains_around_a_move(bool has_store)
+{
+    mesh_test_begin(1);
+    rings = 0;
+    mesh_store *store = has_store ? mesh_test_store() : nullptr;
+    const mesh::node_ref a = join<patient>("a@test", store);
+    a.get<patient>("c", "x").call(&patient::dose);
+    const mesh::node_ref b = join<patient>("b@test", store);
+    mesh::check(mesh_node_stop(a.get()));
+    b.get<patient>("c", "x").call(&patient::dose);
+    mesh_test_advance(400000);
+    CHECK(rings == 10);
+    mesh_test_end();
+}
+
+void check_chain_of_a_client()
+{
+    mesh_test_begin(1);
+    rings = 0;
+    const mesh::node_ref a = join<stage>("a@test", nullptr);
+    (void)mesh_test_client_join(mesh_test_connect(a.get(), "ann", nullptr), "c", "Subject", "x", "%{}");
+    const mesh::node_ref b = join<stage>("b@test", nullptr);
+    mesh::check(mesh_node_stop(a.get()));
+    (void)mesh_test_client_join(mesh_test_connect(b.get(), "ann", nullptr), "c", "Subject", "x", "%{}");
+    mesh_test_advance(330000);
+    CHECK(rings == 5);
+    mesh_test_end();
+}
+
 } // namespace
 
 int main()
@@ -101,5 +167,8 @@ int main()
     check_ties(&clock_tower::wind, true, true);
     check_ties(&echo::listen, false, false);
     check_ties(&echo::listen, true, false);
+    check_equal_chains_around_a_move(false);
+    check_equal_chains_around_a_move(true);
+    check_chain_of_a_client();
     return failures != 0;
 }
