@@ -167,7 +167,8 @@ static void serve_saved_casts(bool is_durable)
         const mesh_request to = request_to(first, id);
         REQUIRE(mesh_invoke(node, &to, NULL, relay_pass_on, first, &steps) == MESH_OK);
     }
-    for (int tries = 0; stats_of(node).casts + stats_of(node).calls < (uint64_t)(ids + ids / RELAYED_CASTS); tries++)
+    for (int tries = 0; stats_of(node).casts + stats_of(node).calls < (uint64_t)ids + (uint64_t)ids / RELAYED_CASTS;
+         tries++)
         REQUIRE(tries < PATIENCE_MS && usleep(1000) == 0);
     visit_all(0);
 }

@@ -113,7 +113,7 @@ int payer_pay(struct payer *p, mesh_process *self, int sender, int round)
 /* The task must send the cast early, in the place of the step that awaits it. */
 static int pay_at_start(mesh_process *self, struct payer *p, mesh_term unused)
 {
-    const int sender = *(const char *)mesh_id(self).data;
+    const int sender = *(const uint8_t *)mesh_id(self).data;
     const mesh_request till = till_of(sender);
     (void)unused;
     const int rc = mesh_castf(node, &till, mesh_message(till_take, sender, ++p->sent));

@@ -51,9 +51,10 @@ static int pids_extend(struct pids *pids)
         return MESH_ELIMIT;
     if (pids->segments[segment] != NULL)
         return MESH_OK;
-    struct pid_slot *slots = calloc(1, sizeof(struct pids_segment));
-    if (slots == NULL)
+    struct pids_segment *added = calloc(1, sizeof *added);
+    if (added == NULL)
         return MESH_ENOMEM;
+    struct pid_slot *slots = added->slots;
     if (segment > 0) /* the first segment is not prefaulted, which saves memory on small nodes */
         pages_fetch(slots, PIDS_SEGMENT * sizeof *slots);
     atomic_store_explicit(&pids->segments[segment], slots, memory_order_release);

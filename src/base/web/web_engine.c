@@ -485,11 +485,11 @@ static void web_engine_on_event(struct web_engine *e, int fd, uint32_t events)
     const int ready = (events & ~(uint32_t)EPOLLOUT ? CURL_POLL_IN : 0) | (events & EPOLLOUT ? CURL_POLL_OUT : 0);
     if (s->job != NULL)
         s->job->active_ns = e->now_ns;
-    if (s->multi != NULL && s->job != NULL && s->job->is_paused && s->job->offers_http2)
-        web_engine_watch(e, fd, 0); /* libcurl would buffer a whole window of HTTP/2 */
-    else if (s->multi != NULL)
+    /* For a paused transfer, libcurl would buffer a whole window of HTTP/2. */
+    const bool must_not_read = s->job != NULL && s->job->is_paused && s->job->offers_http2;
+    if (s->multi != NULL && !must_not_read)
         web_engine_drive(s->multi, fd, ready);
-    else if (s->job != NULL)
+    else if (s->multi == NULL && s->job != NULL)
         (void)web_engine_discard_if_closed(e, s->job);
     else
         web_engine_watch(e, fd, 0);

@@ -139,7 +139,7 @@ static int import_add_row(struct import *im, const struct records_row *r, uint64
 {
     struct import_process *p = &im->batch[im->count - 1];
     const struct store_row *row = &r->row;
-    struct posts_view v;
+    struct posts_view v = {0};
     const bool is_post = row->part == STORE_POST && !r->is_raw && posts_read(row, &v) == MESH_OK;
     const uint64_t post = is_post ? posts_number_of(row->name) : 0;
     if (post > p->post && v.tag == 0 && v.stream == 0) { /* a reserved post or a saved cast needs no "sent" record */

@@ -472,8 +472,8 @@ struct cast_outbox_item *cast_outbox_prepare(struct cast_outbox *o, uint64_t add
     }
     s->is_in_doubt = s->is_in_doubt || is_loaded;
     s->expected++;
-    cast_outbox_review(s);
     v->stream = s->tag;
+    cast_outbox_review(s);
     spin_unlock(&o->lock);
     return item;
 }

@@ -1,6 +1,7 @@
 /* Forwarding of deadlock probes, and breaking of cycles: see deadlock.h, and probe.h for the algorithm. */
 #include "actor/runtime/call/deadlock.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -153,8 +154,10 @@ static void deadlock_dequeue(struct actor *a, struct message *m)
 {
     struct message **at = &a->pending;
     actor_take_all(a);
-    while (*at != m)
+    while (*at != m) {
+        assert(*at != NULL);
         at = (struct message **)&(*at)->item.next;
+    }
     *at = message_of_item(m->item.next);
     actor_count_taken(a, 1);
     actor_uncount_late(a, m);

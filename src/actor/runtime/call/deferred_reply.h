@@ -20,6 +20,7 @@
 #include <stdint.h>
 
 #include <mesh/bytes.h>
+#include <mesh/term.h>
 
 struct actor;
 struct class;

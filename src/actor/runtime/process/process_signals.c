@@ -148,7 +148,7 @@ static enum catch_up process_catch_up(struct coroutine *c, struct actor *a, stru
     }
     const uint64_t now_ns = clock_now_ns();
     if (m->last_pass_ns == 0)
-        m->last_pass_ns = now_ns + min_u64(rt->options.drain_ms / 5 * 2, PROCESS_CATCH_UP_MS) * NS_PER_MS;
+        m->last_pass_ns = now_ns + min_u64(rt->options.drain_ms / 5 * UINT64_C(2), PROCESS_CATCH_UP_MS) * NS_PER_MS;
     if (now_ns >= m->last_pass_ns || actor_has_flag(a, ACTOR_SUPERSEDED) || crash_has_happened(rt))
         return CATCH_UP_FAILED;
     rt->kinds.report_busy(a->class, m);

@@ -257,7 +257,7 @@ TEST(the_output_of_a_huge_step_arrives)
         begin(way, SMALL);
         ask_to_send("Durable", BURST_BYTES / SMALL);
         ask_to_send("Durable", 1);
-        mesh_test_advance(2 * SETTLE_MS);
+        mesh_test_advance(UINT64_C(2) * SETTLE_MS);
         assert_int_equal(run.accepted, BURST_BYTES / SMALL);
         assert_int_equal(run.received, run.accepted);
         assert_int_equal(times_reached(run.sender, "send_queue"), 1);

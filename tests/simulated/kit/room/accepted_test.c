@@ -304,7 +304,7 @@ TEST(the_room_of_a_process_that_stands_still_goes_to_remote_senders)
     sink_fill(b, "b1", HOLD_MS, 1);
     sink_cast(b, "b1", "{:sleep, 2000}");
     send_burst(BY_ID, MAILBOX - 1, 0);
-    mesh_test_advance(2 * HOLD_MS);
+    mesh_test_advance(UINT64_C(2) * HOLD_MS);
     OK(send_number(BY_ID, MAILBOX, 0));
     mesh_test_advance(HOLD_MS);
     assert_int_equal(send_number(BY_ID, 0, 0), MESH_EBUSY);

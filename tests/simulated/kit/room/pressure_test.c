@@ -49,7 +49,7 @@ static int act(mesh_process *self, char action)
     switch (action) {
     case 't': return mesh_send_afterf(node, HOUR_MS, own, &timer, ":ring");
     case 'e': return mesh_send_everyf(node, HOUR_MS, own, &timer, ":ring");
-    case 'f': return mesh_send_afterf(node, 20 * SETTLE_MS, own, NULL, ":ring");
+    case 'f': return mesh_send_afterf(node, UINT64_C(20) * SETTLE_MS, own, NULL, ":ring");
     case 'x': return mesh_cancel_timer(node, timer);
     case 'n': return mesh_register_name(node, "keeper", own);
     case 'N': return mesh_unregister_name(node, "keeper");
@@ -412,7 +412,7 @@ TEST(a_timer_that_another_has_set_keeps_its_process)
 {
     begin(true, (mesh_module){.fields = all_saved});
     assert_int_equal(call(0, 0), 1);
-    OK(mesh_send_afterf(node, 2 * SETTLE_MS, &pids[0], NULL, ":ring"));
+    OK(mesh_send_afterf(node, UINT64_C(2) * SETTLE_MS, &pids[0], NULL, ":ring"));
     take_all_memory();
     assert_true(is_running[0]);
     mesh_test_advance((uint64_t)2 * SETTLE_MS);

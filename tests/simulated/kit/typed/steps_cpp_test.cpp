@@ -101,7 +101,8 @@ struct vault {
 MESH_FIELDS(vault, coins, misses);
 MESH_TABLES(vault, receipts);
 MESH_UNSAVED(vault, watcher);
-MESH_METHODS(vault, take, order, join, unlock, write_and_read, pay, watch, charge, reserve, book, dismiss, decline, look);
+MESH_METHODS(vault, take, order, join, unlock, write_and_read, pay, watch, charge, reserve, book, dismiss, decline,
+             look);
 
 // Its holds cannot be renewed.
 struct bench {

@@ -332,7 +332,7 @@ TEST(a_timer_moves_and_keeps_its_time)
         run_all(a, "t");
         join("b@test");
         OK(mesh_node_stop(a));
-        mesh_test_advance(3 * MINUTE_MS);
+        mesh_test_advance(UINT64_C(3) * MINUTE_MS);
         assert_int_equal(rings, IDS);
         assert_in_range(rung_ms, set_ms + MINUTE_MS, set_ms + MINUTE_MS + 100);
     }
@@ -362,7 +362,7 @@ TEST(a_handler_that_repeats_an_inherited_interval_does_not_double_it)
     OK(mesh_node_stop(a));
     mesh_test_advance(SETTLE_MS);
     run_all(b, "e");
-    mesh_test_advance(2 * MINUTE_MS);
+    mesh_test_advance(UINT64_C(2) * MINUTE_MS);
     assert_int_equal(rings, 2 * IDS);
 }
 
@@ -382,7 +382,7 @@ TEST(a_chain_that_each_start_makes_a_method_begin_is_not_doubled)
     static const struct {
         const char *setup, *ring;
     } programs[] = {{"q", "q"}, {"qqq", "q"}, {"c", ""}, {"12", ""}, {"q", "r"}};
-    for (size_t i = 0; i < 2 * KEEPERS * sizeof programs / sizeof *programs; i++) {
+    for (size_t i = 0; i < UINT64_C(2) * KEEPERS * sizeof programs / sizeof *programs; i++) {
         const bool uses_flag = i % 2 == 0;
         begin((enum keeper)(i / 2 % KEEPERS), uses_flag ? "" : "m", uses_flag ? NULL : "m");
         setup_script = programs[i / 2 / KEEPERS].setup;
@@ -409,9 +409,9 @@ TEST(restarts_before_the_first_tick_neither_add_a_tick_nor_postpone_it)
         OK(run_in(node, 0, "+"));
         mesh_test_advance(1000);
         (void)restart(restart(node, false), false);
-        mesh_test_advance(3 * MINUTE_MS);
+        mesh_test_advance(UINT64_C(3) * MINUTE_MS);
         assert_int_equal(rings, 3);
-        assert_in_range(rung_ms, set_ms + 3 * MINUTE_MS, set_ms + 3 * MINUTE_MS + 100);
+        assert_in_range(rung_ms, set_ms + UINT64_C(3) * MINUTE_MS, set_ms + UINT64_C(3) * MINUTE_MS + 100);
     }
 }
 
@@ -442,7 +442,7 @@ TEST(other_chains_and_single_timers_are_all_kept)
     mesh_node *node = start();
     run_all(node, "t");
     run_all(restart(node, false), "t");
-    mesh_test_advance(2 * MINUTE_MS);
+    mesh_test_advance(UINT64_C(2) * MINUTE_MS);
     assert_int_equal(rings, 2 * IDS);
 }
 
@@ -489,7 +489,7 @@ TEST(a_held_timer_is_not_saved_but_restore_runs_to_set_it)
         run_all(a, "h");
         mesh_node *b = join("b@test");
         OK(mesh_node_stop(a));
-        mesh_test_advance(3 * MINUTE_MS);
+        mesh_test_advance(UINT64_C(3) * MINUTE_MS);
         assert_int_equal(stats_of(b).processes, IDS);
         assert_in_range(rings, i < KEEPERS ? 0 : IDS, i < KEEPERS ? 0 : IDS);
     }
@@ -559,7 +559,7 @@ TEST(ties_outlast_a_clean_restart)
         mesh_test_advance(MINUTE_MS);
         assert_in_range(rung_ms, set_ms + MINUTE_MS, set_ms + MINUTE_MS + 100);
         (void)restart(node, false);
-        mesh_test_advance(2 * MINUTE_MS);
+        mesh_test_advance(UINT64_C(2) * MINUTE_MS);
         assert_int_equal(rings, IDS);
     }
 }
@@ -575,7 +575,7 @@ TEST(restore_may_make_the_same_ties_again_or_end_them)
         assert_int_equal(subscribers(node), i < 2 ? IDS : 0);
         assert_int_equal(members(node), i < 2 ? IDS : 0);
         assert_int_equal(names(node), IDS);
-        mesh_test_advance(2 * MINUTE_MS);
+        mesh_test_advance(UINT64_C(2) * MINUTE_MS);
         assert_int_equal(rings, 2 * IDS);
     }
 }
@@ -589,7 +589,7 @@ TEST(saved_ties_outlast_a_kill)
         mesh_test_settle();
         node = restart(node, true);
         assert_int_equal(subscribers(node), IDS);
-        mesh_test_advance(2 * MINUTE_MS);
+        mesh_test_advance(UINT64_C(2) * MINUTE_MS);
         assert_int_equal(rings, IDS);
     }
 }
@@ -602,10 +602,10 @@ TEST(a_timer_of_a_const_method_is_saved_and_fires_once)
     const mesh_request to = {.capability = "c", .id = mesh_str("0")};
     OK(mesh_invoke(node, &to, NULL, lamp_peek, "t"));
     node = restart(node, true);
-    mesh_test_advance(2 * MINUTE_MS);
+    mesh_test_advance(UINT64_C(2) * MINUTE_MS);
     assert_int_equal(tie_rows(), 0);
     node = restart(node, true);
-    mesh_test_advance(2 * MINUTE_MS);
+    mesh_test_advance(UINT64_C(2) * MINUTE_MS);
     assert_int_equal(rings, 1);
     assert_int_equal(stats_of(node).processes, 0);
 }
@@ -628,7 +628,7 @@ TEST(a_long_interval_neither_skips_nor_repeats_a_tick_at_a_kill)
     (void)restart(node, true);
     mesh_test_advance(MINUTE_MS);
     assert_int_equal(rings, 2);
-    assert_in_range(rung_ms, set_ms + 2 * MINUTE_MS, set_ms + 2 * MINUTE_MS + 100);
+    assert_in_range(rung_ms, set_ms + UINT64_C(2) * MINUTE_MS, set_ms + UINT64_C(2) * MINUTE_MS + 100);
 }
 
 TEST(a_chain_of_short_timers_needs_no_commit_for_each_tick)
@@ -668,9 +668,9 @@ TEST(a_passivated_process_wakes_for_its_timer)
         mesh_test_advance(MINUTE_MS / 2);
         assert_int_equal(stats_of(node).processes, 0);
         assert_int_equal(stats_of(node).passivations, 2);
-        mesh_test_advance(2 * MINUTE_MS);
+        mesh_test_advance(UINT64_C(2) * MINUTE_MS);
         assert_int_equal(rings, 3);
-        assert_in_range(rung_ms, set_ms + 2 * MINUTE_MS, set_ms + 2 * MINUTE_MS + 100);
+        assert_in_range(rung_ms, set_ms + UINT64_C(2) * MINUTE_MS, set_ms + UINT64_C(2) * MINUTE_MS + 100);
     }
 }
 
@@ -687,7 +687,7 @@ TEST(the_timer_of_a_passivated_process_outlasts_a_move_and_a_kill)
             OK(mesh_node_stop(a));
         else
             mesh_test_crash(a);
-        mesh_test_advance(2 * MINUTE_MS);
+        mesh_test_advance(UINT64_C(2) * MINUTE_MS);
         assert_int_equal(rings, IDS);
     }
 }
@@ -702,7 +702,7 @@ TEST(more_processes_than_fit_get_their_timers)
             OK(run_in(node, id, "t"));
             mesh_test_settle();
         }
-        mesh_test_advance(2 * MINUTE_MS);
+        mesh_test_advance(UINT64_C(2) * MINUTE_MS);
         assert_int_equal(rings, IDS);
     }
 }
@@ -736,7 +736,7 @@ TEST(a_stop_or_a_forget_ends_all_ties)
         mesh_test_settle();
         assert_true(store == NULL || tie_rows() == 0);
         OK(run_in(node, 0, ""));
-        mesh_test_advance(2 * MINUTE_MS);
+        mesh_test_advance(UINT64_C(2) * MINUTE_MS);
         assert_int_equal(rings + subscribers(node), 0);
     }
 }
@@ -750,7 +750,7 @@ TEST(forgetting_a_passivated_process_ends_its_timer)
         OK(run_in(node, 0, "+t"));
         mesh_test_advance(SETTLE_MS);
         OK(call_forget(&node->runtime, &(mesh_request){.capability = "c", .module = "Lamp", .id = mesh_str("0")}));
-        mesh_test_advance(2 * MINUTE_MS);
+        mesh_test_advance(UINT64_C(2) * MINUTE_MS);
         assert_int_equal(rings, 0);
         assert_int_equal(stats_of(node).activations, 1);
         assert_true(store == NULL || tie_rows() == 0);
@@ -779,7 +779,7 @@ TEST(a_crash_restarts_the_process_with_its_saved_ties)
         assert_int_equal(run_in(node, 0, "uX"), MESH_ECRASHED);
         mesh_test_advance(SETTLE_MS);
         assert_int_equal(subscribers(node), 1);
-        mesh_test_advance(2 * MINUTE_MS);
+        mesh_test_advance(UINT64_C(2) * MINUTE_MS);
         assert_int_equal(rings, 1);
     }
 }
@@ -792,10 +792,10 @@ TEST(a_start_that_fails_is_repeated_ever_more_rarely_until_it_succeeds)
         mesh_node *node = start();
         OK(run_in(node, 0, "tsk"));
         assert_int_equal(run_in(node, 0, "X"), MESH_ECRASHED);
-        mesh_test_advance(10 * MINUTE_MS);
+        mesh_test_advance(UINT64_C(10) * MINUTE_MS);
         assert_in_range(stats_of(node).crashes, 5, 40);
         restore_script = "";
-        mesh_test_advance(10 * MINUTE_MS);
+        mesh_test_advance(UINT64_C(10) * MINUTE_MS);
         assert_int_equal(rings, 1);
         assert_int_equal(subscribers(node), 1);
     }
@@ -808,7 +808,7 @@ TEST(a_timer_that_crashes_its_process_does_not_fire_again)
         ring_script = "X";
         mesh_node *node = start();
         OK(run_in(node, 0, "tsk"));
-        mesh_test_advance(3 * MINUTE_MS);
+        mesh_test_advance(UINT64_C(3) * MINUTE_MS);
         assert_int_equal(rings, 1);
         assert_int_equal(subscribers(node), 1);
     }
@@ -836,7 +836,7 @@ TEST(an_undone_step_changes_no_tie)
             assert_int_equal(subscribers(node), 1);
             assert_int_equal(members(node) + (size_t)names(node), 0);
         }
-        mesh_test_advance(2 * MINUTE_MS);
+        mesh_test_advance(UINT64_C(2) * MINUTE_MS);
         assert_int_equal(rings, 0);
     }
 }
@@ -851,7 +851,7 @@ TEST(a_chain_of_init_outlasts_a_failure_although_restore_does_not_set_it)
         ring_script = "E";
         mesh_test_advance(MINUTE_MS);
         ring_script = "t";
-        mesh_test_advance(2 * MINUTE_MS);
+        mesh_test_advance(UINT64_C(2) * MINUTE_MS);
         assert_int_equal(rings, 3);
     }
 }
@@ -885,7 +885,7 @@ TEST(ties_are_dropped_if_an_earlier_release_has_saved_or_forgotten_the_process)
                                                                  .context = forgets ? &i : NULL}));
         node = start();
         OK(run_in(node, 0, "+"));
-        mesh_test_advance(2 * MINUTE_MS);
+        mesh_test_advance(UINT64_C(2) * MINUTE_MS);
         assert_int_equal(rings + subscribers(node), 0);
         assert_int_equal(logged_count("WARN cannot renew *"), !forgets && !has_restore);
         if (has_restore)

@@ -289,7 +289,7 @@ enum { UNDONE_SCRIPTS = sizeof undone_scripts / sizeof *undone_scripts };
 
 TEST(an_undone_step_neither_cancels_nor_delays_a_timer)
 {
-    for (size_t i = 0; i < 4 * UNDONE_SCRIPTS; i++) {
+    for (size_t i = 0; i < UINT64_C(4) * UNDONE_SCRIPTS; i++) {
         is_reloadable = i % 4 >= 2;
         begin_with_timer(i % 2 == 0 ? "h" : "e");
         for (int repeat = 0; repeat < 2; repeat++) {
@@ -306,7 +306,7 @@ TEST(an_undone_step_neither_cancels_nor_delays_a_timer)
 
 TEST(a_timer_can_be_cancelled_after_an_undo)
 {
-    for (size_t i = 0; i < 4 * UNDONE_SCRIPTS; i++) {
+    for (size_t i = 0; i < UINT64_C(4) * UNDONE_SCRIPTS; i++) {
         is_reloadable = i % 4 >= 2;
         begin_with_timer(i % 2 == 0 ? "h" : "e");
         assert_int_not_equal(run(undone_scripts[i / 4]), MESH_OK);
