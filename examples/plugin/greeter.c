@@ -19,12 +19,11 @@ static int echo(mesh_process *self, void *state, mesh_from from, mesh_term messa
     return mesh_reply(from, message);
 }
 
-/* A greeter lists no fields, so it counts anew after a move, or a minute without calls. */
+/* A greeter lists no fields, so it counts anew after it was passivated or moved. */
 static const mesh_module greeter_module = {.size = sizeof greeter_module,
                                            .name = "Greeter",
                                            .state_size = sizeof(int),
                                            .handle_call = greet,
-                                           .idle_timeout_ms = 60000,
                                            .on_purpose = "discarded_state"};
 static const mesh_module echo_module = {.size = sizeof echo_module, .name = "Echo", .handle_call = echo};
 

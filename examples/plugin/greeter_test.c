@@ -12,7 +12,8 @@ static void expect(mesh_node *node, const char *message, const char *outcome)
 
 int main(int argc, char **argv)
 {
-    const mesh_node_options options = {.size = sizeof options};
+    /* A greeter has no snapshot, so it loses its count after a minute without calls. */
+    const mesh_node_options options = {.size = sizeof options, .idle_timeout_ms = 60000};
     mesh_node *node = NULL;
     CHECK(argc == 2);
     mesh_test_begin(1);
@@ -23,7 +24,7 @@ int main(int argc, char **argv)
     expect(node, "{:greet, \"Ada\"}", "{:hello, \"Ada\", 1}");
     mesh_test_advance(50000);
     expect(node, "{:greet, \"Bob\"}", "{:hello, \"Bob\", 2}");
-    mesh_test_advance(70000); /* the greeter has no snapshot, so its idle timeout loses its count */
+    mesh_test_advance(70000);
     expect(node, "{:greet, \"Eve\"}", "{:hello, \"Eve\", 1}");
     mesh_test_end(); /* stops the node */
     return 0;

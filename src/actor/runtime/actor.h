@@ -92,7 +92,7 @@ struct capability {
 
 /* For which of its own limits and settings the node may passivate a class's idle processes. */
 enum class_eviction {
-    EVICTS_NEVER,         /* they have a state without snapshots, and their module sets no idle timeout */
+    EVICTS_NEVER,         /* they have a state without snapshots, and their module does not accept its loss */
     EVICTS_FOR_PROCESSES, /* only for an idle timeout or max_processes (lru.h), which the program has set */
     EVICTS_FOR_MEMORY,    /* also when memory is short (pressure.h): a passivation frees memory, and loses no data */
 };

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "actor/runtime/actor.h"
+#include "actor/runtime/hazards/hazards.h"
 #include "actor/runtime/metrics/stats.h"
 #include "actor/runtime/modules.h"
 #include "actor/runtime/process/guard.h"
@@ -207,10 +208,12 @@ static bool class_has_state(const struct module *m)
 static enum class_eviction class_eviction_of(const struct class *c, const struct module *m)
 {
     const mesh_module *ops = &m->ops;
-    const bool has_state = class_has_state(m), has_timeout = ops->idle_timeout_ms != 0;
+    const bool has_state = class_has_state(m);
+    const bool accepts_loss = ops->idle_timeout_ms != 0 ? ops->idle_timeout_ms != MESH_NEVER
+                                                        : hazard_is_on_purpose(&m->declared, HAZARD_DISCARDED_STATE);
     const bool is_saved = c->durable || (ops->snapshot != NULL && ops->restore != NULL &&
                                          (ops->fields == NULL || fields_save_something(ops->fields)));
-    if (c->capability->supervised || (has_state && !is_saved && (!has_timeout || ops->idle_timeout_ms == MESH_NEVER)))
+    if (c->capability->supervised || (has_state && !is_saved && !accepts_loss))
         return EVICTS_NEVER;
     const bool keeps_state = !has_state || (is_saved && !m->has_unsaved && !c->state_ops->in_memory);
     return keeps_state && !ops->awake && ops->idle_timeout_ms != MESH_NEVER ? EVICTS_FOR_MEMORY : EVICTS_FOR_PROCESSES;

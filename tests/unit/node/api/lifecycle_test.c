@@ -112,16 +112,22 @@ TEST(test_passivate_in_a_handler)
     assert_int_equal(act_number(node, "me", act_add, NULL), 1);
 }
 
-/* The node's timeout applies only to a state with snapshots, and a module's own to any. */
+/* The node's timeout applies only to a state that has snapshots or may be discarded, and a module's own to any. */
 TEST_WITH(test_idle_timeout, set_up_clock, tear_down_clock)
 {
     static const struct {
         uint32_t own_ms;
         bool has_snapshots, is_passivated;
-    } cases[] = {{0, true, true}, {MESH_NEVER, true, false}, {0, false, false}, {1000, false, true}};
+        const char *on_purpose;
+    } cases[] = {{0, true, true, NULL},
+                 {MESH_NEVER, true, false, NULL},
+                 {0, false, false, NULL},
+                 {1000, false, true, NULL},
+                 {0, false, true, "discarded_state"}};
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         mesh_module module = agent_module(cases[i].has_snapshots);
         module.idle_timeout_ms = cases[i].own_ms;
+        module.on_purpose = cases[i].on_purpose;
         agent_stop(node);
         node = new_node((mesh_node_options){.idle_timeout_ms = 1000, .log_level = MESH_LOG_ERROR});
         serve_module(node, &module, "test");
