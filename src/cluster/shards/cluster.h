@@ -57,6 +57,7 @@ struct cluster_config {
     uint32_t majority_of;   /* 0: policy `available`; n: policy `majority`, in a cluster of n nodes */
     uint32_t window_bytes;  /* the most bytes of unacknowledged snapshots per peer */
     uint32_t message_bytes; /* the largest message that this node's links carry; at least 16 KiB */
+    bool has_barriers;      /* snapshots and grants wait for cluster_pass_barrier */
     struct rings *rings;    /* a ring cache shared with other clusters, or NULL */
     uint32_t rules_off;     /* tests only: bit n disables rule n */
     struct limits *limits;  /* counts how often each limit is reached; may be NULL */
@@ -269,6 +270,11 @@ bool cluster_snapshot(struct cluster *c, const struct cluster_key *key, const st
 
 /* Completes a CLUSTER_RELEASE: every process of the shard has been reported by cluster_snapshot or cluster_busy. */
 void cluster_released(struct cluster *c, mesh_bytes capability, uint32_t shard);
+
+/* With has_barriers, a snapshot or grant is sent only after a barrier that has begun since it was queued.
+ * cluster_begin_barrier returns false if none is needed. Otherwise cluster_pass_barrier must precede the next. */
+bool cluster_begin_barrier(struct cluster *c);
+void cluster_pass_barrier(struct cluster *c);
 
 /* Reports, after CLUSTER_BUSY_ELSEWHERE, that a partition has left a process with the same id on this node too.
  * Requests still go to the remote process until it ends; its state then arrives as CLUSTER_CONFLICT. */

@@ -48,6 +48,8 @@ static size_t handoff_room(const struct cluster *c, uint16_t to)
 /* Inserts p at *at, which is the end of the queue or a position among its first unsent entries. */
 static void handoff_put(struct cluster *c, struct handoff *out, struct migration **at, struct migration *p)
 {
+    if (c->config.has_barriers)
+        p->barrier = c->barriers.wanted = c->barriers.begun + 1;
     p->next = *at;
     if (p->next == NULL)
         out->last = p;
@@ -113,6 +115,26 @@ static void handoff_remove(struct handoff *out, struct migration *before)
     out->count--;
     p->cap->queued--;
     free(p);
+}
+
+/* ---- barriers ---- */
+
+bool cluster_begin_barrier(struct cluster *c)
+{
+    assert(c->barriers.passed == c->barriers.begun);
+    c->barriers.begun = c->barriers.wanted;
+    return c->barriers.begun > c->barriers.passed;
+}
+
+void cluster_pass_barrier(struct cluster *c)
+{
+    c->barriers.passed = c->barriers.begun;
+    c->dirty = true;
+}
+
+static bool handoff_may_send(const struct cluster *c, const struct migration *p)
+{
+    return p != NULL && p->barrier <= c->barriers.passed;
 }
 
 /* ---- sending ---- */
@@ -189,7 +211,8 @@ static void handoff_send_items(struct cluster *c, uint16_t to, struct handoff *o
     writer_number(&w, F_SEQ, ++out->last_parcel);
     writer_number(&w, F_NOW, c->now_ms);
     origin_put(c, &w, &c->oldest);
-    for (struct migration *p = out->unsent; p != NULL && !p->is_grant && p->cap == cap; p = out->unsent = p->next) {
+    for (struct migration *p = out->unsent; handoff_may_send(c, p) && !p->is_grant && p->cap == cap;
+         p = out->unsent = p->next) {
         if (w.items == CHUNK_ITEMS || (w.items > 0 && bytes + migration_cost(p) > room))
             break;
         handoff_put_item(c, &w, p, sent);
@@ -270,7 +293,7 @@ static void handoff_send_grants(struct cluster *c, uint16_t to, struct handoff *
     uint32_t count = 0;
     for (struct migration *p = out->first; p != out->unsent; p = p->next)
         before = p;
-    while (out->unsent != NULL && handoff_joins_grant(out->unsent, &first) && count < CHUNK_ITEMS) {
+    while (handoff_may_send(c, out->unsent) && handoff_joins_grant(out->unsent, &first) && count < CHUNK_ITEMS) {
         shards[count++] = (uint16_t)out->unsent->shard;
         handoff_remove(out, before);
     }
@@ -284,7 +307,7 @@ static void handoff_send_grants(struct cluster *c, uint16_t to, struct handoff *
 void handoff_run(struct cluster *c, uint16_t slot)
 {
     struct handoff *out = &c->members[slot].out;
-    while (out->unsent != NULL && is_ready(c, slot)) {
+    while (handoff_may_send(c, out->unsent) && is_ready(c, slot)) {
         if (out->unsent->is_grant)
             handoff_send_grants(c, slot, out);
         else if (out->in_flight_bytes < c->config.window_bytes)

@@ -13,6 +13,7 @@ struct migration {
     uint64_t epoch;
     int64_t changed_ms; /* when the state last changed, by this node's clock; or MIGRATION_UNCHANGED */
     uint64_t due_ms;    /* the earliest time at which a conflicting state is delivered */
+    uint64_t barrier;   /* in a hand-off queue: the barrier that must pass before the entry is sent, or 0 */
     uint32_t shard;
     uint32_t seq, last_claim; /* for a grant: the claim that it answers, and our latest claim when it was queued */
     union {

@@ -363,7 +363,10 @@ struct cluster {
     uint32_t vacancies;      /* the number of lost peers that no new node has replaced yet */
     bool replaced;           /* a lost peer has returned or been replaced since the last renewal */
     uint64_t outnumbered_ms; /* when the linked nodes last outnumbered the lost ones; earlier losses are ignored */
-    uint32_t most_peers;     /* the most peers linked at once since outnumbered_ms */
+    struct {
+        uint64_t wanted, begun, passed; /* the highest barrier that an entry waits for, has begun, and has passed */
+    } barriers;
+    uint32_t most_peers; /* the most peers linked at once since outnumbered_ms */
 
     struct member *members; /* an array of CLUSTER_MEMBERS_MAX members, indexed by slot */
     uint16_t member_count;  /* all slots in use are below this number */

@@ -1,6 +1,7 @@
 mesh_sources(
     actions.c
     adoption.c
+    calls/barrier.c
     calls/credits.c
     calls/crowds.c
     calls/pending_calls.c
@@ -12,6 +13,8 @@ mesh_sources(
     calls/request_routing.c
     calls/requests.c
     calls/routes.c
+    calls/straggler_set.c
+    calls/stragglers.c
     capabilities.c
     events.c
     handover.c
@@ -25,4 +28,5 @@ mesh_sources(
     wire/credit_message.c
     wire/envelope.c
     wire/envelope_any.c
-    wire/probe_message.c)
+    wire/probe_message.c
+    wire/straggler_message.c)

@@ -102,6 +102,8 @@ static int event_apply_up(struct membership *m, struct node_link *link)
         /* Release: pairs with the acquire in link_pending, and publishes the table's content. */
         atomic_store_explicit(&link->calls, calls, memory_order_release);
     }
+    if (link->kind == CLUSTER_C && m->barrier.listed.count > 0)
+        event_enqueue(link, EVENT_SEND_STRAGGLERS, NULL, 0);
     return MESH_OK;
 }
 
@@ -122,6 +124,7 @@ static void event_apply_down(struct membership *m, struct link_event *event)
     cluster_link_down(m->cluster, link->slot);
     recalls_on_link_down(m, link->slot);
     recalls_adopt(m, link);
+    stragglers_forget(link);
     m->links[link->slot] = NULL;
     link->slot = 0;
     m->stats.links--;
@@ -138,6 +141,17 @@ static void event_apply_capabilities(struct membership *m, struct node_link *lin
     free(names);
 }
 
+static int event_apply_stragglers(struct node_link *link, const struct block *block)
+{
+    struct straggler_message message;
+    const int rc = straggler_message_read((mesh_bytes){block->bytes, block->len}, &message);
+    if (rc == MESH_OK && message.part == STRAGGLERS_PARKED)
+        barrier_receive_parked(link, &message);
+    else if (rc == MESH_OK)
+        stragglers_receive(link, &message);
+    return rc;
+}
+
 void event_apply(struct membership *m, struct link_event *event)
 {
     struct node_link *link = event->link;
@@ -149,7 +163,7 @@ void event_apply(struct membership *m, struct link_event *event)
     link->event_bytes -= event_size(event);
     if (event->kind == EVENT_RECALL)
         recalls_collect(m, event);
-    if (event->kind >= EVENT_RECALL)
+    if (event->kind >= EVENT_SEND_SYNC)
         return;
     m->runner.changed = true;
     membership_refresh(m);
@@ -161,7 +175,9 @@ void event_apply(struct membership *m, struct link_event *event)
         event_apply_capabilities(m, link, event->block, (uint32_t)event->number);
     else if (event->kind == EVENT_MESSAGE && link->slot != 0)
         rc = cluster_receive(m->cluster, link->slot, (mesh_bytes){event->block->bytes, event->block->len});
-    m->stats.malformed += rc != MESH_OK && event->kind == EVENT_MESSAGE;
+    else if (event->kind == EVENT_STRAGGLERS && link->slot != 0 && !m->closed)
+        rc = event_apply_stragglers(link, event->block);
+    m->stats.malformed += rc != MESH_OK && event->kind != EVENT_UP;
     event->error = rc;
     m->runner.needs_run = true;
 }
@@ -189,10 +205,15 @@ void event_finish(struct membership *m, struct link_event *event)
     }
     if (event->kind == EVENT_UP && event->error == MESH_OK)
         quarantine_spread_on_link_up(link);
+    if (event->kind == EVENT_SEND_STRAGGLERS)
+        barrier_send_list(link);
     if (event->kind == EVENT_SYNC) {         /* everything queued before the SYNC has been executed */
         (void)link_await_reservations(link); /* let sends in progress finish: the peer may stop after this reply */
+        barrier_send_parked(link);
         relay_send_sync(m, link, event->number, true);
     }
+    if (event->kind == EVENT_SEND_SYNC)
+        relay_send_sync(m, link, event->number, false);
     if (event->kind == EVENT_SEND_RECALL) {
         (void)link_await_reservations(link); /* requests that took the old route must be sent before the recall */
         relay_send_recall_op(link, ENVELOPE_RECALL, event_capability(event), event->shard, event->number);

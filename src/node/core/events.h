@@ -21,7 +21,11 @@ enum event_kind {
     EVENT_DOWN,
     EVENT_MESSAGE,      /* block: a cluster message */
     EVENT_CAPABILITIES, /* a BEAM node's capabilities; block: NUL-terminated names, number: shard count */
-    EVENT_SYNC,         /* a draining peer asks for confirmation that its earlier messages have taken effect */
+    EVENT_STRAGGLERS,   /* block: a `stragglers` message */
+    EVENT_SYNC,         /* a peer asks for confirmation that its earlier messages have taken effect */
+
+    EVENT_SEND_SYNC,       /* this node asks for that confirmation, for a barrier (barrier.h) */
+    EVENT_SEND_STRAGGLERS, /* this node sends the peer its list of stragglers */
 
     /* Recall events (recalls.h), which do not go to the cluster. */
     EVENT_RECALL,        /* the peer recalls its requests */

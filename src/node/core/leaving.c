@@ -281,6 +281,9 @@ static void leaving_hand_over(struct mesh_node *node)
     leaving_await_claims(node);
     membership_drain(m);
     uint64_t until_ns = leaving_allow(node, state_stop_wait_ms(&node->runtime));
+    pthread_mutex_lock(&m->lock);
+    stragglers_end_by(m, clock_now_ns() + state_stop_wait_ms(&node->runtime) * NS_PER_MS / 2);
+    pthread_mutex_unlock(&m->lock);
     do {
         rest = leaving_await(m, 0, OWED_KINDS - 1, until_ns);
         pthread_mutex_lock(&m->lock);
@@ -323,6 +326,7 @@ uint64_t leaving_finish_casts(struct mesh_node *node, uint64_t until_ns)
     atomic_store_explicit(&node->runtime.stopping, true, memory_order_seq_cst);
     pthread_mutex_lock(&m->lock);
     m->recalls.leaving = true;
+    stragglers_end_by(m, 0);
     pthread_mutex_unlock(&m->lock);
     return leaving_await(m, OWED_CASTS, OWED_CASTS, until_ns).count; /* membership_close counts these as lost */
 }

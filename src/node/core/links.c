@@ -41,6 +41,8 @@ void link_drop(struct node_link *link)
         return;
     link->m->transport.ops->release(link->peer);
     block_release(link->place);
+    straggler_set_clear(&link->stragglers.listed);
+    straggler_set_clear(&link->stragglers.arriving);
     free(link);
 }
 
@@ -177,7 +179,7 @@ static int link_queue_message(struct node_link *link, mesh_bytes message)
     struct block *block = block_copy(message.data, message.len);
     if (block == NULL)
         return MESH_ENOMEM;
-    return link_queue_block(link, EVENT_MESSAGE, block, 0);
+    return link_queue_block(link, straggler_message_is(message) ? EVENT_STRAGGLERS : EVENT_MESSAGE, block, 0);
 }
 
 static OFF_PATH int link_receive_sync(struct node_link *link, const struct envelope *e)
@@ -188,6 +190,8 @@ static OFF_PATH int link_receive_sync(struct node_link *link, const struct envel
     membership_observe_clock(m, e->clock);
     if (e->op == ENVELOPE_SYNCED) {
         link->synced = e->number > link->synced ? e->number : link->synced;
+        if (link->barrier_number != 0)
+            runner_wake(m);
         pthread_cond_broadcast(&m->changed);
     } else if ((rc = event_check_room(link)) == MESH_OK) {
         event_enqueue(link, EVENT_SYNC, NULL, e->number);

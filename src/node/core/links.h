@@ -12,6 +12,7 @@
 
 #include "cluster/shards/cluster.h"
 #include "node/core/calls/pending_calls.h"
+#include "node/core/calls/stragglers.h"
 
 struct block;
 struct class;
@@ -44,9 +45,13 @@ struct node_link {
     _Atomic uint32_t durable; /* the peer's calls in flight to durable processes here */
 
     /* Guarded by membership->lock. */
-    uint16_t slot;        /* the peer's number in the cluster; 0 while the cluster does not have the link */
-    uint64_t sync_number; /* number of the latest SYNC sent to the peer */
-    uint64_t synced;      /* the highest SYNC number that the peer has confirmed */
+    uint16_t slot;           /* the peer's number in the cluster; 0 while the cluster does not have the link */
+    uint64_t sync_number;    /* number of the latest SYNC sent to the peer */
+    uint64_t synced;         /* the highest SYNC number that the peer has confirmed */
+    uint64_t barrier_number; /* number of the SYNC that a barrier or census awaits from the peer, or 0 */
+    uint64_t barrier_sent;   /* the count of requests sent to the peer when the last census began */
+    bool has_parked;         /* the peer may have parked casts of this node, so the next census asks it */
+    struct peer_stragglers stragglers;
     uint64_t event_bytes; /* total size of this link's events in the runner's queue */
 
     uint32_t accounts; /* the receivers for which the peer wants credit; guarded by credits.lock */

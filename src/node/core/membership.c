@@ -97,6 +97,7 @@ struct membership *membership_create(struct mesh_node *node, const struct member
                                           .quiet_ms = options->quiet_ms,
                                           .majority_of = options->majority_of,
                                           .message_bytes = rt->options.max_message + ENVELOPE_OVERHEAD_BYTES,
+                                          .has_barriers = true,
                                           .limits = rt->limits};
     m->node = node;
     m->runtime = rt;
@@ -113,6 +114,8 @@ struct membership *membership_create(struct mesh_node *node, const struct member
     runner_init(&m->runner);
     requests_init(&m->requests);
     recalls_init(&m->recalls);
+    m->barrier.log_limit = (struct log_limit)LOG_LIMIT(1);
+    m->stragglers = (struct stragglers){.clock = 1, .last_ns = UINT64_MAX};
     crowds_init(&m->crowds);
     reply_batches_init(&m->replies, rt->worker_count);
     m->beams = beams_create(m, options->max_known);
@@ -389,6 +392,7 @@ void membership_destroy(struct membership *m)
     reply_batches_fini(&m->replies);
     credits_fini(&m->credits);
     crowds_fini(&m->crowds);
+    barrier_fini(&m->barrier);
     free(m->actions.guarded);
     pthread_cond_destroy(&m->changed);
     pthread_mutex_destroy(&m->lock);

@@ -17,6 +17,7 @@
  *    handover, leaving             the progress and losses of a drain, and the account that drains and stops wait for
  *    requests, request_routing     calls and casts without a local process, and their routing
  *    routes, recalls               the lock-free route cache, and message order when a route changes
+ *    barrier, stragglers           message order when a sender moves
  *    pending_calls, reply_batch    calls that await a peer, and their replies' path to the calling worker
  *    relay, relay_serve            requests and replies exchanged with C nodes; node/beam/ has those of Elixir Mesh
  *    credits, crowds               how senders take the pace of a receiver on another node
@@ -34,6 +35,7 @@
 #include "actor/runtime/scheduler/background.h"
 #include "base/util/list.h"
 #include "cluster/shards/cluster.h"
+#include "node/core/calls/barrier.h"
 #include "node/core/calls/credits.h"
 #include "node/core/calls/crowds.h"
 #include "node/core/calls/pending_calls.h"
@@ -41,6 +43,7 @@
 #include "node/core/calls/reply_batch.h"
 #include "node/core/calls/requests.h"
 #include "node/core/calls/routes.h"
+#include "node/core/calls/stragglers.h"
 #include "node/core/handover.h"
 #include "node/core/runner.h"
 #include "node/core/transport.h"
@@ -123,6 +126,8 @@ struct membership {
     struct runner runner;
     struct requests requests;
     struct recalls recalls;
+    struct barrier barrier;
+    struct stragglers stragglers;
     struct action_state actions;
     struct store_proof proof;
     struct background search;      /* the job that finds out which capabilities have durable processes */

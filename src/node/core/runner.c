@@ -233,7 +233,7 @@ static int runner_work(mesh_node *node, void *arg)
     struct runner_step step = {.acting = false};
     struct list expired, yields;
     uint32_t unanswered = 0;
-    bool more;
+    bool more, gives_up = false;
     (void)node;
     list_init(&expired);
     list_init(&yields);
@@ -245,6 +245,8 @@ static int runner_work(mesh_node *node, void *arg)
             request_collect_expired(m, clock_now_ns(), &expired);
             yields_collect(m, false, &yields);
             unanswered = recalls_run(m, clock_now_ns());
+            gives_up = stragglers_run(m, clock_now_ns());
+            gives_up |= barrier_run(m, clock_now_ns());
         }
         const bool polls = m->draining && !step.acting && handover_due_ns(m) <= clock_now_ns();
         pthread_mutex_unlock(&m->lock);
@@ -258,6 +260,9 @@ static int runner_work(mesh_node *node, void *arg)
     if (unanswered > 0)
         log_limited(&m->runtime->log, &m->recalls.log_limit, clock_now_ns(), MESH_LOG_WARN,
                     "recall timed out; messages may be out of order", log_number("shards", unanswered));
+    if (gives_up)
+        log_limited(&m->runtime->log, &m->barrier.log_limit, clock_now_ns(), MESH_LOG_WARN,
+                    "wait for a peer's casts timed out; messages may be out of order");
     runner_end(m, beam_resume(m, clock_now_ns()));
     return MESH_OK;
 }

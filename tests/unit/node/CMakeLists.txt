@@ -93,6 +93,7 @@ mesh_test(unit node_missing_modules core/missing_modules_test.c)
 mesh_test(unit node_pending_calls core/pending_calls_test.c ONE_THREAD)
 mesh_test(unit node_posts core/posts_test.c)
 mesh_test(unit node_probe_message core/probe_message_test.c DETERMINISTIC)
+mesh_test(unit node_stragglers core/stragglers_test.c DETERMINISTIC)
 mesh_test(unit node_reply_batch core/reply_batch_test.c DETERMINISTIC)
 mesh_test(unit node_runner core/runner_test.c)
 

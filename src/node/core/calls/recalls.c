@@ -406,12 +406,20 @@ bool recalls_take_back(struct node_link *link, struct request *q, mesh_bytes nod
         return false;
     q->hint = 0;
     q->hops = 0;
+    q->stamp = 0;
     q->parked_ns = q->parked_ns != 0 ? q->parked_ns : clock_now_ns(); /* it was parked at the peer */
     recall_follow_name(m, s, q, node);
     request_enlist(m, q, REQUEST_QUEUED);
     list_remove(&q->item.in);
     list_append(&s->returned, &q->item.in);
+    barrier_count(m, q);
     return true;
+}
+
+void recalls_visit_returned(struct membership *m, request_visitor *visit, void *context)
+{
+    LIST_FOR_EACH (struct recall_shard, s, &m->recalls.shards, in)
+        request_visit_list(&s->returned, visit, context);
 }
 
 /* ---- expiry and teardown ---- */
@@ -521,6 +529,7 @@ void recalls_collect(struct membership *m, struct link_event *recall)
 {
     const mesh_bytes capability = event_capability(recall);
     struct list *parked = request_bucket(m, capability, recall->shard);
+    bool has_led = false;
     LIST_FOR_EACH_SAFE (struct request, q, parked, item.in) {
         if (q->from != recall->link || !q->direct || !request_is_in(q, capability, recall->shard))
             continue;
@@ -528,7 +537,10 @@ void recalls_collect(struct membership *m, struct link_event *recall)
         request_extend_cast(m, q, clock_now_ns()); /* the origin may not know that the handover is progressing */
         list_append(&recall->returned, &q->item.in);
         m->stats.moved += !q->cast;
+        has_led |= q->is_straggler;
     }
+    if (has_led) /* requests from other nodes may have waited behind the returned ones */
+        request_wake(m, capability, recall->shard);
 }
 
 void recalls_adopt(struct membership *m, struct node_link *link)

@@ -27,13 +27,13 @@
 #include "base/util/list.h"
 #include "base/util/log/log.h"
 #include "cluster/shards/cluster.h"
+#include "node/core/calls/requests.h"
 
 struct envelope;
 struct link_event;
 struct membership;
 struct node_link;
 struct recall_capability;
-struct request;
 
 enum {
     RECALL_WAIT_MS = 3000,      /* how long a suspended shard waits for `recalled`; must be below CAST_WAIT_MS */
@@ -76,6 +76,9 @@ void recalls_on_recalled(struct node_link *link, const struct envelope *e);
 /* Takes back a local request that the peer has returned; `node` is where the peer says that it belongs. Returns false,
  * and leaves q with the caller, if no recall to this peer is open for its shard. */
 bool recalls_take_back(struct node_link *link, struct request *q, mesh_bytes node);
+
+/* Visits the requests that peers have returned, and that wait for the end of their recall. */
+void recalls_visit_returned(struct membership *m, request_visitor *visit, void *context);
 
 /* Ends the open recalls to a peer whose link is down, and forgets the routes to it. */
 void recalls_on_link_down(struct membership *m, uint16_t slot);

@@ -105,14 +105,16 @@ static int request_park(struct membership *m, struct request *q, bool behind_rel
     return MESH_OK;
 }
 
-/* If an earlier request for q's id is waiting, makes q wait behind it and sets *d. Otherwise returns false. */
+/* If an earlier request for q's id is waiting, here or at a peer, makes q wait behind it and sets *d. Otherwise returns
+ * false. */
 static bool request_decide_behind(struct membership *m, struct request *q, struct request_decision *d)
 {
-    const struct request *before = request_parked_before(m, q);
-    if (before == NULL)
+    q->is_deferred = q->ordered && stragglers_defer(m, q);
+    const struct request *before = q->is_deferred ? NULL : request_parked_before(m, q);
+    if (before == NULL && !q->is_deferred)
         return false;
-    q->hint = before->hint;
-    d->error = request_park(m, q, before->behind_release);
+    q->hint = before != NULL ? before->hint : 0;
+    d->error = request_park(m, q, before == NULL || before->behind_release);
     d->kind = d->error == MESH_OK ? DECISION_QUEUED : DECISION_REFUSED;
     return true;
 }
@@ -123,7 +125,7 @@ static enum cluster_decision request_route_local(struct membership *m, struct re
 {
     bool cacheable;
     where = recalls_route(m, q, where, peer, &cacheable);
-    if (where == CLUSTER_TO && cacheable && q->class != NULL &&
+    if (where == CLUSTER_TO && cacheable && q->class != NULL && !stragglers_may_be_in(m, q->shard, shards) &&
         cluster_routes_uniformly(m->cluster, q->capability, q->shard))
         routes_store(&m->routes, q->class, shards, q->shard, *peer);
     return where;
@@ -403,6 +405,7 @@ static OFF_PATH int request_route_uncached(struct membership *m, struct worker *
     q->from_mailbox = r->permit != 0;
     q->parked_ns = q->cast && q->from_mailbox ? clock_now_ns() : 0;
     pthread_mutex_lock(&m->lock);
+    q->stamp = q->from_mailbox ? 0 : m->stragglers.clock;
     request_submit_new(m, q, &d);
     pthread_mutex_unlock(&m->lock);
     int rc = request_execute(m, w, q, &d);

@@ -293,6 +293,7 @@ void request_enlist(struct membership *m, struct request *q, enum request_state 
     q->accepted = true;
     list_append(list, &q->item.in);
     m->requests.count++;
+    m->requests.deferred += q->is_deferred;
     if (request_is_foreign_cast(q))
         request_count_foreign(m, q);
     m->requests.parked_count += state == REQUEST_PARKED;
@@ -312,6 +313,8 @@ void request_delist(struct membership *m, struct request *q)
     assert(q->state != REQUEST_FREE && m->requests.count > 0);
     list_remove(&q->item.in);
     m->requests.count--;
+    m->requests.deferred -= q->is_deferred;
+    q->is_deferred = false;
     if (request_is_foreign_cast(q))
         request_uncount_foreign(m, q);
     assert(q->state != REQUEST_PARKED || m->requests.parked_by_hash[q->hash % REQUEST_CELLS] > 0);
@@ -350,10 +353,13 @@ bool request_is_in(const struct request *q, mesh_bytes capability, uint32_t shar
     return (shard == CLUSTER_ALL || q->shard == shard) && bytes_equal(q->capability, capability);
 }
 
-/* Whether two requests belong to one sequence, if they have the same receiver. */
+/* Whether two requests belong to one sequence, if they have the same receiver. A request without a stamp must not wait
+ * behind a deferred one, which may in turn wait for it. */
 static bool request_has_same_source(const struct request *q, const struct request *before)
 {
-    return before->ordered == q->ordered && (before->from == q->from || (q->ordered && before->from_mailbox));
+    const bool leads_all = before->from_mailbox || (before->is_straggler && before->behind_release);
+    return before->ordered == q->ordered && (before->from == q->from || (q->ordered && leads_all)) &&
+           (!before->is_deferred || q->stamp != 0);
 }
 
 const struct request *request_parked_before(struct membership *m, const struct request *q)
@@ -368,6 +374,21 @@ const struct request *request_parked_before(struct membership *m, const struct r
             return q->ordered || before->behind_release ? before : NULL;
     }
     return NULL;
+}
+
+void request_visit_list(struct list *items, request_visitor *visit, void *context)
+{
+    LIST_FOR_EACH (struct runner_item, item, items, in)
+        if (item->kind == RUNNER_REQUEST)
+            visit(context, (struct request *)item);
+}
+
+void request_visit_waiting(struct membership *m, request_visitor *visit, void *context)
+{
+    for (size_t i = 0; m->requests.parked_count > 0 && i < REQUEST_BUCKETS; i++)
+        request_visit_list(&m->requests.parked[i], visit, context);
+    request_visit_list(&m->runner.queue, visit, context);
+    recalls_visit_returned(m, visit, context);
 }
 
 uint64_t request_count_unsettled(struct membership *m)

@@ -61,6 +61,7 @@ struct request {
     uint64_t deadline_ns;          /* the request's deadline, or 0 for none */
     uint64_t parked_ns;            /* when the request first had to wait (for a cast, also at a peer), or 0 */
     uint64_t number;               /* the call's number in the pending-call table */
+    uint64_t stamp;                /* when a local request was sent, by the clock of stragglers.h; otherwise 0 */
     uint32_t hash;                 /* phash2 of the id */
     uint32_t shard;
     uint16_t hint; /* the peer to try next, from a `moved` reply or to be named in one; 0 if none */
@@ -78,6 +79,8 @@ struct request {
     bool relayed;        /* the request is local, and the next node is to forward it to the holder */
     bool ordered;        /* the request keeps its order: later ones from its node to its id wait behind it */
     bool from_mailbox;   /* a mailbox has given it back. Its origin is unknown, so all later ones wait behind it */
+    bool is_straggler;   /* its sender may have moved (barrier.h), so later ones from any node wait behind it */
+    bool is_deferred;    /* the request is parked until a peer's stragglers have arrived (stragglers.h) */
     bool behind_release; /* the request is parked until its process ends, reopens its mailbox or has room */
     bool is_spread;      /* the request is counted in requests->spread */
     bool counted;        /* the request is counted in requests->waiting */
@@ -99,6 +102,7 @@ struct requests {
     struct list parked[REQUEST_BUCKETS]; /* the parked requests, hashed by capability and shard */
     uint32_t count;                      /* the number of queued and parked requests */
     uint32_t parked_count;
+    uint32_t deferred;       /* the number of requests with is_deferred */
     uint32_t foreign;        /* those that are casts from peers. queued_bytes bounds them, and not max_requests */
     _Atomic uint32_t spread; /* the foreign casts, up to request_places_max for each id. Also read without the lock */
     bool awaits_discovery;   /* some requests may be parked until discovery has found their capability */
@@ -199,6 +203,13 @@ bool request_is_in(const struct request *q, mesh_bytes capability, uint32_t shar
 /* Returns the newest waiting request that q must not overtake, or NULL. A request that another node has forwarded has
  * no fixed route, and so keeps its order only behind one that waits for room. */
 const struct request *request_parked_before(struct membership *m, const struct request *q);
+
+/* Visits all queued and parked requests, including those of open recalls. `visit` must not move them. */
+typedef void request_visitor(void *context, struct request *q);
+void request_visit_waiting(struct membership *m, request_visitor *visit, void *context);
+
+/* Visits the requests in a list of runner items. */
+void request_visit_list(struct list *items, request_visitor *visit, void *context);
 
 /* Makes this node the origin of a peer's cast. The caller must hold a reference to that link. */
 void request_make_local(struct request *q);

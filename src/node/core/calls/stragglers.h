@@ -1,0 +1,60 @@
+/* Makes local requests wait for the stragglers of peers.
+ *
+ * A *straggler* is a cast that was still undelivered when a process left the cast's origin. That process may be its
+ * sender, and may now run here. So the origin lists the receivers of its stragglers (barrier.h), and this node *defers*
+ * its own requests to them: it parks those until the list changes. Such a receiver takes no messages for now anyway.
+ *
+ * Two nodes may defer each other's stragglers. *Stamps*, the values of a Lamport clock, keep them from deadlocking: a
+ * request waits only for casts with a lower stamp than its own. The clock advances with each barrier and each list, so
+ * a moved sender's requests have higher stamps than its stragglers. A request that has been at a peer or in a mailbox
+ * has the stamp 0, and is never deferred.
+ *
+ * A list also ends with its link, and STRAGGLERS_WAIT_MS after it came. All functions require membership->lock. */
+#ifndef NODE_CORE_CALLS_STRAGGLERS_H
+#define NODE_CORE_CALLS_STRAGGLERS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include <mesh/bytes.h>
+
+#include "node/core/calls/straggler_set.h"
+
+struct membership;
+struct node_link;
+struct request;
+
+enum { STRAGGLERS_WAIT_MS = 60000 };
+
+/* The stragglers of one peer. */
+struct peer_stragglers {
+    struct straggler_set listed;   /* each is counted in requests->waiting */
+    struct straggler_set arriving; /* the next list, until its last part has come */
+    uint64_t until_ns;
+};
+
+struct stragglers {
+    uint64_t clock;   /* the stamp of new local requests; at least 1 */
+    uint64_t last_ns; /* when all lists end because the node stops, or UINT64_MAX */
+    uint32_t count;   /* the number of entries in the lists of all peers */
+};
+
+/* Takes a part of a peer's list. The route cache must be invalidated afterwards. */
+void stragglers_receive(struct node_link *from, const struct straggler_message *message);
+
+/* Ends a peer's list, and wakes the deferred requests. */
+void stragglers_forget(struct node_link *link);
+
+/* Whether q must wait for a peer's stragglers. */
+bool stragglers_defer(struct membership *m, const struct request *q);
+
+/* Whether a listed receiver may be in a shard, whose route must then not be cached. */
+bool stragglers_may_be_in(const struct membership *m, uint32_t shard, uint32_t shards);
+
+/* Ends all lists by at_ns, and later ones at once. A stop must send its deferred casts rather than lose them. */
+void stragglers_end_by(struct membership *m, uint64_t at_ns);
+
+/* Ends the lists that are due. Returns whether requests were deferred at that time. */
+bool stragglers_run(struct membership *m, uint64_t now_ns);
+
+#endif
