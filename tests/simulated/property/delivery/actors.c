@@ -227,10 +227,25 @@ static int send_children(struct outcome *outcome, mesh_process *self, const stru
     return MESH_OK;
 }
 
+static void cast_unless_none(mesh_process *self, int job)
+{
+    mesh_node *node = mesh_process_node(self);
+    if (job != NO_JOB)
+        (void)send_job(node, self, (struct sender){.actor = actor_of(self), .node = nodes_number(node)}, job, BY_CAST,
+                       false);
+}
+
+static void greet(mesh_process *self)
+{
+    cast_unless_none(self, ledger_take_greeting(actor_of(self), nodes_number(mesh_process_node(self))));
+}
+
 int member_work(struct member *m, mesh_process *self, int letter, int *number)
 {
     *number = ledger_on_handler(letter, actor_of(self), nodes_number(mesh_process_node(self)));
     const struct job *job = &program.job[*number];
+    if (job->first_child == NO_JOB)
+        greet(self);
     slow_store_wait(job->stay_ms);
     int rc = apply(&m->outcome, self, *number);
     if (rc == MESH_OK)
@@ -266,6 +281,7 @@ static int start(mesh_process *self, struct member *m, mesh_term unused)
     (void)m;
     (void)unused;
     ledger_on_start(actor_of(self));
+    greet(self);
     int rc = role->tick_ms > 0 && role->ticks_at_start ? start_ticks(self) : MESH_OK;
     for (int channel = 0; rc == MESH_OK && channel < CHANNELS; channel++)
         if ((role->channels >> channel & 1) != 0)
@@ -277,8 +293,11 @@ static int start(mesh_process *self, struct member *m, mesh_term unused)
 static void end(mesh_process *self, void *m, mesh_term reason)
 {
     (void)m;
-    if (mesh_match(reason, ":shutdown") == MESH_OK)
-        ledger_on_departure(actor_of(self));
+    if (mesh_match(reason, ":shutdown") != MESH_OK)
+        return;
+    if (!nodes_are_stopping())
+        cast_unless_none(self, ledger_take_farewell(actor_of(self)));
+    ledger_on_departure(actor_of(self));
 }
 
 MESH_ACTOR(member, .init = start, .restore = start, .terminate = end);

@@ -167,10 +167,10 @@ TEST(what_was_accepted_arrives_on_one_node_and_on_three)
         failed += !play_seed(seed);
     const struct ledger_totals *t = &ledger_totals;
     printf("%" PRIu64 " letters, %" PRIu64 " refusals, %" PRIu64 " waits, %" PRIu64 " timers, %" PRIu64
-           " ticks, %" PRIu64 " owed news, %" PRIu64 " moves\n",
-           t->letters, t->refusals, t->waits, t->timers, t->ticks, t->owed_news, t->moves);
+           " ticks, %" PRIu64 " owed news, %" PRIu64 " moves, %" PRIu64 " greetings\n",
+           t->letters, t->refusals, t->waits, t->timers, t->ticks, t->owed_news, t->moves, t->greetings);
     assert_int_equal(failed, 0);
     if (seeds >= SEEDS_USUAL && getenv("WITHOUT") == NULL)
         assert_true(t->refusals > 0 && t->waits > 0 && t->timers > 0 && t->ticks > 0 && t->owed_news > 0 &&
-                    t->moves > 0);
+                    t->moves > 0 && t->greetings > 0);
 }

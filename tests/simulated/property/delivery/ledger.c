@@ -6,7 +6,7 @@
 
 #include "support/check.h"
 
-enum { LETTERS_MAX = 4 * JOBS_MAX, FLOOD = 64, TIMER_SLACK_MS = 2, RETURN_MS = 300 };
+enum { LETTERS_MAX = 4 * JOBS_MAX, FLOOD = 64, TIMER_SLACK_MS = 2, RETURN_MS = 300, FAREWELLS_MAX = 16 };
 enum { SAVE_MS = 2 }; /* a durable actor may stay busy for this long after a handler */
 
 #define AWAY UINT64_MAX
@@ -35,6 +35,8 @@ static struct ledger {
     struct account {
         int node, stay; /* node is -1 before its first handler */
         int64_t changes;
+        const struct letter *last_cast; /* to an id, or NULL */
+        int last_cast_node, farewells;
         int nudges;       /* that are sent, but not handled */
         uint64_t back_ms; /* since when it has not been away, or AWAY */
         uint32_t channels;
@@ -169,9 +171,32 @@ int ledger_on_send(int job, enum means means, struct sender sender, bool is_save
         address_to_channel(l, job_of(l)->channel);
     else
         l->owed = l->allowed = 1U << job_of(l)->to;
+    if (sender.actor != CLIENT && sender.task == 0 && means <= BY_WAITING_CAST) {
+        ledger.account[sender.actor].last_cast = l;
+        ledger.account[sender.actor].last_cast_node = sender.node;
+    }
     ledger_totals.letters++;
     ledger_trace("n%d sends %s", sender.node, describe(l));
     return ledger.letters++;
+}
+
+int ledger_take_greeting(int actor, int node)
+{
+    const struct account *a = &ledger.account[actor];
+    if (a->last_cast == NULL || a->last_cast_node == node || a->last_cast->handled != 0 ||
+        a->last_cast->state > ACCEPTED)
+        return NO_JOB;
+    ledger_totals.greetings++;
+    return program.first_greeting + job_of(a->last_cast)->to;
+}
+
+int ledger_take_farewell(int actor)
+{
+    struct account *a = &ledger.account[actor];
+    if (a->last_cast == NULL || a->farewells++ >= FAREWELLS_MAX)
+        return NO_JOB;
+    const int to = job_of(a->last_cast)->to;
+    return program_is_durable(actor) && program_is_durable(to) ? NO_JOB : program.first_greeting + to;
 }
 
 /* Counts what may be in the mailbox of the letter's receiver, or wait for room there. Saved casts also take places with
@@ -237,8 +262,8 @@ void ledger_on_result(int letter, int error)
 static bool must_precede(const struct letter *first, const struct letter *later)
 {
     const struct job *a = job_of(first), *b = job_of(later);
-    if (first->sender != later->sender || first->task != later->task ||
-        (first->stay != later->stay && !first->is_saved))
+    const bool may_move = first->sender != CLIENT && first->means != BY_CHANNEL;
+    if (first->sender != later->sender || first->task != later->task || (first->stay != later->stay && !may_move))
         return false;
     if (first->means == BY_CHANNEL && later->means == BY_CHANNEL) /* a listener that moves has another pid */
         return a->channel == b->channel && (a->channel < FIRST_GROUP || first->owed != 0);

@@ -3,8 +3,8 @@
  * Each attempt to send a job is a *letter*. The promises are:
  *
  * - An accepted letter is handled once, and a refused one never.
- * - Letters of one sender to one id or channel are handled in order. A task is a sender of its own. If the sender moves
- *   between two letters, that holds only where the first is a saved cast.
+ * - Letters of one sender to one id or channel are handled in order. For an id, that holds even if the sender moves
+ *   between them. A task is a sender of its own, and so is the client on each node.
  * - Only a limit that the program has lowered refuses a letter. It refuses no timer, and a waiting cast only at
  *   max_suspended, or in a deadlock with a full mailbox.
  * - A timer is not early. Once a tick or a timer with a delay is due, few other letters are handled before it, apart
@@ -21,7 +21,7 @@
 
 /* The counts of all runs, which show that the promises were put to the test. */
 struct ledger_totals {
-    uint64_t letters, refusals, waits, timers, ticks, owed_news, moves;
+    uint64_t letters, refusals, waits, timers, ticks, owed_news, moves, greetings;
 };
 
 extern struct ledger_totals ledger_totals;
@@ -54,6 +54,14 @@ void ledger_on_result(int letter, int error);
 /* Returns the job of the letter. */
 int ledger_on_handler(int letter, int actor, int node);
 void ledger_on_return(int letter, int actor);
+
+/* Returns a job that the actor is to send because it has moved, or NO_JOB. It is a cast to the receiver of its last
+ * cast, if that is still under way. */
+int ledger_take_greeting(int actor, int node);
+
+/* Returns a job that the actor is to send as it departs, or NO_JOB. It is a cast to the receiver of its last cast.
+ * There is none between durable actors, since a cast of terminate is not saved, and may overtake those that are. */
+int ledger_take_farewell(int actor);
 
 /* A cast of actors_make_room is sent or handled. It takes a place in the mailbox. */
 void ledger_on_nudge(int actor, bool is_handled);

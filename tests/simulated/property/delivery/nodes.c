@@ -23,7 +23,7 @@ static struct nodes {
         bool drains;
     } all[NODES_MAX];
     int most, started, picked;
-    bool is_cluster;
+    bool is_cluster, are_stopping;
     uint64_t chance;
     mesh_store *store;
     mesh_capability_options placement;
@@ -42,6 +42,11 @@ static uint32_t below(uint32_t n)
 int nodes_number(const mesh_node *node)
 {
     return atoi(mesh_node_name(node) + 1);
+}
+
+bool nodes_are_stopping(void)
+{
+    return nodes.are_stopping;
 }
 
 mesh_node *nodes_pick(void)
@@ -101,12 +106,18 @@ static int count_serving(void)
     return count;
 }
 
+/* A message by way of a third node can overtake one on a direct link, if the delays differ enough. */
+static uint32_t draw_delay_ms(void)
+{
+    return below(3) == 0 ? DELAY_MAX_MS - 1 : below(below(2) == 0 ? DELAY_MAX_MS : 3);
+}
+
 static void delay_links(const struct node *newcomer)
 {
     FOR_EACH_NODE (nodes.most)
         if (n != newcomer) {
-            mesh_test_delay(n->handle, newcomer->handle, below(DELAY_MAX_MS));
-            mesh_test_delay(newcomer->handle, n->handle, below(DELAY_MAX_MS));
+            mesh_test_delay(n->handle, newcomer->handle, draw_delay_ms());
+            mesh_test_delay(newcomer->handle, n->handle, draw_delay_ms());
         }
 }
 
@@ -166,11 +177,13 @@ static void stop(struct node *n)
 /* The drained nodes stop first, since they need a peer. */
 static void stop_all(void)
 {
+    nodes.are_stopping = true;
     FOR_EACH_NODE (nodes.most)
         if (n->drains)
             stop(n);
     FOR_EACH_NODE (nodes.most)
         stop(n);
+    nodes.are_stopping = false;
 }
 
 static void move(struct node *n)

@@ -28,4 +28,7 @@ int nodes_number(const mesh_node *node);
 /* Finds a registered name on any node. */
 bool nodes_find_name(const char *name, mesh_pid *pid);
 
+/* Whether all nodes are being stopped, so that a cast may find none. */
+bool nodes_are_stopping(void);
+
 #endif

@@ -227,4 +227,7 @@ void program_generate(uint64_t seed, const char *without)
     for (int channel = 0; channel < CHANNELS; channel++)
         if (is_in_use(channel))
             end = append(end, (struct job){.means = BY_CHANNEL, .channel = channel, .is_last_news = true});
+    end = &program.first_greeting;
+    for (int actor = 0; actor < program.actors; actor++)
+        end = append(end, (struct job){.means = BY_CAST, .effect = READS, .to = actor});
 }

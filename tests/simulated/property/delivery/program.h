@@ -41,7 +41,7 @@ enum trait {
     PROGRAM_TRAITS(PROGRAM_ENUMERATOR) TRAITS
 };
 
-enum { ACTORS_MAX = 32, WORKERS_MAX = 6, JOBS_MAX = 1024, CLIENT = -1, NO_JOB = -1 };
+enum { ACTORS_MAX = 32, WORKERS_MAX = 6, JOBS_MAX = 1024 + ACTORS_MAX, CLIENT = -1, NO_JOB = -1 };
 
 /* A channel is a way to reach actors without their ids. Each worker has a name of its own. */
 enum { FIRST_TOPIC = 0, FIRST_GROUP = 2, FIRST_NAME = 4, CHANNELS = FIRST_NAME + WORKERS_MAX };
@@ -83,6 +83,7 @@ struct program {
     int actors, workers, jobs;
     int first_root;       /* the client's jobs are this one and its siblings */
     int first_last_news;  /* likewise: one job for each channel in use */
+    int first_greeting;   /* this job plus n is a cast to the actor n that changes nothing */
     uint32_t max_mailbox; /* 0: the default, as for the next four */
     uint32_t max_processes, max_shard, max_suspended, idle_timeout_ms;
     struct role role[ACTORS_MAX];
