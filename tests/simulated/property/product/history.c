@@ -209,6 +209,14 @@ static bool has_lost_run_of_timer(const struct op *op, uint32_t version)
     return custody_was_disturbed(op->process, op->last_run_ms);
 }
 
+/* A saved timer never waits longer than its delay. So a node whose clock is behind gives it an earlier time. */
+void history_on_restore(int process)
+{
+    FOR_EACH_OP ()
+        if (op->via == VIA_TIMER && op->process == process)
+            op->due_ms = min_u64(op->due_ms, mesh_now_ms() + op->delay_ms);
+}
+
 /* A saved timer follows the wall clock of the node that renews it. A clock that has stepped may have stepped back. */
 static bool is_timer_due(const struct op *op)
 {

@@ -249,6 +249,9 @@ void history_on_reminder(uint32_t version);
 /* Encodes the tag that a version sets: as many seconds, in a type and unit that vary. */
 mesh_bytes history_tag_of(uint32_t version, mesh_buf *key);
 
+/* The calling node restores a state of the process, and then renews its saved timers. */
+void history_on_restore(int process);
+
 /* The handler of op begins with this version. */
 void history_on_run(struct op *op, int node, uint32_t version);
 

@@ -128,6 +128,7 @@ static int on_restore(mesh_process *self, void *state, mesh_term snapshot)
     if (!journals_is_typed(process_of(self)))
         EXPECT_OK(mesh_match(snapshot, is_large(self) ? "{~u, _}" : "~u", (uint32_t *)state));
     custody_on_start(process_of(self), self);
+    history_on_restore(process_of(self));
     struct script_step s = step_begin(self, state, &settings.start, mesh_is_reloading(self) ? "a reload" : "restore");
     if (mesh_is_reloading(self))
         run_note(USES_RELOADS);
