@@ -20,6 +20,7 @@ struct order {
     uint64_t checkpoint_ms;  /* when a method last asked for a checkpoint of a cart that had it, or 0 */
     uint64_t confirmed;      /* the moment at which a reply or a listing first showed that the cart has it, or 0 */
     uint64_t removed;        /* the moment of the reply to a check-out that was sent after that, or 0 */
+    uint64_t removed_ms;     /* when that check-out was sent */
     bool has_failed;         /* by its caller's error */
     bool has_returned_error; /* from its method */
     bool is_refused;         /* with an error that means "no effect" */
@@ -105,15 +106,24 @@ static bool may_have_skipped_save(uint64_t since_ms)
     return run.has[TINY_UNSAVED_SNAPSHOTS] && run_store_was_down(since_ms);
 }
 
+/* A deletion is a change like any other: it is lost only in a fault, and a node must count that. */
+static void on_returned(const struct order *o, uint32_t number)
+{
+    const int who = identity_of_cart(o->cart);
+    EXPECT(!shoppers.is_durable, "cart %u has the order %u after its check-out, despite its store", o->cart, number);
+    if (custody_excuses(who, o->ran_ms) || may_have_skipped_save(o->ran_ms))
+        return;
+    EXPECT(may_lose_in_transit(o->removed_ms), "cart %u has the order %u after its check-out", o->cart, number);
+    custody_on_loss(who, o->removed_ms);
+}
+
 static void on_present(struct order *o, uint32_t number, uint64_t asked)
 {
-    const bool may_be_older = !shoppers.is_durable && (custody_excuses(identity_of_cart(o->cart), o->ran_ms) ||
-                                                       may_have_skipped_save(o->ran_ms));
     EXPECT(!shoppers.is_durable || (o->way < FIRST_FAILING_WAY && !o->has_failed),
            "cart %u has saved the order %u, which has failed", o->cart, number);
     EXPECT(!o->is_refused, "cart %u has the order %u, whose error means that it had no effect", o->cart, number);
-    EXPECT(o->removed == 0 || o->removed > asked || may_be_older, "cart %u has the order %u after its check-out",
-           o->cart, number);
+    if (o->removed != 0 && o->removed < asked)
+        on_returned(o, number);
     if (o->confirmed == 0)
         o->confirmed = ++shoppers.moment;
 }
@@ -233,13 +243,15 @@ static void send_order(mesh_node *node, uint32_t cart, bool is_cast)
 static void check_out(mesh_node *node, uint32_t cart)
 {
     const mesh_request to = shop_request_to(cart);
-    const uint64_t asked = ++shoppers.moment;
+    const uint64_t asked = ++shoppers.moment, asked_ms = mesh_test_now_ms();
     const int rc = mesh_invoke(node, &to, NULL, cart_check_out);
     run_trace("[cart %u] n%d checks out: %s", cart, nodes_find(node)->number, mesh_error_name(rc));
     EXPECT(allows_error(nodes_find(node), rc), "a check-out fails with %s", mesh_error_name(rc));
     for (struct order *o = shoppers.orders + 1; o <= shoppers.orders + shoppers.count && rc == MESH_OK; o++)
-        if (o->cart == cart && o->confirmed != 0 && o->confirmed < asked && o->removed == 0)
+        if (o->cart == cart && o->confirmed != 0 && o->confirmed < asked && o->removed == 0) {
             o->removed = ++shoppers.moment;
+            o->removed_ms = asked_ms;
+        }
 }
 
 /* A cart that is durable by default must say what becomes of its state, so its mesh_stop fails. */
