@@ -105,6 +105,17 @@ static void commit(int process, uint32_t head)
     p->stored = head;
 }
 
+/* A request to forget that a handler has committed stays, although the rest of that handler is discarded. Returns the
+ * version of that commit in this case, and otherwise `last`. */
+static uint32_t version_to_delete(const struct version *last)
+{
+    const struct version *v = last;
+    while (v->number != 0 && !v->is_boundary)
+        v = version_at(v->parent);
+    const bool is_committed = v->rank != 0 && v->op != NULL && v->op == last->op && v->request == END_FORGET;
+    return is_committed && (last->has_failed || last->is_undone) ? v->number : last->number;
+}
+
 /* A deletion has no state, so the steps that it includes are those of the process that waits for it. gate is
  * NULL for an operator's edit, which includes no step. */
 static void on_deletion(int process, int node, const struct gate *gate)
@@ -121,7 +132,7 @@ static void on_deletion(int process, int node, const struct gate *gate)
     FOR_EACH_OP () /* the unsaved casts of a failed handler are discarded with its step */
         if (last->has_failed && last->op != NULL && op->cause == last->op && version_at(op->origin)->rank == 0)
             op->is_accepted = false;
-    commit(process, last->number);
+    commit(process, version_to_delete(last));
     FOR_EACH_OP ()
         op->is_cancelled |= op->via == VIA_REMINDER && op->process == process && op_is_pending(op);
     p->stored = 0;
