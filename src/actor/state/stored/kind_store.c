@@ -242,6 +242,9 @@ static int kind_replace(struct runtime *rt, struct actor *a, uint64_t *epoch, co
     const mesh_store_key key = state_key_of(a);
     const mesh_term snapshot = state->snapshot;
     struct unsaved_write write = {*epoch, kind_ancestor(a).hash, snapshot, state->has_checkpoint, state->ties};
+    /* A retry gives up a write of the lowest epoch. A change by restore has it, if the ancestor's epoch is unknown. */
+    if (state->version.changed != STATE_UNCHANGED)
+        write.epoch = max_u64(write.epoch, STATE_LOWEST_EPOCH + 1);
     int rc = kind_write_or_keep(rt, &key, &write);
     if (rc == MESH_EMOVED && !unsaved_has(rt, &key))
         rc = kind_write_higher(rt, &key, &write, kind_write_or_keep);
