@@ -103,10 +103,15 @@ static int start(struct script_step *s)
         run_note(USES_BUSY_STARTS);
         (void)step_act(s);
     }
-    if (run.has[USES_FORGETTING] && run.phase == PHASE_FAULTS && run_one_in(12))
+    const bool ends = run.has[USES_FORGETTING] && run.phase == PHASE_FAULTS && run_one_in(12);
+    if (ends)
         end_process(s, run_one_in(2) ? END_STOP : END_FORGET);
-    if (!fails)
-        return step_succeed(s);
+    if (!fails) {
+        const int rc = step_succeed(s);
+        if (must_forget && ends) /* that abandons the undo, so the deletion includes no work of this restore */
+            history.processes[s->process].running[nodes_find(s->node)->number] = v->parent;
+        return rc;
+    }
     history.processes[s->process].running[nodes_find(s->node)->number] = mesh_is_reloading(s->self) ? v->parent : 0;
     if (!mesh_is_reloading(s->self) || observed_termination(s->self)) { /* no old state is left to terminate */
         causes_on_exit(s->process, nodes_find(s->node), (mesh_term){0});
