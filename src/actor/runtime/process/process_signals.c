@@ -19,6 +19,7 @@
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/worker.h"
+#include "actor/runtime/ties/ties.h"
 #include "base/term/local_buf.h"
 #include "base/util/clock.h"
 #include "base/util/durations.h"
@@ -91,6 +92,8 @@ static enum fate process_passivate(struct runtime *rt, struct worker *w, struct 
 {
     struct wait_group *d = m->done_context;
     bool used = atomic_load_explicit(&a->last_use, memory_order_relaxed) != (uint32_t)m->last_use;
+    /* Ties restart a process without a message, and the scan for timeouts cannot read when they did. */
+    used = used || (m->from != 0 && ties_have_begun_since(a, (uint32_t)m->from));
     message_unref(rt, w, m);
     const bool has_timed_out = d == NULL && !actor_has_flag(a, ACTOR_EVICTING);
     if (used || relief_spares(rt, a, d) || !process_is_idle(rt, a, has_timed_out) || !process_save_idle(c, a, d)) {

@@ -165,7 +165,7 @@ static uint64_t sweep_jobs(struct worker *w)
 
 struct sweep_candidate {
     uint64_t number;
-    uint32_t last_use;
+    uint32_t last_use, limit; /* its timeout has passed if it is idle since before the tick `limit` */
 };
 
 /* Collects up to SWEEP_CHUNK processes of a shard, from index *place on, whose idle timeout has passed. */
@@ -183,7 +183,7 @@ static uint32_t sweep_collect(struct capability *cap, uint32_t shard, uint32_t *
             continue;
         if (atomic_load_explicit(&a->inbox, memory_order_relaxed) == INBOX_IDLE &&
             (int32_t)(limit - shard_idle_since(a, used)) > 0)
-            found[n++] = (struct sweep_candidate){actor_number(a), used};
+            found[n++] = (struct sweep_candidate){actor_number(a), used, limit};
     }
     spin_unlock(&local->lock);
     return n;
@@ -199,7 +199,7 @@ static bool sweep_shard(struct runtime *rt, struct worker *w, uint32_t now_tick)
             return false;
         n = sweep_collect(w->sweep.capability, w->sweep.shard, &w->sweep.place, now_tick, found);
         for (uint32_t i = 0; i < n; i++) {
-            struct signal signal = {.kind = MESSAGE_PASSIVATE, .last_use = found[i].last_use};
+            struct signal signal = {.kind = MESSAGE_PASSIVATE, .from = found[i].limit, .last_use = found[i].last_use};
             signal_push(rt, w, found[i].number, &signal);
         }
         if (n > 0)

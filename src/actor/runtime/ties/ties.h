@@ -90,8 +90,8 @@ void ties_resume(struct coroutine *c);
 void ties_merge_winner(struct coroutine *c, mesh_bytes series);
 void ties_merge_loser(struct coroutine *c, mesh_bytes series);
 
-/* Whether the process has made or loaded its first tie in the current tick. */
-bool ties_have_just_begun(const struct actor *a);
+/* Whether the process has made or loaded its first tie in this tick or a later one. */
+bool ties_have_begun_since(const struct actor *a, uint32_t tick);
 
 /* Returns when its first timer is due, as a time of clock_now_ns, or UINT64_MAX. */
 uint64_t ties_first_due_ns(const struct actor *a);

@@ -52,9 +52,9 @@ bool ties_are_inherited(const struct actor *a)
     return ties_if_any(a) != NULL && ties_if_any(a)->is_inherited;
 }
 
-bool ties_have_just_begun(const struct actor *a)
+bool ties_have_begun_since(const struct actor *a, uint32_t tick)
 {
-    return ties_if_any(a) != NULL && ties_if_any(a)->first_tick == tick_now();
+    return ties_if_any(a) != NULL && ties_if_any(a)->first_tick >= tick;
 }
 
 /* A row that is of no use becomes a timer that has ended, so that the next save deletes it. */

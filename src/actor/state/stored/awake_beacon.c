@@ -164,7 +164,7 @@ static bool awake_beacon_end_in_memory(struct coroutine *c, enum ending_restart 
         (void)awake_clear(rt, a);
     } else if (cause == ENDING_LINK_ENDED && (is_marked || ties_exist(a))) {
         /* Each start may make a link that ends the process. If its shard is leaving too, the beacon goes along. */
-        const bool waits = is_marked ? shard_has_just_started(a) : ties_have_just_begun(a);
+        const bool waits = is_marked ? shard_has_just_started(a) : ties_have_begun_since(a, tick_now());
         awake_set(c, waits && !is_marked ? later_ns : 0);
         if (!waits)
             (void)process_wake_next(c, MESSAGE_WAKE, term_nil());

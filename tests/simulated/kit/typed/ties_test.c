@@ -692,6 +692,21 @@ TEST(the_timer_of_a_passivated_process_outlasts_a_move_and_a_kill)
     }
 }
 
+TEST(a_process_that_restarts_without_a_message_gets_its_idle_time)
+{
+    for (enum keeper k = SNAPSHOTS; k < KEEPERS; k++) {
+        begin(k, "", NULL);
+        options.idle_timeout_ms = MINUTE_MS / 2;
+        mesh_node *a = join("a@test");
+        run_all(a, "t");
+        mesh_node *b = join("b@test");
+        assert_in_range(stats_of(b).processes, 1, IDS - 1);
+        assert_int_equal(stats_of(b).passivations, 0);
+        mesh_test_advance(MINUTE_MS / 2);
+        assert_int_equal(stats_of(a).processes + stats_of(b).processes, 0);
+    }
+}
+
 TEST(more_processes_than_fit_get_their_timers)
 {
     for (enum keeper k = SNAPSHOTS; k < KEEPERS; k++) {
