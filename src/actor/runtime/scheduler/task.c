@@ -89,7 +89,8 @@ int task_admit_call(struct worker *w, struct coroutine *c, const struct dispatch
     return rc;
 }
 
-static int task_spawn_as(struct runtime *rt, bool is_service, mesh_task_fn fn, void *arg, struct mesh_task **task)
+static int task_spawn_as(struct runtime *rt, bool is_service, bool may_use_state, mesh_task_fn fn, void *arg,
+                         struct mesh_task **task)
 {
     const struct coroutine *c = coroutine_here();
     /* A task that a store's callback awaits may start during a stop, and gets the same extra time as that callback. */
@@ -110,7 +111,7 @@ static int task_spawn_as(struct runtime *rt, bool is_service, mesh_task_fn fn, v
     if (task != NULL)
         *task = t;
     struct worker *w = worker_enter();
-    t->pin = state_pins_hold(rt);
+    t->pin = may_use_state ? state_pins_hold(rt) : NULL;
     t->of_handler = c != NULL && (c->self.actor != NULL || c->task != NULL);
     if (t->of_handler && t->helper == HELPER_USER && c->self.runtime == rt)
         task_set_mark(t, c, task != NULL);
@@ -139,18 +140,18 @@ int task_spawn(struct runtime *rt, mesh_task_fn fn, void *arg, struct mesh_task 
     if (task != NULL && !task_reserve_wait(rt))
         return limit_refuse(rt->limits, LIMIT_SUSPENDED, MESH_ESUSPENDED);
     coroutine_note_effect(coroutine_here());
-    return task_spawn_as(rt, false, fn, arg, task);
+    return task_spawn_as(rt, false, true, fn, arg, task);
 }
 
 int task_spawn_service(struct runtime *rt, mesh_task_fn fn, void *arg, struct mesh_task **task)
 {
     coroutine_note_effect(coroutine_here());
-    return task_spawn_as(rt, true, fn, arg, task);
+    return task_spawn_as(rt, true, true, fn, arg, task);
 }
 
 int task_spawn_without_effect(struct runtime *rt, mesh_task_fn fn, void *arg, struct mesh_task **task)
 {
-    return task_spawn_as(rt, task_helper_kind() == HELPER_SERVICE, fn, arg, task);
+    return task_spawn_as(rt, task_helper_kind() == HELPER_SERVICE, false, fn, arg, task);
 }
 
 void task_start_as(struct runtime *rt, struct worker *w, enum helper_kind helper, mesh_task_fn fn, void *arg)

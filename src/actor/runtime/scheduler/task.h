@@ -29,7 +29,7 @@ MUST_CHECK int task_spawn(struct runtime *rt, mesh_task_fn fn, void *arg, struct
 MUST_CHECK int task_spawn_service(struct runtime *rt, mesh_task_fn fn, void *arg, struct mesh_task **task);
 
 /* Like task_spawn, for a task that has no side effects, so that the durable step that spawns it may still be retried.
- * The new task is a service task if the caller is one. */
+ * It must not use the spawner's state, which it does not pin. It is a service task if the caller is one. */
 MUST_CHECK int task_spawn_without_effect(struct runtime *rt, mesh_task_fn fn, void *arg, struct mesh_task **task);
 
 /* Starts a detached service task from any thread. It never fails, even while the node stops or is at its limit. */

@@ -1,4 +1,5 @@
 /* mesh_roll_back undoes a step and refuses its message, for each kind of message and of process. */
+#include "base/util/threads/wait.h"
 #include "support/fixtures/callbacks.h"
 #include "till.h"
 
@@ -119,6 +120,44 @@ TEST(an_activation_that_ends_has_not_crashed_and_stays_awake)
     assert_string_equal(end_reason, ":rolled_back");
     mesh_test_advance(5000);
     assert_int_equal(scripted.states, 1);
+    till_end();
+}
+
+static void wait_a_second(struct fake *f)
+{
+    (void)f;
+    for (const uint64_t until_ms = mesh_test_now_ms() + 1000; mesh_test_now_ms() < until_ms;)
+        wait_ns(1000000);
+}
+
+static int query_or_roll_back(const struct scripted_frame *frame)
+{
+    const mesh_query query = {"Till", "Till", "t", .timeout_ms = 10};
+    mesh_found found;
+    if (mesh_match(frame->argument, ":find") == MESH_OK)
+        assert_int_equal(mesh_find(till_node, &query, &found), MESH_ETIMEOUT);
+    frame->state->count += mesh_match(frame->argument, ":no") == MESH_OK;
+    return roll_back_or_note_end(frame);
+}
+
+/* The query goes on in a task, but that task does not use the state. */
+TEST(a_query_that_has_timed_out_prevents_no_undo_in_place)
+{
+    const mesh_request to = scripted_at("Till", "a");
+    mesh_result before, after;
+    mesh_module module = scripted_module("Till");
+    module.durable = true;
+    till_begin(module);
+    scripted.hook = query_or_roll_back;
+    assert_int_equal(mesh_callf(till_node, &to, &before, "{:add, 1}"), MESH_OK);
+    scripted.fake.meanwhile = wait_a_second;
+    scripted.fake.slow_reads = 1;
+    assert_int_equal(mesh_call_asyncf(till_node, &to, ignore_result, NULL, ":find"), MESH_OK);
+    assert_string_equal(till_call(":no"), "{:error, :no}");
+    assert_int_equal(mesh_callf(till_node, &to, &after, "[]"), MESH_OK);
+    assert_int_equal(after.pid.number, before.pid.number);
+    mesh_result_release(&before);
+    mesh_result_release(&after);
     till_end();
 }
 
