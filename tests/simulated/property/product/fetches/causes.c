@@ -113,6 +113,11 @@ static void check_leaving(struct attempt *a)
         lose(a, "deadline");
     if (a->request != NULL && a->is_orphan && is_leaving(a))
         lose(a, "leaving");
+    /* An undo that fails after `terminate` ends the activation without another callback. */
+    const struct fetch *f = fetch_of(a);
+    if (a->request != NULL && is_durable(f->process) && f->stream != MESH_FETCH_WHOLE &&
+        a->node->life < NODE_STOPPING && !route_is_alive(&a->node->handle->runtime, a->pid))
+        lose(a, "stream");
 }
 
 static void abandon(struct attempt *a)
@@ -375,10 +380,6 @@ void causes_on_end(struct fetch *f, const mesh_test_fetch *request, enum web_err
     if (a->node == NULL || a->request != request)
         return;
     if (error == WEB_ERROR_CANCELLED) {
-        /* An undo that fails after `terminate` ends the activation without another callback. */
-        if (is_durable(f->process) && f->stream != MESH_FETCH_WHOLE && a->node->life < NODE_STOPPING &&
-            !route_is_alive(&a->node->handle->runtime, a->pid))
-            lose(a, "stream");
         abandon(a);
         return;
     }
