@@ -206,12 +206,13 @@ static int call(mesh_node *node, void *arg)
     return rc;
 }
 
-/* The step is about to wait for a call, its own or that of a task. That may send the messages of its start early. */
-static void step_await_call(const struct script_step *s)
+/* The step is about to wait for a call, its own or that of a task. The messages that its start has for the callee go
+ * first. */
+static void step_await_call(const struct script_step *s, int callee)
 {
     const uint32_t running = history.processes[s->process].running[nodes_find(s->node)->number];
     if (journals_is_typed(s->process) && is_durable(s->process)) /* a restore may precede the old state's terminate */
-        history_on_typed_call(s->site < SITE_SNAPSHOT ? *s->state : running);
+        history_on_typed_call(s->site < SITE_SNAPSHOT ? *s->state : running, callee);
 }
 
 static int call_from_handler(struct script_step *s)
@@ -220,7 +221,7 @@ static int call_from_handler(struct script_step *s)
     if (op == NULL)
         return MESH_OK;
     step_wait(s);
-    step_await_call(s);
+    step_await_call(s, op->process);
     const int rc = call(s->node, op);
     return rc == MESH_ECONTEXT && s->holds_output ? MESH_OK : rc; /* it would have overtaken that output */
 }
@@ -239,7 +240,7 @@ static int spawn(struct script_step *s)
     if (rc != MESH_OK || task == NULL)
         return rc;
     step_wait(s);
-    step_await_call(s);
+    step_await_call(s, op->process);
     do
         rc = mesh_await(task, MESH_NO_TIMEOUT, &value);
     while (rc == MESH_ESTOPPING);

@@ -50,8 +50,8 @@ struct version *version_add(int process, uint32_t parent)
     v->process = process;
     v->made_ms = mesh_test_now_ms();
     v->op = v->returned = NULL;
-    v->is_first = v->is_boundary = v->forgets = v->is_undone = v->is_tick = v->may_send_early = false;
-    v->rank = v->fetched = 0;
+    v->is_first = v->is_boundary = v->forgets = v->is_undone = v->is_tick = false;
+    v->rank = v->fetched = v->early_receivers = 0;
     return v;
 }
 
@@ -167,16 +167,21 @@ void history_on_output(uint32_t version)
            letter_of(v->process), version);
 }
 
-void history_on_message(uint32_t version)
+/* A publication that goes ahead of a call to one subscriber reaches all of them. */
+void history_on_message(uint32_t version, int receiver)
 {
-    if (!version_at(version)->may_send_early)
-        history_on_output(version);
+    for (int callee = 0; callee < PROCESSES; callee++)
+        if ((version_at(version)->early_receivers >> callee & 1) != 0 &&
+            (receiver >= 0 ? callee == receiver : history.processes[callee].has_subscribed))
+            return;
+    history_on_output(version);
 }
 
-void history_on_typed_call(uint32_t version)
+void history_on_typed_call(uint32_t version, int callee)
 {
+    _Static_assert(PROCESSES <= 32, "early_receivers has a bit for each");
     for (struct version *v = version_at(version); v->number != 0 && v->rank == 0; v = version_at(v->parent))
-        v->may_send_early = v->is_start;
+        v->early_receivers |= (uint32_t)v->is_start << callee;
 }
 
 void history_on_reminder(uint32_t version)
@@ -229,7 +234,7 @@ void history_on_run(struct op *op, int node, uint32_t version)
 {
     const char id = letter_of(op->process);
     if (op->via == VIA_CAST)
-        history_on_message(op->origin);
+        history_on_message(op->origin, op->process);
     else if (op->via >= VIA_POST)
         history_on_output(op->origin);
     if (op->cause != NULL)

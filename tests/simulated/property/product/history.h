@@ -135,7 +135,7 @@ struct version {
     bool is_undone;      /* by mesh_roll_back */
     bool has_failed;     /* its handler has returned an error */
     bool is_tick;
-    bool may_send_early;        /* a typed start has made it, and a call of the same step may have sent its messages */
+    uint32_t early_receivers;   /* if a typed start has made it: the processes that its step has called, as bits */
     bool is_start, is_reminder; /* made by one of those, which runs again if it is not saved */
     uint32_t rank;              /* its place among the saved versions of its process; 0: not saved */
 
@@ -163,6 +163,7 @@ struct process {
     uint64_t failed_ms;           /* when a callback last failed, other than by a roll-back; or 0 */
     bool may_be_signalled, may_be_put_to_sleep; /* by an operator */
     bool was_deleted, may_be_deleted, has_dead_tick;
+    bool has_subscribed; /* to the topic, in any activation */
 };
 
 extern struct history {
@@ -237,11 +238,11 @@ void history_on_roll_back(uint32_t version, struct op *op);
 /* A reply, saved message or event of this version has arrived. */
 void history_on_output(uint32_t version);
 
-/* A cast or a publication of this version has arrived. */
-void history_on_message(uint32_t version);
+/* A cast or a publication of this version has arrived. receiver: the process of a cast, or -1. */
+void history_on_message(uint32_t version, int receiver);
 
 /* A typed process calls at this version, which first sends what its start has for the callee. */
-void history_on_typed_call(uint32_t version);
+void history_on_typed_call(uint32_t version, int callee);
 
 /* The handler of a reminder begins with this version, and may act on it outside Mesh. */
 void history_on_reminder(uint32_t version);

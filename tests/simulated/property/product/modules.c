@@ -93,8 +93,10 @@ static int start(struct script_step *s)
     struct version *v = step_change(s);
     v->request = must_forget ? END_FORGET : END_RETURN;
     run_note((enum trait)(USES_DURABLE + s->process / IDS));
-    if (run.has[USES_TOPICS] && run.phase == PHASE_FAULTS && run_one_in(3))
+    if (run.has[USES_TOPICS] && run.phase == PHASE_FAULTS && run_one_in(3)) {
         EXPECT_OK(mesh_subscribe(s->self, mesh_str(TOPIC)));
+        history.processes[s->process].has_subscribed = true;
+    }
     if (run.has[USES_REPEATS] && is_durable(s->process) && (v->parent == 0 || settings.ticks_from_restore))
         v->ticks |= set_tick(s->self) == MESH_OK;
     const bool fails = has_bug();
@@ -540,7 +542,7 @@ static int on_message(mesh_process *self, void *state, mesh_term message)
     if (mesh_match(message, "{:publish, ~b}", &bytes) == MESH_OK)
         (void)mesh_publishf(mesh_process_node(self), mesh_id(self), "{:probe, ~b}", bytes);
     else if (mesh_match(message, "{:news, ~u}", &number) == MESH_OK)
-        history_on_message(number);
+        history_on_message(number, -1);
     else if (mesh_match(message, "{:every, ~u}", &number) == MESH_OK)
         schedules_on_tick(mesh_process_node(self), number);
     else
