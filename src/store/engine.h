@@ -220,6 +220,8 @@ struct store_engine {
     int (*copy)(void *context, const char *to, store_reason *why);
     /* Optional: implements store_check. With `idle`, no commit runs during the call, so its state may be read too. */
     const char *(*check)(void *context, bool idle);
+    /* Optional: implements store_has_other_version. Returns the version of a process, without I/O. Thread-safe. */
+    struct store_version (*peek)(void *context, const struct store_id *of);
 };
 
 extern const struct store_engine file_engine, postgres_engine;

@@ -400,4 +400,7 @@ bool store_is_shared(const struct store *store);
 enum { STORE_CHECK_MAX = 1024 };
 const char *store_check(struct store *store);
 
+/* For tests: whether the process has another version, or was deleted. False if the engine needs I/O to tell. */
+bool store_has_other_version(struct store *store, const struct store_id *of, struct store_version version);
+
 #endif

@@ -9,7 +9,6 @@
 #include "base/util/bytes.h"
 #include "base/util/clock.h"
 #include "base/util/minmax.h"
-#include "base/util/threads/simulation.h"
 #include "base/util/threads/wait.h"
 #include "net/distribution/codec/flags.h"
 #include "net/groups/groups.h"
@@ -589,7 +588,6 @@ void wires_set_throttles(struct wires *wires, struct wires_throttle *(*create)(v
 void wires_cut(struct wires *wires, struct mesh_node *from, struct mesh_node *to)
 {
     struct wire_path *path = wires_make_path(wires, from, to);
-    simulation_here()->was_cut = true;
     if (path->cut_ns == 0)
         path->cut_ns = clock_now_ns();
 }

@@ -189,6 +189,16 @@ static int memory_find(void *context, const struct store_id *of, enum store_part
     return MESH_OK;
 }
 
+static struct store_version memory_peek(void *context, const struct store_id *of)
+{
+    struct memory *memory = context;
+    pthread_mutex_lock(&memory->lock);
+    const struct memory_process *process = memory_find_process(memory, of);
+    const struct store_version version = process != NULL ? process->version : (struct store_version){0, 0};
+    pthread_mutex_unlock(&memory->lock);
+    return version;
+}
+
 /* ---- The engine ---- */
 
 struct memory *memory_create(void)
@@ -238,4 +248,5 @@ const struct store_engine memory_engine = {
     .find_tagged = memory_find_tagged,
     .list_rows = memory_list_rows,
     .scan = memory_scan,
+    .peek = memory_peek,
 };

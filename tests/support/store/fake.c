@@ -242,6 +242,11 @@ static int fake_scan(void *context, const struct store_scan_query *query, store_
     return memory_scan(fake_memory(context), query, visit, visit_context, why);
 }
 
+static struct store_version fake_peek(void *context, const struct store_id *of)
+{
+    return memory_engine.peek(fake_memory(context), of);
+}
+
 /* ---- Tables and tags ---- */
 
 static int fake_begin_read(struct fake *f, store_reason *why)
@@ -374,7 +379,8 @@ struct store *fake_open(struct fake *f, bool shared)
     .read_table = fake_read_table, .count_table = fake_count_table, .list_tables = fake_list_tables,                   \
     .find_tagged = fake_find_tagged, .list_rows = fake_list_rows, .scan = fake_scan, .size_tables = fake_size_tables
 #define FAKE_SHARED                                                                                                    \
-    .shared = true, .read = fake_read, .describe = fake_describe, .digest_keys = fake_digest_keys, FAKE_ENGINE
+    .shared = true, .read = fake_read, .describe = fake_describe, .digest_keys = fake_digest_keys, .peek = fake_peek,  \
+    FAKE_ENGINE
     static const struct store_engine one = {FAKE_ENGINE}, many = {FAKE_SHARED},
                                      database = {.is_database = true, FAKE_SHARED};
     struct store *store = NULL;

@@ -20,7 +20,6 @@
 #include "base/util/alloc.h"
 #include "base/util/clock.h"
 #include "base/util/minmax.h"
-#include "base/util/threads/simulation.h"
 
 enum { AGENDA_RETRY_MS = 1000 };
 
@@ -258,8 +257,9 @@ const char *agenda_check(struct gate *g)
         closing_delays_wakeup(rt, g->class, gate_id(g).id) ||
         !due_find_wakeup(rt, g->class, gate_id(g).id, &now_ms, &wake_ms))
         return NULL;
-    const bool was_cut = rt->simulation != NULL && rt->simulation->was_cut; /* perhaps from a node that it never met */
-    const bool may_be_stale = g->loaded.count > 0 || was_cut || quarantine_since_unclean_ms(rt) != UINT64_MAX;
+    const struct store_id id = gate_id(g);
+    const bool may_be_stale = g->loaded.count > 0 || quarantine_since_unclean_ms(rt) != UINT64_MAX ||
+                              store_has_other_version(rt->durable->store, &id, g->stored);
     const uint64_t poll_ms = may_be_stale && store_is_shared(rt->durable->store) ? DUE_POLL_MS : 0;
     wake_ms -= DURABLE_QUARANTINE_POLL_MS + poll_ms;
     if (wake_ms <= now_ms || !agenda_has_work_before(g, now_ms, wake_ms) ||

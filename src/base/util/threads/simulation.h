@@ -32,7 +32,6 @@ struct simulation {
     /* Is called with each warning and error of a strict test, whatever the log level, and may fail the test. */
     void (*check_log)(struct simulation *s, const struct mesh_log_event *event);
     bool has_faults;   /* the test has injected a fault, stopped a node, or tolerated a warning */
-    bool was_cut;      /* the test has cut a path between two nodes */
     bool is_strict;    /* the test has called mesh_test_strict, so hazards and unexpected warnings fail it */
     bool bounds_pools; /* thread pools enforce their maximum, and fail on injected shortages (shortage.h) */
     bool is_ending;    /* the test is over: it has closed all links between nodes, and is stopping the nodes */
