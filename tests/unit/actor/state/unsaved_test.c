@@ -5,6 +5,7 @@
 #include <mesh.h>
 #include <mesh_test.h>
 
+#include "actor/runtime/call/call.h"
 #include "actor/runtime/routing/epochs.h"
 #include "actor/state/stored/store_adapter.h"
 #include "base/util/clock.h"
@@ -294,6 +295,36 @@ TEST(a_retry_replaces_an_ancestor_from_a_fast_clock)
     assert_string_equal(ask(node, 0, "1"), "2");
     set_down(true);
     passivate(node);
+    recover(node);
+    assert_int_equal(shelves[0].sum, 2);
+}
+
+static int restore_and_count(mesh_process *self, void *state, mesh_term saved)
+{
+    const int rc = restore_int64(self, state, saved);
+    ++*(int64_t *)state;
+    return rc;
+}
+
+/* No handler has run, so the change has no time from which its epoch could follow. */
+TEST(a_retry_saves_a_change_that_only_restore_has_made)
+{
+    static const mesh_module module = {.size = sizeof module,
+                                       .name = "Restarts",
+                                       .state_size = sizeof(int64_t),
+                                       .handle_call = handle_call,
+                                       .snapshot = snapshot_int64,
+                                       .restore = restore_and_count};
+    const mesh_request to = {.capability = "math", .module = "Restarts", .id = mesh_str("0")};
+    mesh_result result;
+    mesh_node *node = start(NULL, &own);
+    assert_int_equal(mesh_register_module(node, &module), MESH_OK);
+    shelves[0] = (struct shelf){epochs_next(&node->runtime), 1, false};
+    assert_int_equal(call_start(&node->runtime, &to, 1, 0, &result), MESH_OK);
+    mesh_result_release(&result);
+    set_down(true);
+    passivate(node);
+    assert_int_equal(stats_of(node).unsaved_snapshots, 1);
     recover(node);
     assert_int_equal(shelves[0].sum, 2);
 }
