@@ -230,6 +230,20 @@ static bool is_timer_due(const struct op *op)
             (mesh_now_ms() >= op->due_ms || run_was_active(FAULT_CLOCK, op->made_ms)));
 }
 
+void history_on_left_mailbox(int process, const struct node *node)
+{
+    FOR_EACH_OP ()
+        if (op->process == process && op->behind != NULL && op->runs == 0 && op->left_on == NULL)
+            op->left_on = node;
+}
+
+void history_on_start(int process, const struct node *node)
+{
+    FOR_EACH_OP ()
+        if (op->process == process && op->left_on == node)
+            op->left_on = NULL;
+}
+
 void history_on_run(struct op *op, int node, uint32_t version)
 {
     const char id = letter_of(op->process);
@@ -249,7 +263,8 @@ void history_on_run(struct op *op, int node, uint32_t version)
     EXPECT(op->via != VIA_TIMER || is_timer_due(op), "%c gets the timer op%u early", id, op->number);
     EXPECT(op->via != VIA_REMINDER || mesh_now_ms() >= op->due_ms || run_was_active(FAULT_CLOCK, op->made_ms),
            "%c gets the reminder op%u early", id, op->number);
-    for (const struct op *later = op->behind; later != NULL && op->runs == 0; later = later->behind) {
+    for (const struct op *later = op->behind; later != NULL && op->runs == 0 && op->left_on == NULL;
+         later = later->behind) {
         /* In a partition, a process can run on two nodes, between which there is no order. */
         if (later->runs == 0 || (custody_was_split(op->process, op->made_ms) && later->ran_on != node))
             continue;

@@ -92,9 +92,10 @@ struct op {
     uint32_t delay_ms;    /* of a timer */
     uint64_t last_run_ms; /* when its latest run began */
 
-    const char *subject;     /* of a request in a crowd, or NULL */
-    const struct op *behind; /* the next request of that crowd */
-    int ran_on;              /* the node of its latest run */
+    const char *subject;        /* of a request in a crowd, or NULL */
+    const struct op *behind;    /* the next request of that crowd */
+    const struct node *left_on; /* on which its process has ended with it queued, and has not restarted; or NULL */
+    int ran_on;                 /* the node of its latest run */
 
     uint32_t calls, refusals;       /* a refusal is an error that means "no effect" */
     uint32_t answer;                /* a version */
@@ -252,6 +253,13 @@ mesh_bytes history_tag_of(uint32_t version, mesh_buf *key);
 
 /* The calling node restores a state of the process, and then renews its saved timers. */
 void history_on_restore(int process);
+
+/* The process has stopped, or a drain or a stop has interrupted it. If its shard moves before it restarts there, later
+ * messages may overtake those in its mailbox. */
+void history_on_left_mailbox(int process, const struct node *node);
+
+/* The process starts on a node that holds its shard. */
+void history_on_start(int process, const struct node *node);
 
 /* The handler of op begins with this version. */
 void history_on_run(struct op *op, int node, uint32_t version);

@@ -90,6 +90,8 @@ static int start(struct script_step *s)
     if (journals_is_typed(s->process) && is_large(s->self))
         ((struct journal *)s->state)->ballast = run_ballast();
     fetches_on_start(s);
+    if (observed_holds_shard(s->self))
+        history_on_start(s->process, nodes_find(s->node));
     struct version *v = step_change(s);
     v->request = must_forget ? END_FORGET : END_RETURN;
     run_note((enum trait)(USES_DURABLE + s->process / IDS));
@@ -200,6 +202,8 @@ static void on_terminate(mesh_process *self, void *state, mesh_term reason)
         check_passivation(self);
     custody_on_terminate(process, self, reason);
     actions_run_outside_step(self, process, *(uint32_t *)state, SITE_TERMINATE);
+    if (mesh_match(reason, ":normal") == MESH_OK || observed_interruption(self))
+        history_on_left_mailbox(process, &nodes.all[node]);
     if (mesh_match(reason, ":killed") == MESH_OK ||
         (mesh_match(reason, ":normal") == MESH_OK && history.processes[process].may_be_deleted))
         custody_excuse(process, mesh_test_now_ms());

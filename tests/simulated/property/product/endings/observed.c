@@ -4,6 +4,7 @@
 #include "actor/durable/gate.h"
 #include "actor/durable/step.h"
 #include "actor/runtime/process/discard.h"
+#include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/routing/shard.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "base/util/threads/simulation.h"
@@ -30,6 +31,12 @@ bool observed_first_step(const mesh_process *self)
 bool observed_ending(const mesh_process *self)
 {
     return self->coroutine->ending != NULL;
+}
+
+bool observed_interruption(const mesh_process *self)
+{
+    const struct process_ending *e = self->coroutine->ending;
+    return e != NULL && e->cause != ENDING_MOVE && actor_is_overdue(self->actor);
 }
 
 bool observed_termination(const mesh_process *self)

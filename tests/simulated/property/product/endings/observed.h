@@ -17,6 +17,9 @@ bool observed_first_step(const mesh_process *self);
 /* Whether this terminate ends the process, and not just a state that a merge replaces. */
 bool observed_ending(const mesh_process *self);
 
+/* Whether this terminate ends the process because a drain or a stop has interrupted it. */
+bool observed_interruption(const mesh_process *self);
+
 /* Whether this restore follows the terminate of the state that it replaces. */
 bool observed_termination(const mesh_process *self);
 
