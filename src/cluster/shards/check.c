@@ -23,15 +23,16 @@ static const char *check_queue(const struct handoff *out)
 {
     const struct migration *last = NULL;
     bool sent = true, priority = out->priority == NULL;
-    size_t count = 0, bytes = 0;
+    size_t count = 0, bytes = 0, all_bytes = 0;
     for (const struct migration *p = out->first; p != NULL; last = p, p = p->next, count++) {
         sent = sent && p != out->unsent;
         priority = priority || (p == out->priority && !sent);
         bytes += sent ? migration_cost(p) : 0;
+        all_bytes += p->is_grant ? 0 : migration_cost(p);
     }
     INVARIANT(last == out->last && sent == (out->unsent == NULL) && priority,
               "a hand-off queue's pointers are in its list");
-    INVARIANT(count == out->count, "a hand-off queue counts its entries");
+    INVARIANT(count == out->count && all_bytes == out->bytes, "a hand-off queue counts its entries");
     INVARIANT(bytes == out->in_flight_bytes, "the bytes in flight are those sent and not acknowledged");
     return NULL;
 }

@@ -431,6 +431,9 @@ bool cluster_is_releasing(const struct cluster *c, mesh_bytes capability, uint32
 /* Returns when a hand-off to or from this node last made or reported progress, or 0. */
 uint64_t cluster_progress_ms(const struct cluster *c);
 
+/* Returns when a peer last sent or acknowledged snapshots, or 0. */
+uint64_t cluster_peer_progress_ms(const struct cluster *c, uint16_t slot);
+
 /* Returns whether a peer is linked and has the capability, even if the peer has marked it as leaving. */
 bool cluster_peer_has(const struct cluster *c, mesh_bytes capability, uint16_t peer);
 

@@ -57,6 +57,7 @@ static void handoff_put(struct cluster *c, struct handoff *out, struct migration
         out->unsent = p;
     *at = p;
     out->count++;
+    out->bytes += p->is_grant ? 0 : migration_cost(p);
     p->cap->queued++;
     p->cap->pacing.bytes += migration_cost(p);
     c->dirty = true;
@@ -113,6 +114,9 @@ static void handoff_remove(struct handoff *out, struct migration *before)
     if (out->unsent == p)
         out->unsent = p->next;
     out->count--;
+    out->bytes -= p->is_grant ? 0 : migration_cost(p);
+    if (out->count == 0)
+        out->lead_bytes = out->idle_ms = 0;
     p->cap->queued--;
     free(p);
 }
@@ -128,6 +132,7 @@ bool cluster_begin_barrier(struct cluster *c)
 
 void cluster_pass_barrier(struct cluster *c)
 {
+    pacing_note_barrier(c);
     c->barriers.passed = c->barriers.begun;
     c->dirty = true;
 }
@@ -222,6 +227,8 @@ static void handoff_send_items(struct cluster *c, uint16_t to, struct handoff *o
             out->priority = NULL;
     }
     assert(sent == 0 || w.items == 1);
+    if (out->in_flight_bytes == 0)
+        out->busy_ms = c->now_ms;
     out->in_flight_bytes += bytes;
     action_send(c, to, &w);
 }
@@ -329,6 +336,8 @@ int handoff_receive_ack(struct cluster *c, uint16_t slot, const struct cluster_m
         struct cluster_cap *cap = out->first->cap;
         assert(!out->first->is_grant && out->in_flight_bytes >= migration_cost(out->first));
         out->in_flight_bytes -= migration_cost(out->first);
+        if (out->in_flight_bytes == 0)
+            out->idle_ms = c->now_ms;
         handoff_remove(out, NULL);
         cap->reports = 0;
         cap->notify = cap->notify || cap->queued == 0; /* claims refused during the transfer may now succeed */

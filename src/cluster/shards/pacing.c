@@ -6,7 +6,10 @@
  *
  * The size of a state is unknown until its process ends. So the first batch is one shard, and each later one is sized
  * to fill a window, judging by the previous one. Waiting for processes to end leaves the link idle, and some take long,
- * so that wait is limited by a time credit, which only grows while waiting for the link. */
+ * so that wait is limited by a time credit, which only grows while waiting for the link.
+ *
+ * Snapshots may also wait for a barrier (cluster_begin_barrier). Batches do not wait for that, or each would need its
+ * own, but continue until a window is queued. If that leaves the link idle, the queue gets a *lead* of more windows. */
 #include <assert.h>
 #include <stdlib.h>
 
@@ -18,6 +21,7 @@ enum {
     PACING_SPREAD_MS = 500,   /* the time allowed for processes to end, divided among all batches */
     PACING_CREDIT_MS = 300,   /* the most extra time that one batch may wait for its processes to end */
     PACING_LARGE_WINDOWS = 8, /* a batch that fills this many send windows is sent before the next starts */
+    PACING_LEAD_WINDOWS = 32, /* the largest lead */
 };
 
 static void pacing_append(struct pacing *p, struct queued_claim *claim)
@@ -66,7 +70,23 @@ void pacing_drop(struct cluster_cap *cap, uint16_t peer)
 static bool pacing_has_room(const struct cluster *c, uint16_t peer)
 {
     const struct handoff *out = &c->members[peer].out;
+    if (c->barriers.begun > c->barriers.passed || out->lead_bytes > 0)
+        return out->bytes < c->config.window_bytes + out->lead_bytes;
     return out->unsent == NULL && out->in_flight_bytes < c->config.window_bytes;
+}
+
+/* Doubles the lead of a full queue whose link was idle for a third of the time. A slow link is never idle, although it
+ * delays the barriers itself. */
+void pacing_note_barrier(struct cluster *c)
+{
+    const uint64_t window = c->config.window_bytes;
+    for (uint16_t slot = 1; slot < c->member_count; slot++) {
+        struct handoff *out = &c->members[slot].out;
+        const bool was_idle = out->in_flight_bytes == 0 && out->idle_ms != 0 &&
+                              2 * (c->now_ms - out->idle_ms) > out->idle_ms - out->busy_ms;
+        if (was_idle && out->bytes >= window + out->lead_bytes)
+            out->lead_bytes = min_u64(2 * out->lead_bytes + window, PACING_LEAD_WINDOWS * window);
+    }
 }
 
 /* Returns when the next batch of shards may be released. It waits for the previous batch's processes to end, which

@@ -26,6 +26,11 @@ uint64_t cluster_progress_ms(const struct cluster *c)
     return c->progress_ms;
 }
 
+uint64_t cluster_peer_progress_ms(const struct cluster *c, uint16_t slot)
+{
+    return c->members[slot].progress_ms;
+}
+
 /* The peer's answer may be queued behind snapshots or unhandled messages, so both extend the deadline. */
 uint64_t progress_deadline_ms(const struct cluster *c, uint16_t slot, uint64_t since_ms)
 {

@@ -76,6 +76,9 @@ struct handoff {
     struct migration *unsent;   /* the first unsent entry, or NULL */
     struct migration *priority; /* the last unsent entry that handoff_add_busy put ahead, or NULL */
     size_t in_flight_bytes;     /* the bytes that were sent and are not acknowledged yet */
+    size_t bytes;               /* those, and the bytes of the unsent snapshots */
+    size_t lead_bytes;          /* how much more than a window may be queued, to fill the link despite barriers */
+    uint64_t busy_ms, idle_ms;  /* when in_flight_bytes last rose from 0, and when an `ack` last brought it back */
     uint32_t count;
     uint32_t last_parcel; /* the sequence number of the last parcel */
 };
@@ -660,6 +663,7 @@ bool plan_has_next_batch(const struct cluster_cap *cap); /* whether enough moves
 /* Queues the shards of a peer's claim for release in batches. Takes ownership of set's contents. */
 void pacing_add(struct cluster *c, struct cluster_cap *cap, uint16_t peer, uint32_t seq, struct shards *set);
 void pacing_drop(struct cluster_cap *cap, uint16_t peer);    /* drops the peer's queued claims; NO_MEMBER: all */
+void pacing_note_barrier(struct cluster *c);                 /* call when a barrier passes */
 void pacing_run(struct cluster *c, struct cluster_cap *cap); /* call after handoff_run, which may drain the queues */
 
 /* yield.c: leaving shards to an Elixir Mesh node */

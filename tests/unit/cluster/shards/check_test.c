@@ -114,6 +114,7 @@ TEST(handoff_errors_are_named)
     const struct cluster_key key = key_of("busy", f->moving);
     struct busy *busy = *busy_find(f->a_cap, &key);
     CORRUPT(f->a, out->count, --, "counts its entries");
+    CORRUPT(f->a, out->bytes, --, "counts its entries");
     CORRUPT(f->a, out->in_flight_bytes, = 0, "bytes in flight");
     CORRUPT(f->a, f->a_cap->queued, --, "queued snapshots");
     CORRUPT(f->a, f->a_cap->busy_local, --, "busy processes are counted");
