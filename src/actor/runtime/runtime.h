@@ -99,7 +99,22 @@ struct routing_hooks {
      * the acquire in routing_has_waiting. */
     _Atomic uint32_t waiting;
     _Atomic uint32_t accounts; /* counts the remote receivers for which senders need credit. Relaxed */
+    _Atomic bool has_sent;     /* see routing_note_sent */
 };
+
+/* Notes, after it was sent, a message other than a cast by id that may still be on a link when its sender moves. The
+ * next move then waits for all links (node/core/calls/barrier.h). Relaxed: a link's lock orders the messages. */
+static inline void routing_note_sent(struct routing_hooks *e)
+{
+    if (!atomic_load_explicit(&e->has_sent, memory_order_relaxed))
+        atomic_store_explicit(&e->has_sent, true, memory_order_relaxed);
+}
+
+/* Whether routing_note_sent was called since the last call of this function. */
+static inline bool routing_take_sent(struct routing_hooks *e)
+{
+    return atomic_exchange_explicit(&e->has_sent, false, memory_order_relaxed);
+}
 
 static inline bool routing_has_accounts(struct routing_hooks *e)
 {

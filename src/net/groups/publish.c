@@ -153,6 +153,7 @@ static int publish_to_peer(const struct groups *g, const struct groups_peer *p, 
     c->to = p->is_c_node ? mesh_buf_term(&to) : mesh_buf_term(&g->adapter);
     if (rc == MESH_OK) /* a peer whose link has just ended is skipped */
         (void)g->transport.send(g->transport.context, mesh_str(p->topics.node), c, sender);
+    routing_note_sent(&g->rt->routing);
     return rc;
 }
 

@@ -180,11 +180,14 @@ int remote_send_or_connect(struct remote *f, mesh_bytes peer, const struct contr
     /* Acquire: pairs with the release in remote_empty_queue, so 0 means that this sender's queued messages are sent. */
     if (atomic_load_explicit(&f->waiting, memory_order_acquire) == 0)
         rc = f->ops.send(f->context, peer, c, sender);
-    if (rc != MESH_ENOPROCESS)
-        return MESH_OK;
-    pthread_mutex_lock(&f->lock);
-    rc = remote_send_locked(f, peer, c, sender);
-    pthread_mutex_unlock(&f->lock);
+    if (rc != MESH_ENOPROCESS) {
+        rc = MESH_OK;
+    } else {
+        pthread_mutex_lock(&f->lock);
+        rc = remote_send_locked(f, peer, c, sender);
+        pthread_mutex_unlock(&f->lock);
+    }
+    routing_note_sent(&f->runtime->routing);
     return rc;
 }
 

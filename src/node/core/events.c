@@ -104,6 +104,8 @@ static int event_apply_up(struct membership *m, struct node_link *link)
     }
     if (link->kind == CLUSTER_C && m->barrier.listed.count > 0)
         event_enqueue(link, EVENT_SEND_STRAGGLERS, NULL, 0);
+    if (link->stragglers.listed.count > 0) /* the peer's list has come before its link had a slot */
+        m->stragglers.due_ns = 0;
     return MESH_OK;
 }
 
@@ -111,6 +113,7 @@ static void event_apply_down(struct membership *m, struct link_event *event)
 {
     struct node_link *link = event->link;
     assert(link->is_down);
+    stragglers_forget(link);
     if (link->slot == 0)
         return;
     assert(m->links[link->slot] == link && m->stats.links > 0);
@@ -124,7 +127,7 @@ static void event_apply_down(struct membership *m, struct link_event *event)
     cluster_link_down(m->cluster, link->slot);
     recalls_on_link_down(m, link->slot);
     recalls_adopt(m, link);
-    stragglers_forget(link);
+    m->barrier.has_news = true;
     m->links[link->slot] = NULL;
     link->slot = 0;
     m->stats.links--;
@@ -139,17 +142,6 @@ static void event_apply_capabilities(struct membership *m, struct node_link *lin
         names[count] = mesh_str((const char *)block->bytes + at);
     cluster_beam_capabilities(m->cluster, link->slot, names, count, shards);
     free(names);
-}
-
-static int event_apply_stragglers(struct node_link *link, const struct block *block)
-{
-    struct straggler_message message;
-    const int rc = straggler_message_read((mesh_bytes){block->bytes, block->len}, &message);
-    if (rc == MESH_OK && message.part == STRAGGLERS_PARKED)
-        barrier_receive_parked(link, &message);
-    else if (rc == MESH_OK)
-        stragglers_receive(link, &message);
-    return rc;
 }
 
 void event_apply(struct membership *m, struct link_event *event)
@@ -175,8 +167,6 @@ void event_apply(struct membership *m, struct link_event *event)
         event_apply_capabilities(m, link, event->block, (uint32_t)event->number);
     else if (event->kind == EVENT_MESSAGE && link->slot != 0)
         rc = cluster_receive(m->cluster, link->slot, (mesh_bytes){event->block->bytes, event->block->len});
-    else if (event->kind == EVENT_STRAGGLERS && link->slot != 0 && !m->closed)
-        rc = event_apply_stragglers(link, event->block);
     m->stats.malformed += rc != MESH_OK && event->kind != EVENT_UP;
     event->error = rc;
     m->runner.needs_run = true;
@@ -212,8 +202,10 @@ void event_finish(struct membership *m, struct link_event *event)
         barrier_send_parked(link);
         relay_send_sync(m, link, event->number, true);
     }
-    if (event->kind == EVENT_SEND_SYNC)
+    if (event->kind == EVENT_SEND_SYNC) {
+        (void)link_await_reservations(link); /* a cast is counted before it is sent */
         relay_send_sync(m, link, event->number, false);
+    }
     if (event->kind == EVENT_SEND_RECALL) {
         (void)link_await_reservations(link); /* requests that took the old route must be sent before the recall */
         relay_send_recall_op(link, ENVELOPE_RECALL, event_capability(event), event->shard, event->number);

@@ -21,7 +21,6 @@ enum event_kind {
     EVENT_DOWN,
     EVENT_MESSAGE,      /* block: a cluster message */
     EVENT_CAPABILITIES, /* a BEAM node's capabilities; block: NUL-terminated names, number: shard count */
-    EVENT_STRAGGLERS,   /* block: a `stragglers` message */
     EVENT_SYNC,         /* a peer asks for confirmation that its earlier messages have taken effect */
 
     EVENT_SEND_SYNC,       /* this node asks for that confirmation, for a barrier (barrier.h) */

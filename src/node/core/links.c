@@ -43,6 +43,8 @@ void link_drop(struct node_link *link)
     block_release(link->place);
     straggler_set_clear(&link->stragglers.listed);
     straggler_set_clear(&link->stragglers.arriving);
+    straggler_set_clear(&link->barrier.parked);
+    straggler_set_clear(&link->barrier.arriving);
     free(link);
 }
 
@@ -179,7 +181,7 @@ static int link_queue_message(struct node_link *link, mesh_bytes message)
     struct block *block = block_copy(message.data, message.len);
     if (block == NULL)
         return MESH_ENOMEM;
-    return link_queue_block(link, straggler_message_is(message) ? EVENT_STRAGGLERS : EVENT_MESSAGE, block, 0);
+    return link_queue_block(link, EVENT_MESSAGE, block, 0);
 }
 
 static OFF_PATH int link_receive_sync(struct node_link *link, const struct envelope *e)
@@ -190,8 +192,7 @@ static OFF_PATH int link_receive_sync(struct node_link *link, const struct envel
     membership_observe_clock(m, e->clock);
     if (e->op == ENVELOPE_SYNCED) {
         link->synced = e->number > link->synced ? e->number : link->synced;
-        if (link->barrier_number != 0)
-            runner_wake(m);
+        barrier_receive_synced(link);
         pthread_cond_broadcast(&m->changed);
     } else if ((rc = event_check_room(link)) == MESH_OK) {
         event_enqueue(link, EVENT_SYNC, NULL, e->number);
@@ -214,6 +215,23 @@ static OFF_PATH int link_receive_recall(struct node_link *link, const struct env
         recalls_on_redirect(link, e);
     pthread_mutex_unlock(&m->lock);
     return rc;
+}
+
+/* The message takes effect at once, and so before the SYNCED or the snapshots that follow it. */
+static int link_receive_stragglers(struct node_link *link, mesh_bytes bytes)
+{
+    struct membership *m = link->m;
+    struct straggler_message message;
+    const int rc = straggler_message_read(bytes, &message);
+    if (rc != MESH_OK)
+        return rc;
+    pthread_mutex_lock(&m->lock);
+    if (message.part == STRAGGLERS_PARKED)
+        barrier_receive_parked(link, &message);
+    else if (!m->closed)
+        stragglers_receive(link, &message);
+    pthread_mutex_unlock(&m->lock);
+    return MESH_OK;
 }
 
 static mesh_bytes link_crash_message(void)
@@ -259,7 +277,7 @@ static OFF_PATH int link_receive_other(struct node_link *link, mesh_bytes messag
     }
     if (bytes_equal(message, link_crash_message()))
         atomic_store_explicit(&link->has_crashed, true, memory_order_relaxed);
-    int rc = credits_receive(link, message);
+    int rc = straggler_message_is(message) ? link_receive_stragglers(link, message) : credits_receive(link, message);
     if (rc == MESH_ENOMATCH)
         rc = probes_receive(link, message);
     if (rc == MESH_ENOMATCH)

@@ -11,6 +11,7 @@
 #include <mesh/term.h>
 
 #include "cluster/shards/cluster.h"
+#include "node/core/calls/barrier.h"
 #include "node/core/calls/pending_calls.h"
 #include "node/core/calls/stragglers.h"
 
@@ -45,12 +46,11 @@ struct node_link {
     _Atomic uint32_t durable; /* the peer's calls in flight to durable processes here */
 
     /* Guarded by membership->lock. */
-    uint16_t slot;           /* the peer's number in the cluster; 0 while the cluster does not have the link */
-    uint64_t sync_number;    /* number of the latest SYNC sent to the peer */
-    uint64_t synced;         /* the highest SYNC number that the peer has confirmed */
-    uint64_t barrier_number; /* number of the SYNC that a barrier or census awaits from the peer, or 0 */
-    uint64_t barrier_sent;   /* the count of requests sent to the peer when the last census began */
-    bool has_parked;         /* the peer may have parked casts of this node, so the next census asks it */
+    uint16_t slot;          /* the peer's number in the cluster; 0 while the cluster does not have the link */
+    uint64_t sync_number;   /* number of the latest SYNC sent to the peer */
+    uint64_t synced;        /* the highest SYNC number that the peer has confirmed */
+    uint32_t waiting_casts; /* the peer's casts that are queued or parked here */
+    struct peer_barrier barrier;
     struct peer_stragglers stragglers;
     uint64_t event_bytes; /* total size of this link's events in the runner's queue */
 

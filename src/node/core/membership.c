@@ -115,7 +115,7 @@ struct membership *membership_create(struct mesh_node *node, const struct member
     requests_init(&m->requests);
     recalls_init(&m->recalls);
     m->barrier.log_limit = (struct log_limit)LOG_LIMIT(1);
-    m->stragglers = (struct stragglers){.clock = 1, .last_ns = UINT64_MAX};
+    m->stragglers = (struct stragglers){.due_ns = UINT64_MAX, .last_ns = UINT64_MAX};
     crowds_init(&m->crowds);
     reply_batches_init(&m->replies, rt->worker_count);
     m->beams = beams_create(m, options->max_known);

@@ -137,6 +137,11 @@ static bool runner_decide(struct membership *m, struct runner_step *step)
     while (!step->acting || !cluster_next(m->cluster, &step->action)) {
         const bool is_due = !runner_defers_run(m) && cluster_wake_ms(m->cluster) <= clock_boot_ms();
         step->acting = !m->has_ended && (m->runner.needs_run || is_due);
+        if (!step->acting) { /* these waits must end in time even if the queue is never empty */
+            stragglers_run(m);
+            barrier_run(m);
+            step->acting = !m->has_ended && m->runner.needs_run;
+        }
         if (!step->acting)
             return runner_take_item(m, step);
         runner_run_cluster(m);
@@ -177,6 +182,8 @@ static void runner_set_tick(struct membership *m)
     runner_wake_at(m, wheel_next_ns(&m->requests.deadlines));
     runner_wake_at(m, yields_due_ns(m));
     runner_wake_at(m, m->recalls.due_ns);
+    runner_wake_at(m, m->stragglers.due_ns);
+    runner_wake_at(m, barrier_due_ns(m));
     runner_wake_at(m, handover_due_ns(m));
     for (struct pending_calls *calls; (calls = pending_tables_next(&m->pending, &slot)) != NULL;)
         runner_wake_at(m, pending_due_ns(calls));
@@ -213,7 +220,7 @@ static void runner_end(struct membership *m, uint64_t next_ns)
     assert(routes_state(&m->routes) == 0);
     runner->running = false;
     runner->router = NULL;
-    if (runner->needs_run || !list_is_empty(&runner->queue)) {
+    if (runner->needs_run || m->barrier.has_news || !list_is_empty(&runner->queue)) {
         runner_wake(m);
     } else if (!m->has_ended) {
         assert(runner->events == 0);
@@ -233,7 +240,7 @@ static int runner_work(mesh_node *node, void *arg)
     struct runner_step step = {.acting = false};
     struct list expired, yields;
     uint32_t unanswered = 0;
-    bool more, gives_up = false;
+    bool more;
     (void)node;
     list_init(&expired);
     list_init(&yields);
@@ -245,13 +252,12 @@ static int runner_work(mesh_node *node, void *arg)
             request_collect_expired(m, clock_now_ns(), &expired);
             yields_collect(m, false, &yields);
             unanswered = recalls_run(m, clock_now_ns());
-            gives_up = stragglers_run(m, clock_now_ns());
-            gives_up |= barrier_run(m, clock_now_ns());
         }
         const bool polls = m->draining && !step.acting && handover_due_ns(m) <= clock_now_ns();
         pthread_mutex_unlock(&m->lock);
         if (more)
             runner_execute(m, &step);
+        barrier_log(m);
         if (polls)
             handover_poll(m);
     } while (more);
@@ -260,9 +266,6 @@ static int runner_work(mesh_node *node, void *arg)
     if (unanswered > 0)
         log_limited(&m->runtime->log, &m->recalls.log_limit, clock_now_ns(), MESH_LOG_WARN,
                     "recall timed out; messages may be out of order", log_number("shards", unanswered));
-    if (gives_up)
-        log_limited(&m->runtime->log, &m->barrier.log_limit, clock_now_ns(), MESH_LOG_WARN,
-                    "wait for a peer's casts timed out; messages may be out of order");
     runner_end(m, beam_resume(m, clock_now_ns()));
     return MESH_OK;
 }

@@ -2,6 +2,8 @@
 #include "node/core/calls/barrier.h"
 
 #include "actor/runtime/runtime.h"
+#include "base/util/bytes.h"
+#include "base/util/clock.h"
 #include "base/util/durations.h"
 #include "base/util/minmax.h"
 #include "node/core/events.h"
@@ -20,138 +22,238 @@ static struct node_link *barrier_next_link(const struct membership *m, uint16_t 
     return NULL;
 }
 
-/* ---- The census ---- */
-
-static void barrier_add(struct barrier *b, struct straggler item)
+static void barrier_wake(struct membership *m)
 {
-    if (b->phase == BARRIER_COUNTING ||
-        (b->phase == BARRIER_RECOUNTING && straggler_set_find(&b->listed, item.key) != NULL))
-        straggler_set_add(&b->found, item);
+    m->barrier.has_news = true;
+    runner_wake(m);
 }
 
-void barrier_count(struct membership *m, const struct request *q)
+void barrier_give_up(struct membership *m, const char *node)
 {
-    if (q->cast && q->from == NULL && q->stamp < m->barrier.stamp)
-        barrier_add(&m->barrier, (struct straggler){straggler_key(q->capability, q->module, q->hash), q->stamp});
+    if (!m->closed)
+        bytes_to_text(m->barrier.overdue, mesh_str(node));
 }
 
-static void barrier_visit_local(void *context, struct request *q)
+/* ---- Asking peers ---- */
+
+/* A late peer has only one SYNC to confirm at a time. */
+static void barrier_ask(struct node_link *link)
 {
-    barrier_count(context, q);
+    struct peer_barrier *peer = &link->barrier;
+    if (peer->is_late && peer->number != 0)
+        return;
+    peer->number = ++link->m->last_number;
+    peer->asked_ns = clock_now_ns();
+    peer->casts = pending_count_casts(link_pending(link));
+    event_enqueue(link, EVENT_SEND_SYNC, NULL, peer->number);
 }
 
 void barrier_receive_parked(struct node_link *from, const struct straggler_message *message)
 {
-    from->has_parked = true;
     for (uint32_t i = 0; i < message->count; i++)
-        barrier_add(&from->m->barrier, (struct straggler){message->items[i].key, 0});
+        straggler_set_add(&from->barrier.arriving, message->items[i]);
 }
 
-static void barrier_ask(struct node_link *link)
+/* A peer that is still late is asked again, so that it is not late for the next drain if it has recovered by then. */
+void barrier_receive_synced(struct node_link *from)
 {
-    link->barrier_number = ++link->m->last_number;
-    event_enqueue(link, EVENT_SEND_SYNC, NULL, link->barrier_number);
+    struct peer_barrier *peer = &from->barrier;
+    straggler_set_move(&peer->parked, &peer->arriving);
+    if (peer->number == 0 || from->synced < peer->number)
+        return;
+    peer->number = 0;
+    peer->is_late = peer->is_late && clock_now_ns() >= peer->asked_ns + BARRIER_WAIT_MS * NS_PER_MS;
+    if (peer->is_late && !from->m->closed)
+        barrier_ask(from);
+    barrier_wake(from->m);
+}
+
+static bool barrier_awaits_reply(const struct membership *m)
+{
+    uint16_t slot = 0;
+    for (const struct node_link *link; (link = barrier_next_link(m, &slot)) != NULL;)
+        if (link->barrier.number != 0 && !link->barrier.is_late)
+            return true;
+    return false;
+}
+
+/* Postpones the deadline for the peers whose reply may be queued behind snapshots. */
+static void barrier_extend(struct membership *m)
+{
+    uint16_t slot = 0;
+    for (const struct node_link *link; (link = barrier_next_link(m, &slot)) != NULL;)
+        if (link->barrier.number != 0 && !link->barrier.is_late &&
+            clock_boot_ms() < cluster_peer_progress_ms(m->cluster, slot) + BARRIER_WAIT_MS)
+            m->barrier.due_ns = max_u64(m->barrier.due_ns, link->barrier.asked_ns + BARRIER_BACKLOG_MS * NS_PER_MS);
+}
+
+static void barrier_give_up_replies(struct membership *m)
+{
+    uint16_t slot = 0;
+    for (struct node_link *link; (link = barrier_next_link(m, &slot)) != NULL;) {
+        link->barrier.is_late = link->barrier.number != 0;
+        if (link->barrier.is_late)
+            barrier_give_up(m, link->self.node);
+    }
+}
+
+/* ---- The census ---- */
+
+/* Collects the receivers of the waiting casts that have come over one link, or are local if `origin` is NULL. */
+struct barrier_search {
+    const struct node_link *origin;
+    struct straggler_set *set;
+    const struct request *last; /* the cast that was added last, or NULL */
+};
+
+static void barrier_add(struct straggler_set *set, const struct request *q)
+{
+    straggler_set_add(set, (struct straggler){straggler_key(q->capability, q->module, q->hash), q->stamp});
+}
+
+/* A peer's cast that has never waited has come after the SYNC. Most casts follow an older one to the same receiver,
+ * and need no key. */
+static void barrier_visit(void *context, struct request *q)
+{
+    struct barrier_search *search = context;
+    const struct request *last = search->last;
+    if (!q->cast || q->from != search->origin || (q->from != NULL && (!q->direct || q->parked_ns == 0)))
+        return;
+    q->is_straggler |= q->from != NULL && q->stamp < q->from->stragglers.barrier_stamp;
+    if (last != NULL && last->stamp <= q->stamp && request_has_same_receiver(q, last))
+        return;
+    barrier_add(search->set, q);
+    search->last = q;
+}
+
+void barrier_count(struct membership *m, const struct request *q)
+{
+    if (q->cast && (m->barrier.phase == BARRIER_COUNTING || m->barrier.phase == BARRIER_RECOUNTING))
+        barrier_add(&m->barrier.found, q);
 }
 
 static void barrier_begin_census(struct membership *m, enum barrier_phase phase, uint64_t now_ns)
 {
+    struct barrier *b = &m->barrier;
+    const bool asks_all = phase == BARRIER_COUNTING && routing_take_sent(&m->runtime->routing);
     uint16_t slot = 0;
-    m->barrier.phase = phase;
-    m->barrier.due_ns = now_ns + BARRIER_WAIT_MS * NS_PER_MS;
-    straggler_set_clear(&m->barrier.found);
-    request_visit_waiting(m, barrier_visit_local, m);
-    for (struct node_link *link; (link = barrier_next_link(m, &slot)) != NULL;) {
-        struct membership_stats stats = {0};
-        pending_add_stats(link_pending(link), &stats);
-        if (stats.sent != link->barrier_sent || link->has_parked || link->synced < link->barrier_number)
+    b->phase = phase;
+    b->due_ns = now_ns + BARRIER_WAIT_MS * NS_PER_MS;
+    straggler_set_clear(&b->found);
+    if (m->requests.own_casts > 0)
+        request_visit_waiting(m, barrier_visit, &(struct barrier_search){.set = &b->found});
+    for (struct node_link *link; (link = barrier_next_link(m, &slot)) != NULL;)
+        if (asks_all || link->barrier.parked.count > 0 ||
+            link->barrier.casts != pending_count_casts(link_pending(link)))
             barrier_ask(link);
-        link->barrier_sent = stats.sent;
-        link->has_parked = false;
-    }
+}
+
+static void barrier_add_older(struct straggler_set *to, const struct straggler_set *from, uint64_t stamp)
+{
+    for (uint32_t i = 0; i < from->count; i++)
+        if (from->items[i].stamp < stamp)
+            straggler_set_add(to, from->items[i]);
+    to->is_partial |= from->is_partial;
 }
 
 /* Makes the result of the census the list, and sends it if the peers need it. A barrier always has a new stamp for
- * them. If replies are missing, the earlier stragglers may remain too. */
-static void barrier_end_census(struct membership *m, bool is_confirmed)
+ * them, so they must confirm it. A late peer's last report stands in for its reply. */
+static void barrier_end_census(struct membership *m, uint64_t now_ns)
 {
     struct barrier *b = &m->barrier;
+    struct straggler_set list = {0};
     uint16_t slot = 0;
-    for (uint32_t i = 0; !is_confirmed && i < b->listed.count; i++)
-        straggler_set_add(&b->found, b->listed.items[i]);
-    straggler_set_sort(&b->found);
-    const bool announces = b->phase == BARRIER_COUNTING && b->found.count > 0;
-    const bool sends = announces || !straggler_set_equal(&b->found, &b->listed);
-    straggler_set_move(&b->listed, &b->found);
-    for (struct node_link *link; (link = barrier_next_link(m, &slot)) != NULL;) {
-        link->has_parked |= link->synced < link->barrier_number && b->listed.count > 0;
-        if (sends)
-            event_enqueue(link, EVENT_SEND_STRAGGLERS, NULL, 0);
+    barrier_add_older(&list, &b->found, b->stamp);
+    straggler_set_clear(&b->found);
+    for (const struct node_link *link; (link = barrier_next_link(m, &slot)) != NULL;)
+        barrier_add_older(&list, &link->barrier.parked, b->stamp);
+    straggler_set_sort(&list);
+    if (list.is_partial)
+        barrier_give_up(m, m->runtime->name);
+    const bool announces = b->phase == BARRIER_COUNTING && list.count > 0;
+    const bool sends = announces || !straggler_set_equal(&list, &b->listed);
+    straggler_set_move(&b->listed, &list);
+    slot = 0;
+    for (struct node_link *link; sends && (link = barrier_next_link(m, &slot)) != NULL;) {
+        event_enqueue(link, EVENT_SEND_STRAGGLERS, NULL, 0);
         if (announces)
             barrier_ask(link);
     }
-    if (announces)
+    if (announces) {
         b->phase = BARRIER_ANNOUNCING;
+        b->due_ns = max_u64(b->due_ns, now_ns + BARRIER_ANNOUNCE_MS * NS_PER_MS);
+    }
 }
 
 /* ---- Phases ---- */
 
-static bool barrier_is_confirmed(const struct membership *m)
-{
-    uint16_t slot = 0;
-    for (const struct node_link *link; (link = barrier_next_link(m, &slot)) != NULL;)
-        if (link->synced < link->barrier_number)
-            return false;
-    return true;
-}
-
-static void barrier_rest(struct membership *m, uint64_t now_ns)
+static void barrier_begin(struct membership *m, uint64_t now_ns)
 {
     struct barrier *b = &m->barrier;
+    b->is_wanted = false;
+    b->began_ns = now_ns;
+    b->stamp = min_u64(membership_clock(m) + 1, INT64_MAX - 1);
+    membership_observe_clock(m, b->stamp);
+    barrier_begin_census(m, BARRIER_COUNTING, now_ns);
+    m->runner.needs_run = true; /* to send the snapshots, or else to release the next shards */
+}
+
+static void barrier_end_phase(struct membership *m, uint64_t now_ns)
+{
+    struct barrier *b = &m->barrier;
+    const enum barrier_phase phase = b->phase;
     const uint64_t pause_ns = (now_ns - b->began_ns) / BARRIER_PAUSE_FRACTION;
-    uint16_t slot = 0;
-    for (struct node_link *link; (link = barrier_next_link(m, &slot)) != NULL;)
-        link->barrier_number = 0;
-    if (b->phase != BARRIER_RECOUNTING) {
+    barrier_give_up_replies(m);
+    if (phase != BARRIER_ANNOUNCING)
+        barrier_end_census(m, now_ns);
+    if (b->phase != phase)
+        return;
+    if (phase != BARRIER_RECOUNTING) {
         cluster_pass_barrier(m->cluster);
-        runner_wake_for_cluster(m);
+        m->runner.needs_run = true;
     }
     b->phase = BARRIER_IDLE;
     b->due_ns = now_ns + min_u64(max_u64(pause_ns, BARRIER_PAUSE_MIN_MS * NS_PER_MS), BARRIER_PAUSE_MAX_MS * NS_PER_MS);
 }
 
-/* Ends the phase. The runner sends a new list before it calls barrier_run again, so that precedes the snapshots. */
-static bool barrier_end_phase(struct membership *m, bool is_confirmed, uint64_t now_ns)
+static bool barrier_is_ending(const struct membership *m)
 {
-    const enum barrier_phase phase = m->barrier.phase;
-    if (phase != BARRIER_ANNOUNCING)
-        barrier_end_census(m, is_confirmed);
-    if (m->barrier.phase == phase)
-        barrier_rest(m, now_ns);
-    return phase != BARRIER_RECOUNTING && (!is_confirmed || m->barrier.listed.is_partial);
+    return m->closed || crash_has_happened(m->runtime);
 }
 
-bool barrier_run(struct membership *m, uint64_t now_ns)
+uint64_t barrier_due_ns(const struct membership *m)
+{
+    const struct barrier *b = &m->barrier;
+    return b->phase != BARRIER_IDLE || (b->listed.count > 0 && !barrier_is_ending(m)) ? b->due_ns : UINT64_MAX;
+}
+
+void barrier_request(struct membership *m)
+{
+    m->barrier.is_wanted = true;
+    barrier_wake(m);
+}
+
+void barrier_run(struct membership *m)
 {
     struct barrier *b = &m->barrier;
-    const bool is_ending = m->closed || crash_has_happened(m->runtime);
-    bool gives_up = false;
+    const bool has_news = b->has_news, may_begin = b->phase == BARRIER_IDLE || b->phase == BARRIER_RECOUNTING;
+    b->has_news = false;
     if (m->has_ended)
-        return false;
-    if ((b->phase == BARRIER_IDLE || b->phase == BARRIER_RECOUNTING) && cluster_begin_barrier(m->cluster)) {
-        b->began_ns = now_ns;
-        b->stamp = ++m->stragglers.clock;
-        barrier_begin_census(m, BARRIER_COUNTING, now_ns);
-    } else if (b->phase == BARRIER_IDLE && b->listed.count > 0 && now_ns >= b->due_ns && !is_ending) {
+        return;
+    const bool begins = may_begin && (cluster_begin_barrier(m->cluster) || b->is_wanted);
+    if (!begins && barrier_due_ns(m) == UINT64_MAX)
+        return;
+    const uint64_t now_ns = clock_now_ns();
+    if (begins)
+        barrier_begin(m, now_ns);
+    else if (b->phase == BARRIER_IDLE && now_ns >= b->due_ns)
         barrier_begin_census(m, BARRIER_RECOUNTING, now_ns);
-    }
-    const bool is_confirmed = b->phase != BARRIER_IDLE && barrier_is_confirmed(m);
-    if (b->phase != BARRIER_IDLE && (is_confirmed || is_ending || now_ns >= b->due_ns))
-        gives_up = barrier_end_phase(m, is_confirmed, now_ns) && !is_ending;
-    if (b->phase == BARRIER_ANNOUNCING && barrier_is_confirmed(m)) /* there is no peer */
-        barrier_rest(m, now_ns);
-    if (!is_ending && (b->phase != BARRIER_IDLE || b->listed.count > 0))
-        runner_wake_at(m, b->due_ns);
-    return gives_up;
+    else if (!has_news && now_ns < b->due_ns && !barrier_is_ending(m))
+        return;
+    if (b->phase != BARRIER_IDLE && now_ns >= b->due_ns)
+        barrier_extend(m);
+    while (b->phase != BARRIER_IDLE && (now_ns >= b->due_ns || barrier_is_ending(m) || !barrier_awaits_reply(m)))
+        barrier_end_phase(m, now_ns);
 }
 
 void barrier_fini(struct barrier *barrier)
@@ -160,13 +262,26 @@ void barrier_fini(struct barrier *barrier)
     straggler_set_clear(&barrier->found);
 }
 
-/* ---- Sending; without the lock ---- */
+/* ---- Logging and sending; without the lock ---- */
 
-/* Sends a set in as many messages as it needs. A failure closes the link, since the peer relies on each of them. */
+void barrier_log(struct membership *m)
+{
+    struct barrier *b = &m->barrier;
+    if (b->overdue[0] != '\0')
+        log_limited(&m->runtime->log, &b->log_limit, clock_now_ns(), MESH_LOG_WARN,
+                    "wait for a peer's casts timed out; messages may be out of order",
+                    log_name("peer", mesh_str(b->overdue)));
+    b->overdue[0] = '\0';
+}
+
+/* Sends a set in as many messages as it needs. A failure closes the link, since the peer relies on each of them.
+ * A list must precede the snapshots, and a report must stay between the SYNCED before it and its own. */
 static void barrier_send(struct node_link *to, const struct straggler_set *set, enum straggler_part part)
 {
     const struct transport_ops *ops = to->m->transport.ops;
     struct straggler_message message = {.stamp = to->m->barrier.stamp};
+    const struct send_options opts = {
+        .rank = SEND_FORCED, .fence = part == STRAGGLERS_PARKED, .urgent = part != STRAGGLERS_PARKED};
     uint32_t sent = 0;
     mesh_buf out;
     int rc;
@@ -178,8 +293,7 @@ static void barrier_send(struct node_link *to, const struct straggler_set *set, 
         message.part = part == STRAGGLERS_LAST && sent < set->count ? STRAGGLERS_MORE : part;
         rc = straggler_message_write(&message, &out);
         if (rc == MESH_OK)
-            rc = ops->send(to->peer, mesh_buf_bytes(&out), NULL,
-                           (struct send_options){.rank = SEND_FORCED, .urgent = true});
+            rc = ops->send(to->peer, mesh_buf_bytes(&out), NULL, opts);
     } while (rc == MESH_OK && sent < set->count);
     if (rc != MESH_OK)
         ops->close(to->peer);
@@ -192,31 +306,16 @@ void barrier_send_list(struct node_link *to)
     barrier_send(to, &to->m->barrier.listed, STRAGGLERS_LAST);
 }
 
-struct barrier_report {
-    const struct node_link *origin;
-    struct straggler_set parked;
-};
-
-/* A cast that is queued and has never waited has come after the SYNC. */
-static void barrier_visit_foreign(void *context, struct request *q)
-{
-    struct barrier_report *report = context;
-    if (q->from != report->origin || !q->cast || !q->direct || q->parked_ns == 0)
-        return;
-    q->is_straggler = true;
-    straggler_set_add(&report->parked, (struct straggler){straggler_key(q->capability, q->module, q->hash), 0});
-}
-
 void barrier_send_parked(struct node_link *to)
 {
     struct membership *m = to->m;
-    struct barrier_report report = {.origin = to};
+    struct straggler_set parked = {0};
     pthread_mutex_lock(&m->lock);
-    if (m->requests.foreign > 0)
-        request_visit_waiting(m, barrier_visit_foreign, &report);
+    if (to->waiting_casts > 0)
+        request_visit_waiting(m, barrier_visit, &(struct barrier_search){.origin = to, .set = &parked});
     pthread_mutex_unlock(&m->lock);
-    straggler_set_sort(&report.parked);
-    if (report.parked.count > 0)
-        barrier_send(to, &report.parked, STRAGGLERS_PARKED);
-    straggler_set_clear(&report.parked);
+    straggler_set_sort(&parked);
+    if (parked.count > 0)
+        barrier_send(to, &parked, STRAGGLERS_PARKED);
+    straggler_set_clear(&parked);
 }

@@ -249,8 +249,10 @@ static ON_PATH struct pending_entry *pending_grant(struct pending_calls *calls, 
     *res = (struct reservation){.calls = calls, .part = t, .link = t->link, .number = number, .call = call};
     link_hold_share(t->link, part);
     t->sent++;
-    if (!call)
+    if (!call) {
+        t->casts++;
         return NULL;
+    }
     struct pending_entry *entry = &t->entries[index];
     entry->number = number;
     t->free = entry->next_free;
@@ -450,6 +452,17 @@ uint64_t pending_count_forwarded(struct pending_calls *calls)
 uint64_t pending_due_ns(const struct pending_calls *calls)
 {
     return atomic_load_explicit(&calls->due_ns, memory_order_relaxed);
+}
+
+uint64_t pending_count_casts(struct pending_calls *calls)
+{
+    uint64_t count = 0;
+    for (struct pending_part *t = calls->parts; t < calls->parts + calls->part_count; t++) {
+        spin_lock(&t->lock);
+        count += t->casts;
+        spin_unlock(&t->lock);
+    }
+    return count;
 }
 
 void pending_add_stats(struct pending_calls *calls, struct membership_stats *stats)

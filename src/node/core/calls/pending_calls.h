@@ -64,6 +64,7 @@ struct pending_part {
     uint64_t serial;
     uint64_t due_ns; /* no call in this part expires before this time; UINT64_MAX if none has a deadline */
     uint64_t sent;   /* the total number of requests sent */
+    uint64_t casts;  /* those of them that were casts */
 };
 
 struct pending_calls {
@@ -163,6 +164,9 @@ uint64_t pending_due_ns(const struct pending_calls *calls);
 
 /* Returns the number of pending calls that were forwarded on behalf of another node. */
 uint64_t pending_count_forwarded(struct pending_calls *calls);
+
+/* Returns the total number of casts sent. */
+uint64_t pending_count_casts(struct pending_calls *calls);
 
 /* Adds the table's counters to *stats. */
 void pending_add_stats(struct pending_calls *calls, struct membership_stats *stats);

@@ -44,6 +44,7 @@ struct recall_shard {
     uint64_t open[CLUSTER_MEMBERS_MAX / 64]; /* bit set of the peers that still owe a `recalled` reply */
     uint64_t first_number;                   /* a reply with a lower number belongs to an expired recall */
     uint64_t began_ns, due_ns;
+    uint64_t stamp;       /* the highest stamp of a returned request */
     struct list returned; /* the requests that peers have returned, oldest first */
     struct route_override *overrides;
 };
@@ -406,7 +407,9 @@ bool recalls_take_back(struct node_link *link, struct request *q, mesh_bytes nod
         return false;
     q->hint = 0;
     q->hops = 0;
-    q->stamp = 0;
+    /* A call that took the fast path has kept no stamp. It is no older than the requests returned before it. */
+    q->stamp = q->stamp != 0 || q->cast || q->from_mailbox ? q->stamp : s->stamp;
+    s->stamp = max_u64(s->stamp, q->stamp);
     q->parked_ns = q->parked_ns != 0 ? q->parked_ns : clock_now_ns(); /* it was parked at the peer */
     recall_follow_name(m, s, q, node);
     request_enlist(m, q, REQUEST_QUEUED);
@@ -551,6 +554,8 @@ void recalls_adopt(struct membership *m, struct node_link *link)
             if (q->from == link && q->direct && q->cast) {
                 request_make_local(q);
                 any = true;
+                if (q->is_straggler) /* the peer's list has ended, so this node must list it */
+                    barrier_request(m);
             }
         }
         while (any && !list_is_empty(parked)) {

@@ -270,7 +270,7 @@ ON_PATH int relay_send(struct membership *m, struct worker *w, const struct rout
 static void relay_fill_envelope(struct membership *m, const struct request *q, struct envelope *e)
 {
     envelope_clear(e, q->cast ? ENVELOPE_CAST : ENVELOPE_CALL);
-    e->clock = membership_clock(m);
+    e->clock = q->cast || q->stamp != 0 ? q->stamp : membership_clock(m);
     e->once = q->once;
     e->traceparent = q->traceparent;
     e->left_ms = relay_left_ms(q->deadline_ns, clock_now_ns());

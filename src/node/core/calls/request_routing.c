@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "actor/runtime/message/signals.h"
 #include "actor/runtime/routing/route.h"
 #include "actor/runtime/runtime.h"
 #include "base/placement/phash2.h"
@@ -125,7 +126,7 @@ static enum cluster_decision request_route_local(struct membership *m, struct re
 {
     bool cacheable;
     where = recalls_route(m, q, where, peer, &cacheable);
-    if (where == CLUSTER_TO && cacheable && q->class != NULL && !stragglers_may_be_in(m, q->shard, shards) &&
+    if (where == CLUSTER_TO && cacheable && q->class != NULL &&
         cluster_routes_uniformly(m->cluster, q->capability, q->shard))
         routes_store(&m->routes, q->class, shards, q->shard, *peer);
     return where;
@@ -405,7 +406,7 @@ static OFF_PATH int request_route_uncached(struct membership *m, struct worker *
     q->from_mailbox = r->permit != 0;
     q->parked_ns = q->cast && q->from_mailbox ? clock_now_ns() : 0;
     pthread_mutex_lock(&m->lock);
-    q->stamp = q->from_mailbox ? 0 : m->stragglers.clock;
+    q->stamp = q->from_mailbox ? 0 : membership_clock(m);
     request_submit_new(m, q, &d);
     pthread_mutex_unlock(&m->lock);
     int rc = request_execute(m, w, q, &d);
@@ -420,20 +421,32 @@ static bool request_needs_credit(const struct route *r)
     return r->message->kind == MESSAGE_CAST && !r->message->is_accepted && r->permit == 0;
 }
 
-PATH_ENTRY int request_route_message(void *context, struct worker *w, const struct route *r)
+static ON_PATH int request_route_new(struct membership *m, struct worker *w, const struct route *r)
 {
-    struct membership *m = context;
     if (routing_has_accounts(&m->runtime->routing) && request_needs_credit(r) && credits_take(m, r) != MESH_OK)
         return MESH_EBUSY;
     const uint32_t hash = phash2_binary(r->id);
     const uint64_t version = routes_state(&m->routes);
-    const uint16_t peer = r->permit == 0 ? routes_find(&m->routes, r->class, hash) : 0;
+    /* The cache has routes for whole shards, but a request to one id may have to wait for stragglers. */
+    const bool may_wait = routing_has_waiting(&m->runtime->routing) && request_count_ahead(m, hash) > 0;
+    const uint16_t peer = r->permit == 0 && !may_wait ? routes_find(&m->routes, r->class, hash) : 0;
     const int rc = peer != 0 ? relay_send(m, w, r, hash, pending_tables_find(&m->pending, peer), version) : MESH_EMOVED;
     if (rc == MESH_EBUSY && message_is_accepted(r->message)) /* the link has more room for it (relay_rank) */
         return request_route_uncached(m, w, r, hash);
     if (rc == MESH_EBUSY && r->obstacle != NULL)
         r->obstacle->peer = peer;
     return rc != MESH_EMOVED ? rc : request_route_uncached(m, w, r, hash);
+}
+
+/* A process may move while its asynchronous call is on a link. */
+PATH_ENTRY int request_route_message(void *context, struct worker *w, const struct route *r)
+{
+    struct membership *m = context;
+    const bool is_async = r->message->kind == MESSAGE_CALL && r->message->waiter == WAITER_DONE;
+    const int rc = request_route_new(m, w, r);
+    if (is_async && signal_running(m->runtime) != 0)
+        routing_note_sent(&m->runtime->routing);
+    return rc;
 }
 
 bool request_admit_cast(void *context, struct class *class, mesh_bytes id, size_t bytes)

@@ -120,6 +120,7 @@ struct request *request_from_peer(struct node_link *from, mesh_bytes bytes, cons
     q->from_number = e->op == ENVELOPE_CALL ? e->number : 0;
     q->cast = e->op == ENVELOPE_CAST;
     q->once = e->once;
+    q->stamp = e->clock;
     q->hops = (uint8_t)e->hops;
     q->followed = e->followed;
     q->direct = e->hops == 1 && e->way == ENVELOPE_DEFAULT;
@@ -248,6 +249,10 @@ uint32_t request_find_shard(struct membership *m, struct request *q)
 void request_make_local(struct request *q)
 {
     assert(q->cast && q->from != NULL);
+    if (q->state != REQUEST_FREE) {
+        q->from->waiting_casts--;
+        q->from->m->requests.own_casts++;
+    }
     link_drop(q->from);
     q->from = NULL;
     q->hops = 0;
@@ -281,6 +286,11 @@ static void request_uncount_foreign(struct membership *m, const struct request *
     atomic_fetch_sub_explicit(&m->requests.spread, q->is_spread, memory_order_relaxed);
 }
 
+static uint32_t *request_cast_counter(struct membership *m, const struct request *q)
+{
+    return q->from != NULL ? &q->from->waiting_casts : &m->requests.own_casts;
+}
+
 void request_enlist(struct membership *m, struct request *q, enum request_state state)
 {
     struct list *list = &m->runner.queue;
@@ -293,6 +303,7 @@ void request_enlist(struct membership *m, struct request *q, enum request_state 
     q->accepted = true;
     list_append(list, &q->item.in);
     m->requests.count++;
+    *request_cast_counter(m, q) += q->cast;
     m->requests.deferred += q->is_deferred;
     if (request_is_foreign_cast(q))
         request_count_foreign(m, q);
@@ -313,6 +324,8 @@ void request_delist(struct membership *m, struct request *q)
     assert(q->state != REQUEST_FREE && m->requests.count > 0);
     list_remove(&q->item.in);
     m->requests.count--;
+    assert(*request_cast_counter(m, q) >= q->cast);
+    *request_cast_counter(m, q) -= q->cast;
     m->requests.deferred -= q->is_deferred;
     q->is_deferred = false;
     if (request_is_foreign_cast(q))
@@ -353,13 +366,20 @@ bool request_is_in(const struct request *q, mesh_bytes capability, uint32_t shar
     return (shard == CLUSTER_ALL || q->shard == shard) && bytes_equal(q->capability, capability);
 }
 
-/* Whether two requests belong to one sequence, if they have the same receiver. A request without a stamp must not wait
- * behind a deferred one, which may in turn wait for it. */
+bool request_has_same_receiver(const struct request *a, const struct request *b)
+{
+    return a->hash == b->hash && bytes_equal(a->id, b->id) && bytes_equal(a->module, b->module) &&
+           bytes_equal(a->capability, b->capability);
+}
+
+/* Whether two requests belong to one sequence, if they have the same receiver. A request must not wait behind one that
+ * may be deferred for its sake: a younger one from another origin, or any deferred one if it has been in a mailbox. */
 static bool request_has_same_source(const struct request *q, const struct request *before)
 {
-    const bool leads_all = before->from_mailbox || (before->is_straggler && before->behind_release);
+    const bool is_older = before->stamp <= q->stamp;
+    const bool leads_all = before->from_mailbox || (before->is_straggler && before->behind_release && is_older);
     return before->ordered == q->ordered && (before->from == q->from || (q->ordered && leads_all)) &&
-           (!before->is_deferred || q->stamp != 0);
+           (!before->is_deferred || (q->is_straggler ? is_older : q->stamp != 0));
 }
 
 const struct request *request_parked_before(struct membership *m, const struct request *q)
@@ -369,8 +389,7 @@ const struct request *request_parked_before(struct membership *m, const struct r
     const struct list *bucket = request_bucket(m, q->capability, q->shard);
     for (const struct list *at = bucket->prev; at != bucket; at = at->prev) {
         const struct request *before = (const struct request *)at;
-        if (before->hash == q->hash && request_has_same_source(q, before) && bytes_equal(before->id, q->id) &&
-            bytes_equal(before->module, q->module) && bytes_equal(before->capability, q->capability))
+        if (request_has_same_source(q, before) && request_has_same_receiver(q, before))
             return q->ordered || before->behind_release ? before : NULL;
     }
     return NULL;

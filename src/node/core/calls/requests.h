@@ -61,7 +61,7 @@ struct request {
     uint64_t deadline_ns;          /* the request's deadline, or 0 for none */
     uint64_t parked_ns;            /* when the request first had to wait (for a cast, also at a peer), or 0 */
     uint64_t number;               /* the call's number in the pending-call table */
-    uint64_t stamp;                /* when a local request was sent, by the clock of stragglers.h; otherwise 0 */
+    uint64_t stamp;                /* its origin's clock when it was sent (stragglers.h), or 0 if unknown */
     uint32_t hash;                 /* phash2 of the id */
     uint32_t shard;
     uint16_t hint; /* the peer to try next, from a `moved` reply or to be named in one; 0 if none */
@@ -103,7 +103,8 @@ struct requests {
     uint32_t count;                      /* the number of queued and parked requests */
     uint32_t parked_count;
     uint32_t deferred;       /* the number of requests with is_deferred */
-    uint32_t foreign;        /* those that are casts from peers. queued_bytes bounds them, and not max_requests */
+    uint32_t own_casts;      /* the number of local casts; node_link.waiting_casts counts the others */
+    uint32_t foreign;        /* the casts that came over a link. queued_bytes bounds them, and not max_requests */
     _Atomic uint32_t spread; /* the foreign casts, up to request_places_max for each id. Also read without the lock */
     bool awaits_discovery;   /* some requests may be parked until discovery has found their capability */
     struct wheel deadlines;
@@ -199,6 +200,8 @@ uint32_t request_find_shard(struct membership *m, struct request *q);
 /* Returns the hash bucket with a shard's parked requests, oldest first. request_is_in filters out other shards. */
 struct list *request_bucket(struct membership *m, mesh_bytes capability, uint32_t shard);
 bool request_is_in(const struct request *q, mesh_bytes capability, uint32_t shard);
+
+bool request_has_same_receiver(const struct request *a, const struct request *b);
 
 /* Returns the newest waiting request that q must not overtake, or NULL. A request that another node has forwarded has
  * no fixed route, and so keeps its order only behind one that waits for room. */

@@ -4,12 +4,13 @@
  * sender, and may now run here. So the origin lists the receivers of its stragglers (barrier.h), and this node *defers*
  * its own requests to them: it parks those until the list changes. Such a receiver takes no messages for now anyway.
  *
- * Two nodes may defer each other's stragglers. *Stamps*, the values of a Lamport clock, keep them from deadlocking: a
- * request waits only for casts with a lower stamp than its own. The clock advances with each barrier and each list, so
- * a moved sender's requests have higher stamps than its stragglers. A request that has been at a peer or in a mailbox
- * has the stamp 0, and is never deferred.
+ * A request's *stamp* is its origin's hybrid clock (membership_clock) when it was sent, and travels with it as `clock`.
+ * A request waits only for casts with a lower stamp than its own. So later casts cannot prolong its wait, and two nodes
+ * that defer each other's stragglers cannot deadlock. The clock advances with each barrier and each list, so a moved
+ * sender's requests have higher stamps than its stragglers. A request that has been in a mailbox has the stamp 0.
  *
- * A list also ends with its link, and STRAGGLERS_WAIT_MS after it came. All functions require membership->lock. */
+ * A list also ends with its link, or when a straggler has been on it for STRAGGLERS_WAIT_MS. All functions require
+ * membership->lock. */
 #ifndef NODE_CORE_CALLS_STRAGGLERS_H
 #define NODE_CORE_CALLS_STRAGGLERS_H
 
@@ -30,16 +31,18 @@ enum { STRAGGLERS_WAIT_MS = 60000 };
 struct peer_stragglers {
     struct straggler_set listed;   /* each is counted in requests->waiting */
     struct straggler_set arriving; /* the next list, until its last part has come */
-    uint64_t until_ns;
+    uint64_t barrier_stamp;        /* that of the peer's last barrier with a list */
+    uint64_t stamp, until_ns;      /* the entries below this stamp are awaited until that time */
+    uint64_t overdue_stamp;        /* the entries below this stamp are ignored, until the peer has none left */
 };
 
 struct stragglers {
-    uint64_t clock;   /* the stamp of new local requests; at least 1 */
+    uint64_t due_ns;  /* when stragglers_run next has work, or UINT64_MAX */
     uint64_t last_ns; /* when all lists end because the node stops, or UINT64_MAX */
     uint32_t count;   /* the number of entries in the lists of all peers */
 };
 
-/* Takes a part of a peer's list. The route cache must be invalidated afterwards. */
+/* Takes a part of a peer's list. */
 void stragglers_receive(struct node_link *from, const struct straggler_message *message);
 
 /* Ends a peer's list, and wakes the deferred requests. */
@@ -48,13 +51,10 @@ void stragglers_forget(struct node_link *link);
 /* Whether q must wait for a peer's stragglers. */
 bool stragglers_defer(struct membership *m, const struct request *q);
 
-/* Whether a listed receiver may be in a shard, whose route must then not be cached. */
-bool stragglers_may_be_in(const struct membership *m, uint32_t shard, uint32_t shards);
-
 /* Ends all lists by at_ns, and later ones at once. A stop must send its deferred casts rather than lose them. */
 void stragglers_end_by(struct membership *m, uint64_t at_ns);
 
-/* Ends the lists that are due. Returns whether requests were deferred at that time. */
-bool stragglers_run(struct membership *m, uint64_t now_ns);
+/* Ends the lists that are due. The runner calls it like barrier_run. */
+void stragglers_run(struct membership *m);
 
 #endif

@@ -3,6 +3,7 @@
 
 #include <mesh_test.h>
 
+#include "base/placement/phash2.h"
 #include "base/term/local_buf.h"
 #include "node/assembly/node.h"
 #include "node/core/membership.h"
@@ -169,6 +170,44 @@ TEST(the_last_state_of_an_unauthorized_peer_is_refused)
 {
     assert_int_equal(hand_over_and_disconnect(false), 0);
     assert_logged("ERROR peer is not authorized to serve its capability; disconnecting peer=%s", PEER);
+}
+
+/* Lists an old cast to the account, and one to the receiver `other`. */
+static void peer_send_stragglers(uint64_t other)
+{
+    const uint64_t key = straggler_key(mesh_str("bank"), mesh_str("Account"), phash2_binary(mesh_str("x")));
+    const struct straggler_message list = {STRAGGLERS_LAST, 2, 2, {{key, 1}, {other, 1}}};
+    LOCAL_BUF(message);
+    assert_int_equal(straggler_message_write(&list, &message), MESH_OK);
+    peer_send(mesh_buf_term(&message));
+    mesh_test_settle();
+}
+
+TEST(a_peer_from_which_no_process_can_come_delays_no_call)
+{
+    int64_t sum;
+    peer_connect(false);
+    peer_send_stragglers(0);
+    const int rc = read_sum(peer.node, "bank", &sum);
+    peer_disconnect();
+    assert_int_equal(rc, MESH_OK);
+}
+
+TEST(a_changing_list_does_not_prolong_the_wait_for_a_cast)
+{
+    enum { LISTS = 6, PERIOD_MS = 11000 }; /* together longer than the minute that a cast is awaited */
+    int64_t sum;
+    peer_connect(true);
+    peer_send_stragglers(0);
+    const int early = read_sum(peer.node, "bank", &sum);
+    for (uint64_t i = 1; i <= LISTS; i++) {
+        mesh_test_advance(PERIOD_MS);
+        peer_send_stragglers(i);
+    }
+    const int late = read_sum(peer.node, "bank", &sum);
+    peer_disconnect();
+    assert_int_equal(early, MESH_ETIMEOUT);
+    assert_int_equal(late, MESH_OK);
 }
 
 /* Returns the error of a call to which the peer replies with `error`. */

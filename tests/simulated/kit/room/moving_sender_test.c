@@ -3,13 +3,14 @@
 #include "simulated/kit/room/sink.h"
 
 #include <mesh/actor.h>
+#include <mesh/groups.h>
 
 #include "support/kit/throttle.h"
 #include "support/logged.h"
 
 enum { MAILBOX = 1000, HOLD_MS = 500, BURST = 900, MINUTE_MS = 60000 };
 
-#define GIVING_UP "WARN wait for a peer's casts timed out; messages may be out of order"
+#define GIVING_UP "WARN wait for a peer's casts timed out; messages may be out of order*"
 
 static mesh_node *from, *to, *b;
 
@@ -132,6 +133,30 @@ TEST(casts_stay_ahead_when_the_old_node_stops)
     }
 }
 
+/* The receiver's node takes over the casts of the stopped node, and then gives up their shard. */
+TEST(casts_stay_ahead_when_the_old_node_stops_and_the_receiver_moves)
+{
+    enum { LINK_BYTES_PER_S = 10000000, CAST_BYTES = 100000 };
+    for (uint32_t delay_ms = 0; delay_ms <= 10; delay_ms += 5) {
+        sink_begin(delay_ms, MAILBOX);
+        throttle_links(LINK_BYTES_PER_S, 0);
+        begin_nodes(2);
+        sink.options.max_processes = 0;
+        mesh_node *next = sink_node("d@h", NULL);
+        mesh_test_delay(to, next, delay_ms);
+        occupy_b(6 * HOLD_MS);
+        struct sender *s = sender_add(from, "b1", 3);
+        s->bytes = CAST_BYTES;
+        begin_move();
+        mesh_test_advance(2 * HOLD_MS);
+        OK(mesh_node_stop(from));
+        sink_serve(next, "b");
+        mesh_test_advance(HOLD_MS);
+        (void)mesh_drain(b, MESH_NO_WAIT);
+        expect_order(s);
+    }
+}
+
 /* The casts wait for "c2", which stays busy at the old node. A message starts the sender before that has moved. */
 TEST(a_call_waits_behind_the_casts_and_others_do_not_wait)
 {
@@ -170,8 +195,26 @@ TEST(the_wait_for_earlier_casts_ends_after_a_minute)
     mesh_test_advance(MINUTE_MS - 2 * HOLD_MS);
     assert_int_equal(logged_count(GIVING_UP), 0);
     mesh_test_advance(2 * SINK_SETTLE_MS);
-    assert_logged("WARN wait for a peer's casts timed out; messages may be out of order");
+    assert_logged("WARN wait for a peer's casts timed out; messages may be out of order peer=a@h");
     assert_int_equal(sink.count, 4);
+}
+
+/* The old node's next cast is parked as soon as the earlier ones are delivered, so it always has one waiting. */
+TEST(no_call_waits_for_casts_that_were_sent_after_the_move)
+{
+    leave_casts_behind(4 * HOLD_MS);
+    sink_cast(from, "b1", ":stop");
+    for (uint32_t ms = 0; sink.count == 0 && ms < SINK_SETTLE_MS; ms++)
+        mesh_test_advance(1);
+    occupy_b(SINK_SETTLE_MS * 2);
+    sink_cast(from, "b1", "7");
+    mesh_test_advance(HOLD_MS);
+    const mesh_request request = sink_at("b1");
+    const uint64_t began_ms = mesh_test_now_ms();
+    mesh_result result;
+    assert_int_equal(mesh_call(b, &request, &result), MESH_ELIMIT);
+    mesh_result_release(&result);
+    assert_int_equal(mesh_test_now_ms(), began_ms);
 }
 
 TEST(a_stop_of_the_new_node_sends_its_waiting_casts)
@@ -182,6 +225,70 @@ TEST(a_stop_of_the_new_node_sends_its_waiting_casts)
     mesh_test_advance(MINUTE_MS);
     sink_expect_senders();
     assert_int_equal(sink.count, 4);
+}
+
+/* ---- Other messages, which are on a slow link when their sender moves ---- */
+
+static enum way { TO_PID, TO_TOPIC, TO_GROUP, BY_ASYNC_CALL, WAYS } way;
+static uint32_t told;
+
+static void ignore_reply(void *context, int error, const mesh_result *result)
+{
+    (void)context, (void)error, (void)result;
+}
+
+static int tell(mesh_node *node)
+{
+    const mesh_term number = told++ == 0 ? mesh_constant("1") : mesh_constant("2");
+    mesh_request request = sink_at("b1");
+    request.payload = number;
+    if (way == TO_PID)
+        return mesh_send(node, &sink.pid, number);
+    if (way == TO_TOPIC)
+        return mesh_publish(node, mesh_str("topic"), number);
+    if (way == TO_GROUP)
+        return mesh_group_send(node, NULL, mesh_constant(":group"), number);
+    return mesh_call_async(node, &request, ignore_reply, NULL);
+}
+
+static int join_or_tell(mesh_process *self, void *state, mesh_term message)
+{
+    mesh_node *node = mesh_process_node(self);
+    if (mesh_match(message, "{:sleep, _}") == MESH_OK)
+        return sink.module.handle_info(self, state, message);
+    return node == b ? mesh_group_join(self, NULL, mesh_constant(":group")) : tell(node);
+}
+
+static int tell_once_more(mesh_process *self, void *state, mesh_term snapshot)
+{
+    (void)state, (void)snapshot;
+    return tell(mesh_process_node(self));
+}
+
+TEST(other_messages_on_a_slow_link_stay_ahead)
+{
+    for (way = 0; way < WAYS; way++) {
+        size_t members;
+        sink_begin(1, MAILBOX);
+        told = 0;
+        sink.module.handle_cast = join_or_tell;
+        sink.module.restore = tell_once_more;
+        sink.module.awake = true;
+        from = sink_node("a@h", "c");
+        to = sink_node("n@h", NULL);
+        b = sink_node("b@h", NULL);
+        assert_string_equal(mesh_test_call(b, "b", "Sink", "b1", ":listen"), ":ok");
+        sink_cast(b, "b1", ":join");
+        for (int is_new = 0; is_new <= 1; is_new++) {
+            OK(mesh_publish(is_new ? to : from, mesh_str("other"), mesh_constant("0")));
+            OK(mesh_group_members(is_new ? to : from, NULL, mesh_constant(":group"), NULL, 0, &members));
+        }
+        mesh_test_advance(SINK_SETTLE_MS);
+        mesh_test_delay(from, b, 200);
+        begin_move();
+        mesh_test_advance(SINK_SETTLE_MS);
+        sink_expect_numbers(2);
+    }
 }
 
 /* ---- Typed actors that cast to each other, while they move between two nodes in both directions ---- */
@@ -244,9 +351,11 @@ static int unregister(mesh_node *node, void *capability)
     return mesh_unregister_capabilities(node, (const char *[]){capability}, 1);
 }
 
+/* No node may hear of the withdrawal before the registration, or it would drop its casts for lack of a capability. */
 static void move_capability(const char *capability, mesh_node *old, mesh_node *new)
 {
     sink_serve(new, capability);
+    mesh_test_settle();
     OK(mesh_spawn(old, unregister, (void *)capability, NULL));
 }
 

@@ -1,4 +1,4 @@
-/* Tests that the runner ends under a sustained load of casts, and keeps their order.
+/* Tests that the runner ends under a sustained load of casts, keeps their order, and hands over states meanwhile.
  *
  * The test's transport holds the runner at each message that it sends, until a producer has offered one more cast. So
  * the load is as fast as the runner on any machine. */
@@ -7,6 +7,7 @@
 #include <sched.h>
 #include <semaphore.h>
 
+#include "support/fixtures/callbacks.h"
 #include "support/fixtures/setup.h"
 #include "support/stop.h"
 
@@ -20,6 +21,8 @@ static struct load {
     _Atomic uint32_t by_runner, misordered; /* likewise */
     _Atomic bool is_armed;                  /* the runner's next action starts the load */
     bool runner_casts;                      /* the runner's own thread makes them */
+    _Atomic uint64_t until_ms;              /* if not 0, the load lasts until this time instead of for CASTS casts */
+    _Atomic bool has_moved;
 } load;
 
 static int on_cast(mesh_process *self, void *state, mesh_term message)
@@ -58,8 +61,10 @@ static bool producer_is_waiting(void)
 /* Returns when the cast is queued, or its producer waits for the runner. */
 static void offer_cast(void)
 {
-    if (load.asked == CASTS)
+    if (load.until_ms != 0 ? mesh_now_ms() >= load.until_ms : load.asked == CASTS)
         return;
+    while (load.made > load.handled + CASTS) /* the receiver must not become crowded */
+        sched_yield();
     load.asked++;
     if (load.runner_casts)
         make_cast();
@@ -98,7 +103,48 @@ static void await_end_of_load(void)
         assert_true(mesh_now_ms() < until_ms);
 }
 
-static void play(bool runner_casts)
+static int on_restore(mesh_process *self, void *state, mesh_term snapshot)
+{
+    (void)self, (void)state, (void)snapshot;
+    load.has_moved = mesh_now_ms() < load.until_ms;
+    load.until_ms = 1;
+    return MESH_OK;
+}
+
+/* Starts the load, and moves a process away from its node. The load ends when that process has arrived. */
+static void move_under_load(mesh_node *server)
+{
+    static const mesh_field fields[] = {{0}};
+    const mesh_module mover = {.size = sizeof mover,
+                               .name = "Mover",
+                               .fields = fields,
+                               .awake = true,
+                               .restore = on_restore,
+                               .handle_call = reply_with_message};
+    mesh_result result;
+    assert_int_equal(mesh_register_module(load.sender, &mover), MESH_OK);
+    assert_int_equal(mesh_register_module(server, &mover), MESH_OK);
+    serve_shards(load.sender, "other", 1);
+    const mesh_request to = {.capability = "other", .module = "Mover", .id = mesh_str("x")};
+    assert_int_equal(mesh_call(load.sender, &to, &result), MESH_OK);
+    mesh_result_release(&result);
+    load.until_ms = mesh_now_ms() + PATIENCE_MS / 4;
+    load.is_armed = true;
+    serve_shards(server, "other", 1);
+    memnet_await_nodes(load.sender, "other", 2);
+    assert_int_equal(mesh_unregister_capabilities(load.sender, &to.capability, 1), MESH_OK);
+    while (load.until_ms != 1)
+        sched_yield();
+}
+
+static void start_load(mesh_node *server)
+{
+    (void)server;
+    load.is_armed = true;
+    serve_shards(load.sender, "other", 1);
+}
+
+static void play(bool runner_casts, void (*start)(mesh_node *server))
 {
     const mesh_module sink = {.size = sizeof sink, .name = "Sink", .handle_cast = on_cast};
     struct memnet *net = memnet_create();
@@ -112,8 +158,7 @@ static void play(bool runner_casts)
     memnet_link(net, server, load.sender);
     memnet_await_nodes(load.sender, "test", 1);
     assert_int_equal(pthread_create(&producer, NULL, produce, NULL), 0);
-    load.is_armed = true;
-    serve_shards(load.sender, "other", 1);
+    start(server);
     await_end_of_load();
     sem_post(&load.wanted);
     pthread_join(producer, NULL);
@@ -127,12 +172,18 @@ static void play(bool runner_casts)
 /* Each event of the cluster that arrives meanwhile lets one more cast queue. */
 TEST(the_runner_catches_up_with_a_sustained_load)
 {
-    play(false);
+    play(false, start_load);
     assert_in_range(load.by_runner, 1, CASTS / 4);
 }
 
 TEST(the_runner_does_not_wait_for_itself)
 {
-    play(true);
+    play(true, start_load);
     assert_int_equal(load.by_runner, CASTS);
+}
+
+TEST(a_state_moves_although_the_queue_is_never_empty)
+{
+    play(true, move_under_load);
+    assert_true(load.has_moved);
 }
