@@ -10,6 +10,7 @@
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/sweep.h"
 #include "actor/runtime/routing/route.h"
+#include "actor/runtime/routing/route_pid.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/worker.h"
 #include "base/util/alloc.h"
@@ -195,6 +196,18 @@ static void pressure_wait(struct runtime *rt, struct actor *a)
         sweep_wake(&rt->workers[0]);
 }
 
+/* Whether a process that is about to end may start without a place. */
+static bool pressure_admits_guest(struct runtime *rt, const struct actor *a)
+{
+    struct pressure *p = &rt->pressure;
+    uint64_t guest = atomic_load_explicit(&p->guest, memory_order_relaxed);
+    if (pressure_level_of(p) != PRESSURE_EXHAUSTED || guest == actor_number(a))
+        return true;
+    return (guest == 0 || !route_inspect(rt, guest, &(struct process_info){0}, NULL)) &&
+           atomic_compare_exchange_strong_explicit(&p->guest, &guest, actor_number(a), memory_order_relaxed,
+                                                   memory_order_relaxed);
+}
+
 static OFF_PATH bool pressure_delay_slow(struct coroutine *c, struct actor *a, struct message *m, enum fate *fate)
 {
     struct worker *w = c->worker;
@@ -210,13 +223,17 @@ static OFF_PATH bool pressure_delay_slow(struct coroutine *c, struct actor *a, s
         relief_note_start(&p->relief, a, w->now_ns);
         return false;
     }
-    if (has_place || relief_may_succeed(&p->relief, w->now_ns)) {
+    const bool ends_soon = actor_has_flag(a, ACTOR_CLOSED) || atomic_load_explicit(&rt->stopping, memory_order_relaxed);
+    if (ends_soon && pressure_admits_guest(rt, a))
+        return false;
+    const bool is_doomed = m->kind == MESSAGE_CAST && pressure_level_of(p) == PRESSURE_EXHAUSTED;
+    if (has_place || ends_soon || (is_doomed && runtime_is_leaving(rt)) || relief_may_succeed(&p->relief, w->now_ns)) {
         process_put_back(c, a, m);
         pressure_wait(rt, a);
         *fate = ACTOR_GONE;
         return true;
     }
-    if (m->kind == MESSAGE_CAST && pressure_level_of(p) != PRESSURE_EXHAUSTED)
+    if (m->kind == MESSAGE_CAST && !is_doomed)
         return false;
     limit_reached(rt->limits, LIMIT_MEMORY);
     tracing_fail(c, MESH_ELIMIT, (mesh_term){0});
@@ -254,8 +271,13 @@ uint64_t pressure_turn(struct worker *w)
     if (is_absent && !has_round)
         return UINT64_MAX;
     const bool may_succeed = relief_may_succeed(&p->relief, w->now_ns);
-    const uint64_t places = may_succeed ? pressure_places(p) : UINT64_MAX;
-    for (int n = 0; n < PRESSURE_BATCH && pressure_waiting(p) > 0 && pressure_running(rt) < places; n++)
+    const bool is_leaving = runtime_is_leaving(rt) || atomic_load_explicit(&rt->stopping, memory_order_relaxed);
+    const bool resumes_all = is_leaving ? w->now_ns >= p->retry_ns : !may_succeed;
+    const uint64_t places = resumes_all ? UINT64_MAX : pressure_places(p);
+    if (resumes_all)
+        p->retry_ns = w->now_ns + NS_PER_MS;
+    for (uint32_t n = (uint32_t)min_u64(pressure_waiting(p), PRESSURE_BATCH); n > 0 && pressure_running(rt) < places;
+         n--)
         pressure_resume(w);
     const bool expects_more = may_succeed && pressure_level_of(p) != PRESSURE_NONE;
     return has_round || expects_more || pressure_waiting(p) > 0 ? w->now_ns + NS_PER_MS : UINT64_MAX;

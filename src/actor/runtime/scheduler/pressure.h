@@ -19,6 +19,10 @@
  * memory. Once it cannot, calls are refused. A cast's sender cannot be told, so its process starts anyway, unless the
  * memory is exhausted.
  *
+ * A process that is about to move or to shut down needs its memory only for its queued messages, and no passivation
+ * helps it. So it starts without a place: at once, or with exhausted memory after the previous such process has ended.
+ * While the node is leaving, a cast waits for that instead of being refused.
+ *
  * A simulation measures nothing, unless its test sets `measure`. */
 #ifndef ACTOR_RUNTIME_SCHEDULER_PRESSURE_H
 #define ACTOR_RUNTIME_SCHEDULER_PRESSURE_H
@@ -55,6 +59,8 @@ struct pressure {
     _Atomic uint8_t level;                                 /* enum pressure_level */
     _Atomic uint64_t places;                               /* above PRESSURE_NONE: how many processes may run */
 
+    _Atomic uint64_t guest; /* the latest process that has started with exhausted memory, or 0 */
+
     struct spin lock; /* held during a measurement, and only ever tried; guards the next two fields */
     struct os_limits limits;
     uint64_t limits_ns; /* when `limits` was read */
@@ -62,6 +68,7 @@ struct pressure {
     struct spin waiters_lock; /* a leaf lock for the list, and for writing its length */
     struct list waiters;      /* the processes that wait for a place, oldest first; the list owns them */
     _Atomic uint32_t waiting;
+    uint64_t retry_ns; /* when a node that is leaving next resumes them all. Worker 0 only */
 
     struct relief relief;
 };

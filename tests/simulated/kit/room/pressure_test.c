@@ -276,6 +276,57 @@ TEST(a_move_takes_along_the_casts_whose_processes_wait)
     }
 }
 
+enum { STRANDED = 8 };
+
+/* Leaves casts whose processes wait for memory that no passivation can free. */
+static void strand_casts(uint64_t other_mib)
+{
+    for (int i = 0; i < 3 * STRANDED; i++)
+        OK(cast(i % STRANDED));
+    gauge_set(node, other_mib);
+}
+
+static void assert_stranded_casts_are_handled(void)
+{
+    for (int i = 0; i < STRANDED; i++)
+        assert_int_equal(call(i, 0), 4);
+    mesh_test_end();
+}
+
+TEST(a_short_stop_handles_the_casts_that_find_no_memory)
+{
+    for (int i = 0; i < 4; i++) {
+        const mesh_module module = {.fields = all_saved, .durable = i % 2};
+        begin_with((mesh_node_options){.drain_ms = 500}, true, module);
+        strand_casts(GAUGE_MIB - STRANDED - (i < 2 ? 1 : 5));
+        OK(mesh_node_stop(node));
+        start(module);
+        assert_stranded_casts_are_handled();
+    }
+}
+
+TEST(so_does_a_drain)
+{
+    for (int is_durable = 0; is_durable <= 1; is_durable++) {
+        const mesh_module module = {.fields = all_saved, .durable = is_durable};
+        begin_with((mesh_node_options){.name = "a@test"}, true, module);
+        mesh_node *first = node;
+        mesh_test_advance(SETTLE_MS);
+        for (int i = STRANDED; i < FEW; i++) /* these make passivation look promising, so the starts wait */
+            OK(mesh_spawn(node, keep_busy, &pids[i], NULL));
+        mesh_test_advance(100);
+        strand_casts(GAUGE_MIB);
+        mesh_test_advance(100);
+        const mesh_module of_peer = tally_module(module);
+        node = new_joined_node((mesh_node_options){.name = "b@test", .store = store});
+        OK(mesh_register_module(node, &of_peer));
+        serve_shards(node, "c", 4);
+        OK(mesh_drain(first, 4 * SETTLE_MS));
+        assert_int_equal(stats_of(first).dropped, 0);
+        assert_stranded_casts_are_handled();
+    }
+}
+
 TEST(an_accepted_cast_is_lost_only_if_memory_is_exhausted)
 {
     for (int room_mib = 1; room_mib <= 5; room_mib += 4) {
