@@ -130,7 +130,7 @@ typedef struct mesh_module {
 
     /* For durable processes that post and are then forgotten, such as one per order: their posts leave no rows in the
      * store, neither here nor at the receivers. Each post then costs two more commits. A typed actor needs this only if
-     * more than four of its posts may wait for one receiver. */
+     * more than 64 of its posts may wait for one receiver. */
     bool short_lived;
 
     /* The field table of the state (mesh/fields.h), which replaces snapshot and state_size. It is not copied. The state

@@ -41,7 +41,8 @@
 
 enum {
     POSTS_IN_FLIGHT_MAX = 256, /* heads of queues, per process */
-    POSTS_BACKLOG = 4,         /* reserved posts to one receiver, behind which a typed module's get marks */
+    POSTS_BACKLOG = 64,        /* reserved posts to one receiver, behind which a typed module's get marks */
+    POSTS_BACKLOG_AGAIN = 4,   /* the same for a process that has had such a backlog, and so has rows that stay */
     POSTS_DOUBLINGS = 9,       /* maximum doublings of the back-off */
     /* the maximum if the store may be the cause, so that posts resume soon after an outage */
     POSTS_DOUBLINGS_SHORT = 6,
@@ -341,11 +342,12 @@ static bool posts_is_reserved(struct coroutine *c, const struct posts_queue *que
         return true;
     if (!actor_is_typed(c->self.actor))
         return g->posts->reserved != 0;
+    const uint32_t backlog = posts_mark_of(g->rows, (mesh_bytes){0}).number == 0 ? POSTS_BACKLOG : POSTS_BACKLOG_AGAIN;
     uint32_t ahead = 0;
     const struct posts_item *item = queue->first;
-    for (; item != NULL && item->is_reserved && ahead < POSTS_BACKLOG; item = item->next)
+    for (; item != NULL && item->is_reserved && ahead < backlog; item = item->next)
         ahead++;
-    return item == NULL && ahead < POSTS_BACKLOG;
+    return item == NULL && ahead < backlog;
 }
 
 /* Gives a new post its number, and a reserved one its tag. After a reserved post all numbers are as high, because a

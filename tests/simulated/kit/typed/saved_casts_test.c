@@ -123,6 +123,7 @@ static int order_act(struct order *o, mesh_process *self, char action)
     case 'w': return mesh_cast_waitf(front, &the_ledger, mesh_message(ledger_add, ++sent, ledger_script));
     case 'p': return mesh_postf(self, &the_ledger, mesh_message(ledger_add, ++sent, ledger_script));
     case 'k': for (int i = 0; i < 1000 && rc == MESH_OK; i++) rc = order_act(o, self, 'c'); return rc;
+    case 'P': for (int i = 0; i < 100 && rc == MESH_OK; i++) rc = order_act(o, self, 'p'); return rc;
     case 'l': return look(front, NULL);
     case 'g': return look_by_pid();
     case 'a': return mesh_call_asyncf(front, &the_ledger, note_count, NULL, ":count");
@@ -350,9 +351,9 @@ TEST_RUNS(a_forgotten_receiver_leaves_no_row, ANYWHERE)
 
 TEST_RUNS(nor_does_a_forgotten_sender_of_a_few_posts, ANYWHERE)
 {
-    OK(run("+pppF"));
+    OK(run("+ppppppppppF"));
     assert_no_traces();
-    assert_int_equal(count(), 3);
+    assert_int_equal(count(), 10);
     assert_int_equal(census_of("Order").of_part[STORE_STATE], 0);
 }
 
@@ -360,11 +361,11 @@ TEST_WITH(a_backlog_of_posts_changes_to_marks_and_stays_in_order, on_one_node, e
 {
     for (int round = 1; round <= 3; round++) {
         occupy_ledger(3000);
-        OK(run("+pppppppppp"));
+        OK(run("+P"));
         mesh_test_crash(front);
         front = back = start(NULL, &order_module, &ledger_module);
         OK(run("+p"));
-        assert_int_equal(count(), 11 * round);
+        assert_int_equal(count(), 101 * round);
     }
     assert_int_equal(census_of("Ledger").of_part[STORE_MARK], 1);
 }
