@@ -226,7 +226,7 @@ static bool durable_flush(struct coroutine *c, struct actor *a)
     if (c->step != NULL && actor_has_transfers(a))
         c->self.runtime->fetches.withdraw(c);
     if (c->step != NULL)
-        saved_casts_end(c->step);
+        saved_casts_drop_done(c->step);
     const int rc = c->step != NULL ? step_end(c->step) : MESH_OK;
     if (rc != MESH_OK)
         (void)step_fail(c->step, STEP_FAILED_END, NULL, rc);
@@ -236,6 +236,32 @@ static bool durable_flush(struct coroutine *c, struct actor *a)
     cast_parking_on_exit(a->relations->gate, c->worker);
     agenda_on_exit(a, a->relations->gate, c->ending != NULL && c->ending->cause == ENDING_PASSIVATION);
     return !has_failed && rc == MESH_OK && !gate_is_stale(a->relations->gate);
+}
+
+/* While saved casts are on their way, `terminate` runs in a step, so that its casts and calls follow them. A node that
+ * is stopping refuses those anyway. */
+static void durable_terminate(struct coroutine *c, struct gate *g, bool is_saved)
+{
+    struct step step;
+    struct savepoint begun;
+    const bool has_step = rows_count(g->rows, STORE_POST) > 0 && g->class->module->ops.terminate != NULL &&
+                          !atomic_load_explicit(&g->runtime->stopping, memory_order_relaxed) &&
+                          step_open_last(&step, &begun, c);
+    process_terminate(c, is_saved);
+    if (has_step)
+        step_end_last(&step);
+}
+
+static void durable_finish(struct coroutine *c, bool is_saved)
+{
+    struct gate *g = c->self.actor->relations != NULL ? c->self.actor->relations->gate : NULL;
+    if (g == NULL || !cast_outbox_has_streams(g->outbox, false)) {
+        process_terminate(c, is_saved);
+        return;
+    }
+    durable_terminate(c, g, is_saved);
+    cast_parking_on_exit(g, c->worker);
+    saved_casts_leave(g, c);
 }
 
 static void durable_refuse(struct runtime *rt, struct worker *w, const struct class *class, struct message *m)
@@ -255,6 +281,7 @@ static const struct state_ops durable_ops = {
     .forget = durable_forget,
     .is_busy = durable_is_busy,
     .flush = durable_flush,
+    .finish = durable_finish,
     .on_dropped = agenda_on_dropped,
     .release = release_process,
     .refuse = durable_refuse,

@@ -31,7 +31,7 @@ int gate_begin(struct gate *g, struct worker *w)
         assert(g->current.first == NULL);
         g->running = true;
         atomic_store_explicit(&g->has_replied, false, memory_order_relaxed);
-        g->step++;
+        g->step += !g->is_aborted; /* gate_reply must still recognise the calls of that step */
         g->worker = (uint16_t)w->index;
     }
     spin_unlock(&g->lock);

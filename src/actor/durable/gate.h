@@ -94,7 +94,7 @@ struct gate {
     int refused;                        /* the error that made this activation stale, or MESH_OK */
     uint16_t worker;                    /* where the process last ran */
     bool running;                       /* a step is in progress */
-    bool is_aborted;                    /* the last step has failed, and no other follows */
+    bool is_aborted;                    /* a step has failed, and only step_open_last follows */
     bool emit_scheduled;                /* the `callback` of a save is pending on a worker */
     bool deletes, deletes_state;        /* the queued save deletes the whole process; only its state */
     bool changes;                       /* the queued save is a new version, not a version check */

@@ -9,6 +9,7 @@
 #include "actor/durable/undo.h"
 #include "actor/runtime/call/dispatch.h"
 #include "actor/runtime/call/ticket.h"
+#include "actor/runtime/process/callback.h"
 #include "actor/runtime/routing/route.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
@@ -191,7 +192,8 @@ void gate_reply(struct runtime *rt, struct worker *w, struct message *m)
     m->gated = false;
     m->item.deliver = gate_emit_reply;
     spin_lock(&g->lock);
-    if (g->is_aborted && m->gate_step == g->step && !own && (m->error == MESH_OK || m->error == MESH_ENOREPLY))
+    const bool is_late = !own || callback_is_last(&c->self);
+    if (g->is_aborted && m->gate_step == g->step && is_late && (m->error == MESH_OK || m->error == MESH_ENOREPLY))
         gate_set_error(m, MESH_ECRASHED); /* either would say that the call was handled */
     if (m->once == MESSAGE_ONCE_DEFERRED && m->error != MESH_OK) {
         spin_unlock(&g->lock);

@@ -94,6 +94,17 @@ bool step_open(struct step *s, struct savepoint *begun, struct undo *undo, struc
     return is_current;
 }
 
+bool step_open_last(struct step *s, struct savepoint *begun, struct coroutine *c)
+{
+    assert(c->step == NULL && c->ending != NULL);
+    *s = (struct step){.coroutine = c, .gate = c->self.actor->relations->gate, .begun = begun};
+    if (gate_begin(s->gate, c->worker) != MESH_OK)
+        return false;
+    c->step = s;
+    *begun = savepoint_of(s->gate);
+    return true;
+}
+
 void step_track_call(struct step *s, struct message *m)
 {
     assert(!m->gated);
@@ -290,6 +301,24 @@ int step_end(struct step *s)
     return MESH_OK;
 }
 
+void step_end_last(struct step *s)
+{
+    struct coroutine *c = s->coroutine;
+    const uint32_t unsent = s->unsent.of_start;
+    int rc = s->void_error;
+    s->ran_user_code = false; /* its changes of the state are not saved, so no failure loses them */
+    rc = rc ? rc : s->checks != NULL ? schemas_run_checks(c) : MESH_OK;
+    rc = rc ? rc : output_save_casts(s, false);
+    rc = rc ? rc : step_submit(s, (struct gate_step){0});
+    if (rc == MESH_OK)
+        step_set_phase(s, STEP_CLOSED);
+    else
+        (void)step_fail(s, STEP_FAILED_END, NULL, rc);
+    gate_wait(s->gate, c->worker, c);
+    for (uint32_t i = 0; i < unsent && (rc != MESH_OK || gate_is_stale(s->gate)); i++)
+        discard_message(s->gate->runtime, c->worker, class_index_of(s->gate->class), DISCARD_CAST, DISCARD_NOT_SAVED);
+}
+
 /* ---- The running handler ---- */
 
 void step_on_handler(struct step *s, mesh_term message)
@@ -333,7 +362,7 @@ static int step_save_part(struct step *s)
 static int step_certain_failure(const struct step *s)
 {
     const struct coroutine *c = s->coroutine;
-    if (s->void_error != MESH_OK)
+    if (s->void_error != MESH_OK || callback_is_last(&c->self))
         return s->void_error;
     if (requests_fail_handler(&c->self.requests))
         return MESH_ECRASHED;

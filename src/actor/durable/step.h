@@ -41,6 +41,13 @@ struct signal;
  * activation is stale, and the step must fail with STEP_STALE. */
 bool step_open(struct step *s, struct savepoint *begun, struct undo *undo, struct coroutine *c, struct message *m);
 
+/* Opens a step after state_ops.flush, for the saved casts that an activation leaves. It saves no state, and does not
+ * split. False: the activation is stale, and no step is open. */
+bool step_open_last(struct step *s, struct savepoint *begun, struct coroutine *c);
+
+/* Ends such a step, and waits until its output is sent. The messages that it cannot send are counted as lost. */
+void step_end_last(struct step *s);
+
 /* Records that the step handles the call m, so that its reply passes through the gate. */
 void step_track_call(struct step *s, struct message *m);
 

@@ -19,7 +19,11 @@ mesh_bytes step_method(struct step *s)
     mesh_bytes event;
     if (s->is_of_client && mesh_match(s->message, "{:event, _, ~b, _}", &event) == MESH_OK)
         return event;
-    diagnosis_note_method(s->coroutine, s->message.len > 0 ? "handler" : "init", s->message);
+    diagnosis_note_method(s->coroutine,
+                          s->message.len > 0             ? "handler"
+                          : s->coroutine->ending != NULL ? "terminate"
+                                                         : "init",
+                          s->message);
     return diagnosis_method(s->coroutine);
 }
 

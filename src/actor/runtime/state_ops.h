@@ -71,6 +71,8 @@ struct state_ops {
      * durable and its state may differ from the saved state. After a fatal signal, c runs a task that acts for the
      * process, and has neither a step nor an ending. */
     bool (*flush)(struct coroutine *c, struct actor *a);
+    /* Follows `flush`, and calls process_terminate with is_saved, the result of that. NULL: the runtime calls it. */
+    void (*finish)(struct coroutine *c, bool is_saved);
     /* Called when an ending process is about to refuse `failed` (may be NULL) and the list `refused`. */
     void (*on_dropped)(struct runtime *rt, struct actor *a, const struct message *failed,
                        const struct message *refused);

@@ -379,7 +379,7 @@ static void cast_outbox_send_next(struct worker *w, struct cast_outbox_stream *s
     struct cast_outbox_item *item = s->unsent;
     struct posts_copy copy = {.number = CAST_OUTBOX_RETIRE};
     struct cast_outbox_call *call = item != NULL ? item->call : NULL;
-    const bool is_copy = item == NULL || item->is_cast, is_awaited = s->is_awaited || o->calls > 0;
+    const bool is_copy = item == NULL || item->is_cast, is_awaited = s->is_awaited || o->calls > 0 || s->is_retiring;
     if (item != NULL && is_copy) {
         copy = (struct posts_copy){item->number, item != s->first ? s->predecessor : 0, item->is_untried};
         s->predecessor = item->number;
@@ -409,7 +409,7 @@ static void cast_outbox_send_and_unlock(struct cast_outbox *o, struct worker *w)
     const struct list *ready = &o->in_state[CAST_OUTBOX_READY];
     if (!o->is_sending) {
         o->is_sending = true;
-        while (!list_is_empty(ready) && o->in_flight < CAST_OUTBOX_IN_FLIGHT_MAX)
+        while (!list_is_empty(ready) && !o->is_sealed && o->in_flight < CAST_OUTBOX_IN_FLIGHT_MAX)
             cast_outbox_send_next(w, container_of(ready->next, struct cast_outbox_stream, link));
         o->is_sending = false;
     }
@@ -424,8 +424,9 @@ void cast_outbox_send(struct cast_outbox *o, struct worker *w)
 
 /* ---- Adding ---- */
 
-static struct cast_outbox_stream *cast_outbox_create_stream(struct cast_outbox *o, uint64_t address, uint64_t tag,
-                                                            const struct posts_view *v)
+/* Lock held. */
+static struct cast_outbox_stream *cast_outbox_add_stream(struct cast_outbox *o, uint64_t address, uint64_t tag,
+                                                         const struct posts_view *v)
 {
     struct cast_outbox_stream *s = must_calloc(1, sizeof *s + v->capability.len + v->module.len + v->id.len + 2);
     *s = (struct cast_outbox_stream){
@@ -435,6 +436,8 @@ static struct cast_outbox_stream *cast_outbox_create_stream(struct cast_outbox *
     s->capability = memcpy(s->names, v->capability.data, v->capability.len);
     s->module = memcpy(s->capability + v->capability.len + 1, v->module.data, v->module.len);
     s->id = (mesh_bytes){memcpy(s->module + v->module.len + 1, v->id.data, v->id.len), v->id.len};
+    hash_table_must_add(&o->streams, &s->hashed);
+    list_append(&o->in_state[CAST_OUTBOX_OPEN], &s->link);
     return s;
 }
 
@@ -465,17 +468,30 @@ struct cast_outbox_item *cast_outbox_prepare(struct cast_outbox *o, uint64_t add
     cast_outbox_hold(o);
     spin_lock(&o->lock);
     struct cast_outbox_stream *s = item->stream = cast_outbox_find_exactly(o, address, v);
-    if (s == NULL) {
-        s = item->stream = cast_outbox_create_stream(o, address, is_loaded ? v->stream : tag, v);
-        hash_table_must_add(&o->streams, &s->hashed);
-        list_append(&o->in_state[CAST_OUTBOX_OPEN], &s->link);
-    }
+    if (s == NULL)
+        s = item->stream = cast_outbox_add_stream(o, address, is_loaded ? v->stream : tag, v);
     s->is_in_doubt = s->is_in_doubt || is_loaded;
     s->expected++;
     v->stream = s->tag;
     cast_outbox_review(s);
     spin_unlock(&o->lock);
     return item;
+}
+
+struct cast_outbox_stream *cast_outbox_unseal(struct cast_outbox *o, uint64_t address, const struct posts_view *v)
+{
+    spin_lock(&o->lock);
+    struct cast_outbox_stream *s = cast_outbox_find_exactly(o, address, v);
+    const bool retires = s == NULL;
+    if (retires) {
+        s = cast_outbox_add_stream(o, address, v->stream, v);
+        s->is_retiring = true;
+        s->expected = 1;
+    }
+    s->is_in_doubt = false;
+    s->has_mark = true;
+    spin_unlock(&o->lock);
+    return retires ? s : NULL;
 }
 
 /* Lock held. */

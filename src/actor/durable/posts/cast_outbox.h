@@ -100,6 +100,7 @@ struct cast_outbox {
     uint32_t in_flight, calls;
     bool is_sending;   /* a thread does, which keeps the copies in order */
     bool is_signalled; /* the process will look at the outbox */
+    bool is_sealed;    /* it sends nothing any more */
     bool is_watched;   /* the process ends as soon as there is no stream */
 
     /* For the owner of the process. */
@@ -134,6 +135,10 @@ bool cast_outbox_is_busy_for(struct cast_outbox *o, uint64_t address);
  * names one, as in a loaded row. The item holds a reference. Returns NULL if out of memory. Owner only. */
 struct cast_outbox_item *cast_outbox_prepare(struct cast_outbox *o, uint64_t address, uint64_t tag, uint64_t number,
                                              struct posts_view *v);
+
+/* Records the seal v, after the loaded casts are prepared. If its stream has none, returns it, retiring and with one
+ * expected save; otherwise NULL. Owner only. */
+struct cast_outbox_stream *cast_outbox_unseal(struct cast_outbox *o, uint64_t address, const struct posts_view *v);
 
 /* Appends a prepared item whose row is saved, and sends what it can; or frees one whose row is not. */
 void cast_outbox_commit(struct worker *w, struct cast_outbox_item *item, bool is_saved);

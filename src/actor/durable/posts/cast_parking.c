@@ -47,14 +47,16 @@ void cast_parking_on_exit(struct gate *g, struct worker *w)
 {
     struct cast_parking *parking = &g->runtime->durable->parking;
     struct cast_outbox *o = g->outbox, *oldest = NULL;
-    if (o == NULL || g->has_parked)
+    if (o == NULL)
         return;
     cast_outbox_release_calls(o, w);
-    if (!cast_outbox_has_streams(o, false) || gate_is_stale(g) || g->saw_other_save)
+    if (gate_is_stale(g) || g->saw_other_save)
+        return;
+    o->version = g->stored;
+    if (g->has_parked || !cast_outbox_has_streams(o, false))
         return;
     g->has_parked = true;
     o->parked.hash = cast_parking_hash_of(g);
-    o->version = g->stored;
     o->parked_ns = clock_now_ns();
     cast_outbox_hold(o);
     spin_lock(&parking->lock);
@@ -99,7 +101,7 @@ bool cast_parking_adopt(struct gate *g, uint64_t process, uint32_t count)
         return false;
     spin_lock(&o->lock);
     const bool is_current = store_id_matches(&o->of, &of) && store_version_same(o->version, g->loaded) &&
-                            !o->has_stray_rows && cast_parking_count_items(o) >= count;
+                            !o->has_stray_rows && !o->is_sealed && cast_parking_count_items(o) >= count;
     if (is_current) {
         o->process = process;
         o->timer_ns = UINT64_MAX;

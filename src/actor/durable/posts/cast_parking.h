@@ -27,7 +27,8 @@ struct cast_parking {
 void cast_parking_init(struct cast_parking *parking);
 void cast_parking_fini(struct cast_parking *parking);
 
-/* Follows the last save of an activation: releases the calls in its outbox, and parks that unless it is empty. */
+/* Follows the last save of an activation: releases the calls in its outbox, and parks that unless it is empty. Call it
+ * again after `terminate`, which may save too. */
 void cast_parking_on_exit(struct gate *g, struct worker *w);
 
 /* Gives a loaded process the outbox of its previous activation, if nobody has written since, and the outbox has all

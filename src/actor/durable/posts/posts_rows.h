@@ -13,7 +13,8 @@
  *
  *     {Stream, Capability, Module, Id, Payload, InitArg}
  *
- * with the trace as a seventh element. A node of 0.6 cannot read that, and so leaves the row alone. */
+ * with the trace as a seventh element. A node of 0.6 cannot read that, and so leaves the row alone. The seal of a
+ * stream has the same form, the Payload :sealed, and a number up to POSTS_SEALS, which no cast has. */
 #ifndef ACTOR_DURABLE_POSTS_POSTS_ROWS_H
 #define ACTOR_DURABLE_POSTS_POSTS_ROWS_H
 
@@ -39,16 +40,22 @@ static inline uint64_t posts_reserved_number_at(uint64_t wall_ms)
 }
 
 #define POSTS_CASTS (UINT64_C(1) << 51)
+#define POSTS_SEALS (POSTS_CASTS + (UINT64_C(1) << 32))
 
 /* Likewise for saved casts, whose numbers stay below POSTS_RESERVED. */
 static inline uint64_t posts_cast_number_at(uint64_t wall_ms)
 {
-    return POSTS_CASTS + wall_ms * 8;
+    return POSTS_CASTS + wall_ms * 8 > POSTS_SEALS ? POSTS_CASTS + wall_ms * 8 : POSTS_SEALS;
 }
 
 static inline bool posts_is_cast_number(uint64_t number)
 {
     return number > POSTS_CASTS && number <= POSTS_RESERVED;
+}
+
+static inline bool posts_is_seal_number(uint64_t number)
+{
+    return number > POSTS_CASTS && number <= POSTS_SEALS;
 }
 
 /* The views point into the row. */

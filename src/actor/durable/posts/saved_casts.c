@@ -11,9 +11,11 @@
 #include "actor/durable/posts/posts.h"
 #include "actor/durable/rows.h"
 #include "actor/durable/step.h"
+#include "actor/durable/undo.h"
 #include "actor/runtime/actor.h"
 #include "actor/runtime/hazards/diagnosis.h"
 #include "actor/runtime/message/timers.h"
+#include "actor/runtime/process/process.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/worker.h"
@@ -145,7 +147,7 @@ static void saved_casts_drop_items(struct step *s, struct cast_outbox_item *done
 }
 
 /* A drained stream has no cast outside `done`, so this step deletes its last row. */
-static void saved_casts_drop_done(struct step *s)
+void saved_casts_drop_done(struct step *s)
 {
     struct cast_outbox *o = s->gate->outbox;
     struct list drained;
@@ -370,14 +372,28 @@ static int saved_casts_compare(const void *a, const void *b)
     return (x > y) - (x < y);
 }
 
+static void saved_casts_unseal(struct step *s, const struct store_row *seal)
+{
+    struct posts_view v;
+    (void)posts_read(seal, &v);
+    struct cast_outbox_stream *retiring =
+        cast_outbox_unseal(s->gate->outbox, output_address_of_id(v.capability, v.module, v.id), &v);
+    if (retiring != NULL)
+        saved_casts_add_output(s, NULL, retiring);
+    saved_casts_drop_row(s, posts_number_of(seal->name));
+}
+
 /* Queues loaded rows. This must not fail: a cast that is left out would be overtaken, and then taken for a duplicate.
  * With a shared store, the activation that has saved them may still run, so this one first writes. */
 static void saved_casts_queue_rows(struct step *s, const struct store_row **rows, uint32_t count)
 {
     struct cast_outbox *o = saved_casts_outbox(s);
-    const bool is_shared = store_is_shared(s->gate->runtime->durable->store);
+    uint32_t seals = 0;
     qsort((void *)rows, count, sizeof *rows, saved_casts_compare);
-    for (uint32_t i = 0; i < count; i++) {
+    while (seals < count && posts_is_seal_number(posts_number_of(rows[seals]->name)))
+        seals++;
+    const bool writes_first = seals > 0 || store_is_shared(s->gate->runtime->durable->store);
+    for (uint32_t i = seals; i < count; i++) {
         struct posts_view v;
         (void)posts_read(rows[i], &v);
         o->newest = posts_number_of(rows[i]->name);
@@ -385,14 +401,16 @@ static void saved_casts_queue_rows(struct step *s, const struct store_row **rows
             cast_outbox_prepare(o, output_address_of_id(v.capability, v.module, v.id), 0, o->newest, &v);
         if (item == NULL)
             abort();
-        if (is_shared)
+        if (writes_first)
             saved_casts_add_output(s, item, NULL);
         else
             cast_outbox_commit(s->coroutine->worker, item, true);
     }
-    if (!is_shared)
+    if (!writes_first)
         return;
-    if (rows_put(s->gate->rows, rows[0]) != MESH_OK)
+    for (uint32_t i = 0; i < seals; i++)
+        saved_casts_unseal(s, rows[i]);
+    if (o->has_stray_rows || (seals == 0 && rows_put(s->gate->rows, rows[0]) != MESH_OK))
         s->void_error = MESH_ENOMEM;
     else
         (void)step_commit_rows(s); /* without memory, they follow the step's own save */
@@ -416,25 +434,70 @@ void saved_casts_resume(struct step *s)
     free((void *)rows);
 }
 
-/* The next holder would send them again, and leave their marks. If it runs 0.6, it would leave their rows. */
+/* A stream with a copy in flight gets no seal. And if the next holder runs 0.6, it leaves all rows. */
 static void saved_casts_await_answers(struct step *s)
 {
     struct coroutine *c = s->coroutine;
     const uint64_t until_ns = clock_now_ns() + SAVED_CASTS_MOVE_MS * NS_PER_MS;
-    gate_wait(s->gate, c->worker, c);
     do {
         saved_casts_hand_over(s->gate, c->worker, c);
         cast_outbox_send(s->gate->outbox, c->worker);
-    } while (cast_outbox_is_in_flight(s->gate->outbox) && clock_now_ns() < until_ns &&
-             step_pause(c->worker, c, NULL, &(uint64_t){NS_PER_MS}) == MESH_OK);
+        while (cast_outbox_is_in_flight(s->gate->outbox))
+            if (clock_now_ns() >= until_ns || step_pause(c->worker, c, NULL, &(uint64_t){NS_PER_MS}) != MESH_OK)
+                return;
+        saved_casts_drop_done(s);
+    } while (gate_has_output(s->gate) && step_commit_rows(s) == MESH_OK);
 }
 
-void saved_casts_end(struct step *s)
+static bool saved_casts_needs_seal(const struct cast_outbox_stream *stream)
 {
-    const struct process_ending *ending = s->coroutine->ending;
-    if (!cast_outbox_has_streams(s->gate->outbox, false))
-        return;
-    if (ending != NULL && ending->cause == ENDING_MOVE)
-        saved_casts_await_answers(s);
+    if (stream->is_retiring)
+        return stream->has_mark;
+    return !stream->is_in_doubt && stream->in_flight == 0 && (stream->has_mark || stream->first != NULL);
+}
+
+/* Stops the outbox, and adds the seals to the step. A stream that drains meanwhile keeps its last rows, which is safe.
+ * Without memory, a mark stays. */
+static void saved_casts_seal(struct step *s)
+{
+    struct cast_outbox *o = s->gate->outbox;
+    uint64_t number = POSTS_CASTS;
+    uint8_t space[MESSAGE_INLINE];
+    spin_lock(&o->lock);
+    o->is_sealed = true;
+    spin_unlock(&o->lock);
     saved_casts_drop_done(s);
+    spin_lock(&o->lock); /* an answer can free a stream */
+    for (struct hash_node *node = NULL; !o->has_stray_rows && (node = hash_table_iterate(&o->streams, node)) != NULL;) {
+        const struct cast_outbox_stream *stream = container_of(node, struct cast_outbox_stream, hashed);
+        const mesh_request seal = {.capability = stream->capability,
+                                   .module = stream->module,
+                                   .id = stream->id,
+                                   .payload = process_atom_term("sealed", space)};
+        struct posts_view v = posts_view_of(&seal, NULL);
+        v.stream = stream->tag;
+        if (saved_casts_needs_seal(stream))
+            (void)posts_write(gate_rows(s->gate), ++number, &v);
+    }
+    spin_unlock(&o->lock);
+}
+
+/* A process that has stopped is loaded again at once, since a parked outbox gets no seals. That signal is a POSTS_RETRY
+ * for the outbox, so the activation is dormant. */
+void saved_casts_leave(struct gate *g, struct coroutine *c)
+{
+    const enum ending_cause cause = c->ending->cause;
+    struct step step;
+    struct savepoint begun;
+    if (!cast_outbox_has_streams(g->outbox, false))
+        return;
+    if (cause == ENDING_STOP && g->has_parked && !atomic_load_explicit(&g->runtime->stopping, memory_order_relaxed)) {
+        (void)process_wake_next(c, MESSAGE_POSTS, (mesh_term){0}); /* without memory, the agenda does it */
+    } else if ((cause == ENDING_STOP || cause == ENDING_MOVE || cause == ENDING_SHUTDOWN) &&
+               step_open_last(&step, &begun, c)) {
+        if (cause == ENDING_MOVE)
+            saved_casts_await_answers(&step);
+        saved_casts_seal(&step);
+        step_end_last(&step);
+    }
 }

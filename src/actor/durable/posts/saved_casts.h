@@ -5,8 +5,12 @@
  * A durable receiver handles each exactly once. It keeps a mark, as for posts, but for one stream instead of its
  * sender, so the sender needs no stored number. The sender has that mark deleted when no copy can exist any more: the
  * rows are deleted, and every copy that it has ever sent is answered. No other activation can have sent one, because an
- * activation writes before it sends the casts that it has loaded, and the deletion would then be refused. The mark of a
- * loaded stream stays, until posts_reclaim.h deletes it. cast_parking.h avoids most loads.
+ * activation writes before it sends the casts that it has loaded, and the deletion would then be refused.
+ *
+ * The activation that loads a stream cannot know which copies exist. So one that moves or shuts down stops sending, and
+ * saves a *seal* for each stream whose copies are all answered. The next commits the deletion of the seals before it
+ * sends, so only one activation can rely on each. The mark of a stream that is loaded without a seal stays, until
+ * posts_reclaim.h deletes it. cast_parking.h avoids the loads after other endings.
  *
  * Any other receiver gets a plain cast, once it has room and the deletion of the row is committed, and so at most once.
  *
@@ -40,8 +44,11 @@ int saved_casts_add_last(struct step *s, const mesh_request *request, const mesh
 /* Does what the outbox needs: deletes rows, retires streams, ends pauses. No user code has run in the step. */
 void saved_casts_settle(struct step *s);
 
-/* Deletes the rows of the casts that have arrived, in the last step of an activation. May suspend. */
-void saved_casts_end(struct step *s);
+/* Deletes the rows of the casts that have arrived, and retires the streams that this empties. */
+void saved_casts_drop_done(struct step *s);
+
+/* Leaves the streams of the process on c to its next activation. It runs after `terminate`, in no step. May suspend. */
+void saved_casts_leave(struct gate *g, struct coroutine *c);
 
 /* Sends the casts of a process that was just loaded. May suspend. */
 void saved_casts_resume(struct step *s);

@@ -345,6 +345,12 @@ static OFF_PATH enum fate process_remove_and_refuse(struct coroutine *c, const s
     return fate;
 }
 
+void process_terminate(struct coroutine *c, bool is_saved)
+{
+    if (c->ending->started && !actor_is_dormant(c->self.actor) && !c->self.is_terminated)
+        callback_terminate(c, is_saved ? IN_TERMINATE : IN_UNSAVED_TERMINATE, c->ending->reason);
+}
+
 __attribute__((noinline)) enum fate process_end(struct coroutine *c, const struct process_ending *e)
 {
     struct runtime *rt = c->self.runtime;
@@ -365,8 +371,7 @@ __attribute__((noinline)) enum fate process_end(struct coroutine *c, const struc
         (void)kind->save(c, a, true);
     if (e->cause == ENDING_STOP || (!dormant && (class->module->ops.awake || ties_if_any(a) != NULL)))
         rt->kinds.end_awake(c);
-    if (e->started && !dormant && !c->self.is_terminated)
-        callback_terminate(c, is_saved ? IN_TERMINATE : IN_UNSAVED_TERMINATE, e->reason);
+    (kind->finish != NULL ? kind->finish : process_terminate)(c, is_saved);
     if (a->relations != NULL)
         ties_stop(c, rule->state != ENDING_DROPS && (rule->state != ENDING_LOSES || class->durable));
     struct worker *w = c->worker;

@@ -64,6 +64,9 @@ struct message *process_take_mailbox(struct actor *a);
 /* Ends the activation. Callers are notified last, so that their next request finds the next activation. */
 enum fate process_end(struct coroutine *c, const struct process_ending *e);
 
+/* The part of process_end that runs `terminate`, if the module has started. is_saved: the result of state_ops.flush. */
+void process_terminate(struct coroutine *c, bool is_saved);
+
 /* Ends an idle process by passivation. The caller has already saved its state. */
 enum fate process_end_passivated(struct coroutine *c);
 

@@ -101,7 +101,8 @@ static bool type_check_read_message(const struct store_row *row, struct trial_va
     struct posts_view post;
     struct letter_dead dead;
     int rc = MESH_ENOMATCH;
-    if (row->part == STORE_POST && (rc = posts_read(row, &post)) == MESH_OK) {
+    if (row->part == STORE_POST && !posts_is_seal_number(posts_number_of(row->name)) &&
+        (rc = posts_read(row, &post)) == MESH_OK) {
         v->module = post.module;
         term = post.payload;
     } else if (rows_is_reminder(row)) {

@@ -132,6 +132,7 @@ static int order_act(struct order *o, mesh_process *self, char action)
     case 'h': return hang(front, 1000);
     case 'C': return mesh_commit(self);
     case 'F': return mesh_forget(self);
+    case 'X': return mesh_crashf(self, ":boom");
     case 'R': return mesh_refusef(409, ":no");
     }
     /* clang-format on */
@@ -340,6 +341,73 @@ TEST_RUNS(a_burst_from_forgotten_senders_arrives_and_leaves_no_row, ANYWHERE)
     assert_int_equal(census_of("Order").of_part[STORE_STATE], 0);
 }
 
+enum { FORGOTTEN = 100 };
+
+/* Leaves streams in each phase: the ledger has handled some casts, and has no room for others. */
+static void run_forgotten_orders(int advance_ms)
+{
+    char id[16];
+    occupy_ledger(100);
+    for (int i = 0; i < FORGOTTEN; i++) {
+        snprintf(id, sizeof id, "%d", i);
+        const mesh_request order = {.capability = "front", .id = mesh_str(id)};
+        OK(mesh_castf(front, &order, mesh_message(order_run, "+ccF")));
+    }
+    mesh_test_advance((uint64_t)advance_ms);
+}
+
+static void assert_orders_are_gone(void)
+{
+    assert_no_traces();
+    assert_int_equal(runs, 2 * FORGOTTEN);
+    assert_int_equal(census_of("Order").of_part[STORE_STATE], 0);
+    mesh_test_end();
+}
+
+TEST(a_clean_restart_leaves_no_mark)
+{
+    for (int advance_ms = 0; advance_ms <= 300; advance_ms += 60) {
+        begin_with(false, &ledger_module);
+        run_forgotten_orders(advance_ms);
+        OK(mesh_node_stop(front));
+        front = back = start(NULL, &order_module, &ledger_module);
+        assert_orders_are_gone();
+    }
+}
+
+TEST(nor_does_a_drain)
+{
+    for (int advance_ms = 0; advance_ms <= 300; advance_ms += 60) {
+        begin_with(true, &ledger_module);
+        (void)start("next@test", &order_module, NULL);
+        mesh_test_advance(10000);
+        run_forgotten_orders(advance_ms);
+        OK(mesh_drain(front, 10000));
+        assert_orders_are_gone();
+    }
+}
+
+/* The second activation has used the seal up, so the third cannot know of its copies. */
+TEST_WITH(a_seal_serves_one_activation, on_one_node, end_test_kit)
+{
+    mesh_test_crash(front);
+    front = start("front@test", &order_module, NULL);
+    back = start("back@test", NULL, NULL);
+    serve_shards(back, "back", 4);
+    mesh_test_advance(10000);
+    OK(run("+c"));
+    OK(mesh_node_stop(front));
+    assert_int_equal(census_of("Order").of_part[STORE_POST], 2);
+    front = start("front@test", &order_module, NULL);
+    mesh_test_advance(10000);
+    assert_int_equal(census_of("Order").of_part[STORE_POST], 1);
+    mesh_test_crash(front);
+    OK(mesh_register_module(back, &ledger_module));
+    front = start("front@test", &order_module, NULL);
+    assert_int_equal(count(), 1);
+    assert_int_equal(census_of("Ledger").of_part[STORE_MARK], 1);
+}
+
 TEST_RUNS(a_forgotten_receiver_leaves_no_row, ANYWHERE)
 {
     ledger_script = "F";
@@ -449,6 +517,38 @@ TEST_WITH(so_do_the_casts_that_restore_sends_early, on_one_node, end_test_kit)
         front = back = start(NULL, &eager, &ledger_module);
         OK(run(""));
         assert_int_equal(count(), sent);
+    }
+}
+
+static const char *terminate_script;
+
+static void run_terminate_script(mesh_process *self, void *state, mesh_term reason)
+{
+    const char *script = terminate_script;
+    (void)reason;
+    terminate_script = "";
+    OK(order_run(state, self, script));
+}
+
+TEST(so_do_the_casts_and_calls_of_terminate)
+{
+    static const char *const scripts[] = {"c", "w", "cwc", "l", "cl", "ct"};
+    mesh_module polite = order_module;
+    polite.terminate = run_terminate_script;
+    for (size_t i = 0; i < sizeof scripts / sizeof *scripts * 2; i++) {
+        begin_with(false, &ledger_module);
+        mesh_test_crash(front);
+        front = back = start(NULL, &polite, &ledger_module);
+        occupy_ledger(500);
+        OK(run("+k"));
+        terminate_script = scripts[i / 2];
+        assert_int_equal(run(i % 2 == 0 ? "F" : "X"), i % 2 == 0 ? MESH_OK : MESH_ECRASHED);
+        mesh_test_advance(5000);
+        assert_string_equal(terminate_script, "");
+        assert_int_equal(seen, strpbrk(scripts[i / 2], "lt") != NULL ? sent : 0);
+        assert_int_equal(count(), sent);
+        assert_no_traces();
+        mesh_test_end();
     }
 }
 

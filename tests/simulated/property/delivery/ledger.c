@@ -195,8 +195,7 @@ int ledger_take_farewell(int actor)
     struct account *a = &ledger.account[actor];
     if (a->last_cast == NULL || a->farewells++ >= FAREWELLS_MAX)
         return NO_JOB;
-    const int to = job_of(a->last_cast)->to;
-    return program_is_durable(actor) && program_is_durable(to) ? NO_JOB : program.first_greeting + to;
+    return program.first_greeting + job_of(a->last_cast)->to;
 }
 
 /* Counts what may be in the mailbox of the letter's receiver, or wait for room there. Saved casts also take places with

@@ -59,8 +59,7 @@ void ledger_on_return(int letter, int actor);
  * cast, if that is still under way. */
 int ledger_take_greeting(int actor, int node);
 
-/* Returns a job that the actor is to send as it departs, or NO_JOB. It is a cast to the receiver of its last cast.
- * There is none between durable actors, since a cast of terminate is not saved, and may overtake those that are. */
+/* Returns a job that the actor is to send as it departs, or NO_JOB. It is a cast to the receiver of its last cast. */
 int ledger_take_farewell(int actor);
 
 /* A cast of actors_make_room is sent or handled. It takes a place in the mailbox. */
