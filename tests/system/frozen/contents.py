@@ -298,6 +298,8 @@ class Contents:
         if self.release.has_saved_casts:
             self.add("saved_cast", number=between(2**51, 2**52), stream=RANDOM, to_capability="away",
                      to_module="Sample", to_id="cousin", payload=tup(":add", {"sku": "cast", "qty": 7}), init_arg=None)
+            self.add("saved_cast", number=2**51 + 1, stream=RANDOM, to_capability="away", to_module="Sample",
+                     to_id="cousin", payload=":sealed", init_arg=None)
             self.post(between(2**52, 2**53), *posted, "reserved_post", tag=RANDOM, nonce=0, returned=0)
         else:
             self.post(1, *posted)
