@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "actor/runtime/actor.h"
+#include "actor/runtime/actor_module.h"
 #include "actor/runtime/call/deferred_reply.h"
 #include "actor/runtime/call/ticket.h"
 #include "actor/runtime/crash/crash_groups.h"
