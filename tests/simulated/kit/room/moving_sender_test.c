@@ -127,7 +127,7 @@ TEST(casts_stay_ahead_when_the_old_node_stops)
         occupy_b(2 * HOLD_MS + ms);
         const struct sender *s = sender_add(from, "b1", 3);
         begin_move();
-        mesh_test_advance(2 * HOLD_MS + 50);
+        mesh_test_advance(UINT64_C(2) * HOLD_MS + 50);
         OK(mesh_node_stop(from));
         expect_order(s);
     }
@@ -148,7 +148,7 @@ TEST(casts_stay_ahead_when_the_old_node_stops_and_the_receiver_moves)
         struct sender *s = sender_add(from, "b1", 3);
         s->bytes = CAST_BYTES;
         begin_move();
-        mesh_test_advance(2 * HOLD_MS);
+        mesh_test_advance(UINT64_C(2) * HOLD_MS);
         OK(mesh_node_stop(from));
         sink_serve(next, "b");
         mesh_test_advance(HOLD_MS);
@@ -165,7 +165,7 @@ TEST(a_call_waits_behind_the_casts_and_others_do_not_wait)
     sink_fill(from, "c2", 4 * HOLD_MS, 0);
     (void)sender_add(from, "c2", 3);
     begin_move();
-    mesh_test_advance(2 * HOLD_MS);
+    mesh_test_advance(UINT64_C(2) * HOLD_MS);
     sink_cast(to, "c1", ":listen");
     mesh_test_settle();
     const uint64_t began_ms = mesh_test_now_ms();
@@ -186,7 +186,7 @@ static void leave_casts_behind(uint32_t ms)
     occupy_b(ms);
     (void)sender_add(from, "b1", 3);
     begin_move();
-    mesh_test_advance(2 * HOLD_MS);
+    mesh_test_advance(UINT64_C(2) * HOLD_MS);
 }
 
 TEST(the_wait_for_earlier_casts_ends_after_a_minute)
@@ -194,7 +194,7 @@ TEST(the_wait_for_earlier_casts_ends_after_a_minute)
     leave_casts_behind(MINUTE_MS + SINK_SETTLE_MS);
     mesh_test_advance(MINUTE_MS - 2 * HOLD_MS);
     assert_int_equal(logged_count(GIVING_UP), 0);
-    mesh_test_advance(2 * SINK_SETTLE_MS);
+    mesh_test_advance(UINT64_C(2) * SINK_SETTLE_MS);
     assert_logged("WARN wait for a peer's casts timed out; messages may be out of order peer=a@h");
     assert_int_equal(sink.count, 4);
 }
@@ -342,7 +342,8 @@ static void make_all_talk(uint32_t busy_ms)
 {
     for (int i = 0; i < TALKERS; i++) {
         const mesh_request talker = talker_at(i);
-        OK(mesh_castf(b, &talker, mesh_message(talker_talk, (int)busy_ms * (i + 1))));
+        const int ms = (int)busy_ms * (i + 1);
+        OK(mesh_castf(b, &talker, mesh_message(talker_talk, ms)));
     }
 }
 
