@@ -371,6 +371,7 @@ struct cluster_request {
     bool moved;         /* the request is a call from a C node, so a MOVED answer can redirect its sender */
     bool followed;      /* a peer forwarded the request here (CLUSTER_FOLLOW) to reach a busy process */
     bool is_cast;       /* the request is a cast, whose sender would get no error after a wait */
+    bool is_under_way;  /* it is a cast that has waited or crossed a link, so its sender can no longer be told */
     uint64_t waited_ms; /* the time since a call's first CLUSTER_WAIT at this node; 0 for a cast */
 };
 

@@ -81,6 +81,9 @@ static enum cluster_decision cluster_route_decide(struct cluster *c, const struc
     if (cap != NULL && cap->any && cap->node_count == 0 && cap->held == 0 && cap->awaits_proof)
         return CLUSTER_WAIT;
     if (cap == NULL || !cap->any || (cap->node_count == 0 && cap->held == 0)) {
+        /* Another node's registration may follow the last withdrawal. cluster_drain ends this wait. */
+        if (cap != NULL && r->is_under_way && c->drain == DRAIN_NONE)
+            return CLUSTER_WAIT;
         *error = MESH_ENOCAPABILITY;
         const bool may_appear = r->is_cast ? c->open > 0 : cluster_is_discovering(c);
         return r->from == SELF && may_appear ? CLUSTER_WAIT : CLUSTER_REFUSED;

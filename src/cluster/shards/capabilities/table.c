@@ -340,6 +340,8 @@ void cluster_drain(struct cluster *c)
         else if (cap->registration == REGISTRATION_NONE)
             capabilities_set_registration(c, cap, REGISTRATION_ENDED);
         cap->replan = true;
+        if (cap->node_count == 0) /* no cast waits for a registration any longer */
+            action_shard(c, CLUSTER_WAKE, cap, CLUSTER_ALL, 0);
     }
     capabilities_announce_own(c);
 }

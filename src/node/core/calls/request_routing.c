@@ -48,6 +48,7 @@ static struct cluster_request request_build_query(struct request *q, bool recall
     if (q->parked_ns != 0 && !q->cast)
         r.waited_ms = (clock_now_ns() - q->parked_ns) / 1000000;
     r.is_cast = q->cast;
+    r.is_under_way = q->cast && (q->parked_ns != 0 || q->from != NULL);
     q->hops = r.hops;
     return r;
 }

@@ -352,7 +352,6 @@ static int unregister(mesh_node *node, void *capability)
     return mesh_unregister_capabilities(node, (const char *[]){capability}, 1);
 }
 
-/* No node may hear of the withdrawal before the registration, or it would drop its casts for lack of a capability. */
 static void move_capability(const char *capability, mesh_node *old, mesh_node *new)
 {
     sink_serve(new, capability);
@@ -391,6 +390,55 @@ TEST(typed_actors_that_cast_to_each_other_keep_their_order)
         for (int i = 0; i < TALKERS * TALKERS; i++)
             assert_int_equal(heard[i / TALKERS][i % TALKERS], ROUNDS);
         assert_int_equal(logged_count(GIVING_UP), 0);
+    }
+}
+
+/* The casts of `from` wait at b for a place when b withdraws its capability, or are still on their way there. */
+static void cast_across_withdrawal(uint32_t delay_ms)
+{
+    sink_begin(1, MAILBOX);
+    begin_nodes(2);
+    mesh_test_advance(SINK_SETTLE_MS);
+    mesh_test_delay(from, b, delay_ms);
+    occupy_b(HOLD_MS);
+    sink_cast(from, "b1", "1");
+    sink_cast(from, "b1", "2");
+    mesh_test_settle();
+    OK(mesh_spawn(b, unregister, "b", NULL));
+    mesh_test_advance(UINT64_C(2) * HOLD_MS);
+    assert_int_equal(sink.count, 0);
+}
+
+TEST(accepted_casts_outlast_a_gap_between_a_withdrawal_and_a_registration)
+{
+    for (uint32_t delay_ms = 0; delay_ms <= 100; delay_ms += 100) {
+        cast_across_withdrawal(delay_ms);
+        const mesh_request b1 = sink_at("b1");
+        assert_int_equal(mesh_castf(from, &b1, "9"), MESH_ENOCAPABILITY);
+        sink_serve(to, "b");
+        mesh_test_settle();
+        sink_cast(from, "b1", "3");
+        mesh_test_advance(SINK_SETTLE_MS);
+        assert_int_equal(sink.count, 3);
+        sink_expect_numbers(3);
+    }
+}
+
+TEST(such_casts_are_dropped_if_no_node_registers)
+{
+    cast_across_withdrawal(0);
+    mesh_test_advance(SINK_SETTLE_MS);
+    assert_int_equal(sink_discarded_casts(from) + sink_discarded_casts(b), 2);
+}
+
+TEST(such_casts_do_not_delay_a_stop)
+{
+    for (int i = 0; i < 4; i++) {
+        cast_across_withdrawal(i < 2 ? 0 : 10);
+        const uint64_t began_ms = mesh_test_now_ms();
+        (void)mesh_node_stop(i % 2 == 0 ? b : from);
+        (void)mesh_node_stop(i % 2 == 0 ? from : b);
+        assert_in_range(mesh_test_now_ms() - began_ms, 0, HOLD_MS);
     }
 }
 
