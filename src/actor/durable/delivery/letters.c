@@ -157,6 +157,11 @@ static void letters_visit_post(struct letters_scan *s, const struct store_row *r
     }
     letter.to = (struct store_id){post.capability, post.module, post.id};
     letter.payload = post.payload;
+    if (posts_is_seal_number(posts_number_of(row->name))) { /* no message, so it is never stuck */
+        if (s->query->is_served == NULL)
+            letters_report(s, &letter);
+        return;
+    }
     letter.status = post.crashes == POSTS_DROPPED ? "dropping" : letter.status;
     const uint64_t receiver = letters_hash_id(&letter.to);
     uint8_t *byte = &s->blocked[receiver / 8 % LETTERS_FILTER_BYTES];

@@ -7,7 +7,8 @@
  * - A fetch that waits for a reason, or whose outcome is overdue.
  *
  * Posts, reminders for the time 0 and claimed fetches have no deadline. Without a recorded delay they are taken to be
- * in transit, and are listed only if no node runs their process, or on request. */
+ * in transit, and are listed only if no node runs their process, or on request. The seal of a stream
+ * (saved_casts.h) is listed only on request. */
 #ifndef ACTOR_DURABLE_DELIVERY_LETTERS_H
 #define ACTOR_DURABLE_DELIVERY_LETTERS_H
 

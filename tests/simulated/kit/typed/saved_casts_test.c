@@ -4,11 +4,13 @@
 
 #include "actor/durable/delivery/dead_letters.h"
 #include "actor/durable/delivery/letter_rows.h"
+#include "actor/durable/delivery/letters.h"
 #include "actor/durable/posts/posts.h"
 #include "actor/durable/posts/posts_reclaim.h"
 #include "actor/durable/rows.h"
 #include "actor/durable/step.h"
 #include "actor/runtime/call/call.h"
+#include "base/term/local_buf.h"
 #include "node/core/node.h"
 #include "store/scan.h"
 #include "support/check.h"
@@ -406,6 +408,51 @@ TEST_WITH(a_seal_serves_one_activation, on_one_node, end_test_kit)
     front = start("front@test", &order_module, NULL);
     assert_int_equal(count(), 1);
     assert_int_equal(census_of("Ledger").of_part[STORE_MARK], 1);
+}
+
+static bool is_never_served(void *node, const struct store_id *of)
+{
+    (void)node, (void)of;
+    return false;
+}
+
+static void count_letter(void *context, const struct letter *letter)
+{
+    (void)letter;
+    ++*(int *)context;
+}
+
+/* lists_all: as with `mesh letters --all`. Otherwise it counts what the findings and the metrics report. */
+static int count_listed_posts(bool lists_all)
+{
+    int listed = 0;
+    const struct letters_query query = {.kinds = 1U << LETTERS_POST,
+                                        .now_ms = INT64_MAX - 1,
+                                        .is_served = lists_all ? NULL : is_never_served,
+                                        .found = count_letter,
+                                        .context = &listed};
+    LOCAL_BUF(cursor);
+    do
+        OK(letters_list(store_of(store), &query, &cursor));
+    while (mesh_match(mesh_buf_term(&cursor), "nil") != MESH_OK);
+    return listed;
+}
+
+TEST_WITH(a_seal_is_no_waiting_post, on_one_node, end_test_kit)
+{
+    mesh_test_crash(front);
+    front = start("front@test", &order_module, NULL);
+    back = start("back@test", NULL, NULL);
+    serve_shards(back, "back", 4);
+    mesh_test_advance(10000);
+    OK(run("+c"));
+    OK(mesh_node_stop(front));
+    assert_int_equal(count_listed_posts(true), 2);
+    assert_int_equal(count_listed_posts(false), 1);
+    OK(mesh_register_module(back, &ledger_module));
+    front = start("front@test", &order_module, NULL);
+    mesh_test_advance(10000);
+    assert_int_equal(count_listed_posts(true), 0);
 }
 
 TEST_RUNS(a_forgotten_receiver_leaves_no_row, ANYWHERE)
