@@ -482,6 +482,12 @@ static void saved_casts_seal(struct step *s)
     spin_unlock(&o->lock);
 }
 
+/* A seal only spares the store a mark, which is not worth a wait for the end of an outage. */
+static bool saved_casts_may_seal(const struct gate *g)
+{
+    return store_read_condition(g->runtime->durable->store, &(mesh_reason){0}) == STORE_UNTROUBLED;
+}
+
 /* A process that has stopped is loaded again at once, since a parked outbox gets no seals. That signal is a POSTS_RETRY
  * for the outbox, so the activation is dormant. */
 void saved_casts_leave(struct gate *g, struct coroutine *c)
@@ -493,7 +499,7 @@ void saved_casts_leave(struct gate *g, struct coroutine *c)
         return;
     if (cause == ENDING_STOP && g->has_parked && !atomic_load_explicit(&g->runtime->stopping, memory_order_relaxed)) {
         (void)process_wake_next(c, MESSAGE_POSTS, (mesh_term){0}); /* without memory, the agenda does it */
-    } else if ((cause == ENDING_STOP || cause == ENDING_MOVE || cause == ENDING_SHUTDOWN) &&
+    } else if ((cause == ENDING_STOP || cause == ENDING_MOVE || cause == ENDING_SHUTDOWN) && saved_casts_may_seal(g) &&
                step_open_last(&step, &begun, c)) {
         if (cause == ENDING_MOVE)
             saved_casts_await_answers(&step);

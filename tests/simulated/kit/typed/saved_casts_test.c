@@ -10,7 +10,10 @@
 #include "actor/durable/rows.h"
 #include "actor/durable/step.h"
 #include "actor/runtime/call/call.h"
+#include "actor/state/stored/store_adapter.h"
 #include "base/term/local_buf.h"
+#include "base/util/clock.h"
+#include "base/util/durations.h"
 #include "node/core/node.h"
 #include "store/scan.h"
 #include "support/check.h"
@@ -18,6 +21,7 @@
 #include "support/kit/throttle.h"
 #include "support/limits.h"
 #include "support/logged.h"
+#include "support/store/fake.h"
 
 #define OK(call) assert_int_equal(call, MESH_OK)
 
@@ -453,6 +457,42 @@ TEST_WITH(a_seal_is_no_waiting_post, on_one_node, end_test_kit)
     front = start("front@test", &order_module, NULL);
     mesh_test_advance(10000);
     assert_int_equal(count_listed_posts(true), 0);
+}
+
+TEST(no_seal_delays_a_drain_or_a_stop_while_the_store_is_known_to_fail)
+{
+    for (int drains = 0; drains <= 1; drains++) {
+        struct fake fake;
+        begin_with(false, &ledger_module);
+        mesh_test_crash(front);
+        fake_init(&fake);
+        mesh_store faulty = store_adapter_of(fake_open(&fake, true));
+        store = &faulty;
+        front = start("front@test", &order_module, NULL);
+        back = start("back@test", NULL, NULL);
+        serve_shards(back, "back", 4);
+        mesh_test_advance(10000);
+        OK(run("+c"));
+        mesh_test_advance(10000);
+        fake.away_until_ns = clock_now_ns() + 20000 * NS_PER_MS;
+        assert_int_not_equal(store_probe(fake.front), MESH_OK); /* as a request for /health does */
+        mesh_node *next = start("next@test", drains ? &order_module : NULL, NULL);
+        const uint64_t began_ms = mesh_test_now_ms();
+        OK(drains ? mesh_drain(front, 10000) : mesh_node_stop(front));
+        assert_in_range(mesh_test_now_ms() - began_ms, 0, 1000);
+        mesh_test_advance(20000);
+        if (!drains)
+            serve_module(next, &order_module, "front");
+        OK(mesh_register_module(back, &ledger_module));
+        assert_int_equal(count(), 1);
+        if (drains)
+            OK(mesh_node_stop(front));
+        OK(mesh_node_stop(next));
+        OK(mesh_node_stop(back));
+        store_close(fake.front, 0);
+        mesh_test_end();
+        fake_fini(&fake);
+    }
 }
 
 TEST_RUNS(a_forgotten_receiver_leaves_no_row, ANYWHERE)
