@@ -280,6 +280,7 @@ static int cast(struct script_step *s)
     struct op *op = step_add_op(s, VIA_CAST, actions_pick_process(false));
     mesh_request to = request_to(op->process);
     to.init_arg = run_draw_ballast();
+    op->snapshot_of = s->snapshot_of;
     op->may_be_saved = journals_is_typed(s->process) && is_durable(s->process) && is_durable(op->process);
     op->is_saved = op->may_be_saved && s->op != NULL && !s->op->script.only_reads;
     (void)casts_add(nodes_find(s->node), op->process, op);
@@ -515,6 +516,7 @@ void actions_run_outside_step(mesh_process *self, int process, uint32_t version,
         return;
     struct script script = actions_draw_script(VIA_TIMER);
     struct script_step s = {self, mesh_process_node(self), process, &version, &script, .site = site};
+    s.snapshot_of = site == SITE_SNAPSHOT ? version : 0;
     script.is_strict = false;
     script.delay_ms %= PLAN_DELAY_MAX_MS;
     run_trace("[%c] acts in %s", letter_of(process), site == SITE_SNAPSHOT ? "snapshot" : "terminate");

@@ -19,13 +19,14 @@ struct script_step {
     const struct script *script;
     struct op *op; /* or NULL */
     enum site site;
-    int failed_effect; /* the first error of a post, a reminder, a write or a broadcast */
-    bool is_reminder;  /* it handles one */
-    bool may_split;    /* it is a handler, and consumes no key, post or reminder */
-    bool has_output;   /* so that a wait ends the step, if it may */
-    bool holds_output; /* of a typed step, which a call must not overtake */
-    bool has_fetched;  /* as a typed handler, which then cannot forget its process */
-    bool is_void;      /* a load has failed, so that nothing more of it may be saved */
+    uint32_t snapshot_of; /* the version that a snapshot was called with, or 0 */
+    int failed_effect;    /* the first error of a post, a reminder, a write or a broadcast */
+    bool is_reminder;     /* it handles one */
+    bool may_split;       /* it is a handler, and consumes no key, post or reminder */
+    bool has_output;      /* so that a wait ends the step, if it may */
+    bool holds_output;    /* of a typed step, which a call must not overtake */
+    bool has_fetched;     /* as a typed handler, which then cannot forget its process */
+    bool is_void;         /* a load has failed, so that nothing more of it may be saved */
 };
 
 void actions_begin(void);

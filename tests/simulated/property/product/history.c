@@ -108,10 +108,12 @@ uint32_t op_repeats_after_failures(const struct op *op)
     return op->via == VIA_TIMER && journals_is_typed(op->process) && op->cause == NULL ? op->failures : 0;
 }
 
+/* The cast of a durable process's snapshot belongs to the step that the snapshot saves, and is discarded with it. */
 bool op_is_open_cast(const struct op *op)
 {
-    const struct version *origin = &versions[op->origin];
-    const bool is_sent = op->origin == 0 || !is_durable(origin->process) || origin->rank != 0;
+    const uint32_t sender = op->origin != 0 ? op->origin : op->snapshot_of;
+    const struct version *origin = &versions[sender];
+    const bool is_sent = sender == 0 || !is_durable(origin->process) || origin->rank != 0;
     const bool is_saved = op->script.only_reads ? op->runs > 0 && stamps_are_saved(op) : op->saves > 0;
     return op->is_accepted && is_sent && (is_durable(op->process) ? !is_saved && op->failures == 0 : op->runs == 0);
 }

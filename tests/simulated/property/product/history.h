@@ -82,6 +82,7 @@ struct op {
     int process;
     struct script script;
     uint32_t origin;              /* the version that has sent it; 0: the test */
+    uint32_t snapshot_of;         /* the version whose snapshot has cast it, or 0 */
     struct op *cause;             /* whose handler has sent it, or NULL */
     const uint32_t *spawner;      /* the state of the process whose task sends it, or NULL */
     const struct node *task_node; /* on which that task has yet to return, or NULL */

@@ -105,15 +105,23 @@ static void commit(int process, uint32_t head)
     p->stored = head;
 }
 
-/* A request to forget that a handler has committed stays, although the rest of that handler is discarded. Returns the
- * version of that commit in this case, and otherwise `last`. */
-static uint32_t version_to_delete(const struct version *last)
+/* A request to forget that a handler has committed stays, although the rest of that handler is discarded. The refusal
+ * of the only client of an unconfirmed process is such a request too. Returns the version of that commit in this case,
+ * and otherwise `last`. */
+static uint32_t version_to_delete(const struct version *last, bool is_confirmed)
 {
     const struct version *v = last;
     while (v->number != 0 && !v->is_boundary)
         v = version_at(v->parent);
-    const bool is_committed = v->rank != 0 && v->op != NULL && v->op == last->op && v->request == END_FORGET;
+    const bool is_committed = v->rank != 0 && v->op != NULL && v->op == last->op &&
+                              (v->request == END_FORGET || (!is_confirmed && v->op->script.refuses));
     return is_committed && (last->has_failed || last->is_undone) ? v->number : last->number;
+}
+
+/* A handler that only reads has no version of its own, but its failure discards the start that shares its step. */
+static bool is_discarded_start(const struct version *last, const struct gate *gate)
+{
+    return gate->is_aborted && last->is_start && last->has_failed && last->request != END_FORGET;
 }
 
 /* A deletion has no state, so the steps that it includes are those of the process that waits for it. gate is
@@ -124,7 +132,7 @@ static void on_deletion(int process, int node, const struct gate *gate)
     const struct version *last = version_at(gate != NULL && p->running[node] != 0 ? p->running[node] : p->stored);
     const bool is_confirmed = last->is_confirmed || (p->accepted != 0 && version_descends(last->number, p->accepted));
     const bool is_last_save = gate != NULL && gate->step > 0 && !gate->running && gate->queued_save == NULL;
-    if (p->stored == 0 && (!last->is_boundary || !is_last_save))
+    if (p->stored == 0 && (!last->is_boundary || !is_last_save || is_discarded_start(last, gate)))
         return; /* a version check, or the rows of a process without a state */
     run_trace("[%c] is deleted at v%u", letter_of(process), last->number);
     EXPECT(last->request == END_FORGET || !is_confirmed || p->may_be_deleted, "%c has been deleted at v%u",
@@ -132,7 +140,7 @@ static void on_deletion(int process, int node, const struct gate *gate)
     FOR_EACH_OP () /* the unsaved casts of a failed handler are discarded with its step */
         if (last->has_failed && last->op != NULL && op->cause == last->op && version_at(op->origin)->rank == 0)
             op->is_accepted = false;
-    commit(process, version_to_delete(last));
+    commit(process, version_to_delete(last, is_confirmed));
     FOR_EACH_OP ()
         op->is_cancelled |= op->via == VIA_REMINDER && op->process == process && op_is_pending(op);
     p->stored = 0;
@@ -222,6 +230,7 @@ void saves_on_refusal(int node, const struct store_save *save)
     if (!bytes_equal(save->of.capability, mesh_str(CAPABILITY)))
         return;
     const int process = *(const char *)save->of.id.data - 'a';
+    run_trace("[%c] the store refuses a save of n%d", letter_of(process), node);
     FOR_EACH_OP () {
         if (op->process != process || op->runs == 0 || op->ran_on != node)
             continue;
