@@ -179,6 +179,7 @@ void faults_heal_links(void)
     run_trace("the links heal");
     const bool was_cut = nodes.is_cut;
     nodes.is_cut = nodes.is_split = false;
+    memset(nodes.cut_links, 0, sizeof nodes.cut_links);
     if (was_cut)
         expect_merges();
     mesh_test_heal();
@@ -217,6 +218,8 @@ static void cut_link(const struct node *from, const struct node *to)
     }
     run_trace("the link from n%d to n%d %s", from->number, to->number, names[how]);
     nodes.is_cut |= how > 0;
+    nodes.cut_links[from->number] |= (uint64_t)(how > 0) << to->number;
+    nodes.cut_links[to->number] |= (uint64_t)(how > 0) << from->number;
     expect_merges();
     cuts[how](from->handle, to->handle);
 }

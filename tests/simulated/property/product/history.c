@@ -270,6 +270,8 @@ void history_on_run(struct op *op, int node, uint32_t version)
         /* In a partition, a process can run on two nodes, between which there is no order. */
         if (later->runs == 0 || (custody_was_split(op->process, op->made_ms) && later->ran_on != node))
             continue;
+        if ((op->cut_links >> node & 1) != 0) /* nor is there one without a link, when a third node relays */
+            continue;
         EXPECT(later->subject != op->subject, "%c runs op%u after op%u of the same subject", id, op->number,
                later->number);
         run_note(USES_TURNS);

@@ -95,6 +95,7 @@ struct op {
 
     const char *subject;        /* of a request in a crowd, or NULL */
     const struct op *behind;    /* the next request of that crowd */
+    uint64_t cut_links;         /* those of its node when that crowd was sent */
     const struct node *left_on; /* on which its process has ended with it queued, and has not restarted; or NULL */
     int ran_on;                 /* the node of its latest run */
 

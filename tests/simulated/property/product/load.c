@@ -216,6 +216,7 @@ static void send_crowd(struct node *node)
     for (uint32_t i = 0; i < CROWD; i++) {
         struct op *op = op_add(VIA_REQUEST, process, i == 0 ? slow : (struct script){.only_reads = run_one_in(2)}, 0);
         op->subject = subjects[run_below(i < CROWD / 2 ? 2 : 3)];
+        op->cut_links = node != NULL ? nodes.cut_links[node->number] : 0;
         if (last != NULL)
             last->behind = op;
         send_from(node, op, NULL);

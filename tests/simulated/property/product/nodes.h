@@ -45,13 +45,14 @@ extern struct nodes {
     int started, wanted;
     struct fake states; /* the store that they share */
     uint32_t drain_ms;
-    uint32_t max_transfers;  /* of the provider's service; 0: the default */
-    bool is_cut;             /* a link is cut now */
-    bool is_split;           /* by a partition, which applies to new nodes too */
-    uint64_t merged_ms;      /* from when each process has one state again, after the last heal; or 0 */
-    uint64_t failed_stop_ms; /* when a late stop last reported a failure, or 0 */
-    uint64_t killed_ms;      /* when a node was last killed */
-    int unseen_deaths;       /* of a node without peers, of which the store did not know yet */
+    uint32_t max_transfers;         /* of the provider's service; 0: the default */
+    uint64_t cut_links[STARTS_MAX]; /* by node: the peers to which a single cut has blocked its link, as bits */
+    bool is_cut;                    /* a link is cut now */
+    bool is_split;                  /* by a partition, which applies to new nodes too */
+    uint64_t merged_ms;             /* from when each process has one state again, after the last heal; or 0 */
+    uint64_t failed_stop_ms;        /* when a late stop last reported a failure, or 0 */
+    uint64_t killed_ms;             /* when a node was last killed */
+    int unseen_deaths;              /* of a node without peers, of which the store did not know yet */
 } nodes;
 
 /* Returns the first node from `from` on whose life is at most `latest`, or NULL. */
