@@ -217,6 +217,7 @@ static void cast_outbox_unlock(struct cast_outbox *o)
         struct cast_outbox_wait *wait = container_of(o->woken.next, struct cast_outbox_wait, link);
         list_unlink(&wait->link);
         wait->is_watching = false;
+        wait->was_woken = true;
         spin_unlock(&o->lock);
         wait->wake(wait);
         spin_lock(&o->lock);
@@ -557,10 +558,11 @@ int cast_outbox_poll(struct cast_outbox *o, struct worker *w, struct cast_outbox
     int rc = cast_outbox_is_over(s, wait) ? MESH_OK : MESH_EBUSY;
     if (rc == MESH_EBUSY && s->state == CAST_OUTBOX_PAUSED && wait->has_retried && cast_outbox_is_absence(s->error)) {
         rc = s->error;
-    } else if (rc == MESH_EBUSY && s->state == CAST_OUTBOX_PAUSED) {
+    } else if (rc == MESH_EBUSY && s->state == CAST_OUTBOX_PAUSED && !(wait->has_retried && wait->was_woken)) {
         wait->has_retried = true;
         cast_outbox_resume(s);
     }
+    wait->was_woken = false;
     if (s != NULL)
         s->is_awaited = rc == MESH_EBUSY;
     wait->is_plain = rc == MESH_EBUSY && s->state == CAST_OUTBOX_PLAIN;
