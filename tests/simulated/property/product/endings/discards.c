@@ -40,6 +40,7 @@ static void add_count(struct discard_counts *c, const mesh_discard *d)
     if (fails_stop(d))
         *(is_cast ? &c->lost_casts : is_state ? &c->lost_states : &c->lost_replies) += d->count;
     c->casts += is_cast ? d->count : 0;
+    c->conflicts += strcmp(d->cause, "conflict") == 0 ? d->count : 0;
     c->last_states += strcmp(d->cause, "last_node") == 0 ? d->count : 0;
 }
 
@@ -83,6 +84,7 @@ struct discard_counts discards_of_all(void)
         all.lost_states += c.lost_states;
         all.lost_casts += c.lost_casts;
         all.lost_replies += c.lost_replies;
+        all.conflicts += c.conflicts;
         all.last_states += c.last_states;
         all.casts += c.casts;
     }

@@ -11,6 +11,7 @@ struct node;
 /* The discards of one node, since it started. */
 struct discard_counts {
     uint64_t lost_states, lost_casts, lost_replies;
+    uint64_t conflicts;   /* the lost states with that cause */
     uint64_t last_states; /* which have ended with the last node */
     uint64_t casts;       /* for any cause */
 };

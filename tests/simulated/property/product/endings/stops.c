@@ -31,7 +31,15 @@ static struct discard_counts count_since(const struct node *node, struct discard
     const struct discard_counts now = discards_of(node);
     return (struct discard_counts){.lost_states = now.lost_states - before.lost_states,
                                    .lost_casts = now.lost_casts - before.lost_casts,
-                                   .lost_replies = now.lost_replies - before.lost_replies};
+                                   .lost_replies = now.lost_replies - before.lost_replies,
+                                   .conflicts = now.conflicts - before.conflicts};
+}
+
+/* After a partition, a process compares its state with the store's only at its next message. That may be its move or
+ * its end, however much later, and the state that loses then fails the drain or the stop. */
+static uint64_t count_late_conflicts(const struct node *node, struct discard_counts lost)
+{
+    return !run.has[USES_MEMORY] && nodes_were_split(node->started_ms) ? lost.conflicts : 0;
 }
 
 /* ---- Drains ---- */
@@ -53,11 +61,12 @@ bool stops_check_drain(struct node *node)
     if (rc != MESH_OK && rc != MESH_ENOTSAVED)
         return false;
     const struct discard_counts lost = count_since(node, node->before_drain);
+    const uint64_t explained = lost.lost_casts + count_late_conflicts(node, lost);
     const int running = custody_find_running(node);
     EXPECT(rc != MESH_OK || discards_count_losses(lost) == 0, "the drain of n%d hides a loss", node->number);
     EXPECT(rc != MESH_OK || running < 0, "n%d has drained, but %s still runs there", node->number,
            custody_name(running));
-    EXPECT(rc == MESH_OK || (lost.lost_casts > 0 && lost.lost_casts == discards_count_losses(lost)) ||
+    EXPECT(rc == MESH_OK || (explained > 0 && explained == discards_count_losses(lost)) ||
                may_fail(node, node->draining_ms) || nodes_count(NODE_SERVING) == 0,
            "the drain of n%d fails without a fault", node->number);
     return true;
@@ -74,8 +83,8 @@ static void check_report(const struct node *node, struct discard_counts lost, ui
            reported, discards_count_losses(lost));
     EXPECT(reported > 0 || was_stuck || node->owed_report[0] == '\0', "n%d reports no loss, although %s", node->number,
            node->owed_report);
-    EXPECT((reported <= messages && !was_stuck) || may_fail(node, since_ms), "the stop of n%d fails without a fault",
-           node->number);
+    EXPECT((reported <= messages + count_late_conflicts(node, lost) && !was_stuck) || may_fail(node, since_ms),
+           "the stop of n%d fails without a fault", node->number);
 }
 
 static void stop_node(void *arg)
