@@ -563,6 +563,8 @@ int cast_outbox_poll(struct cast_outbox *o, struct worker *w, struct cast_outbox
         cast_outbox_resume(s);
     }
     wait->was_woken = false;
+    if (rc == MESH_EBUSY && o->is_sealed && s->state == CAST_OUTBOX_READY && s->in_flight == 0)
+        rc = MESH_ESTOPPING; /* the next activation sends the rest, and this outbox will not learn of it */
     if (s != NULL)
         s->is_awaited = rc == MESH_EBUSY;
     wait->is_plain = rc == MESH_EBUSY && s->state == CAST_OUTBOX_PLAIN;
@@ -574,7 +576,7 @@ bool cast_outbox_watch(struct cast_outbox *o, struct cast_outbox_wait *wait)
 {
     spin_lock(&o->lock);
     struct cast_outbox_stream *s = cast_outbox_find(o, wait->address);
-    const bool may_send = !o->is_sending && o->in_flight < CAST_OUTBOX_IN_FLIGHT_MAX;
+    const bool may_send = !o->is_sending && !o->is_sealed && o->in_flight < CAST_OUTBOX_IN_FLIGHT_MAX;
     const bool is_due = cast_outbox_is_over(s, wait) || (s->state == CAST_OUTBOX_READY && may_send) ||
                         (s->state == CAST_OUTBOX_PLAIN && !wait->is_plain);
     wait->is_watching = !is_due;

@@ -166,7 +166,8 @@ struct cast_outbox_wait {
 
 /* Ends a pause of the stream, and sends. Returns MESH_OK once the wait is over, MESH_EBUSY until then, or the error
  * with which a new attempt has found the receiver to be absent. A wait that was woken ends no pause but its first: the
- * end of a pause wakes the other waits, so two of them would wake each other for as long as the receiver refuses. */
+ * end of a pause wakes the other waits, so two of them would wake each other for as long as the receiver refuses.
+ * MESH_ESTOPPING: the outbox is sealed, so the wait would never be over. */
 int cast_outbox_poll(struct cast_outbox *o, struct worker *w, struct cast_outbox_wait *wait);
 
 /* Has `wake` called once, when a poll is due; the end of a pause does not count. False: one is due already. */
