@@ -2,7 +2,8 @@
  *
  * A *straggler* is a cast that was still undelivered when a process left the cast's origin. That process may be its
  * sender, and may now run here. So the origin lists the receivers of its stragglers (barrier.h), and this node *defers*
- * its own requests to them: it parks those until the list changes. Such a receiver takes no messages for now anyway.
+ * its own requests to them: it parks those until the list changes. That costs little, since the stragglers
+ * show that such a receiver is not taking messages.
  *
  * A request's *stamp* is its origin's hybrid clock (membership_clock) when it was sent, and travels with it as `clock`.
  * A request waits only for casts with a lower stamp than its own. So later casts cannot prolong its wait, and two nodes
