@@ -216,7 +216,7 @@ static void barrier_end_phase(struct membership *m, uint64_t now_ns)
     b->due_ns = now_ns + min_u64(max_u64(pause_ns, BARRIER_PAUSE_MIN_MS * NS_PER_MS), BARRIER_PAUSE_MAX_MS * NS_PER_MS);
 }
 
-static bool barrier_is_ending(const struct membership *m)
+bool barrier_is_ending(const struct membership *m)
 {
     return m->closed || crash_has_happened(m->runtime);
 }

@@ -74,6 +74,9 @@ void barrier_fini(struct barrier *barrier);
  * may set runner.needs_run. */
 void barrier_run(struct membership *m);
 
+/* Whether the node has closed or crashed, which ends every wait for the order of messages. */
+bool barrier_is_ending(const struct membership *m);
+
 /* Returns when barrier_run next has work, or UINT64_MAX. */
 uint64_t barrier_due_ns(const struct membership *m);
 

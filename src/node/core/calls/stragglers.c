@@ -127,7 +127,7 @@ void stragglers_run(struct membership *m)
     uint16_t slot = 0;
     if (s->due_ns == UINT64_MAX)
         return;
-    const bool is_ending = m->closed || crash_has_happened(m->runtime);
+    const bool is_ending = barrier_is_ending(m);
     const uint64_t now_ns = clock_now_ns();
     if (now_ns < s->due_ns && !is_ending)
         return;
