@@ -226,14 +226,14 @@ static OFF_PATH bool pressure_delay_slow(struct coroutine *c, struct actor *a, s
     const bool ends_soon = actor_has_flag(a, ACTOR_CLOSED) || atomic_load_explicit(&rt->stopping, memory_order_relaxed);
     if (ends_soon && pressure_admits_guest(rt, a))
         return false;
-    const bool is_doomed = m->kind == MESSAGE_CAST && pressure_level_of(p) == PRESSURE_EXHAUSTED;
-    if (has_place || ends_soon || (is_doomed && runtime_is_leaving(rt)) || relief_may_succeed(&p->relief, w->now_ns)) {
+    const bool would_drop = m->kind == MESSAGE_CAST && pressure_level_of(p) == PRESSURE_EXHAUSTED;
+    if (has_place || ends_soon || (would_drop && runtime_is_leaving(rt)) || relief_may_succeed(&p->relief, w->now_ns)) {
         process_put_back(c, a, m);
         pressure_wait(rt, a);
         *fate = ACTOR_GONE;
         return true;
     }
-    if (m->kind == MESSAGE_CAST && !is_doomed)
+    if (m->kind == MESSAGE_CAST && !would_drop)
         return false;
     limit_reached(rt->limits, LIMIT_MEMORY);
     tracing_fail(c, MESH_ELIMIT, (mesh_term){0});
