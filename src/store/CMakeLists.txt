@@ -49,6 +49,7 @@ mesh_sources(
     postgres/postgres_tables_commit.c
     postgres/postgres_tables_read.c
     ${CMAKE_CURRENT_BINARY_DIR}/postgres_tables_statements.c
+    postgres/postgres_tls.c
     postgres/pq.c
     file/sqlite/query.c
     file/unmerged.c

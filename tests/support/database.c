@@ -397,7 +397,7 @@ const char *database_address_of_both(struct database *first, struct database *se
 
 const char *database_listen(struct database *d, const char *host)
 {
-    static char address[64];
+    static char address[96];
     char path[128];
     snprintf(path, sizeof path, "%s/data/pg_hba.conf", d->folder);
     FILE *rules = fopen(path, "ae");
@@ -409,7 +409,7 @@ const char *database_listen(struct database *d, const char *host)
     fclose(rules);
     d->host = host;
     database_stop(d, SIGINT);
-    snprintf(address, sizeof address, "postgresql://postgres@%s:%d/postgres", host, DATABASE_PORT);
+    snprintf(address, sizeof address, "postgresql://postgres@%s:%d/postgres?sslmode=disable", host, DATABASE_PORT);
     return database_start(d) ? address : NULL;
 }
 

@@ -31,7 +31,7 @@ static const struct postgres_default {
 
 enum {
     POSTGRES_DEFAULTS = sizeof postgres_defaults / sizeof *postgres_defaults,
-    POSTGRES_OVERRIDES_MAX = 4,
+    POSTGRES_OVERRIDES_MAX = 5,
     POSTGRES_OPTIONS_MAX = 2 + POSTGRES_DEFAULTS + POSTGRES_OVERRIDES_MAX,
     POSTGRES_CONNECT_MIN_S = 2, /* as in libpq */
 };
@@ -70,8 +70,11 @@ static PGconn *postgres_start_with(const char *where, unsigned defaults, const c
 
 PGconn *postgres_dial(const char *where, const struct postgres_address *address, enum postgres_target target)
 {
-    const char *const keys[] = {"host", "hostaddr", "port", "target_session_attrs"};
-    const char *values[] = {address->host, address->hostaddr, address->port, target == POSTGRES_WRITABLE ? "any" : ""};
+    const char *const keys[] = {"host", "hostaddr", "port", "target_session_attrs", "sslmode"};
+    /* libpq compares a certificate only with `host`, so an IP address must stand in for a missing name. */
+    const bool lacks_name = address->tls == POSTGRES_TLS_VERIFIED && address->host[0] == '\0';
+    const char *values[] = {lacks_name ? address->hostaddr : address->host, address->hostaddr, address->port,
+                            target == POSTGRES_WRITABLE ? "any" : "", postgres_tls_sslmode(address->tls)};
     /* An empty value overrides nothing, but a list of two empty values does. */
     char lists[3][2 * sizeof address->host];
     for (int i = 0; i < 3 && address->has_gap; i++) {
@@ -92,7 +95,7 @@ bool postgres_is_same_address(const struct postgres_address *a, const struct pos
  * names, so one is started with an invalid option, which ends it before any I/O. */
 static PQconninfoOption *postgres_effective_options(const char *where)
 {
-    static const char *const keys[POSTGRES_OVERRIDES_MAX] = {"sslmode"};
+    static const char *const keys[POSTGRES_OVERRIDES_MAX] = {"gssencmode"};
     static const char *const values[POSTGRES_OVERRIDES_MAX] = {"invalid"};
     PGconn *conn = postgres_start_with(where, 0, keys, values);
     if (conn == NULL)
@@ -204,8 +207,11 @@ void postgres_list_hosts(const char *where, struct postgres_hosts *hosts)
         snprintf(hosts->error, sizeof hosts->error, "connect_timeout must be a number of seconds");
     else
         postgres_add_hosts(hosts, pq_value(options, "host"), pq_value(options, "hostaddr"), pq_value(options, "port"));
-    for (unsigned i = 0; i < hosts->count; i++)
-        hosts->addresses[i].defaults = postgres_select_defaults(options);
+    const enum postgres_tls tls = postgres_tls_choose(where, options);
+    for (struct postgres_address *a = hosts->addresses; a < hosts->addresses + hosts->count; a++) {
+        a->defaults = postgres_select_defaults(options);
+        a->tls = postgres_tls_is_remote(a->hostaddr) ? tls : POSTGRES_TLS_UNCHANGED;
+    }
     if (strcmp(pq_value(options, "load_balance_hosts"), "random") == 0)
         postgres_shuffle(hosts);
     pq.conninfoFree(options);

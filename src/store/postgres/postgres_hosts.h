@@ -5,6 +5,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "store/postgres/postgres_tls.h"
 #include "store/postgres/pq.h"
 
 enum {
@@ -19,6 +20,7 @@ struct postgres_address {
     char port[16];
     bool has_gap;      /* one of them is empty, although the URL has a list for it */
     unsigned defaults; /* a bit for each of Mesh's default options that the user has not replaced */
+    enum postgres_tls tls;
 };
 
 /* The kind of server that target_session_attrs requests. */

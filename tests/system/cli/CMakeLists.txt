@@ -15,6 +15,7 @@ mesh_script_test(cli_loopback cli_loopback_test.sh mesh SLOW_IN release tsan)
 mesh_script_test(cli_records cli_records_test.sh mesh purse purse_swapped ARGS file SLOW_IN tsan)
 mesh_script_test(cli_records_postgres cli_records_test.sh mesh purse purse_swapped ARGS postgres SLOW_IN asan tsan)
 mesh_script_test(cli_postgres cli_postgres_test.sh mesh account tally SLOW_IN release tsan)
+mesh_script_test(cli_postgres_tls cli_postgres_tls_test.sh mesh SLOW_IN asan tsan)
 mesh_script_test(cli_reload cli_reload_test.sh mesh reloaded_1 reloaded_2 SLOW_IN tsan)
 if(NOT MESH_SANITIZE STREQUAL "thread") # it defers the signal that takes the stack of a stuck handler
     mesh_script_test(cli_stacks cli_stacks_test.sh mesh ARGS ${PROJECT_SOURCE_DIR})
