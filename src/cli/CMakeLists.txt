@@ -53,6 +53,7 @@ add_library(mesh_cli STATIC
     commands/top.c
     config/certificate.c
     config/command.c
+    config/command_line.c
     config/config.c
     config/dev_folder.c
     config/env.c

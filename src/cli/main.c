@@ -13,6 +13,7 @@
 #include <mesh/version.h>
 
 #include "cli/commands/invocation.h"
+#include "cli/config/command_line.h"
 #include "cli/text/screen.h"
 #include "cli/text/secrets.h"
 #include "cli/text/terminal.h"
@@ -150,7 +151,7 @@ static void main_reserve_descriptors(void)
             (void)open("/dev/null", O_RDONLY);
 }
 
-int main(int argc, char **argv)
+static int main_run(int argc, char **argv)
 {
     main_reserve_descriptors();
     if (!main_leave_pid_1()) {
@@ -179,4 +180,12 @@ int main(int argc, char **argv)
     if (command == NULL)
         return EXIT_USAGE;
     return main_has_help_flag(argc - 2, argv + 2) ? main_help(command) : invocation_run(command, argc - 2, argv + 2);
+}
+
+int main(int argc, char **argv)
+{
+    char **words = command_line_take(argc, argv);
+    const int code = main_run(argc, words);
+    free(words);
+    return code;
 }

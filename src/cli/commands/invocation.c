@@ -32,7 +32,7 @@ static const struct flag invocation_client_flags[] = {
      CLIENT_FIELD(node_name)},
     {"config", "FILE", "read the node's name, cookie and connection settings from FILE (default: $MESH_CONFIG)",
      CLIENT_FIELD(resolved.file)},
-    {"cookie", "COOKIE", "cluster cookie (visible to other users in `ps`)", .kind = FLAG_SETTING},
+    {"cookie", "COOKIE", "cluster cookie (briefly visible in `ps`)", .kind = FLAG_SETTING},
     {"cookie-file", "FILE", "read the cookie from FILE (default: ~/.erlang.cookie)", .kind = FLAG_SETTING},
     {"old-cookie", "COOKIE", "second cookie, for nodes that have not changed yet", .kind = FLAG_SETTING},
     {"old-cookie-file", "FILE", "read the old cookie from FILE", .kind = FLAG_SETTING},

@@ -29,8 +29,7 @@ bool flags_parse(struct settings *s, enum setting which, struct args *args, cons
 bool flags_has_secret(const struct arg *arg)
 {
     const enum setting which = setting_by_flag(arg->flag);
-    return which != SETTING_COUNT && (setting_defs[which].secret || which == SETTING_STORE ||
-                                      which == SETTING_SECRETS || which == SETTING_SERVICES);
+    return which != SETTING_COUNT && (setting_defs[which].secret || setting_defs[which].may_have_secret);
 }
 
 static void flags_help_setting(FILE *to, const struct setting_def *def)

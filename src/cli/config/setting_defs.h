@@ -64,7 +64,8 @@ struct setting_def {
     const char *value;        /* placeholder in the help, such as "NAME"; NULL for a boolean */
     const char *help;
     unsigned group;          /* settings with the same nonzero group are mutually exclusive */
-    bool secret;             /* never printed */
+    bool secret;             /* never printed, and overwritten in the command line */
+    bool may_have_secret;    /* a part of the value may be secret, so it is overwritten in the command line too */
     bool secret_file;        /* the path of a file with a secret: see secret_shown_path */
     bool cluster_only;       /* has no effect on a node without a name */
     const char *required_by; /* the flag of a switch that needs this setting, or NULL */

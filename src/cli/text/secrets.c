@@ -58,6 +58,13 @@ size_t secrets_visible(const char *text, size_t len)
     return visible;
 }
 
+size_t secrets_visible_in_value(const char *value)
+{
+    const size_t len = strlen(value);
+    const bool is_address = secrets_visible_before_path(value, len) < len || strstr(value, "password=") != NULL;
+    return is_address ? secrets_visible(value, len) : len;
+}
+
 static struct quoted secrets_quote_part(const char *text, size_t len, size_t visible)
 {
     struct quoted quote;
@@ -74,9 +81,7 @@ struct quoted secrets_quote(const char *text, size_t len)
 
 struct quoted secrets_quote_value(const char *value)
 {
-    const size_t len = strlen(value);
-    const bool is_address = secrets_visible_before_path(value, len) < len || strstr(value, "password=") != NULL;
-    return secrets_quote_part(value, len, is_address ? secrets_visible(value, len) : len);
+    return secrets_quote_part(value, strlen(value), secrets_visible_in_value(value));
 }
 
 bool secrets_is_private_url(const char *text)

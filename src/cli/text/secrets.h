@@ -21,10 +21,13 @@ size_t secrets_visible_before_path(const char *text, size_t len);
 /* Likewise for any text: it also stops after a word such as "password" or "cookie". */
 size_t secrets_visible(const char *text, size_t len);
 
+/* Likewise for what may be a URL or a store. Other values, such as "token-x", are visible in full. */
+size_t secrets_visible_in_value(const char *value);
+
 /* Like text_quote, for the part that secrets_visible allows. */
 struct quoted secrets_quote(const char *text, size_t len);
 
-/* Like secrets_quote for what may be a URL or a store. Quotes other values, such as "token-x", in full. */
+/* Like text_quote, for the part that secrets_visible_in_value allows. */
 struct quoted secrets_quote_value(const char *value);
 
 /* Whether the text is a URL with credentials or a query. */
