@@ -2,12 +2,12 @@
  * valid packet lists its sender for GOSSIP_SILENCE_MS. */
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include <mesh/error.h>
 
 #include "base/util/alloc.h"
 #include "base/util/minmax.h"
+#include "base/util/os/loopback.h"
 #include "base/util/random.h"
 #include "net/discovery/gossip.h"
 
@@ -74,8 +74,7 @@ bool gossip_receive(struct source *s, mesh_bytes packet, uint64_t now_ms)
 void gossip_note_twin(struct source *s, const char *address, uint64_t now_ms)
 {
     struct gossip *g = (struct gossip *)s;
-    const char *host = names_host_text(s->roster->options.own);
-    if (strncmp(host, "127.", 4) == 0 || strcmp(host, "::1") == 0 || strcmp(host, "localhost") == 0)
+    if (loopback_is_host(names_host_text(s->roster->options.own)))
         return; /* a loopback name is local to each machine, so the other node is in another cluster */
     if (s->status.twin_ms == 0 || now_ms >= s->status.twin_ms + GOSSIP_SILENCE_MS) {
         g->send_ms = now_ms;

@@ -6,6 +6,9 @@
  * - IP_MULTICAST_ALL is off. Otherwise Linux delivers every group joined on the machine, and clusters separated by
  *   multicast_addr or multicast_if would find each other.
  * - Broadcast is allowed, as in libcluster. With broadcast_only, no group is joined.
+ * - A node that listens on loopback only keeps gossip within its machine. It ignores other machines' packets, and sends
+ *   with a time to live of 0, or to the loopback network's broadcast address. It still joins the group on the usual
+ *   interface, because libcluster sends there.
  *
  * Each heartbeat gets a new socket, because the kernel drops a group's membership when its interface is removed, and
  * tells nobody. The old socket stays until the new one has joined. Sending never blocks or queues: if the kernel
@@ -43,16 +46,23 @@ static void gossip_io_on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *
     *buf = uv_buf_init(io->received, sizeof io->received);
 }
 
-/* Whether an address belongs to another machine. Only then does binding to it fail with EADDRNOTAVAIL. */
-static bool gossip_io_is_foreign(struct sockaddr_in address)
+enum gossip_io_origin { GOSSIP_IO_UNKNOWN, GOSSIP_IO_THIS_MACHINE, GOSSIP_IO_OTHER_MACHINE };
+
+/* Finds out whose address the sender has. Binding to another machine's address fails. If ip_nonlocal_bind allows it,
+ * connecting from there still fails. Neither call sends a packet. */
+static enum gossip_io_origin gossip_io_origin_of(struct sockaddr_in sender)
 {
+    const struct sockaddr_in source = {.sin_family = AF_INET, .sin_addr = sender.sin_addr};
+    if (sender.sin_addr.s_addr == htonl(INADDR_ANY)) /* a machine that has no address yet */
+        return GOSSIP_IO_OTHER_MACHINE;
     const int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-    address.sin_port = 0;
-    const bool is_foreign =
-        fd >= 0 && bind(fd, (const struct sockaddr *)&address, sizeof address) != 0 && errno == EADDRNOTAVAIL;
-    if (fd >= 0)
-        close(fd);
-    return is_foreign;
+    if (fd < 0)
+        return GOSSIP_IO_UNKNOWN;
+    const bool is_own = bind(fd, (const struct sockaddr *)&source, sizeof source) == 0 &&
+                        connect(fd, (const struct sockaddr *)&sender, sizeof sender) == 0;
+    const bool is_foreign = !is_own && (errno == EADDRNOTAVAIL || errno == ENETUNREACH);
+    close(fd);
+    return is_own ? GOSSIP_IO_THIS_MACHINE : is_foreign ? GOSSIP_IO_OTHER_MACHINE : GOSSIP_IO_UNKNOWN;
 }
 
 static void gossip_io_on_packet(uv_udp_t *socket, ssize_t n, const uv_buf_t *buf, const struct sockaddr *from,
@@ -66,8 +76,10 @@ static void gossip_io_on_packet(uv_udp_t *socket, ssize_t n, const uv_buf_t *buf
     if (from == NULL || n < 0) /* nothing more to read, or an error of an earlier send (ICMP) */
         return;
     memcpy(&sender, from, sizeof sender);
-    if (gossip_receive(io->base.source, (mesh_bytes){buf->base, (size_t)n}, now_ms) && gossip_io_is_foreign(sender) &&
-        uv_ip4_name(&sender, text, sizeof text) == 0)
+    if (io->base.env.is_local && gossip_io_origin_of(sender) != GOSSIP_IO_THIS_MACHINE)
+        return;
+    if (gossip_receive(io->base.source, (mesh_bytes){buf->base, (size_t)n}, now_ms) &&
+        gossip_io_origin_of(sender) == GOSSIP_IO_OTHER_MACHINE && uv_ip4_name(&sender, text, sizeof text) == 0)
         gossip_note_twin(io->base.source, text, now_ms);
     driver_schedule(&io->base);
 }
@@ -203,6 +215,14 @@ static int gossip_io_check(const void *options, mesh_reason *reason)
     return gossip_options_check(options, NULL, reason);
 }
 
+/* Changes the addresses so that heartbeats stay on this machine. A broadcast cannot have a time to live of 0. */
+static void gossip_io_confine(struct gossip_addresses *a, bool broadcast_only)
+{
+    if (broadcast_only)
+        *a = (struct gossip_addresses){.port = a->port, .multicast_addr = {IN_LOOPBACKNET, 255, 255, 255}};
+    a->ttl = 0;
+}
+
 static int gossip_io_start(const struct discovery_env *env, const void *options, struct discovery **out,
                            mesh_reason *reason)
 {
@@ -217,6 +237,8 @@ static int gossip_io_start(const struct discovery_env *env, const void *options,
         return reason_set(reason, error, "gossip: %s", mesh_strerror(error));
     struct gossip_io *io = must_calloc(1, sizeof *io);
     io->addresses = addresses;
+    if (env->is_local)
+        gossip_io_confine(&io->addresses, o->broadcast_only);
     io->broadcast_only = o->broadcast_only;
     snprintf(io->group, sizeof io->group, "%s",
              o->multicast_addr != NULL ? o->multicast_addr : DEFAULT_GOSSIP_MULTICAST_ADDR);

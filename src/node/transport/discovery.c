@@ -186,6 +186,7 @@ static int discovery_start_one(struct junction *j, const mesh_discovery *given, 
                                       .logger = &j->node->runtime.log,
                                       .roster = &d->roster,
                                       .file = file,
+                                      .is_local = j->is_local,
                                       .context = j,
                                       .changed = discovery_run};
     s->ops = discovery_strategy_of(given->strategy);

@@ -10,6 +10,7 @@
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
 #include "base/util/container_of.h"
+#include "base/util/os/loopback.h"
 #include "base/util/threads/wait.h"
 #include "net/distribution/sockets/socket_io.h"
 #include "net/remote/remote.h"
@@ -161,14 +162,16 @@ int junction_created(void *context, struct net *net)
     return MESH_OK;
 }
 
-/* Returns the address to listen on, or NULL for all. If the node's name has a loopback address, that is the default. */
+/* Returns the address to listen on, or NULL for all. If the node's host is localhost or a loopback address, no other
+ * machine can dial that name, so the default is loopback. */
 static const char *junction_listen_of(const mesh_node *node, const mesh_cluster_options *o)
 {
     const char *at = strchr(node->runtime.name, '@');
     union socket_address address;
-    const bool loopback = at != NULL && (strncmp(at + 1, "127.", 4) == 0 || strcmp(at + 1, "::1") == 0) &&
-                          socket_parse(at + 1, 0, &address);
-    return o->listen != NULL ? o->listen : loopback ? at + 1 : NULL;
+    if (o->listen != NULL || at == NULL || !loopback_is_host(at + 1))
+        return o->listen;
+    const char *loopback = socket_parse(at + 1, 0, &address) ? at + 1 : loopback_address();
+    return loopback != NULL ? loopback : "127.0.0.1";
 }
 
 static bool junction_has_old_cookie(const mesh_cluster_options *o)
@@ -209,6 +212,7 @@ static int junction_begin_prepared(struct mesh_node *node, const mesh_cluster_op
     const struct net_options net = junction_net_options_of(node, options);
     j->node = node;
     j->hidden = options->hidden;
+    j->is_local = net.listen != NULL && loopback_is_host(net.listen);
     j->overlapping = options->overlapping_partitions;
     j->allow_plain = options->allow_plain;
     j->has_old_cookie = junction_has_old_cookie(options);

@@ -12,6 +12,7 @@ mesh_script_test(cli_doctor cli_doctor_test.sh mesh greeter faulty SLOW_IN relea
 mesh_script_test(cli_editor cli_editor_test.sh mesh silent SLOW_IN release tsan)
 mesh_script_test(cli_letters_file cli_letters_test.sh mesh mailer greeter ARGS file SLOW_IN release tsan)
 mesh_script_test(cli_letters_postgres cli_letters_test.sh mesh mailer greeter ARGS postgres SLOW_IN asan tsan)
+mesh_script_test(cli_local_gossip cli_local_gossip_test.sh mesh SLOW_IN release tsan)
 mesh_script_test(cli_loopback cli_loopback_test.sh mesh SLOW_IN release tsan)
 mesh_script_test(cli_records cli_records_test.sh mesh purse purse_swapped ARGS file SLOW_IN tsan)
 mesh_script_test(cli_records_postgres cli_records_test.sh mesh purse purse_swapped ARGS postgres SLOW_IN asan tsan)

@@ -5,9 +5,9 @@
 #include <arpa/inet.h>
 #include <ifaddrs.h>
 #include <net/if.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <string.h>
+#include <strings.h>
 
 /* Whether the interface's IPv4 network includes 127.0.0.1. On a loopback interface, the whole network is local. */
 static bool loopback_has_ipv4(const struct ifaddrs *a)
@@ -43,4 +43,22 @@ const char *loopback_address(void)
     }
     freeifaddrs(all);
     return ipv4 ? "127.0.0.1" : ipv6 ? "::1" : NULL;
+}
+
+/* Whether the name is the domain or lies below it. Case and a final dot do not matter. */
+static bool loopback_is_in_domain(const char *name, const char *domain)
+{
+    const size_t all = strlen(name), len = all - (all > 0 && name[all - 1] == '.'), n = strlen(domain);
+    return len >= n && strncasecmp(name + len - n, domain, n) == 0 && (len == n || name[len - n - 1] == '.');
+}
+
+bool loopback_is_host(const char *host)
+{
+    uint8_t v4[4];
+    struct in6_addr v6;
+    if (inet_pton(AF_INET, host, v4) == 1)
+        return v4[0] == IN_LOOPBACKNET;
+    if (inet_pton(AF_INET6, host, &v6) == 1)
+        return IN6_IS_ADDR_LOOPBACK(&v6) || (IN6_IS_ADDR_V4MAPPED(&v6) && v6.s6_addr[12] == IN_LOOPBACKNET);
+    return loopback_is_in_domain(host, "localhost") || loopback_is_in_domain(host, "localhost.localdomain");
 }

@@ -384,18 +384,27 @@ static bool answers_at(const char *address, uint16_t port)
     return open;
 }
 
-/* A name with a loopback address can be dialled only locally, so by default the node listens only there. */
+/* A name on localhost or a loopback address can be dialled only locally, so by default the node listens only there. */
 TEST(a_node_on_loopback_listens_there)
 {
-    static const char *const listen[] = {NULL, "0.0.0.0"};
-    for (size_t i = 0; i < 2; i++) {
-        const mesh_cluster_options cluster = {
-            .size = sizeof cluster, .cookie = COOKIE, .no_epmd = true, .port = free_port(), .listen = listen[i]};
-        mesh_node *node;
-        node = new_node((mesh_node_options){.name = "a@127.0.0.1", .workers = 1});
+    static const struct {
+        const char *name, *listen;
+        bool is_everywhere;
+    } cases[] = {{"a@127.0.0.1", NULL, false},      {"a@localhost", NULL, false},
+                 {"a@LocalHost.", NULL, false},     {"a@localhost.localdomain", NULL, false},
+                 {"a@game.localhost", NULL, false}, {"a@127.0.0.1", "0.0.0.0", true},
+                 {"a@localhost", "0.0.0.0", true},  {"a@notlocalhost", NULL, true},
+                 {"a@localhost.test", NULL, true},  {"a@127.0.0.1.test", NULL, true}};
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        const mesh_cluster_options cluster = {.size = sizeof cluster,
+                                              .cookie = "long enough for any address",
+                                              .no_epmd = true,
+                                              .port = free_port(),
+                                              .listen = cases[i].listen};
+        mesh_node *node = new_node((mesh_node_options){.name = cases[i].name, .workers = 1});
         assert_int_equal(mesh_cluster_join(node, &cluster, NULL), MESH_OK);
         assert_true(answers_at("127.0.0.1", cluster.port));
-        assert_int_equal(answers_at("127.0.0.2", cluster.port), listen[i] != NULL);
+        assert_int_equal(answers_at("127.0.0.2", cluster.port), cases[i].is_everywhere);
         mesh_node_stop(node);
     }
 }
