@@ -22,7 +22,9 @@ extern "C" {
  * Only a client, which has no capability, leaves majority_of at 0; otherwise it counts as one of those nodes. */
 typedef struct mesh_cluster_options {
     size_t size;
-    const char *cookie; /* the shared secret that authenticates nodes; required */
+    /* The shared secret that authenticates nodes; required. Without certificates, it is also the key that encrypts the
+     * links between machines. It then needs at least 16 bytes, unless the node listens only on loopback. */
+    const char *cookie;
     /* Joins as a client only: the node holds no shards, is not a member, and is not listed by nodes() on BEAM nodes. */
     bool hidden;
 
@@ -83,12 +85,14 @@ typedef struct mesh_cluster_options {
     /* A second cookie, while the cookie is being changed (docs/security.md). Peers may use either, and this node dials
      * with old_cookie when a peer refuses cookie. NULL or "": none. */
     const char *old_cookie;
-    /* With TLS: also connects to peers that have none, while TLS is being turned on or off. Such links are neither
-     * encrypted nor authenticated by certificates, and the node logs a warning every minute. */
+    /* Also connects to peers that cannot encrypt, such as BEAM nodes and Mesh 0.6 on other machines, and permits a
+     * short cookie. With certificates, it also admits peers that have none. Anybody on the path can read such links,
+     * and force others to be plain too, so the node logs a warning every minute. */
     bool allow_plain;
     /* Begins to serve even if peers refuse this node's cookie or its use of TLS. By default a refused node waits, and
      * its calls fail with MESH_ENOQUORUM, because it would start second copies of the cluster's processes. Only peers
-     * from the "epmd" list and from DNS count, and a node that already serves is never stopped. */
+     * from the "epmd" list and from DNS count, and those that need allow_plain. A node that already serves is never
+     * stopped. */
     bool serve_when_refused;
     /* Does not begin to serve apart from the cluster until each DNS strategy has listed this node itself, however long
      * that takes. Set it if DNS lists nodes before they are ready, as a Kubernetes service with
@@ -239,7 +243,7 @@ typedef struct mesh_cluster_stats {
     /* For changing the cookie and TLS. Links to hidden nodes count too. */
     uint64_t old_cookie_links;       /* current links that were made with old_cookie */
     uint64_t old_cookie_connections; /* links made with old_cookie since the node joined */
-    uint64_t plain_links;            /* current links without TLS */
+    uint64_t plain_links;            /* current links that only allow_plain admits */
     uint64_t plain_allowed;          /* 1 if allow_plain is set, else 0 */
 
     uint64_t differing_views; /* Elixir Mesh nodes whose view of a capability differs from this node's */

@@ -42,7 +42,7 @@ static const struct flag invocation_client_flags[] = {
     {"tls-cert", "FILE", "host certificate, if the cluster uses TLS", .kind = FLAG_SETTING},
     {"tls-key", "FILE", "private key for --tls-cert", .kind = FLAG_SETTING},
     {"tls-ca", "FILE", "certificate of the cluster's CA", .kind = FLAG_SETTING},
-    {"allow-plain", NULL, "with TLS, also connect to nodes that have none", .kind = FLAG_SETTING},
+    {"allow-plain", NULL, "also connect without encryption, as to Mesh 0.6", .kind = FLAG_SETTING},
     {"timeout-ms", "N", "time to wait for a reply (default: 5000)", CLIENT_FIELD(timeout_ms),
      .max = CLIENT_TIMEOUT_MAX_MS, .last_wins = true},
     {"json", NULL, "print JSON", CLIENT_FIELD(json)},

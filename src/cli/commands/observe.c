@@ -35,7 +35,7 @@ static const char cli_nodes_description[] =
     "it is shown as \"no answer\" and the exit code is 1. The state of any other is \"up\" or that of /health,\n"
     "such as store_unreachable; mesh doctor has the details.\n"
     "While nodes run with --allow-plain or --old-cookie, the columns plain and old_cookie list the peers whose\n"
-    "links have no TLS, or were made with the old cookie.\n";
+    "links need that setting, or were made with the old cookie.\n";
 
 /* BEAM nodes are not queried, so the selected node reports their capabilities. Returns an exit code. */
 static int cli_nodes_query_capabilities(const struct view *view, struct client *c, mesh_buf *capabilities)

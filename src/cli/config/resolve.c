@@ -9,7 +9,9 @@
 #include <mesh/cluster.h>
 
 #include "base/util/alloc.h"
+#include "base/util/defs/cookie.h"
 #include "base/util/os/journal.h"
+#include "base/util/os/loopback.h"
 #include "base/util/reason.h"
 #include "cli/config/options.h"
 #include "cli/config/sources.h"
@@ -242,10 +244,30 @@ int resolve(struct resolved *r, const struct command *command)
     return resolve_sources(r, command) == EXIT_DONE ? resolve_node(r, command) : EXIT_USAGE;
 }
 
+/* Returns the setting that gives a named node a cookie which is too short for it, or SETTING_COUNT. */
+static enum setting resolve_find_short_cookie(const struct resolved *r)
+{
+    const struct settings *s = &r->settings;
+    const char *listen = settings_text(s, SETTING_LISTEN);
+    if (loopback_is_host(listen != NULL ? listen : strchr(r->node, '@') + 1) ||
+        settings_text(s, SETTING_TLS_CERT) != NULL || settings_on(s, SETTING_ALLOW_PLAIN))
+        return SETTING_COUNT;
+    if (cookie_is_short(mesh_str(r->cookie)))
+        return settings_text(s, SETTING_COOKIE) != NULL ? SETTING_COOKIE : SETTING_COOKIE_FILE;
+    if (cookie_is_short(mesh_str(r->old_cookie)))
+        return settings_text(s, SETTING_OLD_COOKIE) != NULL ? SETTING_OLD_COOKIE : SETTING_OLD_COOKIE_FILE;
+    return SETTING_COUNT;
+}
+
 int resolve_start(const struct resolved *r, const struct command *command)
 {
-    const enum setting which = r->node[0] == '\0' ? settings_find_cluster_only(&r->settings) : SETTING_COUNT;
-    const mesh_reason reason = {"requires name or sname: an unnamed node cannot join a cluster"};
+    const bool is_named = r->node[0] != '\0';
+    const enum setting which = is_named ? resolve_find_short_cookie(r) : settings_find_cluster_only(&r->settings);
+    mesh_reason reason = {"requires name or sname: an unnamed node cannot join a cluster"};
+    if (which == SETTING_COOKIE_FILE)
+        reason_fail(&reason, "%.300s: " COOKIE_SHORT_REFUSAL, r->cookie_file);
+    else if (is_named)
+        reason_fail(&reason, COOKIE_SHORT_REFUSAL);
     return which == SETTING_COUNT ? EXIT_DONE : resolve_report(r, command, which, &reason);
 }
 

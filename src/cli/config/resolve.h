@@ -43,7 +43,8 @@ struct jwt_keys *resolve_keys(const struct resolved *r, const struct command *co
 /* Determines only the cookies, for a client that was given no node name. */
 int resolve_cookie(struct resolved *r, const struct command *command);
 
-/* Rejects cluster settings on an unnamed node, which would otherwise silently run alone. */
+/* Rejects cluster settings on an unnamed node, which would otherwise silently run alone, and a cookie that is too
+ * short for a named one. */
 int resolve_start(const struct resolved *r, const struct command *command);
 
 /* Warns about misspelled variables, and about capability names that were probably meant as an atom (":game") or as an

@@ -6,6 +6,7 @@ mesh_sources(
     sockets/connect_io.c
     codec/control.c
     codec/control_put.c
+    sockets/cookie_key_io.c
     sockets/credentials_io.c
     epmd/epmd.c
     epmd/epmd_query_io.c
@@ -24,6 +25,7 @@ mesh_sources(
     net_io.c
     net_link_io.c
     net_phase_io.c
+    net_protection_io.c
     net_read_io.c
     net_resume_io.c
     net_send_io.c

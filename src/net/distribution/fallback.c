@@ -1,10 +1,24 @@
-/* Choice of the transport and the cookie for the next attempt of a dial. */
+/* Choice of the protection and the cookie for a connection. */
 #include "net/distribution/fallback.h"
 
-struct fallback fallback_first(struct fallback_options options)
+#include "net/distribution/codec/flags.h"
+
+enum protection fallback_minimum(struct fallback_options options)
 {
-    const enum handshake_transport with_tls = options.allow_plain ? HANDSHAKE_PLAIN_OR_TLS : HANDSHAKE_TLS;
-    return (struct fallback){.transport = options.tls ? with_tls : HANDSHAKE_PLAIN};
+    if (options.allow_plain)
+        return PROTECTION_NONE;
+    return options.has_certificate ? PROTECTION_CERTIFICATE : options.is_local ? PROTECTION_NONE : PROTECTION_KEY;
+}
+
+bool fallback_has_key(struct fallback_options options)
+{
+    return options.allow_plain || (!options.has_certificate && !options.has_short_cookie);
+}
+
+uint64_t fallback_tls_flags(struct fallback_options options)
+{
+    return (options.has_certificate ? DIST_HAS_TLS : 0) | (fallback_has_key(options) ? DIST_HAS_KEY : 0) |
+           (options.is_local ? 0 : DIST_IS_REMOTE);
 }
 
 static bool fallback_is_certificate(enum refusal refusal)
@@ -26,33 +40,57 @@ static bool fallback_is_mismatch(enum refusal refusal)
 {
     return refusal == REFUSAL_DIGEST || refusal == REFUSAL_PEER_NOT_ALLOWED || refusal == REFUSAL_OWN_NAME_IN_USE ||
            refusal == REFUSAL_NO_TLS || refusal == REFUSAL_NO_OWN_TLS || refusal == REFUSAL_TLS ||
-           fallback_is_certificate(refusal);
+           refusal == REFUSAL_SHORT_COOKIE || fallback_is_certificate(refusal);
 }
 
-static enum fallback_verdict fallback_retry(struct fallback *plan, enum handshake_transport transport, bool old_cookie)
+static enum fallback_verdict fallback_retry(struct fallback *plan, struct fallback next)
 {
-    *plan = (struct fallback){.transport = transport, .old_cookie = old_cookie};
+    *plan = next;
     return FALLBACK_RETRY;
+}
+
+/* Whether the peer has rejected the cookie. With the key, TLS says so. Otherwise the peer closes after the digest. */
+static bool fallback_is_wrong_cookie(const struct fallback *plan, struct fallback_failure failure)
+{
+    return plan->protection == PROTECTION_KEY ? failure.refusal == REFUSAL_DIGEST
+                                              : failure.refusal == REFUSAL_NONE && !failure.timed_out && failure.proved;
+}
+
+/* Returns the protection that the peer of a plain attempt demands, if this node has it, and else PROTECTION_NONE. A
+ * BEAM node with TLS may close the connection without a word. */
+static enum protection fallback_upgrade(struct fallback_options options, struct fallback_failure failure)
+{
+    const bool is_mute = failure.refusal == REFUSAL_NONE && !failure.timed_out && !failure.heard;
+    if (failure.refusal == REFUSAL_KEY_REQUIRED && fallback_has_key(options))
+        return PROTECTION_KEY;
+    return options.has_certificate && (failure.refusal == REFUSAL_NO_OWN_TLS || is_mute) ? PROTECTION_CERTIFICATE
+                                                                                         : PROTECTION_NONE;
+}
+
+/* Whether a plain BEAM node may have got the TLS hello. It closes after a hello with the key, which is padded. */
+static bool fallback_suspects_beam(const struct fallback *plan, struct fallback_failure failure)
+{
+    return !failure.heard &&
+           (plan->protection == PROTECTION_CERTIFICATE ||
+            (plan->protection == PROTECTION_KEY && !failure.timed_out && failure.refusal != REFUSAL_SHORT_COOKIE));
 }
 
 enum fallback_verdict fallback_next(struct fallback *plan, struct fallback_options options,
                                     struct fallback_failure failure)
 {
-    const bool closed = failure.refusal == REFUSAL_NONE && !failure.timed_out;
-    if (plan->transport == HANDSHAKE_NOT_PLAIN)
+    if (plan->is_probe)
         return plan->rejected || failure.refusal == REFUSAL_NO_TLS ? FALLBACK_MISMATCH : FALLBACK_FAILED;
-    if (options.needs_standing && fallback_is_certificate(failure.refusal)) {
-        *plan = (struct fallback){.transport = HANDSHAKE_NOT_PLAIN, .rejected = true};
-        return FALLBACK_RETRY;
-    }
-    if (closed && failure.proved)
-        return options.old_cookie && !plan->old_cookie ? fallback_retry(plan, plan->transport, true)
-                                                       : FALLBACK_MISMATCH;
-    if (plan->transport == HANDSHAKE_PLAIN_OR_TLS &&
-        (failure.refusal == REFUSAL_NO_OWN_TLS || (closed && !failure.heard)))
-        return fallback_retry(plan, HANDSHAKE_TLS, plan->old_cookie);
-    if (plan->transport == HANDSHAKE_TLS && !failure.heard && !options.allow_plain)
-        return fallback_retry(plan, HANDSHAKE_NOT_PLAIN, plan->old_cookie);
+    if (options.needs_standing && fallback_is_certificate(failure.refusal))
+        return fallback_retry(plan, (struct fallback){.is_probe = true, .rejected = true});
+    if (fallback_is_wrong_cookie(plan, failure))
+        return options.has_old_cookie && !plan->old_cookie
+                   ? fallback_retry(plan, (struct fallback){.protection = plan->protection, .old_cookie = true})
+                   : FALLBACK_MISMATCH;
+    const enum protection upgrade = fallback_upgrade(options, failure);
+    if (plan->protection == PROTECTION_NONE && upgrade != PROTECTION_NONE)
+        return fallback_retry(plan, (struct fallback){.protection = upgrade, .old_cookie = plan->old_cookie});
+    if (!options.allow_plain && fallback_suspects_beam(plan, failure))
+        return fallback_retry(plan, (struct fallback){.is_probe = true});
     if (failure.refusal == REFUSAL_NO_TLS && options.allow_plain)
         return FALLBACK_FAILED; /* the earlier attempt without TLS failed by chance; the next dial repeats it */
     return fallback_is_mismatch(failure.refusal) ? FALLBACK_MISMATCH : FALLBACK_FAILED;

@@ -1,13 +1,19 @@
-/* The order in which a dial tries transports and cookies. No I/O.
+/* The protection that a connection needs, and the order in which a dial tries protections and cookies. No I/O.
  *
- * The dialler has to choose both before it knows anything about the peer, so a wrong choice costs a connection.
+ *    this node has                   it accepts
+ *    no certificate                  the cookie key (sockets/cookie_key_io.h); on its own machine also no TLS
+ *    a certificate                   only a certificate
+ *    either, and allow_plain         the best that both nodes have; on its own machine no TLS instead of the key
+ *
+ * Without allow_plain, a short cookie gives no key. The dialler has to choose before it knows anything about the peer,
+ * so a wrong choice costs a connection.
  *
  * - The cookie comes before the old cookie, which is therefore used only with peers that need it.
- * - A node that allows plain links dials plain first, and a peer with a certificate tells it to use TLS. The other
- * order would cost 7 s with a plain BEAM node, which takes a TLS hello for the start of a long message. It would also
- * turn a failure of TLS into a plain link.
- * - A node that requires TLS cannot tell that BEAM node from a frozen peer, or from a proxy without a backend. After an
- *   unanswered hello it sends its name in a plain *probe*, which ends at the first answer and never becomes a link.
+ * - A node dials with the least protection that it accepts, and the peer tells it if both can do better. No answer or
+ *   failure leads to less protection, so nobody on the path can force that.
+ * - A plain BEAM node takes a TLS hello for the start of a message, and never answers it. It thus looks like a frozen
+ *   peer, or a proxy without a backend. The dialler then sends its name in a plain *probe*, which ends at the first
+ *   answer and never becomes a link.
  * - A rejected certificate ends a connection before either node has stated its standing. A starting node needs the
  *   peer's, and gets it with a probe too. */
 #ifndef NET_DISTRIBUTION_FALLBACK_H
@@ -15,18 +21,33 @@
 
 #include "net/distribution/codec/handshake.h"
 
-/* The transport and the cookie for one attempt of a dial. */
+/* How a connection is encrypted and authenticated, from least to most. */
+enum protection { PROTECTION_NONE, PROTECTION_KEY, PROTECTION_CERTIFICATE };
+
+/* The plan for one attempt of a dial. That of the first attempt is all zeros. */
 struct fallback {
-    enum handshake_transport transport; /* HANDSHAKE_NOT_PLAIN: a probe without TLS, to learn why TLS has failed */
+    enum protection protection; /* raised to fallback_minimum once the attempt has connected */
     bool old_cookie;
+    bool is_probe; /* the attempt uses no TLS, and only asks why TLS has failed */
     bool rejected; /* the previous attempt has failed on a rejected certificate */
 };
 
-/* The node's settings that determine which transports and cookies it may try. */
+/* The node's settings, and the place of the peer on one connection. */
 struct fallback_options {
-    bool tls, allow_plain, old_cookie;
-    bool needs_standing; /* the node must learn whether a peer that refuses it serves and has had peers */
+    bool has_certificate, allow_plain, has_old_cookie;
+    bool has_short_cookie; /* the cookie or the old cookie is short (base/util/defs/cookie.h) */
+    bool needs_standing;   /* the node must learn whether a peer that refuses it serves and has had peers */
+    bool is_local;         /* the connection stays within this machine */
 };
+
+/* Returns the least protection that the node accepts on the connection. */
+enum protection fallback_minimum(struct fallback_options options);
+
+/* Whether the node offers and accepts the cookie key. */
+bool fallback_has_key(struct fallback_options options);
+
+/* Returns the flags with which a handshake without TLS says what else the node can use (handshake_config.tls_flags). */
+uint64_t fallback_tls_flags(struct fallback_options options);
 
 /* How an attempt failed, after it had connected. */
 struct fallback_failure {
@@ -41,8 +62,6 @@ enum fallback_verdict {
     FALLBACK_MISMATCH, /* the peer is running, but has another cookie, disagrees on TLS, or rejects this name */
     FALLBACK_FAILED,   /* the attempt failed for another reason, or an unknown one */
 };
-
-struct fallback fallback_first(struct fallback_options options);
 
 /* Decides what follows a failed attempt. Changes *plan only for FALLBACK_RETRY. A plan is never repeated, and at most
  * three retries follow the first attempt. */

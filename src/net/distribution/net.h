@@ -26,6 +26,7 @@
 #include "base/util/phrases.h"
 #include "net/distribution/codec/control.h"
 #include "net/distribution/codec/handshake.h"
+#include "net/distribution/fallback.h"
 #include "net/distribution/outbox.h"
 #include "net/distribution/sockets/expiry_io.h"
 #include "net/distribution/sockets/socket_io.h"
@@ -74,12 +75,13 @@ struct net_reason {
     enum refusal refusal; /* the details of NET_REFUSED or NET_HANDSHAKE; otherwise REFUSAL_NONE */
 
     /* The next fields describe the last attempt of a failed dial. */
-    int error;       /* a negative errno, UV_EAI_* for NET_UNRESOLVED, or 0; -ETIMEDOUT for NET_TIMEOUT */
-    bool registered; /* epmd has answered with the node's port */
-    bool connected;  /* the node's port has accepted a connection */
-    bool other_host; /* the name that answered differs from the dialled one only in its host */
-    bool is_self;    /* this node itself answered, under another name; other_host may be set too */
-    bool mismatch;   /* the peer is running, but has another cookie, disagrees on TLS, or rejects this name */
+    int error;        /* a negative errno, UV_EAI_* for NET_UNRESOLVED, or 0; -ETIMEDOUT for NET_TIMEOUT */
+    bool registered;  /* epmd has answered with the node's port */
+    bool connected;   /* the node's port has accepted a connection */
+    bool other_host;  /* the name that answered differs from the dialled one only in its host */
+    bool is_self;     /* this node itself answered, under another name; other_host may be set too */
+    bool mismatch;    /* the peer is running, but has another cookie, disagrees on TLS, or rejects this name */
+    bool needs_plain; /* the peer cannot use the cookie key, so the mismatch says nothing about its cookie */
     enum handshake_standing standing; /* whether the peer serves and has had peers; valid with `mismatch` */
 
     /* The next fields describe an ended link. `intended` means that either node has called net_disconnect or is
@@ -129,7 +131,7 @@ struct net_ops {
 
 struct net_options {
     const char *name;      /* this node's alive@host; peers look it up on that host */
-    mesh_bytes cookie;     /* the secret that the nodes share; at least 1 byte */
+    mesh_bytes cookie;     /* the secret that the nodes share; base/util/defs/cookie.h says when it must be long */
     mesh_bytes old_cookie; /* a second cookie to accept, and to try if a peer refuses `cookie`; may be empty */
     bool hidden;           /* BEAM nodes do not list this node in nodes() */
     uint16_t port;         /* the port to listen on; 0: any */
@@ -145,12 +147,12 @@ struct net_options {
     uint32_t ticktime_ms;   /* how long a peer may be silent, the same on all nodes; at least 1000; 0: default */
     uint32_t probe_ms;      /* how long a C node may be silent, at most ticktime_ms; 0: NET_PROBE_MS */
     uint32_t half_open_max; /* the most handshakes that may run at once; 0: PEERS_HALF_OPEN_MAX */
-    const char *tls_cert;   /* the paths of the PEM files: set all three to require TLS, or none of them */
+    const char *tls_cert;   /* the paths of the PEM files: set all three to require certificates, or none of them */
     const char *tls_key;
     const char *tls_ca;
     uint32_t tls_reload_ms;      /* how often the TLS files are checked for changes; 0: NET_RELOAD_MS */
     uint32_t tls_wait_ms;        /* how long a handshake waits for a check of the TLS files; 0: NET_RELOAD_WAIT_MS */
-    bool allow_plain;            /* a node with TLS also links to peers that have no TLS */
+    bool allow_plain;            /* the node also links to peers that have less protection (fallback.h) */
     struct frame_limits receive; /* limits on the input from each peer */
     struct outbox_limits send;   /* limits on the output to each peer */
 };
@@ -218,7 +220,8 @@ uint64_t net_link_flags(const struct net_link *link); /* the negotiated flags, f
 
 /* How a link was made, which never changes. */
 struct net_link_origin {
-    bool plain; /* the link has no TLS, on any of its connections */
+    enum protection protection; /* that of its first connection */
+    bool plain;                 /* only allow_plain admits the link */
     bool old_cookie;
     enum handshake_standing standing; /* whether the peer was serving and had ever had peers, when the link was made */
 };
@@ -273,11 +276,11 @@ void net_note_slow_reply(struct net_link *link);
  * read less often (read_delay.h). Thread-safe. */
 void net_note_reply_sent(struct net_link *link, mesh_term alias);
 
-/* A *twin* is a node that was refused because a connected node has the same name. It is not authenticated. */
-struct net_twin {
+/* A node that this one has refused. It is not authenticated. */
+struct net_outsider {
     char name[NAME_MAX_BYTES + 1];
-    char address[SOCKET_TEXT_BYTES]; /* the address that the twin dialled from */
-    uint64_t refused_ms;             /* when it was refused (clock_now_ms); 0: there has been no twin */
+    char address[SOCKET_TEXT_BYTES]; /* the address of its end of the connection */
+    uint64_t refused_ms;             /* when it was refused (clock_now_ms); 0: there has been no such node */
 };
 
 struct net_stats {
@@ -289,7 +292,8 @@ struct net_stats {
     uint64_t refusals[REFUSAL_KINDS];  /* the refusals of each kind, both in handshakes and on links */
     uint64_t expires_ms[EXPIRY_PARTS]; /* when the TLS certificates expire, since 1970; 0: there is none */
     bool tls_files_refused;
-    struct net_twin twin; /* the last node refused for using a connected node's name; such a node keeps redialling */
+    struct net_outsider twin;       /* the last node refused for using a connected node's name; it keeps redialling */
+    struct net_outsider plain_peer; /* the last node refused because it cannot use the cookie key */
 };
 
 /* Reads the counters one by one, so they are not a consistent snapshot. Thread-safe. */

@@ -134,10 +134,19 @@ static void attempt_close(struct attempt *s, bool redials, struct net_reason rea
     attempt_release(s);
 }
 
-/* Whether the refused peer has a certificate, and so will dial again with TLS. It only tried without TLS first. */
+/* Whether the refused peer has the kind of TLS that this node demands, and so will dial again. It only tried without
+ * TLS first. */
 static bool attempt_is_upgraded(const struct attempt *s, enum refusal refusal)
 {
-    return !s->dialling && refusal == REFUSAL_NO_TLS && s->handshake.peer_flags & DIST_HAS_TLS;
+    return !s->dialling && refusal == REFUSAL_NO_TLS &&
+           s->handshake.peer_flags & s->config.tls_flags & (DIST_HAS_TLS | DIST_HAS_KEY);
+}
+
+/* Whether the peer now has other settings than those with which this attempt's link was made. */
+static bool attempt_finds_other_settings(enum refusal refusal)
+{
+    return refusal == REFUSAL_NO_TLS || refusal == REFUSAL_NO_OWN_TLS || refusal == REFUSAL_KEY_REQUIRED ||
+           refusal == REFUSAL_DIGEST;
 }
 
 /* Ends a broken link and dials for a new one. Called when an attempt to resume the link finds that the peer has
@@ -184,13 +193,18 @@ void attempt_end(struct attempt *s, enum net_end_reason why, enum refusal refusa
     } else if (s->dialling && s->stage == ATTEMPT_HANDSHAKE && why != NET_STOPPING && why != NET_CREATION) {
         if (!resuming)
             falls_back = dial_fall_back(s, &reason);
-        else if (s->resumes == 0 || refusal == REFUSAL_NO_TLS || refusal == REFUSAL_NO_OWN_TLS)
+        else if (s->resumes == 0 || attempt_finds_other_settings(refusal))
             attempt_give_up_link(s);
     }
     const bool vanished = s->dialling && reason.refusal == REFUSAL_TLS_ENDED; /* the peer has closed; not logged */
     if (!falls_back && !vanished && reason.refusal != REFUSAL_NONE && reason.refusal != REFUSAL_SUPERSEDED &&
-        reason.refusal != REFUSAL_PEER_NOK && !attempt_is_upgraded(s, refusal))
+        reason.refusal != REFUSAL_PEER_NOK && reason.refusal != REFUSAL_KEY_REQUIRED &&
+        !attempt_is_upgraded(s, refusal))
         attempt_log_refusal(s, reason.refusal);
+    reason.needs_plain = reason.refusal == REFUSAL_NO_TLS && s->net->credentials == NULL &&
+                         !s->net->options.allow_plain && !attempt_is_upgraded(s, refusal);
+    if (reason.needs_plain)
+        protection_note_plain_peer(s);
     attempt_close(s, !s->dialling || resuming || falls_back, reason);
 }
 
@@ -278,6 +292,7 @@ static void attempt_become_link(struct attempt *s)
     assert(s->handshake.state == HANDSHAKE_ENDED);
     attempt_detach(s);
     struct net_link *link = link_create(net, s->channel, &s->handshake, s->conn, mesh_buf_bytes(&s->in), unsent);
+    link->origin = protection_origin_of(s);
     if (link->resumable) {
         link->number = s->link_request.link;
         link->peer_address = s->address; /* where to redial; only a guess if the peer has dialled (net_resume_io.c) */
@@ -378,7 +393,7 @@ static void attempt_on_link_request(struct attempt *s)
     s->in.len = in.len;
     struct net_link *link = attempt_find_link(net, old);
     const bool known = link != NULL && link->number == s->link_request.link &&
-                       link->creation == s->handshake.peer_creation && link->origin.plain == (s->channel.tls == NULL);
+                       link->creation == s->handshake.peer_creation && protection_suits_link(s, link);
     if (!known && (s->link_request.is_new || attempt_resumes_offer(s))) {
         attempt_start_link(s, old);
         return;
@@ -443,7 +458,8 @@ static enum handshake_event attempt_on_name(struct attempt *s)
 {
     struct net *net = s->net;
     uint64_t abort;
-    if (s->channel.tls != NULL && !tls_matches_host(s->channel.tls, names_host(mesh_str(s->handshake.peer)))) {
+    if (protection_of(s) == PROTECTION_CERTIFICATE &&
+        !tls_matches_host(s->channel.tls, names_host(mesh_str(s->handshake.peer)))) {
         const enum handshake_event event = handshake_answer(&s->handshake, HANDSHAKE_NOT_ALLOWED);
         s->handshake.why = REFUSAL_CERTIFICATE_HOST;
         return event;
@@ -539,29 +555,17 @@ static void attempt_retry_output(struct attempt *s)
         attempt_fail(s, error, NET_HANDSHAKE, REFUSAL_NONE);
 }
 
-/* Sets the transport. host is the dialled host, or has NULL data when accepting. Returns false if out of memory. */
-static bool attempt_set_transport(struct attempt *s, enum handshake_transport transport, mesh_bytes host)
-{
-    s->stage = ATTEMPT_HANDSHAKE;
-    s->config.transport = transport;
-    if (transport != HANDSHAKE_TLS)
-        return true;
-    net_reload_credentials(s->net);
-    s->channel.tls = tls_create(s->net->credentials, host);
-    return s->channel.tls != NULL;
-}
-
 /* Chooses the transport of an accepted connection by its first byte. Returns false if the attempt cannot read yet. */
 static bool attempt_detect_transport(struct attempt *s)
 {
-    const enum handshake_transport plain = s->net->options.allow_plain ? HANDSHAKE_PLAIN_OR_TLS : HANDSHAKE_NOT_PLAIN;
     uint8_t first = 0;
     const ssize_t n = socket_peek(s->channel.fd, &first);
-    const bool tls = first == HANDSHAKE_TLS_HELLO || first == HANDSHAKE_TLS_ALERT;
-    if (n > 0 && attempt_set_transport(s, tls ? HANDSHAKE_TLS : plain, (mesh_bytes){NULL, 0}))
+    if (n > 0 && protection_accept(s, first)) {
+        s->stage = ATTEMPT_HANDSHAKE;
         return true;
+    }
     if (n != -EAGAIN)
-        attempt_end(s, NET_HANDSHAKE, REFUSAL_NONE);
+        attempt_end(s, NET_HANDSHAKE, n > 0 ? REFUSAL_TLS : REFUSAL_NONE);
     return false;
 }
 
@@ -599,6 +603,7 @@ static bool attempt_watch(struct attempt *s, int fd)
 {
     struct net *net = s->net;
     s->channel.fd = fd;
+    s->is_local = socket_is_local(fd);
     socket_tune(fd, net->options.ticktime_ms);
     socket_keep_alive(fd, true); /* detects a connection whose reset was lost in a network outage */
     if (uv_poll_init(net->deadline_timer.loop, &s->poll, fd) != 0)
@@ -631,7 +636,7 @@ void attempt_accept(void *context, int fd)
     net->last_conn++;
     struct attempt *s = attempt_create(net, challenge);
     handshake_accept(&s->handshake, &s->config, challenge, clock_now_ms());
-    s->stage = net->credentials != NULL ? ATTEMPT_DETECTING : ATTEMPT_HANDSHAKE;
+    s->stage = ATTEMPT_DETECTING;
     /* Read the peer's address now, because a socket no longer reports it after a reset. */
     if (!attempt_watch(s, fd) || !socket_peer(fd, &s->address))
         attempt_end(s, NET_HANDSHAKE, REFUSAL_NONE);
@@ -642,11 +647,12 @@ void attempt_start_handshake(struct attempt *s, int fd)
     struct net *net = s->net;
     assert(s->dialling && s->stage == ATTEMPT_CONNECTING && !s->polls);
     s->deadline_ms = clock_now_ms() + (s->resumes != 0 || s->probes ? NET_RESUME_STEP_MS : HANDSHAKE_TIMEOUT_MS);
-    if (s->plan.transport == HANDSHAKE_NOT_PLAIN)
+    if (s->plan.is_probe)
         s->deadline_ms = clock_now_ms() + NET_PROBE_STEP_MS;
     s->resumed_first = s->resumes;
-    const bool watched =
-        attempt_watch(s, fd) && attempt_set_transport(s, s->plan.transport, names_host(mesh_str(s->name)));
+    s->stage = ATTEMPT_HANDSHAKE;
+    const bool watched = attempt_watch(s, fd);
+    const enum refusal unprotected = protection_dial(s);
     enum handshake_event event =
         handshake_dial(&s->handshake, &s->config, mesh_str(s->name), s->challenge, clock_now_ms());
     s->handshake.old_cookie = s->plan.old_cookie;
@@ -654,8 +660,8 @@ void attempt_start_handshake(struct attempt *s, int fd)
     /* A node that is not registered with epmd accepts a peer of any name. epmd stores no host names, so the host part
      * of the dialled name may be wrong. */
     s->handshake.any_name = net->options.unregistered && s->resumes == 0 && s->checks == 0;
-    if (event == HANDSHAKE_FAILED) {
-        attempt_end(s, NET_HANDSHAKE, s->handshake.why);
+    if (event == HANDSHAKE_FAILED || unprotected != REFUSAL_NONE) {
+        attempt_end(s, NET_HANDSHAKE, event == HANDSHAKE_FAILED ? s->handshake.why : unprotected);
         return;
     }
     const int error = watched ? attempt_write_out(s) : -ENOMEM;

@@ -1,6 +1,6 @@
 /* Outgoing connections, on worker 0. A *dial request* lasts from net_dial until a link to that name is up or no attempt
  * is left. It waits if its attempt loses to the peer's own, or if an old link is still ending. It also survives a few
- * attempts that are reset, remembers the link number that they offered, and holds the next transport and cookie to try
+ * attempts that are reset, remembers the link number that they offered, and holds the next protection and cookie to try
  * (fallback.h).
  *
  * A request looks its host up once, before its first attempt. A slow resolver therefore uses up neither the deadlines
@@ -65,14 +65,6 @@ static void dial_fail(struct dial_request *request, struct net_reason reason)
     dial_remove(request);
 }
 
-static struct fallback_options dial_options_of(const struct net *net)
-{
-    return (struct fallback_options){.tls = net->credentials != NULL,
-                                     .allow_plain = net->options.allow_plain,
-                                     .old_cookie = net->options.old_cookie.len > 0,
-                                     .needs_standing = net->needs_standing};
-}
-
 bool dial_fall_back(struct attempt *s, struct net_reason *reason)
 {
     const struct tls *tls = s->channel.tls;
@@ -84,8 +76,8 @@ bool dial_fall_back(struct attempt *s, struct net_reason *reason)
     if (request == NULL)
         return false;
     request->plan = s->plan;
-    const enum fallback_verdict verdict = fallback_next(&request->plan, dial_options_of(s->net), failure);
-    if (s->plan.transport != HANDSHAKE_NOT_PLAIN)
+    const enum fallback_verdict verdict = fallback_next(&request->plan, protection_options_of(s), failure);
+    if (!s->plan.is_probe)
         request->before_probe = *reason;
     else if (verdict == FALLBACK_FAILED || s->plan.rejected)
         *reason = request->before_probe;
@@ -328,7 +320,6 @@ void dial_add(struct net *net, const char *name, struct net_dial_options options
     (void)lookup_parse(names_host_text(name), &request->addresses);
     memcpy(request->name, bytes.data, bytes.len);
     request->deadline_ms = clock_now_ms() + NET_DIAL_MS;
-    request->plan = fallback_first(dial_options_of(net));
     list_append(&net->dials, &request->in);
     net->dial_count++;
     net_start_deadline_timer(net);

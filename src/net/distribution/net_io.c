@@ -12,7 +12,9 @@
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
 #include "base/util/container_of.h"
+#include "base/util/defs/cookie.h"
 #include "base/util/defs/defaults.h"
+#include "base/util/os/loopback.h"
 #include "base/util/reason.h"
 #include "base/util/siphash.h"
 #include "base/util/threads/descriptors.h"
@@ -265,6 +267,10 @@ static int net_resolve_options(struct net_options *o, mesh_reason *detail)
         return reason_set(detail, MESH_EBADNAME, "name: expected alive@host");
     if (o->cookie.len == 0)
         return reason_set(detail, MESH_EINVAL, "cookie: must not be empty");
+    const bool is_exposed = (o->listen == NULL || !loopback_is_host(o->listen)) && o->tls_cert == NULL;
+    if (is_exposed && !o->allow_plain && (cookie_is_short(o->cookie) || cookie_is_short(o->old_cookie)))
+        return reason_set(detail, MESH_EINVAL, "%s: " COOKIE_SHORT_REFUSAL,
+                          cookie_is_short(o->cookie) ? "cookie" : "old_cookie");
     if (!epmd_port(o->epmd_port, &o->epmd_port, &text))
         return reason_set(detail, MESH_EINVAL, "ERL_EPMD_PORT: expected 1 to 65535: %s", text);
     if (o->ticktime_ms == 0)
@@ -422,6 +428,7 @@ void net_destroy(struct net *net)
     assert(net->stopped && net->links == NULL && net->attempts == NULL && list_is_empty(&net->dials));
     peers_fini(&net->peers);
     credentials_destroy(net->credentials);
+    SSL_CTX_free(net->key_context);
     for (uint32_t i = 0; i < net->part_count; i++)
         free(net->parts[i].buffer);
     free(net->parts);
@@ -528,6 +535,7 @@ void net_read_stats(struct net *net, struct net_stats *out)
                               .messages_in = net_load_counter(&net->messages_in)};
     pthread_mutex_lock(&net->lock);
     out->twin = net->twin;
+    out->plain_peer = net->plain_peer;
     pthread_mutex_unlock(&net->lock);
     for (size_t i = 0; i < REFUSAL_KINDS; i++)
         out->refusals[i] = net_load_counter(&net->refusals[i]);

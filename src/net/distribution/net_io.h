@@ -1,8 +1,8 @@
 /* Internal types and functions of the net, a node's connections to other nodes (overview in net.h).
  *
- * Worker 0 runs start and stop (net_io.c), dialling (net_dial_io.c), handshakes (net_attempt_io.c, net_twin_io.c) and
- * reconnection (net_resume_io.c). Each worker runs its links (net_link_io.c, net_read_io.c, net_write_io.c,
- * net_worker_io.c). Any thread sends (net_send_io.c). The phases of a link are in net_phase.h. */
+ * Worker 0 runs start and stop (net_io.c), dialling (net_dial_io.c), handshakes (net_attempt_io.c, net_protection_io.c,
+ * net_twin_io.c) and reconnection (net_resume_io.c). Each worker runs its links (net_link_io.c, net_read_io.c,
+ * net_write_io.c, net_worker_io.c). Any thread sends (net_send_io.c). The phases of a link are in net_phase.h. */
 #ifndef NET_DISTRIBUTION_NET_IO_H
 #define NET_DISTRIBUTION_NET_IO_H
 
@@ -67,7 +67,7 @@ struct dial_request {
     uint32_t redials;
     struct net_dial_options options;
     bool registered, connected;     /* whether the latest attempt has got a port from epmd, and has connected */
-    struct fallback plan;           /* the transport and the cookie of the next attempt */
+    struct fallback plan;           /* the protection and the cookie of the next attempt */
     struct net_reason before_probe; /* why the last real attempt failed, before a diagnostic probe (fallback.h) */
     bool offered; /* an attempt has sent `number` as the new link's number, so the peer may already use it */
     uint32_t number;
@@ -77,7 +77,7 @@ struct dial_request {
 enum attempt_stage {
     ATTEMPT_LOOKUP, /* the attempt asks the peer's epmd for the port */
     ATTEMPT_CONNECTING,
-    ATTEMPT_DETECTING, /* this node has TLS, and waits for the first byte to see whether the dialler uses it */
+    ATTEMPT_DETECTING, /* this node waits for the first byte, to see whether the dialler uses TLS */
     ATTEMPT_HANDSHAKE,
     ATTEMPT_AWAITS_NAME,    /* the dialler waits, because an existing link has its name but another incarnation */
     ATTEMPT_AWAITS_REQUEST, /* the dialler has proved the cookie, and its link request has yet to arrive */
@@ -92,9 +92,10 @@ struct attempt {
     uint64_t deadline_ms;
     enum attempt_stage stage;
     bool dialling;
+    bool is_local;                 /* the connection stays within this machine; valid once it is open */
     char name[NAME_MAX_BYTES + 1]; /* the peer's name; empty until it is known */
     uint32_t challenge;
-    struct fallback plan;           /* the transport and the cookie that a dialling attempt uses */
+    struct fallback plan;           /* the protection and the cookie that a dialling attempt uses */
     struct handshake_config config; /* a copy of net->config, with this connection's transport */
     uint64_t resumes;               /* the id (`conn`) of the broken link that the attempt resumes; 0 for a new link */
     uint64_t resumed_first; /* the initial value of `resumes`, kept when a restart of the peer clears `resumes` */
@@ -148,7 +149,7 @@ struct net {
     struct net_link *links;          /* all links, until they have ended; only worker 0 modifies the list */
     uint32_t parted[NET_PARTED_MAX]; /* a ring buffer with the numbers of the links that net_disconnect ended last */
     uint64_t parted_count;
-    struct net_twin twin;
+    struct net_outsider twin, plain_peer;
     _Atomic bool stopping; /* net_stop has begun; written under the lock, and read without it */
 
     uint64_t stop_until_ns; /* the deadline for the links to close; constant once `stopping` is set */
@@ -160,7 +161,8 @@ struct net {
     struct acceptor acceptor;
     struct epmd_registration *registration;
     uv_timer_t deadline_timer;       /* checks the deadlines of attempts and dial requests */
-    struct credentials *credentials; /* the TLS certificates and key; NULL without TLS */
+    struct credentials *credentials; /* the TLS certificates and their key; NULL if the node has none */
+    SSL_CTX *key_context;            /* the context for TLS with the cookie key; NULL until its first use */
     struct wait_budget reload_budget;
     uv_timer_t reload_timer; /* checks the credential files for changes */
     struct peers peers;
@@ -248,7 +250,7 @@ struct net_link {
     struct reply_stream stream;
     struct channel channel;
     struct channel stalled;      /* a stalled connection that is being replaced; it stays open but is not read */
-    X509 *certificate;           /* the peer's certificate, from the first connection; NULL without TLS */
+    X509 *certificate;           /* the peer's certificate, from the first connection; NULL if it has none */
     int polled;                  /* the libuv events that `poll` waits for */
     bool paused;                 /* the link is not read until part->pause fires */
     enum frame_cause peer_cause; /* the cause that the peer has stated in its end packet */
@@ -444,6 +446,28 @@ struct net_link *attempt_find_link(struct net *net, uint64_t conn);
 
 /* Ends all attempts to resume the link `conn`. */
 void attempt_end_resuming(struct net *net, uint64_t conn);
+
+/* ---- net_protection_io.c, on worker 0 ---- */
+
+struct fallback_options protection_options_of(const struct attempt *s);
+
+/* Sets the transport of a dialled connection by s->plan, which it raises to the least that the node accepts. Returns
+ * REFUSAL_NONE, or why the node may not or cannot use the connection. */
+enum refusal protection_dial(struct attempt *s);
+
+/* Sets the transport of an accepted connection by its first byte. Returns false if OpenSSL fails. */
+bool protection_accept(struct attempt *s, uint8_t first_byte);
+
+/* These describe a connection whose TLS handshake, if any, has ended. */
+enum protection protection_of(const struct attempt *s);
+struct net_link_origin protection_origin_of(const struct attempt *s);
+
+/* Whether the connection may continue the link. The link keeps the rights of its first certificate, so that must not
+ * appear or vanish, and an encrypted link stays encrypted. */
+bool protection_suits_link(const struct attempt *s, const struct net_link *link);
+
+/* Records the attempt's peer as net_stats.plain_peer. */
+void protection_note_plain_peer(const struct attempt *s);
 
 /* ---- net_twin_io.c, on worker 0 ---- */
 

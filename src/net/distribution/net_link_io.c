@@ -37,7 +37,6 @@ struct net_link *link_create(struct net *net, struct channel channel, const stru
     link->conn = link->assigned_conn = link->connection = conn;
     link->flags = h->flags;
     link->resumable = (h->flags & DIST_RESUME) != 0;
-    link->origin = (struct net_link_origin){channel.tls == NULL, h->old_cookie, h->peer_standing};
     link->creation = h->peer_creation;
     link->hash = net_hash(name);
     link->part = &net->parts[link->hash % net->part_count];

@@ -112,10 +112,8 @@ static struct attempt *resume_create_attempt(const struct net_link *link)
     net->last_conn++;
     struct attempt *s = attempt_create(net, challenge);
     s->dialling = true;
-    /* Use the same transport and cookie as when the link was made. */
-    const enum handshake_transport plain = net->credentials != NULL ? HANDSHAKE_PLAIN_OR_TLS : HANDSHAKE_PLAIN;
-    s->plan = (struct fallback){.transport = link->origin.plain ? plain : HANDSHAKE_TLS,
-                                .old_cookie = link->origin.old_cookie};
+    /* Use the same protection and cookie as when the link was made. */
+    s->plan = (struct fallback){.protection = link->origin.protection, .old_cookie = link->origin.old_cookie};
     s->stage = ATTEMPT_CONNECTING;
     s->deadline_ms = clock_now_ms() + RESUME_CONNECT_MS;
     memcpy(s->name, link->peer, sizeof s->name);

@@ -19,7 +19,7 @@ static struct net_link *twin_find_holder(const struct attempt *s, const struct n
 static void twin_report(const struct attempt *s, struct net_link *holder, uint64_t now_ms)
 {
     struct net *net = s->net;
-    struct net_twin twin = {.refused_ms = now_ms};
+    struct net_outsider twin = {.refused_ms = now_ms};
     memcpy(twin.name, holder->peer, sizeof twin.name);
     socket_text(&s->address, twin.address);
     pthread_mutex_lock(&net->lock);

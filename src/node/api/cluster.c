@@ -30,8 +30,6 @@ static int api_cluster_check_options(mesh_node *node, const mesh_cluster_options
 {
     if (o->cookie == NULL || o->cookie[0] == '\0')
         return reason_set(reason, MESH_EINVAL, "cookie: expected the secret that all nodes share");
-    if (o->allow_plain && o->tls_cert == NULL)
-        return reason_set(reason, MESH_EINVAL, "allow_plain: expected tls_cert as well");
     if (o->net_ticktime_ms != 0 && o->net_ticktime_ms < API_CLUSTER_TICKTIME_MIN_MS)
         return reason_set(reason, MESH_EINVAL, "net_ticktime_ms: expected 1000 or more");
     if (o->no_epmd && o->dial_port == 0 && o->port == 0)

@@ -1,4 +1,4 @@
-/* Reports the progress of a changeover to a new cookie or to TLS: which links still use the old cookie, or lack TLS.
+/* Reports the progress of a changeover to a new cookie or to TLS: which links need the old cookie or allow_plain.
  * Any thread may call these functions, except rotation_tick, which runs on worker 0. */
 #include "node/transport/junction.h"
 

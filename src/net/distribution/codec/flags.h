@@ -54,8 +54,10 @@
 #define DIST_COMPACT (UINT64_C(1) << 60)
 #define DIST_COMPACT_END 4u
 
-/* The sender has a certificate, and has dialled without TLS only to see whether the peer lacks one. Not negotiated. */
-#define DIST_HAS_TLS (UINT64_C(1) << 59)
+/* With these flags, a node that dials without TLS lets the peer decide whether both can do better. Not negotiated. */
+#define DIST_HAS_TLS (UINT64_C(1) << 59)   /* the dialler has a certificate */
+#define DIST_HAS_KEY (UINT64_C(1) << 56)   /* it can use the cookie key */
+#define DIST_IS_REMOTE (UINT64_C(1) << 55) /* it has dialled another machine, which a proxy may hide from the peer */
 
 /* The position of two flag bits in which the sender states its enum handshake_standing. They are not negotiated. */
 #define DIST_STANDING_SHIFT 57

@@ -108,9 +108,8 @@ static void handshake_put_assigned_name(struct handshake *h)
 /* Returns the flags to offer. A peer that requests a name accepts it only from a node that also sets DIST_NAME_ME. */
 static uint64_t handshake_offer(const struct handshake *h)
 {
-    const bool has_tls = h->config->transport == HANDSHAKE_PLAIN_OR_TLS || h->config->transport == HANDSHAKE_NOT_PLAIN;
     const uint64_t flags = h->config->flags | (uint64_t)h->config->standing << DIST_STANDING_SHIFT |
-                           (h->dialling && has_tls ? DIST_HAS_TLS : 0);
+                           (h->dialling ? h->config->tls_flags : 0);
     return h->assigns_name ? (flags & ~DIST_PUBLISHED) | DIST_NAME_ME : flags;
 }
 
@@ -131,21 +130,19 @@ static void handshake_put_name(struct handshake *h)
     memcpy(p + 15 + extra, name.data, name.len);
 }
 
-/* Appends bytes that have their own framing. */
-static void handshake_put_raw(struct handshake *h, const void *bytes, size_t len)
+void handshake_write_standing(uint8_t out[HANDSHAKE_STANDING_BYTES], enum handshake_standing standing)
 {
-    assert(h->out_len + len <= sizeof h->out);
-    memcpy(h->out + h->out_len, bytes, len);
-    h->out_len += len;
+    memcpy(out, handshake_standing_head, sizeof handshake_standing_head);
+    out[sizeof handshake_standing_head] = (uint8_t)standing;
 }
 
 static void handshake_put_standing(struct handshake *h)
 {
-    const uint8_t standing = (uint8_t)h->config->standing;
-    if (standing == HANDSHAKE_UNSTATED)
+    if (h->config->standing == HANDSHAKE_UNSTATED)
         return;
-    handshake_put_raw(h, handshake_standing_head, sizeof handshake_standing_head);
-    handshake_put_raw(h, &standing, 1);
+    assert(h->out_len + HANDSHAKE_STANDING_BYTES <= sizeof h->out);
+    handshake_write_standing(h->out + h->out_len, h->config->standing);
+    h->out_len += HANDSHAKE_STANDING_BYTES;
 }
 
 mesh_bytes handshake_output(struct handshake *h)
@@ -233,22 +230,23 @@ static enum handshake_event handshake_not_allowed(struct handshake *h, enum refu
     return handshake_fail(h, why);
 }
 
-/* Tells a peer without TLS to use TLS. */
-static enum handshake_event handshake_demand_tls(struct handshake *h, uint64_t flags)
+/* Returns the status that tells a dialler with these flags which kind of TLS to use, or NULL if it needs none. */
+static const char *handshake_demand_of(const struct handshake_config *config, uint64_t flags)
 {
-    h->peer_flags = flags;
-    handshake_put_raw(h, HANDSHAKE_ONLY_TLS_BYTES, sizeof HANDSHAKE_ONLY_TLS_BYTES - 1);
-    handshake_put_standing(h);
-    return handshake_fail(h, REFUSAL_NO_TLS);
+    const uint64_t shared = flags & DIST_MESH ? flags & config->tls_flags : 0;
+    if (shared & DIST_HAS_TLS)
+        return "tls";
+    if (shared & DIST_HAS_KEY && (flags | config->tls_flags) & DIST_IS_REMOTE)
+        return "key";
+    return config->transport == HANDSHAKE_NOT_PLAIN ? "tls" : NULL;
 }
 
-/* Rejects a peer that does not use TLS. `first` is its first input, which need not be a valid message. */
-static enum handshake_event handshake_refuse_plain(struct handshake *h, mesh_bytes first)
+static enum handshake_event handshake_demand_tls(struct handshake *h, const char *demand)
 {
-    struct cursor c = cursor_of(first);
-    (void)cursor_u16(&c);
-    const uint64_t flags = cursor_u8(&c) == 'N' ? cursor_u64(&c) : 0;
-    return handshake_demand_tls(h, c.failed ? 0 : flags);
+    handshake_put_status(h, handshake_statuses[HANDSHAKE_NOT_ALLOWED]);
+    handshake_put_status(h, demand);
+    handshake_put_standing(h);
+    return handshake_fail(h, REFUSAL_NO_TLS);
 }
 
 /* Reads the peer's name, and converts a BEAM's from Latin-1. */
@@ -290,8 +288,6 @@ static enum handshake_event handshake_on_name(struct handshake *h, struct cursor
     mesh_bytes name = handshake_read_name(&c, flags, space); /* trailing bytes are reserved for later versions */
     if (c.failed)
         return handshake_fail(h, REFUSAL_MALFORMED);
-    if (h->config->transport == HANDSHAKE_PLAIN_OR_TLS && flags & DIST_MESH && flags & DIST_HAS_TLS)
-        return handshake_demand_tls(h, flags);
     if (flags & DIST_NAME_ME) {
         const enum refusal why = handshake_assign_name(h, name);
         if (why != REFUSAL_NONE)
@@ -302,9 +298,12 @@ static enum handshake_event handshake_on_name(struct handshake *h, struct cursor
         bytes_to_text(h->peer, name);
         h->peer_creation = creation;
     }
+    handshake_set_flags(h, flags);
+    const char *demand = handshake_demand_of(h->config, flags);
+    if (demand != NULL)
+        return handshake_demand_tls(h, demand);
     if (!flags_suffice(flags))
         return handshake_not_allowed(h, REFUSAL_FLAGS);
-    handshake_set_flags(h, flags);
     return handshake_await(h, HANDSHAKE_AWAITS_ANSWER, HANDSHAKE_NAMED);
 }
 
@@ -537,17 +536,6 @@ static bool handshake_detect_tls(const struct handshake *h)
            (h->in[0] == HANDSHAKE_TLS_HELLO || h->in[0] == HANDSHAKE_TLS_ALERT) && h->in[1] == HANDSHAKE_TLS_VERSION;
 }
 
-static enum handshake_event handshake_refuse_tls(struct handshake *h)
-{
-    static const uint8_t protocol_version[] = {HANDSHAKE_TLS_ALERT, HANDSHAKE_TLS_VERSION, 3, 0, 2, 2, 70};
-    if (!h->dialling) {
-        h->out_len = 0;
-        handshake_put_raw(h, protocol_version, sizeof protocol_version);
-        handshake_put_standing(h);
-    }
-    return handshake_fail(h, REFUSAL_NO_OWN_TLS);
-}
-
 /* Reads what a C node may add after the status not_allowed: the reason, and its enum handshake_standing. */
 static void handshake_read_reason(struct handshake *h, mesh_bytes rest)
 {
@@ -558,6 +546,8 @@ static void handshake_read_reason(struct handshake *h, mesh_bytes rest)
         return;
     if (bytes_equal_text(reason, "stls"))
         h->why = REFUSAL_NO_OWN_TLS;
+    else if (bytes_equal_text(reason, "skey"))
+        h->why = REFUSAL_KEY_REQUIRED;
     else if (bytes_equal_text(reason, "sin_use"))
         h->why = REFUSAL_OWN_NAME_IN_USE;
     h->peer_standing = handshake_read_standing(rest);
@@ -571,12 +561,10 @@ enum handshake_event handshake_feed(struct handshake *h, mesh_bytes *in, uint64_
     enum handshake_event event = handshake_pending_events[h->state];
     if (event != HANDSHAKE_MORE || in->len == 0)
         return event;
-    if (h->config->transport == HANDSHAKE_NOT_PLAIN && !h->dialling)
-        return handshake_refuse_plain(h, *in);
     if (h->in_len < head && !handshake_fill(h, in, head))
         return HANDSHAKE_MORE;
     if (handshake_detect_tls(h))
-        return handshake_refuse_tls(h);
+        return handshake_fail(h, REFUSAL_NO_OWN_TLS);
     const size_t len = head == 4 ? load_be32(h->in) : load_be16(h->in);
     if (len == 0 || len > HANDSHAKE_MESSAGE_MAX_BYTES)
         return handshake_fail(h, REFUSAL_LENGTH);

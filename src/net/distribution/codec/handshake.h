@@ -17,8 +17,8 @@
  * A proves first, and B closes the connection without a word if the digest is wrong. While the cookie is being changed,
  * B accepts a digest of either cookie and answers with the same one. A can offer only one per connection.
  *
- * If only one node uses TLS, the first bytes reveal that, and each rejects the other in the other's protocol: with
- * HANDSHAKE_ONLY_TLS_BYTES, or the TLS alert `protocol version`. The message 'm' u8 standing may follow either.
+ * B rejects an A that should use TLS with not_allowed, and then the status "tls" for a certificate or "key" for the
+ * cookie key. The message 'm' u8 standing follows. It also follows a TLS alert that answers A's hello.
  *
  * A node whose name is in use gets not_allowed, the status "in_use" and that message.
  *
@@ -45,9 +45,7 @@
 #define HANDSHAKE_OUTPUT_MAX_BYTES 640
 #define HANDSHAKE_DIGEST_BYTES 16
 
-/* The reply to a peer that lacks the required TLS, sent without the terminating NUL: the standard status not_allowed,
- * then a status that gives C nodes the reason. */
-#define HANDSHAKE_ONLY_TLS_BYTES "\0\014snot_allowed\0\004stls"
+#define HANDSHAKE_STANDING_BYTES 4
 
 /* The values by which the first two bytes of a TLS record are recognized. */
 enum { HANDSHAKE_TLS_ALERT = 21, HANDSHAKE_TLS_HELLO = 22, HANDSHAKE_TLS_VERSION = 3 };
@@ -62,10 +60,9 @@ enum handshake_standing {
 };
 
 enum handshake_transport {
-    HANDSHAKE_PLAIN,        /* no TLS, because this node has no certificate */
-    HANDSHAKE_TLS,          /* the handshake runs inside TLS */
-    HANDSHAKE_PLAIN_OR_TLS, /* no TLS; this node has a certificate, and accepts only a peer without one */
-    HANDSHAKE_NOT_PLAIN,    /* no TLS, but this node requires TLS and rejects the peer's first message */
+    HANDSHAKE_PLAIN,     /* no TLS; a listener rejects the peer if config.tls_flags show that both can do better */
+    HANDSHAKE_TLS,       /* the handshake runs inside TLS */
+    HANDSHAKE_NOT_PLAIN, /* no TLS, but this node requires TLS and rejects the peer's first message */
 };
 
 /* A node's settings for handshakes. They must outlive every handshake that uses them. */
@@ -82,6 +79,7 @@ struct handshake_config {
     void *context;
 
     enum handshake_transport transport;
+    uint64_t tls_flags; /* without TLS: this node's DIST_HAS_TLS, DIST_HAS_KEY and DIST_IS_REMOTE */
     enum handshake_standing standing;
 };
 
@@ -166,6 +164,9 @@ enum handshake_event handshake_finish(struct handshake *h);
 
 /* Returns HANDSHAKE_FAILED (REFUSAL_TIMEOUT) if an unfinished handshake is past its deadline, else HANDSHAKE_MORE. */
 enum handshake_event handshake_tick(struct handshake *h, uint64_t now_ms);
+
+/* Writes the message that a C node appends to a rejection. */
+void handshake_write_standing(uint8_t out[HANDSHAKE_STANDING_BYTES], enum handshake_standing standing);
 
 /* Returns the enum handshake_standing that a C node has appended to its rejection, or HANDSHAKE_UNSTATED if there is
  * none. `rejection` may contain arbitrary bytes. */

@@ -98,7 +98,7 @@ static enum refusal tls_classify_certificate_error(long verified)
 static enum refusal tls_classify_alert(int alert)
 {
     switch (alert) {
-    case SSL_AD_PROTOCOL_VERSION: /* a C node without TLS answers with this alert */
+    case SSL_AD_PROTOCOL_VERSION: /* a C node without a certificate answers with this alert */
         return REFUSAL_NO_TLS;
     case SSL_AD_BAD_CERTIFICATE:
     case SSL_AD_UNSUPPORTED_CERTIFICATE:
@@ -114,17 +114,59 @@ static enum refusal tls_classify_alert(int alert)
     }
 }
 
+/* Explains the failure of a client that has offered the cookie key. */
+static enum refusal tls_classify_key_error(int reason)
+{
+    switch (reason) {
+    case SSL_AD_REASON_OFFSET + SSL_AD_DECRYPT_ERROR:
+        return REFUSAL_DIGEST;
+    case SSL_AD_REASON_OFFSET + SSL_AD_PROTOCOL_VERSION:
+        return REFUSAL_NO_TLS;
+    case SSL_AD_REASON_OFFSET + SSL_AD_CERTIFICATE_REQUIRED:
+    case SSL_R_CERTIFICATE_VERIFY_FAILED:
+        return REFUSAL_NO_OWN_TLS;
+    default:
+        return REFUSAL_TLS;
+    }
+}
+
 static enum refusal tls_classify_error(const struct tls *t)
 {
     const unsigned long error = ERR_peek_error();
     const int reason = ERR_GET_REASON(error);
     if (ERR_GET_LIB(error) != ERR_LIB_SSL)
         return REFUSAL_TLS;
+    if (!SSL_is_server(t->ssl) && t->key.cookie.len > 0)
+        return tls_classify_key_error(reason);
     if (reason == SSL_R_CERTIFICATE_VERIFY_FAILED)
         return tls_classify_certificate_error(SSL_get_verify_result(t->ssl));
     if (reason == SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE)
         return REFUSAL_NO_CERTIFICATE;
     return reason > SSL_AD_REASON_OFFSET ? tls_classify_alert(reason - SSL_AD_REASON_OFFSET) : REFUSAL_TLS;
+}
+
+/* Replaces OpenSSL's alert for a rejected hello with one that names the cause, and appends this node's standing. */
+static void tls_reject_hello(struct tls *t, uint8_t alert, enum refusal refusal)
+{
+    enum { ALERT_BYTES = 7 };
+    uint8_t out[ALERT_BYTES + HANDSHAKE_STANDING_BYTES] = {
+        HANDSHAKE_TLS_ALERT, HANDSHAKE_TLS_VERSION, 3, 0, 2, SSL3_AL_FATAL, alert};
+    handshake_write_standing(out + ALERT_BYTES, t->standing);
+    mesh_buf_clear(&t->out);
+    t->refusal = mesh_buf_append(&t->out, out, sizeof out) == MESH_OK ? refusal : REFUSAL_MEMORY;
+}
+
+/* Tells a client whether its hello has failed on the cookie, or because only one of the nodes has a certificate. */
+static void tls_explain_to_client(struct tls *t)
+{
+    if (t->key.offer == COOKIE_KEY_WRONG)
+        tls_reject_hello(t, SSL_AD_DECRYPT_ERROR, REFUSAL_DIGEST);
+    else if (t->key.offer == COOKIE_KEY_UNWANTED && SSL_get_certificate(t->ssl) != NULL)
+        tls_reject_hello(t, SSL_AD_CERTIFICATE_REQUIRED, REFUSAL_NO_CERTIFICATE);
+    else if (t->key.offer == COOKIE_KEY_UNWANTED)
+        tls_reject_hello(t, SSL_AD_DECRYPT_ERROR, REFUSAL_SHORT_COOKIE);
+    else if (t->key.offer == COOKIE_KEY_NONE && SSL_get_certificate(t->ssl) == NULL)
+        tls_reject_hello(t, SSL_AD_PROTOCOL_VERSION, REFUSAL_NO_OWN_TLS);
 }
 
 /* Ends the session if a failed OpenSSL call cannot be retried. */
@@ -136,6 +178,8 @@ static void tls_handle_error(struct tls *t, int result)
     t->ended = true;
     if (error != SSL_ERROR_ZERO_RETURN)
         t->refusal = tls_classify_error(t);
+    if (SSL_is_server(t->ssl) && t->sent == 0)
+        tls_explain_to_client(t);
 }
 
 /* ---- creation and destruction ------------------------------------------------------------------------------------ */
@@ -162,19 +206,21 @@ static bool tls_begin(struct tls *t, mesh_bytes host)
     SSL_set_bio(t->ssl, bio, bio);
     if (host.data == NULL) {
         SSL_set_accept_state(t->ssl);
-        return true;
+        return cookie_key_accept(&t->key, t->ssl);
     }
     SSL_set_connect_state(t->ssl);
-    return tls_expect(t, host);
+    return t->key.cookie.len > 0 ? cookie_key_dial(&t->key, t->ssl) : tls_expect(t, host);
 }
 
-struct tls *tls_create(const struct credentials *credentials, mesh_bytes host)
+struct tls *tls_create(const struct tls_options *options)
 {
     struct tls *t = must_calloc(1, sizeof *t);
-    assert(host.len <= NAME_MAX_BYTES);
+    assert(options->host.len <= NAME_MAX_BYTES);
+    t->key = options->key;
+    t->standing = options->standing;
     mesh_buf_init(&t->out);
-    t->ssl = SSL_new(credentials_context(credentials));
-    if (tls_begin(t, host))
+    t->ssl = SSL_new(options->context);
+    if (tls_begin(t, options->host))
         return t;
     ERR_clear_error();
     tls_destroy(t, -1);
@@ -275,6 +321,9 @@ ssize_t tls_write(struct tls *t, int fd, const mesh_bytes *segments, uint32_t co
             break;
         }
         accepted += record.len;
+        if (++t->records >= TLS_RECORDS_PER_KEY && tls_uses_key(t) &&
+            SSL_key_update(t->ssl, SSL_KEY_UPDATE_NOT_REQUESTED) == 1)
+            t->records = 0;
     }
     rc = tls_flush(t, fd);
     if (accepted > 0 && (rc == 0 || rc == -EAGAIN))
@@ -289,7 +338,7 @@ static bool tls_check_first_bytes(struct tls *t, mesh_bytes in)
 {
     const uint8_t first = *(const uint8_t *)in.data;
     t->got_bytes = true;
-    if (first == HANDSHAKE_TLS_ALERT)
+    if (first == HANDSHAKE_TLS_ALERT && !SSL_is_server(t->ssl))
         t->standing = handshake_read_standing(in);
     if (first == HANDSHAKE_TLS_HELLO || first == HANDSHAKE_TLS_ALERT)
         return true;
@@ -336,6 +385,11 @@ ssize_t tls_read(struct tls *t, int fd, void *into, size_t size)
     if (len > 0)
         return (ssize_t)len;
     return !t->ended ? -EAGAIN : t->refusal != REFUSAL_NONE ? -EPROTO : 0;
+}
+
+bool tls_uses_key(const struct tls *t)
+{
+    return SSL_session_reused(t->ssl) == 1; /* neither kind of context resumes any other session */
 }
 
 bool tls_matches_host(const struct tls *t, mesh_bytes host)

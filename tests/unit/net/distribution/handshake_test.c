@@ -560,25 +560,24 @@ TEST(the_deadline_covers_the_whole_handshake)
     assert_int_equal(handshake_output(&p.b).len, 0);
 }
 
-/* One speaks TLS, and the other does not: each is told in its own words. */
-TEST(a_tls_peer_is_detected)
+/* A dialler without TLS learns which kind the peer requires. A BEAM node says no more than the first status. */
+TEST(a_demand_for_tls_is_understood)
 {
-    static const uint8_t hello[] = {22, 3, 1, 2, 0, 1}, alert[] = {21, 3, 3, 0, 2, 2, 70};
-    struct pair p;
-    setup(&p, "c", "c");
-    assert_int_equal(feed(&p.b, (mesh_bytes){hello, sizeof hello}), HANDSHAKE_FAILED);
-    assert_int_equal(p.b.why, REFUSAL_NO_OWN_TLS);
-    mesh_bytes out = handshake_output(&p.b);
-    assert_int_equal(out.len, sizeof alert);
-    assert_memory_equal(out.data, alert, sizeof alert);
-    (void)handshake_output(&p.a);
-    assert_int_equal(feed(&p.a, (mesh_bytes){alert, sizeof alert}), HANDSHAKE_FAILED);
-    assert_int_equal(p.a.why, REFUSAL_NO_OWN_TLS);
-    assert_int_equal(handshake_output(&p.a).len, 0);
-    for (size_t behind = 0; behind <= 6; behind += 6) { /* a BEAM node says no more than the status */
+    static const struct {
+        mesh_bytes answer;
+        enum refusal why;
+    } cases[] = {
+        {{"\25\3\3\0\2\2\106", 7}, REFUSAL_NO_OWN_TLS},
+        {{"\0\14snot_allowed", 14}, REFUSAL_PEER_NOT_ALLOWED},
+        {{"\0\14snot_allowed\0\4stls", 20}, REFUSAL_NO_OWN_TLS},
+        {{"\0\14snot_allowed\0\4skey", 20}, REFUSAL_KEY_REQUIRED},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        struct pair p;
         setup(&p, "c", "c");
-        const mesh_bytes refused = {HANDSHAKE_ONLY_TLS_BYTES, sizeof HANDSHAKE_ONLY_TLS_BYTES - 1 - 6 + behind};
-        assert_int_equal(feed(&p.a, refused), HANDSHAKE_FAILED);
-        assert_int_equal(p.a.why, behind > 0 ? REFUSAL_NO_OWN_TLS : REFUSAL_PEER_NOT_ALLOWED);
+        (void)handshake_output(&p.a);
+        assert_int_equal(feed(&p.a, cases[i].answer), HANDSHAKE_FAILED);
+        assert_int_equal(p.a.why, cases[i].why);
+        assert_int_equal(handshake_output(&p.a).len, 0);
     }
 }

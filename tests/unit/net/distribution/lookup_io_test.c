@@ -133,7 +133,7 @@ FIXTURE(set_up, tear_down)
 TEST(a_dial_looks_its_host_up_once)
 {
     struct party a, b;
-    struct net_options o = {.epmd_port = free_port(), .cookie = mesh_str("old")};
+    struct net_options o = {.epmd_port = free_port(), .listen = "127.0.0.1", .cookie = mesh_str("old")};
     party_start(&a, "a@once.invalid", &o);
     o.old_cookie = o.cookie; /* the dial takes two attempts */
     o.cookie = mesh_str("new");
@@ -156,7 +156,7 @@ TEST(a_slow_lookup_does_not_use_up_the_deadline_of_epmd)
     static const struct epmd_query_fns fns = {.answered = on_answered, .closed = do_nothing};
     struct party a, b;
     int polled = PENDING;
-    const struct net_options o = {.epmd_port = free_port()};
+    const struct net_options o = {.listen = "127.0.0.1", .epmd_port = free_port()};
     party_start(&a, "a@slow.invalid", &o);
     party_start(&b, "b@127.0.0.1", &o);
     resolver_set(0, "127.0.0.1", true);
@@ -184,7 +184,8 @@ TEST(a_failed_lookup_keeps_its_cause)
                  {EAI_SYSTEM, UV_EAI_FAIL, true}};
     for (int no_epmd = 0; no_epmd < 2; no_epmd++) {
         struct party b;
-        party_start(&b, "b@127.0.0.1", &(struct net_options){.epmd_port = free_port(), .no_epmd = no_epmd});
+        party_start(&b, "b@127.0.0.1",
+                    &(struct net_options){.listen = "127.0.0.1", .epmd_port = free_port(), .no_epmd = no_epmd});
         for (int i = 0; i < (int)(sizeof cases / sizeof *cases); i++) {
             resolver_set(cases[i].result, "", false);
             assert_int_equal(net_dial(b.net, "a@failing.invalid"), MESH_OK);
@@ -201,7 +202,7 @@ TEST(a_failed_lookup_keeps_its_cause)
 TEST(a_peer_can_connect_during_a_lookup_and_a_stop_does_not_wait)
 {
     struct party a, b;
-    const struct net_options o = {.epmd_port = free_port()};
+    const struct net_options o = {.listen = "127.0.0.1", .epmd_port = free_port()};
     party_start(&a, "a@hanging.invalid", &o);
     party_start(&b, "b@127.0.0.1", &o);
     resolver_set(EAI_AGAIN, "", true);
@@ -220,7 +221,8 @@ TEST(untrusted_names_cannot_delay_a_trusted_one)
     enum { NAMES = 20, LIMIT = 16 };
     struct party b;
     char name[32];
-    party_start(&b, "b@127.0.0.1", &(struct net_options){.no_epmd = true, .dial_port = free_port()});
+    party_start(&b, "b@127.0.0.1",
+                &(struct net_options){.listen = "127.0.0.1", .no_epmd = true, .dial_port = free_port()});
     resolver_set(EAI_NONAME, "", true);
     for (int i = 0; i < NAMES; i++) {
         snprintf(name, sizeof name, "a@untrusted%d.invalid", i);

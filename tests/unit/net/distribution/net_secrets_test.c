@@ -116,7 +116,7 @@ TEST(nodes_link_if_they_share_a_cookie)
     }
 }
 
-/* A link is plain only if one side has no certificate, and the other allows that. */
+/* Within a machine, a link is plain only if one side has no certificate, and the other allows that. */
 TEST(links_use_tls_whenever_both_have_it)
 {
     for (enum transport of_a = PLAIN; of_a <= TLS; of_a++)
@@ -127,8 +127,10 @@ TEST(links_use_tls_whenever_both_have_it)
                 struct net_stats stats;
                 net_read_stats(a.net, &stats);
                 assert_int_equal(stats.refusals[REFUSAL_NO_TLS], 0);
-                assert_int_equal(origin_at(&a, &b).plain, plain);
-                assert_int_equal(origin_at(&b, &a).plain, plain);
+                assert_int_equal(origin_at(&a, &b).protection, plain ? PROTECTION_NONE : PROTECTION_CERTIFICATE);
+                assert_int_equal(origin_at(&b, &a).protection, plain ? PROTECTION_NONE : PROTECTION_CERTIFICATE);
+                assert_int_equal(origin_at(&a, &b).plain, plain && of_a == EITHER);
+                assert_int_equal(origin_at(&b, &a).plain, plain && of_b == EITHER);
                 assert_resumes();
             } else {
                 assert_mismatch();

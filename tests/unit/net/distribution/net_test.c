@@ -285,8 +285,10 @@ TEST(start_errors_are_explained)
     struct party a, b;
     struct net_options o = on_port(free_port());
     const int before = count_descriptors();
-    assert_int_equal(party_try(&a, "a@127.0.0.1", &(struct net_options){.ticktime_ms = 10}), MESH_EINVAL);
-    assert_int_equal(party_try(&a, "a@127.0.0.1", &(struct net_options){.listen = "here"}), MESH_EINVAL);
+    assert_int_equal(party_try(&a, "a@127.0.0.1", &(struct net_options){.listen = "127.0.0.1", .ticktime_ms = 10}),
+                     MESH_EINVAL);
+    assert_int_equal(party_try(&a, "a@127.0.0.1", &(struct net_options){.listen = "here", .allow_plain = true}),
+                     MESH_EINVAL);
     setenv("ERL_EPMD_PORT", "4369x", 1);
     assert_int_equal(party_try(&a, "a@127.0.0.1", &(struct net_options){.listen = "127.0.0.1"}), MESH_EINVAL);
     unsetenv("ERL_EPMD_PORT");
@@ -303,7 +305,8 @@ TEST(start_errors_are_explained)
 TEST(nodes_connect_without_epmd)
 {
     struct party a, b;
-    struct net_options o = {.no_epmd = true}; /* listens on all addresses: a is reached over IPv6 */
+    struct net_options o = {.no_epmd = true,
+                            .cookie = mesh_str("long enough for all addresses")}; /* a is reached over IPv6 */
     party_start(&a, "a@::1", &o);
     o.dial_port = net_port(a.net);
     party_start(&b, "b@127.0.0.1", &o);
@@ -457,7 +460,7 @@ static int warm_up(void **state)
 {
     (void)state;
     struct party a;
-    party_start(&a, "a@127.0.0.1", &(struct net_options){.no_epmd = true});
+    party_start(&a, "a@127.0.0.1", &(struct net_options){.no_epmd = true, .listen = "127.0.0.1"});
     party_stop(&a);
     return 0;
 }
