@@ -401,8 +401,8 @@ static void roster_update_refusal(const struct roster *r, struct roster_peer *pe
     /* Ignore a first refusal from a node that its own peers refuse. It must not keep a correct node from starting. */
     if (verdict == DIAL_REFUSED && (refusal->why != NULL || reason->standing != HANDSHAKE_OUTCAST)) {
         const bool overrules = refusal->overrules || (!peer->has_answered && reason->standing == HANDSHAKE_ESTABLISHED);
-        *refusal = (struct roster_refusal){peer->failure.why, reason->standing,
-                                           reason->refusal == REFUSAL_OWN_NAME_IN_USE, overrules, 0};
+        const bool is_binding = reason->refusal == REFUSAL_OWN_NAME_IN_USE || reason->needs_plain;
+        *refusal = (struct roster_refusal){peer->failure.why, reason->standing, is_binding, overrules, 0};
     } else if (refusal->why != NULL && verdict_is_down(verdict)) {
         refusal->down_ms = refusal->down_ms != 0 ? refusal->down_ms : now_ms;
         if (now_ms - refusal->down_ms >= r->options.refusal_ms)

@@ -105,7 +105,9 @@ struct roster_failure {
 struct roster_refusal {
     const char *why; /* the reason for the refusal, a static text; NULL if the node does not refuse this one */
     enum handshake_standing standing;
-    bool is_twin;     /* the node refuses because it is linked to another node with this node's name */
+    /* The refusal counts whichever source lists the node, because that may well belong to this cluster: it is linked
+     * to another node with this node's name, or the two could not even compare their cookies. */
+    bool is_binding;
     bool overrules;   /* an established cluster's node refused us in its very first answer */
     uint64_t down_ms; /* when a dial first found the node down after its refusal; 0 if none has */
 };

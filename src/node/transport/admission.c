@@ -39,7 +39,7 @@ static struct admission_summary admission_summarize(const struct junction *j)
     for (size_t i = 0; i < r->count && !j->admission.ignores_refusals; i++) {
         const struct roster_peer *peer = &r->peers[i];
         if (peer->refusal.why == NULL ||
-            !(peer->refusal.is_twin ? roster_is_absent : roster_is_expected)(r, peer, now_ms))
+            !(peer->refusal.is_binding ? roster_is_absent : roster_is_expected)(r, peer, now_ms))
             continue;
         s.count++;
         s.overrules |= peer->refusal.overrules;

@@ -1,9 +1,9 @@
 /* Keeps a starting node from serving while its configured peers refuse it, or may be running. Runs on worker 0.
  *
  * A *configured* peer is one from a fixed list or from DNS. Gossip and epmd listings also find the nodes of other
- * clusters, so their refusals are ignored, unless they say that this node's name is in use. Only the connections that
- * this node dials count. The roster (the list of known nodes) records the refusals, and the cluster state machine
- * applies the result until the node first serves (cluster/shards/boot.c).
+ * clusters, so their refusals are ignored, unless they say that this node's name is in use, or need allow_plain. Only
+ * the connections that this node dials count. The roster (the list of known nodes) records the refusals, and the
+ * cluster state machine applies the result until the node first serves (cluster/shards/boot.c).
  *
  * Two nodes with different cookies refuse each other, so each reports its *standing* (status) in the handshake:
  *

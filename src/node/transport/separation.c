@@ -13,6 +13,7 @@ enum {
     SEPARATION_STALE_MS = 45000,   /* DNS and gossip list a node for 30 s after it has gone, and are polled every 5 s */
     SEPARATION_ALONE_MS = 5000,    /* wait before reporting that the node is alone, since a lost link may return */
     SEPARATION_TWIN_MS = 30000,    /* a node with the same name counts as gone after this much silence */
+    SEPARATION_PLAIN_MS = 300000,  /* how long a peer that cannot encrypt is reported; a BEAM node may dial only once */
 };
 
 /* Whether a listed node without a link should be in the cluster. Gossip and epmd also list other clusters' nodes. */
@@ -113,6 +114,23 @@ static void separation_check_solitude(struct junction *j, struct item_list *apar
                   log_name("name", mesh_str(name)), log_bytes("why", mesh_str(why)));
 }
 
+/* Reports the nodes that this one has refused. The net has already logged them. */
+static void separation_check_outsiders(struct junction *j, struct item_list *apart)
+{
+    const uint64_t now_ms = clock_now_ms();
+    struct net_stats stats;
+    net_read_stats(j->net, &stats);
+    if (stats.twin.refused_ms != 0 && now_ms - stats.twin.refused_ms < SEPARATION_TWIN_MS)
+        ITEMS_ADD(apart, "%{kind: :twin, name: ~s, detail: ~s}", stats.twin.name, stats.twin.address);
+    if (stats.plain_peer.refused_ms == 0 || now_ms - stats.plain_peer.refused_ms >= SEPARATION_PLAIN_MS)
+        return;
+    struct net_link *link = net_find(j->net, mesh_str(stats.plain_peer.name));
+    if (link != NULL) /* the peer has been upgraded since */
+        net_link_release(link);
+    else
+        ITEMS_ADD(apart, "%{kind: :plain, name: ~s, detail: ~s}", stats.plain_peer.name, stats.plain_peer.address);
+}
+
 void separation_tick(struct junction *j)
 {
     const uint64_t now_ms = clock_now_ms();
@@ -126,10 +144,7 @@ void separation_tick(struct junction *j)
     for (size_t i = 0; i < j->discovery.strategy_count; i++)
         separation_check_strategy(j, &j->discovery.strategies[i], &apart);
     separation_check_solitude(j, &apart);
-    struct net_stats stats;
-    net_read_stats(j->net, &stats); /* the net has already logged a node that it refused because its name is in use */
-    if (stats.twin.refused_ms != 0 && clock_now_ms() - stats.twin.refused_ms < SEPARATION_TWIN_MS)
-        ITEMS_ADD(&apart, "%{kind: :twin, name: ~s, detail: ~s}", stats.twin.name, stats.twin.address);
+    separation_check_outsiders(j, &apart);
     if (items_list(&missing, &missing_list) == MESH_OK && items_list(&apart, &apart_list) == MESH_OK)
         vitals_note_separation(j->node->vitals, missing_list, apart_list); /* if out of memory, report next time */
 }

@@ -154,6 +154,10 @@ static void rules_apart(struct findings *f, const struct survey *s, size_t i)
         if (bytes_equal_text(kind, "twin"))
             findings_add(f, FINDING_DUPLICATE_NAME, FINDINGS_CAUSE(c, c.name), "Is also the name of a node at %.*s.",
                          FINDINGS_TEXT(detail));
+        else if (bytes_equal_text(kind, "plain"))
+            findings_add(f, FINDING_PLAIN_PEER, FINDINGS_CAUSE(c, c.name),
+                         "Runs at %.*s and cannot encrypt, so %s refuses it without allow-plain.",
+                         FINDINGS_TEXT(detail), c.node);
         else if (bytes_equal_text(kind, "no_records"))
             findings_add(f, FINDING_EMPTY_DNS, FINDINGS_CAUSE(c, c.name),
                          "Has no records, so %.*s finds no nodes, and each may serve alone.", FINDINGS_TEXT(detail));
