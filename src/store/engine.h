@@ -142,6 +142,7 @@ struct store_info {
     uint32_t upgraded_from; /* the format of a file store that this open has upgraded; default: 0 */
     const char *no_tables;  /* see store_lacks_tables; valid until close; default: NULL */
     bool reads_tables;      /* even with no_tables; default: false */
+    bool is_exposed;        /* the open could not close its files to other users; default: false */
     bool left_open;         /* the previous user did not close the store; default: false */
 };
 

@@ -64,6 +64,7 @@ struct store {
     bool reads_tables;      /* even with no_tables */
     char *created_path;     /* the absolute path of a file store that this open created at a relative one, or NULL */
     uint32_t upgraded_from; /* as in struct store_info */
+    bool is_exposed;        /* likewise */
     bool simulated, has_thread;
     struct threads threads; /* runs the store thread */
     struct threads monitor; /* runs store_monitor */

@@ -71,6 +71,9 @@ void store_attach(struct store *store, struct logger *logger)
     if (store->warning[0] != '\0')
         log_write(logger, MESH_LOG_WARN, "store may lose acknowledged commits",
                   log_bytes("why", mesh_str(store->warning)));
+    if (store->is_exposed)
+        log_write(logger, MESH_LOG_WARN, "cannot close the store to other users; run chmod o= on its files",
+                  log_bytes("path", mesh_str(store->name)));
     if (store->upgraded_from != 0)
         log_write(logger, MESH_LOG_INFO, "store upgraded; earlier versions of Mesh cannot open it",
                   log_bytes("path", mesh_str(store->name)), log_number("from_format", store->upgraded_from));

@@ -134,6 +134,7 @@ static int store_create(const struct store_engine *engine, const char *where, bo
                             .name = must_strdup(info.name),
                             .warning = info.warning,
                             .upgraded_from = info.upgraded_from,
+                            .is_exposed = info.is_exposed,
                             .no_tables = info.no_tables,
                             .reads_tables = info.reads_tables,
                             .left_open = info.left_open,

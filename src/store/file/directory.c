@@ -28,19 +28,18 @@ int directory_sync(const char *path, store_reason *why)
     return error;
 }
 
-/* If the group cannot be set, the file's own group gets no more permissions than other users. */
-static void directory_copy_owner(int fd, const struct stat *like)
+/* Gives a private file the owner and the group of `like`, as far as this program may, and only then the permissions of
+ * that group. A failure leaves the file private. */
+static void directory_copy_access(int fd, const struct stat *like)
 {
-    struct stat s;
-    if (fchown(fd, like->st_uid, like->st_gid) != 0 && fchown(fd, (uid_t)-1, like->st_gid) != 0 && fstat(fd, &s) == 0)
-        fchmod(fd, (s.st_mode & 0606) | (s.st_mode & s.st_mode << 3 & 0060));
+    if (fchown(fd, like->st_uid, like->st_gid) == 0 || fchown(fd, (uid_t)-1, like->st_gid) == 0)
+        fchmod(fd, 0600 | (like->st_mode & 0060));
 }
 
 /* An existing file is not opened, because closing it would drop this program's locks on it. */
 int directory_create_file(const char *path, const struct stat *like, store_reason *why)
 {
-    const int fd =
-        open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600 | (like != NULL ? like->st_mode & 0066 : 0));
+    const int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     if (fd < 0 && errno == EEXIST)
         return MESH_OK;
     if (fd < 0)
@@ -48,23 +47,21 @@ int directory_create_file(const char *path, const struct stat *like, store_reaso
                                 "%s cannot be created: %s: check that its directory exists and is writable", path,
                                 strerror(errno));
     if (like != NULL)
-        directory_copy_owner(fd, like);
+        directory_copy_access(fd, like);
     close(fd);
     return MESH_OK;
 }
 
-void directory_restrict_file(const char *path, const struct stat *like)
+/* Some file systems report success and keep the mode, so the result is read back. */
+bool directory_restrict_file(const char *path, const struct stat *like)
 {
     struct stat s;
-    if (stat(path, &s) == 0 && (s.st_mode & ~like->st_mode & 0077) != 0)
-        chmod(path, s.st_mode & (like->st_mode | 0700) & 0777);
-}
-
-void directory_match_permissions(const char *path, const struct stat *like)
-{
-    struct stat s;
-    if (stat(path, &s) == 0 && s.st_gid == like->st_gid)
-        chmod(path, like->st_mode & 0777);
+    if (stat(path, &s) != 0 || !S_ISREG(s.st_mode))
+        return true;
+    const mode_t allowed = 0700 | (like != NULL && like->st_gid == s.st_gid ? like->st_mode & 0070 : 0);
+    if ((s.st_mode & 0777 & ~allowed) != 0 && chmod(path, s.st_mode & allowed) == 0 && stat(path, &s) != 0)
+        return true;
+    return (s.st_mode & 0007) == 0;
 }
 
 /* Removes the log files that SQLite would replay into a database of this name. Returns whether there were any. */

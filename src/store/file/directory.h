@@ -3,6 +3,7 @@
 #ifndef STORE_FILE_DIRECTORY_H
 #define STORE_FILE_DIRECTORY_H
 
+#include <stdbool.h>
 #include <sys/stat.h>
 
 #include "store/reason.h"
@@ -10,15 +11,15 @@
 /* Syncs the directory that contains `path`. May return MESH_ESYSTEM. */
 int directory_sync(const char *path, store_reason *why);
 
-/* Creates an empty file unless it exists. It gets the permissions of `like`, less the umask, and its owner and group as
- * far as this program may set them. If `like` is NULL, it is private. Does not sync. May return MESH_ESYSTEM. */
+/* Creates an empty file unless it exists. Other users never have access to it, whatever the umask is. Unless `like` is
+ * NULL, the file gets its owner and group as far as this program may set them, and with the group that group's
+ * permissions. Does not sync. May return MESH_ESYSTEM. */
 int directory_create_file(const char *path, const struct stat *like, store_reason *why);
 
-/* Takes from a file the permissions for group and others that `like` lacks, if it exists and this program may. */
-void directory_restrict_file(const char *path, const struct stat *like);
-
-/* Gives a file the permissions of `like`, whatever the umask is, if it has the same group. */
-void directory_match_permissions(const char *path, const struct stat *like);
+/* Removes from a regular file, if it exists, all permissions of other users, and those that `like` does not give to the
+ * file's group. `like` may be NULL. Returns false if other users still have access, because the mode cannot be changed.
+ */
+bool directory_restrict_file(const char *path, const struct stat *like);
 
 /* Removes a database and its SQLite side files, if they exist. */
 void directory_remove_database(const char *path);

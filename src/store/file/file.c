@@ -171,20 +171,20 @@ static int file_inspect(const char *path, bool *marked_open, store_reason *why)
     return error;
 }
 
-/* All files hold states, so none may be more accessible than the table. SQLite gives a database's permissions to
- * the side files that it creates, but not to the journal, and does not follow a later chmod. */
-static int file_protect(const char *path, store_reason *why)
+/* Closes all files to other users, and to a group that the table does not admit. A missing journal is created like the
+ * table. A mode that cannot be changed is no error, because some file systems have only one. */
+static int file_protect(struct file *f, const char *path, store_reason *why)
 {
-    static const char *const suffixes[] = {"-wal", "-shm", JOURNAL_SUFFIX "-wal", JOURNAL_SUFFIX};
-    char name[PATH_MAX + 16];
+    static const char *const suffixes[] = {
+        "", "-wal", "-shm", "-journal", JOURNAL_SUFFIX "-wal", JOURNAL_SUFFIX "-journal", JOURNAL_SUFFIX};
+    char name[PATH_MAX + 32];
     struct stat table;
-    if (stat(path, &table) != 0)
-        return MESH_OK;
+    const struct stat *like = stat(path, &table) == 0 ? &table : NULL;
     for (size_t i = 0; i < sizeof suffixes / sizeof *suffixes; i++) {
         snprintf(name, sizeof name, "%s%s", path, suffixes[i]);
-        directory_restrict_file(name, &table);
+        f->is_exposed |= !directory_restrict_file(name, like);
     }
-    return directory_create_file(name, &table, why);
+    return directory_create_file(name, like, why);
 }
 
 /* ---- Recovery ---- */
@@ -254,7 +254,7 @@ static int file_recover(struct file *f, const char *path, uint32_t oldest, store
     bool marked_open = false;
     int error = file_inspect(path, &marked_open, why);
     if (error == MESH_OK)
-        error = file_protect(path, why);
+        error = file_protect(f, path, why);
     if (error == MESH_OK)
         error = journal_open(&f->journal, path, &store, why);
     if (error == MESH_OK)
@@ -409,6 +409,7 @@ static void file_describe(const void *context, struct store_info *info)
     const struct file *f = context;
     info->identity = store_unique_number();
     info->left_open = f->database.was_open;
+    info->is_exposed = f->is_exposed;
     info->upgraded_from = f->database.upgraded_from;
     info->no_tables = f->database.format < DATABASE_FORMAT ? FILE_NO_TABLES : NULL;
 }

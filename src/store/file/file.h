@@ -46,6 +46,7 @@ struct file {
     struct threads threads;        /* runs the merges */
     struct stat paths[FILE_PATHS]; /* identity of the open files; immutable */
     bool has_path[FILE_PATHS];
+    bool is_exposed;      /* as in struct store_info; immutable */
     uint64_t verified_ns; /* time of the last file_verify_paths; store thread only */
     uint64_t fits_until;  /* the disk has room until `written` reaches this; store thread only */
     bool was_appended;    /* the journal may have the current batch, from a failed attempt; store thread only */

@@ -60,7 +60,7 @@ static int file_replica_update(const char *path, const char *copy, size_t which,
     char real[PATH_MAX + 1] = ""; /* SQLite follows no link, and needs two NULs */
     if (realpath(from, real) == NULL)
         return errno == ENOENT ? 1 : -1;
-    FILE *out = fopen(to, "wxe");
+    FILE *out = directory_create_file(to, NULL, &(store_reason){0}) == MESH_OK ? fopen(to, "r+e") : NULL;
     const bool ok = out != NULL && (now.st_size == 0 || file_replica_read(real, now.st_size, out));
     return out != NULL && fclose(out) == 0 && ok ? 1 : -1;
 }

@@ -217,7 +217,6 @@ static int database_upgrade_write(struct database *old, const char *part, const 
         error = database_open(&to, part, DATABASE_FORMAT, why);
     if (error)
         return error;
-    directory_match_permissions(part, like);
     error = database_upgrade_rows(old, &to, why);
     if (error == MESH_OK)
         error = database_upgrade_store(old, &to, why);

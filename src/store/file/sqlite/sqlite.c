@@ -94,7 +94,10 @@ int sqlite_open(const char *path, int flags, sqlite3 **db, store_reason *why)
     int reserved = VFS_SUM_BYTES;
     char name[PATH_MAX + 32];
     snprintf(name, sizeof name, "%s%s", path[0] == '/' ? "" : "./", path); /* SQLite may take "file:x" for a URI */
-    int rc = sqlite3_open_v2(name, db, flags | SQLITE_OPEN_NOMUTEX, VFS_NAME);
+    *db = NULL;
+    if ((flags & SQLITE_OPEN_CREATE) != 0 && directory_create_file(path, NULL, why) != MESH_OK)
+        return MESH_ESYSTEM;
+    int rc = sqlite3_open_v2(name, db, (flags & ~SQLITE_OPEN_CREATE) | SQLITE_OPEN_NOMUTEX, VFS_NAME);
     if (rc == SQLITE_OK)
         rc = sqlite3_file_control(*db, "main", SQLITE_FCNTL_RESERVE_BYTES, &reserved);
     const bool read_only = rc == SQLITE_OK && sqlite3_db_readonly(*db, "main") != 0;
@@ -221,7 +224,8 @@ static int sqlite_enter_wal_mode(sqlite3 *db, const char *path, store_reason *wh
         return MESH_OK;
     char name[PATH_MAX + 32];
     snprintf(name, sizeof name, "%s-wal", path);
-    int error = directory_create_file(name, NULL, why); /* SQLite gives an empty one the database's permissions */
+    struct stat database;
+    int error = directory_create_file(name, stat(path, &database) == 0 ? &database : NULL, why);
     if (error == MESH_OK)
         error = directory_sync(name, why);
     if (error == MESH_OK)

@@ -14,7 +14,8 @@
 /* Registers the VFS of vfs.h, once per program. Thread-safe. Fails if the SQLite library is too old. */
 int sqlite_init(store_reason *why);
 
-/* Opens a database for writing, with page checksums (vfs.h). flags are those of sqlite3_open_v2. */
+/* Opens a database for writing, with page checksums (vfs.h). flags are those of sqlite3_open_v2. A
+ * new database is private, whereas SQLite would let every user read it. */
 int sqlite_open(const char *path, int flags, sqlite3 **db, store_reason *why);
 
 sqlite3_file *sqlite_main_file(sqlite3 *db);

@@ -10,6 +10,7 @@
 #include "base/util/load.h"
 #include "base/util/minmax.h"
 #include "base/util/siphash.h"
+#include "store/file/directory.h"
 #include "store/file/rescue/btree.h"
 #include "store/file/sqlite/sqlite.h"
 
@@ -266,7 +267,7 @@ static int vfs_shm_unmap(sqlite3_file *file, int delete)
     return vfs_real(file)->pMethods->xShmUnmap(vfs_real(file), delete);
 }
 
-static int vfs_open(sqlite3_vfs *self, const char *name, sqlite3_file *file, int flags, int *out_flags)
+static int vfs_open_file(const char *name, sqlite3_file *file, int flags, int *out_flags)
 {
     /* Version 2 has no mmap, which would bypass vfs_read. */
     static const sqlite3_io_methods methods = {
@@ -274,7 +275,6 @@ static int vfs_open(sqlite3_vfs *self, const char *name, sqlite3_file *file, int
         vfs_size,   vfs_lock,    vfs_unlock,   vfs_is_reserved, vfs_control,   vfs_sector,
         vfs_device, vfs_shm_map, vfs_shm_lock, vfs_shm_barrier, vfs_shm_unmap, NULL,
         NULL};
-    (void)self;
     const bool is_paced_wal =
         (flags & SQLITE_OPEN_WAL) != 0 && ((struct vfs_file *)sqlite3_database_file_object(name))->is_paced;
     if ((flags & SQLITE_OPEN_MAIN_DB) == 0 && !is_paced_wal)
@@ -288,6 +288,22 @@ static int vfs_open(sqlite3_vfs *self, const char *name, sqlite3_file *file, int
     const int rc = vfs_below->xOpen(vfs_below, name, own->real, flags, out_flags);
     if (own->real->pMethods != NULL)
         own->base.pMethods = &methods; /* SQLite then closes it, even after an error */
+    return rc;
+}
+
+/* SQLite gives a new or empty log the mode of its database but not the group, which would open it to another group. */
+static int vfs_open(sqlite3_vfs *self, const char *name, sqlite3_file *file, int flags, int *out_flags)
+{
+    (void)self;
+    struct stat database;
+    const bool creates_log =
+        (flags & (SQLITE_OPEN_WAL | SQLITE_OPEN_MAIN_JOURNAL)) != 0 && (flags & SQLITE_OPEN_CREATE) != 0;
+    if (!creates_log || stat(sqlite3_filename_database(name), &database) != 0 || (database.st_mode & 0077) == 0)
+        return vfs_open_file(name, file, flags, out_flags);
+    (void)directory_create_file(name, &database, &(store_reason){0}); /* after a failure, the open fails too */
+    const int rc = vfs_open_file(name, file, flags, out_flags);
+    if (rc == SQLITE_OK)
+        (void)directory_restrict_file(name, &database); /* the start reports modes that cannot be changed */
     return rc;
 }
 

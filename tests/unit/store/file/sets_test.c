@@ -501,23 +501,48 @@ static void assert_mode(const char *name, mode_t mode)
         fail_msg("%s has the mode %o, not %o", name, s.st_mode & 0777, mode);
 }
 
-TEST(no_file_is_more_accessible_than_the_table)
+/* Opens, backs up and rescues a.db, and expects one mode of all files. */
+static void assert_all_modes(mode_t mode)
 {
     uint64_t damaged;
-    umask(022);
-    make_killed_store(1);
-    assert_mode("backup.db", 0644);
-    assert_int_equal(chmod(folder_path("a.db"), 0600), 0);
     file_engine.close(rescue(&damaged));
-    assert_mode("new.db", 0600);
-    assert_mode("new.db.journal", 0600);
+    assert_mode("new.db", mode);
+    assert_mode("new.db.journal", mode);
     struct file *f = open_store("a.db");
     for (size_t i = 0; i < FILES; i++)
-        assert_mode(names[i], 0600);
-    assert_mode("a.db-shm", 0600);
-    assert_int_equal(file_copy(f, folder_path("private.db"), &(store_reason){0}), MESH_OK);
-    assert_mode("private.db", 0600);
+        assert_mode(names[i], mode);
+    assert_mode("a.db-shm", mode);
+    assert_int_equal(file_copy(f, folder_path("copy.db"), &(store_reason){0}), MESH_OK);
+    assert_mode("copy.db", mode);
     file_engine.close(f);
+}
+
+static void make_store_of_mode(mode_t mode)
+{
+    make_killed_store(1);
+    for (size_t i = 0; i < FILES; i++)
+        assert_int_equal(chmod(folder_path(names[i]), mode), 0);
+}
+
+TEST(a_new_store_is_private_under_any_umask)
+{
+    const mode_t before = umask(0);
+    file_engine.close(open_store("a.db"));
+    assert_all_modes(0600);
+    umask(before);
+}
+
+TEST(a_start_removes_the_access_of_others_and_keeps_that_of_the_group)
+{
+    make_store_of_mode(0664);
+    assert_all_modes(0660);
+}
+
+TEST(no_file_is_more_accessible_than_the_table)
+{
+    make_store_of_mode(0644);
+    assert_int_equal(chmod(folder_path("a.db"), 0600), 0);
+    assert_all_modes(0600);
 }
 
 struct backup_job {
