@@ -82,7 +82,8 @@ static bool certificate_write_draft(const char *path, X509 *certificate, EVP_PKE
 {
     if (snprintf(draft, PATH_MAX, "%s.new", path) >= PATH_MAX)
         return certificate_fail(reason, path, strerror(ENAMETOOLONG));
-    const int fd = open(draft, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, key != NULL ? 0600 : 0644);
+    unlink(draft); /* an existing file would keep its mode */
+    const int fd = open(draft, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, key != NULL ? 0600 : 0644);
     FILE *f = fd >= 0 ? fdopen(fd, "w") : NULL;
     if (f == NULL)
         return certificate_fail(reason, path, strerror(errno));

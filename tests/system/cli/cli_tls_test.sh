@@ -17,6 +17,7 @@ run 1 "$program" certificates 127.0.0.1 --folder none
 has_error '^mesh certificates: --folder: none: No such file or directory$'
 
 mkdir made
+install -m 644 /dev/null made/ca.key.new
 run 0 "$program" certificates '127.0.0.1,*.one.test' two.test --folder made
 has_line "$dir/made/127.0.0.1.pem"
 [ "$(stat -c %a made/ca.key made/127.0.0.1.key | sort -u)" = 600 ] || fail "others can read the keys"
