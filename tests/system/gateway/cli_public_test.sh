@@ -66,11 +66,17 @@ has_error "^mesh run: $node: cannot listen"
 
 front=$node
 if command -v nginx >/dev/null; then
-    sed "s/127\.0\.0\.1:4000/$node/; s/listen 80;/listen $proxy;/" "$sources/deploy/nginx/public.conf" >public.conf
+    site="$sources/deploy/nginx/public.conf" secure="127.0.0.1:$(free_ports 1)"
+    ! grep -E '^ *listen' "$site" | grep -qv ' ssl;' || fail "a port has no TLS"
+    run 0 "$program" certificates live.example.com
+    # The second listener is for the clients in Perl, which have no TLS.
+    sed "s/127\.0\.0\.1:4000/$node/; s|/etc/ssl/\(private/\)\?|$dir/|
+        s/listen 443 ssl;/listen $secure ssl; listen $proxy;/" "$site" >public.conf
     for what in client_body proxy fastcgi uwsgi scgi; do paths="${paths:-} ${what}_temp_path $dir/$what;"; done
     echo "pid $dir/nginx.pid; daemon off; error_log stderr; events {}
         http { access_log $dir/access.log; $paths include $dir/public.conf; }" >nginx.conf
     nginx -p "$dir" -c "$dir/nginx.conf" 2>nginx.err &
+    await curl -fs --cacert ca.pem --connect-to "::$secure" https://live.example.com/health
     front=$proxy
 else
     echo "skipped: the proxy, since there is no nginx"

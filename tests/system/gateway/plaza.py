@@ -81,13 +81,14 @@ def frozen() -> Iterator[None]:
 
 
 def start_proxy() -> bool:
-    """Runs the shipped nginx configuration until the node ends, with the node as both of its servers."""
+    """Runs the shipped nginx configuration without TLS until the node ends, with the node as both of its servers."""
     nginx = shutil.which("nginx", path=f"{os.environ['PATH']}:/usr/sbin:{SOURCES}/build/tools/usr/sbin")
     if nginx is None:
         return False
     folder = cleanup.enter_context(temporary_folder())
     site = (SOURCES / "deploy/nginx/public.conf").read_text().replace("# server 10.0.0.2", "server 127.0.0.1")
-    site = site.replace(":4000", f":{PUBLIC}").replace("listen 80;", f"listen 127.0.0.1:{PROXY};")
+    site = site.replace(":4000", f":{PUBLIC}").replace("listen 443 ssl;", f"listen 127.0.0.1:{PROXY};")
+    site = site.replace("ssl_certificate", "# ssl_certificate")
     paths = "".join(f"{what}_temp_path {what};" for what in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
     Path(folder, "conf").write_text(
         f"pid pid; daemon off; error_log stderr; events {{}} http {{ access_log off; {paths} {site} }}"

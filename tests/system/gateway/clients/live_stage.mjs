@@ -67,14 +67,16 @@ export function startGateway() {
     const flags = ["--connect", "rooms@127.0.0.1", "--wait-for", "1", "--jwt-key-file", keyFile];
     flags.push("--public", `127.0.0.1:${publicPort}`, "--public-origin", `http://127.0.0.1:${pagePort}`);
     flags.push("--public-module", "live:Probe", "--public-module", "fragile:Probe", "--socket-rate", "10000");
-    return startNode("gateway", ...flags, "--public-module", "chat:Room", "--http", `127.0.0.1:${httpPort}`);
+    flags.push("--http", `127.0.0.1:${httpPort}`, "--http-host", "api.example.com");
+    return startNode("gateway", ...flags, "--public-module", "chat:Room");
 }
 
-/** Returns a file of deploy/nginx/ with other ports. */
+/** Returns a file of deploy/nginx/ with other ports, and without TLS. */
 function shippedSite(file, nodePort, listenPort) {
     return readFileSync(`deploy/nginx/${file}`, "utf8")
         .replace(/server 127\.0\.0\.1:\d+/g, `server 127.0.0.1:${nodePort}`)
-        .replace("listen 80;", `listen 127.0.0.1:${listenPort};`);
+        .replaceAll("ssl_certificate", "# ssl_certificate")
+        .replace("listen 443 ssl;", `listen 127.0.0.1:${listenPort};`);
 }
 
 async function startProxy() {
