@@ -29,7 +29,8 @@ typedef struct mesh_gateway_options {
     /* The address to listen on, such as "127.0.0.1:8080" or "[::1]:8080". Port 0 selects a free port. May be NULL if
      * public_address is set. */
     const char *http;
-    /* A file of bearer tokens, which is read again when it changes. Required unless the address is loopback. */
+    /* A file of bearer tokens, which is read again when it changes. Without one, the address must be loopback, and
+     * only this program's user and root get more than /health, /live and /metrics. */
     const char *token_file;
     const char *read_token_file; /* further tokens, which can neither call nor change anything */
     const char *const *hosts;    /* Host names to accept without a token, besides localhost and addresses */

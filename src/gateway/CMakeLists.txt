@@ -43,6 +43,7 @@ add_library(mesh_http STATIC
     routes/metrics/metrics.c
     routes/metrics/metrics_modules.c
     routes/openapi.c
+    http/peer_user.c
     routes/query_cache.c
     http/quota.c
     routes/reply.c

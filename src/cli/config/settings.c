@@ -440,7 +440,7 @@ static bool settings_check_http(const struct settings *s, enum setting *which, m
         return true;
     *which = SETTING_HTTP_READ_TOKEN_FILE;
     if (!token && settings_text(s, *which) != NULL)
-        return reason_fail(reason, "requires http-token-file; without it, requests need no token");
+        return reason_fail(reason, "requires http-token-file; without it, the port checks no tokens");
     *which = SETTING_HTTP;
     return token || (listen_address_parse(http, strlen(http), &endpoint) && endpoint.loopback) ||
            reason_fail(reason, "requires http-token-file, because %s is not a loopback address", http);

@@ -38,6 +38,7 @@ struct connection {
     void *upgrade_context;
     struct eviction_entry entry;
     enum connection_phase phase;
+    enum peer_user user;
     bool over_limit, used, is_protected;
     bool complete; /* the whole request has been read */
     bool last;     /* the response has Connection: close */
@@ -74,6 +75,11 @@ static void connection_enter(struct connection *c, enum connection_phase phase)
     connection_classify(c);
 }
 
+enum peer_user connection_user(const struct connection *c)
+{
+    return c->user;
+}
+
 struct loop *connection_loop(const struct connection *c)
 {
     return stream_loop(c->stream);
@@ -95,7 +101,7 @@ static void connection_end_request(struct connection *c)
 
 static void connection_begin_exchange(struct connection *c)
 {
-    const bool may_be_hook = c->all->hooks != NULL && c->request->fault == NULL;
+    const bool may_be_hook = c->all->hooks != NULL && c->request->fault == NULL && c->user == PEER_USER_ADMITTED;
     const struct connection_service *of_hook = may_be_hook ? c->all->hooks(c->all->context, c->request) : NULL;
     c->service = of_hook != NULL ? of_hook : c->all->service;
     c->exchange = c->service->begin(c->all->context, c, c->request, c->over_limit);
@@ -467,12 +473,13 @@ static void connection_on_closed(void *context)
     connection_free(context, NULL);
 }
 
-void connection_start(struct connections *all, struct stream *stream, bool over_limit)
+void connection_start(struct connections *all, struct stream *stream, bool over_limit, enum peer_user user)
 {
     static const struct stream_protocol protocol = {connection_on_receive, connection_on_sent, connection_on_woken,
                                                     connection_on_sweep, connection_on_closed};
     struct connection *c = must_malloc(sizeof *c);
-    *c = (struct connection){.all = all, .stream = stream, .since_ms = stream_now_ms(stream), .over_limit = over_limit};
+    *c = (struct connection){
+        .all = all, .stream = stream, .since_ms = stream_now_ms(stream), .over_limit = over_limit, .user = user};
     c->entry.stream = stream;
     connection_classify(c);
     stream_start(stream, &protocol, c);

@@ -9,6 +9,7 @@
 #include <stdatomic.h>
 
 #include "gateway/http/eviction.h"
+#include "gateway/http/peer_user.h"
 #include "gateway/http/request.h"
 #include "gateway/http/stream.h"
 
@@ -67,8 +68,11 @@ struct connections {
     struct eviction eviction;
 };
 
-/* Serves HTTP on a new stream. If over_limit is set, the connection gets one response. */
-void connection_start(struct connections *all, struct stream *stream, bool over_limit);
+/* Serves HTTP on a new stream. If over_limit is set, the connection gets one response. Only an admitted user
+ * reaches the hooks; the service decides about the requests of others. */
+void connection_start(struct connections *all, struct stream *stream, bool over_limit, enum peer_user user);
+
+enum peer_user connection_user(const struct connection *c);
 
 /* The callback for eviction_init. */
 void connection_abandon(struct eviction_entry *entry);

@@ -336,6 +336,7 @@ static int gateway_listen_privately(mesh_gateway *g, const mesh_gateway_options 
                                          .max_threads = o->max_threads,
                                          .max_connections = o->max_connections,
                                          .idle_s = o->idle_s,
+                                         .refusals = ws_refusals(g->sockets),
                                          .service_context = g->public_port,
                                          .hooks = o->http_hooks && o->public_hook_count ? public_route_for_hooks : NULL,
                                          .sockets = {g, gateway_run_socket, gateway_write_metrics}};

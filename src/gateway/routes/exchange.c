@@ -191,6 +191,19 @@ static bool exchange_is_authorized(const struct exchange *x)
            (reads && server->read_tokens != NULL && tokens_accept(server->read_tokens, authorization));
 }
 
+/* The operator learns of it too, because a browser hides the refusal of a socket, and a client that has closed its
+ * connection reads none. */
+static void exchange_reject_user(struct exchange *x)
+{
+    exchange_reject(x, 403, "HTTP_USER",
+                    connection_user(x->connection) == PEER_USER_OTHER
+                        ? "only the node's user and root may use this port; to admit others, set --http-token-file"
+                        : "cannot tell the client's user: it has closed its socket, or is outside the node's system "
+                          "or user namespace; to admit it, set --http-token-file");
+    if (x->server->refusals != NULL)
+        refusal_log_note(x->server->refusals, "request", x->refusal.name, x->refusal.message.text, NULL);
+}
+
 static bool exchange_is_expected_host(const struct exchange *x)
 {
     const char *host = x->request->headers[HEADER_HOST];
@@ -224,6 +237,9 @@ static void exchange_check_head(struct exchange *x, bool over_limit)
         exchange_reject(x, 503, "HTTP_CONNECTIONS", "too many connections are open");
     } else if (!is_probe && server->node == NULL)
         exchange_reject(x, 503, "HTTP_STARTING", "the node is starting: /health says what it waits for");
+    else if (connection_user(x->connection) != PEER_USER_ADMITTED && !is_probe && x->file == NULL &&
+             x->target.kind != TARGET_METRICS)
+        exchange_reject_user(x);
     else if (!is_probe && x->file == NULL && x->target.kind != TARGET_SOCKET && x->target.kind != TARGET_FOLDER &&
              !exchange_is_authorized(x))
         exchange_reject(x, 401, "HTTP_TOKEN", "expected Authorization: Bearer with a valid token");

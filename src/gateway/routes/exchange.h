@@ -33,6 +33,9 @@ struct http_server {
     struct catalog_cache *catalogs;
     bool dashboard_only, no_dashboard;
     struct tokens *tokens, *read_tokens; /* NULL if not configured; without tokens, the Host header is checked */
+    bool checks_users;                   /* it has neither tokens nor a service of its own */
+    struct peer_users users;             /* if checks_users; the first loop only */
+    struct refusal_log *refusals;        /* may be NULL */
     const char *const *hosts;
     size_t host_count;
     const char *page_folder;

@@ -48,7 +48,8 @@ static void http_admit(void *context, struct loop *loop, int fd)
         return;
     }
     atomic_fetch_add_explicit(&all->count, 1, memory_order_relaxed);
-    connection_start(all, stream_create(loop, fd), count >= max);
+    const enum peer_user user = server->checks_users ? peer_users_classify(&server->users, fd) : PEER_USER_ADMITTED;
+    connection_start(all, stream_create(loop, fd), count >= max, user);
 }
 
 void http_read_health(struct http_server *server, mesh_health *health)
@@ -123,6 +124,8 @@ static void http_destroy(struct http_server *server)
 {
     loops_stop(&server->loops);
     listener_close(&server->listener);
+    if (server->checks_users)
+        peer_users_fini(&server->users);
     loops_fini(&server->loops);
     eviction_fini(&server->connections.eviction);
     quota_fini(&server->quota);
@@ -155,6 +158,10 @@ static void http_configure(struct http_server *s, const struct http_options *opt
     s->host_count = options->host_count;
     s->tokens = options->tokens;
     s->read_tokens = options->read_tokens;
+    s->refusals = options->refusals;
+    s->checks_users = options->tokens == NULL && options->service == NULL;
+    if (s->checks_users)
+        peer_users_init(&s->users, s->listener.fd);
     s->max_connections =
         options->max_connections != 0 ? options->max_connections : http_fit_descriptors(HTTP_MAX_CONNECTIONS, 2);
     s->max_extra_connections = http_fit_descriptors(s->max_connections, 8); /* sockets may have a quarter */

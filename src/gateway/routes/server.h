@@ -5,6 +5,9 @@
  * Connections, header and body sizes, and the time to send a request or read a response are limited. A connection over
  * the limit gets 503, or is closed at once if the spare slots are taken too.
  *
+ * A server without tokens serves only this program's user and root (peer_user.h). Others get /health, /live, /metrics
+ * and the dashboard's static files.
+ *
  * One thread drives the lifecycle, in this order: http_start, http_ready, http_drain, optionally http_retire,
  * http_close, http_await_calls, stopping the node (which fails the calls still pending), http_stop. */
 #ifndef GATEWAY_ROUTES_SERVER_H
@@ -17,6 +20,7 @@
 
 #include "gateway/http/connection.h"
 #include "gateway/http/listen_address.h"
+#include "gateway/http/refusal_log.h"
 #include "gateway/http/tokens.h"
 
 enum {
@@ -44,14 +48,15 @@ struct http_options {
     struct tokens *read_tokens; /* grant read-only access; NULL: none; not copied */
     const char *const *hosts;   /* accepted Host names in addition to localhost; not copied */
     size_t host_count;
-    const char *page_folder;     /* served at /app/; NULL: none; not copied */
-    const char *dashboard_of;    /* if set, serves only the dashboard, for the cluster of this node; copied */
-    bool no_dashboard;           /* serves neither the dashboard nor /admin/ */
-    uint32_t max_threads;        /* 0: one per core */
-    uint32_t max_connections;    /* 0: HTTP_MAX_CONNECTIONS */
-    uint32_t idle_s;             /* 0: DEFAULT_HTTP_IDLE_S */
-    uint32_t slow_ms;            /* 0: HTTP_SLOW_MS */
-    struct http_sockets sockets; /* zeroed: none */
+    const char *page_folder;      /* served at /app/; NULL: none; not copied */
+    const char *dashboard_of;     /* if set, serves only the dashboard, for the cluster of this node; copied */
+    bool no_dashboard;            /* serves neither the dashboard nor /admin/ */
+    uint32_t max_threads;         /* 0: one per core */
+    uint32_t max_connections;     /* 0: HTTP_MAX_CONNECTIONS */
+    uint32_t idle_s;              /* 0: DEFAULT_HTTP_IDLE_S */
+    uint32_t slow_ms;             /* 0: HTTP_SLOW_MS */
+    struct http_sockets sockets;  /* zeroed: none */
+    struct refusal_log *refusals; /* gets the refusals of other users; NULL: none; not copied */
 
     const struct connection_service *service; /* replaces all routes; NULL: exchange_service */
     void *service_context;                    /* for the service, which gets the server as its context */

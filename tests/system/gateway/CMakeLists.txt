@@ -11,4 +11,5 @@ mesh_script_test(cli_typed cli_typed_test.py mesh mirror beacon beacon_next SLOW
 if(MESH_PRESET MATCHES "^(release|coverage)$")
     mesh_script_test(cli_proxy cli_proxy_test.sh mesh greeter)
     mesh_script_test(cli_public cli_public_test.sh mesh greeter)
+    mesh_script_test(cli_users cli_users_test.sh mesh greeter)
 endif()

@@ -1,5 +1,6 @@
 # Unit tests of src/gateway/.
 mesh_test(unit http_head http/head_test.c DETERMINISTIC LIBRARIES mesh_http)
+mesh_test(unit http_peer_user http/peer_user_test.c ONE_THREAD LIBRARIES mesh_http WRAP recv)
 mesh_test(unit http_protocol http/protocol_test.c LIBRARIES mesh_http SLOW_IN tsan)
 mesh_test(unit http_refusal_log http/refusal_log_test.c DETERMINISTIC LIBRARIES mesh_http)
 mesh_test(unit http_shares http/shares_test.c DETERMINISTIC LIBRARIES mesh_http)
