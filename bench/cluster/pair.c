@@ -15,7 +15,23 @@
 enum order { ORDER_REPORT, ORDER_COUNT, ORDER_JOIN };
 enum { PATIENCE_MS = 10000, ORDERS_FD = 0 };
 
-static const char first_name[] = "load@127.0.0.1", second_name[] = "echo@127.0.0.1";
+/* The address of all nodes. hosts.sh sets the variable. */
+static const char *pair_host(void)
+{
+    const char *host = getenv("MESH_BENCH_HOST");
+    return host != NULL ? host : "127.0.0.1";
+}
+
+struct pair_name {
+    char text[MESH_NAME_SIZE];
+};
+
+static struct pair_name pair_name_of(const char *alive)
+{
+    struct pair_name name;
+    snprintf(name.text, sizeof name.text, "%s@%s", alive, pair_host());
+    return name;
+}
 
 /* ---- both ---------------------------------------------------------------------------------------------------------
  */
@@ -42,18 +58,22 @@ static mesh_node *start(const char *name, bool moving, enum pair_workers workers
     return node;
 }
 
-/* The variables are those of `mesh run`: with them both nodes speak TLS. */
-static void join(mesh_node *node, uint16_t port, uint16_t peer_port)
+/* The variables are those of `mesh run`: with them both nodes use certificates. */
+static mesh_cluster_options pair_options(uint16_t port, uint16_t peer_port)
 {
-    const mesh_cluster_options options = {.size = sizeof options,
-                                          .cookie = "bench",
-                                          .port = port,
-                                          .listen = "127.0.0.1",
-                                          .no_epmd = true,
-                                          .dial_port = peer_port,
-                                          .tls_cert = getenv("MESH_TLS_CERT"),
-                                          .tls_key = getenv("MESH_TLS_KEY"),
-                                          .tls_ca = getenv("MESH_TLS_CA")};
+    return (mesh_cluster_options){.size = sizeof(mesh_cluster_options),
+                                  .cookie = "the benchmarks' cookie",
+                                  .port = port,
+                                  .listen = pair_host(),
+                                  .no_epmd = true,
+                                  .dial_port = peer_port,
+                                  .tls_cert = getenv("MESH_TLS_CERT"),
+                                  .tls_key = getenv("MESH_TLS_KEY"),
+                                  .tls_ca = getenv("MESH_TLS_CA")};
+}
+
+static void join(mesh_node *node, mesh_cluster_options options)
+{
     mesh_reason reason = {""};
     int error = mesh_cluster_join(node, &options, &reason);
     if (error != MESH_OK)
@@ -115,8 +135,8 @@ static struct pair_report report(mesh_node *node, bool joined, bool count)
 
 static void join_late(mesh_node *node, uint16_t port, uint16_t peer_port)
 {
-    join(node, port, peer_port);
-    bench_must(mesh_connect(node, first_name, PATIENCE_MS), "connecting");
+    join(node, pair_options(port, peer_port));
+    bench_must(mesh_connect(node, pair_name_of("load").text, PATIENCE_MS), "connecting");
     bench_must(mesh_register_capability(node, "bench", NULL), "registering the capability");
 }
 
@@ -126,10 +146,10 @@ int pair_serve(int argc, char **argv)
         bench_die("serve takes two ports, and what the node is given");
     const uint16_t port = (uint16_t)strtoul(argv[1], NULL, 10), peer_port = (uint16_t)strtoul(argv[2], NULL, 10);
     bool joined = peer_port == 0; /* else it is told when */
-    mesh_node *node = start(second_name, !joined, argv[3][0] == '0' ? PAIR_DEFAULT : PAIR_HALF);
+    mesh_node *node = start(pair_name_of("echo").text, !joined, argv[3][0] == '0' ? PAIR_DEFAULT : PAIR_HALF);
     uint8_t order;
     if (joined) {
-        join(node, port, port); /* it does not dial */
+        join(node, pair_options(port, port)); /* it does not dial */
         pair_hold_all(node);
     }
     struct pair_report r = report(node, joined, false);
@@ -207,20 +227,46 @@ struct pair pair_start(enum pair_workers workers)
 {
     const uint16_t port = free_port();
     struct pair p = spawn(port, 0, workers);
-    p.node = start(first_name, false, workers);
-    join(p.node, 0, port);
+    p.node = start(pair_name_of("load").text, false, workers);
+    join(p.node, pair_options(0, port));
     await_report(&p);
-    bench_must(mesh_connect(p.node, second_name, PATIENCE_MS), "connecting");
+    bench_must(mesh_connect(p.node, pair_name_of("echo").text, PATIENCE_MS), "connecting");
     bench_must(mesh_wait_for(p.node, 2, PATIENCE_MS), "waiting for the second node");
     return p;
+}
+
+struct pair pair_start_hidden(void)
+{
+    const uint16_t port = free_port();
+    struct pair p = spawn(port, 0, PAIR_HALF);
+    mesh_cluster_options options = pair_options(0, port);
+    options.hidden = true;
+    p.node = start(pair_name_of("load").text, false, PAIR_HALF);
+    join(p.node, options);
+    await_report(&p);
+    return p;
+}
+
+void pair_connect_briefly(struct pair *p)
+{
+    const struct pair_name second = pair_name_of("echo");
+    const uint64_t made = pair_stats(p->node).connections;
+    const uint64_t until_ns = bench_now_ns() + PATIENCE_MS * 1000000ull;
+    while (pair_stats(p->node).connections == made) { /* the previous link may not have ended yet */
+        if (bench_now_ns() > until_ns)
+            bench_die("no new link after %d s", PATIENCE_MS / 1000);
+        bench_sleep_ms(1);
+        bench_must(mesh_connect(p->node, second.text, PATIENCE_MS), "connecting");
+    }
+    bench_must(mesh_disconnect(p->node, second.text), "disconnecting");
 }
 
 struct pair pair_start_alone(void)
 {
     const uint16_t port = free_port();
     struct pair p = spawn(free_port(), port, PAIR_DEFAULT);
-    p.node = start(first_name, true, PAIR_DEFAULT);
-    join(p.node, port, port);
+    p.node = start(pair_name_of("load").text, true, PAIR_DEFAULT);
+    join(p.node, pair_options(port, port));
     pair_hold_all(p.node);
     await_report(&p);
     return p;

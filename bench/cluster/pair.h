@@ -33,7 +33,11 @@ enum pair_workers { PAIR_DEFAULT, PAIR_HALF };
 /* Starts both nodes, the second with the capability and all shards, and connects them. This one has no capability. */
 struct pair pair_start(enum pair_workers workers);
 
-/* The same, but this node has the capability and all shards, and the second has not joined. */
+/* The same, but this node is hidden and not connected. pair_connect_briefly makes a new link, and ends it. */
+struct pair pair_start_hidden(void);
+void pair_connect_briefly(struct pair *p);
+
+/* As pair_start, but this node has the capability and all shards, and the second has not joined. */
 struct pair pair_start_alone(void);
 
 /* Has the second node join, with the capability; returns at once. */

@@ -1,5 +1,5 @@
-/* Benchmarks of calls, casts and activations between two programs: remote_call, remote_cast, remote_activate and
- * remote_sequential. One node only calls; the other hosts all processes and counts the messages that it receives. */
+/* Benchmarks of calls, casts, activations and handshakes between two programs. One node only calls; the other hosts all
+ * processes and counts the messages that it receives. */
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -197,5 +197,20 @@ void bench_remote_sequential(const struct bench_options *options)
     used_ns += after.cpu_ns - before.cpu_ns;
     bench_report("remote_sequential_p50", (double)bench_percentile(took_ns, count, 0.5) * 1e-3, "us");
     bench_report("remote_sequential_cpu", (double)used_ns * 1e-3 / count, "us");
+    pair_stop(&p);
+}
+
+/* ---- remote_handshake ---- */
+
+void bench_remote_handshake(const struct bench_options *options)
+{
+    const uint32_t count = options->quick ? 100 : 500;
+    struct pair p = pair_start_hidden();
+    pair_connect_briefly(&p); /* OpenSSL initializes itself in the first handshake */
+    const uint64_t before_ns = bench_cpu_ns() + pair_query(&p, false).cpu_ns;
+    for (uint32_t i = 0; i < count; i++)
+        pair_connect_briefly(&p);
+    const uint64_t used_ns = bench_cpu_ns() + pair_query(&p, false).cpu_ns - before_ns;
+    bench_report("remote_handshake", (double)used_ns * 1e-3 / count, "us");
     pair_stop(&p);
 }

@@ -54,6 +54,7 @@ void bench_crash_survivors(const struct bench_options *options);
 void bench_remote_call(const struct bench_options *options);
 void bench_remote_cast(const struct bench_options *options);
 void bench_remote_activate(const struct bench_options *options);
+void bench_remote_handshake(const struct bench_options *options);
 void bench_remote_sequential(const struct bench_options *options);
 void bench_join_1m(const struct bench_options *options);
 void bench_ring_1000(const struct bench_options *options);

@@ -27,6 +27,7 @@ static const struct bench benches[] = {
     {"remote_cast", "the same with casts", bench_remote_cast},
     {"remote_activate", "500 callers, the first call to each of 500,000 ids of another program", bench_remote_activate},
     {"remote_sequential", "one caller, processes of another program", bench_remote_sequential},
+    {"remote_handshake", "the CPU time of both programs to make a link and end it", bench_remote_handshake},
     {"join_1m", "a node joins and takes half of 1,000,000 processes, while calls go on", bench_join_1m},
     {"ring_1000", "building the ring of 4,096 shards and 1,000 nodes", bench_ring_1000},
     {"many", "10 nodes and 100 start at once and link up; then 100 do nothing", bench_many},
