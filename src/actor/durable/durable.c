@@ -22,6 +22,7 @@
 #include "actor/durable/undo.h"
 #include "actor/runtime/actor_module.h"
 #include "actor/runtime/crash/quarantine.h"
+#include "actor/runtime/hazards/diagnosis.h"
 #include "actor/runtime/metrics/tracing.h"
 #include "actor/runtime/process/process.h"
 #include "actor/runtime/process/process_activation.h"
@@ -319,7 +320,8 @@ static const struct fields_host durable_fields_host = {.is_in_row = tables_is_in
                                                        .memory = scratch_memory_for,
                                                        .place = scratch_place_of,
                                                        .is_temporary = pointers_is_temporary,
-                                                       .salvages = salvage_is_running};
+                                                       .salvages = salvage_is_running,
+                                                       .may_quote = diagnosis_may_quote};
 
 enum { DURABLE_UNSAVED_MAX = 1 << 30 };
 

@@ -9,6 +9,7 @@
 #include "base/json/convert.h"
 #include "base/json/cursor.h"
 #include "base/term/local_buf.h"
+#include "base/term/text/outline.h"
 #include "base/util/reason.h"
 #include "base/util/utf8.h"
 
@@ -21,8 +22,9 @@ struct convert_typed {
     char path[200];   /* the path to the mismatched value, built from its end; if too long, it loses its start */
     char problem[200];
     bool is_cut;
-    bool is_document; /* the input is another program's document (convert_typed_document); `name` is then empty */
-    bool needs_check; /* the result needs mesh_term_check, since it may have duplicate keys or be too deep */
+    bool hides_values; /* a reason has only the types of values */
+    bool is_document;  /* the input is another program's document (convert_typed_document); `name` is then empty */
+    bool needs_check;  /* the result needs mesh_term_check, since it may have duplicate keys or be too deep */
 };
 
 /* ---- Reasons ---- */
@@ -35,9 +37,12 @@ static void convert_typed_trim(char *text)
 }
 
 /* Writes the start of the next term's JSON to `shown`, for an error text, and returns it. */
-static const char *convert_typed_show(mesh_reader r, char shown[CONVERT_TYPED_SHOWN_BYTES + 4])
+static const char *convert_typed_show(const struct convert_typed *t, mesh_reader r,
+                                      char shown[CONVERT_TYPED_SHOWN_BYTES + 4])
 {
     mesh_term term;
+    if (t->hides_values)
+        return outline_type(r);
     LOCAL_BUF(json);
     if (mesh_read_term(&r, &term) == MESH_OK)
         (void)convert_write_plain(term, &json);
@@ -56,7 +61,7 @@ __attribute__((format(printf, 3, 4))) static int convert_typed_fail(struct conve
     char text[140], shown[CONVERT_TYPED_SHOWN_BYTES + 4];
     REASON_FORMAT(text, format);
     convert_typed_trim(text);
-    snprintf(t->problem, sizeof t->problem, "%s %s", text, convert_typed_show(r, shown));
+    snprintf(t->problem, sizeof t->problem, "%s %s", text, convert_typed_show(t, r, shown));
     return MESH_ENOMATCH;
 }
 
@@ -376,7 +381,7 @@ static OFF_PATH int convert_typed_pair(struct convert_typed *t, const struct cat
         rc = is_text ? convert_typed_value(t, type->parts[0].type, &key)
                      : convert_typed_key(t, type->parts[0].type, text, key);
     rc = rc ? rc : convert_typed_value(t, type->parts[1].type, r);
-    return rc == MESH_ENOMATCH ? convert_typed_in(t, rc, "[%s]", convert_typed_show(given, shown)) : rc;
+    return rc == MESH_ENOMATCH ? convert_typed_in(t, rc, "[%s]", convert_typed_show(t, given, shown)) : rc;
 }
 
 static int convert_typed_object(struct convert_typed *t, const struct catalog_type *type, mesh_reader *r)
@@ -508,9 +513,10 @@ static int convert_typed_value(struct convert_typed *t, const struct catalog_typ
     }
 }
 
-int convert_typed_document(const struct catalog_type *type, mesh_term document, mesh_buf *out, mesh_reason *reason)
+int convert_typed_document(const struct catalog_type *type, mesh_term document, bool hides_values, mesh_buf *out,
+                           mesh_reason *reason)
 {
-    struct convert_typed t = {.out = out, .name = "", .is_document = true};
+    struct convert_typed t = {.out = out, .name = "", .is_document = true, .hides_values = hides_values};
     mesh_reader r = mesh_reader_of(document);
     mesh_buf_clear(out);
     const int rc = convert_typed_value(&t, type, &r);

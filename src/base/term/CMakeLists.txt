@@ -27,4 +27,4 @@ mesh_sources(
     sort.c
     structure.c
     write.c)
-mesh_helper_sources(items.c key_order.c text/decimal.c text/number.c)
+mesh_helper_sources(items.c key_order.c text/decimal.c text/number.c text/outline.c)

@@ -18,6 +18,7 @@
 #include "base/term/fields/memory.h"
 #include "base/term/fields/method.h"
 #include "base/term/local_buf.h"
+#include "base/term/text/outline.h"
 #include "base/util/alloc.h"
 #include "base/util/clock.h"
 #include "node/api/check.h"
@@ -127,8 +128,7 @@ static OFF_PATH int api_actor_open_reply(const mesh_frame_ *frame, mesh_result *
         return diagnosis_explain("mesh_invoke", MESH_EREFUSED, "%s has refused", frame->method->name);
     }
     if (row->kind == MESH_FIELD_END_)
-        (void)fields_fail(fault, rc, "expected :ok, got %s",
-                          mesh_inspect_text(reply->value, why.text, sizeof why.text));
+        (void)fields_fail(fault, rc, "expected :ok, got %s", outline_text(reply->value, why.text, sizeof why.text));
     (void)fields_explain(fault, rc, &why);
     return diagnosis_explain("mesh_invoke", rc, "the result of %s: %.120s", frame->method->name, why.text);
 }

@@ -27,6 +27,7 @@
 #include "base/term/items.h"
 #include "base/term/local_buf.h"
 #include "base/term/nil.h"
+#include "base/term/text/outline.h"
 #include "base/util/bytes.h"
 #include "base/util/clock.h"
 #include "base/util/load.h"
@@ -60,6 +61,8 @@ int mesh_cpp_describe_term(mesh_reason *why, int error, const char *before, cons
     char text[CPP_EXCERPT_BYTES] = "nothing";
     mesh_reader r = *at;
     mesh_term found;
+    if (!diagnosis_may_quote(at->at))
+        return mesh_cpp_describe(why, error, "%s%s%s", before, outline_type(r), after);
     if (mesh_read_element(&r, &found) == MESH_OK)
         mesh_inspect_text(found, text, sizeof text);
     return mesh_cpp_describe(why, error, "%s%s%s", before, text, after);
@@ -135,6 +138,10 @@ int mesh_cpp_skip_field(mesh_reader *r, const mesh_cpp_layout *of, bool saved, b
         fields_on_unknown(key);
     if (rc != MESH_OK || !refuse || cpp_is_discarded(&pair, of, saved))
         return rc;
+    char name[CPP_EXCERPT_BYTES];
+    if (mesh_read_type(&key) == MESH_TYPE_ATOM) /* a name, and so no data */
+        return mesh_cpp_describe(why, MESH_ENOMATCH, ": unknown field %s",
+                                 mesh_inspect_text(pair.key, name, sizeof name));
     return mesh_cpp_describe_term(why, MESH_ENOMATCH, ": unknown field ", &key, "");
 }
 
@@ -306,6 +313,18 @@ static int cpp_build_tagged(mesh_buf *buf, const char *tag, mesh_term detail)
     return detail.len > 0 ? mesh_build(buf, "{~a, ~t}", tag, detail) : mesh_build(buf, "{~a, nil}", tag);
 }
 
+static int cpp_crash(mesh_process *self, const char *tag, const mesh_term *detail, const char *text)
+{
+    if (self == NULL || (self->requests.notes & NOTED_CRASH) != 0) /* the reason of mesh_crash stays */
+        return MESH_ECRASHED;
+    LOCAL_BUF(reason);
+    int rc = tag == NULL ? mesh_put_term(&reason, *detail)
+             : detail != NULL
+                 ? cpp_build_tagged(&reason, tag, *detail)
+                 : mesh_build(&reason, "{~a, ~b}", tag, ((mesh_bytes){text, strnlen(text, CPP_CRASH_TEXT_BYTES)}));
+    return rc ? rc : process_fail_with(self, mesh_buf_term(&reason));
+}
+
 /* Maps the result of a reply: it is no error that the caller has timed out. */
 static int cpp_replied(int rc)
 {
@@ -315,7 +334,7 @@ static int cpp_replied(int rc)
 static int cpp_refuse(mesh_process *self, const mesh_from *call, mesh_term reason)
 {
     if (call == NULL && mesh_attempt(self) != 0)
-        return mesh_cpp_crash(self, "refused", &reason, NULL);
+        return cpp_crash(self, "refused", &reason, NULL);
     if (call == NULL) {
         diagnosis_log(self->coroutine, &self->runtime->log_refusals, "typed actor refused a message", reason);
         self->requests.notes |= NOTED_REFUSAL;
@@ -365,13 +384,15 @@ static mesh_term cpp_method_of(mesh_term message)
     return message;
 }
 
-static int cpp_build_rejection(mesh_buf *reason, mesh_term method, const char *problem)
+static int cpp_build_rejection(mesh_buf *reason, mesh_term method, const char *problem, bool has_caller)
 {
     mesh_reader r = mesh_reader_of(method);
     mesh_bytes name;
     char text[CPP_EXCERPT_BYTES];
     if (problem != NULL && (mesh_read_atom(&r, &name) == MESH_OK || mesh_read_binary(&r, &name) == MESH_OK))
         return mesh_build(reason, "{:bad_argument, ~a, ~s}", name, problem);
+    if (!has_caller && mesh_read_type(&r) != MESH_TYPE_ATOM) /* the reason is logged, and the term may be data */
+        return mesh_build(reason, "{:unknown_method, ~s}", outline_type(r));
     if (method.len > sizeof(mesh_reason)) /* the reason must be within the limits of a reply */
         return mesh_build(reason, "{:unknown_method, ~s}", mesh_inspect_text(method, text, sizeof text));
     return cpp_build_tagged(reason, "unknown_method", method);
@@ -381,7 +402,7 @@ int mesh_cpp_reject(mesh_process *self, const mesh_from *call, mesh_term message
 {
     LOCAL_BUF(reason);
     (void)mesh_read_only(self);
-    int rc = cpp_build_rejection(&reason, cpp_method_of(message), problem);
+    int rc = cpp_build_rejection(&reason, cpp_method_of(message), problem, call != NULL);
     if (rc == MESH_OK && call != NULL && problem == NULL)
         diagnosis_log_unknown_method(self->coroutine);
     if (call == NULL && mesh_attempt(self) == 0) /* a saved message is tried again, and then kept as a dead letter */
@@ -390,16 +411,20 @@ int mesh_cpp_reject(mesh_process *self, const mesh_from *call, mesh_term message
     return rc ? rc : cpp_refuse(self, call, mesh_buf_term(&reason));
 }
 
+/* A callee's complaint about an argument quotes the value, which is for this process alone. A crash reason reaches the
+ * log and other callers, so it keeps only the argument's place, which ends before the problem or a map's key. */
 int mesh_cpp_crash(mesh_process *self, const char *tag, const mesh_term *detail, const char *text)
 {
-    if (self == NULL || (self->requests.notes & NOTED_CRASH) != 0) /* the reason of mesh_crash stays */
-        return MESH_ECRASHED;
-    LOCAL_BUF(reason);
-    int rc = tag == NULL ? mesh_put_term(&reason, *detail)
-             : detail != NULL
-                 ? cpp_build_tagged(&reason, tag, *detail)
-                 : mesh_build(&reason, "{~a, ~b}", tag, ((mesh_bytes){text, strnlen(text, CPP_CRASH_TEXT_BYTES)}));
-    return rc ? rc : process_fail_with(self, mesh_buf_term(&reason));
+    mesh_bytes method, problem;
+    if (detail == NULL || mesh_match(*detail, "{:bad_argument, ~a, ~b}", &method, &problem) != MESH_OK)
+        return cpp_crash(self, tag, detail, text);
+    mesh_bytes place = {problem.data, 0};
+    while (place.len < problem.len && strchr(":[", ((const char *)problem.data)[place.len]) == NULL)
+        place.len++;
+    LOCAL_BUF(shortened);
+    const int rc = mesh_build(&shortened, "{:bad_argument, ~a, ~b}", method, place);
+    const mesh_term refusal = mesh_buf_term(&shortened);
+    return rc ? rc : cpp_crash(self, tag, &refusal, text);
 }
 
 int mesh_cpp_explain(mesh_process *self, int error, const char *text)

@@ -25,10 +25,10 @@ static void check_document(const struct catalog_type *type, mesh_term document)
     LOCAL_BUF(value);
     LOCAL_BUF(json);
     keeping.flags = MESH_SHAPE_KEEPS_;
-    const int kept = convert_typed_document(&keeping, document, &value, &reason);
+    const int kept = convert_typed_document(&keeping, document, false, &value, &reason);
     if (kept == MESH_OK && mesh_term_check(value.data, value.len, NULL, NULL) != MESH_OK)
         abort();
-    if (convert_typed_document(type, document, &value, &reason) != MESH_OK) {
+    if (convert_typed_document(type, document, false, &value, &reason) != MESH_OK) {
         if (kept == MESH_OK || reason.text[0] == '\0' || !convert_is_utf8(mesh_str(reason.text)))
             abort();
     } else if (mesh_term_check(value.data, value.len, NULL, NULL) != MESH_OK ||

@@ -311,9 +311,9 @@ TEST(a_retyped_number_is_never_rounded)
     node = restart(node, after);
     expect(node, "exact", ":limit", "0");
     expect_failure(node, "integer", ":limit", MESH_EINIT,
-                   "{:restore, {:MESH_ENOMATCH, \"field scores[0]: the member would round 9007199254740993\"}}");
+                   "{:restore, {:MESH_ENOMATCH, \"field scores[0]: the member would round <integer>\"}}");
     expect_failure(node, "double", ":limit", MESH_EINIT,
-                   "{:restore, {:MESH_ENOMATCH, \"field narrow: the member would round 0.1\"}}");
+                   "{:restore, {:MESH_ENOMATCH, \"field narrow: the member would round <float>\"}}");
 }
 
 TEST_RUNS(messages_are_rounded_but_rows_are_not, DURABLE)
@@ -374,7 +374,7 @@ TEST(a_conversion_may_normalise_and_refuse)
     node = restart(node, fields);
     expect(node, "u", ":serial", "100");
     expect_failure(node, "v", ":serial", MESH_EINIT,
-                   "{:restore, {:MESH_ENOMATCH, \"field serial: the conversion refused -1\"}}");
+                   "{:restore, {:MESH_ENOMATCH, \"field serial: the conversion refused <integer>\"}}");
     assert_int_equal(logged_count("WARN value would change *"), 0);
 }
 

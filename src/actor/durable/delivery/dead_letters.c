@@ -13,6 +13,7 @@
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "base/term/local_buf.h"
+#include "base/term/text/outline.h"
 #include "base/util/bytes.h"
 #include "base/util/clock.h"
 #include "base/util/log/limits.h"
@@ -34,11 +35,14 @@ static void dead_letters_report(struct coroutine *c, const struct letter_dead *d
 {
     struct actor *a = c->self.actor;
     char printed[256];
+    mesh_bytes name = mesh_str("");
+    if (mesh_match(dead->info, "{:reminder, ~b, _, _, _}", &name) != MESH_OK)
+        (void)mesh_match(dead->info, "{:fetched, ~b, _, _}", &name);
     stats_count(worker_stats(c->worker, class_index_of(a->class)), COUNT_DEAD_LETTERS);
     log_limited(&c->self.runtime->log, &c->self.runtime->log_errors, clock_now_ns(), MESH_LOG_ERROR,
                 "message given up; kept as a dead letter", GATE_LOG_FIELDS(c->step->gate),
-                log_bytes("letter", mesh_str(mesh_inspect_text(dead->info, printed, sizeof printed))),
-                log_number("attempts", dead->attempts), log_bytes("reason", dead->reason));
+                log_bytes("letter", mesh_str(outline_text(dead->info, printed, sizeof printed))),
+                log_number("attempts", dead->attempts), log_bytes("reason", dead->reason), log_bytes("name", name));
 }
 
 /* Gives up the running delivery, and writes its dead letter under this name. */

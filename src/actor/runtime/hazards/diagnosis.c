@@ -137,12 +137,25 @@ int diagnosis_refuse_unsent_fetch(const char *function)
         function, MESH_ECONTEXT, "%s", "a forgotten process sends no fetch; forget it when the response arrives"));
 }
 
+static bool diagnosis_is_in_message(const struct coroutine *c, const void *address)
+{
+    const mesh_term message = c->current != NULL ? payload_term(&c->current->body) : (mesh_term){0};
+    return message.data != NULL && (uintptr_t)address - (uintptr_t)message.data <= message.len;
+}
+
 /* Whether an address may point into the current message, or into the scratch memory with copies of its strings. */
 static bool diagnosis_is_input(const struct coroutine *c, const void *address)
 {
-    const mesh_term message = c->current != NULL ? payload_term(&c->current->body) : (mesh_term){0};
-    return (message.data != NULL && (uintptr_t)address - (uintptr_t)message.data <= message.len) ||
-           (c->scratch != NULL && arena_contains(c->scratch->memory, address));
+    return diagnosis_is_in_message(c, address) || (c->scratch != NULL && arena_contains(c->scratch->memory, address));
+}
+
+bool diagnosis_may_quote(const void *at)
+{
+    const struct coroutine *c = coroutine_here();
+    if (c == NULL || c->self.actor == NULL)
+        return true;
+    return c->self.callback == IN_HANDLER && c->current != NULL && c->current->kind == MESSAGE_CALL &&
+           (at == NULL || diagnosis_is_in_message(c, at));
 }
 
 /* An empty id that the handler has read from its message is the sender's mistake, and is not reported. */
@@ -225,6 +238,13 @@ const char *diagnosis_hint(int error, mesh_term reason)
     return error > 0 && (size_t)error < sizeof hints / sizeof *hints && hints[error] != NULL ? hints[error] : "";
 }
 
+/* Whether a message has a string in the place of its method, which names none and so may be data. */
+static bool diagnosis_is_stray_string(mesh_term reason)
+{
+    (void)mesh_match(reason, "{:refused, ~t}", &reason);
+    return mesh_match(reason, "{:unknown_method, ~b}", &(mesh_bytes){0}) == MESH_OK;
+}
+
 OFF_PATH void diagnosis_log(const struct coroutine *c, struct log_limit *limit, const char *text, mesh_term reason)
 {
     const struct diagnosis *d = &c->diagnosis;
@@ -235,14 +255,15 @@ OFF_PATH void diagnosis_log(const struct coroutine *c, struct log_limit *limit, 
     struct logger *log = &c->self.runtime->log;
     if (!log_enabled(log, MESH_LOG_WARN) || !log_admit(log, limit, clock_now_ns(), MESH_LOG_WARN, text))
         return;
-    mesh_log_field fields[] = {log_name("module", a->class->module_name),
-                               log_name("capability", a->class->capability_name),
-                               log_bytes("id", (mesh_bytes){actor_id(a), a->id_len}),
-                               log_bytes("reason", mesh_str(mesh_inspect_text(reason, printed, sizeof printed))),
-                               log_name("method", diagnosis_method(c)),
-                               log_name("function", mesh_str(has_cause ? d->function : "")),
-                               log_bytes("why", mesh_str(has_cause ? why : "")),
-                               log_bytes("hint", mesh_str(diagnosis_hint(has_cause ? d->error : MESH_OK, reason)))};
+    mesh_log_field fields[] = {
+        log_name("module", a->class->module_name),
+        log_name("capability", a->class->capability_name),
+        log_bytes("id", (mesh_bytes){actor_id(a), a->id_len}),
+        log_bytes("reason", mesh_str(mesh_inspect_text(reason, printed, sizeof printed))),
+        log_name("method", diagnosis_is_stray_string(reason) ? mesh_str("") : diagnosis_method(c)),
+        log_name("function", mesh_str(has_cause ? d->function : "")),
+        log_bytes("why", mesh_str(has_cause ? why : "")),
+        log_bytes("hint", mesh_str(diagnosis_hint(has_cause ? d->error : MESH_OK, reason)))};
     log_emit_filled(log, MESH_LOG_WARN, text, fields, sizeof fields / sizeof *fields);
 }
 

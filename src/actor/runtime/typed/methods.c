@@ -385,7 +385,5 @@ int methods_handle_info(mesh_process *self, void *state, mesh_term info)
         return rc;
     if (has_handler)
         return typed_state_handle_info(self, state, info);
-    if (is_saved && !is_reminder) /* an unhandled fetch result is kept as a dead letter */
-        return process_fail_with(self, info);
     return mesh_cpp_is_left(info) ? MESH_OK : mesh_cpp_reject(self, NULL, call.message, NULL);
 }

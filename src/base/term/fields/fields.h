@@ -146,6 +146,7 @@ struct fields_input {
     enum fields_source source;
     struct arena **memory; /* the arena into which strings, terms and lists are copied */
     size_t allocated;      /* bytes copied so far; at most MESH_BUF_MAX_BYTES */
+    bool quotes_copies;    /* an error text may show the values of a keyword list, which are read from a copy */
 };
 
 /* Reads the next term into the value at `at`, whose type `row` describes. The value must already have its defaults.
@@ -166,6 +167,7 @@ struct fields_host {
     struct pieces_place (*place)(const void *owner); /* who else frees the values that it owns; may be NULL */
     bool (*is_temporary)(const void *address);       /* whether an address ends with the running handler; may be NULL */
     bool (*salvages)(void); /* whether a state is being written that is lost unless the write succeeds; may be NULL */
+    bool (*may_quote)(const void *at); /* whether an error text may show the value at an address; may be NULL */
 };
 void fields_set_host(const struct fields_host *host);
 bool fields_warn(const char *problem);                /* calls the runtime's `warn`; false if none is registered */

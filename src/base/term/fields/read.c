@@ -16,6 +16,7 @@
 #include "base/term/fields/fields.h"
 #include "base/term/fields/memory.h"
 #include "base/term/local_buf.h"
+#include "base/term/text/outline.h"
 #include "base/util/bytes.h"
 #include "base/util/load.h"
 
@@ -78,6 +79,12 @@ bool fields_host_salvages(void)
     return host != NULL && host->salvages != NULL && host->salvages();
 }
 
+static bool fields_host_may_quote(const void *at)
+{
+    const struct fields_host *host = atomic_load_explicit(&fields_host, memory_order_relaxed);
+    return host == NULL || host->may_quote == NULL || host->may_quote(at);
+}
+
 static bool fields_is_typed(const struct fields_input *in)
 {
     return in->source >= FIELDS_ARGUMENT;
@@ -91,18 +98,33 @@ static bool fields_is_saved(const struct fields_input *in, const void *at)
     return host != NULL && host->is_in_row != NULL && host->is_in_row(at);
 }
 
-/* Prints the reader's next term into `shown`, for an error text. */
-static const char *fields_show(mesh_reader r, char *shown, size_t size)
+/* Returns the reader's next term for an error text: printed into `shown`, or only its type if the text is for the log.
+ */
+static const char *fields_show(const struct fields_input *in, mesh_reader r, char *shown, size_t size)
 {
     mesh_term term;
+    if (!in->quotes_copies && !fields_host_may_quote(r.at))
+        return outline_type(r);
     return mesh_read_element(&r, &term) == MESH_OK ? mesh_inspect_text(term, shown, size) : "a malformed term";
 }
 
 /* Fails with the error message `text`, followed by the reader's next term in printed form. */
-__attribute__((noinline, cold)) static int fields_refuse(struct fields_fault *fault, const char *text, mesh_reader r)
+__attribute__((noinline, cold)) static int fields_refuse(const struct fields_input *in, struct fields_fault *fault,
+                                                         const char *text, mesh_reader r)
 {
     char shown[FIELDS_SHOWN_BYTES];
-    return fields_fail(fault, MESH_ENOMATCH, "%s %s", text, fields_show(r, shown, sizeof shown));
+    return fields_fail(fault, MESH_ENOMATCH, "%s %s", text, fields_show(in, r, shown, sizeof shown));
+}
+
+/* Likewise for a map's key. An atom is a name, and so is always shown. */
+__attribute__((noinline, cold)) static int fields_refuse_key(const struct fields_input *in, struct fields_fault *fault,
+                                                             const char *text, mesh_reader r)
+{
+    char shown[FIELDS_SHOWN_BYTES];
+    mesh_term key;
+    if (mesh_read_type(&r) != MESH_TYPE_ATOM || mesh_read_term(&r, &key) != MESH_OK)
+        return fields_refuse(in, fault, text, r);
+    return fields_fail(fault, MESH_ENOMATCH, "%s %s", text, mesh_inspect_text(key, shown, sizeof shown));
 }
 
 /* Fails with "expected X, got TERM", where X is `name` in a typed method's message, and `description` elsewhere. */
@@ -111,7 +133,7 @@ __attribute__((noinline, cold)) static int fields_expect(const struct fields_inp
 {
     char shown[FIELDS_SHOWN_BYTES];
     return fields_fail(fault, MESH_ENOMATCH, "expected %s, got %s", fields_is_typed(in) ? name : description,
-                       fields_show(r, shown, fields_is_typed(in) ? FIELDS_TYPED_SHOWN_BYTES : sizeof shown));
+                       fields_show(in, r, shown, fields_is_typed(in) ? FIELDS_TYPED_SHOWN_BYTES : sizeof shown));
 }
 
 __attribute__((noinline, cold)) static int fields_refuse_number(const struct fields_input *in, const mesh_field *row,
@@ -119,8 +141,8 @@ __attribute__((noinline, cold)) static int fields_refuse_number(const struct fie
 {
     char shown[FIELDS_TYPED_SHOWN_BYTES];
     if (!fields_is_typed(in))
-        return fields_refuse(fault, "out of range:", r);
-    return fields_fail(fault, MESH_ENOMATCH, "%s is out of range%s", fields_show(r, shown, sizeof shown),
+        return fields_refuse(in, fault, "out of range:", r);
+    return fields_fail(fault, MESH_ENOMATCH, "%s is out of range%s", fields_show(in, r, shown, sizeof shown),
                        row->kind == MESH_FIELD_FLOAT_ ? " or would be rounded" : "");
 }
 
@@ -216,7 +238,7 @@ static int fields_read_float(const mesh_field *row, void *at, mesh_reader *r, st
         return fields_refuse_number(in, row, fault, start);
     rounded |= row->size == sizeof(float) && islessgreater((double)(float)value, value);
     if (rounded && fields_is_saved(in, start.at))
-        return fields_refuse(fault, "the member would round", start);
+        return fields_refuse(in, fault, "the member would round", start);
     if (row->size == sizeof(float))
         *(float *)at = (float)value;
     else
@@ -268,7 +290,7 @@ static int fields_read_term(const mesh_field *row, mesh_term *at, mesh_reader *r
 {
     mesh_term view;
     if (mesh_read_element(r, &view) != MESH_OK)
-        return fields_refuse(fault, "expected a term, got", *r);
+        return fields_refuse(in, fault, "expected a term, got", *r);
     return fields_set_term(in, row->kind == MESH_FIELD_TERM_, view, at, fault);
 }
 
@@ -300,7 +322,7 @@ static int fields_read_enum(const mesh_field *row, void *at, mesh_reader *r, str
             return MESH_OK;
         }
     }
-    return fields_refuse(fault, fields_is_typed(in) ? "unknown value" : "unknown enum value", start);
+    return fields_refuse(in, fault, fields_is_typed(in) ? "unknown value" : "unknown enum value", start);
 }
 
 int fields_read_value(const mesh_field *row, void *at, mesh_reader *r, struct fields_input *in,
@@ -478,9 +500,9 @@ static bool fields_is_foreign(const struct fields_map *map)
     return has_members;
 }
 
-static int fields_skip_value(mesh_reader *r, struct fields_fault *fault)
+static int fields_skip_value(const struct fields_input *in, mesh_reader *r, struct fields_fault *fault)
 {
-    return mesh_read_skip(r) == MESH_OK ? MESH_OK : fields_refuse(fault, "expected a value, got", *r);
+    return mesh_read_skip(r) == MESH_OK ? MESH_OK : fields_refuse(in, fault, "expected a value, got", *r);
 }
 
 /* Refuses the unknown key at `key`, or skips its value at r. `later` is the number of pairs after this one. */
@@ -493,11 +515,11 @@ __attribute__((noinline)) static int fields_read_unknown(struct fields_map *map,
             fields_on_unknown(*key);
     } else if (map->in->source != FIELDS_REPLY) {
         if (mesh_read_atom_named(key, "__struct__") != MESH_OK)
-            return fields_refuse(fault, "unknown field", *key);
+            return fields_refuse_key(map->in, fault, "unknown field", *key);
     } else if (later == 0 && fields_is_foreign(map)) {
-        return fields_refuse(fault, "the map has only unknown fields, such as", *key);
+        return fields_refuse_key(map->in, fault, "the map has only unknown fields, such as", *key);
     }
-    return fields_skip_value(r, fault);
+    return fields_skip_value(map->in, r, fault);
 }
 
 /* Moves r past a pair if its value is nil. In a reply, a nil that a member cannot hold counts as a missing field, since
@@ -520,11 +542,11 @@ static int fields_read_pair(struct fields_map *map, mesh_reader *r, uint32_t lat
         return mesh_read_skip(r);
     const size_t index = (size_t)(row - map->fields);
     if (map->seen[index / 64] >> index % 64 & 1)
-        return fields_fail_in(fault, fields_refuse(fault, "given a second time as", key), row->name);
+        return fields_fail_in(fault, fields_refuse_key(map->in, fault, "given a second time as", key), row->name);
     map->seen[index / 64] |= UINT64_C(1) << index % 64;
     if (!fields_is_member(row)) {
         map->needs_second_pass |= row->kind == MESH_FIELD_CONVERT_;
-        return fields_skip_value(r, fault);
+        return fields_skip_value(map->in, r, fault);
     }
     const int error = fields_is_array(row)
                           ? fields_read_array(map, row, r, fault)
@@ -534,16 +556,18 @@ static int fields_read_pair(struct fields_map *map, mesh_reader *r, uint32_t lat
     return fields_fail_in(fault, error, row->name);
 }
 
-static int fields_convert(const mesh_field *row, void *object, mesh_reader *r, struct fields_fault *fault)
+static int fields_convert(const struct fields_map *map, const mesh_field *row, mesh_reader *r,
+                          struct fields_fault *fault)
 {
     const mesh_reader start = *r;
     mesh_term value;
     int error = mesh_read_element(r, &value);
     if (error == MESH_OK)
-        error = row->convert(object, value);
+        error = row->convert(map->object, value);
     if (error == MESH_OK)
         return MESH_OK;
-    error = error == MESH_ENOMEM ? fields_no_memory(fault) : fields_refuse(fault, "the conversion refused", start);
+    error =
+        error == MESH_ENOMEM ? fields_no_memory(fault) : fields_refuse(map->in, fault, "the conversion refused", start);
     return row->name != NULL ? fields_fail_in(fault, error, row->name) : error;
 }
 
@@ -619,7 +643,7 @@ __attribute__((noinline)) static int fields_read_others(struct fields_map *map, 
         const uint8_t *pair = r.at;
         const mesh_field *row = fields_read_key(map, &r);
         if (row != NULL && row->kind == MESH_FIELD_CONVERT_) {
-            error = fields_convert(row, map->object, &r, fault);
+            error = fields_convert(map, row, &r, fault);
             continue;
         }
         (void)mesh_read_skip(&r); /* cannot fail: the first pass has read this value */
@@ -646,6 +670,7 @@ __attribute__((noinline)) static int fields_read_keywords(const struct fields_ma
                                      ? map->in->source == FIELDS_ARGUMENT || map->in->source == FIELDS_REPLY
                                      : mesh_read_type(r) == MESH_TYPE_LIST && !fields_is_saved(map->in, r->at);
     const char *tag = fields_tag(map->fields);
+    map->in->quotes_copies |= fields_host_may_quote(r->at);
     const int error = may_be_keywords ? elixir_values_read_keywords(r, &pairs, &why) : MESH_ENOMATCH;
     if (error == MESH_ENOMEM)
         return fields_no_memory(fault);
@@ -675,7 +700,7 @@ static int fields_read_struct(const mesh_field *fields, void *object, mesh_reade
         }
     }
     if (mesh_read_map(r, &pairs) != MESH_OK)
-        return whole != NULL ? fields_convert(whole, object, r, fault) : fields_read_keywords(&map, r, fault);
+        return whole != NULL ? fields_convert(&map, whole, r, fault) : fields_read_keywords(&map, r, fault);
     const mesh_reader first = *r;
     int error = MESH_OK;
     for (uint32_t i = 0; i < pairs && error == MESH_OK; i++)

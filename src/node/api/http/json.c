@@ -8,6 +8,7 @@
 
 #include <mesh/json.h>
 
+#include "actor/runtime/hazards/diagnosis.h"
 #include "base/json/convert.h"
 #include "base/json/convert_typed_read.h"
 #include "base/schema/type_graph.h"
@@ -81,7 +82,7 @@ static int api_json_read(mesh_json_site *site, const void *source, mesh_bytes js
     LOCAL_BUF(document);
     int rc = convert_read_document(json, &document, why);
     rc = rc ? rc : api_json_type_of(site, source, &graph, &type, why);
-    rc = rc ? rc : convert_typed_document(type, mesh_buf_term(&document), buf, why);
+    rc = rc ? rc : convert_typed_document(type, mesh_buf_term(&document), !diagnosis_may_quote(NULL), buf, why);
     type_graph_fini(&graph);
     if (rc == MESH_ENOMEM)
         return reason_set(why, rc, "%s", mesh_strerror(rc));

@@ -392,7 +392,7 @@ TEST(an_outcome_that_keeps_failing_becomes_a_dead_letter)
     assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
     respond(await_request(0), 200, "paid");
     mesh_test_advance(600000);
-    assert_logged("ERROR message given up; kept as a dead letter * letter=\"{:fetched, *paid*");
+    assert_logged("ERROR message given up; kept as a dead letter * letter=\"{:fetched, *:body => <string>* name=\"a\"");
     assert_string_equal(ask("{:pending, \"a\"}"), "false");
     assert_string_equal(ask(":outcomes"), "0");
     assert_null(mesh_test_next_fetch());
