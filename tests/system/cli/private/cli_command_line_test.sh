@@ -2,7 +2,7 @@
 # shellcheck disable=SC1091,SC2154 # lib.sh, which sets program and dir
 # Tests that no secret stays in the command line of a command or of its children, and that the command still has it.
 #   cli_command_line_test.sh MESH MODULE
-. "$(dirname "$0")/../../support/lib.sh"
+. "$(dirname "$0")/../../../support/lib.sh"
 module="$2"
 export HOME="$dir" MESH_WORKERS=1
 cd "$dir" || exit

@@ -6,8 +6,8 @@ PATH="$PATH:/usr/sbin"
 if [ "${2-}" != inside ] && [ "$(id -u)" = 0 ] && unshare --net ip link add near type veth peer name far; then
     exec unshare --net "$0" "$1" inside
 fi
-. "$(dirname "$0")/../../support/lib.sh"
-. "$(dirname "$0")/../../support/postgres.sh"
+. "$(dirname "$0")/../../../support/lib.sh"
+. "$(dirname "$0")/../../../support/postgres.sh"
 [ "${2-}" = inside ] || skip "cannot create a network namespace"
 export HOME="$dir" PGUSER=mesh PGDATABASE=postgres MESH_WORKERS=1
 cd "$dir" || exit
