@@ -175,6 +175,10 @@ static bool check_config_files(const struct resolved *r, bool strict)
     }
     if (strict && c.usable && r->settings.values[SETTING_MODULES].count > 0)
         check_files_load_modules(&c);
+    mesh_reason why;
+    const enum setting short_cookie = resolve_find_short_cookie(r, &why);
+    if (short_cookie != SETTING_COUNT)
+        check_files_report(&c, short_cookie, NULL, false, why.text);
     check_files_tls(&c);
     check_files_collector(&c);
     struct outside_problem problem;

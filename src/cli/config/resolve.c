@@ -244,30 +244,29 @@ int resolve(struct resolved *r, const struct command *command)
     return resolve_sources(r, command) == EXIT_DONE ? resolve_node(r, command) : EXIT_USAGE;
 }
 
-/* Returns the setting that gives a named node a cookie which is too short for it, or SETTING_COUNT. */
-static enum setting resolve_find_short_cookie(const struct resolved *r)
+enum setting resolve_find_short_cookie(const struct resolved *r, mesh_reason *reason)
 {
     const struct settings *s = &r->settings;
     const char *listen = settings_text(s, SETTING_LISTEN);
-    if (loopback_is_host(listen != NULL ? listen : strchr(r->node, '@') + 1) ||
+    if (r->node[0] == '\0' || loopback_is_host(listen != NULL ? listen : strchr(r->node, '@') + 1) ||
         settings_text(s, SETTING_TLS_CERT) != NULL || settings_on(s, SETTING_ALLOW_PLAIN))
         return SETTING_COUNT;
-    if (cookie_is_short(mesh_str(r->cookie)))
-        return settings_text(s, SETTING_COOKIE) != NULL ? SETTING_COOKIE : SETTING_COOKIE_FILE;
+    reason_fail(reason, COOKIE_SHORT_REFUSAL);
     if (cookie_is_short(mesh_str(r->old_cookie)))
         return settings_text(s, SETTING_OLD_COOKIE) != NULL ? SETTING_OLD_COOKIE : SETTING_OLD_COOKIE_FILE;
-    return SETTING_COUNT;
+    if (!cookie_is_short(mesh_str(r->cookie)))
+        return SETTING_COUNT;
+    if (r->cookie_file[0] == '\0')
+        return SETTING_COOKIE;
+    reason_fail(reason, "%.300s: " COOKIE_SHORT_REFUSAL, r->cookie_file);
+    return SETTING_COOKIE_FILE;
 }
 
 int resolve_start(const struct resolved *r, const struct command *command)
 {
-    const bool is_named = r->node[0] != '\0';
-    const enum setting which = is_named ? resolve_find_short_cookie(r) : settings_find_cluster_only(&r->settings);
     mesh_reason reason = {"requires name or sname: an unnamed node cannot join a cluster"};
-    if (which == SETTING_COOKIE_FILE)
-        reason_fail(&reason, "%.300s: " COOKIE_SHORT_REFUSAL, r->cookie_file);
-    else if (is_named)
-        reason_fail(&reason, COOKIE_SHORT_REFUSAL);
+    const enum setting which =
+        r->node[0] == '\0' ? settings_find_cluster_only(&r->settings) : resolve_find_short_cookie(r, &reason);
     return which == SETTING_COUNT ? EXIT_DONE : resolve_report(r, command, which, &reason);
 }
 

@@ -43,6 +43,10 @@ struct jwt_keys *resolve_keys(const struct resolved *r, const struct command *co
 /* Determines only the cookies, for a client that was given no node name. */
 int resolve_cookie(struct resolved *r, const struct command *command);
 
+/* Returns the setting whose cookie is too short for this node (base/util/defs/cookie.h), and explains that in *reason.
+ * Returns SETTING_COUNT if there is none. */
+enum setting resolve_find_short_cookie(const struct resolved *r, mesh_reason *reason);
+
 /* Rejects cluster settings on an unnamed node, which would otherwise silently run alone, and a cookie that is too
  * short for a named one. */
 int resolve_start(const struct resolved *r, const struct command *command);
