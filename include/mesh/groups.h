@@ -5,7 +5,11 @@
  *     mesh_publishf(node, mesh_str("prices"), "{:price, ~s, ~i}", …);   // reaches each subscriber's handle_info
  *
  * A process with a subscription or a membership is not passivated. Those of a typed actor move and are saved with its
- * state, as its timers do. In a plain module they end with the process: set `awake`, and renew them in restore. */
+ * state, as its timers do. In a plain module they end with the process: set `awake`, and renew them in restore.
+ *
+ * With access rules (may_call in mesh_cluster_options), a message passes between a process and another node only if
+ * that node may call the process's capability. Nor do they see each other's members of a group. The tasks, callbacks
+ * and blocking functions of a process count as that process. A withheld message is logged, and is no error. */
 #ifndef MESH_GROUPS_H
 #define MESH_GROUPS_H
 

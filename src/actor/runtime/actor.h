@@ -75,6 +75,9 @@ struct local_shard {
     uint64_t token;        /* the shard's fencing token, if it was raised above `epoch` (epochs.h) */
 };
 
+/* The built-in capability of supervisors and their children. */
+#define SUPERVISED_CAPABILITY "mesh_supervised"
+
 /* A capability (a named set of shards in which processes run) that this node has, or had until it was removed. */
 struct capability {
     struct hash_node hashed; /* in runtime->capabilities_by_name; must be first */

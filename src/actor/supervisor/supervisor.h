@@ -7,8 +7,7 @@
 
 struct runtime;
 
-/* The built-in capability and module of supervisors. */
-#define SUPERVISED_CAPABILITY "mesh_supervised"
+/* The built-in module of supervisors. Their capability is SUPERVISED_CAPABILITY. */
 #define SUPERVISOR_MODULE "mesh_supervisor"
 
 /* Access to the global name registry, which is in a higher layer: mesh_whereis_global and mesh_register_global. */

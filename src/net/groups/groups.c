@@ -8,6 +8,7 @@
 #include "actor/durable/step.h"
 #include "actor/runtime/message/fanout.h"
 #include "actor/runtime/message/signals.h"
+#include "actor/runtime/process/state_pins.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/task.h"
@@ -38,6 +39,19 @@ static void groups_on_disconnect(void *context, mesh_bytes peer)
 }
 
 static const struct service_actions groups_actions = {.send = groups_on_send, .disconnect = groups_on_disconnect};
+
+/* Releases the lock, and then reports a member that a scope has withheld from a peer. */
+static void groups_unlock_and_report(struct groups *g)
+{
+    if (g->shared.withheld.access == NULL) {
+        pthread_mutex_unlock(&g->lock);
+        return;
+    }
+    const struct pg_withheld withheld = g->shared.withheld;
+    g->shared.withheld.access = NULL;
+    pthread_mutex_unlock(&g->lock);
+    withheld.access->report(withheld.access, mesh_str(withheld.peer), withheld.capability, ACCESS_MEMBERS_TO);
+}
 
 static void groups_on_exit(void *context, struct worker *w, uint64_t number)
 {
@@ -132,7 +146,7 @@ static struct scope *groups_create_scope(struct groups *g, const char *name)
     s->next = g->scopes;
     g->scopes = s;
     for (const struct groups_peer *p = g->peers; p != NULL; p = p->next)
-        pg_peer_up(s->pg, mesh_str(p->topics.node), p->is_c_node);
+        pg_peer_up(s->pg, mesh_str(p->topics.node), p->is_c_node, p->access);
     return s;
 }
 
@@ -187,6 +201,7 @@ void groups_peer_up(struct groups *g, mesh_bytes peer, uint32_t creation, bool i
     if (g->transport.send == NULL || peer.len > NAME_MAX_BYTES)
         return;
     struct groups_peer *p = must_calloc(1, sizeof *p);
+    p->access = groups_access_of(g, peer);
     p->is_c_node = is_c_node;
     p->topics = (mesh_pid){.number = PIDS_TOPICS, .creation = creation};
     memcpy(p->topics.node, peer.data, peer.len);
@@ -194,7 +209,7 @@ void groups_peer_up(struct groups *g, mesh_bytes peer, uint32_t creation, bool i
     p->next = g->peers;
     g->peers = p;
     for (struct scope *s = g->scopes; s != NULL; s = s->next)
-        pg_peer_up(s->pg, peer, is_c_node);
+        pg_peer_up(s->pg, peer, is_c_node, p->access);
     publish_refresh(g);
     pthread_mutex_unlock(&g->lock);
 }
@@ -251,7 +266,7 @@ bool groups_deliver(struct groups *g, struct worker *w, mesh_bytes peer, uint64_
         return false;
     if (number == PIDS_TOPICS || (number == 0 && publish_is_adapter(g, name))) {
         if (groups_is_message(c))
-            publish_deliver(g, w, c->message);
+            publish_deliver(g, w, peer, c->message);
         return true;
     }
     if (number == 0 && !groups_is_discovery(c) && registered_find(g->rt, name) != 0)
@@ -268,7 +283,7 @@ bool groups_deliver(struct groups *g, struct worker *w, mesh_bytes peer, uint64_
         publish_refresh(g);
     if (s != NULL)
         pthread_cond_broadcast(&g->changed);
-    pthread_mutex_unlock(&g->lock);
+    groups_unlock_and_report(g);
     return s != NULL;
 }
 
@@ -291,10 +306,11 @@ static void groups_update_member_flag(struct groups *g, struct mesh_process *sel
 
 int groups_join(struct groups *g, struct mesh_process *self, const char *scope, mesh_term group)
 {
+    const char *capability = self->actor->class->capability->name;
     pthread_mutex_lock(&g->lock);
     const struct scope *s = scope_get(g, scope);
-    const int rc = s != NULL ? pg_join(s->pg, group, actor_number(self->actor)) : MESH_ELIMIT;
-    pthread_mutex_unlock(&g->lock);
+    const int rc = s != NULL ? pg_join(s->pg, group, actor_number(self->actor), capability) : MESH_ELIMIT;
+    groups_unlock_and_report(g);
     groups_update_member_flag(g, self);
     return rc;
 }
@@ -343,6 +359,17 @@ static void groups_settle(void *arg)
     pthread_mutex_unlock(&g->lock);
 }
 
+/* Removes the members on nodes that may not call the caller's capability. */
+static void groups_withhold_parts(struct pg_view *view)
+{
+    const char *capability = state_pins_caller_capability();
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < view->count; i++)
+        if (access_admits(view->parts[i].access, mesh_str(view->parts[i].pid.node), capability, ACCESS_MEMBERS_FROM))
+            view->parts[kept++] = view->parts[i];
+    view->count = kept;
+}
+
 int groups_members(struct groups *g, const char *scope, mesh_term group, struct pg_view **view)
 {
     pthread_mutex_lock(&g->lock);
@@ -362,6 +389,8 @@ int groups_members(struct groups *g, const char *scope, mesh_term group, struct 
     if (rc == MESH_OK && (*view = pg_get_members(s->pg, group)) == NULL)
         rc = MESH_ENOMEM;
     pthread_mutex_unlock(&g->lock);
+    if (rc == MESH_OK && g->transport.access_of != NULL)
+        groups_withhold_parts(*view);
     return rc;
 }
 

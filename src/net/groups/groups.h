@@ -13,6 +13,10 @@
  * Memberships and subscriptions end with the process's activation, and prevent its passivation (ACTOR_MEMBER). The next
  * activation of a typed process renews them (actor/runtime/ties/ties.h).
  *
+ * Access rules (net/otp/access.h) apply on the node of a protected process. Its publications skip the peers that may
+ * not call its capability, and theirs skip it. In groups, it and those peers' members are hidden from each other. Its
+ * tasks, callbacks and blocking functions count as the process.
+ *
  * Functions that take `self` must be called by that process's handler; the others are thread-safe. `w` is the current
  * worker if the caller has entered the runtime, and otherwise NULL. */
 #ifndef NET_GROUPS_GROUPS_H
@@ -43,6 +47,8 @@ struct groups_transport {
     int (*send)(void *context, mesh_bytes peer, const struct control *message, uint64_t sender);
     /* Ends the link asynchronously. May be NULL. */
     void (*disconnect)(void *context, mesh_bytes peer);
+    /* Returns the access of a connected peer. NULL on a node without access rules. */
+    struct access *(*access_of)(void *context, mesh_bytes peer);
     void *context;
 };
 
@@ -67,8 +73,9 @@ bool groups_deliver(struct groups *g, struct worker *w, mesh_bytes peer, uint64_
 int groups_join(struct groups *g, struct mesh_process *self, const char *scope, mesh_term group);
 int groups_leave(struct groups *g, struct mesh_process *self, const char *scope, mesh_term group);
 
-/* Returns a group's members in *view, which the caller frees. A scope's first query waits up to GROUPS_SETTLE_MS for
- * the peers to report their members; a handler suspends meanwhile. Also returns the errors of task_blocking. */
+/* Returns in *view, which the caller frees, those members of a group that the caller may see. A scope's first query
+ * waits up to GROUPS_SETTLE_MS for the peers to report their members; a handler suspends meanwhile. Also returns the
+ * errors of task_blocking. */
 int groups_members(struct groups *g, const char *scope, mesh_term group, struct pg_view **view);
 
 /* Implements mesh_group_send. Errors: those of groups_members, fanout_admit and signal_admit. */

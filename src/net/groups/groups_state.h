@@ -11,6 +11,7 @@
 /* A connected visible node. */
 struct groups_peer {
     struct groups_peer *next;
+    struct access *access; /* NULL if it may call everything */
     bool is_c_node;
     bool no_pubsub;  /* a BEAM node that does not run this PubSub */
     mesh_pid topics; /* for a BEAM node, only the node name is used */
@@ -58,6 +59,11 @@ struct groups {
 
 #define GROUPS_PUBSUB "Elixir.Phoenix.PubSub"
 
+static inline struct access *groups_access_of(const struct groups *g, mesh_bytes peer)
+{
+    return g->transport.access_of != NULL ? g->transport.access_of(g->transport.context, peer) : NULL;
+}
+
 /* Finds or starts a scope. Returns NULL if too many are in use. Requires the lock, and may evict another scope. */
 struct scope *scope_get(struct groups *g, const char *name);
 
@@ -74,7 +80,7 @@ void publish_refresh(struct groups *g);
 
 bool publish_is_adapter(const struct groups *g, mesh_bytes name);
 
-/* Handles a message addressed to the topics pid. */
-void publish_deliver(struct groups *g, struct worker *w, mesh_term message);
+/* Handles a peer's message to the topics pid. */
+void publish_deliver(struct groups *g, struct worker *w, mesh_bytes peer, mesh_term message);
 
 #endif

@@ -7,6 +7,7 @@
 #include "actor/durable/step.h"
 #include "actor/runtime/actor.h"
 #include "actor/runtime/message/signals.h"
+#include "actor/runtime/process/state_pins.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "base/term/local_buf.h"
@@ -109,7 +110,7 @@ static bool publish_join_pool(struct groups *g, uint32_t number)
     snprintf(name, sizeof name, "%.*s_%u", (int)own.len, (const char *)own.data, number);
     return number <= PUBLISH_POOL_MAX && mesh_put_atom(&group, mesh_str(name)) == MESH_OK &&
            pg_has(g->pubsub->pg, mesh_buf_term(&group)) &&
-           pg_join(g->pubsub->pg, mesh_buf_term(&group), PIDS_TOPICS) == MESH_OK;
+           pg_join(g->pubsub->pg, mesh_buf_term(&group), PIDS_TOPICS, NULL) == MESH_OK;
 }
 
 void publish_refresh(struct groups *g)
@@ -135,7 +136,7 @@ void publish_start(struct groups *g)
         return;
     pthread_mutex_lock(&g->lock);
     if (g->pubsub == NULL && (g->pubsub = scope_get(g, GROUPS_PUBSUB)) != NULL) {
-        (void)pg_join(g->pubsub->pg, mesh_buf_term(&g->adapter), PIDS_TOPICS);
+        (void)pg_join(g->pubsub->pg, mesh_buf_term(&g->adapter), PIDS_TOPICS, NULL);
         g->pool = 1;
         publish_refresh(g);
     }
@@ -158,18 +159,21 @@ static int publish_to_peer(const struct groups *g, const struct groups_peer *p, 
 }
 
 /* Asks every link before any gets the message, so that a publisher can repeat one that is refused. */
-static int publish_admit(struct groups *g, mesh_bytes topic, mesh_term message)
+static int publish_admit(struct groups *g, const char *capability, mesh_bytes topic, mesh_term message)
 {
     struct subscriber_nodes *a = publish_acquire_nodes(g);
     int rc = topics_admit(g->topics, topic);
     for (uint32_t i = 0; rc == MESH_OK && a != NULL && i < a->count; i++)
-        rc = signal_admit(g->rt, mesh_str(a->peers[i].topics.node), topic.len + message.len, SEND_ONE_WAY);
+        if (access_allows(a->peers[i].access, capability))
+            rc = signal_admit(g->rt, mesh_str(a->peers[i].topics.node), topic.len + message.len, SEND_ONE_WAY);
     publish_release(a);
     return rc;
 }
 
-/* sender: the publishing process, or 0. publish_admit has asked the links, and none refuses this rank. */
-static int publish_to_peers(struct groups *g, uint64_t sender, mesh_bytes topic, mesh_term message, enum send_rank rank)
+/* sender: the publishing process, or 0. capability: that of the process on whose behalf the publisher runs, or NULL.
+ * publish_admit has asked the links, and none refuses this rank. */
+static int publish_to_peers(struct groups *g, uint64_t sender, const char *capability, mesh_bytes topic,
+                            mesh_term message, enum send_rank rank)
 {
     struct subscriber_nodes *a = publish_acquire_nodes(g);
     if (a == NULL)
@@ -184,9 +188,13 @@ static int publish_to_peers(struct groups *g, uint64_t sender, mesh_bytes topic,
                              mesh_str(GROUPS_PUBSUB)); /* Phoenix's default dispatcher */
     }
     struct control c = {.from = mesh_buf_term(&from), .message = mesh_buf_term(&body)};
-    for (uint32_t i = 0; rc == MESH_OK && i < a->count; i++)
-        if (signal_link_admits(g->rt, mesh_str(a->peers[i].topics.node), body.len, rank))
-            rc = publish_to_peer(g, &a->peers[i], &c, sender != 0 ? sender : PIDS_TOPICS);
+    for (uint32_t i = 0; rc == MESH_OK && i < a->count; i++) {
+        const struct groups_peer *p = &a->peers[i];
+        const mesh_bytes peer = mesh_str(p->topics.node);
+        if (access_admits(p->access, peer, capability, ACCESS_PUBLICATION_TO) &&
+            signal_link_admits(g->rt, peer, body.len, rank))
+            rc = publish_to_peer(g, p, &c, sender != 0 ? sender : PIDS_TOPICS);
+    }
     publish_release(a);
     return rc;
 }
@@ -196,6 +204,7 @@ struct publish_pending {
     struct pending_message message; /* must be first */
     struct groups *groups;
     uint64_t sender;
+    const char *capability;
     size_t topic_len, message_len;
     uint8_t bytes[];
 };
@@ -205,9 +214,9 @@ static void publish_send_pending(struct runtime *rt, struct worker *w, struct pe
     const struct publish_pending *p = (struct publish_pending *)m;
     const mesh_bytes topic = {p->bytes, p->topic_len};
     const mesh_term message = {p->bytes + p->topic_len, p->message_len, MESH_TERM_SOUND};
-    if (publish_to_peers(p->groups, p->sender, topic, message, SEND_OF_STEP) != MESH_OK)
+    if (publish_to_peers(p->groups, p->sender, p->capability, topic, message, SEND_OF_STEP) != MESH_OK)
         discard_message(rt, NULL, CLASS_UNLISTED, DISCARD_INFO, DISCARD_LIMIT);
-    topics_deliver(p->groups->topics, w, topic, message);
+    topics_deliver(p->groups->topics, w, NULL, topic, message);
 }
 
 /* Only the subscribers of this node are known. */
@@ -227,6 +236,7 @@ static int publish_defer(struct groups *g, struct coroutine *c, mesh_bytes topic
     *p = (struct publish_pending){{.send = publish_send_pending, .reaches = publish_reaches},
                                   g,
                                   actor_number(c->self.actor),
+                                  c->self.actor->class->capability->name,
                                   topic.len,
                                   message.len};
     bytes_put(p->bytes, topic.data, topic.len);
@@ -240,19 +250,21 @@ int groups_publish(struct groups *g, mesh_bytes topic, mesh_term message)
     struct coroutine *c = coroutine_here();
     coroutine_note_send(c);
     publish_start(g);
-    int rc = publish_admit(g, topic, message);
+    const char *capability = g->transport.access_of != NULL ? state_pins_caller_capability() : NULL;
+    int rc = publish_admit(g, capability, topic, message);
     if (rc != MESH_OK)
         return rc;
     if (c != NULL && c->step != NULL && c->self.runtime == g->rt)
         return publish_defer(g, c, topic, message);
-    rc = publish_to_peers(g, signal_running(g->rt), topic, message, SEND_FORCED);
-    return rc == MESH_OK ? topics_send(g->topics, topic, message) : rc;
+    rc = publish_to_peers(g, signal_running(g->rt), capability, topic, message, SEND_FORCED);
+    return rc == MESH_OK ? topics_send(g->topics, NULL, topic, message) : rc;
 }
 
-void publish_deliver(struct groups *g, struct worker *w, mesh_term message)
+void publish_deliver(struct groups *g, struct worker *w, mesh_bytes peer, mesh_term message)
 {
     mesh_bytes topic;
     mesh_term payload;
+    const struct topics_origin origin = {groups_access_of(g, peer), peer};
     if (mesh_match(message, "{:forward_to_local, ~b, ~t, _}", &topic, &payload) == MESH_OK)
-        topics_deliver(g->topics, w, topic, payload);
+        topics_deliver(g->topics, w, origin.access != NULL ? &origin : NULL, topic, payload);
 }

@@ -6,7 +6,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "actor/runtime/actor.h"
 #include "actor/runtime/message/fanout.h"
+#include "actor/runtime/routing/route_pid.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/task.h"
 #include "actor/runtime/scheduler/trim.h"
@@ -17,6 +19,7 @@
 #include "base/util/index_set.h"
 #include "base/util/log/limits.h"
 #include "base/util/log/log.h"
+#include "net/otp/access.h"
 
 enum { TOPICS_STRIPES = 64, TOPICS_STACK_ARRAY_MAX = 64 };
 
@@ -41,8 +44,9 @@ struct subscriber {
 /* A message queued for the fan-out task. It has no list of subscribers, which could be far larger than itself. */
 struct fanout {
     struct fanout *next;
+    struct topics_origin origin; /* its access is NULL if there is none */
     size_t topic_len, message_len;
-    uint8_t bytes[];
+    uint8_t bytes[]; /* the topic, the message, and the origin's name */
 };
 
 struct topics {
@@ -317,13 +321,28 @@ int topics_admit(struct topics *t, mesh_bytes topic)
     return copied > 0 ? fanout_admit(t->rt, samples, copied) : MESH_OK;
 }
 
-int topics_send(struct topics *t, mesh_bytes topic, mesh_term message)
+/* Removes the subscribers that the origin may not call, and returns how many remain. */
+static uint32_t topics_withhold(struct topics *t, const struct topics_origin *origin, uint64_t *to, uint32_t count)
+{
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        struct process_info info;
+        if (!route_inspect(t->rt, to[i], &info, NULL) || /* the fan-out counts a subscriber that has ended */
+            access_admits(origin->access, origin->peer, info.class->capability->name, ACCESS_PUBLICATION_FROM))
+            to[kept++] = to[i];
+    }
+    return kept;
+}
+
+int topics_send(struct topics *t, const struct topics_origin *origin, mesh_bytes topic, mesh_term message)
 {
     uint64_t few[TOPICS_STACK_ARRAY_MAX];
     uint32_t count;
     uint64_t *to = topics_copy(t, topic, few, &count);
     if (to == NULL)
         return MESH_ENOMEM;
+    if (origin != NULL)
+        count = topics_withhold(t, origin, to, count);
     const int rc = count > 0 ? fanout_send(t->rt, to, count, message) : MESH_OK;
     if (to != few)
         free(to);
@@ -354,7 +373,8 @@ static int topics_run_fanout(mesh_node *node, void *arg)
     (void)node;
     for (struct fanout *l; (l = topics_dequeue(t)) != NULL;) {
         const mesh_term message = {l->bytes + l->topic_len, l->message_len, MESH_TERM_SOUND};
-        if (topics_send(t, (mesh_bytes){l->bytes, l->topic_len}, message) != MESH_OK)
+        const struct topics_origin *origin = l->origin.access != NULL ? &l->origin : NULL;
+        if (topics_send(t, origin, (mesh_bytes){l->bytes, l->topic_len}, message) != MESH_OK)
             discard_message(t->rt, NULL, CLASS_UNLISTED, DISCARD_INFO, DISCARD_LIMIT);
         free(l);
     }
@@ -362,14 +382,20 @@ static int topics_run_fanout(mesh_node *node, void *arg)
 }
 
 /* Queues a message for the task, and starts the task if necessary. False: the queue is full, or memory is. */
-static bool topics_enqueue(struct topics *t, struct worker *w, mesh_bytes topic, mesh_term message)
+static bool topics_enqueue(struct topics *t, struct worker *w, const struct topics_origin *origin, mesh_bytes topic,
+                           mesh_term message)
 {
-    struct fanout *l = malloc(sizeof *l + topic.len + message.len);
+    struct fanout *l = malloc(sizeof *l + topic.len + message.len + (origin != NULL ? origin->peer.len : 0));
     if (l == NULL)
         return false;
     *l = (struct fanout){.topic_len = topic.len, .message_len = message.len};
     copy_bytes(l->bytes, topic.data, topic.len);
     memcpy(l->bytes + topic.len, message.data, message.len);
+    if (origin != NULL) {
+        uint8_t *name = l->bytes + topic.len + message.len;
+        memcpy(name, origin->peer.data, origin->peer.len);
+        l->origin = (struct topics_origin){origin->access, {name, origin->peer.len}};
+    }
     pthread_mutex_lock(&t->queue_lock);
     const bool full = t->waiting == TOPICS_QUEUE_MAX || t->waiting_bytes >= TOPICS_QUEUE_MAX_BYTES;
     const bool begin = !full && !t->running;
@@ -396,7 +422,8 @@ static bool topics_is_fanout_running(struct topics *t)
     return running;
 }
 
-void topics_deliver(struct topics *t, struct worker *w, mesh_bytes topic, mesh_term message)
+void topics_deliver(struct topics *t, struct worker *w, const struct topics_origin *origin, mesh_bytes topic,
+                    mesh_term message)
 {
     uint64_t few[TOPICS_STACK_ARRAY_MAX];
     uint32_t copied, count = topics_sample(t, topic, few, TOPICS_STACK_ARRAY_MAX, &copied);
@@ -404,11 +431,13 @@ void topics_deliver(struct topics *t, struct worker *w, mesh_bytes topic, mesh_t
         return;
     if (count <= TOPICS_INLINE_MAX && !topics_is_fanout_running(t)) {
         uint64_t *to = copied == count ? few : topics_copy(t, topic, few, &count);
+        if (to != NULL && origin != NULL)
+            count = topics_withhold(t, origin, to, count);
         if (to == NULL || fanout_push(t->rt, w, to, count, message) != MESH_OK)
             discard_message(t->rt, NULL, CLASS_UNLISTED, DISCARD_INFO, DISCARD_LIMIT);
         if (to != few)
             free(to);
-    } else if (!topics_enqueue(t, w, topic, message)) {
+    } else if (!topics_enqueue(t, w, origin, topic, message)) {
         limit_reached(t->rt->limits, LIMIT_PUBLISH_QUEUE);
         discard_message(t->rt, NULL, CLASS_UNLISTED, DISCARD_INFO, DISCARD_LIMIT);
         log_limited(&t->rt->log, &t->log, clock_now_ns(), MESH_LOG_WARN, "published message dropped: queue is full",

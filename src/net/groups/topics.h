@@ -11,6 +11,7 @@
 
 #include <mesh/term.h>
 
+struct access;
 struct runtime;
 struct topics;
 struct worker;
@@ -39,10 +40,18 @@ bool topics_is_subscribed(struct topics *t, mesh_bytes topic, uint64_t number);
 /* fanout_admit for the local subscribers of a topic. Thread-safe. */
 int topics_admit(struct topics *t, mesh_bytes topic);
 
-/* Sends an info to all local subscribers. Call from user code, on any thread. Errors: MESH_ENOMEM. */
-int topics_send(struct topics *t, mesh_bytes topic, mesh_term message);
+/* A publishing peer that may not call every capability. */
+struct topics_origin {
+    struct access *access;
+    mesh_bytes peer;
+};
+
+/* Sends an info to the local subscribers that the origin may call, or to all if it is NULL. Call from user code, on any
+ * thread. Errors: MESH_ENOMEM. */
+int topics_send(struct topics *t, const struct topics_origin *origin, mesh_bytes topic, mesh_term message);
 
 /* Like topics_send, but from inside the runtime on worker w: for messages from peers or released by a gate. */
-void topics_deliver(struct topics *t, struct worker *w, mesh_bytes topic, mesh_term message);
+void topics_deliver(struct topics *t, struct worker *w, const struct topics_origin *origin, mesh_bytes topic,
+                    mesh_term message);
 
 #endif

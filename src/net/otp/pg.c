@@ -84,11 +84,23 @@ static void pg_send(const struct pg *pg, const struct pg_peer *p, int built, con
     pg_emit(pg, p, by_pid, built, c);
 }
 
-/* Sends a message to every peer that has been sent the local members. */
-static void pg_broadcast(const struct pg *pg, int built, const mesh_buf *message)
+/* Whether a peer may learn of a local member with this capability. Notes a refusal. */
+static bool pg_shows(const struct pg *pg, const struct pg_peer *p, const char *capability)
+{
+    if (access_allows(p->access, capability))
+        return true;
+    struct pg_withheld *withheld = &pg->config.shared->withheld;
+    withheld->access = p->access;
+    withheld->capability = capability;
+    memcpy(withheld->peer, p->name, sizeof withheld->peer);
+    return false;
+}
+
+/* Sends a message about a local member to every peer that has been sent the local members, and may see this one. */
+static void pg_broadcast(const struct pg *pg, const char *capability, int built, const mesh_buf *message)
 {
     LIST_FOR_EACH (const struct pg_peer, p, &pg->peers, in)
-        if (p->sync_sent)
+        if (p->sync_sent && pg_shows(pg, p, capability))
             pg_send(pg, p, built, message);
 }
 
@@ -146,14 +158,26 @@ void pg_exit(struct pg *pg)
     }
 }
 
-/* Appends a list of local pids. */
-static int pg_put_numbers(const struct pg *pg, mesh_buf *out, const uint64_t *numbers, uint32_t count)
+static bool pg_shows_member(const struct pg *pg, const struct pg_peer *p, uint64_t number)
 {
+    return p->access == NULL || pg_shows(pg, p, pg_capability_of(pg, number));
+}
+
+/* Writes the list of those local pids that a peer may see into the empty buffer, which stays empty if there is none. */
+static int pg_put_numbers(const struct pg *pg, const struct pg_peer *p, mesh_buf *out, const uint64_t *numbers,
+                          uint32_t count)
+{
+    uint32_t shown = 0;
+    for (uint32_t i = 0; i < count; i++)
+        shown += pg_shows_member(pg, p, numbers[i]);
+    if (shown == 0)
+        return MESH_OK;
     mesh_pid pid = pg_self(pg);
-    int rc = mesh_put_list(out, count);
+    int rc = mesh_put_list(out, shown);
     for (uint32_t i = 0; rc == MESH_OK && i < count; i++) {
         pid.number = numbers[i];
-        rc = mesh_put_pid(out, &pid);
+        if (pg_shows_member(pg, p, pid.number))
+            rc = mesh_put_pid(out, &pid);
     }
     return rc ? rc : mesh_put_empty(out);
 }
@@ -175,7 +199,9 @@ static void pg_send_joins(const struct pg *pg, const struct pg_peer *p, const st
         const uint32_t left = s->numbers.count - at, count = left < batch ? left : batch;
         LOCAL_BUF(pids);
         LOCAL_BUF(message);
-        int built = pg_put_numbers(pg, &pids, s->numbers.numbers + at, count);
+        int built = pg_put_numbers(pg, p, &pids, s->numbers.numbers + at, count);
+        if (built == MESH_OK && pids.len == 0)
+            continue;
         if (built == MESH_OK)
             built = mesh_build(&message, "{:join, ~p, ~t, ~t}", &self, pg_group_term(s->group), mesh_buf_term(&pids));
         pg_send(pg, p, built, &message);
@@ -183,7 +209,7 @@ static void pg_send_joins(const struct pg *pg, const struct pg_peer *p, const st
 }
 
 /* Appends [{Group, Pids}, ...] with the groups that fit into the sync message. The others get `late` set. */
-static int pg_put_sets(struct pg *pg, mesh_buf *out)
+static int pg_put_sets(struct pg *pg, const struct pg_peer *p, mesh_buf *out)
 {
     LOCAL_ITEMS(sets);
     LIST_FOR_EACH (struct pg_member_set, s, &pg->self.sets, in) {
@@ -191,10 +217,11 @@ static int pg_put_sets(struct pg *pg, mesh_buf *out)
         if (s->late)
             continue;
         LOCAL_BUF(pids);
-        const int rc = pg_put_numbers(pg, &pids, s->numbers.numbers, s->numbers.count);
+        const int rc = pg_put_numbers(pg, p, &pids, s->numbers.numbers, s->numbers.count);
         if (rc != MESH_OK)
             return rc;
-        ITEMS_ADD(&sets, "{~t, ~t}", pg_group_term(s->group), mesh_buf_term(&pids));
+        if (pids.len > 0)
+            ITEMS_ADD(&sets, "{~t, ~t}", pg_group_term(s->group), mesh_buf_term(&pids));
     }
     return items_finish(&sets, out);
 }
@@ -205,7 +232,7 @@ static void pg_send_sync(struct pg *pg, struct pg_peer *p)
     const mesh_pid self = pg_self(pg);
     LOCAL_BUF(list);
     LOCAL_BUF(message);
-    int built = pg_put_sets(pg, &list);
+    int built = pg_put_sets(pg, p, &list);
     built = built ? built : mesh_build(&message, "{:\"$gen_cast\", {:sync, ~p, ~t}}", &self, mesh_buf_term(&list));
     pg_send(pg, p, built, &message);
     LIST_FOR_EACH (struct pg_member_set, s, &pg->self.sets, in)
@@ -216,13 +243,14 @@ static void pg_send_sync(struct pg *pg, struct pg_peer *p)
 
 /* ---- peers ------------------------------------------------------------------------------------------------------- */
 
-void pg_peer_up(struct pg *pg, mesh_bytes peer, bool is_mesh)
+void pg_peer_up(struct pg *pg, mesh_bytes peer, bool is_mesh, struct access *access)
 {
     if (pg_peer_find(pg, peer) != NULL || peer.len > NAME_MAX_BYTES)
         return;
     struct pg_peer *p = must_calloc(1, sizeof *p);
     p->hashed.hash = pg_hash_name(pg, peer);
     p->is_mesh = is_mesh;
+    p->access = access;
     list_init(&p->sets);
     mesh_buf_init(&p->watcher);
     memcpy(p->name, peer.data, peer.len);
@@ -373,24 +401,25 @@ void pg_message(struct pg *pg, mesh_bytes peer, mesh_term message)
 
 /* ---- processes of this node -------------------------------------------------------------------------------------- */
 
-int pg_join(struct pg *pg, mesh_term group, uint64_t number)
+int pg_join(struct pg *pg, mesh_term group, uint64_t number, const char *capability)
 {
     const mesh_pid self = pg_self(pg), pid = service_pid(pg->config.service, number);
-    const int rc = pg_add_local(pg, group, number);
+    const int rc = pg_add_local(pg, group, number, capability);
     if (rc != MESH_OK)
         return rc == MESH_EEXISTS ? MESH_OK : rc;
     LOCAL_BUF(message);
-    pg_broadcast(pg, mesh_build(&message, "{:join, ~p, ~t, ~p}", &self, group, &pid), &message);
+    pg_broadcast(pg, capability, mesh_build(&message, "{:join, ~p, ~t, ~p}", &self, group, &pid), &message);
     return MESH_OK;
 }
 
 void pg_leave(struct pg *pg, mesh_term group, uint64_t number)
 {
     const mesh_pid self = pg_self(pg), pid = service_pid(pg->config.service, number);
+    const char *capability = pg_capability_of(pg, number);
     if (!pg_remove_local(pg, group, number))
         return;
     LOCAL_BUF(message);
-    pg_broadcast(pg, mesh_build(&message, "{:leave, ~p, ~p, [~t]}", &self, &pid, group), &message);
+    pg_broadcast(pg, capability, mesh_build(&message, "{:leave, ~p, ~p, [~t]}", &self, &pid, group), &message);
 }
 
 /* Removes a process from as many groups as fit into one message, and encodes the list of those groups. */
@@ -410,11 +439,12 @@ void pg_process_exited(struct pg *pg, uint64_t number)
 {
     const mesh_pid self = pg_self(pg), pid = service_pid(pg->config.service, number);
     while (pg_is_member(pg, number)) {
+        const char *capability = pg_capability_of(pg, number);
         LOCAL_BUF(list);
         LOCAL_BUF(message);
         int built = pg_leave_batch(pg, number, &list);
         built = built ? built : mesh_build(&message, "{:leave, ~p, ~p, ~t}", &self, &pid, mesh_buf_term(&list));
-        pg_broadcast(pg, built, &message);
+        pg_broadcast(pg, capability, built, &message);
     }
 }
 
@@ -463,7 +493,8 @@ struct pg_view *pg_get_members(const struct pg *pg, mesh_term group)
     v->count = (uint32_t)parts;
     struct pg_part *part = v->parts;
     for (const struct pg_member_set *s = parts > 0 ? g->sets : NULL; s != NULL; s = s->next, part++) {
-        *part = (struct pg_part){s->peer != &pg->self ? s->peer->process : pg_self(pg), at, s->numbers.count};
+        *part = (struct pg_part){s->peer != &pg->self ? s->peer->process : pg_self(pg), at, s->numbers.count,
+                                 s->peer->access};
         memcpy(at, s->numbers.numbers, s->numbers.count * sizeof *at);
         at += s->numbers.count;
     }

@@ -13,23 +13,32 @@
  *
  * struct pg is the state machine of one scope process. On a C node it exits before the node only if it has no local
  * members, so C nodes need not monitor each other's. A BEAM's scope process can exit at any time, and is monitored. A
- * peer receives changes only after the sync, because pg crashes on a leave for an unknown group. See service.h for
- * events, actions, threading and send failures. */
+ * peer receives changes only after the sync, because pg crashes on a leave for an unknown group. It learns only of the
+ * processes whose capability it may call (access.h). See service.h for events, actions, threading and send failures. */
 #ifndef NET_OTP_PG_H
 #define NET_OTP_PG_H
 
 #include "base/util/siphash.h"
+#include "net/otp/access.h"
 #include "net/otp/service.h"
 
 enum { PG_MEMBERS_MAX = 1 << 24 }; /* the most remote members of a scope; more are rejected and counted */
 
 enum { PG_NAME_BYTES_MAX = 1 << 30 }; /* the most bytes that a node's group names may take together */
 
+/* A local member that was withheld from a peer. */
+struct pg_withheld {
+    struct access *access; /* NULL: there is none */
+    const char *capability;
+    char peer[NAME_MAX_BYTES + 1];
+};
+
 /* The state that all scopes of a node share. A zeroed struct is the initial one. */
 struct pg_shared {
     /* The last monitor number; shared, since a BEAM tells monitors on names apart only by reference. */
     uint64_t last_ref;
     uint64_t name_bytes;
+    struct pg_withheld withheld; /* the latest one; the owner of the scopes reports and clears it */
 };
 
 struct pg_config {
@@ -54,8 +63,8 @@ void pg_exit(struct pg *pg);
 
 /* ---- Events ---- */
 
-/* Report that a visible node has connected or disconnected. is_mesh says that it is a C node. */
-void pg_peer_up(struct pg *pg, mesh_bytes peer, bool is_mesh);
+/* Report that a visible node has connected or disconnected. is_mesh says that it is a C node. access may be NULL. */
+void pg_peer_up(struct pg *pg, mesh_bytes peer, bool is_mesh, struct access *access);
 void pg_peer_down(struct pg *pg, mesh_bytes peer);
 
 /* Handles a message to the scope. */
@@ -70,8 +79,8 @@ void pg_monitored(struct pg *pg, mesh_bytes peer, const struct control *monitor)
 /* ---- Local processes, by pid number ---- */
 
 /* pg_join adds a local process to a group, and fails with MESH_ENOMEM or MESH_ELIMIT. pg_leave removes the process from
- * the group. Both are idempotent. */
-int pg_join(struct pg *pg, mesh_term group, uint64_t number);
+ * the group. Both are idempotent. The process's capability must outlive the scope; NULL shows the process to all. */
+int pg_join(struct pg *pg, mesh_term group, uint64_t number, const char *capability);
 void pg_leave(struct pg *pg, mesh_term group, uint64_t number);
 
 void pg_process_exited(struct pg *pg, uint64_t number);
@@ -97,6 +106,7 @@ struct pg_part {
     mesh_pid pid; /* a template for the members' pids, which differ only in their numbers */
     const uint64_t *numbers;
     uint32_t count;
+    struct access *access; /* of the node, or NULL */
 };
 
 struct pg_view {

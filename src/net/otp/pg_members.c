@@ -140,13 +140,14 @@ static struct pg_own *pg_own_find(const struct pg *pg, uint64_t number)
     return (struct pg_own *)b;
 }
 
-static struct pg_own *pg_own_make(struct pg *pg, uint64_t number)
+static struct pg_own *pg_own_make(struct pg *pg, uint64_t number, const char *capability)
 {
     struct pg_own *o = calloc(1, sizeof *o);
     if (o == NULL)
         return NULL;
     o->hashed.hash = siphash13(pg->config.key, &number, sizeof number);
     o->number = number;
+    o->capability = capability;
     if (hash_table_add(&pg->own, &o->hashed))
         return o;
     free(o);
@@ -173,7 +174,13 @@ uint32_t pg_count_groups_of(const struct pg *pg, uint64_t number)
     return o != NULL ? o->groups.count : 0;
 }
 
-int pg_add_local(struct pg *pg, mesh_term group, uint64_t number)
+const char *pg_capability_of(const struct pg *pg, uint64_t number)
+{
+    const struct pg_own *o = pg_own_find(pg, number);
+    return o != NULL ? o->capability : NULL;
+}
+
+int pg_add_local(struct pg *pg, mesh_term group, uint64_t number, const char *capability)
 {
     struct pg_own *o = pg_own_find(pg, number);
     struct pg_group *g = pg_group_find(pg, group);
@@ -182,7 +189,7 @@ int pg_add_local(struct pg *pg, mesh_term group, uint64_t number)
     if (o != NULL && o->groups.count == pg->config.max_own_groups)
         return limit_refuse(pg->config.service->limits, LIMIT_SUBSCRIPTIONS, MESH_ELIMIT);
     if (o == NULL)
-        o = pg_own_make(pg, number);
+        o = pg_own_make(pg, number, capability);
     if (o == NULL)
         return MESH_ENOMEM;
     int rc = pg_add(pg, &pg->self, group, number);

@@ -12,6 +12,7 @@ struct pg_peer {
     struct hash_node hashed; /* the entry in the hash table pg->by_name; must be first */
     struct list in;          /* the entry in the list pg->peers */
     struct list sets;
+    struct access *access; /* NULL if the peer may see all members */
     bool is_mesh;
     bool settled;          /* the peer has sent its members, or lacks the scope */
     bool sync_sent;        /* the peer has been sent the local members */
@@ -43,6 +44,7 @@ struct pg_group {
 struct pg_own {
     struct hash_node hashed; /* the entry in the hash table pg->own; must be first */
     uint64_t number;
+    const char *capability;  /* or NULL */
     struct index_set groups; /* the process's groups, as addresses of struct pg_group */
 };
 
@@ -74,8 +76,11 @@ void pg_clear(struct pg *pg, struct pg_peer *peer);
 
 /* pg_add_local adds a local process to a group. Errors: MESH_EEXISTS, MESH_ELIMIT, MESH_ENOMEM. pg_remove_local removes
  * it, and returns false if it was not a member. */
-int pg_add_local(struct pg *pg, mesh_term group, uint64_t number);
+int pg_add_local(struct pg *pg, mesh_term group, uint64_t number, const char *capability);
 bool pg_remove_local(struct pg *pg, mesh_term group, uint64_t number);
+
+/* Returns the capability with which a local process has joined, or NULL. */
+const char *pg_capability_of(const struct pg *pg, uint64_t number);
 
 /* Returns one of the process's groups, or NULL. */
 const struct pg_group *pg_any_group(const struct pg *pg, uint64_t number);

@@ -358,13 +358,14 @@ static bool remote_on_signal(struct remote *f, struct worker *w, mesh_bytes peer
     return is_known;
 }
 
-/* Whether a signal's target belongs to a capability that the peer may not call. Such a process appears not to exist. */
+/* Whether a restricted peer may not send a signal. A process whose capability it may not call appears not to exist. */
 static bool remote_is_denied(struct remote *f, mesh_bytes peer, const struct control *c)
 {
     const bool is_signal = c->kind == CONTROL_SEND || c->kind == CONTROL_SEND_NAME || c->kind == CONTROL_EXIT2 ||
                            c->kind == CONTROL_MONITOR || c->kind == CONTROL_LINK;
+    struct access *access = is_signal && f->ops.access_of != NULL ? f->ops.access_of(f->context, peer) : NULL;
     struct process_info info;
-    if (!is_signal || f->ops.may_call == NULL || f->ops.may_call(f->context, peer, (mesh_bytes){NULL, 0}))
+    if (access == NULL)
         return false;
     uint64_t number = c->kind != CONTROL_SEND_NAME ? remote_local_number(f, c->to) : 0;
     if (number == 0)
@@ -373,7 +374,7 @@ static bool remote_is_denied(struct remote *f, mesh_bytes peer, const struct con
         return false;
     if (clients_is_endpoint(info.class) && (c->kind == CONTROL_SEND || c->kind == CONTROL_MONITOR))
         return false; /* a gateway's endpoint must get the replies of the processes that it has joined */
-    return !f->ops.may_call(f->context, peer, mesh_str(info.class->capability->name));
+    return !access_admits(access, peer, info.class->capability->name, ACCESS_MESSAGE);
 }
 
 bool remote_deliver(struct remote *f, struct worker *w, mesh_bytes peer, const struct control *message)

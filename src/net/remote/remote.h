@@ -24,6 +24,7 @@
 
 #include "actor/runtime/runtime.h"
 #include "net/distribution/codec/control.h"
+#include "net/otp/access.h"
 
 /* Transport callbacks. They run on any thread, possibly under remote->lock, so they must not block, call this module,
  * or take a lock that their owner holds while calling this module. */
@@ -38,8 +39,10 @@ struct remote_ops {
     void (*connect)(void *context, mesh_bytes peer);
     /* Reports the exit of a process passed to remote_watch. Called without the lock. NULL if remote_watch is unused. */
     void (*on_exit)(void *context, uint64_t number);
-    /* Whether a peer may call a capability, or all capabilities if its data is NULL. A NULL callback allows all. */
+    /* Whether a peer may call a capability that it names in a request. A NULL callback allows all. */
     bool (*may_call)(void *context, mesh_bytes peer, mesh_bytes capability);
+    /* Returns the access of a connected peer, which decides on its signals to processes. A NULL callback allows all. */
+    struct access *(*access_of)(void *context, mesh_bytes peer);
     /* Starts a query by tag (node/storage/find.h). If it returns MESH_OK, it calls `done` once with a page of results.
      * A node that cannot answer the query passes it on if `forwards` is set, and otherwise reports MESH_EMOVED. The
      * callback may be NULL. */

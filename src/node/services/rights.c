@@ -6,12 +6,18 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "actor/runtime/actor.h"
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
+#include "base/util/clock.h"
+#include "base/util/durations.h"
+#include "base/util/log/log.h"
 #include "base/util/reason.h"
 #include "cluster/shards/message.h"
 
 enum right { RIGHT_CALL, RIGHT_SERVE };
+
+enum { RIGHTS_LOG_MS = 60000 }; /* long, because rules withhold publications in normal operation */
 
 struct rights_rule {
     enum right right;
@@ -19,17 +25,32 @@ struct rights_rule {
     char *text;
 };
 
+/* The rules that a certificate matches. Peers with the same matches share a set, which lasts as long as the rules. So
+ * there are at most as many sets as the authority has issued combinations of the rules' names. */
+struct rights_set {
+    struct access access; /* must be first */
+    struct rights_set *next;
+    const struct rights *rights;
+    bool calls_all;
+    struct {
+        _Atomic uint64_t count, next_log_ns; /* relaxed, since they order nothing */
+    } withheld[ACCESS_ITEMS];
+    bool named[]; /* for each rule, whether the certificate has the rule's name */
+};
+
 struct rights_peer {
     struct rights_peer *next;
     char *name;
-    bool named[]; /* for each rule, whether the peer's certificate has the rule's name */
+    struct rights_set *set;
 };
 
 struct rights {
     size_t count;
     struct rights_rule *rules; /* immutable */
     bool *self;                /* for each rule, whether this node's certificate has its name; or NULL */
-    pthread_rwlock_t lock;     /* leaf lock; guards `peers` */
+    struct logger *log;
+    pthread_rwlock_t lock; /* leaf lock; guards `sets` and `peers` */
+    struct rights_set *sets;
     struct rights_peer *peers;
     _Atomic size_t peer_count; /* length of `peers`; lookups skip the lock if it is 0 */
 };
@@ -50,7 +71,7 @@ static bool rights_read_rule(struct rights_rule *rule, enum right right, const c
     return true;
 }
 
-bool rights_create(const mesh_cluster_options *o, struct rights **rights, mesh_reason *reason)
+bool rights_create(const mesh_cluster_options *o, struct logger *log, struct rights **rights, mesh_reason *reason)
 {
     const size_t count = o->may_call_count + o->may_serve_count;
     *rights = NULL;
@@ -61,6 +82,7 @@ bool rights_create(const mesh_cluster_options *o, struct rights **rights, mesh_r
             reason, "may_call, may_serve: expected tls_cert as well, because the rules match names in certificates");
     struct rights *r = must_calloc(1, sizeof *r);
     r->rules = must_calloc(count, sizeof *r->rules);
+    r->log = log;
     pthread_rwlock_init(&r->lock, NULL);
     for (; r->count < count; r->count++) {
         const bool calls = r->count < o->may_call_count;
@@ -83,6 +105,10 @@ void rights_destroy(struct rights *r)
         free(p->name);
         free(p);
     }
+    for (struct rights_set *s = r->sets, *next; s != NULL; s = next) {
+        next = s->next;
+        free(s);
+    }
     for (size_t i = 0; i < r->count; i++)
         free(r->rules[i].text);
     pthread_rwlock_destroy(&r->lock);
@@ -91,20 +117,46 @@ void rights_destroy(struct rights *r)
     free(r);
 }
 
-/* ---- peers ---- */
+/* ---- decisions; `named` is NULL for a node that matches no rule ---- */
 
-/* Whether the capability has no rules, or the node matches one of them. */
-static bool rights_allow_one(const struct rights *r, const bool *named, enum right right, mesh_bytes capability)
+enum rights_result { RIGHTS_UNRULED, RIGHTS_MATCHED, RIGHTS_UNMATCHED };
+
+static enum rights_result rights_match(const struct rights *r, const bool *named, enum right right,
+                                       mesh_bytes capability)
 {
-    bool ruled = false;
+    enum rights_result match = RIGHTS_UNRULED;
     for (size_t i = 0; i < r->count; i++) {
         if (r->rules[i].right != right || !bytes_equal(r->rules[i].capability, capability))
             continue;
-        if (named[i])
-            return true;
-        ruled = true;
+        if (named != NULL && named[i])
+            return RIGHTS_MATCHED;
+        match = RIGHTS_UNMATCHED;
     }
-    return !ruled;
+    return match;
+}
+
+/* Whether no may_serve rule names this node, or the other node may call a capability for which one does. It ignores
+ * which capabilities are registered, so that the answer also holds during a start and a drain. */
+static bool rights_allow_supervised(const struct rights *r, const bool *named)
+{
+    bool is_named = false;
+    for (size_t i = 0; r->self != NULL && i < r->count; i++) {
+        if (r->rules[i].right != RIGHT_SERVE || !r->self[i])
+            continue;
+        if (rights_match(r, named, RIGHT_CALL, r->rules[i].capability) != RIGHTS_UNMATCHED)
+            return true;
+        is_named = true;
+    }
+    return !is_named;
+}
+
+/* Whether the node matches one of the capability's rules. Without rules, only that of supervised processes can fail. */
+static bool rights_allow_one(const struct rights *r, const bool *named, enum right right, mesh_bytes capability)
+{
+    const enum rights_result match = rights_match(r, named, right, capability);
+    if (match == RIGHTS_UNRULED && right == RIGHT_CALL && bytes_equal_text(capability, SUPERVISED_CAPABILITY))
+        return rights_allow_supervised(r, named);
+    return match != RIGHTS_UNMATCHED;
 }
 
 static bool rights_allow_all(const struct rights *r, const bool *named, enum right right)
@@ -115,20 +167,68 @@ static bool rights_allow_all(const struct rights *r, const bool *named, enum rig
     return all;
 }
 
+/* ---- sets ---- */
+
+static bool rights_set_may_call(const struct access *a, const char *capability)
+{
+    const struct rights_set *s = (const struct rights_set *)a;
+    return rights_allow_one(s->rights, s->named, RIGHT_CALL, mesh_str(capability));
+}
+
+static void rights_set_report(struct access *a, mesh_bytes peer, const char *capability, enum access_item item)
+{
+    static const char *const names[ACCESS_ITEMS] = {[ACCESS_PUBLICATION_TO] = "publication_to_peer",
+                                                    [ACCESS_PUBLICATION_FROM] = "publication_from_peer",
+                                                    [ACCESS_MEMBERS_TO] = "group_members_to_peer",
+                                                    [ACCESS_MEMBERS_FROM] = "group_members_of_peer",
+                                                    [ACCESS_MESSAGE] = "message",
+                                                    [ACCESS_EXPORT] = "exported_function"};
+    struct rights_set *s = (struct rights_set *)a;
+    const uint64_t count = atomic_fetch_add_explicit(&s->withheld[item].count, 1, memory_order_relaxed) + 1;
+    const uint64_t now_ns = clock_now_ns();
+    uint64_t due_ns = atomic_load_explicit(&s->withheld[item].next_log_ns, memory_order_relaxed);
+    if (now_ns < due_ns || !atomic_compare_exchange_strong_explicit(&s->withheld[item].next_log_ns, &due_ns,
+                                                                    now_ns + RIGHTS_LOG_MS * NS_PER_MS,
+                                                                    memory_order_relaxed, memory_order_relaxed))
+        return;
+    log_write(s->rights->log, MESH_LOG_WARN, "peer is not in may-call; delivery withheld", log_name("peer", peer),
+              log_name("capability", mesh_str(capability != NULL ? capability : "")),
+              log_name("item", mesh_str(names[item])), log_number("total", (int64_t)count));
+}
+
+/* Takes a new set, and returns it or an equal one that exists. Requires the write lock. */
+static struct rights_set *rights_share_set(struct rights *r, struct rights_set *made)
+{
+    for (struct rights_set *s = r->sets; s != NULL; s = s->next)
+        if (memcmp(s->named, made->named, r->count * sizeof *s->named) == 0) {
+            free(made);
+            return s;
+        }
+    made->next = r->sets;
+    return r->sets = made;
+}
+
+/* ---- peers ---- */
+
 void rights_peer_up(struct rights *r, mesh_bytes peer, bool (*is_named)(const void *of, mesh_bytes name),
                     const void *of)
 {
     if (r == NULL)
         return;
-    struct rights_peer *p = must_calloc(1, sizeof *p + r->count * sizeof *p->named);
+    struct rights_set *s = must_calloc(1, sizeof *s + r->count * sizeof *s->named);
+    s->access = (struct access){rights_set_may_call, rights_set_report};
+    s->rights = r;
     for (size_t i = 0; i < r->count; i++)
-        p->named[i] = is_named(of, r->rules[i].name);
-    if (rights_allow_all(r, p->named, RIGHT_CALL) && rights_allow_all(r, p->named, RIGHT_SERVE)) {
-        free(p);
+        s->named[i] = is_named(of, r->rules[i].name);
+    s->calls_all = rights_allow_all(r, s->named, RIGHT_CALL);
+    if (s->calls_all && rights_allow_all(r, s->named, RIGHT_SERVE)) {
+        free(s);
         return;
     }
+    struct rights_peer *p = must_calloc(1, sizeof *p);
     p->name = must_copy(peer.data, peer.len);
     pthread_rwlock_wrlock(&r->lock);
+    p->set = rights_share_set(r, s);
     p->next = r->peers;
     r->peers = p;
     r->peer_count++;
@@ -168,19 +268,32 @@ bool rights_may_serve_here(const struct rights *r, mesh_bytes capability)
     return r == NULL || r->self == NULL || rights_allow_one(r, r->self, RIGHT_SERVE, capability);
 }
 
-static bool rights_allow(struct rights *r, mesh_bytes peer, enum right right, mesh_bytes capability)
+/* Returns the set of a restricted peer, or NULL. */
+static struct rights_set *rights_find_set(struct rights *r, mesh_bytes peer)
 {
     /* Relaxed: a peer's messages are handled on the same thread that added the peer to peer_count. */
     if (r == NULL || atomic_load_explicit(&r->peer_count, memory_order_relaxed) == 0)
-        return true;
+        return NULL;
     pthread_rwlock_rdlock(&r->lock);
     const struct rights_peer *p = r->peers;
     while (p != NULL && !bytes_equal(mesh_str(p->name), peer))
         p = p->next;
-    const bool allowed = p == NULL || (capability.data == NULL ? rights_allow_all(r, p->named, right)
-                                                               : rights_allow_one(r, p->named, right, capability));
+    struct rights_set *s = p != NULL ? p->set : NULL;
     pthread_rwlock_unlock(&r->lock);
-    return allowed;
+    return s;
+}
+
+static bool rights_allow(struct rights *r, mesh_bytes peer, enum right right, mesh_bytes capability)
+{
+    const struct rights_set *s = rights_find_set(r, peer);
+    return s == NULL || (capability.data == NULL ? rights_allow_all(r, s->named, right)
+                                                 : rights_allow_one(r, s->named, right, capability));
+}
+
+struct access *rights_access_of(struct rights *r, mesh_bytes peer)
+{
+    struct rights_set *s = rights_find_set(r, peer);
+    return s != NULL && !s->calls_all ? &s->access : NULL;
 }
 
 bool rights_may_call(struct rights *r, mesh_bytes peer, mesh_bytes capability)

@@ -16,6 +16,7 @@
 #include "net/remote/remote.h"
 #include "node/assembly/node.h"
 #include "node/core/membership.h"
+#include "node/services/rights.h"
 #include "node/storage/find.h"
 
 #define SILENCE_NS (UINT64_C(1000000) * WIRES_SILENCE_MS)
@@ -277,6 +278,12 @@ static bool wires_on_admit(void *context, mesh_bytes peer, size_t bytes, enum se
 {
     struct wire_end *e = wires_find_end(context, peer);
     return e == NULL || wires_on_has_room(e, bytes, rank);
+}
+
+static struct access *wires_on_access_of(void *context, mesh_bytes peer)
+{
+    const struct wires_node *at = context;
+    return rights_access_of(at->node->rights, peer);
 }
 
 static void wires_on_connect(void *context, mesh_bytes peer)
@@ -550,8 +557,11 @@ static const struct transport_ops wires_transport_ops = {.send = wires_on_send,
                                                          .mark_output = wires_on_mark_output,
                                                          .count_untaken = wires_on_count_untaken,
                                                          .stop = wires_on_stop};
-static const struct remote_ops wires_remote_ops = {
-    .send = wires_on_control, .admit = wires_on_admit, .connect = wires_on_connect, .find = find_serve};
+static const struct remote_ops wires_remote_ops = {.send = wires_on_control,
+                                                   .admit = wires_on_admit,
+                                                   .connect = wires_on_connect,
+                                                   .access_of = wires_on_access_of,
+                                                   .find = find_serve};
 static const struct service_actions wires_service_actions = {.send = wires_on_reply};
 
 bool wires_join(struct wires *wires, struct mesh_node *node)
@@ -567,7 +577,8 @@ bool wires_join(struct wires *wires, struct mesh_node *node)
     const struct membership_options options = {.discovery = false};
     node->remote = remote_create(&node->runtime, &wires_remote_ops, m, NULL);
     node_join_cluster(node, &options, &transport);
-    groups_connect(node->groups, &(struct groups_transport){.send = wires_on_control, .context = m}, NULL);
+    const struct groups_transport groups = {.send = wires_on_control, .access_of = wires_on_access_of, .context = m};
+    groups_connect(node->groups, &groups, NULL);
     wires->members = m;
     wires->relink = true;
     return true;

@@ -205,7 +205,7 @@ static struct net_options junction_net_options_of(const mesh_node *node, const m
 static int junction_begin_prepared(struct mesh_node *node, const mesh_cluster_options *options, const mesh_buf files[],
                                    mesh_reason *reason)
 {
-    if (!rights_create(options, &node->rights, reason))
+    if (!rights_create(options, &node->runtime.log, &node->rights, reason))
         return MESH_EINVAL;
     struct junction *j = must_calloc(1, sizeof *j);
     struct junction_startup b = {.options = options, .files = files, .reason = reason};

@@ -42,8 +42,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     mesh_buf_init(&group);
     must(mesh_put_atom(&group, mesh_str("g")) == MESH_OK);
     struct pg *pg = pg_create(&config);
-    must(pg_join(pg, mesh_buf_term(&group), 100) == MESH_OK);
-    pg_peer_up(pg, peer, false);
+    must(pg_join(pg, mesh_buf_term(&group), 100, NULL) == MESH_OK);
+    pg_peer_up(pg, peer, false, NULL);
     while (mesh_read_term(&r, &message) == MESH_OK)
         if (mesh_term_check(message.data, message.len, NULL, NULL) == MESH_OK)
             pg_message(pg, peer, message);

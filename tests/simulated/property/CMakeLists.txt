@@ -26,6 +26,7 @@ mesh_test(property tables tables_test.c tables_model.c testbed.c DETERMINISTIC R
 mesh_test(property due due_test.c testbed.c DETERMINISTIC RELEASE_TOO)
 mesh_test(property runtime_deadlock runtime/deadlock_test.c DETERMINISTIC RELEASE_TOO)
 mesh_test(property reads reads_test.c DETERMINISTIC)
+mesh_test(property rights rights_test.c DETERMINISTIC)
 mesh_test(property answered answered_test.c UNTIMED NOT_UNDER thread)
 mesh_test(property order order_test.c DETERMINISTIC RELEASE_TOO)
 mesh_test(property delivery delivery/delivery_test.c delivery/actors.c delivery/ledger.c delivery/nodes.c

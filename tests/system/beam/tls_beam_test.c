@@ -147,6 +147,65 @@ TEST(unauthorized_peer_cannot_inspect_processes)
         "[[],false,undefined,{[],0,#{}},noproc]");
 }
 
+static int act_enter(struct scene *s)
+{
+    int rc = mesh_subscribe(s->self, mesh_str("t"));
+    rc = rc ? rc : mesh_group_join(s->self, NULL, mesh_constant(":g"));
+    return rc ? rc : act_ok(s);
+}
+
+/* Publishes and sends the number of the process's id. */
+static int act_announce(struct scene *s)
+{
+    const int n = agent_number_in_id(s->self);
+    int rc = mesh_publishf(s->node, mesh_str("t"), "~i", n);
+    rc = rc ? rc : mesh_group_sendf(s->node, NULL, mesh_constant(":g"), "~i", n);
+    return rc ? rc : act_ok(s);
+}
+
+static void call_open(act_fn act)
+{
+    mesh_buf message;
+    mesh_result result;
+    act_message(&message, act, NULL);
+    mesh_request request = act_request("o2", &message);
+    request.capability = "open";
+    assert_int_equal(mesh_call(c, &request, &result), MESH_OK);
+    mesh_result_release(&result);
+    mesh_buf_fini(&message);
+}
+
+/* The BEAM's shell plays the adapter of Phoenix.PubSub. It exchanges messages with an open process, but not with the
+ * protected one on the same node. */
+TEST(unauthorized_peer_shares_no_topics_or_groups)
+{
+    size_t count = 0;
+    beam_expect(&beam,
+                "A = 'Elixir.Mesh.PubSub.Adapter', register(A, self()), pg:start('Elixir.Phoenix.PubSub'), "
+                "pg:join('Elixir.Phoenix.PubSub', A, self()), pg:start(pg), pg:join(g, self())",
+                "ok");
+    assert_int_equal(mesh_register_capability(c, "open", NULL), MESH_OK);
+    assert_int_equal(act_call(c, "p1", act_enter, NULL, NULL), MESH_OK);
+    call_open(act_enter);
+    beam_await(&beam, "length(pg:get_members(g))", "2");
+    for (const uint64_t until_ms = now_ms() + PATIENCE_MS; count < 3 && keep_polling(until_ms);)
+        assert_int_equal(mesh_group_members(c, NULL, mesh_constant(":g"), NULL, 0, &count), MESH_OK);
+
+    assert_int_equal(act_call(c, "p1", act_announce, NULL, NULL), MESH_OK);
+    call_open(act_announce);
+    beam_expect(&beam,
+                "receive {forward_to_local, _, N, _} -> receive M when is_integer(M) -> "
+                "{N, M, length(pg:get_members(g))} end end",
+                "{2,2,2}");
+
+    script_await(&script.infos, 8);
+    beam_expect(&beam, "{'Elixir.Mesh.PubSub.Adapter', '" C_NODE "'} ! {forward_to_local, <<\"t\">>, 3, x}, ok", "ok");
+    script_await(&script.infos, 9);
+    assert_int_equal(act_call(c, "p1", act_ok, NULL, NULL), MESH_OK);
+    call_open(act_ok);
+    assert_int_equal(script_count(&script.infos), 9);
+}
+
 TEST(peer_without_tls_is_rejected)
 {
     beam_expect(&plain, "net_adm:ping('" C_NODE "')", "pang");

@@ -15,10 +15,11 @@
 
 enum { STATE_PINS_STRIPES = 64 };
 
-/* The lock of the pin's stripe guards all fields except `state`, which is constant. */
+/* The lock of the pin's stripe guards all fields except `state` and `capability`, which are constant. */
 struct state_pin {
     struct hash_node hashed; /* must be first */
     void *state;
+    const char *capability; /* of the state's process */
     uint64_t refs;
     uint64_t retired; /* how many of `refs` belong to older pins, of earlier states at this address */
 
@@ -86,6 +87,14 @@ const struct coroutine *state_pins_caller(void)
     return coroutine_here() != NULL ? coroutine_here() : state_pins_blocked;
 }
 
+const char *state_pins_caller_capability(void)
+{
+    const struct coroutine *c = state_pins_caller();
+    if (c != NULL && c->self.actor != NULL)
+        return c->self.actor->class->capability->name;
+    return c != NULL && c->pin != NULL ? c->pin->capability : NULL;
+}
+
 bool state_pins_is_task_of(const struct coroutine *c, struct actor *a)
 {
     return c->self.actor == NULL && c->pin != NULL && c->pin->state == actor_module_state(a);
@@ -106,6 +115,7 @@ struct state_pin *state_pins_hold(struct runtime *rt)
         pin = must_calloc(1, sizeof *pin);
         pin->hashed.hash = hash_table_hash_address(state);
         pin->state = state;
+        pin->capability = c->self.actor->class->capability->name;
         hash_table_must_add(&stripe->table, &pin->hashed);
         atomic_store_explicit(&stripe->is_used, true, memory_order_relaxed);
     }

@@ -8,6 +8,7 @@
  * nomodule. Malformed arguments raise badarg. */
 #include <stdlib.h>
 
+#include "actor/runtime/actor.h"
 #include "actor/runtime/call/result.h"
 #include "actor/runtime/message/signals.h"
 #include "actor/supervisor/supervisor.h"
@@ -79,7 +80,8 @@ static enum spawn_outcome children_start_child(struct functions *f, mesh_term ar
     return outcome_of(built, result);
 }
 
-/* Allows a peer that may call any capability here, and so can run all modules. Errors: MESH_EDENIED, MESH_ENOMEM. */
+/* Allows a peer that may call any capability here, and so can run all modules, if it may also reach the child. Errors:
+ * MESH_EDENIED, MESH_ENOMEM. */
 static int children_check_rights(struct mesh_node *node, mesh_bytes peer)
 {
     mesh_names *names;
@@ -90,7 +92,7 @@ static int children_check_rights(struct mesh_node *node, mesh_bytes peer)
     for (size_t i = 0; i < names->count && !allowed; i++)
         allowed = rights_may_call(node->rights, peer, mesh_str(names->name[i]));
     free(names);
-    return allowed ? MESH_OK : MESH_EDENIED;
+    return allowed && rights_may_call(node->rights, peer, mesh_str(SUPERVISED_CAPABILITY)) ? MESH_OK : MESH_EDENIED;
 }
 
 static enum spawn_outcome children_start_link(void *context, const struct spawn_call *call, mesh_buf *result)

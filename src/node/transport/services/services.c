@@ -45,6 +45,12 @@ static bool services_on_may_call(void *context, mesh_bytes peer, mesh_bytes capa
     return rights_may_call(j->node->rights, peer, capability);
 }
 
+static struct access *services_on_access_of(void *context, mesh_bytes peer)
+{
+    const struct junction *j = context;
+    return rights_access_of(j->node->rights, peer);
+}
+
 static bool services_on_enter_call(void *context)
 {
     return leaving_begin_rpc(((struct junction *)context)->node);
@@ -71,6 +77,7 @@ void services_begin_remote(struct junction *j)
                                    .connect = link_dial,
                                    .on_exit = services_on_exit,
                                    .may_call = services_on_may_call,
+                                   .access_of = j->node->rights != NULL ? services_on_access_of : NULL,
                                    .find = find_serve,
                                    .enter_call = services_on_enter_call,
                                    .leave_call = services_on_leave_call};
@@ -79,7 +86,10 @@ void services_begin_remote(struct junction *j)
 
 void services_become_visible(struct junction *j, const char *pubsub)
 {
-    const struct groups_transport transport = {services_on_remote_send, link_disconnect, j};
+    const struct groups_transport transport = {.send = services_on_remote_send,
+                                               .disconnect = link_disconnect,
+                                               .access_of = j->node->rights != NULL ? services_on_access_of : NULL,
+                                               .context = j};
     groups_connect(j->node->groups, &transport, pubsub);
 }
 

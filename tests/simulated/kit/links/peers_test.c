@@ -110,7 +110,7 @@ static void peer_connect(bool may_serve_bank)
     const mesh_cluster_options rules = {
         .tls_cert = "", .may_serve = &(const char *){"bank=bank"}, .may_serve_count = 1};
     peer.node = start("a@test");
-    assert_true(rights_create(&rules, &peer.node->rights, NULL));
+    assert_true(rights_create(&rules, &peer.node->runtime.log, &peer.node->rights, NULL));
     assert_int_equal(node_join_cluster(peer.node, &(struct membership_options){0}, &(struct transport){&ops, NULL}),
                      MESH_OK);
     serve_shards(peer.node, "bank", 1);

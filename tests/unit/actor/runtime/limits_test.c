@@ -187,7 +187,7 @@ static void receive_too_many_publications(mesh_process *self)
 {
     subscribe(self);
     for (int i = 0; i < TOPICS_QUEUE_MAX + 2; i++)
-        topics_deliver(node->groups->topics, NULL, mesh_str("news"), term_of(i));
+        topics_deliver(node->groups->topics, NULL, NULL, mesh_str("news"), term_of(i));
     unsubscribe(self);
     for (uint64_t number = 1; number <= TOPICS_INLINE_MAX; number++)
         topics_remove_all(node->groups->topics, number << 32);
@@ -205,7 +205,7 @@ TEST(publications_from_other_nodes_have_a_bounded_queue)
     perform("a", subscribe);
     for (uint64_t number = 1; number <= TOPICS_INLINE_MAX; number++)
         assert_int_equal(topics_add(node->groups->topics, mesh_str("news"), number << 32), MESH_OK);
-    topics_deliver(node->groups->topics, NULL, mesh_str("news"), term_of(0));
+    topics_deliver(node->groups->topics, NULL, NULL, mesh_str("news"), term_of(0));
     while (mesh_test_mailbox(node, "test", "Performer", "a", NULL, 0) == 0)
         assert_true(mesh_test_step());
     record_recovery("publish_queue");

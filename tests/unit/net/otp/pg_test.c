@@ -68,7 +68,7 @@ static void start(struct node *n)
     n->pg = pg_create(&config);
     for (size_t i = 0; i < NODES; i++)
         if (&nodes[i] != n)
-            pg_peer_up(n->pg, mesh_str(nodes[i].service.self), false);
+            pg_peer_up(n->pg, mesh_str(nodes[i].service.self), false, NULL);
 }
 
 /* Answers a monitor with DOWN if the target node has no scope. */
@@ -148,7 +148,7 @@ static const char *members(const struct node *n, const char *group)
 
 static void join(struct node *n, const char *group, uint64_t number)
 {
-    assert_int_equal(pg_join(n->pg, term(group), number), MESH_OK);
+    assert_int_equal(pg_join(n->pg, term(group), number, NULL), MESH_OK);
 }
 
 /* ---- Tests ---- */
@@ -297,10 +297,10 @@ TEST(the_bytes_of_names_are_limited)
     say(5, "{:\"$gen_cast\", {:sync, ~p, [{:g, [~p]}]}}");
     say(5, "{:join, ~p, :h, ~p}");
     assert_string_equal(members(&nodes[0], ":h"), "");
-    assert_int_equal(pg_join(nodes[0].pg, term(":h"), 1), MESH_ELIMIT);
+    assert_int_equal(pg_join(nodes[0].pg, term(":h"), 1, NULL), MESH_ELIMIT);
     assert_false(pg_has_local_members(nodes[0].pg));
     assert_int_equal(times_reached_in(limits, "group_bytes"), 2);
-    assert_int_equal(pg_join(nodes[0].pg, term(":g"), 1), MESH_OK);
+    assert_int_equal(pg_join(nodes[0].pg, term(":g"), 1, NULL), MESH_OK);
     pg_leave(nodes[0].pg, term(":g"), 1);
     say(5, "{:leave, ~p, ~p, [:g]}");
     say(5, "{:join, ~p, :h, ~p}");

@@ -71,7 +71,7 @@ TEST(a_lost_group_member_ends_the_link)
         const struct service service = {.actions = &noting, .context = &disconnected, .creation = 1, .self = "b@h"};
         struct pg *pg =
             pg_create(&(struct pg_config){.service = &service, .name = "pg", .number = 32, .shared = &shared});
-        pg_peer_up(pg, mesh_str("a@h"), true);
+        pg_peer_up(pg, mesh_str("a@h"), true, NULL);
         refuse_after(n);
         pg_message(pg, mesh_str("a@h"), mesh_buf_term(&message));
         refused = !refuse_end();

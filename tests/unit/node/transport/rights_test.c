@@ -127,10 +127,10 @@ TEST(a_child_needs_the_right_to_call_its_node)
     assert_false(server_grants(nodes[STRANGER], "mesh", "start_link", args));
     assert_true(server_grants(nodes[FRIEND], "mesh", "start_link", args));
 
+    /* An open capability is not enough on a node that may serve a protected one. */
     assert_int_equal(mesh_register_capability(nodes[SERVER], "unruled", NULL), MESH_OK);
-    assert_true(server_grants(nodes[STRANGER], "mesh", "start_link", args));
-    assert_int_equal(mesh_unregister_capabilities(nodes[SERVER], (const char *[]){"unruled"}, 1), MESH_OK);
     assert_false(server_grants(nodes[STRANGER], "mesh", "start_link", args));
+    assert_int_equal(mesh_unregister_capabilities(nodes[SERVER], (const char *[]){"unruled"}, 1), MESH_OK);
 
     /* A node without capabilities starts children for peers that may call everything. */
     assert_int_equal(mesh_rpc(nodes[SERVER], "friend@127.0.0.1", "mesh", "start_link", args, PATIENCE_MS, &value),
@@ -141,6 +141,31 @@ TEST(a_child_needs_the_right_to_call_its_node)
                      MESH_OK);
     assert_int_equal(mesh_match(mesh_buf_term(&value), "{:error, :denied}"), MESH_OK);
     mesh_buf_fini(&value);
+
+    /* On any other node, an open capability is enough. */
+    assert_int_equal(mesh_register_capability(nodes[FRIEND], "unruled", NULL), MESH_OK);
+    assert_int_equal(mesh_rpc(nodes[STRANGER], "friend@127.0.0.1", "mesh", "start_link", args, PATIENCE_MS, &value),
+                     MESH_OK);
+    assert_int_equal(mesh_match(mesh_buf_term(&value), "{:ok, _}"), MESH_OK);
+    mesh_buf_fini(&value);
+    assert_int_equal(mesh_unregister_capabilities(nodes[FRIEND], (const char *[]){"unruled"}, 1), MESH_OK);
+}
+
+TEST(supervised_processes_need_the_right_to_call_their_node)
+{
+    const mesh_child child = {.id = "child", .module = "Agent", .name = "child"};
+    const mesh_supervisor supervisor = {.size = sizeof supervisor, .children = &child, .count = 1};
+    mesh_pid pid;
+    mesh_buf ok;
+    mesh_result result;
+    assert_int_equal(mesh_supervisor_start(nodes[SERVER], &supervisor, &pid), MESH_OK);
+    assert_int_equal(mesh_whereis(nodes[SERVER], "child", &pid), MESH_OK);
+    const mesh_server to = mesh_server_pid(&pid);
+    act_message(&ok, act_ok, NULL);
+    assert_int_equal(mesh_gen_call(nodes[FRIEND], &to, mesh_buf_term(&ok), PATIENCE_MS, &result), MESH_OK);
+    mesh_result_release(&result);
+    assert_int_equal(mesh_gen_call(nodes[STRANGER], &to, mesh_buf_term(&ok), PATIENCE_MS, &result), MESH_ENOPROCESS);
+    mesh_buf_fini(&ok);
 }
 
 static int park_rpc(void *context, mesh_node *node, mesh_from from, mesh_term args)
