@@ -188,7 +188,8 @@ typedef int (*mesh_export_fn)(void *context, mesh_node *node, mesh_from from, me
 
 /* Makes fn callable from other nodes, by rpc and erpc, as Module:Function/Arity. Write Elixir's MyApp.Pricing as
  * "Elixir.MyApp.Pricing". The names are copied. Calls can start before this function returns, and context must stay
- * valid until mesh_unexport succeeds. Thread-safe; allowed before and after joining a cluster.
+ * valid until mesh_unexport succeeds. Thread-safe; allowed before and after joining a cluster. If may_serve rules name
+ * this node, a caller needs the right to call one of their capabilities, and otherwise gets the exit reason :denied.
  * Errors: MESH_EINVAL (NULL, or an arity over 255), MESH_EBADNAME (a name is not a valid atom), MESH_EEXISTS (the
  * function is already exported, or the library implements the module itself: mesh, mesh_admin, global, Elixir.Mesh and
  * its submodules, …), MESH_ELIMIT (4,096 functions are exported). */

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "actor/runtime/actor.h"
 #include "actor/runtime/call/incoming.h"
 #include "actor/runtime/call/ticket.h"
 #include "actor/runtime/runtime.h"
@@ -17,6 +18,7 @@
 #include "base/util/log/limits.h"
 #include "base/util/threads/wait.h"
 #include "net/otp/spawn.h"
+#include "node/services/rights.h"
 
 /* A name that is or was exported. */
 struct callables_entry {
@@ -218,6 +220,15 @@ static enum spawn_outcome callables_run(void *context, const struct spawn_call *
     else if (outcome == SPAWN_EXIT)
         callables_put_error(result, MESH_ESTOPPING);
     return outcome;
+}
+
+bool callables_denies(struct rights *rights, const struct spawn_function *function, mesh_bytes peer, mesh_buf *reason)
+{
+    if (rights == NULL || function->run != callables_run ||
+        access_admits(rights_access_of(rights, peer), peer, SUPERVISED_CAPABILITY, ACCESS_EXPORT))
+        return false;
+    callables_put_error(reason, MESH_EDENIED);
+    return true;
 }
 
 /* ---- adding and removing ---- */

@@ -13,6 +13,7 @@
 enum { CALLABLES_MAX = 4096, CALLABLES_OPEN_MAX = 65536 };
 
 struct callables;
+struct rights;
 struct runtime;
 
 /* Creates an empty table of exported functions. `rt` must be the runtime of a mesh_node. */
@@ -28,6 +29,10 @@ int callables_add(struct callables *e, const char *module, const char *function,
 /* Implements mesh_unexport. May block the thread. */
 int callables_remove(struct callables *e, const char *module, const char *function, uint32_t arity,
                      uint32_t timeout_ms);
+
+/* Whether the function is an exported one that a connected peer may not call. If so, writes the reason for SPAWN_EXIT.
+ * Call it before running a function of callables_table. rights may be NULL. */
+bool callables_denies(struct rights *rights, const struct spawn_function *function, mesh_bytes peer, mesh_buf *reason);
 
 /* Whether a function is exported now. An empty `function` matches any function of the module. */
 bool callables_has(struct callables *e, mesh_bytes module, mesh_bytes function, uint32_t arity);

@@ -293,7 +293,8 @@ static void incoming_run(struct junction_peer *p, struct worker *w, const struct
                                  .worker = w};
     LOCAL_BUF(result);
     peer_hold(p);
-    enum spawn_outcome outcome = f->run(f->context, &c, &result);
+    const bool is_denied = callables_denies(p->junction->node->rights, f, c.peer, &result);
+    const enum spawn_outcome outcome = is_denied ? SPAWN_EXIT : f->run(f->context, &c, &result);
     if (outcome != SPAWN_LATER && token != 0)
         incoming_end(p, token,
                      &(struct incoming_outcome){.kind = outcome, .result = mesh_buf_term(&result), .args = call->args});

@@ -206,6 +206,19 @@ TEST(unauthorized_peer_shares_no_topics_or_groups)
     assert_int_equal(script_count(&script.infos), 9);
 }
 
+/* rpc:call of OTP uses a spawn request, which takes another path than mesh_rpc. */
+TEST(unauthorized_peer_cannot_call_exported_functions)
+{
+    static const char *const may_serve[] = {"test=127.0.0.1"};
+    mesh_cluster_options o = with_tls();
+    o.may_serve = may_serve;
+    o.may_serve_count = 1;
+    mesh_node *e = nodes_start("e@127.0.0.1", &o, NULL);
+    assert_int_equal(mesh_export(e, "c", "echo", 1, echo, NULL), MESH_OK);
+    beam_expect(&beam, "rpc:call('e@127.0.0.1', c, echo, [1])", "{badrpc,{'EXIT',denied}}");
+    assert_int_equal(mesh_node_stop(e), MESH_OK);
+}
+
 TEST(peer_without_tls_is_rejected)
 {
     beam_expect(&plain, "net_adm:ping('" C_NODE "')", "pang");

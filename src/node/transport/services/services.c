@@ -189,6 +189,8 @@ static enum spawn_outcome services_on_defer(void *context, const struct spawn_fu
                                             const struct spawn_call *call, mesh_buf *result)
 {
     struct junction *j = context;
+    if (callables_denies(j->node->rights, function, call->peer, result))
+        return SPAWN_EXIT;
     if (owner_denies(j->node, function, call))
         return function->run(function->context, call, result);
     return job_defer(j->functions, function, call, result);

@@ -151,6 +151,29 @@ TEST(a_child_needs_the_right_to_call_its_node)
     assert_int_equal(mesh_unregister_capabilities(nodes[FRIEND], (const char *[]){"unruled"}, 1), MESH_OK);
 }
 
+static int answer_ok(void *context, mesh_node *node, mesh_from from, mesh_term args)
+{
+    (void)context, (void)node, (void)args;
+    return mesh_replyf(from, "{:ok, nil}");
+}
+
+TEST(exported_functions_need_the_right_to_call_their_node)
+{
+    mesh_buf value;
+    assert_int_equal(mesh_export(nodes[SERVER], "m", "ok", 0, answer_ok, NULL), MESH_OK);
+    assert_true(server_grants(nodes[FRIEND], "m", "ok", mesh_constant("[]")));
+    assert_int_equal(mesh_rpcf(nodes[STRANGER], "server@127.0.0.1", "m", "ok", PATIENCE_MS, &value, "[]"),
+                     MESH_ECRASHED);
+    assert_int_equal(mesh_match(mesh_buf_term(&value), "{:EXIT, :denied}"), MESH_OK);
+    mesh_buf_fini(&value);
+    assert_logged("WARN peer is not in may-call; delivery withheld peer=stranger@127.0.0.1 capability=mesh_supervised "
+                  "item=exported_function total=1");
+
+    assert_int_equal(mesh_export(nodes[FRIEND], "m", "ok", 0, answer_ok, NULL), MESH_OK);
+    assert_int_equal(mesh_rpcf(nodes[STRANGER], "friend@127.0.0.1", "m", "ok", PATIENCE_MS, &value, "[]"), MESH_OK);
+    mesh_buf_fini(&value);
+}
+
 TEST(supervised_processes_need_the_right_to_call_their_node)
 {
     const mesh_child child = {.id = "child", .module = "Agent", .name = "child"};
