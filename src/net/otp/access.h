@@ -17,6 +17,7 @@ enum access_item {
     ACCESS_MEMBERS_TO,       /* a protected member of a group, from the peer */
     ACCESS_MEMBERS_FROM,     /* the peer's members of a group, from a protected process */
     ACCESS_MESSAGE,          /* the peer's message or other signal, from a protected process */
+    ACCESS_FOREIGN_CALL,     /* the peer's call that asks for a reply to another node */
     ACCESS_EXPORT,           /* the peer's call of an exported function */
     ACCESS_ITEMS
 };

@@ -358,6 +358,15 @@ static bool remote_on_signal(struct remote *f, struct worker *w, mesh_bytes peer
     return is_known;
 }
 
+/* Whether a message is a call whose reply would go to another node than the peer, with the rights of this node. */
+static bool remote_is_foreign_call(mesh_bytes peer, const struct control *c)
+{
+    struct service_call call;
+    return (c->kind == CONTROL_SEND || c->kind == CONTROL_SEND_NAME) &&
+           (service_is_call(c->message, &call) || service_is_system(c->message, &call)) &&
+           !bytes_equal(service_node(call.from), peer);
+}
+
 /* Whether a restricted peer may not send a signal. A process whose capability it may not call appears not to exist. */
 static bool remote_is_denied(struct remote *f, mesh_bytes peer, const struct control *c)
 {
@@ -367,6 +376,10 @@ static bool remote_is_denied(struct remote *f, mesh_bytes peer, const struct con
     struct process_info info;
     if (access == NULL)
         return false;
+    if (remote_is_foreign_call(peer, c)) {
+        access->report(access, peer, NULL, ACCESS_FOREIGN_CALL);
+        return true;
+    }
     uint64_t number = c->kind != CONTROL_SEND_NAME ? remote_local_number(f, c->to) : 0;
     if (number == 0)
         number = remote_named_number(f, c->to);

@@ -182,6 +182,7 @@ static void rights_set_report(struct access *a, mesh_bytes peer, const char *cap
                                                     [ACCESS_MEMBERS_TO] = "group_members_to_peer",
                                                     [ACCESS_MEMBERS_FROM] = "group_members_of_peer",
                                                     [ACCESS_MESSAGE] = "message",
+                                                    [ACCESS_FOREIGN_CALL] = "call_for_another_node",
                                                     [ACCESS_EXPORT] = "exported_function"};
     struct rights_set *s = (struct rights_set *)a;
     const uint64_t count = atomic_fetch_add_explicit(&s->withheld[item].count, 1, memory_order_relaxed) + 1;

@@ -9,9 +9,9 @@
  *      children.c          starts children only for nodes that may call a capability of this one, or all
  *      elixir.c            lets only a node that may serve a capability stop its processes
  *      callables.c         rejects calls of exported functions
- *      net/remote/         rejects calls to the name `mesh`, and hides the capability's
- * pids net/groups/         withholds publications and members of groups, in both directions services.c          limits
- * mesh_admin to nodes that may call everything
+ *      net/remote/         rejects calls to the name `mesh` or for other nodes, and hides the capability's pids
+ *      net/groups/         withholds publications and members of groups, in both directions
+ *      services.c          limits mesh_admin to nodes that may call everything
  *
  * Only restricted peers are recorded, so the others cost nothing. Thread-safe. A NULL `r` allows everything. */
 #ifndef NODE_SERVICES_RIGHTS_H

@@ -191,6 +191,27 @@ TEST(supervised_processes_need_the_right_to_call_their_node)
     mesh_buf_fini(&ok);
 }
 
+/* The name `mesh` answers any call, even an unknown one. */
+TEST(a_restricted_peer_cannot_direct_a_reply_to_a_protected_process)
+{
+    mesh_pid pid = {.number = 0}, server;
+    mesh_result result;
+    assert_int_equal(act_call(nodes[SERVER], "a", act_self, &pid, NULL), MESH_OK);
+    const int strays = script_count(&script.strays), infos = script_count(&script.infos);
+    server = pid;
+    server.number = PIDS_MESH;
+    const mesh_server to = mesh_server_pid(&server);
+    assert_int_equal(mesh_sendf(nodes[STRANGER], &server, "{:\"$gen_call\", {~p, :tag}, :unknown}", &pid), MESH_OK);
+    assert_logged("WARN peer is not in may-call; delivery withheld peer=stranger@* item=call_for_another_node total=1");
+    assert_int_equal(mesh_gen_call(nodes[STRANGER], &to, mesh_constant(":unknown"), PATIENCE_MS, &result), MESH_OK);
+    mesh_result_release(&result);
+    assert_int_equal(act_call(nodes[SERVER], "a", act_ok, NULL, NULL), MESH_OK);
+    assert_int_equal(script_count(&script.strays) + script_count(&script.infos), strays + infos);
+
+    assert_int_equal(mesh_sendf(nodes[FRIEND], &server, "{:\"$gen_call\", {~p, :tag}, :unknown}", &pid), MESH_OK);
+    script_await(&script.infos, infos + 1);
+}
+
 static int park_rpc(void *context, mesh_node *node, mesh_from from, mesh_term args)
 {
     struct parked *parked = context;
