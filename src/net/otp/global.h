@@ -49,6 +49,9 @@ struct global_config {
     /* Returns whether the local process with this number is alive. Peers may refer to dead processes. */
     bool (*alive)(void *context, uint64_t number);
 
+    /* Returns whether access rules protect a local process from the node `rival`. The callback may be NULL. */
+    bool (*is_protected)(void *context, uint64_t number, mesh_bytes rival);
+
     /* Called when a local request completes; yes means that it succeeded. */
     void (*done)(void *context, uint64_t token, bool yes);
     void *context;
@@ -103,7 +106,8 @@ bool global_cancel(struct global *g, uint64_t token, uint64_t now_ms);
 bool global_whereis(const struct global *g, mesh_term name, mesh_term *pid);
 
 /* Implements global:resolve_it/4: resolves a name clash between the pids a and b, and appends the winner or the atom
- * none. It supports the methods of OTP's global. With any other method, both processes lose the name. */
+ * none. It supports the methods of OTP's global. With any other method, both processes lose the name. If the
+ * method has a winner, that is b if it is local and protected from the node of a. */
 int global_resolve(struct global *g, mesh_term method, mesh_term name, mesh_term a, mesh_term b, mesh_buf *winner);
 
 /* Returns whether a node is connected and visible. A hidden node may take locks, but shares no names. */

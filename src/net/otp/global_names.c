@@ -306,19 +306,27 @@ void name_node_up(struct global *g, struct peer_state *p)
     names_clear_signals(p);
 }
 
+static bool global_names_is_protected(const struct global *g, mesh_term pid, mesh_term rival)
+{
+    uint64_t number;
+    return g->config.is_protected != NULL && service_is_own(g->service, pid, &number) &&
+           !global_is_self(g, service_node(rival)) &&
+           g->config.is_protected(g->config.context, number, service_node(rival));
+}
+
 int global_resolve(struct global *g, mesh_term method, mesh_term name, mesh_term a, mesh_term b, mesh_buf *winner)
 {
-    const bool a_is_lower = bytes_compare(service_node(a), service_node(b)) < 0;
-    const mesh_term lower = a_is_lower ? a : b, greater = a_is_lower ? b : a;
+    const bool a_wins = bytes_compare(service_node(a), service_node(b)) < 0 && !global_names_is_protected(g, b, a);
+    const mesh_term kept = a_wins ? a : b, loser = a_wins ? b : a;
     LOCAL_BUF(message);
     if (global_names_is_method(method, global_method_exit, sizeof global_method_exit)) {
-        global_names_notify_process(g, CONTROL_EXIT2, greater, mesh_build(&message, ":kill"), &message);
-        return mesh_put_term(winner, lower);
+        global_names_notify_process(g, CONTROL_EXIT2, loser, mesh_build(&message, ":kill"), &message);
+        return mesh_put_term(winner, kept);
     }
     if (global_names_is_method(method, global_method_notify, sizeof global_method_notify)) {
-        global_names_notify_process(g, CONTROL_SEND, greater, mesh_build(&message, "{:global_name_conflict, ~t}", name),
+        global_names_notify_process(g, CONTROL_SEND, loser, mesh_build(&message, "{:global_name_conflict, ~t}", name),
                                     &message);
-        return mesh_put_term(winner, lower);
+        return mesh_put_term(winner, kept);
     }
     if (global_names_is_method(method, global_method_all, sizeof global_method_all)) {
         global_names_notify_process(g, CONTROL_SEND, a,

@@ -58,6 +58,7 @@ void system_init(struct system *sys, const struct system_config *config)
                                          .overlapping = config->overlapping,
                                          .deliver = config->deliver,
                                          .alive = config->alive,
+                                         .is_protected = config->is_protected,
                                          .done = config->done,
                                          .context = config->context};
     sys->global = global_create(&global);

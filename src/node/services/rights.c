@@ -167,6 +167,11 @@ static bool rights_allow_all(const struct rights *r, const bool *named, enum rig
     return all;
 }
 
+bool rights_is_open(const struct rights *r, mesh_bytes capability)
+{
+    return r == NULL || rights_allow_one(r, NULL, RIGHT_CALL, capability);
+}
+
 /* ---- sets ---- */
 
 static bool rights_set_may_call(const struct access *a, const char *capability)

@@ -11,7 +11,7 @@
  *      callables.c         rejects calls of exported functions
  *      net/remote/         rejects calls to the name `mesh` or for other nodes, and hides the capability's pids
  *      net/groups/         withholds publications and members of groups, in both directions
- *      services.c          limits mesh_admin to nodes that may call everything
+ *      services.c          limits mesh_admin to nodes that may call everything, and decides clashes of global names
  *
  * Only restricted peers are recorded, so the others cost nothing. Thread-safe. A NULL `r` allows everything. */
 #ifndef NODE_SERVICES_RIGHTS_H
@@ -44,6 +44,9 @@ bool rights_may_serve_here(const struct rights *r, mesh_bytes capability);
 bool rights_may_call(struct rights *r, mesh_bytes peer, mesh_bytes capability);
 
 bool rights_may_serve(struct rights *r, mesh_bytes peer, mesh_bytes capability);
+
+/* Whether every node may call a capability. */
+bool rights_is_open(const struct rights *r, mesh_bytes capability);
 
 /* Returns the access of a connected peer, or NULL if the peer may call everything. It is valid until rights_destroy. */
 struct access *rights_access_of(struct rights *r, mesh_bytes peer);

@@ -3,6 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "actor/runtime/actor.h"
+#include "actor/runtime/routing/route_pid.h"
 #include "actor/runtime/scheduler/thread_slot.h"
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
@@ -165,6 +167,18 @@ static bool services_on_alive(void *context, uint64_t number)
     return remote_watch(j->node->remote, thread != NULL ? thread->worker : NULL, number);
 }
 
+/* Whether a local process is protected from a node. The rights of a node that is not connected are unknown. */
+static bool services_on_is_protected(void *context, uint64_t number, mesh_bytes rival)
+{
+    struct junction *j = context;
+    struct process_info info;
+    if (j->node->rights == NULL || !route_inspect(&j->node->runtime, number, &info, NULL))
+        return false;
+    const mesh_bytes capability = mesh_str(info.class->capability->name);
+    return global_is_member(j->system.global, rival) ? !rights_may_call(j->node->rights, rival, capability)
+                                                     : !rights_is_open(j->node->rights, capability);
+}
+
 void services_answer(void *context, uint64_t token, enum spawn_outcome outcome, mesh_term result)
 {
     struct junction *j = context;
@@ -302,6 +316,7 @@ void services_begin(struct junction *j, uint32_t creation)
                                          .next_pid = services_on_next_pid,
                                          .deliver = services_on_deliver,
                                          .alive = services_on_alive,
+                                         .is_protected = services_on_is_protected,
                                          .done = names_done,
                                          .context = j};
     system_init(&j->system, &config);

@@ -1,5 +1,6 @@
 /* Tests of certificate-based rights to call and to serve a capability, on every route to a process. */
 #include "base/containers/pids.h"
+#include "net/otp/global_state.h"
 #include "support/logged.h"
 #include "support/net/certificates.h"
 #include "support/net/nodes.h"
@@ -210,6 +211,36 @@ TEST(a_restricted_peer_cannot_direct_a_reply_to_a_protected_process)
 
     assert_int_equal(mesh_sendf(nodes[FRIEND], &server, "{:\"$gen_call\", {~p, :tag}, :unknown}", &pid), MESH_OK);
     script_await(&script.infos, infos + 1);
+}
+
+/* Asks the server to resolve a clash of its process with one on another node. Returns whether its process wins. */
+static bool wins_clash(const mesh_pid *own, const char *rival_node)
+{
+    mesh_pid rival = {.number = 1, .creation = 1}, winner;
+    mesh_buf value;
+    snprintf(rival.node, sizeof rival.node, "%s", rival_node);
+    assert_int_equal(mesh_rpcf(nodes[FRIEND], own->node, "global", "resolve_it", PATIENCE_MS, &value,
+                               "[~t, :named, ~p, ~p]", names_default_method(), &rival, own),
+                     MESH_OK);
+    assert_int_equal(mesh_match(mesh_buf_term(&value), "~p", &winner), MESH_OK);
+    mesh_buf_fini(&value);
+    return mesh_pid_equal(&winner, own);
+}
+
+/* All rivals are on nodes with lower names, and would win without rules. */
+TEST(a_name_clash_spares_a_protected_process)
+{
+    mesh_pid pid;
+    mesh_node *guest = start("guest@127.0.0.1", "plain", true);
+    nodes_connect(guest, nodes[SERVER]);
+    assert_int_equal(act_call(nodes[SERVER], "named", act_self, &pid, NULL), MESH_OK);
+    assert_int_equal(mesh_register_global(nodes[SERVER], mesh_constant(":named"), &pid, PATIENCE_MS), MESH_OK);
+    assert_true(wins_clash(&pid, "guest@127.0.0.1"));
+    assert_true(wins_clash(&pid, "absent@127.0.0.1"));
+    assert_false(wins_clash(&pid, "friend@127.0.0.1"));
+    agent_stop(guest);
+    for (int i = 0; i < NODES; i++)
+        nodes_await(nodes[i], NODES - 1);
 }
 
 static int park_rpc(void *context, mesh_node *node, mesh_from from, mesh_term args)
