@@ -59,6 +59,7 @@ add_library(mesh_cli STATIC
     config/env.c
     config/flags.c
     config/identity.c
+    config/new_secret.c
     config/options.c
     config/outside.c
     config/resolve.c

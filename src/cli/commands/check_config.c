@@ -293,7 +293,8 @@ static void check_config_print(const struct resolved *r, bool json)
     if (r->node[0] != '\0')
         check_config_add_row(table, "node", r->node, settings_text(&r->settings, SETTING_NAME) ? "name" : "sname");
     if (r->cookie_file[0] != '\0')
-        check_config_add_row(table, "cookie", "(not shown)", r->cookie_file);
+        check_config_add_row(table, "cookie", r->has_new_cookie ? "(created at the start)" : "(not shown)",
+                             r->cookie_file);
     for (enum setting i = 0; i < SETTING_COUNT; i++)
         if (check_config_is_shown(&r->settings, i))
             check_config_add_setting(table, r, i);
@@ -312,6 +313,7 @@ static int check_config_run(struct invocation *in)
     resolve_default_file(r);
     if (r->file == NULL)
         return command_usage_error(&command_check_config, "expected a file");
+    r->missing_cookie = RESOLVE_COOKIE_CHECKED;
     int code = resolve(r, &command_check_config);
     resolve_warn_mistakes(&r->settings, command_check_config.name);
     if (code == EXIT_DONE)

@@ -35,11 +35,13 @@ int start_check(struct invocation *in)
 {
     const struct command *command = in->client->command;
     struct resolved *r = &in->client->resolved;
+    r->missing_cookie = RESOLVE_COOKIE_CREATED;
     int code = resolve(r, command);
     if (code == EXIT_DONE)
         code = resolve_start(r, command);
     notice_configure((mesh_log_level)settings_number(&r->settings, SETTING_LOG_LEVEL),
                      settings_number(&r->settings, SETTING_LOG_FORMAT) == SETTING_FORMAT_JSON);
+    resolve_note_new_cookie(r, command);
     resolve_warn_mistakes(&r->settings, command->name);
     return code;
 }

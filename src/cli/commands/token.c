@@ -1,16 +1,15 @@
 /* mesh token: signs a JSON Web Token for the public port, in place of an application's login service. */
 #include <errno.h>
-#include <fcntl.h>
 #include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
-#include <unistd.h>
 
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"
 #include "base/util/os/secret_file.h"
 #include "cli/commands/invocation.h"
+#include "cli/config/new_secret.h"
 #include "cli/text/text.h"
 #include "gateway/ports/jwt.h"
 
@@ -109,19 +108,10 @@ static int cli_token_parse_args(struct cli_token *t, const char *subject)
 
 static int cli_token_create_key(const char *path)
 {
-    char line[2 * JWT_SECRET_MIN_BYTES + 1];
-    if (!text_random_hex(line, sizeof line))
-        return command_fail(&command_token, "%s: getrandom failed", path);
-    line[sizeof line - 1] = '\n';
-    const int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    if (fd < 0)
-        return errno == EEXIST ? EXIT_DONE
-                               : command_fail(&command_token, "%s: %s", secret_shown_path(path), strerror(errno));
-    const bool is_written = write(fd, line, sizeof line) == (ssize_t)sizeof line;
-    if (close(fd) == 0 && is_written)
-        return EXIT_DONE;
-    unlink(path);
-    return command_fail(&command_token, "%s: cannot write the file", path);
+    const int error = new_secret_create(path, 0600);
+    return error == 0 || error == EEXIST
+               ? EXIT_DONE
+               : command_fail(&command_token, "%s: %s", secret_shown_path(path), strerror(error));
 }
 
 /* A claim from --claim takes precedence. Takes ownership of the value; NULL adds nothing. */

@@ -1,6 +1,7 @@
 /* Merging of flags, environment and file into a node's effective configuration. */
 #include "cli/config/resolve.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,8 +14,10 @@
 #include "base/util/os/journal.h"
 #include "base/util/os/loopback.h"
 #include "base/util/reason.h"
+#include "cli/config/new_secret.h"
 #include "cli/config/options.h"
 #include "cli/config/sources.h"
+#include "cli/text/notice.h"
 #include "cli/text/secrets.h"
 #include "gateway/http/tokens.h"
 #include "gateway/ports/jwt.h"
@@ -112,11 +115,45 @@ static void resolve_paths(struct settings *s, const char *config)
     }
 }
 
+/* Whether the node looks for peers on other machines by gossip or DNS. With a cookie of its own, it would take the
+ * nodes that gossip finds for another cluster, and serve beside them. Nodes in DNS are copies of one image, so each
+ * would make a different cookie. A node with a list of peers is safe, because it does not serve while they refuse it.
+ */
+static bool resolve_needs_shared_cookie(const struct resolved *r)
+{
+    const struct settings *s = &r->settings;
+    struct settings_options options;
+    options_init(&options, s);
+    const char *listen = options.cluster.listen;
+    return !loopback_is_host(listen != NULL ? listen : strchr(r->node, '@') + 1) &&
+           (settings_on(s, SETTING_GOSSIP) || settings_on(s, SETTING_DNS_POLL) ||
+            settings_on(s, SETTING_KUBERNETES_DNS) || settings_on(s, SETTING_KUBERNETES_DNS_SRV));
+}
+
+static bool resolve_create_cookie(struct resolved *r, const char *home, mesh_reason *reason)
+{
+    if (resolve_needs_shared_cookie(r))
+        return reason_fail(
+            reason,
+            "%.200s is missing, and a node that discovers other machines needs their cookie: copy the file "
+            "from one of them, or start a cluster with (umask 077; openssl rand -hex 32 >~/.erlang.cookie)",
+            r->cookie_file);
+    const bool creates = r->missing_cookie == RESOLVE_COOKIE_CREATED;
+    const int error = creates ? new_secret_create(r->cookie_file, 0400) : access(home, W_OK | X_OK) == 0 ? 0 : errno;
+    if (error != 0 && error != EEXIST)
+        return reason_fail(reason, "cannot create %.300s: %s", r->cookie_file, strerror(error));
+    r->has_new_cookie = error == 0;
+    return !creates || cookie_read(r->cookie_file, r->cookie, reason);
+}
+
 static bool resolve_find_cookie(struct resolved *r, mesh_reason *reason)
 {
-    const char *given = settings_text(&r->settings, SETTING_COOKIE);
-    if (!identity_cookie_file(&r->settings, getenv("HOME"), r->cookie_file, sizeof r->cookie_file, reason))
+    const char *given = settings_text(&r->settings, SETTING_COOKIE), *home = getenv("HOME");
+    if (!identity_cookie_file(&r->settings, home, r->cookie_file, sizeof r->cookie_file, reason))
         return false;
+    const bool is_default = given == NULL && settings_text(&r->settings, SETTING_COOKIE_FILE) == NULL;
+    if (is_default && r->missing_cookie != RESOLVE_COOKIE_NEEDED && access(r->cookie_file, F_OK) != 0)
+        return resolve_create_cookie(r, home, reason);
     if (r->cookie_file[0] != '\0')
         return cookie_read(r->cookie_file, r->cookie, reason);
     snprintf(r->cookie, sizeof r->cookie, "%s", given); /* SYNTAX_COOKIE limits the length */
@@ -268,6 +305,13 @@ int resolve_start(const struct resolved *r, const struct command *command)
     const enum setting which =
         r->node[0] == '\0' ? settings_find_cluster_only(&r->settings) : resolve_find_short_cookie(r, &reason);
     return which == SETTING_COUNT ? EXIT_DONE : resolve_report(r, command, which, &reason);
+}
+
+void resolve_note_new_cookie(const struct resolved *r, const struct command *command)
+{
+    if (r->has_new_cookie)
+        notice_print(MESH_LOG_INFO, command->name, "created %s; nodes on other machines need a copy of it",
+                     r->cookie_file);
 }
 
 void resolve_warn_mistakes(const struct settings *s, const char *command)

@@ -9,6 +9,13 @@
 
 struct jwt_keys;
 
+/* How a command treats a missing ~/.erlang.cookie. */
+enum resolve_missing_cookie {
+    RESOLVE_COOKIE_NEEDED,  /* a client fails, since no node would accept a new cookie */
+    RESOLVE_COOKIE_CREATED, /* a node creates it, as erl does */
+    RESOLVE_COOKIE_CHECKED  /* a check fails only where a node would, and writes nothing */
+};
+
 struct resolved {
     struct settings settings;
     const char *file;          /* configuration file, or NULL */
@@ -19,6 +26,8 @@ struct resolved {
     /* Selects the settings that the command takes from the file and the environment; NULL selects all. The others may
      * depend on flags, variables and files that only a node has, so they keep their defaults. */
     bool (*uses)(const struct settings *s, enum setting which);
+    enum resolve_missing_cookie missing_cookie;
+    bool has_new_cookie;   /* cookie_file was missing, and this program has created it or a node would */
     bool has_unused_store; /* the file or the environment has a store that `uses` has left out */
     bool file_has_cookie;  /* even if a flag or a variable overrides it */
 };
@@ -50,6 +59,9 @@ enum setting resolve_find_short_cookie(const struct resolved *r, mesh_reason *re
 /* Rejects cluster settings on an unnamed node, which would otherwise silently run alone, and a cookie that is too
  * short for a named one. */
 int resolve_start(const struct resolved *r, const struct command *command);
+
+/* Says that the cookie file has been created, if so. */
+void resolve_note_new_cookie(const struct resolved *r, const struct command *command);
 
 /* Warns about misspelled variables, and about capability names that were probably meant as an atom (":game") or as an
  * option ("shards=64"), which YAML's [a,b] separates from its name. Applying that option would move the shards of a

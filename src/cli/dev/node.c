@@ -184,7 +184,10 @@ int dev_node_configure(struct dev_node *n)
     if (!is_named)
         dev_node_make_private(n);
     dev_node_add_defaults(n);
-    return resolve(r, &command_dev);
+    r->missing_cookie = RESOLVE_COOKIE_CREATED;
+    code = resolve(r, &command_dev);
+    resolve_note_new_cookie(r, &command_dev);
+    return code;
 }
 
 bool dev_node_can_listen(const struct dev_node *n)

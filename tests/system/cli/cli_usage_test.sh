@@ -134,8 +134,6 @@ said 'missing.yml: No such file or directory'
 HOME="$dir"
 export HOME
 printf 'sname: game\n' >named.yml
-refused "$program" check-config named.yml
-has_error "^mesh check-config: without --cookie or --cookie-file: $dir/\.erlang\.cookie: No such file or directory\$"
 printf 'mesh\n' >.erlang.cookie
 chmod 644 .erlang.cookie
 refused "$program" check-config named.yml

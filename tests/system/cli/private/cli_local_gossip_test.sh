@@ -7,7 +7,7 @@ PATH="$PATH:/usr/sbin"
 if [ "${2-}" != inside ] && unshare --map-root-user --net ip link add type veth; then
     exec unshare --map-root-user --net "$0" "$1" inside
 fi
-. "$(dirname "$0")/../../support/lib.sh"
+. "$(dirname "$0")/../../../support/lib.sh"
 [ "${2-}" = inside ] || skip "cannot create a network namespace with a veth link"
 unset ERL_EPMD_PORT ERL_EPMD_ADDRESS
 cd "$dir" || exit
