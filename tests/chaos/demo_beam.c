@@ -94,10 +94,11 @@ struct demo {
     bool brief;
 };
 
-static _Noreturn void become(const char *const *words, const int ends[3], uint16_t epmd_port, pid_t parent)
+static _Noreturn void become(const char *const *words, const int ends[3], const struct stage *stage, pid_t parent)
 {
     char port[8];
-    snprintf(port, sizeof port, "%u", epmd_port);
+    snprintf(port, sizeof port, "%u", stage->epmd.port);
+    setenv("MESH_COOKIE", stage->cookie, 1);
     setenv("ERL_EPMD_PORT", port, 1);
     if (prctl(PR_SET_PDEATHSIG, SIGKILL) == 0 && getppid() == parent)
         for (int i = 0; i < 3; i++)
@@ -113,8 +114,6 @@ static bool beam_launch(struct demo *d, size_t which)
     const char *const words[] = {"elixir",
                                  "--name",
                                  name,
-                                 "--cookie",
-                                 "chaos",
                                  "--erl",
                                  "+sbwt none -start_epmd false -kernel inet_dist_use_interface {127,0,0,1}",
                                  d->script,
@@ -136,7 +135,7 @@ static bool beam_launch(struct demo *d, size_t which)
     const pid_t parent = getpid();
     b->pid = fork();
     if (b->pid == 0)
-        become(words, (const int[]){in[0], out[1], err}, d->run.stage.epmd.port, parent);
+        become(words, (const int[]){in[0], out[1], err}, &d->run.stage, parent);
     close(err);
     close(in[0]);
     close(out[1]);
@@ -240,8 +239,10 @@ static bool join(struct demo *d)
 {
     const mesh_node_options node = {
         .size = sizeof node, .name = "caller@127.0.0.1", .workers = d->run.fleet.workers, .log = ignore_log};
-    const mesh_cluster_options cluster = {
-        .size = sizeof cluster, .cookie = "chaos", .listen = "127.0.0.1", .epmd_port = d->run.stage.epmd.port};
+    const mesh_cluster_options cluster = {.size = sizeof cluster,
+                                          .cookie = d->run.stage.cookie,
+                                          .listen = "127.0.0.1",
+                                          .epmd_port = d->run.stage.epmd.port};
     mesh_reason reason = {""};
     if (mesh_node_start(&node, &d->callers.node) == MESH_OK &&
         join_without_daemon(d->callers.node, &cluster, &reason) == MESH_OK)
@@ -281,15 +282,12 @@ struct phase {
 };
 
 /* Waits until both Elixir nodes have printed the word. */
-static bool beams_hear(struct demo *d, const char *word)
+static bool beam_hear(struct demo *d, size_t i, const char *word)
 {
-    for (size_t i = 0; i < 2; i++) {
-        if (beam_read_result(&d->beams[i], word, READY_MS))
-            continue;
-        fprintf(stderr, "demo: %s does not get ready: see %s/%s.log\n", servers[i], d->run.folder, servers[i]);
-        return false;
-    }
-    return true;
+    if (beam_read_result(&d->beams[i], word, READY_MS))
+        return true;
+    fprintf(stderr, "demo: %s does not get ready: see %s/%s.log\n", servers[i], d->run.folder, servers[i]);
+    return false;
 }
 
 static bool beams_go_on(struct demo *d)
@@ -305,11 +303,11 @@ static bool begin(struct demo *d)
     fleet_add(f, "c_2", 0, native);
     fleet_add(f, "caller", 0, NULL);
     bool done = run_folder(&d->run) && join(d);
-    for (size_t i = 0; i < 2; i++)
-        done = done && fleet_launch(f, i) && beam_launch(d, i);
+    for (size_t i = 0; i < 2; i++) /* one BEAM at a time, because the first may be creating ~/.erlang.cookie */
+        done = done && fleet_launch(f, i) && beam_launch(d, i) && beam_hear(d, i, "up");
     for (size_t i = 0; i < 2; i++)
         done = done && fleet_await(f, i, READY_MS);
-    done = done && beams_hear(d, "up") && beams_go_on(d) && beams_hear(d, "ready");
+    done = done && beams_go_on(d) && beam_hear(d, 0, "ready") && beam_hear(d, 1, "ready");
     for (uint32_t ms = 0; done && !sees_all(d) && ms < READY_MS; ms += 100)
         run_wait(&d->run, 100);
     return done && sees_all(d);

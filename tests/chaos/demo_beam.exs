@@ -1,7 +1,7 @@
 # An Elixir node of the mixed cluster demo (demo_beam.c). It runs the stand-in for Elixir Mesh, serves greetings, and
 # calls the greeters written in Elixir and in C.
 #
-#   elixir --name elixir_1@127.0.0.1 --cookie COOKIE demo_beam.exs NODE...
+#   MESH_COOKIE=COOKIE elixir --name elixir_1@127.0.0.1 demo_beam.exs NODE...
 #
 # Prints "up" when Mesh has started. After one line of input it connects to the nodes, and prints "ready" when it sees
 # two of each kind. (It must not connect earlier: Elixir nodes wait only two seconds for Mesh on a new peer before they
@@ -9,6 +9,9 @@
 # node: "CAPABILITY NODE CALLS", with "-" for failed calls. Exits when its input ends.
 Code.require_file("mesh_peer.exs", __DIR__)
 Logger.configure(level: :none)
+
+# Other users could read a cookie on the command line.
+Node.set_cookie(String.to_atom(System.fetch_env!("MESH_COOKIE")))
 
 # The same as in C: examples/plugin/greeter.c.
 defmodule Greeter do

@@ -21,7 +21,7 @@
 
 enum { READY_MS = 100000, END_MS = 100000, LOOK_MS = 2, WORDS_MAX = 48 + 2 * FLEET_MAX, PATH_SIZE = 512 };
 
-static const char cookie[] = "chaos";
+#define COOKIE_VARIABLE "MESH_COOKIE="
 
 void fleet_init(struct fleet *f, struct stage *stage, const char *program, const char *module, const char *folder)
 {
@@ -82,9 +82,10 @@ static void path_of(const struct fleet *f, const struct fleet_node *n, const cha
 
 /* The command that starts a node. Words and environment point into the fleet and to the texts here. */
 struct command {
-    const char *words[WORDS_MAX], *environment[5];
+    const char *words[WORDS_MAX], *environment[6];
     char epmd_port[8], majority[12], workers[12], listen[STAGE_HOST_SIZE], http[24];
     char lifetimes[PATH_SIZE], clock[PATH_SIZE], preload[PATH_SIZE];
+    char cookie[sizeof COOKIE_VARIABLE + STAGE_COOKIE_SIZE];
 };
 
 static void make_environment(const struct fleet *f, const struct fleet_node *n, struct command *c)
@@ -92,6 +93,8 @@ static void make_environment(const struct fleet *f, const struct fleet_node *n, 
     size_t count = 0;
     snprintf(c->lifetimes, sizeof c->lifetimes, "%s=%s/%s.lives", LIFETIMES_VARIABLE, f->folder, n->alias);
     c->environment[count++] = c->lifetimes;
+    snprintf(c->cookie, sizeof c->cookie, COOKIE_VARIABLE "%s", f->stage->cookie);
+    c->environment[count++] = c->cookie;
     c->environment[count++] = "LC_ALL=C.UTF-8";
     if (n->own_clock) {
         snprintf(c->clock, sizeof c->clock, "%s=%s/%s.clock", WALL_CLOCK_VARIABLE, f->folder, n->alias);
@@ -111,16 +114,10 @@ static void make_words(const struct fleet *f, const struct fleet_node *n, struct
     snprintf(command->workers, sizeof command->workers, "%u", f->workers);
     snprintf(command->http, sizeof command->http, "127.0.0.1:%u", n->http.port);
     stage_host(f->stage, n->machine, command->listen);
-    const char *const first[] = {f->program,      "run",
-                                 "--name",        n->name,
-                                 "--cookie",      cookie,
-                                 "--listen",      command->listen,
-                                 "--epmd-port",   command->epmd_port,
-                                 "--module",      f->module,
-                                 "--log-level",   "info",
-                                 "--majority-of", command->majority,
-                                 "--workers",     command->workers,
-                                 "--http",        command->http};
+    const char *const first[] = {f->program,       "run",         "--name",           n->name,           "--listen",
+                                 command->listen,  "--epmd-port", command->epmd_port, "--module",        f->module,
+                                 "--log-level",    "info",        "--majority-of",    command->majority, "--workers",
+                                 command->workers, "--http",      command->http};
     for (size_t i = 0; i < sizeof first / sizeof first[0]; i++)
         words[count++] = first[i];
     for (const char *const *c = n->capabilities; *c != NULL; c++) {
@@ -287,11 +284,12 @@ bool fleet_drain(struct fleet *f, size_t node)
 int fleet_drain_by_command(struct fleet *f, size_t node)
 {
     struct fleet_node *n = &f->nodes[node];
-    char log[PATH_SIZE], port[8];
-    static const char *const environment[] = {"LC_ALL=C.UTF-8", NULL};
-    const char *const words[] = {f->program, "drain", n->name, "--cookie", cookie, "--epmd-port", port, NULL};
+    char log[PATH_SIZE], port[8], cookie[sizeof COOKIE_VARIABLE + STAGE_COOKIE_SIZE];
+    const char *const environment[] = {"LC_ALL=C.UTF-8", cookie, NULL};
+    const char *const words[] = {f->program, "drain", n->name, "--epmd-port", port, NULL};
     int status = -1;
     snprintf(port, sizeof port, "%u", f->stage->epmd.port);
+    snprintf(cookie, sizeof cookie, COOKIE_VARIABLE "%s", f->stage->cookie);
     path_of(f, n, "log", log);
     const int err = open(log, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
     const pid_t parent = getpid(), pid = err >= 0 ? fork() : -1;

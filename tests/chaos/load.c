@@ -135,7 +135,7 @@ static int connect_others(struct joining *j)
     const mesh_discovery discovery = {"epmd", &list};
     stage_host(f->stage, j->member->machine, host);
     const mesh_cluster_options options = {.size = sizeof options,
-                                          .cookie = "chaos",
+                                          .cookie = f->stage->cookie,
                                           .listen = host,
                                           .epmd_port = f->stage->epmd.port,
                                           .discovery = &discovery,

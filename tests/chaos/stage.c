@@ -14,6 +14,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "cli/text/text.h"
+
 #include "router.h"
 
 #define OWN_SPACE "/proc/thread-self/ns/net"
@@ -166,6 +168,8 @@ bool stage_init(struct stage *s, enum stage_network network, size_t machines)
     *s = (struct stage){.apart = network != STAGE_LOOPBACK, .machines = machines, .home = -1};
     for (size_t m = 0; m < STAGE_MACHINES_MAX; m++)
         s->spaces[m] = -1;
+    if (!text_random_hex(s->cookie, sizeof s->cookie))
+        return fail("a random cookie");
     if (!stage_reserve_port(s, 4369, &s->epmd))
         return false;
     if (!s->apart)

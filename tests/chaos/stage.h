@@ -10,7 +10,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-enum { STAGE_MACHINES_MAX = 24, STAGE_HOST_SIZE = 16 };
+enum { STAGE_MACHINES_MAX = 24, STAGE_HOST_SIZE = 16, STAGE_COOKIE_SIZE = 33 };
 
 #define STAGE_OWN_HOST "10.77.0.1" /* the program's own address on a STAGE_ROUTED network */
 
@@ -29,6 +29,7 @@ struct stage {
     int home;                       /* the namespace that the program came from; -1 */
     int spaces[STAGE_MACHINES_MAX]; /* of each machine; -1 */
     struct stage_port epmd;
+    char cookie[STAGE_COOKIE_SIZE]; /* random, because the demos run on users' machines */
 };
 
 /* Before the program has threads. False: stderr says why; stage_fini all the same. */
