@@ -19,7 +19,7 @@ build: ## Build what is installed, and the examples, under build/release/
 all: deps build test ## deps, build and test
 
 dev: build ## Build, and start a session of mesh shell with a node name
-	@build/release/mesh shell --sname dev --cookie mesh
+	@build/release/mesh shell --sname dev@localhost
 
 demo: ## Install missing packages, build, and show a word count and a cluster of three nodes
 	@scripts/demo/tour.sh

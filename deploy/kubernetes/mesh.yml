@@ -1,6 +1,6 @@
 # A cluster of Mesh nodes in Kubernetes: one pod a node, named after its pod, found by the SRV records of a headless
 # service (docs/reference/discovery.md). BEAM nodes join it with libcluster's Kubernetes.DNSSRV, the same names, and the flags
-# -start_epmd false -erl_epmd_port 4370.
+# -start_epmd false -erl_epmd_port 4370. They cannot encrypt with the cookie, so they need certificates or allow-plain.
 #
 #   kubectl create secret generic mesh --from-literal=cookie="$(openssl rand -hex 32)" \
 #       --from-literal=http-token="$(openssl rand -hex 32)" --from-literal=jwt-key="$(openssl rand -hex 32)" \
@@ -235,9 +235,9 @@ spec:
   selector:
     matchLabels: {app: mesh}
 ---
-# Who connects and has the cookie may run code; the cookie is sent as an MD5 challenge. So only nodes may connect: BEAM
-# nodes need the label, too. Both HTTP ports ask for tokens, and are open to all pods: Prometheus and the ingress are
-# mostly in namespaces of their own. Probes always pass.
+# Only nodes may reach the port of the cluster, even if the cookie leaks: BEAM nodes need the label, too. Both HTTP ports
+# ask for tokens, and are open to all pods: Prometheus and the ingress are mostly in namespaces of their own. Probes
+# always pass.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

@@ -1,6 +1,5 @@
 /* A bank account, as a plain module. With .durable, a reply is sent only after the balance that it reports is saved.
  *
- *      export MESH_COOKIE=secret
  *      mesh run --name bank@127.0.0.1 --module ./account.so --capability accounts --store bank.db &
  *      mesh call accounts Account alice '{:deposit, 100}'
  *

@@ -1,6 +1,6 @@
 // A checkout that takes stock once and charges once, wherever its node is killed. In build/release/examples:
 //
-//     export PATH="$PWD/..:$PATH" MESH_COOKIE=secret MESH_SERVICES=payments,url=http://127.0.0.1:4100
+//     export PATH="$PWD/..:$PATH" MESH_SERVICES=payments,url=http://127.0.0.1:4100
 //     python3 ../../../examples/support/stand_in.py &    # the payment provider, which prints and accepts each charge
 //     mesh run --name shop@127.0.0.1 --store shop.db --module ./checkout.so --capability shop &
 //     mesh call shop Stock tea '{:supply, 10, 350}'

@@ -1,6 +1,5 @@
 /* A device registry. Each device is a process, which raises an alarm when it has been silent for a minute.
  *
- *    export MESH_COOKIE=secret
  *    mesh run --name iot@127.0.0.1 --module ./registry.so --capability iot --store iot.db &
  *    mesh call iot Device d1 '{:report, %{model: "T2", place: %{site: "Oslo"}, sensors: [%{name: "t", value: 21}]}}'
  *    mesh call iot Fleet all '{:offline, ""}'         a page of ids, and the cursor of the next page */

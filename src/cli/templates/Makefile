@@ -1,7 +1,7 @@
 # make         builds @NAME@.so and its test
 # make test    runs the test
 # make run     runs a node with the module until Ctrl-C; `mesh call` and other nodes reach it only with
-#              ARGS="--name … --cookie …"
+#              ARGS="--name c@127.0.0.1"
 # make clean   removes the build output
 #
 # All .@EXTENSION@ files of this folder, apart from tests, are linked into the module.

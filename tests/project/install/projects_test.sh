@@ -55,7 +55,7 @@ stop() {
 }
 
 check_dev() {
-    calls=$(commands 'mesh (call|cast)' | sed 's/ --cookie secret//')
+    calls=$(commands 'mesh (call|cast)')
     start 'mesh dev' '^mesh dev: ready'
     follow "$calls"
     stop TERM
