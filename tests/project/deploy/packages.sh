@@ -1,6 +1,6 @@
 #!/bin/sh
 # Runs the Debian packages and `make install` under a real systemd, with the application of `mesh new --live`.
-#   packages.sh [CASE…]    lint, upgrade, guide or prefixes; all of them by default
+#   packages.sh [CASE…]    lint, upgrade, rolling, guide or prefixes; all of them by default
 # BUILD is the folder of an existing build inside the repository, by default build/release.
 # shellcheck source=tests/project/deploy/lib.sh
 . "$(dirname "$0")/lib.sh"
@@ -85,7 +85,6 @@ single_node() {
     run "$1" "${2:-} mesh new votes --live; make -C votes votes.so; sudo install -D votes/votes.so /opt/votes/votes.so"
     cat >"$dir/$1/etc/mesh/votes.yml" <<END
 name: votes@127.0.0.1
-cookie: secret
 modules: [/opt/votes/votes.so]
 capabilities: [votes]
 reloadable: true
@@ -119,6 +118,7 @@ case_upgrade() {
     run old "sudo apt-get install --yes ./$previous/*.deb
         sudo cp /usr/lib/systemd/system/mesh*.service /etc/systemd/system/"
     single_node old
+    echo "cookie: secret" >>"$dir/old/etc/mesh/votes.yml" # on loopback, it may stay short
     run old "make -C votes test"
     run old "sudo systemctl enable --now mesh-epmd mesh@votes"
     counts old
@@ -175,14 +175,75 @@ lists_both_nodes() {
     [ "$(on "$1" mesh ring votes --config /etc/mesh/votes.yml | grep -c @)" = 2 ]
 }
 
+# join_machines FIRST SECOND: gives them the addresses of one.example.com and two.example.com.
+join_machines() {
+    in_network "$1" ip link add lan type veth peer name lan netns "$dir/$2.net"
+    in_network "$1" sh -c "ip address add 10.0.0.1/24 dev lan && ip link set lan up"
+    in_network "$2" sh -c "ip address add 10.0.0.2/24 dev lan && ip link set lan up"
+}
+
+# restart_one MACHINE: restarts that node of `left` and `right`. Then both must serve the same counter.
+restart_one() {
+    run "$1" "sudo systemctl restart mesh@votes"
+    await lists_both_nodes "$1"
+    counts left
+    counts right
+}
+
+# The changelog's steps for a cluster without certificates, whose database on `left` has no TLS.
+case_rolling() {
+    old_packages
+    step "Release $previous on two machines"
+    cookie=$(od -An -N32 -tx1 /dev/urandom | tr -d ' \n')
+    start left
+    start right
+    join_machines left right
+    await on left pg_isready
+    run left "echo 'host votes votes samenet trust' | sudo tee -a /etc/postgresql/*/main/pg_hba.conf
+        sudo -iu postgres psql -v ON_ERROR_STOP=1 -c 'CREATE ROLE votes LOGIN' -c 'CREATE DATABASE votes OWNER votes' \
+            -c \"ALTER SYSTEM SET listen_addresses = '*'\" -c 'ALTER SYSTEM SET ssl = off'
+        sudo systemctl restart postgresql"
+    for pair in left:one right:two; do
+        machine=${pair%:*}
+        cp -r "$kept/$previous" "$dir/$machine/home/tester/"
+        run "$machine" "sudo apt-get install --yes ./$previous/*.deb"
+        single_node "$machine"
+        sed -i "s/@127.0.0.1/@${pair#*:}.example.com/; /^store:/d" "$dir/$machine/etc/mesh/votes.yml"
+        cat >>"$dir/$machine/etc/mesh/votes.yml" <<END
+cookie: $cookie
+connect: [votes@one.example.com, votes@two.example.com]
+port: 4370
+no-epmd: true
+store: host=db.example.com dbname=votes user=votes
+END
+        run "$machine" "sudo systemctl enable --now mesh@votes"
+    done
+    await lists_both_nodes left
+    counts right
+
+    step "Each node gets the new release together with allow-plain and sslmode=disable"
+    for machine in left right; do
+        run $machine "$(page install); make -C votes clean; make -C votes votes.so
+            sudo install votes/votes.so /opt/votes/votes.so"
+        sed -i 's/^store: .*/& sslmode=disable\nallow-plain: true/' "$dir/$machine/etc/mesh/votes.yml"
+        restart_one $machine
+    done
+
+    step "Each node restarts without allow-plain"
+    for machine in left right; do
+        sed -i '/^allow-plain:/d' "$dir/$machine/etc/mesh/votes.yml"
+        restart_one $machine
+    done
+    machine_kill right
+    machine_kill left
+}
+
 # The machine `one` is also the developer's, and the database's.
 case_guide() {
     step "The commands of docs/deploy.md, on two machines"
     start one
     start two
-    in_network one ip link add lan type veth peer name lan netns "$dir/two.net"
-    in_network one sh -c "ip address add 10.0.0.1/24 dev lan && ip link set lan up"
-    in_network two sh -c "ip address add 10.0.0.2/24 dev lan && ip link set lan up"
+    join_machines one two
     for machine in one two; do run $machine "$(page install)"; done
     run one "$(page build)"
     page votes.yml >"$dir/one/home/tester/release/votes.yml"
@@ -257,13 +318,14 @@ case_prefixes() {
         run plain "sudo systemctl enable --now mesh-epmd mesh@votes; sudo systemctl reload mesh@votes"
         [ "$(on plain readlink "/proc/$(property plain MainPID)/exe")" = "$prefix/bin/mesh" ] || fail "another program runs"
         counts plain
+        [ "$(on plain stat -c %a /var/lib/mesh)" = 700 ] || fail "other users can enter the node's folder"
         run plain "sudo PREFIX='$prefix' '$installer' uninstall"
         [ "$(property plain ActiveState) $(property plain LoadState)" = "inactive not-found" ] || fail "the unit remains"
     done
     machine_kill plain
 }
 
-[ $# -gt 0 ] || set -- lint upgrade guide prefixes
+[ $# -gt 0 ] || set -- lint upgrade rolling guide prefixes
 # The tools of the cases, and the packages' dependencies. deb_test.sh checks that the declared ones suffice.
 machine_root sudo curl gcc libc6-dev make cmake pkg-config postgresql nginx \
     libuv1-dev libssl-dev libc-ares-dev libsqlite3-dev libyaml-0-2 libedit2 libjansson4 libpq5 libcurl4

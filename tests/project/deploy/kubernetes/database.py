@@ -17,9 +17,14 @@ class Database:
         self.folder.mkdir()
         shutil.chown(self.folder, "postgres")
         self.control("init", "--options=--no-sync --auth=trust --username=mesh --encoding=UTF8")
-        (self.folder / "pg_hba.conf").write_text("host all all 10.99.0.0/16 trust\n")
+        # A node requires TLS of a server on another machine. The server finds these files by their names.
+        subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
+                        "-subj", "/CN=database", "-keyout", "server.key", "-out", "server.crt"],
+                       user="postgres", cwd=self.folder, capture_output=True, check=True)
+        (self.folder / "pg_hba.conf").write_text("hostssl all all 10.99.0.0/16 trust\n")
         (self.folder / "postgresql.auto.conf").write_text(
-            f"listen_addresses = '10.99.0.1'\nport = {port}\nunix_socket_directories = ''\nshared_buffers = 16MB\n")
+            f"listen_addresses = '10.99.0.1'\nport = {port}\nunix_socket_directories = ''\nshared_buffers = 16MB\n"
+            "ssl = on\n")
         self.control("start")
 
     def control(self, *arguments: str) -> None:
