@@ -47,12 +47,24 @@ unsigned gateway_share(const struct gateway_run *run, unsigned operations)
     return operations / (run->quick ? 5 : 1) / (gateway_is(run, "workerd") ? 5 : 1);
 }
 
+/* Enters a user and a network namespace. The private port refuses a user who has no id there. */
+static bool enter_as_user(void)
+{
+    const unsigned user = geteuid();
+    const int map = unshare(CLONE_NEWUSER | CLONE_NEWNET) == 0 ? open("/proc/self/uid_map", O_WRONLY | O_CLOEXEC) : -1;
+    if (map < 0)
+        return false;
+    const bool is_mapped = dprintf(map, "%u %u 1", user, user) > 0;
+    close(map);
+    return is_mapped;
+}
+
 /* Moves this program, and so its servers, into a network namespace that has only loopback. Without root, that needs a
  * user namespace too. Returns false if the system allows neither. */
 static bool enter_namespace(void)
 {
     struct ifreq lo = {.ifr_name = "lo", .ifr_flags = IFF_UP};
-    if (unshare(CLONE_NEWNET) != 0 && unshare(CLONE_NEWUSER | CLONE_NEWNET) != 0)
+    if (unshare(CLONE_NEWNET) != 0 && !enter_as_user())
         return false;
     const int fd = socket(AF_INET, SOCK_DGRAM, 0);
     const bool is_up = fd >= 0 && ioctl(fd, SIOCSIFFLAGS, &lo) == 0;
