@@ -144,7 +144,7 @@ class Scenario:
     def upgrade(self, node: Node) -> None:
         """The first node is killed, so that it leaves claims."""
         self.end(node, "stop" if self.counts["faults"]["upgrade"] else "kill")
-        node.mesh = self.args.mesh
+        node.mesh, node.flags = self.args.mesh, [*node.flags, "--allow-plain"]
         node.install(self.args.builds)
         node.start(self.nodes)
 

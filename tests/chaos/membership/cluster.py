@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from datetime import datetime, timezone
 from pathlib import Path
 
-from machines import HUB, Machine, enter_private_network, ip, launch, request, run, until
+from machines import COOKIE, HUB, Machine, enter_private_network, ip, launch, request, run, until
 from name_server import RESOLV_CONF, NameServers
 from surroundings import LogReader, Relay, cover
 from ways import DOMAIN, Way
@@ -132,9 +132,10 @@ class Member:
     def start(self) -> None:
         site = self.cluster.site
         command = [*self.machine.enter, *site.kit.as_user, str(site.kit.mesh(self.is_old)), "run",
-                   f"--name={self.name}", "--cookie=mesh", f"--module={site.kit.module(self.is_old)}",
+                   f"--name={self.name}", f"--cookie={COOKIE}", f"--module={site.kit.module(self.is_old)}",
                    "--capability=game,shards=256", f"--workers={site.workers}", f"--http=0.0.0.0:{self.http_port}",
-                   f"--http-token-file={site.kit.token}", *self.cluster.discovery_flags(self), *self.flags]
+                   f"--http-token-file={site.kit.token}", *self.cluster.discovery_flags(self), *self.flags,
+                   *["--allow-plain"] * (self.cluster.is_mixed and not self.is_old)]
         tell(f"{self} starts as {self.name}" + " with the previous release" * self.is_old)
         with self.log.open("ab") as log:
             out = self.log_reader.writer if self.log_reader else log.fileno()
@@ -212,7 +213,7 @@ class Cluster:
         flags += f" -erl_epmd_port {LINK_PORT}" * (not self.way.has_epmd) + " -proto_dist inet6_tcp" * self.way.is_ipv6
         names = ", ".join(f"'{member.name}'" for member in self.members)
         launch(self.site.logs / "beam.log", *machine.enter, "erl", *flags.split(), "-name", f"beam@{machine.address}",
-               "-setcookie", "mesh", "-eval", BEAM_DIALS.format(names))
+               "-setcookie", COOKIE, "-eval", BEAM_DIALS.format(names))
 
     # ---- Equipment, which is added before the start ----
 
@@ -238,7 +239,7 @@ class Cluster:
                 copy.write_bytes((made / name).read_bytes())
                 os.chown(copy, kit.user, kit.user)
                 member.flags.append(f"--tls-{flag}={copy}")
-            member.flags += ["--allow-plain"] * self.is_mixed  # for the BEAM node
+            member.flags += ["--allow-plain"] * member.is_old  # for the BEAM node; the other members always have it
 
 
 def sleep_until(moment: float) -> None:

@@ -89,7 +89,7 @@ class Churn:
             for node in self.nodes:
                 if number <= BOUNDS["reload"]:
                     node.install(self.builds)
-                done = subprocess.run([*node.enter, node.mesh, "reload", "--node", node.name, "--cookie", "mesh"],
+                done = subprocess.run([*node.enter, node.mesh, "reload", "--node", node.name, "--cookie", node.cookie],
                                       capture_output=True, text=True, timeout=PATIENCE_S)
                 said = done.stdout + done.stderr
                 code, phrase = (0, "reloaded") if is_allowed else (1, "restart it")

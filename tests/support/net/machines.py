@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import Any, Callable
 
 HUB = "10.77.0.1"
+COOKIE = "the-cookie-of-the-test-machines"
 PATIENCE_S = 120
 CLONE_NEWNET = 0x40000000
 
@@ -114,6 +115,7 @@ class Node(Machine):
         super().__init__(index, self.log)
         self.name = f"n{index}@{self.host}"
         self.mesh, self.flags, self.token = mesh, flags, token
+        self.cookie = COOKIE
         self.build = 0
         self.process: "subprocess.Popen[bytes] | None" = None
 
@@ -124,7 +126,7 @@ class Node(Machine):
 
     def start(self, nodes: "list[Node]") -> None:
         peers = [f"--connect={node.name}" for node in nodes if node is not self]
-        self.process = launch(self.log, *self.enter, self.mesh, "run", "--name", self.name, "--cookie", "mesh",
+        self.process = launch(self.log, *self.enter, self.mesh, "run", "--name", self.name, "--cookie", self.cookie,
                               "--listen", self.host, "--http", f"{self.host}:8080", "--module", self.module,
                               *peers, *self.flags)
 
@@ -146,7 +148,7 @@ class Node(Machine):
         assert self.process is not None and self.process.poll() is None, f"{self.name} has exited; see {self.log}"
 
     def command(self, *words: str) -> str:
-        return run(*self.enter, self.mesh, *words, "--cookie", "mesh").decode()
+        return run(*self.enter, self.mesh, *words, "--cookie", self.cookie).decode()
 
     def cut(self, others: "list[Node]") -> None:
         """Drops the packets from these nodes, and only from these."""
