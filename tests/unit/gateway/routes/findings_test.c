@@ -89,6 +89,9 @@ static const struct example {
      "connect fail: the cookies differ.\n"},
     {"vitals", "%{" APART("twin", "c@h", "10.0.0.3") "}", "%{" APART("twin", "c@h", "10.0.0.3") "}",
      "duplicate name|c@h|Is also the name of a node at 10.0.0.3. Also reported by b@h.\n"},
+    {"vitals", "%{" APART("plain", "c@h", "10.0.0.3") "}", "%{" APART("plain", "c@h", "10.0.0.3") "}",
+     "plain peer|c@h|Runs at 10.0.0.3 and cannot encrypt, so a@h refuses it without allow-plain. Also reported by "
+     "b@h.\n"},
     {"vitals", "%{" APART("no_records", "game.shop", "dns_poll") "}", "%{" APART("newer", "x", "y") "}",
      "empty DNS|game.shop|Has no records, so dns_poll finds no nodes, and each may serve alone.\n"},
     {"vitals", "%{" APART("alone", "c@h", "timed out") "}", NULL,

@@ -493,6 +493,29 @@ TEST(only_a_node_that_stays_down_ends_its_refusal)
     assert_true(a->refusal.why != NULL && !a->refusal.overrules); /* that cluster is younger than this node */
 }
 
+TEST(a_refusal_is_binding_only_if_the_node_may_have_the_same_cookie)
+{
+    static const struct {
+        enum refusal refusal;
+        bool needs_plain, is_binding;
+    } cases[] = {
+        {REFUSAL_NO_TLS, true, true},
+        {REFUSAL_DIGEST, false, false},
+        {REFUSAL_OWN_NAME_IN_USE, false, true},
+        {REFUSAL_NO_TLS, false, false}, /* this node has a certificate */
+    };
+    list(CONFIGURED, "a@h");
+    const struct roster_peer *a = world_find(&world, "a@h");
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        struct net_reason reason = refusal;
+        reason.refusal = cases[i].refusal;
+        reason.needs_plain = cases[i].needs_plain;
+        (void)fail_next(reason);
+        assert_non_null(a->refusal.why);
+        assert_int_equal(a->refusal.is_binding, cases[i].is_binding);
+    }
+}
+
 TEST(repeated_failures_are_logged_once_a_minute)
 {
     unsigned lines = 0;
