@@ -11,8 +11,7 @@ import time
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing, contextmanager
-from pathlib import Path
-from typing import Any, Iterator, NamedTuple
+from typing import Any, Callable, Iterator, NamedTuple
 
 from channel import Channel
 from lanes import Lanes, Violation
@@ -140,15 +139,16 @@ class Ledgers:
                 if client.heard != [{"number": number} for number in numbers] or client.present != clients[0].present:
                     raise Violation(f"{client.name} has heard {client.heard} of {numbers}, and sees {client.present}")
 
-    def repeat_keys(self, programs: list[Path]) -> None:
-        """Repeats the first and the latest keyed calls through each node, also with the `mesh call` of each release."""
+    def repeat_keys(self, commands_for: Callable[[Node], list[list[str]]]) -> None:
+        """Repeats the first and the latest keyed calls through each node, also with each `mesh call` that it gets."""
         for node in self.lanes.entries:
             for first in self.keyed_calls[:OPENED] + self.keyed_calls[-OPENED:]:
                 self.check_repeat(first, self.call_with_key(first.ledger, first.number, node))
-            for program, first in zip(programs, self.dice.sample(self.keyed_calls, len(programs))):
+            commands = commands_for(node)
+            for command, first in zip(commands, self.dice.sample(self.keyed_calls, len(commands))):
                 order = f'%{{to: "", n: 0, number: {first.number}, kind: "keyed"}}'
                 self.check_repeat(first, int(run(
-                    program, "call", "lanes", "Ledger", first.ledger, order, f"--key=k{first.number}", "--cookie=mesh",
+                    *command, "lanes", "Ledger", first.ledger, order, f"--key=k{first.number}",
                     f"--node={node.name}", "--no-epmd", "--port=4370", f"--timeout-ms={self.lanes.timeout_ms}")))
 
     # ---- The oracle ----

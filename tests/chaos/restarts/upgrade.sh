@@ -1,5 +1,5 @@
 #!/bin/sh
-# shellcheck disable=SC1091,SC2154 # the sourced files, which set program, dir, old, release and postgres_url
+# shellcheck disable=SC1091,SC2154 # the sourced files, which set program, dir, old, release, postgres_bin and postgres_base
 # Plays the scenario `upgrade.rolling` between the previous release and this build.
 #   upgrade.sh MESH [--brief]
 root=$(cd "$(dirname "$0")/../../.." && pwd)
@@ -15,4 +15,4 @@ ln -s "$old/bin/mesh" "$dir/old/mesh"
 ln -s "$(realpath "$program")" "$dir/new/mesh"
 start_postgres
 HOME="$dir" PYTHONPATH="$root/tests/support/net" python3 -B "$root/tests/chaos/restarts/upgrade.py" "$@" "$dir/old" \
-    "$dir/new" "${MESH_TEST_EVIDENCE:-$root/build/chaos}/upgrade_rolling" "$postgres_url"
+    "$dir/new" "${MESH_TEST_EVIDENCE:-$root/build/chaos}/upgrade_rolling" "$postgres_bin/pg_ctl" "$postgres_base"
