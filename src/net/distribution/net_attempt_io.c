@@ -142,6 +142,13 @@ static bool attempt_is_upgraded(const struct attempt *s, enum refusal refusal)
            s->handshake.peer_flags & s->config.tls_flags & (DIST_HAS_TLS | DIST_HAS_KEY);
 }
 
+/* Whether the peer has closed the connection during the TLS handshake, and nothing suggests wrong settings. A dialler
+ * with the right key does so whenever this node's own dial has won. */
+static bool attempt_is_abandoned(const struct attempt *s, enum refusal refusal)
+{
+    return refusal == REFUSAL_TLS_ENDED && (s->dialling || s->channel.tls->key.offer == COOKIE_KEY_RIGHT);
+}
+
 /* Whether the peer now has other settings than those with which this attempt's link was made. */
 static bool attempt_finds_other_settings(enum refusal refusal)
 {
@@ -196,10 +203,9 @@ void attempt_end(struct attempt *s, enum net_end_reason why, enum refusal refusa
         else if (s->resumes == 0 || attempt_finds_other_settings(refusal))
             attempt_give_up_link(s);
     }
-    const bool vanished = s->dialling && reason.refusal == REFUSAL_TLS_ENDED; /* the peer has closed; not logged */
-    if (!falls_back && !vanished && reason.refusal != REFUSAL_NONE && reason.refusal != REFUSAL_SUPERSEDED &&
-        reason.refusal != REFUSAL_PEER_NOK && reason.refusal != REFUSAL_KEY_REQUIRED &&
-        !attempt_is_upgraded(s, refusal))
+    if (!falls_back && !attempt_is_abandoned(s, reason.refusal) && reason.refusal != REFUSAL_NONE &&
+        reason.refusal != REFUSAL_SUPERSEDED && reason.refusal != REFUSAL_PEER_NOK &&
+        reason.refusal != REFUSAL_KEY_REQUIRED && !attempt_is_upgraded(s, refusal))
         attempt_log_refusal(s, reason.refusal);
     reason.needs_plain = reason.refusal == REFUSAL_NO_TLS && s->net->credentials == NULL &&
                          !s->net->options.allow_plain && !attempt_is_upgraded(s, refusal);

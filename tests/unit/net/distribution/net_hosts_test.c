@@ -398,6 +398,29 @@ TEST(a_replayed_handshake_gets_no_link)
     stop_both();
 }
 
+/* When two nodes dial each other at once, one of them abandons its connection. */
+TEST(a_dialler_that_leaves_after_a_right_hello_is_not_reported)
+{
+    static struct recording r;
+    uint8_t answer[RECORDED_MAX];
+    start(&a, usual, 0);
+    const int listener = intercept_dial(usual);
+    record_handshake(listener, &r);
+    close(listener);
+    stop_both();
+
+    start(&a, usual, 0);
+    const int fd = connect_to_a();
+    put(fd, (mesh_bytes){r.bytes[0], SSL3_RT_HEADER_LENGTH + (size_t)(r.bytes[0][3] << 8 | r.bytes[0][4])});
+    assert_true(read(await_input(fd), answer, sizeof answer) > 0);
+    assert_int_equal(shutdown(fd, SHUT_WR), 0);
+    while (read(await_input(fd), answer, sizeof answer) > 0)
+        ;
+    close(fd);
+    assert_int_equal(refusals_at(&a), 0);
+    party_stop(&a);
+}
+
 /* ---- two TLS sessions ---- */
 
 static void count_key_updates(int is_sent, int version, int type, const void *bytes, size_t len, SSL *ssl, void *count)
