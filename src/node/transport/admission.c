@@ -177,6 +177,19 @@ static void admission_survey_names(struct junction *j, const struct junction_str
     }
 }
 
+/* A peer that hears this node's gossip dials at once, but may announce itself only GOSSIP_EVERY_MS later. If it cannot
+ * encrypt, this node must not serve before it has heard that peer, and has been refused by it. */
+static void admission_survey_plain_peer(struct junction *j, struct start_obstacles *o)
+{
+    struct net_stats stats;
+    net_read_stats(j->net, &stats);
+    const struct net_outsider *peer = &stats.plain_peer;
+    if (j->admission.ignores_refusals || peer->refused_ms == 0 || clock_now_ms() > peer->refused_ms + GOSSIP_EVERY_MS)
+        return;
+    o->is_doubtful = true;
+    reason_fail(&o->why, "the node waits, because %s has dialled it and needs allow-plain", peer->name);
+}
+
 static void admission_survey(struct junction *j, struct start_obstacles *o)
 {
     const struct junction_discovery *d = &j->discovery;
@@ -187,6 +200,8 @@ static void admission_survey(struct junction *j, struct start_obstacles *o)
         o->is_doubtful |= s->status->is_doubtful || has_twin;
         if (has_twin)
             reason_fail(&o->why, "the node waits, because %s announces this node's name", s->status->twin);
+        if (s->ops == &discovery_gossip)
+            admission_survey_plain_peer(j, o);
         if (j->start.needs_own_name && o->unlisting == NULL && !s->status->has_listed_own)
             o->unlisting = s->status->dns_name;
         admission_survey_names(j, s, o);
