@@ -30,7 +30,7 @@ typedef struct mesh_cluster_options {
 
     uint16_t port; /* TCP port to listen on; default: any free port */
     /* IPv4 or IPv6 address to listen on. Default: all of this machine's addresses, or only loopback for a name such as
-     * a@localhost or a@127.0.0.1. A node on loopback exchanges gossip with its own machine only. */
+     * a@localhost or a@127.0.0.1. With that default, such a node gossips only within its machine. */
     const char *listen;
     bool no_epmd;       /* do not use epmd (the Erlang port mapper); dial peers at dial_port */
     uint16_t dial_port; /* the port that peers listen on, if no_epmd is set; default: the value of port */

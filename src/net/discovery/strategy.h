@@ -31,7 +31,7 @@ struct discovery_env {
     struct roster *roster;  /* receives the discovered names, with times from clock_now_ms, and supplies this node's
                                name and random numbers; must stay valid until discovery_stop */
     mesh_bytes file;        /* the contents that the strategy's `load` has read; valid until `start` returns */
-    bool is_local;          /* the node listens on loopback only, so other machines cannot dial it */
+    bool is_local;          /* the node's name and port are on loopback, so other machines cannot dial it */
     void *context;
 
     /* Called when the roster or the status may have changed. It runs from uv_run and never after discovery_stop, which

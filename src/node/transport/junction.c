@@ -174,6 +174,13 @@ static const char *junction_listen_of(const mesh_node *node, const mesh_cluster_
     return loopback != NULL ? loopback : "127.0.0.1";
 }
 
+/* A node that listens on loopback, but has another host in its name, is reached by other machines through a proxy. */
+static bool junction_is_local(const struct net_options *net)
+{
+    const char *at = strchr(net->name, '@');
+    return at != NULL && loopback_is_host(at + 1) && net->listen != NULL && loopback_is_host(net->listen);
+}
+
 static bool junction_has_old_cookie(const mesh_cluster_options *o)
 {
     return o->old_cookie != NULL && o->old_cookie[0] != '\0' && strcmp(o->old_cookie, o->cookie) != 0;
@@ -212,7 +219,7 @@ static int junction_begin_prepared(struct mesh_node *node, const mesh_cluster_op
     const struct net_options net = junction_net_options_of(node, options);
     j->node = node;
     j->hidden = options->hidden;
-    j->is_local = net.listen != NULL && loopback_is_host(net.listen);
+    j->is_local = junction_is_local(&net);
     j->overlapping = options->overlapping_partitions;
     j->allow_plain = options->allow_plain;
     j->has_old_cookie = junction_has_old_cookie(options);

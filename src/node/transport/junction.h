@@ -69,7 +69,7 @@ struct junction {
     struct mesh_node *node;
     struct net *net;
     bool hidden;
-    bool is_local;    /* the node listens on loopback only */
+    bool is_local;    /* the node is named on loopback, and listens only there */
     bool overlapping; /* the option overlapping_partitions */
     bool allow_plain, has_old_cookie;
     struct junction_startup *startup; /* the arguments of the join; set only during junction_begin */

@@ -26,7 +26,7 @@ has_written_nothing
 # Nodes that would each make their own cookie, and then look for each other, are refused.
 for discovery in --gossip "--dns-poll-query game.invalid --dns-poll-node-basename a" \
     "--kubernetes-dns-service game.invalid --kubernetes-dns-application-name a"; do
-    for node in "--name a@a.invalid" "--sname a@localhost --listen 0.0.0.0"; do
+    for node in "--name a@a.invalid" "--name a@a.invalid --listen 127.0.0.1" "--sname a@localhost --listen 0.0.0.0"; do
         # shellcheck disable=SC2086 # lists of words
         run 2 "$program" check-config a.yml $node $discovery
         has_error "without --cookie or --cookie-file: $cookie is missing, .* copy the file .*/.erlang.cookie\)\$"

@@ -24,11 +24,11 @@ sh -c "$connect" 10.0.0.1
 $far sh -c "$connect" 10.0.0.2
 await sh -c 'ip link show lan | grep "state UP"'
 
-# start PREFIX NAME COOKIE: runs a node with the flags in $gossip until it is ready. The log of a@HOST is a.log.
+# start PREFIX NAME COOKIE [FLAG]: runs a node with the flags in $gossip until it is ready. The log of a@HOST is a.log.
 # shellcheck disable=SC2086 # lists of words
 start() {
     : >"${2%@*}.log"
-    $1 "$program" run --name "$2" --cookie "$3" --workers 1 $gossip >"${2%@*}.log" 2>&1 &
+    $1 "$program" run --name "$2" --cookie "$3" --workers 1 $gossip ${4-} >"${2%@*}.log" 2>&1 &
     pids="$pids $!"
     await grep -q 'is ready' "${2%@*}.log"
 }
@@ -41,9 +41,10 @@ stays_local() {
     start "$far" far@10.0.0.2 the-cookie-of-the-far-machine
     start "" b@localhost mesh
     await grep -q ' connected peer=b@localhost' a.log
-    start "" last@10.0.0.1 the-cookie-of-a-third-cluster
+    start "" last@10.0.0.1 the-cookie-of-a-third-cluster --listen=127.0.0.1 # as behind a proxy
     await grep -q 'cannot connect to node peer=last@' a.log
     await grep -q 'cannot connect to node peer=last@' far.log
+    await grep -q 'cannot connect to node peer=far@' last.log
     ! grep 'peer=far@' a.log || fail "a node on localhost has dialled another machine"
     ! grep '@localhost' far.log || fail "another machine has heard a node on localhost"
     kill $pids
