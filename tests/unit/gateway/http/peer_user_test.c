@@ -59,11 +59,11 @@ static void become(uid_t user)
 /* Listens at one address, and connects to it by another as `user`. Skips the case if the system lacks IPv6. */
 static struct pair connect_as(uid_t user, const char *listened, const char *dialed)
 {
-    struct pair p;
+    struct pair p = {0};
     const uid_t before = geteuid();
     const struct listen_address at = address_of(listened, 0);
     become(user);
-    p.client = socket(address_of(dialed, 0).address.any.sa_family, SOCK_STREAM, 0);
+    p.client = socket(dialed[0] == '[' ? AF_INET6 : AF_INET, SOCK_STREAM, 0);
     become(before);
     if (p.client < 0 || !listener_open(&p.listener, &at))
         skip();
