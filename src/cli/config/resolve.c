@@ -148,8 +148,8 @@ static bool resolve_find_cookie(struct resolved *r, mesh_reason *reason)
     const char *given = settings_text(&r->settings, SETTING_COOKIE), *home = getenv("HOME");
     if (!identity_cookie_file(&r->settings, home, r->cookie_file, sizeof r->cookie_file, reason))
         return false;
-    const bool is_default = given == NULL && settings_text(&r->settings, SETTING_COOKIE_FILE) == NULL;
-    if (is_default && r->missing_cookie != RESOLVE_COOKIE_NEEDED && access(r->cookie_file, F_OK) != 0)
+    const bool is_at_home = home != NULL && given == NULL && settings_text(&r->settings, SETTING_COOKIE_FILE) == NULL;
+    if (is_at_home && r->missing_cookie != RESOLVE_COOKIE_NEEDED && access(r->cookie_file, F_OK) != 0)
         return resolve_create_cookie(r, home, reason);
     if (r->cookie_file[0] != '\0')
         return cookie_read(r->cookie_file, r->cookie, reason);
