@@ -68,7 +68,7 @@ has_error '^mesh nodes: no local Mesh C node accepts this cookie; epmd lists a;'
 run 0 "$program" certificates 127.0.0.2
 run 1 "$program" nodes --tls-cert 127.0.0.2.pem --tls-key 127.0.0.2.key --tls-ca ca.pem
 has_error '^mesh nodes: no local Mesh C node can be queried; epmd lists a;'
-has_error '^cannot connect to a@127\.0\.0\.2: this node requires TLS, but the peer does not use it$'
+has_error '^cannot connect to a@127\.0\.0\.2: this node requires TLS, but the peer does not use it; .*allow-plain'
 ! grep -qi cookie err || fail "the cookie is blamed"
 stop_all
 

@@ -58,7 +58,7 @@ await grep -q 'is ready; connected to 1 nodes' b.out
 # Who has none is told, and so is the other.
 "$program" run --name c@127.0.0.1 --connect a@127.0.0.1 >c.out 2>c.err &
 await grep -q 'peer=a@127.0.0.1 why="the peer requires TLS, but this node has no certificate"' c.err
-await grep -q 'peer="127.0.0.1" why="this node requires TLS, but the peer does not use it"' a.err
+await grep -q 'peer="c@127.0.0.1" why="this node requires TLS, but the peer does not use it; .*allow-plain' a.err
 
 # Commands ask in the same way; without the files they are told why they cannot.
 run 0 "$program" nodes --config made/mesh.yml
