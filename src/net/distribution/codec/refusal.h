@@ -29,8 +29,7 @@
     X(DIGEST, PHRASE_COOKIES_DIFFER)                                                                                   \
     X(NO_MD5, "the handshake needs MD5, which OpenSSL does not provide")                                               \
     /* TLS */                                                                                                          \
-    X(NO_TLS, "this node requires TLS, but the peer does not use it; BEAM nodes and Mesh 0.6 need allow-plain or "     \
-              "certificates")                                                                                          \
+    X(NO_TLS, "this node requires TLS, but the peer does not use it; set allow-plain, or give both certificates")      \
     X(NO_OWN_TLS, "the peer requires TLS, but this node has no certificate")                                           \
     X(KEY_REQUIRED, "the peer requires TLS with the cookie key") /* not logged */                                      \
     X(SHORT_COOKIE, "a link to another machine needs a cookie of at least 16 bytes, or allow-plain")                   \
