@@ -65,7 +65,7 @@ class Upgrade(Cluster):
         threading.Thread(target=self.provider.serve_forever, daemon=True).start()
 
     def store_for(self, release: Path) -> str:
-        return STORE + "?sslmode=disable" * (release == self.args.new)
+        return f"{STORE}?sslmode=disable" if release == self.args.new else STORE
 
     def install(self, node: Node, setup: Setup) -> None:
         """Replaces the files and the settings of a node that does not run."""
@@ -80,7 +80,8 @@ class Upgrade(Cluster):
     def commands_for(self, node: Node) -> list[list[str]]:
         """Returns the `mesh call` of each release that can reach the node from another machine."""
         setup = self.setups[node]
-        old, new = ([f"{release}/mesh", "call", f"--cookie={setup.cookie}"] for release in (self.args.old, self.args.new))
+        old, new = ([f"{release}/mesh", "call", f"--cookie={setup.cookie}"]
+                    for release in (self.args.old, self.args.new))
         if setup.release == self.args.old or setup.cookie == SHORT_COOKIE:
             return [old, [*new, ALLOW_PLAIN]]
         return [old, new] if ALLOW_PLAIN in setup.flags else [new]
