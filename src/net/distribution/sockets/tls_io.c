@@ -308,7 +308,7 @@ ssize_t tls_write(struct tls *t, int fd, const mesh_bytes *segments, uint32_t co
     int rc = tls_flush(t, fd);
     if (rc != 0)
         return rc;
-    if (t->ended)
+    if (t->ended && t->refusal != REFUSAL_NONE) /* a peer that has only ended its output still reads */
         return -EPROTO;
     ERR_clear_error();
     while (t->out.len < TLS_UNSENT_BYTES) {

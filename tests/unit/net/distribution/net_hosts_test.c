@@ -429,7 +429,7 @@ static void count_key_updates(int is_sent, int version, int type, const void *by
     *(int *)count += !is_sent && type == SSL3_RT_HANDSHAKE && len > 0 && *(const uint8_t *)bytes == SSL3_MT_KEY_UPDATE;
 }
 
-TEST(the_key_authenticates_an_ephemeral_exchange_whose_keys_are_renewed)
+TEST(a_session_has_an_ephemeral_exchange_renews_its_keys_and_closes_by_halves)
 {
     static char in[TLS_READ_MIN_BYTES];
     const mesh_bytes word = mesh_str("word");
@@ -457,6 +457,13 @@ TEST(the_key_authenticates_an_ephemeral_exchange_whose_keys_are_renewed)
     assert_int_equal(SSL_get_peer_tmp_key(client->ssl, &ephemeral), 1);
     assert_true(tls_uses_key(server) && tls_uses_key(client));
     EVP_PKEY_free(ephemeral);
+
+    /* A stopping node ends its output, and would resume the link unless it then got the peer's end packet. */
+    tls_end_output(client);
+    assert_int_equal(tls_flush(client, fds[0]), 0);
+    assert_int_equal(tls_read(server, fds[1], in, sizeof in), 0);
+    assert_int_equal(tls_write(server, fds[1], &word, 1), word.len);
+    assert_int_equal(tls_read(client, fds[0], in, sizeof in), word.len);
     tls_destroy(client, -1);
     tls_destroy(server, -1);
     SSL_CTX_free(context);
