@@ -20,6 +20,8 @@ types)
         tests/chaos/soak/*.py
     mypy --strict --no-error-summary --cache-dir build/mypy tests/chaos/runner/*.py
     mypy --strict --no-error-summary --cache-dir build/mypy tests/system/frozen/*.py
+    MYPYPATH=tests/system/private:tests/support/net mypy --strict --no-error-summary --cache-dir build/mypy \
+        --explicit-package-bases tests/system/private
     mypy --strict --no-error-summary --cache-dir build/mypy tests/project/deploy/counter.py \
         tests/project/deploy/kubernetes/*.py
     mypy --strict --no-error-summary --cache-dir build/mypy bench/savina/*.py

@@ -23,4 +23,5 @@ foreach(folder modules twins beam cli discovery examples frozen gateway node)
 endforeach()
 if(MESH_PRESET STREQUAL "release")
     add_subdirectory(monitoring)
+    add_subdirectory(private) # its users could not write the files of a sanitizer or of a profile
 endif()

@@ -1,0 +1,12 @@
+# Starts every set-up that the project teaches, and tries to reach its data without a secret. census.py has the groups.
+add_custom_target(private_programs DEPENDS mesh mesh_shared mesh_gateway account agent bank billing chat checkout
+    greeter registry routing wordcount chaos_account mesh_demo_beam mesh_demo_cluster)
+add_dependencies(slow_tests private_programs)
+foreach(group guides commands deploy projects)
+    set(labels)
+    if(group STREQUAL "projects")
+        set(labels long)
+    endif()
+    mesh_add_test(system private_${group} env PYTHONPATH=${PROJECT_SOURCE_DIR}/tests/support/net /usr/bin/python3 -B
+        ${CMAKE_CURRENT_SOURCE_DIR}/main.py ${PROJECT_SOURCE_DIR} ${CMAKE_BINARY_DIR} ${group} LABELS ${labels})
+endforeach()
