@@ -115,16 +115,18 @@ static void resolve_paths(struct settings *s, const char *config)
     }
 }
 
-/* Whether the node looks for other machines by gossip or DNS. With a cookie of its own, it would take the nodes that
- * gossip finds for another cluster, and serve beside them. Nodes in DNS are copies of one image, so each would make a
- * different cookie. A node with a list of peers is safe, because it does not serve while they refuse it. */
+/* Whether the node looks for other machines by gossip, a hosts file or DNS. With a cookie of its own, it would take the
+ * nodes that the first two find for another cluster, and serve beside them. Nodes in DNS are copies of one image, so
+ * each would make a different cookie. A node with a list of peers is safe, because it does not serve while they refuse
+ * it. */
 static bool resolve_needs_shared_cookie(const struct resolved *r)
 {
     const struct settings *s = &r->settings;
     const char *listen = settings_text(s, SETTING_LISTEN);
     const bool is_local = loopback_is_host(strchr(r->node, '@') + 1) && (listen == NULL || loopback_is_host(listen));
-    return !is_local && (settings_on(s, SETTING_GOSSIP) || settings_on(s, SETTING_DNS_POLL) ||
-                         settings_on(s, SETTING_KUBERNETES_DNS) || settings_on(s, SETTING_KUBERNETES_DNS_SRV));
+    return !is_local && (settings_on(s, SETTING_GOSSIP) || settings_on(s, SETTING_ERLANG_HOSTS) ||
+                         settings_on(s, SETTING_DNS_POLL) || settings_on(s, SETTING_KUBERNETES_DNS) ||
+                         settings_on(s, SETTING_KUBERNETES_DNS_SRV));
 }
 
 static bool resolve_create_cookie(struct resolved *r, const char *home, mesh_reason *reason)

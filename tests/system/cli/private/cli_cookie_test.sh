@@ -24,7 +24,7 @@ run 2 "$program" run --config a.yml --cookie-file "$cookie"
 has_written_nothing
 
 # Nodes that would each make their own cookie, and then look for each other, are refused.
-for discovery in --gossip "--dns-poll-query game.invalid --dns-poll-node-basename a" \
+for discovery in --gossip --erlang-hosts "--dns-poll-query game.invalid --dns-poll-node-basename a" \
     "--kubernetes-dns-service game.invalid --kubernetes-dns-application-name a"; do
     for node in "--name a@a.invalid" "--name a@a.invalid --listen 127.0.0.1" "--sname a@localhost --listen 0.0.0.0"; do
         # shellcheck disable=SC2086 # lists of words
