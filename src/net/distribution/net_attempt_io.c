@@ -167,6 +167,14 @@ static void attempt_give_up_link(struct attempt *s)
     dial_add(s->net, s->name, (struct net_dial_options){0});
 }
 
+/* Whether a redial with the cookie key has met a restarted peer, which may now have a certificate, like this node. Only
+ * a new dial finds that out. */
+static bool attempt_may_miss_certificate(const struct attempt *s)
+{
+    return s->resumes != 0 && s->handshake.peer_creation != s->creation && s->net->credentials != NULL &&
+           protection_of(s) == PROTECTION_KEY;
+}
+
 /* Whether this node is connected to itself: the other end has its name and its creation (incarnation number). */
 static bool attempt_meets_self(const struct attempt *s)
 {
@@ -535,6 +543,11 @@ static void attempt_process_input(struct attempt *s)
         return;
     }
     if (s->handshake.state == HANDSHAKE_AWAITS_ACK && (!dial_accepts_creation(s) || twin_is_at_guess(s))) {
+        attempt_end(s, NET_CREATION, REFUSAL_NONE);
+        return;
+    }
+    if (s->handshake.state == HANDSHAKE_AWAITS_ACK && attempt_may_miss_certificate(s)) {
+        attempt_give_up_link(s);
         attempt_end(s, NET_CREATION, REFUSAL_NONE);
         return;
     }

@@ -347,11 +347,11 @@ struct recording {
     size_t len[2];
 };
 
-/* Forwards b's connection to a until both have their link, and records it. */
-static void record_handshake(int listener, struct recording *r)
+/* Forwards b's connection to a until both have their link, and records it. Leaves both ends open. */
+static void forward_handshake(int listener, struct pollfd ends[2], struct recording *r)
 {
-    struct pollfd ends[2] = {{.fd = accept(await_input(listener), NULL, NULL), .events = POLLIN},
-                             {.fd = connect_to_a(), .events = POLLIN}};
+    ends[0] = (struct pollfd){.fd = accept(await_input(listener), NULL, NULL), .events = POLLIN};
+    ends[1] = (struct pollfd){.fd = connect_to_a(), .events = POLLIN};
     const uint64_t until_ms = party_now_ms() + PARTY_TIMEOUT_MS;
     while (party_count(&a, &a.ups) + party_count(&b, &b.ups) < 2) {
         assert_true(poll(ends, 2, 1) >= 0 && party_now_ms() < until_ms);
@@ -363,6 +363,12 @@ static void record_handshake(int listener, struct recording *r)
             r->len[i] += (size_t)n;
         }
     }
+}
+
+static void record_handshake(int listener, struct recording *r)
+{
+    struct pollfd ends[2];
+    forward_handshake(listener, ends, r);
     close(ends[0].fd);
     close(ends[1].fd);
 }
@@ -419,6 +425,41 @@ TEST(a_dialler_that_leaves_after_a_right_hello_is_not_reported)
     close(fd);
     assert_int_equal(refusals_at(&a), 0);
     party_stop(&a);
+}
+
+/* The redial of a broken link finds that the peer has restarted, as it does when certificates are turned on. */
+TEST(a_peer_that_returns_with_a_certificate_is_linked_with_it)
+{
+    static struct recording r;
+    static struct party restarted;
+    struct pollfd ends[2];
+    union socket_address address;
+    assert_true(socket_parse(HOST_A, 0, &address));
+    const int listener = socket_listen(&address);
+    struct net_options options = {.no_epmd = true,
+                                  .listen = HOST_A,
+                                  .port = socket_port(listener),
+                                  .cookie = mesh_str(COOKIE),
+                                  .allow_plain = true};
+    certificates_use(&options, "a", "ca");
+    start(&a, usual, 0);
+    /* The first a cannot dial back to this address. */
+    assert_int_equal(try_start(&b, "127.0.0.1", (struct secrets){COOKIE, NULL, true, true}, options.port), MESH_OK);
+    assert_int_equal(net_dial(b.net, a.name), MESH_OK);
+    const int plain = accept(await_input(listener), NULL, NULL);
+    put(await_input(plain), (mesh_bytes){"\0\14snot_allowed\0\4skey", 20});
+    forward_handshake(listener, ends, &r);
+    assert_int_equal(origin_at(&b, &a).protection, PROTECTION_KEY);
+    close(plain);
+    close(listener);
+
+    party_start(&restarted, a.name, &options);
+    close(ends[0].fd);
+    party_await(&b, &b.ups, 2);
+    assert_int_equal(origin_at(&b, &a).protection, PROTECTION_CERTIFICATE);
+    close(ends[1].fd);
+    party_stop(&restarted);
+    stop_both();
 }
 
 /* ---- two TLS sessions ---- */
