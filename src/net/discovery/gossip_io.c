@@ -7,8 +7,8 @@
  *   multicast_addr or multicast_if would find each other.
  * - Broadcast is allowed, as in libcluster. With broadcast_only, no group is joined.
  * - A node that only its machine can dial keeps gossip within its machine. It ignores other machines' packets, and
- * sends with a time to live of 0, or to the loopback network's broadcast address. It still joins the group on the usual
- *   interface, because libcluster sends there.
+ *   sends with a time to live of 0, or to the loopback network's broadcast address. It still joins the group on the
+ *   usual interface, because libcluster sends there.
  *
  * Each heartbeat gets a new socket, because the kernel drops a group's membership when its interface is removed, and
  * tells nobody. The old socket stays until the new one has joined. Sending never blocks or queues: if the kernel
