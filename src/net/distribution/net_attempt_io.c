@@ -617,12 +617,12 @@ static void attempt_on_ready(uv_poll_t *poll, int status, int events)
     attempt_process_input(s);
 }
 
-/* Takes ownership of fd and adds it to the loop. */
+/* Takes ownership of fd, which is connected to s->address, and adds it to the loop. */
 static bool attempt_watch(struct attempt *s, int fd)
 {
     struct net *net = s->net;
     s->channel.fd = fd;
-    s->is_local = socket_is_local(fd);
+    s->is_local = socket_is_local(fd, &s->address);
     socket_tune(fd, net->options.ticktime_ms);
     socket_keep_alive(fd, true); /* detects a connection whose reset was lost in a network outage */
     if (uv_poll_init(net->deadline_timer.loop, &s->poll, fd) != 0)
@@ -657,7 +657,8 @@ void attempt_accept(void *context, int fd)
     handshake_accept(&s->handshake, &s->config, challenge, clock_now_ms());
     s->stage = ATTEMPT_DETECTING;
     /* Read the peer's address now, because a socket no longer reports it after a reset. */
-    if (!attempt_watch(s, fd) || !socket_peer(fd, &s->address))
+    const bool has_address = socket_peer(fd, &s->address);
+    if (!attempt_watch(s, fd) || !has_address)
         attempt_end(s, NET_HANDSHAKE, REFUSAL_NONE);
 }
 

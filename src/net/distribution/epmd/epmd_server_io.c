@@ -239,7 +239,8 @@ static void epmd_io_add_client(struct epmd_io *io, int fd, bool is_local)
 
 static void epmd_io_on_accepted(void *context, int fd)
 {
-    epmd_io_add_client(context, fd, socket_is_local(fd));
+    union socket_address peer;
+    epmd_io_add_client(context, fd, socket_peer(fd, &peer) && socket_is_local(fd, &peer));
 }
 
 int epmd_io_connect(struct epmd_io *io)

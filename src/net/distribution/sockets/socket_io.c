@@ -144,17 +144,17 @@ void socket_text(const union socket_address *address, char text[SOCKET_TEXT_BYTE
         text[0] = '\0';
 }
 
-bool socket_is_local(int fd)
+bool socket_is_local(int fd, const union socket_address *peer)
 {
-    union socket_address local = {.v6 = {.sin6_family = AF_UNSPEC}}, remote = local;
-    socklen_t local_len = sizeof local, remote_len = sizeof remote;
-    if (getsockname(fd, &local.any, &local_len) != 0 || getpeername(fd, &remote.any, &remote_len) != 0)
+    union socket_address local = {.v6 = {.sin6_family = AF_UNSPEC}};
+    socklen_t len = sizeof local;
+    if (getsockname(fd, &local.any, &len) != 0)
         return false;
-    const uint8_t *h = socket_ipv4_of(&local), *t = socket_ipv4_of(&remote);
+    const uint8_t *h = socket_ipv4_of(&local), *t = socket_ipv4_of(peer);
     if (t != NULL)
         return t[0] == IN_LOOPBACKNET || (h != NULL && memcmp(h, t, 4) == 0);
-    return IN6_IS_ADDR_LOOPBACK(&remote.v6.sin6_addr) ||
-           (h == NULL && memcmp(&local.v6.sin6_addr, &remote.v6.sin6_addr, 16) == 0);
+    return IN6_IS_ADDR_LOOPBACK(&peer->v6.sin6_addr) ||
+           (h == NULL && memcmp(&local.v6.sin6_addr, &peer->v6.sin6_addr, 16) == 0);
 }
 
 void socket_tune(int fd, uint32_t timeout_ms)

@@ -45,8 +45,8 @@ void socket_text(const union socket_address *address, char text[SOCKET_TEXT_BYTE
 
 bool socket_peer(int fd, union socket_address *out);
 
-/* Whether the other end is on this machine. */
-bool socket_is_local(int fd);
+/* Whether the other end, whose address is `peer`, is on this machine. */
+bool socket_is_local(int fd, const union socket_address *peer);
 
 /* Configures a connection between nodes. Small packets are sent immediately. The kernel's send queue is kept short,
  * because nothing can overtake data there. Data unacknowledged for timeout_ms breaks the connection. */

@@ -246,6 +246,20 @@ static int intercept_dial(struct secrets of_b)
     return listener;
 }
 
+/* A socket no longer reports its peer after a reset. A short cookie must not be blamed for that. */
+TEST(a_connection_that_was_reset_is_still_known_to_be_local)
+{
+    union socket_address address;
+    assert_true(socket_parse("127.0.0.1", 0, &address));
+    const int listener = socket_listen(&address), fd = socket(AF_INET, SOCK_STREAM, 0);
+    socket_set_port(&address, socket_port(listener));
+    assert_int_equal(connect(fd, &address.any, sizeof address.v4), 0);
+    close(listener);
+    assert_false(socket_peer(await_input(fd), &(union socket_address){0}));
+    assert_true(socket_is_local(fd, &address));
+    close(fd);
+}
+
 static bool no_challenge_is_open(void *context, uint32_t challenge)
 {
     (void)context, (void)challenge;
