@@ -10,3 +10,6 @@ foreach(group guides commands deploy projects)
     mesh_add_test(system private_${group} env PYTHONPATH=${PROJECT_SOURCE_DIR}/tests/support/net /usr/bin/python3 -B
         ${CMAKE_CURRENT_SOURCE_DIR}/main.py ${PROJECT_SOURCE_DIR} ${CMAKE_BINARY_DIR} ${group} LABELS ${labels})
 endforeach()
+
+mesh_script_test(private_links links_test.sh mesh)
+set_property(TEST ${MESH_PRESET}.system.private_links APPEND PROPERTY FIXTURES_REQUIRED previous_release)
