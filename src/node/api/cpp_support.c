@@ -412,10 +412,15 @@ int mesh_cpp_reject(mesh_process *self, const mesh_from *call, mesh_term message
 }
 
 /* A callee's complaint about an argument quotes the value, which is for this process alone. A crash reason reaches the
- * log and other callers, so it keeps only the argument's place, which ends before the problem or a map's key. */
+ * log and other callers, so it keeps only the argument's place, which ends before the problem or a map's key. Of a
+ * message for an unknown method, it keeps only the method's name. */
 int mesh_cpp_crash(mesh_process *self, const char *tag, const mesh_term *detail, const char *text)
 {
     mesh_bytes method, problem;
+    if (tag != NULL && detail != NULL && strcmp(tag, "unknown_method") == 0) {
+        const mesh_term name = cpp_method_of(*detail);
+        return cpp_crash(self, tag, &name, text);
+    }
     if (detail == NULL || mesh_match(*detail, "{:bad_argument, ~a, ~b}", &method, &problem) != MESH_OK)
         return cpp_crash(self, tag, detail, text);
     mesh_bytes place = {problem.data, 0};

@@ -7,6 +7,7 @@
 #include "actor/runtime/hazards/hazards.h"
 #include "actor/runtime/process/callback.h"
 #include "actor/runtime/process/ending.h"
+#include "actor/runtime/process/state_pins.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/typed/scratch.h"
 #include "base/containers/arena.h"
@@ -153,9 +154,9 @@ bool diagnosis_may_quote(const void *at)
 {
     const struct coroutine *c = coroutine_here();
     if (c == NULL || c->self.actor == NULL)
-        return true;
+        return state_pins_caller_capability() == NULL;
     return c->self.callback == IN_HANDLER && c->current != NULL && c->current->kind == MESSAGE_CALL &&
-           (at == NULL || diagnosis_is_in_message(c, at));
+           diagnosis_is_in_message(c, at);
 }
 
 /* An empty id that the handler has read from its message is the sender's mistake, and is not reported. */

@@ -5,6 +5,7 @@
  * field table are derived for each call, because a table has no such place. */
 #include <assert.h>
 #include <stdatomic.h>
+#include <string.h>
 
 #include <mesh/json.h>
 
@@ -74,13 +75,23 @@ static int api_json_error(int error)
     return error == MESH_EBADTERM || error == MESH_ETOOBIG || error == MESH_ENOMATCH ? MESH_EBADJSON : error;
 }
 
+/* A syntax error ends with the unexpected token, which is left out if the text may reach the log. */
+static int api_json_parse(mesh_bytes json, mesh_buf *buf, mesh_reason *why)
+{
+    const int rc = convert_read_document(json, buf, why);
+    char *token = rc == MESH_EBADTERM && !diagnosis_may_quote(NULL) ? strstr(why->text, ", got ") : NULL;
+    if (token != NULL)
+        *token = '\0';
+    return rc;
+}
+
 /* Like mesh_cpp_from_json, with the site and source of api_json_type_of. */
 static int api_json_read(mesh_json_site *site, const void *source, mesh_bytes json, mesh_buf *buf, mesh_reason *why)
 {
     struct type_graph graph = {0};
     const struct catalog_type *type = NULL;
     LOCAL_BUF(document);
-    int rc = convert_read_document(json, &document, why);
+    int rc = api_json_parse(json, &document, why);
     rc = rc ? rc : api_json_type_of(site, source, &graph, &type, why);
     rc = rc ? rc : convert_typed_document(type, mesh_buf_term(&document), !diagnosis_may_quote(NULL), buf, why);
     type_graph_fini(&graph);
@@ -111,7 +122,7 @@ int mesh_term_from_json(mesh_bytes json, mesh_buf *buf, mesh_reason *why)
     mesh_reason ignored;
     if (buf == NULL || (json.data == NULL && json.len > 0))
         return reason_set(why, MESH_EINVAL, "the buffer or the text is NULL");
-    return api_json_error(convert_read_document(json, buf, why != NULL ? why : &ignored));
+    return api_json_error(api_json_parse(json, buf, why != NULL ? why : &ignored));
 }
 
 /* ---- Writing ---- */

@@ -488,7 +488,7 @@ TEST(an_event_without_its_method_fails_only_itself)
     const mesh::test_fetch request = test.next_fetch();
     test.replace<deaf>("Reader", mesh::durable(false));
     request.event(R"({"n":1})");
-    assert_logged("WARN message failed *:unknown_method*:json*");
+    assert_logged("WARN message failed *{:unknown_method, :json}*");
     assert_true(request.is_open());
 }
 

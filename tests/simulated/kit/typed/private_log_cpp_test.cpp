@@ -17,9 +17,17 @@ struct vault {
     {
         sum += static_cast<int>(amounts.size());
     }
+    void parse(const std::string &json)
+    {
+        add(mesh::from_json<std::map<std::string, int>>(json));
+    }
+    void parse_later(mesh::process &self, const std::string &json)
+    {
+        self.node().spawn([json] { return mesh::from_json<int>(json); }).get();
+    }
 };
 MESH_FIELDS(vault, sum);
-MESH_METHODS(vault, add);
+MESH_METHODS(vault, add, parse, parse_later);
 
 mesh::test_options options()
 {
@@ -50,6 +58,21 @@ TEST(a_cast_is_logged_with_types_and_a_caller_gets_the_values)
     ada.payload = mesh_constant(R"({:add, %{"hunter2" => :hunter2}})");
     assert_int_equal(mesh_cast(test.get(), &ada), MESH_OK);
     assert_private("WARN typed actor refused a message *<string>]: expected integer, got <atom>*");
+}
+
+TEST(a_document_that_a_call_or_its_task_cannot_read_is_logged_with_types)
+{
+    static const char *const cases[][2] = {{R"({:parse, "hunter2"})", "WARN *:bad_json*column 1*"},
+                                           {R"({:parse, "{\"pin\": \"hunter2\"}"})", "WARN *:bad_json*got <string>*"},
+                                           {R"({:parse_later, "\"hunter2\""})", "WARN *:bad_json*got <string>*"}};
+    mesh::test test(options());
+    test.add<vault>("Vault");
+    test.add_capability("c");
+    for (const auto &one : cases) {
+        logged_clear();
+        assert_string_equal(mesh_test_call(test.get(), "c", "Vault", "ada", one[0]), "MESH_ECRASHED");
+        assert_private(one[1]);
+    }
 }
 
 } // namespace
