@@ -318,10 +318,10 @@ static int cpp_crash(mesh_process *self, const char *tag, const mesh_term *detai
     if (self == NULL || (self->requests.notes & NOTED_CRASH) != 0) /* the reason of mesh_crash stays */
         return MESH_ECRASHED;
     LOCAL_BUF(reason);
-    int rc = tag == NULL ? mesh_put_term(&reason, *detail)
-             : detail != NULL
-                 ? cpp_build_tagged(&reason, tag, *detail)
-                 : mesh_build(&reason, "{~a, ~b}", tag, ((mesh_bytes){text, strnlen(text, CPP_CRASH_TEXT_BYTES)}));
+    const mesh_bytes cut = {text, detail == NULL ? strnlen(text, CPP_CRASH_TEXT_BYTES) : 0};
+    const int rc = detail == NULL ? mesh_build(&reason, "{~a, ~b}", tag, cut)
+                   : tag == NULL  ? mesh_put_term(&reason, *detail)
+                                  : cpp_build_tagged(&reason, tag, *detail);
     return rc ? rc : process_fail_with(self, mesh_buf_term(&reason));
 }
 
