@@ -24,6 +24,8 @@ from world import World
 
 ISOLATED = ["setpriv", "--pdeathsig=KILL", "--clear-groups", "unshare", "--mount", "--pid", "--fork", "--kill-child",
             "--mount-proc"]
+TRIAL = """mount -t tmpfs trial /mnt && cd /mnt && mkdir upper work root
+    mount -t overlay -o lowerdir=/,upperdir=upper,workdir=work trial root && test -x root/usr/bin/env"""
 SIDE_BY_SIDE = 2  # a set-up mostly waits
 LOG_LINES = 6
 
@@ -73,8 +75,8 @@ def main(tree: Path, build: Path, names: list[str]) -> int:
     gaps = census.gaps(manual)
     if gaps:
         print(*gaps, sep="\n")
-    if subprocess.run([*ISOLATED, "--net", "true"], capture_output=True).returncode != 0:
-        print("skipped: namespaces need root")
+    if subprocess.run([*ISOLATED, "--net", "sh", "-ec", TRIAL], capture_output=True).returncode != 0:
+        print("skipped: the hosts need root, namespaces and overlayfs")
         return 1 if gaps else 77
     long = os.environ.get("LONG_TESTS") == "1"
     chosen: list[Setup] = []

@@ -5,7 +5,7 @@ from functools import cache
 from pathlib import Path
 
 DOCUMENTS = ["README.md", "docs/*.md", "docs/reference/*.md", "docs/man/*.mdoc", "examples/README.md", "examples/*/*.c",
-             "examples/*/*.cpp", "src/cli/templates/*.md", "deploy/nginx/*", "deploy/systemd/*", "deploy/kubernetes/*"]
+             "examples/*/*.cpp", "src/cli/templates/*.md", "deploy/*/*"]
 OTHER_SOURCES_OF_SECRETS = ["Makefile", "examples/*.yml", "src/cli/templates/*", "scripts/demo/*", "tests/chaos/*.c"]
 MESH_START = r"mesh (?:run|dev|shell|dashboard)\b"
 START = re.compile(rf"\b(?:{MESH_START}|(?:iex|elixir|erl) .*-s?name |docker (?:run|compose)|kubectl apply|"

@@ -3,7 +3,7 @@ import secrets
 from pathlib import Path
 
 from hosts import Host
-from machines import enter_private_network
+from machines import HUB, enter_private_network, launch
 from manual import Manual
 from probes.packets import Capture
 
@@ -27,6 +27,11 @@ class World:
         if all(host.name != name for host in self.hosts):
             self.hosts.append(Host(name, self.folder, self.manual.tree, self.build))
         return next(host for host in self.hosts if host.name == name)
+
+    def serve_names(self, *records: str) -> None:
+        """Starts the hosts' name server, with records as options of dnsmasq."""
+        launch(self.folder / "dns.log", "dnsmasq", "--no-daemon", "--conf-file=/dev/null", "--no-resolv", "--no-hosts",
+               "--local=/#/", "--bind-interfaces", f"--listen-address={HUB}", *records)
 
     def secret(self) -> str:
         """Returns what a careful reader puts in the place of PASSWORD or of a key."""

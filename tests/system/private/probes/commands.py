@@ -1,6 +1,7 @@
 """Tries the commands of `mesh` on a node's port, and on that of a database."""
 import re
 import socket
+import time
 from dataclasses import dataclass
 from itertools import product
 
@@ -78,10 +79,12 @@ def cookie_flags(world: World) -> list[list[str]]:
 def find_access(world: World, port: Port, registered: dict[int, str]) -> Access:
     """The positive control: the owner's commands are admitted."""
     names = possible_names(port, registered)
-    for cookie, name in product(cookie_flags(world), names):
-        access = Access(port, name, port.shell(), [*owners_flags(port), *cookie])
-        if access.is_admitted(world, port.sides(world.visitor)[0]):
-            return access
+    deadline = time.monotonic() + PATIENCE_S  # a BEAM listens before its script has set the cookie
+    while names and time.monotonic() < deadline:
+        for cookie, name in product(cookie_flags(world), names):
+            access = Access(port, name, port.shell(), [*owners_flags(port), *cookie])
+            if access.is_admitted(world, port.sides(world.visitor)[0]):
+                return access
     raise Blind(f"{port} answers neither HTTP nor its owner's commands, under the names {names}")
 
 

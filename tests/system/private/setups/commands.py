@@ -25,6 +25,8 @@ def prepare(world: World, host: Host, text: str) -> None:
         host.run("mesh certificates one.example.com two.example.com", Shell(folder=FOLDER))
     if re.search(r"--(gossip|dns-|kubernetes-)", text):  # the cookie of the cluster that it discovers
         host.write("/home/owner/.erlang.cookie", world.secret(), 0o400, OWNER)
+    for query in re.findall(r"--dns-poll-query (\S+)", text):
+        world.serve_names(f"--host-record={query},{host.host}")
     create_named_secrets(world, host, text, FOLDER)
 
 

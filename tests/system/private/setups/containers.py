@@ -10,7 +10,6 @@ from typing import Any
 import yaml  # type: ignore
 
 from hosts import NAMES, ROOT, Host, Job, Shell
-from machines import HUB, launch
 from manual import Manual
 from setups.setup import SAMPLE, Setup, start_node
 from survey import survey
@@ -98,8 +97,7 @@ def play_kubernetes(world: World) -> None:
     service = "mesh.default.svc.cluster.local"
     records = [record for name, host in pods.items() for record in (
         f"--host-record={name}.{service},{host.host}", f"--srv-host=_dist._tcp.{service},{name}.{service},4370")]
-    launch(world.folder / "dns.log", "dnsmasq", "--no-daemon", "--conf-file=/dev/null", "--no-resolv", "--no-hosts",
-           "--local=/#/", "--bind-interfaces", f"--listen-address={HUB}", *records)
+    world.serve_names(*records)
     for job in [start_pod(host, name, objects, secret) for name, host in pods.items()]:
         job.expect("is ready")
     survey(world, ports=6, store=True)

@@ -5,7 +5,7 @@ from functools import partial
 from hosts import Shell
 from machines import until
 from manual import FENCED, Block, Manual
-from setups.setup import Setup
+from setups.setup import DEV_IS_READY, Setup
 from survey import survey
 from world import World
 
@@ -16,7 +16,7 @@ def with_checkpoints(guide: str) -> str:
     """Holds the guide before it kills a node, and at its end. Drops the code that other tests compile."""
     def edit(fence: re.Match[str]) -> str:
         if fence["language"] in ("c", "cpp") and not PLAYED.fullmatch(fence["mark"] or ""):
-            return "```other\n```\n" + "\n" * (fence[0].count("\n") - 2)
+            return "```other\n```\n" + "\n" * (fence[0].count("\n") - 2)  # lines keep their numbers
         return re.sub(r"^kill ", "checkpoint; kill ", fence[0], flags=re.M)
 
     return FENCED.sub(edit, guide) + "\n<!-- run -->\n```sh\ncheckpoint\n```\n"
@@ -37,9 +37,13 @@ def play(document: str, starts: list[Block], world: World) -> None:
                      Shell(variables={"MESH": "/opt/tree", "MESH_BUILD": "/opt/build"}))
     checkpoint = host.path("/run/checkpoint/reached")
 
+    def output(block: Block) -> str:
+        return "".join(file.read_text() for file in host.path("/tmp/runner/blocks").glob(f"line{block.line}.std*"))
+
     def reached() -> bool:
         job.check()
-        return checkpoint.exists()
+        settled = all(DEV_IS_READY in output(block) for block in starts if "mesh dev" in block.text)
+        return settled and checkpoint.exists()
 
     stores = any(re.search(r"--store \S+\.db|mesh dev", block.text) for block in starts)
     for index in range(len(re.findall(r"^checkpoint\b", guide, re.M))):

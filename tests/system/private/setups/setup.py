@@ -10,6 +10,7 @@ from probes.ports import open_ports
 from world import World
 
 CHECKOUT = "/home/owner/mesh"
+DEV_IS_READY = "mesh dev: ready"  # until then it runs commands, whose own nodes listen briefly
 SAMPLE = "mesh new game --live >/dev/null && make -s -C game game.so CFLAGS=-O0"
 
 
@@ -45,7 +46,7 @@ def start_node(host: Host, command: str, shell: Shell) -> Job:
             return sum(port.program.startswith("beam") for port in open_ports(host)) > beams
         until("the BEAM listens", listens)
     else:
-        job.expect(r"is ready|http://")
+        job.expect(DEV_IS_READY if "mesh dev" in command else r"is ready|http://")
     return job
 
 
