@@ -9,7 +9,7 @@ if [ "${2-}" != inside ] && unshare --map-root-user --net --mount ip link set lo
 fi
 . "$(dirname "$0")/../../support/lib.sh"
 [ "${2-}" = inside ] || skip "cannot create a network namespace"
-export MESH_COOKIE=secret
+export MESH_COOKIE=long-enough-for-a-network
 cd "$dir" || exit
 ip link set lo up
 printf '127.0.0.4 several.test\n127.0.0.5 several.test\n127.0.0.6 several.test\n' >hosts

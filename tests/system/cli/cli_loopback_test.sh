@@ -10,7 +10,7 @@ fi
 . "$(dirname "$0")/../../support/lib.sh"
 [ "${2-}" = inside ] || skip "cannot create a network namespace"
 unset ERL_EPMD_PORT ERL_EPMD_ADDRESS
-export MESH_COOKIE=secret
+export MESH_COOKIE=long-enough-for-a-network
 cd "$dir" || exit
 pids=""
 

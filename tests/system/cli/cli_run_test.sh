@@ -157,7 +157,7 @@ has_error '^mesh run: --gossip: requires name or sname: an unnamed node cannot j
 printf 'cookie: mesh\nlisten: here\n' >"$dir/bad.yml"
 run 2 "$program" run --config "$dir/bad.yml" --name a@127.0.0.1
 has_error "^$dir/bad.yml:2: listen: expected an IPv4 or IPv6 address, got \"here\"\$"
-run 1 "$program" run --name a@127.0.0.1 --cookie mesh --listen 192.0.2.1 --port 9000
+run 1 "$program" run --name a@127.0.0.1 --cookie long-enough-for-a-network --listen 192.0.2.1 --port 9000
 has_error '^mesh run: cannot listen on 192\.0\.2\.1 port 9000: address not available$'
 printf 'connect: [a@127.0.0.1]\n' >"$dir/bad.yml"
 run 2 "$program" run --config "$dir/bad.yml"
