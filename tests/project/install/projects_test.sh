@@ -55,7 +55,7 @@ stop() {
 }
 
 check_dev() {
-    calls=$(commands 'mesh (call|cast)')
+    calls=$(commands 'mesh (call|cast)' | sed 's/ --cookie secret//') # as the README of 0.6 says
     start 'mesh dev' '^mesh dev: ready'
     follow "$calls"
     stop TERM
