@@ -72,7 +72,7 @@ TEST(an_invalid_first_message_is_logged_with_the_address)
         {BYTES("\0\1x"), "unexpected message"},
         {BYTES("\0\1n"), "unsupported handshake of OTP 22 or older"},
         {BYTES("\0\1N"), "malformed message"},
-        {BYTES("\x16\x03"), "the peer requires TLS, but this node has no certificate"},
+        {BYTES("\x16\x03\1\0\4\1\0\0\0"), "the peer requires TLS, but this node has no certificate"},
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         node_start((mesh_cluster_options){0});
