@@ -167,7 +167,7 @@ def works_with_the_file_of_the_tutorial() -> None:
     with dev("--config", "cluster.yml", "--name", name, "--store", f"{folder}/a.db") as log:
         try_every_command("cluster.yml", name)
         call_from_a_shell("cluster.yml")
-        call_from_a_shell("mesh.yml", "--cookie", "secret", "--connect", name)
+        call_from_a_shell("mesh.yml", "--connect", name)
         assert " ERROR " not in log.read_text()
         source = Path("fund.c")
         source.write_text(source.read_text().replace("*total = c->total", "*total = 77 + c->total"))

@@ -342,13 +342,13 @@ TEST(statistics_show_the_links_that_have_not_changed)
     stop(a);
 }
 
-TEST(allow_plain_requires_tls)
+TEST(a_short_cookie_on_all_addresses_requires_allow_plain)
 {
-    mesh_cluster_options o = {.size = sizeof o, .no_epmd = true, .port = port, .allow_plain = true};
+    mesh_cluster_options o = {.size = sizeof o, .cookie = "short", .no_epmd = true, .port = port, .listen = "0.0.0.0"};
     int rc;
     stop(nodes_start(names[A], &o, &rc));
     assert_int_equal(rc, MESH_EINVAL);
-    o.allow_plain = false;
+    o.allow_plain = true;
     stop(nodes_start(names[A], &o, NULL));
 }
 
