@@ -172,8 +172,8 @@ MESH_API __attribute__((format(printf, 1, 2))) const char *mesh_textf(const char
  * "~m", an array of one argument, and the count 1. */
 #define mesh_message(method, ...)                                                                                      \
     "~m", &(mesh_arg){.type = MESH_ARG_MESSAGE, .as.from = __extension__({                                             \
-        MESH_STRICT_ MESH_YIELD_ MESH_APPLY_(MESH_NAME_, (method, _message_))((mesh_node *)0, ##__VA_ARGS__);          \
-        MESH_LAX_ MESH_YIELDED_ }).frame}, (size_t[]){1, MESH_PADDING_}[0]
+        MESH_ARG_STRICT_ MESH_YIELD_ MESH_APPLY_(MESH_NAME_, (method, _message_))((mesh_node *)0, ##__VA_ARGS__);      \
+        MESH_ARG_LAX_ MESH_YIELDED_ }).frame}, (size_t[]){1, MESH_PADDING_}[0]
 
 /* ---- The rest is internal. Each macro's comment says what it expands to ---- */
 
@@ -282,6 +282,16 @@ static inline __attribute__((warn_unused_result)) int mesh_invoke_error_(int err
 #define MESH_USED_(method) MESH_BY_FORM_(method, MESH_NOTHING_, MESH_NOTHING_, MESH_USED_NAME_)(method)
 #define MESH_USED_NAME_(method) method##_error_
 #define MESH_USED_AS_(name) [[__nodiscard__]] static inline int name(int mesh_error_) { return mesh_error_; }
+#endif
+
+/* MESH_STRICT_ and MESH_LAX_ within the argument of another macro. gcc 11 would move them in front of that macro, where they
+ * have no effect, and are a syntax error unless it begins a statement. */
+#if defined(__clang__) || __GNUC__ >= 12
+#define MESH_ARG_STRICT_ MESH_STRICT_
+#define MESH_ARG_LAX_ MESH_LAX_
+#else
+#define MESH_ARG_STRICT_
+#define MESH_ARG_LAX_
 #endif
 
 /* f(x, a) for each of 64 arguments a, of which the last are empty. Recursion would lengthen compilers' notes. */
