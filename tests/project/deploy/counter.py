@@ -75,6 +75,7 @@ def check_counter(url: str, address: str, total: int) -> None:
     name, payload = writer.receive()
     assert name != "phx_reply" or payload["status"] == "ok", payload
     received = dict([(name, payload), writer.receive()])  # the reply and the event, in any order
+    assert "phx_reply" in received, received
     assert received["phx_reply"]["status"] == "ok" and received["changed"]["total"] == total + 1, received
     assert watcher.receive() == ("changed", received["changed"])
 
