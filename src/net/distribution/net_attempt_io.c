@@ -149,6 +149,13 @@ static bool attempt_is_abandoned(const struct attempt *s, enum refusal refusal)
     return refusal == REFUSAL_TLS_ENDED && (s->dialling || s->channel.tls->key.offer == COOKIE_KEY_RIGHT);
 }
 
+/* Whether the refusal points to a fault, and not to the normal course of a dial or of two simultaneous ones. */
+static bool attempt_is_fault(const struct attempt *s, enum refusal refusal)
+{
+    return refusal != REFUSAL_NONE && refusal != REFUSAL_SUPERSEDED && refusal != REFUSAL_PEER_NOK &&
+           refusal != REFUSAL_KEY_REQUIRED && !attempt_is_abandoned(s, refusal) && !attempt_is_upgraded(s, refusal);
+}
+
 /* Whether the peer now has other settings than those with which this attempt's link was made. */
 static bool attempt_finds_other_settings(enum refusal refusal)
 {
@@ -211,12 +218,11 @@ void attempt_end(struct attempt *s, enum net_end_reason why, enum refusal refusa
         else if (s->resumes == 0 || attempt_finds_other_settings(refusal))
             attempt_give_up_link(s);
     }
-    if (!falls_back && !attempt_is_abandoned(s, reason.refusal) && reason.refusal != REFUSAL_NONE &&
-        reason.refusal != REFUSAL_SUPERSEDED && reason.refusal != REFUSAL_PEER_NOK &&
-        reason.refusal != REFUSAL_KEY_REQUIRED && !attempt_is_upgraded(s, refusal))
+    const bool is_fault = attempt_is_fault(s, reason.refusal);
+    if (is_fault && !falls_back)
         attempt_log_refusal(s, reason.refusal);
-    reason.needs_plain = reason.refusal == REFUSAL_NO_TLS && s->net->credentials == NULL &&
-                         !s->net->options.allow_plain && !attempt_is_upgraded(s, refusal);
+    reason.needs_plain =
+        is_fault && reason.refusal == REFUSAL_NO_TLS && s->net->credentials == NULL && !s->net->options.allow_plain;
     if (reason.needs_plain)
         protection_note_plain_peer(s);
     attempt_close(s, !s->dialling || resuming || falls_back, reason);
