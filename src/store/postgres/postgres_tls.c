@@ -13,6 +13,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "base/util/os/loopback.h"
+
 #define POSTGRES_TLS_OF_LIBPQ "prefer"
 #define POSTGRES_TLS_SYSTEM_FOLDER "/etc/postgresql-common" /* Debian's; libpq does not reveal its own */
 #define POSTGRES_TLS_BLANKS " \t\r\n"
@@ -110,15 +112,6 @@ union postgres_tls_endpoint {
     struct sockaddr_in6 v6;
 };
 
-static bool postgres_tls_is_within_machine(const union postgres_tls_endpoint *from,
-                                           const union postgres_tls_endpoint *to)
-{
-    if (to->any.sa_family == AF_INET6)
-        return IN6_ARE_ADDR_EQUAL(&from->v6.sin6_addr, &to->v6.sin6_addr);
-    return from->v4.sin_addr.s_addr == to->v4.sin_addr.s_addr ||
-           ntohl(to->v4.sin_addr.s_addr) >> IN_CLASSA_NSHIFT == IN_LOOPBACKNET;
-}
-
 /* Connecting a datagram socket sends nothing, but chooses its source address. For an address of this machine, that is
  * the address itself. Unlike a list of the interfaces, this needs no netlink socket, which a sandbox may forbid. */
 bool postgres_tls_is_remote(const char *hostaddr)
@@ -135,5 +128,5 @@ bool postgres_tls_is_remote(const char *hostaddr)
     if (fd >= 0)
         close(fd);
     freeaddrinfo(server);
-    return !has_route || !postgres_tls_is_within_machine(&from, &to);
+    return !has_route || !loopback_is_connection(&from.any, &to.any);
 }

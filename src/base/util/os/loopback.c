@@ -52,6 +52,11 @@ static bool loopback_is_in_domain(const char *name, const char *domain)
     return len >= n && strncasecmp(name + len - n, domain, n) == 0 && (len == n || name[len - n - 1] == '.');
 }
 
+static bool loopback_contains(const struct in6_addr *address)
+{
+    return IN6_IS_ADDR_LOOPBACK(address) || (IN6_IS_ADDR_V4MAPPED(address) && address->s6_addr[12] == IN_LOOPBACKNET);
+}
+
 bool loopback_is_host(const char *host)
 {
     uint8_t v4[4];
@@ -59,6 +64,22 @@ bool loopback_is_host(const char *host)
     if (inet_pton(AF_INET, host, v4) == 1)
         return v4[0] == IN_LOOPBACKNET;
     if (inet_pton(AF_INET6, host, &v6) == 1)
-        return IN6_IS_ADDR_LOOPBACK(&v6) || (IN6_IS_ADDR_V4MAPPED(&v6) && v6.s6_addr[12] == IN_LOOPBACKNET);
+        return loopback_contains(&v6);
     return loopback_is_in_domain(host, "localhost") || loopback_is_in_domain(host, "localhost.localdomain");
+}
+
+/* Returns the address in its IPv6 form, into which one of IPv4 is mapped. */
+static struct in6_addr loopback_ipv6_of(const struct sockaddr *address)
+{
+    struct in6_addr mapped = {.s6_addr = {[10] = 0xFF, [11] = 0xFF}};
+    if (address->sa_family != AF_INET)
+        return ((const struct sockaddr_in6 *)(const void *)address)->sin6_addr;
+    memcpy(mapped.s6_addr + 12, &((const struct sockaddr_in *)(const void *)address)->sin_addr, 4);
+    return mapped;
+}
+
+bool loopback_is_connection(const struct sockaddr *own, const struct sockaddr *peer)
+{
+    const struct in6_addr from = loopback_ipv6_of(own), to = loopback_ipv6_of(peer);
+    return loopback_contains(&to) || memcmp(&from, &to, sizeof to) == 0;
 }

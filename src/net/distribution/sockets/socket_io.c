@@ -9,6 +9,8 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
+#include "base/util/os/loopback.h"
+
 enum { SOCKET_BACKLOG = 1024, UNSENT_BYTES = 262144, SEGMENTS_MAX = 64, STALLED_RETRANSMITS = 3 };
 
 bool socket_parse(const char *text, uint16_t port, union socket_address *out)
@@ -148,13 +150,7 @@ bool socket_is_local(int fd, const union socket_address *peer)
 {
     union socket_address local = {.v6 = {.sin6_family = AF_UNSPEC}};
     socklen_t len = sizeof local;
-    if (getsockname(fd, &local.any, &len) != 0)
-        return false;
-    const uint8_t *h = socket_ipv4_of(&local), *t = socket_ipv4_of(peer);
-    if (t != NULL)
-        return t[0] == IN_LOOPBACKNET || (h != NULL && memcmp(h, t, 4) == 0);
-    return IN6_IS_ADDR_LOOPBACK(&peer->v6.sin6_addr) ||
-           (h == NULL && memcmp(&local.v6.sin6_addr, &peer->v6.sin6_addr, 16) == 0);
+    return getsockname(fd, &local.any, &len) == 0 && loopback_is_connection(&local.any, &peer->any);
 }
 
 void socket_tune(int fd, uint32_t timeout_ms)
