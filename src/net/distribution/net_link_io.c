@@ -295,11 +295,17 @@ void link_break(struct net_link *link, enum net_end_reason why)
 
 /* The stalled connection is no longer read, because the resume request must state the final count of received bytes. It
  * stays open until the peer uses the new one: the peer would redial a closed connection too, and end the link if that
- * dial were refused. */
+ * dial were refused.
+ *
+ * The peer has just answered a probe, which ends its silence. The resume needs a second handshake, and on a busy
+ * machine the silence limit would otherwise pass during it. That happens once for each connection, so a link whose
+ * resumes fail still ends. */
 void link_retire(struct net_link *link, uint64_t heard_ms)
 {
     if (link_read_some(link) || !link_is_connected(link) || link_heard_ms(link) != heard_ms)
         return;
+    uv_update_time(&link->part->worker->loop);
+    link_note_heard(link, uv_now(&link->part->worker->loop));
     link_measure_taken(link);
     link_close_stalled(link);
     link->stalled = link->channel;

@@ -175,16 +175,21 @@ TEST(the_exit_of_a_node_at_the_source_address_ends_no_link)
 
 static struct handshake_config raw_config;
 
-static bool try_to_shake_hands(struct link *raw, int listener, uint32_t creation, uint64_t flags)
+static bool answer_handshake(struct link *raw, uint32_t creation, uint64_t flags)
 {
     raw_config = (struct handshake_config){.name = mesh_str("raw@127.0.0.1"),
                                            .cookie = mesh_str("mesh"),
                                            .flags = DIST_OFFERED | flags,
                                            .creation = creation,
                                            .outstanding = no_challenge_outstanding};
-    link_accept(raw, listener);
     handshake_accept(&raw->handshake, &raw_config, 0x01020304, party_now_ms());
     return link_run_handshake(raw) == HANDSHAKE_DONE;
+}
+
+static bool try_to_shake_hands(struct link *raw, int listener, uint32_t creation, uint64_t flags)
+{
+    link_accept(raw, listener);
+    return answer_handshake(raw, creation, flags);
 }
 
 static void shake_hands(struct link *raw, int listener, uint32_t creation, uint64_t flags)
@@ -456,6 +461,39 @@ TEST(a_stalled_connection_stays_open_until_it_is_replaced)
     state_port(&raw, true);
     assert_int_equal(poll(&(struct pollfd){.fd = old.fd, .events = POLLIN}, 1, WAIT_MS), 1);
     assert_int_equal(party_count(&b, &b.downs), 0);
+    close(listener);
+    link_close(&old);
+    link_close(&raw);
+    party_stop(&b);
+}
+
+static bool is_probe(const struct link *raw)
+{
+    char name[256];
+    const ssize_t n = recv(raw->fd, name, sizeof name, MSG_PEEK);
+    assert_true(n > 0);
+    return memmem(name, (size_t)n, "check-", strlen("check-")) != NULL;
+}
+
+/* The peer answers probes and nothing else, as if the resume were slow. The link gets a whole limit for that. */
+TEST(the_answer_to_a_probe_ends_the_silence)
+{
+    static struct link old, raw;
+    struct link_request opening;
+    silence_ms = 6000;
+    const int listener = be_dialled(&old, &opening);
+    silence_ms = 1000;
+    state_port(&old, true);
+    link_accept(&raw, listener);
+    const uint64_t probed_ms = party_now_ms();
+    while (is_probe(&raw)) {
+        assert_false(answer_handshake(&raw, 7, DIST_MESH | DIST_RESUME));
+        link_close(&raw);
+        link_accept(&raw, listener);
+    }
+    party_await(&b, &b.downs, 1);
+    assert_int_equal(party_reason(&b).why, NET_SILENT);
+    assert_true(party_now_ms() - probed_ms >= 5750);
     close(listener);
     link_close(&old);
     link_close(&raw);
