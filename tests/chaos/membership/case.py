@@ -15,7 +15,7 @@ import traceback
 from pathlib import Path
 
 from cluster import Cluster, Kit, Site, Violation
-from faults import FAULTS, Disturbed, Fault, Stage
+from faults import FAULTS, Fault, Stage
 from oracle import Oracle
 from restraint import SCENARIOS
 from surroundings import Unavailable
@@ -63,11 +63,11 @@ def play(name: str, seed: str, slack_s: int, kit: Kit, logs: Path) -> tuple[int,
             SCENARIOS[event].play(site, WAYS[way])
     except Unavailable as reason:
         return SKIPPED, str(reason)
-    except Disturbed as reason:
-        return DISTURBED, str(reason)
     except Violation as violation:
         if stalls.longest_s >= STALL_S:
-            return DISTURBED, f"{violation} (after a stall of {stalls.longest_s:.1f} s)"
+            site.disturbances.append(f"a stall of {stalls.longest_s:.1f} s")
+        if site.disturbances:
+            return DISTURBED, f"{violation} (after {' and '.join(site.disturbances)})"
         return FAILED, str(violation)
     return PASSED, "passed"
 

@@ -68,6 +68,7 @@ class Site:
         self.slack_s = slack_s  # is added to each deadline
         self.workers = os.environ.get("MESH_TEST_WORKERS") or choose.choice("1238")
         self.machines: list[Host] = []
+        self.disturbances: list[str] = []  # evidence that the machine was too busy to stage the case as planned
         enter_private_network()
         cover("/etc/resolv.conf", files / "resolv.conf", RESOLV_CONF)
         cover("/etc/nsswitch.conf", files / "nsswitch.conf", "passwd: files\nhosts: files dns\n")

@@ -21,20 +21,6 @@ SILENCE_S = 3  # after which a node counts as down
 OVERRUN_S = 0.4
 
 
-class Disturbed(Exception):
-    """The machine was too busy to stage the fault as planned."""
-
-
-@contextlib.contextmanager
-def lasting(seconds: float) -> Iterator[None]:
-    """The block begins a fault, which the caller ends next."""
-    began = time.monotonic()
-    yield
-    sleep_until(began + seconds)
-    if seconds < SILENCE_S and time.monotonic() > began + seconds + OVERRUN_S:
-        raise Disturbed(f"a fault of {seconds} s has lasted {time.monotonic() - began:.1f} s")
-
-
 class Stage:
     """The victim, and a second one, are random among the nodes that list the fewest peers."""
 
@@ -61,6 +47,17 @@ class Stage:
         """The excuse for an outage of all links of the victim."""
         return self.partition if seconds >= SILENCE_S else Excuse()
 
+    @contextlib.contextmanager
+    def lasting(self, seconds: float) -> Iterator[contextlib.ExitStack]:
+        """The block begins a fault, and puts its end on the stack. On a busy machine, both can prolong the fault."""
+        began = time.monotonic()
+        with contextlib.ExitStack() as end:
+            yield end
+            sleep_until(began + seconds)
+        lasted_s = time.monotonic() - began
+        if seconds < SILENCE_S and lasted_s > seconds + OVERRUN_S:
+            self.cluster.site.disturbances.append(f"a fault of {seconds} s that has lasted {lasted_s:.1f} s")
+
     # ---- Cuts ----
 
     @contextlib.contextmanager
@@ -82,14 +79,13 @@ class Stage:
 
     def cut_pair(self, seconds: float, is_outward: bool = True) -> Excuse:
         """The other nodes reach both, so every process stays where it is."""
-        with self.cut([self.choose_pair().machine], is_outward=is_outward), lasting(seconds):
-            pass
+        with self.lasting(seconds) as end:
+            end.enter_context(self.cut([self.choose_pair().machine], is_outward=is_outward))
         return Excuse()
 
     def cut_node(self, seconds: float, is_inward: bool = True, is_outward: bool = True) -> Excuse:
-        began = time.monotonic()
-        with self.isolated(is_inward, is_outward), lasting(seconds - (time.monotonic() - began)):
-            pass
+        with self.lasting(seconds) as end:
+            end.enter_context(self.isolated(is_inward, is_outward))
         return self.after_outage(seconds)
 
     def cut_connection(self, seconds: float, verdict: str = "drop") -> Excuse:
@@ -99,22 +95,20 @@ class Stage:
         own, other = self.choose.choice([(own, other) for own, other in sorted(ports)
                                          if int(own) != self.victim.http_port and int(other) != EPMD_PORT])
         tell(f"the connection of {self.victim} from port {own} to {other}: {verdict}")
-        with lasting(seconds):
+        with self.lasting(seconds) as end:
             for machine in self.cluster.machines:
                 machine.filter([f"tcp sport {a} tcp dport {b} {verdict}" for a, b in [(own, other), (other, own)]])
-        for machine in self.cluster.machines:
-            machine.filter([])
+                end.callback(machine.filter, [])
         return Excuse()
 
     # ---- Pauses and restarts ----
 
     def pause(self, seconds: float, is_whole_machine: bool = False) -> Excuse:
-        with lasting(seconds):
+        with self.lasting(seconds) as end:
             self.victim.send(SIGSTOP)
+            end.callback(self.victim.send, SIGCONT)
             if is_whole_machine:
-                with self.isolated():
-                    time.sleep(seconds)
-        self.victim.send(SIGCONT)
+                end.enter_context(self.isolated())
         return Excuse(lost=self.after_outage(seconds).lost and [self.victim])
 
     def end(self, victims: list[Member], number: Signals) -> None:
@@ -147,7 +141,7 @@ class Stage:
     def start_in_cut(self) -> Excuse:
         partner = self.choose_pair()
         self.end([self.victim], SIGTERM)
-        with self.cut([partner.machine]), lasting(6):
+        with self.cut([partner.machine]), self.lasting(6):
             self.victim.start()
         listed = self.cluster.listed_by
         would_answer = any(peer in listed(self.victim) or self.victim in listed(peer)
@@ -157,9 +151,9 @@ class Stage:
     def start_before_network(self) -> Excuse:
         self.end([self.victim], SIGTERM)
         self.victim.machine.unplug()
-        with lasting(1):
+        with self.lasting(1) as end:
             self.victim.start()
-        self.victim.machine.plug()
+            end.callback(self.victim.machine.plug)
         return Excuse()
 
     # ---- DNS. Links need no lookups, so nodes restart meanwhile ----
@@ -205,16 +199,16 @@ class Stage:
     def restart_relay(self, seconds: float) -> Excuse:
         assert self.victim.relay is not None
         tell(f"the relay of {self.victim} stops")
-        with lasting(seconds):
+        with self.lasting(seconds) as end:
             self.victim.relay.stop()
-        self.victim.relay.start()
+            end.callback(self.victim.relay.start)
         return self.after_outage(seconds)
 
     def restart_network(self, seconds: float) -> Excuse:
         tell(f"the interface of {self.victim} is deleted")
-        with lasting(seconds):
+        with self.lasting(seconds) as end:
             self.victim.machine.unplug()
-        self.victim.machine.plug()
+            end.callback(self.victim.machine.plug)
         return self.after_outage(seconds)
 
     def cast(self, count: int, message: object) -> None:
@@ -234,14 +228,14 @@ class Stage:
         """The victim checks its TLS files every 10 s, and for the handshake of a restarted peer. They keep hanging."""
         tell(f"the TLS files of {self.victim} hang")
         self.conditions.enter_context(hung(self.victim.tls_folder))
-        with lasting(10):
+        with self.lasting(10):
             return self.restart([self.second])
 
     def cpu_limit(self, percent: int) -> Excuse:
         """About 200 handlers compute on a part of a core. With little of it, the kernel can keep any one thread waiting
         for seconds whatever its priority, which is a pause."""
         tell(f"{self.victim} computes with {percent} % of a core")
-        with cpu_limited(self.victim.pid, percent), lasting(20):
+        with cpu_limited(self.victim.pid, percent), self.lasting(20):
             until_ms = int(time.monotonic() + 20) * 1000
             self.cast(200 * len(self.cluster.members), ["compute", self.victim.name, until_ms])
         return Excuse() if percent >= 50 else self.partition
