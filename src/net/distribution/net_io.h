@@ -215,7 +215,7 @@ struct net_link {
     union socket_address peer_address; /* the peer's listening address */
     bool address_confirmed;            /* the peer has answered at peer_address, which is otherwise only a guess */
     bool reached;                      /* the peer's port has accepted a dial from here */
-    bool direct; /* the broken connection had no proxy, so a refused dial means that the peer is down */
+    bool direct; /* the broken or stalled connection had no proxy, so it is the peer that accepts or refuses a dial */
     enum net_end_reason break_reason;
     uint64_t noticed_ms; /* when worker 0 learned of the break */
     uint64_t broken_at;  /* how many bytes had arrived when the connection broke */

@@ -89,14 +89,16 @@ static const struct connect_fns resume_connect_fns = {.connected = resume_on_con
 struct resume_attempts {
     unsigned unanswered;
     bool connected;
+    bool probing; /* a probe has connected */
 };
 
 static struct resume_attempts resume_attempts_of(const struct net_link *link)
 {
-    struct resume_attempts found = {0, false};
+    struct resume_attempts found = {0, false, false};
     for (const struct attempt *s = link->net->attempts; s != NULL; s = s->next) {
         found.unanswered += s->resumes == link->conn && s->stage == ATTEMPT_CONNECTING;
         found.connected |= s->resumes == link->conn && s->stage != ATTEMPT_CONNECTING;
+        found.probing |= s->checks == link->conn && s->probes && s->stage != ATTEMPT_CONNECTING;
     }
     return found;
 }
@@ -149,18 +151,20 @@ void resume_on_attempt_ended(struct net *net, uint64_t conn)
 /* Starts another dial or probe if one is due. The kernel repeats a lost SYN only after a second, so new dials start
  * beside unanswered ones, which continue in case the route is just slow. The second dial starts early, because a
  * closing port may drop a SYN instead of refusing it. Probes, and dials beyond the second, start only while less than
- * half of the limit on handshakes is in use. */
+ * half of the limit on handshakes is in use. No probe starts while one has reached the peer itself, and not a proxy:
+ * on a busy machine, each further handshake would delay the answer. */
 static void resume_dial_if_due(struct net_link *link, uint64_t now_ms)
 {
     const struct peers *peers = &link->net->peers;
-    const unsigned unanswered = link_is_broken(link) ? resume_attempts_of(link).unanswered : 0;
+    const struct resume_attempts attempts = resume_attempts_of(link);
+    const unsigned unanswered = link_is_broken(link) ? attempts.unanswered : 0;
     if (now_ms < link->dialled_ms + (unanswered == 1 ? RESUME_PARALLEL_MS : RESUME_EVERY_MS) ||
         ((!link_is_broken(link) || unanswered > 1) && peers->half_open >= peers->half_open_max / 2))
         return;
     link->dialled_ms = now_ms;
     if (link_is_broken(link))
         resume_dial(link);
-    else
+    else if (!attempts.probing || !link->direct)
         resume_probe(link);
 }
 
@@ -237,14 +241,17 @@ static void resume_on_stalled(const struct resume_notice *notice)
 {
     if (resume_is_current(notice)) {
         notice->link->stalled_ms = notice->heard_ms;
+        notice->link->direct = !notice->relayed;
         net_start_deadline_timer(notice->link->net);
     }
 }
 
 void resume_notify_stalled(struct net_link *link)
 {
-    resume_post(&link->net->runtime->workers[0], resume_on_stalled,
-                (struct resume_notice){.link = link, .connection = link->connection, .heard_ms = link_heard_ms(link)});
+    resume_post(
+        &link->net->runtime->workers[0], resume_on_stalled,
+        (struct resume_notice){
+            .link = link, .connection = link->connection, .heard_ms = link_heard_ms(link), .relayed = link->relayed});
 }
 
 /* Runs on the link's worker after the peer has answered a probe, and replaces the stalled connection. */

@@ -500,6 +500,31 @@ TEST(the_answer_to_a_probe_ends_the_silence)
     party_stop(&b);
 }
 
+/* The peer's host accepts the probes, but the peer is too busy to answer. */
+TEST(a_busy_peer_gets_one_probe_at_a_time)
+{
+    static struct link old, first, second;
+    struct link_request opening;
+    uint8_t bytes[256];
+    ssize_t n;
+    silence_ms = 9000;
+    const int listener = be_dialled(&old, &opening);
+    silence_ms = 1000;
+    state_port(&old, false);
+    assert_true(cut_drop_input(old.fd));
+    link_accept(&first, listener);
+    link_accept(&second, listener);
+    while ((n = recv(first.fd, bytes, sizeof bytes, MSG_DONTWAIT)) > 0)
+        continue;
+    assert_int_equal(n, 0);
+    close(listener);
+    link_close(&old);
+    link_close(&first);
+    link_close(&second);
+    party_await(&b, &b.downs, 1);
+    party_stop(&b);
+}
+
 /* As with a wrong MTU: handshakes pass, and nothing else. */
 TEST(a_resume_that_delivers_nothing_is_the_last)
 {
