@@ -117,7 +117,7 @@ typedef struct mesh_cluster_options {
 MESH_API int mesh_cluster_join(mesh_node *node, const mesh_cluster_options *options, mesh_reason *reason);
 
 /* Makes one attempt to connect to the named node, and waits up to timeout_ms for the connection; with 0 it does not
- * wait. A link between C nodes that fails is restored; to find nodes that restart, use discovery.
+ * wait. A link between C nodes that fails is restored, also if the peer restarts and has no other peer.
  * Errors: MESH_EINVAL (NULL, or this node is not in a cluster), MESH_EBADNAME, MESH_ETIMEOUT, MESH_ELOST (the peer is
  * unreachable or rejects the connection; the log says why), MESH_ESTOPPING, and those of mesh_blocking.
  * In Elixir: Node.connect/1. */

@@ -27,7 +27,7 @@ enum {
 void roster_init(struct roster *r, const struct roster_options *options)
 {
     *r = (struct roster){.options = *options, .next_ms = ROSTER_FOREVER};
-    (void)roster_add_source(r, (struct roster_policy){.is_configured = false}); /* its index is ROSTER_MEMORY */
+    (void)roster_add_source(r, (struct roster_policy){.slow_retry_ms = ROSTER_MEMORY_RETRY_MS}); /* ROSTER_MEMORY */
 }
 
 void roster_fini(struct roster *r)
@@ -141,26 +141,42 @@ static bool roster_evict(struct roster *r, uint64_t now_ms)
     return sampled > 0;
 }
 
-/* Removes the oldest names that no source lists, until `max` remain. If is_parted is set, it counts the nodes that
- * disconnected on purpose; otherwise, the lost nodes that are remembered for redialling. */
-static void roster_forget_beyond(struct roster *r, bool is_parted, size_t max, uint64_t now_ms)
+/* The kinds of names that the table keeps although no source lists them. Each has its own bound, so that the stops of a
+ * rolling update displace no lost node. */
+enum roster_kept {
+    ROSTER_KEPT_LOST,    /* remembered, and no peer is linked to it */
+    ROSTER_KEPT_STOPPED, /* remembered and parted */
+    ROSTER_KEPT_PARTED,
+};
+
+static bool roster_is_kept(const struct roster *r, const struct roster_peer *peer, enum roster_kept kind,
+                           uint64_t now_ms)
+{
+    const bool is_remembered = roster_is_listed_by(peer, ROSTER_MEMORY, now_ms);
+    const bool is_in_use = peer->introduced_ms != 0 && now_ms < peer->introduced_ms + ROSTER_INTRODUCED_MS;
+    const bool is_of_kind = peer->is_parted
+                                ? kind == ROSTER_KEPT_PARTED || (kind == ROSTER_KEPT_STOPPED && is_remembered)
+                                : kind == ROSTER_KEPT_LOST && is_remembered && !is_in_use;
+    return is_of_kind && roster_listed_until(r, peer) <= now_ms;
+}
+
+/* Takes the oldest names out of a kind, until `max` remain. */
+static void roster_forget_beyond(struct roster *r, enum roster_kept kind, size_t max, uint64_t now_ms)
 {
     for (;;) {
         size_t count = 0, oldest = 0;
-        for (size_t i = 0; i < r->count; i++) {
-            const struct roster_peer *peer = &r->peers[i];
-            const bool is_kept = is_parted ? peer->is_parted : roster_is_listed_by(peer, ROSTER_MEMORY, now_ms);
-            const bool is_in_use =
-                !is_parted && peer->introduced_ms != 0 && now_ms < peer->introduced_ms + ROSTER_INTRODUCED_MS;
-            if (is_kept && !is_in_use && roster_listed_until(r, peer) <= now_ms &&
-                (count++ == 0 || peer->since_ms < r->peers[oldest].since_ms))
+        for (size_t i = 0; i < r->count; i++)
+            if (roster_is_kept(r, &r->peers[i], kind, now_ms) &&
+                (count++ == 0 || r->peers[i].since_ms < r->peers[oldest].since_ms))
                 oldest = i;
-        }
         if (count <= max)
             return;
-        if (!is_parted) /* a node that left on purpose has nearly always stopped, so forgetting it is no loss */
+        if (kind == ROSTER_KEPT_LOST) /* most nodes that left on purpose never return, so forgetting them is no loss */
             limit_reached(r->options.limits, LIMIT_DISCOVERED_NAMES);
-        roster_remove(r, oldest);
+        if (kind == ROSTER_KEPT_STOPPED)
+            r->peers[oldest].until_ms[ROSTER_MEMORY] = 0;
+        else
+            roster_remove(r, oldest);
     }
 }
 
@@ -221,8 +237,11 @@ static void roster_dial(struct roster *r, struct roster_peer *peer, struct roste
         peer->dials++;
     peer->dialled_ms = now_ms;
     peer->due_ms = now_ms + ROSTER_DIAL_MS;
-    const struct net_dial_options options = {.untrusted = !peer->is_trusted,
-                                             .creation = roster_listed_until(r, peer) > now_ms ? 0 : peer->creation};
+    struct net_dial_options options = {.untrusted = !peer->is_trusted};
+    if (roster_listed_until(r, peer) <= now_ms) {
+        options.creation = peer->is_parted ? 0 : peer->creation;
+        options.predecessor = peer->creation;
+    }
     r->options.dial(r->options.context, peer->name, options);
 }
 
@@ -262,8 +281,9 @@ void roster_run(struct roster *r, uint64_t now_ms)
             roster_remove(r, i);
     }
     assert(strangers <= ROSTER_STRANGERS_MAX);
-    roster_forget_beyond(r, false, ROSTER_REMEMBERED_MAX, now_ms);
-    roster_forget_beyond(r, true, ROSTER_PARTED_MAX, now_ms);
+    roster_forget_beyond(r, ROSTER_KEPT_LOST, ROSTER_REMEMBERED_MAX, now_ms);
+    roster_forget_beyond(r, ROSTER_KEPT_STOPPED, ROSTER_REMEMBERED_MAX, now_ms);
+    roster_forget_beyond(r, ROSTER_KEPT_PARTED, ROSTER_PARTED_MAX, now_ms);
     roster_scan(r, true, SIZE_MAX, now_ms);
     roster_scan(r, false, ROSTER_STRANGERS_MAX - strangers, now_ms);
     assert(r->next_ms > now_ms);
@@ -317,14 +337,14 @@ void roster_unlist(struct roster *r, size_t source, uint8_t group, uint64_t now_
 
 /* ---- input from the net and the cluster ---- */
 
-/* Records how the link to a node has ended; `creation` identifies that run of the node. A lost node is remembered, so
- * that it is dialled again. One that left on purpose is marked as parted. */
+/* Records how the link to a node has ended; `creation` identifies that run of the node. A C node is remembered, so
+ * that it is dialled again. One that left on purpose is also marked as parted. */
 static void roster_set_memory(struct roster *r, struct roster_peer *peer, uint32_t creation, enum roster_end end,
                               uint64_t now_ms)
 {
     peer->is_trusted = true;
     peer->is_parted = end == ROSTER_END_INTENDED;
-    peer->until_ms[ROSTER_MEMORY] = end == ROSTER_END_LOST ? now_ms + ROSTER_REMEMBER_MS : 0;
+    peer->until_ms[ROSTER_MEMORY] = end != ROSTER_END_OTHER ? now_ms + ROSTER_REMEMBER_MS : 0;
     peer->creation = creation;
     peer->since_ms = now_ms;
     r->next_ms = min_u64(r->next_ms, now_ms);
@@ -412,13 +432,14 @@ static void roster_update_refusal(const struct roster *r, struct roster_peer *pe
 }
 
 /* Whether to log a failed dial. A name that a source lists is logged once a minute, and when it begins to refuse this
- * node. An unlisted name is logged once, and not if its node is down: the end of its link was already logged. */
+ * node. An unlisted name is logged once, and not if its node is down or has parted: the end of its link was already
+ * logged. */
 static bool roster_is_news(const struct roster *r, struct roster_peer *peer, enum dial_verdict verdict, uint64_t now_ms)
 {
     const bool is_listed = roster_listed_until(r, peer) > now_ms;
     const bool begins_to_refuse = verdict == DIAL_REFUSED && peer->failure.verdict != DIAL_REFUSED;
-    const bool is_due =
-        is_listed ? now_ms >= peer->log_ms : peer->log_ms <= peer->since_ms && !verdict_is_down(verdict);
+    const bool is_due = is_listed ? now_ms >= peer->log_ms
+                                  : peer->log_ms <= peer->since_ms && !verdict_is_down(verdict) && !peer->is_parted;
     if (verdict == DIAL_SELF || !(is_due || begins_to_refuse))
         return false;
     peer->log_ms = now_ms + ROSTER_LOG_MS;
@@ -435,8 +456,11 @@ bool roster_dial_failed(struct roster *r, const char *name, const struct net_rea
     peer->failure = (struct roster_failure){verdict, net_reason_text(reason),
                                             peer->failure.verdict != DIAL_NO_FAILURE ? peer->failure.since_ms : now_ms};
     roster_update_refusal(r, peer, reason, now_ms);
-    if (reason->why == NET_CREATION) /* another run of the node answered, so the remembered one is gone */
+    const bool has_moved = peer->is_parted && reason->wrong_cookie && reason->standing == HANDSHAKE_ESTABLISHED;
+    if (has_moved || (reason->why == NET_CREATION && !reason->is_joining)) { /* the parted run, or another cluster */
         roster_set_memory(r, peer, peer->creation, ROSTER_END_INTENDED, now_ms);
+        peer->until_ms[ROSTER_MEMORY] = 0;
+    }
     if (is_own)
         roster_back_off(r, peer, now_ms);
     return is_news || !is_own;

@@ -3,12 +3,14 @@
  *
  * A name is dialled while it is not linked, and
  * - a source lists it; or
- * - it is *remembered*: a C node whose link was lost, or to which a peer is linked. This lasts for a day, and only that
- *   creation is accepted, because another cluster may reuse the address.
+ * - it is *remembered*: a C node whose link has ended, or to which a peer is linked. This lasts for a day. The dial
+ *   accepts that creation, or another one that is alone: the node has restarted, and has found no running peer.
+ *   One that has peers ends the dials, because another cluster may have reused the address.
  *
- * A new name is due at once, and so is a C node whose link was lost. Failures back off to ROSTER_RETRY_MS. A starting
- * node waits longer than that, so it never serves before the nodes that list it have dialled. A link that was ended on
- * purpose *parts* the two nodes: that creation is not remembered until it has been linked again.
+ * A new name is due at once, and so is a C node whose link was lost. Failures back off to ROSTER_RETRY_MS, or to
+ * ROSTER_MEMORY_RETRY_MS. A starting node waits longer than that, so it never serves before the nodes that know it have
+ * dialled. A link that was ended on purpose *parts* the two nodes: that creation is not accepted until it has been
+ * linked again.
  *
  * Some sources accept names from any sender, so the number of names and the dials per second are bounded. *Trusted*
  * names (configured, remembered, or linked once) have priority and are never evicted. A flood of forged names therefore
@@ -29,12 +31,13 @@ enum {
     ROSTER_MAX = 4096,                   /* the most names; linked and remembered ones may exceed it */
     ROSTER_SOURCES_MAX = 16,             /* the most discovery sources */
     ROSTER_MEMORY = 0,                   /* the source index of lost nodes that are redialled; real sources follow */
-    ROSTER_REMEMBERED_MAX = 64,          /* the most lost nodes kept that no source lists and no peer is linked to */
+    ROSTER_REMEMBERED_MAX = 64,          /* the most lost nodes, and the most parted ones, dialled from memory alone */
     ROSTER_PARTED_MAX = 1024,            /* the most unlisted nodes kept that left on purpose; the newest stay */
     ROSTER_STRANGERS_MAX = 128,          /* the most untrusted names that are dialled at once */
     ROSTER_PER_SECOND = 32,              /* the default limit on a source's dials per second */
     ROSTER_RETRY_MS = DEFAULT_REDIAL_MS, /* longest delay between the dials of a trusted name */
-    ROSTER_SLOW_RETRY_MS = 5000,         /* longest delay if the name is untrusted, long lost, or this node's alias */
+    ROSTER_MEMORY_RETRY_MS = 2000,       /* longest delay if the name has been only remembered for ROSTER_RECENT_MS */
+    ROSTER_SLOW_RETRY_MS = 5000,         /* longest delay if the name is untrusted, or this node's alias */
     ROSTER_RECENT_MS = 60000,
     ROSTER_REMEMBER_MS = 86400000,
     ROSTER_LOG_MS = 60000, /* interval at which the failures of a listed name are logged */
@@ -179,7 +182,7 @@ void roster_unlist(struct roster *r, size_t source, uint8_t group, uint64_t now_
 
 enum roster_end {
     ROSTER_END_LOST,     /* a link to a C node has failed */
-    ROSTER_END_INTENDED, /* the link was ended by a stop, or on request */
+    ROSTER_END_INTENDED, /* a link to a C node was ended by a stop, or on request */
     ROSTER_END_OTHER,    /* the link was to a BEAM node or a client, which may leave on purpose without notice */
 };
 

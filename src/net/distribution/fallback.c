@@ -49,8 +49,8 @@ static enum fallback_verdict fallback_retry(struct fallback *plan, struct fallba
     return FALLBACK_RETRY;
 }
 
-/* Whether the peer has rejected the cookie. With the key, TLS says so. Otherwise the peer closes after the digest. */
-static bool fallback_is_wrong_cookie(const struct fallback *plan, struct fallback_failure failure)
+/* With the key, TLS says so. Otherwise the peer closes after the digest. */
+bool fallback_is_wrong_cookie(const struct fallback *plan, struct fallback_failure failure)
 {
     return plan->protection == PROTECTION_KEY ? failure.refusal == REFUSAL_DIGEST
                                               : failure.refusal == REFUSAL_NONE && !failure.timed_out && failure.proved;

@@ -63,6 +63,9 @@ enum fallback_verdict {
     FALLBACK_FAILED,   /* the attempt failed for another reason, or an unknown one */
 };
 
+/* Whether the peer has rejected the cookie of this plan. */
+bool fallback_is_wrong_cookie(const struct fallback *plan, struct fallback_failure failure);
+
 /* Decides what follows a failed attempt. Changes *plan only for FALLBACK_RETRY. A plan is never repeated, and at most
  * three retries follow the first attempt. */
 enum fallback_verdict fallback_next(struct fallback *plan, struct fallback_options options,

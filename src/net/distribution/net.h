@@ -75,13 +75,15 @@ struct net_reason {
     enum refusal refusal; /* the details of NET_REFUSED or NET_HANDSHAKE; otherwise REFUSAL_NONE */
 
     /* The next fields describe the last attempt of a failed dial. */
-    int error;        /* a negative errno, UV_EAI_* for NET_UNRESOLVED, or 0; -ETIMEDOUT for NET_TIMEOUT */
-    bool registered;  /* epmd has answered with the node's port */
-    bool connected;   /* the node's port has accepted a connection */
-    bool other_host;  /* the name that answered differs from the dialled one only in its host */
-    bool is_self;     /* this node itself answered, under another name; other_host may be set too */
-    bool mismatch;    /* the peer is running, but has another cookie, disagrees on TLS, or rejects this name */
-    bool needs_plain; /* the peer cannot use the cookie key, so the mismatch says nothing about its cookie */
+    int error;         /* a negative errno, UV_EAI_* for NET_UNRESOLVED, or 0; -ETIMEDOUT for NET_TIMEOUT */
+    bool registered;   /* epmd has answered with the node's port */
+    bool connected;    /* the node's port has accepted a connection */
+    bool other_host;   /* the name that answered differs from the dialled one only in its host */
+    bool is_self;      /* this node itself answered, under another name; other_host may be set too */
+    bool mismatch;     /* the peer is running, but has another cookie, disagrees on TLS, or rejects this name */
+    bool wrong_cookie; /* the mismatch is that of the cookies */
+    bool is_joining;   /* with NET_CREATION: the node that answered has yet to find out whether it is alone */
+    bool needs_plain;  /* the peer cannot use the cookie key, so the mismatch says nothing about its cookie */
     enum handshake_standing standing; /* whether the peer serves and has had peers; valid with `mismatch` */
 
     /* The next fields describe an ended link. `intended` means that either node has called net_disconnect or is
@@ -184,6 +186,10 @@ bool net_certificate_matches(const struct net *net, mesh_bytes name);
  * begins as HANDSHAKE_NEWCOMER. Call on worker 0. */
 void net_set_standing(struct net *net, enum handshake_standing standing);
 
+/* Sets whether this node may be about to join a cluster that it has found itself. Meanwhile, no dial takes it for the
+ * successor of an earlier node with its name (net_dial_options). Initially it is not. Call on worker 0. */
+void net_set_joining(struct net *net, bool is_joining);
+
 /* Sets whether a dial that fails on a certificate connects again, to learn whether the peer serves and has had peers
  * (enum handshake_standing). Initially it does not. Call on worker 0. */
 void net_ask_for_standing(struct net *net, bool ask);
@@ -194,8 +200,10 @@ int net_dial(struct net *net, const char *name);
 
 /* Restrictions of a dial. Concurrent requests for one name share a dial, with only their common restrictions. */
 struct net_dial_options {
-    bool untrusted;    /* the name comes from an untrusted source, so few such DNS lookups may run at once */
-    uint32_t creation; /* the peer's required incarnation number (else NET_CREATION); 0: any */
+    bool untrusted; /* the name comes from an untrusted source, so few such DNS lookups may run at once */
+    /* Unless both are 0, the peer must match one of these two, or the dial fails with NET_CREATION. */
+    uint32_t creation;    /* the peer has this incarnation number */
+    uint32_t predecessor; /* it has another number than this, and is a lone C node: a HANDSHAKE_NEWCOMER, not joining */
 };
 
 /* Requests a link to a node as net_dial does, but with restrictions. */

@@ -196,6 +196,7 @@ static struct net_reason attempt_explain(const struct attempt *s, enum net_end_r
                                .error = s->error,
                                .other_host =
                                    other_name && strncmp(s->name, s->handshake.peer, strcspn(s->name, "@") + 1) == 0,
+                               .is_joining = (s->handshake.peer_flags & DIST_IS_JOINING) != 0,
                                .is_self = other_name && attempt_meets_self(s)};
 }
 

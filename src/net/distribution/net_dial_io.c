@@ -13,6 +13,7 @@
 #include "base/util/log/limits.h"
 #include "base/util/random.h"
 #include "base/util/threads/descriptors.h"
+#include "net/distribution/codec/flags.h"
 #include "net/distribution/net_io.h"
 
 enum { DIAL_YIELD_MS = 500 }; /* the delay before a redial, after the peer's simultaneous dial has won */
@@ -82,6 +83,7 @@ bool dial_fall_back(struct attempt *s, struct net_reason *reason)
     else if (verdict == FALLBACK_FAILED || s->plan.rejected)
         *reason = request->before_probe;
     reason->mismatch = verdict == FALLBACK_MISMATCH;
+    reason->wrong_cookie = reason->mismatch && !s->plan.is_probe && fallback_is_wrong_cookie(&s->plan, failure);
     reason->standing = tls != NULL && !s->heard ? tls->standing : s->handshake.peer_standing;
     return verdict == FALLBACK_RETRY;
 }
@@ -131,11 +133,19 @@ void dial_stop(struct net *net)
         dial_fail(request, (struct net_reason){.why = NET_STOPPING});
 }
 
+static bool dial_is_restricted(const struct net_dial_options *o)
+{
+    return o->creation != 0 || o->predecessor != 0;
+}
+
 bool dial_accepts_creation(const struct attempt *s)
 {
     const struct dial_request *request = s->resumed_first == 0 ? dial_find(s->net, s->name) : NULL;
-    const uint32_t only = request != NULL ? request->options.creation : s->only_creation;
-    return only == 0 || only == s->handshake.peer_creation;
+    const struct net_dial_options *o = request != NULL ? &request->options : &s->dial_options;
+    const struct handshake *h = &s->handshake;
+    const bool is_lone = h->peer_standing == HANDSHAKE_NEWCOMER && !(h->peer_flags & DIST_IS_JOINING);
+    const bool is_successor = o->predecessor != 0 && o->predecessor != h->peer_creation && is_lone;
+    return !dial_is_restricted(o) || (o->creation != 0 && o->creation == h->peer_creation) || is_successor;
 }
 
 static void dial_on_connected(void *context, int fd, const union socket_address *address)
@@ -197,7 +207,7 @@ static void dial_begin(struct net *net, struct dial_request *request, uint32_t c
     s->dialling = true;
     s->plan = request->plan;
     s->addresses = request->addresses;
-    s->only_creation = request->options.creation;
+    s->dial_options = request->options;
     request->registered = request->connected = false;
     memcpy(s->name, name, strlen(name));
     s->handles++;
@@ -302,8 +312,10 @@ void dial_add(struct net *net, const char *name, struct net_dial_options options
     if (request != NULL) {
         const bool gains_trust = request->options.untrusted && !options.untrusted;
         request->options.untrusted &= options.untrusted;
-        if (request->options.creation != 0)
+        if (dial_is_restricted(&request->options)) {
             request->options.creation = options.creation;
+            request->options.predecessor = options.predecessor;
+        }
         if (gains_trust && request->lookup != NULL)
             dial_look_up(net, request);
         return;

@@ -458,6 +458,11 @@ void net_set_standing(struct net *net, enum handshake_standing standing)
     net->config.standing = standing;
 }
 
+void net_set_joining(struct net *net, bool is_joining)
+{
+    net->config.is_joining = is_joining;
+}
+
 void net_ask_for_standing(struct net *net, bool ask)
 {
     net->needs_standing = ask;

@@ -108,12 +108,12 @@ struct attempt {
     bool request_sent;
     uint64_t claimed_ms; /* when the attempt began to wait for the end of a link with the same name, or 0 */
     bool probed;         /* while waiting, the attempt has started a test of whether that link's peer still runs */
-    struct lookup_addresses addresses; /* the host's addresses, copied because the dial request may expire first */
-    uint32_t only_creation;            /* the only incarnation of the peer that the dial request accepts; 0: any */
-    int error;                         /* the negative errno that ended the attempt, or 0 */
-    bool heard;                        /* handshake bytes have arrived */
-    union socket_address address;      /* the remote address */
-    struct lookup *lookup;             /* the running DNS lookup of an address check; a dial request has its own */
+    struct lookup_addresses addresses;    /* the host's addresses, copied because the dial request may expire first */
+    struct net_dial_options dial_options; /* those of the dial request, which the attempt may outlive */
+    int error;                            /* the negative errno that ended the attempt, or 0 */
+    bool heard;                           /* handshake bytes have arrived */
+    union socket_address address;         /* the remote address */
+    struct lookup *lookup;                /* the running DNS lookup of an address check; a dial request has its own */
     struct epmd_query *query;
     struct connector *connector;
     uv_poll_t poll;

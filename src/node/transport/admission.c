@@ -22,6 +22,7 @@ void admission_begin(struct junction *j)
     for (size_t source = 0; source < r->source_count; source++)
         if (r->sources[source].policy.is_configured && !j->admission.ignores_refusals)
             net_ask_for_standing(j->net, true);
+    net_set_joining(j->net, j->discovery.strategy_count > 0 && !j->hidden);
 }
 
 /* A summary of the configured peers that refuse this node now. */
@@ -88,6 +89,13 @@ static enum handshake_standing admission_standing_of(const struct admission *a, 
     return a->state == CLUSTER_ESTABLISHED ? HANDSHAKE_ESTABLISHED : HANDSHAKE_NEWCOMER;
 }
 
+/* Whether the node's own discovery may yet lead it to a cluster, or has just done so. */
+static bool admission_is_joining(struct junction *j)
+{
+    return j->discovery.strategy_count > 0 && admission_is_pending(&j->admission) &&
+           (!j->start.is_discovered || junction_count_peers(j, admission_is_established) > 0);
+}
+
 void admission_tick(struct junction *j)
 {
     struct admission *a = &j->admission;
@@ -108,6 +116,7 @@ void admission_tick(struct junction *j)
         log_text(&j->node->runtime.log, MESH_LOG_INFO, "refusal ended; starting to serve");
     a->state = state;
     net_set_standing(j->net, admission_standing_of(a, now_ms));
+    net_set_joining(j->net, admission_is_joining(j));
     if (state == CLUSTER_ESTABLISHED)
         net_ask_for_standing(j->net, false);
 }

@@ -116,10 +116,9 @@ void junction_discovery_on_link_up(struct junction *j, const struct net_link *li
 void junction_discovery_on_link_down(struct junction *j, const struct net_link *link, const struct net_reason *reason,
                                      bool is_member)
 {
-    const bool is_client = !(net_link_flags(link) & DIST_PUBLISHED) && !j->hidden;
-    const enum roster_end end = reason->intended && !is_client ? ROSTER_END_INTENDED
-                                : is_member                    ? ROSTER_END_LOST
-                                                               : ROSTER_END_OTHER;
+    const enum roster_end end = !is_member         ? ROSTER_END_OTHER
+                                : reason->intended ? ROSTER_END_INTENDED
+                                                   : ROSTER_END_LOST;
     const struct discovery_event e = {.kind = DISCOVERY_DOWN, .end = end, .creation = net_link_creation(link)};
     discovery_post(j, e, mesh_str(net_link_peer(link)));
 }

@@ -62,6 +62,9 @@
 /* The position of two flag bits in which the sender states its enum handshake_standing. They are not negotiated. */
 #define DIST_STANDING_SHIFT 57
 
+/* The sender may be about to join a cluster that it has found itself. Not negotiated. */
+#define DIST_IS_JOINING (UINT64_C(1) << 54)
+
 /* The flags that OTP 25 requires of its peers, and those that OTP 26 adds. */
 #define DIST_MANDATORY_25                                                                                              \
     (DIST_EXTENDED_REFERENCES | DIST_FUN_TAGS | DIST_NEW_FUN_TAGS | DIST_EXTENDED_PIDS_PORTS | DIST_EXPORT_PTR_TAG |   \

@@ -109,7 +109,7 @@ static void handshake_put_assigned_name(struct handshake *h)
 static uint64_t handshake_offer(const struct handshake *h)
 {
     const uint64_t flags = h->config->flags | (uint64_t)h->config->standing << DIST_STANDING_SHIFT |
-                           (h->dialling ? h->config->tls_flags : 0);
+                           (h->config->is_joining ? DIST_IS_JOINING : 0) | (h->dialling ? h->config->tls_flags : 0);
     return h->assigns_name ? (flags & ~DIST_PUBLISHED) | DIST_NAME_ME : flags;
 }
 

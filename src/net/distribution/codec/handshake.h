@@ -81,6 +81,7 @@ struct handshake_config {
     enum handshake_transport transport;
     uint64_t tls_flags; /* without TLS: this node's DIST_HAS_TLS, DIST_HAS_KEY and DIST_IS_REMOTE */
     enum handshake_standing standing;
+    bool is_joining; /* for DIST_IS_JOINING */
 };
 
 enum handshake_status {

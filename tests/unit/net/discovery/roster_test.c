@@ -219,7 +219,8 @@ TEST(unlisting_a_group_leaves_the_others)
 {
     static const char *const names[] = {"a@h", "b@h", "c@h"};
     for (size_t i = 0; i < 3; i++) {
-        const struct roster_listing listing = {CONFIGURED, (uint8_t)(i / 2), ROSTER_FOREVER, false};
+        const struct roster_listing listing = {
+            .source = CONFIGURED, .group = (uint8_t)(i / 2), .until_ms = ROSTER_FOREVER};
         roster_list(roster, mesh_str(names[i]), &listing, world.now_ms);
     }
     pass(MINUTE_MS);
@@ -238,9 +239,10 @@ TEST(a_lost_node_is_dialled_at_once_and_for_a_day)
     link_and_end("a@h", 7, ROSTER_END_LOST);
     assert_int_equal(pass(0), 1);
     assert_int_equal(last_options.creation, 7);
+    assert_int_equal(last_options.predecessor, 7);
     assert_false(last_options.untrusted);
     assert_in_range(pass(MINUTE_MS), 60, 82);
-    assert_in_range(pass(DAY_MS - MINUTE_MS - 10000), DAY_MS / 5000 - 20, DAY_MS / 3750);
+    assert_in_range(pass(DAY_MS - MINUTE_MS - 10000), DAY_MS / 2000 - 40, DAY_MS / 1500);
     assert_true(pass(10000) > 0);
     assert_int_equal(pass(MINUTE_MS), 0);
     assert_int_equal(roster->count, 0);
@@ -252,11 +254,28 @@ TEST(a_listed_name_may_have_any_creation)
     link_and_end("a@h", 7, ROSTER_END_LOST);
     assert_in_range(pass(MINUTE_MS), 60, 83);
     assert_int_equal(last_options.creation, 0);
+    assert_int_equal(last_options.predecessor, 0);
+}
+
+TEST(a_stopped_node_is_dialled_for_its_next_run_only)
+{
+    link_and_end("a@h", 7, ROSTER_END_INTENDED);
+    assert_false(fail_next((struct net_reason){.why = NET_TIMEOUT}));
+    assert_int_equal(last_options.creation, 0);
+    assert_int_equal(last_options.predecessor, 7);
+    struct net_reason other_cookie = {.why = NET_HANDSHAKE, .mismatch = true, .wrong_cookie = true};
+    (void)fail_next(other_cookie); /* it may be corrected and restarted */
+    assert_in_range(pass(MINUTE_MS), 55, 82);
+    other_cookie.standing = HANDSHAKE_ESTABLISHED;
+    (void)fail_next(other_cookie);
+    assert_int_equal(pass(MINUTE_MS), 0);
 }
 
 TEST(another_creation_at_the_address_ends_the_dials)
 {
     link_and_end("a@h", 7, ROSTER_END_LOST);
+    (void)fail_next((struct net_reason){.why = NET_CREATION, .is_joining = true});
+    assert_true(pass(SECOND_MS) > 0);
     (void)fail_next((struct net_reason){.why = NET_CREATION});
     roster_introduce(roster, "a@h", 7, world.now_ms);
     assert_int_equal(pass(MINUTE_MS), 0);
@@ -292,6 +311,7 @@ TEST(an_intended_end_parts_two_nodes_until_they_are_linked_again)
 {
     link_and_end("a@h", 7, ROSTER_END_INTENDED);
     link_and_end("b@h", 8, ROSTER_END_OTHER);
+    (void)fail_next((struct net_reason){.why = NET_CREATION});
     assert_int_equal(pass(DAY_MS), 0);
     roster_introduce(roster, "a@h", 7, world.now_ms);
     assert_int_equal(pass(MINUTE_MS), 0);
@@ -326,6 +346,9 @@ TEST(the_newest_remembered_and_parted_names_stay)
         assert_int_equal(world_find(&world, numbered("lost", i)) != NULL, i == 3);
         assert_int_equal(world_find(&world, numbered("parted", i)) != NULL, i == 3);
     }
+    for (unsigned i = 3; i < ROSTER_PARTED_MAX + 3; i++)
+        assert_int_equal(roster_is_listed_by(world_find(&world, numbered("parted", i)), ROSTER_MEMORY, world.now_ms),
+                         i >= ROSTER_PARTED_MAX + 3 - ROSTER_REMEMBERED_MAX);
 }
 
 /* As when a node with one seed joins a large cluster. */
@@ -542,7 +565,7 @@ enum { MODEL_NAMES = 6 };
 
 /* What the test itself knows about a name. */
 struct model {
-    bool is_linked, is_listed, is_lost;
+    bool is_linked, is_listed, is_remembered, is_parted;
     uint64_t dial_ends_ms; /* 0: no dial is in flight */
     uint64_t idle_ms;      /* since when the name has been wanted without a dial */
 };
@@ -552,15 +575,16 @@ static struct model models[MODEL_NAMES];
 static void on_model_dial(void *context, const char *name, struct net_dial_options options)
 {
     struct model *m = &models[name[1] - '0'];
-    assert_true(!m->is_linked && m->dial_ends_ms == 0 && (m->is_listed || m->is_lost));
-    assert_int_equal(options.creation, m->is_listed ? 0 : 7);
+    assert_true(!m->is_linked && m->dial_ends_ms == 0 && (m->is_listed || m->is_remembered));
+    assert_int_equal(options.creation, m->is_listed || m->is_parted ? 0 : 7);
+    assert_int_equal(options.predecessor, m->is_listed ? 0 : 7);
     m->dial_ends_ms = world.now_ms + 1 + world_random(context) % 2 * (world_random(context) % 7000);
 }
 
 static void change_at_random(struct model *m, unsigned i)
 {
     const char *name = numbered("n", i);
-    const struct roster_listing listing = {CONFIGURED, (uint8_t)i, ROSTER_FOREVER, false};
+    const struct roster_listing listing = {.source = CONFIGURED, .group = (uint8_t)i, .until_ms = ROSTER_FOREVER};
     if (world_random(&world) % 2) {
         m->is_listed = !m->is_listed;
         if (m->is_listed)
@@ -569,7 +593,10 @@ static void change_at_random(struct model *m, unsigned i)
             roster_unlist(roster, CONFIGURED, listing.group, world.now_ms);
     } else if (m->is_linked) {
         const enum roster_end end = (enum roster_end)(world_random(&world) % 3);
-        *m = (struct model){.is_listed = m->is_listed, .is_lost = end == ROSTER_END_LOST, .idle_ms = world.now_ms};
+        *m = (struct model){.is_listed = m->is_listed,
+                            .is_remembered = end != ROSTER_END_OTHER,
+                            .is_parted = end == ROSTER_END_INTENDED,
+                            .idle_ms = world.now_ms};
         roster_link_down(roster, name, 7, end, world.now_ms);
     } else {
         *m = (struct model){.is_linked = true, .is_listed = m->is_listed};
@@ -577,8 +604,8 @@ static void change_at_random(struct model *m, unsigned i)
     }
 }
 
-/* Only listed and lost names are dialled, one dial at a time. A listed one never waits for more than a second, and a
- * lost one never for more than five. */
+/* Only listed and remembered names are dialled, one dial at a time. A listed one never waits for more than a second,
+ * and a remembered one never for more than two. */
 TEST(wanted_names_never_wait_long)
 {
     for (uint64_t seed = 1; seed <= random_seeds(20); seed++) {
@@ -593,13 +620,14 @@ TEST(wanted_names_never_wait_long)
                 const bool was_listed = m->is_listed;
                 if (world_random(&world) % 3000 == 0)
                     change_at_random(m, i);
-                if (m->is_linked || m->dial_ends_ms != 0 || !(m->is_listed || m->is_lost) || was_listed != m->is_listed)
+                if (m->is_linked || m->dial_ends_ms != 0 || !(m->is_listed || m->is_remembered) ||
+                    was_listed != m->is_listed)
                     m->idle_ms = world.now_ms;
                 if (m->dial_ends_ms != 0 && m->dial_ends_ms <= world.now_ms) {
                     m->dial_ends_ms = 0;
                     (void)roster_dial_failed(roster, numbered("n", i), &silence, world.now_ms);
                 }
-                if (world.now_ms - m->idle_ms > (m->is_listed ? SECOND_MS : 5 * SECOND_MS) + 10)
+                if (world.now_ms - m->idle_ms > (m->is_listed ? SECOND_MS : 2 * SECOND_MS) + 10)
                     fail_msg("seed %u: n%u is not dialled", (unsigned)seed, i);
             }
             roster_run(roster, world.now_ms);

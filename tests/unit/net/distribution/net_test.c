@@ -269,6 +269,20 @@ TEST(a_dial_can_demand_a_creation)
     assert_string_equal(a.events, "ud");
 }
 
+TEST(a_dial_can_demand_a_successor)
+{
+    struct party a, b;
+    const struct net_options o = on_port(free_port());
+    party_start(&a, "a@127.0.0.1", &o);
+    party_start(&b, "b@127.0.0.1", &o);
+    const uint32_t creation = net_creation(a.net);
+    assert_true(failure_of(&b, a.name, (struct net_dial_options){.predecessor = creation}).why == NET_CREATION);
+    assert_int_equal(net_dial_with(b.net, a.name, (struct net_dial_options){.predecessor = ~creation}), MESH_OK);
+    party_await(&b, &b.ups, 1);
+    party_stop(&b);
+    party_stop(&a);
+}
+
 TEST(a_duplicate_name_cannot_start)
 {
     struct party a, again;

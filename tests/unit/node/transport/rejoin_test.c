@@ -91,3 +91,33 @@ TEST(disconnected_nodes_stay_apart_until_they_are_connected)
     assert_int_equal(mesh_connect(nodes[C], mesh_node_name(nodes[B]), PATIENCE_MS), MESH_OK);
     lose_link(C, B);
 }
+
+/* Restarts c with one peer in its list. */
+static void restart_c(const char *listed)
+{
+    const mesh_epmd_list_options list = {.hosts = &listed, .count = 1};
+    const mesh_discovery discovery = {"epmd", &list};
+    agent_stop(nodes[C]);
+    nodes_await(nodes[B], 1);
+    nodes[C] = nodes_start(
+        "c@127.0.0.1",
+        &(mesh_cluster_options){.size = sizeof(mesh_cluster_options), .discovery = &discovery, .discovery_count = 1},
+        NULL);
+}
+
+TEST(a_node_that_restarts_while_its_seed_is_down_rejoins)
+{
+    restart_c("down@127.0.0.1");
+    for (int i = 0; i < NODES; i++)
+        assert_int_equal(mesh_wait_for(nodes[i], NODES, PATIENCE_MS), MESH_OK);
+}
+
+TEST(a_name_that_passes_to_another_cluster_stays_there)
+{
+    mesh_node *other = nodes_start("other@127.0.0.1", NULL, NULL);
+    restart_c("other@127.0.0.1");
+    nodes_await(other, 1);
+    assert_int_equal(mesh_wait_for(nodes[B], NODES, 2500), MESH_ETIMEOUT);
+    assert_int_equal(cluster_stats_of(nodes[C]).connections, 1);
+    agent_stop(other);
+}
