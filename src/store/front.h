@@ -80,7 +80,7 @@ struct store {
     /* Calls of store_note_progress; relaxed. A merge writes it for each row, and each durable step reads the above. */
     _Alignas(64) _Atomic uint64_t progress;
 
-    _Atomic bool saves_system_rows; /* their one save is in flight; sequentially consistent */
+    _Atomic bool saves_system_rows, saves_node_rows; /* their one save is in flight; sequentially consistent */
 
     uint64_t logged_ns;  /* when a commit failure was last logged; store thread only */
     uint64_t allowed_ns; /* a large save may keep the engine busy until then, or 0; store thread only */

@@ -76,6 +76,7 @@ enum store_part {
     STORE_FETCH = 16,  /* an HTTP request of the process, or its outcome: fetch_record.h */
     STORE_CLOCK = 17,  /* a system row: actor/durable/delivery/watermark.h */
     STORE_TIE = 18,    /* a timer, subscription, group or name of the process: actor/runtime/ties/tie_record.h */
+    STORE_NODE = 19,   /* system rows: node/storage/node_rows.h */
     STORE_PART_MAX = 127,
     STORE_MORE_MARKS, /* pseudo-rows from store_load: further marks or keys may exist, which store_find can fetch */
     STORE_MORE_KEYS,
@@ -125,6 +126,7 @@ struct store_save {
     struct store_version version;  /* the new version; {0, 0} with row_count 0 deletes the process and all its rows */
     uint16_t shard;                /* of the process, below STORE_SHARDS */
     uint16_t group;                /* 0, or from store_new_group */
+    bool is_uncounted;             /* store_health counts it neither as saved nor as not saved */
     bool is_watched;               /* private to the store, like the next field */
     uint16_t origin;
     const struct store_row *rows; /* with no rows and an unchanged version, the save is only a version check */

@@ -11,6 +11,7 @@
 #include "store/edit.h"
 
 extern const struct store_id system_rows_id;
+extern const struct store_id system_rows_nodes_id; /* has the node table: node/storage/node_rows.h */
 
 /* Like store_read_now and store_load. Callers retry, so a continuing failure is logged only once a minute. */
 int system_rows_read(struct store *store, struct store_read *read);
@@ -21,6 +22,10 @@ int system_rows_load(struct store *store, struct store_version *version, store_r
  * and the outcome is unknown. MESH_ENOMEM. */
 int system_rows_save(struct store *store, struct store_version expected, const struct store_row *rows, uint32_t count,
                      uint64_t until_ns);
+
+/* The same for the node table, whose saves are routine, and so are left out of the store's counts. */
+int system_rows_save_nodes(struct store *store, struct store_version expected, const struct store_row *rows,
+                           uint32_t count, uint64_t until_ns);
 
 /* store_edit for a `change` that calls system_rows_save. Conflicts that last until the deadline are MESH_ETIMEOUT. */
 int system_rows_edit(struct store *store, store_change_fn change, void *context, uint64_t until_ns);

@@ -14,6 +14,8 @@ mesh_sources(
     gossip_io.c
     gossip_options_io.c
     hosts_file.c
+    node_table.c
+    node_table_io.c
     poller.c
     roster.c
     source.c

@@ -59,6 +59,12 @@ static void driver_on_timer_closed(uv_handle_t *handle)
     driver_release(handle->data);
 }
 
+void discovery_note_wrong_cookie(struct discovery *d, const char *name)
+{
+    if (d->source->ops->on_wrong_cookie != NULL)
+        d->source->ops->on_wrong_cookie(d->source, name, clock_now_ms());
+}
+
 const struct discovery_status *discovery_status_of(const struct discovery *d)
 {
     return &d->source->status;

@@ -96,6 +96,12 @@ static struct roster_peer *roster_find(const struct roster *r, mesh_bytes name)
     return NULL;
 }
 
+bool roster_is_linked(const struct roster *r, mesh_bytes name)
+{
+    const struct roster_peer *peer = roster_find(r, name);
+    return peer != NULL && peer->state == ROSTER_LINKED;
+}
+
 static struct roster_peer *roster_find_or_add(struct roster *r, mesh_bytes name)
 {
     struct roster_peer *peer = roster_find(r, name);
@@ -238,7 +244,9 @@ static void roster_dial(struct roster *r, struct roster_peer *peer, struct roste
     peer->dialled_ms = now_ms;
     peer->due_ms = now_ms + ROSTER_DIAL_MS;
     struct net_dial_options options = {.untrusted = !peer->is_trusted};
-    if (roster_listed_until(r, peer) <= now_ms) {
+    if (roster_listed_until(r, peer) > now_ms) {
+        options.endpoint = peer->endpoint;
+    } else {
         options.creation = peer->is_parted ? 0 : peer->creation;
         options.predecessor = peer->creation;
     }
@@ -319,6 +327,8 @@ bool roster_list(struct roster *r, mesh_bytes name, const struct roster_listing 
         roster_renew(peer, now_ms);
     peer->until_ms[listing->source] = listing->until_ms;
     peer->group[listing->source] = listing->group;
+    if (listing->endpoint != NULL)
+        peer->endpoint = *listing->endpoint;
     peer->is_trusted |= s->policy.is_configured;
     if (peer->state == ROSTER_WAITING && peer->is_trusted && listing->is_alive)
         peer->due_ms = min_u64(peer->due_ms, peer->dialled_ms + ROSTER_FIRST_RETRY_MS);

@@ -128,7 +128,8 @@ struct roster_peer {
     uint64_t since_ms;      /* when its link last came up or ended, or a peer made the node known */
     uint64_t introduced_ms; /* when a peer last reported a link to the node; 0 if none has */
     uint64_t dialled_ms, due_ms;
-    uint64_t log_ms; /* a failure before this time is not logged */
+    struct net_endpoint endpoint; /* from the latest listing that had one; used only while the name is listed */
+    uint64_t log_ms;              /* a failure before this time is not logged */
     struct roster_failure failure;
     struct roster_refusal refusal;
 };
@@ -169,6 +170,7 @@ struct roster_listing {
     uint8_t group; /* a tag that the source chooses; roster_unlist ends all listings with that tag */
     uint64_t until_ms;
     bool is_alive; /* the node itself has just announced the name, which ends the back-off of a trusted name */
+    const struct net_endpoint *endpoint; /* is copied; NULL if the source knows only the name */
 };
 
 /* Lists a valid node name, which is copied, unless the table is full and no name can be evicted. Returns whether it is
@@ -206,6 +208,8 @@ static inline bool roster_is_listed_by(const struct roster_peer *peer, size_t so
 {
     return peer->until_ms[source] > now_ms;
 }
+
+bool roster_is_linked(const struct roster *r, mesh_bytes name);
 
 /* roster_is_absent returns whether a discovery source lists the name, and it is neither linked nor an alias of this
  * node. roster_is_expected also requires that one of those sources has is_configured in its policy. */

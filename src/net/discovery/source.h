@@ -16,9 +16,10 @@ struct discovery_status {
     bool is_pending;      /* the first round of queries has not ended yet */
     bool is_doubtful;     /* a query's last attempt failed in a way that says nothing about the nodes */
     bool has_listed_own;  /* the source has listed this node's own name at least once */
+    bool knows_running;   /* after the first round, the source lists the nodes that run, and only those; constant */
     uint64_t empty_ms;    /* when all queries began to return no names; 0 while some query fails or has a name */
     uint64_t twin_ms;     /* when another machine last announced this node's name; 0: never */
-    char twin[16];        /* the IPv4 address of the machine that announced this node's name */
+    char twin[SOCKET_TEXT_BYTES]; /* the address of the machine that announced this node's name */
 };
 
 /* An action that the strategy's I/O code must perform. Each source uses only one of the fields. */
@@ -39,6 +40,9 @@ struct source_ops {
 
     /* Frees the source and its resources. If NULL, free() is used. */
     void (*destroy)(struct source *s);
+
+    /* Learns that a node has refused this one's cookie. A source that lists other clusters too may end its listing. */
+    void (*on_wrong_cookie)(struct source *s, const char *name, uint64_t now_ms);
 };
 
 /* The state common to all discovery sources. Each embeds it as its first member. */

@@ -179,6 +179,9 @@ void net_destroy(struct net *net);
 /* Whether net_stop has begun, after which a link going down does not mean that its peer failed. Thread-safe. */
 bool net_is_stopping(const struct net *net);
 
+/* Returns the port on which this node listens. Thread-safe. */
+uint16_t net_listen_port(const struct net *net);
+
 /* Whether this node's certificate is valid for the host `name`. Call on worker 0. */
 bool net_certificate_matches(const struct net *net, mesh_bytes name);
 
@@ -198,8 +201,16 @@ void net_ask_for_standing(struct net *net, bool ask);
  * of the lookup of its host, which may take 30 s. Returns MESH_ESTOPPED after net_stop. Thread-safe. */
 int net_dial(struct net *net, const char *name);
 
-/* Restrictions of a dial. Concurrent requests for one name share a dial, with only their common restrictions. */
+/* Where a node is known to listen, in addition to what its name says. */
+struct net_endpoint {
+    char address[SOCKET_TEXT_BYTES]; /* tried after the addresses of a host name, and if it has none; may be "" */
+    uint16_t port;                   /* replaces the question to epmd, and dial_port; 0: unknown */
+};
+
+/* Restrictions of a dial. Concurrent requests for one name share a dial, with only their common restrictions, and with
+ * the endpoint of the first. */
 struct net_dial_options {
+    struct net_endpoint endpoint;
     bool untrusted; /* the name comes from an untrusted source, so few such DNS lookups may run at once */
     /* Unless both are 0, the peer must match one of these two, or the dial fails with NET_CREATION. */
     uint32_t creation;    /* the peer has this incarnation number */

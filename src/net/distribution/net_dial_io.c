@@ -212,9 +212,10 @@ static void dial_begin(struct net *net, struct dial_request *request, uint32_t c
     memcpy(s->name, name, strlen(name));
     s->handles++;
     net_count(&net->dialled, 1);
-    if (o->no_epmd) {
+    const uint16_t port = request->options.endpoint.port;
+    if (o->no_epmd || port != 0) {
         s->stage = ATTEMPT_CONNECTING;
-        s->connector = connect_start(loop, &s->addresses, o->dial_port, &dial_connect_fns, s);
+        s->connector = connect_start(loop, &s->addresses, port != 0 ? port : o->dial_port, &dial_connect_fns, s);
     } else {
         s->query = epmd_query_start_at(loop, &s->addresses, o->epmd_port, (mesh_bytes){name, at}, &dial_query_fns, s);
     }
@@ -228,6 +229,17 @@ static bool dial_is_ending(struct net *net, const char *name)
     return link == NULL || atomic_load_explicit(&link->end_requested, memory_order_relaxed);
 }
 
+/* Returns whether the request's endpoint has an address, which then is the last to try. */
+static bool dial_append_endpoint(struct dial_request *request)
+{
+    struct lookup_addresses *all = &request->addresses, known;
+    if (!lookup_parse(request->options.endpoint.address, &known))
+        return false;
+    all->count -= all->count == LOOKUP_ADDRESSES_MAX;
+    all->list[all->count++] = known.list[0];
+    return true;
+}
+
 static void dial_on_found(void *context, int error, const struct lookup_addresses *addresses)
 {
     struct dial_request *request = context;
@@ -235,6 +247,8 @@ static void dial_on_found(void *context, int error, const struct lookup_addresse
     assert(request->in.next != NULL && request->lookup != NULL); /* removing a request cancels its lookup */
     request->lookup = NULL;
     request->addresses = *addresses;
+    if (dial_append_endpoint(request))
+        error = 0;
     request->deadline_ms = clock_now_ms() + NET_DIAL_MS;
     /* After a failed lookup, continue only if the peer has connected meanwhile. */
     if (error == 0 || peers_find(&net->peers, mesh_str(request->name)) != NULL)

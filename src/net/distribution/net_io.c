@@ -453,6 +453,11 @@ bool net_certificate_matches(const struct net *net, mesh_bytes name)
     return net->credentials != NULL && credentials_match_host(credentials_certificate(net->credentials), name);
 }
 
+uint16_t net_listen_port(const struct net *net)
+{
+    return net->port;
+}
+
 void net_set_standing(struct net *net, enum handshake_standing standing)
 {
     net->config.standing = standing;

@@ -27,6 +27,7 @@
 #include "node/services/callables.h"
 #include "node/services/rights.h"
 #include "node/services/running_nodes.h"
+#include "node/storage/node_rows.h"
 #include "node/storage/quarantine_store.h"
 
 static void node_free(struct mesh_node *node)
@@ -43,6 +44,7 @@ static void node_free(struct mesh_node *node)
     transfers_destroy(node->runtime.fetches.context);
     services_destroy(node->services);
     quarantine_store_destroy(node->quarantine_store);
+    node_rows_destroy(node->node_table);
     durable_fini(&node->durable);
     state_fini(&node->state);
     letter_census_destroy(node->census);
@@ -93,6 +95,7 @@ int node_create(const mesh_node_options *options, struct mesh_node **node)
     n->vitals = vitals_create(n);
     capabilities_init(&n->capabilities, &n->runtime);
     quarantine_spread_init(n);
+    n->node_table = node_rows_create(&n->runtime, n->durable.store);
     if (rc == MESH_OK)
         rc = runtime_start(&n->runtime);
     if (rc != MESH_OK) {

@@ -20,6 +20,7 @@ struct remote;
 struct groups;
 struct letter_census;
 struct membership;
+struct node_table_access;
 struct plugin_set;
 struct quarantine_store;
 struct stats_history;
@@ -49,13 +50,14 @@ struct mesh_node {
     struct background probe;                     /* job that probes an idle database, for health checks */
     struct missing_modules missing;
     struct quarantine_store *quarantine_store;
-    struct plugin_set *plugins;          /* the files of mesh_load_modules */
-    _Atomic(struct exporter *) exporter; /* exports trace spans, or NULL; set once */
-    _Atomic uint32_t rpc_calls;          /* calls in progress for remote clients (leaving_begin_rpc) */
-    _Atomic bool refuses_rpc;            /* set when a stop begins to wait for rpc_calls; new ones are refused */
-    uint64_t stop_deadline_ns;           /* the current deadline of the node's stop; only its thread uses it */
-    bool is_unconfirmed;                 /* at the stop's deadline, casts from peers may have been in flight */
-    bool left;                           /* node_destroy has called leaving_finish_work */
+    struct node_table_access *node_table; /* for discovery; NULL unless the store is a database */
+    struct plugin_set *plugins;           /* the files of mesh_load_modules */
+    _Atomic(struct exporter *) exporter;  /* exports trace spans, or NULL; set once */
+    _Atomic uint32_t rpc_calls;           /* calls in progress for remote clients (leaving_begin_rpc) */
+    _Atomic bool refuses_rpc;             /* set when a stop begins to wait for rpc_calls; new ones are refused */
+    uint64_t stop_deadline_ns;            /* the current deadline of the node's stop; only its thread uses it */
+    bool is_unconfirmed;                  /* at the stop's deadline, casts from peers may have been in flight */
+    bool left;                            /* node_destroy has called leaving_finish_work */
 };
 
 /* Returns the exporter of trace spans, or NULL. Any thread. Acquire: pairs with the release in node_export. */

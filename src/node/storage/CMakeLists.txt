@@ -3,6 +3,7 @@ mesh_sources(
     find.c
     find_merge.c
     find_query.c
+    node_rows.c
     quarantine_message.c
     quarantine_rows.c
     quarantine_store.c

@@ -151,6 +151,7 @@ struct start_obstacles {
     bool is_pending;       /* a first query or a first dial has not ended yet */
     bool is_doubtful;
     bool lacks_pod;
+    bool knows_running; /* a source knows which nodes run, so the node need not wait to be dialled */
     mesh_reason why;
 };
 
@@ -174,7 +175,9 @@ static void admission_survey_names(struct junction *j, const struct junction_str
     for (const struct roster_peer *peer = r->peers; peer < r->peers + r->count; peer++) {
         if (!junction_discovery_lacks(j, s, peer))
             continue;
-        const bool is_doubtful = verdict_is_doubtful(peer->failure.verdict);
+        const enum dial_verdict verdict = peer->failure.verdict;
+        const bool is_unreached = verdict != DIAL_NO_FAILURE && verdict != DIAL_REFUSED;
+        const bool is_doubtful = s->status->knows_running ? is_unreached : verdict_is_doubtful(verdict);
         o->is_pending |= peer->failure.verdict == DIAL_NO_FAILURE;
         o->is_doubtful |= is_doubtful;
         if (needs_pods && peer->failure.verdict != DIAL_NO_FAILURE) {
@@ -206,6 +209,7 @@ static void admission_survey(struct junction *j, struct start_obstacles *o)
     for (const struct junction_strategy *s = d->strategies; s < d->strategies + d->strategy_count; s++) {
         const bool has_twin = s->status->twin_ms != 0 && clock_now_ms() <= s->status->twin_ms + GOSSIP_EVERY_MS;
         o->is_pending |= s->status->is_pending;
+        o->knows_running |= s->status->knows_running;
         o->is_doubtful |= s->status->is_doubtful || has_twin;
         if (has_twin)
             reason_fail(&o->why, "the node waits, because %s announces this node's name", s->status->twin);
@@ -266,6 +270,8 @@ void admission_check_wait(struct junction *j)
         log_text(&j->node->runtime.log, MESH_LOG_WARN, "discovery timed out; serving without it");
     if (waits || has_waited)
         membership_set_discovery(j->node->membership, is_discovered, is_in_doubt, waits ? o.why.text : "");
+    if (has_waited && !waits && o.knows_running && !junction_has_visible_peer(j))
+        membership_notify_all_linked(j->node->membership);
     w->is_discovered = is_discovered;
     w->is_in_doubt = is_in_doubt;
 }

@@ -1,8 +1,8 @@
 /* Keeps a starting node from serving while its configured peers refuse it, or may be running. Runs on worker 0.
  *
- * A *configured* peer is one from a fixed list or from DNS. Gossip and epmd listings also find the nodes of other
- * clusters, so their refusals are ignored, unless they say that this node's name is in use, or need allow_plain. Only
- * the connections that this node dials count. The roster (the list of known nodes) records the refusals, and the
+ * A *configured* peer is one from a fixed list, DNS or the node table. Gossip and epmd listings also find the nodes of
+ * other clusters, so their refusals are ignored, unless they say that this node's name is in use, or need allow_plain.
+ * Only the connections that this node dials count. The roster (the list of known nodes) records the refusals, and the
  * cluster state machine applies the result until the node first serves (cluster/shards/boot.c).
  *
  * Two nodes with different cookies refuse each other, so each reports its *standing* (status) in the handshake:
@@ -62,6 +62,8 @@ void admission_tick(struct junction *j);
  * strategy has had an answer or a failure, and every listed node has been dialled once. The node is in *doubt* while a
  * dial or a query is inconclusive about whether a node runs, or a newly listed node has not been dialled yet. Both
  * waits time out, because this may be the only node that can serve.
+ *
+ * The node table lists only nodes that run, so every failed dial leaves a doubt, and an empty list ends the wait.
  *
  * In Kubernetes a failed dial proves nothing: a pod that restarts has a new address, and DNS caches the old one, or its
  * absence, for 30 s. So a pod that cannot reach a listed one waits until those answers have expired. The DNS list of

@@ -6,8 +6,10 @@
 
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
+#include "base/util/os/loopback.h"
 #include "base/util/random.h"
 #include "base/util/reason.h"
+#include "net/discovery/node_table_io.h"
 #include "net/distribution/codec/names.h"
 #include "node/transport/junction.h"
 
@@ -135,6 +137,8 @@ bool junction_discovery_on_dial_failed(struct junction *j, const char *name, con
         return true;
     discovery_apply_events(j); /* the queued events happened before this failure */
     const bool is_news = roster_dial_failed(&j->discovery.roster, name, reason, clock_now_ms());
+    for (size_t i = 0; i < j->discovery.strategy_count && reason->wrong_cookie; i++)
+        discovery_note_wrong_cookie(j->discovery.strategies[i].running, name);
     if (verdict_of(reason) == DIAL_REFUSED) /* record the refusal first, because discovery_run may let the node boot */
         admission_tick(j);
     discovery_run(j);
@@ -176,7 +180,8 @@ int junction_discovery_prepare(const mesh_cluster_options *options, mesh_buf fil
     return rc;
 }
 
-static int discovery_start_one(struct junction *j, const mesh_discovery *given, mesh_bytes file, mesh_reason *reason)
+static int discovery_start_one(struct junction *j, const struct discovery_strategy *ops, const void *options,
+                               mesh_bytes file, mesh_reason *reason)
 {
     struct junction_discovery *d = &j->discovery;
     assert(d->strategy_count < JUNCTION_STRATEGIES_MAX);
@@ -188,14 +193,25 @@ static int discovery_start_one(struct junction *j, const mesh_discovery *given, 
                                       .is_local = j->is_local,
                                       .context = j,
                                       .changed = discovery_run};
-    s->ops = discovery_strategy_of(given->strategy);
-    const int rc = s->ops->start(&env, junction_discovery_options(given), &s->running, reason);
+    s->ops = ops;
+    const int rc = ops->start(&env, options, &s->running, reason);
     if (rc != MESH_OK)
         return rc == MESH_EINVAL ? MESH_EINVAL : MESH_ESYSTEM;
     s->status = discovery_status_of(s->running);
     d->strategy_count++;
     j->parts++;
     return MESH_OK;
+}
+
+/* A client needs the answers of the other nodes, so it has a row too, but one without a port. */
+static int discovery_start_node_table(struct junction *j, const mesh_cluster_options *o, mesh_reason *reason)
+{
+    const struct node_table_io_options options = {.access = j->node->node_table,
+                                                  .listen =
+                                                      j->is_local && o->listen == NULL ? loopback_address() : o->listen,
+                                                  .port = o->hidden || o->unregistered ? 0 : net_listen_port(j->net),
+                                                  .ignores_ports = o->no_epmd && o->dial_port != 0};
+    return discovery_start_one(j, &discovery_node_table, &options, mesh_str(""), reason);
 }
 
 int junction_discovery_start(struct junction *j, const mesh_cluster_options *options, const mesh_buf files[],
@@ -218,9 +234,14 @@ int junction_discovery_start(struct junction *j, const mesh_cluster_options *opt
                                                      .limits = rt->limits});
     d->events_end = &d->events;
     d->is_running = true; /* needs no lock: there are no links yet, so no other thread reads it */
+    if (options->discovery_count == 0 && j->node->node_table != NULL && !discovery_is_for_tool(options))
+        return discovery_start_node_table(j, options, reason);
     int rc = MESH_OK;
-    for (size_t i = 0; i < options->discovery_count && rc == MESH_OK; i++)
-        rc = discovery_start_one(j, &options->discovery[i], mesh_buf_bytes(&files[i]), reason);
+    for (size_t i = 0; i < options->discovery_count && rc == MESH_OK; i++) {
+        const mesh_discovery *given = &options->discovery[i];
+        rc = discovery_start_one(j, discovery_strategy_of(given->strategy), junction_discovery_options(given),
+                                 mesh_buf_bytes(&files[i]), reason);
+    }
     return rc;
 }
 

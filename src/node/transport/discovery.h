@@ -1,6 +1,6 @@
 /* Node discovery: runs the strategies and the *roster*, which decides which nodes to dial and when, on worker 0. It
- * reports links and failed dials to the roster, and dials for it. Even with no strategy, the roster restores lost
- * links.
+ * reports links and failed dials to the roster, and dials for it. A node without strategies uses the node table of its
+ * database (net/discovery/node_table.h). Even without that, the roster restores lost links.
  *
  * admission.h and separation.c use the results to decide when to serve and what to report.
  *
@@ -49,6 +49,12 @@ int junction_discovery_start(struct junction *j, const mesh_cluster_options *opt
 
 /* Stops discovery, and calls junction_part_closed once for each strategy and libuv handle. Later events are ignored. */
 void junction_discovery_stop(struct junction *j);
+
+/* Whether these are the options of a command-line tool, which dials only the nodes that it is asked to. */
+static inline bool discovery_is_for_tool(const mesh_cluster_options *o)
+{
+    return o->hidden && o->unregistered && o->discovery_count == 0;
+}
 
 static inline bool discovery_is_kubernetes(const struct junction_strategy *s)
 {

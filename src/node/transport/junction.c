@@ -120,7 +120,7 @@ int junction_put_to_mesh(mesh_buf *out, const char *name, uint32_t creation)
 static void junction_become_member(struct junction *j, const mesh_cluster_options *o)
 {
     const struct transport transport = {&junction_transport_ops, j};
-    const struct membership_options membership = {.discovery = o->discovery_count > 0,
+    const struct membership_options membership = {.discovery = j->discovery.strategy_count > 0,
                                                   .needs_discovered = j->start.needs_own_name,
                                                   .join_ms = o->join_ms,
                                                   .claim_ms = o->claim_ms,
@@ -227,7 +227,7 @@ static int junction_begin_prepared(struct mesh_node *node, const mesh_cluster_op
     j->startup = &b;
     j->close.run = junction_run_close;
     j->log_redial = j->log_elixir = j->log_old_cookie = (struct log_limit)LOG_LIMIT(DIAL_LOGS_PER_SECOND);
-    const bool is_tool = options->hidden && options->unregistered && options->discovery_count == 0;
+    const bool is_tool = discovery_is_for_tool(options);
     j->log_dial = (struct log_limit)LOG_LIMIT(is_tool ? TOOL_DIAL_LOGS_PER_SECOND : DIAL_LOGS_PER_SECOND);
     mesh_buf_init(&j->to_mesh);
     list_init(&j->waiters);

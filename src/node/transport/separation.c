@@ -27,7 +27,8 @@ static bool separation_is_missing(const struct junction *j, const struct junctio
     if (!peer->is_trusted && (verdict == DIAL_REFUSED || s->ops != &discovery_gossip))
         return false;
     const bool host_answers = verdict == DIAL_DOWN || verdict == DIAL_CLOSED || verdict == DIAL_HUNG;
-    const bool is_current = s->ops == &discovery_epmd || verdict == DIAL_REFUSED || (is_configured && host_answers);
+    const bool is_current = s->ops == &discovery_epmd || s->status->knows_running || verdict == DIAL_REFUSED ||
+                            (is_configured && host_answers);
     return clock_now_ms() - peer->failure.since_ms >= (is_current ? SEPARATION_RESTART_MS : SEPARATION_STALE_MS);
 }
 
@@ -75,14 +76,14 @@ static void separation_check_strategy(struct junction *j, const struct junction_
 
 /* Whether a configured node without a link to this one may be serving too. Two kinds are excluded: a node that says
  * that it is refused itself, and one that left recently but may still be listed in DNS. */
-static bool separation_may_serve(const struct junction *j, const struct roster_peer *peer)
+static bool separation_may_serve(const struct junction *j, const struct roster_peer *peer, bool is_running)
 {
     const uint64_t now_ms = clock_now_ms();
     const enum dial_verdict verdict = peer->failure.verdict;
     if (peer->is_parted && now_ms - peer->since_ms < SEPARATION_STALE_MS)
         return false;
     return roster_is_expected(&j->discovery.roster, peer, now_ms) && verdict != DIAL_NO_FAILURE &&
-           !verdict_is_down(verdict) && now_ms - peer->failure.since_ms >= SEPARATION_ALONE_MS &&
+           (is_running || !verdict_is_down(verdict)) && now_ms - peer->failure.since_ms >= SEPARATION_ALONE_MS &&
            (verdict != DIAL_REFUSED || (peer->refusal.why != NULL && peer->refusal.standing != HANDSHAKE_OUTCAST));
 }
 
@@ -104,8 +105,9 @@ static void separation_check_solitude(struct junction *j, struct item_list *apar
             name = s->status->dns_name;
             why = "DNS does not answer";
         }
+    const bool knows_running = d->strategy_count == 1 && d->strategies[0].status->knows_running;
     for (size_t i = 0; i < d->roster.count; i++)
-        if (separation_may_serve(j, &d->roster.peers[i])) {
+        if (separation_may_serve(j, &d->roster.peers[i], knows_running)) {
             name = d->roster.peers[i].name;
             why = d->roster.peers[i].failure.why;
         }
