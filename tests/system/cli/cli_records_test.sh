@@ -79,12 +79,12 @@ racer() {
         --store "$store&dbname=race" >"$dir/$1" 2>&1 &
     await grep -q 'is ready' "$dir/$1"
 }
-race() { "$program" call "$1" Purse a :pay --node "$1@127.0.0.1" --timeout-ms 60000 >>"$dir/race" 2>&1 || true; }
+race() { "$program" call "$1" Purse a :pay --node "$1@127.0.0.1" --timeout-ms 60000 >"$dir/$1.out" 2>&1 || true; }
 racer left "$purse"
 racer right "$swapped"
 race left &
 race right
 wait $!
-run 0 cat "$dir/race"
+run 0 cat "$dir/left.out" "$dir/right.out"
 has_line 1
 has 'misreads: Purse state\.last'
