@@ -76,8 +76,9 @@ has_line 'mesh_tls_files_refused 0'
 cp -p "$dir/127.0.0.1.key" "$dir/good.key"
 cp "$dir/ca.key" "$dir/127.0.0.1.key"
 run 0 env MESH_TLS_KEY="$dir/good.key" "$program" nodes --cookie mesh --node server@127.0.0.1
-scrape "$server" # the TLS handshake has made the node check its files
-has_line 'mesh_tls_files_refused 1'
+# The TLS handshake has made the node check its files, on a thread that may finish after the handshake.
+await sh -c "curl -s http://$server/metrics | grep -x 'mesh_tls_files_refused 1'"
+scrape "$server"
 
 # The alerts, their cases and Grafana use only series that a node exports, and each alert has both kinds of case.
 check_rules() { /usr/bin/python3 -B "$root/tests/system/monitoring/check_rules.py" "$dir/metrics" "$1" "$2" "$grafana"; }
