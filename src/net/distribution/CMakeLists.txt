@@ -29,6 +29,7 @@ mesh_sources(
     net_read_io.c
     net_resume_io.c
     net_send_io.c
+    net_turn_io.c
     net_twin_io.c
     net_worker_io.c
     net_write_io.c

@@ -65,6 +65,7 @@ static void attempt_detach(struct attempt *s)
     while (*at != s)
         at = &(*at)->next;
     *at = s->next;
+    list_remove(&s->in_turns);
     s->stage = ATTEMPT_ENDED;
     if (s->lookup != NULL)
         lookup_cancel(s->lookup);
@@ -470,7 +471,8 @@ static bool attempt_is_connecting(const struct net *net, const char *name)
 {
     const struct net_peer *peer = peers_find(&net->peers, mesh_str(name));
     const struct attempt *out = peer != NULL ? attempt_find(net, peer->out.conn) : NULL;
-    return out != NULL && (out->stage == ATTEMPT_LOOKUP || out->stage == ATTEMPT_CONNECTING);
+    return out != NULL &&
+           (out->stage == ATTEMPT_LOOKUP || out->stage == ATTEMPT_CONNECTING || out->stage == ATTEMPT_AWAITS_TURN);
 }
 
 /* Chooses the handshake status for a peer that has sent its name, and ends any attempt that loses to this one. Returns
@@ -588,7 +590,9 @@ static bool attempt_detect_transport(struct attempt *s)
     const ssize_t n = socket_peek(s->channel.fd, &first);
     if (n > 0 && protection_accept(s, first)) {
         s->stage = ATTEMPT_HANDSHAKE;
-        return true;
+        if (s->channel.tls != NULL)
+            turn_await(s);
+        return s->stage == ATTEMPT_HANDSHAKE;
     }
     if (n != -EAGAIN)
         attempt_end(s, NET_HANDSHAKE, n > 0 ? REFUSAL_TLS : REFUSAL_NONE);
@@ -622,6 +626,24 @@ static void attempt_on_ready(uv_poll_t *poll, int status, int events)
     if (s->resumes != 0)
         s->deadline_ms = clock_now_ms() + NET_RESUME_STEP_MS;
     attempt_process_input(s);
+}
+
+static void attempt_send_first(struct attempt *s)
+{
+    const int error = attempt_write_out(s);
+    if (error != 0)
+        attempt_fail(s, error, NET_UNREACHED, REFUSAL_NONE);
+}
+
+void attempt_take_turn(struct attempt *s)
+{
+    const int error = attempt_poll(s, false);
+    if (error != 0)
+        attempt_fail(s, error, NET_HANDSHAKE, REFUSAL_NONE);
+    else if (s->dialling)
+        attempt_send_first(s);
+    else
+        attempt_on_ready(&s->poll, 0, UV_READABLE);
 }
 
 /* Takes ownership of fd, which is connected to s->address, and adds it to the loop. */
@@ -691,9 +713,12 @@ void attempt_start_handshake(struct attempt *s, int fd)
         attempt_end(s, NET_HANDSHAKE, event == HANDSHAKE_FAILED ? s->handshake.why : unprotected);
         return;
     }
-    const int error = watched ? attempt_write_out(s) : -ENOMEM;
-    if (error != 0)
-        attempt_fail(s, error, NET_UNREACHED, REFUSAL_NONE);
+    if (!watched)
+        attempt_fail(s, -ENOMEM, NET_UNREACHED, REFUSAL_NONE);
+    else if (s->channel.tls != NULL)
+        turn_await(s);
+    else
+        attempt_send_first(s);
 }
 
 /* ---- external events --------------------------------------------------------------------------------------------- */

@@ -164,8 +164,9 @@ static void net_run_start(struct worker *w, struct poll_callback *e)
     const struct net_options *o = &net->options;
     uv_timer_init(&w->loop, &net->deadline_timer);
     uv_timer_init(&w->loop, &net->reload_timer);
-    net->deadline_timer.data = net->reload_timer.data = net;
-    net->open_count = 2;
+    uv_idle_init(&w->loop, &net->turn_idle);
+    net->deadline_timer.data = net->reload_timer.data = net->turn_idle.data = net;
+    net->open_count = 3;
     const uint32_t reload_ms = o->tls_reload_ms != 0 ? o->tls_reload_ms : NET_RELOAD_MS;
     if (net->credentials != NULL)
         uv_timer_start(&net->reload_timer, net_on_reload_timer, reload_ms, reload_ms);
@@ -186,19 +187,20 @@ static void net_run_start(struct worker *w, struct poll_callback *e)
 
 /* ---- worker 0: stop ---------------------------------------------------------------------------------------------- */
 
-static void net_on_timer_closed(uv_handle_t *handle)
+static void net_on_handle_closed(uv_handle_t *handle)
 {
     net_note_closed(handle->data);
 }
 
-/* Closes the timers and the port after the last link has ended. With the port closed, peers would give up resuming. */
+/* Closes the handles and the port after the last link has ended. With the port closed, peers would give up resuming. */
 static void net_continue_stop(struct net *net)
 {
     if (!net->closing || net->links != NULL)
         return;
     if (!uv_is_closing((uv_handle_t *)&net->deadline_timer)) {
-        uv_close((uv_handle_t *)&net->reload_timer, net_on_timer_closed);
-        uv_close((uv_handle_t *)&net->deadline_timer, net_on_timer_closed);
+        uv_close((uv_handle_t *)&net->turn_idle, net_on_handle_closed);
+        uv_close((uv_handle_t *)&net->reload_timer, net_on_handle_closed);
+        uv_close((uv_handle_t *)&net->deadline_timer, net_on_handle_closed);
         if (net->listener >= 0)
             socket_close(net->listener);
         else
@@ -344,6 +346,7 @@ static struct net *net_make(struct runtime *rt, const struct net_options *o, con
     pthread_mutex_init(&net->lock, NULL);
     pthread_cond_init(&net->changed, NULL);
     list_init(&net->dials);
+    list_init(&net->turns);
     peers_init(&net->peers, mesh_str(net->options.name), o->half_open_max);
     net->log_refused = net->log_skipped = net->log_accept = net->log_epmd =
         (struct log_limit)LOG_LIMIT(LOGS_PER_SECOND);

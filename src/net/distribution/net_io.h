@@ -1,8 +1,9 @@
 /* Internal types and functions of the net, a node's connections to other nodes (overview in net.h).
  *
  * Worker 0 runs start and stop (net_io.c), dialling (net_dial_io.c), handshakes (net_attempt_io.c, net_protection_io.c,
- * net_twin_io.c) and reconnection (net_resume_io.c). Each worker runs its links (net_link_io.c, net_read_io.c,
- * net_write_io.c, net_worker_io.c). Any thread sends (net_send_io.c). The phases of a link are in net_phase.h. */
+ * net_turn_io.c, net_twin_io.c) and reconnection (net_resume_io.c). Each worker runs its links (net_link_io.c,
+ * net_read_io.c, net_write_io.c, net_worker_io.c). Any thread sends (net_send_io.c). The phases of a link are in
+ * net_phase.h. */
 #ifndef NET_DISTRIBUTION_NET_IO_H
 #define NET_DISTRIBUTION_NET_IO_H
 
@@ -77,7 +78,8 @@ struct dial_request {
 enum attempt_stage {
     ATTEMPT_LOOKUP, /* the attempt asks the peer's epmd for the port */
     ATTEMPT_CONNECTING,
-    ATTEMPT_DETECTING, /* this node waits for the first byte, to see whether the dialler uses TLS */
+    ATTEMPT_DETECTING,   /* this node waits for the first byte, to see whether the dialler uses TLS */
+    ATTEMPT_AWAITS_TURN, /* the attempt is in net->turns, and has not sent or read anything */
     ATTEMPT_HANDSHAKE,
     ATTEMPT_AWAITS_NAME,    /* the dialler waits, because an existing link has its name but another incarnation */
     ATTEMPT_AWAITS_REQUEST, /* the dialler has proved the cookie, and its link request has yet to arrive */
@@ -88,6 +90,7 @@ enum attempt_stage {
 struct attempt {
     struct net *net;
     struct attempt *next;
+    struct list in_turns;
     uint64_t conn;
     uint64_t deadline_ms;
     enum attempt_stage stage;
@@ -167,10 +170,12 @@ struct net {
     uv_timer_t reload_timer; /* checks the credential files for changes */
     struct peers peers;
     struct attempt *attempts;
+    struct list turns;   /* the attempts that wait to begin TLS, oldest first */
+    uv_idle_t turn_idle; /* lets one of them begin in each turn of the loop */
     struct list dials;
     uint32_t dial_count;
     uint64_t last_conn;  /* the last connection number assigned */
-    unsigned open_count; /* how many timers, attempts, lookups, acceptors and registrations are still open */
+    unsigned open_count; /* how many handles, attempts, lookups, acceptors and registrations are still open */
     _Atomic uint32_t open_parts;
 
     struct net_logged_refusal {
@@ -433,6 +438,9 @@ void attempt_release(void *context);
 /* Starts the handshake on a dialled or accepted socket. */
 void attempt_start_handshake(struct attempt *s, int fd);
 
+/* Sends or answers the TLS hello of an attempt that has waited for its turn. */
+void attempt_take_turn(struct attempt *s);
+
 void attempt_accept(void *context, int fd);
 
 void attempt_check_deadlines(struct net *net, uint64_t now_ms);
@@ -468,6 +476,11 @@ bool protection_suits_link(const struct attempt *s, const struct net_link *link)
 
 /* Records the attempt's peer as net_stats.plain_peer. */
 void protection_note_plain_peer(const struct attempt *s);
+
+/* ---- net_turn_io.c, on worker 0 ---- */
+
+/* Suspends an attempt that is about to begin TLS, until attempt_take_turn. Its deadline keeps running. */
+void turn_await(struct attempt *s);
 
 /* ---- net_twin_io.c, on worker 0 ---- */
 

@@ -86,7 +86,7 @@ bool peers_admit(struct peers *peers);
 
 /* Returns the handshake status for an accepted connection whose peer has sent its name. Sets *abort to 0, or to a
  * losing attempt, which the caller must close and pass to peers_closed. out_unconnected says that this node's own dial
- * has yet to connect. */
+ * has yet to send anything. */
 enum handshake_status peers_accept(struct peers *peers, mesh_bytes name, uint64_t conn, uint32_t challenge,
                                    bool out_unconnected, uint64_t *abort);
 

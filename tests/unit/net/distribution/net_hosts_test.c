@@ -3,6 +3,7 @@
  * connections to the other, so that its nodes see each other on different machines. */
 #include <poll.h>
 #include <sched.h>
+#include <sys/epoll.h>
 
 #include <openssl/ssl.h>
 
@@ -524,6 +525,61 @@ TEST(a_session_has_an_ephemeral_exchange_renews_its_keys_and_closes_by_halves)
     SSL_CTX_free(context);
     close(fds[0]);
     close(fds[1]);
+}
+
+static void set_frozen(bool frozen)
+{
+    pthread_mutex_lock(&a.lock);
+    a.holds = frozen;
+    pthread_cond_broadcast(&a.changed);
+    pthread_mutex_unlock(&a.lock);
+}
+
+/* Starts a with one worker, and opens connections to it. Then freezes that worker in a message from b. */
+static void connect_and_freeze(int *fds, int count)
+{
+    const uint32_t usual_workers = party_workers;
+    const uint64_t until_ms = party_now_ms() + PARTY_TIMEOUT_MS;
+    party_workers = 1;
+    assert_true(dial(usual, usual));
+    party_workers = usual_workers;
+    const uint64_t accepted = party_stats(&a).accepted + (uint64_t)count;
+    for (int i = 0; i < count; i++)
+        fds[i] = connect_to_a();
+    while (party_stats(&a).accepted < accepted && party_now_ms() < until_ms)
+        usleep(1000);
+    exchange(1);
+    set_frozen(true);
+    exchange(2);
+}
+
+/* An overloaded node that began with the oldest hellos would spend its time on handshakes that are about to expire. */
+TEST(the_latest_of_the_waiting_hellos_is_answered_first)
+{
+    enum { DIALLERS = 4 };
+    const struct tls_options options = {
+        .context = cookie_key_make_context(), .host = mesh_str(HOST_A), .key.cookie = mesh_str(COOKIE)};
+    const mesh_bytes word = mesh_str("word");
+    const int answers = epoll_create1(0);
+    int fds[DIALLERS];
+    connect_and_freeze(fds, DIALLERS);
+    for (int i = 0; i < DIALLERS; i++) {
+        struct tls *client = tls_create(&options);
+        struct epoll_event event = {.events = EPOLLIN | EPOLLONESHOT, .data.fd = fds[i]};
+        assert_int_equal(tls_write(client, fds[i], &word, 1), -EAGAIN);
+        assert_int_equal(epoll_ctl(answers, EPOLL_CTL_ADD, fds[i], &event), 0);
+        tls_destroy(client, -1);
+    }
+    set_frozen(false);
+    for (int i = DIALLERS - 1; i >= 0; i--) {
+        struct epoll_event event;
+        assert_int_equal(epoll_wait(answers, &event, 1, PARTY_TIMEOUT_MS), 1);
+        assert_int_equal(event.data.fd, fds[i]);
+        close(fds[i]);
+    }
+    close(answers);
+    SSL_CTX_free(options.context);
+    stop_both();
 }
 
 static bool enter_network(void)
