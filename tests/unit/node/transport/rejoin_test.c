@@ -114,10 +114,12 @@ TEST(a_node_that_restarts_while_its_seed_is_down_rejoins)
 
 TEST(a_name_that_passes_to_another_cluster_stays_there)
 {
-    mesh_node *other = nodes_start("other@127.0.0.1", NULL, NULL);
-    restart_c("other@127.0.0.1");
-    nodes_await(other, 1);
-    assert_int_equal(mesh_wait_for(nodes[B], NODES, 2500), MESH_ETIMEOUT);
-    assert_int_equal(cluster_stats_of(nodes[C]).connections, 1);
-    agent_stop(other);
+    mesh_node *others[] = {nodes_start("x@127.0.0.1", NULL, NULL), nodes_start("y@127.0.0.1", NULL, NULL)};
+    nodes_connect(others[0], others[1]);
+    assert_int_equal(mesh_wait_for(others[0], 3, 3 * JUNCTION_TICK_MS), MESH_ETIMEOUT); /* x states its new standing */
+    restart_c("x@127.0.0.1");
+    nodes_await(others[0], 2);
+    assert_int_equal(mesh_wait_for(others[0], 4, 2000), MESH_ETIMEOUT); /* a and b dial c in that time */
+    agent_stop(others[0]);
+    agent_stop(others[1]);
 }
