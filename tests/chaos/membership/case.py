@@ -23,6 +23,7 @@ from ways import WAYS, Way
 
 PASSED, FAILED, DISTURBED, SKIPPED = 0, 1, 75, 77
 STALL_S = 0.5
+NICENESS = -10  # a case needs little CPU time, but needs it punctually
 
 
 class StallMeter:
@@ -76,8 +77,9 @@ def main() -> None:
     name, seed, slack_s, kit, logs = sys.argv[1:]
     os.umask(0o022)
     os.setsid()  # Linux shares the processor equally among sessions
-    with contextlib.suppress(PermissionError):
-        os.nice(-10)  # a case needs little CPU time, but needs it punctually
+    with contextlib.suppress(PermissionError, FileNotFoundError):
+        os.nice(NICENESS)
+        Path("/proc/self/autogroup").write_text(str(NICENESS))  # otherwise it would count only within the session
     try:
         code, verdict = play(name, seed, int(slack_s), Kit(Path(kit)), Path(logs))
     except Exception as error:
