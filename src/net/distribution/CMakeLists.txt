@@ -25,6 +25,7 @@ mesh_sources(
     net_io.c
     net_link_io.c
     net_phase_io.c
+    net_port_io.c
     net_protection_io.c
     net_read_io.c
     net_resume_io.c

@@ -71,6 +71,8 @@ static void attempt_detach(struct attempt *s)
         lookup_cancel(s->lookup);
     if (s->query != NULL)
         epmd_query_cancel(s->query);
+    if (s->listing != NULL)
+        port_leave_listing(s);
     if (s->connector != NULL)
         connect_cancel(s->connector);
     if (s->polls) {

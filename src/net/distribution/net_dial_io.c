@@ -165,60 +165,30 @@ static void dial_on_connected(void *context, int fd, const union socket_address 
 
 static const struct connect_fns dial_connect_fns = {.connected = dial_on_connected, .closed = attempt_release};
 
-static void dial_on_answered(void *context, int error, mesh_bytes reply)
+void dial_connect(struct attempt *s, uint16_t port)
 {
-    struct attempt *s = context;
-    struct epmd_node node;
-    enum refusal why = REFUSAL_NONE;
-    assert(s->stage == ATTEMPT_LOOKUP);
-    s->query = NULL;
-    if (error != 0) {
-        attempt_fail(s, error, NET_HOST, REFUSAL_NONE);
-        return;
-    }
-    const mesh_bytes alive = {s->name, strcspn(s->name, "@")};
-    switch (epmd_read_lookup(reply, alive, &node, &why)) {
-    case EPMD_COMPLETE:
-        break;
-    case EPMD_DENIED:
-        attempt_end(s, NET_UNKNOWN, REFUSAL_NONE);
-        return;
-    default:
-        attempt_end(s, NET_HOST, why != REFUSAL_NONE ? why : REFUSAL_LENGTH);
-        return;
-    }
-    struct dial_request *request = dial_find(s->net, s->name);
-    if (request != NULL)
-        request->registered = true;
+    assert(s->stage == ATTEMPT_LOOKUP && s->query == NULL && s->listing == NULL);
     s->stage = ATTEMPT_CONNECTING;
     s->handles++;
-    s->connector = connect_start(s->net->deadline_timer.loop, &s->addresses, node.port, &dial_connect_fns, s);
+    s->connector = connect_start(s->net->deadline_timer.loop, &s->addresses, port, &dial_connect_fns, s);
 }
-
-static const struct epmd_query_fns dial_query_fns = {.answered = dial_on_answered, .closed = attempt_release};
 
 static void dial_begin(struct net *net, struct dial_request *request, uint32_t challenge)
 {
     const char *name = request->name;
     struct attempt *s = attempt_create(net, challenge);
-    const struct net_options *o = &net->options;
-    const size_t at = strcspn(name, "@");
-    uv_loop_t *loop = net->deadline_timer.loop;
     s->dialling = true;
     s->plan = request->plan;
     s->addresses = request->addresses;
     s->dial_options = request->options;
     request->registered = request->connected = false;
     memcpy(s->name, name, strlen(name));
-    s->handles++;
     net_count(&net->dialled, 1);
     const uint16_t port = request->options.endpoint.port;
-    if (o->no_epmd || port != 0) {
-        s->stage = ATTEMPT_CONNECTING;
-        s->connector = connect_start(loop, &s->addresses, port != 0 ? port : o->dial_port, &dial_connect_fns, s);
-    } else {
-        s->query = epmd_query_start_at(loop, &s->addresses, o->epmd_port, (mesh_bytes){name, at}, &dial_query_fns, s);
-    }
+    if (net->options.no_epmd || port != 0)
+        dial_connect(s, port != 0 ? port : net->options.dial_port);
+    else
+        port_find(s);
 }
 
 static bool dial_is_ending(struct net *net, const char *name)

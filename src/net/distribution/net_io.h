@@ -1,9 +1,9 @@
 /* Internal types and functions of the net, a node's connections to other nodes (overview in net.h).
  *
- * Worker 0 runs start and stop (net_io.c), dialling (net_dial_io.c), handshakes (net_attempt_io.c, net_protection_io.c,
- * net_turn_io.c, net_twin_io.c) and reconnection (net_resume_io.c). Each worker runs its links (net_link_io.c,
- * net_read_io.c, net_write_io.c, net_worker_io.c). Any thread sends (net_send_io.c). The phases of a link are in
- * net_phase.h. */
+ * Worker 0 runs start and stop (net_io.c), dialling (net_dial_io.c, net_port_io.c), handshakes (net_attempt_io.c,
+ * net_protection_io.c, net_turn_io.c, net_twin_io.c) and reconnection (net_resume_io.c). Each worker runs its links
+ * (net_link_io.c, net_read_io.c, net_write_io.c, net_worker_io.c). Any thread sends (net_send_io.c). The phases of a
+ * link are in net_phase.h. */
 #ifndef NET_DISTRIBUTION_NET_IO_H
 #define NET_DISTRIBUTION_NET_IO_H
 
@@ -118,6 +118,7 @@ struct attempt {
     union socket_address address;         /* the remote address */
     struct lookup *lookup;                /* the running DNS lookup of an address check; a dial request has its own */
     struct epmd_query *query;
+    struct port_listing *listing; /* the shared query for which the attempt waits instead of its own, or NULL */
     struct connector *connector;
     uv_poll_t poll;
     bool polls;
@@ -543,6 +544,17 @@ void dial_continue(struct net *net, const char *name, bool retry, struct net_rea
 
 void dial_check_deadlines(struct net *net, uint64_t now_ms);
 void dial_stop(struct net *net);
+
+/* Connects a dialling attempt to the peer's port. */
+void dial_connect(struct attempt *s, uint16_t port);
+
+/* ---- net_port_io.c, on worker 0 ---- */
+
+/* Asks epmd for the peer's port. Later calls dial_connect or ends the attempt, unless that has ended meanwhile. */
+void port_find(struct attempt *s);
+
+/* Ends the attempt's wait for s->listing. */
+void port_leave_listing(struct attempt *s);
 
 /* ---- net_io.c, on worker 0 ---- */
 

@@ -24,6 +24,7 @@ mesh_test(unit distribution_lookup_io distribution/lookup_io_test.c STATIC
 mesh_test(unit distribution_net_close distribution/net_close_test.c)
 mesh_test(unit distribution_net_flow distribution/net_flow_test.c SLOW_IN tsan)
 mesh_test(unit distribution_net_hosts distribution/net_hosts_test.c SLOW_IN tsan)
+mesh_test(unit distribution_net_port distribution/net_port_test.c)
 mesh_test(unit distribution_net_reset distribution/net_reset_test.c distribution/relay.c SLOW_IN tsan)
 mesh_test(unit distribution_net_resume distribution/net_resume_test.c)
 mesh_test(unit distribution_net_secrets distribution/net_secrets_test.c SLOW_IN tsan)

@@ -277,3 +277,20 @@ bool epmd_next_name(mesh_bytes *text, mesh_bytes *name, uint16_t *port)
             return true;
     return false;
 }
+
+uint16_t epmd_find_port(mesh_bytes reply, mesh_bytes name)
+{
+    enum refusal why;
+    mesh_bytes text, listed;
+    uint16_t port, found = 0;
+    if (epmd_read_names(reply, &text, &why) != EPMD_COMPLETE)
+        return 0;
+    while (epmd_next_name(&text, &listed, &port)) {
+        if (!bytes_equal(listed, name))
+            continue;
+        if (found != 0)
+            return 0;
+        found = port;
+    }
+    return found;
+}

@@ -72,6 +72,10 @@ enum epmd_read epmd_read_names(mesh_bytes reply, mesh_bytes *text, enum refusal 
  * an odd name, so malformed lines are skipped. */
 bool epmd_next_name(mesh_bytes *text, mesh_bytes *name, uint16_t *port);
 
+/* Returns a node's port from a complete reply with all names. Returns 0 if the reply is invalid, lacks the name, or has
+ * it twice, which means that one of the lines was injected. */
+uint16_t epmd_find_port(mesh_bytes reply, mesh_bytes name);
+
 /* ---- server ------------------------------------------------------------------------------------------------------ */
 
 enum epmd_op { EPMD_REGISTER = 120, EPMD_LOOKUP = 122, EPMD_NAMES = 110, EPMD_KILL = 107 };
