@@ -25,7 +25,10 @@ typedef struct mesh_cluster_options {
     /* The shared secret that authenticates nodes; required. Without certificates, it is also the key that encrypts the
      * links between machines. It then needs at least 16 bytes, unless the node listens only on loopback. */
     const char *cookie;
-    /* Joins as a client only: the node holds no shards, is not a member, and is not listed by nodes() on BEAM nodes. */
+    /* Joins as a client only: the node holds no shards, is not a member, and is not listed by nodes() on BEAM nodes.
+     * Its calls and casts by id pass through the C member to which it has been linked longest, and fail with
+     * MESH_ENOCAPABILITY while there is none. With discovery, mesh_cluster_join waits up to boot_ms for one. That
+     * member logs the casts that it cannot deliver, and calls fail with MESH_ESTOPPING or MESH_ELOST when it stops. */
     bool hidden;
 
     uint16_t port; /* TCP port to listen on; default: any free port */

@@ -181,12 +181,12 @@ typedef struct mesh_capability_options {
 
 /* Registers a capability, which makes this node eligible to run that capability's processes.
  * options: NULL for the defaults.
- * Errors: MESH_EINVAL (NULL, an invalid option, or place returned an index out of range), MESH_EBADNAME, MESH_EEXISTS
- * (registered with other options, registered earlier with another shard count, or the reserved mesh_supervised),
- * MESH_ELIMIT (a node in a cluster already has MESH_CLUSTER_CAPABILITIES_MAX, the node has registered a million
- * names, or the limit `classes` leaves no room for the modules that ran in it earlier), MESH_EDENIED (forbidden by
- * may_serve in mesh_cluster_options), MESH_ESTOPPING (the node has begun to drain), MESH_ENOMATCH (a module
- * with saved states looks renamed; docs/changes.md), MESH_ENOMEM.
+ * Errors: MESH_EINVAL (NULL, an invalid option, place returned an index out of range, or the node is hidden),
+ * MESH_EBADNAME, MESH_EEXISTS (registered with other options, registered earlier with another shard count, or the
+ * reserved mesh_supervised), MESH_ELIMIT (a node in a cluster already has MESH_CLUSTER_CAPABILITIES_MAX, the node has
+ * registered a million names, or the limit `classes` leaves no room for the modules that ran in it earlier),
+ * MESH_EDENIED (forbidden by may_serve in mesh_cluster_options), MESH_ESTOPPING (the node has begun to drain),
+ * MESH_ENOMATCH (a module with saved states looks renamed; docs/changes.md), MESH_ENOMEM.
  * In Elixir: Mesh.register_capabilities/1, which replaces the node's set instead of adding to it. */
 MESH_API int mesh_register_capability(mesh_node *node, const char *name, const mesh_capability_options *options);
 

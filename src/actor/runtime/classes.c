@@ -336,8 +336,8 @@ static OFF_PATH int class_look_up(struct runtime *rt, struct worker *w, const ch
     struct absent_names names = {.module_name = module, .capability_name = capability};
     const int rc = class_make(rt, &names, class);
     if (rc != MESH_OK) {
-        if (rc == MESH_ELIMIT || rt->routing.take == NULL || !class_may_be_name(module) ||
-            !class_may_be_name(capability))
+        const bool is_standalone = rt->routing.take == NULL && rt->routing.forward == NULL;
+        if (rc == MESH_ELIMIT || is_standalone || !class_may_be_name(module) || !class_may_be_name(capability))
             return rc;
         *class = absent_class(rt, &names);
         (*class)->known = known;

@@ -242,6 +242,7 @@ struct net_link_origin {
     enum protection protection; /* that of its first connection */
     bool plain;                 /* only allow_plain admits the link */
     bool old_cookie;
+    bool hidden;                      /* the peer is a hidden node; the link's flags do not say which side is */
     enum handshake_standing standing; /* whether the peer was serving and had ever had peers, when the link was made */
 };
 

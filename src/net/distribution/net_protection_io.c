@@ -82,6 +82,7 @@ struct net_link_origin protection_origin_of(const struct attempt *s)
     return (struct net_link_origin){.protection = protection_of(s),
                                     .plain = protection_of(s) < fallback_minimum(strict),
                                     .old_cookie = s->handshake.old_cookie,
+                                    .hidden = !(s->handshake.peer_flags & DIST_PUBLISHED),
                                     .standing = s->handshake.peer_standing};
 }
 

@@ -1,12 +1,14 @@
-/* Parses the requests that BEAM nodes send to the registered name `mesh`. named_request.h has their forms. */
+/* Parses and encodes the requests to the registered name `mesh`. named_request.h has their forms. */
 #include "net/remote/named_request.h"
 
 #include <string.h>
 
 #include "actor/live/clients.h"
+#include "base/term/local_buf.h"
 #include "base/term/text/name.h"
 #include "base/util/bytes.h"
 #include "base/util/utf8.h"
+#include "net/otp/service.h"
 
 /* ---- Options ---- */
 
@@ -239,4 +241,41 @@ int named_request_split_method(mesh_term payload, mesh_bytes *name, mesh_buf *ar
         rc = rc == MESH_OK ? mesh_put_term(argument, element) : rc;
     }
     return rc == MESH_OK && arity > 2 ? mesh_put_empty(argument) : rc;
+}
+
+/* ---- The caller's side ---- */
+
+int named_request_put(mesh_buf *out, const struct named_request *request)
+{
+    const mesh_request *r = &request->request;
+    const mesh_bytes capability = mesh_str(r->capability), module = mesh_str(r->module);
+    char text[MESH_TRACE_TEXT_SIZE] = ""; /* the server ignores an empty one */
+    if (request->trace != NULL)
+        (void)mesh_trace_format(request->trace, text);
+    if (request->op == NAMED_CAST)
+        return mesh_build(out, "{:cast, ~a, ~a, ~b, ~t, ~t, [traceparent: ~b]}", capability, module, r->id, r->payload,
+                          r->init_arg, mesh_str(text));
+    LOCAL_BUF(key);
+    const int rc = request->key.data != NULL ? mesh_put_binary(&key, request->key) : mesh_build(&key, "nil");
+    return rc ? rc
+              : mesh_build(out, "{:call, ~a, ~a, ~b, ~t, ~t, [traceparent: ~b, timeout: ~u, key: ~t]}", capability,
+                           module, r->id, r->payload, r->init_arg, mesh_str(text), r->timeout_ms, mesh_buf_term(&key));
+}
+
+int named_request_read_reply(mesh_term reply, mesh_pid *pid, mesh_term *value)
+{
+#define NAMED_ERROR(name, text) MESH_##name,
+    static const int errors[] = {MESH_ERRORS(NAMED_ERROR)};
+#undef NAMED_ERROR
+    char text[SERVICE_ERROR_SIZE];
+    mesh_bytes name = {"", 0};
+    *value = (mesh_term){0};
+    if (mesh_match(reply, "{:ok, ~p, ~t}", pid, value) == MESH_OK)
+        return MESH_OK;
+    if (mesh_match(reply, "{:error, {~a, ~t}}", &name, value) != MESH_OK)
+        (void)mesh_match(reply, "{:error, ~a}", &name);
+    for (size_t i = 0; i < sizeof errors / sizeof *errors; i++)
+        if (errors[i] != MESH_EMOVED && bytes_equal(name, service_error(errors[i], text)))
+            return errors[i];
+    return MESH_ELOST;
 }

@@ -1,4 +1,4 @@
-/* Parsing of the requests that BEAM nodes send to the registered name `mesh`:
+/* Parsing and encoding of the requests that BEAM nodes and hidden nodes send to the registered name `mesh`:
  *
  *      {call | cast, Capability, Module, Id, Payload [, InitArg [, Options]]}
  *      {join, Ref, Capability, Module, Id, Params [, Options]}
@@ -42,6 +42,13 @@ struct named_request {
 
 /* Parses a request to `mesh`. Errors: MESH_ENOMATCH (it is malformed), MESH_EBADID, MESH_EBADNAME, MESH_EINVAL. */
 int named_request_parse(mesh_term term, struct named_request *parsed);
+
+/* Appends a call or a cast, with its key, timeout and trace. Errors: MESH_ENOMEM. */
+int named_request_put(mesh_buf *out, const struct named_request *request);
+
+/* Returns the outcome in the reply to a call, or MESH_ELOST if it is unknown. Sets *value to a view of the process's
+ * reply or of the error's reason, if there is one, and after MESH_OK also *pid. */
+int named_request_read_reply(mesh_term reply, mesh_pid *pid, mesh_term *value);
 
 /* Whether a call is made on behalf of a client. */
 static inline bool named_request_has_client(const struct named_request *parsed)

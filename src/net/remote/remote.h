@@ -88,6 +88,10 @@ void remote_discard(struct runtime *rt, mesh_term message, enum discard_cause ca
  * does not exist. The caller acknowledges unlinks. A link or monitor over the limit fires with :system_limit. */
 bool remote_deliver(struct remote *f, struct worker *w, mesh_bytes peer, const struct control *message);
 
+/* Passes a call or a cast by id to the server `mesh` of a peer, which routes it. On success it owns r->message. Errors:
+ * MESH_EBUSY, MESH_ENOMEM, MESH_ESTOPPING, MESH_ENOCLIENTS (a live client's call), MESH_EMOVED (any other message). */
+int remote_forward(struct remote *f, struct worker *w, mesh_bytes peer, const struct route *r);
+
 /* Sends the messages queued for a peer. Call before delivering anything from its new link. */
 void remote_peer_up(struct remote *f, struct worker *w, mesh_bytes peer);
 

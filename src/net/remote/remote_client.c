@@ -5,7 +5,10 @@
  *      or in   28 DOWN                            the reason for the failure
  *
  * A call enters the handle table before it is sent. The reply, the DOWN, the end of the link and the caller's timeout
- * race to remove it, on any thread, and the winner completes it. */
+ * race to remove it, on any thread, and the winner completes it.
+ *
+ * A hidden node *forwards* its requests by id in the same way, to the server `mesh` of a member (named_request.h). The
+ * caller's timeout does not remove such a call; the member has the same timeout, and reports it. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -14,11 +17,16 @@
 #include "actor/runtime/call/ticket.h"
 #include "actor/runtime/message/signals.h"
 #include "actor/runtime/metrics/tracing.h"
+#include "actor/runtime/routing/route.h"
 #include "actor/runtime/scheduler/worker.h"
 #include "base/term/local_buf.h"
 #include "base/term/nil.h"
 #include "base/util/bytes.h"
+#include "base/util/clock.h"
+#include "base/util/durations.h"
 #include "base/util/log/limits.h"
+#include "base/util/minmax.h"
+#include "net/remote/named_request.h"
 #include "net/remote/ref_tag.h"
 #include "net/remote/remote_state.h"
 
@@ -27,6 +35,7 @@ struct outgoing_call {
     struct message *message;    /* the call's message; this struct holds the reference that a local callee would */
     uint64_t from; /* the number of the calling process; 0 if there is none, which is sent as PIDS_CLIENT */
     uint64_t number;
+    bool is_forwarded; /* the reply is that of the server `mesh`, and contains the outcome of a call by id */
     size_t peer_len, to_len;
     uint8_t bytes[]; /* the name of the server's node, followed by the server's encoded pid or name */
 };
@@ -73,24 +82,16 @@ static struct outgoing_call *remote_client_remove(struct remote *f, uint64_t num
 
 /* ---- completing a call ---- */
 
-/* Returns the server's pid in the two parts that a call's result needs: the encoded node, and *number. Returns NULL if
- * the server was called by name. */
-static struct block *remote_call_place(const struct outgoing_call *a, uint64_t *number)
-{
-    mesh_reader r = mesh_reader_of(remote_call_target(a));
-    mesh_pid pid;
-    if (mesh_read_pid(&r, &pid) != MESH_OK)
-        return NULL;
-    *number = pid.number;
-    return result_encode_node(mesh_str(pid.node), pid.creation);
-}
-
 static void remote_client_complete(struct remote *f, struct worker *w, struct outgoing_call *a, int error,
                                    mesh_term value)
 {
-    uint64_t number = 0;
-    struct block *place = error == MESH_OK ? remote_call_place(a, &number) : NULL;
-    ticket_end(f->runtime, w, a->message, error, value, number, place);
+    mesh_reader r = mesh_reader_of(remote_call_target(a));
+    mesh_pid pid;
+    if (error == MESH_OK && a->is_forwarded)
+        error = named_request_read_reply(value, &pid, &value);
+    const bool has_pid = error == MESH_OK && (a->is_forwarded || mesh_read_pid(&r, &pid) == MESH_OK);
+    ticket_end(f->runtime, w, a->message, error, value, has_pid ? pid.number : 0,
+               has_pid ? result_encode_node(mesh_str(pid.node), pid.creation) : NULL);
     free(a);
 }
 
@@ -185,20 +186,21 @@ void remote_client_fail(struct remote *f, struct worker *w, struct outgoing_call
 
 /* ---- starting a call ---- */
 
-static struct outgoing_call *remote_create_outgoing(uint64_t from, struct message *m, mesh_bytes peer, mesh_term name)
+static struct outgoing_call *remote_create_outgoing(struct outgoing_call values, mesh_bytes peer, mesh_term name)
 {
     struct outgoing_call *a = malloc(sizeof *a + peer.len + name.len);
     if (a == NULL)
         return NULL;
-    *a = (struct outgoing_call){.message = m, .from = from, .peer_len = peer.len, .to_len = name.len};
+    *a = values;
+    a->peer_len = peer.len;
+    a->to_len = name.len;
     memcpy(a->bytes, peer.data, peer.len);
     memcpy(a->bytes + peer.len, name.data, name.len);
     return a;
 }
 
-/* Sends the monitor, then the call. The call may complete meanwhile, but a->message stays valid because the caller has
- * not begun to wait. */
-static int remote_client_send_call(struct remote *f, const struct outgoing_call *a)
+/* Sends the monitor, then the call. The call may complete meanwhile, so this does not read a->message. */
+static int remote_client_send_call(struct remote *f, const struct outgoing_call *a, const struct call_server *server)
 {
     LOCAL_BUF(from);
     LOCAL_BUF(tag);
@@ -207,14 +209,14 @@ static int remote_client_send_call(struct remote *f, const struct outgoing_call 
     int rc = remote_encode_caller(f, a, &from, &tag);
     if (rc == MESH_OK)
         rc = mesh_build(&message, "{:\"$gen_call\", {~t, ~t}, ~t}", mesh_buf_term(&from), mesh_buf_term(&tag),
-                        payload_term(&a->message->body));
+                        server->message);
     struct control c = {.kind = CONTROL_MONITOR, .from = mesh_buf_term(&from), .to = to, .ref = mesh_buf_term(&tag)};
     if (rc == MESH_OK)
         rc = remote_send_or_connect(f, remote_call_peer(a), &c, a->from);
     c.kind = service_type(to) == MESH_TYPE_ATOM ? CONTROL_SEND_NAME : CONTROL_SEND;
     c.ref = (mesh_term){0};
     c.message = mesh_buf_term(&message);
-    c.trace = tracing_of_message(a->message);
+    c.trace = server->trace;
     if (rc == MESH_OK) {
         rc = remote_send_or_connect(f, remote_call_peer(a), &c, a->from);
         if (rc != MESH_OK)
@@ -240,17 +242,17 @@ static int remote_client_send_cast(struct remote *f, const struct call_server *t
 
 /* Registers a call and sends it. It is sent from the private copy `sent`, because another thread may free the
  * registered call at any moment. */
-static int remote_start_call(struct remote *f, const struct call_server *to, uint64_t from, struct message *m,
+static int remote_start_call(struct remote *f, const struct call_server *to, struct outgoing_call values,
                              mesh_term name, uint64_t *number)
 {
     const mesh_bytes peer = call_server_node(to);
-    if (signal_admit(f->runtime, peer, m->body.len, SEND_CALL) != MESH_OK)
+    if (signal_admit(f->runtime, peer, to->message.len, SEND_CALL) != MESH_OK)
         return MESH_EBUSY;
-    struct outgoing_call *a = remote_create_outgoing(from, m, peer, name),
-                         *sent = remote_create_outgoing(from, m, peer, name);
+    struct outgoing_call *a = remote_create_outgoing(values, peer, name),
+                         *sent = remote_create_outgoing(values, peer, name);
     int rc = a != NULL && sent != NULL ? remote_client_add(f, a, &sent->number) : MESH_ENOMEM;
     if (rc == MESH_OK) {
-        rc = remote_client_send_call(f, sent);
+        rc = remote_client_send_call(f, sent, to);
         if (rc == MESH_OK)
             *number = sent->number;
         else if (remote_client_remove(f, sent->number, (mesh_bytes){NULL, 0}) == NULL)
@@ -269,10 +271,55 @@ static int remote_hook_call(void *context, struct worker *w, const struct call_s
     LOCAL_BUF(name);
     (void)w;
     int rc = to->pid != NULL ? mesh_put_pid(&name, to->pid) : mesh_put_atom(&name, to->name);
-    if (rc == MESH_OK && m == NULL)
-        rc = remote_client_send_cast(f, to, from, mesh_buf_term(&name));
-    else if (rc == MESH_OK)
-        rc = remote_start_call(f, to, from, m, mesh_buf_term(&name), number);
+    if (rc != MESH_OK || m == NULL)
+        return rc ? rc : remote_client_send_cast(f, to, from, mesh_buf_term(&name));
+    struct call_server server = *to; /* m stays valid meanwhile, because the caller has not begun to wait */
+    server.message = payload_term(&m->body);
+    server.trace = tracing_of_message(m);
+    return remote_start_call(f, &server, (struct outgoing_call){.message = m, .from = from}, mesh_buf_term(&name),
+                             number);
+}
+
+/* Encodes a call or a cast by id as a request to the server `mesh`. */
+static int remote_put_forwarded(mesh_buf *out, const struct route *r)
+{
+    const struct message *m = r->message;
+    const uint64_t now_ns = clock_now_ns(), left_ms = (max_u64(m->deadline_ns, now_ns) - now_ns) / NS_PER_MS + 1;
+    struct named_request request = {
+        .op = m->kind == MESSAGE_CALL ? NAMED_CALL : NAMED_CAST,
+        .request = {.module = r->class->module->ops.name,
+                    .capability = r->class->capability->name,
+                    .id = r->id,
+                    .payload = payload_term(&m->body),
+                    .init_arg = m->init_arg.data != NULL ? payload_term(&m->init_arg) : term_nil(),
+                    .timeout_ms = m->deadline_ns != 0 ? (uint32_t)min_u64(left_ms, MESH_NEVER) : MESH_NEVER},
+        .trace = tracing_of_message(m)};
+    const int rc = m->once == MESSAGE_ONCE_KEY
+                       ? mesh_match(payload_term(&m->body), "{~b, ~t}", &request.key, &request.request.payload)
+                       : MESH_OK;
+    return rc ? rc : named_request_put(out, &request);
+}
+
+int remote_forward(struct remote *f, struct worker *w, mesh_bytes peer, const struct route *r)
+{
+    struct message *m = r->message;
+    const mesh_term name = mesh_constant(":mesh");
+    uint64_t number;
+    if (m->client)
+        return MESH_ENOCLIENTS;
+    if ((m->kind != MESSAGE_CALL && m->kind != MESSAGE_CAST) || m->once == MESSAGE_ONCE_POST)
+        return MESH_EMOVED;
+    LOCAL_BUF(request);
+    int rc = remote_put_forwarded(&request, r);
+    if (rc != MESH_OK)
+        return rc;
+    const struct call_server to = {.node = peer, .message = mesh_buf_term(&request)};
+    if (m->kind == MESSAGE_CALL)
+        return remote_start_call(f, &to, (struct outgoing_call){.message = m, .is_forwarded = true}, name, &number);
+    rc = signal_admit(f->runtime, peer, request.len, SEND_ONE_WAY);
+    rc = rc ? rc : remote_client_send_cast(f, &to, 0, name);
+    if (rc == MESH_OK)
+        message_finish(f->runtime, w, m);
     return rc;
 }
 

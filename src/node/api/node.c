@@ -222,7 +222,9 @@ static int api_node_add_capabilities(mesh_node *node, const char *function, cons
                                      const mesh_capability_options *options, bool keeps)
 {
     mesh_reason why;
-    const int rc = renames_check_capabilities(node, names, count, &why);
+    const int rc = node->runtime.routing.forward != NULL && count > 0
+                       ? reason_set(&why, MESH_EINVAL, "a hidden node holds no shards")
+                       : renames_check_capabilities(node, names, count, &why);
     if (rc != MESH_OK)
         api_node_log_refusal(&node->runtime.log, function, count == 1 ? names[0] : NULL, why.text);
     return rc ? rc : capabilities_add(&node->capabilities, names, count, options, keeps);

@@ -1,6 +1,7 @@
 mesh_sources(
     admission.c
     discovery.c
+    forwarding.c
     incoming_calls.c
     junction.c
     links.c

@@ -130,6 +130,7 @@ static void junction_become_member(struct junction *j, const mesh_cluster_option
                                                   .majority_of = o->majority_of};
     if (j->hidden) {
         j->node->transport = transport;
+        forwarding_begin(j);
         return;
     }
     node_join_cluster(j->node, &membership, &transport); /* cannot fail: the node was checked to be standalone */
@@ -238,6 +239,8 @@ static int junction_begin_prepared(struct mesh_node *node, const mesh_cluster_op
     pthread_mutex_init(&j->services_lock, NULL);
     int rc = net_create(&node->runtime, &net, &junction_net_ops, j, &j->net, reason);
     j->startup = NULL;
+    if (rc == MESH_OK && j->hidden && options->discovery_count > 0)
+        forwarding_await_entry(j); /* the first call of a member would wait for discovery too */
     if (rc == MESH_OK)
         return MESH_OK;
     if (j->parts > 0)

@@ -188,6 +188,10 @@ bool oversized_handle_envelope(struct junction_peer *p, struct worker *w, mesh_t
 bool oversized_replace(struct junction_peer *p, const struct control *c, bool is_oversized, struct control *instead,
                        mesh_buf *buf);
 
+/* forwarding.c: passes the calls and casts of a hidden node to a member. */
+void forwarding_begin(struct junction *j);
+void forwarding_await_entry(struct junction *j); /* waits up to boot_ms for a link to one; not on a worker */
+
 /* rotation.c: counts and reports the links that use the old cookie or no TLS. */
 void rotation_on_link_up(struct junction *j, const struct net_link *link);
 void rotation_tick(struct junction *j, uint64_t now_ms); /* call every JUNCTION_TICK_MS */

@@ -89,7 +89,7 @@ static struct absent_slot *absent_find(struct absent_table *table, uint64_t hash
 static bool absent_exists(struct runtime *rt, const char *name)
 {
     pthread_mutex_unlock(&rt->absent->lock);
-    const bool exists = rt->routing.has_capability(rt->routing.context, name);
+    const bool exists = rt->routing.has_capability != NULL && rt->routing.has_capability(rt->routing.context, name);
     pthread_mutex_lock(&rt->absent->lock);
     return exists;
 }

@@ -327,11 +327,14 @@ ON_PATH void route_fetch(struct runtime *rt, struct route *r)
 int route_to_cluster(struct runtime *rt, struct worker *w, struct route *r)
 {
     int rc = MESH_OK;
-    if (rt->routing.take == NULL || r->permit != 0)
+    const bool forwards = rt->routing.forward != NULL && r->class->absent;
+    if ((rt->routing.take == NULL && !forwards) || r->permit != 0)
         return MESH_EMOVED;
     if (r->init_arg.data != NULL && r->message->init_arg.data == NULL)
         rc = payload_set_slow(&r->message->init_arg, r->init_arg);
-    return rc == MESH_OK ? rt->routing.take(rt->routing.context, w, r) : rc;
+    if (rc != MESH_OK)
+        return rc;
+    return forwards ? rt->routing.forward(rt->routing.context, w, r) : rt->routing.take(rt->routing.context, w, r);
 }
 
 /* Locks the stripe of the route's id, and returns its process or NULL. */

@@ -81,7 +81,7 @@ int route_to_id(struct runtime *rt, struct worker *w, struct route *r);
  * watchdog has moved it to another thread. */
 bool route_cast(struct runtime *rt, struct worker *w, struct worker *home, const mesh_request *to, mesh_bytes term);
 
-/* Passes the message to routing.take without a local lookup. MESH_EMOVED: the node is in no cluster. */
+/* Passes the message to routing.take or .forward without a local lookup. MESH_EMOVED: the node is in no cluster. */
 int route_to_cluster(struct runtime *rt, struct worker *w, struct route *r);
 
 /* Returns the number of the local process of an id, or 0. Thread-safe. */
