@@ -7,7 +7,6 @@
 
 #include "base/util/alloc.h"
 #include "base/util/minmax.h"
-#include "base/util/os/loopback.h"
 #include "base/util/random.h"
 #include "net/discovery/gossip.h"
 
@@ -74,8 +73,6 @@ bool gossip_receive(struct source *s, mesh_bytes packet, uint64_t now_ms)
 void gossip_note_twin(struct source *s, const char *address, uint64_t now_ms)
 {
     struct gossip *g = (struct gossip *)s;
-    if (loopback_is_host(names_host_text(s->roster->options.own)))
-        return; /* a loopback name is local to each machine, so the other node is in another cluster */
     if (s->status.twin_ms == 0 || now_ms >= s->status.twin_ms + GOSSIP_SILENCE_MS) {
         g->send_ms = now_ms;
         g->bound_ms = GOSSIP_FIRST_MS;

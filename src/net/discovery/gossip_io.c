@@ -22,6 +22,7 @@
 
 #include "base/util/alloc.h"
 #include "base/util/defs/defaults.h"
+#include "base/util/os/loopback.h"
 #include "base/util/reason.h"
 #include "net/discovery/driver_io.h"
 #include "net/discovery/gossip.h"
@@ -239,6 +240,8 @@ static int gossip_io_start(const struct discovery_env *env, const void *options,
     io->addresses = addresses;
     if (env->is_local)
         gossip_io_confine(&io->addresses, o->broadcast_only);
+    const char *network = o->broadcast_only ? o->multicast_addr : o->multicast_if;
+    source->status.is_confined = env->is_local && (network == NULL || !loopback_is_host(network));
     io->broadcast_only = o->broadcast_only;
     snprintf(io->group, sizeof io->group, "%s",
              o->multicast_addr != NULL ? o->multicast_addr : DEFAULT_GOSSIP_MULTICAST_ADDR);

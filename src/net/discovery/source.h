@@ -17,6 +17,7 @@ struct discovery_status {
     bool is_doubtful;     /* a query's last attempt failed in a way that says nothing about the nodes */
     bool has_listed_own;  /* the source has listed this node's own name at least once */
     bool knows_running;   /* after the first round, the source lists the nodes that run, and only those; constant */
+    bool is_confined;     /* gossip stays on this machine because of the node's name, not because its options say so */
     uint64_t empty_ms;    /* when all queries began to return no names; 0 while some query fails or has a name */
     uint64_t twin_ms;     /* when another machine last announced this node's name; 0: never */
     char twin[SOCKET_TEXT_BYTES]; /* the address of the machine that announced this node's name */

@@ -62,6 +62,7 @@ enum separation_kind {
 struct separation {
     uint64_t due_ms;                   /* when the next report is due */
     uint64_t log_ms[SEPARATION_KINDS]; /* when each kind may next be logged */
+    bool has_logged_confinement;
 };
 
 struct junction {

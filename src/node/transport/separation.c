@@ -116,6 +116,16 @@ static void separation_check_solitude(struct junction *j, struct item_list *apar
                   log_name("name", mesh_str(name)), log_bytes("why", mesh_str(why)));
 }
 
+/* A copy of this node on another machine can be neither heard nor dialled, so only the log can tell that both serve. */
+static void separation_check_confinement(struct junction *j, const struct junction_strategy *s)
+{
+    if (!s->status->is_confined || j->separation.has_logged_confinement || !separation_serves_alone(j))
+        return;
+    j->separation.has_logged_confinement = true;
+    log_write(&j->node->runtime.log, MESH_LOG_WARN, "serving alone; a loopback name keeps gossip within this machine",
+              log_name("name", mesh_str(j->node->runtime.name)));
+}
+
 /* Reports the nodes that this one has refused. The net has already logged them. */
 static void separation_check_outsiders(struct junction *j, struct item_list *apart)
 {
@@ -143,8 +153,10 @@ void separation_tick(struct junction *j)
     LOCAL_ITEMS(missing);
     LOCAL_ITEMS(apart);
     separation_list_missing(j, &missing);
-    for (size_t i = 0; i < j->discovery.strategy_count; i++)
+    for (size_t i = 0; i < j->discovery.strategy_count; i++) {
         separation_check_strategy(j, &j->discovery.strategies[i], &apart);
+        separation_check_confinement(j, &j->discovery.strategies[i]);
+    }
     separation_check_solitude(j, &apart);
     separation_check_outsiders(j, &apart);
     if (items_list(&missing, &missing_list) == MESH_OK && items_list(&apart, &apart_list) == MESH_OK)

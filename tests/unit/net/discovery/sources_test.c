@@ -556,10 +556,7 @@ static void gossip_is_eager_at_the_start_after_a_failure_and_towards_a_twin(void
         assert_true(source_next_ms(r.source) <= r.now_ms + SECOND_MS);
         pass(&r, SECOND_MS);
     }
-    gossip_note_twin(r.source, "10.0.0.3", r.now_ms); /* a loopback name may be in use on many machines */
-    assert_int_equal(r.source->status.twin_ms, 0);
-    r.world.roster.options.own = "game@10.0.0.1";
-    gossip_note_twin(r.source, "10.0.0.3", r.now_ms);
+    gossip_note_twin(r.source, "10.0.0.3", r.now_ms); /* even a loopback name, if the node listens beyond loopback */
     assert_int_equal(source_next_ms(r.source), r.now_ms);
     assert_string_equal(r.source->status.twin, "10.0.0.3");
     r.sent = 0;

@@ -546,6 +546,17 @@ TEST(a_twin_that_gossips_is_reported_and_delays_the_start)
     close(fd);
 }
 
+TEST(a_node_that_serves_alone_says_if_its_name_confines_its_gossip)
+{
+    const mesh_gossip_options gossip = {.port = free_port(), .broadcast_only = true, .multicast_addr = "192.0.2.255"};
+    node_start_as(
+        "a@127.0.0.1",
+        (mesh_cluster_options){.discovery = &(mesh_discovery){"gossip", &gossip}, .discovery_count = 1, .boot_ms = 1});
+    assert_int_equal(mesh_register_capability(node, "game", NULL), MESH_OK);
+    assert_logged("WARN serving alone; a loopback name keeps gossip within this machine name=a@127.0.0.1");
+    node_stop();
+}
+
 int main(void)
 {
     setenv("ERL_EPMD_ADDRESS", "127.0.0.1", 1);
