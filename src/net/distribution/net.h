@@ -312,7 +312,7 @@ struct net_stats {
     uint64_t refusals[REFUSAL_KINDS];  /* the refusals of each kind, both in handshakes and on links */
     uint64_t expires_ms[EXPIRY_PARTS]; /* when the TLS certificates expire, since 1970; 0: there is none */
     bool tls_files_refused;
-    struct net_outsider twin;       /* the last node refused for using a connected node's name; it keeps redialling */
+    struct net_outsider twin;       /* the last node refused for using the name of a node that is still connected */
     struct net_outsider plain_peer; /* the last node refused because it cannot use the cookie key */
 };
 

@@ -743,6 +743,7 @@ void attempt_end_resuming(struct net *net, uint64_t conn)
 void attempt_on_link_ended(struct net *net, const char *name, uint64_t conn)
 {
     peers_closed(&net->peers, mesh_str(name), conn);
+    twin_on_link_ended(net, name);
     attempt_end_resuming(net, conn);
     struct attempt *s = net->attempts;
     while (s != NULL && (s->stage != ATTEMPT_AWAITS_OLD || strcmp(s->name, name) != 0))

@@ -489,6 +489,9 @@ void turn_await(struct attempt *s);
  * name. Returns PEERS_REPLACE for a free name too. */
 enum peers_verdict twin_judge(struct attempt *s);
 
+/* Forgets the twin of a node whose link has ended: the name is free, and the twin may be its successor. */
+void twin_on_link_ended(struct net *net, const char *name);
+
 /* Whether an attempt to resume a link has found another incarnation of the peer at an address that was only guessed. */
 bool twin_is_at_guess(const struct attempt *s);
 

@@ -62,6 +62,14 @@ enum peers_verdict twin_judge(struct attempt *s)
     return verdict;
 }
 
+void twin_on_link_ended(struct net *net, const char *name)
+{
+    pthread_mutex_lock(&net->lock);
+    if (strcmp(net->twin.name, name) == 0)
+        net->twin = (struct net_outsider){.refused_ms = 0};
+    pthread_mutex_unlock(&net->lock);
+}
+
 bool twin_is_at_guess(const struct attempt *s)
 {
     const struct net_link *link = s->resumes != 0 ? attempt_find_link(s->net, s->resumes) : NULL;

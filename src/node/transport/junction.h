@@ -110,6 +110,7 @@ struct junction {
 
     _Atomic bool has_deadlines; /* incoming calls with a deadline may exist */
 
+    _Atomic uint64_t linked_ms;              /* when a link to a member last came up, or 0; relaxed */
     _Atomic uint64_t old_cookie_connections; /* the number of connections made with the old cookie; relaxed */
 
     struct log_limit log_dial, log_redial, log_elixir, log_old_cookie;

@@ -122,6 +122,7 @@ static void link_on_up(void *context, struct net_link *link)
     services_up(p);
     remote_peer_up(j->node->remote, thread_slot_current()->worker, mesh_str(net_link_peer(link)));
     if (p->visible && !j->hidden) {
+        atomic_store_explicit(&j->linked_ms, clock_now_ms(), memory_order_relaxed);
         admission_on_link_up(j, link);
         node_link_up(j->node, mesh_str(net_link_peer(link)), net_link_creation(link), p->kind, peer_hold(p),
                      &p->member);

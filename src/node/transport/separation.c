@@ -68,7 +68,9 @@ static void separation_check_strategy(struct junction *j, const struct junction_
     if (status->dns_name != NULL && status->empty_ms != 0 && now_ms - status->empty_ms >= SEPARATION_RESTART_MS &&
         separation_report(j, apart, SEPARATION_NO_RECORDS, status->dns_name, s->ops->name))
         log_write(log, MESH_LOG_WARN, "DNS lists no nodes", log_name("name", mesh_str(status->dns_name)));
-    if (status->twin_ms != 0 && now_ms - status->twin_ms < SEPARATION_TWIN_MS &&
+    /* A peer that accepts this node shows that its predecessor has gone. A running twin soon announces itself again. */
+    if (status->twin_ms > atomic_load_explicit(&j->linked_ms, memory_order_relaxed) &&
+        now_ms - status->twin_ms < SEPARATION_TWIN_MS &&
         separation_report(j, apart, SEPARATION_TWIN, own, status->twin))
         log_write(log, MESH_LOG_WARN, "another machine announces this node's name",
                   log_name("address", mesh_str(status->twin)));

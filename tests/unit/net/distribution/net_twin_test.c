@@ -74,6 +74,7 @@ TEST(a_twin_is_refused_until_the_name_is_free)
     refuse_a_twin(options, "mesh");
     party_connect(&second, &node);
     assert_int_equal(party_peer_creation(&node), net_creation(second.net));
+    assert_int_equal(party_stats(&node).twin.refused_ms, 0);
     stop_both();
 }
 

@@ -73,7 +73,7 @@ static inline void peer_connect_as(struct link *peer, const char *name, uint64_t
     config.cookie = mesh_str("mesh");
     config.flags = DIST_OFFERED | flags;
     link_connect(peer, node_port);
-    handshake_dial(&peer->handshake, &config, mesh_str(NODE), 1, beam_now_ms());
+    handshake_dial(&peer->handshake, &config, mesh_str(mesh_node_name(node)), 1, beam_now_ms());
     assert_int_equal(link_run_handshake(peer), HANDSHAKE_DONE);
     assert_logged("INFO connected peer=%s*", name);
 }

@@ -14,7 +14,7 @@
 #include "actor/runtime/message/signals.h"
 #include "base/term/local_buf.h"
 #include "base/util/clock.h"
-#include "net/discovery/gossip_codec.h"
+#include "net/discovery/gossip.h"
 #include "net/distribution/epmd/epmd_server.h"
 #include "net/distribution/outbox.h"
 #include "net/distribution/peers.h"
@@ -534,6 +534,7 @@ TEST(a_twin_that_gossips_is_reported_and_delays_the_start)
                   (mesh_cluster_options){.discovery = &(mesh_discovery){"gossip", &gossip}, .discovery_count = 1});
     assert_int_equal(mesh_register_capability(node, "game", NULL), MESH_OK);
     lacks_loopback = true;
+    const uint64_t began_ms = clock_now_ms();
     for (int tries = 0; logged_count("WARN another machine announces*") == 0; tries++, usleep(10000))
         assert_true(tries < 6000 && sendto(fd, packet, len, 0, (const struct sockaddr *)&to, sizeof to) > 0);
     lacks_loopback = false;
@@ -542,6 +543,10 @@ TEST(a_twin_that_gossips_is_reported_and_delays_the_start)
     assert_non_null(strstr(read_health().why.text, "127.0.0.1 announces this node's name"));
     skipped_s += 10;
     assert_int_equal(mesh_wait_for(node, 1, 15000), MESH_OK); /* the twin has gone */
+    peer_connect(&peer, DIST_MESH);
+    AWAIT_VITALS("%{apart: []}")
+    assert_true(clock_now_ms() < began_ms + GOSSIP_SILENCE_MS); /* the link has ended the report, not its age */
+    link_close(&peer);
     node_stop();
     close(fd);
 }
