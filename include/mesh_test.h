@@ -188,7 +188,8 @@ MESH_API mesh_hook_outcome mesh_test_hook(mesh_node *node, const char *capabilit
  * join. */
 
 /* Links a node to all nodes that have joined the test's cluster, then runs mesh_test_settle. Use it instead of
- * mesh_cluster_join, before registering the node's first capability. */
+ * mesh_cluster_join, before registering the node's first capability. If a delay or a cut has kept a peer from noticing
+ * that an earlier node of this name has stopped, the clock advances until it has. */
 MESH_API void mesh_test_join(mesh_node *node);
 
 /* Blocks all traffic between two nodes, in both directions or only from one to the other. Messages are queued

@@ -589,6 +589,16 @@ bool wires_has(const struct wires *wires, const struct mesh_node *node)
     return wires_member_of(wires, node) != NULL;
 }
 
+bool wires_has_predecessor(const struct wires *wires, const struct mesh_node *node)
+{
+    for (const struct wires_node *m = wires->members; m != NULL; m = m->next) {
+        const struct wire_end *e = wires_is_gone(m) ? NULL : wires_find_end(m, mesh_str(node->runtime.name));
+        if (e != NULL && wires_is_gone(e->other->at))
+            return true;
+    }
+    return false;
+}
+
 /* ---- Faults ---- */
 
 void wires_set_throttles(struct wires *wires, struct wires_throttle *(*create)(void))

@@ -46,6 +46,10 @@ bool wires_join(struct wires *wires, struct mesh_node *node);
 /* Returns whether the node has joined and is still running. */
 bool wires_has(const struct wires *wires, const struct mesh_node *node);
 
+/* Returns whether a running member still has a link to an earlier node of this name, because a delay or a cut holds up
+ * its end. The new link is made after that end. */
+bool wires_has_predecessor(const struct wires *wires, const struct mesh_node *node);
+
 /* Blocks all packets in one direction. */
 void wires_cut(struct wires *wires, struct mesh_node *from, struct mesh_node *to);
 

@@ -313,3 +313,21 @@ TEST_WITH(a_seed_always_gives_the_same_events, NULL, NULL)
         assert_string_equal(first, again);
     }
 }
+
+static void restart_and_reach_a_peer(void)
+{
+    mesh_names *names;
+    (void)mesh_node_stop(nodes[1]); /* behind a cut, it may report a loss */
+    nodes[1] = start(1);
+    assert_int_equal(mesh_nodes_for(nodes[1], "diary", &names), MESH_OK);
+    assert_int_equal(names->count, NODES);
+    mesh_names_free(names);
+}
+
+TEST(a_restarted_node_is_linked_although_its_last_link_was_delayed_or_cut)
+{
+    mesh_test_delay(nodes[1], nodes[0], 5);
+    restart_and_reach_a_peer();
+    mesh_test_cut_one_way(nodes[1], nodes[0]);
+    restart_and_reach_a_peer();
+}

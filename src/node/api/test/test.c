@@ -110,6 +110,8 @@ void mesh_test_join(mesh_node *node)
         world_fail(world, "mesh_test_join",
                    "expected a node of this test with a name of its own and no capability yet");
     mesh_test_settle(); /* bring the links up before the node claims any shard */
+    while (wires_has_predecessor(world_wires(world), node))
+        mesh_test_advance(1);
 }
 
 /* Returns the simulated network. Aborts unless a and b are two different running members. */
