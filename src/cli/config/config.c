@@ -513,9 +513,16 @@ static bool config_read_keys(struct config_reader *r, const char *section,
                              bool (*read_value)(struct config_reader *, enum setting))
 {
     enum setting which = SETTING_COUNT;
-    while (config_next(r) && r->event.type != YAML_MAPPING_END_EVENT)
-        if (!config_begin_key(r, section, &which) || !config_next(r) || !read_value(r, which))
+    while (config_next(r) && r->event.type != YAML_MAPPING_END_EVENT) {
+        char key[64];
+        if (config_copy_key(r, key, sizeof key) && libcluster_is_needless(section, key)) {
+            if (!config_next(r) || !config_is_scalar(r))
+                return !r->failed &&
+                       CONFIG_FAIL(r, "%s.%s: expected a single value, got %s", section, key, config_describe(r).text);
+        } else if (!config_begin_key(r, section, &which) || !config_next(r) || !read_value(r, which)) {
             return false;
+        }
+    }
     return !r->failed;
 }
 

@@ -115,6 +115,12 @@ bool libcluster_spells_default(const struct setting_def *def, const char *text, 
                                       : strcmp(def->key, "timeout") == 0 && scalar_equals(text, len, "infinity");
 }
 
+bool libcluster_is_needless(const char *section, const char *key)
+{
+    return section != NULL && ((strcmp(section, "dns-poll") == 0 && setting_is_key("prune", key)) ||
+                               (strcmp(section, "gossip") == 0 && setting_is_key("max_new_node_names", key)));
+}
+
 const char *libcluster_explain_key(const char *section, const char *key)
 {
     static const char no_functions[] = "a C node cannot call an Elixir function, so remove it";

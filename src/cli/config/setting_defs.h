@@ -98,6 +98,10 @@ void libcluster_unwrap(const struct setting_def *def, const char **text, size_t 
  * node never stops trying. */
 bool libcluster_spells_default(const struct setting_def *def, const char *text, size_t len);
 
+/* Whether the key is an option of libcluster's that a C node accepts and does not need: it never disconnects a node
+ * that is no longer listed, and has a limit of its own for discovered names. */
+bool libcluster_is_needless(const char *section, const char *key);
+
 /* Says why an unknown key of libcluster's has no setting, or returns NULL. A NULL section is the top level. */
 const char *libcluster_explain_key(const char *section, const char *key);
 

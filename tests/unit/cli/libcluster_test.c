@@ -84,6 +84,8 @@ TEST(each_strategy_is_read_as_written)
         {"dns_poll: {poll_interval: 2_000, query: shop.internal, node_basename: shop}",
          "dns_poll shop.internal shop 2000 -"},
         {"dns-poll-polling-interval: 2s\ndns-poll-query: a\ndns-poll-node-basename: b", "dns_poll a b 2000 -"},
+        {"dns_poll: [query: a, prune: false, node_basename: b]", "dns_poll a b 5000 -"},
+        {"gossip: [max_new_node_names: 10_000, port: 1]", "gossip 1 - - - 1 0 -"},
         /* These only look like Elixir's literals. */
         {"gossip:\n  secret: :word\n", "gossip 45892 - - - 1 0 :word"},
         {"dns_poll: {query: nil, node_basename: b, server: '::1'}", "dns_poll nil b 5000 ::1"},
@@ -107,6 +109,8 @@ TEST(the_rest_is_refused_with_its_cause)
                                                   "an option of another strategy, and libcluster ignores it here"},
         {"epmd: [hosts: [:\"a@h\", :\"b@h\"]]", "f:1: invalid YAML: within brackets, write an atom without its colon"},
         {"epmd: [\n  timeout: :infinity]", "f:2: invalid YAML: within brackets, write an atom without its colon"},
+        {"dns_poll: [prune: [a]]", "f:1: dns-poll.prune: expected a single value, got a list"},
+        {"gossip: [prune: false]", "f:1: gossip: expected a setting, got \"prune\""},
         {"epmd: [hosts: []]", "requires hosts, a list of node names"},
         {"epmd: [a@h]", "f:1: epmd: expected OPTION: VALUE, got \"a@h\""},
         {"dns_poll:\n  poll_interval: 10\n  polling_interval: 10",
