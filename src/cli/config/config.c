@@ -327,9 +327,7 @@ static bool config_put_listed(struct settings *s, enum setting which, const char
 {
     struct capability_setting c = {.name = NULL};
     const char *comma = strchrnul(text, ',');
-    const mesh_bytes rest = mesh_str(comma + strspn(comma, ", "));
-    if (bytes_have_prefix(rest, "strategy=") || bytes_have_prefix(rest, "shards=") ||
-        bytes_have_prefix(rest, "weight="))
+    if (capability_begins_with_option(mesh_str(comma + strspn(comma, ", "))))
         return settings_put(s, which, text, len, reason);
     return capability_put(&c, "name", text, len, reason) && settings_add_capability(s, &c, reason);
 }

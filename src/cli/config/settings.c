@@ -9,6 +9,7 @@
 
 #include "base/util/alloc.h"
 #include "base/util/array.h"
+#include "base/util/bytes.h"
 #include "base/util/reason.h"
 #include "base/web/web_text.h"
 #include "cli/text/secrets.h"
@@ -180,6 +181,12 @@ bool settings_put_count(const char *key, uint32_t max, const char *text, size_t 
     return true;
 }
 
+bool capability_begins_with_option(mesh_bytes text)
+{
+    return bytes_have_prefix(text, "strategy=") || bytes_have_prefix(text, "shards=") ||
+           bytes_have_prefix(text, "weight=");
+}
+
 bool capability_put(struct capability_setting *c, const char *key, const char *text, size_t len, mesh_reason *reason)
 {
     if (strcmp(key, "shards") == 0)
@@ -196,6 +203,9 @@ bool capability_put(struct capability_setting *c, const char *key, const char *t
                            secrets_quote(key, strlen(key)).text);
     if (!syntax_is_text(text, len) || len > SYNTAX_NAME_MAX_BYTES)
         return reason_fail(reason, "name: expected 1 to 255 bytes without control characters, got %s",
+                           secrets_quote(text, len).text);
+    if (capability_begins_with_option((mesh_bytes){text, len}))
+        return reason_fail(reason, "expected a name, got the option %s; write \"NAME,OPTION=VALUE\", with the quotes",
                            secrets_quote(text, len).text);
     free(c->name);
     c->name = must_copy(text, len);

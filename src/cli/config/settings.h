@@ -68,6 +68,9 @@ const char *setting_expected(enum setting which, char *out, size_t size);
 bool settings_put_count(const char *key, uint32_t max, const char *text, size_t len, uint32_t *out,
                         mesh_reason *reason);
 
+/* Whether the text begins with strategy=, shards= or weight=. */
+bool capability_begins_with_option(mesh_bytes text);
+
 /* Parses the option "name", "strategy", "shards" or "weight" into an initially zeroed capability. Returns false and
  * sets `reason` for an invalid key or value. The caller detects duplicates. */
 bool capability_put(struct capability_setting *capability, const char *key, const char *text, size_t len,

@@ -339,6 +339,20 @@ TEST(a_variable_switches_a_strategy)
     settings_fini(&s);
 }
 
+/* YAML splits a list in brackets at each comma, and the flag's syntax splits at spaces. */
+TEST(an_option_without_its_capability_is_refused)
+{
+    static const char *const texts[] = {"capabilities: [c,weight=2]", "capabilities: [c, shards=8]",
+                                        "capabilities: c, strategy=modulo", "capabilities: {c, weight=2}"};
+    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
+        struct settings s;
+        mesh_reason reason;
+        assert_false(parse(&s, texts[i], strlen(texts[i]), &reason));
+        assert_non_null(strstr(reason.text, ":1: capabilities: expected a name, got the option"));
+        settings_fini(&s);
+    }
+}
+
 TEST(a_listed_capability_has_the_options_of_the_flag)
 {
     static const char text[] = "capabilities:\n - game,weight=2\n - name: a,b\n - eu,west\n - eu,tier=1\n";
