@@ -82,6 +82,7 @@ struct postgres {
     struct postgres_writer writers[POSTGRES_WRITERS];
     bool replicated;        /* commits wait for a synchronous standby, according to the last response */
     bool was_cancelled;     /* a statement of the current commit, as by a statement_timeout */
+    store_reason cut;       /* why attempts of the current commit were cut short */
     store_reason refusal;   /* the current commit's permanent error; otherwise its cause is STORE_CAUSE_OTHER */
     store_reason last_risk; /* like risk, as of the last reconnect */
 

@@ -243,6 +243,14 @@ static int postgres_send(struct postgres *p, struct postgres_conn *conn, struct 
     return error;
 }
 
+/* Whether the server lacked memory or another resource, which may pass, or be due to the size of the batch. Such a
+ * batch is treated like one that was cut short: it is halved, and a lone save fails if that keeps happening. */
+static bool postgres_may_exceed_server(const char *state)
+{
+    static const char *const states[] = {"53000", "53200", NULL};
+    return postgres_state_is_among(state, states);
+}
+
 /* Waits for the batch's result. MESH_EMOVED: it was certainly not committed. Unless w->done is set, it should be sent
  * again at once. */
 static int postgres_receive(struct postgres *p, struct postgres_conn *conn, struct postgres_writer *w,
@@ -252,6 +260,11 @@ static int postgres_receive(struct postgres *p, struct postgres_conn *conn, stru
     PGresult *result = postgres_end_commit(p, conn, state, why);
     if (result == NULL && state[0] != '\0' && why->cause == STORE_CAUSE_CONTENT)
         return postgres_refuse(p, w, batch, why->text);
+    if (result == NULL && postgres_may_exceed_server(state)) {
+        p->cut = *why;
+        postgres_doubt(w);
+        return MESH_ESYSTEM;
+    }
     if (result == NULL && state[0] != '\0')
         return strncmp(state, "40", 2) == 0 ? MESH_EMOVED : MESH_ESYSTEM; /* deadlock or serialization failure */
     if (result == NULL) {
@@ -313,8 +326,7 @@ static int postgres_try(struct postgres *p, struct postgres_batch *batches, stor
         if (error == MESH_OK && w->fence == 0 && (batches[i].count > 0 || w->batch > 0))
             error = postgres_resume(p, w, &batches[i], why);
         if (error == MESH_OK && !w->done && w->cuts >= POSTGRES_CUTS_MAX)
-            error = postgres_refuse(p, w, &batches[i],
-                                    "PostgreSQL or its pooler keeps interrupting this save: check their logs");
+            error = postgres_refuse(p, w, &batches[i], p->cut.text);
     }
     if (error)
         return error;
@@ -383,6 +395,8 @@ int postgres_commit(void *context, struct store_save *batch, bool retry, store_r
         w->settled = w->cuts = 0;
         w->limit = UINT32_MAX;
     }
+    if (!retry)
+        store_explain(&p->cut, "PostgreSQL or its pooler keeps interrupting this save: check their logs");
     p->was_cancelled = p->was_cancelled && retry;
     p->refusal.cause = retry ? p->refusal.cause : STORE_CAUSE_OTHER;
     int error;

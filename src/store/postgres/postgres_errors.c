@@ -8,7 +8,7 @@
 #define POSTGRES_NO_DATABASE "create it with createdb, or use another database"
 #define POSTGRES_TOO_MANY "raise max_connections, or use a pooler such as pgbouncer: a node needs two connections"
 
-/* Remedies, matched by SQLSTATE or by message text: libpq's own failures have no SQLSTATE, and poolers use 08P01 for
+/* Remedies, matched by SQLSTATE or by message text: libpq's own failures have no SQLSTATE, and a pooler uses one for
  * everything. */
 static const struct postgres_advice {
     const char *state, *words, *remedy;
@@ -23,6 +23,8 @@ static const struct postgres_advice {
     {POSTGRES_DISK_FULL, POSTGRES_NO_SPACE, "free disk space on the server"},
     {"53300", "too many clients", POSTGRES_TOO_MANY},
     {"53300", "connection slots", POSTGRES_TOO_MANY},
+    {"XX000", "client connections", "raise the pooler's limit on clients: a node needs two connections"},
+    {"53200", "out of memory", "give the server more memory, or save less in one step"},
     {"08P01", "query_wait_timeout",
      "the pooler has no free connection: a node needs two with pool_mode session, and one with transaction"},
     {"08P01", "statement pooling", "set pool_mode to transaction"},
@@ -40,9 +42,11 @@ static const struct postgres_advice {
      "a function of the store was dropped, or the search_path has changed: restart the node"},
 };
 
+/* Whether the SQLSTATE says nothing: poolers report their own failures as a protocol, system or internal error. */
 static bool postgres_lacks_state(const char *state)
 {
-    return state[0] == '\0' || strcmp(state, "08P01") == 0;
+    static const char *const generic[] = {"08P01", "58000", "XX000", NULL};
+    return state[0] == '\0' || postgres_state_is_among(state, generic);
 }
 
 bool postgres_state_is_among(const char *state, const char *const *states)
@@ -78,9 +82,19 @@ bool postgres_is_away(const char *state, const char *message)
                                            "session is",
                                            "hot standby",
                                            NULL};
-    static const char *const refusals[] = {"authentication", "password",          "no such",
-                                           "does not exist", "SSL required",      "unsupported",
-                                           "login rejected", "statement pooling", NULL};
+    static const char *const refusals[] = {"authentication",
+                                           "password",
+                                           "no such",
+                                           "does not exist",
+                                           "SSL required",
+                                           "unsupported",
+                                           "login rejected",
+                                           "statement pooling",
+                                           "not found",
+                                           "is required",
+                                           "allow_list",
+                                           "not allowed",
+                                           NULL};
     /* Connection, rollback, resources, operator intervention; read-only, lock timeout. */
     static const char *const states[] = {"08", "40", "53", "57", "25006", "55P03", NULL};
     if (state[0] == '\0')
@@ -102,9 +116,11 @@ static bool postgres_is_of_content(const char *state, const char *message)
     static const char *const states[] = {"0A", "21", "22",    "23", "27", "2F", "38",
                                          "39", "44", "53400", "54", "P0", "XX", NULL};
     static const char function[] = "PL/pgSQL function ";
+    if (postgres_lacks_state(state))
+        return false;
     if (postgres_state_is_among(state, states))
         return true;
-    if (postgres_lacks_state(state) || postgres_is_away(state, message))
+    if (postgres_is_away(state, message))
         return false;
     const char *innermost = strstr(message, function);
     return strstr(message, "violates " POSTGRES_ROW_SECURITY) != NULL ||

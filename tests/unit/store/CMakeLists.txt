@@ -25,6 +25,7 @@ mesh_test(unit store_size file/size_test.c RELEASE_ONLY # sanitizers have memory
     STATIC WRAP memcmp SLOW_IN release coverage)
 
 mesh_test(unit store_failover postgres/failover_test.c NOT_UNDER address)
+mesh_test(unit store_postgres_errors postgres/postgres_errors_test.c DETERMINISTIC)
 mesh_test(unit store_postgres_faults postgres/postgres_faults_test.c postgres/pq_faults.c NOT_UNDER thread)
 mesh_test(unit store_postgres_search postgres/postgres_search_test.c DETERMINISTIC)
 mesh_test(unit store_postgres_start postgres/postgres_start_test.c NOT_UNDER thread)

@@ -450,6 +450,20 @@ static void a_save_fails_only_if_an_internal_error_persists(void **state)
     assert_int_equal(lasting, MESH_ESYSTEM);
 }
 
+static void a_save_fails_only_if_the_server_keeps_lacking_memory_for_it(void **state)
+{
+    (void)state;
+    struct store *store = open_server();
+    server_ask("CREATE SEQUENCE commits");
+    add_trigger("IF nextval('commits')<3 THEN RAISE out_of_memory; END IF", "IMMEDIATE");
+    save_many(store, NULL);
+    server_ask("DROP FUNCTION spoil CASCADE; DROP SEQUENCE commits");
+    add_trigger("RAISE out_of_memory", "IMMEDIATE");
+    save_many(store, "more memory");
+    server_ask("DROP FUNCTION spoil CASCADE");
+    store_close(store, LONG_MS);
+}
+
 static void a_save_above_the_size_of_a_message_fails(void **state)
 {
     const struct store_row row = {.part = STORE_STATE, .value = {"never read", 1 << 30}};
@@ -960,6 +974,7 @@ int main(void)
         cmocka_unit_test_setup(a_permanent_error_fails_only_its_save, clear),
         cmocka_unit_test_setup(a_save_that_is_always_interrupted_fails, clear),
         cmocka_unit_test_setup(a_save_fails_only_if_an_internal_error_persists, clear),
+        cmocka_unit_test_setup(a_save_fails_only_if_the_server_keeps_lacking_memory_for_it, clear),
         cmocka_unit_test_setup(a_save_above_the_size_of_a_message_fails, clear),
         cmocka_unit_test_setup(a_save_may_exceed_the_statement_timeout_of_a_pooler, clear),
         cmocka_unit_test_setup(concurrent_loads_get_their_own_rows, clear),
