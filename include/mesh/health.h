@@ -24,7 +24,7 @@ enum mesh_health_state {
     MESH_HEALTH_STORE_STALLED,     /* a commit or load has not returned for 3 s */
     MESH_HEALTH_STORE_UNREACHABLE, /* its database refuses connections or reads */
     MESH_HEALTH_STORE_FULL,        /* commits fail for lack of space */
-    MESH_HEALTH_STORE_FAILING,     /* saves fail for another reason */
+    MESH_HEALTH_STORE_FAILING,     /* saves fail for another reason, or peers still have its shards after that */
     MESH_HEALTH_REFUSED,           /* its configured peers have refused its cookie or TLS since it started */
     MESH_HEALTH_STALLED,           /* a worker or a background activity has made no progress for 30 s */
 };

@@ -65,6 +65,7 @@ mesh_sources(
     file/database/database_merge.c
     file/database/database_write.c
     store.c
+    store_give_up.c
     store_health.c
     store_open.c
     store_queries.c

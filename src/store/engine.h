@@ -232,7 +232,10 @@ int store_read_singly(const struct store_engine *engine, void *context, struct s
 
 /* Hooks for an engine. They are thread-safe. Those that log must not be called with a lock of the engine held. */
 
-/* An engine ends its waits with an error at store_give_up_ns. That can change, so read it again at this interval. */
+/* Whether the calling thread's commit or query must end with an error, for a stop or for store_give_up. */
+bool store_ends_wait(const struct store *store, uint64_t now_ns);
+
+/* An engine that waits calls store_ends_wait at this interval. */
 enum { STORE_GIVE_UP_POLL_MS = 100 };
 
 /* Bracket a part of `commit` that cannot be interrupted, such as a sync, and that does not access the batch. A stop may

@@ -5,6 +5,7 @@
  *   store_reads.c     the queue of a database's reads
  *   store_health.c    counters, failures, stalls and the log
  *   store_stop.c      the deadline of a stop
+ *   store_give_up.c   giving up the saves of one capability
  *   store_open.c      opening and closing */
 #ifndef STORE_FRONT_H
 #define STORE_FRONT_H
@@ -82,6 +83,10 @@ struct store {
 
     _Atomic bool saves_system_rows, saves_node_rows; /* their one save is in flight; sequentially consistent */
 
+    /* Set by store_give_up under the lock. Engines poll them, relaxed: they order no other data. */
+    _Atomic bool gives_up_batch;        /* the running commit gets no further attempt */
+    _Atomic uint64_t gives_up_loads_ns; /* loads that began before this time fail */
+
     uint64_t logged_ns;  /* when a commit failure was last logged; store thread only */
     uint64_t allowed_ns; /* a large save may keep the engine busy until then, or 0; store thread only */
 
@@ -91,6 +96,7 @@ struct store {
     struct store_save *first, **last;
     uint64_t in_flight;              /* saves taken from the queue and not yet completed */
     struct store_save *batch, *rest; /* the saves of the running commit, and those that were taken with them */
+    bool has_batch;                  /* those two are valid, from a commit's first attempt to its end */
     bool committing;                 /* the store thread is in engine->commit */
     bool batch_released;             /* … and does not access the batch: store_release_batch */
     bool batch_abandoned;            /* … which a stop has completed meanwhile */
@@ -140,6 +146,18 @@ void store_run(void *arg);
 
 /* Moves the saves of all subqueues to the queue, and returns the exact health.waiting. The lock must be held. */
 uint64_t store_close_subqueues(struct store *store);
+
+/* Calls each save's callback with its outcome, or with `error` if that is set. The saves must count as in flight. */
+void store_complete(struct store *store, struct store_save *batch, int error);
+
+typedef bool (*store_save_filter)(const struct store_save *save, const void *context);
+
+/* Moves the matching saves of a list to *taken, and returns the list's new tail. */
+struct store_save **store_extract_saves(struct store_save **list, store_save_filter matches, const void *context,
+                                        struct store_save **taken);
+
+/* Takes the matching saves out of the queue, and counts them as in flight. The lock must be held. */
+struct store_save *store_take_queued(struct store *store, store_save_filter matches, const void *context);
 
 /* Fails the watched saves that are queued, and notifies the others. */
 void store_expire_watches(struct store *store);

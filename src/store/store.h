@@ -169,6 +169,10 @@ void store_end_stop(struct store *store);
 /* In a stop, waits for the remaining saves, unless other nodes are attached. Thread-safe. */
 void store_await_stop(struct store *store);
 
+/* Ends the waits of a capability's processes: their saves get MESH_ELOST, as do those in a commit with one of them, and
+ * all running loads of a database fail. Later ones wait as usual. Callbacks may run before it returns. Thread-safe. */
+void store_give_up(struct store *store, mesh_bytes capability);
+
 /* Whether the current stop has given up. Thread-safe. */
 bool store_has_given_up(struct store *store);
 

@@ -351,6 +351,8 @@ void store_record_commit(struct store *store, int error, uint64_t began_ns)
         store->save_stall = (struct store_stall){0};
         store_add_time(&store->health.commit_times, now_ns - began_ns);
     }
+    store->has_batch = false;
+    atomic_store_explicit(&store->gives_up_batch, false, memory_order_relaxed);
     store->health.failing_since_ms = 0;
     store->health.why.text[0] = '\0';
     store_update_deadline(store);

@@ -39,6 +39,16 @@ uint64_t store_give_up_ns(const struct store *store)
     return query != NULL ? min_u64(ns, store_query_deadline_ns(store, query)) : ns;
 }
 
+bool store_ends_wait(const struct store *store, uint64_t now_ns)
+{
+    const struct store_query *query = store_running_query;
+    if (now_ns >= store_give_up_ns(store))
+        return true;
+    if (query == NULL)
+        return atomic_load_explicit(&store->gives_up_batch, memory_order_relaxed);
+    return query->is_load && query->began_ns < atomic_load_explicit(&store->gives_up_loads_ns, memory_order_relaxed);
+}
+
 /* ---- The budget; the lock is held ---- */
 
 /* The beginning of the time without a response that is not yet spent. UINT64_MAX: nothing waits, or no node stops. */

@@ -20,6 +20,7 @@ mesh_sources(
     migration.c
     origin.c
     orphans.c
+    outage.c
     pacing.c
     partial.c
     partition.c

@@ -110,6 +110,7 @@ void cluster_run(struct cluster *c)
         fencing_run(c);
         partial_run(c);
         standings_run(c);
+        outage_run(c);
         capabilities_run(c); /* a changed table is sent before the claims that it causes */
         stamps_run(c);
         for (uint32_t i = 0; i < c->capability_count; i++)

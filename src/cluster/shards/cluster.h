@@ -179,8 +179,9 @@ enum cluster_database {
  * identity are assumed to share one, without a proof. */
 void cluster_store_connected(struct cluster *c, uint64_t session, enum cluster_database database);
 
-/* Reports that commits fail or are slow, so that the node finds out whether it can still write. */
-void cluster_store_troubled(struct cluster *c);
+/* Reports whether the database fails or stalls. Call it before each run. If that lasts while a peer can write, the node
+ * cedes the capabilities that they share (rule 13). */
+void cluster_set_store_failing(struct cluster *c, bool fails);
 
 /* A node's latest stamp: a number that it writes to the database, so that peers can verify that they share it. */
 struct cluster_stamp {
@@ -309,6 +310,7 @@ enum cluster_action_kind {
     CLUSTER_WAKE,           /* route the requests parked in shard (or CLUSTER_ALL) again */
     CLUSTER_STAMP,          /* read all stamps from the database, and atomically write `number` as ours unless 0 */
     CLUSTER_TRUST,          /* the result of cluster_trust_of has changed for some capability */
+    CLUSTER_GIVE_UP,        /* fail the saves and loads that processes of `capability` wait for */
     CLUSTER_CLOSE,          /* close the link to peer */
     CLUSTER_DIAL,           /* dial a peer's peer: `text` is its name and `number` its creation (incarnation) */
     CLUSTER_LOG,            /* log `note`, which is about `peer`, `capability` or both */
@@ -334,6 +336,8 @@ enum cluster_note {
     CLUSTER_NOTE_PROVING,  /* capability has waited `number` ms for the proof of its store */
     CLUSTER_NOTE_PROVEN,   /* the store is proven to be shared, after a logged wait or a failed proof */
     CLUSTER_NOTE_UNMERGED, /* the wait for peer's snapshots of `number` shards has timed out */
+    CLUSTER_NOTE_CEDED,    /* this node gives up its `number` shards, because only peers such as `peer` can write */
+    CLUSTER_NOTE_RETURNED, /* it takes part again, after `number` ms */
 };
 
 /* The bytes in an action are valid until the next call of cluster_next. */
@@ -342,7 +346,7 @@ struct cluster_action {
     uint16_t peer;         /* set for SEND, CLOSE, LOG, ADOPT, CONFLICT (0: none) */
     mesh_bytes message;    /* SEND: a term without its version byte */
     struct block *block;   /* owns the action's bytes; take a reference to keep them */
-    mesh_bytes capability; /* set for HOLD, RENEW, RELEASE, WAKE, LOG */
+    mesh_bytes capability; /* set for HOLD, RENEW, RELEASE, WAKE, GIVE_UP, LOG */
     uint32_t shard;        /* set for HOLD, PAUSE, RELEASE, WAKE */
     uint64_t epoch;        /* set for HOLD, RENEW */
     bool follows_loss;     /* HOLD: the first hold after the loss of a peer that had shards, or of any peer with
@@ -419,6 +423,9 @@ enum cluster_trust cluster_trust_of(struct cluster *c, mesh_bytes capability);
 
 /* Returns whether every capability's store was CLUSTER_TRUSTED at the last run, with no reconnect since. */
 bool cluster_trusts_all(const struct cluster *c);
+
+/* Returns whether this node leaves a capability to its peers, because its database has failed. */
+bool cluster_has_ceded(const struct cluster *c, mesh_bytes capability);
 
 /* Returns whether the peer is a C node whose hello has been accepted. */
 bool cluster_is_ready(const struct cluster *c, uint16_t peer);
@@ -521,6 +528,8 @@ struct cluster_health {
     mesh_bytes excluded;         /* a capability that this node may not serve, valid until the next event; or empty */
     bool for_beam;               /* the exclusion is due to cluster_capability.durable_by_default */
     bool for_store;              /* the exclusion is due to the store, and not to the placement options */
+    mesh_bytes ceded;            /* a capability for which cluster_has_ceded is true, valid like `excluded`; or empty */
+    uint64_t hold_ms;            /* for how long the database must work before the node takes part again */
 };
 
 void cluster_read_health(const struct cluster *c, struct cluster_health *health);

@@ -91,13 +91,18 @@ void cluster_store_connected(struct cluster *c, uint64_t session, enum cluster_d
     capabilities_announce_own(c);
 }
 
-void cluster_store_troubled(struct cluster *c)
+void stamps_write(struct cluster *c)
+{
+    c->proofs.must_write = true;
+    stamps_touch(c);
+}
+
+void stamps_check_access(struct cluster *c)
 {
     if (c->members[SELF].proof.session == 0 || c->ready == 0 || c->now_ms < c->proofs.troubled_ms)
         return;
     c->proofs.troubled_ms = c->now_ms + STAMPS_TROUBLED_MS;
-    c->proofs.must_write = true;
-    stamps_touch(c);
+    stamps_write(c);
 }
 
 void stamps_put_session(const struct cluster *c, struct writer *w)
@@ -116,7 +121,7 @@ void stamps_receive_session(struct cluster *c, uint16_t slot, const struct clust
     struct member_proof *p = &c->members[slot].proof;
     const uint8_t trouble = (uint8_t)(message_number(m, F_TROUBLE) & (TROUBLE_STALLED | TROUBLE_WENT_BACK));
     if (trouble & ~p->trouble & TROUBLE_STALLED)
-        cluster_store_troubled(c);
+        stamps_check_access(c);
     p->trouble = trouble;
     if (message_number(m, F_SESSION) == p->session)
         return;
@@ -150,6 +155,24 @@ void stamps_request(struct cluster *c, uint16_t slot)
     stamps_touch(c);
 }
 
+static void stamps_send_prove(struct cluster *c, uint16_t slot, uint64_t stamp)
+{
+    struct writer w;
+    writer_begin(&w, MESSAGE_VERSION, OP_PROVE);
+    writer_number(&w, F_STAMP, stamp);
+    action_send(c, slot, &w);
+}
+
+/* The peer answers only its latest request. No stamp is 0, so the answer concludes no proof. */
+bool stamps_request_write(struct cluster *c, uint16_t slot)
+{
+    assert(is_ready(c, slot));
+    if (c->members[slot].proof.ask == ASK_SENT)
+        return false;
+    stamps_send_prove(c, slot, 0);
+    return true;
+}
+
 int stamps_receive_prove(struct cluster *c, uint16_t slot, const struct cluster_message *m)
 {
     struct member_proof *p = &c->members[slot].proof;
@@ -165,6 +188,7 @@ int stamps_receive_proof(struct cluster *c, uint16_t slot, const struct cluster_
 {
     struct member_proof *p = &c->members[slot].proof;
     const bool answers = p->ask == ASK_SENT && message_number(m, F_NONCE) == p->asked;
+    outage_note_proof(c, slot);
     if (stamps_is_stalled(c, slot))
         standings_touch(c);
     p->overdue_ms = p->ask == ASK_SENT && !answers ? c->now_ms + STAMPS_OVERDUE_MS : 0;
@@ -185,9 +209,7 @@ static void stamps_send(struct cluster *c, uint16_t slot)
         p->ask = ASK_SENT;
         p->asked = c->proofs.stamp;
         p->overdue_ms = p->overdue_ms != 0 ? p->overdue_ms : c->now_ms + STAMPS_OVERDUE_MS;
-        writer_begin(&w, MESSAGE_VERSION, OP_PROVE);
-        writer_number(&w, F_STAMP, p->asked);
-        action_send(c, slot, &w);
+        stamps_send_prove(c, slot, p->asked);
     }
     if (p->reply == REPLY_SENDING) {
         p->reply = REPLY_NONE;
@@ -254,6 +276,7 @@ void cluster_stamps_read(struct cluster *c, const struct cluster_stamp *stamps, 
     if (own->writes) {
         own->has_written = true;
         own->must_write = false;
+        outage_note_write(c);
     }
     if (!own->must_write) {
         own->failures = 0;

@@ -41,6 +41,12 @@ static bool standings_is_outside(const struct cluster_cap *cap)
 
 /* ---- witnesses ---- */
 
+bool standings_is_witness(const struct cluster *c, const struct cluster_cap *cap, uint16_t slot)
+{
+    const struct cluster_entry *e = standings_peer(c, cap, slot);
+    return e != NULL && e->standing.state == STANDING_PROVEN;
+}
+
 struct standings_witness {
     uint16_t slot; /* NO_MEMBER: there is none */
     uint32_t term;
@@ -52,10 +58,10 @@ static struct standings_witness standings_first_witness(const struct cluster *c,
 {
     struct standings_witness first = {.slot = NO_MEMBER, .stalled = true};
     for (uint16_t slot = 1; slot < c->member_count; slot++) {
-        const struct cluster_entry *e = standings_peer(c, cap, slot);
-        if (e == NULL || e->standing.state != STANDING_PROVEN)
+        if (!standings_is_witness(c, cap, slot))
             continue;
-        const struct standings_witness w = {slot, e->standing.term, stamps_is_stalled(c, slot)};
+        const struct standings_witness w = {slot, standings_peer(c, cap, slot)->standing.term,
+                                            stamps_is_stalled(c, slot)};
         if (first.slot == NO_MEMBER || (w.stalled != first.stalled ? first.stalled
                                         : w.term != first.term     ? w.term < first.term
                                                                    : member_name_precedes(c, slot, first.slot)))

@@ -94,6 +94,13 @@ enum stamps_reply { REPLY_NONE, REPLY_WANTED, REPLY_WRITING, REPLY_SENDING };
 
 enum stamps_result { STAMPS_UNKNOWN, STAMPS_SAME, STAMPS_DIFFERENT };
 
+/* The polls that ask a peer to write while this node's database fails (outage.c). */
+struct outage_poll {
+    bool is_open;         /* the last one is not answered yet */
+    uint64_t sent_ms;     /* when the last one was sent; 0: none was */
+    uint64_t decisive_ms; /* this node cedes if one from this time on is answered; 0: it is not set yet */
+};
+
 /* A member's database session, and the proofs that it shares this node's database. Zeroed when its link ends. */
 struct member_proof {
     uint64_t session; /* identifies the member's connection to its database; 0: none */
@@ -111,6 +118,8 @@ struct member_proof {
     enum stamps_reply reply;
     uint64_t request; /* the stamp that the peer sent in `prove` */
     bool request_saw;
+
+    struct outage_poll poll;
 };
 
 /* The state of this node's database accesses, which read and write the stamps for proofs (stamps.c). */
@@ -125,11 +134,21 @@ struct proofs {
     uint32_t failures;    /* consecutive failed accesses */
     uint64_t retry_ms;    /* when to try again after a failure */
     uint64_t stall_ms;    /* the deadline for the database's answer, after which this node is stalled; 0: none */
-    uint64_t troubled_ms; /* cluster_store_troubled does nothing before this time */
+    uint64_t troubled_ms; /* stamps_check_access does nothing before this time */
     bool stamps_changed;  /* stamps_run has messages to send or an access to start */
     uint64_t review_ms;   /* when standings_run must next review the capabilities */
     bool notifies;        /* CLUSTER_TRUST must be emitted, even if no capability's `trust` has changed */
     bool doubts;          /* some capability's store is not proven to be shared (not CLUSTER_TRUSTED) */
+};
+
+/* The failures of this node's database (outage.c). */
+struct outage {
+    bool fails;           /* as last reported by cluster_set_store_failing */
+    uint64_t works_ms;    /* the first write of a stamp since the last failure; 0: there was none */
+    uint64_t wrote_ms;    /* the latest write of a stamp */
+    uint64_t write_ms;    /* when a node that has ceded a capability writes the next one */
+    uint64_t hold_ms;     /* for how long writes must succeed before that node takes part again */
+    uint64_t returned_ms; /* when it last did so; 0: never, or it has ceded since */
 };
 
 struct member {
@@ -288,6 +307,8 @@ struct cluster_cap {
     uint64_t pending_ms;      /* when `trust` ceased to be CLUSTER_TRUSTED */
     uint64_t election_ms;     /* when the nodes began to vote on which database is the right one; 0: no vote */
     bool pending_logged;
+    bool is_ceded;                 /* this node's database has failed, so it announces itself as `leaving` */
+    uint64_t ceded_ms, give_up_ms; /* since when it does, and when the next CLUSTER_GIVE_UP is due */
     uint64_t seniority;
     bool reviews_seniority; /* the view was refreshed, so seniority_update must recompute `seniority` */
 
@@ -430,6 +451,7 @@ struct cluster {
     bool quorum;
 
     struct proofs proofs;
+    struct outage outage;
 
     bool table_changed; /* this node's table has changed, and is not announced yet */
     enum drain_phase drain;
@@ -635,6 +657,10 @@ bool seniority_update(struct cluster *c, struct cluster_cap *cap);
 
 /* stamps.c: the proof that this node and one peer use the same database */
 void stamps_request(struct cluster *c, uint16_t slot); /* starts a proof, unless one is running or just failed */
+void stamps_write(struct cluster *c);                  /* writes a stamp, and repeats that until it succeeds */
+void stamps_check_access(struct cluster *c);           /* stamps_write at a limited rate, if the node has peers */
+/* Asks a peer for a `proof` that proves only its write. False: it owes one already, so nothing was sent. */
+bool stamps_request_write(struct cluster *c, uint16_t slot);
 enum stamps_result stamps_result_of(const struct cluster *c, uint16_t slot);
 bool stamps_is_stalled(const struct cluster *c, uint16_t slot);     /* it cannot write, or its `proof` is late */
 void stamps_put_session(const struct cluster *c, struct writer *w); /* adds our database session to a table message */
@@ -644,6 +670,7 @@ int stamps_receive_proof(struct cluster *c, uint16_t slot, const struct cluster_
 void stamps_run(struct cluster *c); /* call after capabilities_run, so that peers know the session before a proof */
 
 /* standings.c: whether this node uses the same database as a capability's other nodes */
+bool standings_is_witness(const struct cluster *c, const struct cluster_cap *cap, uint16_t slot);
 void standings_reconnected(struct cluster *c);
 void standings_run(struct cluster *c); /* call before capabilities_run */
 
@@ -653,6 +680,11 @@ static inline void standings_touch(struct cluster *c)
     c->proofs.review_ms = 0;
     c->dirty = true;
 }
+
+/* outage.c: ceding capabilities while only this node's database fails (rule 13) */
+void outage_note_write(struct cluster *c);                /* call when this node has written a stamp */
+void outage_note_proof(struct cluster *c, uint16_t slot); /* call for each `proof` of a peer */
+void outage_run(struct cluster *c);                       /* call between standings_run and capabilities_run */
 
 /* plan.c: which shards to claim, and when */
 void plan_run(struct cluster *c, struct cluster_cap *cap);

@@ -97,6 +97,22 @@ static enum mesh_health_state health_check_lease(struct mesh_node *node, mesh_re
     return health_explain(MESH_HEALTH_LEASE_EXPIRED, why, "the node was paused, and waits for its peers to answer");
 }
 
+/* Says in `why`, before the store's own reason, that the node has ceded shards. That lasts longer than the failure. */
+static enum mesh_health_state health_add_ceded(struct membership *m, enum mesh_health_state state, mesh_reason *why)
+{
+    struct cluster_health c;
+    pthread_mutex_lock(&m->lock);
+    cluster_read_health(m->cluster, &c);
+    if (c.ceded.len > 0) {
+        const mesh_reason cause = state != MESH_HEALTH_SERVING ? *why : (mesh_reason){""};
+        reason_fail(why, "other nodes serve its shards of %.*s until its store has worked for %" PRIu64 " s%s%s",
+                    (int)c.ceded.len, (const char *)c.ceded.data, c.hold_ms / 1000, cause.text[0] != '\0' ? ": " : "",
+                    cause.text);
+    }
+    pthread_mutex_unlock(&m->lock);
+    return c.ceded.len > 0 && state == MESH_HEALTH_SERVING ? MESH_HEALTH_STORE_FAILING : state;
+}
+
 static enum mesh_health_state health_check_store(struct mesh_node *node, mesh_reason *why)
 {
     static const enum mesh_health_state states[] = {
@@ -109,7 +125,8 @@ static enum mesh_health_state health_check_store(struct mesh_node *node, mesh_re
         return MESH_HEALTH_SERVING;
     if (store_is_database(store))
         (void)background_refresh(&node->probe, HEALTH_PROBE_MS);
-    return states[store_read_condition(store, why)];
+    const enum mesh_health_state state = states[store_read_condition(store, why)];
+    return node->membership != NULL ? health_add_ceded(node->membership, state, why) : state;
 }
 
 /* Checks for unsaved snapshots. This also notices the failures of a store that the program implements. */

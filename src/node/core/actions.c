@@ -25,6 +25,7 @@
 #include "node/core/membership.h"
 #include "node/core/node.h"
 #include "node/storage/quarantine_store.h"
+#include "store/store.h"
 
 /* ---- releasing ---- */
 
@@ -306,6 +307,8 @@ static const struct {
     [CLUSTER_NOTE_PROVING] = {MESH_LOG_ERROR, "store is not proven to be shared; durable processes wait"},
     [CLUSTER_NOTE_PROVEN] = {MESH_LOG_INFO, "store is proven to be shared"},
     [CLUSTER_NOTE_UNMERGED] = {MESH_LOG_WARN, "wait for a peer's states timed out; continuing without them"},
+    [CLUSTER_NOTE_CEDED] = {MESH_LOG_ERROR, "store fails here but not on a peer; giving up shards"},
+    [CLUSTER_NOTE_RETURNED] = {MESH_LOG_INFO, "taking shards again after a store failure"},
 };
 
 static void action_log(struct membership *m, const struct cluster_action *a, const struct node_link *link)
@@ -377,6 +380,10 @@ void action_perform(struct membership *m, const struct cluster_action *a, struct
         store_proof_access(m, a->number);
         break;
     case CLUSTER_TRUST:
+        store_proof_release(m);
+        break;
+    case CLUSTER_GIVE_UP:
+        store_give_up(m->proof.store, a->capability);
         store_proof_release(m);
         break;
     case CLUSTER_CLOSE:

@@ -14,6 +14,7 @@
 #include "store/system_rows.h"
 
 #define STORE_PROOF_ACCESS_NS UINT64_C(2000000000) /* the time that an access waits for its commit */
+#define STORE_PROOF_PROBE_NS UINT64_C(1000000000)  /* between two probes of the database */
 
 enum {
     STORE_PROOF_STALL_MS = 3000, /* a store that is unproven for longer counts as failing */
@@ -46,15 +47,26 @@ static bool store_proof_poll(struct membership *m)
     return true;
 }
 
+/* An idle node would notice an outage only by failing a call. That matters if a peer could have served it. */
+static void store_proof_watch(struct membership *m)
+{
+    struct cluster_stats stats;
+    if (m->closed || m->updated_ns < m->proof.probe_ns)
+        return;
+    m->proof.probe_ns = m->updated_ns + STORE_PROOF_PROBE_NS;
+    cluster_read_stats(m->cluster, &stats);
+    if (stats.linked > 0 && stats.held > 0)
+        background_request(&m->node->probe, 0);
+}
+
 void store_proof_before_run(struct membership *m)
 {
-    struct store_health health;
+    mesh_reason why;
     if (m->proof.store == NULL)
         return;
     (void)store_proof_poll(m);
-    store_read_health(m->proof.store, &health);
-    if (health.failing_since_ms != 0)
-        cluster_store_troubled(m->cluster);
+    store_proof_watch(m);
+    cluster_set_store_failing(m->cluster, store_read_condition(m->proof.store, &why) != STORE_UNTROUBLED);
 }
 
 void store_proof_after_run(struct membership *m)
@@ -70,11 +82,13 @@ void store_proof_after_run(struct membership *m)
 
 /* ---- withheld saves ---- */
 
-/* The cluster of a closed membership proves nothing, but needs no proof if no peer has the capability. Requires the
- * lock. */
+/* The cluster of a closed membership proves nothing, but needs no proof if no peer has the capability. The
+ * processes of a ceded capability must end, so they wait for no proof. Requires the lock. */
 static enum cluster_trust store_proof_trust(struct membership *m, mesh_bytes capability)
 {
     const enum cluster_trust trust = cluster_trust_of(m->cluster, capability);
+    if (trust == CLUSTER_PENDING && cluster_has_ceded(m->cluster, capability))
+        return CLUSTER_REFUTED;
     if (trust != CLUSTER_PENDING || !m->closed)
         return trust;
     for (uint16_t peer = 1; peer < CLUSTER_MEMBERS_MAX; peer++)

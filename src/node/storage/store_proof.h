@@ -1,6 +1,6 @@
 /* Connects the proof that nodes share a database (cluster/shards/standings.c) with the store and the durable layer.
  *
- * It reports reconnects to the cluster, and performs the cluster's accesses to the stamps in a job. A reconnect
+ * It reports reconnects and failures to the cluster, and performs its accesses to the stamps in a job. A reconnect
  * happens inside a commit, so that commit cannot be prevented. But every output of a durable process waits for a save
  * or a version check, so the outcomes of those are *withheld* until the session is proven. If it is refuted or ends
  * first, they become MESH_ELOST. There is at most one for each process.
@@ -30,6 +30,7 @@ struct store_proof {
     _Atomic uint64_t since_ns; /* since when saves are withheld, or 0; also read without the lock, and orders nothing */
     _Atomic uint64_t doubted_ns; /* like since_ns: since when some capability is not trusted */
     uint64_t stamp;              /* for the running job; 0: it only reads */
+    uint64_t probe_ns;           /* when the next probe of the database is due */
     struct background job;
 };
 

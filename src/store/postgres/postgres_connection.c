@@ -90,8 +90,8 @@ int postgres_wait_check(struct postgres *p, const struct postgres_wait *wait, st
     /* Even during a stop, a server that responds at once gets the time to do so. */
     if (now_ms - wait->began_ms >= STORE_GIVE_UP_POLL_MS &&
         (atomic_load_explicit(&p->sweeper.stopping, memory_order_relaxed) ||
-         (store != NULL && clock_now_ns() >= store_give_up_ns(store)))) {
-        store_explain(why, "%s: no response before the node stopped", p->name);
+         (store != NULL && store_ends_wait(store, clock_now_ns())))) {
+        store_explain(why, "%s: no response before the node gave up waiting", p->name);
         return MESH_ESTOPPING;
     }
     const unsigned doublings = postgres_doublings(p, now_ms);

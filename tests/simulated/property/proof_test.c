@@ -10,7 +10,7 @@
             fail_msg("seed %llu: %s", (unsigned long long)(w)->seed, #condition);                                      \
     } while (0)
 
-enum { SETTLE_MS = 3000 };
+enum { SETTLE_MS = 3000, CEDE_MS = 6000, RETURN_MAX_MS = 90000 };
 
 static void play(void (*scenario)(struct model *w))
 {
@@ -56,6 +56,23 @@ static void expect_no_shard_moved(struct model *w)
 {
     for (uint32_t i = 0; i < w->count; i++)
         EXPECT(w, w->nodes[i].releases == 0 && !w->nodes[i].was_refuted);
+}
+
+/* Waits until the nodes that have ceded their shards have them again. Returns whether there were any. */
+static bool await_returns(struct model *w)
+{
+    const uint64_t began_ms = w->now_ms;
+    uint32_t cessions = 0;
+    for (uint32_t i = 0; i < w->count; i++) {
+        cessions += w->nodes[i].notes[CLUSTER_NOTE_CEDED];
+        while (cluster_has_ceded(w->nodes[i].cluster, mesh_str("bank"))) {
+            EXPECT(w, w->now_ms < began_ms + RETURN_MAX_MS);
+            model_wait(w, 500);
+        }
+    }
+    if (cessions > 0)
+        model_wait(w, SETTLE_MS);
+    return cessions > 0;
 }
 
 static void join_with_a_copy(struct model *w)
@@ -195,13 +212,18 @@ static void fail_over(struct model *w)
     *(model_random(w, 2) == 0 ? &w->databases[ORIGINAL].is_down : &w->databases[ORIGINAL].is_frozen) = true;
     for (uint32_t i = 1; i < w->count; i++)
         w->nodes[i].is_idle = model_random(w, 2) == 0;
+    const uint64_t failed_ms = w->now_ms;
     for (uint32_t i = 0; i < w->count; i++) {
         model_wait(w, model_random(w, 3000));
         model_redirect(w, i, COPY);
     }
+    const bool may_cede = w->now_ms >= failed_ms + CEDE_MS;
     model_wait(w, 2000);
+    for (uint32_t i = 0; i < w->count; i++)
+        EXPECT(w, model_trust(w, i) == CLUSTER_TRUSTED && !w->nodes[i].was_refuted);
+    if (!may_cede || !await_returns(w))
+        expect_no_shard_moved(w);
     expect_served_from(w, COPY);
-    expect_no_shard_moved(w);
 }
 
 TEST(a_failover_ends_with_all_nodes_proven)
@@ -267,8 +289,12 @@ static void reconnect_among_disabled_peers(struct model *w)
     EXPECT(w, model_trust(w, 0) == CLUSTER_TRUSTED);
     enable_peers(w, database);
     model_wait(w, SETTLE_MS);
+    for (uint32_t i = 0; i < w->count; i++)
+        EXPECT(w, model_trust(w, i) == CLUSTER_TRUSTED && !w->nodes[i].was_refuted);
+    EXPECT(w, w->nodes[0].notes[CLUSTER_NOTE_CEDED] == 0);
+    if (!await_returns(w))
+        expect_no_shard_moved(w);
     expect_served_from(w, database);
-    expect_no_shard_moved(w);
 }
 
 TEST(disabled_peers_do_not_stop_a_node_that_finds_its_database_again)
@@ -390,6 +416,7 @@ static void recover_from_random_faults(struct model *w)
     model_wait(w, 2 * SETTLE_MS);
     for (uint32_t i = 0; i < w->count; i++)
         EXPECT(w, model_trust(w, i) == CLUSTER_TRUSTED);
+    (void)await_returns(w);
 }
 
 TEST(random_faults_end_with_one_database)

@@ -180,10 +180,9 @@ static void model_commit(struct model *w, uint32_t i)
     struct model_node *n = &w->nodes[i];
     struct model_database *db = model_is_frozen(w, n) ? NULL : model_connect(w, i);
     n->commit_ms = w->now_ms + model_random(w, MODEL_COMMIT_MS);
-    if (db == NULL) {
-        cluster_store_troubled(n->cluster);
+    cluster_set_store_failing(n->cluster, db == NULL);
+    if (db == NULL)
         return;
-    }
     db->commits[i] = ++n->commits;
     w->answers[n->database] += model_held(w, i) > 0 && model_trust(w, i) == CLUSTER_TRUSTED;
 }

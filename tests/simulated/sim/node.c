@@ -544,6 +544,7 @@ static void act(struct sim *sim, struct node *n, const struct cluster_action *a)
         n->woken |= 1U << cap_number(a->capability);
         break;
     case CLUSTER_STAMP:
+    case CLUSTER_GIVE_UP:
     case CLUSTER_TRUST: /* the simulated nodes have no database */
     case CLUSTER_DIAL:  /* the simulated network restores every link by itself */
         break;

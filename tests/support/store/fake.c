@@ -129,7 +129,7 @@ static int fake_load(void *context, const struct store_id *of, uint32_t marks_ma
     pthread_mutex_lock(&f->lock);
     f->loads++;
     pthread_cond_broadcast(&f->changed);
-    while (f->hold_loads && clock_now_ns() < store_give_up_ns(f->front))
+    while (f->hold_loads && !store_ends_wait(f->front, clock_now_ns()))
         wait_for_change(&f->changed, &f->lock, clock_now_ns() + 10000000);
     const bool fails = f->load_fails > 0 || f->hold_loads || fake_is_away(f) || !is_reached;
     f->load_fails -= f->load_fails > 0;

@@ -347,7 +347,8 @@ static void kind_prepare_move(struct runtime *rt, struct actor *a, struct saved_
     const uint32_t changed = state->version.changed;
     uint64_t epoch;
     /* The receiver does not know this build's types. A failure must not keep the state from moving. */
-    (void)kind_prepare_write(rt, &key, &(struct unsaved_write){.snapshot = state->snapshot});
+    if (!kind_is_stalled(rt))
+        (void)kind_prepare_write(rt, &key, &(struct unsaved_write){.snapshot = state->snapshot});
     const bool is_as_loaded = changed == STATE_LONG_AGO && kind_is_ancestor(rt, a, state->snapshot);
     if (ancestor.epoch == 0 && (changed == STATE_UNCHANGED || is_as_loaded))
         return;

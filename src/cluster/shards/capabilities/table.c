@@ -235,7 +235,7 @@ static struct cluster_entry capabilities_own_entry(struct cluster_cap *cap)
                                   .shards = cap->own.shards,
                                   .strategy = (uint8_t)cap->own.strategy,
                                   .weight = (uint8_t)cap->own.weight,
-                                  .leaving = capability_is_withdrawn(cap) || cap->refuses,
+                                  .leaving = capability_is_withdrawn(cap) || cap->refuses || cap->is_ceded,
                                   .store = refuted ? ~store | 1 : store,
                                   .since_ms = refuted ? STORE_REFUSED : cap->store_since_ms,
                                   .standing = cap->standing,

@@ -68,7 +68,7 @@ static bool reach_store(struct fake *fake)
         return mesh_test_now_ms() >= node->stalled_until_ms;
     run_sleep(1 + run_below(1 + faults.store_delay_ms));
     while (mesh_test_now_ms() < node->stalled_until_ms) {
-        if (clock_now_ns() >= store_give_up_ns(fake->front))
+        if (store_ends_wait(fake->front, clock_now_ns()))
             return false;
         run_sleep(250);
         store_inspect(fake->front); /* as the store's monitor does */
