@@ -247,7 +247,7 @@ static void *cli_run_resolve_host(void *arg)
         local = cli_run_is_local_address(a);
     if (rc != 0)
         notice_print(MESH_LOG_WARN, "run",
-                     "nodes on other machines cannot reach %s: its host name does not resolve (%s)", node,
+                     "other machines cannot reach %s by its name: its host name does not resolve (%s)", node,
                      gai_strerror(rc));
     else if (!local)
         notice_print(MESH_LOG_WARN, "run",

@@ -89,24 +89,14 @@ static uint64_t node_table_next_ms(const struct source *s)
 
 /* ---- the result ---- */
 
-/* Returns where to dial a row's node. Behind a NAT, two containers may have the same private address. */
-static struct net_endpoint node_table_endpoint_of(const struct node_table *t, const struct node_row *row)
-{
-    const struct net_endpoint *own = &t->round->own.endpoint;
-    struct net_endpoint at = row->endpoint;
-    if (at.port == own->port && strcmp(at.address, own->address) == 0)
-        at.address[0] = '\0';
-    at.port = t->ignores_ports ? 0 : at.port;
-    return at;
-}
-
 /* Acts on a row whose change proves that its node is running. */
 static void node_table_note_running(struct node_table *t, const struct node_table_entry *e, uint64_t now_ms)
 {
     struct discovery_status *status = &t->source.status;
     if (e->row.endpoint.port == 0 || now_ms < e->foreign_until_ms)
         return;
-    const struct net_endpoint at = node_table_endpoint_of(t, &e->row);
+    struct net_endpoint at = e->row.endpoint;
+    at.port = t->ignores_ports ? 0 : at.port;
     const uint64_t until_ms = now_ms + NODE_TABLE_LISTED_MS + 2 * (uint64_t)t->count * NODE_TABLE_PEER_MS;
     const struct roster_listing listing = {.until_ms = until_ms, .is_alive = true, .endpoint = &at};
     if (source_list(&t->source, mesh_str(e->row.name), listing, now_ms)) {
@@ -141,9 +131,10 @@ static struct node_table_entry node_table_observe(struct node_table *t, const st
 static bool node_table_read(struct node_table *t, uint64_t now_ms)
 {
     const struct node_table_round *round = t->round;
-    bool has_own_row = false;
+    const bool is_cut_short = round->count == NODE_TABLE_ROWS_MAX;
+    bool has_own_row = is_cut_short && t->has_own_row;
     assert(round->count <= NODE_TABLE_ROWS_MAX);
-    if (round->count == NODE_TABLE_ROWS_MAX)
+    if (is_cut_short)
         limit_reached(t->source.roster->options.limits, LIMIT_DISCOVERED_NAMES);
     for (uint32_t i = 0; i < round->count; i++)
         has_own_row |= round->rows[i].key == round->own.key;

@@ -232,18 +232,10 @@ static struct roster_source *roster_choose_source(struct roster *r, const struct
     return best;
 }
 
-static void roster_dial(struct roster *r, struct roster_peer *peer, struct roster_source *s, uint64_t now_ms)
+/* Every second dial goes to the endpoint alone, because stale DNS may lead the others to a wrong node. */
+static void roster_request_link(const struct roster *r, const struct roster_peer *peer, uint64_t now_ms)
 {
-    assert(peer->state == ROSTER_WAITING && peer->due_ms <= now_ms);
-    if (now_ms >= s->window_ms + ROSTER_WINDOW_MS)
-        *s = (struct roster_source){s->policy, now_ms, 0};
-    s->dials++;
-    peer->state = ROSTER_DIALLING;
-    if (peer->dials < UINT8_MAX)
-        peer->dials++;
-    peer->dialled_ms = now_ms;
-    peer->due_ms = now_ms + ROSTER_DIAL_MS;
-    struct net_dial_options options = {.untrusted = !peer->is_trusted};
+    struct net_dial_options options = {.untrusted = !peer->is_trusted, .skips_lookup = peer->skips_lookup};
     if (roster_listed_until(r, peer) > now_ms) {
         options.endpoint = peer->endpoint;
     } else {
@@ -251,6 +243,21 @@ static void roster_dial(struct roster *r, struct roster_peer *peer, struct roste
         options.predecessor = peer->creation;
     }
     r->options.dial(r->options.context, peer->name, options);
+}
+
+static void roster_dial(struct roster *r, struct roster_peer *peer, struct roster_source *s, uint64_t now_ms)
+{
+    assert(peer->state == ROSTER_WAITING && peer->due_ms <= now_ms);
+    if (now_ms >= s->window_ms + ROSTER_WINDOW_MS)
+        *s = (struct roster_source){s->policy, now_ms, 0};
+    s->dials++;
+    peer->state = ROSTER_DIALLING;
+    peer->skips_lookup = peer->dials > 0 && !peer->skips_lookup;
+    if (peer->dials < UINT8_MAX)
+        peer->dials++;
+    peer->dialled_ms = now_ms;
+    peer->due_ms = now_ms + ROSTER_DIAL_MS;
+    roster_request_link(r, peer, now_ms);
 }
 
 /* Dials at most `max` due names whose trust equals is_trusted. Lowers r->next_ms to when the next one is due. */
@@ -309,6 +316,17 @@ static void roster_renew(struct roster_peer *peer, uint64_t due_ms)
         peer->due_ms = due_ms;
 }
 
+/* A running dial gets the endpoint too, unless it has it already. is_new: no source has listed the name until now. */
+static void roster_set_endpoint(const struct roster *r, struct roster_peer *peer, const struct net_endpoint *endpoint,
+                                bool is_new, uint64_t now_ms)
+{
+    const bool has_moved =
+        endpoint->port != peer->endpoint.port || strcmp(endpoint->address, peer->endpoint.address) != 0;
+    peer->endpoint = *endpoint;
+    if (peer->state == ROSTER_DIALLING && (is_new || has_moved))
+        roster_request_link(r, peer, now_ms);
+}
+
 bool roster_list(struct roster *r, mesh_bytes name, const struct roster_listing *listing, uint64_t now_ms)
 {
     assert(listing->source != ROSTER_MEMORY && listing->source < r->source_count);
@@ -323,12 +341,13 @@ bool roster_list(struct roster *r, mesh_bytes name, const struct roster_listing 
     if (peer == NULL)
         peer = roster_find_or_add(r, name);
     const struct roster_source *s = &r->sources[listing->source];
-    if (roster_listed_until(r, peer) < now_ms)
+    const bool is_new = roster_listed_until(r, peer) < now_ms;
+    if (is_new)
         roster_renew(peer, now_ms);
     peer->until_ms[listing->source] = listing->until_ms;
     peer->group[listing->source] = listing->group;
     if (listing->endpoint != NULL)
-        peer->endpoint = *listing->endpoint;
+        roster_set_endpoint(r, peer, listing->endpoint, is_new, now_ms);
     peer->is_trusted |= s->policy.is_configured;
     if (peer->state == ROSTER_WAITING && peer->is_trusted && listing->is_alive)
         peer->due_ms = min_u64(peer->due_ms, peer->dialled_ms + ROSTER_FIRST_RETRY_MS);
@@ -461,7 +480,9 @@ bool roster_dial_failed(struct roster *r, const char *name, const struct net_rea
     struct roster_peer *peer = roster_find(r, mesh_str(name));
     if (peer == NULL || peer->state == ROSTER_LINKED)
         return true;
-    const enum dial_verdict verdict = verdict_of(reason);
+    /* A node that has told its own name and address is no alias, so an address has led to a wrong node. */
+    const bool is_misled = peer->endpoint.address[0] != '\0' && (reason->is_self || reason->other_host);
+    const enum dial_verdict verdict = is_misled ? DIAL_CLOSED : verdict_of(reason);
     const bool is_own = peer->state == ROSTER_DIALLING, is_news = roster_is_news(r, peer, verdict, now_ms);
     peer->failure = (struct roster_failure){verdict, net_reason_text(reason),
                                             peer->failure.verdict != DIAL_NO_FAILURE ? peer->failure.since_ms : now_ms};

@@ -123,6 +123,7 @@ struct roster_peer {
     enum roster_state state;
     bool is_trusted, is_parted;
     bool has_answered;      /* a dial has shown whether the node is running */
+    bool skips_lookup;      /* as in the net_dial_options of the last dial */
     uint8_t dials;          /* the number of dials since the last link; stops at UINT8_MAX */
     uint32_t creation;      /* the node's creation (its incarnation) when it was remembered or parted */
     uint64_t since_ms;      /* when its link last came up or ended, or a peer made the node known */
@@ -138,7 +139,8 @@ struct roster_options {
     const char *own; /* this node's name, which is never dialled; must outlive the roster */
     uint32_t refusal_ms;
 
-    /* Starts a dial, which ends in roster_link_up or roster_dial_failed. It must not call the roster. */
+    /* Starts a dial, which ends in roster_link_up or roster_dial_failed. A second call meanwhile changes the
+     * options of that dial. It must not call the roster. */
     void (*dial)(void *context, const char *name, struct net_dial_options options);
     uint64_t (*random)(void *context);
     void *context;

@@ -208,10 +208,11 @@ struct net_endpoint {
 };
 
 /* Restrictions of a dial. Concurrent requests for one name share a dial, with only their common restrictions, and with
- * the endpoint of the first. */
+ * the latest endpoint. */
 struct net_dial_options {
     struct net_endpoint endpoint;
-    bool untrusted; /* the name comes from an untrusted source, so few such DNS lookups may run at once */
+    bool skips_lookup; /* the endpoint's address, if it has one, replaces those of a host name */
+    bool untrusted;    /* the name comes from an untrusted source, so few such DNS lookups may run at once */
     /* Unless both are 0, the peer must match one of these two, or the dial fails with NET_CREATION. */
     uint32_t creation;    /* the peer has this incarnation number */
     uint32_t predecessor; /* it has another number than this, and is a lone C node: a HANDSHAKE_NEWCOMER, not joining */

@@ -281,6 +281,21 @@ static void dial_try(struct net *net, struct dial_request *request)
     }
 }
 
+/* Gives a running request an endpoint. An attempt that has not connected begins again, because it may be waiting for an
+ * address that the node has left. This may end the request. */
+static void dial_redirect(struct dial_request *request, const struct net_endpoint *endpoint)
+{
+    request->options.endpoint = *endpoint;
+    struct attempt *s = request->net->attempts;
+    while (s != NULL && !(s->dialling && s->resumes == 0 && s->checks == 0 && strcmp(s->name, request->name) == 0))
+        s = s->next;
+    if (s == NULL || (s->stage != ATTEMPT_LOOKUP && s->stage != ATTEMPT_CONNECTING))
+        return;
+    request->addresses.count = 0; /* the next attempt looks a host name up again */
+    (void)lookup_parse(names_host_text(request->name), &request->addresses);
+    attempt_fail(s, -ECONNABORTED, NET_TIMEOUT, REFUSAL_NONE);
+}
+
 void dial_add(struct net *net, const char *name, struct net_dial_options options)
 {
     const mesh_bytes bytes = mesh_str(name);
@@ -302,6 +317,8 @@ void dial_add(struct net *net, const char *name, struct net_dial_options options
         }
         if (gains_trust && request->lookup != NULL)
             dial_look_up(net, request);
+        if (options.endpoint.port != 0 || options.endpoint.address[0] != '\0')
+            dial_redirect(request, &options.endpoint);
         return;
     }
     if (net->dial_count == NET_DIALS_MAX) {
@@ -313,7 +330,8 @@ void dial_add(struct net *net, const char *name, struct net_dial_options options
     request->net = net;
     request->holds = 1;
     request->options = options;
-    (void)lookup_parse(names_host_text(name), &request->addresses);
+    if (!lookup_parse(names_host_text(name), &request->addresses) && options.skips_lookup)
+        (void)dial_append_endpoint(request);
     memcpy(request->name, bytes.data, bytes.len);
     request->deadline_ms = clock_now_ms() + NET_DIAL_MS;
     list_append(&net->dials, &request->in);
