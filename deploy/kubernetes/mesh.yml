@@ -1,6 +1,6 @@
-# A cluster of Mesh nodes in Kubernetes: one pod a node, named after its pod, found by the SRV records of a headless
-# service (docs/reference/discovery.md). BEAM nodes join it with libcluster's Kubernetes.DNSSRV, the same names, and the flags
-# -start_epmd false -erl_epmd_port 4370. They cannot encrypt with the cookie, so they need certificates or allow-plain.
+# A cluster of Mesh nodes in Kubernetes: one pod a node, named after its pod. The nodes find each other through their
+# database (docs/reference/discovery.md). BEAM nodes join them with libcluster's Kubernetes.DNSSRV, the same names, and the
+# flags -start_epmd false -erl_epmd_port 4370. They cannot encrypt with the cookie, so they need certificates or allow-plain.
 #
 #   kubectl create secret generic mesh --from-literal=cookie="$(openssl rand -hex 32)" \
 #       --from-literal=http-token="$(openssl rand -hex 32)" --from-literal=jwt-key="$(openssl rand -hex 32)" \
@@ -22,7 +22,7 @@ data:
     port: 4370
     modules: [/modules/game.so]
     capabilities: [game]
-    store: ${STORE_URL}           # PostgreSQL, which all pods share
+    store: ${STORE_URL}           # PostgreSQL, through which the pods also find each other
     wait-for-store: true          # a pod that starts during an outage stays alive and not ready
     drain-ms: 15000
     http: 0.0.0.0:8080            # the private port: probes, and with the token calls, metrics and the dashboard
@@ -45,7 +45,7 @@ metadata:
   labels: {app: mesh}
 spec:
   clusterIP: None                 # headless: DNS names the pods
-  publishNotReadyAddresses: true  # nodes find each other while they are not ready, as without a majority
+  publishNotReadyAddresses: true  # commands and BEAM nodes also reach a pod that is not ready
   selector: {app: mesh}
   ports:
     - name: dist
@@ -101,9 +101,6 @@ spec:
   serviceName: mesh
   replicas: 3
   podManagementPolicy: Parallel   # nodes need no order among themselves; an update still goes one by one
-  # Longer than DNS caches an address (30 s), so that the next pod of an update finds this one at once. Some versions
-  # of Kubernetes ignore it with Parallel. A pod that reaches no listed peer then waits for the cache by itself.
-  minReadySeconds: 40
   selector:
     matchLabels: {app: mesh}
   template:
@@ -118,7 +115,7 @@ spec:
     spec:
       restartPolicy: Always               # a handler that segfaults ends its node; Kubernetes never gives up on it
       terminationGracePeriodSeconds: 150  # more than preStop's sleep and timeout, plus five times drain-ms
-      automountServiceAccountToken: false # DNS is all that is asked
+      automountServiceAccountToken: false # a node asks nothing of the API
       enableServiceLinks: false           # their variables would begin with MESH_, like settings
       securityContext:
         runAsNonRoot: true
@@ -153,20 +150,15 @@ spec:
             - run
             - --config=/etc/mesh/mesh.yml
             - --name=$(NODE)
-            - --kubernetes-dns-srv-application-name=mesh
-            - --kubernetes-dns-srv-service=_dist._tcp.mesh # the port and the name of the headless Service
-            - --kubernetes-dns-srv-namespace=$(POD_NAMESPACE)
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: POD_NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
-            - name: NODE # the SRV record's target behind application_name
+            - name: NODE # with the pod's name in the headless Service
               value: mesh@$(POD_NAME).mesh.$(POD_NAMESPACE).svc.cluster.local
             - name: STORE_URL
               valueFrom: {secretKeyRef: {name: mesh, key: store}}
-            - name: MESH_WAIT_FOR_DNS # a pod that DNS does not list yet might serve apart from the others
-              value: "true"
             - name: MESH_CONFIG # these two let `kubectl exec POD -- mesh doctor` find the node
               value: /etc/mesh/mesh.yml
             - name: MESH_NAME
@@ -184,9 +176,6 @@ spec:
             failureThreshold: 30
           readinessProbe:
             httpGet: {path: /health, port: http}
-            # Evictions ignore minReadySeconds. This and preStop's sleep keep two replacements further apart than DNS
-            # caches an answer, or the two new pods could not find each other.
-            initialDelaySeconds: 25
             periodSeconds: 5
             timeoutSeconds: 5
           livenessProbe: # minutes: a node that is killed takes its processes with it

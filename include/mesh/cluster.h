@@ -44,7 +44,9 @@ typedef struct mesh_cluster_options {
     uint32_t net_ticktime_ms; /* silence in ms after which a BEAM node is disconnected; default 60,000, minimum
                                * 1,000. A C node is disconnected after 3,000 ms, or after this time if it is shorter */
 
-    const mesh_discovery *discovery; /* array of discovery_count strategies for finding peers; at most 16 */
+    /* Array of discovery_count strategies for finding peers; at most 16. Without any, a node whose store is PostgreSQL
+     * finds the other such nodes of that database. */
+    const mesh_discovery *discovery;
     size_t discovery_count;
 
     /* Quorum: with n > 0, the node serves only while it is connected to a majority of n nodes (at most 1,024). Default
@@ -94,8 +96,8 @@ typedef struct mesh_cluster_options {
     bool allow_plain;
     /* Begins to serve even if peers refuse this node's cookie or its use of TLS. By default a refused node waits, and
      * its calls fail with MESH_ENOQUORUM, because it would start second copies of the cluster's processes. Only peers
-     * from the "epmd" list and from DNS count, and those that need allow_plain. A node that already serves is never
-     * stopped. */
+     * from the "epmd" list and from DNS count, those from the database unless they refuse the cookie, and those that
+     * need allow_plain. A node that already serves is never stopped. */
     bool serve_when_refused;
     /* Does not begin to serve apart from the cluster until each DNS strategy has listed this node itself, however long
      * that takes. Set it if DNS lists nodes before they are ready, as a Kubernetes service with

@@ -74,9 +74,6 @@ steps = re.fullmatch(r"sleep (\d+); exec mesh drain .* --timeout-ms (\d+)", hook
 check(steps and int(steps[1]) >= 5, f"a deleted pod serves until Services have dropped it, and then drains: {hook}")
 check(steps and pod["terminationGracePeriodSeconds"] * 1000
       > int(steps[1]) * 1000 + int(steps[2]) + 5 * settings["drain-ms"], "there is time for the delay and both drains")
-check(stateful["minReadySeconds"] > 30 + 5, "an update outwaits the DNS cache and one poll")
-check(steps and container["readinessProbe"].get("initialDelaySeconds", 0) + int(steps[1]) > 30,
-      "evictions outwait the DNS cache")
 
 # ---- The node's settings
 
@@ -103,11 +100,9 @@ Path("mesh.yml").write_text(here)
 told = subprocess.run([mesh, "check-config", "mesh.yml", *flags], capture_output=True, text=True, timeout=100,
                       env={**env, "MESH_CONFIG": "mesh.yml", "HOME": os.getcwd()}, check=False)
 check(told.returncode == 0, f"the settings: {told.stderr}")
-# Section 2.4.2 of Kubernetes' DNS specification promises SRV records only for the named ports of a Service.
-promised = f"_{dist['name']}._{dist.get('protocol', 'TCP').lower()}.{stateful['serviceName']}"
-for setting, value in {"wait-for-dns": "true", "kubernetes-dns-srv": "true", "kubernetes-dns-srv.service": promised,
-                       "kubernetes-dns-srv.namespace": "prod", "kubernetes-dns-srv.application_name": "mesh"}.items():
-    check(re.search(rf"^{re.escape(setting)} +{value} ", told.stdout, re.MULTILINE), f"{setting} is {value}")
+check(re.search(r"^store +\S*postgres", told.stdout, re.MULTILINE)
+      and not re.search(r"^(connect|epmd|gossip|local-epmd|erlang-hosts|kubernetes|dns-)", told.stdout, re.MULTILINE),
+      f"the nodes find each other through the database: {told.stdout}")
 
 # ---- The image
 

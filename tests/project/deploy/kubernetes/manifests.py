@@ -17,12 +17,10 @@ def edit(manifest: str, pattern: str, replacement: str) -> str:
 
 
 def as_deployment(manifest: str) -> str:
-    """Follows docs/containers.md. The strategy and its two options are those of libcluster's Kubernetes.DNS."""
+    """Follows docs/containers.md."""
     manifest = edit(manifest, "kind: StatefulSet", "kind: Deployment")
-    for key in "serviceName", "podManagementPolicy", "minReadySeconds", "initialDelaySeconds":
+    for key in "serviceName", "podManagementPolicy":
         manifest = edit(manifest, rf" +{key}: .*\n", "")
-    manifest = edit(manifest, r"(( +)- --kubernetes-dns-srv-.*\n)+",
-                    r"\2- --kubernetes-dns-service=mesh\n\2- --kubernetes-dns-application-name=mesh\n")
     manifest = edit(manifest, r"name: POD_NAME\n(.*)metadata.name", r"name: POD_IP\n\1status.podIP")
     return edit(manifest, r"value: mesh@.*", "value: mesh@$(POD_IP)")
 
@@ -34,11 +32,6 @@ def for_calls(kind: str) -> str:
     return as_deployment(manifest) if kind == "deployment" else manifest
 
 
-def listing_only_ready_pods(manifest: str) -> str:
-    manifest = edit(manifest, r"(  clusterIP: None.*\n)  publishNotReadyAddresses: true.*\n", r"\1")
-    return edit(manifest, r" +- name: MESH_WAIT_FOR_DNS.*\n.*\n", "")
-
-
 def with_name_prefix(manifest: str, prefix: str) -> str:
     with tempfile.TemporaryDirectory() as folder:
         Path(folder, "mesh.yml").write_text(manifest)
@@ -46,7 +39,6 @@ def with_name_prefix(manifest: str, prefix: str) -> str:
         return subprocess.check_output(["kubectl", "kustomize", folder], text=True)
 
 
-def discovering(manifest: str, service: str) -> str:
-    """Names the Service in the places that kustomize does not know."""
-    manifest = edit(manifest, r"(-service=(_dist\._tcp\.)?)mesh\b", rf"\g<1>{service}")
+def in_service(manifest: str, service: str) -> str:
+    """Names the Service in the place that kustomize does not know. A Deployment has no such place."""
     return manifest.replace("$(POD_NAME).mesh.", f"$(POD_NAME).{service}.")

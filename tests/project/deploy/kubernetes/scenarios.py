@@ -15,8 +15,7 @@ from pods import Pod, get, read_object
 TERMINATIONS = "graceful terminations with no failed call"
 STARTS = "fresh starts in which no pod served apart"
 BAD = "game:bad"
-DNS_LAG_S = 45  # more than the cache and one poll of discovery
-ALONE_S = 60  # more than a node without wait-for-dns looks for peers
+AFTERMATH_S = 25  # more than it takes mesh doctor to call a listed node missing
 
 # ---- Shared steps ----
 
@@ -54,8 +53,8 @@ def gracefully(site: Installation, live: Browsers, what: str) -> Iterator[None]:
 
 def check_healthy(site: Installation) -> None:
     """`mesh doctor` passes in each pod. A busy machine may delay that, but it must never blame a node that has left
-    in good order, or a push that has met a move. A bad pod is rightly missing for as long as DNS lists it."""
-    replaced = {pod.node for pod in site.pods.gone if pod.image != BAD} - {pod.node for pod in site.pods.now()}
+    in good order, or a push that has met a move."""
+    replaced = {pod.node for pod in site.pods.gone} - {pod.node for pod in site.pods.now()}
     blames: list[str] = []
 
     def check(pod: Pod) -> None:
@@ -124,8 +123,8 @@ def updates(site: Installation) -> None:
         for image in ["game:2", "game:1", "game:2"][:2 if site.kind == "statefulset" else 3]:
             with gracefully(site, live, f"the update to {image}"):
                 site.kubectl("set", "image", site.workload, f"*={image}")
-            end = time.monotonic() + DNS_LAG_S
-            while time.monotonic() < end:  # DNS still lists the old pods
+            end = time.monotonic() + AFTERMATH_S
+            while time.monotonic() < end:
                 check_healthy(site)
                 time.sleep(5)
             site.counts["good updates that mesh doctor passed"] += 1
@@ -133,22 +132,19 @@ def updates(site: Installation) -> None:
 
 def bad_image(site: Installation) -> None:
     """An update stops at a pod whose module does not load, and is undone."""
-    def check_finding() -> None:
-        bad = [pod for pod in site.pods.now() if pod.image == BAD and pod.restarts > 0]
-        require(bad, "no pod has failed")
-        code, output = site.doctor(site.ready_pod())
-        require(code == 1 and bad[0].node in output, f"mesh doctor exits with {code} for {bad[0].node}:\n{output}")
+    def check_failed() -> None:
+        require(any(pod.image == BAD and pod.restarts > 0 for pod in site.pods.now()), "no pod has failed")
 
     with running(site) as live:
         with gracefully(site, live, "the bad update and its undoing"):
             site.kubectl("set", "image", site.workload, f"*={BAD}")
-            eventually(check_finding, pause_s=5)
-            time.sleep(DNS_LAG_S)  # the finding is no passing effect of the old pod's end
-            eventually(check_finding, pause_s=5)
+            eventually(check_failed, pause_s=5)
+            code, output = site.attempt("rollout", "status", site.workload, f"--timeout={AFTERMATH_S}s")
+            require(code != 0, f"kubectl rollout status passes the bad update:\n{output}")
             require(sum(pod.ready for pod in site.pods.now()) >= 2, "the bad update has continued")
             site.kubectl("rollout", "undo", site.workload)
         check_healthy(site)
-        site.counts["bad updates whose pod mesh doctor named"] += 1
+        site.counts["bad updates that stopped at their first pod"] += 1
 
 
 def scaling(site: Installation) -> None:
@@ -250,39 +246,22 @@ def outage(site: Installation) -> None:
 
 
 def renamed(site: Installation) -> None:
-    """kustomize renames the Service, but not the arguments that name it. The pods wait until those are corrected."""
-    def explains(pod: Pod) -> bool:
-        return "DNS" in pod.probe("/health")[1] and "DNS" in site.kubectl("logs", pod.name)
+    """kustomize renames the Service, but not the nodes' names. The pods form a cluster, although no such name resolves.
+    Commands work once the names are corrected."""
+    def has_both_peers(pod: Pod) -> bool:
+        status, body = get(f"{pod.address}:8080", "/admin/info") if pod.ready else (0, "")
+        return status == 200 and sum("value" in row for row in json.loads(body)["nodes"]) == 3
 
     site.prefix = "game-"
     manifest = manifests.for_calls(site.kind)
     site.apply(manifests.with_name_prefix(manifest, site.prefix))
-    await_pods(site, lambda pod: pod.probe("/live")[0] == 200, "are alive")
-    time.sleep(ALONE_S)
-    require(not any(pod.ready or pod.probe("/health")[0] == 200 for pod in site.pods.now()), "a pod serves alone")
-    await_pods(site, explains, "say why they wait")
-    code, output = site.doctor(site.pods.now()[0])
-    # A pod of a StatefulSet cannot resolve the wrong name of its own node.
-    reason = "cannot connect" if site.kind == "statefulset" else "DNS"
-    require(code == 1 and reason in output, f"mesh doctor exits with {code}:\n{output}")
-
-    site.apply(manifests.with_name_prefix(manifests.discovering(manifest, "game-mesh"), site.prefix))
-    waiting = site.pods.now()
-    site.kubectl("delete", "pods", "--selector=app=mesh", "--wait=false")
-    for pod in waiting:  # kubectl's own wait can take a new pod of the same name for the old one
-        site.await_end(pod)
-    site.settle()
+    await_pods(site, has_both_peers, "are ready and linked")
+    site.kubectl("scale", site.workload, "--replicas=0")
+    eventually(lambda: require(not site.pods.now(), "pods remain"))
+    start_afresh(site, manifests.with_name_prefix(manifests.in_service(manifest, "game-mesh"), site.prefix))
     with calls(site), browsers(site):
         check_healthy(site)
 
 
-def ready_only(site: Installation) -> None:
-    """A Service that lists only ready pods. They serve alone at first, and must then find each other."""
-    site.apply(manifests.listing_only_ready_pods(manifests.for_calls(site.kind)))
-    site.settle()
-    with browsers(site), calls(site):
-        check_healthy(site)
-
-
 # The longest come first.
-SIDE_BY_SIDE = [updates, starts, evictions, bad_image, renamed, scaling, outage, kills, ready_only, drain]
+SIDE_BY_SIDE = [updates, starts, evictions, bad_image, renamed, scaling, outage, kills, drain]

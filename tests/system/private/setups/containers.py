@@ -95,10 +95,9 @@ def play_kubernetes(world: World) -> None:
     create_database(world, secret["store"])
 
     service = "mesh.default.svc.cluster.local"
-    records = [record for name, host in pods.items() for record in (
-        f"--host-record={name}.{service},{host.host}", f"--srv-host=_dist._tcp.{service},{name}.{service},4370")]
-    world.serve_names(*records)
+    world.serve_names(*(f"--host-record={name}.{service},{host.host}" for name, host in pods.items()))
     for job in [start_pod(host, name, objects, secret) for name, host in pods.items()]:
+        job.expect("connected peer=")
         job.expect("is ready")
     survey(world, ports=6, store=True)
 
