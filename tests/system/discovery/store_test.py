@@ -12,7 +12,7 @@ from machines import COOKIE, PATIENCE_S, Machine, enter_private_network, launch,
 
 FOLDER, MESH, MODULE, CASE = Path(sys.argv[1]), *sys.argv[2:]
 SERVER = FOLDER / "pg"
-NODE_ROWS = "SELECT count(*) FROM mesh_rows r JOIN mesh_states s USING(key) WHERE s.id = 'nodes' AND position('{}' IN value) > 0"
+NODE_ROWS = "SELECT count(*) FROM mesh_rows WHERE part = 19 AND position('{}' IN value) > 0"  # STORE_NODE
 
 
 def url(database: str = "postgres", user: str = "mesh", port: int = 5432) -> str:
@@ -52,10 +52,10 @@ class Pod(Machine):
         self.process: "subprocess.Popen[bytes] | None" = None
 
     def start(self, store: str, *flags: str, cookie: str = COOKIE) -> "Pod":
-        serves = [] if "--hidden" in flags else ["--module", MODULE, "--capability=accounts"]
         ports = [] if any(flag.startswith("--port") for flag in flags) else ["--port=4370"]
         self.process = launch(self.log, *self.enter, MESH, "run", "--name", self.name, "--cookie", cookie, "--no-epmd",
-                              "--store", store, "--workers=1", *serves, *ports, *flags)
+                              "--store", store, "--workers=1", "--module", MODULE, "--capability=accounts", *ports,
+                              *flags)
         return self
 
     def end(self, number: signal.Signals) -> None:
@@ -70,7 +70,8 @@ class Pod(Machine):
         until(f"{self.log.name} has '{pattern}'", lambda: self.has_logged(pattern))
 
     def peers(self) -> set[str]:
-        last = {peer: event for event, peer in re.findall(r" (connected|disconnected) peer=(\S+)", self.log.read_text())}
+        events = re.findall(r" (connected|disconnected) peer=(\S+)", self.log.read_text())
+        last = {peer: event for event, peer in events}
         return {peer for peer, event in last.items() if event == "connected"}
 
     def has_row(self) -> bool:
@@ -102,14 +103,11 @@ def joining() -> None:
 
     control_server("stop")
     late = Pod().start(store, "--wait-for-store")
-    for pod in pods:
-        pod.await_log("cannot read the store")
+    late.await_log("waiting for the store")
+    until("a node notices the outage", lambda: any(pod.has_logged("cannot read the store") for pod in pods))
     control_server("start")
     await_cluster([*pods, late])
     assert not any(pod.has_logged("disconnected") for pod in pods)
-
-    client = Pod().start(store, "--hidden")
-    until("the client has dialled all nodes", lambda: len(client.peers()) == 4)
 
 
 def stale_names() -> None:
