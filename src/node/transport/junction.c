@@ -239,7 +239,7 @@ static int junction_begin_prepared(struct mesh_node *node, const mesh_cluster_op
     pthread_mutex_init(&j->services_lock, NULL);
     int rc = net_create(&node->runtime, &net, &junction_net_ops, j, &j->net, reason);
     j->startup = NULL;
-    if (rc == MESH_OK && j->hidden && options->discovery_count > 0)
+    if (rc == MESH_OK && j->hidden && j->discovery.strategy_count > 0)
         forwarding_await_entry(j); /* the first call of a member would wait for discovery too */
     if (rc == MESH_OK)
         return MESH_OK;
