@@ -9,6 +9,7 @@ lint) find bench docs examples tests -name '*.py' -exec pyflakes3 {} + ;;
 types)
     scripts/check/tested.sh mypy || exit 0
     mypy --strict --no-error-summary --cache-dir build/mypy docs/site/hooks.py examples/chat/demo.py \
+        bench/cluster/startup.py \
         examples/support/*.py tests/system/evidence.py tests/system/cli/*.py tests/system/gateway/*.py \
         tests/system/cli/project/*.py tests/system/node/blocking_calls_test.py tests/system/node/unread_log_test.py
     mypy --strict --no-error-summary --cache-dir build/mypy examples/agent/demo.py examples/support/*.py

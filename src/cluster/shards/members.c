@@ -411,8 +411,11 @@ static bool members_is_synced_with(struct cluster *c, uint16_t slot, struct memb
     struct member *m = &c->members[slot];
     if (m->digest == c->digest)
         return true;
-    if (m->listed != m->digest && c->now_ms < m->differs_ms + LIST_DELAY_MS + 2 * members_churn_ms(c))
-        return false; /* most differences in links are brief, so do not ask for the list yet */
+    /* Most differences are brief, and while this node gains links, nearly all peers differ from it and from each other.
+     * N starting nodes would otherwise keep sending N^2 lists of N names. New links add at most join_ms. */
+    const uint64_t since_ms = max_u64(m->differs_ms, min_u64(c->last_link_ms, m->differs_ms + c->config.join_ms));
+    if (m->listed != m->digest && c->now_ms < since_ms + LIST_DELAY_MS + 2 * members_churn_ms(c))
+        return false;
     if (m->listed != m->digest && !members_copy_list(c, m)) {
         members_request_list(c, slot, requested);
         return false;

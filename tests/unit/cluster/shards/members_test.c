@@ -134,6 +134,22 @@ static void alone_greet(struct alone *a, uint16_t peer, uint64_t digest)
     mesh_buf_fini(&w.buf);
 }
 
+/* Each list has a name for every node, and is outdated by the next link. */
+TEST(a_node_that_gains_links_postpones_its_requests_for_lists)
+{
+    enum { LINK_MS = 40, EARLY_PEERS = 70, PEERS = 120 };
+    struct alone a;
+    alone_init(&a, false);
+    for (uint32_t i = 1; i <= PEERS; i++) {
+        alone_greet(&a, alone_link(&a, i + 1), i); /* no two peers have the same links */
+        alone_pass(&a, LINK_MS);
+        if (i == EARLY_PEERS) /* join_ms has not passed yet */
+            assert_int_equal(a.asks, 0);
+    }
+    assert_true(a.asks > 0); /* a link that keeps returning must not prevent claims for good */
+    cluster_destroy(a.cluster);
+}
+
 /* All peers have the same other links. A few are asked for their list; while none answers, the others in turn. */
 TEST(few_peers_are_asked_for_the_same_list)
 {
