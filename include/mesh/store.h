@@ -27,15 +27,14 @@ extern "C" {
  * A file path selects SQLite 3.34 or newer. The file is created if missing, together with a second one whose name
  * ends in ".journal". Only one program can have them open at a time.
  *
- * A libpq URL, postgresql://USER@HOST/DATABASE, or libpq's keywords, "host=HOST dbname=DATABASE", select a PostgreSQL
- * database (libpq.so.5), which the nodes of a cluster can share, also through a pooler such as pgbouncer. Its tables,
- * prefixed mesh_, are created if missing. A new file whose name resembles such an address needs "./" before it.
- * where: the file path or address.
- * store: receives the store, which the caller closes with mesh_store_close.
- * why: may be NULL. Unless another argument is NULL, a failure sets it to the file's name, the problem and the remedy.
- * Errors: MESH_EINVAL (NULL, or an invalid path or URL), MESH_ESYSTEM (the library is missing; the file is not
- * writable, corrupt, already open, from a newer version or not a Mesh store; the database is unreachable or rejects the
- * connection). */
+ * A libpq URL, postgresql://USER@HOST/DATABASE (or ecto://), or libpq's keywords, "host=HOST dbname=DATABASE", select a
+ * PostgreSQL database (libpq.so.5), which the nodes of a cluster can share, also through a pooler such as pgbouncer.
+ * Its tables, prefixed mesh_, are created if missing. A new file whose name resembles such an address needs "./" before
+ * it. One with an unexpanded variable, such as $(NAME), is refused. where: the file path or address. store: receives
+ * the store, which the caller closes with mesh_store_close. why: may be NULL. Unless another argument is NULL, a
+ * failure sets it to the file's name, the problem and the remedy. Errors: MESH_EINVAL (NULL, or an invalid path or
+ * URL), MESH_ESYSTEM (the library is missing; the file is not writable, corrupt, already open, from a newer version or
+ * not a Mesh store; the database is unreachable or rejects the connection). */
 MESH_API int mesh_store_open(const char *where, mesh_store **store, mesh_reason *why);
 
 /* Closes and frees a store opened by mesh_store_open. NULL is ignored.

@@ -1,17 +1,13 @@
-/* Tells a database's address from a file's path, hides its secrets, and checks its files. See address.h.
- *
- * Almost any text is a valid path, and a missing file is created. So an address that is mistaken for a path starts an
- * empty store, which looks like the loss of all data. Whatever resembles an address is therefore given to libpq or
- * refused, unless such a file or directory exists. */
+/* Hides the secrets in the address of a store, and checks its files. See address.h. */
 #include "store/address.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/term/local_buf.h"
@@ -20,102 +16,7 @@
 #include "store/file/sqlite/sqlite.h"
 #include "store/postgres/postgres.h"
 
-#define ADDRESS_BLANKS " \t\n\r\f\v"
-#define ADDRESS_WORD "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_"
 #define ADDRESS_HIDDEN "(not shown)"
-
-/* Whether the first len bytes of text equal one of the words, in any case. */
-static bool address_is_one_of(const char *text, size_t len, const char *const *words)
-{
-    while (*words != NULL && (strlen(*words) != len || strncasecmp(text, *words, len) != 0))
-        words++;
-    return *words != NULL;
-}
-
-/* ---- Kinds ---- */
-
-/* Whether the path is absolute, or its first component exists. */
-static bool address_is_on_disk(const char *where)
-{
-    char first[NAME_MAX + 1];
-    struct stat s;
-    const size_t len = strcspn(where, "/");
-    if (len == 0 || len > NAME_MAX)
-        return len == 0;
-    snprintf(first, sizeof first, "%.*s", (int)len, where);
-    return lstat(first, &s) == 0;
-}
-
-/* Whether any word is a keyword followed by "=". The list includes those of other drivers, which libpq then rejects. */
-static bool address_has_keyword(const char *where)
-{
-    static const char *const keywords[] = {"host",
-                                           "hostaddr",
-                                           "port",
-                                           "dbname",
-                                           "user",
-                                           "password",
-                                           "passfile",
-                                           "service",
-                                           "sslmode",
-                                           "application_name",
-                                           "connect_timeout",
-                                           "target_session_attrs",
-                                           "options",
-                                           "server",
-                                           "database",
-                                           "pwd",
-                                           NULL};
-    for (const char *at = where; *at != '\0'; at += strcspn(at, ADDRESS_BLANKS ";")) {
-        at += strspn(at, ADDRESS_BLANKS ";\"'");
-        const size_t len = strspn(at, ADDRESS_WORD);
-        if (at[len + strspn(at + len, ADDRESS_BLANKS)] == '=' && address_is_one_of(at, len, keywords))
-            return true;
-    }
-    return false;
-}
-
-/* Whether it is a URL with a slip in its "://", or one that lacks the scheme but has USER:PASSWORD@. */
-static bool address_resembles_url(const char *where)
-{
-    static const char *const schemes[] = {"postgres", "postgresql", "postgre", "pg", "pgsql", "psql", "jdbc", NULL};
-    where += strspn(where, ADDRESS_BLANKS "\"'");
-    const char *end = where + strspn(where, ADDRESS_WORD), *rest = *end == '+' ? end + 1 : end;
-    rest += strspn(rest, ADDRESS_WORD); /* a driver, as in postgresql+psycopg */
-    const bool separated = *rest == ':' || *rest == ';' || bytes_have_prefix(mesh_str(rest), "//");
-    if (separated && address_is_one_of(where, (size_t)(end - where), schemes))
-        return true;
-    const char *colon = where + strcspn(where, ":/");
-    return *colon == ':' && strchr(colon, '@') != NULL;
-}
-
-static enum address_kind address_refuse(const char *where, mesh_reason *why)
-{
-    const size_t scheme = strspn(where, ADDRESS_WORD "+.:-"); /* no more is shown, since a password may follow */
-    if (scheme > 1 && bytes_have_prefix(mesh_str(where + scheme - 1), "://"))
-        reason_fail(why, "%.*s: unknown kind of store: expected a path or a postgresql:// URL", (int)scheme - 1, where);
-    else
-        reason_fail(
-            why,
-            "invalid store address: expected a path or a postgresql:// URL, such as postgresql://USER@HOST/DATABASE%s",
-            strstr(where, "://") == NULL ? "; to create a file with this name, put ./ before it" : "");
-    return ADDRESS_INVALID;
-}
-
-enum address_kind address_classify(const char *where, mesh_reason *why)
-{
-    const bool has_scheme = strstr(where, "://") != NULL;
-    if (bytes_have_prefix(mesh_str(where), "postgresql://") || bytes_have_prefix(mesh_str(where), "postgres://"))
-        return ADDRESS_URL;
-    if (!has_scheme && address_is_on_disk(where))
-        return ADDRESS_FILE;
-    const size_t first = strcspn(where, "=:"); /* a value may contain "://", and a URL "=" */
-    if (where[first] == '=' && address_has_keyword(where))
-        return ADDRESS_KEYWORDS;
-    if (has_scheme || address_resembles_url(where) || address_has_keyword(where))
-        return address_refuse(where, why);
-    return ADDRESS_FILE;
-}
 
 /* ---- Secrets ---- */
 
@@ -216,9 +117,10 @@ int address_check(const char *where, mesh_buf *shown, mesh_reason *why)
         return MESH_EINVAL;
     if (kind == ADDRESS_FILE)
         return mesh_buf_append(shown, where, strlen(where));
-    struct postgres p = {.where = (char *)(uintptr_t)where};
+    struct postgres p = {.where = postgres_copy_address(where)};
     store_reason failure = {0};
     const int error = pq_load(&failure) == MESH_OK ? postgres_read_address(&p, &failure) : MESH_OK;
+    free(p.where);
     if (store_pass_reason(error, &failure, why) != MESH_OK)
         return MESH_EINVAL;
     return kind == ADDRESS_URL ? address_show_url(where, shown) : address_show_keywords(where, shown);
@@ -259,7 +161,9 @@ static int address_check_database(const char *where, mesh_reason *why)
     store_reason failure = {0};
     const bool valid =
         store_pass_reason(pq_load(&failure), &failure, why) == MESH_OK && address_check(where, &shown, why) == MESH_OK;
-    PQconninfoOption *options = valid ? pq.conninfoParse(where, NULL) : NULL;
+    char *copy = postgres_copy_address(where);
+    PQconninfoOption *options = valid ? pq.conninfoParse(copy, NULL) : NULL;
+    free(copy);
     if (options == NULL)
         return MESH_EINVAL;
     for (size_t i = 0; i < sizeof keywords / sizeof *keywords; i++) {

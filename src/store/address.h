@@ -1,4 +1,4 @@
-/* The address of a store: which engine it selects, and how it is shown without its secrets. Thread-safe. */
+/* The address of a store: how it is checked, and shown without its secrets. Thread-safe. */
 #ifndef STORE_ADDRESS_H
 #define STORE_ADDRESS_H
 
@@ -7,15 +7,7 @@
 #include <mesh/error.h>
 #include <mesh/term.h>
 
-enum address_kind {
-    ADDRESS_FILE,
-    ADDRESS_URL,      /* postgresql://db/bank */
-    ADDRESS_KEYWORDS, /* host=db dbname=bank */
-    ADDRESS_INVALID,  /* it resembles a database's, and must not become a file */
-};
-
-/* Looks at the working directory, because a file may have any name. Fills why for ADDRESS_INVALID. */
-enum address_kind address_classify(const char *where, mesh_reason *why);
+#include "base/util/os/address_kind.h"
 
 /* Whether a part of an address may contain a secret with its keyword, as in "password=". */
 bool address_mentions_secret(const char *text);

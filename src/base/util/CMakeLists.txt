@@ -2,6 +2,7 @@ mesh_helper_sources(
     array.c
     hash_table.c
     os/acceptor.c
+    os/address_kind.c
     os/journal.c
     os/loopback.c
     os/offload.c

@@ -9,6 +9,7 @@
 #include <mesh/admin.h>
 
 #include "base/term/local_buf.h"
+#include "base/util/os/address_kind.h"
 #include "base/util/os/journal.h"
 #include "base/util/os/secret_file.h"
 #include "base/util/reason.h"
@@ -235,7 +236,7 @@ static const char *check_config_url_mistake(const char *where)
     const char *rest = where + strcspn(where, ":="), *at = strchr(rest, '@');
     if (strncmp(rest, "://", 3) != 0)
         return NULL;
-    if (strncmp(where, "postgresql://", 13) != 0 && strncmp(where, "postgres://", 11) != 0)
+    if (address_classify(where, &(mesh_reason){""}) != ADDRESS_URL)
         return "expected a file path or a postgresql:// URL";
     return at != NULL && strchr(at + 1, '@') != NULL ? "an @ in the password must be written as %40" : NULL;
 }

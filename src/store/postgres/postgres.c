@@ -80,7 +80,7 @@ static int postgres_open_with(const char *where, bool may_create, void **context
     if (pq_load(why) != MESH_OK)
         return MESH_ESYSTEM;
     struct postgres *p = must_calloc(1, sizeof *p);
-    p->where = must_strdup(where);
+    p->where = postgres_copy_address(where);
     p->times = postgres_default_times;
     pthread_mutex_init(&p->lock, NULL);
     list_init(&p->pool.waiters);

@@ -100,6 +100,9 @@ struct postgres {
 /* Validates the address, and sets p->name without the password. May return MESH_EINVAL or MESH_ESYSTEM. */
 int postgres_read_address(struct postgres *p, store_reason *why);
 
+/* Returns the address in the form that libpq takes. The caller frees it. */
+char *postgres_copy_address(const char *where);
+
 /* Formats a server or libpq message on one line, with a remedy if one is known. state is the SQLSTATE or "". An empty
  * message means that the connection broke. Returns MESH_ESYSTEM. */
 int postgres_explain(const struct postgres *p, const char *state, const char *message, store_reason *why);

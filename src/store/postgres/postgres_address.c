@@ -28,10 +28,22 @@ static bool postgres_resembles(const char *a, const char *b)
 /* Whether a name resembles an option of this libpq, of a later one, or of another driver. */
 static bool postgres_is_familiar(const char *name)
 {
-    static const char *const others[] = {
-        "channel_binding", "load_balance_hosts", "require_auth", "sslnegotiation", "connection_limit",
-        "currentSchema",   "database",           "pgbouncer",    "pool_timeout",   "pwd",
-        "schema",          "search_path",        "ssl",          "timezone",       "username"};
+    static const char *const others[] = {"channel_binding",
+                                         "load_balance_hosts",
+                                         "require_auth",
+                                         "sslnegotiation",
+                                         "connection_limit",
+                                         "currentSchema",
+                                         "database",
+                                         "pgbouncer",
+                                         "pool_size",
+                                         "pool_timeout",
+                                         "pwd",
+                                         "schema",
+                                         "search_path",
+                                         "ssl",
+                                         "timezone",
+                                         "username"};
     PQconninfoOption *known = pq.conninfoParse("", NULL);
     bool found = false;
     for (const PQconninfoOption *o = known; o != NULL && o->keyword != NULL; o++)
@@ -128,6 +140,16 @@ static void postgres_explain_address(const char *where, bool is_url, const char 
                            "postgresql://USER:PASSWORD@HOST:PORT/DATABASE?OPTION=VALUE, with @ escaped as %%40, : as "
                            "%%3A, / as %%2F, ? as %%3F and %% as %%25");
     }
+}
+
+char *postgres_copy_address(const char *where)
+{
+    const bool is_ecto = strncmp(where, ADDRESS_ECTO, strlen(ADDRESS_ECTO)) == 0;
+    const char *scheme = is_ecto ? "postgresql://" : "", *rest = is_ecto ? where + strlen(ADDRESS_ECTO) : where;
+    const size_t size = strlen(scheme) + strlen(rest) + 1;
+    char *copy = must_malloc(size);
+    snprintf(copy, size, "%s%s", scheme, rest);
+    return copy;
 }
 
 int postgres_read_address(struct postgres *p, store_reason *why)

@@ -130,6 +130,7 @@ TEST(other_names_are_files)
     static const char *const addresses[] = {
         "bank.db",   "postgres",    "postgres.db",   "postgresql/bank.db", "env=prod.db",
         "./host=db", "/a/b host=c", "bank-12:30.db", "me@example.db",      "./postgres:x",
+        "100%.db",   "a%20b.db",    "US$.db",        "bank~1.db",          "ada's.db",
         "",          NULL};
     assert_kind(addresses, ADDRESS_FILE);
 }
@@ -149,6 +150,23 @@ TEST(a_misspelt_address_creates_no_file)
                                             "\"postgresql://me:hunter2@db\"",
                                             " postgresql:bank",
                                             "me:hunter2@db",
+                                            "'ecto://me:hunter2@db/bank'",
+                                            "ecto:bank",
+                                            "sqlite:bank.db",
+                                            "file:bank.db",
+                                            "$(DATABASE_URL)",
+                                            "${DATABASE_URL}",
+                                            "${URL:-hunter2}",
+                                            "$DATABASE_URL",
+                                            "./bank-$(POD_NAME).db",
+                                            "/$STATE/bank.db",
+                                            "%S/bank.db",
+                                            "%i.db",
+                                            "{{ .Values.store }}",
+                                            "#{url}",
+                                            "`cat url`",
+                                            "~/bank.db",
+                                            "\"bank.db\"",
                                             "me:hunter2@db://bank"};
     for (size_t i = 0; i < sizeof addresses / sizeof *addresses; i++) {
         struct store *store = NULL;
@@ -180,6 +198,29 @@ TEST(an_existing_file_may_have_any_name)
     assert_int_equal(unlink("user=7/bank.db"), 0);
     assert_int_equal(unlink("user=7/bank.db.journal"), 0);
     assert_int_equal(rmdir("user=7"), 0);
+}
+
+TEST(an_existing_name_is_no_variable)
+{
+    assert_int_equal(mkdir("$HOME", 0700), 0);
+    assert_kind((const char *const[]){"$HOME/bank.db", NULL}, ADDRESS_FILE);
+    assert_kind((const char *const[]){"$HOME/$NAME.db", NULL}, ADDRESS_INVALID);
+    assert_int_equal(rmdir("$HOME"), 0);
+}
+
+TEST(the_url_of_ecto_selects_postgresql)
+{
+    int error;
+    assert_string_equal(check("ecto://me:hunter2@db/bank?ssl=true", &error), "ecto://me:(not shown)@db/bank?ssl=true");
+    assert_int_equal(error, MESH_OK);
+    if (pq_load(&(store_reason){0}) != MESH_OK)
+        skip();
+    mesh_reason why;
+    assert_int_equal(mesh_check_store_files("ecto://db/bank?passfile=absent", &why), MESH_OK);
+    assert_non_null(strstr(why.text, "passfile: absent"));
+    struct store *store = NULL; /* the socket's folder is missing, so nothing is reached */
+    assert_int_equal(store_open("ecto:///bank?host=/nonexistent", &store, &why), MESH_ESYSTEM);
+    assert_non_null(strstr(why.text, "PostgreSQL database bank at /nonexistent"));
 }
 
 static void copy_first_field(void *context, const mesh_log_event *event)

@@ -1,0 +1,27 @@
+/* Which engine the address of a store selects. Thread-safe. */
+#ifndef BASE_UTIL_OS_ADDRESS_KIND_H
+#define BASE_UTIL_OS_ADDRESS_KIND_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+#include <mesh/error.h>
+
+#define ADDRESS_BLANKS " \t\n\r\f\v"
+#define ADDRESS_WORD "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_"
+#define ADDRESS_ECTO "ecto://" /* the scheme of a Phoenix application's DATABASE_URL, which libpq does not know */
+
+enum address_kind {
+    ADDRESS_FILE,
+    ADDRESS_URL,      /* postgresql://db/bank */
+    ADDRESS_KEYWORDS, /* host=db dbname=bank */
+    ADDRESS_INVALID,  /* it resembles a database's or a variable, and must not become a file */
+};
+
+/* Looks at the working directory, because a file may have any name. Fills why for ADDRESS_INVALID. */
+enum address_kind address_classify(const char *where, mesh_reason *why);
+
+/* Whether the first len bytes of text equal one of the words, in any case. The list ends with NULL. */
+bool address_is_one_of(const char *text, size_t len, const char *const *words);
+
+#endif
