@@ -66,6 +66,7 @@ add_library(mesh_cli STATIC
     config/setting_defs.c
     config/settings.c
     config/shown.c
+    config/store_path.c
     dev/build.c
     dev/child.c
     dev/libraries.c

@@ -430,6 +430,9 @@ static int cli_run_node(struct invocation *in)
               log_number("pid", getpid()));
     int code =
         settings_text(&r->settings, SETTING_STORE) != NULL ? cli_run_open_store(&r->settings, &store) : EXIT_DONE;
+    if (store != NULL && r->has_new_store) /* the library reports only the paths that are still relative */
+        notice_print(MESH_LOG_WARN, command_run.name, "created a new, empty store at %s",
+                     settings_text(&r->settings, SETTING_STORE));
     if (code != EXIT_DONE)
         return code;
     mesh_node_options options = start_options(r, store);

@@ -17,6 +17,7 @@
 #include "cli/config/new_secret.h"
 #include "cli/config/options.h"
 #include "cli/config/sources.h"
+#include "cli/config/store_path.h"
 #include "cli/text/notice.h"
 #include "cli/text/secrets.h"
 #include "gateway/http/tokens.h"
@@ -105,7 +106,7 @@ static void resolve_paths(struct settings *s, const char *config)
 {
     for (enum setting i = 0; i < SETTING_COUNT; i++) {
         struct setting_value *v = &s->values[i];
-        const char *config_path = v->origin == FROM_FILE ? config : NULL;
+        const char *config_path = v->origin == FROM_FILE && i != SETTING_STORE ? config : NULL;
         if (setting_defs[i].syntax != SYNTAX_PATH)
             continue;
         if (v->text != NULL)
@@ -113,6 +114,18 @@ static void resolve_paths(struct settings *s, const char *config)
         for (size_t j = 0; j < v->count; j++)
             resolve_path(&v->list[j], config_path);
     }
+}
+
+static int resolve_store(struct resolved *r, const struct command *command)
+{
+    struct setting_value *v = &r->settings.values[SETTING_STORE];
+    mesh_reason reason;
+    if (v->origin != FROM_FILE || v->text == NULL || v->text[0] == '/')
+        return EXIT_DONE;
+    if (!store_path_resolve(&v->text, r->file, &reason))
+        return resolve_report(r, command, SETTING_STORE, &reason);
+    r->has_new_store = v->text[0] == '/' && access(v->text, F_OK) != 0;
+    return EXIT_DONE;
 }
 
 /* Whether the node looks for other machines by gossip, a hosts file or DNS. With a cookie of its own, it would take the
@@ -240,7 +253,7 @@ int resolve_sources(struct resolved *r, const struct command *command)
         }
     }
     resolve_paths(&r->settings, r->file);
-    return EXIT_DONE;
+    return resolve_store(r, command);
 }
 
 void resolve_default_file(struct resolved *r)

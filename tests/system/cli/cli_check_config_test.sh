@@ -30,6 +30,41 @@ run 0 "$program" check-config nested.yml --cookie mesh
 run 2 env MESH_COOKIE= "$program" check-config nested.yml
 has_error '^nested\.yml:2: cookie: .*variables cannot be nested$'
 
+# ---- A relative store does not depend on the working directory
+
+mkdir etc state
+echo 'store: votes.db' >etc/votes.yml
+# store_is PATH [VARIABLE=VALUE]
+store_is() {
+    expected=$1
+    shift
+    run 0 env -u STATE_DIRECTORY "$@" "$program" check-config "$dir/etc/votes.yml"
+    has "^store  *$expected "
+}
+store_is "$dir/etc/votes.db"
+store_is "$dir/state/votes.db" STATE_DIRECTORY="$dir/state:$dir/other"
+store_is votes.db MESH_STORE=votes.db
+
+# Release 0.6 has created the store in the working directory, or has found it next to the file.
+: >votes.db
+run 2 env -u STATE_DIRECTORY "$program" run --config etc/votes.yml
+has_error '^etc/votes\.yml:1: store: .* means etc/votes\.db, but there is a store at /.*/votes\.db: write the absolute'
+store_is "$dir/votes.db" STATE_DIRECTORY="$dir"
+mv votes.db etc
+store_is "$dir/etc/votes.db" STATE_DIRECTORY="$dir/state"
+: >state/votes.db
+run 2 env STATE_DIRECTORY="$dir/state" "$program" check-config etc/votes.yml
+has_error 'means .*/state/votes\.db, but there is a store at .*/etc/votes\.db'
+
+for address in 'dbname=votes' ecto://db/votes; do
+    echo "store: $address" >etc/votes.yml
+    store_is "$address"
+done
+# shellcheck disable=SC2016 # the variable must stay unexpanded
+echo 'store: $(DATABASE_URL)' >etc/votes.yml
+run 2 "$program" check-config etc/votes.yml
+has_error 'nothing has expanded .\(DATABASE_URL\)'
+
 # ---- Files
 
 run 0 "$program" check-config --strict good.yml
