@@ -84,7 +84,7 @@ static bool grants_promised_elsewhere(const struct cluster *c, const struct shar
            !grants_has_released(r, record, shard) && !rule_off(c, RULE_PROMISE);
 }
 
-void grants_release(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t to, uint32_t seq)
+static void grants_begin_release(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t to, uint32_t seq)
 {
     struct shard_record *record = &cap->records[shard];
     assert(record->state == SHARD_HELD ? cap->held > 0 : record->state == SHARD_FREE);
@@ -98,8 +98,25 @@ void grants_release(struct cluster *c, struct cluster_cap *cap, uint32_t shard, 
     record->seq = seq;
     heal_forget(c, cap, shard, to);
     busy_redirect(c, cap, shard, to);
-    action_shard(c, CLUSTER_RELEASE, cap, shard, record->epoch);
     c->dirty = true;
+}
+
+void grants_release(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t to, uint32_t seq)
+{
+    grants_begin_release(c, cap, shard, to, seq);
+    action_shard(c, CLUSTER_RELEASE, cap, shard, cap->records[shard].epoch);
+}
+
+void grants_purge(struct cluster *c, struct cluster_cap *cap, uint32_t shard)
+{
+    assert(cap->records[shard].state == SHARD_FREE && cap->records[shard].promise == NO_MEMBER);
+    grants_begin_release(c, cap, shard, NO_MEMBER, 0);
+    action_add(c, (struct cluster_action){.kind = CLUSTER_RELEASE,
+                                          .capability = capability_name(cap),
+                                          .shard = shard,
+                                          .epoch = cluster_clock(c),
+                                          .purges = true,
+                                          .number = cap->record_count});
 }
 
 /* Decides the answer for one shard of a peer's claim. `leaving`: the shard has snapshots in a hand-off queue. */

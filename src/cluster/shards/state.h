@@ -224,6 +224,7 @@ enum record_flags {
     SHARD_GIVEN = 16,    /* the shard was handed to the node in `promise`, which has not sent `hold` yet */
     SHARD_PAUSED = 32,   /* the shard is not served, and its release cannot end, until a peer's snapshots arrive */
     SHARD_MIXED = 64,    /* snapshots of other nodes have arrived since an older cluster was found */
+    SHARD_CEDED = 128,   /* its states were purged for a BEAM node, and no C node has had it since (cession.c) */
 };
 
 /* This node's record of one shard. `promise` is the presumed holder: SELF while the shard is held, otherwise the peer
@@ -359,7 +360,8 @@ struct cluster_cap {
     bool unmapped_orphans;    /* orphaned snapshots are stored here, but `records` is NULL and cannot flag them */
     bool announce_orphans;    /* orphaned snapshots must be offered to the peers in the next run */
     bool follows_loss;        /* a peer was lost, which the next CLUSTER_HOLD reports */
-    bool has_orphans;         /* some record may have SHARD_ORPHANS */
+    bool has_entered; /* this node has a store, and has looked whether BEAM nodes had all shards before it came */
+    bool has_orphans; /* some record may have SHARD_ORPHANS */
 };
 
 /* The peer that was last refused for its release. */
@@ -541,6 +543,8 @@ static inline void record_promise(struct cluster_cap *cap, struct shard_record *
 {
     cap->promises_changed |= record->promise != slot;
     record->promise = slot;
+    if (slot != NO_MEMBER)
+        record->flags &= (uint8_t)~SHARD_CEDED;
 }
 
 /* Returns whether peers may regard this node as the shard's holder until it sends `yield`. False during a claim: the
@@ -703,6 +707,9 @@ void yield_end(struct cluster_cap *cap); /* call when the view has changed */
 void yield_end_all(struct cluster *c);   /* call when a BEAM node announces capabilities or is lost */
 void yield_run(struct cluster *c, struct cluster_cap *cap); /* call before planning claims */
 
+/* cession.c: purging the states of shards that BEAM nodes serve */
+void cession_run(struct cluster *c, struct cluster_cap *cap); /* call before planning claims */
+
 /* claims.c: requesting shards from the peers */
 /* Opens a claim for free shards. Takes ownership of set's contents. */
 void claims_open(struct cluster *c, struct cluster_cap *cap, struct shards *set);
@@ -745,6 +752,7 @@ void grants_release(struct cluster *c, struct cluster_cap *cap, uint32_t shard, 
 bool grants_accept_hold(struct cluster *c, struct cluster_cap *cap, struct shard_record *record, uint16_t slot,
                         uint64_t clock);
 /* Releases held shards that no node has claimed, and notifies all peers. */
+void grants_purge(struct cluster *c, struct cluster_cap *cap, uint32_t shard); /* releases it with `purges` */
 void grants_give_up(struct cluster *c, struct cluster_cap *cap, const struct shards *set);
 
 /* backing.c: under the policy `majority`, a holder needs the promises of a majority */

@@ -123,16 +123,31 @@ static void action_release_foreign(struct membership *m, struct capability *cap,
     unsaved_take_shard(m->runtime, cap->name, shard, shards, &taker);
 }
 
+static void action_report_released(struct membership *m, mesh_bytes capability, uint32_t shard)
+{
+    pthread_mutex_lock(&m->lock);
+    cluster_released(m->cluster, capability, shard);
+    runner_wake_for_cluster(m);
+    pthread_mutex_unlock(&m->lock);
+}
+
+static void action_on_purged(const struct purge_request *r)
+{
+    action_report_released(r->context, mesh_str(r->capability->name), r->shard);
+}
+
 static void action_release(struct membership *m, const struct cluster_action *a)
 {
     struct capability *cap = action_capability(m, a->capability);
+    if (cap != NULL && a->purges) {
+        purge_shard(m->runtime,
+                    &(struct purge_request){cap, a->shard, (uint32_t)a->number, a->epoch, action_on_purged, m});
+        return;
+    }
     if (cap == NULL || a->number != cap->shards) { /* the shard has no process here */
         if (cap != NULL)
             action_release_foreign(m, cap, a->shard, (uint32_t)a->number);
-        pthread_mutex_lock(&m->lock);
-        cluster_released(m->cluster, a->capability, a->shard);
-        runner_wake_for_cluster(m);
-        pthread_mutex_unlock(&m->lock);
+        action_report_released(m, a->capability, a->shard);
         return;
     }
     pthread_mutex_lock(&m->lock);

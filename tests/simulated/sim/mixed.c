@@ -353,6 +353,19 @@ static void mixed_check_lives(struct sim *sim, uint32_t in_c)
         }
 }
 
+/* A snapshot that a C node keeps for a shard of an Elixir node would be outdated when the shard returns. */
+static void mixed_check_snapshots(struct sim *sim)
+{
+    for (uint16_t i = 0; i < sim->node_count; i++)
+        for (uint32_t cap = 0; cap < sim->caps && sim->nodes[i].cluster != NULL; cap++)
+            for (uint32_t id = 0; id < sim->ids; id++) {
+                const struct node *n = &sim->nodes[i];
+                const struct ring *ring = cluster_ring(n->cluster, sim_capability(cap));
+                if (ring != NULL && n->store[cap * SIM_IDS_MAX + id].there && n->held[cap][sim_shard(sim, id)] == 0)
+                    check_broken(sim, &sim->result.unsettled, "%s keeps a snapshot of %u/%u", n->name, cap, id);
+            }
+}
+
 /* What the ring gives to a C node is there, and nothing else. */
 static void mixed_check_holds(struct sim *sim)
 {
@@ -468,6 +481,7 @@ void mixed_run(struct sim *sim)
         return;
     sim_run_until(sim, sim->now_ms + MIXED_MOVED_MS);
     mixed_check_holds(sim);
+    mixed_check_snapshots(sim);
 }
 
 void mixed_end(struct sim *sim)
