@@ -76,6 +76,7 @@ struct store {
     _Atomic uint32_t groups;      /* calls of store_new_group; relaxed */
     struct log_limit read_errors; /* rate limit for logging read errors */
     struct log_limit save_errors; /* likewise for permanent errors of saves */
+    _Atomic bool was_used;        /* see store_was_used; relaxed */
     _Atomic bool list_failed;     /* the last due listing failed, so retries are not logged; relaxed */
 
     /* Calls of store_note_progress; relaxed. A merge writes it for each row, and each durable step reads the above. */

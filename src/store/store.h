@@ -54,6 +54,12 @@ static inline struct store_id store_pack_id(uint8_t **cursor, struct store_id of
     return of;
 }
 
+/* Whether a capability is Mesh's own, whose rows describe the store and its nodes: store/system_rows.h. */
+static inline bool store_is_reserved(mesh_bytes capability)
+{
+    return capability.len > 0 && *(const char *)capability.data == '\0';
+}
+
 /* The kinds of rows that a process has in a store. */
 enum store_part {
     STORE_STATE,          /* the state: one row with an empty name */
@@ -71,12 +77,13 @@ enum store_part {
     STORE_TABLE_RANGE = 11,
     STORE_TABLE_ROW = 12,
     STORE_TAG = 13,
-    STORE_SCHEMA = 14, /* system rows: actor/durable/schemas/schema_rows.h */
-    STORE_CRON = 15,   /* a reminder that repeats by the calendar */
-    STORE_FETCH = 16,  /* an HTTP request of the process, or its outcome: fetch_record.h */
-    STORE_CLOCK = 17,  /* a system row: actor/durable/delivery/watermark.h */
-    STORE_TIE = 18,    /* a timer, subscription, group or name of the process: actor/runtime/ties/tie_record.h */
-    STORE_NODE = 19,   /* system rows: node/storage/node_rows.h */
+    STORE_SCHEMA = 14,    /* system rows: actor/durable/schemas/schema_rows.h */
+    STORE_CRON = 15,      /* a reminder that repeats by the calendar */
+    STORE_FETCH = 16,     /* an HTTP request of the process, or its outcome: fetch_record.h */
+    STORE_CLOCK = 17,     /* a system row: actor/durable/delivery/watermark.h */
+    STORE_TIE = 18,       /* a timer, subscription, group or name of the process: actor/runtime/ties/tie_record.h */
+    STORE_NODE = 19,      /* system rows: node/storage/node_rows.h */
+    STORE_ELSEWHERE = 20, /* system rows: node/storage/elsewhere.h */
     STORE_PART_MAX = 127,
     STORE_MORE_MARKS, /* pseudo-rows from store_load: further marks or keys may exist, which store_find can fetch */
     STORE_MORE_KEYS,
@@ -285,6 +292,10 @@ int store_find_next_due(struct store *store, mesh_bytes capability, const uint64
  * the store. Threads and errors are as for store_load. */
 typedef void (*store_name_fn)(void *context, mesh_bytes name);
 int store_list_capabilities(struct store *store, store_name_fn name, void *context);
+
+/* Whether the store has been given a process since it was opened: by a save, or by store_mark_used. Thread-safe. */
+bool store_was_used(const struct store *store);
+void store_mark_used(struct store *store);
 
 /* Like store_list_due, for posts that are due later than STORE_DUE_AT_ONCE. Older versions saved a post with the time
  * of their own clock, which may be far ahead. Slow: it reads all rows that are due in the future. */

@@ -161,7 +161,14 @@ struct cluster_capability {
     /* It has processes that are durable without a setting. Their program may mean to share it with BEAM nodes, so this
      * node serves none of it while one of them does. */
     bool durable_by_default;
+    bool is_store_unused; /* the store has no process yet, so any store that has one excludes this node */
+    /* The text of an earlier run's CLUSTER_ELSEWHERE, or NULL. If set, this node is excluded from the start. It must
+     * stay valid as long as the cluster. */
+    const char *elsewhere;
 };
+
+/* Reports that the store has got its first process. */
+void cluster_store_used(struct cluster *c);
 
 /* Sets the store's path or server (without a password; "" for none), which peers with a different store show in their
  * error. Call it before the first registration with a store. */
@@ -311,6 +318,7 @@ enum cluster_action_kind {
     CLUSTER_STAMP,          /* read all stamps from the database, and atomically write `number` as ours unless 0 */
     CLUSTER_TRUST,          /* the result of cluster_trust_of has changed for some capability */
     CLUSTER_GIVE_UP,        /* fail the saves and loads that processes of `capability` wait for */
+    CLUSTER_ELSEWHERE,      /* note in the store that the states of `capability` are in the one that `text` names */
     CLUSTER_CLOSE,          /* close the link to peer */
     CLUSTER_DIAL,           /* dial a peer's peer: `text` is its name and `number` its creation (incarnation) */
     CLUSTER_LOG,            /* log `note`, which is about `peer`, `capability` or both */

@@ -59,9 +59,12 @@ struct cluster_entry {
 
 #define SENIORITY_NONE INT64_MAX /* the node's options are not the chosen ones, or not compared yet */
 
-/* The value of since_ms for a store that was refused because other nodes use another one. It stays refused until the
- * node restarts: if it took over after those nodes had stopped, their saved state would appear lost. */
+/* The value of since_ms for a store that was refused because other nodes use another one. It stays refused, even
+ * after a restart: if it took over while those nodes are away, their saved state would appear lost. */
 #define STORE_REFUSED UINT64_MAX
+
+/* This is added to since_ms while the store has no process, so that every store with one counts as earlier. */
+#define STORE_UNUSED (UINT64_C(1) << 62)
 
 /* The store identity of a node that keeps snapshots in memory. It announces 0 instead until a peer has a real store. */
 #define STORE_OF_MEMORY UINT64_C(1)
@@ -639,6 +642,10 @@ struct ring *views_ring(struct cluster *c, struct cluster_cap *cap); /* builds i
 const struct cluster_entry *views_visible(const struct cluster *c, const struct cluster_cap *cap, uint16_t slot);
 /* Returns whether this node or a ready peer has the capability, even if it is leaving. */
 bool views_listed(const struct cluster *c, const struct cluster_cap *cap, uint16_t slot);
+/* Emits CLUSTER_ELSEWHERE for the chosen store, which must exist. */
+void views_report_elsewhere(struct cluster *c, const struct cluster_cap *cap);
+/* Returns whether a peer with this node's store knows it to have a process. */
+bool views_store_is_used(const struct cluster *c, const struct cluster_cap *cap);
 /* Returns whether an excluded node has the chosen strategy and shard count, so that only its store differs. */
 bool views_differs_only_in_store(const struct cluster *c, const struct cluster_cap *cap, uint16_t slot);
 uint16_t views_owner(struct cluster *c, struct cluster_cap *cap, uint32_t shard); /* NO_MEMBER if there is no ring */

@@ -5,10 +5,10 @@
  * nodes have it, their largest group wins (on a tie, the one with the lowest name) and all nodes place by modulo; a
  * custom strategy there excludes all C nodes.
  *
- * Saved states need a shared store, so of nodes with different stores only those with the earliest one are active. A
- * node that saves nothing takes part, and one with snapshots in memory excludes itself. A copy of a database has the
- * same identity, so of the nodes with that store only the earliest group is active; standings.c lets the others join
- * it.
+ * Saved states need a shared store, so of nodes with different stores only those with the earliest one are active; a
+ * store without processes counts as later than all others. A node that saves nothing takes part, and one with snapshots
+ * in memory excludes itself. A copy of a database has the same identity, so of the nodes with that store only the
+ * earliest group is active; standings.c lets the others join it.
  *
  * A BEAM node would start durable processes from nothing, so it is excluded from a capability that has any.
  *
@@ -243,6 +243,26 @@ static uint16_t views_store_owner(const struct cluster *c, const struct cluster_
     return lowest;
 }
 
+void views_report_elsewhere(struct cluster *c, const struct cluster_cap *cap)
+{
+    const struct member *owner = &c->members[views_store_owner(c, cap)];
+    char text[STORE_NAME_MAX + sizeof " of " + MESH_NAME_SIZE];
+    snprintf(text, sizeof text, "%s of %.*s", owner->store != NULL ? owner->store : "the store", (int)owner->len,
+             owner->name);
+    action_add(c, (struct cluster_action){
+                      .kind = CLUSTER_ELSEWHERE, .capability = capability_name(cap), .text = mesh_str(text)});
+}
+
+bool views_store_is_used(const struct cluster *c, const struct cluster_cap *cap)
+{
+    for (uint16_t slot = 1; slot < c->member_count; slot++) {
+        const struct cluster_entry *e = views_visible(c, cap, slot);
+        if (e != NULL && e->store == cap->own.store && e->since_ms < STORE_UNUSED)
+            return true;
+    }
+    return false;
+}
+
 /* Describes the store of an excluded node, and the store that it should have. */
 static void views_describe_store(const struct cluster *c, const struct cluster_cap *cap, uint16_t outlier, char *text,
                                  size_t size)
@@ -256,6 +276,13 @@ static void views_describe_store(const struct cluster *c, const struct cluster_c
     if (e->store == STORE_OF_MEMORY)
         snprintf(text + n, size - (size_t)n, "memory, and those of %.*s in %s; restart it with the same database",
                  (int)whose.len, (const char *)whose.data, expected != NULL ? expected : "a store");
+    else if (first == NO_MEMBER && outlier == SELF && cap->own.elsewhere != NULL)
+        snprintf(text + n, size - (size_t)n,
+                 "%s, as its own store has noted; start that node, or move them here with mesh export and mesh import; "
+                 "to do without them, stop this node and import an export of its own store",
+                 cap->own.elsewhere);
+    else if (first == NO_MEMBER)
+        snprintf(text + n, size - (size_t)n, "the store of a node that is not linked");
     else if (e->standing.state == STANDING_REFUTED)
         snprintf(text + n, size - (size_t)n,
                  "%s, and those of %.*s, which was there first, in %s; one is a copy of the other, because neither "

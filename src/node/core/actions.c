@@ -401,6 +401,9 @@ void action_perform(struct membership *m, const struct cluster_action *a, struct
         store_give_up(m->proof.store, a->capability);
         store_proof_release(m);
         break;
+    case CLUSTER_ELSEWHERE:
+        elsewhere_note(m, a->capability, a->text);
+        break;
     case CLUSTER_CLOSE:
         if (link != NULL)
             m->transport.ops->close(link->peer);

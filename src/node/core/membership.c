@@ -123,6 +123,7 @@ struct membership *membership_create(struct mesh_node *node, const struct member
     node->durable.peers_context = m;
     node->durable.has_peers = membership_has_peers;
     store_proof_init(m);
+    elsewhere_init(m);
     durable_capabilities_init(m);
     node->state.requeue = action_on_unmerged;
     rt->routing = (struct routing_hooks){.context = m,
@@ -386,6 +387,7 @@ void membership_destroy(struct membership *m)
 {
     assert(m->closed);
     cluster_destroy(m->cluster);
+    elsewhere_fini(m);
     uint16_t slot = 0;
     for (struct pending_calls *calls; (calls = pending_tables_next(&m->pending, &slot)) != NULL;)
         pending_destroy(calls);
@@ -416,15 +418,15 @@ int membership_register(struct membership *m, const char *name, const mesh_capab
     /* Nodes compare their stores by identity. A custom store has none, so `store` is NULL for it. */
     const struct store *store = saves ? m->node->durable.store : NULL;
     const bool in_memory = saves && store == NULL && m->node->state.store.save == NULL;
-    const struct cluster_capability capability = {.strategy = o->strategy,
-                                                  .shards = o->shards,
-                                                  .weight = o->weight,
-                                                  .place = o->place,
-                                                  .context = o->place_context,
-                                                  .store = store != NULL ? store_identity(store) : 0,
-                                                  .in_memory = in_memory,
-                                                  .durable = durable_capabilities_is_all(m->runtime, false),
-                                                  .durable_by_default = durable_capabilities_is_all(m->runtime, true)};
+    struct cluster_capability capability = {.strategy = o->strategy,
+                                            .shards = o->shards,
+                                            .weight = o->weight,
+                                            .place = o->place,
+                                            .context = o->place_context,
+                                            .store = store != NULL ? store_identity(store) : 0,
+                                            .in_memory = in_memory,
+                                            .durable = durable_capabilities_is_all(m->runtime, false),
+                                            .durable_by_default = durable_capabilities_is_all(m->runtime, true)};
     struct list applied;
     list_init(&applied);
     pthread_mutex_lock(&m->lock);
@@ -433,6 +435,7 @@ int membership_register(struct membership *m, const char *name, const mesh_capab
     event_apply_all(m, &applied);
     membership_refresh(m);
     cluster_set_store_name(m->cluster, mesh_str(store != NULL ? store_name(store) : ""));
+    elsewhere_describe(m, mesh_str(name), &capability);
     int rc = cluster_register(m->cluster, mesh_str(name), &capability);
     runner_wake_for_cluster(m);
     pthread_mutex_unlock(&m->lock);

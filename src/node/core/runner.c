@@ -112,6 +112,7 @@ static void runner_run_cluster(struct membership *m)
     m->runner.needs_run = false;
     membership_refresh(m);
     store_proof_before_run(m);
+    elsewhere_before_run(m);
     m->runner.changed |= !cluster_is_steady(m->cluster);
     if (!runner_defers_run(m)) {
         m->runner.ran_ns = m->updated_ns;

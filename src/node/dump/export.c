@@ -26,8 +26,8 @@ static int export_on_row(void *context, const struct store_scanned *found)
     const struct store_id types = schema_rows_id(NULL);
     if (e->with_types && store_id_matches(&row.of, &types))
         row.of.capability = mesh_str(DUMP_TYPES);
-    else if (found->of.capability.len > 0 && *(const char *)found->of.capability.data == '\0')
-        return MESH_OK; /* system rows describe this store and its nodes: store/system_rows.h */
+    else if (store_is_reserved(found->of.capability))
+        return MESH_OK;
     if (store_is_state(&row.row) && bytes_equal(row.row.value, store_importing_state()))
         return reason_set(e->why, MESH_ESYSTEM, "the import of %s was interrupted: run `mesh import` again",
                           records_describe(&row.of, &process));

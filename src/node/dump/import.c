@@ -1,5 +1,6 @@
 /* The reading half of an import: it checks the records, and gathers them into batches. See import.h. */
 #include "node/dump/import.h"
+#include "node/storage/elsewhere.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -243,6 +244,8 @@ int import_run(struct store *store, const mesh_transfer_options *options, mesh_r
     records_space_init(&im.space);
     int rc = serving_init(&im.serving, options->assume_stopped ? NULL : store);
     rc = rc == MESH_OK ? import_read(&im, source, context) : rc;
+    if (rc == MESH_OK && !options->dry_run && elsewhere_clear(store) != MESH_OK)
+        rc = MESH_ESYSTEM;
     import_drop(&im, im.count);
     free(im.batch);
     serving_fini(&im.serving);

@@ -1,5 +1,6 @@
 mesh_sources(
     durable_capabilities.c
+    elsewhere.c
     find.c
     find_merge.c
     find_query.c

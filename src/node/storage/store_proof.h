@@ -13,6 +13,7 @@
 #include <stdint.h>
 
 #include "actor/runtime/scheduler/background.h"
+#include "node/storage/elsewhere.h"
 
 struct membership;
 struct store;
@@ -32,6 +33,7 @@ struct store_proof {
     uint64_t stamp;              /* for the running job; 0: it only reads */
     uint64_t probe_ns;           /* when the next probe of the database is due */
     struct background job;
+    struct elsewhere elsewhere; /* for any built-in store: whether the states are known to be in another */
 };
 
 /* Call while the membership is created, after its cluster. */

@@ -192,6 +192,67 @@ TEST(a_node_without_the_store_gets_no_saved_process)
     }
 }
 
+static void assert_not_served(mesh_node *node)
+{
+    assert_string_equal(health_of(node), "excluded");
+    assert_string_equal(mesh_test_call(node, "one", "Counter", "a", "0"), "MESH_ENOCAPABILITY");
+}
+
+static mesh_store *open_store(bool is_file, const char *name, uint64_t seed)
+{
+    char file[32];
+    mesh_store *store = NULL;
+    snprintf(file, sizeof file, "%s%d.db", name, (int)seed);
+    if (!is_file)
+        return mesh_test_store();
+    assert_int_equal(mesh_store_open(folder_path(file), &store, NULL), MESH_OK);
+    return store;
+}
+
+/* The bits of the seed choose each node's kind of store, and the node that comes first. */
+TEST_WITH(nodes_with_different_stores_do_not_take_turns, folder_make, folder_remove)
+{
+    for (uint64_t seed = 0; seed < 8; seed++) {
+        mesh_test_begin(seed);
+        mesh_store *full = open_store(seed & 1, "a", seed), *empty = open_store(seed & 2, "b", seed);
+        mesh_node *a = serve(join("a@test", full), true);
+        add_to_all(a, "100", "100");
+        if (seed & 4)
+            assert_int_equal(mesh_node_stop(a), MESH_OK);
+        mesh_node *b = serve(join("b@test", empty), true);
+        if (seed & 4)
+            a = serve(join("a@test", full), true);
+        add_to_all(b, "1", "101");
+        assert_int_equal(mesh_node_stop(b), MESH_OK);
+        assert_int_equal(mesh_node_stop(a), MESH_OK);
+
+        b = serve(join("b@test", empty), true);
+        assert_not_served(b);
+        a = serve(join("a@test", full), true);
+        add_to_all(b, "1", "102");
+        assert_int_equal(mesh_node_stop(a), MESH_OK);
+        assert_not_served(b);
+        assert_int_equal(mesh_node_stop(b), MESH_OK);
+        assert_int_equal(seed & 1 ? mesh_store_close(full) : MESH_OK, MESH_OK);
+        assert_int_equal(seed & 2 ? mesh_store_close(empty) : MESH_OK, MESH_OK);
+        mesh_test_end();
+    }
+}
+
+TEST(an_old_store_displaces_no_node_whose_states_are_still_unsaved)
+{
+    mesh_test_begin(0);
+    mesh_store *old = mesh_test_store();
+    mesh_node *b = serve(join("b@test", old), true);
+    add_to_all(b, "1", "1");
+    assert_int_equal(mesh_node_stop(b), MESH_OK);
+    add_to_all(serve(join("a@test", mesh_test_store()), true), "100", "100");
+    b = serve(join("b@test", old), true);
+    assert_string_equal(health_of(b), "excluded");
+    add_to_all(b, "1", "101");
+    mesh_test_end();
+}
+
 TEST(states_from_another_store_replace_no_saved_one)
 {
     for (uint64_t seed = 0; seed < 4; seed++) {

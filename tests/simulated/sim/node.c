@@ -533,6 +533,7 @@ static void act(struct sim *sim, struct node *n, const struct cluster_action *a)
         trace(sim, "%s: outdates %.*s/%u", n->name, (int)a->capability.len, (const char *)a->capability.data, a->shard);
         sim_process_outdate(sim, n, cap_number(a->capability), a->shard);
         break;
+    case CLUSTER_ELSEWHERE: /* the model has no stores */
     case CLUSTER_PAUSE:     /* here every request is routed */
     case CLUSTER_SUPERSEDE: /* the model has no deferred replies, and finishes its short queue */
         break;

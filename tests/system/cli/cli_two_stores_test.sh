@@ -17,6 +17,7 @@ start() {
 call() { "$program" call accounts Account "$2" "$3" --cookie mesh --node "$1@127.0.0.1"; }
 
 start a
+node_a=$pid
 for id in 1 2 3 4 5 6 7 8; do
     [ "$(call a "$id" "{:deposit, $id}")" = "$id" ] || fail "a deposit at the first node"
 done
@@ -30,6 +31,29 @@ kill -KILL "$node_b"
 for id in 1 2 3 4 5 6 7 8; do
     [ "$(call a "$id" :balance)" = $((100 + id)) ] || fail "a balance was in the other store"
 done
+
+# The excluded node does not take its turn when it restarts first, and an import lets it serve.
+kill "$node_a"
+wait "$node_a"
+start b
+await grep -q "its durable processes are in $dir/a.db of a@127.0.0.1, as its own store has noted" "$dir/b.err"
+run 1 call b 1 :balance
+kill "$pid"
+wait "$pid"
+run 0 "$program" export "$dir/a.jsonl" --store "$dir/a.db"
+run 0 "$program" import "$dir/a.jsonl" --store "$dir/b.db"
+start b
+[ "$(call b 1 :balance)" = 101 ] || fail "a balance after the import"
+
+# If the other store is not wanted, a store's own export suffices.
+node_b=$pid
+start a
+await grep -q 'which was there first' "$dir/a.err"
+kill "$pid" "$node_b"
+wait "$pid" "$node_b"
+run 0 "$program" import "$dir/a.jsonl" --store "$dir/a.db"
+start a
+[ "$(call a 1 :balance)" = 101 ] || fail "a balance after the import of its own export"
 
 # Forgetting a module does not reach the store of an excluded node, and says so.
 echo '{"kind":"state","capability":"accounts","module":"Account","id":"old","state":1}' >"$dir/old.jsonl"

@@ -301,6 +301,7 @@ static int adapter_load_marked(struct store *store, const mesh_store_key *key, m
                                struct store_adapter_extras *extras)
 {
     struct adapter_query q = {.store = store, .of = adapter_id_of(key), .out = out, .extras = *extras};
+    store_mark_used(store); /* a process that starts has a state from now on, although it saves it only later */
     const int rc = adapter_load_snapshot(&q);
     if (rc != MESH_OK)
         return rc;

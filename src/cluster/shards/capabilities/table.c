@@ -268,6 +268,7 @@ void cluster_set_store_name(struct cluster *c, mesh_bytes name)
 int cluster_register(struct cluster *c, mesh_bytes name, const struct cluster_capability *own)
 {
     assert(!own->in_memory || own->store == 0);
+    assert(own->store != 0 || (!own->is_store_unused && own->elsewhere == NULL));
     if (own->shards == 0 || own->shards > RING_SHARDS_MAX || own->weight == 0 || own->weight > RING_WEIGHT_MAX ||
         ring_strategy_name(own->strategy) == NULL || (own->strategy == MESH_CUSTOM && own->place == NULL))
         return MESH_EINVAL;
@@ -285,7 +286,8 @@ int cluster_register(struct cluster *c, mesh_bytes name, const struct cluster_ca
         cap->own.durable_by_default == own->durable_by_default)
         return MESH_OK;
     if (cap->own.store != own->store) {
-        cap->store_since_ms = c->wall_ms;
+        cap->store_since_ms =
+            own->elsewhere != NULL ? STORE_REFUSED : c->wall_ms + (own->is_store_unused ? STORE_UNUSED : 0);
         cap->standing = (struct standing){.group = own->store != 0 ? c->members[SELF].proof.session : 0};
     }
     cap->own = *own;
@@ -295,6 +297,23 @@ int cluster_register(struct cluster *c, mesh_bytes name, const struct cluster_ca
     views_free_departed(c);
     capabilities_announce_own(c);
     return MESH_OK;
+}
+
+static bool capabilities_has_unused_store(const struct cluster_cap *cap)
+{
+    return cap->store_since_ms != STORE_REFUSED && cap->store_since_ms & STORE_UNUSED;
+}
+
+void cluster_store_used(struct cluster *c)
+{
+    bool changed = false;
+    for (uint32_t i = 0; i < c->capability_count; i++)
+        if (capabilities_has_unused_store(c->capabilities[i])) {
+            c->capabilities[i]->store_since_ms -= STORE_UNUSED;
+            changed = true;
+        }
+    if (changed)
+        capabilities_announce_own(c);
 }
 
 bool cluster_mark_durable(struct cluster *c, mesh_bytes name, bool by_default)
@@ -400,8 +419,12 @@ static void capabilities_review_own(struct cluster *c)
         struct cluster_cap *cap = c->capabilities[i];
         if (!capability_is_registered(cap))
             continue;
+        if (capabilities_has_unused_store(cap) && views_store_is_used(c, cap))
+            cluster_store_used(c);
         views_refresh(c, cap);
         if (cap->store_since_ms != STORE_REFUSED && capabilities_is_refused(cap)) {
+            if (cap->store != 0 && cap->own.store != 0)
+                views_report_elsewhere(c, cap);
             cap->store_since_ms = STORE_REFUSED;
             changed = true;
         }
