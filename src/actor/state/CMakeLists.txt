@@ -9,7 +9,7 @@ mesh_sources(
     stored/awake_beacon.c
     stored/kind_store.c
     stored/load_slots.c
-    stored/purge.c
     stored/store_adapter.c
     stored/unsaved.c
+    stored/wipe.c
     version.c)

@@ -65,7 +65,7 @@ void state_init(struct state *state, struct runtime *rt, const mesh_store *store
     unsaved_init(&state->unsaved);
     state->unsaved.max_bytes = pressure_fit(&rt->pressure, UNSAVED_MAX_BYTES);
     arrivals_init(&state->arrivals);
-    purges_init(&state->purges, rt);
+    wipes_init(&state->wipes, rt);
     snapshots_init(&state->snapshots, rt->key);
     if (store != NULL)
         state->store = *store;
@@ -101,7 +101,7 @@ void state_fini(struct state *state)
 {
     snapshots_fini(&state->snapshots);
     unsaved_fini(&state->unsaved);
-    purges_fini(&state->purges);
+    wipes_fini(&state->wipes);
     arrivals_fini(&state->arrivals);
 }
 

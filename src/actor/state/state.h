@@ -16,12 +16,12 @@
 #include "actor/runtime/scheduler/background.h"
 #include "actor/runtime/state_ops.h"
 #include "actor/state/arrivals.h"
-#include "actor/state/purge.h"
 #include "actor/state/release.h"
 #include "actor/state/snapshots.h"
 #include "actor/state/stored/load_slots.h"
 #include "actor/state/stored/unsaved.h"
 #include "actor/state/version.h"
+#include "actor/state/wipe.h"
 #include "base/util/log/log.h"
 
 struct capability;
@@ -36,7 +36,7 @@ struct state {
     struct spares spares;
     struct unsaved unsaved;
     struct arrivals arrivals;
-    struct purges purges;
+    struct wipes wipes;
     struct load_slots loads;
     uint16_t retry_group; /* the built-in store's group in which `unsaved` retries its saves; constant */
     struct background stop_probe;

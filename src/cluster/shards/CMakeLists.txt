@@ -6,7 +6,6 @@ mesh_sources(
     capabilities/encoding.c
     capabilities/hello.c
     capabilities/table.c
-    cession.c
     check.c
     claims.c
     cluster.c

@@ -360,7 +360,7 @@ struct cluster_action {
     bool follows_loss;     /* HOLD: the first hold after the loss of a peer that had shards, or of any peer with
                             * the capability while this node did not serve it.
                             * RENEW: the first renewal since a lost peer has returned or been replaced */
-    bool purges;           /* RELEASE: end no process, but discard the snapshots that are older than `epoch` */
+    bool wipes;            /* RELEASE: end no process, but discard the snapshots that are older than `epoch` */
     bool acknowledges;     /* SEND: delay this `ack` until earlier states are saved; others may overtake it */
     struct cluster_key key;
     struct cluster_state state; /* set for ADOPT, CONFLICT */

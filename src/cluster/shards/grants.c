@@ -107,7 +107,7 @@ void grants_release(struct cluster *c, struct cluster_cap *cap, uint32_t shard, 
     action_shard(c, CLUSTER_RELEASE, cap, shard, cap->records[shard].epoch);
 }
 
-void grants_purge(struct cluster *c, struct cluster_cap *cap, uint32_t shard)
+void grants_wipe(struct cluster *c, struct cluster_cap *cap, uint32_t shard)
 {
     assert(cap->records[shard].state == SHARD_FREE && cap->records[shard].promise == NO_MEMBER);
     grants_begin_release(c, cap, shard, NO_MEMBER, 0);
@@ -115,7 +115,7 @@ void grants_purge(struct cluster *c, struct cluster_cap *cap, uint32_t shard)
                                           .capability = capability_name(cap),
                                           .shard = shard,
                                           .epoch = cluster_clock(c),
-                                          .purges = true,
+                                          .wipes = true,
                                           .number = cap->record_count});
 }
 

@@ -354,7 +354,7 @@ void handoff_flag_orphans(struct cluster_cap *cap, uint32_t shard)
         cap->records[shard].flags |= SHARD_ORPHANS;
         cap->has_orphans = true;
         cap->announce_orphans = true;
-        cap->replan = cap->replan || cap->beam; /* cession.c may have to purge them */
+        cap->replan = cap->replan || cap->beam; /* yield.c may have to wipe them */
     }
 }
 

@@ -227,7 +227,7 @@ enum record_flags {
     SHARD_GIVEN = 16,    /* the shard was handed to the node in `promise`, which has not sent `hold` yet */
     SHARD_PAUSED = 32,   /* the shard is not served, and its release cannot end, until a peer's snapshots arrive */
     SHARD_MIXED = 64,    /* snapshots of other nodes have arrived since an older cluster was found */
-    SHARD_CEDED = 128,   /* its states were purged for a BEAM node, and no C node has had it since (cession.c) */
+    SHARD_CEDED = 128,   /* its states were wiped for a BEAM node, and no C node has had it since (yield.c) */
 };
 
 /* This node's record of one shard. `promise` is the presumed holder: SELF while the shard is held, otherwise the peer
@@ -713,9 +713,8 @@ void pacing_run(struct cluster *c, struct cluster_cap *cap); /* call after hando
 void yield_end(struct cluster_cap *cap); /* call when the view has changed */
 void yield_end_all(struct cluster *c);   /* call when a BEAM node announces capabilities or is lost */
 void yield_run(struct cluster *c, struct cluster_cap *cap); /* call before planning claims */
-
-/* cession.c: purging the states of shards that BEAM nodes serve */
-void cession_run(struct cluster *c, struct cluster_cap *cap); /* call before planning claims */
+/* Wipes the states of the shards that BEAM nodes serve. Call before opening claims. */
+void yield_cede(struct cluster *c, struct cluster_cap *cap);
 
 /* claims.c: requesting shards from the peers */
 /* Opens a claim for free shards. Takes ownership of set's contents. */
@@ -759,7 +758,7 @@ void grants_release(struct cluster *c, struct cluster_cap *cap, uint32_t shard, 
 bool grants_accept_hold(struct cluster *c, struct cluster_cap *cap, struct shard_record *record, uint16_t slot,
                         uint64_t clock);
 /* Releases held shards that no node has claimed, and notifies all peers. */
-void grants_purge(struct cluster *c, struct cluster_cap *cap, uint32_t shard); /* releases it with `purges` */
+void grants_wipe(struct cluster *c, struct cluster_cap *cap, uint32_t shard); /* releases it with `wipes` */
 void grants_give_up(struct cluster *c, struct cluster_cap *cap, const struct shards *set);
 
 /* backing.c: under the policy `majority`, a holder needs the promises of a majority */

@@ -131,7 +131,7 @@ static void action_report_released(struct membership *m, mesh_bytes capability, 
     pthread_mutex_unlock(&m->lock);
 }
 
-static void action_on_purged(const struct purge_request *r)
+static void action_on_wiped(const struct wipe_request *r)
 {
     action_report_released(r->context, mesh_str(r->capability->name), r->shard);
 }
@@ -139,9 +139,9 @@ static void action_on_purged(const struct purge_request *r)
 static void action_release(struct membership *m, const struct cluster_action *a)
 {
     struct capability *cap = action_capability(m, a->capability);
-    if (cap != NULL && a->purges) {
-        purge_shard(m->runtime,
-                    &(struct purge_request){cap, a->shard, (uint32_t)a->number, a->epoch, action_on_purged, m});
+    if (cap != NULL && a->wipes) {
+        wipe_shard(m->runtime,
+                   &(struct wipe_request){cap, a->shard, (uint32_t)a->number, a->epoch, action_on_wiped, m});
         return;
     }
     if (cap == NULL || a->number != cap->shards) { /* the shard has no process here */
@@ -402,7 +402,7 @@ void action_perform(struct membership *m, const struct cluster_action *a, struct
         store_proof_release(m);
         break;
     case CLUSTER_ELSEWHERE:
-        elsewhere_note(m, a->capability, a->text);
+        elsewhere_record(m, a->capability, a->text);
         break;
     case CLUSTER_CLOSE:
         if (link != NULL)

@@ -80,7 +80,7 @@ static int elsewhere_run(struct background *job)
     return rc;
 }
 
-void elsewhere_note(struct membership *m, mesh_bytes capability, mesh_bytes text)
+void elsewhere_record(struct membership *m, mesh_bytes capability, mesh_bytes text)
 {
     pthread_mutex_lock(&m->lock);
     elsewhere_add(&m->proof.elsewhere.unsaved, capability, text);

@@ -40,7 +40,7 @@ void elsewhere_describe(const struct membership *m, mesh_bytes capability, struc
 void elsewhere_before_run(struct membership *m);
 
 /* Performs CLUSTER_ELSEWHERE. Call without the lock. */
-void elsewhere_note(struct membership *m, mesh_bytes capability, mesh_bytes text);
+void elsewhere_record(struct membership *m, mesh_bytes capability, mesh_bytes text);
 
 /* Deletes all notes of a store, and blocks. The errors are those of system_rows_edit. */
 int elsewhere_clear(struct store *store);

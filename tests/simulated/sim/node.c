@@ -516,8 +516,8 @@ static void act(struct sim *sim, struct node *n, const struct cluster_action *a)
     case CLUSTER_RELEASE:
         trace(sim, "%s: releases %.*s/%u", n->name, (int)a->capability.len, (const char *)a->capability.data, a->shard);
         n->held[cap_number(a->capability)][a->shard] = 0;
-        if (a->purges)
-            process_purge(sim, n, cap_number(a->capability), a->shard);
+        if (a->wipes)
+            process_wipe(sim, n, cap_number(a->capability), a->shard);
         else
             process_release(sim, n, cap_number(a->capability), a->shard);
         break;

@@ -237,7 +237,7 @@ void process_release_now(struct sim *sim, struct node *n, uint32_t cap, uint32_t
     plan_for_shard(sim, n, sim_below(sim, 12), EVENT_RELEASED, cap, shard);
 }
 
-void process_purge(struct sim *sim, struct node *n, uint32_t cap, uint32_t shard)
+void process_wipe(struct sim *sim, struct node *n, uint32_t cap, uint32_t shard)
 {
     for (uint32_t id = 0; id < sim->ids; id++)
         if (sim_shard(sim, id) == shard)

@@ -386,7 +386,7 @@ void sim_process_meet_alive(struct sim *sim, const struct node *n, struct proces
 void sim_process_hold(struct sim *sim, struct node *n, uint32_t cap, uint32_t shard);
 void sim_process_outdate(struct sim *sim, struct node *n, uint32_t cap, uint32_t shard);
 /* Answers CLUSTER_RELEASE: at once, or by EVENT_RELEASE, as a runtime does that has much to do. */
-void process_purge(struct sim *sim, struct node *n, uint32_t cap, uint32_t shard);
+void process_wipe(struct sim *sim, struct node *n, uint32_t cap, uint32_t shard);
 void process_release(struct sim *sim, struct node *n, uint32_t cap, uint32_t shard);
 void process_release_now(struct sim *sim, struct node *n, uint32_t cap, uint32_t shard);
 static inline struct process *process_of(struct node *n, uint32_t cap, uint32_t id)
