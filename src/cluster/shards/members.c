@@ -563,6 +563,7 @@ int cluster_link_up(struct cluster *c, mesh_bytes name, uint32_t creation, enum 
     m->creation = creation;
     m->identity = members_identity_of(m->name_hash, creation);
     m->kind = kind;
+    m->announces_ms = kind == CLUSTER_BEAM ? c->now_ms + c->config.claim_ms : 0;
     m->link = kind == CLUSTER_C ? LINK_OPEN : LINK_READY;
     m->damped_ms = c->now_ms - m->down_ms < FLAP_MS ? members_damped_until(c, m->downs) : 0;
     if (kind == CLUSTER_C) {

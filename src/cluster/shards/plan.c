@@ -99,13 +99,13 @@ void plan_run(struct cluster *c, struct cluster_cap *cap)
     }
     claims_drop(c, cap, plan_may_hold(c, cap));
     plan_release_unclaimed(c, cap);
-    yield_cede(c, cap);
+    const bool may_open = yield_cede(c, cap);
     cap->move_ms = UINT64_MAX;
     if (!plan_may_hold(c, cap)) {
         cap->replan = false;
         return;
     }
-    if (!members_may_claim(c))
+    if (!members_may_claim(c) || !may_open)
         return; /* replan stays set for the next run */
     cap->replan = false;
     LOCAL_SHARDS(set);

@@ -167,7 +167,8 @@ struct member {
     uint64_t counter;              /* the version of the member's capability table */
     struct cluster_entry *entries; /* the member's capabilities, sorted by cluster_cap.place */
     uint32_t entry_count;
-    char *store; /* the name of the member's store, for error messages, or NULL */
+    uint64_t announces_ms; /* a BEAM node that has not listed its capabilities yet may do so until then; else 0 */
+    char *store;           /* the name of the member's store, for error messages, or NULL */
     struct member_proof proof;
 
     uint64_t digest;    /* the hash of the member's set of links, as last announced */
@@ -713,8 +714,8 @@ void pacing_run(struct cluster *c, struct cluster_cap *cap); /* call after hando
 void yield_end(struct cluster_cap *cap); /* call when the view has changed */
 void yield_end_all(struct cluster *c);   /* call when a BEAM node announces capabilities or is lost */
 void yield_run(struct cluster *c, struct cluster_cap *cap); /* call before planning claims */
-/* Wipes the states of the shards that BEAM nodes serve. Call before opening claims. */
-void yield_cede(struct cluster *c, struct cluster_cap *cap);
+/* Wipes the states of the shards that BEAM nodes serve. Returns whether claims may be opened. */
+bool yield_cede(struct cluster *c, struct cluster_cap *cap);
 
 /* claims.c: requesting shards from the peers */
 /* Opens a claim for free shards. Takes ownership of set's contents. */

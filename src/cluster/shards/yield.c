@@ -115,24 +115,38 @@ static bool yield_is_of_beam(struct cluster *c, struct cluster_cap *cap, uint32_
     return owner != NO_MEMBER && c->members[owner].kind == CLUSTER_BEAM;
 }
 
-void yield_cede(struct cluster *c, struct cluster_cap *cap)
+/* Returns whether a BEAM node that has just linked may still turn out to have served the capability. */
+static bool yield_awaits_beam(struct cluster *c)
 {
-    const bool has_store = cap->own.store != 0;
+    for (uint16_t slot = 1; slot < c->member_count; slot++)
+        if (linked(c, slot) && c->now_ms < c->members[slot].announces_ms) {
+            wake_by(c, c->members[slot].announces_ms);
+            return true;
+        }
+    return false;
+}
+
+bool yield_cede(struct cluster *c, struct cluster_cap *cap)
+{
+    const bool stores_snapshots = cap->own.store != 0 && !cap->own.durable && !cap->own.durable_by_default;
     const bool knows_holders = c->synced && boot_is_done(c) && c->quorum && !c->suspect;
-    const bool enters = has_store && knows_holders && !cap->has_entered;
+    const bool enters = stores_snapshots && knows_holders && !cap->has_entered;
+    if (enters && cap->held == 0 && yield_awaits_beam(c))
+        return false;
     cap->has_entered = cap->has_entered || enters;
     if (!cap->beam || cap->own.shards == 0 || !c->quorum)
-        return;
+        return true;
     views_records(cap);
     const bool is_total = enters && yield_is_total(cap);
     for (uint32_t s = 0; s < cap->record_count; s++) {
         struct shard_record *record = &cap->records[s];
         const bool may_have_states =
-            record->flags & SHARD_ORPHANS || (has_store && knows_holders && !(record->flags & SHARD_CEDED));
+            record->flags & SHARD_ORPHANS || (stores_snapshots && knows_holders && !(record->flags & SHARD_CEDED));
         if (record->state != SHARD_FREE || record->promise != NO_MEMBER || !may_have_states ||
             !(is_total || yield_is_of_beam(c, cap, s)))
             continue;
         grants_wipe(c, cap, s);
         record->flags |= SHARD_CEDED;
     }
+    return true;
 }

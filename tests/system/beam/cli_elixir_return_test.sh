@@ -14,7 +14,7 @@ start_epmd
 serve() {
     capability="$1"
     shift
-    run_node "$capability" --module "$module" --capability "$capability" "$@"
+    run_node "$capability" --module "$module" --capability "$capability,shards=16" "$@"
 }
 
 serve memory

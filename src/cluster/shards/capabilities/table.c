@@ -194,6 +194,7 @@ void cluster_beam_capabilities(struct cluster *c, uint16_t peer, const mesh_byte
             capabilities_add_entry(entries, &kept, entry);
     }
     capabilities_set_entries(c, &c->members[peer], entries, kept);
+    c->members[peer].announces_ms = 0;
     yield_end_all(c);
 }
 

@@ -10,6 +10,7 @@ defmodule Return do
   @spec main() :: :ok
   def main do
     Logger.configure(level: :warning)
+    Application.put_env(:mesh, :shards, 16)
     {:ok, _} = Mesh.Supervisor.start_link([])
     for capability <- @running, do: true = Node.connect(c(capability))
     for capability <- @running, do: await([c(capability)], fn -> Mesh.nodes_for(capability) end)

@@ -233,6 +233,31 @@ static void register_durable(struct pair *p, uint32_t i, bool durable)
     pair_run(p);
 }
 
+/* The BEAM node may have served every shard, and the store's snapshots would then be outdated. */
+TEST(a_node_with_a_store_waits_for_the_capabilities_of_a_new_beam_node)
+{
+    for (int announces = 0; announces < 2; announces++) {
+        struct pair p;
+        pair_init(&p, 1);
+        const uint16_t beam = link_beam(&p, 0);
+        p.node[0].slow = true;
+        register_durable(&p, 0, false);
+        pair_wait(&p, CLUSTER_CLAIM_MS / 2);
+        assert_int_equal(pair_stats(&p, 0).held, 0);
+        if (announces)
+            has_game(&p, 0, beam);
+        pair_wait(&p, CLUSTER_CLAIM_MS);
+        assert_int_equal(pair_stats(&p, 0).releasing, announces ? SHARDS : 0);
+        assert_int_equal(pair_stats(&p, 0).held, announces ? 0 : SHARDS);
+        for (uint32_t s = 0; s < SHARDS; s++)
+            cluster_released(p.node[0].cluster, mesh_str("game"), s);
+        pair_run(&p);
+        assert_int_equal(pair_stats(&p, 0).releasing, 0);
+        assert_int_equal(pair_stats(&p, 0).held, announces ? SHARDS / 2 : SHARDS);
+        pair_fini(&p);
+    }
+}
+
 static enum cluster_decision route_odd_shard(struct pair *p, uint32_t i, uint16_t *peer)
 {
     const struct cluster_request request = {.key = {mesh_str("game"), mesh_str("M"), mesh_str("id"), 1}};
