@@ -13,10 +13,10 @@
     } while (0)
 
 static const uint8_t check_legal_flags[] = {
-    [SHARD_FREE] = SHARD_MIXED | SHARD_ORPHANS | SHARD_YIELDED | SHARD_GIVEN | SHARD_CEDED,
-    [SHARD_CLAIMING] = SHARD_MIXED | SHARD_ORPHANS | SHARD_YIELDED | SHARD_GIVEN | SHARD_DEFERRED | SHARD_CEDED,
+    [SHARD_FREE] = SHARD_MIXED | SHARD_ORPHANS | SHARD_YIELDED | SHARD_GIVEN | SHARD_WIPED,
+    [SHARD_CLAIMING] = SHARD_MIXED | SHARD_ORPHANS | SHARD_YIELDED | SHARD_GIVEN | SHARD_DEFERRED | SHARD_WIPED,
     [SHARD_HELD] = SHARD_MIXED | SHARD_PAUSED | SHARD_CONTESTED,
-    [SHARD_RELEASING] = SHARD_MIXED | SHARD_ORPHANS | SHARD_YIELDED | SHARD_GIVEN | SHARD_PAUSED | SHARD_CEDED,
+    [SHARD_RELEASING] = SHARD_MIXED | SHARD_ORPHANS | SHARD_YIELDED | SHARD_GIVEN | SHARD_PAUSED | SHARD_WIPED,
 };
 
 static const char *check_queue(const struct handoff *out)
@@ -103,7 +103,7 @@ static const char *check_shards(const struct cluster *c, const struct cluster_ca
                       "a promise names a ready peer");
         INVARIANT(!(record->flags & SHARD_PAUSED) || heal_awaits(cap, s),
                   "a shard is paused only while a heal awaits it");
-        INVARIANT(!(record->flags & SHARD_CEDED) || record->promise == NO_MEMBER, "no C node has a ceded shard");
+        INVARIANT(!(record->flags & SHARD_WIPED) || record->promise == NO_MEMBER, "no C node has a wiped shard");
         INVARIANT(reported == NULL || reported[s] == record->promise, "a changed promise is due to be reported");
         held += record->state == SHARD_HELD;
         claiming += record->state == SHARD_CLAIMING;

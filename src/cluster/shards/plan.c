@@ -99,7 +99,7 @@ void plan_run(struct cluster *c, struct cluster_cap *cap)
     }
     claims_drop(c, cap, plan_may_hold(c, cap));
     plan_release_unclaimed(c, cap);
-    const bool may_open = yield_cede(c, cap);
+    const bool may_open = yield_wipe(c, cap);
     cap->move_ms = UINT64_MAX;
     if (!plan_may_hold(c, cap)) {
         cap->replan = false;

@@ -228,7 +228,7 @@ enum record_flags {
     SHARD_GIVEN = 16,    /* the shard was handed to the node in `promise`, which has not sent `hold` yet */
     SHARD_PAUSED = 32,   /* the shard is not served, and its release cannot end, until a peer's snapshots arrive */
     SHARD_MIXED = 64,    /* snapshots of other nodes have arrived since an older cluster was found */
-    SHARD_CEDED = 128,   /* its states were wiped for a BEAM node, and no C node has had it since (yield.c) */
+    SHARD_WIPED = 128,   /* its states were wiped for a BEAM node, and no C node has had it since (yield.c) */
 };
 
 /* This node's record of one shard. `promise` is the presumed holder: SELF while the shard is held, otherwise the peer
@@ -548,7 +548,7 @@ static inline void record_promise(struct cluster_cap *cap, struct shard_record *
     cap->promises_changed |= record->promise != slot;
     record->promise = slot;
     if (slot != NO_MEMBER)
-        record->flags &= (uint8_t)~SHARD_CEDED;
+        record->flags &= (uint8_t)~SHARD_WIPED;
 }
 
 /* Returns whether peers may regard this node as the shard's holder until it sends `yield`. False during a claim: the
@@ -715,7 +715,7 @@ void yield_end(struct cluster_cap *cap); /* call when the view has changed */
 void yield_end_all(struct cluster *c);   /* call when a BEAM node announces capabilities or is lost */
 void yield_run(struct cluster *c, struct cluster_cap *cap); /* call before planning claims */
 /* Wipes the states of the shards that BEAM nodes serve. Returns whether claims may be opened. */
-bool yield_cede(struct cluster *c, struct cluster_cap *cap);
+bool yield_wipe(struct cluster *c, struct cluster_cap *cap);
 
 /* claims.c: requesting shards from the peers */
 /* Opens a claim for free shards. Takes ownership of set's contents. */

@@ -89,12 +89,12 @@ void yield_run(struct cluster *c, struct cluster_cap *cap)
         wake_by(c, cap->yield_ms);
 }
 
-/* ---- ceded shards ----
+/* ---- wiping ----
  *
  * State does not cross languages, so a snapshot is outdated as soon as a BEAM node may have run its process. Such a
- * shard is *ceded*: once its processes have ended here, it is released a second time, and that release discards its
+ * shard is *wiped*: once its processes have ended here, it is released a second time, and that release discards its
  * snapshots in memory and in the store. No claim is opened or granted during a release, so the shard cannot return
- * before they are gone. A yield alone cedes nothing, since the BEAM node's registration may still fail.
+ * before they are gone. A yield alone wipes nothing, since the BEAM node's registration may still fail.
  *
  * The store may be shared, so a shard is never wiped while a C node may hold it. */
 
@@ -126,7 +126,7 @@ static bool yield_awaits_beam(struct cluster *c)
     return false;
 }
 
-bool yield_cede(struct cluster *c, struct cluster_cap *cap)
+bool yield_wipe(struct cluster *c, struct cluster_cap *cap)
 {
     const bool stores_snapshots = cap->own.store != 0 && !cap->own.durable && !cap->own.durable_by_default;
     const bool knows_holders = c->synced && boot_is_done(c) && c->quorum && !c->suspect;
@@ -141,12 +141,12 @@ bool yield_cede(struct cluster *c, struct cluster_cap *cap)
     for (uint32_t s = 0; s < cap->record_count; s++) {
         struct shard_record *record = &cap->records[s];
         const bool may_have_states =
-            record->flags & SHARD_ORPHANS || (stores_snapshots && knows_holders && !(record->flags & SHARD_CEDED));
+            record->flags & SHARD_ORPHANS || (stores_snapshots && knows_holders && !(record->flags & SHARD_WIPED));
         if (record->state != SHARD_FREE || record->promise != NO_MEMBER || !may_have_states ||
             !(is_total || yield_is_of_beam(c, cap, s)))
             continue;
         grants_wipe(c, cap, s);
-        record->flags |= SHARD_CEDED;
+        record->flags |= SHARD_WIPED;
     }
     return true;
 }
