@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/util/log/log_queue.h"
+#include "base/util/os/offload.h"
 #include "base/util/os/os_clock.h"
 #include "base/util/os/os_thread.h"
 #include "cli/text/notice.h"
@@ -75,8 +76,8 @@ bool shutdown_watch_signals(void)
 
 bool shutdown_await(uint32_t timeout_ms)
 {
-    const struct timespec until = os_timespec(os_clock_ns(CLOCK_REALTIME) + timeout_ms * NS_PER_MS);
-    return shutdown_first != 0 || sem_timedwait(&shutdown_arrived, &until) == 0;
+    const struct timespec until = os_timespec(os_now_ns() + timeout_ms * NS_PER_MS);
+    return shutdown_first != 0 || sem_clockwait(&shutdown_arrived, CLOCK_MONOTONIC, &until) == 0;
 }
 
 void shutdown_log_begin(void)
@@ -94,23 +95,18 @@ void shutdown_log_end(int exit_code)
                   log_number("exit_code", exit_code));
 }
 
-static void *shutdown_flush_stdout(void *arg)
+static void shutdown_flush_stdout(struct offload *call)
 {
+    (void)call;
     fflush(stdout);
-    return arg;
 }
 
 bool shutdown_flush(void)
 {
-    pthread_t thread;
+    static struct offload call = {.run = shutdown_flush_stdout}; /* static, because a blocked thread keeps it */
     log_queue_flush();
-    if (!os_thread_start(&thread, NULL, "mesh-flush", shutdown_flush_stdout, NULL))
-        return true;
-    const struct timespec until = os_timespec(os_clock_ns(CLOCK_REALTIME) + LOG_QUEUE_FLUSH_MS * NS_PER_MS);
-    if (pthread_timedjoin_np(thread, NULL, &until) == 0)
-        return true;
-    pthread_detach(thread);
-    return false;
+    offload_start(&call);
+    return offload_await(&call, LOG_QUEUE_FLUSH_MS);
 }
 
 /* ---- The self-pipe: the handler writes the signal number as one byte ---- */

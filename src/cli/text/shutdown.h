@@ -22,7 +22,8 @@ bool shutdown_await(uint32_t timeout_ms);
 void shutdown_log_begin(void);
 void shutdown_log_end(int exit_code);
 
-/* Flushes the log and stdout, each for at most a second. Returns false if stdout is blocked: exit would wait for it. */
+/* Flushes the log and stdout, each for at most a second. Returns false if stdout is blocked: exit would wait for it.
+ * Call it once, as the program ends. */
 bool shutdown_flush(void);
 
 /* Returns the first signal, or 0. */

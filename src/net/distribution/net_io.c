@@ -18,6 +18,7 @@
 #include "base/util/reason.h"
 #include "base/util/siphash.h"
 #include "base/util/threads/descriptors.h"
+#include "base/util/threads/wait.h"
 #include "net/distribution/codec/flags.h"
 
 enum { LOGS_PER_SECOND = 5, NET_TICKTIME_MIN_MS = 1000 };
@@ -344,7 +345,7 @@ static struct net *net_make(struct runtime *rt, const struct net_options *o, con
                                   .outstanding = net_is_outstanding,
                                   .context = net};
     pthread_mutex_init(&net->lock, NULL);
-    pthread_cond_init(&net->changed, NULL);
+    wait_init_cond(&net->changed);
     list_init(&net->dials);
     list_init(&net->turns);
     peers_init(&net->peers, mesh_str(net->options.name), o->half_open_max);

@@ -9,6 +9,7 @@ list(TRANSFORM includes PREPEND -I)
 set(scripts ${PROJECT_SOURCE_DIR}/scripts)
 
 mesh_check(includes ${scripts}/check/layers.sh QUICK)
+mesh_check(waits ${CMAKE_CURRENT_SOURCE_DIR}/waits_test.sh QUICK)
 if(NOT MESH_PRESET STREQUAL "release")
     return()
 endif()

@@ -18,6 +18,7 @@ if(MESH_SANITIZE STREQUAL "") # sanitizers catch signals themselves
     target_link_libraries(aborting PRIVATE mesh_shared mesh_flags)
     mesh_script_test(pid1 pid1_test.sh mesh unruly aborting)
     mesh_script_test(unread_log unread_log_test.py mesh unruly)
+    mesh_script_test(wall_clock wall_clock_test.sh mesh unruly chaos_wall_clock)
     add_executable(call_watch call_watch.c)
     target_link_libraries(call_watch PRIVATE mesh_flags)
     mesh_script_test(blocking_calls blocking_calls_test.py mesh call_watch roamer)

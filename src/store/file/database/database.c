@@ -260,7 +260,7 @@ int database_open(struct database *s, const char *path, uint32_t oldest, store_r
 {
     *s = (struct database){0};
     pthread_mutex_init(&s->lock, NULL);
-    pthread_cond_init(&s->freed, NULL);
+    wait_init_cond(&s->freed);
     wait_init_cond(&s->renewed);
     snprintf(s->path, sizeof s->path, "%s", path);
     int error = database_connect(s, why);
