@@ -6,6 +6,7 @@ mesh_sources(
     capabilities/encoding.c
     capabilities/hello.c
     capabilities/table.c
+    capabilities/takers.c
     check.c
     claims.c
     cluster.c

@@ -48,6 +48,8 @@ static const char *check_members(const struct cluster *c)
         INVARIANT(linked(c, slot) || m->missing == NULL, "a lost peer has no list of links");
         INVARIANT(linked(c, slot) || (!m->overdue && !m->has_lost), "only a linked peer is overdue or reports a loss");
         INVARIANT(is_ready(c, slot) || m->out.first == NULL, "snapshots are queued only for ready peers");
+        for (uint32_t i = 0; m->kind == CLUSTER_C && i < m->entry_count; i++)
+            INVARIANT(!bit_get(m->entries[i].capability->absent, slot), "a peer with a capability is not absent");
         links[m->link] += m->kind == CLUSTER_C;
         digest += linked(c, slot) && m->kind == CLUSTER_C ? m->identity : 0;
         differing += is_ready(c, slot) && m->digest != c->digest;

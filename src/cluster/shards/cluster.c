@@ -258,13 +258,13 @@ mesh_bytes cluster_name(const struct cluster *c, uint16_t peer)
 void cluster_read_stats(const struct cluster *c, struct cluster_stats *stats)
 {
     *stats = (struct cluster_stats){.linked = c->ready,
-                                    .vacancies = c->vacancies,
                                     .synced = c->synced,
                                     .joins = origin_is_joining(c),
                                     .boots = boot_delays_service(c),
                                     .claims = c->claims,
                                     .claims_forced = c->claims_forced,
-                                    .conflicts = c->conflicts};
+                                    .conflicts = c->conflicts,
+                                    .delivered = c->delivered};
     for (uint32_t i = 0; i < c->capability_count; i++) {
         const struct cluster_cap *cap = c->capabilities[i];
         stats->capabilities += cap->any;

@@ -421,6 +421,19 @@ uint64_t cluster_partitioned_ms(const struct cluster *c);
 /* Returns when the link to a peer with capabilities last ended, or 0. */
 uint64_t cluster_lost_ms(const struct cluster *c);
 
+/* The C peers that should get a capability's states when this node leaves. takers.c has the rules. */
+struct cluster_takers {
+    enum {
+        CLUSTER_NO_TAKER,     /* this node is the last one: every peer has left in order */
+        CLUSTER_LINKED_TAKER, /* a linked peer has the capability, although it may be leaving too */
+        CLUSTER_LOST_TAKER,   /* no linked peer can take the states, but a lost one may return */
+    } kind;
+    mesh_bytes lost;  /* LOST_TAKER: the name of one such peer, valid until the next event */
+    bool has_orphans; /* LOST_TAKER: states of released shards are stored here */
+};
+
+struct cluster_takers cluster_takers_of(struct cluster *c, mesh_bytes capability);
+
 /* Whether a capability may rely on the results of saves in the current database session. */
 enum cluster_trust {
     CLUSTER_TRUSTED,
@@ -514,15 +527,15 @@ struct cluster_move {
 uint32_t cluster_moves(const struct cluster *c, struct cluster_move *moves, uint32_t max);
 
 struct cluster_stats {
-    bool joins;         /* this node has found an older cluster, and has not joined it yet */
-    uint32_t linked;    /* the number of C peers whose hello has arrived */
-    uint32_t vacancies; /* lost peers that no new node has replaced yet */
+    bool joins;      /* this node has found an older cluster, and has not joined it yet */
+    uint32_t linked; /* the number of C peers whose hello has arrived */
     uint32_t capabilities;
     uint32_t held, claiming, releasing; /* numbers of shards in these states */
     bool synced;                        /* this node is linked to all of its peers' peers (rule 3) */
     bool boots;                         /* this node may not claim yet: it seeks its cluster, or is refused (rule 8) */
     uint64_t claims, claims_forced;     /* shards claimed since the start, and those taken by timeout */
     uint64_t conflicts;                 /* shards that had two holders and were released here */
+    uint64_t delivered;                 /* snapshots, and pieces of large ones, that peers have acknowledged */
     uint64_t handoffs_queued;           /* entries of the hand-off queues */
     uint32_t awaited;                   /* processes that are still busy at an earlier holder */
 };

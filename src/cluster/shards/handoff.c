@@ -154,6 +154,7 @@ static void handoff_send_piece(struct cluster *c, uint16_t to, const struct migr
     writer_bytes(&w, F_DATA, data);
     if (ties.len > 0)
         writer_bytes(&w, F_TIES, ties);
+    c->members[to].out.pieces++;
     action_send(c, to, &w);
 }
 
@@ -332,6 +333,10 @@ int handoff_receive_ack(struct cluster *c, uint16_t slot, const struct cluster_m
         progress_note(c, slot);
         out->first->cap->reports = 0;
     }
+    if (out->pieces > 0 && message_number(m, F_SEQ) == 0) {
+        out->pieces--;
+        c->delivered++;
+    }
     while (out->first != NULL && out->first != out->unsent && out->first->parcel <= message_number(m, F_SEQ)) {
         struct cluster_cap *cap = out->first->cap;
         assert(!out->first->is_grant && out->in_flight_bytes >= migration_cost(out->first));
@@ -339,6 +344,7 @@ int handoff_receive_ack(struct cluster *c, uint16_t slot, const struct cluster_m
         if (out->in_flight_bytes == 0)
             out->idle_ms = c->now_ms;
         handoff_remove(out, NULL);
+        c->delivered++;
         cap->reports = 0;
         cap->notify = cap->notify || cap->queued == 0; /* claims refused during the transfer may now succeed */
     }

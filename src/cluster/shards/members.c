@@ -79,6 +79,7 @@ static uint16_t members_reuse_slot(struct cluster *c)
             oldest = slot;
     if (oldest != NO_MEMBER) {
         c->lost -= c->members[oldest].lost;
+        takers_forget(c, oldest);
         free(c->members[oldest].name);
         c->members[oldest] = (struct member){.name = NULL};
     }
@@ -560,6 +561,7 @@ int cluster_link_up(struct cluster *c, mesh_bytes name, uint32_t creation, enum 
     const bool returned = m->downs > 0 && m->creation == creation;
     members_reset(m);
     m->returned = returned;
+    m->up_ms = c->now_ms;
     m->creation = creation;
     m->identity = members_identity_of(m->name_hash, creation);
     m->kind = kind;
@@ -602,6 +604,7 @@ void cluster_link_down(struct cluster *c, uint16_t peer)
         return;
     assert(m->kind != CLUSTER_C || (m->link == LINK_OPEN ? c->open : c->ready) > 0);
     partition_link_down(c, peer);
+    takers_link_down(c, peer);
     if (m->kind == CLUSTER_C)
         *(m->link == LINK_OPEN ? &c->open : &c->ready) -= 1;
     m->link = LINK_DOWN;
@@ -643,6 +646,8 @@ void members_set_ready(struct cluster *c, uint16_t slot, uint32_t version, uint6
     c->open--;
     c->ready++;
     partition_peer_ready(c, slot);
+    if (m->returned)
+        takers_forget(c, slot);
     m->digest = digest;
     m->digest_ms = c->now_ms;
     backing_link_changed(c, slot);

@@ -84,6 +84,7 @@ struct handoff {
     uint64_t busy_ms, idle_ms;  /* when in_flight_bytes last rose from 0, and when an `ack` last brought it back */
     uint32_t count;
     uint32_t last_parcel; /* the sequence number of the last parcel */
+    uint32_t pieces;      /* the `piece` messages that are not acknowledged yet */
 };
 
 enum store_trouble {
@@ -180,8 +181,8 @@ struct member {
     uint64_t differs_ms;   /* when the peer's digest began to differ from ours */
     uint64_t requested_ms; /* when this node last requested the peer's list of links */
 
-    uint32_t downs; /* the number of recent failures of the link */
-    uint64_t down_ms;
+    uint32_t downs;                /* the number of recent failures of the link */
+    uint64_t up_ms, down_ms;       /* when the link last came up, and when it last ended */
     uint64_t damped_ms;            /* flap damping: the member causes no rebalancing until this time */
     bool probed;                   /* the peer has not answered the probe that this node sent after a pause */
     bool in_doubt;                 /* the peer is starting, and a node that it has not reached may be running */
@@ -349,6 +350,7 @@ struct cluster_cap {
     bool notify;                     /* the peers in `blocked` must be sent `again`, so that they retry */
     bool promises_changed;           /* a shard's promise has changed since the last backing_report */
     struct backing *backing;         /* the peers' promises to this node, under the policy `majority`; or NULL */
+    uint64_t absent[CLUSTER_WORDS];  /* bitmap of the peers that were lost with the capability (takers.c) */
     struct claim *claims;
     struct pacing pacing;
     struct peer_set *heals;
@@ -471,7 +473,7 @@ struct cluster {
 
     struct action_queued *first, *last, *current, *spare;
     uint32_t spare_count;
-    uint64_t claims, claims_forced, conflicts;
+    uint64_t claims, claims_forced, conflicts, delivered;
 };
 
 static inline bool rule_off(const struct cluster *c, unsigned rule)
@@ -784,6 +786,12 @@ void partition_prolong(struct cluster *c); /* restarts the timer that ends a par
 void partition_receive(struct cluster *c, uint16_t slot, const struct cluster_message *msg); /* call on each message */
 void partition_link_down(struct cluster *c, uint16_t slot); /* call before the member is marked as down */
 void partition_peer_ready(struct cluster *c, uint16_t slot);
+
+/* capabilities/takers.c: whether this node is the last one of a capability */
+void takers_link_down(struct cluster *c, uint16_t slot); /* call before the peer's table is dropped */
+void takers_forget(struct cluster *c, uint16_t slot);    /* ends the peer's absence from all capabilities */
+/* Call for each entry of a C peer's new table, before that replaces the old one. */
+void takers_note_entry(struct cluster *c, struct cluster_cap *cap, uint16_t slot);
 
 /* partial.c: partial partitions, in which not all peers are linked to each other */
 bool partial_differs(const struct cluster *c, uint16_t slot);   /* whether the peer has other links than ours */

@@ -31,8 +31,8 @@ static void emergency_hand_over(void *arg)
 {
     struct mesh_node *node = arg;
     links_announce_crash(node->membership);
-    /* The last node would only pass the states to its own store, which takes one commit for each. */
-    const bool is_pointless = !node->runtime.kinds.snapshots->in_memory && leaving_is_last(node);
+    /* A lone node would only pass the states to its own store, which takes one commit for each. */
+    const bool is_pointless = !node->runtime.kinds.snapshots->in_memory && leaving_is_alone(node);
     if (!is_pointless && leaving_drain(node, CRASH_DRAIN_MS, true, NULL) != MESH_ETIMEOUT)
         return;
     spares_save(&node->runtime); /* a normal stop may be releasing shards */

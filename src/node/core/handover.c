@@ -9,6 +9,7 @@
 #include "actor/runtime/routing/route.h"
 #include "actor/runtime/routing/route_pid.h"
 #include "actor/runtime/routing/shard.h"
+#include "base/util/bytes.h"
 #include "base/util/clock.h"
 #include "base/util/durations.h"
 #include "base/util/minmax.h"
@@ -64,10 +65,6 @@ void handover_begin(struct membership *m)
                                     .states = UINT64_MAX,
                                     .shards = UINT64_MAX,
                                     .queued = UINT64_MAX};
-    for (struct capability *cap = rt->capabilities; cap != NULL; cap = cap->next)
-        for (uint16_t peer = 1; peer < CLUSTER_MEMBERS_MAX && !m->handover.has_taker; peer++)
-            m->handover.has_taker = m->links[peer] != NULL && m->links[peer]->kind == CLUSTER_C &&
-                                    cluster_peer_has(m->cluster, mesh_str(cap->name), peer);
 }
 
 void handover_cancel(struct membership *m)
@@ -77,31 +74,101 @@ void handover_cancel(struct membership *m)
     runtime_count_leaving(m->runtime, -1);
 }
 
+/* ---- Takers; with the lock ---- */
+
+static bool handover_is_complete(struct membership *m)
+{
+    return m->drained && cluster_is_drained(m->cluster);
+}
+
+bool handover_is_last(struct membership *m)
+{
+    for (const struct capability *cap = m->runtime->capabilities; cap != NULL; cap = cap->next)
+        if (cluster_takers_of(m->cluster, mesh_str(cap->name)).kind != CLUSTER_NO_TAKER)
+            return false;
+    return true;
+}
+
+/* Whether a peer should still get the states that a capability has here. */
+static bool handover_owes_states(struct membership *m, const struct capability *cap)
+{
+    const struct cluster_takers takers = cluster_takers_of(m->cluster, mesh_str(cap->name));
+    return takers.kind == CLUSTER_LOST_TAKER || (takers.kind == CLUSTER_LINKED_TAKER && !handover_is_complete(m));
+}
+
+uint64_t handover_count_stranded(struct membership *m, char peer[MESH_NAME_SIZE])
+{
+    const struct runtime *rt = m->runtime;
+    if (!rt->kinds.snapshots->in_memory || handover_is_end_of_test())
+        return 0;
+    for (const struct capability *cap = rt->capabilities; cap != NULL; cap = cap->next) {
+        const struct cluster_takers takers = cluster_takers_of(m->cluster, mesh_str(cap->name));
+        if (!takers.has_orphans)
+            continue;
+        bytes_to_text(peer, takers.lost);
+        /* The runner may have yet to store the states that the cluster has taken back. */
+        return max_u64(atomic_load_explicit(&rt->state->snapshots.count, memory_order_relaxed), m->runner.running);
+    }
+    return 0;
+}
+
+/* Whether the states in memory have a taker that is linked, or was so during the drain. */
+static bool handover_has_recent_taker(struct membership *m)
+{
+    const bool has_lost_peer = cluster_lost_ms(m->cluster) > m->handover.lost_ms;
+    for (const struct capability *cap = m->runtime->capabilities; cap != NULL; cap = cap->next) {
+        const struct cluster_takers takers = cluster_takers_of(m->cluster, mesh_str(cap->name));
+        const bool is_recent =
+            takers.kind == CLUSTER_LINKED_TAKER || (takers.kind == CLUSTER_LOST_TAKER && has_lost_peer);
+        if (is_recent && (takers.has_orphans || !handover_is_complete(m)))
+            return true;
+    }
+    return false;
+}
+
 /* ---- Progress and deadlines ---- */
 
 uint64_t handover_count_states(struct membership *m)
 {
     struct cluster_stats stats;
-    if (m->drained && cluster_is_drained(m->cluster))
+    if (handover_is_complete(m))
         return 0;
     cluster_read_stats(m->cluster, &stats);
     const uint64_t passivated = atomic_load_explicit(&m->runtime->state->snapshots.count, memory_order_relaxed);
     return max_u64(runtime_live(m->runtime) + passivated + stats.handoffs_queued, 1);
 }
 
-/* Records the time if fewer states or shards remain to be moved. Shards are counted too, because new processes keep
- * starting in unmoved shards, so the number of states may not fall. Requires the lock. */
+uint64_t handover_count_untaken(struct membership *m, char peer[MESH_NAME_SIZE])
+{
+    const struct transport *transport = &m->transport;
+    const uint64_t bytes =
+        transport->ops->count_untaken != NULL ? transport->ops->count_untaken(transport->context, peer) : 0;
+    pthread_mutex_lock(&m->lock);
+    if (bytes < m->handover.untaken)
+        m->handover.taken_ns = clock_now_ns();
+    m->handover.untaken = bytes;
+    pthread_mutex_unlock(&m->lock);
+    return bytes;
+}
+
+/* Records the time if a peer has received a state or a part of one, or if fewer states or shards remain to be moved.
+ * Shards are counted too, because new processes keep starting in unmoved shards, so the number of states may not fall.
+ * Requires the lock. */
 static void handover_note_progress(struct membership *m, struct handover_survey survey)
 {
     struct handover *h = &m->handover;
     const uint64_t states = handover_count_states(m);
-    if (survey.shared > 0 && (states < h->states || survey.shared_shards < h->shards))
+    struct cluster_stats stats;
+    cluster_read_stats(m->cluster, &stats);
+    if (survey.shared > 0 && (stats.delivered > h->delivered || states < h->states || survey.shared_shards < h->shards))
         h->progress_ns = clock_now_ns();
+    h->delivered = stats.delivered;
     h->states = survey.shared_shards < h->shards ? states : min_u64(h->states, states);
     h->shards = min_u64(h->shards, survey.shared_shards);
 }
 
-/* Without a store a state has no other copy, so a stop then waits twice drain_ms for uninterruptible handlers. */
+/* Without a store a state has no other copy, so a stop then waits twice drain_ms for uninterruptible handlers,
+ * and for the end of an outage. */
 uint64_t handover_extension_ns(struct membership *m)
 {
     struct runtime *rt = m->runtime;
@@ -109,8 +176,11 @@ uint64_t handover_extension_ns(struct membership *m)
     pthread_mutex_lock(&m->lock);
     if (m->draining)
         handover_note_progress(m, handover_take_survey(m));
-    const bool has_only_copy = m->handover.has_taker && !m->drained && rt->kinds.snapshots->in_memory;
+    const bool has_only_copy = rt->kinds.snapshots->in_memory && handover_has_recent_taker(m);
     uint64_t until_ns = m->handover.progress_ns + wait_ns;
+    if (m->handover.taken_ns != 0) /* a peer that reads very slowly must not keep the node for good */
+        until_ns = max_u64(
+            until_ns, min_u64(m->handover.taken_ns + wait_ns, m->handover.progress_ns + RECALL_BACKLOG_MS * NS_PER_MS));
     if (m->handover.has_backlog)
         until_ns = max_u64(until_ns, recalls_backlog_deadline_ns(m, m->handover.progress_ns, wait_ns / NS_PER_MS));
     pthread_mutex_unlock(&m->lock);
@@ -287,11 +357,10 @@ const char *handover_name_busy(struct runtime *rt, char text[HANDOVER_BUSY_SIZE]
 int handover_check(struct membership *m, bool is_forced, mesh_reason *why)
 {
     struct runtime *rt = m->runtime;
-    struct cluster_stats stats;
+    char peer[MESH_NAME_SIZE];
     pthread_mutex_lock(&m->lock);
-    cluster_read_stats(m->cluster, &stats);
-    const bool lacks_taker =
-        m->draining && (handover_take_survey(m).shared < m->handover.shared || (stats.vacancies > 0 && !is_forced));
+    const bool lacks_taker = m->draining && (handover_take_survey(m).shared < m->handover.shared ||
+                                             (!is_forced && handover_count_stranded(m, peer) > 0));
     const bool has_conflicts = cluster_has_conflicts(m->cluster);
     pthread_mutex_unlock(&m->lock);
     const uint64_t kept = atomic_load_explicit(&rt->state->snapshots.count, memory_order_relaxed);
@@ -370,16 +439,19 @@ static void handover_report_ended(void *context, const mesh_store_key *key, cons
     discard(losses->runtime, NULL, DISCARD_STATE, DISCARD_NOT_HANDED_OVER);
 }
 
-/* Whether the drain failed to move the states in memory: a peer could have taken them, but the drain is incomplete or
- * has lost a peer. Losing them is expected on a cluster's last node, and at the end of a test. */
-static bool handover_has_failed(struct membership *m)
+/* Whether the states that a capability leaves behind are a loss. Those in memory are expected to end with the last
+ * node, and with a test. */
+static bool handover_has_failed(struct mesh_node *node, const struct capability *cap)
 {
-    if (handover_is_end_of_test())
+    struct membership *m = node->membership;
+    if (!node->runtime.kinds.snapshots->in_memory)
+        return true;
+    if (m == NULL || handover_is_end_of_test())
         return false;
     pthread_mutex_lock(&m->lock);
-    const bool failed = m->handover.has_taker && (!m->drained || cluster_lost_ms(m->cluster) > m->handover.lost_ms);
+    const bool owes = handover_owes_states(m, cap);
     pthread_mutex_unlock(&m->lock);
-    return failed;
+    return owes;
 }
 
 uint64_t handover_report(struct mesh_node *node)
@@ -388,14 +460,18 @@ uint64_t handover_report(struct mesh_node *node)
     struct handover_losses losses = {.runtime = rt};
     const struct snapshots_visitor visitor = {handover_has_ended, handover_report_ended, &losses};
     const bool in_memory = rt->kinds.snapshots->in_memory;
-    if (in_memory && (node->membership == NULL || !handover_has_failed(node->membership)))
-        return 0;
+    bool has_failed = !in_memory;
     /* A state passes through these places in this order, so one that moves meanwhile is not missed. */
-    for (struct capability *cap = rt->capabilities; cap != NULL; cap = cap->next)
+    for (struct capability *cap = rt->capabilities; cap != NULL; cap = cap->next) {
+        if (!handover_has_failed(node, cap))
+            continue;
+        has_failed = true;
         shard_each_remaining(cap, handover_report_running, &losses);
-    if (node->membership != NULL && (in_memory || !crash_has_happened(rt))) /* a crash saves the spare copies */
+    }
+    if (has_failed && node->membership != NULL && (in_memory || !crash_has_happened(rt))) /* a crash saves the spares */
         handover_report_moving(node->membership, &losses);
     for (struct capability *cap = rt->capabilities; in_memory && cap != NULL; cap = cap->next)
-        snapshots_take_shard(&rt->state->snapshots, cap->name, 0, 1, &visitor); /* shard 0 of 1 selects all */
+        if (handover_has_failed(node, cap))
+            snapshots_take_shard(&rt->state->snapshots, cap->name, 0, 1, &visitor); /* shard 0 of 1 selects all */
     return losses.pending;
 }

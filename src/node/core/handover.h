@@ -12,6 +12,7 @@
 #include <stdint.h>
 
 #include <mesh/error.h>
+#include <mesh/node.h>
 
 struct closing_work;
 struct membership;
@@ -23,18 +24,19 @@ struct handover {
     /* Recorded when the drain begins. */
     uint64_t lost_ms; /* when a peer was last lost (cluster_lost_ms) */
     uint32_t shared;  /* how many of the node's capabilities another node also served */
-    bool has_taker;   /* a C peer had one of the node's capabilities, and so could take its states */
 
     uint64_t poll_ns;        /* when the next poll is due */
-    uint64_t progress_ns;    /* when the drain last made progress: it began, a count below fell, or all states left */
+    uint64_t progress_ns;    /* when the drain last made progress: it began, a count below moved, or all states left */
     uint64_t states, shards; /* the lowest counts so far of states and shards that have yet to leave */
-    uint64_t queued;         /* the lowest count of queued and waiting messages, while capabilities close */
-    bool has_backlog;        /* large casts from peers may still be in transit, to this node or back to them */
-    bool interrupts;         /* the deadline of a stop or crash is near, so all busy processes are interrupted */
-    bool closes;             /* a capability that no other node has is closing, and the peers were sent a SYNC */
-    uint32_t rounds;         /* rounds of confirmation requested from the peers since the last state left */
-    uint64_t received;       /* number of requests received from peers before the latest round */
-    bool confirmed;          /* the peers have received all of this node's messages, and send no more requests */
+    uint64_t delivered;      /* cluster_stats.delivered at the last poll */
+    uint64_t untaken, taken_ns; /* the bytes of output that peers lacked at the last count, and when that last fell */
+    uint64_t queued;            /* the lowest count of queued and waiting messages, while capabilities close */
+    bool has_backlog;           /* large casts from peers may still be in transit, to this node or back to them */
+    bool interrupts;            /* the deadline of a stop or crash is near, so all busy processes are interrupted */
+    bool closes;                /* a capability that no other node has is closing, and the peers were sent a SYNC */
+    uint32_t rounds;            /* rounds of confirmation requested from the peers since the last state left */
+    uint64_t received;          /* number of requests received from peers before the latest round */
+    bool confirmed;             /* the peers have received all of this node's messages, and send no more requests */
 };
 
 /* Whether mesh_test_end is stopping the node. Its work is then neither finished nor reported as lost. */
@@ -60,12 +62,22 @@ struct closing_work handover_find_work(struct mesh_node *node);
 /* Estimates how many states have yet to leave. Returns 0 only if no state or shard remains. Requires the lock. */
 uint64_t handover_count_states(struct membership *m);
 
+/* Returns the number of states in memory if some of them wait for a lost peer, and names that peer. Otherwise returns
+ * 0. Requires the lock. */
+uint64_t handover_count_stranded(struct membership *m, char peer[MESH_NAME_SIZE]);
+
+/* Whether this node is the last one of each of its capabilities (cluster_takers_of). Requires the lock. */
+bool handover_is_last(struct membership *m);
+
+/* Returns the bytes of output that peers have yet to take, and names one such peer. A fall counts as progress. */
+uint64_t handover_count_untaken(struct membership *m, char peer[MESH_NAME_SIZE]);
+
 /* Returns the time to which the deadline of a stop is extended, because the handover is making progress. */
 uint64_t handover_extension_ns(struct membership *m);
 
-/* Returns MESH_ENOTSAVED if a finished drain has left states behind or dropped messages. States left on the cluster's
- * last node are no error, unless it became the last by losing a peer. With is_forced, peers lost before the drain are
- * ignored. `why` may be NULL. */
+/* Returns MESH_ENOTSAVED if a finished drain has left states behind or dropped messages. States left on a node that
+ * was the last one from the start are no error. With is_forced, peers lost before the drain are ignored. `why` may be
+ * NULL. */
 int handover_check(struct membership *m, bool is_forced, mesh_reason *why);
 
 enum { HANDOVER_BUSY_SIZE = 192 }; /* commands show 256 bytes of an error's text */

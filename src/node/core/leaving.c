@@ -50,6 +50,7 @@ static uint32_t leaving_count_rpc(struct mesh_node *node)
 
 /* The kinds of work that a leaving node waits for, in order. Work of one kind can cause work of the later kinds. */
 enum owed_kind {
+    OWED_ALL_STATES, /* includes those for lost peers; one count, because a peer may return between two */
     OWED_STATES,
     OWED_SAVES,
     OWED_REPLIES,
@@ -66,7 +67,8 @@ struct owed {
     char peer[MESH_NAME_SIZE]; /* one of the peers to which it is owed, or empty */
 };
 
-static const char *const leaving_kind_names[OWED_KINDS] = {[OWED_STATES] = "states",
+static const char *const leaving_kind_names[OWED_KINDS] = {[OWED_ALL_STATES] = "states",
+                                                           [OWED_STATES] = "states",
                                                            [OWED_SAVES] = "saves",
                                                            [OWED_REPLIES] = "replies",
                                                            [OWED_CASTS] = "casts",
@@ -121,16 +123,17 @@ static bool leaving_awaits_elixir(struct membership *m, char peer[MESH_NAME_SIZE
 
 static uint64_t leaving_count(struct membership *m, enum owed_kind kind, char peer[MESH_NAME_SIZE])
 {
-    const struct transport *transport = &m->transport;
     uint64_t count;
     if (kind == OWED_SAVES)
         return leaving_count_saves(m->runtime);
     if (kind == OWED_ELIXIR)
         return leaving_awaits_elixir(m, peer);
     if (kind == OWED_BYTES)
-        return transport->ops->count_untaken != NULL ? transport->ops->count_untaken(transport->context, peer) : 0;
+        return handover_count_untaken(m, peer);
     pthread_mutex_lock(&m->lock);
-    if (kind == OWED_STATES)
+    if (kind == OWED_ALL_STATES)
+        count = max_u64(handover_count_states(m), handover_count_stranded(m, peer));
+    else if (kind == OWED_STATES)
         count = handover_count_states(m);
     else if (kind == OWED_REPLIES)
         count = leaving_count_replies(m);
@@ -161,13 +164,29 @@ static struct owed leaving_await(struct membership *m, enum owed_kind first, enu
 
 /* ---- Drains ---- */
 
+/* Waits up to drain_ms for a lost peer to take the states that a complete drain has left. False: there are none. */
+static bool leaving_await_lost_peer(struct membership *m, uint64_t until_ns)
+{
+    char peer[MESH_NAME_SIZE];
+    pthread_mutex_lock(&m->lock);
+    const bool waits = handover_count_stranded(m, peer) > 0;
+    pthread_mutex_unlock(&m->lock);
+    if (waits)
+        (void)leaving_await(m, OWED_ALL_STATES, OWED_ALL_STATES,
+                            min_u64(until_ns, clock_now_ns() + leaving_drain_ns(m->node)));
+    return waits;
+}
+
 int leaving_drain(struct mesh_node *node, uint32_t timeout_ms, bool is_forced, mesh_reason *why)
 {
     static const char continues[] = "the handover is not complete; the drain continues, waiting for";
     struct membership *m = node->membership;
     char busy[HANDOVER_BUSY_SIZE];
     membership_drain(m);
-    const struct owed rest = leaving_await(m, 0, OWED_KINDS - 1, clock_now_ns() + timeout_ms * NS_PER_MS);
+    const uint64_t until_ns = clock_now_ns() + timeout_ms * NS_PER_MS;
+    struct owed rest = leaving_await(m, OWED_STATES, OWED_KINDS - 1, until_ns);
+    if (rest.count == 0 && !is_forced && leaving_await_lost_peer(m, until_ns))
+        rest = leaving_await(m, OWED_STATES, OWED_KINDS - 1, until_ns);
     if (rest.count > 0 && why != NULL && handover_name_busy(&node->runtime, busy)[0] != '\0')
         return reason_set(why, MESH_ETIMEOUT, "%s %s", continues, busy);
     if (rest.count > 0)
@@ -241,23 +260,23 @@ static bool leaving_is_unconfirmed(struct membership *m)
     struct cluster_stats stats;
     pthread_mutex_lock(&m->lock);
     cluster_read_stats(m->cluster, &stats);
-    const bool needs_confirmation = m->handover.has_taker && m->stats.links > 0 && !m->handover.confirmed;
+    const bool needs_confirmation = m->stats.links > 0 && !m->handover.confirmed && !handover_is_last(m);
     const bool may_ask = !m->drained && stats.held + stats.releasing + stats.handoffs_queued == 0;
     pthread_mutex_unlock(&m->lock);
     return needs_confirmation && !(may_ask && membership_confirm(m, leaving_allow_step(m->node)));
 }
 
-bool leaving_is_last(struct mesh_node *node)
+bool leaving_is_alone(struct mesh_node *node)
 {
     mesh_names *own = NULL;
-    bool last = capabilities_names(&node->capabilities, &own) == MESH_OK && own->count > 0;
-    for (size_t i = 0; last && i < own->count; i++)
-        last = !membership_has_taker(node->membership, own->name[i]);
+    bool is_alone = capabilities_names(&node->capabilities, &own) == MESH_OK && own->count > 0;
+    for (size_t i = 0; is_alone && i < own->count; i++)
+        is_alone = !membership_has_taker(node->membership, own->name[i]);
     free(own);
-    return last;
+    return is_alone;
 }
 
-/* If this is the last node, waits briefly to take over the shards of peers that just left. A drain would prevent it. */
+/* If this node is alone, waits briefly to take over the shards of peers that just left. A drain would prevent it. */
 static void leaving_await_claims(struct mesh_node *node)
 {
     struct membership *m = node->membership;
@@ -268,32 +287,52 @@ static void leaving_await_claims(struct mesh_node *node)
         cluster_read_stats(m->cluster, &stats);
         const bool may_gain = !m->draining && stats.held > 0 && (!stats.synced || stats.claiming > 0);
         pthread_mutex_unlock(&m->lock);
-        if (!may_gain || handover_is_end_of_test() || !leaving_is_last(node))
+        if (!may_gain || handover_is_end_of_test() || !leaving_is_alone(node))
             return;
     }
+}
+
+/* Waits for all kinds of work from `first` on, until the stop's deadline, which moves while the handover progresses. */
+static struct owed leaving_await_handover(struct mesh_node *node, enum owed_kind first)
+{
+    struct membership *m = node->membership;
+    struct owed rest;
+    do {
+        rest = leaving_await(m, first, OWED_KINDS - 1, node->stop_deadline_ns);
+        pthread_mutex_lock(&m->lock);
+        m->handover.has_backlog |= rest.kind == OWED_CONFIRMATION; /* large casts may be delaying the confirmation */
+        pthread_mutex_unlock(&m->lock);
+        node->stop_deadline_ns = max_u64(node->stop_deadline_ns, handover_extension_ns(m));
+    } while (rest.count > 0 && clock_now_ns() < node->stop_deadline_ns && !crash_has_happened(&node->runtime));
+    return rest;
+}
+
+/* Returns what remains of the handover. The time for lost peers counts from the beginning of the stop, since a drain
+ * may have waited for them already. The other work has its full time after that. */
+static struct owed leaving_finish_handover(struct mesh_node *node)
+{
+    const uint64_t wait_ns = state_stop_wait_ms(&node->runtime) * NS_PER_MS, until_ns = clock_now_ns() + wait_ns;
+    node->stop_deadline_ns = max_u64(node->stop_deadline_ns, state_stop_began_ns(&node->runtime) + wait_ns);
+    struct owed rest = leaving_await_handover(node, OWED_ALL_STATES);
+    node->stop_deadline_ns = max_u64(node->stop_deadline_ns, until_ns);
+    if (rest.count > 0 && (rest = leaving_await_handover(node, OWED_STATES)).count > 0)
+        return rest;
+    rest = leaving_await(node->membership, OWED_ALL_STATES, OWED_ALL_STATES, 0);
+    leaving_finish_mailboxes(node);
+    return rest;
 }
 
 static void leaving_hand_over(struct mesh_node *node)
 {
     struct membership *m = node->membership;
     char busy[HANDOVER_BUSY_SIZE];
-    struct owed rest;
     leaving_await_claims(node);
     membership_drain(m);
-    uint64_t until_ns = leaving_allow(node, state_stop_wait_ms(&node->runtime));
     pthread_mutex_lock(&m->lock);
     stragglers_end_by(m, clock_now_ns() + state_stop_wait_ms(&node->runtime) * NS_PER_MS / 2);
     pthread_mutex_unlock(&m->lock);
-    do {
-        rest = leaving_await(m, 0, OWED_KINDS - 1, until_ns);
-        pthread_mutex_lock(&m->lock);
-        m->handover.has_backlog |= rest.kind == OWED_CONFIRMATION; /* large casts may be delaying the confirmation */
-        pthread_mutex_unlock(&m->lock);
-        until_ns = node->stop_deadline_ns = max_u64(until_ns, handover_extension_ns(m));
-    } while (rest.count > 0 && clock_now_ns() < until_ns && !crash_has_happened(&node->runtime));
-    if (rest.count == 0)
-        leaving_finish_mailboxes(node);
-    else
+    const struct owed rest = leaving_finish_handover(node);
+    if (rest.count > 0)
         log_write(&node->runtime.log, MESH_LOG_WARN, "stopping before handover is complete",
                   log_number("drain_ms", node->runtime.options.drain_ms),
                   log_bytes("busy", mesh_str(handover_name_busy(&node->runtime, busy))),

@@ -1,7 +1,8 @@
 /* Makes a draining or stopping node wait until it has delivered what it *owes*: states, replies and casts.
  *
  * A drain is complete when the node owes nothing. A stop waits for the same, and then shuts off one source of new work
- * after the other. It gives up whatever remains at its deadline, and reports that.
+ * after the other. It gives up whatever remains at its deadline, and reports that. Both also wait for a lost peer,
+ * if states in memory have no other node to go to.
  *
  * Unless noted, call these functions on a plain or a helper thread, without a lock. */
 #ifndef NODE_CORE_LEAVING_H
@@ -39,7 +40,8 @@ uint64_t leaving_finish_output(struct mesh_node *node);
 bool leaving_begin_rpc(struct mesh_node *node);
 void leaving_end_rpc(struct mesh_node *node);
 
-/* Whether this cluster node has capabilities, and no other node would take any of them. */
-bool leaving_is_last(struct mesh_node *node);
+/* Whether this cluster node has capabilities, and no linked node would take any of them. It need not be the last one.
+ */
+bool leaving_is_alone(struct mesh_node *node);
 
 #endif

@@ -73,10 +73,13 @@ class Cluster:
         return all(node.ask("/stats")[1]["cluster"]["held"] == owned[node.name] for node in self.nodes)
 
     def stop(self, node: Node, burst: Burst = Burst(), expected_code: int = 0) -> None:
+        """A stop that is expected to fail begins with a cut of the node's links."""
         if burst.out_mb > MOVING_BURST_MB:
             until("the shards have moved", self.is_balanced, 0.2)
         self.lanes.entries = [entry for entry in self.lanes.entries if entry is not node]
         paused = self.lanes.burst(node, burst) if self.lanes.entries else []
+        if expected_code != 0:
+            node.cut(self.lanes.entries)
         began = time.monotonic()
         node.send(SIGTERM)
         code = node.wait()
@@ -85,6 +88,7 @@ class Cluster:
             raise Violation(f"{node.name} has exited with {code} after {burst}; see {node.log}")
         if code != 0:  # the node has not closed its links in order, so a call could still be sent to it
             until("its links are down", lambda: all('"disconnected"' in e.log.read_text() for e in self.lanes.entries))
+            node.cut([])
         self.lanes.resume(paused)
 
     def start(self, node: Node) -> None:

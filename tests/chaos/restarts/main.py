@@ -72,8 +72,6 @@ class Scenario(Cluster):
         for station in STATIONS:
             self.lanes.order(station, "pause", 1)
             self.lanes.visit(station)
-            if self.lanes.hosts[station] == self.nodes[0].name:
-                self.lanes.order(station, "ballast", 8_000_000)
         self.stop(self.nodes[0], expected_code=1)
         named = {e["id"] for e in self.complaints(self.nodes[0]) if e["msg"] == "state is not handed over"}
         lost = {station for station in STATIONS if self.lanes.order(station)["visits"] == 0}

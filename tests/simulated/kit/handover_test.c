@@ -471,7 +471,7 @@ TEST_RUNS(a_stop_reports_a_process_that_is_stuck, WITH(MEMORY))
 TEST_RUNS(a_stop_reports_the_states_for_a_silent_peer, WITH(MEMORY))
 {
     mesh_test_cut(run.a, run.b);
-    assert_one_loss(stop_within(DRAIN_MS));
+    assert_one_loss(stop_within(2 * DRAIN_MS + SLACK_MS));
 }
 
 /* Without a taker, the end of the membership fails the task's call just as its waiter is interrupted. */

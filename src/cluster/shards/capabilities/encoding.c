@@ -125,6 +125,8 @@ int capabilities_receive_table(struct cluster *c, uint16_t slot, const struct cl
     stamps_receive_session(c, slot, m);
     if (count > 0 && c->members[slot].entry_count == 0)
         fencing_peer_serves(c);
+    for (uint32_t i = 0; i < count; i++)
+        takers_note_entry(c, entries[i].capability, slot);
     capabilities_set_entries(c, &c->members[slot], entries, count);
     return MESH_OK;
 }

@@ -302,6 +302,30 @@ TEST(a_stop_returns_the_backlog_that_its_handover_has_overtaken)
     expect_no_loss_until(1, 1);
 }
 
+static void expect_stop_without_loss(uint32_t node)
+{
+    uint64_t lost;
+    assert_int_equal(mesh_node_finish_stop(run.nodes[node], &lost), MESH_OK);
+    assert_int_equal(lost, 0);
+}
+
+TEST(a_stop_waits_for_a_state_that_is_still_leaving)
+{
+    throttle_links(BYTES_PER_S / 4, 0);
+    start((struct setup){.servers = 2, .shards = 1, .ids = 1, .bytes = STATE_MAX});
+    expect_stop_without_loss(0);
+    run.nodes[0] = run.nodes[1];
+    expect_no_loss_until(1, 1);
+}
+
+TEST(a_stop_waits_for_casts_that_are_still_leaving)
+{
+    start((struct setup){.servers = 1, .callers = 1, .shards = 1, .ids = 1});
+    queue_backlog(0, 15);
+    expect_stop_without_loss(1);
+    expect_no_loss_until(0, 1);
+}
+
 TEST(a_stop_waits_for_a_cast_that_is_still_arriving)
 {
     const mesh_bytes ballast = {zeros, sizeof zeros};
