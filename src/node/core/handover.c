@@ -162,6 +162,7 @@ static void handover_note_progress(struct membership *m, struct handover_survey 
     cluster_read_stats(m->cluster, &stats);
     if (survey.shared > 0 && (stats.delivered > h->delivered || states < h->states || survey.shared_shards < h->shards))
         h->progress_ns = clock_now_ns();
+    h->progress_ns = max_u64(h->progress_ns, barrier_progress_ns(m)); /* the states wait for bytes in transit */
     h->delivered = stats.delivered;
     h->states = survey.shared_shards < h->shards ? states : min_u64(h->states, states);
     h->shards = min_u64(h->shards, survey.shared_shards);

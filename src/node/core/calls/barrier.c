@@ -77,14 +77,23 @@ static bool barrier_awaits_reply(const struct membership *m)
     return false;
 }
 
-/* Postpones the deadline for the peers whose reply may be queued behind snapshots. */
+uint64_t barrier_progress_ns(const struct membership *m)
+{
+    const bool is_open = m->barrier.phase == BARRIER_COUNTING || m->barrier.phase == BARRIER_ANNOUNCING;
+    return is_open ? recalls_backlog_deadline_ns(m, m->barrier.began_ns, 0) : 0;
+}
+
+/* Postpones the deadline for the peers whose reply may be queued behind large messages or snapshots. */
 static void barrier_extend(struct membership *m)
 {
+    struct barrier *b = &m->barrier;
     uint16_t slot = 0;
+    b->due_ns = max_u64(b->due_ns, min_u64(recalls_backlog_deadline_ns(m, b->began_ns, BARRIER_WAIT_MS),
+                                           b->queued_ns + BARRIER_LARGE_MS * NS_PER_MS));
     for (const struct node_link *link; (link = barrier_next_link(m, &slot)) != NULL;)
         if (link->barrier.number != 0 && !link->barrier.is_late &&
             clock_boot_ms() < cluster_peer_progress_ms(m->cluster, slot) + BARRIER_WAIT_MS)
-            m->barrier.due_ns = max_u64(m->barrier.due_ns, link->barrier.asked_ns + BARRIER_BACKLOG_MS * NS_PER_MS);
+            b->due_ns = max_u64(b->due_ns, link->barrier.asked_ns + BARRIER_BACKLOG_MS * NS_PER_MS);
 }
 
 static void barrier_give_up_replies(struct membership *m)
@@ -191,6 +200,7 @@ static void barrier_begin(struct membership *m, uint64_t now_ns)
 {
     struct barrier *b = &m->barrier;
     b->is_wanted = false;
+    b->queued_ns = now_ns < b->passed_ns + BARRIER_PAUSE_MAX_MS * NS_PER_MS ? b->began_ns : now_ns;
     b->began_ns = now_ns;
     b->stamp = min_u64(membership_clock(m) + 1, INT64_MAX - 1);
     membership_observe_clock(m, b->stamp);
@@ -210,6 +220,7 @@ static void barrier_end_phase(struct membership *m, uint64_t now_ns)
         return;
     if (phase != BARRIER_RECOUNTING) {
         cluster_pass_barrier(m->cluster);
+        b->passed_ns = now_ns;
         m->runner.needs_run = true;
     }
     b->phase = BARRIER_IDLE;

@@ -11,7 +11,8 @@
  * (stragglers.h), and waits for that to be confirmed too.
  *
  * A peer that does not reply within BARRIER_WAIT_MS is *late*. No barrier waits for it until it has replied to a SYNC
- * in time, so that it delays a drain only once. Passing without a reply is logged.
+ * in time, so that it delays a drain only once. Passing without a reply is logged. A SYNC and its reply follow all
+ * earlier messages, so the wait is longer while a link carries large ones.
  *
  * Until the list is empty, further censuses find out which stragglers remain. They ignore the casts sent since the
  * barrier, hold nothing back, and give way to a barrier.
@@ -36,6 +37,7 @@ struct request;
 enum {
     BARRIER_WAIT_MS = 1000,
     BARRIER_BACKLOG_MS = 2000, /* the longest wait for a peer whose link is busy with snapshots */
+    BARRIER_LARGE_MS = 4000,   /* the longest wait behind large messages that keep flowing, for two barriers in a row */
     BARRIER_ANNOUNCE_MS = 250, /* the least time for the confirmation of a list, if the census has taken too long */
 };
 
@@ -56,10 +58,12 @@ struct peer_barrier {
 
 struct barrier {
     enum barrier_phase phase;
-    bool is_wanted;              /* a barrier must begin, even if no snapshot waits */
-    bool has_news;               /* barrier_run must be called before due_ns */
-    uint64_t due_ns;             /* when the phase ends without the missing replies, or the next census begins */
-    uint64_t began_ns, stamp;    /* of the last barrier; a straggler has a lower stamp */
+    bool is_wanted;           /* a barrier must begin, even if no snapshot waits */
+    bool has_news;            /* barrier_run must be called before due_ns */
+    uint64_t due_ns;          /* when the phase ends without the missing replies, or the next census begins */
+    uint64_t began_ns, stamp; /* of the last barrier; a straggler has a lower stamp */
+    uint64_t passed_ns;       /* when a barrier last passed */
+    uint64_t queued_ns;       /* the earliest time at which a snapshot behind the last barrier can have been queued */
     struct straggler_set listed; /* the list that the peers have */
     struct straggler_set found;  /* the stragglers that the open census has found on this node */
 
@@ -79,6 +83,9 @@ bool barrier_is_ending(const struct membership *m);
 
 /* Returns when barrier_run next has work, or UINT64_MAX. */
 uint64_t barrier_due_ns(const struct membership *m);
+
+/* Returns when a link last carried a part of a large message, if a barrier is open. Otherwise returns 0. */
+uint64_t barrier_progress_ns(const struct membership *m);
 
 /* Begins a barrier soon, to list the stragglers that this node has adopted from a peer. */
 void barrier_request(struct membership *m);

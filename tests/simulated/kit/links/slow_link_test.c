@@ -326,6 +326,20 @@ TEST(a_stop_waits_for_casts_that_are_still_leaving)
     expect_no_loss_until(0, 1);
 }
 
+/* Node 1 hands over its state of another capability, while it still sends casts to node 0. */
+TEST(a_move_waits_for_the_large_casts_of_its_node)
+{
+    const mesh_request other = {.capability = "other", .module = "Box", .id = mesh_str("x")};
+    start((struct setup){.servers = 1, .callers = 1, .shards = 1, .ids = 1});
+    serve(1, "other");
+    mesh_test_advance(SETTLE_MS);
+    assert_int_equal(mesh_castf(run.nodes[1], &other, "{0, 0, nil}"), MESH_OK);
+    queue_backlog(0, 3);
+    serve(0, "other");
+    expect_stop_without_loss(1);
+    expect_no_loss_until(0, 2);
+}
+
 TEST(a_stop_waits_for_a_cast_that_is_still_arriving)
 {
     const mesh_bytes ballast = {zeros, sizeof zeros};
