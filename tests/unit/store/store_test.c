@@ -48,6 +48,47 @@ static void queued_saves_form_the_next_commit(void **state)
     fake_fini(&f);
 }
 
+static void begin_in_group(struct store *store, struct store_step *step, const char *capability, uint16_t group)
+{
+    *step = (struct store_step){.row = {.part = STORE_STATE, .value = mesh_str("new")}};
+    snprintf(step->id, sizeof step->id, "%u", group);
+    step->save = (struct store_save){
+        .of = step_id(step->id), .version = step_version(1), .group = group, .rows = &step->row, .row_count = 1};
+    step->save.of.capability = mesh_str(capability);
+    step_begin_save(store, step);
+}
+
+/* The groups split the saves that the store thread takes together into a running commit and later ones. */
+static void giving_up_a_capability_spares_the_saves_of_others(void **state)
+{
+    (void)state;
+    struct fake f;
+    fake_init(&f);
+    f.hold = true;
+    struct store *store = fake_open(&f, true);
+    struct store_step first, running, taken, spared, queued;
+    begin_in_group(store, &first, "a", 1);
+    fake_await(&f, &f.begun, 1);
+    begin_in_group(store, &running, "b", 2);
+    begin_in_group(store, &taken, "c", 3);
+    begin_in_group(store, &spared, "d", 4);
+    fake_set(&f, &f.fail, UINT32_MAX);
+    store_give_up(store, mesh_str("a"));
+    fake_hold(&f, false);
+    assert_int_equal(step_await(&first), MESH_ELOST);
+
+    fake_await(&f, &f.begun, 2);
+    begin_in_group(store, &queued, "c", 5);
+    store_give_up(store, mesh_str("c"));
+    assert_int_equal(step_await(&taken), MESH_ELOST);
+    assert_int_equal(step_await(&queued), MESH_ELOST);
+    fake_set(&f, &f.fail, 0);
+    assert_int_equal(step_await(&running), MESH_OK);
+    assert_int_equal(step_await(&spared), MESH_OK);
+    store_close(store, 1000);
+    fake_fini(&f);
+}
+
 static bool has_poisoned_state(struct fake *f, const struct store_save *save)
 {
     (void)f;
@@ -426,6 +467,7 @@ int main(void)
         cmocka_unit_test(queued_saves_form_the_next_commit),
         cmocka_unit_test(saves_in_subqueues_are_counted_and_join_the_next_commit),
         cmocka_unit_test(groups_share_no_commit),
+        cmocka_unit_test(giving_up_a_capability_spares_the_saves_of_others),
         cmocka_unit_test(a_permanent_error_fails_only_its_save),
         cmocka_unit_test(saves_are_accepted_or_rejected_individually),
         cmocka_unit_test(a_failed_commit_is_retried_and_logged),
