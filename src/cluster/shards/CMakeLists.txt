@@ -11,6 +11,9 @@ mesh_sources(
     claims.c
     cluster.c
     conflicts.c
+    database/outage.c
+    database/stamps.c
+    database/standings.c
     duplicates.c
     fencing.c
     grants.c
@@ -21,7 +24,6 @@ mesh_sources(
     migration.c
     origin.c
     orphans.c
-    outage.c
     pacing.c
     partial.c
     partition.c
@@ -32,7 +34,5 @@ mesh_sources(
     route.c
     seniority.c
     shards.c
-    stamps.c
-    standings.c
     views.c
     yield.c)

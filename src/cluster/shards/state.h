@@ -669,7 +669,7 @@ const struct cluster_entry *seniority_choose(const struct cluster *c, const stru
 /* Updates since when this node has used the capability's options. Returns whether its table must be announced. */
 bool seniority_update(struct cluster *c, struct cluster_cap *cap);
 
-/* stamps.c: the proof that this node and one peer use the same database */
+/* database/stamps.c: the proof that this node and one peer use the same database */
 void stamps_request(struct cluster *c, uint16_t slot); /* starts a proof, unless one is running or just failed */
 void stamps_write(struct cluster *c);                  /* writes a stamp, and repeats that until it succeeds */
 void stamps_check_access(struct cluster *c);           /* stamps_write at a limited rate, if the node has peers */
@@ -683,7 +683,7 @@ int stamps_receive_prove(struct cluster *c, uint16_t slot, const struct cluster_
 int stamps_receive_proof(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 void stamps_run(struct cluster *c); /* call after capabilities_run, so that peers know the session before a proof */
 
-/* standings.c: whether this node uses the same database as a capability's other nodes */
+/* database/standings.c: whether this node uses the same database as a capability's other nodes */
 bool standings_is_witness(const struct cluster *c, const struct cluster_cap *cap, uint16_t slot);
 void standings_reconnected(struct cluster *c);
 void standings_run(struct cluster *c); /* call before capabilities_run */
@@ -695,7 +695,7 @@ static inline void standings_touch(struct cluster *c)
     c->dirty = true;
 }
 
-/* outage.c: ceding capabilities while only this node's database fails (rule 13) */
+/* database/outage.c: ceding capabilities while only this node's database fails (rule 13) */
 void outage_note_write(struct cluster *c);                /* call when this node has written a stamp */
 void outage_note_proof(struct cluster *c, uint16_t slot); /* call for each `proof` of a peer */
 void outage_run(struct cluster *c);                       /* call between standings_run and capabilities_run */

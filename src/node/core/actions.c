@@ -25,7 +25,6 @@
 #include "node/core/membership.h"
 #include "node/core/node.h"
 #include "node/storage/quarantine_store.h"
-#include "store/store.h"
 
 /* ---- releasing ---- */
 
@@ -398,8 +397,7 @@ void action_perform(struct membership *m, const struct cluster_action *a, struct
         store_proof_release(m);
         break;
     case CLUSTER_GIVE_UP:
-        store_give_up(m->proof.store, a->capability);
-        store_proof_release(m);
+        store_proof_give_up(m, a->capability);
         break;
     case CLUSTER_ELSEWHERE:
         elsewhere_record(m, a->capability, a->text);

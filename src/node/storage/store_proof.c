@@ -146,6 +146,12 @@ void store_proof_release(struct membership *m)
     pthread_mutex_unlock(&m->lock);
 }
 
+void store_proof_give_up(struct membership *m, mesh_bytes capability)
+{
+    store_give_up(m->proof.store, capability);
+    store_proof_release(m);
+}
+
 static uint64_t store_proof_age_ms(const _Atomic uint64_t *time_ns)
 {
     const uint64_t since_ns = atomic_load_explicit(time_ns, memory_order_relaxed);
@@ -166,7 +172,7 @@ void store_proof_add_health(struct membership *m, struct store_health *health)
 
 /* ---- stamps ----
  *
- * The stamps with which nodes prove that they share a database (cluster/shards/stamps.c) are system rows of part
+ * The stamps with which nodes prove that they share a database (shards/database/stamps.c) are system rows of part
  * STORE_STAMP.
  *
  * A node has one row, under its name. The value has three big-endian numbers: the stamp (64 bits), the Unix time of the

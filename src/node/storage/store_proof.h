@@ -1,4 +1,4 @@
-/* Connects the proof that nodes share a database (cluster/shards/standings.c) with the store and the durable layer.
+/* Connects the proof that nodes share a database (shards/database/standings.c) with the store and the durable layer.
  *
  * It reports reconnects and failures to the cluster, and performs its accesses to the stamps in a job. A reconnect
  * happens inside a commit, so that commit cannot be prevented. But every output of a durable process waits for a save
@@ -11,6 +11,8 @@
 
 #include <stdatomic.h>
 #include <stdint.h>
+
+#include <mesh/bytes.h>
 
 #include "actor/runtime/scheduler/background.h"
 #include "node/storage/elsewhere.h"
@@ -49,6 +51,9 @@ void store_proof_access(struct membership *m, uint64_t stamp);
 /* Completes the withheld saves whose fate is known, and all of them once the membership is closed. Call without the
  * lock. */
 void store_proof_release(struct membership *m);
+
+/* Performs CLUSTER_GIVE_UP, for withheld saves too. Call without the lock. */
+void store_proof_give_up(struct membership *m, mesh_bytes capability);
 
 /* Adds the withheld saves to the store's health. A long wait for a proof counts as a stall. Any thread. */
 void store_proof_add_health(struct membership *m, struct store_health *health);

@@ -21,6 +21,7 @@ mesh_test(property cpp_values cpp_values_test.cpp DETERMINISTIC COSTLY LIBRARIES
 mesh_test(property key_bounds key_bounds_test.cpp DETERMINISTIC COSTLY)
 mesh_test(property attempts attempts_test.c DETERMINISTIC)
 mesh_test(property proof proof_test.c proof_world.c DETERMINISTIC)
+mesh_test(property outage outage_test.c DETERMINISTIC)
 mesh_test(property posts posts_test.c testbed.c DETERMINISTIC RELEASE_TOO)
 mesh_test(property tables tables_test.c tables_model.c testbed.c DETERMINISTIC RELEASE_TOO)
 mesh_test(property due due_test.c testbed.c DETERMINISTIC RELEASE_TOO)

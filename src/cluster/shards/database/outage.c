@@ -84,7 +84,7 @@ static void outage_watch_peers(struct cluster *c)
 }
 
 /* Polls a witness if that is due. Returns whether its answers show that this node is alone with its failure. */
-static bool outage_poll(struct cluster *c, uint16_t slot)
+static bool outage_consult(struct cluster *c, uint16_t slot)
 {
     struct outage_poll *poll = &c->members[slot].proof.poll;
     if (poll->is_open)
@@ -120,7 +120,7 @@ static void outage_consider_ceding(struct cluster *c, struct cluster_cap *cap)
         if (!bit_get(cap->active, slot) || !outage_is_able(c, cap, slot))
             continue;
         polled++;
-        if (outage_poll(c, slot)) {
+        if (outage_consult(c, slot)) {
             outage_cede(c, cap, slot);
             return;
         }
