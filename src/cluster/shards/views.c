@@ -246,7 +246,7 @@ static uint16_t views_store_owner(const struct cluster *c, const struct cluster_
 void views_report_elsewhere(struct cluster *c, const struct cluster_cap *cap)
 {
     const struct member *owner = &c->members[views_store_owner(c, cap)];
-    char text[STORE_NAME_MAX + sizeof " of " + MESH_NAME_SIZE];
+    char text[STORE_NAME_MAX + sizeof " of " + RING_NAME_MAX_BYTES];
     snprintf(text, sizeof text, "%s of %.*s", owner->store != NULL ? owner->store : "the store", (int)owner->len,
              owner->name);
     action_add(c, (struct cluster_action){
