@@ -153,8 +153,8 @@ MESH_API int mesh_wait_for(mesh_node *node, uint32_t count, uint32_t timeout_ms)
  * drains first. Deferred calls that delay a move for twice drain_ms fail with MESH_ENOREPLY, and the calls of a handler
  * that delays the drain for six times drain_ms return MESH_ESTOPPING.
  * Errors: MESH_EINVAL (NULL, or this node is not in a cluster), MESH_ETIMEOUT (the drain continues), MESH_ENOTSAVED
- * (the drain is complete, but states were not handed over, or a discard has failed it), and those of
- * mesh_blocking. */
+ * (the drain is complete, but a discard has failed it, or states were not handed over, as when a lost peer has not
+ * returned for them within drain_ms), and those of mesh_blocking. */
 MESH_API int mesh_drain(mesh_node *node, uint32_t timeout_ms);
 
 /* Calls module:function on the node named target and waits for its return value, like rpc:call/5. A node may call
