@@ -84,7 +84,8 @@ def main() -> int:
         try:
             await_epmd(port)
             began = time.monotonic()
-            nodes.extend(Node([*command, f"--name=n{i}@127.0.0.1"], Path(folder, f"n{i}")) for i in range(options.nodes))
+            for i in range(options.nodes):
+                nodes.append(Node([*command, f"--name=n{i}@127.0.0.1"], Path(folder, f"n{i}")))
             return 0 if measure(nodes, began, options.seconds) else 1
         finally:
             for process in [*(node.process for node in nodes), epmd]:

@@ -35,7 +35,7 @@ static int serve(const char *listing)
     int queries = 0;
     const uint64_t until_ms = party_now_ms() + PARTY_TIMEOUT_MS;
     while (party_count(&dialler, &dialler.failures) + party_count(&dialler, &dialler.ups) < DIALS) {
-        uint8_t request[64];
+        uint8_t request[64] = {0};
         assert_true(party_now_ms() < until_ms);
         if (poll(&(struct pollfd){epmd, POLLIN, 0}, 1, 1) != 1)
             continue;
