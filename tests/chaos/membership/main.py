@@ -13,6 +13,7 @@ import subprocess
 import sys
 import tempfile
 import time
+from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -36,6 +37,7 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--cases", default="", metavar="REGEX", help="plays only the cases whose names match")
     parser.add_argument("--except", dest="omitted", default="^$", metavar="REGEX", help="omits those that match")
     parser.add_argument("--sample", type=int, metavar="N", help="plays N of them, chosen by the seed")
+    parser.add_argument("--first", default="^$", metavar="REGEX", help="a sample prefers the cases that match")
     parser.add_argument("--seed", type=int, default=int(os.environ.get("MESH_TEST_SEED") or 0))
     parser.add_argument("--parallel", type=int, default=20, metavar="N")
     parser.add_argument("--untimed", action="store_true", help=f"adds {UNTIMED_SLACK_S} s to each deadline")
@@ -48,16 +50,28 @@ def parse_arguments() -> argparse.Namespace:
     return parser.parse_args()
 
 
+def list_cases(is_mixed: bool) -> list[tuple[str, str]]:
+    """Returns pairs of a way and a fault."""
+    cases = [(way.name, name) for name, fault in FAULTS.items() for way in WAYS.values() if fault.applies(way)]
+    return cases + [(way, name) for name, scenario in SCENARIOS.items() for way in scenario.ways if not is_mixed]
+
+
 def choose_cases(args: argparse.Namespace) -> list[str]:
-    names = [f"{way.name}.{name}" for name, fault in FAULTS.items() for way in WAYS.values() if fault.applies(way)]
-    if not args.old:
-        names += [f"{way}.{name}" for name, scenario in SCENARIOS.items() for way in scenario.ways]
-    names = [name for name in names if re.search(args.cases, name) and not re.search(args.omitted, name)]
-    random.Random(args.seed).shuffle(names)
-    # A sample has each fault once before it has any twice.
-    faults = [name.split(".")[1] for name in names]
-    turns = {name: faults[:index].count(faults[index]) for index, name in enumerate(names)}
-    return sorted(names, key=turns.__getitem__)[:args.sample]
+    """A sample has each fault once before it has any twice, and spreads them evenly over the ways."""
+    cases = [case for case in list_cases(bool(args.old))
+             if re.search(args.cases, ".".join(case)) and not re.search(args.omitted, ".".join(case))]
+    random.Random(args.seed).shuffle(cases)
+    is_later = {case: not re.search(args.first, ".".join(case)) for case in cases}
+    ways: Counter[str] = Counter()
+    faults: Counter[str] = Counter()
+    names: list[str] = []
+    while cases and len(names) != args.sample:
+        way, fault = min(cases, key=lambda case: (faults[case[1]], is_later[case], ways[case[0]]))
+        cases.remove((way, fault))
+        ways[way] += 1
+        faults[fault] += 1
+        names.append(f"{way}.{fault}")
+    return names
 
 
 def fill_kit(kit: Kit, args: argparse.Namespace) -> None:
