@@ -46,7 +46,7 @@ def play_fault(site: Site, way: Way, fault: Fault) -> None:
     cluster.start()
     oracle = Oracle(cluster)
     oracle.start_calls()
-    stage = Stage(cluster)
+    stage = Stage(oracle)
     with stage.conditions:
         oracle.judge(fault.play(stage))
 

@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from datetime import datetime, timezone
 from pathlib import Path
 
+import database
 from machines import COOKIE, HUB, Machine, enter_private_network, ip, launch, request, run, until
 from name_server import RESOLV_CONF, NameServers
 from surroundings import LogReader, Relay, cover
@@ -18,6 +19,8 @@ from ways import DOMAIN, Way
 EPMD_PORT, LINK_PORT, HTTP_PORT = 4369, 4370, 8080
 TOKEN = "the-token-of-the-membership-scenario"
 STOP_S = 10
+CALL_S = 2  # the timeout of each request
+DRAIN_S = 5  # the default of --drain-ms
 # Dials each node every second, like libcluster's Epmd. A ping also ends a link whose other end is gone.
 BEAM_DIALS = "[spawn(fun Dial() -> net_adm:ping(N), timer:sleep(1000), Dial() end) || N <- [{}]]."
 
@@ -46,6 +49,10 @@ class Kit:
     @property
     def token(self) -> Path:
         return self.folder / "token"
+
+    @property
+    def database(self) -> Path:
+        return self.folder / "database"
 
     @property
     def is_mixed(self) -> bool:
@@ -126,6 +133,7 @@ class Member:
         self.relay: Relay | None = None
         self.log_reader: LogReader | None = None
         self.process: "subprocess.Popen[bytes] | None" = None
+        self.reported_losses = 0  # the number of states that its stops have reported as lost
 
     def __str__(self) -> str:
         return self.label
@@ -140,7 +148,8 @@ class Member:
         tell(f"{self} starts as {self.name}" + " with the previous release" * self.is_old)
         with self.log.open("ab") as log:
             out = self.log_reader.writer if self.log_reader else log.fileno()
-            self.process = subprocess.Popen(command, stdout=out, stderr=out, cwd=site.files)
+            self.process = subprocess.Popen(command, stdout=out, stderr=out, cwd=site.files,
+                                            env={**os.environ, **self.cluster.environment})
 
     @property
     def pid(self) -> int:
@@ -153,16 +162,21 @@ class Member:
         tell(f"{self} gets {number.name}")
         os.kill(self.pid, number)
 
-    def await_exit(self) -> None:
+    def await_exit(self, may_wait_s: int = 0) -> None:
+        """A report of a loss needs both the exit code and the line in the log."""
         assert self.process is not None
-        patience_s = STOP_S + self.cluster.site.slack_s
+        patience_s = STOP_S + may_wait_s + self.cluster.site.slack_s
         try:
-            self.process.wait(patience_s)
+            code = self.process.wait(patience_s)
         except subprocess.TimeoutExpired:
             raise Violation(f"stop: {self} still runs {patience_s} s after its signal") from None
+        tell(f"{self} has exited with {code}")
+        last_run = self.log.read_text().rpartition("INFO node starting")[2]
+        if code == 1 and (report := re.search(r"ERROR stopping with unsaved changes changes=(\d+)", last_run)):
+            self.reported_losses += int(report[1])
 
     def ask(self, path: str, message: object = None) -> tuple[int, str]:
-        return request(self.machine.host, self.http_port, TOKEN, path, message, 2000)
+        return request(self.machine.host, self.http_port, TOKEN, path, message, CALL_S * 1000)
 
     def cluster_metrics(self) -> dict[str, int]:
         """Returns the metrics `mesh_cluster_NAME`, or none if the node does not answer."""
@@ -181,7 +195,11 @@ class Cluster:
         self.members = [Member(self, index, self.new_machine(), is_old=index >= size)
                         for index in range(size + 2 * self.is_mixed)]
         self.beam_machine = self.new_machine() if self.is_mixed else None
+        self.environment: dict[str, str] = {}  # of the nodes
+        self.has_database = False
         self.publish()
+        if way.has_database:
+            self.add_database()
 
     def new_machine(self) -> Host:
         if not (self.way.is_local and self.machines):
@@ -217,6 +235,19 @@ class Cluster:
                "-setcookie", COOKIE, "-eval", BEAM_DIALS.format(names))
 
     # ---- Equipment, which is added before the start ----
+
+    def add_database(self) -> None:
+        if not self.has_database:
+            self.has_database = True
+            database.start_server(self.site.kit.database, self.site.files / "database", self.site.logs / "database.log")
+            self.environment["WITNESS_HAS_STORE"] = "1"
+            for member in self.members:
+                member.flags += [f"--store={database.URL}", "--wait-for-store"]
+
+    def add_slack_to_stops(self) -> None:
+        """For a fault that ends during a stop, whose deadline is like any other."""
+        for member in self.members:
+            member.flags += [f"--drain-ms={(DRAIN_S + self.site.slack_s) * 1000}"] * (self.site.slack_s > 0)
 
     def add_relays(self) -> None:
         loopback = "::1" if self.way.is_ipv6 else "127.0.0.1"

@@ -6,14 +6,15 @@ import contextlib
 import re
 import time
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from signal import SIGCONT, SIGKILL, SIGSTOP, SIGTERM, Signals
 
-from cluster import EPMD_PORT, Cluster, Host, Member, sleep_until, tell
+import database
+from cluster import DRAIN_S, EPMD_PORT, Cluster, Host, Member, sleep_until, tell
 from machines import run
 from name_server import ADDRESSES, NO_SUCH_NAME, SERVER_FAILURE
-from oracle import Excuse
+from oracle import RECOVERY_S, TAKEOVER_S, Excuse, Oracle, check_links, insist
 from surroundings import cpu_limited, hung
 from ways import Way
 
@@ -24,8 +25,9 @@ OVERRUN_S = 0.4
 class Stage:
     """The victim, and a second one, are random among the nodes that list the fewest peers."""
 
-    def __init__(self, cluster: Cluster) -> None:
-        self.cluster, self.choose, self.dns = cluster, cluster.site.choose, cluster.site.dns
+    def __init__(self, oracle: Oracle) -> None:
+        cluster = oracle.cluster
+        self.oracle, self.cluster, self.choose, self.dns = oracle, cluster, cluster.site.choose, cluster.site.dns
         candidates = [member for member in cluster.members if not member.is_old]
         self.choose.shuffle(candidates)
         self.victim, self.second = sorted(candidates, key=lambda each: len({*cluster.listed_by(each)} - {each}))[:2]
@@ -34,6 +36,10 @@ class Stage:
     @property
     def partition(self) -> Excuse:
         return Excuse(lost=self.cluster.members, alone=[self.victim])
+
+    @property
+    def peers(self) -> list[Member]:
+        return [member for member in self.cluster.members if member is not self.victim]
 
     def choose_pair(self) -> Member:
         """Chooses the victim anew, and returns a partner. If any two nodes do not list each other, these two do not."""
@@ -93,7 +99,8 @@ class Stage:
         listing = run(*self.victim.machine.enter, "ss", "-Htnp", "state", "established").decode()
         ports = re.findall(rf":(\d+) +\S+:(\d+) .*pid={self.victim.pid},", listing)
         own, other = self.choose.choice([(own, other) for own, other in sorted(ports)
-                                         if int(own) != self.victim.http_port and int(other) != EPMD_PORT])
+                                         if int(own) != self.victim.http_port
+                                         and int(other) not in (EPMD_PORT, database.PORT)])
         tell(f"the connection of {self.victim} from port {own} to {other}: {verdict}")
         with self.lasting(seconds) as end:
             for machine in self.cluster.machines:
@@ -103,10 +110,17 @@ class Stage:
 
     # ---- Pauses and restarts ----
 
+    @contextlib.contextmanager
+    def paused(self, members: list[Member]) -> Iterator[None]:
+        for member in members:
+            member.send(SIGSTOP)
+        yield
+        for member in members:
+            member.send(SIGCONT)
+
     def pause(self, seconds: float, is_whole_machine: bool = False) -> Excuse:
         with self.lasting(seconds) as end:
-            self.victim.send(SIGSTOP)
-            end.callback(self.victim.send, SIGCONT)
+            end.enter_context(self.paused([self.victim]))
             if is_whole_machine:
                 end.enter_context(self.isolated())
         return Excuse(lost=self.after_outage(seconds).lost and [self.victim])
@@ -124,7 +138,8 @@ class Stage:
         for victim in victims:
             victim.start()
         others = [member for member in self.cluster.members if member not in victims]
-        return Excuse(lost=victims if number == SIGKILL else [], alone=others if len(others) == 1 else [])
+        killed = victims if number == SIGKILL else []
+        return Excuse(lost=killed, alone=others if len(others) == 1 else [], killed=killed)
 
     def restart_some(self, count: int, number: Signals) -> Excuse:
         return self.restart([self.victim, self.second][:count], number)
@@ -136,7 +151,20 @@ class Stage:
             run(*self.victim.machine.enter, "ss", "--kill", "--tcp", "state", "connected", f"sport != {EPMD_PORT}")
             time.sleep(self.choose.uniform(0, 4))
         self.victim.start()
-        return Excuse(lost=[self.victim])
+        return Excuse(lost=[self.victim], killed=[self.victim])
+
+    def restart_without_seed(self) -> Excuse:
+        """The first node is the seed, where there is one. The third must find the second, which it does not list."""
+        seed, _, victim = self.cluster.members[:3]
+        self.end([seed], SIGTERM)
+        time.sleep(self.choose.uniform(0, 3))
+        self.restart([victim], longest_s=3)
+        others = [member for member in self.cluster.members if member not in (seed, victim)]
+        insist(lambda: check_links(victim, len(others) + self.cluster.is_mixed),
+               RECOVERY_S + self.cluster.way.poll_s + self.cluster.site.slack_s)
+        time.sleep(self.choose.uniform(0, 3))
+        seed.start()
+        return Excuse(alone=others if len(others) == 1 else [])
 
     def start_in_cut(self) -> Excuse:
         partner = self.choose_pair()
@@ -155,6 +183,68 @@ class Stage:
             self.victim.start()
             end.callback(self.victim.machine.plug)
         return Excuse()
+
+    # ---- Stops during an outage ----
+
+    def stop_during(self, outage: contextlib.AbstractContextManager[None], is_passing: bool) -> None:
+        """The victim gets its signal before it can have noticed the outage, or after. A passing outage ends in time for
+        the stop, and any other outlasts it. The victim then starts again."""
+        with self.lasting(6) as end:
+            end.enter_context(outage)
+            time.sleep(self.choose.choice([0.5, SILENCE_S + 2]))
+            self.victim.send(SIGTERM)
+            if not is_passing:
+                self.victim.await_exit(2 * DRAIN_S)
+        if is_passing:
+            self.victim.await_exit(2 * DRAIN_S)
+        self.victim.start()
+
+    def stop_alone(self, outage: contextlib.AbstractContextManager[None], is_passing: bool) -> Excuse:
+        self.stop_during(outage, is_passing)
+        return replace(self.partition, stranded=[] if is_passing or self.cluster.has_database else [self.victim])
+
+    def stop_in_cut(self, is_passing: bool) -> Excuse:
+        return self.stop_alone(self.isolated(), is_passing)
+
+    def stop_in_pause(self, is_passing: bool) -> Excuse:
+        return self.stop_alone(self.paused(self.peers), is_passing)
+
+    def stop_beside_pause(self) -> Excuse:
+        """One peer is paused, and the other can take all states."""
+        self.stop_during(self.paused([self.second]), is_passing=False)
+        return Excuse(lost=[self.second], alone=[peer for peer in self.peers if peer is not self.second])
+
+    def stop_while_paused(self) -> Excuse:
+        """The victim finds its signal when it continues, and its links have ended by then."""
+        self.stop_during(self.paused([self.victim]), is_passing=True)
+        return Excuse(lost=[self.victim])
+
+    # ---- The database ----
+
+    @contextlib.contextmanager
+    def without_database(self, members: list[Member]) -> Iterator[None]:
+        """The server's packets are dropped. In half of the cases, the nodes also learn that their connections end."""
+        is_told = self.choose.random() < 0.5
+        for member in members:
+            tell(f"{member} loses the database" + ", and its connections to it" * is_told)
+            member.machine.filter([f"tcp sport {database.PORT} drop"])
+            if is_told:
+                run(*member.machine.enter, "ss", "--kill", "--tcp", f"dport = {database.PORT}")
+        yield
+        for member in members:
+            member.machine.filter([])
+        tell("the database is back")
+
+    def lose_database(self) -> Excuse:
+        with self.without_database([self.victim]):
+            self.oracle.await_takeover(self.victim)
+        self.oracle.await_return(self.victim)
+        return Excuse(ceding=[self.victim])
+
+    def all_lose_database(self) -> Excuse:
+        with self.without_database(self.cluster.members):
+            time.sleep(TAKEOVER_S)
+        return Excuse(ceding=[])
 
     # ---- DNS. Links need no lookups, so nodes restart meanwhile ----
 
@@ -244,6 +334,7 @@ class Stage:
         """Another machine runs with a copy of the victim's settings."""
         twin = Member(self.cluster, self.victim.index, Host(self.cluster.site, self.cluster.way), is_old=False)
         twin.name, twin.label, twin.log = self.victim.name, "the twin", twin.log.with_name("twin.log")
+        twin.flags = self.victim.flags
         twin.start()
         time.sleep(8)
         self.end([twin], SIGKILL)
@@ -267,6 +358,7 @@ class Fault:
     play: Callable[[Stage], Excuse]
     applies: Callable[[Way], bool] = always
     equip: Callable[[Cluster], None] = lambda cluster: None
+    suits_mixed: bool = True  # False if it would hit the nodes of the previous release too, or needs their help
 
 
 def outages(seconds: int) -> dict[str, Fault]:
@@ -292,6 +384,15 @@ FAULTS = outages(2) | outages(6) | {
     "kill_one": Fault(partial(Stage.restart_some, count=1, number=SIGKILL)),
     "kill_two": Fault(partial(Stage.restart_some, count=2, number=SIGKILL)),
     "power_loss": Fault(Stage.power_loss, has_network),
+    "restart_without_seed": Fault(Stage.restart_without_seed),
+    "stop_in_cut": Fault(partial(Stage.stop_in_cut, is_passing=False), has_network),
+    "stop_in_cut_6s": Fault(partial(Stage.stop_in_cut, is_passing=True), has_network, Cluster.add_slack_to_stops),
+    "stop_in_pause": Fault(partial(Stage.stop_in_pause, is_passing=False), suits_mixed=False),
+    "stop_in_pause_6s": Fault(partial(Stage.stop_in_pause, is_passing=True), always, Cluster.add_slack_to_stops, False),
+    "stop_beside_pause": Fault(Stage.stop_beside_pause, equip=Cluster.add_slack_to_stops),
+    "stop_while_paused": Fault(Stage.stop_while_paused, equip=Cluster.add_slack_to_stops),
+    "lose_database": Fault(Stage.lose_database, has_network, Cluster.add_database, suits_mixed=False),
+    "all_lose_database": Fault(Stage.all_lose_database, has_network, Cluster.add_database, suits_mixed=False),
     "start_in_cut": Fault(Stage.start_in_cut, has_network),
     # Without a route for multicast, a node with gossip refuses to start.
     "start_before_network": Fault(Stage.start_before_network, lambda way: has_network(way) and way.name != "gossip"),

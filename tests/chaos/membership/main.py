@@ -19,17 +19,17 @@ from pathlib import Path
 
 from case import DISTURBED, FAILED, PASSED, SKIPPED
 from cluster import TOKEN, Kit
+from database import NOBODY, make_template
 from faults import FAULTS
 from machines import run
 from restraint import SCENARIOS
 from ways import WAYS
 
-NOBODY = 65534
 UNTIMED_SLACK_S = 30
 CASE_DEADLINE_S = 300
 ATTEMPTS = 3
 START_EVERY_S = 0.5  # cases that start together would compete for the processor
-ISOLATED = ["setpriv", "--pdeathsig", "KILL", "unshare", "--net", "--pid", "--mount-proc", "--kill-child"]
+ISOLATED = ["setpriv", "--pdeathsig", "KILL", "unshare", "--net", "--ipc", "--pid", "--mount-proc", "--kill-child"]
 
 
 def parse_arguments() -> argparse.Namespace:
@@ -51,8 +51,9 @@ def parse_arguments() -> argparse.Namespace:
 
 
 def list_cases(is_mixed: bool) -> list[tuple[str, str]]:
-    """Returns pairs of a way and a fault."""
-    cases = [(way.name, name) for name, fault in FAULTS.items() for way in WAYS.values() if fault.applies(way)]
+    """Returns pairs of a way and a fault. Nodes of the previous release do not find their peers in a database."""
+    cases = [(way.name, name) for name, fault in FAULTS.items() for way in WAYS.values()
+             if fault.applies(way) and not (is_mixed and (way.has_database or not fault.suits_mixed))]
     return cases + [(way, name) for name, scenario in SCENARIOS.items() for way in scenario.ways if not is_mixed]
 
 
@@ -81,6 +82,7 @@ def fill_kit(kit: Kit, args: argparse.Namespace) -> None:
         for source, copy in zip(sources, [kit.mesh(is_old), kit.module(is_old)]):
             shutil.copy(source, copy)
             copy.chmod(0o755)
+    make_template(kit.database)
     kit.token.touch(0o600)
     kit.token.write_text(TOKEN)
     try:

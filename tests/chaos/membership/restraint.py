@@ -44,7 +44,7 @@ def shared_network(site: Site, way: Way) -> None:
     oracles = [formed(site, way, service=service) for service in ("mesh", "other")]
     for oracle in oracles:
         oracle.start_calls()
-    first, second = (Stage(oracle.cluster) for oracle in oracles)
+    first, second = (Stage(oracle) for oracle in oracles)
     with first.isolated():
         restarted = second.restart([second.victim], SIGKILL)
         time.sleep(6)
@@ -81,7 +81,7 @@ def disconnect(site: Site, way: Way) -> None:
     caller, peer = site.choose.sample(others, 2)
     id = next(reply.id for reply in oracle.first.values() if reply.node == caller.name)
     tell(f"{caller} disconnects {peer}")
-    status, body = caller.ask(f"/call/game/Witness/{id}", ["disconnect", peer.name])
+    status, body = caller.ask(f"/call/game/{id}", ["disconnect", peer.name])
     if (status, body.strip()) != (200, "0"):
         raise Violation(f"apart: mesh_disconnect has failed: {status} {body}")
     watch_links({seed: 2, caller: 1, peer: 1}, site)

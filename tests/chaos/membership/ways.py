@@ -35,6 +35,7 @@ class Way:
     is_local: bool = False  # all nodes share a machine
     polls_dns: bool = False
     poll_s: int = 5
+    has_database: bool = False
 
     @property
     def uses_dns(self) -> bool:
@@ -60,4 +61,5 @@ WAYS = {way.name: way for way in [
     Way("dns_poll", DNS_POLL, polls_dns=True),
     Way("dns_poll_ipv6", (*DNS_POLL, "--dns-poll-poll-interval=20000"), has_epmd=False, is_ipv6=True, polls_dns=True,
         poll_s=20),
+    Way("postgres", (), has_database=True),
 ]}

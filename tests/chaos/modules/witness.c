@@ -1,11 +1,12 @@
-/* The process of the scenario `membership`. Each reply shows which copy of the process has answered, and whether its
- * node had peers.
+/* The processes of the scenario `membership`. Each reply shows which copy of the process has answered, and whether its
+ * node had peers. The module Durable is like Witness, and is durable if the variable WITNESS_HAS_STORE is set.
  *
  *    call ["add"]                     replies [Node, Peers, Copy, Count]
  *    call ["disconnect", Name]        calls mesh_disconnect, and replies with its result
  *    cast ["compute", Node, UntilMs]  on that node, computes until that time of CLOCK_MONOTONIC
  *    any other message                crashes the process, which is logged */
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/random.h>
 #include <time.h>
@@ -85,4 +86,14 @@ static const mesh_module witness = {.size = sizeof witness,
                                     .handle_call = witness_handle_call,
                                     .handle_cast = witness_handle_cast};
 
-MESH_PLUGIN(&witness);
+static mesh_module witness_durable;
+
+/* A node without a store would refuse a durable module. */
+__attribute__((constructor)) static void witness_define_durable(void)
+{
+    witness_durable = witness;
+    witness_durable.name = "Durable";
+    witness_durable.durable = getenv("WITNESS_HAS_STORE") != NULL;
+}
+
+MESH_PLUGIN(&witness, &witness_durable);
