@@ -19,6 +19,7 @@ types)
     mypy --strict --no-error-summary --cache-dir build/mypy tests/support/net/machines.py tests/chaos/servers/*.py
     mypy --strict --no-error-summary --cache-dir build/mypy --ignore-missing-imports tests/support/net/machines.py \
         tests/chaos/soak/*.py
+    mypy --strict --no-error-summary --cache-dir build/mypy tests/support/net/machines.py tests/system/discovery/*.py
     mypy --strict --no-error-summary --cache-dir build/mypy tests/chaos/runner/*.py
     mypy --strict --no-error-summary --cache-dir build/mypy tests/system/frozen/*.py
     MYPYPATH=tests/system/private:tests/support/net mypy --strict --no-error-summary --cache-dir build/mypy \

@@ -100,9 +100,10 @@ Path("mesh.yml").write_text(here)
 told = subprocess.run([mesh, "check-config", "mesh.yml", *flags], capture_output=True, text=True, timeout=100,
                       env={**env, "MESH_CONFIG": "mesh.yml", "HOME": os.getcwd()}, check=False)
 check(told.returncode == 0, f"the settings: {told.stderr}")
-check(re.search(r"^store +\S*postgres", told.stdout, re.MULTILINE)
-      and not re.search(r"^(connect|epmd|gossip|local-epmd|erlang-hosts|kubernetes|dns-)", told.stdout, re.MULTILINE),
-      f"the nodes find each other through the database: {told.stdout}")
+given = [line for line in told.stdout.splitlines() if not line.endswith(" default")]
+strategies = "connect", "epmd", "gossip", "local-epmd", "erlang-hosts", "kubernetes-dns", "dns-poll"
+check(any(re.match(r"store +postgresql:", line) for line in given)
+      and not any(line.startswith(strategies) for line in given), f"the nodes meet in the database: {given}")
 
 # ---- The image
 

@@ -10,7 +10,8 @@ from pathlib import Path
 
 from machines import COOKIE, PATIENCE_S, Machine, enter_private_network, launch, run, until
 
-FOLDER, MESH, MODULE, CASE = Path(sys.argv[1]), *sys.argv[2:]
+FOLDER = Path(sys.argv[1])
+MESH, MODULE, CASE = sys.argv[2:]
 SERVER = FOLDER / "pg"
 NODE_ROWS = "SELECT count(*) FROM mesh_rows WHERE part = 19 AND position('{}' IN value) > 0"  # STORE_NODE
 
@@ -80,7 +81,8 @@ class Pod(Machine):
 
 def await_cluster(pods: list[Pod]) -> None:
     for pod in pods:
-        until(f"{pod.log.name} has all peers", lambda: pod.peers() >= {other.name for other in pods if other is not pod})
+        others = {other.name for other in pods} - {pod.name}
+        until(f"{pod.log.name} has all peers", lambda: pod.peers() >= others)
         pod.await_log("is ready")
 
 

@@ -10,7 +10,9 @@
 #include "support/random.h"
 #include "support/rounds.h"
 
-enum { NODES_MAX = 40, ROWS_MAX = 3000, STEP_MS = 10, SECOND_MS = 1000, MINUTE_MS = 60000 };
+enum { NODES_MAX = 40, ROWS_MAX = 3000, STEP_MS = 10 };
+#define SECOND_MS UINT64_C(1000)
+#define MINUTE_MS UINT64_C(60000)
 
 struct table {
     struct node_row rows[ROWS_MAX];
@@ -105,7 +107,7 @@ static void begin_round(struct node *n)
     assert_non_null(n->round.rows);
     memcpy(n->round.rows, n->table->rows, n->round.count * sizeof *n->round.rows);
     n->read_version = n->table->version;
-    n->round_end_ms = now_ms + 1 + draw(NULL) % (3 * STEP_MS);
+    n->round_end_ms = now_ms + 1 + draw(NULL) % (UINT64_C(3) * STEP_MS);
 }
 
 static void end_round(struct node *n)
@@ -234,7 +236,7 @@ TEST(a_later_node_finds_a_cluster_of_any_size_at_any_time)
         const int count = round == 0 ? NODES_MAX - 1 : 1 + (int)(round % 4);
         seed = round + 1;
         start_cluster(count);
-        pass(draw(NULL) % (2 * NODE_TABLE_HEARTBEAT_MS));
+        pass(draw(NULL) % (UINT64_C(2) * NODE_TABLE_HEARTBEAT_MS));
         await_ready(start(count));
         assert_true(count_links(count) > 0);
         reset(state);
@@ -280,7 +282,7 @@ TEST(a_start_outwaits_an_outage_of_the_database)
     start_cluster(2);
     production.is_down = true;
     start(2);
-    pass(2 * NODE_TABLE_EXPIRY_MS);
+    pass(UINT64_C(2) * NODE_TABLE_EXPIRY_MS);
     assert_true(nodes[2].source->status.is_pending && nodes[2].source->status.is_doubtful);
     production.is_down = false;
     await_ready(&nodes[2]);
@@ -299,7 +301,7 @@ TEST(the_rows_of_a_copy_are_never_dialled)
         pass(NODE_TABLE_HEARTBEAT_MS + 2 * SECOND_MS);
         copy = production;
     }
-    pass(2 * NODE_TABLE_EXPIRY_MS);
+    pass(UINT64_C(2) * NODE_TABLE_EXPIRY_MS);
     assert_true(staging->was_alone && staging->dials == 0 && staging->dialled == 0);
     assert_int_equal(copy.count, 1);
 }
@@ -330,8 +332,8 @@ TEST(a_running_node_with_the_same_name_is_a_twin)
     for (int is_elsewhere = 0; is_elsewhere < 2; is_elsewhere++) {
         await_ready(start(0));
         struct node *twin = start_at(1, &production, is_elsewhere ? "10.0.0.2" : "10.0.0.1", 6000);
-        strcpy(twin->name, nodes[0].name);
-        strcpy(twin->round.own.name, nodes[0].name);
+        memcpy(twin->name, nodes[0].name, sizeof nodes[0].name);
+        memcpy(twin->round.own.name, nodes[0].name, sizeof nodes[0].name);
         await_ready(twin);
         assert_true(twin->source->status.twin_ms != 0);
         assert_string_equal(twin->source->status.twin, "10.0.0.1");
@@ -345,7 +347,7 @@ TEST(a_linked_cluster_writes_only_heartbeats)
 {
     start_cluster(5);
     const uint64_t before = production.version;
-    pass(10 * NODE_TABLE_HEARTBEAT_MS);
+    pass(UINT64_C(10) * NODE_TABLE_HEARTBEAT_MS);
     assert_in_range(production.version - before, 5 * 9, 5 * 10);
 }
 
