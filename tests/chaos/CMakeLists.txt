@@ -96,7 +96,7 @@ if(MESH_TESTS)
             # A node's pauses under a CPU limit depend on the machine's load, so that fault is left to `make chaos`.
             # The sample always has the cases that can lose a state, and those most sensitive to a handshake's cost.
             mesh_add_test(chaos brief_membership env PYTHONPATH=${PROJECT_SOURCE_DIR}/tests/support/net python3 -B
-                ${CMAKE_CURRENT_SOURCE_DIR}/membership/main.py --untimed --sample 36 --parallel 4 --except cpu_limit
+                ${CMAKE_CURRENT_SOURCE_DIR}/membership/main.py --untimed --sample 36 --parallel 5 --except cpu_limit
                 --first "stop_in_|postgres.lose_|all_lose_|^seed.*_seed|gossip.dead_names|_dns.cut_(node|inward)_2s"
                 $<TARGET_FILE:mesh> $<TARGET_FILE:chaos_witness> ${CMAKE_BINARY_DIR}/chaos/brief_membership)
             mesh_add_test(chaos previous_release ${CMAKE_CURRENT_SOURCE_DIR}/upgrade/build.sh)
