@@ -16,7 +16,7 @@ struct node_table_io {
 static void node_table_io_check(uv_timer_t *timer)
 {
     struct node_table_io *io = timer->data;
-    if (!atomic_load_explicit(&io->access->is_done, memory_order_acquire))
+    if (!io->access->has_ended(io->access))
         return;
     uv_timer_stop(timer);
     node_table_end_round(io->driver.source, clock_now_ms());
@@ -27,7 +27,6 @@ static void node_table_io_perform(struct discovery *d, const struct source_actio
 {
     struct node_table_io *io = (struct node_table_io *)d;
     (void)action;
-    atomic_store_explicit(&io->access->is_done, false, memory_order_relaxed); /* `begin` publishes it */
     io->access->begin(io->access);
     uv_timer_start(&io->check, node_table_io_check, NODE_TABLE_IO_CHECK_MS, NODE_TABLE_IO_CHECK_MS);
 }

@@ -3,17 +3,15 @@
 #ifndef NET_DISCOVERY_NODE_TABLE_IO_H
 #define NET_DISCOVERY_NODE_TABLE_IO_H
 
-#include <stdatomic.h>
-
 #include "net/discovery/node_table.h"
 #include "net/discovery/strategy.h"
 
 /* The access to a node table. It outlives the strategy, which may stop during a round. */
 struct node_table_access {
-    /* Starts `round` on another thread, which owns it until it sets is_done. Never blocks. */
+    /* Starts `round` on another thread, which owns it until has_ended returns true. Neither function blocks. */
     void (*begin)(struct node_table_access *access);
+    bool (*has_ended)(const struct node_table_access *access);
     struct node_table_round round;
-    _Atomic bool is_done; /* that thread's release pairs with the acquire in node_table_io_check */
 };
 
 /* The options of discovery_node_table, which has no `check`. */

@@ -23,6 +23,7 @@ struct node_rows {
     struct node_table_access access; /* first */
     struct background job;
     struct store *store;
+    uint64_t previous_ns; /* job.ended_ns when the last round began; only worker 0 uses it */
 };
 
 static bool node_rows_decode(const struct store_row *stored, struct node_row *row)
@@ -70,7 +71,6 @@ static int node_rows_change(void *context, const struct store_try *loaded)
     return round->renews ? node_rows_save(round, loaded) : MESH_OK;
 }
 
-/* The source repeats a round that has failed or met a conflict. */
 static int node_rows_run(struct background *job)
 {
     struct node_rows *n = container_of(job, struct node_rows, job);
@@ -80,23 +80,33 @@ static int node_rows_run(struct background *job)
                                                                              .change = node_rows_change,
                                                                              .context = &n->access.round,
                                                                              .tries = 1});
-    atomic_store_explicit(&n->access.is_done, true, memory_order_release);
-    return MESH_OK;
+    return n->access.round.outcome;
 }
 
 static void node_rows_begin(struct node_table_access *access)
 {
-    background_request(&((struct node_rows *)access)->job, 0);
+    struct node_rows *n = (struct node_rows *)access;
+    access->round.outcome = MESH_ESYSTEM; /* this stays if the job gets no thread */
+    n->previous_ns = atomic_load(&n->job.ended_ns);
+    background_request(&n->job, 0);
+}
+
+/* The job's end is stored after the round's result, so this load also acquires that. */
+static bool node_rows_has_ended(const struct node_table_access *access)
+{
+    const struct node_rows *n = (const struct node_rows *)access;
+    return atomic_load(&n->job.ended_ns) != n->previous_ns;
 }
 
 struct node_table_access *node_rows_create(struct runtime *rt, struct store *store)
 {
-    static const struct background_type type = {"node table", node_rows_run,
-                                                .retry = {.first_ms = 100, .max_ms = 1000}};
+    /* The job has no retries: the source repeats a failed round, and owns it in between. */
+    static const struct background_type type = {.name = "node table", .run = node_rows_run};
     if (store == NULL || !store_is_database(store))
         return NULL;
     struct node_rows *n = must_calloc(1, sizeof *n);
     n->access.begin = node_rows_begin;
+    n->access.has_ended = node_rows_has_ended;
     n->store = store;
     background_init(&n->job, rt, &type);
     return &n->access;
