@@ -45,7 +45,7 @@ typedef struct mesh_cluster_options {
                                * 1,000. A C node is disconnected after 3,000 ms, or after this time if it is shorter */
 
     /* Array of discovery_count strategies for finding peers; at most 16. Without any, a node whose store is PostgreSQL
-     * finds the other such nodes of that database. */
+     * finds the other C nodes of that database. */
     const mesh_discovery *discovery;
     size_t discovery_count;
 

@@ -54,6 +54,11 @@ static bool node_table_lacks(const struct node_table_entry *e, uint64_t now_ms)
     return !e->is_linked && now_ms >= e->foreign_until_ms;
 }
 
+static bool node_table_would_dial(const struct node_row *from, const struct node_row *to)
+{
+    return !from->is_passive && to->endpoint.port != 0;
+}
+
 /* ---- the request ---- */
 
 static bool node_table_has_expired(const struct node_table *t, const struct node_table_entry *e, uint64_t now_ms)
@@ -93,7 +98,7 @@ static uint64_t node_table_next_ms(const struct source *s)
 static void node_table_note_running(struct node_table *t, const struct node_table_entry *e, uint64_t now_ms)
 {
     struct discovery_status *status = &t->source.status;
-    if (e->row.endpoint.port == 0 || now_ms < e->foreign_until_ms)
+    if (!node_table_would_dial(&t->round->own, &e->row) || now_ms < e->foreign_until_ms)
         return;
     struct net_endpoint at = e->row.endpoint;
     at.port = t->ignores_ports ? 0 : at.port;
@@ -122,7 +127,7 @@ static struct node_table_entry node_table_observe(struct node_table *t, const st
         e.is_predecessor = false;
         node_table_note_running(t, &e, now_ms);
     }
-    const bool can_link = own->endpoint.port != 0 || row->endpoint.port != 0;
+    const bool can_link = node_table_would_dial(own, row) || node_table_would_dial(row, own);
     t->owes_answer |= (old == NULL || has_changed || old->is_linked) && node_table_lacks(&e, now_ms) && can_link;
     return e;
 }
@@ -227,12 +232,14 @@ struct source *node_table_create(struct roster *roster, const struct node_table_
                                           .destroy = node_table_destroy,
                                           .on_wrong_cookie = node_table_on_wrong_cookie};
     struct node_table *t = must_calloc(1, sizeof *t);
-    source_init(&t->source, &ops, roster, (struct roster_policy){.is_configured = true});
-    t->source.status.is_pending = t->source.status.knows_running = t->owes_answer = true;
+    source_init(&t->source, &ops, roster, (struct roster_policy){.is_configured = !options->is_passive});
+    t->source.status.is_pending = t->source.status.knows_running = !options->is_passive;
+    t->owes_answer = true;
     t->ignores_ports = options->ignores_ports;
     t->entries = must_calloc(1, sizeof *t->entries);
     t->round = options->round;
-    t->round->own = (struct node_row){.key = source_random(&t->source), .endpoint = options->own};
+    t->round->own = (struct node_row){
+        .key = source_random(&t->source), .endpoint = options->own, .is_passive = options->is_passive};
     snprintf(t->round->own.name, sizeof t->round->own.name, "%s", roster->options.own);
     return &t->source;
 }

@@ -11,6 +11,9 @@
  * - every NODE_TABLE_HEARTBEAT_MS, and to delete the rows that have not changed for NODE_TABLE_EXPIRY_MS. A running
  *   node whose row is deleted writes it again.
  *
+ * A *passive* node has other sources. It keeps a row and answers, but lists no node. So a cluster can give up its
+ * strategies, or return to them, one node at a time.
+ *
  * Of two nodes that start together, the later to write sees the other's row. A starting node gives the rows that it
  * finds NODE_TABLE_WATCH_MS to answer. Then it knows that no other node is running, and needs no further wait.
  *
@@ -38,6 +41,7 @@ struct node_row {
     uint64_t key;                 /* random */
     uint64_t renewal;             /* differs with each write */
     struct net_endpoint endpoint; /* with port 0, the node is not to be dialled, and only asks for answers */
+    bool is_passive;              /* the node dials no row, so it needs no answers */
     char name[NAME_MAX_BYTES + 1];
 };
 
@@ -57,6 +61,7 @@ struct node_table_round {
 
 struct node_table_options {
     struct net_endpoint own;
+    bool is_passive;
     bool ignores_ports;             /* the node dials every peer at a configured port */
     struct node_table_round *round; /* must outlive the source */
 };

@@ -77,8 +77,10 @@ static int node_table_io_start(const struct discovery_env *env, const void *opti
 {
     static const struct driver_ops ops = {node_table_io_perform, node_table_io_close};
     const struct node_table_io_options *o = options;
-    struct node_table_options source = {
-        .own.port = o->port, .ignores_ports = o->ignores_ports, .round = &o->access->round};
+    struct node_table_options source = {.own.port = o->port,
+                                        .is_passive = o->is_passive,
+                                        .ignores_ports = o->ignores_ports,
+                                        .round = &o->access->round};
     (void)reason;
     node_table_io_find_address(o->listen, source.own.address);
     struct node_table_io *io = must_calloc(1, sizeof *io);

@@ -1,5 +1,5 @@
 /* The strategy that finds nodes through their database (node_table.h). No setting names it: the owner of a node starts
- * it in place of the configured ones, and supplies the access to the database. */
+ * it, and supplies the access to the database. */
 #ifndef NET_DISCOVERY_NODE_TABLE_IO_H
 #define NET_DISCOVERY_NODE_TABLE_IO_H
 
@@ -17,9 +17,9 @@ struct node_table_access {
 /* The options of discovery_node_table, which has no `check`. */
 struct node_table_io_options {
     struct node_table_access *access;
-    const char *listen; /* the address on which the node listens; NULL: all */
-    uint16_t port;      /* 0 if other nodes are not to dial this one */
-    bool ignores_ports; /* as in node_table_options */
+    const char *listen;             /* the address on which the node listens; NULL: all */
+    uint16_t port;                  /* 0 if other nodes are not to dial this one */
+    bool is_passive, ignores_ports; /* as in node_table_options */
 };
 
 extern const struct discovery_strategy discovery_node_table;

@@ -29,7 +29,7 @@
 
 enum {
     ROSTER_MAX = 4096,                   /* the most names; linked and remembered ones may exceed it */
-    ROSTER_SOURCES_MAX = 16,             /* the most discovery sources */
+    ROSTER_SOURCES_MAX = 17,             /* the most discovery sources: 16 strategies and the node table */
     ROSTER_MEMORY = 0,                   /* the source index of lost nodes that are redialled; real sources follow */
     ROSTER_REMEMBERED_MAX = 64,          /* the most lost nodes, and the most parted ones, dialled from memory alone */
     ROSTER_PARTED_MAX = 1024,            /* the most unlisted nodes kept that left on purpose; the newest stay */

@@ -32,8 +32,8 @@ static bool node_rows_decode(const struct store_row *stored, struct node_row *ro
     if (stored->name.len != NODE_ROWS_KEY_BYTES || mesh_term_check(value.data, value.len, NULL, NULL) != MESH_OK)
         return false;
     row->key = load_be64(stored->name.data);
-    return mesh_match(value, "{~u, ~s, ~s, ~u}", &row->renewal, row->name, row->endpoint.address,
-                      &row->endpoint.port) == MESH_OK &&
+    return mesh_match(value, "{~u, ~s, ~s, ~u, ~o}", &row->renewal, row->name, row->endpoint.address,
+                      &row->endpoint.port, &row->is_passive) == MESH_OK &&
            names_valid_discovered(mesh_str(row->name));
 }
 
@@ -41,8 +41,8 @@ static int node_rows_save(const struct node_table_round *round, const struct sto
 {
     const struct node_row *own = &round->own;
     LOCAL_BUF(value);
-    int rc = mesh_build(&value, "{~u, ~s, ~s, ~u}", own->renewal, (const char *)own->name,
-                        (const char *)own->endpoint.address, own->endpoint.port);
+    int rc = mesh_build(&value, "{~u, ~s, ~s, ~u, ~o}", own->renewal, (const char *)own->name,
+                        (const char *)own->endpoint.address, own->endpoint.port, own->is_passive);
     if (rc != MESH_OK)
         return rc;
     const uint32_t count = round->expired_count + 1;

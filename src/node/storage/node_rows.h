@@ -2,7 +2,7 @@
  *
  * The rows have the part STORE_NODE, and a reserved process to themselves, so that their writes never conflict with
  * those of other system rows. A row's name is its key, as 8 big-endian bytes. Its value is the term
- * {Renewal, Name, Address, Port}, with binaries for the texts. Other rows are ignored and kept. */
+ * {Renewal, Name, Address, Port, IsPassive}, with binaries for the texts. Other rows are ignored and kept. */
 #ifndef NODE_STORAGE_NODE_ROWS_H
 #define NODE_STORAGE_NODE_ROWS_H
 

@@ -180,12 +180,12 @@ int junction_discovery_prepare(const mesh_cluster_options *options, mesh_buf fil
     return rc;
 }
 
-static int discovery_start_one(struct junction *j, const struct discovery_strategy *ops, const void *options,
-                               mesh_bytes file, mesh_reason *reason)
+/* Starts a strategy in s, which is the passive one or the next of the array. */
+static int discovery_start_one(struct junction *j, struct junction_strategy *s, const struct discovery_strategy *ops,
+                               const void *options, mesh_bytes file, mesh_reason *reason)
 {
     struct junction_discovery *d = &j->discovery;
-    assert(d->strategy_count < JUNCTION_STRATEGIES_MAX);
-    struct junction_strategy *s = &d->strategies[d->strategy_count];
+    assert(s == &d->passive || (d->strategy_count < JUNCTION_STRATEGIES_MAX && s == &d->strategies[d->strategy_count]));
     const struct discovery_env env = {.loop = d->timer.loop,
                                       .logger = &j->node->runtime.log,
                                       .roster = &d->roster,
@@ -198,20 +198,27 @@ static int discovery_start_one(struct junction *j, const struct discovery_strate
     if (rc != MESH_OK)
         return rc == MESH_EINVAL ? MESH_EINVAL : MESH_ESYSTEM;
     s->status = discovery_status_of(s->running);
-    d->strategy_count++;
+    d->strategy_count += s != &d->passive;
     j->parts++;
     return MESH_OK;
 }
 
-/* A client needs the answers of the other nodes, so it has a row too, but one without a port. */
+/* A client needs the answers of the other nodes, so it has a row too, but one without a port. It has none if it has
+ * strategies, or is a tool. */
 static int discovery_start_node_table(struct junction *j, const mesh_cluster_options *o, mesh_reason *reason)
 {
+    struct junction_discovery *d = &j->discovery;
+    const bool is_passive = o->discovery_count > 0, is_client = o->hidden || o->unregistered;
+    if (j->node->node_table == NULL || discovery_is_for_tool(o) || (is_client && is_passive))
+        return MESH_OK;
     const struct node_table_io_options options = {.access = j->node->node_table,
                                                   .listen =
                                                       j->is_local && o->listen == NULL ? loopback_address() : o->listen,
-                                                  .port = o->hidden || o->unregistered ? 0 : net_listen_port(j->net),
+                                                  .port = is_client ? 0 : net_listen_port(j->net),
+                                                  .is_passive = is_passive,
                                                   .ignores_ports = o->no_epmd && o->dial_port != 0};
-    return discovery_start_one(j, &discovery_node_table, &options, mesh_str(""), reason);
+    return discovery_start_one(j, is_passive ? &d->passive : &d->strategies[0], &discovery_node_table, &options,
+                               mesh_str(""), reason);
 }
 
 int junction_discovery_start(struct junction *j, const mesh_cluster_options *options, const mesh_buf files[],
@@ -234,15 +241,13 @@ int junction_discovery_start(struct junction *j, const mesh_cluster_options *opt
                                                      .limits = rt->limits});
     d->events_end = &d->events;
     d->is_running = true; /* needs no lock: there are no links yet, so no other thread reads it */
-    if (options->discovery_count == 0 && j->node->node_table != NULL && !discovery_is_for_tool(options))
-        return discovery_start_node_table(j, options, reason);
     int rc = MESH_OK;
     for (size_t i = 0; i < options->discovery_count && rc == MESH_OK; i++) {
         const mesh_discovery *given = &options->discovery[i];
-        rc = discovery_start_one(j, discovery_strategy_of(given->strategy), junction_discovery_options(given),
-                                 mesh_buf_bytes(&files[i]), reason);
+        rc = discovery_start_one(j, &d->strategies[i], discovery_strategy_of(given->strategy),
+                                 junction_discovery_options(given), mesh_buf_bytes(&files[i]), reason);
     }
-    return rc;
+    return rc == MESH_OK ? discovery_start_node_table(j, options, reason) : rc;
 }
 
 void junction_discovery_stop(struct junction *j)
@@ -257,6 +262,8 @@ void junction_discovery_stop(struct junction *j)
     for (size_t i = 0; i < d->strategy_count; i++)
         discovery_stop(d->strategies[i].running, junction_part_closed, j);
     d->strategy_count = 0;
+    if (d->passive.running != NULL)
+        discovery_stop(d->passive.running, junction_part_closed, j);
     assert(d->events == NULL);
     roster_fini(&d->roster);
     uv_close((uv_handle_t *)&d->timer, junction_handle_closed);

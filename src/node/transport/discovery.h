@@ -1,6 +1,7 @@
 /* Node discovery: runs the strategies and the *roster*, which decides which nodes to dial and when, on worker 0. It
  * reports links and failed dials to the roster, and dials for it. A node without strategies uses the node table of its
- * database (net/discovery/node_table.h). Even without that, the roster restores lost links.
+ * database (net/discovery/node_table.h), in which a node with strategies is passive. Even without any source, the
+ * roster restores lost links.
  *
  * admission.h and separation.c use the results to decide when to serve and what to report.
  *
@@ -17,7 +18,7 @@
 struct junction;
 struct discovery_event;
 
-enum { JUNCTION_STRATEGIES_MAX = ROSTER_SOURCES_MAX };
+enum { JUNCTION_STRATEGIES_MAX = ROSTER_SOURCES_MAX - 1 };
 
 /* A running discovery strategy. */
 struct junction_strategy {
@@ -30,8 +31,9 @@ struct junction_discovery {
     struct roster roster;
     struct junction_strategy strategies[JUNCTION_STRATEGIES_MAX];
     size_t strategy_count;
-    uv_timer_t timer; /* fires when the roster is next due */
-    uv_async_t wake;  /* wakes worker 0 for the queued events */
+    struct junction_strategy passive; /* a node table that finds no peers, and so is none of the strategies; or zeros */
+    uv_timer_t timer;                 /* fires when the roster is next due */
+    uv_async_t wake;                  /* wakes worker 0 for the queued events */
 
     /* The event queue, guarded by junction->lock. It needs no limit: worker 0 creates every link, so events cannot pile
      * up while that worker is busy. */

@@ -124,21 +124,33 @@ def stale_names() -> None:
     await_cluster(pods)
 
 
+def rolling() -> None:
+    """A cluster gives up its list of peers one node at a time."""
+    pods = [Pod(), Pod()]
+    for pod in pods:
+        pod.name = f"app@{pod.host}"
+    await_cluster([pod.start(url(), *(f"--connect={peer.name}" for peer in pods)) for pod in pods])
+    for index, old in enumerate(pods):
+        old.end(signal.SIGTERM)
+        pods[index] = Pod().start(url())  # the remaining node neither lists nor remembers this name
+        await_cluster(pods)
+        assert not pods[index].has_logged("is ready; connected to 0")
+
+
 def apart() -> None:
     production = [Pod().start(url()), Pod().start(url())]
     await_cluster(production)
     sql("CREATE DATABASE copy")
     run("psql", "-Xq", url("copy"), stdin=run("pg_dump", url()))
 
-    staging, foreign, listing, cut = Pod(), Pod(), Pod(), Pod()
+    staging, foreign, cut = Pod(), Pod(), Pod()
     for pod in production:
         pod.filter([f"ip saddr {staging.host} counter", f"ip saddr {cut.host} drop"])
     staging.start(url("copy"))
     foreign.start(url(), cookie="the-cookie-of-another-cluster")
-    listing.start(url(), "--connect=absent@127.0.0.1")
-    for pod in staging, foreign, listing:
+    for pod in staging, foreign:
         pod.await_log("is ready; connected to 0")
-    assert not listing.has_row() and foreign.has_row()
+    assert foreign.has_row()
     assert not foreign.has_logged("refused by a configured peer|discovery timed out")
     for pod in production:
         assert b"counter packets 0 " in run(*pod.enter, "nft", "list", "ruleset")
@@ -156,7 +168,7 @@ def main() -> None:
     os.chdir(SERVER)
     enter_private_network()
     try:
-        {"joining": joining, "stale_names": stale_names, "apart": apart}[CASE]()
+        {"joining": joining, "stale_names": stale_names, "rolling": rolling, "apart": apart}[CASE]()
     except BaseException:
         for log in sorted(FOLDER.glob("*.log")):
             print(f"---- {log.name}\n{log.read_text()[-3000:]}")

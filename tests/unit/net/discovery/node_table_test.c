@@ -60,17 +60,23 @@ static void on_dial(void *context, const char *name, struct net_dial_options opt
     nodes[atoi(name + 1)].dialled++;
 }
 
-static struct node *start_at(int i, struct table *table, const char *address, uint16_t port)
+static struct node *start_with(int i, struct table *table, struct node_table_options options)
 {
     struct node *n = &nodes[i];
     *n = (struct node){.table = table, .clock_ms = 1 + draw(NULL) % (1000 * MINUTE_MS)};
     snprintf(n->name, sizeof n->name, "n%d@h", i);
     roster_init(&n->roster,
                 &(struct roster_options){n->name, 3000, on_dial, draw, n, limits_create(limits_ignore_wake, NULL)});
-    struct node_table_options options = {.own.port = port, .round = &n->round};
-    snprintf(options.own.address, sizeof options.own.address, "%s", address);
+    options.round = &n->round;
     n->source = node_table_create(&n->roster, &options);
     return n;
+}
+
+static struct node *start_at(int i, struct table *table, const char *address, uint16_t port)
+{
+    struct node_table_options options = {.own.port = port};
+    snprintf(options.own.address, sizeof options.own.address, "%s", address);
+    return start_with(i, table, options);
 }
 
 static struct node *start(int i)
@@ -210,6 +216,7 @@ static int reset(void **state)
             kill_node(i);
     memset(nodes, 0, sizeof nodes);
     production.count = copy.count = 0;
+    production.version = 0;
     production.is_down = false;
     return 0;
 }
@@ -325,6 +332,17 @@ TEST(a_client_dials_and_is_not_dialled)
     pass(MINUTE_MS);
     assert_true(links[2][0] && links[2][1] && !links[2][3]);
     assert_int_equal(nodes[2].dialled, 0);
+}
+
+TEST(passive_nodes_are_dialled_but_neither_dial_nor_answer_each_other)
+{
+    for (int i = 0; i < 2; i++)
+        start_with(i, &production, (struct node_table_options){.own.port = 5000, .is_passive = true});
+    pass(UINT64_C(4) * NODE_TABLE_HEARTBEAT_MS);
+    assert_in_range(production.version, 2 * 4, 2 * 5);
+    await_ready(start(2));
+    assert_true(links[2][0] && links[2][1]);
+    assert_int_equal(nodes[0].dials + nodes[1].dials, 0);
 }
 
 TEST(a_running_node_with_the_same_name_is_a_twin)
