@@ -188,6 +188,8 @@ static struct background *provoke(struct background *job)
     }
     if (job == &lab.node->membership->search)
         durable_capabilities_search(lab.node->membership, runtime_capability(&lab.node->runtime, "lab"));
+    else if (job == &lab.node->membership->proof.elsewhere.job)
+        elsewhere_record(lab.node->membership, mesh_str("other"), mesh_str("another store"));
     else
         background_request(job, 0);
     return job;
