@@ -110,6 +110,15 @@ static void node_table_note_running(struct node_table *t, const struct node_tabl
     }
 }
 
+/* Whether the name was linked at the last round. With a new row, that link may lead to a dead predecessor. */
+static bool node_table_was_linked(const struct node_table *t, const char *name)
+{
+    for (uint32_t i = 0; i < t->count; i++)
+        if (t->entries[i].is_linked && strcmp(t->entries[i].row.name, name) == 0)
+            return true;
+    return false;
+}
+
 /* Returns the entry for another node's row. old: its entry of the previous round, or NULL. */
 static struct node_table_entry node_table_observe(struct node_table *t, const struct node_row *row,
                                                   const struct node_table_entry *old, uint64_t now_ms)
@@ -129,6 +138,7 @@ static struct node_table_entry node_table_observe(struct node_table *t, const st
     }
     const bool can_link = node_table_would_dial(own, row) || node_table_would_dial(row, own);
     t->owes_answer |= (old == NULL || has_changed || old->is_linked) && node_table_lacks(&e, now_ms) && can_link;
+    t->owes_answer |= old == NULL && e.is_linked && can_link && node_table_was_linked(t, row->name);
     return e;
 }
 

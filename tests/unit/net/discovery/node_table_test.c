@@ -261,6 +261,16 @@ TEST(a_restart_waits_briefly_and_dials_no_dead_node)
     assert_true(nodes[1].was_alone && nodes[1].dials == 0);
 }
 
+TEST(a_replacement_is_answered_while_the_link_to_its_predecessor_lasts)
+{
+    start_cluster(2);
+    links[1][0] = false; /* node 0 does not notice the kill */
+    kill_node(1);
+    start_at(1, &production, "10.0.0.2", 5001)->is_cut = true;
+    await_ready(&nodes[1]);
+    assert_false(nodes[1].was_alone);
+}
+
 TEST(a_dial_has_the_recorded_endpoint)
 {
     start_at(0, &production, "10.0.0.7", 4370)->is_cut = true;
