@@ -6,6 +6,6 @@ mesh_test(system discovery_dns dns_io_test.c truncating_dns.c dnsmasq.c SLOW_IN 
 mesh_test(system discovery_beam beam_test.c RELEASE_ONLY)
 target_compile_definitions(system_discovery_beam PRIVATE
     MESH_GOSSIP_ESCRIPT="${CMAKE_CURRENT_SOURCE_DIR}/gossip.escript")
-foreach(case joining stale_names rolling apart)
+foreach(case joining stale_names rolling authorities apart)
     mesh_script_test(discovery_store_${case} store_test.sh mesh account ARGS ${case} SLOW_IN release asan tsan)
 endforeach()

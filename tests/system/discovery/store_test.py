@@ -137,6 +137,18 @@ def rolling() -> None:
         assert not pods[index].has_logged("is ready; connected to 0")
 
 
+def authorities() -> None:
+    """Each node has the cookie, and a certificate that only it trusts."""
+    for pod in Pod(), Pod():
+        pod.name = f"app@{pod.host}"
+        certificate, key = FOLDER / f"{pod.host}.pem", FOLDER / f"{pod.host}.key"
+        run("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj",
+            f"/CN={pod.host}", "-addext", f"subjectAltName=IP:{pod.host}", "-out", certificate, "-keyout", key)
+        pod.start(url(), f"--tls-cert={certificate}", f"--tls-key={key}", f"--tls-ca={certificate}")
+        pod.await_log("is ready; connected to 0")
+        assert not pod.has_logged("refused by a configured peer|discovery timed out")
+
+
 def apart() -> None:
     production = [Pod().start(url()), Pod().start(url())]
     await_cluster(production)
@@ -168,7 +180,7 @@ def main() -> None:
     os.chdir(SERVER)
     enter_private_network()
     try:
-        {"joining": joining, "stale_names": stale_names, "rolling": rolling, "apart": apart}[CASE]()
+        {case.__name__: case for case in (joining, stale_names, rolling, authorities, apart)}[CASE]()
     except BaseException:
         for log in sorted(FOLDER.glob("*.log")):
             print(f"---- {log.name}\n{log.read_text()[-3000:]}")
