@@ -31,6 +31,8 @@ struct counter {
     int count;
 };
 
+static const mesh_field fields[] = {MESH_FIELD(struct counter, count), {0}};
+
 static int counter_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
     (void)self;
@@ -40,7 +42,6 @@ static int counter_call(mesh_process *self, void *state, mesh_from from, mesh_te
 
 static mesh_node *start(const char *name, mesh_store *store)
 {
-    static const mesh_field fields[] = {MESH_FIELD(struct counter, count), {0}};
     static const mesh_module module = {.size = sizeof module,
                                        .name = "Counter",
                                        .fields = fields,
@@ -178,6 +179,21 @@ static struct background *job_at(int index)
     return job;
 }
 
+static void on_wiped(const struct wipe_request *request)
+{
+    (void)request;
+}
+
+/* A wipe uses the store only for a module that is not durable. */
+static void request_wipe(struct runtime *rt)
+{
+    static const mesh_module module = {
+        .size = sizeof module, .name = "Cache", .fields = fields, .handle_call = counter_call};
+    assert_int_equal(mesh_register_module(lab.node, &module), MESH_OK);
+    wipe_shard(rt, &(struct wipe_request){
+                       .capability = runtime_capability(rt, "lab"), .shards = 4, .epoch = 1, .done = on_wiped});
+}
+
 /* Gives the job a reason to use the store, and returns it. A proof begins on a node that joins, so it is that node's.
  */
 static struct background *provoke(struct background *job)
@@ -190,6 +206,8 @@ static struct background *provoke(struct background *job)
         durable_capabilities_search(lab.node->membership, runtime_capability(&lab.node->runtime, "lab"));
     else if (job == &lab.node->membership->proof.elsewhere.job)
         elsewhere_record(lab.node->membership, mesh_str("other"), mesh_str("another store"));
+    else if (job == &lab.node->state.wipes.job)
+        request_wipe(job->runtime);
     else
         background_request(job, 0);
     return job;
