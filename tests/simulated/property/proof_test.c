@@ -213,15 +213,18 @@ static void fail_over(struct model *w)
     for (uint32_t i = 1; i < w->count; i++)
         w->nodes[i].is_idle = model_random(w, 2) == 0;
     const uint64_t failed_ms = w->now_ms;
+    uint32_t prompt = 0; /* the nodes that have followed too soon to cede */
     for (uint32_t i = 0; i < w->count; i++) {
         model_wait(w, model_random(w, 3000));
         model_redirect(w, i, COPY);
+        prompt += w->now_ms < failed_ms + CEDE_MS;
     }
-    const bool may_cede = w->now_ms >= failed_ms + CEDE_MS;
     model_wait(w, 2000);
     for (uint32_t i = 0; i < w->count; i++)
         EXPECT(w, model_trust(w, i) == CLUSTER_TRUSTED && !w->nodes[i].was_refuted);
-    if (!may_cede || !await_returns(w))
+    for (uint32_t i = 0; i < prompt; i++)
+        EXPECT(w, w->nodes[i].notes[CLUSTER_NOTE_CEDED] == 0);
+    if (!await_returns(w))
         expect_no_shard_moved(w);
     expect_served_from(w, COPY);
 }
