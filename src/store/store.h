@@ -180,6 +180,9 @@ void store_await_stop(struct store *store);
  * all running loads of a database fail. Later ones wait as usual. Callbacks may run before it returns. Thread-safe. */
 void store_give_up(struct store *store, mesh_bytes capability);
 
+/* Whether store_give_up has been called since this time of clock_now_ns. Thread-safe. */
+bool store_gave_up_since(const struct store *store, uint64_t since_ns);
+
 /* Whether the current stop has given up. Thread-safe. */
 bool store_has_given_up(struct store *store);
 

@@ -44,3 +44,8 @@ void store_give_up(struct store *store, mesh_bytes capability)
     if (queued != NULL)
         store_complete(store, queued, MESH_ELOST);
 }
+
+bool store_gave_up_since(const struct store *store, uint64_t since_ns)
+{
+    return atomic_load_explicit(&store->gives_up_loads_ns, memory_order_relaxed) > since_ns;
+}

@@ -22,7 +22,8 @@
 #include "support/store/fake.h"
 
 enum { NODES = 3, SHARDS = 16, IDS = 26, SETTLE_MS = 5000, TAKEOVER_MS = 15000, RETURN_MS = 15000 };
-enum fault { NO_FAULT, REFUSES, IS_SILENT, IS_FULL, FAULTS };
+enum { REMINDER_MS = 2 * SETTLE_MS };
+enum fault { NO_FAULT, REFUSES, IS_SILENT, IS_READ_ONLY, IS_LOCKED, IS_FULL }; /* the last two move no shard */
 
 static struct member {
     struct fake fake;
@@ -55,13 +56,29 @@ static int add_and_reply(mesh_process *self, void *state, mesh_from from, mesh_t
     return rc == MESH_OK ? mesh_replyf(from, "~i", *(int64_t *)state) : rc;
 }
 
+static int add_or_set_reminder(mesh_process *self, void *state, mesh_term message)
+{
+    if (mesh_match(message, ":remind") != MESH_OK)
+        return add_to_int64(self, state, message);
+    return mesh_remindf(self, "later", clock_wall_ms() + REMINDER_MS, 0, "nil");
+}
+
+static int count_reminder(mesh_process *self, void *state, mesh_term message)
+{
+    (void)self;
+    (void)message;
+    ++*(int64_t *)state;
+    return MESH_OK;
+}
+
 static void start(struct member *m, const char *name)
 {
     mesh_module module = {.size = sizeof module,
                           .name = "Plain",
                           .state_size = sizeof(int64_t),
                           .handle_call = add_and_reply,
-                          .handle_cast = add_to_int64,
+                          .handle_cast = add_or_set_reminder,
+                          .handle_info = count_reminder,
                           .snapshot = snapshot_int64,
                           .restore = restore_int64};
     fake_init(&m->fake);
@@ -254,6 +271,29 @@ TEST(a_capability_that_no_peer_has_stays_with_its_unsaved_steps)
     mesh_test_advance(SETTLE_MS);
     assert_string_equal(mesh_test_call(a->node, "own", "Durable", "x", "0"), "8");
     end();
+}
+
+/* After the crash of a node, a marker is saved before each reminder that an earlier activation has set. */
+TEST(a_marker_that_cannot_be_withdrawn_keeps_no_id_down)
+{
+    for (enum fault fault = REFUSES; fault <= IS_SILENT; fault++) {
+        begin(1);
+        for (char id[] = "a"; id[0] < 'a' + IDS; id[0]++) {
+            const mesh_request to = {.capability = "lab", .module = "Durable", .id = mesh_str(id)};
+            assert_int_equal(mesh_castf(a->node, &to, ":remind"), MESH_OK);
+        }
+        expect_totals(a, "Durable", "0", "7");
+        mesh_test_crash(b->node);
+        mesh_test_advance(REMINDER_MS - 1000);
+        expect_totals(a, "Durable", "0", "7");
+        set_fault(c, fault);
+        mesh_test_advance(TAKEOVER_MS);
+        assert_int_equal(held(a), SHARDS);
+        mesh_test_advance(SETTLE_MS);
+        expect_totals(a, "Durable", "0", "8");
+        assert_logged("WARN cannot clear the marker of a saved message *");
+        end();
+    }
 }
 
 TEST(a_drain_without_the_store_ends_and_reports_the_unsaved_steps)

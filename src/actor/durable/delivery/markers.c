@@ -222,11 +222,13 @@ static int marker_try_withdrawal(struct coroutine *c, const struct marker *marke
 static void marker_withdraw(struct coroutine *c, const struct marker *marker)
 {
     struct runtime *rt = c->self.runtime;
-    const uint64_t until_ns = clock_now_ns() + MARKER_WITHDRAW_MS * NS_PER_MS;
+    const uint64_t began_ns = clock_now_ns(), until_ns = began_ns + MARKER_WITHDRAW_MS * NS_PER_MS;
     int rc;
-    /* MESH_ELOST: the node has given its store up, or may no longer use it. */
+    /* MESH_ELOST: the node has given its store up, or may no longer use it. A node that gives up its shards must not
+     * wait for the store either, although it cannot even load the row. */
     while ((rc = marker_try_withdrawal(c, marker)) != MESH_OK && rc != MESH_ELOST && clock_now_ns() < until_ns &&
-           !atomic_load_explicit(&rt->stopping, memory_order_relaxed))
+           !atomic_load_explicit(&rt->stopping, memory_order_relaxed) &&
+           !store_gave_up_since(rt->durable->store, began_ns))
         marker_pause(c);
     if (rc != MESH_OK)
         log_limited(&rt->log, &rt->durable->log_posts, clock_now_ns(), MESH_LOG_WARN,
