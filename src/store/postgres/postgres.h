@@ -110,6 +110,9 @@ int postgres_explain(const struct postgres *p, const char *state, const char *me
 /* Whether a SQLSTATE is in a list of states and classes that ends with NULL. */
 bool postgres_state_is_among(const char *state, const char *const *states);
 
+/* Whether the SQLSTATE says nothing: poolers report their own failures as a protocol, system or internal error. */
+bool postgres_lacks_state(const char *state);
+
 /* Whether a failure, given as for postgres_explain, may end without a change to the node's settings or privileges. */
 bool postgres_is_away(const char *state, const char *message);
 

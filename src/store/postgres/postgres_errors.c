@@ -42,8 +42,7 @@ static const struct postgres_advice {
      "a function of the store was dropped, or the search_path has changed: restart the node"},
 };
 
-/* Whether the SQLSTATE says nothing: poolers report their own failures as a protocol, system or internal error. */
-static bool postgres_lacks_state(const char *state)
+bool postgres_lacks_state(const char *state)
 {
     static const char *const generic[] = {"08P01", "58000", "XX000", NULL};
     return state[0] == '\0' || postgres_state_is_among(state, generic);

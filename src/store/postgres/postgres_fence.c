@@ -17,12 +17,12 @@
 
 enum { POSTGRES_CLOSE_MS = 1000 };
 
-/* Whether an error proves that the statement was rolled back. SQLSTATE classes 08 (connection) and 57 (shutdown) and
- * XX000 (internal error), which poolers also report, and 40003 leave the outcome unknown. */
+/* Whether an error proves that the statement was rolled back. SQLSTATE classes 08 (connection) and 57 (shutdown),
+ * 40003, and the states that poolers report leave the outcome unknown. */
 static bool postgres_is_rolled_back(const struct postgres_conn *conn, const char state[6])
 {
-    static const char *const unknown[] = {"08", "57", "XX000", "40003", NULL};
-    return !conn->lost && state[0] != '\0' && !postgres_state_is_among(state, unknown);
+    static const char *const unknown[] = {"08", "57", "40003", NULL};
+    return !conn->lost && !postgres_lacks_state(state) && !postgres_state_is_among(state, unknown);
 }
 
 PGresult *postgres_end_commit(struct postgres *p, struct postgres_conn *conn, char state[6], store_reason *why)

@@ -446,8 +446,12 @@ static void a_save_fails_only_if_an_internal_error_persists(void **state)
     server_ask("DELETE FROM mesh_states");
     const int lasting = commit_alone(DATABASE_DIRECT, &row, 1);
     server_ask("DROP FUNCTION spoil CASCADE; DROP SEQUENCE commits");
+    add_trigger("RAISE system_error", "DEFERRED"); /* the state that other poolers use */
+    const int of_system = commit_alone(DATABASE_DIRECT, &row, 1);
+    server_ask("DROP FUNCTION spoil CASCADE");
     assert_int_equal(passing, MESH_OK);
     assert_int_equal(lasting, MESH_ESYSTEM);
+    assert_int_equal(of_system, MESH_ESYSTEM);
 }
 
 static void a_save_fails_only_if_the_server_keeps_lacking_memory_for_it(void **state)
