@@ -36,6 +36,7 @@ mesh_sources(
     postgres/postgres_fence.c
     postgres/postgres_hosts.c
     postgres/postgres_list.c
+    postgres/postgres_locks.c
     postgres/postgres_read.c
     postgres/postgres_pool.c
     postgres/postgres_primary.c

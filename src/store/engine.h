@@ -217,6 +217,9 @@ struct store_engine {
     int (*settle)(void *context, store_reason *why);
     int (*count_clients)(void *context, struct store_clients *clients, store_reason *why);
 
+    /* Optional: finds out whether a commit waits for a lock on the server. Thread-safe. */
+    int (*find_lock_wait)(void *context, bool *found, store_reason *why);
+
     /* Optional: implements store_copy. */
     int (*copy)(void *context, const char *to, store_reason *why);
     /* Optional: implements store_check. With `idle`, no commit runs during the call, so its state may be read too. */
@@ -249,6 +252,9 @@ bool store_is_ending(const struct store *store);
 
 /* Reports that long work advances, so that a close keeps waiting for it. Takes no lock. */
 void store_note_progress(struct store *store);
+
+/* Reports that a commit has just been waiting for a lock on the server. */
+void store_note_lock_wait(struct store *store);
 
 /* Returns the logger, which stays valid until store_log_end. After NULL, do not call store_log_end. */
 struct logger *store_log_begin(struct store *store);

@@ -127,10 +127,24 @@ int system_rows_load(struct store *store, struct store_version *version, store_r
     return error;
 }
 
+/* An error is not logged: a managed service may withhold the answer. */
+static void store_look_for_lock(struct store *store)
+{
+    struct store_query query = {.is_load = false};
+    bool found = false;
+    if (store_begin_query(store, &query))
+        store_end_query(store, &query, store->engine->find_lock_wait(store->context, &found, &query.why));
+    if (found)
+        store_note_lock_wait(store);
+}
+
 int store_probe(struct store *store)
 {
     const struct store_id absent = {mesh_str(""), mesh_str("system"), mesh_str("probe")};
-    return system_rows_read(store, &(struct store_read){.kind = STORE_READ_PROCESS, .of = &absent});
+    const int error = system_rows_read(store, &(struct store_read){.kind = STORE_READ_PROCESS, .of = &absent});
+    if (error == MESH_OK && store->engine->find_lock_wait != NULL && store_is_stalled(store))
+        store_look_for_lock(store);
+    return error;
 }
 
 int store_find(struct store *store, const struct store_id *of, enum store_part part, mesh_bytes name,

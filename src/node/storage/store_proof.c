@@ -61,12 +61,11 @@ static void store_proof_watch(struct membership *m)
 
 void store_proof_before_run(struct membership *m)
 {
-    mesh_reason why;
     if (m->proof.store == NULL)
         return;
     (void)store_proof_poll(m);
     store_proof_watch(m);
-    cluster_set_store_failing(m->cluster, store_read_condition(m->proof.store, &why) != STORE_UNTROUBLED);
+    cluster_set_store_failing(m->cluster, store_may_fail_alone(m->proof.store));
 }
 
 void store_proof_after_run(struct membership *m)

@@ -172,4 +172,5 @@ const struct store_engine postgres_engine = {.shared = true,
                                              .find_tagged = postgres_find_tagged,
                                              .scan = postgres_scan,
                                              .count_clients = postgres_count_clients,
+                                             .find_lock_wait = postgres_find_lock_wait,
                                              .check = postgres_check};

@@ -122,6 +122,7 @@ static inline bool postgres_is_outage(const store_reason *why)
     return why->cause == STORE_CAUSE_AWAY || why->cause == STORE_CAUSE_SPACE;
 }
 
+#define POSTGRES_LOCK_TIMEOUT "55P03"
 #define POSTGRES_ROW_SECURITY "row-level security"
 #define POSTGRES_OTHER_STORE "has another store than the one that this node opened"
 #define POSTGRES_SILENT "did not respond within connect_timeout"
@@ -200,5 +201,6 @@ int postgres_list_due(void *context, const struct store_due_query *query, store_
 int postgres_list_ids(void *context, const struct store_ids_query *query, store_id_fn id, void *id_context,
                       store_reason *why);
 int postgres_list_rows(void *context, const struct store_range *range, struct store_page *page, store_reason *why);
+int postgres_find_lock_wait(void *context, bool *found, store_reason *why);
 
 #endif

@@ -18,7 +18,8 @@ static const struct postgres_advice {
      "SCHEMA public TO ROLE, or CREATE SCHEMA AUTHORIZATION ROLE"},
     {"3F000", "no schema has been selected", "create a schema that the search_path names, and let this role use it"},
     {"25006", "read-only", "this server is read-only, like a standby: use the primary's address, or list all servers"},
-    {"55P03", "lock timeout", "look for a transaction that holds a lock, or that waits for a synchronous standby"},
+    {POSTGRES_LOCK_TIMEOUT, "lock timeout",
+     "look for a transaction that holds a lock, or that waits for a synchronous standby"},
     {"", POSTGRES_OTHER_STORE, "correct the address, or restart the node to use that store"},
     {POSTGRES_DISK_FULL, POSTGRES_NO_SPACE, "free disk space on the server"},
     {"53300", "too many clients", POSTGRES_TOO_MANY},
@@ -95,7 +96,7 @@ bool postgres_is_away(const char *state, const char *message)
                                            "not allowed",
                                            NULL};
     /* Connection, rollback, resources, operator intervention; read-only, lock timeout. */
-    static const char *const states[] = {"08", "40", "53", "57", "25006", "55P03", NULL};
+    static const char *const states[] = {"08", "40", "53", "57", "25006", POSTGRES_LOCK_TIMEOUT, NULL};
     if (state[0] == '\0')
         return message[0] == '\0' || postgres_mentions_any(message, of_libpq);
     if (postgres_lacks_state(state))

@@ -37,6 +37,8 @@ PGresult *postgres_end_commit(struct postgres *p, struct postgres_conn *conn, ch
     if (result != NULL)
         return result;
     p->was_cancelled = p->was_cancelled || strcmp(state, POSTGRES_ABANDONED) == 0;
+    if (p->store != NULL && strcmp(state, POSTGRES_LOCK_TIMEOUT) == 0)
+        store_note_lock_wait(p->store);
     if (!postgres_is_rolled_back(conn, state))
         state[0] = '\0';
     /* A server that is read-only was demoted in a switchover. */

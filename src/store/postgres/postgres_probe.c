@@ -215,7 +215,7 @@ static void postgres_on_answer(struct postgres_probe *probe)
         postgres_on_role(probe);
     else if (answered)
         postgres_on_store(probe);
-    else if (is_alive && strcmp(state, "55P03") == 0 &&
+    else if (is_alive && strcmp(state, POSTGRES_LOCK_TIMEOUT) == 0 &&
              postgres_is_same_server(&probe->server, &probe->expected->current))
         postgres_probe_accept(probe); /* a locked table is no reason to leave the server */
     else

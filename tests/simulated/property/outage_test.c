@@ -41,13 +41,17 @@ static bool reach(struct fake *f)
     while (m->fault == IS_SILENT && clock_now_ns() < store_give_up_ns(f->front) &&
            f->front->gives_up_loads_ns <= began_ns)
         wait_ns(STORE_GIVE_UP_POLL_MS * NS_PER_MS);
+    if (m->fault == IS_LOCKED)
+        store_note_lock_wait(f->front);
     return m->fault != IS_SILENT && m->fault != REFUSES;
 }
 
 static void set_fault(struct member *m, enum fault fault)
 {
+    static const store_reason full = {.text = "the disk is full", .cause = STORE_CAUSE_SPACE};
     m->fault = fault;
-    fake_set(&m->fake, &m->fake.fail, fault == IS_FULL ? UINT32_MAX : 0);
+    m->fake.why = fault == IS_FULL ? &full : NULL;
+    fake_set(&m->fake, &m->fake.fail, fault >= IS_READ_ONLY ? UINT32_MAX : 0);
 }
 
 static int add_and_reply(mesh_process *self, void *state, mesh_from from, mesh_term message)
@@ -180,7 +184,7 @@ TEST(a_node_without_its_store_gives_up_its_shards_until_that_works_again)
     for (uint64_t seed = 0; seed < random_seeds(3); seed++) {
         begin(seed);
         const uint64_t share = held(c);
-        set_fault(c, REFUSES + seed % (FAULTS - 1));
+        set_fault(c, REFUSES + seed % IS_READ_ONLY);
         leave_steps_waiting(c);
         mesh_test_advance(TAKEOVER_MS);
         assert_int_equal(held(c), 0);
@@ -225,6 +229,19 @@ TEST(nothing_moves_if_all_lose_the_store_some_seconds_apart)
             mesh_test_advance(4000);
         }
         expect_states(a);
+        assert_int_equal(cessions(), 0);
+        end();
+    }
+}
+
+/* The peers can write only because they do not have these saves. */
+TEST(nothing_moves_for_a_lock_or_a_full_disk)
+{
+    for (enum fault fault = IS_LOCKED; fault <= IS_FULL; fault++) {
+        begin(1);
+        set_fault(c, fault);
+        leave_steps_waiting(c);
+        mesh_test_advance(TAKEOVER_MS);
         assert_int_equal(cessions(), 0);
         end();
     }

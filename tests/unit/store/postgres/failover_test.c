@@ -280,6 +280,41 @@ static void a_commit_has_a_deadline_and_leaves_one_backend(void **state)
     store_close(store, LONG_MS);
 }
 
+/* A lock is found by the probe or, without one, when it times out. Another stall is not taken for a lock. */
+static void a_wait_for_a_lock_is_no_failure_of_one_node(void **state)
+{
+    const char *const keys[] = {"dbname", NULL}, *const values[] = {database_address(primary, DATABASE_DIRECT), NULL};
+    struct store *store = open_as_app();
+    PGconn *holder = pq.connectdbParams(keys, values, 1);
+    struct store_step step;
+    (void)state;
+    assert_int_equal(step_do(store, "a", 0, "one"), MESH_OK);
+    set_standby_away(true);
+    step_begin(store, &step, "a", 1, "two");
+    AWAIT(store_may_fail_alone(store));
+    AWAIT(store_probe(store) == MESH_OK);
+    assert_true(store_may_fail_alone(store));
+    set_standby_away(false);
+    assert_int_equal(step_await(&step), MESH_OK);
+
+    pq.clear(pq.exec(holder, "BEGIN; SELECT FROM mesh_states FOR UPDATE"));
+    step_begin(store, &step, "a", 2, "three");
+    AWAIT(store_is_stalled(store));
+    AWAIT(store_probe(store) == MESH_OK && !store_may_fail_alone(store) && health_of(store).failures == 0);
+    pq.clear(pq.exec(holder, "COMMIT"));
+    assert_int_equal(step_await(&step), MESH_OK);
+    store_close(store, LONG_MS);
+
+    postgres_default_times.lock_ms = 50;
+    store = open_as_app();
+    pq.clear(pq.exec(holder, "BEGIN; SELECT FROM mesh_states FOR UPDATE"));
+    step_begin(store, &step, "a", 3, "four");
+    AWAIT(fails_with(store, "lock timeout") && !store_may_fail_alone(store));
+    pq.finish(holder);
+    assert_int_equal(step_await(&step), MESH_OK);
+    store_close(store, LONG_MS);
+}
+
 /* ---- Few connections ---- */
 
 /* The saves queue behind a commit that waits, and then form one batch, which is large enough for two writers. */
@@ -687,6 +722,7 @@ int main(void)
         cmocka_unit_test_setup(a_stop_ends_a_waiting_commit, reset),
         cmocka_unit_test_setup(an_abandoned_batch_is_not_taken_for_the_next, reset),
         cmocka_unit_test_setup(a_commit_has_a_deadline_and_leaves_one_backend, reset),
+        cmocka_unit_test_setup(a_wait_for_a_lock_is_no_failure_of_one_node, reset),
         cmocka_unit_test_setup(two_connections_are_enough, reset),
         cmocka_unit_test_setup(idle_connections_are_closed, reset),
         cmocka_unit_test_setup(the_pool_grows_after_a_restart_behind_a_pooler, reset),
