@@ -59,10 +59,10 @@ static void driver_on_timer_closed(uv_handle_t *handle)
     driver_release(handle->data);
 }
 
-void discovery_note_foreign(struct discovery *d, const char *name)
+void discovery_note_wrong_cookie(struct discovery *d, const char *name)
 {
-    if (d->source->ops->on_foreign != NULL)
-        d->source->ops->on_foreign(d->source, name, clock_now_ms());
+    if (d->source->ops->on_wrong_cookie != NULL)
+        d->source->ops->on_wrong_cookie(d->source, name, clock_now_ms());
 }
 
 const struct discovery_status *discovery_status_of(const struct discovery *d)

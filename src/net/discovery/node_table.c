@@ -220,7 +220,7 @@ void node_table_end_round(struct source *source, uint64_t now_ms)
 
 /* ---- the source ---- */
 
-static void node_table_on_foreign(struct source *s, const char *name, uint64_t now_ms)
+static void node_table_on_wrong_cookie(struct source *s, const char *name, uint64_t now_ms)
 {
     struct node_table *t = (struct node_table *)s;
     for (uint32_t i = 0; i < t->count; i++)
@@ -240,7 +240,7 @@ struct source *node_table_create(struct roster *roster, const struct node_table_
     static const struct source_ops ops = {.next = node_table_next,
                                           .next_ms = node_table_next_ms,
                                           .destroy = node_table_destroy,
-                                          .on_foreign = node_table_on_foreign};
+                                          .on_wrong_cookie = node_table_on_wrong_cookie};
     struct node_table *t = must_calloc(1, sizeof *t);
     source_init(&t->source, &ops, roster, (struct roster_policy){.is_configured = !options->is_passive});
     t->source.status.is_pending = t->source.status.knows_running = !options->is_passive;

@@ -33,7 +33,7 @@ enum {
     NODE_TABLE_LISTED_MS = 5000, /* how long a change lists a node in a small cluster */
     NODE_TABLE_HEARTBEAT_MS = 15000,
     NODE_TABLE_EXPIRY_MS = 60000,
-    NODE_TABLE_FOREIGN_MS = 600000, /* a node with another cookie or CA is ignored for this long */
+    NODE_TABLE_FOREIGN_MS = 600000, /* a node that has refused the cookie is ignored for this long */
 };
 
 /* The row of one run of a node. */

@@ -42,8 +42,8 @@ struct source_ops {
     /* Frees the source and its resources. If NULL, free() is used. */
     void (*destroy)(struct source *s);
 
-    /* Learns that a node has another cookie or CA. A source that lists other clusters too may end its listing. */
-    void (*on_foreign)(struct source *s, const char *name, uint64_t now_ms);
+    /* Learns that a node has refused this one's cookie. A source that lists other clusters too may end its listing. */
+    void (*on_wrong_cookie)(struct source *s, const char *name, uint64_t now_ms);
 };
 
 /* The state common to all discovery sources. Each embeds it as its first member. */

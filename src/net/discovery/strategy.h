@@ -62,8 +62,8 @@ struct discovery_strategy {
  * Call exactly once per successful start. */
 void discovery_stop(struct discovery *d, void (*stopped)(void *context), void *context);
 
-/* Reports that a dialled node has another cookie or certificate authority. */
-void discovery_note_foreign(struct discovery *d, const char *name);
+/* Reports that a dialled node has refused this one's cookie. */
+void discovery_note_wrong_cookie(struct discovery *d, const char *name);
 
 /* Returns the strategy's status, which is valid until discovery_stop. */
 const struct discovery_status *discovery_status_of(const struct discovery *d);

@@ -137,10 +137,8 @@ bool junction_discovery_on_dial_failed(struct junction *j, const char *name, con
         return true;
     discovery_apply_events(j); /* the queued events happened before this failure */
     const bool is_news = roster_dial_failed(&j->discovery.roster, name, reason, clock_now_ms());
-    /* Other faults of certificates, such as their expiry, occur within one cluster. */
-    const bool is_foreign = reason->wrong_cookie || reason->refusal == REFUSAL_CERTIFICATE_AUTHORITY;
-    for (size_t i = 0; i < j->discovery.strategy_count && is_foreign; i++)
-        discovery_note_foreign(j->discovery.strategies[i].running, name);
+    for (size_t i = 0; i < j->discovery.strategy_count && reason->wrong_cookie; i++)
+        discovery_note_wrong_cookie(j->discovery.strategies[i].running, name);
     if (verdict_of(reason) == DIAL_REFUSED) /* record the refusal first, because discovery_run may let the node boot */
         admission_tick(j);
     discovery_run(j);

@@ -138,15 +138,16 @@ def rolling() -> None:
 
 
 def authorities() -> None:
-    """Each node has the cookie, and a certificate that only it trusts."""
-    for pod in Pod(), Pod():
+    """Each node has the cookie, and a certificate that only it trusts. The later one must not serve."""
+    for verdict in "is ready; connected to 0", "refused by a configured peer":
+        pod = Pod()
         pod.name = f"app@{pod.host}"
         certificate, key = FOLDER / f"{pod.host}.pem", FOLDER / f"{pod.host}.key"
         run("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj",
             f"/CN={pod.host}", "-addext", f"subjectAltName=IP:{pod.host}", "-out", certificate, "-keyout", key)
         pod.start(url(), f"--tls-cert={certificate}", f"--tls-key={key}", f"--tls-ca={certificate}")
-        pod.await_log("is ready; connected to 0")
-        assert not pod.has_logged("refused by a configured peer|discovery timed out")
+        pod.await_log(verdict)
+    assert not pod.has_logged("is ready")
 
 
 def apart() -> None:

@@ -139,7 +139,7 @@ static void end_dial(struct node *n, struct node *peer)
     } else if (peer->cookie != n->cookie) {
         const struct net_reason reason = {.why = NET_HANDSHAKE, .mismatch = true, .wrong_cookie = true};
         (void)roster_dial_failed(&n->roster, peer->name, &reason, time_of(n));
-        n->source->ops->on_foreign(n->source, peer->name, time_of(n));
+        n->source->ops->on_wrong_cookie(n->source, peer->name, time_of(n));
     } else {
         links[n - nodes][peer - nodes] = links[peer - nodes][n - nodes] = true;
         roster_link_up(&n->roster, peer->name, time_of(n));
