@@ -358,7 +358,7 @@ static int handle_op(mesh_process *self, void *state, mesh_from from, struct op 
     }
     if (settings.flushes_ops && is_durable(s.process) && !op->script.only_reads && !op_is_public(op))
         (void)step_note_effect(&s, schedules_set_flush(&s));
-    stamps_write(&s);
+    stamps_update(&s);
     if (from.call != NULL && op->script.reply == REPLY_FIRST)
         s.has_output = reply(from, op, *s.state) == MESH_OK;
     const int rc = step_act(&s);

@@ -31,7 +31,7 @@ static int delete_stamp(mesh_process *self, enum stamp_place place)
                          : mesh_table_delete_range(self, STAMP, NULL);
 }
 
-void stamps_write(struct script_step *s)
+void stamps_update(struct script_step *s)
 {
     const enum stamp_place place = s->script->stamp;
     if (place == STAMP_NOWHERE || !is_durable(s->process))

@@ -10,7 +10,7 @@
 void stamps_begin(void);
 
 /* Makes the change that the script names, if any, and records it in the step's op. */
-void stamps_write(struct script_step *s);
+void stamps_update(struct script_step *s);
 
 /* The process is deleted, with its tables and tags. */
 void stamps_on_deletion(int process);
