@@ -40,6 +40,11 @@ await grep -q "its durable processes are in $dir/a.db of a@127.0.0.1, as its own
 run 1 call b 1 :balance
 kill "$pid"
 wait "$pid"
+# The note is a stored format, which later releases must read.
+run 0 python3 -c 'import sqlite3, sys
+for name, text in sqlite3.connect(sys.argv[1]).execute("SELECT name, value FROM states WHERE part = 20"):
+    print(name.decode(), text.decode())' "$dir/b.db"
+has_line "accounts $dir/a.db of a@127.0.0.1"
 run 0 "$program" export "$dir/a.jsonl" --store "$dir/a.db"
 run 0 "$program" import "$dir/a.jsonl" --store "$dir/b.db"
 start b
