@@ -253,8 +253,8 @@ bool store_is_ending(const struct store *store);
 /* Reports that long work advances, so that a close keeps waiting for it. Takes no lock. */
 void store_note_progress(struct store *store);
 
-/* Reports that a commit has just been waiting for a lock on the server. */
-void store_note_lock_wait(struct store *store);
+/* Reports that a commit has just met an obstacle on the server that any node would meet, such as a lock. */
+void store_note_common_failure(struct store *store);
 
 /* Returns the logger, which stays valid until store_log_end. After NULL, do not call store_log_end. */
 struct logger *store_log_begin(struct store *store);

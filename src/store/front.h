@@ -107,7 +107,7 @@ struct store {
     struct list loads, listings;     /* of struct store_query, oldest first */
     uint64_t load_progress_ns;       /* like progress_ns, for loads */
     uint64_t load_failed_ns;         /* the end of the last load, if it failed; else 0 */
-    uint64_t locked_until_ns;        /* until then, commits count as waiting for a lock on the server */
+    uint64_t common_until_ns;        /* the last store_note_common_failure counts until then */
     struct store_stall {
         uint64_t since_ns, logged_ns; /* 0: no stall has been logged */
     } save_stall, load_stall;

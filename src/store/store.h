@@ -376,8 +376,9 @@ enum store_condition {
 /* Returns the first of these that applies, and fills `why` if there is one. Thread-safe. */
 enum store_condition store_read_condition(struct store *store, mesh_reason *why);
 
-/* Whether the store has a condition that another node's connection may not have. A full disk or a lock on the server is
- * none: any node would meet it with the same saves. Only store_probe finds a lock before its timeout. Thread-safe. */
+/* Whether the store has a condition that another node's connection may not have. A full disk, a lock or a damaged table
+ * is none: any node would meet it with the same saves. Only store_probe finds a lock before its timeout. Thread-safe.
+ */
 bool store_may_fail_alone(struct store *store);
 
 /* Loads an absent process, since nothing else would reveal the outage of an idle database. A continuing failure is

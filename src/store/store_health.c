@@ -16,7 +16,7 @@
 enum {
     STORE_LOG_INTERVAL_MS = 60000, /* a continuing failure or stall is logged at this interval */
     STORE_MONITOR_MS = 100,        /* between two turns of the monitor */
-    STORE_LOCKED_MS = 3000,        /* a wait for a lock is assumed to last this long after it was seen */
+    STORE_COMMON_MS = 3000,        /* a common failure is assumed to last this long after it was seen */
 };
 
 uint32_t store_stall_ms = 3000;
@@ -240,10 +240,10 @@ enum store_condition store_read_condition(struct store *store, mesh_reason *why)
     return STORE_STALLED;
 }
 
-void store_note_lock_wait(struct store *store)
+void store_note_common_failure(struct store *store)
 {
     pthread_mutex_lock(&store->lock);
-    store->locked_until_ns = clock_now_ns() + STORE_LOCKED_MS * NS_PER_MS;
+    store->common_until_ns = clock_now_ns() + STORE_COMMON_MS * NS_PER_MS;
     pthread_mutex_unlock(&store->lock);
 }
 
@@ -254,9 +254,9 @@ bool store_may_fail_alone(struct store *store)
     if (condition == STORE_UNTROUBLED || condition == STORE_FULL)
         return false;
     pthread_mutex_lock(&store->lock);
-    const bool is_locked = clock_now_ns() < store->locked_until_ns;
+    const bool is_common = clock_now_ns() < store->common_until_ns;
     pthread_mutex_unlock(&store->lock);
-    return !is_locked;
+    return !is_common;
 }
 
 void store_count_reconnect(struct store *store)

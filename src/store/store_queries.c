@@ -135,7 +135,7 @@ static void store_look_for_lock(struct store *store)
     if (store_begin_query(store, &query))
         store_end_query(store, &query, store->engine->find_lock_wait(store->context, &found, &query.why));
     if (found)
-        store_note_lock_wait(store);
+        store_note_common_failure(store);
 }
 
 int store_probe(struct store *store)

@@ -25,6 +25,14 @@ static bool postgres_is_rolled_back(const struct postgres_conn *conn, const char
     return !conn->lost && !postgres_lacks_state(state) && !postgres_state_is_among(state, unknown);
 }
 
+/* Whether the error of a commit that was rolled back is independent of the connection and its role: a missing table or
+ * function, a lock or another state of an object, or a damaged file. */
+static bool postgres_is_common(const char state[6])
+{
+    static const char *const common[] = {"42P01", "42883", "55", "58", NULL};
+    return postgres_state_is_among(state, common);
+}
+
 PGresult *postgres_end_commit(struct postgres *p, struct postgres_conn *conn, char state[6], store_reason *why)
 {
     PGresult *result = postgres_end_run(p, conn, state, why);
@@ -37,10 +45,10 @@ PGresult *postgres_end_commit(struct postgres *p, struct postgres_conn *conn, ch
     if (result != NULL)
         return result;
     p->was_cancelled = p->was_cancelled || strcmp(state, POSTGRES_ABANDONED) == 0;
-    if (p->store != NULL && strcmp(state, POSTGRES_LOCK_TIMEOUT) == 0)
-        store_note_lock_wait(p->store);
     if (!postgres_is_rolled_back(conn, state))
         state[0] = '\0';
+    if (p->store != NULL && postgres_is_common(state))
+        store_note_common_failure(p->store);
     /* A server that is read-only was demoted in a switchover. */
     conn->lost = state[0] == '\0' || postgres_is_read_only(state);
     return NULL;

@@ -42,7 +42,7 @@ static bool reach(struct fake *f)
            f->front->gives_up_loads_ns <= began_ns)
         wait_ns(STORE_GIVE_UP_POLL_MS * NS_PER_MS);
     if (m->fault == IS_LOCKED)
-        store_note_lock_wait(f->front);
+        store_note_common_failure(f->front);
     return m->fault != IS_SILENT && m->fault != REFUSES;
 }
 

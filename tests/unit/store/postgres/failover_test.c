@@ -315,6 +315,21 @@ static void a_wait_for_a_lock_is_no_failure_of_one_node(void **state)
     store_close(store, LONG_MS);
 }
 
+/* A trigger with such a name counts as a part of the store, so its error is not taken for a permanent one. */
+static void a_damaged_table_is_no_failure_of_one_node(void **state)
+{
+    struct store *store = open_as_app();
+    struct store_step step;
+    (void)state;
+    ask("CREATE FUNCTION mesh_spoil() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE io_error; END $$;"
+        "CREATE TRIGGER spoil AFTER INSERT ON mesh_states FOR EACH ROW EXECUTE FUNCTION mesh_spoil()");
+    step_begin(store, &step, "a", 0, "one");
+    AWAIT(fails_with(store, "io_error") && !store_may_fail_alone(store));
+    ask("SET client_min_messages=error; DROP FUNCTION mesh_spoil CASCADE");
+    assert_int_equal(step_await(&step), MESH_OK);
+    store_close(store, LONG_MS);
+}
+
 /* ---- Few connections ---- */
 
 /* The saves queue behind a commit that waits, and then form one batch, which is large enough for two writers. */
@@ -723,6 +738,7 @@ int main(void)
         cmocka_unit_test_setup(an_abandoned_batch_is_not_taken_for_the_next, reset),
         cmocka_unit_test_setup(a_commit_has_a_deadline_and_leaves_one_backend, reset),
         cmocka_unit_test_setup(a_wait_for_a_lock_is_no_failure_of_one_node, reset),
+        cmocka_unit_test_setup(a_damaged_table_is_no_failure_of_one_node, reset),
         cmocka_unit_test_setup(two_connections_are_enough, reset),
         cmocka_unit_test_setup(idle_connections_are_closed, reset),
         cmocka_unit_test_setup(the_pool_grows_after_a_restart_behind_a_pooler, reset),
