@@ -133,7 +133,7 @@ static int incoming_put_pid(const struct junction_peer *p, mesh_buf *out, uint64
 static void incoming_send(const struct junction_peer *p, const struct control *c, uint64_t token, int built)
 {
     if (built == MESH_OK)
-        built = link_send_control(p->link, c, incoming_pid_of(token), SEND_FORCED, 0);
+        built = link_send_control(p->link, c, incoming_pid_of(token), SEND_FORCED, false, 0);
     if (built != MESH_OK && built != MESH_ENOPROCESS)
         net_abort(p->link);
 }

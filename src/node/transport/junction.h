@@ -142,12 +142,12 @@ enum { SENDER_MEMBERSHIP, SENDER_SERVICES, SENDER_HOUSEKEEPING };
 #define SENDER_REQUESTS (UINT64_C(1) << 63)
 
 /* Sends a control message from any thread. Errors: MESH_ENOPROCESS (the link is down), MESH_ENOMEM, MESH_ETOOBIG, and
- * MESH_EBUSY after wait_ms unless it is forced. */
+ * MESH_EBUSY after wait_ms unless it is forced. `housekeeping`: do not count it as lost if the link ends first. */
 int link_send_control(struct net_link *link, const struct control *message, uint64_t sender, enum send_rank rank,
-                      uint32_t wait_ms);
+                      bool housekeeping, uint32_t wait_ms);
 
 /* Sends a message that the receiver awaits without a timeout. It therefore ignores the queue limit, and closes the link
- * on failure. MESH_ENOPROCESS: there is no link. `housekeeping`: do not count it as lost if the link ends first. */
+ * on failure. MESH_ENOPROCESS: there is no link. */
 int link_send_or_close(struct junction *j, mesh_bytes peer, const struct control *message, uint64_t sender,
                        bool housekeeping);
 

@@ -315,9 +315,10 @@ static int link_send(struct net_link *link, struct worker *w, const struct contr
 }
 
 int link_send_control(struct net_link *link, const struct control *message, uint64_t sender, enum send_rank rank,
-                      uint32_t wait_ms)
+                      bool housekeeping, uint32_t wait_ms)
 {
-    struct outbox_message m = {.block = link_block_of(message), .sender = sender, .rank = (uint8_t)rank};
+    struct outbox_message m = {
+        .block = link_block_of(message), .sender = sender, .rank = (uint8_t)rank, .housekeeping = housekeeping};
     return link_send(link, NULL, message, &m, wait_ms);
 }
 
@@ -327,9 +328,7 @@ int link_send_or_close(struct junction *j, mesh_bytes peer, const struct control
     struct net_link *link = net_find(j->net, peer);
     if (link == NULL)
         return MESH_ENOPROCESS;
-    struct outbox_message m = {
-        .block = link_block_of(message), .sender = sender, .rank = SEND_FORCED, .housekeeping = housekeeping};
-    int rc = link_send(link, NULL, message, &m, 0);
+    int rc = link_send_control(link, message, sender, SEND_FORCED, housekeeping, 0);
     if (rc != MESH_OK && rc != MESH_ENOPROCESS) {
         net_abort(link);
         rc = MESH_OK; /* the receiver stops waiting when it sees the link end */

@@ -86,14 +86,14 @@ int rpc_write(struct junction *j, uint64_t pid, const char *module, const char *
 
 /* Sends a request to rex. link is NULL for the local node. */
 static int rpc_send_call(struct junction *j, struct net_link *link, uint32_t number, mesh_term message,
-                         uint32_t wait_ms)
+                         bool housekeeping, uint32_t wait_ms)
 {
     LOCAL_BUF(from);
     int rc = service_put_pid(&j->system.service, &from, (uint64_t)number << 32 | PIDS_CALLERS);
     const struct control c = {
         .kind = CONTROL_SEND_NAME, .from = mesh_buf_term(&from), .to = mesh_constant(":rex"), .message = message};
     if (rc == MESH_OK && link != NULL)
-        rc = link_send_control(link, &c, SENDER_SERVICES, SEND_CALL, wait_ms);
+        rc = link_send_control(link, &c, SENDER_SERVICES, SEND_CALL, housekeeping, wait_ms);
     else if (rc == MESH_OK)
         services_message(j, mesh_str(j->node->runtime.name), &c);
     return rc == MESH_ENOPROCESS ? MESH_ELOST : rc;
@@ -133,6 +133,7 @@ int junction_rpc(struct junction *j, const char *target, const char *module, con
                  uint32_t timeout_ms, mesh_buf *value)
 {
     const uint64_t until_ns = clock_now_ns() + (uint64_t)timeout_ms * 1000000;
+    const bool housekeeping = strcmp(module, "mesh_admin") == 0; /* a node asks its peers even while it stops */
     struct rpc_call call = {.target = target, .value = value};
     struct net_link *link;
     int rc = rpc_connect(j, target, timeout_ms, &link);
@@ -147,7 +148,7 @@ int junction_rpc(struct junction *j, const char *target, const char *module, con
     rc = stopping ? MESH_ESTOPPING
                   : rpc_write(j, (uint64_t)call.number << 32 | PIDS_CALLERS, module, function, args, &message);
     if (rc == MESH_OK)
-        rc = rpc_send_call(j, link, call.number, mesh_buf_term(&message), rpc_left_ms(until_ns));
+        rc = rpc_send_call(j, link, call.number, mesh_buf_term(&message), housekeeping, rpc_left_ms(until_ns));
     if (link != NULL)
         net_link_release(link);
     return rpc_await(j, &call, rc, until_ns);

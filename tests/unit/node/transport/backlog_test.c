@@ -161,6 +161,24 @@ TEST(a_stop_reports_the_backlog_of_a_link_that_fails)
     assert_logged(LOSS);
 }
 
+TEST(a_request_to_mesh_admin_is_no_loss)
+{
+    static const uint8_t zeros[CAST_BYTES];
+    const mesh_bytes body = {zeros, sizeof zeros};
+    mesh_buf value;
+    node_drain_ms = 1;
+    node_start((mesh_cluster_options){0});
+    peer_connect(&peer, 0);
+    assert_int_equal(setsockopt(peer.fd, SOL_SOCKET, SO_RCVBUF, &(int){4096}, sizeof(int)), 0);
+    for (int i = 0; i < 4; i++) {
+        assert_int_equal(mesh_rpcf(node, PEER, "mesh_admin", "modules", 1, &value, "[~b]", body), MESH_ETIMEOUT);
+        mesh_buf_fini(&value);
+    }
+    stop_with_retries(node);
+    assert_int_equal(logged_count(LOSS), 0);
+    link_close(&peer);
+}
+
 TEST(a_stop_reports_casts_that_are_still_in_the_socket)
 {
     node_drain_ms = 1;
