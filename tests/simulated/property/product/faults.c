@@ -196,6 +196,7 @@ static void partition(void)
         faults_heal_links();
         return;
     }
+    stops_note_peers();
     nodes.is_cut = nodes.is_split = true;
     expect_merges();
     const bool isolates_newcomer = run.has[FAULT_JOIN] && run_one_in(2);
@@ -217,6 +218,7 @@ static void cut_link(const struct node *from, const struct node *to)
         return;
     }
     run_trace("the link from n%d to n%d %s", from->number, to->number, names[how]);
+    stops_note_peers();
     nodes.is_cut |= how > 0;
     nodes.cut_links[from->number] |= (uint64_t)(how > 0) << to->number;
     nodes.cut_links[to->number] |= (uint64_t)(how > 0) << from->number;
@@ -258,6 +260,7 @@ static void pause_node(struct node *node)
 {
     const uint32_t ms = run_duration(PAUSE_MAX_MS);
     run_trace("n%d is paused for %u ms", node->number, ms);
+    stops_note_peers();
     node->paused_ms = mesh_test_now_ms() + ms;
     run_note_until(FAULT_PAUSE, node->paused_ms);
     load_on_pause(node, ms);

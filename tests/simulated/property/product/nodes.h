@@ -24,8 +24,10 @@ struct node {
     uint64_t started_ms, draining_ms, stopping_ms, stopped_ms;
     uint64_t paused_ms; /* the end of its last pause */
     struct discard_counts before_drain;
-    uint64_t spoiled_casts; /* whose handlers have begun after their ending, and failed */
-    char owed_report[96];   /* why its stop must fail, or empty */
+    uint64_t spoiled_casts;  /* whose handlers have begun after their ending, and failed */
+    uint64_t met_peers;      /* those that it was surely linked to before the last fault, as bits */
+    uint64_t last_snapshots; /* in its memory at its end, apart from those that its stop has reported */
+    char owed_report[96];    /* why its stop must fail, or empty */
 
     bool has_registered;       /* its capabilities, which the first load may precede */
     bool has_begun_stop;       /* after closing its endpoint */

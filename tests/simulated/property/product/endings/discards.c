@@ -49,6 +49,7 @@ static void on_last_count(const mesh_node *handle, const mesh_discard *d)
     if (run.phase == PHASE_OVER)
         return;
     const int number = nodes_find(handle)->number;
+    nodes.all[number].last_snapshots = observed_snapshots(handle);
     if (!discards.is_final[number])
         discards.counts[number] = (struct discard_counts){0};
     discards.is_final[number] = true;

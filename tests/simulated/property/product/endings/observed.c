@@ -44,6 +44,11 @@ bool observed_termination(const mesh_process *self)
     return self->is_terminated;
 }
 
+uint64_t observed_snapshots(const mesh_node *node)
+{
+    return atomic_load(&node->state.snapshots.count);
+}
+
 static void read_last_counts(struct simulation *s, void *runtime)
 {
     const mesh_node *node = runtime; /* its first member */

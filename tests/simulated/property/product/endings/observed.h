@@ -23,6 +23,9 @@ bool observed_interruption(const mesh_process *self);
 /* Whether this restore follows the terminate of the state that it replaces. */
 bool observed_termination(const mesh_process *self);
 
+/* Returns the number of snapshots in a node's memory. */
+uint64_t observed_snapshots(const mesh_node *node);
+
 /* Calls fn with the final counts of mesh_discard_read of each node, which its stop is about to free. */
 void observed_on_last_counts(void (*fn)(const mesh_node *node, const mesh_discard *discard));
 

@@ -42,6 +42,39 @@ static uint64_t count_late_conflicts(const struct node *node, struct discard_cou
     return !run.has[USES_MEMORY] && nodes_were_split(node->started_ms) ? lost.conflicts : 0;
 }
 
+/* ---- Peers ---- */
+
+static uint64_t bit_of(const struct node *node)
+{
+    return UINT64_C(1) << node->number;
+}
+
+void stops_note_peers(void)
+{
+    const uint64_t since_ms = mesh_test_now_ms() - min_u64(mesh_test_now_ms(), NOTICE_MS);
+    uint64_t settled = 0;
+    if (nodes_were_split(since_ms) || run_was_active(FAULT_PAUSE, since_ms) || run_was_active(FAULT_SHORTAGE, since_ms))
+        return;
+    FOR_EACH_NODE (NODE_DRAINING)
+        settled |= node->has_registered && node->started_ms < since_ms ? bit_of(node) : 0;
+    FOR_EACH_NODE (NODE_DRAINING)
+        node->met_peers = settled & bit_of(node) ? settled : 0;
+}
+
+/* Returns a peer that has never begun to leave, or NULL. A new node may have replaced it, and then left in order. */
+static const struct node *find_taker(const struct node *leaver)
+{
+    const struct node *taker = NULL;
+    FOR_EACH_NODE (NODE_KILLED) {
+        const bool has_left = node->has_left_before || node->stopping_ms != 0;
+        if (leaver->met_peers & bit_of(node))
+            taker = node->life == NODE_SERVING && !has_left ? node : taker;
+        else if (has_left && bit_of(node) > leaver->met_peers)
+            return NULL;
+    }
+    return taker;
+}
+
 /* ---- Drains ---- */
 
 void stops_drain(struct node *node)
@@ -83,6 +116,9 @@ static void check_report(const struct node *node, struct discard_counts lost, ui
            reported, discards_count_losses(lost));
     EXPECT(reported > 0 || was_stuck || node->owed_report[0] == '\0', "n%d reports no loss, although %s", node->number,
            node->owed_report);
+    EXPECT(reported > 0 || was_stuck || !run.has[USES_MEMORY] || node->last_snapshots == 0 || find_taker(node) == NULL,
+           "n%d gives up %" PRIu64 " states in silence, although n%d has not left", node->number, node->last_snapshots,
+           find_taker(node)->number);
     EXPECT((reported <= messages + count_late_conflicts(node, lost) && !was_stuck) || may_fail(node, since_ms),
            "the stop of n%d fails without a fault", node->number);
 }
@@ -121,6 +157,7 @@ static void stop_node(void *arg)
 void stops_stop(struct node *node)
 {
     run_trace("n%d stops", node->number);
+    stops_note_peers();
     nodes_note_limits(node);
     backlog_check_resends(node);
     causes_watch_nodes();

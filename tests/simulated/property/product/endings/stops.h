@@ -1,9 +1,13 @@
 /* The drains, stops and kills of nodes. A drain or a stop reports each loss that its node has counted meanwhile. It
- * reports a state or a reply only if it is hasty, or if a fault has touched it. casts.h checks the reported casts. */
+ * reports a state or a reply only if it is hasty, or if a fault has touched it. casts.h checks the reported casts.
+ * A stop never gives up states in silence while a peer that it has met still serves, even behind a cut or a pause. */
 #ifndef TESTS_PROPERTY_PRODUCT_ENDINGS_STOPS_H
 #define TESTS_PROPERTY_PRODUCT_ENDINGS_STOPS_H
 
 #include "simulated/property/product/nodes.h"
+
+/* Records which nodes know each other. Call it before a fault that may end links. */
+void stops_note_peers(void);
 
 void stops_drain(struct node *node);
 
