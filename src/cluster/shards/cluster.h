@@ -434,6 +434,9 @@ struct cluster_takers {
 
 struct cluster_takers cluster_takers_of(struct cluster *c, mesh_bytes capability);
 
+/* Names a configured peer that was never linked and may be running, or "" if there is none. Call it regularly. */
+void cluster_set_unreached(struct cluster *c, const char *name);
+
 /* Whether a capability may rely on the results of saves in the current database session. */
 enum cluster_trust {
     CLUSTER_TRUSTED,

@@ -420,6 +420,7 @@ struct cluster {
     bool in_doubt;        /* a node that this one has not reached may be running */
     bool met_established; /* some peer has reported that it is CLUSTER_ESTABLISHED */
     uint64_t discovered_ms;
+    char unreached[RING_NAME_MAX_BYTES + 1]; /* see cluster_set_unreached */
     bool knows_cluster; /* the first discovery has ended, and its nodes have announced their capabilities */
     enum cluster_refusal refusal;
     bool peer_holds;    /* some peer's hello has listed a held shard */

@@ -156,6 +156,13 @@ void membership_set_discovery(struct membership *m, bool is_discovered, bool is_
     pthread_mutex_unlock(&m->lock);
 }
 
+void membership_set_unreached(struct membership *m, const char *name)
+{
+    pthread_mutex_lock(&m->lock);
+    cluster_set_unreached(m->cluster, name);
+    pthread_mutex_unlock(&m->lock);
+}
+
 void membership_note_established(struct membership *m)
 {
     pthread_mutex_lock(&m->lock);

@@ -169,6 +169,9 @@ void membership_unregister(struct membership *m, const char *name, uint32_t time
  * reach may be running. `why` tells health reports what discovery waits for, and may be "". Any thread. */
 void membership_set_discovery(struct membership *m, bool is_discovered, bool is_in_doubt, const char *why);
 
+/* See cluster_set_unreached. Any thread. */
+void membership_set_unreached(struct membership *m, const char *name);
+
 /* Reports that a new peer belongs to a cluster that already serves. Call it before node_link_up. Any thread. */
 void membership_note_established(struct membership *m);
 

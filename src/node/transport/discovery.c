@@ -11,6 +11,7 @@
 #include "base/util/reason.h"
 #include "net/discovery/node_table_io.h"
 #include "net/distribution/codec/names.h"
+#include "node/core/membership.h"
 #include "node/transport/junction.h"
 
 /* An event that another thread queues for the roster, the list of nodes to dial. */
@@ -27,6 +28,33 @@ bool junction_discovery_lacks(const struct junction *j, const struct junction_st
 {
     const uint64_t now_ms = clock_now_ms();
     return roster_is_listed_by(peer, s->status->source, now_ms) && roster_is_absent(&j->discovery.roster, peer, now_ms);
+}
+
+/* Returns a configured peer that was never linked and may be running, or "". A port that accepts and then closes
+ * counts, since a proxy does that during a cut. If DNS has never answered, its name stands for the unknown peers. */
+static const char *discovery_find_unreached(const struct junction *j)
+{
+    const struct junction_discovery *d = &j->discovery;
+    const uint64_t now_ms = clock_now_ms();
+    for (size_t i = 0; i < d->roster.count; i++) {
+        const struct roster_peer *peer = &d->roster.peers[i];
+        const enum dial_verdict verdict = peer->failure.verdict;
+        const bool may_run = verdict == DIAL_SILENT || verdict == DIAL_CLOSED || verdict_is_doubtful(verdict);
+        if (may_run && peer->since_ms == 0 && roster_is_expected(&d->roster, peer, now_ms))
+            return peer->name;
+    }
+    for (size_t i = 0; i < d->strategy_count && d->roster.count == 0; i++) {
+        const struct discovery_status *status = d->strategies[i].status;
+        if (status->dns_name != NULL && status->is_doubtful && !status->has_listed_own)
+            return status->dns_name;
+    }
+    return "";
+}
+
+void junction_discovery_tick(struct junction *j)
+{
+    if (j->node->membership != NULL && j->discovery.is_running)
+        membership_set_unreached(j->node->membership, discovery_find_unreached(j));
 }
 
 /* ---- running the roster ---- */

@@ -67,6 +67,9 @@ static inline bool discovery_is_kubernetes(const struct junction_strategy *s)
 bool junction_discovery_lacks(const struct junction *j, const struct junction_strategy *s,
                               const struct roster_peer *peer);
 
+/* Tells the membership of a peer that this node has never reached. Call it every JUNCTION_TICK_MS. */
+void junction_discovery_tick(struct junction *j);
+
 /* These report that a link is up or down. Call them on the link's worker, without junction->lock. is_member: both ends
  * are C nodes, and neither is hidden. */
 void junction_discovery_on_link_up(struct junction *j, const struct net_link *link);

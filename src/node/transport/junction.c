@@ -54,6 +54,7 @@ static void junction_on_tick(uv_timer_t *timer)
     const struct junction *j = timer->data;
     const uint64_t now_ns = clock_now_ns();
     services_tick(timer->data);
+    junction_discovery_tick(timer->data);
     admission_tick(timer->data);
     admission_tick_wait(timer->data);
     separation_tick(timer->data);

@@ -105,6 +105,7 @@ add_dependencies(unit_transfer_size mesh)
 mesh_test(unit transfer dump/dump_test.c NOT_UNDER thread)
 
 mesh_test(unit join_admission transport/admission_test.c SLOW_IN tsan)
+mesh_test(unit join_unreached transport/unreached_test.c)
 mesh_test(unit join_backlog transport/backlog_test.c)
 mesh_test(unit join_call_cycles transport/call_cycles_test.c SLOW_IN tsan)
 mesh_test(unit join_children transport/children_test.c SLOW_IN tsan)

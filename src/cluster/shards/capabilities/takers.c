@@ -8,7 +8,12 @@
  * - a later run of the peer announces the capability;
  * - a node with a new name, linked since the loss, announces the capability, and so replaces the peer.
  *
- * BEAM and hidden nodes take no states, so they never count. */
+ * BEAM and hidden nodes take no states, so they never count.
+ *
+ * A node that starts during a cut has lost no peer. So a configured one that it has never reached, and that may be
+ * running, counts as absent for every capability. */
+#include <stdio.h>
+
 #include "cluster/shards/state.h"
 
 /* Returns the first absent peer that was lost by until_ms, or NO_MEMBER. */
@@ -42,6 +47,12 @@ void takers_note_entry(struct cluster *c, struct cluster_cap *cap, uint16_t slot
         bit_clear(cap->absent, absent);
 }
 
+void cluster_set_unreached(struct cluster *c, const char *name)
+{
+    if (name[0] != '\0' || c->open == 0) /* a peer that was just reached has yet to announce its capabilities */
+        snprintf(c->unreached, sizeof c->unreached, "%s", name);
+}
+
 static bool takers_has_orphans(const struct cluster_cap *cap)
 {
     for (uint32_t s = 0; cap->has_orphans && s < cap->record_count; s++)
@@ -64,7 +75,8 @@ struct cluster_takers cluster_takers_of(struct cluster *c, mesh_bytes capability
             return takers;
     }
     const uint16_t absent = takers_find_absent(c, cap, UINT64_MAX);
-    if (absent != NO_MEMBER)
-        takers = (struct cluster_takers){CLUSTER_LOST_TAKER, member_name(c, absent), takers_has_orphans(cap)};
+    const mesh_bytes lost = absent != NO_MEMBER ? member_name(c, absent) : mesh_str(c->unreached);
+    if (lost.len > 0)
+        takers = (struct cluster_takers){CLUSTER_LOST_TAKER, lost, takers_has_orphans(cap)};
     return takers;
 }
