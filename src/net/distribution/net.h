@@ -90,7 +90,7 @@ struct net_reason {
      * stopping. A BEAM peer never reports this. A hidden C node does not either, but is assumed to intend the end
      * unless a timeout is likely. */
     bool intended;
-    uint64_t untaken; /* the bytes that the peer never got, not counting messages that are obsolete without a link */
+    uint64_t untaken; /* the bytes that the peer never got, as link_count_lost counts them */
 };
 
 /* Returns the text of the refusal, if any, or else of `why`: a static string without a full stop. */

@@ -381,8 +381,9 @@ static inline bool link_is_congested(const struct net_link *link)
  * outbox.owed.written without the lock, because only the link's worker changes that. */
 void link_measure_taken(struct net_link *link);
 
-/* Returns the bytes of all messages that the peer's TCP has not acknowledged, except those flagged `housekeeping`. */
-uint64_t link_count_owed(struct net_link *link);
+/* Returns the bytes of all messages that the peer's TCP has not acknowledged, except those flagged `housekeeping`. If
+ * the link has failed, and all of them are `awaited`, it returns 0. */
+uint64_t link_count_lost(struct net_link *link, enum net_end_reason why);
 
 /* Begins to close a link when the node stops. It is the callback of link->close. */
 void link_run_close(struct worker *w, struct poll_callback *e);

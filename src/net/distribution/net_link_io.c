@@ -252,7 +252,7 @@ void link_end(struct net_link *link, enum net_end_reason why, enum refusal refus
     const struct net_reason reason = {.why = link->phase == LINK_CLOSING && declined ? NET_STOPPING : why,
                                       .refusal = refusal,
                                       .intended = net_link_is_end_intended(link, why),
-                                      .untaken = declined ? 0 : link_count_owed(link)};
+                                      .untaken = declined ? 0 : link_count_lost(link, why)};
     link_set_phase(link, LINK_ENDED);
     net_link_send_end(link, &reason);
     spin_lock(&link->lock);

@@ -142,11 +142,12 @@ uint64_t net_count_untaken(struct net_link *link, bool mark)
     return bytes;
 }
 
-uint64_t link_count_owed(struct net_link *link)
+uint64_t link_count_lost(struct net_link *link, enum net_end_reason why)
 {
     link_measure_taken(link);
     spin_lock(&link->lock);
-    const uint64_t bytes = outbox_count_owed(&link->outbox, true);
+    const bool is_excused = why != NET_STOPPING && outbox_owes_only_awaited(&link->outbox);
+    const uint64_t bytes = is_excused ? 0 : outbox_count_owed(&link->outbox, true);
     spin_unlock(&link->lock);
     return bytes;
 }
@@ -154,7 +155,8 @@ uint64_t link_count_owed(struct net_link *link)
 /* Whether the peer's host has acknowledged every message, and the peer has had time to read them. */
 static bool net_link_is_settled(struct net_link *link)
 {
-    return link_count_owed(link) == 0 && uv_now(&link->part->worker->loop) - link->busy_ms >= NET_CLOSE_GRACE_MS;
+    return link_count_lost(link, NET_STOPPING) == 0 &&
+           uv_now(&link->part->worker->loop) - link->busy_ms >= NET_CLOSE_GRACE_MS;
 }
 
 void link_run_close(struct worker *w, struct poll_callback *e)

@@ -312,6 +312,7 @@ ON_PATH int outbox_put(struct outbox *o, const struct outbox_message *m)
     int error = outbox_is_large(body) && !o->plain ? outbox_put_large(o, m, o->sequence + 1) : outbox_put_whole(o, m);
     if (error == MESH_OK)
         o->sequence++;
+    o->owed.queues_one_way |= !m->housekeeping && (!m->awaited || outbox_is_large(body));
     return error;
 }
 
@@ -335,6 +336,7 @@ ON_PATH bool outbox_append(struct outbox *o, mesh_bytes frame)
         return false;
     o->bytes += FRAME_WHOLE_BYTES + frame.len;
     o->enqueued += FRAME_WHOLE_BYTES + frame.len;
+    o->owed.queues_one_way = true;
     return true;
 }
 
@@ -359,6 +361,7 @@ void outbox_put_pack(struct outbox *o, struct outbox_pack *pack)
     pack->chunk = NULL;
     o->bytes += len;
     o->enqueued += len;
+    o->owed.queues_one_way = true;
 }
 
 void outbox_pack_fini(struct outbox_pack *pack)

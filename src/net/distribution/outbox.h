@@ -67,7 +67,8 @@ struct outbox_span {
 struct outbox_owed {
     size_t batch;
     bool batch_marked;
-    struct outbox_span written, marked;
+    bool queues_one_way;                         /* a message that is not `awaited` may be in the queues or the batch */
+    struct outbox_span written, marked, one_way; /* the last ends behind all such messages that are written */
 };
 
 struct outbox {
@@ -107,6 +108,7 @@ struct outbox_message {
     bool fence;          /* the message overtakes no earlier message of any sender; it must be small */
     bool urgent;         /* the message overtakes all others; all urgent messages must have the same sender */
     bool housekeeping;   /* the link's end makes the message obsolete, so it never counts as lost */
+    bool awaited;        /* the link's failure tells the receiver that it is missing; ignored if it is large */
     uint32_t modulus;    /* a fence waits only for senders with the same (uint32_t)sender % modulus; 0: for all */
 };
 
@@ -193,6 +195,9 @@ bool outbox_rewind(struct outbox *o, uint64_t bytes);
 /* Returns the bytes of marked messages that the peer's host has not acknowledged. With `mark`, it first marks all. A
  * message that shares a chunk or the socket's queue with a marked one may count too. */
 uint64_t outbox_count_owed(struct outbox *o, bool mark);
+
+/* Returns whether all owed bytes are known to belong to `awaited` messages. */
+bool outbox_owes_only_awaited(const struct outbox *o);
 
 /* outbox_note_written records that a batch of messages has been written up to this offset of the connection.
  * outbox_note_taken records that TCP has acknowledged all bytes before an offset. Offsets restart at outbox_rewind. */

@@ -101,7 +101,7 @@ bool outbox_rewind(struct outbox *o, uint64_t bytes)
     assert(o->finished == NULL);
     if (bytes < o->acked)
         return false;
-    o->owed = (struct outbox_owed){0};
+    o->owed = (struct outbox_owed){.queues_one_way = true};
     outbox_list_move(&o->sent, &o->resend);
     outbox_acknowledge(o, bytes);
     outbox_list_move(&o->resend, &o->sent);
@@ -170,12 +170,22 @@ uint64_t outbox_count_owed(struct outbox *o, bool mark)
     return bytes + outbox_count_list(&o->resend, true); /* items to resend always count as marked */
 }
 
+bool outbox_owes_only_awaited(const struct outbox *o)
+{
+    return !o->owed.queues_one_way && o->owed.one_way.bytes == 0;
+}
+
 void outbox_note_written(struct outbox *o, uint64_t offset)
 {
     struct outbox_owed *owed = &o->owed;
     owed->written = (struct outbox_span){owed->written.bytes + owed->batch, offset};
     if (owed->batch_marked)
         owed->marked = owed->written;
+    if (owed->queues_one_way) {
+        owed->one_way = owed->written;
+        owed->queues_one_way = o->ready.first != NULL || o->large_count > 0 || o->fences.first != NULL ||
+                               o->urgent.first != NULL || o->resend.first != NULL;
+    }
     owed->batch = 0;
     owed->batch_marked = false;
 }
@@ -190,4 +200,5 @@ void outbox_note_taken(struct outbox *o, uint64_t offset)
 {
     outbox_trim_span(&o->owed.written, offset);
     outbox_trim_span(&o->owed.marked, offset);
+    outbox_trim_span(&o->owed.one_way, offset);
 }

@@ -31,6 +31,7 @@ struct send_options {
     bool frame;     /* the message is a compact frame (compact.h), not a term */
     bool fence;     /* the message is short, and must arrive after all earlier ones, whatever their `order` */
     bool urgent;    /* the message belongs to the cluster protocol, and may overtake all that are not urgent */
+    bool reply;     /* the message answers a call, which fails at the peer if the link ends first */
     /* If not 0, a fence waits only for messages whose `order` (low 32 bits) equals the fence's modulo this number. */
     uint32_t modulus;
     /* If set, the write may be delayed until this worker's next poll, to batch it. Set it only for a call that this

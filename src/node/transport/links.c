@@ -364,6 +364,8 @@ void link_disconnect(void *context, mesh_bytes peer)
     net_link_release(link);
 }
 
+/* A reply from before a stop is no loss of that stop if the link fails. It has usually arrived, since TCP delays the
+ * acknowledgement, and otherwise its caller gets MESH_ELOST. */
 static int link_transport_send(void *peer, mesh_bytes message, struct block *block, struct send_options opts)
 {
     const struct junction_peer *p = peer;
@@ -376,7 +378,8 @@ static int link_transport_send(void *peer, mesh_bytes message, struct block *blo
                                      .fence = opts.fence,
                                      .modulus = opts.modulus,
                                      .urgent = opts.urgent,
-                                     .housekeeping = opts.urgent | opts.fence};
+                                     .housekeeping = opts.urgent | opts.fence,
+                                     .awaited = opts.reply && state_stop_began_ns(&p->junction->node->runtime) == 0};
     return link_map_error(opts.batch != NULL ? net_send_packed(p->link, opts.batch, &m) : net_send(p->link, &m, 0));
 }
 

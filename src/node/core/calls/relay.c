@@ -229,7 +229,9 @@ ON_PATH int relay_send_frame(const struct node_link *to, mesh_bytes frame, uint6
     const struct transport_ops *ops = to->m->transport.ops;
     if (ops->append != NULL && ops->append(to->peer, frame, batch))
         return MESH_OK;
-    return ops->send(to->peer, frame, NULL, (struct send_options){order, (uint8_t)rank, .frame = true, .batch = batch});
+    const bool reply = rank == SEND_FORCED;
+    return ops->send(to->peer, frame, NULL,
+                     (struct send_options){order, (uint8_t)rank, .frame = true, .reply = reply, .batch = batch});
 }
 
 ON_PATH int relay_send(struct membership *m, struct worker *w, const struct route *r, uint32_t hash,

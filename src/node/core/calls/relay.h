@@ -121,7 +121,8 @@ int probes_receive(struct node_link *from, mesh_bytes bytes);
 /* Stamps an envelope with the clock and sends it as a term. Closes the link if that fails. */
 void relay_send_envelope(struct membership *m, struct node_link *to, struct envelope *e);
 
-/* Sends a compact frame. The other arguments are those of struct send_options. Errors: the transport's. */
+/* Sends a compact frame. The other arguments are those of struct send_options; only a reply is SEND_FORCED.
+ * Errors: the transport's. */
 int relay_send_frame(const struct node_link *to, mesh_bytes frame, uint64_t order, enum send_rank rank,
                      struct worker *batch);
 

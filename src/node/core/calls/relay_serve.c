@@ -47,7 +47,8 @@ static void relay_send_with(struct membership *m, struct node_link *to, struct e
 void relay_send_envelope(struct membership *m, struct node_link *to, struct envelope *e)
 {
     const struct send_options opts = {.order = e->op == ENVELOPE_REPLY ? relay_reply_order(e->number) : 0,
-                                      .fence = e->op == ENVELOPE_SYNC || e->op == ENVELOPE_SYNCED};
+                                      .fence = e->op == ENVELOPE_SYNC || e->op == ENVELOPE_SYNCED,
+                                      .reply = e->op == ENVELOPE_REPLY};
     relay_send_with(m, to, e, opts);
 }
 

@@ -8,6 +8,7 @@
 #include "support/net/party.h"
 
 enum { LARGE = 8, LARGE_BYTES = 1000000, SMALL = 100 };
+enum { REPLIES = 1500, REPLY_BYTES = 8000 };
 enum { TLS = 1, HIDDEN = 2, KINDS = 4 };
 
 static struct party a, b; /* a stops */
@@ -134,6 +135,35 @@ TEST(housekeeping_for_a_frozen_peer_is_no_loss)
         assert_int_equal(a.reason.untaken, 0);
     }
     block_release(large);
+}
+
+/* Sends more small messages than the sockets hold, of which one may not be awaited. Returns the loss of the link. */
+static uint64_t lose_replies(int one_way, bool fails)
+{
+
+    static const uint8_t zeros[REPLY_BYTES];
+    begin(HIDDEN);
+    (void)net_count_untaken(to_b, true);
+    await_taken();
+    for (int i = 0; i < REPLIES; i++) {
+        const struct outbox_message m = {
+            mesh_str("c"), {zeros, sizeof zeros}, .rank = SEND_FORCED, .awaited = i != one_way};
+        assert_int_equal(net_send(to_b, &m, 0), MESH_OK);
+    }
+    if (fails) {
+        net_abort(to_b);
+        party_await(&a, &a.downs, 1);
+    }
+    assert_int_equal(net_stop(a.net, 0), MESH_OK);
+    end();
+    return a.reason.untaken;
+}
+
+TEST(awaited_messages_are_no_loss_if_the_link_fails)
+{
+    assert_int_equal(lose_replies(-1, true), 0);
+    assert_true(lose_replies(-1, false) > 0);
+    assert_true(lose_replies(REPLIES - 1, true) > 0);
 }
 
 TEST(only_marked_messages_are_counted)
