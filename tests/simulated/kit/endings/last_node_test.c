@@ -11,8 +11,9 @@
 #include "support/check.h"
 #include "support/fixtures/setup.h"
 #include "support/logged.h"
+#include "support/random.h"
 
-enum { DRAIN_MS = 5000, QUICK_MS = 500, DAY_MS = 86400000, IDS = 40 };
+enum { DRAIN_MS = 5000, QUICK_MS = 500, DAY_MS = 86400000, IDS = 40, SEEDS = 40 };
 
 static mesh_node *a, *b;
 
@@ -124,14 +125,19 @@ static void crash(mesh_node *node)
     mesh_test_advance(DRAIN_MS);
 }
 
-static int set_up(void **state)
+static void begin(uint64_t seed)
 {
-    (void)state;
-    mesh_test_begin(1);
+    mesh_test_begin(seed);
     a = start("a@test", "c");
     b = start("b@test", "c");
     assert_int_equal(add_to_all(a, "c", 1), IDS);
     logged_clear();
+}
+
+static int set_up(void **state)
+{
+    (void)state;
+    begin(1);
     return 0;
 }
 
@@ -227,6 +233,34 @@ TEST(the_states_of_a_capability_without_peers_are_no_loss)
     cut_off();
     const uint64_t lost = expect_reported_loss(DRAIN_MS);
     assert_int_equal(add_to_all(b, "c", 0), IDS - lost);
+}
+
+/* The seed draws the fault, how long it precedes the stop, and whether it ends before the stop gives up. */
+static void play_stop_in_fault(uint64_t random)
+{
+    const uint64_t fault = random_next(&random) % 4;
+    if (fault == 0)
+        mesh_test_cut(a, b);
+    else if (fault == 3)
+        world_pause(world_here(__func__), b, true);
+    else
+        mesh_test_cut_one_way(fault == 1 ? a : b, fault == 1 ? b : a);
+    mesh_test_advance(random_next(&random) % DRAIN_MS);
+    if (fault != 3)
+        heal_in((uint32_t)(random_next(&random) % (UINT64_C(3) * DRAIN_MS)));
+    const uint64_t reported = stop_in(a, 0, 4 * DRAIN_MS);
+    world_pause(world_here(__func__), b, false);
+    mesh_test_advance(UINT64_C(4) * DRAIN_MS);
+    assert_in_range(IDS - add_to_all(b, "c", 0), 0, reported);
+}
+
+TEST(each_state_is_kept_or_reported_whenever_a_fault_begins_and_ends)
+{
+    for (uint64_t seed = 2; seed < 2 + SEEDS; seed++) {
+        mesh_test_end();
+        begin(seed);
+        play_stop_in_fault(seed);
+    }
 }
 
 /* ---- No reason to wait ---- */

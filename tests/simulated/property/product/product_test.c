@@ -60,8 +60,8 @@ enum {
 };
 
 /* These have found faults that the first seeds miss. The short form adds them. */
-static const uint64_t found_seeds[] = {72,   90,   236,  267,  494,  599,  1626, 1831, 2278, 2397,
-                                       2823, 2923, 3746, 4097, 4254, 5176, 5269, 5367, 8704};
+static const uint64_t found_seeds[] = {72,   90,   236,  267,  494,  599,  1324, 1626, 1831, 2278,
+                                       2397, 2823, 2923, 3746, 4097, 4254, 5176, 5269, 5367, 8704};
 
 static char missing[256];            /* why the last condition did not hold */
 static uint64_t quiet_ms;            /* when the last fault ended */
