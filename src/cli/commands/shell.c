@@ -12,10 +12,12 @@
 
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"
+#include "base/util/os/address_kind.h"
 #include "base/util/os/os_file.h"
 #include "base/util/utf8.h"
 #include "cli/commands/shell.h"
 #include "cli/commands/start.h"
+#include "cli/config/options.h"
 #include "cli/shell/eval.h"
 #include "cli/text/editor.h"
 #include "cli/text/history.h"
@@ -413,15 +415,28 @@ static bool cli_shell_is_unequal(mesh_node *node, const struct settings *s, cons
                                            s->values[SETTING_CAPABILITIES].origin == FROM_FILE));
 }
 
-/* Joins the cluster. A shell that has a node's file but not its store or modules must not take the ids of its
+/* Whether the shell has a name, and can find its peers only through a database. */
+static bool cli_shell_needs_database(const struct settings *s)
+{
+    const char *store = settings_text(s, SETTING_STORE);
+    const enum address_kind kind = store != NULL ? address_classify(store, &(mesh_reason){""}) : ADDRESS_FILE;
+    const bool has_name = settings_text(s, SETTING_NAME) != NULL || settings_text(s, SETTING_SNAME) != NULL;
+    struct settings_options options;
+    options_init(&options, s);
+    return has_name && (kind == ADDRESS_URL || kind == ADDRESS_KEYWORDS) && options.cluster.discovery_count == 0;
+}
+
+/* Joins the cluster. A shell that has a node's file, but no store or modules of its own, must not take the ids of its
  * peers, so *serves may become false. A script waits for a first peer, or its first lines would find none. */
 static int cli_shell_join(mesh_node *node, const struct resolved *r, bool must_serve, bool *serves)
 {
     const struct settings *s = &r->settings;
     const uint32_t others = settings_u32(s, SETTING_WAIT_FOR);
-    const bool seeks_peers = settings_find_cluster_only(s) != SETTING_COUNT;
+    const bool seeks_peers = settings_find_cluster_only(s) != SETTING_COUNT || cli_shell_needs_database(s);
+    const bool has_store = settings_text(s, SETTING_STORE) != NULL;
+    const bool borrows_store = has_store && s->values[SETTING_STORE].origin != FROM_FLAG;
     const bool may_decline =
-        seeks_peers && *serves && !must_serve && s->capability_count > 0 && !settings_text(s, SETTING_STORE);
+        seeks_peers && *serves && !must_serve && s->capability_count > 0 && (!has_store || borrows_store);
     const int code = start_join(node, r, &command_shell);
     if (code != EXIT_DONE)
         return code;
@@ -430,10 +445,11 @@ static int cli_shell_join(mesh_node *node, const struct resolved *r, bool must_s
     else if (may_decline || (seeks_peers && !terminal_is(stdin)))
         (void)mesh_wait_for(node, 2, CLI_SHELL_PEER_MS);
     for (size_t i = 0; may_decline && *serves && i < s->capability_count; i++)
-        *serves = !r->has_unused_store && !cli_shell_is_unequal(node, s, s->capabilities[i].name);
+        *serves = !r->has_unused_store && !borrows_store && !cli_shell_is_unequal(node, s, s->capabilities[i].name);
     if (may_decline && !*serves)
-        notice_print(MESH_LOG_WARN, command_shell.name,
-                     "this shell lacks the store or modules of the nodes, so it serves no configured capability");
+        notice_print(MESH_LOG_WARN, command_shell.name, "this shell %s, so it serves no configured capability",
+                     borrows_store ? "only finds its peers through the store"
+                                   : "lacks the store or modules of the nodes");
     return EXIT_DONE;
 }
 
@@ -473,13 +489,14 @@ static int cli_shell_serve(mesh_node *node, const struct resolved *r)
     return code == EXIT_DONE ? cli_shell_run_session(node, r) : code;
 }
 
-/* A shell serves no HTTP. It ignores a store from the file or the environment, because `mesh run` may have it open. */
+/* A shell serves no HTTP. It ignores a store from the file or the environment, because `mesh run` may have it open,
+ * unless that is its only way to the cluster. */
 static bool cli_shell_uses_setting(const struct settings *s, enum setting which)
 {
     const enum setting_subject subject = setting_defs[which].subject;
-    (void)s;
-    return which != SETTING_STORE && which != SETTING_HTTP && subject != SUBJECT_HTTP && subject != SUBJECT_PUBLIC &&
-           subject != SUBJECT_SOCKETS;
+    if (which == SETTING_STORE)
+        return cli_shell_needs_database(s);
+    return which != SETTING_HTTP && subject != SUBJECT_HTTP && subject != SUBJECT_PUBLIC && subject != SUBJECT_SOCKETS;
 }
 
 static int cli_shell_check(struct invocation *in)

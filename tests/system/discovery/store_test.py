@@ -103,13 +103,21 @@ def joining() -> None:
         assert not re.search(b"app@|nodes", run(MESH, *command, "--store", store)), command
     assert int(sql(NODE_ROWS.format("@"))) <= int(count)
 
+    # A shell with the nodes' file joins them, and takes none of their shards.
+    config = FOLDER / "cluster.yml"
+    config.write_text(f"store: {store}\nmodules: [{MODULE}]\ncapabilities: [accounts]\nno-epmd: true\nport: 4370\n")
+    desk = Pod()
+    shown = run(*desk.enter, MESH, "shell", "--config", config, "--name", desk.name, "--cookie", COOKIE, "--wait-for=3",
+                stdin=b"Mesh.nodes_for(:accounts)\n").decode()
+    assert "app@" in shown and desk.name not in shown, shown
+
     control_server("stop")
     late = Pod().start(store, "--wait-for-store")
     late.await_log("waiting for the store")
     until("a node notices the outage", lambda: any(pod.has_logged("cannot read the store") for pod in pods))
     control_server("start")
     await_cluster([*pods, late])
-    assert not any(pod.has_logged("disconnected") for pod in pods)
+    assert not any(pod.has_logged(f"disconnected peer=(?!{desk.name})") for pod in pods)
 
 
 def stale_names() -> None:

@@ -166,7 +166,7 @@ def works_with_the_file_of_the_tutorial() -> None:
     name = "a@127.0.0.1"
     with dev("--config", "cluster.yml", "--name", name, "--store", f"{folder}/a.db") as log:
         try_every_command("cluster.yml", name)
-        call_from_a_shell("cluster.yml")
+        call_from_a_shell("cluster.yml", "--connect", name)  # discovery/store_test.py has the case with its database
         call_from_a_shell("mesh.yml", "--connect", name)
         assert " ERROR " not in log.read_text()
         source = Path("fund.c")
