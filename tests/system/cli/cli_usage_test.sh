@@ -105,8 +105,11 @@ said "mesh check-config: the colon in :game is part of the capability name; for 
 
 # Within brackets, a comma separates an option from its capability.
 echo 'capabilities: [game,shards=64]' >option.yml
+refused "$program" check-config option.yml
+has_error '^option.yml:1: capabilities: expected a name, got the option "shards=64"'
+echo 'capabilities: [game,shard=64]' >option.yml
 run 0 "$program" check-config option.yml
-has_error '^mesh check-config: "shards=64" is a capability name, not an option'
+has_error '^mesh check-config: "shard=64" is a capability name, not an option'
 
 # Faults: the line, what was expected, nothing else, exit code 2.
 printf 'port: 1\nname: [a]\n' >bad.yml
