@@ -186,12 +186,12 @@ void remote_client_fail(struct remote *f, struct worker *w, struct outgoing_call
 
 /* ---- starting a call ---- */
 
-static struct outgoing_call *remote_create_outgoing(struct outgoing_call values, mesh_bytes peer, mesh_term name)
+static struct outgoing_call *remote_create_outgoing(const struct outgoing_call *values, mesh_bytes peer, mesh_term name)
 {
     struct outgoing_call *a = malloc(sizeof *a + peer.len + name.len);
     if (a == NULL)
         return NULL;
-    *a = values;
+    *a = *values;
     a->peer_len = peer.len;
     a->to_len = name.len;
     memcpy(a->bytes, peer.data, peer.len);
@@ -242,7 +242,7 @@ static int remote_client_send_cast(struct remote *f, const struct call_server *t
 
 /* Registers a call and sends it. It is sent from the private copy `sent`, because another thread may free the
  * registered call at any moment. */
-static int remote_start_call(struct remote *f, const struct call_server *to, struct outgoing_call values,
+static int remote_start_call(struct remote *f, const struct call_server *to, const struct outgoing_call *values,
                              mesh_term name, uint64_t *number)
 {
     const mesh_bytes peer = call_server_node(to);
@@ -276,7 +276,7 @@ static int remote_hook_call(void *context, struct worker *w, const struct call_s
     struct call_server server = *to; /* m stays valid meanwhile, because the caller has not begun to wait */
     server.message = payload_term(&m->body);
     server.trace = tracing_of_message(m);
-    return remote_start_call(f, &server, (struct outgoing_call){.message = m, .from = from}, mesh_buf_term(&name),
+    return remote_start_call(f, &server, &(struct outgoing_call){.message = m, .from = from}, mesh_buf_term(&name),
                              number);
 }
 
@@ -315,7 +315,7 @@ int remote_forward(struct remote *f, struct worker *w, mesh_bytes peer, const st
         return rc;
     const struct call_server to = {.node = peer, .message = mesh_buf_term(&request)};
     if (m->kind == MESSAGE_CALL)
-        return remote_start_call(f, &to, (struct outgoing_call){.message = m, .is_forwarded = true}, name, &number);
+        return remote_start_call(f, &to, &(struct outgoing_call){.message = m, .is_forwarded = true}, name, &number);
     rc = signal_admit(f->runtime, peer, request.len, SEND_ONE_WAY);
     rc = rc ? rc : remote_client_send_cast(f, &to, 0, name);
     if (rc == MESH_OK)
