@@ -1,6 +1,7 @@
 /* Applies the rules of fallback.h to a connection: starts TLS with the certificate or the cookie key, or lets the
  * handshake run without it. Runs on worker 0. */
 #include "base/util/defs/cookie.h"
+#include "net/distribution/codec/flags.h"
 #include "net/distribution/net_io.h"
 
 struct fallback_options protection_options_of(const struct attempt *s)

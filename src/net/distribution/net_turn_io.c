@@ -8,6 +8,7 @@
  * time out before they have cost anything. */
 #include <assert.h>
 
+#include "base/util/container_of.h"
 #include "net/distribution/net_io.h"
 
 static void turn_on_idle(uv_idle_t *idle)
