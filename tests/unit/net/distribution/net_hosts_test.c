@@ -548,6 +548,7 @@ static void connect_and_freeze(int *fds, int count)
         fds[i] = connect_to_a();
     while (party_stats(&a).accepted < accepted && party_now_ms() < until_ms)
         usleep(1000);
+    assert_true(party_stats(&a).accepted >= accepted);
     exchange(1);
     set_frozen(true);
     exchange(2);
