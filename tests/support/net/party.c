@@ -202,6 +202,14 @@ static struct timespec deadline(void)
     return t;
 }
 
+void party_set_frozen(struct party *p, bool frozen)
+{
+    pthread_mutex_lock(&p->lock);
+    p->holds = frozen;
+    pthread_cond_broadcast(&p->changed);
+    pthread_mutex_unlock(&p->lock);
+}
+
 void party_await(struct party *p, const int *count, int n)
 {
     const struct timespec until = deadline();

@@ -53,6 +53,9 @@ int party_try(struct party *p, const char *name, const struct net_options *optio
 void party_start(struct party *p, const char *name, const struct net_options *options);
 void party_stop(struct party *p);
 
+/* Sets `holds`. A frozen node blocks in its next message until it is thawed. */
+void party_set_frozen(struct party *p, bool frozen);
+
 /* Waits until *count, one of p's, is at least n. */
 void party_await(struct party *p, const int *count, int n);
 void party_await_messages(struct party *p, uint64_t n);

@@ -14,14 +14,6 @@ enum { TLS = 1, HIDDEN = 2, KINDS = 4 };
 static struct party a, b; /* a stops */
 static struct net_link *to_b;
 
-static void set_frozen(bool frozen)
-{
-    pthread_mutex_lock(&b.lock);
-    b.holds = frozen;
-    pthread_cond_broadcast(&b.changed);
-    pthread_mutex_unlock(&b.lock);
-}
-
 /* Connects the two, and freezes b in its first message. Silence never ends the link. */
 static void begin(int kind)
 {
@@ -34,14 +26,14 @@ static void begin(int kind)
     party_start(&b, "b@127.0.0.1", &options);
     party_connect(&b, &a);
     to_b = party_link(&a, b.name);
-    set_frozen(true);
+    party_set_frozen(&b, true);
     assert_int_equal(party_send(&a, to_b, 0, 1, 0), MESH_OK);
     party_await_messages(&b, 1);
 }
 
 static void end(void)
 {
-    set_frozen(false);
+    party_set_frozen(&b, false);
     net_link_release(to_b);
     party_stop(&a);
     party_stop(&b);
@@ -89,7 +81,7 @@ static void assert_backlog_arrives(int kind, bool cut)
     net_disconnect(to_b); /* as a node does whose reply the link has refused */
     if (cut)
         cut_connections(0);
-    set_frozen(false);
+    party_set_frozen(&b, false);
     pthread_join(thread, NULL);
     party_await(&b, &b.downs, 1);
     end();
@@ -174,7 +166,7 @@ TEST(only_marked_messages_are_counted)
     await_taken();
     assert_true(net_count_untaken(to_b, true) > LARGE_BYTES);
     assert_true(net_count_untaken(to_b, false) > LARGE_BYTES);
-    set_frozen(false);
+    party_set_frozen(&b, false);
     await_taken();
     end();
 }
@@ -184,7 +176,7 @@ TEST(peers_that_stop_together_report_nothing)
     for (int i = 0; i < 3 * KINDS; i++) {
         pthread_t thread;
         begin(i % KINDS);
-        set_frozen(false);
+        party_set_frozen(&b, false);
         assert_int_equal(pthread_create(&thread, NULL, stop_patiently, &b), 0);
         stop_patiently(&a);
         pthread_join(thread, NULL);

@@ -527,14 +527,6 @@ TEST(a_session_has_an_ephemeral_exchange_renews_its_keys_and_closes_by_halves)
     close(fds[1]);
 }
 
-static void set_frozen(bool frozen)
-{
-    pthread_mutex_lock(&a.lock);
-    a.holds = frozen;
-    pthread_cond_broadcast(&a.changed);
-    pthread_mutex_unlock(&a.lock);
-}
-
 /* Starts a with one worker, and opens connections to it. Then freezes that worker in a message from b. */
 static void connect_and_freeze(int *fds, int count)
 {
@@ -550,7 +542,7 @@ static void connect_and_freeze(int *fds, int count)
         usleep(1000);
     assert_true(party_stats(&a).accepted >= accepted);
     exchange(1);
-    set_frozen(true);
+    party_set_frozen(&a, true);
     exchange(2);
 }
 
@@ -571,7 +563,7 @@ TEST(the_latest_of_the_waiting_hellos_is_answered_first)
         assert_int_equal(epoll_ctl(answers, EPOLL_CTL_ADD, fds[i], &event), 0);
         tls_destroy(client, -1);
     }
-    set_frozen(false);
+    party_set_frozen(&a, false);
     for (int i = DIALLERS - 1; i >= 0; i--) {
         struct epoll_event event;
         assert_int_equal(epoll_wait(answers, &event, 1, PARTY_TIMEOUT_MS), 1);
