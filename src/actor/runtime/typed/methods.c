@@ -130,7 +130,6 @@ static OFF_PATH int methods_run(const struct methods_call *call, const mesh_meth
     struct coroutine *c = call->self->coroutine;
     const mesh_field *row = &frame->method->result;
     const mesh_bytes dead = pointers_dead_stack(c, __builtin_frame_address(0));
-    const bool only_reads = frame->method->is_const && (actor_module(c->self.actor)->pointers & FIELDS_IN_LIST) == 0;
     mesh_term scalar = {0};
     LOCAL_BUF(result);
     frame->result = &scalar;
@@ -140,18 +139,13 @@ static OFF_PATH int methods_run(const struct methods_call *call, const mesh_meth
         (void)fields_set_value_default(row, frame->result); /* a default owns no memory */
     if (methods_may_mark(call, row))
         memset(frame->result, METHODS_UNSET, row->size);
-    if (only_reads)
-        (void)mesh_read_only(call->self);
-    typed_state_begin(call->self, call->state, &call->message);
+    typed_state_begin_method(call->self, call->state, method, frame, &call->message);
     int rc = methods_serve(method, call->self, call->state, frame);
     if (rc != MESH_OK || c->scratch != NULL)
         rc = methods_outcome(call->self, rc);
     if (rc == MESH_OK && row->kind != MESH_FIELD_END_)
         rc = methods_write_result(call, row, frame->result, dead, &result);
-    if (only_reads)
-        typed_state_end_reading(call->self, call->state);
-    else
-        rc = typed_state_end(call->self, call->state, dead, rc);
+    rc = typed_state_end_method(call->self, call->state, method, dead, rc);
     return rc == MESH_OK || rc == MESH_EREFUSED ? methods_answer(call, rc, mesh_buf_term(&result)) : rc;
 }
 

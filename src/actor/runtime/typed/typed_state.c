@@ -59,7 +59,7 @@ static OFF_PATH void typed_state_check_overrun(mesh_process *self, void *state)
         guard_report_overrun(self->actor, fields_size(module->declared.fields));
 }
 
-ON_PATH void typed_state_end_reading(mesh_process *self, void *state)
+static ON_PATH void typed_state_end_reading(mesh_process *self, void *state)
 {
     self->coroutine->spare_releases = 0;
     if (self->actor->class->is_checked)
@@ -85,6 +85,28 @@ int typed_state_end(mesh_process *self, void *state, mesh_bytes dead, int rc)
     if (error != MESH_OK)
         return mesh_crash(self, process_atom_term(mesh_error_name(error), (uint8_t[MESSAGE_INLINE]){0}));
     return dangling == NULL || rc == MESH_ECRASHED ? rc : pointers_crash(self->coroutine, dangling);
+}
+
+static bool typed_state_only_reads(const mesh_process *self, const mesh_method *method)
+{
+    return method_type_of(method)->is_const && (actor_module(self->actor)->pointers & FIELDS_IN_LIST) == 0;
+}
+
+void typed_state_begin_method(mesh_process *self, void *state, const mesh_method *method, mesh_frame_ *frame,
+                              const mesh_term *argument)
+{
+    (void)frame;
+    if (typed_state_only_reads(self, method))
+        (void)mesh_read_only(self);
+    typed_state_begin(self, state, argument);
+}
+
+int typed_state_end_method(mesh_process *self, void *state, const mesh_method *method, mesh_bytes dead, int rc)
+{
+    if (!typed_state_only_reads(self, method))
+        return typed_state_end(self, state, dead, rc);
+    typed_state_end_reading(self, state);
+    return rc;
 }
 
 /* Runs a callback of the module, which may be NULL. */

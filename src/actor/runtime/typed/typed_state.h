@@ -6,6 +6,7 @@
 #ifndef ACTOR_RUNTIME_TYPED_TYPED_STATE_H
 #define ACTOR_RUNTIME_TYPED_TYPED_STATE_H
 
+#include <mesh/describe.h>
 #include <mesh/fields.h>
 #include <mesh/module.h>
 
@@ -27,8 +28,12 @@ const void *typed_state_block(const struct module *module, void *state);
 void typed_state_begin(mesh_process *self, void *state, const mesh_term *argument);
 int typed_state_end(mesh_process *self, void *state, mesh_bytes dead, int rc);
 
-/* Takes the place of typed_state_end after a callback that only reads. */
-void typed_state_end_reading(mesh_process *self, void *state);
+/* These take the place of the two above around a typed method, and apply the rules for a const one. `method` is a row
+ * of the module's table. The first may replace the arguments in the frame with copies. Encode or copy the result before
+ * the second, which may replace the block, and reply after it. A module with is_plain may skip both. */
+void typed_state_begin_method(mesh_process *self, void *state, const mesh_method *method, mesh_frame_ *frame,
+                              const mesh_term *argument);
+int typed_state_end_method(mesh_process *self, void *state, const mesh_method *method, mesh_bytes dead, int rc);
 
 /* Run the module's own handlers between typed_state_begin and typed_state_end. */
 int typed_state_handle_call(mesh_process *self, void *state, mesh_from from, mesh_term message);
