@@ -10,6 +10,8 @@ mesh_sources(
     fields/pieces.c
     fields/read.c
     fields/write.c
+    frame/signature.c
+    frame/values.c
     hash.c
     head.c
     text/inspect.c
