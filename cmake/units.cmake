@@ -17,7 +17,7 @@ endmacro()
 mesh_define_unit(path -O3
     "base/util/(clock|hash_table|utf8|threads/simulation|threads/wait)$"
     "base/placement/phash2"
-    "base/containers/(arena|backoff|context|id_table|pids|runq|wheel)"
+    "base/containers/(arena|backoff|buffers|context|id_table|pids|runq|wheel)"
     "base/term/(block|build|check|hash|head|match|pattern|quick|read|structure|write|fields/method)$"
     "actor/runtime/(classes|runtime|crash/crash_drain|crash/quarantine|hazards/losses)$"
     "actor/runtime/call/(call|deferred_reply|dispatch|incoming|lobby|offer|queue|result|ticket)"
@@ -43,7 +43,7 @@ mesh_define_unit(io -O2
     "store/(edit|store$|store_reads|file/(file_commit|file_list|journal$|record|unmerged|sqlite/vfs))"
     "store/file/(database/database_(load|merge|write)|sqlite/query)" "store/postgres/(params|postgres_commit)"
     "cluster/shards/(route|query|capabilities/table)"
-    "net/distribution/(buffer_pool|codec/(atom|control|frame)|net_(read|send|write)_io|outbox)"
+    "net/distribution/(codec/(atom|control|frame)|net_(read|send|write)_io|outbox)"
     "net/remote/remote_(client|send|server)" "node/core/calls/requests" "node/transport/links" "node/beam/")
 
 # Everything else: setup, membership, recovery, maintenance and tools.

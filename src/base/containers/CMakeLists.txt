@@ -1,6 +1,7 @@
 mesh_sources(
     arena.c
     backoff.c
+    buffers.c
     context.c
     fair_queue.c
     handle_table.c

@@ -1,33 +1,40 @@
-/* Arena allocator: hands out memory from a list of malloc'ed chunks, which are all freed at once. */
+/* Arena allocator: hands out memory from a list of chunks, which are all freed at once. Each chunk is a buffer. */
 #include "base/containers/arena.h"
 
-#include <stdlib.h>
-
+#include "base/containers/buffers.h"
 #include "base/util/alloc.h"
 #include "base/util/minmax.h"
 
-enum { ARENA_FIRST_BYTES = 224, ARENA_GROWTH_MAX_BYTES = 1 << 20 };
+enum { ARENA_FIRST_BYTES = 256, ARENA_GROWTH_MAX_BYTES = 1 << 20 }; /* both include the chunk's header */
 
-static struct arena *arena_create(size_t size)
+static size_t arena_chunk_bytes(const struct arena *chunk)
 {
-    struct arena *chunk = size < PTRDIFF_MAX - sizeof *chunk ? malloc(sizeof *chunk + size) : NULL;
-    if (chunk != NULL)
-        *chunk = (struct arena){.size = size};
-    return chunk;
+    return sizeof *chunk + chunk->size;
+}
+
+/* Adds a chunk to the arena, and allocates its first `size` bytes. */
+static __attribute__((noinline)) void *arena_grow(struct arena **arena, size_t size)
+{
+    if (size >= PTRDIFF_MAX - sizeof **arena)
+        return NULL;
+    const size_t usual =
+        *arena != NULL ? min_u64(2 * arena_chunk_bytes(*arena), ARENA_GROWTH_MAX_BYTES) : ARENA_FIRST_BYTES;
+    const size_t bytes = sizeof **arena + size <= usual ? usual : buffers_capacity(sizeof **arena + size);
+    struct arena *chunk = buffers_get(bytes);
+    if (chunk == NULL)
+        return NULL;
+    *chunk = (struct arena){.next = *arena, .used = size, .size = bytes - sizeof *chunk};
+    *arena = chunk;
+    return chunk->bytes;
 }
 
 void *arena_allocate(struct arena **arena, size_t size)
 {
     const size_t mask = _Alignof(max_align_t) - 1;
     struct arena *chunk = *arena;
-    size_t at = chunk != NULL ? (chunk->used + mask) & ~mask : 0;
-    if (chunk == NULL || at > chunk->size || size > chunk->size - at) {
-        const size_t usual = chunk != NULL ? min_u64(2 * chunk->size, ARENA_GROWTH_MAX_BYTES) : ARENA_FIRST_BYTES;
-        if ((chunk = arena_create(max_u64(size, usual))) == NULL)
-            return NULL;
-        arena_join(arena, chunk);
-        at = 0;
-    }
+    const size_t at = chunk != NULL ? (chunk->used + mask) & ~mask : 0;
+    if (chunk == NULL || at > chunk->size || size > chunk->size - at)
+        return arena_grow(arena, size);
     chunk->used = at + size;
     return chunk->bytes + at;
 }
@@ -48,7 +55,7 @@ size_t arena_measure(const struct arena *arena)
 {
     size_t size = 0;
     for (; arena != NULL; arena = arena->next)
-        size += sizeof *arena + arena->size;
+        size += arena_chunk_bytes(arena);
     return size;
 }
 
@@ -65,6 +72,6 @@ void arena_free(struct arena *arena)
 {
     for (struct arena *next; arena != NULL; arena = next) {
         next = arena->next;
-        free(arena);
+        buffers_put(arena, arena_chunk_bytes(arena));
     }
 }

@@ -7,8 +7,9 @@
 #if defined(CONTEXT_TSAN) || !__has_include(<valgrind/valgrind.h>)
 #define VALGRIND_STACK_REGISTER(low, top) 0
 #define VALGRIND_STACK_DEREGISTER(id) (void)(id)
+#define VALGRIND_GET_VBITS(at, bits, len) ((void)(at), (void)(bits), 0)
 #else
-#include <valgrind/valgrind.h>
+#include <valgrind/memcheck.h>
 #endif
 
 #if !defined(CONTEXT_TSAN)
@@ -25,6 +26,12 @@ bool context_has_asan(void)
 #else
     return __sanitizer_start_switch_fiber != NULL;
 #endif
+}
+
+bool context_checks_heap(void)
+{
+    char byte = 0, bits = 0;
+    return context_has_asan() || VALGRIND_GET_VBITS(&byte, &bits, 1) != 0; /* of Valgrind's tools, Memcheck answers */
 }
 
 /* The first frame of every coroutine. */

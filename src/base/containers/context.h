@@ -64,6 +64,9 @@ extern bool context_is_checked;
 /* Whether the program runs with AddressSanitizer, however the library was built. */
 bool context_has_asan(void);
 
+/* Whether ASan or Valgrind's Memcheck watches the program for the use of freed memory. */
+bool context_checks_heap(void);
+
 /* A coroutine's entry point; data comes from the first switch to it. It must not return. */
 typedef void context_entry(void *arg, void *data);
 

@@ -2,20 +2,39 @@
 #include "base/term/block.h"
 
 #include <assert.h>
-#include <stdlib.h>
+#include <string.h>
 
 #include <mesh/term.h>
 
-struct block *block_create(size_t len)
+#include "base/containers/buffers.h"
+#include "base/util/hot_path.h"
+#include "base/util/minmax.h"
+
+#define BLOCK_MAX_BYTES (SIZE_MAX - sizeof(struct block))
+
+static ON_PATH struct block *block_set_len(struct block *block, size_t len)
 {
-    if (len > SIZE_MAX - sizeof(struct block))
-        return NULL;
-    struct block *block = malloc(sizeof *block + len);
+    block->size = (uint32_t)min_u64(sizeof *block + len, UINT32_MAX);
+    block->len = len;
+    return block;
+}
+
+static ON_PATH struct block *block_init(struct block *block, size_t len)
+{
     if (!block)
         return NULL;
     atomic_init(&block->refs, 1);
-    block->len = len;
-    return block;
+    return block_set_len(block, len);
+}
+
+struct block *block_create(size_t len)
+{
+    return len <= BLOCK_MAX_BYTES ? block_init(buffers_get(sizeof(struct block) + len), len) : NULL;
+}
+
+struct block *block_create_spare(size_t len)
+{
+    return len <= BLOCK_MAX_BYTES ? block_init(buffers_get_spare(sizeof(struct block) + len), len) : NULL;
 }
 
 struct block *block_copy(const void *bytes, size_t len)
@@ -29,12 +48,34 @@ struct block *block_copy(const void *bytes, size_t len)
 struct block *block_resize(struct block *block, size_t len)
 {
     assert(block_is_unique(block));
-    if (len > SIZE_MAX - sizeof *block)
+    if (len > BLOCK_MAX_BYTES)
         return NULL;
-    struct block *moved = realloc(block, sizeof *block + len);
-    if (moved)
-        moved->len = len;
-    return moved;
+    const size_t size = max_u64(block->size, sizeof *block + block->len);
+    struct block *moved = buffers_resize(block, size, sizeof *block + len, sizeof *block + min_u64(block->len, len));
+    return moved ? block_set_len(moved, len) : NULL;
+}
+
+struct block *block_shorten(struct block *block, size_t len)
+{
+    assert(len <= block->len);
+    struct block *moved = block->len - len > len / 2 ? block_resize(block, len) : NULL;
+    block = moved ? moved : block;
+    block->len = len;
+    return block;
+}
+
+struct block *block_take_from(mesh_buf *buf)
+{
+    const bool is_copied = buf->data == buf->local || buf->len < buf->cap / 2;
+    struct block *block = is_copied ? block_copy(buf->data, buf->len) : block_of_buf(buf);
+    if (!block)
+        return NULL;
+    block->len = buf->len;
+    if (is_copied)
+        mesh_buf_clear(buf);
+    else
+        mesh_buf_init(buf);
+    return block;
 }
 
 bool block_is_unique(struct block *block)
@@ -54,8 +95,8 @@ struct block *block_hold(struct block *block)
 void block_release(struct block *block)
 {
     /* Release orders this owner's reads before the free. Acquire orders the free after the other owners' reads. */
-    if (block && atomic_fetch_sub_explicit(&block->refs, 1, memory_order_acq_rel) == 1)
-        free(block);
+    if (block && (block_is_unique(block) || atomic_fetch_sub_explicit(&block->refs, 1, memory_order_acq_rel) == 1))
+        buffers_put(block, block->size);
 }
 
 int mesh_term_keep(mesh_term term, mesh_term *out)

@@ -1,5 +1,6 @@
 /* Reference-counted byte block, for payloads too large to embed in a message and for terms that outlive their buffer. A
- * shared block is immutable, so threads synchronize only on the count. */
+ * shared block is immutable, so threads synchronize only on the count. Its memory is a buffer
+ * (base/containers/buffers.h). A mesh_buf that has outgrown its inline storage keeps its content in a block too. */
 #ifndef BASE_TERM_BLOCK_H
 #define BASE_TERM_BLOCK_H
 
@@ -8,8 +9,11 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include <mesh/term.h>
+
 struct block {
     atomic_uint refs;
+    uint32_t size; /* of its buffer, or UINT32_MAX if that is larger. It lets the only owner lower `len` */
     size_t len;
     uint8_t bytes[];
 };
@@ -17,11 +21,27 @@ struct block {
 /* Allocates len uninitialized bytes with one reference. Returns NULL if out of memory (len may be untrusted). */
 struct block *block_create(size_t len);
 
+/* Like block_create, but returns NULL unless the memory is allocated already. So a peer's claim may decide len. */
+struct block *block_create_spare(size_t len);
+
 /* Allocates a block with one reference and a copy of len bytes. Returns NULL if out of memory. */
 struct block *block_copy(const void *bytes, size_t len);
 
 /* Resizes an unshared block like realloc. Returns NULL if out of memory, and leaves block unchanged. */
 struct block *block_resize(struct block *block, size_t len);
+
+/* Shortens an unshared block, which moves if more than a third of its memory would be unused. It cannot fail. */
+struct block *block_shorten(struct block *block, size_t len);
+
+/* Returns the block that holds the content of buf, which must not be in its inline storage. */
+static inline struct block *block_of_buf(const mesh_buf *buf)
+{
+    return (struct block *)(void *)(buf->data - offsetof(struct block, bytes));
+}
+
+/* Returns the content of buf as a block with one reference, and leaves buf empty. It copies only inline content, and
+ * that which fills less than half of its memory. Returns NULL if out of memory, and then leaves buf unchanged. */
+struct block *block_take_from(mesh_buf *buf);
 
 /* Whether the caller has the only reference. If so, that holds until it shares the block; `false` may be stale. */
 bool block_is_unique(struct block *block);

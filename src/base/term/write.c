@@ -1,42 +1,52 @@
-/* Writing to a mesh_buf, a byte buffer that starts with inline storage, then moves to the heap and doubles. Each
+/* Writing to a mesh_buf, a byte buffer that starts with inline storage, then moves to a block and doubles. Each
  * mesh_put function appends one type of term, encoded as a BEAM would. Those for pids and references are in build.c. */
 #include <math.h>
-#include <stdlib.h>
+#include <string.h>
 
 #include <mesh/term.h>
 
+#include "base/containers/buffers.h"
+#include "base/term/block.h"
 #include "base/term/head.h"
 #include "base/term/nonfinite.h"
 #include "base/term/wire.h"
 #include "base/util/bytes.h"
+#include "base/util/hot_path.h"
+#include "base/util/minmax.h"
 
 void mesh_buf_fini(mesh_buf *buf)
 {
-    uint8_t *data = buf->data;
+    if (buf->data != buf->local && buf->data != NULL)
+        block_release(block_of_buf(buf));
     mesh_buf_init(buf);
-    if (data != buf->local)
-        free(data);
 }
 
-int mesh_buf_reserve(mesh_buf *buf, size_t more)
+static OFF_PATH int term_write_grow(mesh_buf *buf, size_t more)
 {
-    if (more <= buf->cap - buf->len)
-        return MESH_OK;
     if (more > MESH_BUF_MAX_BYTES || buf->len > MESH_BUF_MAX_BYTES - more)
         return MESH_ETOOBIG;
     if (buf->data == NULL) /* the buffer was zeroed instead of passed to mesh_buf_init */
         mesh_buf_init(buf);
-    size_t cap = buf->cap;
-    while (cap < buf->len + more)
-        cap *= 2;
-    uint8_t *data = buf->data == buf->local ? malloc(cap) : realloc(buf->data, cap);
-    if (!data)
+    if (more <= buf->cap - buf->len)
+        return MESH_OK;
+    const size_t wanted = max_u64(buf->len + more, min_u64(2 * buf->cap, MESH_BUF_MAX_BYTES));
+    const size_t cap = buffers_capacity(sizeof(struct block) + wanted) - sizeof(struct block);
+    const bool is_inline = buf->data == buf->local;
+    if (!is_inline)
+        block_of_buf(buf)->len = buf->len; /* only the content is copied */
+    struct block *block = is_inline ? block_create(cap) : block_resize(block_of_buf(buf), cap);
+    if (!block)
         return MESH_ENOMEM;
-    if (buf->data == buf->local)
-        memcpy(data, buf->local, buf->len);
-    buf->data = data;
+    if (is_inline)
+        memcpy(block->bytes, buf->local, sizeof buf->local);
+    buf->data = block->bytes;
     buf->cap = cap;
     return MESH_OK;
+}
+
+int mesh_buf_reserve(mesh_buf *buf, size_t more)
+{
+    return more <= buf->cap - buf->len ? MESH_OK : term_write_grow(buf, more);
 }
 
 int mesh_buf_append(mesh_buf *buf, const void *data, size_t len)

@@ -2,7 +2,6 @@
 mesh_sources(
     codec/atoms_in.c
     codec/atoms_out.c
-    buffer_pool.c
     sockets/connect_io.c
     codec/control.c
     codec/control_put.c

@@ -52,7 +52,6 @@ struct net_worker {
     uint64_t checked_ms; /* when the tick timer last ran */
     uint64_t woken_ms;   /* when the tick timer last found that this process had been paused, or 0 */
     struct poll_callback open, close;
-    struct buffer_pool pool;
     uint8_t *buffer; /* scratch space for input being handled and output being encoded */
 };
 

@@ -55,7 +55,6 @@ struct net_link *link_create(struct net *net, struct channel channel, const stru
     link->ack_due = link->resumable && unsent.len == 0;
     link->certificate = channel.tls != NULL ? tls_certificate(channel.tls) : NULL;
     frame_reader_init(&link->reader, &net->options.receive);
-    link->reader.pool = link->outbox.pool = &link->part->pool;
     link->reader.resumable = link->resumable;
     link->reader.plain = link->outbox.plain = !(link->flags & DIST_FRAGMENTS);
     if (link->flags & DIST_HDR_ATOM_CACHE) {
@@ -267,8 +266,6 @@ void link_end(struct net_link *link, enum net_end_reason why, enum refusal refus
     net_link_close_channel(link);
     link_close_stalled(link);
     frame_reader_fini(&link->reader);
-    if (list_is_empty(&link->part->links))
-        buffer_pool_fini(&link->part->pool);
     atoms_out_destroy(link->atoms);
     link->atoms = NULL;
     net->ops->down(net->context, link, &reason);

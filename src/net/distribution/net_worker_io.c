@@ -111,7 +111,6 @@ static void net_worker_on_tick(uv_timer_t *timer)
     const uint64_t now_ms = uv_now(&part->worker->loop);
     net_worker_arm_timer(part); /* this comes first, because ending the last link stops the timer */
     net_worker_discount_pause(part, now_ms);
-    buffer_pool_expire(&part->pool);
     LIST_FOR_EACH_SAFE (struct net_link, link, &part->links, in_part) {
         net_link_hold(link); /* an ended link may be freed at any moment */
         link_measure_taken(link);

@@ -17,10 +17,9 @@
 
 enum { OUTBOX_CHUNK_BYTES = 16384, PACKED_BYTES = 1024 };
 
-void outbox_free_large(struct outbox_item *item, struct buffer_pool *pool)
+void outbox_free_large(struct outbox_item *item)
 {
-    if (item->block != NULL)
-        buffer_pool_release(pool, item->block);
+    block_release(item->block);
     atoms_fragmenter_destroy(item->atoms);
     free(item);
 }
@@ -31,9 +30,9 @@ static void outbox_free_list(struct outbox_list *list)
         struct outbox_item *item = outbox_list_take(list);
         if (item->large) {
             outbox_list_move(list, &item->following); /* this loop frees them too, without recursion */
-            outbox_free_large(item, NULL);
+            outbox_free_large(item);
         } else {
-            outbox_free_sent(item, NULL);
+            outbox_free_sent(item);
         }
     }
 }
@@ -603,7 +602,7 @@ void outbox_finish(struct outbox *o, struct outbox_batch *batch)
         if (o->retains)
             continue; /* the message is freed when the peer acknowledges its last fragment */
         o->large_bytes -= item->len;
-        outbox_free_large(item, o->pool);
+        outbox_free_large(item);
     }
     if (o->retains)
         outbox_sent_retain(o, batch);

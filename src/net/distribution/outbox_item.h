@@ -80,8 +80,8 @@ static inline void outbox_list_move(struct outbox_list *to, struct outbox_list *
     outbox_list_init(from);
 }
 
-/* Frees a large message, and returns its block to the pool (may be NULL). */
-void outbox_free_large(struct outbox_item *item, struct buffer_pool *pool);
+/* Frees a large message. */
+void outbox_free_large(struct outbox_item *item);
 
 /* Whether the batch has room for another chunk and a fragment after it. */
 static inline bool outbox_batch_has_room(const struct outbox_batch *batch)
@@ -113,7 +113,7 @@ static inline void outbox_add_packet(struct outbox_batch *batch, struct frame_wr
 /* ---- outbox_sent.c ----------------------------------------------------------------------------------------------- */
 
 /* Frees a chunk or a fragment record. The last fragment also frees its message. */
-void outbox_free_sent(struct outbox_item *item, struct buffer_pool *pool);
+void outbox_free_sent(struct outbox_item *item);
 
 /* Adds a record to the batch that allows batch->packet, a fragment of the large message `item`, to be resent. */
 void outbox_sent_record(struct outbox_batch *batch, struct outbox_item *item, size_t owed);

@@ -24,10 +24,10 @@ void outbox_retain(struct outbox *o)
     o->retains = true;
 }
 
-void outbox_free_sent(struct outbox_item *item, struct buffer_pool *pool)
+void outbox_free_sent(struct outbox_item *item)
 {
     if (item->piece && item->ends != NULL)
-        outbox_free_large(item->ends, pool);
+        outbox_free_large(item->ends);
     free(item);
 }
 
@@ -72,7 +72,7 @@ static void outbox_sent_drop(struct outbox *o)
             o->large_bytes -= item->cap;
         else
             o->sent_bytes -= item->len;
-        outbox_free_sent(item, o->pool);
+        outbox_free_sent(item);
     }
 }
 

@@ -71,7 +71,7 @@ static bool are_terms(mesh_bytes terms)
 static void check_same(const struct atoms_refs *refs, mesh_bytes made, mesh_bytes terms)
 {
     struct block *block = NULL;
-    const enum refusal why = refs != NULL ? atoms_expand(refs, made, terms.len, NULL, &block) : REFUSAL_NONE;
+    const enum refusal why = refs != NULL ? atoms_expand(refs, made, terms.len, &block) : REFUSAL_NONE;
     if (block != NULL)
         made = (mesh_bytes){block->bytes, block->len};
     if (why == REFUSAL_NONE)

@@ -8,6 +8,7 @@ mesh_test(unit containers_handle_table containers/handle_table_test.c DETERMINIS
 mesh_test(unit containers_table containers/id_table_test.c)
 mesh_test(unit containers_pids containers/pids_test.c DETERMINISTIC)
 mesh_test(unit containers_runq containers/runq_test.c DETERMINISTIC)
+mesh_test(unit containers_buffers containers/buffers_test.c)
 mesh_test(unit containers_slab containers/slab_test.c DETERMINISTIC)
 mesh_test(unit containers_stack containers/stack_test.c)
 mesh_test(unit containers_wheel containers/wheel_test.c DETERMINISTIC)

@@ -10,7 +10,6 @@ mesh_test(unit discovery_sources discovery/sources_test.c DETERMINISTIC)
 
 mesh_test(unit distribution_atoms_memory distribution/atoms_memory_test.c DETERMINISTIC REFUSES)
 mesh_test(unit distribution_atoms distribution/atoms_test.c DETERMINISTIC COSTLY)
-mesh_test(unit distribution_buffer_pool distribution/buffer_pool_test.c DETERMINISTIC)
 mesh_test(unit distribution_connect_io distribution/connect_io_test.c ONE_THREAD)
 mesh_test(unit distribution_control distribution/control_test.c DETERMINISTIC)
 mesh_test(unit distribution_credentials distribution/credentials_test.c UNTIMED)

@@ -8,6 +8,7 @@
 #include "actor/runtime/message/timers.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/worker.h"
+#include "base/containers/buffers.h"
 #include "base/util/alloc.h"
 #include "base/util/minmax.h"
 #include "base/util/os/os_clock.h"
@@ -49,6 +50,7 @@ struct trim {
 static void trim_on_request(struct worker *w, struct poll_callback *callback)
 {
     worker_trim(w);
+    buffers_trim_cache();
     atomic_store_explicit(&((struct trim_callback *)callback)->pending, false, memory_order_release);
 }
 
@@ -96,6 +98,7 @@ static void trim_run(void *arg)
     if (trim->frees_memory) {
         const uint64_t cpu_ns = os_clock_ns(CLOCK_THREAD_CPUTIME_ID);
         message_pool_trim(&trim->rt->messages);
+        buffers_trim_depot();
 #if defined(__GLIBC__)
         malloc_trim(0); /* without this, glibc returns only the free memory at the end of a heap */
 #endif
@@ -177,6 +180,7 @@ uint64_t trim_turn(struct worker *w)
     trim->turn_ns = w->now_ns + TRIM_TURN_NS;
     if (atomic_load_explicit(&trim->running, memory_order_acquire))
         return trim->turn_ns;
+    buffers_expire();
     const bool messages = trim_has_unused_messages(trim, w->now_ns), bytes = trim_has_fewer_bytes(trim);
     const bool requested = atomic_exchange_explicit(&trim->requested, false, memory_order_relaxed);
     trim->frees_memory = trim_has_fewer_processes(trim) || messages || bytes || requested || w->now_ns >= trim->due_ns;

@@ -1,9 +1,10 @@
 /* Returns memory to the system after a burst.
  *
- * Once a second, worker 0 compares the node's current usage with its peak. After a large drop in messages, queued
- * payloads or processes, the workers empty their caches, and a thread releases the free pages of the message pool and
- * of the C library's heap. The same thread frees the timers of processes that have ended. Bursts too small to notice
- * would add up over hours, so a trim also runs periodically. A simulation never trims. */
+ * Once a second, worker 0 frees the shared buffers that were not needed, and compares the node's current usage with its
+ * peak. After a large drop in messages, queued payloads or processes, the workers empty their caches, and a
+ * thread releases the free pages of the message pool and of the C library's heap. The same thread frees the timers of
+ * processes that have ended. Bursts too small to notice would add up over hours, so a trim also runs periodically. A
+ * simulation never trims. */
 #ifndef ACTOR_RUNTIME_SCHEDULER_TRIM_H
 #define ACTOR_RUNTIME_SCHEDULER_TRIM_H
 

@@ -16,6 +16,7 @@
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/watchdog.h"
+#include "base/containers/buffers.h"
 #include "base/containers/context.h"
 #include "base/util/alloc.h"
 #include "base/util/container_of.h"
@@ -369,6 +370,7 @@ void worker_run(void *arg)
     struct thread_slot *thread = thread_slot_acquire(rt, w);
     bool own = true;
     threads_set_worker(true);
+    buffers_open_cache();
     worker_poll_for(w, watchdog_note_takeover(&rt->watchdog, w));
     while (own && !atomic_load_explicit(&rt->ending, memory_order_acquire)) {
         worker_poll_once(w);
@@ -387,6 +389,7 @@ void worker_run(void *arg)
         if (own)
             worker_share_time(w);
     }
+    buffers_close_cache();
     threads_set_worker(false);
     thread_slot_release(thread);
 }

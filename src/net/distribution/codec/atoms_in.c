@@ -261,23 +261,20 @@ static enum refusal atoms_in_expand(struct atoms_in_expansion *x)
 }
 
 /* Initializes x, with an output block of the estimated size. */
-static bool atoms_in_begin(struct atoms_in_expansion *x, const struct atoms_refs *refs, mesh_bytes terms, size_t max,
-                           struct buffer_pool *pool)
+static bool atoms_in_begin(struct atoms_in_expansion *x, const struct atoms_refs *refs, mesh_bytes terms, size_t max)
 {
     const uint8_t *data = terms.data;
     const size_t guess = terms.len + terms.len / 2 + 2 * refs->bytes + TOKEN_SLACK_BYTES;
     const size_t room = guess < max + TOKEN_SLACK_BYTES ? guess : max + TOKEN_SLACK_BYTES;
     *x = (struct atoms_in_expansion){.refs = refs, .at = data, .end = data + terms.len, .from = data, .max = max};
-    x->block = buffer_pool_take(pool, room);
-    x->block = x->block != NULL ? x->block : block_create(room);
+    x->block = block_create(room);
     return x->block != NULL;
 }
 
-enum refusal atoms_expand(const struct atoms_refs *refs, mesh_bytes terms, size_t max, struct buffer_pool *pool,
-                          struct block **out)
+enum refusal atoms_expand(const struct atoms_refs *refs, mesh_bytes terms, size_t max, struct block **out)
 {
     struct atoms_in_expansion x;
-    if (!atoms_in_begin(&x, refs, terms, max, pool))
+    if (!atoms_in_begin(&x, refs, terms, max))
         return REFUSAL_MEMORY;
     enum refusal why = atoms_in_expand(&x);
     free(x.funs);
@@ -285,19 +282,19 @@ enum refusal atoms_expand(const struct atoms_refs *refs, mesh_bytes terms, size_
         block_release(x.block);
         return why;
     }
-    *out = buffer_pool_trim(x.block, x.len);
+    *out = block_shorten(x.block, x.len);
     return REFUSAL_NONE;
 }
 
 struct block *atoms_expand_truncated(const struct atoms_refs *refs, mesh_bytes terms)
 {
     struct atoms_in_expansion x;
-    if (!atoms_in_begin(&x, refs, terms, (ATOMS_TEXT_BYTES + 3) * terms.len, NULL))
+    if (!atoms_in_begin(&x, refs, terms, (ATOMS_TEXT_BYTES + 3) * terms.len))
         return NULL;
     (void)atoms_in_expand(&x); /* an error is expected here, because the terms are cut off */
     (void)atoms_in_copy_pending(&x, 0);
     if (x.fun_count > 0) /* drop an incomplete fun, whose size is unknown */
         x.len = x.funs[0].size_at - 1;
     free(x.funs);
-    return buffer_pool_trim(x.block, x.len);
+    return block_shorten(x.block, x.len);
 }

@@ -19,7 +19,6 @@
 #define NET_DISTRIBUTION_CODEC_ATOMS_IN_H
 
 #include "base/term/block.h"
-#include "net/distribution/buffer_pool.h"
 #include "net/distribution/codec/cursor.h"
 #include "net/distribution/codec/refusal.h"
 
@@ -48,10 +47,9 @@ enum refusal atoms_read(struct atoms_in *in, struct cursor *c, uint8_t count, st
 
 void atoms_refs_free(struct atoms_refs *refs);
 
-/* Expands the cache references in terms into a new block, taken from pool (may be NULL) if one fits. Returns
+/* Expands the cache references in terms into a new block. Returns
  * REFUSAL_TOO_BIG if the result exceeds max, or REFUSAL_TERM. This is not a full validation of the terms. */
-enum refusal atoms_expand(const struct atoms_refs *refs, mesh_bytes terms, size_t max, struct buffer_pool *pool,
-                          struct block **out);
+enum refusal atoms_expand(const struct atoms_refs *refs, mesh_bytes terms, size_t max, struct block **out);
 
 /* Expands truncated terms, up to the last complete token. Returns NULL if out of memory. */
 struct block *atoms_expand_truncated(const struct atoms_refs *refs, mesh_bytes terms);

@@ -53,10 +53,9 @@ void frame_reader_init(struct frame_reader *reader, const struct frame_limits *l
         l->unfinished_bytes = FRAME_UNFINISHED_MESSAGES * l->max_message;
 }
 
-static void frame_release(struct frame_reader *reader, struct block **block)
+static void frame_release(struct block **block)
 {
-    if (*block)
-        buffer_pool_release(reader->pool, *block);
+    block_release(*block);
     *block = NULL;
 }
 
@@ -68,10 +67,10 @@ bool frame_reader_enable_atoms(struct frame_reader *reader)
 
 void frame_reader_fini(struct frame_reader *reader)
 {
-    frame_release(reader, &reader->packet);
-    frame_release(reader, &reader->delivered);
+    frame_release(&reader->packet);
+    frame_release(&reader->delivered);
     for (uint32_t i = 0; i < reader->unfinished_count; i++) {
-        frame_release(reader, &reader->unfinished[i].block);
+        frame_release(&reader->unfinished[i].block);
         atoms_refs_free(reader->unfinished[i].refs);
     }
     atoms_in_destroy(reader->atoms);
@@ -85,7 +84,7 @@ void frame_reader_fini(struct frame_reader *reader)
 
 void frame_reader_rewind(struct frame_reader *reader)
 {
-    frame_release(reader, &reader->packet);
+    frame_release(&reader->packet);
     reader->length_len = 0;
     reader->packet_len = reader->filled = 0;
 }
@@ -155,7 +154,7 @@ static enum frame_event frame_deliver_expanded(struct frame_reader *reader, mesh
                                                struct frame *out)
 {
     struct block *block = NULL;
-    enum refusal why = atoms_expand(refs, body, reader->limits.max_message, reader->pool, &block);
+    enum refusal why = atoms_expand(refs, body, reader->limits.max_message, &block);
     if (why == REFUSAL_TOO_BIG || why == REFUSAL_MEMORY)
         return frame_skip(reader, body, body.len, refs, why, out);
     atoms_refs_free(refs);
@@ -197,14 +196,14 @@ static enum frame_event frame_complete(struct frame_reader *reader, struct frame
     struct frame_unfinished whole = frame_remove(reader, u);
     const mesh_bytes body = {whole.block != NULL ? whole.block->bytes : NULL, whole.len};
     if (whole.refs == NULL && whole.skipped == REFUSAL_NONE)
-        return frame_deliver(reader, buffer_pool_trim(whole.block, whole.len), whole.len, out);
+        return frame_deliver(reader, block_shorten(whole.block, whole.len), whole.len, out);
     const enum frame_event event = whole.skipped == REFUSAL_NONE
                                        ? frame_deliver_expanded(reader, body, whole.refs, out)
                                        : frame_skip(reader, body, whole.size, whole.refs, whole.skipped, out);
     if (whole.refs == NULL && whole.block != NULL) /* out->body points into the block */
         out->block = reader->delivered = whole.block;
     else
-        frame_release(reader, &whole.block);
+        frame_release(&whole.block);
     return event;
 }
 
@@ -217,8 +216,7 @@ static enum refusal frame_store(struct frame_reader *reader, struct frame_unfini
     if (reader->unfinished_bytes + piece.len > reader->limits.unfinished_bytes)
         return REFUSAL_UNFINISHED;
     if (u->block == NULL)
-        u->block =
-            buffer_pool_take(reader->pool, u->left < max / FRAME_PIECE_BYTES ? u->left * FRAME_PIECE_BYTES : max);
+        u->block = block_create_spare(u->left < max / FRAME_PIECE_BYTES ? u->left * FRAME_PIECE_BYTES : max);
     if (!frame_reserve(&u->block, u->len, u->len + piece.len, max))
         return REFUSAL_MEMORY;
     memcpy(u->block->bytes + u->len, piece.data, piece.len);
@@ -237,7 +235,7 @@ static void frame_truncate(struct frame_reader *reader, struct frame_unfinished 
         memcpy(prefix->bytes, u->block->bytes, old);
     if (prefix != NULL && len > old)
         memcpy(prefix->bytes + old, piece.data, len - old);
-    frame_release(reader, &u->block);
+    frame_release(&u->block);
     reader->unfinished_bytes -= u->len;
     u->block = prefix;
     u->len = prefix != NULL ? len : 0;
@@ -500,7 +498,7 @@ static OFF_PATH enum frame_event frame_read_slow(struct frame_reader *reader, me
 {
     struct frame found = {.block = NULL};
     enum frame_event event = FRAME_MORE;
-    frame_release(reader, &reader->delivered);
+    frame_release(&reader->delivered);
     if (reader->refused)
         event = FRAME_REFUSED;
     while (event == FRAME_MORE && in->len > 0)

@@ -103,14 +103,13 @@ struct frame_reader {
     uint32_t unfinished_count;
     size_t unfinished_cap;
     size_t unfinished_bytes;
-    uint64_t untracked;       /* the fragmented messages that are being discarded because of limits.unfinished */
-    struct atoms_in *atoms;   /* the cache of received atoms; NULL if it was not negotiated */
-    struct buffer_pool *pool; /* the pool for large blocks, which the owner may set; or NULL */
-    enum refusal refused;     /* why the input was refused; once it is set, every read fails */
-    enum refusal skipped;     /* why the last message was skipped */
-    bool plain;               /* the peer does not support fragments; set before the first read */
-    bool resumable;           /* the link is resumable; set by the owner before the first read */
-    uint64_t received;        /* the bytes of all complete packets, except tick, ack and end packets */
+    uint64_t untracked;     /* the fragmented messages that are being discarded because of limits.unfinished */
+    struct atoms_in *atoms; /* the cache of received atoms; NULL if it was not negotiated */
+    enum refusal refused;   /* why the input was refused; once it is set, every read fails */
+    enum refusal skipped;   /* why the last message was skipped */
+    bool plain;             /* the peer does not support fragments; set before the first read */
+    bool resumable;         /* the link is resumable; set by the owner before the first read */
+    uint64_t received;      /* the bytes of all complete packets, except tick, ack and end packets */
 };
 
 /* Initializes a reader without allocating. limits may be NULL for the defaults. */

@@ -1,5 +1,6 @@
 /* Tests of reading cached atoms: packets recorded from a BEAM, corruptions of each byte, and handwritten packets. The
  * round trip is tested in tests/simulated/property/distribution. */
+#include "base/containers/buffers.h"
 #include "net/distribution/codec/atoms_in.h"
 #include "net/distribution/codec/control.h"
 #include "net/distribution/codec/frame.h"
@@ -15,13 +16,11 @@ enum { PACKETS_MAX = 64, BEAM_PACKETS = 31, CHANGED_BYTES = 200 };
 struct packets {
     mesh_buf list[PACKETS_MAX];
     size_t count;
-    struct buffer_pool pool;
 };
 
 static void beam_packets(struct packets *p)
 {
     p->count = 0;
-    p->pool = (struct buffer_pool){.count = 0};
     char line[4096];
     bool here = false;
     FILE *file = vectors_open("distribution.txt");
@@ -50,7 +49,6 @@ static void free_packets(struct packets *p)
 {
     for (size_t i = 0; i < p->count; i++)
         mesh_buf_fini(&p->list[i]);
-    buffer_pool_fini(&p->pool);
 }
 
 static void setup(struct frame_reader *reader, const struct frame_limits *limits)
@@ -113,10 +111,10 @@ TEST(beam_packets_parse_at_any_split)
 {
     struct packets p;
     beam_packets(&p);
+    buffers_open_cache(); /* from the second turn on, large messages are read into spare blocks */
     for (size_t portion = 1; portion < 400; portion = 2 * portion + 1) {
         struct frame_reader reader;
         setup(&reader, NULL);
-        reader.pool = &p.pool; /* from the second turn on large messages are read into blocks of the one before */
         unsigned messages = 0;
         for (size_t i = 0; i < p.count; i++) {
             struct frame frame;
@@ -137,23 +135,21 @@ TEST(beam_packets_parse_at_any_split)
         }
         assert_int_equal(messages, BEAM_PACKETS - 2);
         frame_reader_fini(&reader);
-        assert_true(p.pool.count > 0);
     }
+    buffers_close_cache();
     free_packets(&p);
 }
 
-/* The packets before the one of that number. Blocks of the large message among them serve again, thousands of times. */
+/* The packets before the one of that number. */
 static void read_before(struct frame_reader *reader, struct packets *p, size_t number)
 {
     struct frame frame;
-    reader->pool = &p->pool;
     enum refusal why = REFUSAL_NONE;
     for (size_t i = 0; i < number; i++) {
         mesh_bytes in = mesh_buf_bytes(&p->list[i]);
         assert_int_not_equal(frame_read(reader, &in, &frame, &why), FRAME_REFUSED);
         assert_int_equal(in.len, 0);
     }
-    reader->pool = NULL;
 }
 
 static size_t changed_bytes(const mesh_buf *packet)
