@@ -162,6 +162,7 @@ enum {
     MESH_MODULE_HAS_STATE_ = 2,     /* which is neither typed nor empty */
     MESH_MODULE_PLAIN_RESTORE_ = 4, /* whose restore only reads the fields */
     MESH_MODULE_TYPED_ = 8,         /* it is a MESH_ACTOR of C */
+    MESH_MODULE_FRAMES_ = 16,       /* its handlers belong to the library, and also take a frame as their message */
     MESH_MODULE_NO_INIT_ = 256,     /* it is a typed C++ class without init */
     MESH_MODULE_DEFERS_ = 512       /* it is a typed C++ class that can defer a reply */
 };

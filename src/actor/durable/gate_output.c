@@ -185,7 +185,7 @@ void gate_reply(struct runtime *rt, struct worker *w, struct message *m)
     struct coroutine *c = coroutine_here();
     const bool own = c != NULL && c->step != NULL && c->step->gate == g;
     if (__builtin_expect(rt->options.guard_states, 0) && own && c->current == m &&
-        rt->clients.is_refusal(payload_term(&m->reply)))
+        !frame_is(payload_value(&m->reply)) && rt->clients.is_refusal(payload_term(&m->reply)))
         c->self.requests.notes |= NOTED_REFUSAL;
     if (own && m->client && m->error == MESH_OK && rt->clients.refuses_hook(m))
         undo_note_refusal(c, m);

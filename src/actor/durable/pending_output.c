@@ -25,6 +25,8 @@
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/typed/scratch.h"
+#include "base/term/frame/frame.h"
+#include "base/term/local_buf.h"
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
 #include "base/util/clock.h"
@@ -531,8 +533,10 @@ int output_cast(struct runtime *rt, struct worker *w, struct coroutine *c, const
         delivery_excuse_failure(c);
         return MESH_EBUSY;
     }
-    const size_t bytes = sizeof(struct output_cast_copy) + module + capability + request->id.len +
-                         request->payload.len + request->init_arg.len;
+    LOCAL_BUF(term);
+    const mesh_term payload = frame_as_term(request->payload, &term); /* the cast may be saved */
+    const size_t bytes =
+        sizeof(struct output_cast_copy) + module + capability + request->id.len + payload.len + request->init_arg.len;
     struct output_cast_copy *cast = malloc(bytes);
     if (cast == NULL)
         return MESH_ENOMEM;
@@ -545,7 +549,7 @@ int output_cast(struct runtime *rt, struct worker *w, struct coroutine *c, const
     cast->request.module = output_copy(&at, request->module, module);
     cast->request.capability = output_copy(&at, request->capability, capability);
     cast->request.id.data = output_copy(&at, request->id.data, request->id.len);
-    cast->request.payload = output_copy_term(&at, request->payload);
+    cast->request.payload = output_copy_term(&at, payload);
     cast->request.init_arg = output_copy_term(&at, request->init_arg);
     output_hold(c->step, &cast->message, output_address_of_request(request), bytes);
     return MESH_OK;

@@ -83,7 +83,7 @@ static bool serve_admit(struct coroutine *c, struct actor *a, struct message *m)
     struct runtime *rt = c->self.runtime;
     int error;
     turns_arrange(c->worker, a, m);
-    if (serve_needs_step(c, a, payload_term(&m->body), &error))
+    if (serve_needs_step(c, a, message_term(m), &error))
         return true;
     m->pid = actor_number(a);
     if (error == MESH_OK)
@@ -145,7 +145,7 @@ static void serve_watch(struct coroutine *c, struct actor *a, struct message *m)
 static uint64_t serve_joining_id(const struct message *m)
 {
     uint64_t id = 0;
-    (void)mesh_match(payload_term(&m->body), "{:join, %{id: ~u}, _, _}", &id);
+    (void)mesh_match(message_term(m), "{:join, %{id: ~u}, _, _}", &id);
     return id;
 }
 
@@ -246,7 +246,7 @@ static void serve_settle(struct coroutine *c, struct worker *w, const struct sig
 /* An invalid reply refuses a hook, since its sender gets 500. */
 static bool serve_refuses_hook(const struct message *m)
 {
-    if (!hook_terms_read_request(payload_term(&m->body), &(mesh_hook_request){0}))
+    if (!hook_terms_read_request(message_term(m), &(mesh_hook_request){0}))
         return false;
     const mesh_hook_outcome outcome = hook_terms_read_reply(payload_term(&m->reply));
     return outcome.error != MESH_OK || outcome.status >= 400;
@@ -294,7 +294,7 @@ static void serve_on_reply(struct runtime *rt, struct worker *w, struct message 
 static void serve_signal(struct coroutine *c, struct actor *a, const struct message *m)
 {
     struct outlet *unsent = m->code == CLIENTS_UNSENT ? audience_find_stream(a, m->from) : NULL;
-    const struct signal outcome = {.code = m->code, .from = m->from, .term = payload_term(&m->body)};
+    const struct signal outcome = {.code = m->code, .from = m->from, .term = message_term(m)};
     if (m->code == CLIENTS_DEPARTED)
         audience_deliver_left(c, c->worker);
     else if (m->code == CLIENTS_TICK)
@@ -318,7 +318,7 @@ static bool serve_on_down(struct coroutine *c, struct actor *a, const struct mes
     if (o == NULL)
         return false;
     (void)relation_remove(&a->relations->watching, 0, m->ref);
-    audience_close(c, c->worker, o, mesh_match(payload_term(&m->body), ":system_limit") == MESH_OK);
+    audience_close(c, c->worker, o, mesh_match(message_term(m), ":system_limit") == MESH_OK);
     return true;
 }
 
@@ -384,7 +384,7 @@ void serve_check_payload(struct runtime *rt, const struct class *class, const ch
 static bool serve_is_push(const struct message *m, mesh_bytes *name)
 {
     uint64_t id;
-    return mesh_match(payload_term(&m->body), "{:event, ~u, ~b, _}", &id, name) == MESH_OK;
+    return mesh_match(message_term(m), "{:event, ~u, ~b, _}", &id, name) == MESH_OK;
 }
 
 static int serve_run_checked(struct coroutine *c, struct actor *a, struct message *m, mesh_term term)
@@ -408,7 +408,7 @@ static void serve_on_checked_reply(struct runtime *rt, struct worker *w, struct 
             serve_check_payload(rt, runtime_class_at(rt, m->class_index), "reply", name, outcome.value);
         return;
     }
-    if (m->error == MESH_OK && mesh_match(payload_term(&m->body), "{:join, _, _, _}") == MESH_OK &&
+    if (m->error == MESH_OK && mesh_match(message_term(m), "{:join, _, _, _}") == MESH_OK &&
         clients_is_acceptance(reply, &welcome))
         serve_check_payload(rt, runtime_class_at(rt, m->class_index), "reply", mesh_str("join"), welcome);
     serve_on_reply(rt, w, m);

@@ -70,7 +70,7 @@ static bool turns_is_request(mesh_term body, mesh_client *client)
 
 uint64_t turns_tenant(const struct actor *a, const struct message *m)
 {
-    const mesh_term body = payload_term(&m->body);
+    const mesh_term body = message_term(m);
     mesh_term joining;
     mesh_client client;
     uint64_t id;
@@ -111,7 +111,7 @@ bool turns_may_queue(const struct actor *a, const struct message *m)
 {
     struct runtime *rt = m->runtime;
     mesh_client client;
-    if (a->class->max_mailbox < TURNS_RATIONED_MAILBOX || !turns_is_request(payload_term(&m->body), &client))
+    if (a->class->max_mailbox < TURNS_RATIONED_MAILBOX || !turns_is_request(message_term(m), &client))
         return true;
     if (client.subject.len > 0)
         turns_note_subject(rt);
@@ -177,7 +177,7 @@ static enum turns_verdict turns_judge_leave(struct turns *t, mesh_bytes ids)
 static void turns_note_join(struct turns *t, const struct message *m)
 {
     uint64_t id;
-    if (mesh_match(payload_term(&m->body), "{:join, %{id: ~u}, _, _}", &id) == MESH_OK)
+    if (mesh_match(message_term(m), "{:join, %{id: ~u}, _, _}", &id) == MESH_OK)
         *turns_value_of(t, id) = turns_tenant(t->actor, m);
 }
 
@@ -189,7 +189,7 @@ static enum turns_verdict turns_judge(struct turns *t, const struct message *m)
         return TURNS_STAYS;
     if (!turns_has_room_for(t, 1))
         return TURNS_ENDS_PASS;
-    const mesh_term body = payload_term(&m->body);
+    const mesh_term body = message_term(m);
     if (mesh_match(body, "{:event, ~u, _, _}", &id) == MESH_OK)
         return ++*turns_calls_of_client(t, id) > TURNS_CALLS ? TURNS_WAITS : TURNS_IS_DUE;
     const uint64_t tenant = turns_tenant(t->actor, m);

@@ -163,7 +163,7 @@ static int merge_decode(const struct message *m, struct merge *merge)
     uint64_t changed = 0;
     *merge = (struct merge){0};
     const int rc =
-        mesh_match(payload_term(&m->body), "{~b, ~u, ~u, ~o, ~o, ~t, ~b}", &merge->peer, &v->epoch, &changed, &v->exact,
+        mesh_match(message_term(m), "{~b, ~u, ~u, ~o, ~o, ~t, ~b}", &merge->peer, &v->epoch, &changed, &v->exact,
                    &merge->incoming.has_checkpoint, &merge->incoming.snapshot, &merge->incoming.ties);
     v->changed = (uint32_t)changed;
     return rc;

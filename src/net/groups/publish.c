@@ -10,6 +10,7 @@
 #include "actor/runtime/process/state_pins.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
+#include "base/term/frame/frame.h"
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
@@ -182,9 +183,10 @@ static int publish_to_peers(struct groups *g, uint64_t sender, const char *capab
     LOCAL_BUF(from);
     LOCAL_BUF(body);
     if (a->count > 0) {
+        LOCAL_BUF(term);
         rc = service_put_pid(&g->service, &from, sender != 0 ? sender : PIDS_ANONYMOUS);
         rc = rc ? rc
-                : mesh_build(&body, "{:forward_to_local, ~b, ~t, ~a}", topic, message,
+                : mesh_build(&body, "{:forward_to_local, ~b, ~t, ~a}", topic, frame_as_term(message, &term),
                              mesh_str(GROUPS_PUBSUB)); /* Phoenix's default dispatcher */
     }
     struct control c = {.from = mesh_buf_term(&from), .message = mesh_buf_term(&body)};

@@ -19,6 +19,7 @@
 #include "actor/runtime/metrics/tracing.h"
 #include "actor/runtime/routing/route.h"
 #include "actor/runtime/scheduler/worker.h"
+#include "base/term/frame/frame.h"
 #include "base/term/local_buf.h"
 #include "base/term/nil.h"
 #include "base/util/bytes.h"
@@ -269,12 +270,13 @@ static int remote_hook_call(void *context, struct worker *w, const struct call_s
 {
     struct remote *f = context;
     LOCAL_BUF(name);
+    LOCAL_BUF(term);
     (void)w;
     int rc = to->pid != NULL ? mesh_put_pid(&name, to->pid) : mesh_put_atom(&name, to->name);
-    if (rc != MESH_OK || m == NULL)
-        return rc ? rc : remote_client_send_cast(f, to, from, mesh_buf_term(&name));
     struct call_server server = *to; /* m stays valid meanwhile, because the caller has not begun to wait */
-    server.message = payload_term(&m->body);
+    server.message = m != NULL ? message_term(m) : frame_as_term(to->message, &term);
+    if (rc != MESH_OK || m == NULL)
+        return rc ? rc : remote_client_send_cast(f, &server, from, mesh_buf_term(&name));
     server.trace = tracing_of_message(m);
     return remote_start_call(f, &server, &(struct outgoing_call){.message = m, .from = from}, mesh_buf_term(&name),
                              number);
@@ -290,12 +292,12 @@ static int remote_put_forwarded(mesh_buf *out, const struct route *r)
         .request = {.module = r->class->module->ops.name,
                     .capability = r->class->capability->name,
                     .id = r->id,
-                    .payload = payload_term(&m->body),
+                    .payload = message_term(m),
                     .init_arg = m->init_arg.data != NULL ? payload_term(&m->init_arg) : term_nil(),
                     .timeout_ms = m->deadline_ns != 0 ? (uint32_t)min_u64(left_ms, MESH_NEVER) : MESH_NEVER},
         .trace = tracing_of_message(m)};
     const int rc = m->once == MESSAGE_ONCE_KEY
-                       ? mesh_match(payload_term(&m->body), "{~b, ~t}", &request.key, &request.request.payload)
+                       ? mesh_match(message_term(m), "{~b, ~t}", &request.key, &request.request.payload)
                        : MESH_OK;
     return rc ? rc : named_request_put(out, &request);
 }

@@ -21,6 +21,7 @@
 #include "actor/runtime/routing/absent.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/typed/scratch.h"
+#include "base/term/frame/frame.h"
 #include "base/term/local_buf.h"
 #include "base/term/nil.h"
 #include "base/util/hot_path.h"
@@ -81,9 +82,12 @@ void mesh_result_release(mesh_result *result)
 }
 
 /* Implements mesh_cast_wait in a durable step. A receiver that does not exist is found before anything is saved. */
-static int api_call_commit_and_cast(struct runtime *rt, struct step *s, const mesh_request *request)
+static int api_call_commit_and_cast(struct runtime *rt, struct step *s, const mesh_request *given)
 {
     struct class *class;
+    LOCAL_BUF(term);
+    mesh_request with_term = *given, *request = &with_term;
+    request->payload = frame_as_term(given->payload, &term); /* the cast may be saved */
     int rc = runtime_class(rt, NULL, request->module, request->capability, &class);
     if (rc != MESH_OK)
         return rc;

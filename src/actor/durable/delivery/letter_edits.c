@@ -175,7 +175,7 @@ enum fate letter_edits_handle(struct coroutine *c, struct message *m)
     struct gate *g = c->step->gate;
     LOCAL_BUF(result);
     step_track_call(c->step, m);
-    const int rc = letter_edits_apply(g->rows, payload_term(&m->body), &result);
+    const int rc = letter_edits_apply(g->rows, message_term(m), &result);
     if (rc == MESH_OK)
         ticket_answer_on(c->self.runtime, c->worker, (mesh_from){m, ticket_value(m)}, mesh_buf_term(&result));
     else

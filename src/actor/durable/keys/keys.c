@@ -109,7 +109,7 @@ static int keys_hash_canonical(const struct keys_call *call, uint64_t *hash)
 /* Sets the key, its alias and the payload. */
 static bool keys_decode_body(const struct message *m, struct keys_call *call)
 {
-    const mesh_term body = payload_term(&m->body);
+    const mesh_term body = message_term(m);
     if (mesh_match(body, "{~b, ~t}", &call->key, &call->payload) != MESH_OK || call->key.len == 0 ||
         call->key.len > MESH_KEY_MAX)
         return false;

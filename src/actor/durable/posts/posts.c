@@ -540,7 +540,7 @@ static void posts_fail(struct coroutine *c, const struct message *m, struct post
     char reason[LETTER_REASON_SIZE];
     uint64_t delay_ms = posts_back_off_ms(queue, m->from);
     mesh_bytes text;
-    if (mesh_match(payload_term(&m->body), "{:retry_in, ~u, ~b}", &delay_ms, &text) != MESH_OK || text.len == 0)
+    if (mesh_match(message_term(m), "{:retry_in, ~u, ~b}", &delay_ms, &text) != MESH_OK || text.len == 0)
         text = mesh_str(mesh_error_name(error));
     snprintf(reason, sizeof reason, "%.*s", (int)min_u64(text.len, sizeof reason), (const char *)text.data);
     posts_count_retry(c);
@@ -579,7 +579,7 @@ static int posts_end_phase(struct coroutine *c, const struct message *m, struct 
     const uint64_t number = queue->first->number;
     int rc = MESH_OK;
     if (m->from == POSTS_NONCE)
-        rc = mesh_match(payload_term(&m->body), "{_, ~u}", &v.nonce);
+        rc = mesh_match(message_term(m), "{_, ~u}", &v.nonce);
     else
         v.returned = posts_return_reason(c->step->gate->rows, number, m->from, &v);
     if (rc == MESH_OK)

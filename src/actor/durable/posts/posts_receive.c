@@ -68,7 +68,7 @@ struct posts_incoming {
 static int posts_decode_incoming(struct message *m, char key[POSTS_KEY_BYTES], struct posts_incoming *post)
 {
     mesh_bytes capability, module, id;
-    const mesh_term term = payload_term(&m->body);
+    const mesh_term term = message_term(m);
     *post = (struct posts_incoming){.call = m};
     mesh_reader reader = mesh_reader_of(term);
     uint32_t arity = 0;

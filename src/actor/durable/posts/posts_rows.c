@@ -185,7 +185,7 @@ static void posts_name_ahead(struct gate *g, const struct message *m, struct dur
     (void)g;
     if (m->once != MESSAGE_ONCE_POST)
         return;
-    mesh_reader r = mesh_reader_of(payload_term(&m->body));
+    mesh_reader r = mesh_reader_of(message_term(m));
     if (mesh_read_tuple(&r, &arity) == MESH_OK && mesh_read_binary(&r, &capability) == MESH_OK &&
         mesh_read_binary(&r, &module) == MESH_OK && mesh_read_binary(&r, &id) == MESH_OK &&
         capability.len + module.len + id.len + 2 <= sizeof key)

@@ -197,7 +197,7 @@ static int lobby_push_cast(struct worker *w, struct actor *a, struct message *of
     if (offer->body.block != NULL)
         cast->body = offer->body;
     else
-        (void)payload_set(&cast->body, cast->inline_body, payload_term(&offer->body)); /* a short body cannot fail */
+        (void)payload_set(&cast->body, cast->inline_body, payload_value(&offer->body)); /* a short body cannot fail */
     offer->body = offer->init_arg = (struct payload){0};
     offer->charged_bytes = 0;
     *queue |= pack_push(w, a, cast);

@@ -13,7 +13,6 @@
 #include "actor/runtime/typed/scratch.h"
 #include "actor/runtime/typed/typed_state.h"
 #include "base/term/fields/memory.h"
-#include "base/util/container_of.h"
 #include "base/util/hot_path.h"
 
 enum { RESULT_SPARED_BYTES = 16 << 10 }; /* a handler keeps one released result that is larger, and then none */
@@ -67,7 +66,7 @@ bool result_is_local(const mesh_result *result)
 
 ON_PATH void result_read(struct runtime *rt, struct message *m, mesh_result *result)
 {
-    result->value = payload_term(&m->reply);
+    result->value = payload_value(&m->reply);
     result->held = m;
     if (__builtin_expect(m->kind == MESSAGE_ANSWERED, 0))
         result_remote_pid(m, &result->pid);
@@ -187,7 +186,7 @@ static void result_spoil_extension(const struct payload *reply)
 
 static void result_release_at_home(struct worker *w, struct deferred *p)
 {
-    message_unref(w->runtime, w, container_of(p, struct message, arm));
+    message_unref(w->runtime, w, message_of_item(p));
 }
 
 /* A program may still point into a result that it has released, and a long loop releases its results to bound its
@@ -225,8 +224,8 @@ static OFF_PATH void result_release_slow(struct worker *w, struct coroutine *c, 
     if (m->waiter == WAITER_COROUTINE && !is_own) /* another handler's result: released when that handler returns */
         return;
     if (m->waiter == WAITER_COROUTINE && w == NULL && !is_row) {
-        m->arm.deliver = result_release_at_home;
-        worker_defer(m->home, &m->arm);
+        m->item.deliver = result_release_at_home;
+        worker_defer(m->home, &m->item);
     } else {
         message_unref(m->runtime, w != NULL && w->runtime == m->runtime ? w : NULL, m);
     }

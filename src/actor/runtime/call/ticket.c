@@ -158,7 +158,7 @@ ON_PATH int ticket_answer_fast(mesh_from from, const uint8_t *data, size_t len)
 
 bool ticket_wants_status(const struct message *m)
 {
-    return annotation_is_set(payload_term(&m->body)) || annotation_is_set(payload_term(&m->init_arg));
+    return annotation_is_set(payload_value(&m->body)) || annotation_is_set(payload_term(&m->init_arg));
 }
 
 /* Like ticket_write, but strips the HTTP status from an error reply unless the caller asked for one (annotation.h). */

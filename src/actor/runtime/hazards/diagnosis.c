@@ -11,6 +11,7 @@
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/typed/scratch.h"
 #include "base/containers/arena.h"
+#include "base/term/frame/frame.h"
 #include "base/util/clock.h"
 #include "base/util/minmax.h"
 #include "base/util/reason.h"
@@ -31,6 +32,10 @@ static void diagnosis_read_name(mesh_term message, bool takes_string, mesh_bytes
 
 void diagnosis_find_method(mesh_term message, bool takes_string, mesh_bytes *name)
 {
+    if (frame_is(message)) {
+        *name = frame_method_name(frame_number(message));
+        return;
+    }
     diagnosis_read_name(message, takes_string, name);
     const bool is_of_fetch = bytes_equal((mesh_bytes){name->data, min_u64(name->len, 5)}, mesh_str("fetch"));
     if (mesh_match(message, "{:reminder, _, _, _, ~t}", &message) == MESH_OK ||
@@ -140,8 +145,7 @@ int diagnosis_refuse_unsent_fetch(const char *function)
 
 static bool diagnosis_is_in_message(const struct coroutine *c, const void *address)
 {
-    const mesh_term message = c->current != NULL ? payload_term(&c->current->body) : (mesh_term){0};
-    return message.data != NULL && (uintptr_t)address - (uintptr_t)message.data <= message.len;
+    return c->current != NULL && message_body_contains(c->current, address);
 }
 
 /* Whether an address may point into the current message, or into the scratch memory with copies of its strings. */

@@ -155,7 +155,7 @@ void losses_check_expired(struct coroutine *c, const struct message *call)
         call->once == MESSAGE_ONCE_KEY || actor_has_transfers(a) || losses_has_dependants(c) ||
         memmem(actor_module_state(a), module->ops.state_size, &address, sizeof address) != NULL)
         return;
-    diagnosis_note_method(c, "handle_call", payload_term(&call->body));
+    diagnosis_note_method(c, "handle_call", payload_value(&call->body));
     hazard_report(c, HAZARD_NO_REPLY, NULL);
 }
 

@@ -102,6 +102,8 @@ static OFF_PATH void message_put_slow(struct message_pool *pool, struct message_
         m->charged_bytes = 0;
         class_release(m->absent);
         m->absent = NULL;
+        block_release(m->term);
+        m->term = NULL;
         payload_drop(&m->body);
         payload_drop(&m->init_arg);
         payload_drop(&m->reply);
@@ -174,4 +176,20 @@ int payload_set_slow(struct payload *p, mesh_term term)
         return MESH_ENOMEM;
     *p = (struct payload){.data = block->bytes, .len = term.len, .block = block};
     return MESH_OK;
+}
+
+OFF_PATH mesh_term message_term_slow(const struct message *m)
+{
+    const mesh_term frame = payload_value(&m->body);
+    assert(m->kind != MESSAGE_RELEASE); /* its body is an id */
+    if (m->term == NULL && (((struct message *)m)->term = frame_term_block(frame)) == NULL)
+        abort();
+    return (mesh_term){m->term->bytes, m->term->len, MESH_TERM_SOUND};
+}
+
+bool message_body_contains(const struct message *m, const void *address)
+{
+    const mesh_term body = payload_value(&m->body);
+    return (uintptr_t)address - (uintptr_t)body.data <= body.len ||
+           (m->term != NULL && (uintptr_t)address - (uintptr_t)m->term->bytes <= m->term->len);
 }

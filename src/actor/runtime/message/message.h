@@ -8,6 +8,7 @@
 #ifndef ACTOR_RUNTIME_MESSAGE_MESSAGE_H
 #define ACTOR_RUNTIME_MESSAGE_MESSAGE_H
 
+#include <assert.h>
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stdint.h>
@@ -18,6 +19,7 @@
 #include "actor/runtime/message/message_pool.h"
 #include "base/containers/wheel.h"
 #include "base/term/block.h"
+#include "base/term/frame/frame.h"
 #include "base/term/nil.h"
 #include "base/util/bytes.h"
 #include "base/util/hot_path.h"
@@ -127,7 +129,8 @@ struct chain_entry {
     uint64_t call; /* the call_number of that process's coroutine, which identifies the call */
 };
 
-/* An encoded term: inline in the message if small, otherwise in a reference-counted block. */
+/* An encoded term: inline in the message if small, otherwise in a reference-counted block. The body of a call, cast or
+ * info may be a frame instead, and so may the reply to a frame with FRAME_TAG_CALL. */
 struct payload {
     const uint8_t *data; /* NULL: nil */
     size_t len;
@@ -209,6 +212,7 @@ struct message {
     /* Fields that only one side or few messages use. */
     struct payload init_arg;
     const struct class *absent; /* holds a reference to the target's class if that is absent (absent.h), or NULL */
+    struct block *term;         /* the term of a body that is a frame, once message_term has made it, or NULL */
     struct worker *home;        /* the worker on which the caller waits, or NULL */
     union {
         struct coroutine *coroutine; /* WAITER_COROUTINE: the caller, or NULL once it has given up. Home worker only */
@@ -237,9 +241,11 @@ struct message {
         uint64_t tags[2]; /* WAITER_PEER, WAITER_OPEN: passed to peer_done */
     };
     struct chain_entry *chain; /* the calls that led here: chain_count entries, at &first or allocated */
-    struct chain_entry first;
+    union {
+        struct chain_entry first; /* an asynchronous call has no chain */
+        struct deferred arm;      /* WAITER_DONE: queued by a plain thread, so that the home worker sets `deadline` */
+    };
     struct deadline deadline;  /* the entry in w->deadlines (WAITER_DONE) or in a timer wheel (a timer) */
-    struct deferred arm;       /* WAITER_DONE: queued by a plain thread, so that the home worker sets `deadline` */
     struct message *list_next; /* links unreleased results, completions and free batches */
 
     struct gate *gate;  /* if `gated`: the queue in which the reply waits until its step is saved (gate.h) */
@@ -297,8 +303,8 @@ static inline bool message_is_timer(const struct message *m)
 /* Whether m holds a reference to a payload block or an absent class, which freeing m must release. */
 static ON_PATH bool message_has_references(const struct message *m)
 {
-    return ((uintptr_t)m->body.block | (uintptr_t)m->init_arg.block | (uintptr_t)m->reply.block |
-            (uintptr_t)m->absent) != 0;
+    return ((uintptr_t)m->body.block | (uintptr_t)m->init_arg.block | (uintptr_t)m->reply.block | (uintptr_t)m->absent |
+            (uintptr_t)m->term) != 0;
 }
 
 /* Returns a cleared message with one reference, or NULL without memory. cache: the running worker's, or NULL. */
@@ -348,13 +354,32 @@ static ON_PATH void payload_set_short(struct payload *p, uint8_t *space, mesh_by
     copy_few(space, term.data, term.len);
 }
 
-/* Returns the payload as a term, which lives as long as the message. */
-static inline mesh_term payload_term(const struct payload *p)
+/* Returns the payload as it is, a term or a frame, for code that passes it on or understands both. */
+static inline mesh_term payload_value(const struct payload *p)
 {
     if (p->data == NULL)
         return term_nil();
     return (mesh_term){.data = p->data, .len = p->len, .owner = MESH_TERM_SOUND};
 }
+
+/* Returns a payload that cannot be a frame. The term lives as long as the message. */
+static inline mesh_term payload_term(const struct payload *p)
+{
+    assert(!CHECKED_BUILD || !frame_is(payload_value(p)));
+    return payload_value(p);
+}
+
+/* Returns the body as a term, which lives as long as the message. For a frame, message_term_slow makes the term once,
+ * and leaves the frame as it is. So only the thread that has the message may call this. Aborts without memory. */
+mesh_term message_term_slow(const struct message *m);
+
+static inline mesh_term message_term(const struct message *m)
+{
+    return frame_is(payload_value(&m->body)) ? message_term_slow(m) : payload_value(&m->body);
+}
+
+/* Whether an address is in the body or its term, or at the end of either, as that of an empty binary may be. */
+bool message_body_contains(const struct message *m, const void *address);
 
 /* Returns the encoded bytes, which may be empty for nil. */
 static inline mesh_bytes payload_bytes(const struct payload *p)

@@ -49,7 +49,7 @@ static ON_PATH void pack_append(struct actor *a, struct message *pack, mesh_byte
 
 OFF_PATH struct message *pack_begin(struct message *m)
 {
-    const mesh_term term = payload_term(&m->body);
+    const mesh_term term = payload_value(&m->body);
     memmove(pack_bytes(m) + 1, term.data, term.len);
     pack_bytes(m)[0] = (uint8_t)term.len;
     m->pack = (struct message_pack){.filled = (uint16_t)(1 + term.len), .count = 1, .kind = m->kind};
@@ -71,7 +71,7 @@ ON_PATH bool pack_push(struct worker *w, struct actor *a, struct message *m)
 {
     if (actor_queued(a) < PACK_MIN_QUEUED || !pack_may_hold(m))
         return actor_push(a, m);
-    const mesh_term term = payload_term(&m->body);
+    const mesh_term term = payload_value(&m->body);
     struct message *pack = pack_with_room(a, term.len);
     if (pack == NULL || pack->pack.kind != m->kind || pack->by_pid != m->by_pid || pack->pid != m->pid ||
         pack->allowed != m->allowed)

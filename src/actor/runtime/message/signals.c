@@ -16,6 +16,7 @@
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/worker.h"
 #include "base/containers/pids.h"
+#include "base/term/frame/frame.h"
 #include "base/term/local_buf.h"
 #include "base/util/bytes.h"
 #include "base/util/log/limits.h"
@@ -110,7 +111,10 @@ int signal_push_to_pid(struct runtime *rt, struct worker *w, const mesh_pid *pid
 {
     if (!signal_is_remote(rt, pid))
         return signal_push(rt, w, runtime_number(rt, pid), signal);
-    return rt->remote.send != NULL ? rt->remote.send(rt->remote.context, pid, signal) : MESH_ENOPROCESS;
+    LOCAL_BUF(term);
+    struct signal sent = *signal;
+    sent.term = frame_as_term(signal->term, &term);
+    return rt->remote.send != NULL ? rt->remote.send(rt->remote.context, pid, &sent) : MESH_ENOPROCESS;
 }
 
 /* In a durable step, queues the signal until the step is saved, sets *rc and returns true. Otherwise returns false. */

@@ -7,6 +7,7 @@
 
 #include <mesh/pattern.h>
 
+#include "actor/runtime/actor_module.h"
 #include "actor/runtime/call/call_batch.h"
 #include "actor/runtime/call/deferred_reply.h"
 #include "actor/runtime/call/lobby.h"
@@ -55,6 +56,12 @@ static ON_PATH int process_end_handler(struct coroutine *c, struct actor *a, str
     atomic_store_explicit(&a->last_use, (uint32_t)(used_ns >> TICK_SHIFT), memory_order_relaxed);
     handler_sampler_note(&w->sampler, a, bucket, took_ns, now_ns);
     return rc;
+}
+
+/* Returns the body for a's handler: a frame stays one if the module takes frames. */
+static ON_PATH mesh_term process_body_for(const struct actor *a, const struct message *m)
+{
+    return (actor_module(a)->ops.traits & MESH_MODULE_FRAMES_) != 0 ? payload_value(&m->body) : message_term(m);
 }
 
 /* Runs handle_call. Statistics are updated first, as a slow handler may lose the worker that owns them. */
@@ -215,7 +222,7 @@ static ON_PATH enum fate process_apply_requests(struct coroutine *c, struct acto
 
 static OFF_PATH enum fate process_after_error(struct coroutine *c, struct actor *a, struct message *m, int rc)
 {
-    const mesh_term term = payload_term(&m->body);
+    const mesh_term term = payload_value(&m->body);
     (void)process_note_failure(c, m, &term, rc); /* the fast path has not recorded the failure yet */
     return process_apply_requests(c, a, failure_handle(c, m, rc));
 }
@@ -437,7 +444,7 @@ ON_PATH enum fate process_dispatch(struct coroutine *c, struct actor *a, struct 
         process_accept_call(w, a, m);
     else if (__builtin_expect(m->conflict, 0))
         return a->class->state_ops->merge(c, a, m);
-    const int rc = process_run_handler(w, c, a, m, payload_term(&m->body));
+    const int rc = process_run_handler(w, c, a, m, process_body_for(a, m));
     return process_after_handler(rt, c, a, m, rc);
 }
 
@@ -529,8 +536,8 @@ static ON_PATH enum fate process_take(struct worker *w, struct coroutine *c, str
         c->self.requests = (struct process_requests){.access = ACCESS_UNDECLARED};
         if (is_call)
             process_accept_call(w, a, m);
-        const int rc = is_call ? process_run_call(w, c, a, m, payload_term(&m->body), true)
-                               : process_run_one_way(w, c, a, m, payload_term(&m->body));
+        const int rc = is_call ? process_run_call(w, c, a, m, process_body_for(a, m), true)
+                               : process_run_one_way(w, c, a, m, process_body_for(a, m));
         fate = process_after_handler(c->self.runtime, c, a, m, rc);
     } else {
         c->self.requests = (struct process_requests){0};

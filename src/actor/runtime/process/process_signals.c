@@ -45,7 +45,7 @@ static int process_run_info(struct worker *w, struct coroutine *c, struct actor 
     if (m->kind == MESSAGE_DOWN && (a->relations == NULL || !relation_remove(&a->relations->watching, 0, m->ref)))
         return MESH_OK; /* the monitor was removed */
     LOCAL_BUF(info);
-    int rc = process_build_info(w->runtime, m, payload_term(&m->body), &info);
+    int rc = process_build_info(w->runtime, m, message_term(m), &info);
     if (rc == MESH_ENOMEM)
         rc = process_build_info(w->runtime, m, term_nil(), &info);
     if (rc == MESH_OK)
@@ -194,7 +194,7 @@ static bool process_is_of_parent(const struct actor *a, const struct message *m)
 
 bool process_exit_is_orderly(const struct actor *a, const struct message *m)
 {
-    mesh_reader r = mesh_reader_of(payload_term(&m->body));
+    mesh_reader r = mesh_reader_of(message_term(m));
     return m->by_link && !a->class->capability->supervised &&
            (mesh_read_atom_named(&r, "shutdown") == MESH_OK || mesh_read_atom_named(&r, "passivate") == MESH_OK ||
             mesh_read_atom_named(&r, "rolled_back") == MESH_OK || mesh_read_atom_named(&r, "noproc") == MESH_OK);
@@ -229,7 +229,7 @@ const struct message *process_find_exit(struct actor *a)
 
 mesh_term process_exit_reason(const struct message *m, uint8_t space[MESSAGE_INLINE])
 {
-    return m->code == EXIT_KILL ? process_atom_term("killed", space) : payload_term(&m->body);
+    return m->code == EXIT_KILL ? process_atom_term("killed", space) : message_term(m);
 }
 
 /* Ends the process for an exit signal, unless that is trapped or ignored. */
@@ -323,7 +323,7 @@ void process_take_relations(struct runtime *rt, struct worker *w, struct actor *
 /* Links to a remote supervisor, whose pid is the body of m. */
 static int process_link_remote_parent(struct coroutine *c, struct actor *a, const struct message *m)
 {
-    const mesh_term term = payload_term(&m->body);
+    const mesh_term term = message_term(m);
     mesh_reader r = mesh_reader_of(term);
     mesh_pid parent;
     struct block *block = mesh_read_pid(&r, &parent) == MESH_OK ? block_copy(term.data, term.len) : NULL;
@@ -367,7 +367,7 @@ static enum fate process_run_system(struct runtime *rt, struct worker *w, struct
     const mesh_from from = {m, atomic_load_explicit(&m->ticket, memory_order_relaxed)};
     stats_count(worker_stats(w, class_index_of(a->class)), COUNT_CALLS);
     m->pid = actor_number(a);
-    sys_handle(&c->self, from, payload_term(&m->body));
+    sys_handle(&c->self, from, message_term(m));
     return process_after_handler(rt, c, a, m, MESH_OK);
 }
 

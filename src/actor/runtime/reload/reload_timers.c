@@ -14,6 +14,8 @@
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/ties/ties.h"
 #include "base/term/fields/method.h"
+#include "base/term/frame/frame.h"
+#include "base/term/local_buf.h"
 #include "base/term/nil.h"
 #include "base/util/array.h"
 
@@ -60,7 +62,7 @@ static struct reload_key reload_timers_key(const struct coroutine *c, uint64_t n
 
 static struct reload_key reload_timers_key_of(const struct coroutine *c, const struct message *m)
 {
-    return reload_timers_key(c, m->pid, payload_term(&m->body), m->delay_ms);
+    return reload_timers_key(c, m->pid, message_term(m), m->delay_ms);
 }
 
 static int reload_timers_compare_methods(const void *a, const void *b)
@@ -124,7 +126,11 @@ static void reload_timers_note(struct coroutine *c, struct timers_delay delay, u
 {
     struct reload_speculation *spec = c->speculation;
     const bool is_own = number == actor_number(c->self.actor);
-    if ((spec != NULL || c->step != NULL) && (is_own || actor_is_typed(c->self.actor)))
+    const bool is_listed = (spec != NULL || c->step != NULL) && (is_own || actor_is_typed(c->self.actor));
+    LOCAL_BUF(term);
+    if (is_listed || is_own) /* keys and ties outlast the program's code, so they have terms */
+        message = frame_as_term(message, &term);
+    if (is_listed)
         reload_timers_append(spec != NULL ? &spec->timers : &c->step->timers,
                              (struct reload_timer){.key = reload_timers_key(c, number, message, delay.ms),
                                                    .timer = set,
@@ -304,7 +310,7 @@ static bool reload_timers_may_defer(const struct coroutine *c)
     if (!module_is_typed_c(module))
         return (module->traits & MESH_MODULE_DEFERS_) != 0;
     mesh_bytes name = mesh_str("");
-    diagnosis_find_method(payload_term(&c->current->body), true, &name);
+    diagnosis_find_method(payload_value(&c->current->body), true, &name);
     return module->handle_call != NULL && method_find(module->methods, name) == NULL;
 }
 
@@ -370,7 +376,7 @@ static void reload_timers_end_one(struct coroutine *c, mesh_timer timer, bool ex
         later->first_ns = due_ns;
     if (later == NULL && expects_renewal) {
         mesh_bytes method = mesh_str("handle_info");
-        diagnosis_find_method(payload_term(&m->body), false, &method);
+        diagnosis_find_method(message_term(m), false, &method);
         hazard_report_in(c, HAZARD_NOT_RENEWED, log_name("method", method),
                          "its handle was lost with a replaced state");
     }

@@ -376,7 +376,7 @@ void ties_note_timer(struct coroutine *c, mesh_timer timer, struct timers_delay 
     ties_set_timer(t, tie, timer);
     ties_mark(t, tie);
     if (continues && t->has_generations)
-        ties_join_chains(t, payload_term(&m->body), tie);
+        ties_join_chains(t, message_term(m), tie);
 }
 
 void ties_note_handle(const struct coroutine *c, mesh_timer timer, bool is_renewed)
@@ -419,7 +419,7 @@ static void ties_note_tick(struct coroutine *c, struct ties *t, const struct mes
     if (m->delay_ms < TIES_SHORT_MS || !t->actor->class->durable)
         return;
     LIST_FOR_EACH (struct tie, tie, &t->all, listed)
-        if (tie->type == TIE_INTERVAL && !tie->is_held && ties_has_subject(tie, payload_term(&m->body)))
+        if (tie->type == TIE_INTERVAL && !tie->is_held && ties_has_subject(tie, message_term(m)))
             ties_mark(t, tie);
 }
 
@@ -442,7 +442,7 @@ bool ties_repeat_timer(struct coroutine *c, const struct message *fired, uint64_
 {
     struct actor *a = c->self.actor;
     const struct timers_again again = {.number = actor_number(a),
-                                       .message = payload_term(&fired->body),
+                                       .message = message_term(fired),
                                        .delay.ms = delay_ms,
                                        .due_ns = clock_now_ns() + delay_ms * NS_PER_MS,
                                        .is_chained = fired->is_chained,

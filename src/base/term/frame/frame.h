@@ -43,6 +43,8 @@
 #include "base/util/hot_path.h"
 #include "base/util/load.h"
 
+struct block;
+
 enum frame_tag {
     FRAME_TAG_MESSAGE = 1, /* a method's arguments. A reply must be a term */
     FRAME_TAG_RESULT = 2,  /* the result of that type */
@@ -106,6 +108,9 @@ bool frame_may_embed(mesh_bytes term);
 /* frame_write_term writes the term of a valid frame, and returns its end. It needs frame_term_room bytes. */
 size_t frame_term_room(mesh_term frame);
 uint8_t *frame_write_term(mesh_term frame, uint8_t *to);
+
+/* Returns a new block that is exactly the term of a valid frame, or NULL without memory. */
+struct block *frame_term_block(mesh_term frame);
 
 /* Returns a term as it is. For a frame, replaces the content of `space` with its term, and returns that. Aborts without
  * memory. */

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/term/block.h"
 #include "base/term/frame/frame.h"
 #include "base/term/frame/signature.h"
 #include "base/term/nonfinite.h"
@@ -272,6 +273,12 @@ uint8_t *frame_write_term(mesh_term frame, uint8_t *to)
     to = frame_print_steps(&p, frame_part_for(load_le32(frame.data))->steps, to);
     assert(p.at == frame.data + frame.len);
     return to;
+}
+
+struct block *frame_term_block(mesh_term frame)
+{
+    struct block *block = block_create(frame_term_room(frame));
+    return block != NULL ? block_shorten(block, (size_t)(frame_write_term(frame, block->bytes) - block->bytes)) : NULL;
 }
 
 mesh_term frame_as_term(mesh_term value, mesh_buf *space)

@@ -1,13 +1,16 @@
 /* The functions of mesh_test.h for processes and clusters. They abort on misuse, and use src/node/testkit. */
 #include <mesh_test.h>
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "actor/runtime/actor.h"
 #include "actor/runtime/routing/shard_table.h"
 #include "actor/runtime/runtime.h"
 #include "base/placement/phash2.h"
+#include "base/term/frame/frame.h"
 #include "base/term/local_buf.h"
+#include "base/util/alloc.h"
 #include "base/util/threads/simulation.h"
 #include "node/core/node.h"
 #include "node/testkit/wires.h"
@@ -64,6 +67,27 @@ static size_t api_test_count_messages(const struct message *m)
     return message_has_trait(m, RUNS_HANDLER) && !(m->kind == MESSAGE_CAST && m->conflict);
 }
 
+/* The term of a frame in a mailbox. It lasts until the test ends. */
+struct api_test_term {
+    struct world_cleanup cleanup; /* must be first */
+    uint8_t bytes[];
+};
+
+static void api_test_free_term(struct world_cleanup *cleanup)
+{
+    free(cleanup);
+}
+
+static mesh_term api_test_term_of(mesh_term value)
+{
+    if (!frame_is(value))
+        return value;
+    struct api_test_term *term = must_malloc(sizeof *term + frame_term_room(value));
+    term->cleanup.run = api_test_free_term;
+    world_add_cleanup(world_here("mesh_test_mailbox"), &term->cleanup);
+    return (mesh_term){term->bytes, (size_t)(frame_write_term(value, term->bytes) - term->bytes), MESH_TERM_SOUND};
+}
+
 /* Stores the messages that m stands for, from the index `at` on. */
 static void api_test_read_messages(const struct message *m, size_t at, mesh_test_message *messages, size_t max)
 {
@@ -75,9 +99,9 @@ static void api_test_read_messages(const struct message *m, size_t at, mesh_test
     uint16_t offset = is_pack ? m->pack.taken : 0;
     for (const size_t end = at + api_test_count_messages(m); at < end && at < max; at++)
         messages[at] = (mesh_test_message){.kind = kinds[is_pack ? m->pack.kind : m->kind],
-                                           .term = is_pack                    ? pack_read(m, &offset)
-                                                   : m->kind == MESSAGE_SHORT ? fanout_term(m)
-                                                                              : payload_term(&m->body)};
+                                           .term = is_pack                    ? api_test_term_of(pack_read(m, &offset))
+                                                   : m->kind == MESSAGE_SHORT ? api_test_term_of(fanout_term(m))
+                                                                              : message_term(m)};
 }
 
 /* Takes no locks, because a test has one thread and no handler is running. */

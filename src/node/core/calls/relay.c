@@ -151,7 +151,7 @@ static int relay_cast_as_term(struct membership *m, const struct route *r, uint3
     e.capability = r->class->capability_name;
     e.module = r->class->module_name;
     e.id = r->id;
-    e.payload = payload_term(&message->body);
+    e.payload = message_term(message);
     if (message->init_arg.data != NULL)
         e.init_arg = payload_term(&message->init_arg);
     e.chain_count = message->chain_count;
@@ -206,7 +206,7 @@ static ON_PATH size_t relay_write_compact(struct membership *m, struct worker *w
         .capability = r->class->capability_name,
         .module = r->class->module_name,
         .id = r->id,
-        .payload = payload_bytes(&message->body),
+        .payload = {message_term(message).data, message_term(message).len},
         .init_arg = payload_bytes(&message->init_arg),
         .chain = message->chain,
         .chain_count = message->chain_count,

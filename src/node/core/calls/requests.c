@@ -65,7 +65,7 @@ static struct request *request_fill(struct request *q, const struct route *r, ui
     q->module = r->class->module_name;
     copy_bytes(q->space, r->id.data, r->id.len);
     q->id = (mesh_bytes){q->space, r->id.len};
-    q->payload = payload_term(&message->body);
+    q->payload = message_term(message);
     if (message->init_arg.data != NULL)
         q->init_arg = payload_term(&message->init_arg);
     q->traceparent = tracing_of_message(message);
