@@ -347,11 +347,12 @@ static OFF_PATH int class_look_up(struct runtime *rt, struct worker *w, const ch
     if (w == NULL && rc == MESH_OK) {
         atomic_store_explicit(&rt->recent_classes[index], *class, memory_order_release);
     } else if (w != NULL && class_index_of(*class) != CLASS_UNLISTED) {
-        struct class_cache_entry *cached = &w->classes[index];
-        class_set_keeper(cached->class, NULL);
+        struct class_cache_set *set = &w->classes[index];
+        class_set_keeper(set->older.class, NULL);
         class_set_keeper(*class, w);
-        *cached = (struct class_cache_entry){module, capability, *class,
-                                             literals_contain(module) && literals_contain(capability)};
+        set->older = set->newer;
+        set->newer = (struct class_cache_entry){module, capability, *class,
+                                                literals_contain(module) && literals_contain(capability)};
     }
     return MESH_OK;
 }
@@ -364,15 +365,34 @@ static OFF_PATH struct class *class_find_recent(struct runtime *rt, const char *
     return c != NULL && class_index_of(c) != CLASS_UNLISTED && class_is_of(c, module, capability) ? c : NULL;
 }
 
+static ON_PATH bool class_has_addresses(const struct class_cache_entry *e, const char *module, const char *capability)
+{
+    return e->module == module && e->capability == capability;
+}
+
+/* Looks at both entries, and compares the text of names that may have changed. */
+static OFF_PATH struct class *class_find_in_set(const struct class_cache_set *set, const char *module,
+                                                const char *capability)
+{
+    const struct class_cache_entry *e = &set->newer;
+    if (class_has_addresses(e, module, capability) && class_is_of(e->class, module, capability))
+        return e->class;
+    e = &set->older;
+    return class_has_addresses(e, module, capability) && (e->literal || class_is_of(e->class, module, capability))
+               ? e->class
+               : NULL;
+}
+
 ON_PATH struct class *runtime_cached_class(struct runtime *rt, struct worker *w, const char *module,
                                            const char *capability)
 {
     if (w == NULL)
         return class_find_recent(rt, module, capability);
-    const struct class_cache_entry *cached = &w->classes[class_cache_index(module, capability)];
-    const bool is_hit = cached->module == module && cached->capability == capability &&
-                        (cached->literal || class_is_of(cached->class, module, capability));
-    return __builtin_expect(is_hit, 1) ? cached->class : NULL;
+    const struct class_cache_set *set = &w->classes[class_cache_index(module, capability)];
+    if (__builtin_expect(!class_has_addresses(&set->newer, module, capability) || !set->newer.literal, 0))
+        return class_find_in_set(set, module, capability);
+    PATH_ASSUME(set->newer.class != NULL);
+    return set->newer.class;
 }
 
 ON_PATH int runtime_class(struct runtime *rt, struct worker *w, const char *module, const char *capability,
@@ -394,8 +414,10 @@ bool runtime_is_durable(struct runtime *rt, const char *module, const char *capa
 
 void classes_clear_cache(struct worker *w)
 {
-    for (size_t i = 0; i < CLASS_CACHE; i++)
-        class_set_keeper(w->classes[i].class, NULL);
+    for (size_t i = 0; i < CLASS_CACHE; i++) {
+        class_set_keeper(w->classes[i].newer.class, NULL);
+        class_set_keeper(w->classes[i].older.class, NULL);
+    }
     memset(w->classes, 0, sizeof w->classes);
 }
 

@@ -27,7 +27,7 @@ enum {
     CLASS_UNLISTED = CLASSES_MAX, /* shared by classes without an index; higher indexes are for absent classes */
     CLASS_INDEXES = 2 * CLASSES_MAX,
     CLASS_BUCKETS = 256, /* buckets of the hash table that finds a class by its names */
-    CLASS_CACHE = 64,    /* entries of a worker's cache, which is keyed by the addresses of the names */
+    CLASS_CACHE = 64,    /* sets of a worker's cache, which is keyed by the addresses of the names */
 };
 
 struct class_cache_entry {
@@ -35,6 +35,11 @@ struct class_cache_entry {
     const char *capability;
     struct class *class; /* if the class is absent, this entry holds references to it (class_set_keeper) */
     bool literal;        /* both names are string literals, so their text need not be compared */
+};
+
+struct class_cache_set {
+    _Alignas(64) struct class_cache_entry newer;
+    struct class_cache_entry older;
 };
 
 /* The functions below are thread-safe. The caller must not hold runtime->lock. */

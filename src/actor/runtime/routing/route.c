@@ -1,8 +1,8 @@
 /* Routing by id: finds the process, and pushes the message or takes ownership of the actor.
  *
- * A hint finds an idle actor without a lock, and a busy one without hashing its id. Otherwise the id table is searched.
- * The stripe lock keeps a found actor from being freed. Shards and limits are consulted only to start a process
- * (route_start.c). */
+ * A hint (hints.h) finds an idle actor without a lock, and a busy one without the keyed hash of its id. Otherwise the
+ * id table is searched. The stripe lock keeps a found actor from being freed. Shards and limits are consulted only to
+ * start a process (route_start.c). */
 #include "actor/runtime/routing/route.h"
 
 #include <string.h>
@@ -13,6 +13,7 @@
 #include "actor/runtime/message/message.h"
 #include "actor/runtime/message/pack.h"
 #include "actor/runtime/process/lru.h"
+#include "actor/runtime/routing/hints.h"
 #include "actor/runtime/routing/route_table.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
@@ -24,69 +25,6 @@
 #include "base/util/minmax.h"
 
 enum { ROUTE_CROWD_TICKS = 2 }; /* outlasts the time between two calls of route_note_crowd */
-
-/* ---- Hints ----
- *
- * A worker's set-associative cache from class and id to actor. Handlers that have lost the worker read it too.
- *
- * A hint may be stale, and its memory may hold another actor. So the worker first acquires the actor, which succeeds
- * only for a live, idle one (slab.h), or locks the process that has its pid slot. It then compares the id. The hash is
- * cheap and unkeyed: colliding ids only lose their own hints. */
-
-static ON_PATH uint64_t route_hint_hash(const struct class *class, mesh_bytes id)
-{
-    uint64_t x = 0, y = 0;
-    const uint8_t *data = id.data;
-    if (id.len >= 8) {
-        memcpy(&x, data, 8);
-        memcpy(&y, data + id.len - 8, 8);
-    } else if (id.len >= 4) {
-        memcpy(&x, data, 4);
-        memcpy(&y, data + id.len - 4, 4);
-    } else if (id.len > 0) {
-        x = (uint64_t)data[0] | (uint64_t)data[id.len / 2] << 8 | (uint64_t)data[id.len - 1] << 16;
-    }
-    __extension__ const unsigned __int128 product =
-        (unsigned __int128)(x ^ class->salt) * (y ^ id.len ^ 0x9e3779b97f4a7c15U);
-    return ((uint64_t)product ^ (uint64_t)(product >> 64)) * 0xbf58476d1ce4e5b9U;
-}
-
-static inline uint64_t *route_hint_set(struct worker *w, uint64_t hash)
-{
-    return w->hints[(hash >> 32) % HINT_SETS];
-}
-
-static inline uint64_t route_hint_tag(uint64_t hash)
-{
-    return (hash >> ID_TABLE_POINTER_BITS | 1) << ID_TABLE_POINTER_BITS; /* never 0, which marks an empty way */
-}
-
-static ON_PATH struct actor *route_hint_find(struct worker *w, uint64_t hash)
-{
-    const uint64_t *set = route_hint_set(w, hash), tag = route_hint_tag(hash);
-    /* Find the entry without a branch: XOR clears a matching tag, so the matching entry gives the smallest result. */
-    uint64_t min = __atomic_load_n(&set[0], __ATOMIC_RELAXED) ^ tag;
-#pragma GCC unroll 4
-    for (int way = 1; way < HINT_WAYS; way++)
-        min = min_u64(min, __atomic_load_n(&set[way], __ATOMIC_RELAXED) ^ tag);
-    return min >> ID_TABLE_POINTER_BITS == 0 ? (struct actor *)(uintptr_t)min : NULL;
-}
-
-/* Records a hint; a may be freed already. Large actors get none, because their memory may be reused for anything. */
-static inline void route_hint_note(struct worker *w, const struct route *r, struct actor *a)
-{
-    uint64_t *set = route_hint_set(w, r->hint), hint = route_hint_tag(r->hint) | (uint64_t)(uintptr_t)a;
-    if (a == r->known || actor_bytes(r->class, r->id.len) > SLAB_MAX_BYTES)
-        return;
-    int way = 0; /* the way to replace: the one with this tag, or else the oldest */
-    while (way < HINT_WAYS - 1 && (set[way] ^ hint) >> ID_TABLE_POINTER_BITS != 0)
-        way++;
-    for (; way > 0; way--)
-        __atomic_store_n(&set[way], set[way - 1], __ATOMIC_RELAXED);
-    __atomic_store_n(&set[0], hint, __ATOMIC_RELAXED);
-}
-
-/* ---- Routing ---- */
 
 /* Releases an actor that was acquired but not run, and enqueues it if a message has arrived meanwhile. */
 static OFF_PATH void route_put_back(struct runtime *rt, struct worker *w, struct actor *a)
@@ -294,8 +232,8 @@ ON_PATH void route_prepare(struct runtime *rt, struct worker *w, struct route *r
     if (r->class->absent)
         return;
     if (w != NULL) {
-        r->hint = route_hint_hash(r->class, r->id);
-        r->known = route_hint_find(w, r->hint);
+        r->hint = hint_hash_id(r->class->salt, r->id);
+        r->known = hints_find(&w->hints, r->hint);
     }
     if (r->known == NULL) {
         route_prepare_lookup(rt, r);
@@ -364,8 +302,8 @@ __attribute__((noinline)) static int route_by_table(struct runtime *rt, struct w
         w->starts = a == NULL;
     if (a == NULL)
         rc = route_activate(rt, w, r);
-    else if (w != NULL)
-        route_hint_note(w, r, a);
+    else if (w != NULL && a != r->known && actor_bytes(r->class, r->id.len) <= SLAB_MAX_BYTES)
+        hints_note(&w->hints, r->hint, a);
     if (queue && home != NULL)
         worker_queue_at(home, (struct work){.actor = a});
     else if (queue)
@@ -483,7 +421,7 @@ ON_PATH bool route_cast(struct runtime *rt, struct worker *w, struct worker *hom
     const struct class *class = runtime_cached_class(rt, w, to->module, to->capability);
     if (__builtin_expect(class == NULL || class->absent, 0) || routing_has_waiting(&rt->routing))
         return false;
-    struct actor *a = route_hint_find(home, route_hint_hash(class, to->id));
+    struct actor *a = hints_find(&home->hints, hint_hash_id(class->salt, to->id));
     if (a == NULL)
         return false;
     return actor_acquire_if_idle(a) ? route_cast_to_idle(rt, w, a, class, to->id, term)

@@ -4,9 +4,9 @@
 
 #include <stdbool.h>
 #include <stdint.h>
-#include <string.h>
 
 #include "actor/runtime/actor.h"
+#include "actor/runtime/routing/hints.h"
 #include "actor/runtime/routing/route.h"
 #include "actor/runtime/routing/shard_table.h"
 #include "actor/runtime/runtime.h"
@@ -24,29 +24,22 @@ struct route_key {
 };
 
 /* Compares ids, which are usually short, faster than memcmp. */
-static ON_PATH bool route_same_id(const char *a, const char *b, size_t len)
+static ON_PATH bool route_same_id(const uint8_t *a, const uint8_t *b, size_t len)
 {
-    uint64_t x = 0, y = 0;
-    if (len > 32)
-        return memcmp(a, b, len) == 0;
-    if (len - 4 < 4)
-        return memcmp(a, b, 4) == 0 && memcmp(a + len - 4, b + len - 4, 4) == 0;
-    if (len < 8)
-        return load_le_part((const uint8_t *)a, len) == load_le_part((const uint8_t *)b, len);
-    for (size_t i = 0; i + 8 < len; i += 8) {
-        memcpy(&x, a + i, 8);
-        memcpy(&y, b + i, 8);
-        if (x != y)
-            return false;
-    }
-    memcpy(&x, a + len - 8, 8);
-    memcpy(&y, b + len - 8, 8);
-    return x == y;
+    const struct hint_ends x = hint_ends_of(a, len), y = hint_ends_of(b, len);
+    if (x.first != y.first || x.last != y.last)
+        return false;
+    if (len > HINT_ENDS_BYTES)
+        for (size_t at = 8; at < len - 8; at += 8)
+            if (load_le64(a + at) != load_le64(b + at))
+                return false;
+    return true;
 }
 
-static ON_PATH bool route_has_key(struct actor *a, const struct class *class, mesh_bytes id)
+static ON_PATH bool route_has_key(const struct actor *a, const struct class *class, mesh_bytes id)
 {
-    return a->class == class && a->id_len == id.len && route_same_id(actor_id(a), id.data, a->id_len);
+    return a->class == class && a->id_len == id.len &&
+           route_same_id((const uint8_t *)a + class->id_at, id.data, id.len);
 }
 
 static inline bool route_key_matches(const struct id_table_entry *entry, const void *key)
