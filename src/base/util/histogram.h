@@ -45,17 +45,12 @@ static inline size_t histogram_bucket(uint64_t ns)
     return (size_t)(bits >> 49) - ((1023 + 6) * 8 - 8); /* bucket 8 starts at 2^6 */
 }
 
-static inline void histogram_increase(_Atomic uint64_t *number, uint64_t by)
-{
-    atomic_store_explicit(number, atomic_load_explicit(number, memory_order_relaxed) + by, memory_order_relaxed);
-}
-
 /* Records a value, and returns its bucket. Only the histogram's writer may call it. */
 static ON_PATH size_t histogram_add(struct histogram *h, uint64_t ns)
 {
     const size_t bucket = histogram_bucket(ns);
-    histogram_increase(&h->counts[bucket], 1);
-    histogram_increase(&h->sum_ns, ns);
+    path_add(&h->counts[bucket], 1);
+    path_add(&h->sum_ns, ns);
     if (ns > atomic_load_explicit(&h->max_ns, memory_order_relaxed))
         atomic_store_explicit(&h->max_ns, ns, memory_order_relaxed);
     return bucket;

@@ -2,6 +2,7 @@
 #ifndef BASE_UTIL_HOT_PATH_H
 #define BASE_UTIL_HOT_PATH_H
 
+#include <stdatomic.h>
 #include <stdint.h>
 
 /* Forces inlining, also across the files of a unity build (cmake/units.cmake). The compiler stops inlining once a unit
@@ -24,6 +25,17 @@
 
 /* States a condition that the compiler cannot prove and would test again. Sanitizer builds verify it. */
 #define PATH_ASSUME(condition) ((condition) ? (void)0 : __builtin_unreachable())
+
+/* Adds to a counter that one thread writes and others read. Compilers make three instructions of the relaxed load and
+ * store, where x86-64 has one. */
+static ON_PATH void path_add(_Atomic uint64_t *counter, uint64_t amount)
+{
+#if defined(__x86_64__) && !CHECKED_BUILD
+    __asm__("addq %1, %0" : "+m"(*(uint64_t *)counter) : "er"(amount));
+#else
+    atomic_store_explicit(counter, atomic_load_explicit(counter, memory_order_relaxed) + amount, memory_order_relaxed);
+#endif
+}
 
 /* Prefetches a cache line for writing. For generic x86-64, compilers emit only a read prefetch, and the write then
  * needs a second round trip to the owning core. */

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "actor/runtime/actor.h"
+#include "base/util/hot_path.h"
 
 enum {
     HANDLER_SAMPLES_FIRST = 16,   /* the initial capacity of the ring */
@@ -16,8 +17,8 @@ enum {
 
 /* ---- Rates ---- */
 
-/* Returns a number below bound, from a 64-bit linear congruential generator with Knuth's constants. */
-static uint32_t handler_sampler_draw(struct handler_sampler *s, uint32_t bound)
+/* A 64-bit linear congruential generator with Knuth's constants. */
+uint32_t handler_sampler_draw(struct handler_sampler *s, uint32_t bound)
 {
     s->random = s->random * UINT64_C(6364136223846793005) + UINT64_C(1442695040888963407);
     return (uint32_t)((s->random >> 32) * bound >> 32);
@@ -121,16 +122,24 @@ static void handler_sampler_write(struct handler_sampler *s, struct actor *a, ui
     spin_unlock(&s->lock);
 }
 
-OFF_PATH void handler_sampler_record(struct handler_sampler *s, struct actor *a, uint64_t took_ns, uint64_t now_ns)
+static OFF_PATH void handler_sampler_record(struct handler_sampler *s, size_t i, struct actor *a, uint32_t weight,
+                                            uint64_t took_ns, uint64_t now_ns)
 {
-    const size_t i = histogram_bucket(took_ns) / HANDLER_STRATUM_BUCKETS;
     struct handler_stratum *stratum = &s->strata[i];
-    handler_sampler_write(s, a, stratum->weight, took_ns, now_ns);
+    handler_sampler_write(s, a, stratum->weight * weight, took_ns, now_ns);
     stratum->count += stratum->weight;
     if (--stratum->quota > 0)
         s->skip[i] = (int32_t)handler_sampler_draw(s, 2 * stratum->weight - 1);
     else
         handler_sampler_set_weight(s, i, 2 * (uint64_t)stratum->weight, HANDLER_SAMPLES_RAMP);
+}
+
+ON_PATH void handler_sampler_note(struct handler_sampler *s, struct actor *a, uint32_t weight, uint64_t took_ns,
+                                  uint64_t now_ns)
+{
+    const size_t stratum = histogram_bucket(took_ns) / HANDLER_STRATUM_BUCKETS;
+    if (__builtin_expect(--s->skip[stratum] < 0, 0))
+        handler_sampler_record(s, stratum, a, weight, took_ns, now_ns);
 }
 
 /* ---- Reading ---- */

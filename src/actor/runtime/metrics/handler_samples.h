@@ -8,7 +8,9 @@
  *
  * Once a period, the worker divides HANDLER_SAMPLES_BUDGET among the strata by their recent counts. A stratum that
  * exceeds its share halves its rate at once. So each handler costs one decrement, and the rest is a fixed cost per
- * second. Only the worker writes its sampler; the lock is contended only while a reader copies. */
+ * second. The sampler sees only timed handlers (timing.h), whose weights it multiplies by its own.
+ *
+ * Only the worker writes its sampler; the lock is contended only while a reader copies. */
 #ifndef ACTOR_RUNTIME_METRICS_HANDLER_SAMPLES_H
 #define ACTOR_RUNTIME_METRICS_HANDLER_SAMPLES_H
 
@@ -16,7 +18,6 @@
 #include <stdint.h>
 
 #include "base/util/histogram.h"
-#include "base/util/hot_path.h"
 #include "base/util/threads/lock.h"
 
 struct actor;
@@ -67,16 +68,13 @@ struct handler_sampler {
 void handler_sampler_init(struct handler_sampler *s, uint64_t seed, uint64_t now_ns);
 void handler_sampler_fini(struct handler_sampler *s);
 
-/* Records a handler whose countdown has run out. */
-void handler_sampler_record(struct handler_sampler *s, struct actor *a, uint64_t took_ns, uint64_t now_ns);
+/* Returns a random number below bound. */
+uint32_t handler_sampler_draw(struct handler_sampler *s, uint32_t bound);
 
-/* Counts a handler of the process a that has just returned, and may sample it. Call it on the worker, owning a. */
-static ON_PATH void handler_sampler_note(struct handler_sampler *s, struct actor *a, size_t bucket, uint64_t took_ns,
-                                         uint64_t now_ns)
-{
-    if (__builtin_expect(--s->skip[bucket / HANDLER_STRATUM_BUCKETS] < 0, 0))
-        handler_sampler_record(s, a, took_ns, now_ns);
-}
+/* Counts a handler of the process a that has just returned and stands for `weight` handlers, and may sample it. Call it
+ * on the worker, owning a. */
+void handler_sampler_note(struct handler_sampler *s, struct actor *a, uint32_t weight, uint64_t took_ns,
+                          uint64_t now_ns);
 
 /* Sets the rates of the next period. The worker calls it once now_ns has reached period_end_ns. */
 void handler_sampler_begin_period(struct handler_sampler *s, uint64_t now_ns);

@@ -111,7 +111,7 @@ void samples_take(struct samples *s, struct thread_slot *thread, uint64_t now_ns
         return;
     }
     /* Acquire: pairs with the release in samples_report. */
-    uint32_t taken = atomic_load_explicit(&thread->taken, memory_order_acquire), own = SLOT_OWNED;
+    uint32_t taken = atomic_load_explicit(&thread->taken, memory_order_acquire);
     if (taken == SLOT_TAKEN) {
         samples_take_overrunning(s, thread, now_ns, passed_ns);
         return;
@@ -132,7 +132,7 @@ void samples_take(struct samples *s, struct thread_slot *thread, uint64_t now_ns
     thread->sampled_ns += passed_ns;
     atomic_store_explicit(&thread->found, 0, memory_order_relaxed);
     /* Release: pairs with the acquire in samples_report. */
-    atomic_compare_exchange_strong_explicit(&thread->taken, &own, SLOT_SAMPLING, memory_order_release,
+    atomic_compare_exchange_strong_explicit(&thread->taken, &taken, SLOT_SAMPLING, memory_order_release,
                                             memory_order_relaxed);
 }
 

@@ -53,7 +53,7 @@ OFF_PATH int stats_note_error(struct runtime *rt, struct worker *w, const struct
         return error;
     const uint32_t index = class->absent ? CLASS_UNLISTED : class_index_of(class);
     if (w != NULL)
-        histogram_increase(&worker_stats(w, index)->errors[error], 1);
+        path_add(&worker_stats(w, index)->errors[error], 1);
     else
         atomic_fetch_add_explicit(&stats_shared(rt, index)->errors[error], 1, memory_order_relaxed);
     return error;
@@ -62,6 +62,20 @@ OFF_PATH int stats_note_error(struct runtime *rt, struct worker *w, const struct
 OFF_PATH void stats_note_error_of(struct runtime *rt, struct worker *w, const struct message *m, int error)
 {
     stats_note_error(rt, w, m->absent != NULL ? m->absent : runtime_class_at(rt, m->class_index), error);
+}
+
+OFF_PATH uint32_t stats_begin_timed(struct worker *w, struct timing *t)
+{
+    const bool may_skip = t->streak + 1 >= TIMING_STREAK && w->runtime->simulation == NULL;
+    const uint32_t random = may_skip ? handler_sampler_draw(&w->sampler, 2 * TIMING_MEAN_GAP - 1) : 0;
+    return timing_begin(t, worker_fresh_clock(w), random);
+}
+
+OFF_PATH void stats_time_call(struct worker *w, struct timing *t, uint64_t since_ns)
+{
+    const uint32_t weight = t->skip < 0 ? stats_begin_timed(w, t) : 0;
+    const uint64_t now_ns = worker_fresh_clock(w);
+    (void)timing_end(t, weight, now_ns > since_ns ? now_ns - since_ns : 0);
 }
 
 static void stats_raise_max(struct histogram *h, uint64_t ns)
@@ -74,7 +88,7 @@ static void stats_raise_max(struct histogram *h, uint64_t ns)
 
 void stats_note_call(struct runtime *rt, uint32_t class_index, uint64_t ns)
 {
-    struct histogram *h = &stats_shared(rt, class_index)->call_ns;
+    struct histogram *h = &stats_shared(rt, class_index)->calls.histogram;
     /* histogram_add allows only one writer, but many threads write this histogram. */
     atomic_fetch_add_explicit(&h->counts[histogram_bucket(ns)], 1, memory_order_relaxed);
     atomic_fetch_add_explicit(&h->sum_ns, ns, memory_order_relaxed);
@@ -102,8 +116,8 @@ static void stats_move_set(struct class_stats *from, struct class_stats *to)
         stats_move_number(&from->count[i], &to->count[i]);
     for (size_t i = 0; i < MESH_ERROR_SLOTS; i++)
         stats_move_number(&from->errors[i], &to->errors[i]);
-    stats_move_histogram(&from->handler_ns, &to->handler_ns);
-    stats_move_histogram(&from->call_ns, &to->call_ns);
+    stats_move_histogram(&from->handlers.histogram, &to->handlers.histogram);
+    stats_move_histogram(&from->calls.histogram, &to->calls.histogram);
 }
 
 void stats_move(struct runtime *rt, uint32_t from, uint32_t to)
@@ -138,8 +152,8 @@ static void stats_add(struct stats_sums *sums, struct class_stats *s)
         sums->count[i] += atomic_load_explicit(&s->count[i], memory_order_relaxed);
     for (size_t i = 0; i < MESH_ERROR_SLOTS; i++)
         sums->errors[i] += atomic_load_explicit(&s->errors[i], memory_order_relaxed);
-    histogram_merge(&sums->handler_ns, &s->handler_ns);
-    histogram_merge(&sums->call_ns, &s->call_ns);
+    histogram_merge(&sums->handler_ns, &s->handlers.histogram);
+    histogram_merge(&sums->call_ns, &s->calls.histogram);
 }
 
 static void stats_add_class(struct runtime *rt, void *context, uint32_t index)

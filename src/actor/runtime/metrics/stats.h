@@ -11,6 +11,7 @@
 #include <mesh/stats.h>
 
 #include "actor/runtime/message/message.h"
+#include "actor/runtime/metrics/timing.h"
 #include "actor/runtime/process/overload.h"
 #include "actor/runtime/scheduler/worker.h"
 #include "base/util/defs/stat_defs.h"
@@ -23,17 +24,16 @@ struct runtime;
 /* The statistics of one class on one worker. Only that worker writes them; any thread reads. */
 struct class_stats {
     _Atomic uint64_t count[COUNTERS];
-    struct histogram handler_ns;
-    struct histogram call_ns;
+    uint32_t turns; /* the turns (worker.h) of the latest timed handler, which untimed ones are charged too */
+    struct timing handlers, calls;
     _Atomic uint64_t errors[MESH_ERROR_SLOTS]; /* the errors that senders have got, by error code (stats_note_error) */
     struct overload_starts starts; /* how the class's starts keep up (overload.h); not read by other threads */
 };
 
 /* Increments a counter in the running worker's set. That has one writer, so no atomic addition is needed. */
-static inline void stats_count(struct class_stats *s, enum counter c)
+static ON_PATH void stats_count(struct class_stats *s, enum counter c)
 {
-    atomic_store_explicit(&s->count[c], atomic_load_explicit(&s->count[c], memory_order_relaxed) + 1,
-                          memory_order_relaxed);
+    path_add(&s->count[c], 1);
 }
 
 /* Increments a counter in the set that plain threads share. Thread-safe. */
@@ -62,10 +62,20 @@ void stats_note_error_of(struct runtime *rt, struct worker *w, const struct mess
 /* Records the duration of a plain thread's call. */
 void stats_note_call(struct runtime *rt, uint32_t class_index, uint64_t ns);
 
+/* Begins a timed event on the running worker, and updates w->now_ns. Returns the result of timing_begin. */
+uint32_t stats_begin_timed(struct worker *w, struct timing *t);
+
+/* The slow path of stats_count_call. */
+void stats_time_call(struct worker *w, struct timing *t, uint64_t since_ns);
+
 /* Records the duration of a call that has just ended on the running worker. */
 static ON_PATH void stats_count_call(struct worker *w, const struct message *m)
 {
-    histogram_add(&worker_stats(w, m->class_index)->call_ns, w->now_ns > m->since_ns ? w->now_ns - m->since_ns : 0);
+    struct timing *t = &worker_stats(w, m->class_index)->calls;
+    if (timing_skips(t) && __builtin_expect(w->now_ns - m->since_ns < TIMING_EXACT_NS, 1))
+        timing_repeat(t);
+    else
+        stats_time_call(w, t, m->since_ns);
 }
 
 /* Moves the statistics of the class index `from`, which no message may still use, to the index `to`. Thread-safe. */

@@ -16,6 +16,7 @@
 #include "actor/runtime/hazards/losses.h"
 #include "actor/runtime/message/message.h"
 #include "actor/runtime/metrics/stats.h"
+#include "actor/runtime/metrics/timing.h"
 #include "actor/runtime/metrics/tracing.h"
 #include "actor/runtime/process/callback.h"
 #include "actor/runtime/process/failure.h"
@@ -41,20 +42,57 @@ static OFF_PATH uint64_t process_changed_ns(struct runtime *rt, uint64_t began_n
     return lease_has_lapsed(&rt->lease, began_ns, now_ns) ? began_ns : now_ns;
 }
 
-/* Re-enters the runtime and accounts for a handler that has returned rc. */
-static ON_PATH int process_end_handler(struct coroutine *c, struct actor *a, struct class_stats *stats,
-                                       uint64_t began_ns, int rc)
+/* The start of a handler. */
+struct process_watch {
+    struct class_stats *stats; /* those of its worker, to which even an overrunning handler returns */
+    uint64_t began_ns;         /* for an untimed handler, the last clock reading before it */
+    uint32_t weight;           /* the result of timing_begin, or 0 for an untimed handler */
+};
+
+/* Call it before user code runs, because a slow handler may lose the worker that owns the statistics. */
+static ON_PATH struct process_watch process_begin_handler(struct worker *w, const struct actor *a)
+{
+    struct class_stats *stats = worker_stats(w, class_index_of(a->class));
+    const uint32_t weight = timing_skips(&stats->handlers) ? 0 : stats_begin_timed(w, &stats->handlers);
+    return (struct process_watch){stats, w->now_ns, weight};
+}
+
+static ON_PATH void process_note_use(struct actor *a, uint64_t used_ns)
+{
+    atomic_store_explicit(&a->last_use, (uint32_t)(used_ns >> TICK_SHIFT), memory_order_relaxed);
+}
+
+/* Reads the clock after a handler that is timed, or that may have been slow. */
+static OFF_PATH void process_time_handler(struct worker *w, struct actor *a, struct class_stats *stats,
+                                          uint64_t began_ns, uint32_t weight)
+{
+    const uint64_t now_ns = worker_clock(w), took_ns = now_ns - began_ns;
+    const uint32_t turns = 1 + (uint32_t)min_u64(took_ns / TURNS_EACH_NS, TURNS_MAX - 1);
+    w->turns += turns;
+    if (weight != 0)
+        stats->turns = turns;
+    process_note_use(a, took_ns >> TICK_SHIFT != 0 ? process_changed_ns(w->runtime, began_ns, now_ns) : now_ns);
+    weight = timing_end(&stats->handlers, weight, took_ns);
+    if (weight != 0)
+        handler_sampler_note(&w->sampler, a, weight, took_ns, now_ns);
+}
+
+/* Re-enters the runtime and accounts for a handler that has returned rc. The clock is not read after an untimed
+ * handler, unless it was seen to advance meanwhile, or the class's last timed handler was slow. */
+static ON_PATH int process_end_handler(struct coroutine *c, struct actor *a, struct process_watch watch, int rc)
 {
     struct worker *w = process_after_user(c);
+    struct timing *timing = &watch.stats->handlers;
     c->self.callback = IN_RUNTIME;
     c->current = NULL;
-    const uint64_t now_ns = worker_clock(w), took_ns = now_ns - began_ns;
-    w->turns += 1 + (uint32_t)min_u64(took_ns / TURNS_EACH_NS, TURNS_MAX - 1);
-    const size_t bucket = histogram_add(&stats->handler_ns, took_ns); /* c is back on its worker, which owns stats */
-    const bool is_long = __builtin_expect(bucket >= histogram_bucket((uint64_t)1 << TICK_SHIFT), 0);
-    const uint64_t used_ns = is_long ? process_changed_ns(w->runtime, began_ns, now_ns) : now_ns;
-    atomic_store_explicit(&a->last_use, (uint32_t)(used_ns >> TICK_SHIFT), memory_order_relaxed);
-    handler_sampler_note(&w->sampler, a, bucket, took_ns, now_ns);
+    if (__builtin_expect(watch.weight != 0 || ((w->now_ns - watch.began_ns) | timing->last_ns) >= TIMING_SHORT_NS, 0)) {
+        process_time_handler(w, a, watch.stats, watch.began_ns, watch.weight);
+        return rc;
+    }
+    w->clock_is_stale = true;
+    w->turns += watch.stats->turns;
+    process_note_use(a, watch.began_ns);
+    timing_repeat(timing);
     return rc;
 }
 
@@ -64,23 +102,21 @@ static ON_PATH mesh_term process_body_for(const struct actor *a, const struct me
     return (actor_module(a)->ops.traits & MESH_MODULE_FRAMES_) != 0 ? payload_value(&m->body) : message_term(m);
 }
 
-/* Runs handle_call. Statistics are updated first, as a slow handler may lose the worker that owns them. */
 static ON_PATH int process_run_call(struct worker *w, struct coroutine *c, struct actor *a, struct message *m,
                                     mesh_term term, bool inherits_deadline)
 {
     const mesh_module *ops = &a->class->module->ops;
-    struct class_stats *stats = worker_stats(w, class_index_of(a->class));
-    const uint64_t began_ns = w->now_ns;
+    const struct process_watch watch = process_begin_handler(w, a);
     const mesh_from from = {m, atomic_load_explicit(&m->ticket, memory_order_relaxed)};
     void *state = actor_state(a);
     c->interrupted = c->has_replied = false;
     c->current = m;
     c->deadline_ns = inherits_deadline ? m->deadline_ns : 0; /* nested calls inherit this deadline */
-    stats_count(stats, COUNT_CALLS);
+    stats_count(watch.stats, COUNT_CALLS);
     callback_enter(w, c, IN_HANDLER);
     const int rc = __builtin_expect(ops->handle_call != NULL, 1) ? ops->handle_call(&c->self, state, from, term)
                                                                  : callback_drop_call(c, from);
-    return process_end_handler(c, a, stats, began_ns, rc);
+    return process_end_handler(c, a, watch, rc);
 }
 
 /* Runs the handler of a cast, an info or a conflict. */
@@ -88,21 +124,20 @@ static ON_PATH int process_run_one_way(struct worker *w, struct coroutine *c, st
                                        mesh_term term)
 {
     const mesh_module *ops = &a->class->module->ops;
-    struct class_stats *stats = worker_stats(w, class_index_of(a->class));
-    const uint64_t began_ns = w->now_ns;
+    const struct process_watch watch = process_begin_handler(w, a);
     int (*handle)(mesh_process *, void *, mesh_term) = ops->conflict;
     c->interrupted = false;
     c->current = m;
     c->deadline_ns = 0;
     message_set_owed(m, false);
     if (__builtin_expect(!m->conflict, 1)) {
-        stats_count(stats, m->kind == MESSAGE_CAST ? COUNT_CASTS : COUNT_INFOS);
+        stats_count(watch.stats, m->kind == MESSAGE_CAST ? COUNT_CASTS : COUNT_INFOS);
         handle = m->kind == MESSAGE_CAST ? ops->handle_cast : ops->handle_info;
     }
     callback_enter(w, c, IN_HANDLER);
     const int rc = __builtin_expect(handle != NULL, 1) ? handle(&c->self, actor_state(a), term)
                                                        : callback_drop_message(&c->self, term);
-    return process_end_handler(c, a, stats, began_ns, rc);
+    return process_end_handler(c, a, watch, rc);
 }
 
 int process_run_client_call(struct coroutine *c, struct actor *a, struct message *m, mesh_term term)
@@ -396,10 +431,19 @@ enum {
         ACTOR_PHASE | ACTOR_PAUSED | ACTOR_SLOW | ACTOR_COMPARES | ACTOR_SUPERSEDED | ACTOR_ENDING | ACTOR_CLOSED
 };
 
-/* Whether a call has expired. Posts never do, since a resent copy would wait behind the same slow handlers. */
-static ON_PATH bool process_call_has_expired(const struct worker *w, const struct message *call)
+/* Whether a call has expired. Posts never do, since a resent copy would wait behind the same slow handlers. The clock
+ * lags by less than twice TIMING_EXACT_NS, so only a nearer deadline needs a reading. */
+static ON_PATH bool process_call_has_expired(struct worker *w, const struct message *call)
 {
-    return w->now_ns > call->deadline_ns && call->deadline_ns != 0 && call->once != MESSAGE_ONCE_POST;
+    return __builtin_expect(w->now_ns + 2 * TIMING_EXACT_NS > call->deadline_ns - 1, 0) &&
+           worker_fresh_clock(w) > call->deadline_ns && call->once != MESSAGE_ONCE_POST;
+}
+
+/* Whether the node's lease has expired. A pause of the whole program has no bound, so this needs a fresh clock. */
+static ON_PATH bool process_lease_has_expired(struct worker *w)
+{
+    struct lease *lease = &w->runtime->lease;
+    return !lease_is_forever(lease) && lease_has_expired(lease, worker_fresh_clock(w));
 }
 
 static ON_PATH void process_accept_call(struct worker *w, struct actor *a, struct message *m)
@@ -517,7 +561,7 @@ __attribute__((noinline)) static enum fate process_admit_traced(struct worker *w
 static ON_PATH bool process_is_plain(struct worker *w, struct actor *a, const struct message *m)
 {
     if (__builtin_expect((atomic_load_explicit(&a->flags, memory_order_relaxed) & PROCESS_UNUSUAL) != 0 || m->traced ||
-                             process_needs_baseline(w, a) || lease_has_expired(&w->runtime->lease, w->now_ns),
+                             process_needs_baseline(w, a) || process_lease_has_expired(w),
                          0))
         return false;
     if (m->kind == MESSAGE_CALL)
@@ -541,6 +585,7 @@ static ON_PATH enum fate process_take(struct worker *w, struct coroutine *c, str
         fate = process_after_handler(c->self.runtime, c, a, m, rc);
     } else {
         c->self.requests = (struct process_requests){0};
+        (void)worker_fresh_clock(w);
         fate = m->traced ? process_admit_traced(w, c, a, m) : process_admit(w, c, a, m);
         fate = process_apply_requests(c, a, fate);
         if (fate == ACTOR_KEPT && process_is_overloaded(a))

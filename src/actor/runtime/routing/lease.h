@@ -31,6 +31,11 @@ struct lease {
     _Atomic bool stalls;         /* some process may be stalled */
 };
 
+static inline bool lease_is_forever(struct lease *lease)
+{
+    return atomic_load_explicit(&lease->until_ns, memory_order_relaxed) == LEASE_FOREVER;
+}
+
 /* Whether the lease has expired. Any thread. A relaxed load is enough, because lease_stall checks again. */
 static inline bool lease_has_expired(struct lease *lease, uint64_t now_ns)
 {

@@ -30,11 +30,18 @@ bool thread_slot_enter_slow(struct thread_slot *thread)
 {
     for (;;) {
         uint32_t taken = atomic_load_explicit(&thread->taken, memory_order_acquire);
-        if (taken == SLOT_TAKEN)
+        if (taken == SLOT_TAKEN) {
             atomic_store_explicit(&thread->has_entered, true, memory_order_relaxed);
-        if (taken != SLOT_CONTENDED)
-            return taken != SLOT_TAKEN; /* a SLOT_SAMPLING request is answered when the handler ends */
-        sched_yield();                  /* the watchdog is about to decide whether to take the worker */
+            return false;
+        }
+        if (taken == SLOT_CONTENDED) {
+            sched_yield();               /* the watchdog is about to decide whether to take the worker */
+        } else if (taken != SLOT_TICK || /* a SLOT_SAMPLING request is answered when the handler ends */
+                   atomic_compare_exchange_strong_explicit(&thread->taken, &taken, SLOT_OWNED, memory_order_acquire,
+                                                           memory_order_relaxed)) {
+            worker_clock(thread->worker);
+            return true;
+        }
     }
 }
 

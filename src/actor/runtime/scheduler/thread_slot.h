@@ -29,8 +29,8 @@ struct worker;
 enum { SLOT_IN_RUNTIME, SLOT_IN_HANDLER };
 
 /* Values of thread_slot->taken, which says whether the thread still has its worker. The watchdog sets it, and the
- * thread resets SLOT_SAMPLING (samples.h). */
-enum { SLOT_OWNED, SLOT_CONTENDED, SLOT_TAKEN, SLOT_SAMPLING };
+ * thread resets SLOT_SAMPLING (samples.h) and SLOT_TICK. Both make it read its worker's clock (timing.h). */
+enum { SLOT_OWNED, SLOT_CONTENDED, SLOT_TAKEN, SLOT_SAMPLING, SLOT_TICK };
 
 /* Values of thread_slot->priority. The watchdog sets it while a handler overruns, and the thread resets it later. */
 enum { SLOT_NORMAL, SLOT_LOWERABLE, SLOT_LOWERED };
@@ -99,6 +99,15 @@ void thread_slots_fini(struct runtime *rt);
 /* Call it after thread_slot_enter_runtime has returned false. It waits for the watchdog's decision, and returns whether
  * the thread still has its worker. */
 bool thread_slot_enter_slow(struct thread_slot *thread);
+
+/* Makes the thread read its worker's clock when it next enters the runtime. For the watchdog. */
+static inline void thread_slot_tick(struct thread_slot *thread)
+{
+    uint32_t owned = SLOT_OWNED;
+    if (__atomic_load_n(&thread->running, __ATOMIC_RELAXED) != NULL)
+        atomic_compare_exchange_strong_explicit(&thread->taken, &owned, SLOT_TICK, memory_order_relaxed,
+                                                memory_order_relaxed);
+}
 
 /* Returns to user code. Release: publishes the runtime's writes to a thread that takes over the worker. */
 static ON_PATH void thread_slot_leave_runtime(struct thread_slot *thread)

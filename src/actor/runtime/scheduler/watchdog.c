@@ -182,6 +182,8 @@ static bool watchdog_watch_all(struct runtime *rt)
         stuck += runs && thread->watched_reported;
         if (sampled)
             samples_take(&rt->samples, thread, now_ns, passed_ns);
+        else
+            thread_slot_tick(thread);
     }
     atomic_store_explicit(&rt->watchdog.blocked_ns, blocked_ns, memory_order_relaxed);
     atomic_store_explicit(&rt->watchdog.has_surplus, watchdog_has_surplus(&rt->watchdog), memory_order_relaxed);

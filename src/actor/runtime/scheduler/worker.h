@@ -23,6 +23,7 @@
 #include "actor/runtime/classes.h"
 #include "actor/runtime/message/message.h"
 #include "actor/runtime/metrics/handler_samples.h"
+#include "actor/runtime/routing/hints.h"
 #include "actor/runtime/scheduler/spin_backoff.h"
 #include "actor/runtime/scheduler/thread_slot.h"
 #include "base/containers/pids.h"
@@ -54,9 +55,7 @@ enum {
     ACTOR_BATCH = 64,        /* a process yields after this many messages, if ACTOR_BATCH_NS have passed too */
     ACTOR_BATCH_NS = 100000, /* the least time for which a process may keep handling messages */
     FOLLOW_MIN = 8,          /* a process with this many queued messages moves to its callers' worker */
-    HINT_SETS = 1024,        /* the number of sets in a worker's set-associative cache of actors; a power of two */
-    HINT_WAYS = 4,
-    TICK_SHIFT = 27, /* a process's last use is kept in ticks of 2^27 ns, 134 ms */
+    TICK_SHIFT = 27,         /* a process's last use is kept in ticks of 2^27 ns, 134 ms */
 };
 
 static inline uint32_t tick_now(void)
@@ -126,6 +125,7 @@ struct worker {
     struct call_batch call_batch;
     const struct actor *fetched; /* the actor that route_prepare prefetched last */
     bool starts;                 /* the last lookup started a process, so the next one probably will too */
+    bool clock_is_stale;         /* an untimed handler (timing.h) has run since the last clock reading */
     struct cycles clock;
     uint64_t now_ns;         /* the last clock reading */
     struct wheel deadlines;  /* the timeouts of suspended coroutines and asynchronous calls */
@@ -133,16 +133,16 @@ struct worker {
     struct coroutine *noted; /* coroutines that have suspended since coroutine_arm_waits last ran */
     uint64_t arm_ns;         /* when coroutine_arm_waits runs next */
     uint64_t call_counter;   /* numbers the calls of handlers */
-    struct class_cache_entry classes[CLASS_CACHE];
-    _Alignas(32) uint64_t hints[HINT_SETS][HINT_WAYS]; /* cached actors, newest first in each set: route.c */
-    _Atomic(struct class_stats *) *stats;              /* CLASS_INDEXES pointers to statistics, allocated lazily */
-    struct sweep sweep;                                /* the sweeps' state, which only worker 0 uses */
-    uint64_t sweep_ns;                                 /* the time of the next sweep_turn */
-    uint64_t trim_stacks_ns;                           /* when to trim idle stacks; UINT64_MAX if not planned */
-    struct reply_stream *streams;                      /* the connections to read while spinning */
-    _Atomic uint32_t stream_count;                     /* the length of `streams`; other threads read it */
-    bool polls;                                        /* the worker is polling, and will run what it finds next */
-    bool expects_more;                                 /* spin before the next sleep: worker_expect_more */
+    struct class_cache_set classes[CLASS_CACHE];
+    struct hints hints;
+    _Atomic(struct class_stats *) *stats; /* CLASS_INDEXES pointers to statistics, allocated lazily */
+    struct sweep sweep;                   /* the sweeps' state, which only worker 0 uses */
+    uint64_t sweep_ns;                    /* the time of the next sweep_turn */
+    uint64_t trim_stacks_ns;              /* when to trim idle stacks; UINT64_MAX if not planned */
+    struct reply_stream *streams;         /* the connections to read while spinning */
+    _Atomic uint32_t stream_count;        /* the length of `streams`; other threads read it */
+    bool polls;                           /* the worker is polling, and will run what it finds next */
+    bool expects_more;                    /* spin before the next sleep: worker_expect_more */
     struct spin_backoff spins;
     struct poll_callback *poll_callbacks, **poll_callbacks_tail;
     uint32_t batch; /* messages before a process may yield: ACTOR_BATCH, or 1 in a simulation */
@@ -277,11 +277,18 @@ bool worker_others_have_work(struct worker *w, bool late);
 static ON_PATH uint64_t worker_clock(struct worker *w)
 {
     uint64_t now = cycles_now(&w->clock);
+    w->clock_is_stale = false;
     if (now > w->now_ns)
         w->now_ns = now;
     if (__builtin_expect(now >= w->poll_ns, 0))
         w->turns = POLL_TURNS;
     return w->now_ns;
+}
+
+/* Like worker_clock, but reads the clock only if a handler has run since the last reading. */
+static ON_PATH uint64_t worker_fresh_clock(struct worker *w)
+{
+    return w->clock_is_stale ? worker_clock(w) : w->now_ns;
 }
 
 /* Makes the worker spin before it next sleeps, after an event that is often followed by another, such as a reply.

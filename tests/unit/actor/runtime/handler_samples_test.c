@@ -44,7 +44,7 @@ static void handle(uint32_t id, uint64_t took_ns, uint64_t after_ns)
     now_ns += after_ns;
     if (now_ns >= sampler.period_end_ns)
         handler_sampler_begin_period(&sampler, now_ns);
-    handler_sampler_note(&sampler, &process.actor, histogram_bucket(took_ns), took_ns, now_ns);
+    handler_sampler_note(&sampler, &process.actor, 1, took_ns, now_ns);
 }
 
 static size_t estimate(void)
