@@ -34,10 +34,6 @@ target_link_libraries(mesh_bench PRIVATE mesh_bench_kit mesh_static mesh_flags m
 # Both languages, each as users have it.
 add_executable(mesh_bench_cpp local/cpp_calls.cpp)
 target_link_libraries(mesh_bench_cpp PRIVATE mesh_bench_kit mesh_static mesh_flags)
-add_executable(mesh_bench_typed EXCLUDE_FROM_ALL local/typed_calls.cpp) # for scripts/test/typed-cost.sh
-target_link_libraries(mesh_bench_typed PRIVATE mesh_static mesh_flags)
-add_executable(mesh_bench_typed_c EXCLUDE_FROM_ALL local/typed_c_calls.c)
-target_link_libraries(mesh_bench_typed_c PRIVATE mesh_static mesh_flags)
 
 add_executable(bench_typed_state EXCLUDE_FROM_ALL conditions/typed_state.cpp) # mesh_bench runs it under callgrind
 set_target_properties(bench_typed_state PROPERTIES OUTPUT_NAME typed_state)
@@ -90,6 +86,17 @@ add_dependencies(savina savina_mesh)
 if(MESH_TESTS AND MESH_SANITIZE STREQUAL "" AND NOT CMAKE_CROSSCOMPILING)
     mesh_add_test(system bench_savina ${CMAKE_CURRENT_SOURCE_DIR}/savina/run_test.sh $<TARGET_FILE:savina_mesh>)
 endif()
+
+# The programs whose instructions counts/run.py counts.
+add_library(counts_harness OBJECT EXCLUDE_FROM_ALL counts/harness.c)
+target_link_libraries(counts_harness PUBLIC mesh_shared mesh_flags)
+add_executable(counts_c EXCLUDE_FROM_ALL counts/workloads.c)
+add_executable(counts_cpp EXCLUDE_FROM_ALL counts/workloads.cpp)
+add_custom_target(counts)
+foreach(program counts_c counts_cpp)
+    target_link_libraries(${program} PRIVATE counts_harness)
+    add_dependencies(counts ${program})
+endforeach()
 
 add_executable(mesh_benchmark runner/runner.c runner/plan.c runner/child.c runner/results.c runner/table.c runner/chart.c)
 target_link_libraries(mesh_benchmark PRIVATE mesh_terminal mesh_flags m)

@@ -11,7 +11,8 @@ usage: benchmark.sh [--suite SUITE] [--only BENCH[,BENCH]] [--runs N] [--quick]
 
   --suite SUITE     local (default): one node; cluster: nodes of two programs; beam: C and a BEAM;
                     durable: states that are saved; conditions: overload, distance and skew;
-                    gateway: HTTP and WebSocket clients; savina: the Savina suite
+                    gateway: HTTP and WebSocket clients; savina: the Savina suite;
+                    counts: instructions of typed operations, with --only and --keep FOLDER
   --only BENCH,...  these benchmarks only; bench/README.md lists the rows of each suite
   --runs N          how often each program runs, 1 to 99 (default 5)
   --quick           once and shorter, to try things out: writes SUITE-quick.jsonl and SUITE-quick.svg
@@ -27,7 +28,7 @@ misuse() {
 last=""
 for arg in "$@"; do
     case "$last" in
-    --only | --runs | --suite)
+    --only | --runs | --suite | --keep)
         last=""
         continue
         ;;
@@ -38,7 +39,7 @@ for arg in "$@"; do
         exit 0
         ;;
     --quick) ;;
-    --only | --runs | --suite) last="$arg" ;;
+    --only | --runs | --suite | --keep) last="$arg" ;;
     *) misuse "unknown option: $arg" ;;
     esac
 done
@@ -48,6 +49,7 @@ scripts/deps.sh benchmark
 mkdir -p build/benchmark
 case " $* " in
 *" --suite savina "*) target=savina runner=bench/savina/run.py ;;
+*" --suite counts "*) target=counts runner=bench/counts/run.py ;;
 *) target=benchmarks runner=build/release/bench/mesh_benchmark ;;
 esac
 TARGET=$target scripts/build.sh release >&2

@@ -1,0 +1,146 @@
+/* PROGRAM WORKLOAD SIZE ROUNDS: runs the rounds of a workload, and prints "OPERATIONS PAGE_FAULTS". A store is created
+ * in the current folder.
+ *
+ * Under `callgrind --instr-atstart=no` only those rounds are counted, in all threads. Workers do not poll, because that
+ * would count the time that they wait. */
+#include <arpa/inet.h>
+#include <semaphore.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/resource.h>
+#include <sys/socket.h>
+#include <time.h>
+#include <unistd.h>
+#include <valgrind/callgrind.h>
+
+#include "counts.h"
+
+enum {
+    WARM_UP_ROUNDS = 2,
+    MAX_CPU_S = 1, /* a workload that is far over its target makes fewer rounds */
+};
+
+mesh_node *counts_node;
+int64_t counts_size;
+mesh_bytes counts_ids[COUNTS_IDS];
+
+static const struct counts_workload *workload = counts_workloads;
+static int64_t rounds;
+static sem_t woken;
+
+void counts_fail(const char *condition, int line)
+{
+    fprintf(stderr, "line %d: %s does not hold\n", line, condition);
+    _Exit(1);
+}
+
+static void wait_on_thread(void *unused)
+{
+    (void)unused;
+    COUNTS_NEED(sem_wait(&woken) == 0);
+}
+
+void counts_wait(void)
+{
+    COUNTS_NEED(mesh_blocking(counts_node, wait_on_thread, NULL) == MESH_OK);
+}
+
+int counts_wake(void)
+{
+    COUNTS_NEED(sem_post(&woken) == 0);
+    return MESH_OK;
+}
+
+static long page_faults(void)
+{
+    struct rusage usage;
+    getrusage(RUSAGE_SELF, &usage);
+    return usage.ru_minflt;
+}
+
+static int run_rounds(mesh_node *node, void *unused)
+{
+    long long operations = 0;
+    (void)node, (void)unused;
+    for (int i = 0; i < WARM_UP_ROUNDS; i++)
+        workload->round();
+    const clock_t until = clock() + MAX_CPU_S * CLOCKS_PER_SEC;
+    const long faults_before = page_faults();
+    CALLGRIND_START_INSTRUMENTATION;
+    do
+        operations += workload->round();
+    while (--rounds > 0 && clock() < until);
+    CALLGRIND_STOP_INSTRUMENTATION;
+    printf("%lld %ld\n", operations, page_faults() - faults_before);
+    _Exit(fflush(stdout) != 0);
+}
+
+static mesh_node *start_node(const char *name)
+{
+    mesh_store *store = NULL;
+    mesh_node *node;
+    if (workload->place == COUNTS_DURABLE)
+        COUNTS_NEED(mesh_store_open("counts.db", &store, NULL) == MESH_OK);
+    const mesh_node_options options = {.size = sizeof options,
+                                       .name = name,
+                                       .workers = 1,
+                                       .no_spin = true,
+                                       .log_level = MESH_LOG_ERROR,
+                                       .store = store};
+    COUNTS_NEED(mesh_node_start(&options, &node) == MESH_OK);
+    counts_register(node);
+    return node;
+}
+
+static uint16_t free_port(void)
+{
+    struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    socklen_t len = sizeof at;
+    const int fd = socket(AF_INET, SOCK_STREAM, 0);
+    COUNTS_NEED(bind(fd, (struct sockaddr *)&at, len) == 0 && getsockname(fd, (struct sockaddr *)&at, &len) == 0);
+    close(fd);
+    return ntohs(at.sin_port);
+}
+
+static void start_pair(void)
+{
+    mesh_node *host = start_node("host@127.0.0.1");
+    const uint16_t port = free_port();
+    mesh_cluster_options options = {
+        .size = sizeof options, .cookie = "the benchmarks' cookie", .port = port, .no_epmd = true, .dial_port = port};
+    COUNTS_NEED(mesh_cluster_join(host, &options, NULL) == MESH_OK);
+    COUNTS_NEED(mesh_register_capability(host, "bench", NULL) == MESH_OK);
+    counts_node = start_node("caller@127.0.0.1");
+    options.port = 0;
+    COUNTS_NEED(mesh_cluster_join(counts_node, &options, NULL) == MESH_OK);
+    COUNTS_NEED(mesh_connect(counts_node, mesh_node_name(host), COUNTS_TIMEOUT_MS) == MESH_OK);
+    COUNTS_NEED(mesh_wait_for(counts_node, 2, COUNTS_TIMEOUT_MS) == MESH_OK);
+}
+
+int main(int argc, char **argv)
+{
+    static char names[COUNTS_IDS][sizeof "user-999"];
+    while (argc == 4 && workload->name != NULL && strcmp(workload->name, argv[1]) != 0)
+        workload++;
+    if (argc != 4 || workload->name == NULL) {
+        fprintf(stderr, "usage: %s WORKLOAD SIZE ROUNDS\nbench/counts/run.py lists the workloads.\n", argv[0]);
+        return 2;
+    }
+    sem_init(&woken, 0, 0);
+    counts_size = strtoll(argv[2], NULL, 10);
+    rounds = strtoll(argv[3], NULL, 10);
+    for (unsigned i = 0; i < COUNTS_IDS; i++) {
+        snprintf(names[i], sizeof names[i], "user-%u", i);
+        counts_ids[i] = mesh_str(names[i]);
+    }
+    if (workload->place == COUNTS_REMOTE) {
+        start_pair();
+    } else {
+        counts_node = start_node(NULL);
+        COUNTS_NEED(mesh_register_capability(counts_node, "bench", NULL) == MESH_OK);
+    }
+    COUNTS_NEED(mesh_spawn(counts_node, run_rounds, NULL, NULL) == MESH_OK);
+    for (;;)
+        pause();
+}
