@@ -79,7 +79,7 @@ add_dependencies(benchmarks bench_gateway gateway_counter gateway_room gateway_h
 add_library(savina_common STATIC savina/common.c)
 target_link_libraries(savina_common PRIVATE mesh_flags m Threads::Threads)
 add_executable(savina_mesh savina/computing.c savina/coordination.c savina/costs.c savina/main.c savina/messages.c
-    savina/trees.c)
+    savina/trees.c savina/values.c)
 target_link_libraries(savina_mesh PRIVATE savina_common mesh_shared mesh_flags)
 add_custom_target(savina)
 add_dependencies(savina savina_mesh)

@@ -13,6 +13,20 @@
 -define(BUFFER_PRODUCERS, 40).
 -define(BUFFER_CONSUMERS, 40).
 -define(BANK_ACCOUNTS, 1000).
+-define(SHOPPERS, 100).
+-define(CART_LINES, 20).
+-define(PRODUCTS, {<<"green tea">>, <<"jam">>, <<"rye bread">>, <<"olive oil">>, <<"rice">>, <<"lemons">>,
+                   <<"dark chocolate">>, <<"coffee beans">>}).
+-define(LOGMAP_SERIES, 10).
+-define(FILTER_CHANNELS, 8).
+-define(FILTER_STAGES, 3).
+-define(FILTER_SAMPLES, 128).
+-define(FILTER_WINDOW, 16).
+-define(ROUTER_WRITERS, 10).
+-define(ROUTER_ARCHIVES, 16).
+-define(ROUTER_KEYS, 61).
+-define(ROUTER_BATCH, 25).
+-define(ROUTER_BODY_BYTES, 1024).
 -define(SKYNET_CHILDREN, 10).
 -define(PHILOSOPHERS, 20).
 -define(DICTIONARY_CLIENTS, 20).
@@ -28,6 +42,8 @@
 -define(RESULT, 2).
 
 -record(buffer, {items = queue:new(), held = 0, paused = queue:new(), idle, finished = 0, sum = 0}).
+-record(item, {sku, qty, cents}).
+-record(record, {key, writer, step, body}).
 
 %% ---- Measuring ----
 
@@ -35,7 +51,7 @@ main([Workload, N]) ->
     register(?MODULE, self()),
     persistent_term:put(?MODULE, atomics:new(2, [])),
     expect(1),
-    [{module, _} = code:ensure_loaded(Module) || Module <- [lists, math, queue]],
+    [{module, _} = code:ensure_loaded(Module) || Module <- [binary, lists, math, queue]],
     From = erlang:monotonic_time(microsecond),
     start(list_to_atom(Workload), list_to_integer(N)),
     receive
@@ -103,6 +119,27 @@ start(bank, N) ->
         order_transfers(list_to_tuple(Accounts), 1, N),
         report(collect(N, 0))
     end);
+start(carts, N) ->
+    expect(?SHOPPERS),
+    [spawn(fun() -> shopper(spawn(fun() -> cart([], 0) end), I, 0, N, 0) end) || I <- indices(?SHOPPERS)];
+start(logmap, N) ->
+    expect(?LOGMAP_SERIES),
+    [spawn(fun() -> series(spawn(fun() -> rate((1384 + I) / 400) end), (I + 1) / 16, N, 0.0) end)
+     || I <- indices(?LOGMAP_SERIES)];
+start(filterbank, N) ->
+    spawn(fun() ->
+        Source = self(),
+        Mixer = spawn(fun() -> mixer(Source, 0, N * ?FILTER_CHANNELS, 0.0) end),
+        [Source ! send || _ <- indices(?FILTER_WINDOW)],
+        source([spawn_channel(?FILTER_STAGES, (I + 1) / 8, Mixer) || I <- indices(?FILTER_CHANNELS)], 0, N)
+    end);
+start(router, N) ->
+    expect(?ROUTER_ARCHIVES),
+    Keys = list_to_tuple([<<"device/eu-west/", (integer_to_binary(I))/binary>> || I <- indices(?ROUTER_KEYS)]),
+    Body = list_to_binary([I rem 251 || I <- indices(?ROUTER_BODY_BYTES)]),
+    Archives = [spawn(fun() -> archive(I, 0) end) || I <- indices(?ROUTER_ARCHIVES)],
+    Router = spawn(fun() -> router(list_to_tuple(Archives), N * ?ROUTER_WRITERS) end),
+    [spawn(fun() -> writer(Router, I, Keys, Body, 0, N) end) || I <- indices(?ROUTER_WRITERS)];
 start(fjcreate, N) ->
     expect(N),
     spawn(fun() -> create_workers(N) end);
@@ -328,6 +365,111 @@ account(Teller, Balance) ->
         {deposit, Amount, Payer, Tag} ->
             Payer ! Tag,
             account(Teller, Balance + Amount)
+    end.
+
+%% ---- carts ----
+
+shopper(_, _, N, N, Sum) ->
+    report(Sum);
+shopper(Cart, Seed, Done, N, Sum) ->
+    Drawn = random(Seed),
+    Item = #item{sku = member(Drawn div 8 rem 8, ?PRODUCTS), qty = 1 + Done rem 3, cents = Drawn rem 1000},
+    Cart ! {add, Item, self()},
+    case collect(1, 0) =:= ?CART_LINES orelse Done =:= N - 1 of
+        true ->
+            Cart ! {check_out, self()},
+            receive {receipt, Lines, Letters, Cents} -> shopper(Cart, Drawn, Done + 1, N, Sum + Lines + Letters + Cents) end;
+        false ->
+            shopper(Cart, Drawn, Done + 1, N, Sum)
+    end.
+
+cart(Items, Count) ->
+    receive
+        {add, #item{qty = Qty} = Item, Shopper} when Qty >= 1 ->
+            Shopper ! {answer, Count + 1},
+            cart([Item | Items], Count + 1);
+        {check_out, Shopper} ->
+            Shopper ! receipt(Items, 0, 0, 0),
+            cart([], 0)
+    end.
+
+receipt([], Lines, Letters, Sum) ->
+    {receipt, Lines, Letters, Sum};
+receipt([#item{sku = Sku, qty = Qty, cents = Cents} | Items], Lines, Letters, Sum) ->
+    receipt(Items, Lines + 1, Letters + byte_size(Sku), Sum + Qty * Cents).
+
+%% ---- logmap ----
+
+series(_, _, 0, Sum) ->
+    report(trunc(Sum * 1000));
+series(Rate, Term, Left, Sum) ->
+    Rate ! {compute, Term, self()},
+    receive {term, Next} -> series(Rate, Next, Left - 1, Sum + Next) end.
+
+rate(Value) ->
+    receive {compute, Term, Series} -> Series ! {term, Value * Term * (1 - Term)} end,
+    rate(Value).
+
+%% ---- filterbank: a block is a list of floats ----
+
+spawn_channel(0, _, Next) -> Next;
+spawn_channel(Stages, Weight, Next) -> spawn_channel(Stages - 1, Weight, spawn(fun() -> stage(Next, Weight, 0.0) end)).
+
+source(_, N, N) ->
+    ok;
+source(Channels, Sent, N) ->
+    receive send -> ok end,
+    Block = [float(Sample) || Sample <- lists:seq(Sent rem 7, Sent rem 7 + ?FILTER_SAMPLES - 1)],
+    [Channel ! {block, Block} || Channel <- Channels],
+    source(Channels, Sent + 1, N).
+
+stage(Next, Weight, Previous) ->
+    receive
+        {block, Block} ->
+            Next ! {block, two_taps(Block, Weight, Previous)},
+            stage(Next, Weight, lists:last(Block))
+    end.
+
+two_taps([], _, _) ->
+    [];
+two_taps([Sample | Later], Weight, Previous) when is_float(Sample), is_float(Weight), is_float(Previous) ->
+    [Sample * 0.5 + Previous * Weight | two_taps(Later, Weight, Sample)].
+
+mixer(_, Blocks, Blocks, Sum) ->
+    report(trunc(Sum * 512));
+mixer(Source, Mixed, Blocks, Sum) ->
+    receive
+        {block, Block} ->
+            (Mixed + 1) rem ?FILTER_CHANNELS =:= 0 andalso (Source ! send),
+            mixer(Source, Mixed + 1, Blocks, Sum + hd(Block) + lists:last(Block))
+    end.
+
+%% ---- router: all records share one body, which is never copied ----
+
+writer(_, _, _, _, N, N) ->
+    ok;
+writer(Router, I, Keys, Body, Step, N) ->
+    Router ! #record{key = member((7 * Step + I) rem ?ROUTER_KEYS, Keys), writer = self(), step = Step, body = Body},
+    Step rem ?ROUTER_BATCH =:= ?ROUTER_BATCH - 1 andalso receive write -> ok end,
+    writer(Router, I, Keys, Body, Step + 1, N).
+
+router(Archives, 0) ->
+    [Archive ! close || Archive <- tuple_to_list(Archives)];
+router(Archives, Left) ->
+    receive
+        #record{key = Key} = Record ->
+            Chosen = (binary:at(Key, byte_size(Key) - 2) * 10 + binary:last(Key)) rem ?ROUTER_ARCHIVES,
+            member(Chosen, Archives) ! Record,
+            router(Archives, Left - 1)
+    end.
+
+archive(I, Sum) ->
+    receive
+        #record{writer = Writer, step = Step, body = Body} ->
+            Step rem ?ROUTER_BATCH =:= ?ROUTER_BATCH - 1 andalso (Writer ! write),
+            archive(I, Sum + I + byte_size(Body) + binary:at(Body, Step rem ?ROUTER_BODY_BYTES));
+        close ->
+            report(Sum)
     end.
 
 %% ---- fjcreate ----

@@ -14,6 +14,11 @@ enum { LIMIT_S = 120 };
 
 int64_t savina_n;
 
+const char *const savina_products[PRODUCTS] = {"green tea", "jam",    "rye bread",      "olive oil",
+                                               "rice",      "lemons", "dark chocolate", "coffee beans"};
+char savina_keys[ROUTER_KEYS][sizeof "device/eu-west/60"];
+uint8_t savina_body[ROUTER_BODY_BYTES];
+
 static _Atomic int64_t reports_left = 1, result;
 static sem_t reported;
 
@@ -28,6 +33,10 @@ const char *savina_parse(int argc, char **argv)
         fprintf(stderr, "usage: %s WORKLOAD N\nbench/README.md lists the workloads. N is at least 1.\n", argv[0]);
         exit(2);
     }
+    for (unsigned i = 0; i < ROUTER_KEYS; i++)
+        snprintf(savina_keys[i], sizeof savina_keys[i], "device/eu-west/%u", i);
+    for (unsigned i = 0; i < ROUTER_BODY_BYTES; i++)
+        savina_body[i] = (uint8_t)(i % 251);
     return argv[1];
 }
 
@@ -107,6 +116,28 @@ struct savina_access savina_draw_access(int64_t client, int64_t *seed)
 {
     const int64_t drawn = savina_random(seed);
     return (struct savina_access){client * DICTIONARY_KEYS_EACH + drawn / 10 % DICTIONARY_KEYS_EACH, drawn % 10 == 0};
+}
+
+int64_t savina_archive_of(const char *key)
+{
+    const size_t len = strlen(key);
+    return (key[len - 2] * 10 + key[len - 1]) % ROUTER_ARCHIVES;
+}
+
+void savina_fill_block(double samples[FILTER_SAMPLES], int64_t number)
+{
+    const int first = (int)(number % 7);
+    for (int i = 0; i < FILTER_SAMPLES; i++)
+        samples[i] = first + i;
+}
+
+void savina_filter(double samples[FILTER_SAMPLES], int64_t channel, double *previous)
+{
+    const double weight = (double)(channel + 1) / 8, last = samples[FILTER_SAMPLES - 1];
+    for (int i = FILTER_SAMPLES - 1; i > 0; i--)
+        samples[i] = samples[i] / 2 + samples[i - 1] * weight;
+    samples[0] = samples[0] / 2 + *previous * weight;
+    *previous = last;
 }
 
 bool savina_has_factor(const uint32_t *primes, size_t count, uint32_t number)

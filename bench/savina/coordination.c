@@ -8,11 +8,28 @@ struct queue {
     int64_t entries[BUFFER_PLACES];
     size_t first, count;
 };
+MESH_FIELDS(queue, entries, first, count);
 
 struct buffer {
     struct queue items, paused_producers, idle_consumers;
     int64_t finished_producers, consumed_sum;
 };
+MESH_FIELDS(buffer, (struct queue, items), (struct queue, paused_producers), (struct queue, idle_consumers),
+            finished_producers, consumed_sum);
+MESH_METHODS(buffer, "Buffer", (void, put, (int64_t, int64_t)), (void, consumed, (int64_t, int64_t)),
+             (void, finished, (void)));
+
+struct producer {
+    int64_t number, produced;
+};
+MESH_FIELDS(producer, number, produced);
+MESH_METHODS(producer, "Producer", (void, start, (int64_t)), (void, produce, (void)));
+
+struct consumer {
+    int64_t number;
+};
+MESH_FIELDS(consumer, number);
+MESH_METHODS(consumer, "Consumer", (void, consume, (int64_t)));
 
 static void queue_push(struct queue *queue, int64_t entry)
 {
@@ -25,147 +42,140 @@ static int64_t queue_pop(struct queue *queue)
     return queue->entries[queue->first++ % BUFFER_PLACES];
 }
 
-static void buffer_put(struct buffer *buffer, int64_t item, int64_t producer)
+static int buffer_init(mesh_process *self, struct buffer *b, mesh_term init_arg)
 {
-    if (buffer->idle_consumers.count > 0) {
-        const int64_t consumer = queue_pop(&buffer->idle_consumers);
-        SAVINA_CAST("Consumer", consumer, "{:item, ~i}", item);
-    } else {
-        queue_push(&buffer->items, item);
-    }
-    if (buffer->items.count < BUFFER_PLACES - BUFFER_PRODUCERS) /* each producer may have an item on its way */
-        SAVINA_CAST("Producer", producer, ":produce");
-    else
-        queue_push(&buffer->paused_producers, producer);
-}
-
-static void buffer_serve(struct buffer *buffer, int64_t consumer)
-{
-    if (buffer->items.count == 0) {
-        queue_push(&buffer->idle_consumers, consumer);
-        return;
-    }
-    const int64_t item = queue_pop(&buffer->items);
-    SAVINA_CAST("Consumer", consumer, "{:item, ~i}", item);
-    if (buffer->paused_producers.count > 0) {
-        const int64_t producer = queue_pop(&buffer->paused_producers);
-        SAVINA_CAST("Producer", producer, ":produce");
-    }
-}
-
-static int buffer_init(mesh_process *self, void *state, mesh_term init_arg)
-{
-    struct buffer *buffer = state;
     (void)self, (void)init_arg;
     for (int64_t consumer = 0; consumer < BUFFER_CONSUMERS; consumer++)
-        queue_push(&buffer->idle_consumers, consumer);
+        queue_push(&b->idle_consumers, consumer);
     return MESH_OK;
 }
 
-static int buffer_cast(mesh_process *self, void *state, mesh_term message)
+static int buffer_report_end(const struct buffer *b)
 {
-    struct buffer *buffer = state;
-    int64_t item, sender;
-    (void)self;
-    if (mesh_match(message, "{:item, ~i, ~i}", &item, &sender) == MESH_OK) {
-        buffer_put(buffer, item, sender);
-    } else if (mesh_match(message, "{:consumed, ~i, ~i}", &item, &sender) == MESH_OK) {
-        buffer->consumed_sum += item;
-        buffer_serve(buffer, sender);
+    const bool ended = b->finished_producers == BUFFER_PRODUCERS && b->idle_consumers.count == BUFFER_CONSUMERS;
+    return ended ? savina_done(b->consumed_sum) : MESH_OK;
+}
+
+int buffer_put(struct buffer *b, int64_t item, int64_t producer)
+{
+    if (b->idle_consumers.count > 0) {
+        const int64_t consumer = queue_pop(&b->idle_consumers);
+        SAVINA_CAST(consumer, consumer_consume, item);
     } else {
-        savina_must(mesh_match(message, ":finished"));
-        buffer->finished_producers++;
+        queue_push(&b->items, item);
     }
-    if (buffer->finished_producers == BUFFER_PRODUCERS && buffer->idle_consumers.count == BUFFER_CONSUMERS)
-        savina_report(buffer->consumed_sum);
+    if (b->items.count < BUFFER_PLACES - BUFFER_PRODUCERS) /* each producer may have an item on its way */
+        return SAVINA_CAST(producer, producer_produce);
+    queue_push(&b->paused_producers, producer);
     return MESH_OK;
 }
 
-static int producer_cast(mesh_process *self, void *state, mesh_term message)
+int buffer_consumed(struct buffer *b, int64_t item, int64_t consumer)
 {
-    int64_t *produced = state;
-    savina_must(mesh_match(message, ":produce"));
-    if (*produced == savina_n)
-        return SAVINA_CAST("Buffer", 0, ":finished");
-    ++*produced;
-    return SAVINA_CAST("Buffer", 0, "{:item, ~i, ~i}", *produced, savina_id(self));
+    b->consumed_sum += item;
+    if (b->items.count == 0) {
+        queue_push(&b->idle_consumers, consumer);
+        return buffer_report_end(b);
+    }
+    const int64_t next = queue_pop(&b->items);
+    SAVINA_CAST(consumer, consumer_consume, next);
+    if (b->paused_producers.count == 0)
+        return MESH_OK;
+    const int64_t producer = queue_pop(&b->paused_producers);
+    return SAVINA_CAST(producer, producer_produce);
 }
 
-static int consumer_cast(mesh_process *self, void *state, mesh_term message)
+int buffer_finished(struct buffer *b)
 {
-    int64_t item;
-    (void)state;
-    savina_must(mesh_match(message, "{:item, ~i}", &item));
-    return SAVINA_CAST("Buffer", 0, "{:consumed, ~i, ~i}", item, savina_id(self));
+    b->finished_producers++;
+    return buffer_report_end(b);
 }
 
-static const mesh_module buffer_module = {
-    .name = "Buffer", .state_size = sizeof(struct buffer), .init = buffer_init, .handle_cast = buffer_cast};
-static const mesh_module buffer_producer = {
-    .name = "Producer", .state_size = sizeof(int64_t), .handle_cast = producer_cast};
-static const mesh_module buffer_consumer = {.name = "Consumer", .handle_cast = consumer_cast};
+int producer_start(struct producer *p, int64_t number)
+{
+    p->number = number;
+    return producer_produce(p);
+}
+
+int producer_produce(struct producer *p)
+{
+    if (p->produced == savina_n)
+        return SAVINA_CAST(0, buffer_finished);
+    p->produced++;
+    return SAVINA_CAST(0, buffer_put, p->produced, p->number);
+}
+
+static int consumer_init(mesh_process *self, struct consumer *c, mesh_term init_arg)
+{
+    (void)init_arg;
+    c->number = savina_number(self);
+    return MESH_OK;
+}
+
+int consumer_consume(struct consumer *c, int64_t item)
+{
+    return SAVINA_CAST(0, buffer_consumed, item, c->number);
+}
+
+MESH_ACTOR(buffer, .init = buffer_init);
+MESH_ACTOR(producer);
+MESH_ACTOR(consumer, .init = consumer_init);
 
 static void buffer_start(void)
 {
     for (int64_t producer = 0; producer < BUFFER_PRODUCERS; producer++)
-        SAVINA_CAST("Producer", producer, ":produce");
+        SAVINA_CAST(producer, producer_start, producer);
 }
 
 /* ---- bank: a teller orders N transfers; the paying account calls the other one, and then confirms ---- */
 
-struct teller {
-    int64_t confirmed, sum;
+struct account {
+    int64_t balance;
 };
+MESH_FIELDS(account, balance);
+MESH_METHODS(account, "Account", (void, transfer, (int64_t, int64_t)), (void, deposit, (int64_t)));
 
-static int account_cast(mesh_process *self, void *state, mesh_term message)
+struct teller {
+    int64_t seed, confirmed, sum;
+};
+MESH_FIELDS(teller, seed, confirmed, sum);
+MESH_METHODS(teller, "Teller", (void, start, (void)), (void, confirm, (int64_t)));
+
+int account_transfer(struct account *a, int64_t amount, int64_t payee)
 {
-    int64_t *balance = state, amount, payee;
-    mesh_result result;
-    (void)self;
-    savina_must(mesh_match(message, "{:transfer, ~i, ~i}", &amount, &payee));
-    *balance -= amount;
-    SAVINA_CALL("Account", payee, &result, "{:deposit, ~i}", amount);
-    return SAVINA_CAST("Teller", 0, "{:confirmed, ~i}", amount);
+    a->balance -= amount;
+    SAVINA_CALL(payee, account_deposit, amount);
+    return SAVINA_CAST(0, teller_confirm, amount);
 }
 
-static int account_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
+int account_deposit(struct account *a, int64_t amount)
 {
-    int64_t *balance = state, amount;
-    (void)self;
-    savina_must(mesh_match(message, "{:deposit, ~i}", &amount));
-    *balance += amount;
-    return mesh_replyf(from, ":ok");
+    a->balance += amount;
+    return MESH_OK;
 }
 
-static int teller_cast(mesh_process *self, void *state, mesh_term message)
+int teller_start(struct teller *t)
 {
-    struct teller *teller = state;
-    int64_t amount, seed = 1;
-    (void)self;
-    if (mesh_match(message, "{:confirmed, ~i}", &amount) == MESH_OK) {
-        teller->sum += amount;
-        if (++teller->confirmed == savina_n)
-            savina_report(teller->sum);
-        return MESH_OK;
-    }
-    savina_must(mesh_match(message, ":start"));
+    t->seed = 1;
     for (int64_t i = 0; i < savina_n; i++) {
-        const struct savina_transfer transfer = savina_draw_transfer(&seed);
-        SAVINA_CAST("Account", transfer.from, "{:transfer, ~i, ~i}", transfer.amount, transfer.to);
+        const struct savina_transfer transfer = savina_draw_transfer(&t->seed);
+        SAVINA_CAST(transfer.from, account_transfer, transfer.amount, transfer.to);
     }
     return MESH_OK;
 }
 
-static const mesh_module bank_account = {
-    .name = "Account", .state_size = sizeof(int64_t), .handle_call = account_call, .handle_cast = account_cast};
-static const mesh_module bank_teller = {.name = "Teller",
-                                        .state_size = sizeof(struct teller),
-                                        .handle_cast = teller_cast,
-                                        .max_mailbox = SAVINA_LARGE_MAILBOX};
+int teller_confirm(struct teller *t, int64_t amount)
+{
+    t->sum += amount;
+    return ++t->confirmed == savina_n ? savina_done(t->sum) : MESH_OK;
+}
+
+MESH_ACTOR(account);
+MESH_ACTOR(teller, .max_mailbox = SAVINA_LARGE_MAILBOX);
 
 static void bank_start(void)
 {
-    SAVINA_CAST("Teller", 0, ":start");
+    SAVINA_CAST(0, teller_start);
 }
 
 /* ---- philosophers: each eats N times, and asks the arbitrator again whenever a fork is taken ---- */
@@ -174,53 +184,62 @@ struct arbitrator {
     bool taken[PHILOSOPHERS];
     int64_t meals;
 };
+MESH_FIELDS(arbitrator, taken, meals);
+MESH_METHODS(arbitrator, "Arbitrator", (void, hungry, (int64_t)), (void, done, (int64_t)), (void, leave, (void)));
 
-static int arbitrator_cast(mesh_process *self, void *state, mesh_term message)
+struct philosopher {
+    int64_t seat, meals;
+};
+MESH_FIELDS(philosopher, seat, meals);
+MESH_METHODS(philosopher, "Philosopher", (void, sit, (int64_t)), (void, eat, (void)), (void, ask, (void)));
+
+int arbitrator_hungry(struct arbitrator *a, int64_t seat)
 {
-    struct arbitrator *arbitrator = state;
-    bool *taken = arbitrator->taken;
-    int64_t seat;
-    (void)self;
-    if (mesh_match(message, "{:hungry, ~i}", &seat) == MESH_OK) {
-        if (taken[seat] || taken[(seat + 1) % PHILOSOPHERS])
-            return SAVINA_CAST("Philosopher", seat, ":denied");
-        taken[seat] = taken[(seat + 1) % PHILOSOPHERS] = true;
-        return SAVINA_CAST("Philosopher", seat, ":eat");
-    }
-    if (mesh_match(message, "{:done, ~i}", &seat) == MESH_OK) {
-        taken[seat] = taken[(seat + 1) % PHILOSOPHERS] = false;
-        arbitrator->meals++;
-        return MESH_OK;
-    }
-    savina_must(mesh_match(message, ":leave"));
-    savina_report(arbitrator->meals);
-    arbitrator->meals = 0;
+    if (a->taken[seat] || a->taken[(seat + 1) % PHILOSOPHERS])
+        return SAVINA_CAST(seat, philosopher_ask);
+    a->taken[seat] = a->taken[(seat + 1) % PHILOSOPHERS] = true;
+    return SAVINA_CAST(seat, philosopher_eat);
+}
+
+int arbitrator_done(struct arbitrator *a, int64_t seat)
+{
+    a->taken[seat] = a->taken[(seat + 1) % PHILOSOPHERS] = false;
+    a->meals++;
     return MESH_OK;
 }
 
-static int philosopher_cast(mesh_process *self, void *state, mesh_term message)
+int arbitrator_leave(struct arbitrator *a)
 {
-    int64_t *meals = state;
-    if (mesh_match(message, ":eat") == MESH_OK) {
-        SAVINA_CAST("Arbitrator", 0, "{:done, ~i}", savina_id(self));
-        if (++*meals == savina_n)
-            return SAVINA_CAST("Arbitrator", 0, ":leave");
-    } else if (mesh_match(message, ":denied") != MESH_OK) {
-        savina_must(mesh_match(message, ":start"));
-    }
-    return SAVINA_CAST("Arbitrator", 0, "{:hungry, ~i}", savina_id(self));
+    savina_report(a->meals);
+    a->meals = 0;
+    return MESH_OK;
 }
 
-static const mesh_module philosophers_arbitrator = {
-    .name = "Arbitrator", .state_size = sizeof(struct arbitrator), .handle_cast = arbitrator_cast};
-static const mesh_module philosophers_philosopher = {
-    .name = "Philosopher", .state_size = sizeof(int64_t), .handle_cast = philosopher_cast};
+int philosopher_sit(struct philosopher *p, int64_t seat)
+{
+    p->seat = seat;
+    return philosopher_ask(p);
+}
+
+int philosopher_eat(struct philosopher *p)
+{
+    SAVINA_CAST(0, arbitrator_done, p->seat);
+    return ++p->meals == savina_n ? SAVINA_CAST(0, arbitrator_leave) : philosopher_ask(p);
+}
+
+int philosopher_ask(struct philosopher *p)
+{
+    return SAVINA_CAST(0, arbitrator_hungry, p->seat);
+}
+
+MESH_ACTOR(arbitrator);
+MESH_ACTOR(philosopher);
 
 static void philosophers_start(void)
 {
     savina_expect(PHILOSOPHERS);
     for (int64_t seat = 0; seat < PHILOSOPHERS; seat++)
-        SAVINA_CAST("Philosopher", seat, ":start");
+        SAVINA_CAST(seat, philosopher_sit, seat);
 }
 
 /* ---- dictionary: each client calls one dictionary N times, and adds up the values in the replies ---- */
@@ -228,55 +247,55 @@ static void philosophers_start(void)
 struct dictionary {
     int64_t values[DICTIONARY_CLIENTS * DICTIONARY_KEYS_EACH];
 };
+MESH_FIELDS(dictionary, values);
+MESH_METHODS(dictionary, "Dictionary", (int64_t, read, (int64_t), const), (int64_t, write, (int64_t, int64_t)));
 
-static int dictionary_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
-{
-    struct dictionary *dictionary = state;
-    int64_t key, value;
-    (void)self;
-    if (mesh_match(message, "{:read, ~i}", &key) != MESH_OK) {
-        savina_must(mesh_match(message, "{:write, ~i, ~i}", &key, &value));
-        dictionary->values[key] = value;
-    }
-    return mesh_replyf(from, "~i", dictionary->values[key]);
-}
+struct client {
+    int64_t sum;
+};
+MESH_FIELDS(client, sum);
+MESH_METHODS(client, "Client", (void, start, (int64_t)));
 
-static int client_cast(mesh_process *self, void *state, mesh_term message)
+int dictionary_read(const struct dictionary *d, int64_t key, int64_t *value)
 {
-    const int64_t client = savina_id(self);
-    int64_t seed = client, sum = 0, value;
-    (void)state;
-    savina_must(mesh_match(message, ":start"));
-    for (int64_t i = 0; i < savina_n; i++) {
-        const struct savina_access access = savina_draw_access(client, &seed);
-        mesh_result result;
-        if (access.writes)
-            SAVINA_CALL("Dictionary", 0, &result, "{:write, ~i, ~i}", access.key, i);
-        else
-            SAVINA_CALL("Dictionary", 0, &result, "{:read, ~i}", access.key);
-        savina_must(mesh_match(result.value, "~i", &value));
-        mesh_result_release(&result);
-        sum += value;
-    }
-    savina_report(sum);
+    *value = d->values[key];
     return MESH_OK;
 }
 
-static const mesh_module dictionary_module = {
-    .name = "Dictionary", .state_size = sizeof(struct dictionary), .handle_call = dictionary_call};
-static const mesh_module dictionary_client = {.name = "Client", .handle_cast = client_cast};
+int dictionary_write(struct dictionary *d, int64_t key, int64_t value, int64_t *written)
+{
+    *written = d->values[key] = value;
+    return MESH_OK;
+}
+
+int client_start(struct client *c, int64_t number)
+{
+    int64_t seed = number, value = 0;
+    for (int64_t i = 0; i < savina_n; i++) {
+        const struct savina_access access = savina_draw_access(number, &seed);
+        if (access.writes)
+            SAVINA_CALL(0, dictionary_write, access.key, i, &value);
+        else
+            SAVINA_CALL(0, dictionary_read, access.key, &value);
+        c->sum += value;
+    }
+    return savina_done(c->sum);
+}
+
+MESH_ACTOR(dictionary);
+MESH_ACTOR(client);
 
 static void dictionary_start(void)
 {
     savina_expect(DICTIONARY_CLIENTS);
     for (int64_t client = 0; client < DICTIONARY_CLIENTS; client++)
-        SAVINA_CAST("Client", client, ":start");
+        SAVINA_CAST(client, client_start, client);
 }
 
 const struct savina_workload savina_coordination[] = {
-    {"buffer", buffer_start, {&buffer_module, &buffer_producer, &buffer_consumer}},
-    {"bank", bank_start, {&bank_account, &bank_teller}},
-    {"philosophers", philosophers_start, {&philosophers_arbitrator, &philosophers_philosopher}},
-    {"dictionary", dictionary_start, {&dictionary_module, &dictionary_client}},
+    {"buffer", buffer_start, {&buffer_module, &producer_module, &consumer_module}},
+    {"bank", bank_start, {&account_module, &teller_module}},
+    {"philosophers", philosophers_start, {&arbitrator_module, &philosopher_module}},
+    {"dictionary", dictionary_start, {&dictionary_module, &client_module}},
     {0},
 };

@@ -3,6 +3,9 @@
 
 enum { SHORT_BURST = 1000 };
 
+#define TO(name) (&(const mesh_request){.capability = "savina", .module = (name), .id = savina_ids[0]})
+#define CAST(name, ...) savina_must(mesh_castf(savina_node, TO(name), __VA_ARGS__))
+
 /* ---- one_burst, short_bursts: a counter receives N casts. It orders each burst with a call, so that the whole burst
  * waits in its mailbox, whatever the schedule ---- */
 
@@ -16,7 +19,7 @@ static int source_call(mesh_process *self, void *state, mesh_from from, mesh_ter
     (void)self, (void)state;
     savina_must(mesh_match(message, "{:send, ~i}", &casts));
     for (int64_t i = 0; i < casts; i++)
-        SAVINA_CAST("Counter", 0, ":increment");
+        CAST("Counter", ":increment");
     return mesh_replyf(from, ":ok");
 }
 
@@ -34,25 +37,27 @@ static int counter_cast(mesh_process *self, void *state, mesh_term message)
     } else if (counter->count == counter->ordered) {
         const int64_t left = savina_n - counter->count, casts = left < counter->burst ? left : counter->burst;
         counter->ordered += casts;
-        SAVINA_CALL("Source", 0, &result, "{:send, ~i}", casts);
+        savina_must(mesh_callf(savina_node, TO("Source"), &result, "{:send, ~i}", casts));
     }
     return MESH_OK;
 }
 
-static const mesh_module burst_source = {.name = "Source", .handle_call = source_call};
-static const mesh_module burst_counter = {.name = "Counter",
+static const mesh_module burst_source = {.size = sizeof(mesh_module), .name = "Source", .handle_call = source_call};
+static const mesh_module burst_counter = {.size = sizeof(mesh_module),
+                                          .name = "Counter",
                                           .state_size = sizeof(struct counter),
                                           .handle_cast = counter_cast,
+                                          .on_purpose = "discarded_state",
                                           .max_mailbox = SAVINA_LARGE_MAILBOX};
 
 static void one_burst_start(void)
 {
-    SAVINA_CAST("Counter", 0, "{:start, ~i}", savina_n);
+    CAST("Counter", "{:start, ~i}", savina_n);
 }
 
 static void short_bursts_start(void)
 {
-    SAVINA_CAST("Counter", 0, "{:start, ~i}", SHORT_BURST);
+    CAST("Counter", "{:start, ~i}", SHORT_BURST);
 }
 
 /* ---- first_clause, fifth_clause: an account sends itself a message N times, which matches that clause. The
@@ -67,22 +72,25 @@ static int account_cast(mesh_process *self, void *state, mesh_term message)
         mesh_match(message, "%{limit: ~i}", &amount) != MESH_OK)
         savina_must(mesh_match(message, "{:reserve, ~i}", &amount));
     if (++*handled < savina_n)
-        return SAVINA_CAST("Account", 0, "~t", message);
+        return CAST("Account", "~t", message);
     savina_report(*handled);
     return MESH_OK;
 }
 
-static const mesh_module clause_account = {
-    .name = "Account", .state_size = sizeof(int64_t), .handle_cast = account_cast};
+static const mesh_module clause_account = {.size = sizeof(mesh_module),
+                                           .name = "Account",
+                                           .state_size = sizeof(int64_t),
+                                           .handle_cast = account_cast,
+                                           .on_purpose = "discarded_state"};
 
 static void first_clause_start(void)
 {
-    SAVINA_CAST("Account", 0, "{:deposit, 1}");
+    CAST("Account", "{:deposit, 1}");
 }
 
 static void fifth_clause_start(void)
 {
-    SAVINA_CAST("Account", 0, "{:reserve, 1}");
+    CAST("Account", "{:reserve, 1}");
 }
 
 const struct savina_workload savina_costs[] = {

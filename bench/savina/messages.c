@@ -1,127 +1,156 @@
-/* The Savina workloads that only pass messages. A handler's last clause must match, or the program ends. */
+/* The Savina workloads that only pass messages. A message names its sender by number. */
 #include "savina.h"
 
 /* ---- pingpong: two processes make N round trips ---- */
 
-static int ping_cast(mesh_process *self, void *state, mesh_term message)
+struct pinger {
+    int64_t pongs;
+};
+MESH_FIELDS(pinger, pongs);
+MESH_METHODS(pinger, "Pinger", (void, start, (void)), (void, pong, (void)));
+
+struct ponger {
+    int64_t pings;
+};
+MESH_FIELDS(ponger, pings);
+MESH_METHODS(ponger, "Ponger", (void, ping, (int64_t)));
+
+int pinger_start(struct pinger *p)
 {
-    int64_t *pongs = state;
-    if (mesh_match(message, ":pong") == MESH_OK)
-        ++*pongs;
-    else
-        savina_must(mesh_match(message, ":start"));
-    if (*pongs < savina_n)
-        return SAVINA_CAST("Pong", 0, "{:ping, ~i}", savina_id(self));
-    savina_report(*pongs);
-    return MESH_OK;
+    return p->pongs < savina_n ? SAVINA_CAST(0, ponger_ping, 0) : savina_done(p->pongs);
 }
 
-static int pong_cast(mesh_process *self, void *state, mesh_term message)
+int pinger_pong(struct pinger *p)
 {
-    int64_t sender;
-    (void)self, (void)state;
-    savina_must(mesh_match(message, "{:ping, ~i}", &sender));
-    return SAVINA_CAST("Ping", sender, ":pong");
+    p->pongs++;
+    return pinger_start(p);
 }
 
-static const mesh_module pingpong_ping = {.name = "Ping", .state_size = sizeof(int64_t), .handle_cast = ping_cast};
-static const mesh_module pingpong_pong = {.name = "Pong", .handle_cast = pong_cast};
+int ponger_ping(struct ponger *p, int64_t sender)
+{
+    p->pings++;
+    return SAVINA_CAST(sender, pinger_pong);
+}
+
+MESH_ACTOR(pinger);
+MESH_ACTOR(ponger);
 
 static void pingpong_start(void)
 {
-    SAVINA_CAST("Ping", 0, ":start");
+    SAVINA_CAST(0, pinger_start);
 }
 
 /* ---- ring: a token makes N hops, and its last holder works out their number ---- */
 
-static int ring_cast(mesh_process *self, void *state, mesh_term message)
+struct holder {
+    int64_t position, laps;
+};
+MESH_FIELDS(holder, position, laps);
+MESH_METHODS(holder, "Holder", (void, token, (int64_t)));
+
+static int holder_init(mesh_process *self, struct holder *h, mesh_term init_arg)
 {
-    int64_t *laps = state, hops_left;
-    const int64_t position = savina_id(self);
-    savina_must(mesh_match(message, "{:token, ~i}", &hops_left));
-    if (hops_left == 0) {
-        savina_report(*laps * RING_MEMBERS + position);
-        return MESH_OK;
-    }
-    ++*laps;
-    return SAVINA_CAST("Member", (position + 1) % RING_MEMBERS, "{:token, ~i}", hops_left - 1);
+    (void)init_arg;
+    h->position = savina_number(self);
+    return MESH_OK;
 }
 
-static const mesh_module ring_member = {.name = "Member", .state_size = sizeof(int64_t), .handle_cast = ring_cast};
+int holder_token(struct holder *h, int64_t hops_left)
+{
+    if (hops_left == 0)
+        return savina_done(h->laps * RING_MEMBERS + h->position);
+    h->laps++;
+    return SAVINA_CAST((h->position + 1) % RING_MEMBERS, holder_token, hops_left - 1);
+}
+
+MESH_ACTOR(holder, .init = holder_init);
 
 static void ring_start(void)
 {
-    SAVINA_CAST("Member", 0, "{:token, ~i}", savina_n);
+    SAVINA_CAST(0, holder_token, savina_n);
 }
 
-/* ---- counting: a producer sends N increments, and then asks for the count ---- */
+/* ---- counting: a sender sends N increments, and then asks for the count ---- */
 
-static int counter_cast(mesh_process *self, void *state, mesh_term message)
-{
-    int64_t *count = state, sender;
-    (void)self;
-    if (mesh_match(message, ":increment") == MESH_OK) {
-        ++*count;
-        return MESH_OK;
-    }
-    savina_must(mesh_match(message, "{:retrieve, ~i}", &sender));
-    return SAVINA_CAST("Producer", sender, "{:count, ~i}", *count);
-}
-
-static int producer_cast(mesh_process *self, void *state, mesh_term message)
-{
+struct tally {
     int64_t count;
-    (void)state;
-    if (mesh_match(message, "{:count, ~i}", &count) == MESH_OK) {
-        savina_report(count);
-        return MESH_OK;
-    }
-    savina_must(mesh_match(message, ":start"));
-    for (int64_t i = 0; i < savina_n; i++)
-        SAVINA_CAST_WAIT("Counter", 0, ":increment");
-    return SAVINA_CAST_WAIT("Counter", 0, "{:retrieve, ~i}", savina_id(self));
+};
+MESH_FIELDS(tally, count);
+MESH_METHODS(tally, "Tally", (void, increment, (void)), (void, retrieve, (int64_t)));
+
+struct sender {
+    int64_t sent;
+};
+MESH_FIELDS(sender, sent);
+MESH_METHODS(sender, "Sender", (void, start, (void)), (void, count, (int64_t), const));
+
+int tally_increment(struct tally *t)
+{
+    t->count++;
+    return MESH_OK;
 }
 
-static const mesh_module counting_producer = {.name = "Producer", .handle_cast = producer_cast};
-static const mesh_module counting_counter = {
-    .name = "Counter", .state_size = sizeof(int64_t), .handle_cast = counter_cast};
+int tally_retrieve(struct tally *t, int64_t sender)
+{
+    return SAVINA_CAST(sender, sender_count, t->count);
+}
+
+int sender_start(struct sender *s)
+{
+    for (; s->sent < savina_n; s->sent++)
+        SAVINA_CAST_WAIT(0, tally_increment);
+    return SAVINA_CAST_WAIT(0, tally_retrieve, 0);
+}
+
+int sender_count(const struct sender *s, int64_t count)
+{
+    (void)s;
+    return savina_done(count);
+}
+
+MESH_ACTOR(tally);
+MESH_ACTOR(sender);
 
 static void counting_start(void)
 {
-    SAVINA_CAST("Producer", 0, ":start");
+    SAVINA_CAST(0, sender_start);
 }
 
 /* ---- fjthroughput: a dealer sends N messages to each worker, in turn ---- */
 
-static int worker_cast(mesh_process *self, void *state, mesh_term message)
+struct worker {
+    int64_t handled;
+};
+MESH_FIELDS(worker, handled);
+MESH_METHODS(worker, "Worker", (void, work, (void)));
+
+struct dealer {
+    int64_t rounds;
+};
+MESH_FIELDS(dealer, rounds);
+MESH_METHODS(dealer, "Dealer", (void, start, (void)));
+
+int worker_work(struct worker *w)
 {
-    int64_t *handled = state;
-    (void)self;
-    savina_must(mesh_match(message, ":work"));
     savina_sine();
-    if (++*handled == savina_n)
-        savina_report(*handled);
-    return MESH_OK;
+    return ++w->handled == savina_n ? savina_done(w->handled) : MESH_OK;
 }
 
-static int dealer_cast(mesh_process *self, void *state, mesh_term message)
+int dealer_start(struct dealer *d)
 {
-    (void)self, (void)state;
-    savina_must(mesh_match(message, ":start"));
-    for (int64_t i = 0; i < savina_n; i++)
+    for (; d->rounds < savina_n; d->rounds++)
         for (int64_t worker = 0; worker < FORK_WORKERS; worker++)
-            SAVINA_CAST_WAIT("Worker", worker, ":work");
+            SAVINA_CAST_WAIT(worker, worker_work);
     return MESH_OK;
 }
 
-static const mesh_module fjthroughput_dealer = {.name = "Dealer", .handle_cast = dealer_cast};
-static const mesh_module fjthroughput_worker = {
-    .name = "Worker", .state_size = sizeof(int64_t), .handle_cast = worker_cast};
+MESH_ACTOR(worker);
+MESH_ACTOR(dealer);
 
 static void fjthroughput_start(void)
 {
     savina_expect(FORK_WORKERS);
-    SAVINA_CAST("Dealer", 0, ":start");
+    SAVINA_CAST(0, dealer_start);
 }
 
 /* ---- chameneos: a mall pairs creatures for N meetings, and each creature counts its own ---- */
@@ -130,99 +159,112 @@ struct mall {
     int64_t meetings, waiting;
     bool has_waiting;
 };
+MESH_FIELDS(mall, meetings, waiting, has_waiting);
+MESH_METHODS(mall, "Mall", (void, meet, (int64_t, int64_t)));
 
 struct creature {
-    int64_t colour, meetings;
+    int64_t number, colour, meetings;
 };
+MESH_FIELDS(creature, number, colour, meetings);
+MESH_METHODS(creature, "Creature", (void, start, (int64_t)), (void, meet, (int64_t, int64_t)),
+             (void, change, (int64_t)), (void, leave, (mesh_process *)));
 
-static int mall_cast(mesh_process *self, void *state, mesh_term message)
+int mall_meet(struct mall *m, int64_t colour, int64_t creature)
 {
-    struct mall *mall = state;
-    int64_t colour, creature;
-    (void)self;
-    savina_must(mesh_match(message, "{:meet, ~i, ~i}", &colour, &creature));
-    if (mall->meetings == savina_n)
-        return SAVINA_CAST("Creature", creature, ":closed");
-    mall->has_waiting = !mall->has_waiting;
-    if (mall->has_waiting) {
-        mall->waiting = creature;
+    if (m->meetings == savina_n)
+        return SAVINA_CAST(creature, creature_leave);
+    m->has_waiting = !m->has_waiting;
+    if (m->has_waiting) {
+        m->waiting = creature;
         return MESH_OK;
     }
-    mall->meetings++;
-    return SAVINA_CAST("Creature", mall->waiting, "{:meet, ~i, ~i}", colour, creature);
+    m->meetings++;
+    return SAVINA_CAST(m->waiting, creature_meet, colour, creature);
 }
 
-static int creature_cast(mesh_process *self, void *state, mesh_term message)
+int creature_start(struct creature *c, int64_t number)
 {
-    struct creature *creature = state;
-    int64_t colour, partner;
-    if (mesh_match(message, "{:meet, ~i, ~i}", &colour, &partner) == MESH_OK) {
-        creature->colour = savina_complement(creature->colour, colour);
-        creature->meetings++;
-        SAVINA_CAST("Creature", partner, "{:change, ~i}", creature->colour);
-    } else if (mesh_match(message, "{:change, ~i}", &creature->colour) == MESH_OK) {
-        creature->meetings++;
-    } else if (mesh_match(message, "{:start, ~i}", &creature->colour) != MESH_OK) {
-        savina_must(mesh_match(message, ":closed"));
-        savina_report(creature->meetings);
-        return mesh_stop(self, (mesh_term){0});
-    }
-    return SAVINA_CAST("Mall", 0, "{:meet, ~i, ~i}", creature->colour, savina_id(self));
+    *c = (struct creature){.number = number, .colour = number % 3};
+    return SAVINA_CAST(0, mall_meet, c->colour, c->number);
 }
 
-static const mesh_module chameneos_mall = {.name = "Mall", .state_size = sizeof(struct mall), .handle_cast = mall_cast};
-static const mesh_module chameneos_creature = {
-    .name = "Creature", .state_size = sizeof(struct creature), .handle_cast = creature_cast};
+int creature_meet(struct creature *c, int64_t colour, int64_t partner)
+{
+    const int64_t changed = savina_complement(c->colour, colour);
+    SAVINA_CAST(partner, creature_change, changed);
+    return creature_change(c, changed);
+}
+
+int creature_change(struct creature *c, int64_t colour)
+{
+    c->colour = colour;
+    c->meetings++;
+    return SAVINA_CAST(0, mall_meet, c->colour, c->number);
+}
+
+int creature_leave(struct creature *c, mesh_process *self)
+{
+    savina_report(c->meetings);
+    return mesh_stop(self, (mesh_term){0});
+}
+
+MESH_ACTOR(mall);
+MESH_ACTOR(creature);
 
 static void chameneos_start(void)
 {
     savina_expect(CHAMENEOS);
     for (int64_t creature = 0; creature < CHAMENEOS; creature++)
-        SAVINA_CAST("Creature", creature, "{:start, ~i}", creature % 3);
+        SAVINA_CAST(creature, creature_start, creature);
 }
 
-/* ---- big: each member pings N random members, one at a time, and adds up the ids of those that answer ---- */
+/* ---- big: each member pings N random members, one at a time, and adds up the numbers of those that answer ---- */
 
-struct big_member {
-    int64_t seed, pongs, sum;
+struct member {
+    int64_t number, seed, pongs, sum;
 };
+MESH_FIELDS(member, number, seed, pongs, sum);
+MESH_METHODS(member, "Member", (void, next, (void)), (void, ping, (int64_t)), (void, pong, (int64_t)));
 
-static int big_cast(mesh_process *self, void *state, mesh_term message)
+static int member_init(mesh_process *self, struct member *m, mesh_term init_arg)
 {
-    struct big_member *member = state;
-    int64_t sender;
-    if (mesh_match(message, "{:ping, ~i}", &sender) == MESH_OK)
-        return SAVINA_CAST("Member", sender, "{:pong, ~i}", savina_id(self));
-    if (mesh_match(message, "{:pong, ~i}", &sender) == MESH_OK) {
-        member->pongs++;
-        member->sum += sender;
-    } else {
-        savina_must(mesh_match(message, "{:start, ~i}", &member->seed));
-    }
-    if (member->pongs == savina_n) {
-        savina_report(member->sum);
-        return MESH_OK;
-    }
-    const int64_t partner = savina_random(&member->seed) % BIG_MEMBERS;
-    return SAVINA_CAST("Member", partner, "{:ping, ~i}", savina_id(self));
+    (void)init_arg;
+    m->number = m->seed = savina_number(self);
+    return MESH_OK;
 }
 
-static const mesh_module big_member = {
-    .name = "Member", .state_size = sizeof(struct big_member), .handle_cast = big_cast};
+int member_next(struct member *m)
+{
+    const int64_t partner = savina_random(&m->seed) % BIG_MEMBERS;
+    return SAVINA_CAST(partner, member_ping, m->number);
+}
+
+int member_ping(struct member *m, int64_t sender)
+{
+    return SAVINA_CAST(sender, member_pong, m->number);
+}
+
+int member_pong(struct member *m, int64_t sender)
+{
+    m->sum += sender;
+    return ++m->pongs == savina_n ? savina_done(m->sum) : member_next(m);
+}
+
+MESH_ACTOR(member, .init = member_init);
 
 static void big_start(void)
 {
     savina_expect(BIG_MEMBERS);
     for (int64_t member = 0; member < BIG_MEMBERS; member++)
-        SAVINA_CAST("Member", member, "{:start, ~i}", member);
+        SAVINA_CAST(member, member_next);
 }
 
 const struct savina_workload savina_messages[] = {
-    {"pingpong", pingpong_start, {&pingpong_ping, &pingpong_pong}},
-    {"ring", ring_start, {&ring_member}},
-    {"counting", counting_start, {&counting_producer, &counting_counter}},
-    {"fjthroughput", fjthroughput_start, {&fjthroughput_dealer, &fjthroughput_worker}},
-    {"chameneos", chameneos_start, {&chameneos_mall, &chameneos_creature}},
-    {"big", big_start, {&big_member}},
+    {"pingpong", pingpong_start, {&pinger_module, &ponger_module}},
+    {"ring", ring_start, {&holder_module}},
+    {"counting", counting_start, {&sender_module, &tally_module}},
+    {"fjthroughput", fjthroughput_start, {&dealer_module, &worker_module}},
+    {"chameneos", chameneos_start, {&mall_module, &creature_module}},
+    {"big", big_start, {&member_module}},
     {0},
 };

@@ -76,6 +76,10 @@ def find_contenders(wanted: list[str], programs: Path, scratch: Path) -> Command
     return commands
 
 
+def contenders_of(workload: Workload, commands: Commands) -> Commands:
+    return {who: command for who, command in commands.items() if who != "caf" or workload not in GROUPS["values"]}
+
+
 def run(command: list[str], workload: Workload, n: int, cores: int) -> Sample:
     """Runs a workload on that many cores, with as many workers, and checks its result."""
     line = [*command, workload.name, str(n)]
@@ -137,22 +141,24 @@ def ratio_to_best(samples: dict[str, Sample]) -> float | None:
     return samples["mesh"].ms / min(others) if others else None
 
 
-def print_means(group: str, rows: list[dict[str, Sample]]) -> None:
+def print_means(rows: list[dict[str, Sample]]) -> None:
     mean = statistics.geometric_mean
     means = {who: Sample(mean(row[who].ms for row in rows), mean(row[who].mb for row in rows)) for who in rows[0]}
     ratios = [ratio for ratio in map(ratio_to_best, rows) if ratio is not None]
-    print_samples(f"  geometric mean, {group}", means, mean(ratios) if ratios else None)
+    print_samples("  geometric mean", means, mean(ratios) if ratios else None)
 
 
 def compare(commands: Commands, names: list[str], cores: int, runs: int) -> None:
-    print_heading("Savina", cores, commands)
     for group, members in GROUPS.items():
         rows = []
         for workload in (member for member in members if member.name in names):
-            rows.append(measure(workload.name, commands, workload, workload.n, cores, runs))
+            contenders = contenders_of(workload, commands)
+            if not rows:
+                print_heading(group, cores, contenders)
+            rows.append(measure(workload.name, contenders, workload, workload.n, cores, runs))
             print_samples(workload.name, rows[-1], ratio_to_best(rows[-1]))
         if len(rows) == len(members):
-            print_means(group, rows)
+            print_means(rows)
 
 
 def compare_million(commands: Commands, cores: int, runs: int) -> None:
@@ -202,7 +208,8 @@ def print_clause(mesh: list[str], scratch: Path) -> None:
 
 def check(commands: Commands, names: list[str]) -> None:
     for who, command in commands.items():
-        chosen = [SUITE[name] for name in names if name in SUITE] + (workloads.COSTS if who == "mesh" else [])
+        chosen = [SUITE[name] for name in names if name in SUITE and who in contenders_of(SUITE[name], commands)]
+        chosen += workloads.COSTS if who == "mesh" else []
         for workload in chosen:
             run(command, workload, workload.quick_n, CORE_COUNTS[-1])
         print(f"{who}: {len(chosen)} results are correct")

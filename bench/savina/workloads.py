@@ -21,6 +21,42 @@ def sum_of_amounts(n: int) -> int:
     return sum(drawn % 1000 for drawn in itertools.islice(random_numbers(1), 2, 3 * n, 3))
 
 
+def sum_of_receipts(n: int) -> int:
+    lengths = [9, 3, 9, 9, 4, 6, 14, 12]  # of the products' names
+    lines = ((step, drawn) for shopper in range(100) for step, drawn in zip(range(n), random_numbers(shopper)))
+    return sum((1 + step % 3) * (drawn % 1000) + lengths[drawn // 8 % 8] + 1 for step, drawn in lines)
+
+
+def sum_of_terms(n: int) -> int:
+    result = 0
+    for series in range(10):
+        rate, term, total = (1384 + series) / 400, (series + 1) / 16, 0.0
+        for _ in range(n):
+            term = rate * term * (1 - term)
+            total += term
+        result += int(total * 1000)
+    return result
+
+
+def sum_of_edges(n: int) -> int:
+    """Adds the first and the last sample of each block that leaves a channel, times 512."""
+
+    def sample(at: int) -> int:
+        return at // 128 % 7 + at % 128 if at >= 0 else 0
+
+    taps = [sum(math.comb(3, back) * 4 ** (3 - back) * eighths**back for eighths in range(1, 9)) for back in range(4)]
+    edges = (128 * block + place for block in range(n) for place in (0, 127))
+    return sum(tap * sample(at - back) for at in edges for back, tap in enumerate(taps))
+
+
+def sum_of_records(n: int) -> int:
+    def archive(key: str) -> int:
+        return (ord(key[-2]) * 10 + ord(key[-1])) % 16
+
+    archives = [archive(f"/{key}") for key in range(61)]
+    return sum(1024 + step % 1024 % 251 + archives[(7 * step + writer) % 61] for writer in range(10) for step in range(n))
+
+
 def fibonacci(n: int) -> int:
     return round(((1 + math.sqrt(5)) / 2) ** n / math.sqrt(5))
 
@@ -64,6 +100,12 @@ GROUPS = {
         Workload("big", 4_000, 10, sum_of_partners, (100, 24_000)),
         Workload("buffer", 3_000, 10, lambda n: 40 * n * (n + 1) // 2, (150, 24_000)),
         Workload("bank", 50_000, 200, sum_of_amounts, (10_000, 40_000)),
+    ],
+    "values": [
+        Workload("carts", 2_000, 50, sum_of_receipts, (100, 21_000)),
+        Workload("logmap", 25_000, 50, sum_of_terms, (1_000, 20_000)),
+        Workload("filterbank", 3_000, 40, sum_of_edges, (100, 3_300)),
+        Workload("router", 15_000, 60, sum_of_records, (1_000, 20_400)),
     ],
     "starts": [
         Workload("fjcreate", 40_000, 100, counted=(10_000, 10_000)),
