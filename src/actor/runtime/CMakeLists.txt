@@ -91,4 +91,5 @@ mesh_sources(
     process/wait_group.c
     scheduler/watchdog.c
     scheduler/worker.c
-    scheduler/worker_queue.c)
+    scheduler/worker_queue.c
+    scheduler/worker_steal.c)

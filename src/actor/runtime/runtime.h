@@ -31,6 +31,7 @@
 #include "actor/runtime/scheduler/background.h"
 #include "actor/runtime/scheduler/helpers.h"
 #include "actor/runtime/scheduler/pressure.h"
+#include "actor/runtime/scheduler/sleepers.h"
 #include "actor/runtime/scheduler/watchdog.h"
 #include "actor/runtime/state_ops.h"
 #include "actor/runtime/ties/tie_record.h"
@@ -278,7 +279,7 @@ struct runtime {
     /* These fields are read whenever a process is enqueued, and written only by idle workers. */
     _Alignas(64) _Atomic uint32_t polling; /* index + 1 of the spinning worker; 0: none */
     _Atomic uint32_t sleepers;             /* the number of workers that sleep until they are woken */
-    _Atomic uint32_t napping_workers;      /* the number of workers that sleep for at most NAP_NS */
+    _Alignas(64) struct sleepers asleep;   /* those workers, and the ones that sleep for at most NAP_NS */
 
     /* Calls from plain threads, such as the gateway's, write these fields. They share a cache line to save misses. */
     _Alignas(64) _Atomic uint64_t async; /* asynchronous calls that are not complete */

@@ -1,27 +1,19 @@
-/* A worker's queue of runnable actors and tasks, as two growing ring buffers: see runq.h. */
+/* A worker's queue of runnable actors and tasks, as growing ring buffers: see runq.h. */
 #include "base/containers/runq.h"
 
 #include <assert.h>
+#include <sched.h>
 #include <stdlib.h>
 
 #include "base/util/alloc.h"
 #include "base/util/hot_path.h"
+#include "base/util/threads/barrier.h"
 
 enum { RUNQ_MIN_CAPACITY = 64 };
-
-static ON_PATH uint32_t runq_length(const struct runq_ring *ring)
-{
-    return ring->tail - ring->head;
-}
 
 static ON_PATH struct work *runq_entry(const struct runq_ring *ring, uint32_t index)
 {
     return &ring->entries[index & (ring->capacity - 1)];
-}
-
-static ON_PATH void runq_add_to_count(struct runq *q, int change)
-{
-    atomic_store_explicit(&q->count, runq_count(q) + (uint32_t)change, memory_order_relaxed);
 }
 
 static OFF_PATH void runq_grow(struct runq_ring *ring)
@@ -36,45 +28,187 @@ static OFF_PATH void runq_grow(struct runq_ring *ring)
 
 static ON_PATH void runq_append(struct runq_ring *ring, struct work work)
 {
-    if (__builtin_expect(runq_length(ring) == ring->capacity, 0))
+    const uint32_t tail = ring->tail;
+    if (__builtin_expect(tail - ring->head == ring->capacity, 0))
         runq_grow(ring);
-    *runq_entry(ring, ring->tail++) = work;
+    *runq_entry(ring, tail) = work;
+    __atomic_store_n(&ring->tail, tail + 1, __ATOMIC_RELAXED);
 }
 
-ON_PATH void runq_push(struct runq *q, struct work work)
+/* ---- Holding the queue ---- */
+
+/* Sequentially consistent: pairs with runq_is_quiet. */
+static ON_PATH void runq_take_lock(struct runq *q)
 {
-    spin_lock(&q->lock);
+    perturb();
+    while (__builtin_expect(atomic_exchange(&q->lock.locked, 1) != 0, 0))
+        spin_await_unlock(&q->lock);
+}
+
+static ON_PATH enum runq_access runq_access_of(const struct runq *q)
+{
+    return (enum runq_access)atomic_load_explicit(&q->access, memory_order_relaxed);
+}
+
+static void runq_set_access(struct runq *q, enum runq_access access)
+{
+    atomic_store_explicit(&q->access, (uint8_t)access, memory_order_relaxed);
+}
+
+/* The caller has the lock, and the owner has not entered. */
+static OFF_PATH void runq_become_shared(struct runq *q)
+{
+    const uint32_t count = q->arrivals.tail;
+    __atomic_store_n(&q->arrivals.tail, 0, __ATOMIC_RELAXED);
+    for (uint32_t i = 0; i < count; i++)
+        runq_append(&q->fifo, q->arrivals.entries[i]);
+    runq_set_access(q, RUNQ_SHARED);
+}
+
+/* Holds the queue for its owner, and leaves it shared. */
+static ON_PATH void runq_lock_shared(struct runq *q)
+{
+    runq_take_lock(q);
+    if (__builtin_expect(runq_access_of(q) != RUNQ_SHARED, 0))
+        runq_become_shared(q);
+}
+
+ON_PATH void runq_lock_own(struct runq *q)
+{
+    runq_lock_shared(q);
+    if (__builtin_expect(q->shared_turns-- > 0, 1))
+        return;
+    q->shared_turns = RUNQ_SHARED_TURNS;
+    if (q->theft_turns != 0)
+        runq_set_access(q, RUNQ_PRIVATE);
+}
+
+/* Takes a queue that is not shared from its owner. The caller has the lock. */
+static OFF_PATH bool runq_seize(struct runq *q)
+{
+    runq_set_access(q, RUNQ_ASKED);
+    perturb();
+    if (!barrier_everywhere()) {
+        q->theft_turns = 0;
+        return false;
+    }
+    while (atomic_load_explicit(&q->entered, memory_order_acquire))
+        sched_yield();
+    runq_become_shared(q);
+    return true;
+}
+
+bool runq_lock(struct runq *q)
+{
+    runq_take_lock(q);
+    q->shared_turns = q->theft_turns;
+    if (runq_access_of(q) == RUNQ_SHARED || runq_seize(q))
+        return true;
+    runq_unlock(q);
+    return false;
+}
+
+void runq_allow_private(struct runq *q, uint32_t theft_turns)
+{
+    runq_take_lock(q);
+    q->theft_turns = theft_turns;
+    q->shared_turns = RUNQ_SHARED_TURNS;
+    runq_unlock(q);
+}
+
+void runq_share(struct runq *q)
+{
+    runq_lock_shared(q);
+    if (q->shared_turns < RUNQ_SHARED_TURNS)
+        q->shared_turns = RUNQ_SHARED_TURNS;
+    runq_unlock(q);
+}
+
+void runq_share_if_unused(struct runq *q)
+{
+    const uint32_t tail = __atomic_load_n(&q->fifo.tail, __ATOMIC_RELAXED);
+    if (tail == q->used_tail && runq_access_of(q) != RUNQ_SHARED)
+        runq_share(q);
+    q->used_tail = tail;
+}
+
+/* ---- Enqueueing ---- */
+
+void runq_push(struct runq *q, struct work work)
+{
+    runq_take_lock(q);
+    if (runq_access_of(q) == RUNQ_SHARED) {
+        runq_append(&q->fifo, work);
+    } else {
+        runq_set_access(q, RUNQ_ASKED);
+        runq_append(&q->arrivals, work);
+    }
+    runq_unlock(q);
+}
+
+static OFF_PATH void runq_push_locked(struct runq *q, struct work work)
+{
+    runq_lock_own(q);
     runq_append(&q->fifo, work);
-    runq_add_to_count(q, 1);
-    spin_unlock(&q->lock);
+    runq_unlock(q);
+}
+
+ON_PATH void runq_push_own(struct runq *q, struct work work)
+{
+    if (runq_enter(q)) {
+        if (__builtin_expect(runq_length(&q->fifo) != q->fifo.capacity, 1)) { /* growing would cost saved registers */
+            runq_append(&q->fifo, work);
+            runq_leave(q);
+            return;
+        }
+        runq_leave(q);
+    }
+    runq_push_locked(q, work);
+}
+
+void runq_push_all(struct runq *q, const struct work *work, uint32_t count)
+{
+    if (count == 0)
+        return;
+    runq_lock_own(q);
+    for (uint32_t i = 0; i < count; i++)
+        runq_append(&q->fifo, work[i]);
+    runq_unlock(q);
 }
 
 void runq_push_child(struct runq *q, struct actor *child, uintptr_t sender_depth)
 {
     const struct work work = {.actor = child, .depth = sender_depth % RUNQ_MAX_DEPTH + 1};
-    spin_lock(&q->lock);
+    const bool is_private = runq_enter(q);
+    if (!is_private)
+        runq_lock_own(q);
     if (work.depth > 1)
         runq_append(&q->descendants, work);
     runq_append(&q->fifo, work.depth > 1 ? (struct work){0} : work);
-    runq_add_to_count(q, 1);
-    spin_unlock(&q->lock);
+    if (is_private)
+        runq_leave(q);
+    else
+        runq_unlock(q);
 }
+
+/* ---- Dequeuing ---- */
 
 /* Dequeues the first entry of a queue that is not empty. A place goes to the oldest descendant if `oldest` is set. */
 static ON_PATH struct work runq_dequeue(struct runq *q, bool oldest)
 {
     struct runq_ring *stack = &q->descendants;
-    const struct work work = *runq_entry(&q->fifo, q->fifo.head++);
-    runq_add_to_count(q, -1);
+    const uint32_t head = q->fifo.head;
+    const struct work work = *runq_entry(&q->fifo, head);
+    __atomic_store_n(&q->fifo.head, head + 1, __ATOMIC_RELAXED);
     if (__builtin_expect(work.actor != NULL, 1) || work.task != NULL)
         return work;
     assert(runq_length(stack) > 0);
     return *runq_entry(stack, oldest || ++q->turns % RUNQ_OLDEST_TURNS == 0 ? stack->head++ : --stack->tail);
 }
 
-ON_PATH bool runq_take_locked(struct runq *q, struct work *work)
+ON_PATH bool runq_take_held(struct runq *q, struct work *work)
 {
-    if (runq_length(&q->fifo) == 0)
+    if (__builtin_expect(runq_length(&q->fifo) == 0, 0))
         return false;
     *work = runq_dequeue(q, false);
     return true;
@@ -83,52 +217,17 @@ ON_PATH bool runq_take_locked(struct runq *q, struct work *work)
 uint32_t runq_steal(struct runq *q, struct work *work, uint32_t max)
 {
     uint32_t count = 0;
-    spin_lock(&q->lock);
+    if (max == 0 || !runq_lock(q))
+        return 0;
     while (count < max && runq_length(&q->fifo) > 0)
         work[count++] = runq_dequeue(q, true);
-    spin_unlock(&q->lock);
+    runq_unlock(q);
     return count;
-}
-
-void runq_trim(struct runq *q)
-{
-    struct runq unused = {0};
-    spin_lock(&q->lock);
-    if (runq_count(q) == 0) {
-        unused.fifo = q->fifo;
-        unused.descendants = q->descendants;
-        q->fifo = (struct runq_ring){.head = q->fifo.head, .tail = q->fifo.tail};
-        q->descendants = (struct runq_ring){0};
-    }
-    spin_unlock(&q->lock);
-    runq_fini(&unused);
-}
-
-void runq_fini(struct runq *q)
-{
-    free(q->fifo.entries);
-    free(q->descendants.entries);
-}
-
-uint32_t runq_position(struct runq *q)
-{
-    spin_lock(&q->lock);
-    const uint32_t position = q->fifo.tail;
-    spin_unlock(&q->lock);
-    return position;
-}
-
-bool runq_has_passed(struct runq *q, uint32_t position)
-{
-    spin_lock(&q->lock);
-    const bool passed = q->fifo.tail - position >= runq_length(&q->fifo);
-    spin_unlock(&q->lock);
-    return passed;
 }
 
 void runq_choose_next(struct runq *q, uint64_t random)
 {
-    spin_lock(&q->lock);
+    runq_lock_shared(q);
     const uint32_t count = runq_length(&q->fifo);
     if (count > 1) {
         struct work *first = runq_entry(&q->fifo, q->fifo.head);
@@ -137,5 +236,59 @@ void runq_choose_next(struct runq *q, uint64_t random)
         *first = *chosen;
         *chosen = work;
     }
-    spin_unlock(&q->lock);
+    runq_unlock(q);
+}
+
+/* ---- Positions. They need no barrier, because the owner of a private queue only moves its ends forward ---- */
+
+static uint32_t runq_end(const struct runq *q)
+{
+    return __atomic_load_n(&q->fifo.tail, __ATOMIC_RELAXED) + q->arrivals.tail;
+}
+
+uint32_t runq_position(struct runq *q)
+{
+    runq_take_lock(q);
+    const uint32_t position = runq_end(q);
+    runq_unlock(q);
+    return position;
+}
+
+bool runq_has_passed(struct runq *q, uint32_t position)
+{
+    runq_take_lock(q);
+    const uint32_t end = runq_end(q);
+    const int32_t waiting = (int32_t)(end - __atomic_load_n(&q->fifo.head, __ATOMIC_RELAXED));
+    runq_unlock(q);
+    return waiting <= 0 || end - position >= (uint32_t)waiting;
+}
+
+/* ---- Memory ---- */
+
+static struct work *runq_detach_entries(struct runq_ring *ring)
+{
+    struct work *entries = ring->entries;
+    ring->entries = NULL;
+    ring->capacity = 0;
+    return entries;
+}
+
+void runq_trim(struct runq *q)
+{
+    struct runq unused = {0};
+    runq_lock_shared(q);
+    if (runq_length(&q->fifo) == 0) {
+        unused.fifo.entries = runq_detach_entries(&q->fifo);
+        unused.arrivals.entries = runq_detach_entries(&q->arrivals);
+        unused.descendants.entries = runq_detach_entries(&q->descendants);
+    }
+    runq_unlock(q);
+    runq_fini(&unused);
+}
+
+void runq_fini(struct runq *q)
+{
+    free(q->fifo.entries);
+    free(q->arrivals.entries);
+    free(q->descendants.entries);
 }

@@ -1,4 +1,4 @@
-/* Run queue: a worker's runnable actors and tasks. Thread-safe.
+/* Run queue: a worker's runnable actors and tasks.
  *
  * Work runs in the order of its arrival, so a producer queues behind the processes that it starts. In that order alone,
  * all leaves of a tree of processes would be alive at once. The *depth* of a process that a cast has started is one
@@ -7,7 +7,14 @@
  * first, while other work still waits for as many turns as there was work before it.
  *
  * Two bounds keep the stack from growing or starving. The oldest descendant gets one place in RUNQ_OLDEST_TURNS. After
- * RUNQ_MAX_DEPTH the depth starts again at 1, which makes an endless chain of processes wait for its side branches. */
+ * RUNQ_MAX_DEPTH the depth starts again at 1, which makes an endless chain of processes wait for its side branches.
+ *
+ * A queue is *shared* or *private*. Every thread locks a shared queue. After RUNQ_SHARED_TURNS operations of its owner,
+ * the worker, it becomes private, and the owner needs no locked instruction: it sets `entered` and reads `access`.
+ * Another thread takes the lock and *asks* for the queue, which the owner's next operation shares. To push, that is
+ * enough, because the work waits in `arrivals` until then. A thief cannot wait for an owner that computes or blocks. So
+ * it runs a barrier on all threads (barrier.h), and has the queue once `entered` is clear. The barrier is slow, so the
+ * queue then stays shared for many more operations. */
 #ifndef BASE_CONTAINERS_RUNQ_H
 #define BASE_CONTAINERS_RUNQ_H
 
@@ -15,12 +22,14 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/util/hot_path.h"
 #include "base/util/threads/lock.h"
+#include "base/util/threads/perturb.h"
 
 struct actor;
 struct mesh_task;
 
-enum { RUNQ_OLDEST_TURNS = 64, RUNQ_MAX_DEPTH = 32 };
+enum { RUNQ_OLDEST_TURNS = 64, RUNQ_MAX_DEPTH = 32, RUNQ_SHARED_TURNS = 64 };
 
 /* Either an actor with messages or a task that has not started. In the queue, a zeroed entry is a place. */
 struct work {
@@ -34,58 +43,121 @@ struct work {
 struct runq_ring {
     struct work *entries;
     uint32_t capacity;   /* a power of two, or 0 */
-    uint32_t head, tail; /* these indices only count up, and are masked with capacity - 1 on use */
+    uint32_t head, tail; /* these only count up, and are masked on use. Stored atomically, for runq_count */
 };
 
-/* A worker's run queue. That worker pushes and takes; other threads push and steal. A zeroed struct is empty. */
+enum runq_access { RUNQ_SHARED, RUNQ_PRIVATE, RUNQ_ASKED };
+
+/* A zeroed struct is empty, and stays shared. To *hold* a queue is to have entered or locked it. */
 struct runq {
-    struct spin lock;       /* protects all fields */
-    _Atomic uint32_t count; /* the length of `fifo`; may be read without the lock */
-    struct runq_ring fifo, descendants;
-    uint32_t turns; /* counts the places that have been served */
+    struct runq_ring fifo;     /* needs the queue to be held, like `descendants` and `turns` */
+    struct runq_ring arrivals; /* under `lock`. Its head is 0, and it is empty unless `access` is RUNQ_ASKED */
+    struct spin lock;
+    _Atomic uint8_t access; /* an enum runq_access; written under `lock` */
+    _Atomic bool entered;   /* the owner is using the queue without the lock */
+    uint32_t shared_turns;  /* the owner's locked operations until the queue becomes private; under `lock` */
+    uint32_t theft_turns;   /* the value of shared_turns after a theft; 0: the queue stays shared. Under `lock` */
+    struct runq_ring descendants;
+    uint32_t turns;     /* counts the places that have been served */
+    uint32_t used_tail; /* the end of the FIFO at the last runq_share_if_unused; owner only */
 };
 
-void runq_push(struct runq *q, struct work work);
+/* ---- For the owner ---- */
+
+/* Lets the queue become private, except for theft_turns operations after each theft. Call barrier_register first. */
+void runq_allow_private(struct runq *q, uint32_t theft_turns);
+
+/* Holds a private queue until runq_leave. Returns false if it is not private; runq_lock_own then holds it. */
+static ON_PATH bool runq_enter(struct runq *q)
+{
+    atomic_store_explicit(&q->entered, true, memory_order_relaxed);
+    atomic_signal_fence(memory_order_seq_cst); /* pairs with the barrier in runq_seize */
+    perturb();
+    if (__builtin_expect(atomic_load_explicit(&q->access, memory_order_relaxed) == RUNQ_PRIVATE, 1))
+        return true;
+    atomic_store_explicit(&q->entered, false, memory_order_release);
+    return false;
+}
+
+/* Release: pairs with runq_seize, which then sees the owner's writes. */
+static ON_PATH void runq_leave(struct runq *q)
+{
+    perturb();
+    atomic_store_explicit(&q->entered, false, memory_order_release);
+}
+
+/* Holds the queue until runq_unlock. */
+void runq_lock_own(struct runq *q);
+
+void runq_push_own(struct runq *q, struct work work);
+void runq_push_all(struct runq *q, const struct work *work, uint32_t count);
 
 /* Enqueues a process that a cast has started. sender_depth is the depth of the cast's sender. */
 void runq_push_child(struct runq *q, struct actor *child, uintptr_t sender_depth);
 
-/* Dequeues the next work to run, or returns false if the queue is empty. The caller holds the lock. */
-bool runq_take_locked(struct runq *q, struct work *work);
+/* Dequeues the next work to run, or returns false if the queue is empty. The caller holds the queue. */
+bool runq_take_held(struct runq *q, struct work *work);
 
-/* Dequeues up to max of the oldest entries into work, and returns their number. */
-uint32_t runq_steal(struct runq *q, struct work *work, uint32_t max);
+/* Makes the queue shared. It also orders the caller with every concurrent runq_push: either a later runq_count includes
+ * the push, or the pushing thread sees the caller's earlier writes. A worker calls it before it sleeps. */
+void runq_share(struct runq *q);
 
-/* Returns the actor at position `at` of a ring buffer, or NULL if that entry has none or does not exist. The caller
- * holds the queue's lock, so the actor cannot be dequeued and freed meanwhile. */
-static inline struct actor *runq_actor_at(const struct runq_ring *ring, uint32_t at)
-{
-    return at < ring->tail - ring->head ? ring->entries[(ring->head + at) & (ring->capacity - 1)].actor : NULL;
-}
+/* Makes a private queue shared if nothing has been pushed since the last call. */
+void runq_share_if_unused(struct runq *q);
+
+/* Moves a random entry to the front of the FIFO, by a swap, so that simulations try different orders. */
+void runq_choose_next(struct runq *q, uint64_t random);
 
 /* Frees the queue's memory if the queue is empty. */
 void runq_trim(struct runq *q);
 void runq_fini(struct runq *q);
 
+/* ---- For any thread ---- */
+
+void runq_push(struct runq *q, struct work work);
+
+/* Dequeues up to max of the oldest entries into work, and returns their number. */
+uint32_t runq_steal(struct runq *q, struct work *work, uint32_t max);
+
+/* Holds the queue until runq_unlock. Returns false if the system refuses the barrier that a private queue needs. The
+ * queue is then shared from its owner's next operation on. */
+bool runq_lock(struct runq *q);
+
+static inline void runq_unlock(struct runq *q)
+{
+    spin_unlock(&q->lock);
+}
+
+/* The caller of these two holds the queue, so an actor cannot be dequeued and freed meanwhile. */
+static ON_PATH uint32_t runq_length(const struct runq_ring *ring)
+{
+    return ring->tail - ring->head;
+}
+
+/* Returns the actor at position `at` of a ring buffer, or NULL if that entry has none or does not exist. */
+static inline struct actor *runq_actor_at(const struct runq_ring *ring, uint32_t at)
+{
+    return at < runq_length(ring) ? ring->entries[(ring->head + at) & (ring->capacity - 1)].actor : NULL;
+}
+
 /* runq_position returns the FIFO's current end. runq_has_passed tests whether all work before it has been dequeued. */
 uint32_t runq_position(struct runq *q);
 bool runq_has_passed(struct runq *q, uint32_t position);
 
-/* Moves a random entry to the front of the FIFO, by a swap, so that simulations try different orders. */
-void runq_choose_next(struct runq *q, uint64_t random);
-
-/* Returns the number of entries. The load is relaxed; call runq_synchronize first to order it with pushes. */
+/* Returns the number of entries. It may be too low while another thread changes the queue. */
 static inline uint32_t runq_count(const struct runq *q)
 {
-    return atomic_load_explicit(&q->count, memory_order_relaxed);
+    const uint32_t tail = __atomic_load_n(&q->fifo.tail, __ATOMIC_ACQUIRE); /* keeps the order of the loads */
+    const uint32_t end = tail + __atomic_load_n(&q->arrivals.tail, __ATOMIC_ACQUIRE);
+    const int32_t count = (int32_t)(end - __atomic_load_n(&q->fifo.head, __ATOMIC_RELAXED));
+    return count > 0 ? (uint32_t)count : 0;
 }
 
-/* Orders the caller with every concurrent push: either a later runq_count includes the push, or the pushing thread sees
- * the caller's earlier writes. A worker calls it before it sleeps, so that pushes need no barrier of their own. */
-static inline void runq_synchronize(struct runq *q)
+/* Whether the queue is empty, shared and unlocked. If so, every later push sees the caller's earlier sequentially
+ * consistent writes, because the lock is taken first, also to make the queue private. */
+static inline bool runq_is_quiet(const struct runq *q)
 {
-    spin_lock(&q->lock);
-    spin_unlock(&q->lock);
+    return atomic_load(&q->lock.locked) == 0 && atomic_load(&q->access) == RUNQ_SHARED && runq_count(q) == 0;
 }
 
 #endif

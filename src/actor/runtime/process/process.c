@@ -85,6 +85,7 @@ static ON_PATH int process_end_handler(struct coroutine *c, struct actor *a, str
     struct timing *timing = &watch.stats->handlers;
     c->self.callback = IN_RUNTIME;
     c->current = NULL;
+    w->handled++;
     if (__builtin_expect(watch.weight != 0 || ((w->now_ns - watch.began_ns) | timing->last_ns) >= TIMING_SHORT_NS, 0)) {
         process_time_handler(w, a, watch.stats, watch.began_ns, watch.weight);
         return rc;

@@ -208,21 +208,37 @@ static bool coroutine_others_wait(struct worker *w)
     return w->streak >= STREAK_MAX && runq_count(&w->queue) > 0;
 }
 
-static void coroutine_run_work(struct worker *w, struct coroutine *self, struct work work)
+/* Runs the work that self has taken from a run queue. */
+static ON_PATH void coroutine_run_turn(struct worker *w, struct coroutine *self)
 {
     w->streak = w->min_streak;
-    self->turn = work;
-    if (work.actor != NULL)
-        process_run(w, self, work.actor, NULL);
+    if (__builtin_expect(self->turn.actor != NULL, 1))
+        process_run(w, self, self->turn.actor, NULL);
     else
-        task_run(w, self, work.task);
+        task_run(w, self, self->turn.task);
+}
+
+static OFF_PATH void coroutine_deliver(struct worker *w)
+{
+    w->streak++; /* count this, or callbacks that keep causing more callbacks would starve the run queue */
+    if (w->runtime->simulation == NULL) /* in a simulation, this would use up the one handler's budget */
+        w->turns += TURNS_MAX;
+    worker_deliver(w);
 }
 
 /* Whether to send the batched calls now: the batch is full, no caller is ready, or a poll is due. */
 static bool coroutine_must_send(struct worker *w)
 {
-    return call_batch_is_full(&w->call_batch) ||
-           (w->call_batch.count > 0 && (w->ready == NULL || w->turns >= POLL_TURNS));
+    return w->call_batch.count > 0 &&
+           (w->ready == NULL || call_batch_is_full(&w->call_batch) || w->turns >= POLL_TURNS);
+}
+
+/* Whether the run queue is next because nothing else waits. One test for all, as this is the path of every cast. */
+static ON_PATH bool coroutine_has_only_queue(const struct worker *w)
+{
+    const uintptr_t others = (uintptr_t)atomic_load_explicit(&w->inbound, memory_order_relaxed) | (uintptr_t)w->ready |
+                             (uintptr_t)w->completions;
+    return others == 0 && w->turns < POLL_TURNS;
 }
 
 static void coroutine_main(void *arg, void *data)
@@ -231,32 +247,31 @@ static void coroutine_main(void *arg, void *data)
     (void)data;
     for (;;) {
         /* Read the running coroutine anew each time, so that no value must be kept in memory across a stack switch. */
-        struct coroutine *self = thread_slot_current()->running;
+        struct coroutine *self = thread_slot_current()->running, *next = NULL;
         struct worker *w = self->worker;
-        struct work work;
-        struct coroutine *next;
         if (coroutine_must_send(w)) {
             call_batch_send_next(w, self);
-        } else if (__builtin_expect(w->turns >= POLL_TURNS, 0)) { // NOLINT(bugprone-branch-clone): the order matters
-            coroutine_put(w, self);
-            coroutine_switch(w, self, NULL);
-        } else if (__builtin_expect(w->completions != NULL, 0)) {
-            call_async_complete(w, self);
-        } else if (!coroutine_others_wait(w) && (next = coroutine_take_ready(w)) != NULL) {
+            continue;
+        }
+        bool takes = coroutine_has_only_queue(w);
+        if (!takes && w->turns < POLL_TURNS) {
+            if (__builtin_expect(w->completions != NULL, 0)) {
+                call_async_complete(w, self);
+                continue;
+            }
+            takes = coroutine_others_wait(w);
+            if (!takes && (next = coroutine_take_ready(w)) == NULL) {
+                coroutine_deliver(w);
+                continue;
+            }
+        }
+        if (takes && __builtin_expect(worker_take(w, &self->turn), 1)) {
+            coroutine_run_turn(w, self);
+        } else if (takes && w->ready != NULL) {
+            w->streak = 0; /* other workers stole the whole run queue */
+        } else {
             coroutine_put(w, self);
             coroutine_switch(w, self, next);
-        } else if (!coroutine_others_wait(w) && atomic_load_explicit(&w->inbound, memory_order_relaxed) != NULL) {
-            w->streak++; /* count this, or callbacks that keep causing more callbacks would starve the run queue */
-            if (w->runtime->simulation == NULL) /* in a simulation, this would use up the one handler's budget */
-                w->turns += TURNS_MAX;
-            worker_deliver(w);
-        } else if (__builtin_expect(worker_take(w, &work), 1)) {
-            coroutine_run_work(w, self, work);
-        } else if (w->ready == NULL) {
-            coroutine_put(w, self);
-            coroutine_switch(w, self, NULL);
-        } else {
-            w->streak = 0; /* other workers stole the whole run queue */
         }
     }
 }

@@ -1,10 +1,7 @@
 /* Moving workers away from overrunning handlers, and reporting stuck ones: see watchdog.h. */
 #include "actor/runtime/scheduler/watchdog.h"
 
-#include <linux/membarrier.h>
 #include <string.h>
-#include <sys/syscall.h>
-#include <unistd.h>
 
 #include "actor/runtime/actor.h"
 #include "actor/runtime/crash/crash.h"
@@ -19,15 +16,10 @@
 #include "base/util/log/limits.h"
 #include "base/util/minmax.h"
 #include "base/util/os/os_clock.h"
+#include "base/util/threads/barrier.h"
 #include "base/util/threads/cpus.h"
 #include "base/util/threads/threads.h"
 #include "base/util/threads/wait.h"
-
-/* Every thread of the program runs a full memory barrier before this returns. */
-static bool watchdog_barrier_everywhere(void)
-{
-    return syscall(SYS_membarrier, MEMBARRIER_CMD_PRIVATE_EXPEDITED, 0, 0) == 0;
-}
 
 /* Copies the handler's module and id for a later report. Its process cannot end while the slot is SLOT_CONTENDED. */
 static void watchdog_note_handler(struct thread_slot *thread)
@@ -81,7 +73,7 @@ static void watchdog_take(struct runtime *rt, struct thread_slot *thread)
 {
     atomic_store_explicit(&thread->taken, SLOT_CONTENDED, memory_order_seq_cst);
     perturb();
-    bool sure = watchdog_barrier_everywhere() &&
+    bool sure = barrier_everywhere() &&
                 /* Acquire: pairs with thread_slot_leave_runtime, to see the thread's earlier writes. */
                 atomic_load_explicit(&thread->inside, memory_order_acquire) == SLOT_IN_HANDLER &&
                 atomic_load_explicit(&thread->turn, memory_order_relaxed) == thread->watched_turn;
@@ -233,7 +225,7 @@ int watchdog_start(struct watchdog *dog, struct runtime *rt)
     dog->runtime = rt;
     dog->cpus = cpus_usable();
     dog->turn_ns = clock_now_ns();
-    dog->only_reports = syscall(SYS_membarrier, MEMBARRIER_CMD_REGISTER_PRIVATE_EXPEDITED, 0, 0) != 0;
+    dog->only_reports = !barrier_register();
     if (dog->only_reports)
         log_text(&rt->log, MESH_LOG_WARN, "membarrier unavailable; stuck handlers will block their workers");
     wait_init_cond(&dog->wake);

@@ -4,7 +4,7 @@
  * worker of a node spins, plus those that read connections. They do so only after worker_expect_more, and only while
  * spinning pays (spin_backoff.h). A worker then sets `sleeping`, checks once more for work, and blocks on a futex, or
  * in its libuv loop if that has active handles. worker_queue.c has the waking side. While other workers have work that
- * it may not steal yet, it sleeps for at most NAP_NS. */
+ * it may want to steal later, it sleeps for at most NAP_NS. */
 #include "actor/runtime/scheduler/worker.h"
 
 #include <sched.h>
@@ -15,6 +15,7 @@
 #include "actor/runtime/process/sweep.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
+#include "actor/runtime/scheduler/sleepers.h"
 #include "actor/runtime/scheduler/watchdog.h"
 #include "base/containers/buffers.h"
 #include "base/containers/context.h"
@@ -31,6 +32,8 @@ enum {
     CACHE_RETAINED_MAX = 32,
     WORKER_STACKLESS_NAP_NS = 100000, /* the sleep while no coroutine is free; short, as nothing can interrupt it */
     WORKER_RETRY_NS = 10000000,       /* the delay before a retry, after a lack of coroutines or messages */
+    WORKER_PAUSE_NS = 1000000,        /* a deep sleep of this length ends a trial of stealing */
+    WORKER_THEFT_TURNS = 2048,        /* runq_allow_private's argument for each worker, as a barrier interrupts all */
 };
 
 #define WORKER_TRIM_STACKS_NS UINT64_C(1000000000)
@@ -39,7 +42,7 @@ static bool worker_has_work(struct worker *w)
 {
     return w->ready != NULL || w->call_batch.count > 0 || w->completions != NULL || w->poll_callbacks != NULL ||
            atomic_load_explicit(&w->inbound, memory_order_seq_cst) != NULL || runq_count(&w->queue) > 0 ||
-           worker_others_have_work(w, true) || atomic_load_explicit(&w->runtime->ending, memory_order_seq_cst);
+           worker_find_victim(w) || atomic_load_explicit(&w->runtime->ending, memory_order_seq_cst);
 }
 
 /* Whether there is work for a coroutine, as opposed to work for the poll. */
@@ -120,6 +123,7 @@ static void worker_poll_once(struct worker *w)
 {
     cycles_sync(&w->clock);
     atomic_store_explicit(&w->busy_ns, worker_clock(w) + POLL_NS, memory_order_relaxed);
+    atomic_store_explicit(&w->handled_at_poll, w->handled, memory_order_relaxed);
     w->polls = true;
     if (atomic_load_explicit(&w->inbound, memory_order_relaxed) != NULL) {
         worker_expect_more(w);
@@ -225,8 +229,7 @@ static uint64_t worker_wake_ns(struct worker *w)
     if (worker_has_work(w))
         return 0;
     const uint64_t next = worker_next_event_ns(w), nap_end_ns = w->now_ns + NAP_NS;
-    const bool naps = atomic_load_explicit(&w->naps, memory_order_relaxed) || worker_others_have_work(w, false);
-    return naps && nap_end_ns < next ? nap_end_ns : next;
+    return (w->naps || worker_must_watch(w)) && nap_end_ns < next ? nap_end_ns : next;
 }
 
 static void worker_sleep_on_futex(struct worker *w)
@@ -268,19 +271,25 @@ static void worker_block(struct worker *w)
     struct runtime *rt = w->runtime;
     atomic_store_explicit(&w->stackless_ns, 0, memory_order_relaxed); /* others may have stolen the waiting work */
     coroutine_cache_trim(w, worker_cache_share(rt));
-    const bool naps = worker_others_have_work(w, false), in_loop = uv_loop_alive(&w->loop);
-    _Atomic uint32_t *sleepers = naps ? &rt->napping_workers : &rt->sleepers;
-    atomic_store_explicit(&w->naps, naps, memory_order_relaxed);
-    atomic_fetch_add_explicit(sleepers, 1, memory_order_seq_cst);
+    const bool in_loop = uv_loop_alive(&w->loop);
+    const uint64_t began_ns = w->now_ns;
+    w->naps = worker_must_watch(w);
     atomic_store_explicit(&w->sleeping, in_loop ? WORKER_IN_LOOP : WORKER_ON_FUTEX, memory_order_seq_cst);
-    for (uint32_t i = 0; i < rt->worker_count; i++)
-        runq_synchronize(&rt->workers[i].queue);
+    perturb();
+    sleepers_add(&rt->asleep, w->index, !w->naps);
+    if (!w->naps)
+        atomic_fetch_add_explicit(&rt->sleepers, 1, memory_order_seq_cst);
+    runq_share(&w->queue);
     if (in_loop)
         worker_sleep_in_loop(w);
     else
         worker_sleep_on_futex(w);
     atomic_store_explicit(&w->sleeping, WORKER_AWAKE, memory_order_seq_cst);
-    atomic_fetch_sub_explicit(sleepers, 1, memory_order_seq_cst);
+    sleepers_remove(&rt->asleep, w->index);
+    if (!w->naps)
+        atomic_fetch_sub_explicit(&rt->sleepers, 1, memory_order_seq_cst);
+    if (w->trial.until_ns != 0 && !w->naps && worker_clock(w) - began_ns >= WORKER_PAUSE_NS)
+        w->trial = steal_trial_interrupt(w->trial);
 }
 
 static void worker_idle(struct worker *w)
@@ -371,10 +380,13 @@ void worker_run(void *arg)
     bool own = true;
     threads_set_worker(true);
     buffers_open_cache();
+    if (!rt->watchdog.only_reports)
+        runq_allow_private(&w->queue, WORKER_THEFT_TURNS * rt->worker_count);
     worker_poll_for(w, watchdog_note_takeover(&rt->watchdog, w));
     while (own && !atomic_load_explicit(&rt->ending, memory_order_acquire)) {
         worker_poll_once(w);
         worker_trim_stacks(w);
+        runq_share_if_unused(&w->queue); /* lets other workers sleep deeply */
         if (!worker_has_work(w)) {
             worker_idle(w);
             if (!worker_has_runnable(w))

@@ -7,8 +7,7 @@
  * coroutines, then the run queue. When nothing is left, after 64 to 256 handlers, or after TURNS_NS, the thread's own
  * stack polls deferred callbacks, timers and the loop.
  *
- * Stealing. Moving a process to another core's cache takes longer than a short handler. So an idle worker steals only
- * from one that has not polled for STEAL_NS, because its handlers are long or its thread is descheduled. */
+ * A process that a handler wakes joins the run queue of that handler's worker. worker_steal.c spreads the work. */
 #ifndef ACTOR_RUNTIME_SCHEDULER_WORKER_H
 #define ACTOR_RUNTIME_SCHEDULER_WORKER_H
 
@@ -25,6 +24,7 @@
 #include "actor/runtime/metrics/handler_samples.h"
 #include "actor/runtime/routing/hints.h"
 #include "actor/runtime/scheduler/spin_backoff.h"
+#include "actor/runtime/scheduler/steal_trial.h"
 #include "actor/runtime/scheduler/thread_slot.h"
 #include "base/containers/pids.h"
 #include "base/containers/runq.h"
@@ -47,7 +47,7 @@ enum {
     TURNS_MAX = 4,           /* the most turns per handler; polls must be rare, as one can cost 50 short handlers */
     TURNS_NS = 1000000,      /* a poll is due after this time, however few turns have been spent */
     POLL_NS = 1000000,       /* after a poll has taken this long, others may steal the worker's work */
-    STEAL_NS = 100000,       /* for how long after a poll a worker's work cannot be stolen */
+    STEAL_NS = 100000,       /* after this time without a poll, any of a worker's work may be stolen */
     NAP_NS = 250000,         /* how long a worker sleeps if it has found only work that it may not steal yet */
     ARM_NS = 20000000,       /* how often suspended coroutines get their timeout timers (coroutine_arm_waits) */
     STREAMS_TRIED = 2,       /* a spinning worker reads its connections directly if it has at most this many */
@@ -122,6 +122,7 @@ struct worker {
     uint32_t burst;   /* how many resumed callers in a row were put first in the ready list */
     uint32_t turns;   /* the turns spent since the last poll; at POLL_TURNS, a poll is due */
     uint64_t poll_ns; /* when the next poll is due, TURNS_NS after the last */
+    uint64_t handled; /* counts the handlers that have run */
     struct call_batch call_batch;
     const struct actor *fetched; /* the actor that route_prepare prefetched last */
     bool starts;                 /* the last lookup started a process, so the next one probably will too */
@@ -143,7 +144,10 @@ struct worker {
     _Atomic uint32_t stream_count;        /* the length of `streams`; other threads read it */
     bool polls;                           /* the worker is polling, and will run what it finds next */
     bool expects_more;                    /* spin before the next sleep: worker_expect_more */
+    bool naps;                            /* it sleeps for at most NAP_NS, so it need not be woken to steal */
     struct spin_backoff spins;
+    struct steal_trial trial;
+    uint32_t victim; /* the index of the worker at which the next search for work begins */
     struct poll_callback *poll_callbacks, **poll_callbacks_tail;
     uint32_t batch; /* messages before a process may yield: ACTOR_BATCH, or 1 in a simulation */
     uint64_t batch_ns;
@@ -155,15 +159,17 @@ struct worker {
 
     /* Also written by other threads, so on separate cache lines from the hot fields above. */
     _Alignas(64) struct runq queue;
-    _Atomic(struct deferred *) inbound; /* the queued deferred callbacks, newest first */
+    _Alignas(64) _Atomic(struct deferred *) inbound; /* the queued deferred callbacks, newest first */
     _Atomic uint32_t sleeping;
-    _Atomic bool naps;        /* the worker sleeps for at most NAP_NS, so it need not be woken to steal */
-    _Atomic uint64_t busy_ns; /* the time after which other workers may steal this one's work */
 
-    struct spin timers_lock;      /* guards the next two fields; a leaf lock */
-    struct wheel timers;          /* the timers of mesh_send_after: timers.c */
-    struct wheel far_timers;      /* timers that are not due within a second */
-    _Atomic uint32_t timer_count; /* the number of timers in both wheels; written under timers_lock */
+    /* Spinning workers read these all the time, and this one writes them only when it polls. Relaxed. */
+    _Alignas(64) _Atomic uint64_t busy_ns; /* the time after which other workers may steal any of this one's work */
+    _Atomic uint64_t handled_at_poll;
+
+    _Alignas(64) struct spin timers_lock; /* guards the next two fields; a leaf lock */
+    struct wheel timers;                  /* the timers of mesh_send_after: timers.c */
+    struct wheel far_timers;              /* timers that are not due within a second */
+    _Atomic uint32_t timer_count;         /* the number of timers in both wheels; written under timers_lock */
 
     /* The libuv loop. Upper layers use it only in poll callbacks and in its own callbacks. The worker polls it, and
      * sleeps in it, while it has an active handle or request. Its timers count from a cached time, so call
@@ -242,7 +248,8 @@ struct queued_process {
 uint32_t worker_inspect_queue(struct worker *w, uint32_t at, uint32_t step, struct queued_process *found, uint32_t max,
                               bool *end);
 
-/* Enqueues work on `from`, the calling worker, or picks a worker if that is NULL. Wakes a worker if necessary. */
+/* Enqueues work on `from`, or picks a worker if that is NULL. Wakes a worker if necessary. The calling thread runs
+ * `from`, and is not in user code. */
 void worker_queue(struct runtime *rt, struct worker *from, struct work work);
 
 /* Like worker_queue, for a process, and inlined on hot paths. */
@@ -261,6 +268,9 @@ void worker_queue_at(struct worker *to, struct work work);
 /* Wakes a worker if it sleeps. Any thread. */
 void worker_wake(struct worker *w);
 
+/* Wakes a worker that would not look for work to steal by itself, unless one is spinning. Any thread. */
+void worker_wake_one(struct runtime *rt);
+
 /* Takes the next work from the worker's own queue, or steals some. Worker's thread only. */
 bool worker_take(struct worker *w, struct work *work);
 
@@ -270,8 +280,14 @@ void worker_deliver(struct worker *w);
 /* Runs the poll callbacks that worker_deliver has collected. Worker's thread only, on its own stack. */
 void worker_run_poll_callbacks(struct worker *w);
 
-/* Whether another worker has queued work. If `late` is set, only work that may already be stolen counts. */
-bool worker_others_have_work(struct worker *w, bool late);
+/* Returns whether w may steal from a worker, whose index is then w->victim. Worker's thread only, like the next two. */
+bool worker_find_victim(struct worker *w);
+
+/* Steals work: one entry into *work, and the others into w's queue. Returns false if there is none. */
+bool worker_steal(struct worker *w, struct work *work);
+
+/* Whether another worker has queued work, or may queue some without waking w. If so, w must not sleep beyond NAP_NS. */
+bool worker_must_watch(const struct worker *w);
 
 /* Reads the clock into w->now_ns, which is monotonic, and notices when a poll is due. Worker's thread only. */
 static ON_PATH uint64_t worker_clock(struct worker *w)

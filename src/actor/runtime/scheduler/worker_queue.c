@@ -1,10 +1,14 @@
-/* Distribution of work to workers: enqueueing, waking and stealing.
+/* Distribution of work to workers: enqueueing, waking and taking. worker_steal.c has the stealing.
  *
  * A worker sets `sleeping`, checks for work, and blocks. A producer adds work and then reads `sleeping`. Both are
- * sequentially consistent, or ordered by runq_synchronize. So no wake-up is lost, and a system call is made only for a
- * sleeping worker. */
+ * sequentially consistent, or ordered by runq_share. So no wake-up is lost, and a system call is made only for a
+ * sleeping worker.
+ *
+ * A worker that adds to its own queue wakes another, in case its handler goes on for long. With a private queue, that
+ * has no fence, and could miss a worker that is just falling asleep. So workers only nap while any queue is private. */
 #include "actor/runtime/scheduler/worker.h"
 
+#include <assert.h>
 #include <linux/futex.h>
 #include <sys/syscall.h>
 #include <unistd.h>
@@ -14,7 +18,10 @@
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/defer_chain.h"
+#include "actor/runtime/scheduler/sleepers.h"
 #include "base/util/clock.h"
+
+enum { WORKER_CACHED_QUEUE = 256 }; /* the processes of a queue up to this length are still in their waker's cache */
 
 /* ---- Waking ---- */
 
@@ -23,6 +30,8 @@ void worker_wake(struct worker *w)
     if (atomic_load_explicit(&w->sleeping, memory_order_seq_cst) == WORKER_AWAKE)
         return;
     perturb();
+    sleepers_remove(&w->runtime->asleep, w->index); /* first, so that no later sleep of w loses its entry */
+    perturb();
     uint32_t where = atomic_exchange_explicit(&w->sleeping, WORKER_AWAKE, memory_order_seq_cst);
     if (where == WORKER_ON_FUTEX)
         syscall(SYS_futex, &w->sleeping, FUTEX_WAKE_PRIVATE, 1, NULL, NULL, 0);
@@ -30,23 +39,21 @@ void worker_wake(struct worker *w)
         uv_async_send(&w->async);
 }
 
-static OFF_PATH void worker_wake_sleeper(struct runtime *rt, struct worker *except)
+/* `except` may be NULL. A worker counts as asleep while it runs the callbacks that end a sleep in its loop. */
+static void worker_wake_sleeper(struct runtime *rt, const struct worker *except)
 {
-    for (uint32_t i = 0; i < rt->worker_count; i++) {
-        struct worker *w = &rt->workers[i];
-        if (w != except && !atomic_load_explicit(&w->naps, memory_order_relaxed) &&
-            atomic_load_explicit(&w->sleeping, memory_order_seq_cst)) {
-            worker_wake(w);
-            return;
-        }
-    }
+    if (atomic_load_explicit(&rt->polling, memory_order_seq_cst) != 0)
+        return;
+    uint32_t index = sleepers_find(&rt->asleep, SLEEPERS_DEEP, 0, rt->worker_count);
+    if (except != NULL && index == except->index)
+        index = sleepers_find(&rt->asleep, SLEEPERS_DEEP, index + 1, rt->worker_count);
+    if (index < rt->worker_count)
+        worker_wake(&rt->workers[index]);
 }
 
-static ON_PATH void worker_wake_one(struct runtime *rt, struct worker *except)
+void worker_wake_one(struct runtime *rt)
 {
-    if (atomic_load_explicit(&rt->sleepers, memory_order_seq_cst) != 0 &&
-        atomic_load_explicit(&rt->polling, memory_order_seq_cst) == 0)
-        worker_wake_sleeper(rt, except);
+    worker_wake_sleeper(rt, NULL);
 }
 
 /* ---- Deferred callbacks ---- */
@@ -159,12 +166,8 @@ struct worker *worker_choose_for_actor(struct runtime *rt)
     uint32_t polling = atomic_load_explicit(&rt->polling, memory_order_relaxed);
     if (polling != 0)
         return &rt->workers[polling - 1];
-    if (atomic_load_explicit(&rt->sleepers, memory_order_relaxed) > 0 ||
-        atomic_load_explicit(&rt->napping_workers, memory_order_relaxed) > 0)
-        for (uint32_t i = 0; i < rt->worker_count; i++)
-            if (atomic_load_explicit(&rt->workers[i].sleeping, memory_order_relaxed))
-                return &rt->workers[i];
-    return worker_choose_in_turn(rt);
+    const uint32_t asleep = sleepers_find(&rt->asleep, SLEEPERS_ASLEEP, 0, rt->worker_count);
+    return asleep < rt->worker_count ? &rt->workers[asleep] : worker_choose_in_turn(rt);
 }
 
 void worker_queue_at(struct worker *to, struct work work)
@@ -173,16 +176,33 @@ void worker_queue_at(struct worker *to, struct work work)
     worker_wake(to);
 }
 
-/* Wakes another worker after w has added to its own queue, unless w is polling and will run its only item next. */
-static ON_PATH void worker_share_queue(struct worker *w)
+/* Wakes another worker, unless w is polling and will run its only item next. */
+static OFF_PATH void worker_wake_helper(struct worker *w)
 {
     if (!w->polls || runq_count(&w->queue) > 1)
-        worker_wake_one(w->runtime, w);
+        worker_wake_sleeper(w->runtime, w);
+}
+
+/* Follows each push of w to its own queue. */
+static ON_PATH void worker_share_queue(struct worker *w)
+{
+    if (__builtin_expect(atomic_load_explicit(&w->runtime->sleepers, memory_order_seq_cst) != 0, 0))
+        worker_wake_helper(w);
+}
+
+/* Whether the calling thread may act as the owner of w's queue. Without worker threads, the queue is not private. */
+static bool worker_owns_queue(const struct worker *w)
+{
+    const struct thread_slot *thread = thread_slot_current();
+    return w->runtime->simulation != NULL || atomic_load_explicit(&w->runtime->ending, memory_order_relaxed) ||
+           (thread != NULL && thread == atomic_load_explicit(&w->thread, memory_order_relaxed) &&
+            atomic_load_explicit(&thread->inside, memory_order_relaxed) == SLOT_IN_RUNTIME);
 }
 
 static ON_PATH void worker_queue_own(struct worker *w, struct work work)
 {
-    runq_push(&w->queue, work);
+    assert(!CHECKED_BUILD || worker_owns_queue(w));
+    runq_push_own(&w->queue, work);
     worker_share_queue(w);
 }
 
@@ -196,6 +216,7 @@ static uintptr_t worker_depth(struct worker *w)
 
 void worker_queue_child(struct worker *w, struct actor *child)
 {
+    assert(!CHECKED_BUILD || worker_owns_queue(w));
     runq_push_child(&w->queue, child, worker_depth(w));
     worker_share_queue(w);
 }
@@ -218,38 +239,9 @@ ON_PATH void worker_queue_inline(struct runtime *rt, struct worker *from, struct
 
 /* ---- Taking work ---- */
 
-/* Whether a worker has queued work that may be stolen. */
-static bool worker_has_stealable_work(struct worker *w, uint64_t now_ns)
-{
-    return runq_count(&w->queue) > 0 && now_ns > atomic_load_explicit(&w->busy_ns, memory_order_relaxed);
-}
-
-static OFF_PATH bool worker_steal(struct worker *w, struct work *work)
-{
-    struct runtime *rt = w->runtime;
-    enum { WORKER_STEAL_MAX = 32 };
-    for (uint32_t i = 1; i < rt->worker_count; i++) {
-        struct worker *from = &rt->workers[(w->index + i) % rt->worker_count];
-        const uint32_t count = runq_count(&from->queue);
-        if (count == 0 || !worker_has_stealable_work(from, worker_clock(w))) /* read the clock only if there is work */
-            continue;
-        struct work taken[WORKER_STEAL_MAX];
-        uint32_t n =
-            runq_steal(&from->queue, taken, count / 2 + 1 < WORKER_STEAL_MAX ? count / 2 + 1 : WORKER_STEAL_MAX);
-        if (n == 0)
-            continue;
-        for (uint32_t k = 1; k < n; k++)
-            runq_push(&w->queue, taken[k]);
-        *work = taken[0];
-        worker_wake_one(rt, w);
-        return true;
-    }
-    return false;
-}
-
-/* Prefetches the memory of the next three processes in a locked queue, as a pipeline: each stage follows a pointer that
+/* Prefetches the memory of the next three processes in a held queue, as a pipeline: each stage follows a pointer that
  * the previous stage has fetched. So a process waits for none of its three dependent cache misses. */
-static void worker_prefetch_queue(const struct runq_ring *q)
+static OFF_PATH void worker_prefetch_queue(const struct runq_ring *q)
 {
     const struct actor *first = runq_actor_at(q, 0), *second = runq_actor_at(q, 1), *third = runq_actor_at(q, 2);
     if (third != NULL)
@@ -266,32 +258,37 @@ static void worker_prefetch_queue(const struct runq_ring *q)
         path_fetch_lines(first->relations->gate, 7);
 }
 
-static ON_PATH bool worker_take_own(struct runq *q, struct work *work)
+/* Takes work from a queue that is empty or not private. Other cores may have written its processes. */
+static OFF_PATH bool worker_take_shared(struct worker *w, struct work *work)
 {
-    spin_lock(&q->lock);
-    const bool taken = runq_take_locked(q, work);
-    if (runq_count(q) > 0)
-        worker_prefetch_queue(&q->fifo);
-    spin_unlock(&q->lock);
-    return taken;
+    struct runq *q = &w->queue;
+    bool is_taken = false;
+    if (runq_count(q) > 0) {
+        runq_lock_own(q);
+        is_taken = runq_take_held(q, work);
+        if (runq_length(&q->fifo) > 0)
+            worker_prefetch_queue(&q->fifo);
+        runq_unlock(q);
+    }
+    return is_taken || (w->ready == NULL && worker_steal(w, work));
 }
 
 ON_PATH bool worker_take(struct worker *w, struct work *work)
 {
-    if (__builtin_expect(runq_count(&w->queue) > 0 && worker_take_own(&w->queue, work), 1))
-        return true;
-    return w->ready == NULL && worker_steal(w, work);
-}
-
-bool worker_others_have_work(struct worker *w, bool late)
-{
-    struct runtime *rt = w->runtime;
-    for (uint32_t i = 0; i < rt->worker_count; i++) {
-        struct worker *other = &rt->workers[i];
-        if (other != w && (late ? worker_has_stealable_work(other, w->now_ns) : runq_count(&other->queue) > 0))
-            return true;
+    struct runq *q = &w->queue;
+    if (!runq_enter(q))
+        return worker_take_shared(w, work);
+    const uint32_t length = runq_length(&q->fifo);
+    if (!runq_take_held(q, work)) {
+        runq_leave(q);
+        return worker_take_shared(w, work);
     }
-    return false;
+    /* A waker does not touch a process's relations. If this process has some, the next ones probably do. */
+    if (__builtin_expect(length > 1, 0) &&
+        (length > WORKER_CACHED_QUEUE || (work->actor != NULL && work->actor->relations != NULL)))
+        worker_prefetch_queue(&q->fifo);
+    runq_leave(q);
+    return true;
 }
 
 uint32_t worker_inspect_queue(struct worker *w, uint32_t at, uint32_t step, struct queued_process *found, uint32_t max,
@@ -299,14 +296,17 @@ uint32_t worker_inspect_queue(struct worker *w, uint32_t at, uint32_t step, stru
 {
     struct runq *q = &w->queue;
     uint32_t n = 0;
-    spin_lock(&q->lock);
-    const uint32_t in_fifo = runq_count(q), count = in_fifo + (q->descendants.tail - q->descendants.head);
+    if (runq_count(q) == 0 || !runq_lock(q)) {
+        *end = true;
+        return 0;
+    }
+    const uint32_t in_fifo = runq_length(&q->fifo), count = in_fifo + runq_length(&q->descendants);
     for (uint32_t looked = 0; looked < max && at < count; looked++, at += step) {
         struct actor *a = at < in_fifo ? runq_actor_at(&q->fifo, at) : runq_actor_at(&q->descendants, at - in_fifo);
         if (a != NULL)
             found[n++] = (struct queued_process){actor_number(a), actor_queued(a)};
     }
     *end = at >= count;
-    spin_unlock(&q->lock);
+    runq_unlock(q);
     return n;
 }

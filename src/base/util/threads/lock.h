@@ -35,17 +35,22 @@ static ON_PATH bool spin_trylock(struct spin *spin)
     return atomic_exchange_explicit(&spin->locked, 1, memory_order_acquire) == 0;
 }
 
+/* Waits until the lock is seen to be free. It spins on a load, so the cache line stays shared meanwhile. */
+__attribute__((unused)) static OFF_PATH void spin_await_unlock(const struct spin *spin)
+{
+    for (unsigned turn = 0; atomic_load_explicit(&spin->locked, memory_order_relaxed) != 0; turn++) {
+        if (turn < SPIN_TURNS)
+            spin_pause();
+        else
+            sched_yield();
+    }
+}
+
 __attribute__((unused)) static OFF_PATH void spin_lock_contended(struct spin *spin)
 {
-    do {
-        /* Spin on a load, so that the cache line stays shared until the owner writes it. */
-        for (unsigned turn = 0; atomic_load_explicit(&spin->locked, memory_order_relaxed) != 0; turn++) {
-            if (turn < SPIN_TURNS)
-                spin_pause();
-            else
-                sched_yield();
-        }
-    } while (!spin_trylock(spin));
+    do
+        spin_await_unlock(spin);
+    while (!spin_trylock(spin));
 }
 
 static ON_PATH void spin_lock(struct spin *spin)

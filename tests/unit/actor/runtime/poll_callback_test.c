@@ -240,7 +240,7 @@ TEST(a_lone_task_goes_to_the_stream_reader)
             hold_begin(&holds[k], &node->runtime.workers[k]);
         const uint64_t before_ns = clock_now_ns();
         assert_int_equal(mesh_spawn(node, nothing, NULL, &task), MESH_OK);
-        assert_int_equal(atomic_load(&w->queue.count), 1);
+        assert_int_equal(runq_count(&w->queue), 1);
         assert_true(atomic_load(&w->busy_ns) >= before_ns + STEAL_NS);
         for (int k = 0; k < 2; k++)
             hold_end(&holds[k]);

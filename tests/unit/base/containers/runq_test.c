@@ -15,7 +15,7 @@ static void push(struct runq *q, int i)
 static void take(struct runq *q, int expected)
 {
     struct work work;
-    assert_true(runq_take_locked(q, &work));
+    assert_true(runq_take_held(q, &work));
     assert_ptr_equal(work.task, &things[expected]);
 }
 
@@ -47,7 +47,7 @@ static void push_child(struct runq *q, int i, uintptr_t sender_depth)
 static void take_child(struct runq *q, int expected, uintptr_t depth)
 {
     struct work work;
-    assert_true(runq_take_locked(q, &work));
+    assert_true(runq_take_held(q, &work));
     assert_ptr_equal(work.actor, &things[expected]);
     assert_int_equal(work.depth, depth);
 }
@@ -79,7 +79,7 @@ TEST(the_newest_descendant_runs_first_and_the_oldest_is_stolen)
     assert_int_equal(runq_steal(&q, work, MANY), 199);
     for (int i = 0; i < 199; i++)
         assert_ptr_equal(work[i].actor, &things[i]);
-    assert_false(runq_take_locked(&q, work));
+    assert_false(runq_take_held(&q, work));
     runq_trim(&q);
     runq_fini(&q);
 }
@@ -97,7 +97,7 @@ TEST(new_descendants_starve_nobody)
     push_child(&q, NEW, 1);
     for (int turn = 1; turn <= WAITING * (RUNQ_OLDEST_TURNS + 1); turn++) {
         struct work work;
-        assert_true(runq_take_locked(&q, &work));
+        assert_true(runq_take_held(&q, &work));
         if (work.actor == NULL)
             assert_ptr_equal(work.task, &things[tasks++]);
         else if (work.actor != (struct actor *)&things[NEW])
@@ -107,5 +107,63 @@ TEST(new_descendants_starve_nobody)
         assert_true(turn < 2 * WAITING || tasks == WAITING);
     }
     assert_int_equal(descendants, WAITING);
+    runq_fini(&q);
+}
+
+/* The owner uses the queue until it is private. Returns whether it has become so. */
+static bool make_private(struct runq *q)
+{
+    struct work work;
+    for (int turn = 0; turn < MANY; turn++) {
+        if (runq_enter(q)) {
+            runq_leave(q);
+            return true;
+        }
+        runq_lock_own(q);
+        assert_false(runq_take_held(q, &work));
+        runq_unlock(q);
+    }
+    return false;
+}
+
+static void push_own(struct runq *q, int i)
+{
+    runq_push_own(q, (struct work){.task = (struct mesh_task *)&things[i]});
+}
+
+TEST(a_private_queue_keeps_the_order_of_arrival)
+{
+    struct runq q = {0};
+    assert_false(make_private(&q));
+    runq_allow_private(&q, 1);
+    push_own(&q, 0); /* allocates the ring, for which the queue is shared */
+    take(&q, 0);
+    assert_true(make_private(&q));
+    push_own(&q, 0);
+    for (int i = 1; i < 100; i++)
+        push(&q, i);
+    const uint32_t position = runq_position(&q);
+    assert_int_equal(runq_count(&q), 100);
+    assert_false(runq_has_passed(&q, position));
+    push_own(&q, 100);
+    for (int i = 0; i <= 100; i++) {
+        assert_int_equal(runq_has_passed(&q, position), i == 100);
+        take(&q, i);
+    }
+    runq_fini(&q);
+}
+
+TEST(a_private_queue_is_quiet_only_after_it_was_unused)
+{
+    struct runq q = {0};
+    runq_allow_private(&q, 1);
+    assert_true(runq_is_quiet(&q));
+    push_own(&q, 0);
+    take(&q, 0);
+    assert_true(make_private(&q));
+    runq_share_if_unused(&q);
+    assert_false(runq_is_quiet(&q));
+    runq_share_if_unused(&q);
+    assert_true(runq_is_quiet(&q));
     runq_fini(&q);
 }
