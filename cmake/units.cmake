@@ -27,7 +27,8 @@ mesh_define_unit(path -O3
     "actor/runtime/routing/(absent|closing|route|shard)"
     "actor/runtime/scheduler/(coroutine|task|thread_slot|worker)"
     "actor/runtime/typed/(methods|scratch)"
-    "node/core/(links|calls/(pending_calls|relay|reply_batch|request_routing|routes)|wire/(compact|envelope$))"
+    "node/core/(links|calls/(peer_types|pending_calls|relay|reply_batch|request_routing|routes))"
+    "node/core/wire/(compact|envelope$)"
     "node/api/(actor|call|check|messages|process)$")
 
 # What some programs run for each message: typed values, JSON, timers, a durable step, a client's push, a link's I/O.

@@ -124,6 +124,9 @@ struct net_ops {
      * room. May be NULL. */
     void (*skipped)(void *context, struct net_link *link, const struct control *control, bool is_oversized);
 
+    /* Called instead of `skipped` for a compact frame, with its first bytes. May be NULL if `expected` is. */
+    void (*skipped_compact)(void *context, struct net_link *link, mesh_bytes prefix);
+
     /* The link has ended. net_find no longer returns it, and sending on it gives MESH_ESTOPPED. */
     void (*down)(void *context, struct net_link *link, const struct net_reason *reason);
 
@@ -273,9 +276,9 @@ int net_send(struct net_link *link, const struct outbox_message *m, uint32_t wai
  * next poll. The sender must send nothing else until it has the reply, or its messages could be reordered. */
 int net_send_packed(struct net_link *link, struct worker *w, const struct outbox_message *m);
 
-/* Appends a compact frame (a short encoding between C nodes) to output whose flush is already scheduled. If it returns
- * false, use net_send, or net_send_packed on a worker. */
-bool net_append(struct net_link *link, const struct worker *w, mesh_bytes frame);
+/* Appends a compact frame (a short encoding between C nodes) to output whose flush is already scheduled. Unless w
+ * is NULL, the rules of net_send_packed apply. If it returns false, use that or net_send. */
+bool net_append(struct net_link *link, const struct worker *w, mesh_bytes head, mesh_bytes rest);
 
 /* Returns whether the send queue has room for such a message, or the link has ended. Thread-safe. It reserves nothing,
  * so each thread may add one message beyond the limit. */

@@ -335,15 +335,15 @@ static struct net *net_make(struct runtime *rt, const struct net_options *o, con
     net->port = socket_port(listener);
     if (o->dial_port == 0)
         net->options.dial_port = net->port;
-    net->config =
-        (struct handshake_config){.name = mesh_str(net->options.name),
-                                  .cookie = net->options.cookie,
-                                  .old_cookie = net->options.old_cookie,
-                                  .flags = (o->hidden ? DIST_OFFERED & ~DIST_PUBLISHED : DIST_OFFERED) | DIST_NEWER |
-                                           DIST_HDR_ATOM_CACHE | DIST_MESH | DIST_RESUME | DIST_COMPACT,
-                                  .standing = HANDSHAKE_NEWCOMER,
-                                  .outstanding = net_is_outstanding,
-                                  .context = net};
+    net->config = (struct handshake_config){.name = mesh_str(net->options.name),
+                                            .cookie = net->options.cookie,
+                                            .old_cookie = net->options.old_cookie,
+                                            .flags = (o->hidden ? DIST_OFFERED & ~DIST_PUBLISHED : DIST_OFFERED) |
+                                                     DIST_NEWER | DIST_HDR_ATOM_CACHE | DIST_MESH | DIST_RESUME |
+                                                     DIST_COMPACT | DIST_COMPACT_FULL,
+                                            .standing = HANDSHAKE_NEWCOMER,
+                                            .outstanding = net_is_outstanding,
+                                            .context = net};
     pthread_mutex_init(&net->lock, NULL);
     wait_init_cond(&net->changed);
     list_init(&net->dials);

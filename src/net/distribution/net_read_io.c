@@ -24,6 +24,12 @@ static bool net_link_is_expected(const struct net_link *link, mesh_bytes body)
     return e->len > 0 && body.len > e->len && memcmp(body.data, e->data, e->len) == 0;
 }
 
+static ON_PATH bool net_link_is_compact(const struct net_link *link, mesh_bytes body)
+{
+    return link->flags & DIST_COMPACT && link->expected.len > 0 && body.len > 0 &&
+           *(const uint8_t *)body.data < DIST_COMPACT_END;
+}
+
 /* Reports a message that exceeds a limit. The message is lost, but the link stays up. */
 static void net_link_skip_message(struct net_link *link, mesh_bytes prefix, size_t size, enum refusal why)
 {
@@ -40,8 +46,10 @@ static void net_link_skip_message(struct net_link *link, mesh_bytes prefix, size
                     "message skipped for lack of room", peer, bytes, cause);
     LOCAL_BUF(repaired);
     prefix.len = prefix.len < FRAME_PREFIX_BYTES ? prefix.len : FRAME_PREFIX_BYTES;
-    if (net->ops->skipped != NULL && truncated_repair(prefix, "toobig", &repaired) == MESH_OK &&
-        control_read(mesh_buf_bytes(&repaired), mesh_str(link->peer), &net->terms, &control) == REFUSAL_NONE)
+    if (net_link_is_compact(link, prefix))
+        net->ops->skipped_compact(net->context, link, prefix);
+    else if (net->ops->skipped != NULL && truncated_repair(prefix, "toobig", &repaired) == MESH_OK &&
+             control_read(mesh_buf_bytes(&repaired), mesh_str(link->peer), &net->terms, &control) == REFUSAL_NONE)
         net->ops->skipped(net->context, link, &control, is_oversized);
     else /* the message's kind is unknown, so count it as a lost cast */
         discard_message(net->runtime, NULL, CLASS_UNLISTED, DISCARD_CAST, DISCARD_LIMIT);
@@ -68,8 +76,7 @@ static OFF_PATH enum refusal net_link_deliver_term(struct net_link *link, const 
 static ON_PATH enum refusal net_link_deliver(struct net_link *link, const struct frame *frame)
 {
     struct net *net = link->net;
-    if (link->flags & DIST_COMPACT && link->expected.len > 0 && frame->body.len > 0 &&
-        *(const uint8_t *)frame->body.data < DIST_COMPACT_END)
+    if (net_link_is_compact(link, frame->body))
         return net->ops->expected(net->context, link, frame->body, frame->block);
     return net_link_deliver_term(link, frame);
 }

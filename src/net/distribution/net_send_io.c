@@ -64,12 +64,13 @@ static int net_link_put(struct net_link *link, const struct outbox_message *m)
     return error;
 }
 
-ON_PATH bool net_append(struct net_link *link, const struct worker *w, mesh_bytes frame)
+ON_PATH bool net_append(struct net_link *link, const struct worker *w, mesh_bytes head, mesh_bytes rest)
 {
-    if (w != NULL && w != link->part->worker)
-        return false;
+    if (w != NULL && w != link->part->worker) /* a pack that has a chunk is queued */
+        return atomic_load_explicit(&link->takes_packs, memory_order_relaxed) &&
+               outbox_pack_append(&link->packs[w->index].pack, head, rest);
     spin_lock(&link->lock);
-    const bool appended = link->flush_queued && !link->outbox_closed && outbox_append(&link->outbox, frame);
+    const bool appended = link->flush_queued && !link->outbox_closed && outbox_append(&link->outbox, head, rest);
     spin_unlock(&link->lock);
     return appended;
 }

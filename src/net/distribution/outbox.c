@@ -329,14 +329,19 @@ static ON_PATH bool outbox_chunk_add(struct outbox_item *chunk, mesh_bytes contr
     return true;
 }
 
-ON_PATH bool outbox_append(struct outbox *o, mesh_bytes frame)
+ON_PATH bool outbox_append(struct outbox *o, mesh_bytes head, mesh_bytes rest)
 {
-    if (!outbox_takes_packs(o) || !outbox_chunk_add(outbox_list_last(&o->ready), (mesh_bytes){NULL, 0}, frame))
+    if (!outbox_takes_packs(o) || !outbox_chunk_add(outbox_list_last(&o->ready), head, rest))
         return false;
-    o->bytes += FRAME_WHOLE_BYTES + frame.len;
-    o->enqueued += FRAME_WHOLE_BYTES + frame.len;
+    o->bytes += FRAME_WHOLE_BYTES + head.len + rest.len;
+    o->enqueued += FRAME_WHOLE_BYTES + head.len + rest.len;
     o->owed.queues_one_way = true;
     return true;
+}
+
+ON_PATH bool outbox_pack_append(struct outbox_pack *pack, mesh_bytes head, mesh_bytes rest)
+{
+    return outbox_chunk_add(pack->chunk, head, rest);
 }
 
 bool outbox_pack_add(struct outbox_pack *pack, const struct outbox_message *m)

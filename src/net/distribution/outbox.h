@@ -87,7 +87,6 @@ struct outbox {
     size_t bytes, large_bytes;    /* the queued bytes of small and of large messages, including the current batch */
     uint64_t sequence;            /* the sequence number of the last message enqueued */
     struct outbox_item *finished; /* large messages whose last fragment is in the batch */
-    struct buffer_pool *pool;     /* the pool that gets the blocks of sent large messages, or NULL */
     struct outbox_owed owed;
 
     bool plain;                /* the peer does not support fragments; set before the first message */
@@ -100,7 +99,7 @@ struct outbox {
 };
 
 struct outbox_message {
-    mesh_bytes control;  /* the control tuple from control_put; empty for a compact frame */
+    mesh_bytes control;  /* the control tuple from control_put, or the head of a compact frame */
     mesh_bytes message;  /* the term that follows the control tuple; may be empty */
     struct block *block; /* the block that contains `message`; if it is NULL, a large message is copied */
     uint64_t sender;     /* messages with the same sender stay in order; any number, including 0 */
@@ -138,7 +137,7 @@ void outbox_fini(struct outbox *o);
 int outbox_put(struct outbox *o, const struct outbox_message *m);
 
 /* Enqueues a compact frame if it fits into the last chunk, which is the common case. Otherwise returns false. */
-bool outbox_append(struct outbox *o, mesh_bytes frame);
+bool outbox_append(struct outbox *o, mesh_bytes head, mesh_bytes rest);
 
 /* Small messages collected outside the outbox and enqueued together. All zero means empty. They keep their order, but
  * messages enqueued directly in the meantime overtake them. */
@@ -148,6 +147,9 @@ struct outbox_pack {
 
 /* Adds a message to the pack. Returns false if the message is too large for a pack, or the pack is full. */
 bool outbox_pack_add(struct outbox_pack *pack, const struct outbox_message *m);
+
+/* Adds a compact frame to a pack that is not empty. Returns false if it is, or has no room. */
+bool outbox_pack_append(struct outbox_pack *pack, mesh_bytes head, mesh_bytes rest);
 
 /* Whether a pack may be enqueued now: there is room, and no large message is pending that it could overtake. */
 bool outbox_takes_packs(const struct outbox *o);

@@ -4,10 +4,12 @@ mesh_sources(
     calls/barrier.c
     calls/credits.c
     calls/crowds.c
+    calls/peer_types.c
     calls/pending_calls.c
     calls/probes.c
     calls/recalls.c
     calls/relay.c
+    calls/relay_compact.c
     calls/relay_serve.c
     calls/reply_batch.c
     calls/request_routing.c
@@ -29,4 +31,5 @@ mesh_sources(
     wire/envelope.c
     wire/envelope_any.c
     wire/probe_message.c
-    wire/straggler_message.c)
+    wire/straggler_message.c
+    wire/type_message.c)

@@ -16,6 +16,7 @@
 #include "base/util/os/os_clock.h"
 #include "net/groups/groups.h"
 #include "node/beam/beam.h"
+#include "node/core/calls/peer_types.h"
 #include "node/core/calls/recalls.h"
 #include "node/core/calls/relay.h"
 #include "node/core/calls/request_routing.h"
@@ -45,6 +46,7 @@ void link_drop(struct node_link *link)
     straggler_set_clear(&link->stragglers.arriving);
     straggler_set_clear(&link->barrier.parked);
     straggler_set_clear(&link->barrier.arriving);
+    free(atomic_load_explicit(&link->types, memory_order_relaxed));
     free(link);
 }
 
@@ -94,6 +96,8 @@ void node_link_up(struct mesh_node *node, mesh_bytes name, uint32_t creation, en
     up->peer = peer;
     up->kind = kind;
     up->compact = kind == CLUSTER_C && m->transport.ops->has_compact != NULL && m->transport.ops->has_compact(peer);
+    up->full_compact =
+        up->compact && m->transport.ops->has_full_compact != NULL && m->transport.ops->has_full_compact(peer);
     up->place = result_encode_node(name, creation);
     up->self.creation = creation;
     memcpy(up->self.node, name.data, name.len < MESH_NAME_SIZE ? name.len : MESH_NAME_SIZE - 1);
@@ -101,6 +105,7 @@ void node_link_up(struct mesh_node *node, mesh_bytes name, uint32_t creation, en
     atomic_init(&up->refs, 1);
     atomic_init(&up->has_crashed, false);
     atomic_init(&up->calls, NULL);
+    atomic_init(&up->types, NULL);
     *link = up;
     pthread_mutex_lock(&m->lock);
     event_enqueue(up, EVENT_UP, NULL, 0);
@@ -281,6 +286,8 @@ static OFF_PATH int link_receive_other(struct node_link *link, mesh_bytes messag
     if (rc == MESH_ENOMATCH)
         rc = probes_receive(link, message);
     if (rc == MESH_ENOMATCH)
+        rc = peer_types_receive(link, message);
+    if (rc == MESH_ENOMATCH)
         rc = quarantine_spread_receive(link, message);
     return rc == MESH_ENOMATCH ? link_queue_message(link, message) : rc;
 }
@@ -291,7 +298,7 @@ static uint64_t link_reply_number(mesh_bytes message)
 }
 
 static PATH_ENTRY OFF_PATH int link_receive(struct node_link *link, struct worker *w, mesh_bytes message,
-                                            bool may_batch)
+                                            struct block *block, bool may_batch)
 {
     struct envelope e;
     struct membership *m = link->m;
@@ -299,8 +306,11 @@ static PATH_ENTRY OFF_PATH int link_receive(struct node_link *link, struct worke
         return MESH_OK;
     if (link->kind != CLUSTER_C)
         return MESH_OK;
-    int rc = link->compact && compact_is_frame(message) ? compact_read(message, &e)
-                                                        : envelope_read(message, m->runtime->options.max_message, &e);
+    const size_t max_bytes = m->runtime->options.max_message;
+    int rc = link->compact && compact_is_frame(message) ? compact_read(message, link->full_compact ? max_bytes : 0, &e)
+                                                        : envelope_read(message, max_bytes, &e);
+    if (__builtin_expect(block != NULL, 0) && rc == MESH_OK && e.op <= ENVELOPE_REPLY)
+        (e.op == ENVELOPE_REPLY ? &e.value : &e.payload)->owner = block; /* payload_set_slow then shares the block */
     if (rc == MESH_OK && e.op == ENVELOPE_OTHER)
         rc = link_receive_other(link, message);
     else if (rc == MESH_OK && e.op <= ENVELOPE_CAST)
@@ -321,14 +331,19 @@ static PATH_ENTRY OFF_PATH int link_receive(struct node_link *link, struct worke
 
 int node_link_message(struct node_link *link, struct worker *w, mesh_bytes message)
 {
-    return link_receive(link, w, message, link->m->replies.count > 1);
+    return node_link_message_in(link, w, message, NULL);
+}
+
+int node_link_message_in(struct node_link *link, struct worker *w, mesh_bytes message, struct block *block)
+{
+    return link_receive(link, w, message, block, block == NULL && link->m->replies.count > 1);
 }
 
 void link_handle_reply(struct node_link *link, struct worker *w, mesh_bytes message)
 {
     if (link->kind == CLUSTER_BEAM)
         beam_handle_reply(link, w, message);
-    else if (link_receive(link, w, message, false) != MESH_OK)
+    else if (link_receive(link, w, message, NULL, false) != MESH_OK)
         link->m->transport.ops->close(link->peer);
 }
 

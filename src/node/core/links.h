@@ -18,6 +18,7 @@
 struct block;
 struct class;
 struct membership;
+struct peer_types;
 struct worker;
 
 enum { LINK_CLASSES = 16 };
@@ -35,9 +36,11 @@ struct node_link {
     mesh_pid self;       /* the peer's identity; only `node` and `creation` (its run number) are set */
     uint64_t hash;       /* identifies this run of the peer (membership_hash_node) */
     enum cluster_kind kind;
-    bool compact; /* both ends support compact frames */
+    bool compact;      /* both ends support compact frames */
+    bool full_compact; /* the frames may have any length, and carry typed values */
 
     _Atomic(struct pending_calls *) calls; /* the peer's pending-call table; read it with link_pending */
+    _Atomic(struct peer_types *) types;    /* the peer's numbers for types; NULL until one is needed */
     _Atomic bool is_down;                  /* node_link_down was called; written under membership->lock */
     _Atomic bool has_crashed;              /* the peer has announced a fatal signal; relaxed */
 

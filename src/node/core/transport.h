@@ -37,6 +37,7 @@ struct send_options {
     /* If set, the write may be delayed until this worker's next poll, to batch it. Set it only for a call that this
      * worker sends from inside the runtime, and whose caller sends nothing else before the reply. */
     struct worker *batch;
+    mesh_bytes head; /* for a long compact frame: its head, which precedes the message and must be copied */
 };
 
 /* Kinds of link that are allowed only while a cluster changes over to TLS or to a new cookie. */
@@ -49,8 +50,9 @@ struct transport_ops {
      * is short (ENCODED_INLINE_BYTES) and must be copied. Errors: MESH_EBUSY (backlog full), MESH_ETOOBIG, MESH_ENOMEM,
      * MESH_ENOPROCESS (the link is down, and node_link_down was or will be called). */
     int (*send)(void *peer, mesh_bytes message, struct block *block, struct send_options opts);
-    /* A faster `send` for a compact frame; `batch` is as in send_options. False: use `send` instead. May be NULL. */
-    bool (*append)(void *peer, mesh_bytes frame, const struct worker *batch);
+    /* A faster `send` for a compact frame, which is copied from its two parts; `batch` is as in send_options. It takes
+     * only a leaf lock, and allocates nothing. False: use `send` instead. May be NULL. */
+    bool (*append)(void *peer, mesh_bytes head, mesh_bytes rest, const struct worker *batch);
     /* Sends a control message to a BEAM node, from the pid that this node uses for requests (PIDS_REQUESTS). Its terms
      * are valid only during the call. Errors as for `send`. NULL if the transport has no BEAM peers. */
     int (*send_control)(void *peer, const struct control *message, struct send_options opts);
@@ -59,6 +61,8 @@ struct transport_ops {
     bool (*has_room)(void *peer, size_t bytes, enum send_rank rank);
     /* Whether the peer supports compact frames. NULL means never. */
     bool (*has_compact)(void *peer);
+    /* Whether they may also have any length, and carry typed values. Only asked after has_compact. NULL means never. */
+    bool (*has_full_compact)(void *peer);
     /* Reports that a BEAM node's reply took READ_DELAY_SLOW_NS or more, so another millisecond does not matter and the
      * link may be read less often (net/distribution/read_delay.h). Called inside the runtime. May be NULL. */
     void (*waited_long)(void *peer);
@@ -113,6 +117,9 @@ void node_link_down(struct node_link *link, struct worker *w);
 /* Delivers a compact frame, or a term for the name `mesh` without its version byte. It need not be validated, and is
  * used only during the call. An error is a protocol violation, and the transport should close the link. */
 int node_link_message(struct node_link *link, struct worker *w, mesh_bytes message);
+
+/* The same for a message that lies in a block, which may be NULL. The node may keep the block instead of a copy. */
+int node_link_message_in(struct node_link *link, struct worker *w, mesh_bytes message, struct block *block);
 
 /* Delivers a BEAM node's message to this node's request pid. control_read has validated it; it is not retained. */
 void node_link_control(struct node_link *link, struct worker *w, const struct control *message);

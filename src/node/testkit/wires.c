@@ -225,7 +225,8 @@ static void wires_on_passed(void *context, uint8_t kind, mesh_bytes body)
 
 static int wires_on_send(void *peer, mesh_bytes message, struct block *block, struct send_options opts)
 {
-    const struct outbox_message m = {.message = message,
+    const struct outbox_message m = {.control = opts.head,
+                                     .message = message,
                                      .block = block,
                                      .sender = opts.order,
                                      .rank = opts.rank,
@@ -240,6 +241,12 @@ static bool wires_on_has_room(void *peer, size_t bytes, enum send_rank rank)
 {
     const struct wire_end *e = peer;
     return e->throttle == NULL || outbox_admit(&e->throttle->outbox, bytes, rank);
+}
+
+static bool wires_on_has_compact(void *peer)
+{
+    (void)peer;
+    return true;
 }
 
 static void wires_on_close(void *peer)
@@ -346,7 +353,7 @@ static void wires_deliver(struct wire_end *e, const struct wire_packet *p)
         node_link_up(at->node, peer, other->creation, CLUSTER_C, e, &e->link);
         break;
     case PACKET_MESSAGE:
-        if (node_link_message(e->link, NULL, body) != MESH_OK)
+        if (node_link_message_in(e->link, NULL, body, p->block) != MESH_OK)
             wires_close_link(e);
         break;
     case PACKET_CONTROL:
@@ -551,6 +558,8 @@ static uint64_t wires_on_stop(void *context, uint64_t until_ns, char peer[MESH_N
 
 static const struct transport_ops wires_transport_ops = {.send = wires_on_send,
                                                          .has_room = wires_on_has_room,
+                                                         .has_compact = wires_on_has_compact,
+                                                         .has_full_compact = wires_on_has_compact,
                                                          .close = wires_on_close,
                                                          .release = wires_on_release,
                                                          .last_fragment_ns = wires_on_last_fragment_ns,

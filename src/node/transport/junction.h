@@ -185,6 +185,9 @@ void junction_destroy(void *context);
  * message. The link must then close, because the peer assumes that the message was delivered. */
 bool oversized_handle_envelope(struct junction_peer *p, struct worker *w, mesh_term message);
 
+/* The same for the first bytes of a compact frame. */
+bool oversized_handle_compact(struct junction_peer *p, struct worker *w, mesh_bytes prefix);
+
 /* Notifies a remote caller that its call was too large. Returns true if *instead is to be delivered in place of the
  * message. Its terms may point into `buf`, which must be empty on entry. */
 bool oversized_replace(struct junction_peer *p, const struct control *c, bool is_oversized, struct control *instead,

@@ -179,8 +179,8 @@ static enum refusal link_on_expected(void *context, struct net_link *link, mesh_
 {
     const struct junction_peer *p = net_link_user(link);
     (void)context;
-    (void)hold;
-    int rc = p->member != NULL ? node_link_message(p->member, thread_slot_current()->worker, message) : MESH_OK;
+    int rc =
+        p->member != NULL ? node_link_message_in(p->member, thread_slot_current()->worker, message, hold) : MESH_OK;
     return rc == MESH_OK ? REFUSAL_NONE : rc == MESH_ETOOBIG ? REFUSAL_TOO_BIG : REFUSAL_TERM;
 }
 
@@ -202,6 +202,14 @@ static void link_on_skipped(void *context, struct net_link *link, const struct c
     LOCAL_BUF(buf);
     if (oversized_replace(p, control, is_oversized, &instead, &buf))
         link_on_message(context, link, &instead, NULL);
+}
+
+static void link_on_skipped_compact(void *context, struct net_link *link, mesh_bytes prefix)
+{
+    struct junction_peer *p = net_link_user(link);
+    (void)context;
+    if (p->member != NULL && !oversized_handle_compact(p, thread_slot_current()->worker, prefix))
+        net_abort(link);
 }
 
 /* If the node is stopping, adds undelivered bytes to the losses that the stop reports. */
@@ -279,6 +287,7 @@ const struct net_ops junction_net_ops = {.created = junction_created,
                                          .message = link_on_message,
                                          .expected = link_on_expected,
                                          .skipped = link_on_skipped,
+                                         .skipped_compact = link_on_skipped_compact,
                                          .down = link_on_down,
                                          .dial_failed = link_on_dial_failed};
 
@@ -369,8 +378,7 @@ void link_disconnect(void *context, mesh_bytes peer)
 static int link_transport_send(void *peer, mesh_bytes message, struct block *block, struct send_options opts)
 {
     const struct junction_peer *p = peer;
-    const struct outbox_message m = {.control =
-                                         opts.frame ? (mesh_bytes){NULL, 0} : mesh_buf_bytes(&p->junction->to_mesh),
+    const struct outbox_message m = {.control = opts.frame ? opts.head : mesh_buf_bytes(&p->junction->to_mesh),
                                      .message = message,
                                      .block = block,
                                      .sender = opts.order != 0 ? SENDER_REQUESTS | opts.order : SENDER_MEMBERSHIP,
@@ -383,9 +391,9 @@ static int link_transport_send(void *peer, mesh_bytes message, struct block *blo
     return link_map_error(opts.batch != NULL ? net_send_packed(p->link, opts.batch, &m) : net_send(p->link, &m, 0));
 }
 
-static PATH_ENTRY bool link_transport_append(void *peer, mesh_bytes frame, const struct worker *batch)
+static PATH_ENTRY bool link_transport_append(void *peer, mesh_bytes head, mesh_bytes rest, const struct worker *batch)
 {
-    return net_append(((struct junction_peer *)peer)->link, batch, frame);
+    return net_append(((struct junction_peer *)peer)->link, batch, head, rest);
 }
 
 static int link_transport_send_control(void *peer, const struct control *message, struct send_options opts)
@@ -405,6 +413,11 @@ static bool link_transport_has_room(void *peer, size_t bytes, enum send_rank ran
 static bool link_transport_has_compact(void *peer)
 {
     return (net_link_flags(((struct junction_peer *)peer)->link) & DIST_COMPACT) != 0;
+}
+
+static bool link_transport_has_full_compact(void *peer)
+{
+    return (net_link_flags(((struct junction_peer *)peer)->link) & DIST_COMPACT_FULL) != 0;
 }
 
 static void link_transport_close(void *peer)
@@ -467,6 +480,7 @@ const struct transport_ops junction_transport_ops = {.send = link_transport_send
                                                      .send_control = link_transport_send_control,
                                                      .has_room = link_transport_has_room,
                                                      .has_compact = link_transport_has_compact,
+                                                     .has_full_compact = link_transport_has_full_compact,
                                                      .waited_long = link_transport_on_slow_reply,
                                                      .close = link_transport_close,
                                                      .release = link_transport_release,

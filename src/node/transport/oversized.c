@@ -18,26 +18,37 @@
 #include "net/distribution/net.h"
 #include "net/remote/remote.h"
 #include "node/core/calls/relay.h"
+#include "node/core/wire/compact.h"
 #include "node/core/wire/envelope.h"
 #include "node/transport/junction.h"
 
-bool oversized_handle_envelope(struct junction_peer *p, struct worker *w, mesh_term message)
+static bool oversized_fail(struct junction_peer *p, struct worker *w, struct envelope *e)
 {
     struct membership *m = p->junction->node->membership;
-    struct envelope e;
     assert(p->kind == CLUSTER_C && p->member != NULL);
-    if (envelope_read((mesh_bytes){message.data, message.len}, message.len, &e) != MESH_OK)
-        return false;
-    if (e.op == ENVELOPE_CALL)
-        relay_reject(m, p->member, e.number, MESH_ETOOBIG);
-    if (e.op == ENVELOPE_CAST)
+    if (e->op == ENVELOPE_CALL)
+        relay_reject(m, p->member, e->number, MESH_ETOOBIG);
+    if (e->op == ENVELOPE_CAST)
         discard_message(&p->junction->node->runtime, NULL, CLASS_UNLISTED, DISCARD_CAST, DISCARD_LIMIT);
-    if (e.op == ENVELOPE_REPLY) {
-        e.error = e.error != MESH_OK ? e.error : MESH_ENOREPLY;
-        e.value = (mesh_term){0};
-        relay_handle_reply(p->member, w, &e);
+    if (e->op == ENVELOPE_REPLY) {
+        e->error = e->error != MESH_OK ? e->error : MESH_ENOREPLY;
+        e->value = (mesh_term){0};
+        relay_handle_reply(p->member, w, e);
     }
-    return e.op == ENVELOPE_CALL || e.op == ENVELOPE_CAST || e.op == ENVELOPE_REPLY;
+    return e->op == ENVELOPE_CALL || e->op == ENVELOPE_CAST || e->op == ENVELOPE_REPLY;
+}
+
+bool oversized_handle_envelope(struct junction_peer *p, struct worker *w, mesh_term message)
+{
+    struct envelope e;
+    return envelope_read((mesh_bytes){message.data, message.len}, message.len, &e) == MESH_OK &&
+           oversized_fail(p, w, &e);
+}
+
+bool oversized_handle_compact(struct junction_peer *p, struct worker *w, mesh_bytes prefix)
+{
+    struct envelope e;
+    return compact_read_head(prefix, &e) == MESH_OK && oversized_fail(p, w, &e);
 }
 
 static void oversized_send(struct junction_peer *p, const struct control *c)

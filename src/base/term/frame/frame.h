@@ -86,6 +86,9 @@ uint32_t frame_intern(mesh_bytes signature);
 /* Returns the number of a type that exists, or 0. */
 uint32_t frame_lookup(mesh_bytes signature);
 
+/* Whether a number, which may be untrusted, is that of a type. */
+bool frame_type_exists(uint32_t number);
+
 /* These return the signature and the method's name of a type that exists. */
 mesh_bytes frame_signature(uint32_t number);
 mesh_bytes frame_method_name(uint32_t number);

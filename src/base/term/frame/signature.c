@@ -350,6 +350,11 @@ const struct frame_type *frame_type_at(uint32_t number)
     return atomic_load_explicit(&signature_types[number - 1], memory_order_acquire);
 }
 
+bool frame_type_exists(uint32_t number)
+{
+    return number - 1 < FRAME_NUMBER_MAX && frame_type_at(number) != NULL;
+}
+
 mesh_bytes frame_signature(uint32_t number)
 {
     return frame_type_at(number)->signature;

@@ -54,6 +54,9 @@
 #define DIST_COMPACT (UINT64_C(1) << 60)
 #define DIST_COMPACT_END 4u
 
+/* Compact frames may have any length, and may carry typed values. It has effect only together with DIST_COMPACT. */
+#define DIST_COMPACT_FULL (UINT64_C(1) << 53)
+
 /* With these flags, a node that dials without TLS lets the peer decide whether both can do better. Not negotiated. */
 #define DIST_HAS_TLS (UINT64_C(1) << 59)   /* the dialler has a certificate */
 #define DIST_HAS_KEY (UINT64_C(1) << 56)   /* it can use the cookie key */

@@ -144,7 +144,6 @@ static struct request *pending_take_entry(struct pending_part *t, struct pending
 void pending_open(struct pending_calls *calls, struct node_link *link)
 {
     atomic_store_explicit(&calls->beam, link->kind == CLUSTER_BEAM, memory_order_relaxed); /* published by t->lock */
-    atomic_store_explicit(&calls->compact, link->compact, memory_order_relaxed);
     for (uint32_t i = 0; i < calls->part_count; i++) {
         struct pending_part *t = &calls->parts[i];
         link_hold_share(link, i);
@@ -237,24 +236,40 @@ static ON_PATH struct pending_part *pending_part_for(struct pending_calls *calls
     return &calls->parts[1 + (w->index < others ? w->index : w->index % others)];
 }
 
-/* Fills in *res after pending_check_room has passed. Returns a call's entry, or NULL for a cast. Requires t->lock. */
+ON_PATH struct pending_part *pending_lock(struct pending_calls *calls, const struct worker *w)
+{
+    struct pending_part *t = pending_part_for(calls, w);
+    spin_lock(&t->lock);
+    return t;
+}
+
+ON_PATH void pending_unlock(struct pending_part *t)
+{
+    spin_unlock(&t->lock);
+}
+
+struct reservation pending_hold(struct pending_calls *calls, struct pending_part *t, uint64_t number)
+{
+    link_hold_share(t->link, (uint32_t)(t - calls->parts));
+    return (struct reservation){.calls = calls, .part = t, .link = t->link, .number = number};
+}
+
+/* Sets *number after pending_check_room has passed. Returns a call's entry, or NULL for a cast. Requires t->lock. */
 static ON_PATH struct pending_entry *pending_grant(struct pending_calls *calls, struct pending_part *t, bool call,
-                                                   struct reservation *res)
+                                                   uint64_t *number)
 {
     enum { PENDING_SERIAL_SHIFT = PENDING_INDEX_BITS + PENDING_PART_BITS };
     const uint32_t part = (uint32_t)(t - calls->parts), index = call ? t->free : 0;
-    const uint64_t number = (uint64_t)calls->slot << PENDING_SLOT_SHIFT |
-                            (++t->serial << PENDING_SERIAL_SHIFT) % (UINT64_C(1) << PENDING_SLOT_SHIFT) |
-                            (uint64_t)part << PENDING_INDEX_BITS | index;
-    *res = (struct reservation){.calls = calls, .part = t, .link = t->link, .number = number, .call = call};
-    link_hold_share(t->link, part);
+    *number = (uint64_t)calls->slot << PENDING_SLOT_SHIFT |
+              (++t->serial << PENDING_SERIAL_SHIFT) % (UINT64_C(1) << PENDING_SLOT_SHIFT) |
+              (uint64_t)part << PENDING_INDEX_BITS | index;
     t->sent++;
     if (!call) {
         t->casts++;
         return NULL;
     }
     struct pending_entry *entry = &t->entries[index];
-    entry->number = number;
+    entry->number = *number;
     t->free = entry->next_free;
     pending_add_calls(t, 1);
     return entry;
@@ -263,12 +278,15 @@ static ON_PATH struct pending_entry *pending_grant(struct pending_calls *calls, 
 ON_PATH int pending_reserve(struct pending_calls *calls, const struct worker *w, bool call, uint32_t max,
                             struct reservation *res)
 {
-    struct pending_part *t = pending_part_for(calls, w);
-    spin_lock(&t->lock);
+    struct pending_part *t = pending_lock(calls, w);
     call = call || atomic_load_explicit(&calls->beam, memory_order_relaxed);
     const int rc = pending_check_room(calls, t, call, max);
-    if (rc == MESH_OK)
-        (void)pending_grant(calls, t, call, res);
+    if (rc == MESH_OK) {
+        uint64_t number;
+        (void)pending_grant(calls, t, call, &number);
+        *res = pending_hold(calls, t, number);
+        res->call = call;
+    }
     spin_unlock(&t->lock);
     return rc;
 }
@@ -311,23 +329,23 @@ bool pending_insert(const struct reservation *res, struct request *q, uint64_t *
     return entry != NULL;
 }
 
-ON_PATH int pending_put(struct pending_calls *calls, const struct route *r, const struct coroutine *caller,
-                        uint32_t max, struct reservation *res, uint64_t *due_ns)
+ON_PATH int pending_put(struct pending_calls *calls, struct pending_part *t, const struct route *r,
+                        const struct coroutine *caller, uint32_t max, uint64_t *number, uint64_t *due_ns)
 {
-    struct pending_part *t = pending_part_for(calls, r->message->home);
-    spin_lock(&t->lock);
-    const int rc = t->link != NULL && t->link->compact ? pending_check_room(calls, t, true, max) : MESH_EMOVED;
-    if (rc == MESH_OK) {
-        struct pending_entry *entry = pending_grant(calls, t, true, res);
-        entry->message = r->message;
-        entry->caller = caller != NULL ? &caller->ready : (const void *)entry;
-        entry->class = r->class;
-        entry->id_len = (uint32_t)r->id.len;
-        copy_bytes(entry->id, r->id.data, r->id.len);
-        pending_track_deadline(calls, t, r->message->deadline_ns, due_ns);
-    }
-    spin_unlock(&t->lock);
-    return rc;
+    const bool call = r->message->kind == MESSAGE_CALL;
+    const int rc = pending_check_room(calls, t, call, max);
+    if (rc != MESH_OK)
+        return rc;
+    struct pending_entry *entry = pending_grant(calls, t, call, number);
+    if (!call)
+        return MESH_OK;
+    entry->message = r->message;
+    entry->caller = caller != NULL ? &caller->ready : (const void *)entry;
+    entry->class = r->class;
+    entry->id_len = (uint32_t)r->id.len;
+    copy_bytes(entry->id, r->id.data, r->id.len);
+    pending_track_deadline(calls, t, r->message->deadline_ns, due_ns);
+    return MESH_OK;
 }
 
 void pending_cancel(const struct reservation *res)
@@ -362,8 +380,8 @@ struct request *pending_reclaim(struct pending_calls *calls, uint64_t number, st
     struct request *q = entry != NULL ? entry->request : NULL;
     if (q != NULL) {
         entry->request = NULL;
-        *res = (struct reservation){.calls = calls, .part = t, .link = t->link, .number = number, .call = true};
-        link_hold_share(t->link, (uint32_t)(t - calls->parts));
+        *res = pending_hold(calls, t, number);
+        res->call = true;
     }
     spin_unlock(&t->lock);
     return q;

@@ -4,8 +4,8 @@
  *
  * A sender first takes a *reservation* (pending_reserve): a call number and a table entry. It encodes the message with
  * that number, inserts the request (pending_insert), and sends. The call then belongs to the first thread that removes
- * it, on a reply, a timeout or the end of the link. The fast path (pending_put) does both steps at once and stores only
- * the message and its address; a struct request is built from them if no reply arrives.
+ * it, on a reply, a timeout or the end of the link. The fast path (pending_put) does all this under one lock, without
+ * a reservation. It stores only the message and its address; a struct request is built from them if no reply arrives.
  *
  * Each worker has its own *part* of the table, with separate numbers, entries and lock, and handles the replies to its
  * own calls (reply_batch.h), so workers share nothing. Part 0 serves all other threads.
@@ -55,7 +55,7 @@ struct pending_entry {
 };
 
 struct pending_part {
-    _Alignas(64) struct spin lock; /* leaf lock; guards this struct */
+    _Alignas(64) struct spin lock; /* guards this struct; only a link's lock is taken under it */
     _Atomic uint32_t count;        /* the number of entries in use; also read without the lock */
     struct node_link *link;        /* the current link, held through link_hold_share; NULL if no link is up */
     struct pending_entry *entries;
@@ -70,7 +70,6 @@ struct pending_part {
 struct pending_calls {
     uint16_t slot; /* the peer's number in the cluster; immutable, as is part_count */
     uint16_t part_count;
-    _Atomic bool compact;              /* the latest link supports compact frames */
     _Atomic bool beam;                 /* the peer is a BEAM node, so casts get entries too */
     _Atomic uint64_t due_ns;           /* the earliest due_ns of all parts */
     _Atomic uint64_t received, served; /* counts of the peer's requests; only the link's thread writes them */
@@ -128,10 +127,19 @@ static inline uint32_t pending_worker(uint64_t number)
 int pending_reserve(struct pending_calls *calls, const struct worker *w, bool call, uint32_t max,
                     struct reservation *res);
 
-/* Reserves an entry and stores a call in it. The id must have at most PENDING_ID_MAX bytes. `caller` is the waiting
- * coroutine, or NULL. Errors: those of pending_reserve, and MESH_EMOVED if the link lacks compact frames. */
-int pending_put(struct pending_calls *calls, const struct route *r, const struct coroutine *caller, uint32_t max,
-                struct reservation *res, uint64_t *due_ns);
+/* Locks and returns worker w's part, or part 0 if w is NULL. While it is locked, its link stays alive, and none of its
+ * calls ends. */
+struct pending_part *pending_lock(struct pending_calls *calls, const struct worker *w);
+void pending_unlock(struct pending_part *t);
+
+/* Numbers r's request, and stores it if it is a call. Part t must be locked, and have a link to a C node. The id must
+ * have at most PENDING_ID_MAX bytes. `caller` is the waiting coroutine, or NULL. *due_ns is as for pending_insert.
+ * Errors: those of pending_reserve. */
+int pending_put(struct pending_calls *calls, struct pending_part *t, const struct route *r,
+                const struct coroutine *caller, uint32_t max, uint64_t *number, uint64_t *due_ns);
+
+/* Returns a reservation for the link of a locked part, with which to send after the unlock. It has no entry. */
+struct reservation pending_hold(struct pending_calls *calls, struct pending_part *t, uint64_t number);
 
 /* Drops a reservation's reference to its link. */
 void pending_release(const struct reservation *res);

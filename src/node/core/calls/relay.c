@@ -1,4 +1,5 @@
-/* Client side of calls and casts between C nodes: sends requests as compact frames or terms, handles replies. */
+/* Client side of calls and casts between C nodes: sends requests, and handles replies. relay_compact.c sends those that
+ * go as compact frames. */
 #include "node/core/calls/relay.h"
 
 #include <string.h>
@@ -10,8 +11,11 @@
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/worker.h"
 #include "base/placement/phash2.h"
+#include "base/term/frame/frame.h"
+#include "base/term/local_buf.h"
 #include "base/util/clock.h"
 #include "base/util/hot_path.h"
+#include "base/util/load.h"
 #include "base/util/log/limits.h"
 #include "node/beam/beam.h"
 #include "node/core/calls/recalls.h"
@@ -19,7 +23,6 @@
 #include "node/core/calls/requests.h"
 #include "node/core/links.h"
 #include "node/core/membership.h"
-#include "node/core/wire/compact.h"
 
 /* ---- finding links ---- */
 
@@ -66,13 +69,6 @@ void relay_cancel(const struct reservation *res)
     pending_release(res);
 }
 
-/* Whether the route cache has changed since `version` was read. Call it between pending_reserve and pending_release. A
- * recall waits for such senders, so the request is either sent before the recall or rerouted. */
-static ON_PATH bool relay_is_stale(struct membership *m, uint64_t version)
-{
-    return __builtin_expect(routes_state(&m->routes) != version, 0);
-}
-
 /* Returns an error if the peer is a BEAM node, and the request an exactly-once cast (post), a call with an idempotency
  * key, or a live client's call. Such a peer would run each retry again. */
 static int relay_check_once(const struct node_link *link, uint8_t once)
@@ -80,14 +76,6 @@ static int relay_check_once(const struct node_link *link, uint8_t once)
     if (once == MESSAGE_ONCE_NONE || link->kind != CLUSTER_BEAM)
         return MESH_OK;
     return once & MESSAGE_FROM_CLIENT ? MESH_ENOCLIENTS : message_not_durable(once);
-}
-
-/* Returns the remaining time, rounded up, or 0 for no deadline. */
-static uint64_t relay_left_ms(uint64_t deadline_ns, uint64_t now_ns)
-{
-    if (deadline_ns == 0)
-        return 0;
-    return deadline_ns > now_ns ? (deadline_ns - now_ns + 999999) / 1000000 : 1;
 }
 
 enum send_rank relay_rank(const struct request *q)
@@ -172,7 +160,7 @@ static OFF_PATH int relay_send_as_term(struct membership *m, struct worker *w, c
     int rc = pending_reserve(calls, call ? r->message->home : w, call, m->max_requests, &res);
     if (rc != MESH_OK)
         return rc;
-    const bool is_stale = relay_is_stale(m, version);
+    const bool is_stale = routes_have_changed(&m->routes, version);
     if (!is_stale && !res.call) {
         rc = relay_cast_as_term(m, r, hash, &res);
         if (rc == MESH_OK)
@@ -192,81 +180,11 @@ static OFF_PATH int relay_send_as_term(struct membership *m, struct worker *w, c
     return rc;
 }
 
-/* Encodes a local message as a compact frame, except for its number. Returns 0 if it must be sent as a term. */
-static ON_PATH size_t relay_write_compact(struct membership *m, struct worker *w, const struct route *r, uint8_t *to)
-{
-    const struct message *message = r->message;
-    const bool call = message->kind == MESSAGE_CALL;
-    if (message->once != MESSAGE_ONCE_NONE || message->client || message->traced || r->id.len > PENDING_ID_MAX)
-        return 0;
-    const struct compact_request request = {
-        .call = call,
-        .clock = membership_clock(m),
-        .left_ms = call ? relay_left_ms(message->deadline_ns, w != NULL ? w->now_ns : clock_now_ns()) : CAST_WAIT_MS,
-        .capability = r->class->capability_name,
-        .module = r->class->module_name,
-        .id = r->id,
-        .payload = {message_term(message).data, message_term(message).len},
-        .init_arg = payload_bytes(&message->init_arg),
-        .chain = message->chain,
-        .chain_count = message->chain_count,
-        .chain_hash = m->self_hash};
-    return compact_put_request(to, &request);
-}
-
-/* Removes a call that could not be sent from the pending table. Returns false if another thread has ended it. */
-static OFF_PATH bool relay_take_back(struct pending_calls *calls, uint64_t number)
-{
-    struct request *q = pending_take(calls, number);
-    if (q != NULL)
-        request_free(q); /* the caller keeps the message */
-    return q != NULL;
-}
-
-ON_PATH int relay_send_frame(const struct node_link *to, mesh_bytes frame, uint64_t order, enum send_rank rank,
-                             struct worker *batch)
-{
-    const struct transport_ops *ops = to->m->transport.ops;
-    if (ops->append != NULL && ops->append(to->peer, frame, batch))
-        return MESH_OK;
-    const bool reply = rank == SEND_FORCED;
-    return ops->send(to->peer, frame, NULL,
-                     (struct send_options){order, (uint8_t)rank, .frame = true, .reply = reply, .batch = batch});
-}
-
 ON_PATH int relay_send(struct membership *m, struct worker *w, const struct route *r, uint32_t hash,
                        struct pending_calls *calls, uint64_t version)
 {
-    uint8_t frame[COMPACT_MAX_BYTES];
-    const bool is_compact = atomic_load_explicit(&calls->compact, memory_order_relaxed);
-    const size_t len = is_compact ? relay_write_compact(m, w, r, frame) : 0;
-    if (len == 0)
-        return relay_send_as_term(m, w, r, hash, calls, version);
-    struct reservation res;
-    uint64_t due_ns = UINT64_MAX;
-    /* Read the message now: once a call is in the pending table, another thread may complete it. */
-    const bool call = r->message->kind == MESSAGE_CALL;
-    struct worker *batch = call ? relay_batch_worker(r->message, w) : NULL;
-    int rc = call ? pending_put(calls, r, batch != NULL ? r->message->coroutine : NULL, m->max_requests, &res, &due_ns)
-                  : pending_reserve(calls, w, false, m->max_requests, &res);
-    if (rc != MESH_OK)
-        return rc;
-    if (due_ns != UINT64_MAX)
-        runner_wake_at(m, due_ns);
-    compact_put_number(frame, res.number);
-    const enum send_rank rank = call ? SEND_CALL : SEND_ONE_WAY;
-    const bool is_stale = relay_is_stale(m, version) || !res.link->compact; /* the link may have been replaced */
-    rc = is_stale ? MESH_EMOVED : relay_send_frame(res.link, (mesh_bytes){frame, len}, relay_order(hash), rank, batch);
-    if (rc != MESH_OK && call)
-        rc = relay_take_back(calls, res.number) ? rc : MESH_OK;
-    else if (rc != MESH_OK)
-        pending_cancel(&res); /* a cast has an entry if the new link is to a BEAM node */
-    else if (!call)
-        message_finish(m->runtime, w, r->message);
-    if (!call && w != NULL)
-        w->turns++; /* makes w poll sooner; the cast is written only then, and the peer idles until it is */
-    pending_release(&res);
-    return rc == MESH_ENOPROCESS ? MESH_EMOVED : rc;
+    const int rc = relay_send_compact(m, w, r, hash, calls, version);
+    return rc != MESH_ENOMATCH ? rc : relay_send_as_term(m, w, r, hash, calls, version);
 }
 
 static void relay_fill_envelope(struct membership *m, const struct request *q, struct envelope *e)
@@ -427,6 +345,25 @@ static OFF_PATH void relay_on_moved(struct node_link *from, struct worker *w, st
         request_end(m, w, q, rc);
 }
 
+/* Whether a local call accepts this typed result: its own arguments have that type, and say so. */
+static ON_PATH bool relay_accepts(const struct message *call, mesh_term result)
+{
+    return call != NULL && frame_is(payload_value(&call->body)) &&
+           load_le32(call->body.data) == frame_head(FRAME_TAG_CALL, frame_number(result));
+}
+
+/* Ends a call, which is either `message` or q, with the term of a typed result that it has not asked for. */
+static OFF_PATH void relay_end_with_term(struct node_link *from, struct worker *w, struct message *message,
+                                         struct request *q, struct envelope e)
+{
+    LOCAL_BUF(space);
+    e.value = frame_as_term((mesh_term){e.value.data, e.value.len, MESH_TERM_SOUND}, &space);
+    if (message != NULL)
+        relay_end_local(from->m, from, w, message, &e);
+    else if (q != NULL)
+        relay_forward_reply(from, q, &e);
+}
+
 ON_PATH void relay_handle_reply(struct node_link *from, struct worker *w, const struct envelope *e)
 {
     struct pending_calls *calls = link_pending(from);
@@ -436,7 +373,9 @@ ON_PATH void relay_handle_reply(struct node_link *from, struct worker *w, const 
     membership_observe_clock(m, e->clock);
     if (calls != NULL)
         q = e->op == ENVELOPE_MOVED ? pending_take(calls, e->number) : pending_take_replied(calls, e->number, &message);
-    if (message != NULL)
+    if (__builtin_expect(frame_is(e->value) && !relay_accepts(message, e->value), 0))
+        relay_end_with_term(from, w, message, q, *e);
+    else if (message != NULL)
         relay_end_local(m, from, w, message, e);
     else if (q != NULL && e->op == ENVELOPE_MOVED)
         relay_on_moved(from, w, q, e);

@@ -116,15 +116,31 @@ void probes_send_to_server(void *context, const struct route *r, const struct de
 /* Handles a peer's message if it is a probe. Returns the errors of probe_message_read, such as MESH_ENOMATCH. */
 int probes_receive(struct node_link *from, mesh_bytes bytes);
 
-/* ---- for relay.c and relay_serve.c ---- */
+/* ---- for relay.c, relay_compact.c and relay_serve.c ---- */
 
 /* Stamps an envelope with the clock and sends it as a term. Closes the link if that fails. */
 void relay_send_envelope(struct membership *m, struct node_link *to, struct envelope *e);
 
-/* Sends a compact frame. The other arguments are those of struct send_options; only a reply is SEND_FORCED.
- * Errors: the transport's. */
-int relay_send_frame(const struct node_link *to, mesh_bytes frame, uint64_t order, enum send_rank rank,
-                     struct worker *batch);
+/* Like relay_send, as a compact frame. Returns MESH_ENOMATCH, without effect, if the request must go as a term. */
+int relay_send_compact(struct membership *m, struct worker *w, const struct route *r, uint32_t hash,
+                       struct pending_calls *calls, uint64_t version);
+
+/* Sends the reply of the local process `pid` as a compact frame. Returns false if it must go as a term. */
+bool relay_reply_compact(struct node_link *to, uint64_t number, uint64_t pid, const struct payload *value);
+
+/* Returns a different send_options.order for each reply, so that a large reply does not delay the others. */
+static inline uint64_t relay_reply_order(uint64_t number)
+{
+    return UINT64_C(2) << 32 | (uint32_t)number;
+}
+
+/* Returns the remaining time, rounded up, or 0 for no deadline. */
+static inline uint64_t relay_left_ms(uint64_t deadline_ns, uint64_t now_ns)
+{
+    if (deadline_ns == 0)
+        return 0;
+    return deadline_ns > now_ns ? (deadline_ns - now_ns + 999999) / 1000000 : 1;
+}
 
 /* Copies a call chain from a local message to an envelope, and XORs each call number with this node's hash. A receiver
  * XORs them with its own hash, so a number is restored only on the node that issued it. */

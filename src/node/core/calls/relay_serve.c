@@ -6,6 +6,8 @@
 #include "actor/runtime/metrics/stats.h"
 #include "actor/runtime/routing/route_table.h"
 #include "actor/runtime/runtime.h"
+#include "base/term/frame/frame.h"
+#include "base/term/local_buf.h"
 #include "base/util/bytes.h"
 #include "base/util/half_quota.h"
 #include "base/util/hot_path.h"
@@ -14,15 +16,8 @@
 #include "node/core/calls/requests.h"
 #include "node/core/links.h"
 #include "node/core/membership.h"
-#include "node/core/wire/compact.h"
 
 /* ---- replying ---- */
-
-/* Returns a different send_options.order for each reply, so that a large reply does not delay the others. */
-static uint64_t relay_reply_order(uint64_t number)
-{
-    return UINT64_C(2) << 32 | (uint32_t)number;
-}
 
 static void relay_send_with(struct membership *m, struct node_link *to, struct envelope *e, struct send_options opts)
 {
@@ -107,6 +102,7 @@ void relay_send_recall_op(struct node_link *to, enum envelope_op op, mesh_bytes 
 static OFF_PATH void relay_reply_as_term(struct node_link *to, uint64_t number, int error, const mesh_result *result)
 {
     struct envelope e;
+    LOCAL_BUF(space);
     if (error == MESH_ESTOPPING) {
         relay_reject(to->m, to, number, error);
         return;
@@ -116,33 +112,19 @@ static OFF_PATH void relay_reply_as_term(struct node_link *to, uint64_t number, 
     e.error = error;
     if (error == MESH_OK || error == MESH_ECRASHED || error == MESH_EINIT || error == MESH_ECYCLE ||
         error == MESH_EBACKOFF || error == MESH_EBUSY)
-        e.value = result->value;
+        e.value = frame_as_term(result->value, &space);
     e.pid.number = result->pid.number;
     e.pid.creation = result->pid.creation;
     memcpy(e.pid.node, result->pid.node, strlen(result->pid.node) + 1);
     relay_send_envelope(to->m, to, &e);
 }
 
-/* Sends a reply as a compact frame. Returns false if it must be sent as a term instead. */
-static ON_PATH bool relay_reply_compact(struct node_link *to, uint64_t number, const mesh_result *result)
-{
-    struct membership *m = to->m;
-    uint8_t frame[COMPACT_MAX_BYTES];
-    if (!to->compact || !result_is_local(result))
-        return false;
-    const size_t len = compact_put_reply(frame, number, membership_clock(m), result->pid.number,
-                                         (mesh_bytes){result->value.data, result->value.len});
-    if (len > 0 &&
-        relay_send_frame(to, (mesh_bytes){frame, len}, relay_reply_order(number), SEND_FORCED, NULL) != MESH_OK)
-        m->transport.ops->close(to->peer);
-    return len > 0;
-}
-
 /* Completion callback of a peer's call. tags[0] is the call's number. */
 static PATH_ENTRY void relay_on_reply(void *context, const uint64_t tags[2], int error, const mesh_result *result)
 {
     struct node_link *to = context;
-    if (error != MESH_OK || !relay_reply_compact(to, tags[0], result))
+    const struct message *call = result->held;
+    if (error != MESH_OK || !result_is_local(result) || !relay_reply_compact(to, tags[0], call->pid, &call->reply))
         relay_reply_as_term(to, tags[0], error, result);
     link_drop(to);
 }

@@ -11,6 +11,7 @@
 #include "actor/runtime/routing/route.h"
 #include "actor/runtime/runtime.h"
 #include "base/placement/phash2.h"
+#include "base/term/frame/frame.h"
 #include "base/term/traceparent.h"
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
@@ -97,6 +98,7 @@ static mesh_bytes request_in_copy(mesh_bytes view, mesh_bytes bytes, const struc
 static mesh_term request_term_in_copy(mesh_term term, mesh_bytes bytes, const struct block *copy)
 {
     term.data = request_in_copy((mesh_bytes){term.data, term.len}, bytes, copy).data;
+    term.owner = term.data != NULL ? MESH_TERM_SOUND : NULL; /* the original may name the block that it lay in */
     return term;
 }
 
@@ -107,9 +109,29 @@ uint64_t request_deadline_ns(const struct envelope *e, uint64_t now_ns)
     return left_ms != 0 && left_ms <= ENVELOPE_LEFT_MAX_MS ? now_ns + left_ms * 1000000 : 0;
 }
 
+/* Copies a peer's request, and sets *payload to its term in the copy. Typed arguments, which end their request, are
+ * replaced with their term, since a request that waits may go on to any node. Returns NULL if out of memory. */
+static struct block *request_copy(mesh_bytes bytes, const struct envelope *e, mesh_term *payload)
+{
+    const bool is_typed = frame_is(e->payload);
+    const size_t kept = is_typed ? bytes.len - e->payload.len : bytes.len;
+    struct block *copy = block_create(kept + (is_typed ? frame_term_room(e->payload) : 0));
+    if (copy == NULL)
+        return NULL;
+    memcpy(copy->bytes, bytes.data, kept);
+    *payload = request_term_in_copy(e->payload, bytes, copy);
+    if (!is_typed)
+        return copy;
+    payload->len = (size_t)(frame_write_term(e->payload, copy->bytes + kept) - payload->data);
+    copy = block_shorten(copy, kept + payload->len);
+    payload->data = copy->bytes + kept;
+    return copy;
+}
+
 struct request *request_from_peer(struct node_link *from, mesh_bytes bytes, const struct envelope *e)
 {
-    struct block *copy = block_copy(bytes.data, bytes.len);
+    mesh_term payload;
+    struct block *copy = request_copy(bytes, e, &payload);
     struct request *q = copy != NULL ? request_alloc(e->chain_count * sizeof *e->chain) : NULL;
     if (q == NULL) {
         block_release(copy);
@@ -130,7 +152,7 @@ struct request *request_from_peer(struct node_link *from, mesh_bytes bytes, cons
     q->capability = request_in_copy(e->capability, bytes, copy);
     q->module = request_in_copy(e->module, bytes, copy);
     q->id = request_in_copy(e->id, bytes, copy);
-    q->payload = request_term_in_copy(e->payload, bytes, copy);
+    q->payload = payload;
     q->init_arg = request_term_in_copy(e->init_arg, bytes, copy);
     q->traceparent = request_in_copy(traceparent_bytes(e->traceparent), bytes, copy).data;
     q->hash = phash2_binary(q->id);

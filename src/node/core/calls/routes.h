@@ -56,6 +56,13 @@ static inline uint64_t routes_state(struct routes *routes)
     return atomic_load_explicit(&routes->state, memory_order_acquire);
 }
 
+/* Whether the cache has changed since routes_state returned `state`. Call it with a reservation, or a locked part of
+ * the pending-call table. A recall waits for such senders, so the request is either sent before it or rerouted. */
+static inline bool routes_have_changed(struct routes *routes, uint64_t state)
+{
+    return __builtin_expect(routes_state(routes) != state, 0);
+}
+
 /* Whether the cache is open, this node may run processes, and no shard is paused. Any thread. */
 static inline bool routes_serve(struct routes *routes)
 {

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "base/term/frame/frame.h"
 #include "base/term/quick.h"
 #include "base/util/bytes.h"
 #include "base/util/hot_path.h"
@@ -13,7 +14,6 @@ enum {
     COMPACT_REQUEST_BYTES = 28, /* the size of a request's header, which the chain follows */
     COMPACT_NUMBER_AT = 12,     /* the offset of the call number in a request's header */
     COMPACT_LINK_BYTES = 16,
-    COMPACT_REPLY_BYTES = 25, /* the size of a reply's header, which the value follows */
 };
 
 _Static_assert(MESH_NAME_SIZE - 1 <= UINT8_MAX, "the length of a name is one byte");
@@ -24,12 +24,14 @@ static ON_PATH uint8_t *compact_put_bytes(uint8_t *to, mesh_bytes bytes)
     return to + bytes.len;
 }
 
-ON_PATH size_t compact_put_request(uint8_t to[COMPACT_MAX_BYTES], const struct compact_request *r)
+ON_PATH size_t compact_request_bytes(const struct compact_request *r)
 {
-    const size_t len = COMPACT_REQUEST_BYTES + (size_t)r->chain_count * COMPACT_LINK_BYTES + r->capability.len +
-                       r->module.len + r->id.len + r->init_arg.len + r->payload.len;
-    if (len > COMPACT_MAX_BYTES)
-        return 0;
+    return COMPACT_REQUEST_BYTES + (size_t)r->chain_count * COMPACT_LINK_BYTES + r->capability.len + r->module.len +
+           r->id.len + r->init_arg.len;
+}
+
+ON_PATH void compact_put_request(uint8_t to[COMPACT_MAX_BYTES], const struct compact_request *r)
+{
     to[0] = r->call ? COMPACT_CALL : COMPACT_CAST;
     to[1] = (uint8_t)r->capability.len;
     to[2] = (uint8_t)r->module.len;
@@ -37,6 +39,7 @@ ON_PATH size_t compact_put_request(uint8_t to[COMPACT_MAX_BYTES], const struct c
     store_be16(to + 4, (uint16_t)r->id.len);
     store_be16(to + 6, (uint16_t)r->init_arg.len);
     store_be32(to + 8, r->left_ms <= ENVELOPE_LEFT_MAX_MS ? (uint32_t)r->left_ms : 0);
+    store_be64(to + COMPACT_NUMBER_AT, r->number);
     store_be64(to + 20, r->clock);
     to += COMPACT_REQUEST_BYTES;
     for (uint32_t i = 0; i < r->chain_count; i++, to += COMPACT_LINK_BYTES) {
@@ -47,37 +50,20 @@ ON_PATH size_t compact_put_request(uint8_t to[COMPACT_MAX_BYTES], const struct c
     to = compact_put_bytes(to, r->module);
     to = compact_put_bytes(to, r->id);
     if (r->init_arg.len > 0)
-        to = compact_put_bytes(to, r->init_arg);
-    compact_put_bytes(to, r->payload);
-    return len;
+        compact_put_bytes(to, r->init_arg);
 }
 
-ON_PATH void compact_put_number(uint8_t *request, uint64_t number)
+ON_PATH void compact_put_reply(uint8_t to[COMPACT_REPLY_BYTES], uint64_t number, uint64_t clock, uint64_t pid)
 {
-    store_be64(request + COMPACT_NUMBER_AT, number);
-}
-
-ON_PATH size_t compact_put_reply(uint8_t to[COMPACT_MAX_BYTES], uint64_t number, uint64_t clock, uint64_t pid,
-                                 mesh_bytes value)
-{
-    if (value.len > COMPACT_MAX_BYTES - COMPACT_REPLY_BYTES)
-        return 0;
     to[0] = COMPACT_REPLY;
     store_be64(to + 1, number);
     store_be64(to + 9, clock);
     store_be64(to + 17, pid);
-    compact_put_bytes(to + COMPACT_REPLY_BYTES, value);
-    return COMPACT_REPLY_BYTES + value.len;
 }
 
-/* Validates that `bytes` is empty or exactly one term. */
-static ON_PATH int compact_take_term(mesh_bytes bytes, mesh_term *out)
+static ON_PATH mesh_term compact_term_of(mesh_bytes bytes)
 {
-    if (bytes.len == 0)
-        return MESH_OK;
-    *out = (mesh_term){.data = bytes.data, .len = bytes.len, .owner = MESH_TERM_SOUND};
-    return quick_length(bytes.data, bytes.len) == bytes.len ? MESH_OK
-                                                            : mesh_term_check(bytes.data, bytes.len, NULL, NULL);
+    return bytes.len > 0 ? (mesh_term){.data = bytes.data, .len = bytes.len, .owner = MESH_TERM_SOUND} : (mesh_term){0};
 }
 
 static ON_PATH int compact_read_request(struct cursor *c, struct envelope *e)
@@ -90,7 +76,8 @@ static ON_PATH int compact_read_request(struct cursor *c, struct envelope *e)
     const size_t id_len = load_be16(head + 4), init_len = load_be16(head + 6);
     const uint8_t *links = cursor_take(c, (size_t)head[3] * COMPACT_LINK_BYTES);
     const uint8_t *names = cursor_take(c, names_len + id_len + init_len);
-    if (c->failed || number == 0 || head[1] == 0 || head[2] == 0 || id_len == 0 || memchr(names, 0, names_len) != NULL)
+    if (c->failed || c->at - head > COMPACT_MAX_BYTES || number == 0 || head[1] == 0 || head[2] == 0 || id_len == 0 ||
+        memchr(names, 0, names_len) != NULL)
         return MESH_EBADTERM;
     envelope_clear(e, head[0] == COMPACT_CALL ? ENVELOPE_CALL : ENVELOPE_CAST);
     e->capability = (mesh_bytes){names, capability_len};
@@ -103,8 +90,9 @@ static ON_PATH int compact_read_request(struct cursor *c, struct envelope *e)
     e->chain_count = head[3];
     for (uint32_t i = 0; i < e->chain_count; i++, links += COMPACT_LINK_BYTES)
         e->chain[i] = (struct chain_entry){load_be64(links), load_be64(links + 8)};
-    const int rc = compact_take_term((mesh_bytes){names + names_len + id_len, init_len}, &e->init_arg);
-    return rc == MESH_OK ? compact_take_term(cursor_rest(c), &e->payload) : rc;
+    e->init_arg = compact_term_of((mesh_bytes){names + names_len + id_len, init_len});
+    e->payload = compact_term_of(cursor_rest(c));
+    return MESH_OK;
 }
 
 static ON_PATH int compact_read_reply(struct cursor *c, struct envelope *e)
@@ -116,15 +104,66 @@ static ON_PATH int compact_read_reply(struct cursor *c, struct envelope *e)
     e->number = load_be64(head + 1);
     e->clock = load_be64(head + 9);
     e->pid.number = load_be64(head + 17);
-    return e->number != 0 ? compact_take_term(cursor_rest(c), &e->value) : MESH_EBADTERM;
+    e->value = compact_term_of(cursor_rest(c));
+    return e->number != 0 ? MESH_OK : MESH_EBADTERM;
 }
 
-ON_PATH int compact_read(mesh_bytes bytes, struct envelope *e)
+ON_PATH int compact_read_head(mesh_bytes bytes, struct envelope *e)
 {
     struct cursor c = cursor_of(bytes);
-    if (!compact_is_frame(bytes) || bytes.len > COMPACT_MAX_BYTES)
+    if (!compact_is_frame(bytes))
         return MESH_EBADTERM;
     return *c.at == COMPACT_REPLY ? compact_read_reply(&c, e) : compact_read_request(&c, e);
+}
+
+/* Validates a term of a long frame. Its limits are those of a term in an envelope, as which it may be forwarded. */
+static OFF_PATH int compact_check_long(mesh_term term, size_t max_bytes)
+{
+    const mesh_limits limits = {.bytes = max_bytes + ENVELOPE_OVERHEAD_BYTES,
+                                .depth = MESH_TERM_MAX_DEPTH - ENVELOPE_LEVELS,
+                                .elements = MESH_TERM_MAX_ELEMENTS};
+    return mesh_term_check(term.data, term.len, &limits, NULL);
+}
+
+/* Validates that `term` is empty or exactly one term. */
+static ON_PATH int compact_check(mesh_term term, bool is_long, size_t max_bytes)
+{
+    if (term.len == 0 || quick_length(term.data, term.len) == term.len)
+        return MESH_OK;
+    return is_long ? compact_check_long(term, max_bytes) : mesh_term_check(term.data, term.len, NULL, NULL);
+}
+
+/* Explains why typed values have failed their check. Only their size is no fault of the peer. */
+static OFF_PATH int compact_refuse_typed(uint32_t head, mesh_bytes values)
+{
+    return frame_check(head, values, MESH_BUF_MAX_BYTES) ? MESH_ETOOBIG : MESH_EBADTERM;
+}
+
+/* Validates typed values, which bear this node's number for their type. */
+static ON_PATH int compact_check_typed(mesh_term typed, enum envelope_op op, size_t max_bytes)
+{
+    const uint32_t head = load_le32(typed.data), tag = typed.data[0];
+    const mesh_bytes values = {typed.data + FRAME_HEAD_BYTES, typed.len - FRAME_HEAD_BYTES};
+    if (max_bytes == 0 || (tag == FRAME_TAG_RESULT) != (op == ENVELOPE_REPLY) || !frame_type_exists(head >> 8))
+        return MESH_EBADTERM;
+    return frame_check(head, values, max_bytes + ENVELOPE_OVERHEAD_BYTES) ? MESH_OK
+                                                                          : compact_refuse_typed(head, values);
+}
+
+ON_PATH int compact_read(mesh_bytes bytes, size_t max_bytes, struct envelope *e)
+{
+    const bool is_long = bytes.len > COMPACT_MAX_BYTES;
+    if (is_long && max_bytes == 0)
+        return MESH_EBADTERM;
+    int rc = compact_read_head(bytes, e);
+    if (rc == MESH_OK && is_long && bytes.len > max_bytes + ENVELOPE_OVERHEAD_BYTES)
+        rc = MESH_ETOOBIG;
+    if (rc == MESH_OK)
+        rc = compact_check(e->init_arg, is_long, max_bytes);
+    if (rc != MESH_OK)
+        return rc;
+    const mesh_term rest = e->op == ENVELOPE_REPLY ? e->value : e->payload;
+    return frame_is(rest) ? compact_check_typed(rest, e->op, max_bytes) : compact_check(rest, is_long, max_bytes);
 }
 
 ON_PATH uint64_t compact_reply_number(mesh_bytes bytes)

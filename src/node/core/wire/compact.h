@@ -2,13 +2,16 @@
  *
  * A frame takes a third of the bytes of the equivalent term, and decodes into the same struct envelope. It is not an
  * Erlang term and has no control message, so both ends must have announced support. Forwarded, traced and exactly-once
- * requests, errors and long messages are sent as terms.
+ * requests and errors are sent as terms. So are messages over COMPACT_MAX_BYTES, unless both ends have *full* compact
+ * frames. Everything before the payload or value, which is the *head*, is within that length even then.
  *
  *    request  u8 1 (call) or 2 (cast), u8 c, u8 m, u8 links, u16 i, u16 a, u32 left, u64 number, u64 clock,
  *             links × (u64 pid, u64 call), c bytes capability, m module, i id, a init_arg, the rest payload
  *    reply    u8 3, u64 number, u64 clock, u64 pid, the rest value
  *
- * Integers are big-endian, and an empty term is nil. All functions are pure. */
+ * Integers are big-endian, and an empty term is nil. With full compact frames, a payload or a value may be typed
+ * (base/term/frame/frame.h). It then bears the receiver's number for its type, and is decoded as it is. All functions
+ * are pure. */
 #ifndef NODE_CORE_WIRE_COMPACT_H
 #define NODE_CORE_WIRE_COMPACT_H
 
@@ -20,7 +23,7 @@
 
 enum compact_kind { COMPACT_CALL = 1, COMPACT_CAST, COMPACT_REPLY };
 
-enum { COMPACT_MAX_BYTES = ENCODED_INLINE_BYTES };
+enum { COMPACT_MAX_BYTES = ENCODED_INLINE_BYTES, COMPACT_REPLY_BYTES = 25 };
 
 static inline bool compact_is_frame(mesh_bytes bytes)
 {
@@ -30,27 +33,30 @@ static inline bool compact_is_frame(mesh_bytes bytes)
 /* A request that goes straight from its origin to a peer. The fields mean the same as in struct envelope. */
 struct compact_request {
     bool call;
-    uint64_t clock, left_ms;
+    uint64_t number, clock, left_ms;
     mesh_bytes capability, module, id;
-    mesh_bytes payload, init_arg; /* encoded terms; empty stands for nil */
+    mesh_bytes init_arg; /* an encoded term; empty stands for nil */
     const struct chain_entry *chain;
     uint32_t chain_count;
     uint64_t chain_hash; /* XORed into each element's `call` when encoding */
 };
 
-/* Encodes a request except for its number. Returns the length, or 0 if it does not fit. */
-size_t compact_put_request(uint8_t to[COMPACT_MAX_BYTES], const struct compact_request *r);
+/* Returns the length of a request's head. */
+size_t compact_request_bytes(const struct compact_request *r);
 
-/* Fills in the number of an encoded request. */
-void compact_put_number(uint8_t *request, uint64_t number);
+/* Encodes the head of a request, which must have at most COMPACT_MAX_BYTES. */
+void compact_put_request(uint8_t to[COMPACT_MAX_BYTES], const struct compact_request *r);
 
-/* Encodes the reply of the local process with number `pid`. Returns the length, or 0 if it does not fit. */
-size_t compact_put_reply(uint8_t to[COMPACT_MAX_BYTES], uint64_t number, uint64_t clock, uint64_t pid,
-                         mesh_bytes value);
+/* Encodes the head of a reply from the local process with number `pid`. */
+void compact_put_reply(uint8_t to[COMPACT_REPLY_BYTES], uint64_t number, uint64_t clock, uint64_t pid);
 
 /* Decodes a frame into an envelope, which points into `bytes`. A reply's pid has only its number set, since its node is
- * the sender. Errors: MESH_EBADTERM, MESH_ETOOBIG, MESH_ENOMEM. */
-int compact_read(mesh_bytes bytes, struct envelope *e);
+ * the sender. max_bytes is as for envelope_read, or 0 if the peer lacks full compact frames. Errors: MESH_EBADTERM,
+ * MESH_ETOOBIG, MESH_ENOMEM. */
+int compact_read(mesh_bytes bytes, size_t max_bytes, struct envelope *e);
+
+/* Decodes the head, after which `bytes` may end anywhere. The terms in *e are not validated. MESH_EBADTERM. */
+int compact_read_head(mesh_bytes bytes, struct envelope *e);
 
 /* Returns the call number in a reply frame, or 0 for any other message. */
 uint64_t compact_reply_number(mesh_bytes bytes);

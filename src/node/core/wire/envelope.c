@@ -183,7 +183,7 @@ static size_t envelope_max_size(const struct envelope *e)
 /* Whether a term would exceed the nesting limit once it is in an envelope. The peer would then close the link. */
 static OFF_PATH bool envelope_is_too_deep(mesh_term term)
 {
-    enum { ENVELOPE_LEVELS = 2, ENVELOPE_LEVEL_MIN_BYTES = 2 };
+    enum { ENVELOPE_LEVEL_MIN_BYTES = 2 };
     const mesh_limits limits = {
         .bytes = term.len, .depth = MESH_TERM_MAX_DEPTH - ENVELOPE_LEVELS, .elements = UINT32_MAX};
     return term.len / ENVELOPE_LEVEL_MIN_BYTES > limits.depth &&

@@ -1,7 +1,8 @@
 /* Envelopes: calls, casts and replies between C nodes, encoded as {mesh, Version, Op, #{Key => Value}}
  * (docs/internals/protocol.md).
  *
- * A decoded envelope points into the received bytes, and its terms are validated. Unknown keys are skipped; a known key
+ * A decoded envelope points into the received bytes, and its terms are validated. Only in one from a compact frame
+ * may the payload or the value be typed instead (base/term/frame/frame.h). Unknown keys are skipped; a known key
  * with a value of the wrong type is malformed. Messages exactly as envelope_write produces them take a fast path
  * (envelope.c), and all others a general decoder (envelope_any.c). Common requests and replies also have a shorter
  * encoding (compact.h). All functions are pure. */
@@ -20,6 +21,7 @@
 #define ENVELOPE_VERSION 1u
 #define ENVELOPE_LEFT_MAX_MS UINT64_C(0x7ffffffe) /* a longer timeout means no deadline */
 #define ENVELOPE_OVERHEAD_BYTES 16384u            /* the most bytes that an envelope adds to its terms */
+#define ENVELOPE_LEVELS 2u                        /* the levels of nesting that it adds */
 
 enum envelope_op {
     ENVELOPE_CALL,

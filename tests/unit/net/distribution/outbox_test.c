@@ -408,17 +408,18 @@ TEST(frames_are_appended_in_order_and_within_the_limit)
 {
     struct wire w;
     begin(&w, &(struct outbox_limits){.bytes = 30});
-    assert_false(outbox_append(&w.box, mesh_str("xxx"))); /* there is no chunk */
+    assert_false(outbox_append(&w.box, mesh_str("x"), mesh_str("xx"))); /* there is no chunk */
     assert_int_equal(put(&w, 'a', 0, 1), MESH_OK);
-    assert_true(outbox_append(&w.box, mesh_str("bbb")));
-    assert_true(outbox_append(&w.box, mesh_str("ccc")));
-    assert_false(outbox_append(&w.box, mesh_str("xxx")));
+    assert_true(outbox_append(&w.box, mesh_str("b"), mesh_str("bb")));
+    assert_true(outbox_append(&w.box, mesh_str("c"), mesh_str("cc")));
+    assert_false(outbox_append(&w.box, mesh_str("x"), mesh_str("xx")));
     assert_int_equal(outbox_count_owed(&w.box, true), w.box.bytes);
     assert_int_equal(put(&w, 'L', LARGE, 1), MESH_OK); /* starts after the appended bytes */
     write_all(&w);
     assert_int_equal(put(&w, 'd', 0, 1), MESH_OK);
     assert_int_equal(put(&w, 'M', LARGE, 1), MESH_OK);
-    assert_false(outbox_append(&w.box, mesh_str("xxx"))); /* it might overtake its sender's large message */
+    assert_false(
+        outbox_append(&w.box, mesh_str("x"), mesh_str("xx"))); /* it might overtake its sender's large message */
     write_all(&w);
     assert_string_equal(w.order, "abcLdM");
     end(&w);

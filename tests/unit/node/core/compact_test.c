@@ -3,6 +3,7 @@
 
 #include <mesh.h>
 
+#include "base/util/bytes.h"
 #include "node/core/wire/compact.h"
 
 #define BYTES(text) ((mesh_bytes){text, sizeof(text) - 1})
@@ -29,23 +30,22 @@ static const char a_reply[] = "\3"
 static struct compact_request a_request(void)
 {
     return (struct compact_request){.call = true,
+                                    .number = UINT64_C(0x0102030405060708),
                                     .clock = 9,
                                     .left_ms = 4999,
                                     .capability = mesh_str("game"),
                                     .module = mesh_str("Room"),
                                     .id = mesh_str("r1"),
-                                    .payload = BYTES("h\2a\1w\2ok"),
                                     .init_arg = BYTES("a\7"),
                                     .chain = a_chain,
                                     .chain_count = 1,
                                     .chain_hash = 1};
 }
 
-static mesh_bytes put(uint8_t *to, const struct compact_request *r)
+static mesh_bytes put(uint8_t *to, const struct compact_request *r, mesh_bytes payload)
 {
-    const size_t len = compact_put_request(to, r);
-    compact_put_number(to, UINT64_C(0x0102030405060708));
-    return (mesh_bytes){to, len};
+    compact_put_request(to, r);
+    return (mesh_bytes){to, (size_t)(bytes_put(to + compact_request_bytes(r), payload.data, payload.len) - to)};
 }
 
 static void assert_bytes(mesh_bytes is, mesh_bytes expected)
@@ -59,8 +59,8 @@ TEST(test_call_round_trip)
     uint8_t bytes[COMPACT_MAX_BYTES];
     const struct compact_request r = a_request();
     struct envelope e;
-    assert_bytes(put(bytes, &r), BYTES(a_call));
-    assert_int_equal(compact_read(BYTES(a_call), &e), MESH_OK);
+    assert_bytes(put(bytes, &r, BYTES("h\2a\1w\2ok")), BYTES(a_call));
+    assert_int_equal(compact_read(BYTES(a_call), 0, &e), MESH_OK);
     assert_true(e.op == ENVELOPE_CALL && e.number == UINT64_C(0x0102030405060708));
     assert_true(e.clock == 9 && e.left_ms == 4999 && e.hops == 1 && !e.followed && e.traceparent == NULL);
     assert_true(e.chain_count == 1 && e.chain[0].pid == 1 && e.chain[0].call == 3);
@@ -78,9 +78,9 @@ TEST(test_cast_with_nil_payload)
     struct compact_request r = a_request();
     struct envelope e;
     r.call = false;
-    r.payload = r.init_arg = (mesh_bytes){NULL, 0};
+    r.init_arg = (mesh_bytes){NULL, 0};
     r.left_ms = UINT64_C(1) << 32 | 5; /* no end, and not 5 ms */
-    assert_int_equal(compact_read(put(bytes, &r), &e), MESH_OK);
+    assert_int_equal(compact_read(put(bytes, &r, BYTES("")), 0, &e), MESH_OK);
     assert_true(e.op == ENVELOPE_CAST && e.number == 0 && e.left_ms == 0);
     assert_true(e.payload.data == NULL && e.init_arg.data == NULL);
 }
@@ -90,27 +90,42 @@ TEST(test_reply_round_trip)
     uint8_t bytes[COMPACT_MAX_BYTES];
     const uint64_t pid = UINT64_C(1) << 32 | 64;
     struct envelope e;
-    assert_bytes((mesh_bytes){bytes, compact_put_reply(bytes, 256, 9, pid, BYTES("a\5"))}, BYTES(a_reply));
-    assert_int_equal(compact_read(BYTES(a_reply), &e), MESH_OK);
+    compact_put_reply(bytes, 256, 9, pid);
+    assert_memory_equal(bytes, a_reply, COMPACT_REPLY_BYTES);
+    assert_int_equal(compact_read(BYTES(a_reply), 0, &e), MESH_OK);
     assert_true(e.op == ENVELOPE_REPLY && e.number == 256 && e.clock == 9 && e.error == MESH_OK);
     assert_true(e.pid.number == pid && e.pid.node[0] == '\0');
     assert_int_equal(mesh_match(e.value, "5"), MESH_OK);
     assert_int_equal(compact_reply_number(BYTES(a_reply)), 256);
 }
 
-TEST(test_long_message_does_not_fit)
+/* Decodes a reply of `len` bytes, whose value is a binary. */
+static int read_long(size_t len, size_t max_bytes)
 {
-    static const uint8_t zeros[COMPACT_MAX_BYTES];
-    uint8_t *bytes = malloc(COMPACT_MAX_BYTES); /* a sanitizer sees its end */
-    struct compact_request r = a_request();
-    const size_t room = COMPACT_MAX_BYTES - BYTES(a_call).len + r.payload.len;
-    r.payload = (mesh_bytes){zeros, room};
-    assert_int_equal(compact_put_request(bytes, &r), COMPACT_MAX_BYTES);
-    r.payload.len++;
-    assert_int_equal(compact_put_request(bytes, &r), 0);
-    assert_int_equal(compact_put_reply(bytes, 1, 1, 1, (mesh_bytes){zeros, COMPACT_MAX_BYTES - 25}), COMPACT_MAX_BYTES);
-    assert_int_equal(compact_put_reply(bytes, 1, 1, 1, (mesh_bytes){zeros, COMPACT_MAX_BYTES - 24}), 0);
+    struct envelope e;
+    uint8_t *bytes = calloc(1, len);
+    compact_put_reply(bytes, 1, 1, 1);
+    bytes[COMPACT_REPLY_BYTES] = 109;
+    store_be32(bytes + COMPACT_REPLY_BYTES + 1, (uint32_t)(len - COMPACT_REPLY_BYTES - 5));
+    const int rc = compact_read((mesh_bytes){bytes, len}, max_bytes, &e);
     free(bytes);
+    return rc;
+}
+
+TEST(test_long_frames_need_support_and_have_a_limit)
+{
+    assert_int_equal(read_long(COMPACT_MAX_BYTES, 0), MESH_OK);
+    assert_int_equal(read_long(COMPACT_MAX_BYTES + 1, 0), MESH_EBADTERM);
+    assert_int_equal(read_long(1000 + ENVELOPE_OVERHEAD_BYTES, 1000), MESH_OK);
+    assert_int_equal(read_long(1001 + ENVELOPE_OVERHEAD_BYTES, 1000), MESH_ETOOBIG);
+}
+
+TEST(test_head_is_read_from_a_prefix)
+{
+    struct envelope e;
+    assert_int_equal(compact_read_head((mesh_bytes){a_call, 58}, &e), MESH_OK);
+    assert_true(e.op == ENVELOPE_CALL && e.number == UINT64_C(0x0102030405060708));
+    assert_int_equal(compact_read_head((mesh_bytes){a_call, 55}, &e), MESH_EBADTERM);
 }
 
 /* Decodes a compact frame with some of its bytes overwritten. */
@@ -120,7 +135,7 @@ static int read_changed(mesh_bytes frame, size_t at, size_t count, uint8_t value
     uint8_t *copy = malloc(frame.len + 1);
     memcpy(copy + 1, frame.data, frame.len);
     memset(copy + 1 + at, value, count);
-    const int rc = compact_read((mesh_bytes){copy + 1, frame.len}, &e);
+    const int rc = compact_read((mesh_bytes){copy + 1, frame.len}, 0, &e);
     free(copy);
     return rc;
 }

@@ -38,7 +38,6 @@ static struct fixture begin(void)
     f.m->runtime = must_calloc(1, sizeof *f.m->runtime);
     f.m->runtime->limits = limits_create(do_nothing, NULL);
     f.link->m = f.m;
-    f.link->compact = true;
     atomic_init(&f.link->refs, 1);
     pending_open(f.table, f.link);
     released = 0;
@@ -233,15 +232,13 @@ static int put(struct fixture *f, struct class *class, struct message *message, 
 {
     char id[PENDING_ID_MAX];
     const struct route r = {.class = class, .id = {id, sizeof id}, .message = message};
-    struct reservation res;
     uint64_t due_ns = UINT64_MAX;
     memset(id, 'x', sizeof id);
-    const int rc = pending_put(f->table, &r, NULL, 4, &res, &due_ns);
+    message->kind = MESSAGE_CALL;
+    struct pending_part *part = pending_lock(f->table, NULL);
+    const int rc = pending_put(f->table, part, &r, NULL, 4, number, &due_ns);
+    pending_unlock(part);
     memset(id, 0, sizeof id);
-    if (rc == MESH_OK) {
-        *number = res.number;
-        pending_release(&res);
-    }
     return rc;
 }
 
@@ -280,9 +277,8 @@ TEST(test_calls_without_a_request)
     pending_close(f.table, &out);
     assert_is_request_of((struct request *)out.next, &class, &calls[3]);
     assert_int_equal(waiting(&f), 0);
-    f.link->compact = false;
-    pending_open(f.table, f.link);
     assert_int_equal(put(&f, &class, &calls[0], &none), MESH_EMOVED);
+    pending_open(f.table, f.link);
     end(&f);
 }
 

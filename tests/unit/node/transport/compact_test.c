@@ -3,6 +3,7 @@
 #include "support/fixtures/setup.h"
 #include "support/net/nodes.h"
 
+#include "base/util/minmax.h"
 #include "node/core/calls/pending_calls.h"
 #include "node/core/wire/compact.h"
 
@@ -12,10 +13,10 @@ static mesh_node *caller, *server;
 
 static bool is_echoed(size_t id_len, size_t len)
 {
-    char text[LONGEST];
+    char *text = malloc(len + id_len);
     mesh_result result;
     mesh_bytes back = {NULL, 0};
-    memset(text, (int)(id_len + len), sizeof text);
+    memset(text, (int)(id_len + len), len + id_len);
     const mesh_request to = {.module = "Echo", .capability = "far", .id = {text, id_len}, .timeout_ms = PATIENCE_MS};
     const mesh_bytes sent = {text, len};
     const bool is = mesh_callf(caller, &to, &result, "~b", sent) == MESH_OK &&
@@ -23,6 +24,7 @@ static bool is_echoed(size_t id_len, size_t len)
                     memcmp(back.data, text, len) == 0 && result.pid.number != 0 &&
                     strcmp(result.pid.node, mesh_node_name(server)) == 0;
     mesh_result_release(&result);
+    free(text);
     return is;
 }
 
@@ -70,6 +72,22 @@ TEST(every_size_is_delivered)
     assert_int_equal(mesh_spawn(caller, call_all_sizes, NULL, &task), MESH_OK);
     assert_int_equal(mesh_await(task, PATIENCE_MS, &wrong), MESH_OK);
     assert_int_equal(wrong, 0);
+}
+
+/* Sizes that fill a chunk of the send queue, a packet, and several fragments. As a term, each way adds 150 bytes. */
+TEST(long_messages_use_compact_frames)
+{
+    static const size_t sizes[] = {1000, 16300, 16400, 65400, 65536, 200000};
+    assert_true(is_echoed(3, 3));
+    for (size_t i = 0; i < sizeof sizes / sizeof *sizes; i++) {
+        uint64_t least = UINT64_MAX; /* ticks and the cluster's messages add to some rounds */
+        for (int round = 0; round < 8; round++) {
+            const uint64_t before = cluster_stats_of(caller).bytes_in;
+            assert_true(is_echoed(3, sizes[i]));
+            least = min_u64(least, cluster_stats_of(caller).bytes_in - before);
+        }
+        assert_in_range(least, sizes[i], sizes[i] + 100 + sizes[i] / 1000); /* fragments have headers */
+    }
 }
 
 /* As a term a reply has over 150 bytes. A call goes as one, too, while the cluster is at work. */
