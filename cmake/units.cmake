@@ -18,7 +18,7 @@ mesh_define_unit(path -O3
     "base/util/(clock|hash_table|utf8|threads/simulation|threads/wait)$"
     "base/placement/phash2"
     "base/containers/(arena|backoff|buffers|context|id_table|pids|runq|wheel)"
-    "base/term/(block|build|check|hash|head|match|pattern|quick|read|structure|write|fields/method)$"
+    "base/term/(block|build|check|hash|head|match|pattern|quick|read|structure|write)$" "base/term/frame/(native_copy|signature|values)"
     "actor/runtime/(classes|runtime|crash/crash_drain|crash/quarantine|hazards/losses)$"
     "actor/runtime/call/(call|deferred_reply|dispatch|incoming|lobby|offer|queue|result|ticket)"
     "actor/runtime/message/(backlog|message|pack|signals)"

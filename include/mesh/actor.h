@@ -115,10 +115,10 @@ MESH_API __attribute__((format(printf, 1, 2))) const char *mesh_textf(const char
     static const mesh_dispatcher_ tag##_dispatcher_ MESH_UNUSED_; /* MESH_ACTOR initializes it */                      \
     MESH_MAP_(MESH_DECLARE_, tag, __VA_ARGS__)                                                                         \
     static const mesh_method tag##_methods_[] MESH_UNUSED_ = {MESH_MAP_(MESH_DESCRIBE_, tag, __VA_ARGS__) {0}};        \
-    static inline MESH_UNUSED_ int tag##_serve_(mesh_process *mesh_self_ MESH_UNUSED_,                                 \
-        void *mesh_state_ MESH_UNUSED_, mesh_frame_ *mesh_frame MESH_UNUSED_)                                          \
+    MESH_MAP_(MESH_SERVE_, tag, __VA_ARGS__)                                                                           \
+    static inline MESH_UNUSED_ mesh_serve_fn_ tag##_select_(const mesh_typed_method_ *mesh_method_ MESH_UNUSED_)       \
     {                                                                                                                  \
-        MESH_MAP_(MESH_SERVE_, tag, __VA_ARGS__) return MESH_EINVAL;                                                   \
+        MESH_MAP_(MESH_SELECT_, tag, __VA_ARGS__) return NULL;                                                         \
     }                                                                                                                  \
     extern MESH_HIDDEN_ mesh_module tag##_module
 
@@ -141,7 +141,7 @@ MESH_API __attribute__((format(printf, 1, 2))) const char *mesh_textf(const char
             .methods = tag##_methods_, .traits = MESH_MODULE_TYPED_, .init = mesh_given_->init ? tag##_init_ : NULL,   \
             .restore = mesh_given_->restore ? tag##_restore_ : NULL, MESH_SETTINGS_(MESH_COPY_)};                      \
     }                                                                                                                  \
-    static const mesh_dispatcher_ tag##_dispatcher_ = {tag##_serve_};                                                  \
+    static const mesh_dispatcher_ tag##_dispatcher_ = {tag##_select_};                                                 \
     MESH_PLUGIN_NOTE_;                                                                                                 \
     extern MESH_API const mesh_module *const mesh_plugin_actor_##tag;                                                  \
     const mesh_module *const mesh_plugin_actor_##tag = &tag##_module;                                                  \
@@ -484,15 +484,17 @@ MESH_SLOTS_(MESH_EMPTY_SLOT_, ~)
     struct m##_frame_ { mesh_frame_ head; MESH_VALUES_(MESH_IN_FRAME_, m, list) };                                     \
     static const mesh_field m##_rows_[] MESH_UNUSED_ = {MESH_VALUES_(MESH_IN_ROWS_, m, list) {0}};                     \
     _Static_assert(sizeof text <= sizeof(((mesh_typed_method_ *)0)->name), text " is too long for a method's name");   \
+    static mesh_method_slot_ m##_slot_ MESH_UNUSED_;                                                                   \
     static const mesh_typed_method_ m##_method_ MESH_UNUSED_ = {MESH_RESULT_(MESH_RESULT_ROW_, m, R)                   \
         .prefix = {104, sizeof m##_rows_ / sizeof(mesh_field), 119, sizeof text - 1}, .name = text,                    \
-        .module = tag##_name_, .parameters = m##_rows_, .frame_size = sizeof(struct m##_frame_),                       \
+        .module = tag##_name_, .parameters = m##_rows_, .frame_size = sizeof(struct m##_frame_), .slot = &m##_slot_,   \
         .is_const = _Generic((C int *)0, int *: false, const int *: true)};                                            \
     struct m##_packed_ { struct m##_frame_ frame[1]; };                                                                \
     MESH_CALLER_(struct m##_packed_, m##_message_, #m " takes " #list ", except for a mesh_process *")                 \
         (mesh_node *mesh_method_ MESH_UNUSED_ MESH_VALUES_(MESH_OF_CALLER_, m, list))                                  \
     {                                                                                                                  \
         struct m##_packed_ mesh_packed_ = {{{.head.method = &m##_method_}}};                                           \
+        mesh_packed_.frame->head.head = __atomic_load_n(&m##_slot_.head, __ATOMIC_RELAXED);                            \
         MESH_VALUES_(MESH_PACK_, m, list) return mesh_packed_;                                                         \
     }                                                                                                                  \
     MESH_CALLED_AS_(m##_message_)                                                                                      \
@@ -507,15 +509,20 @@ MESH_SLOTS_(MESH_EMPTY_SLOT_, ~)
     }                                                                                                                  \
     MESH_CALLED_AS_(m##_call_) MESH_USED_AS_(m##_error_)
 
-/* Its row in the module's methods, and the statement that calls it with a frame. */
+/* Its row in the module's methods, the function that calls it with a frame, and the statement that returns that. */
 #define MESH_DESCRIBE_(tag, m) MESH_METHOD_(MESH_DESCRIBE_ONE_, tag, m)
 #define MESH_DESCRIBE_ONE_(tag, m, text, ...)                                                                          \
     {.name = text, .typed = &m##_method_, .dispatcher = &tag##_dispatcher_},
 #define MESH_SERVE_(tag, m) MESH_METHOD_(MESH_SERVE_ONE_, tag, m)
 #define MESH_SERVE_ONE_(tag, m, text, R, list, is_const)                                                               \
-    if (mesh_frame->method == &m##_method_)                                                                            \
+    static inline MESH_UNUSED_ int m##_serve_(mesh_process *mesh_self_ MESH_UNUSED_, void *mesh_state_,                \
+                                              mesh_frame_ *mesh_frame MESH_UNUSED_)                                    \
+    {                                                                                                                  \
         return m(mesh_state_ MESH_PARAMETERS_(MESH_UNPACK_, MESH_UNPACK_SELF_, m, list)                                \
-                 MESH_RESULT_(MESH_UNPACK_RESULT_, m, R));
+                 MESH_RESULT_(MESH_UNPACK_RESULT_, m, R));                                                             \
+    }
+#define MESH_SELECT_(tag, m) MESH_METHOD_(MESH_SELECT_ONE_, tag, m)
+#define MESH_SELECT_ONE_(tag, m, ...) if (mesh_method_ == &m##_method_) return m##_serve_;
 
 /* f(member) for the members of mesh_module that MESH_ACTOR passes on; a declaration of one; and its initializer. */
 #define MESH_SETTINGS_(f)                                                                                              \

@@ -36,6 +36,12 @@ typedef struct mesh_method {
         (name), (argument), (result), NULL, NULL                                                                       \
     }
 
+/* The library's variables for a method, which it sets once. Internal. */
+typedef struct mesh_method_slot_ {
+    const void *plan;
+    uint32_t head; /* for mesh_frame_ */
+} mesh_method_slot_;
+
 /* A method of MESH_METHODS (mesh/actor.h). Internal. */
 typedef struct mesh_typed_method_ {
     uint8_t prefix[4]; /* of its message, before the name: a tuple's tag and arity, and an atom's tag and length */
@@ -43,6 +49,7 @@ typedef struct mesh_typed_method_ {
     const char *module;
     const mesh_field *parameters; /* as members of the frame */
     mesh_field result;            /* zeroed for void */
+    mesh_method_slot_ *slot;
     uint32_t frame_size;
     bool is_const;
 } mesh_typed_method_;
@@ -52,12 +59,14 @@ typedef struct mesh_frame_ {
     const mesh_typed_method_ *method;
     void *result;
     bool is_unfit; /* an integer does not fit its parameter */
+    uint32_t head; /* unless 0, this and the arguments after it are the message */
 } mesh_frame_;
 
-/* Calls the method of a frame. Internal. */
+/* Returns the function that calls a method with a frame. Internal. */
 struct mesh_process;
+typedef int (*mesh_serve_fn_)(struct mesh_process *self, void *state, mesh_frame_ *frame);
 typedef struct mesh_dispatcher_ {
-    int (*serve)(struct mesh_process *self, void *state, mesh_frame_ *frame);
+    mesh_serve_fn_ (*select)(const mesh_typed_method_ *method);
 } mesh_dispatcher_;
 
 /* The kind of a mesh_shape, and its use of the members. The numbers are part of the ABI. Internal. */

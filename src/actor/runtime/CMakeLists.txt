@@ -81,6 +81,7 @@ mesh_sources(
     scheduler/trim.c
     typed/defaults.c
     typed/leftovers.c
+    typed/method_table.c
     typed/methods.c
     typed/pointers.c
     typed/salvage.c

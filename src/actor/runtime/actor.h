@@ -50,6 +50,7 @@ struct module {
     atomic_bool skips_snapshot, skips_terminate;
     const void *_Atomic complete_rows[16]; /* a cache of the types that module_check_row has accepted. Relaxed */
     _Atomic uint64_t held_results;    /* counts unreleased call results, to report leaks. Relaxed: read after a stop */
+    struct method_table *methods;     /* owned; NULL unless it is a typed C actor */
     struct module_versions *versions; /* the versions that `ops` forwards to; NULL unless reloadable (versions.h) */
     struct schema_build *schemas;     /* the schemas of the types that the module saves; NULL if none are checked */
     struct module *next;

@@ -16,6 +16,7 @@
 #include "actor/runtime/reload/reload.h"
 #include "actor/runtime/reload/versions.h"
 #include "actor/runtime/runtime.h"
+#include "actor/runtime/typed/method_table.h"
 #include "actor/runtime/typed/typed_state.h"
 #include "base/schema/unlisted.h"
 #include "base/term/fields/method.h"
@@ -132,6 +133,7 @@ void module_init(struct module *m, struct runtime *rt, const mesh_module *defini
     m->watches_pointers = (m->pointers & FIELDS_CACHED) != 0 || rt->options.guard_states;
     m->is_plain = (m->pointers & FIELDS_KEPT) == 0 && !rt->options.guard_states;
     typed_state_wrap(&m->ops);
+    m->methods = method_table_create(definition);
     m->handle_other_info = m->ops.handle_info;
     if (m->ops.handle_returned != NULL)
         m->ops.handle_info = module_handle_info_or_return;
@@ -145,6 +147,7 @@ void module_init(struct module *m, struct runtime *rt, const mesh_module *defini
 void module_fini(struct module *m)
 {
     build_fini(&m->build);
+    method_table_destroy(m->methods);
     free(m->defaults);
     free((char *)m->ops.name);
 }

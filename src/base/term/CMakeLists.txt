@@ -10,6 +10,8 @@ mesh_sources(
     fields/pieces.c
     fields/read.c
     fields/write.c
+    frame/native_copy.c
+    frame/native_plan.c
     frame/signature.c
     frame/values.c
     hash.c

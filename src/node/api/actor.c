@@ -15,11 +15,15 @@
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/typed/scratch.h"
 #include "base/containers/arena.h"
+#include "base/containers/buffers.h"
 #include "base/term/fields/memory.h"
 #include "base/term/fields/method.h"
+#include "base/term/frame/native.h"
 #include "base/term/local_buf.h"
 #include "base/term/text/outline.h"
+#include "base/term/wire.h"
 #include "base/util/alloc.h"
+#include "base/util/bytes.h"
 #include "base/util/clock.h"
 #include "node/api/check.h"
 #include "node/core/node.h"
@@ -84,27 +88,44 @@ static int api_actor_keep(const mesh_field *row, void *value, struct arena *memo
     return room != NULL ? MESH_OK : MESH_ENOMEM;
 }
 
-/* Reads a result that is not void from a term in the reply, and sets *out, which may be NULL, only on success. */
-static ON_PATH int api_actor_read(const mesh_field *row, void *out, const mesh_term *term, mesh_result *reply,
-                                  bool is_kept, struct fields_fault *fault)
+/* Reads a term, or the frame that is the reply's value, into a result. The reply of a caller that keeps it, or
+ * whose result cannot hold the frame, becomes a term. */
+static int api_actor_decode(const mesh_typed_method_ *method, void *value, const mesh_term *term, mesh_result *reply,
+                            bool is_kept, struct fields_input *in, struct fields_fault *fault)
 {
+    const bool is_read = frame_is(*term) && native_read(&native_plan_of(method)->result, *term, value,
+                                                        (struct native_memory){in->memory, .copies = true});
+    if ((is_kept || !is_read) && result_make_term(reply) != MESH_OK)
+        return fields_fail(fault, MESH_ENOMEM, "%s", mesh_strerror(MESH_ENOMEM));
+    if (is_read)
+        return MESH_OK;
+    mesh_reader r = mesh_reader_of(*term);
+    (void)fields_set_value_default(&method->result, memset(value, 0, method->result.size)); /* it owns no memory */
+    return fields_read_value(&method->result, value, &r, in, fault);
+}
+
+/* Reads a result that is not void from the reply's value, or from a term in it. Sets the caller's variable, if there is
+ * one, only on success. */
+static int api_actor_read(const mesh_frame_ *frame, const mesh_term *term, mesh_result *reply, bool is_kept,
+                          struct fields_fault *fault)
+{
+    const mesh_field *row = &frame->method->result;
+    void *out = frame->result;
     struct arena *memory = NULL;
     struct fields_input in = {.source = FIELDS_REPLY, .memory = &memory};
-    mesh_reader r = mesh_reader_of(*term);
     max_align_t space[4];
-    void *value = row->size <= sizeof space ? space : malloc(row->size);
+    void *value = row->size <= sizeof space ? space : buffers_get(row->size);
     if (value == NULL)
         return fields_fail(fault, MESH_ENOMEM, "%s", mesh_strerror(MESH_ENOMEM));
-    (void)fields_set_value_default(row, memset(value, 0, row->size)); /* a default owns no memory */
-    int rc = fields_read_value(row, value, &r, &in, fault);
+    int rc = api_actor_decode(frame->method, value, term, reply, is_kept, &in, fault);
     if (rc != MESH_OK || out == NULL)
         arena_free(memory);
     else if (memory != NULL && (rc = api_actor_keep(row, value, memory, is_kept ? reply : NULL)) != MESH_OK)
         (void)fields_fail(fault, rc, "%s", mesh_strerror(rc));
     if (rc == MESH_OK && out != NULL)
-        memcpy(out, value, row->size);
+        copy_bytes(out, value, row->size);
     if (value != space)
-        free(value);
+        buffers_put(value, row->size);
     return rc;
 }
 
@@ -117,7 +138,7 @@ static OFF_PATH int api_actor_open_reply(const mesh_frame_ *frame, mesh_result *
     mesh_reason why;
     int rc = misfit != MESH_ENOMEM ? mesh_cpp_open_reply(reply, misfit, &content) : misfit;
     if (rc == MESH_OK && row->kind != MESH_FIELD_END_)
-        rc = api_actor_read(row, frame->result, &content, reply, is_kept, fault);
+        rc = api_actor_read(frame, &content, reply, is_kept, fault);
     if (rc == MESH_OK)
         return rc;
     if (rc == MESH_EREFUSED) {
@@ -133,7 +154,7 @@ static OFF_PATH int api_actor_open_reply(const mesh_frame_ *frame, mesh_result *
     return diagnosis_explain("mesh_invoke", rc, "the result of %s: %.120s", frame->method->name, why.text);
 }
 
-/* Reads a method's reply, unless it is the :ok or the small integer that mesh_invoke_frame reads itself. */
+/* Reads a method's reply, unless it is the :ok or the flat frame that mesh_invoke_frame reads itself. */
 static OFF_PATH int api_actor_take_reply(const mesh_frame_ *frame, mesh_result *reply, bool is_kept)
 {
     const mesh_field *row = &frame->method->result;
@@ -141,7 +162,7 @@ static OFF_PATH int api_actor_take_reply(const mesh_frame_ *frame, mesh_result *
     const int misfit = row->kind == MESH_FIELD_END_ ? MESH_CPP_FOR_VOID
                        : row->kind == MESH_FIELD_VIEW_ && mesh_cpp_may_be_error(reply->value)
                            ? MESH_CPP_FOR_C_TERM
-                           : api_actor_read(row, frame->result, &reply->value, reply, is_kept, &fault);
+                           : api_actor_read(frame, &reply->value, reply, is_kept, &fault);
     return misfit == MESH_OK ? MESH_OK : api_actor_open_reply(frame, reply, is_kept, misfit, &fault);
 }
 
@@ -165,14 +186,6 @@ static OFF_PATH bool api_actor_lacks_memory(mesh_node *node, const mesh_frame_ *
     return true;
 }
 
-static OFF_PATH int api_actor_reject(const mesh_frame_ *frame, int rc, const struct fields_fault *fault,
-                                     mesh_result *reply)
-{
-    return check_reject_call(diagnosis_explain("mesh_invoke", rc, "%s: %.40s%s%.80s", frame->method->name, fault->path,
-                                               fault->path[0] != '\0' ? ": " : "", fault->text),
-                             reply, 0, false);
-}
-
 /* Whether a request for the module `name` may invoke a method: the name is that of the method's module, or this node
  * has registered that module under it. Otherwise a method of the same name would run, on a state of another type. */
 static OFF_PATH bool api_actor_may_address(mesh_node *node, const char *name, const mesh_typed_method_ *method)
@@ -193,29 +206,62 @@ static OFF_PATH bool api_actor_may_address(mesh_node *node, const char *name, co
     return false;
 }
 
+/* Sets *payload to the message of a call, which may lie in its frame or in `space`. Returns the error of the call. */
+static OFF_PATH int api_actor_write(mesh_node *node, const mesh_frame_ *frame, mesh_buf *space, mesh_term *payload)
+{
+    const struct native_plan *plan = native_plan_of(frame->method);
+    struct fields_fault fault;
+    const bool is_frame = is_live(node) && !frame->is_unfit &&
+                          native_write(&plan->arguments, frame_head(FRAME_TAG_CALL, plan->number), frame + 1,
+                                       node->runtime.options.max_message, space);
+    const int rc = is_frame ? MESH_OK : method_write_message(frame, space, &fault);
+    *payload = mesh_buf_term(space);
+    return rc == MESH_OK ? rc
+                         : diagnosis_explain("mesh_invoke", rc, "%s: %.40s%s%.80s", frame->method->name, fault.path,
+                                             fault.path[0] != '\0' ? ": " : "", fault.text);
+}
+
+/* Reads the reply of a call that has succeeded. */
+static ON_PATH int api_actor_finish(const mesh_frame_ *frame, const struct native_plan *plan, mesh_result *reply,
+                                    bool is_kept)
+{
+    const mesh_term value = reply->value;
+    const bool has_type = frame_is(value) && load_le32(value.data) == frame_head(FRAME_TAG_RESULT, plan->number);
+    if (has_type && native_is_flat(&plan->result)) {
+        if (frame->result != NULL)
+            copy_bytes(frame->result, value.data + FRAME_HEAD_BYTES, value.len - FRAME_HEAD_BYTES);
+        return is_kept ? result_make_term(reply) : MESH_OK;
+    }
+    if (frame->method->result.kind == MESH_FIELD_END_ && api_actor_is_ok(reply))
+        return MESH_OK;
+    const int rc = has_type ? MESH_OK : result_make_term(reply); /* a peer may have sent a frame of another type */
+    return rc == MESH_OK ? api_actor_take_reply(frame, reply, is_kept) : rc;
+}
+
 int mesh_invoke_frame(mesh_node *node, const mesh_request *to, mesh_result *reply, mesh_frame_ *frame)
 {
-    const mesh_field *row = &frame->method->result;
-    struct fields_fault fault;
+    const mesh_typed_method_ *method = frame->method;
+    const struct native_plan *plan = native_plan_of(method);
     mesh_result own, *result = reply != NULL ? reply : &own;
+    int rc;
     LOCAL_BUF(message);
-    if (to == NULL || (row->kind >= MESH_FIELD_STRUCT_ && reply == NULL && api_actor_lacks_memory(node, frame)))
+    if (to == NULL || (method->result.kind >= MESH_FIELD_STRUCT_ && !native_is_flat(&plan->result) && reply == NULL &&
+                       api_actor_lacks_memory(node, frame)))
         return check_reject_call(MESH_EINVAL, reply, 0, false);
-    int rc = method_write_message(frame, &message, &fault);
-    if (__builtin_expect(rc != MESH_OK, 0))
-        return api_actor_reject(frame, rc, &fault, reply);
     mesh_request request = *to;
+    if (is_live(node) && !frame->is_unfit && plan->arguments.flat_limit <= node->runtime.options.max_message) {
+        frame->head = frame_head(FRAME_TAG_CALL, plan->number);
+        request.payload = native_in_place(&plan->arguments, frame + 1);
+    } else if ((rc = api_actor_write(node, frame, &message, &request.payload)) != MESH_OK) {
+        return check_reject_call(rc, reply, 0, false);
+    }
     if (request.module == NULL)
-        request.module = frame->method->module;
-    else if (request.module != frame->method->module && !api_actor_may_address(node, request.module, frame->method))
+        request.module = method->module;
+    else if (request.module != method->module && !api_actor_may_address(node, request.module, method))
         return check_reject_call(MESH_EINVAL, reply, 0, false);
-    request.payload = mesh_buf_term(&message);
     rc = mesh_call(node, &request, result);
-    if (rc == MESH_OK &&
-        (row->kind == MESH_FIELD_END_ ? !api_actor_is_ok(result)
-                                      : !method_is_word(row) || frame->result == NULL ||
-                                            method_read_word(row, result->value.data, frame->result) == NULL))
-        rc = api_actor_take_reply(frame, result, reply != NULL);
+    if (rc == MESH_OK)
+        rc = api_actor_finish(frame, plan, result, reply != NULL);
     if (reply == NULL)
         result_discard(&own);
     return rc;

@@ -143,14 +143,15 @@ int mesh_castf_args(struct mesh_pattern *site, mesh_node *node, const mesh_reque
                     const mesh_arg *args, size_t count)
 {
     LOCAL_BUF(buf);
-    const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
+    mesh_term message;
+    const int rc = check_build_message(node, site, &buf, pattern, args, count, &message);
     mesh_request addressed;
     if (to != NULL && to->module == NULL) {
         addressed = *to;
         addressed.module = check_module_of(to, args, count);
         to = &addressed;
     }
-    return rc == MESH_OK ? api_call_cast(node, to, mesh_buf_term(&buf), false) : scratch_note_effect(rc);
+    return rc == MESH_OK ? api_call_cast(node, to, message, false) : scratch_note_effect(rc);
 }
 
 /* Fails in a context that cannot wait even if there is room, so that the first test shows the mistake. */

@@ -9,6 +9,7 @@
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/supervisor/supervisor.h"
 #include "base/schema/unlisted.h"
+#include "base/term/frame/native.h"
 #include "base/term/quick.h"
 #include "base/util/bytes.h"
 #include "base/util/clock.h"
@@ -98,6 +99,17 @@ ON_PATH bool check_is_trusted_request(const mesh_node *node, const mesh_request 
     return r != NULL && check_is_valid_address(node, r) &&
            check_is_trusted(r->payload, node->runtime.options.max_message) &&
            check_is_trusted(r->init_arg, node->runtime.options.max_message);
+}
+
+ON_PATH int check_build_message(const mesh_node *node, struct mesh_pattern *site, mesh_buf *space, const char *pattern,
+                                const mesh_arg *args, size_t count, mesh_term *message)
+{
+    if (count == 1 && args->type == MESH_ARG_MESSAGE && is_live(node) &&
+        native_write_message(args->as.from, node->runtime.options.max_message, space, message))
+        return MESH_OK;
+    const int rc = mesh_build_compiled(site, NULL, space, pattern, args, count);
+    *message = mesh_buf_term(space);
+    return rc;
 }
 
 int check_request(const mesh_node *node, const char *function, const mesh_request *r, struct term_fault *fault)

@@ -85,6 +85,11 @@ static inline const char *check_module_of(const mesh_request *to, const mesh_arg
                : to->module;
 }
 
+/* Builds a message for a handler like mesh_build_compiled, and sets *message to it. That of mesh_message is a frame if
+ * possible, which may lie in the argument instead of in `space`. */
+int check_build_message(const mesh_node *node, struct mesh_pattern *site, mesh_buf *space, const char *pattern,
+                        const mesh_arg *args, size_t count, mesh_term *message);
+
 /* Fills in the result, if there is one, for a call that was rejected before it was sent. Returns rc. */
 static inline int check_reject_call(int rc, mesh_result *result, size_t fault_at, bool in_init_arg)
 {

@@ -9,14 +9,14 @@
 #include "node/api/check.h"
 
 /* Copies *to into *copy with another payload, and returns copy. Returns NULL for NULL, which the sender rejects. */
-static const mesh_request *api_messages_request(const mesh_request *to, const mesh_buf *payload, const mesh_arg *args,
+static const mesh_request *api_messages_request(const mesh_request *to, mesh_term payload, const mesh_arg *args,
                                                 size_t count, mesh_request *copy)
 {
     if (to == NULL)
         return NULL;
     *copy = *to;
     copy->module = check_module_of(to, args, count);
-    copy->payload = mesh_buf_term(payload);
+    copy->payload = payload;
     return copy;
 }
 
@@ -57,8 +57,9 @@ int mesh_callf_args(struct mesh_pattern *site, mesh_node *node, const mesh_reque
 {
     LOCAL_BUF(buf);
     mesh_request request;
-    const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
-    return rc == MESH_OK ? mesh_call(node, api_messages_request(to, &buf, args, count, &request), result)
+    mesh_term message;
+    const int rc = check_build_message(node, site, &buf, pattern, args, count, &message);
+    return rc == MESH_OK ? mesh_call(node, api_messages_request(to, message, args, count, &request), result)
                          : check_reject_call(rc, result, 0, false);
 }
 
@@ -67,9 +68,11 @@ int mesh_call_asyncf_args(struct mesh_pattern *site, mesh_node *node, const mesh
 {
     LOCAL_BUF(buf);
     mesh_request request;
-    const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
-    return rc == MESH_OK ? mesh_call_async(node, api_messages_request(to, &buf, args, count, &request), done, context)
-                         : rc;
+    mesh_term message;
+    const int rc = check_build_message(node, site, &buf, pattern, args, count, &message);
+    return rc == MESH_OK
+               ? mesh_call_async(node, api_messages_request(to, message, args, count, &request), done, context)
+               : rc;
 }
 
 int mesh_call_queuedf_args(struct mesh_pattern *site, mesh_node *node, const mesh_request *to, mesh_queue *queue,
@@ -77,8 +80,9 @@ int mesh_call_queuedf_args(struct mesh_pattern *site, mesh_node *node, const mes
 {
     LOCAL_BUF(buf);
     mesh_request request;
-    const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
-    return rc == MESH_OK ? mesh_call_queued(node, api_messages_request(to, &buf, args, count, &request), queue, tag)
+    mesh_term message;
+    const int rc = check_build_message(node, site, &buf, pattern, args, count, &message);
+    return rc == MESH_OK ? mesh_call_queued(node, api_messages_request(to, message, args, count, &request), queue, tag)
                          : rc;
 }
 
@@ -88,8 +92,9 @@ int mesh_call_oncef_args(struct mesh_pattern *site, mesh_node *node, const mesh_
     LOCAL_BUF(buf);
     mesh_request request;
     const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
-    return rc == MESH_OK ? mesh_call_once(node, api_messages_request(to, &buf, args, count, &request), key, result)
-                         : check_reject_call(rc, result, 0, false);
+    return rc == MESH_OK
+               ? mesh_call_once(node, api_messages_request(to, mesh_buf_term(&buf), args, count, &request), key, result)
+               : check_reject_call(rc, result, 0, false);
 }
 
 int mesh_call_once_asyncf_args(struct mesh_pattern *site, mesh_node *node, const mesh_request *to, mesh_bytes key,
@@ -100,7 +105,8 @@ int mesh_call_once_asyncf_args(struct mesh_pattern *site, mesh_node *node, const
     mesh_request request;
     const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
     return rc == MESH_OK
-               ? mesh_call_once_async(node, api_messages_request(to, &buf, args, count, &request), key, done, context)
+               ? mesh_call_once_async(node, api_messages_request(to, mesh_buf_term(&buf), args, count, &request), key,
+                                      done, context)
                : rc;
 }
 
@@ -109,8 +115,9 @@ int mesh_cast_waitf_args(struct mesh_pattern *site, mesh_node *node, const mesh_
 {
     LOCAL_BUF(buf);
     mesh_request request;
-    const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
-    return rc == MESH_OK ? mesh_cast_wait(node, api_messages_request(to, &buf, args, count, &request))
+    mesh_term message;
+    const int rc = check_build_message(node, site, &buf, pattern, args, count, &message);
+    return rc == MESH_OK ? mesh_cast_wait(node, api_messages_request(to, message, args, count, &request))
                          : scratch_note_effect(rc);
 }
 
@@ -120,16 +127,17 @@ int mesh_postf_args(struct mesh_pattern *site, mesh_process *self, const mesh_re
     LOCAL_BUF(buf);
     mesh_request request;
     const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
-    return scratch_note_effect(rc == MESH_OK ? mesh_post(self, api_messages_request(to, &buf, args, count, &request))
-                                             : rc);
+    return scratch_note_effect(
+        rc == MESH_OK ? mesh_post(self, api_messages_request(to, mesh_buf_term(&buf), args, count, &request)) : rc);
 }
 
 int mesh_gen_callf_args(struct mesh_pattern *site, mesh_node *node, const mesh_server *to, uint32_t timeout_ms,
                         mesh_result *result, const char *pattern, const mesh_arg *args, size_t count)
 {
     LOCAL_BUF(buf);
-    const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
-    return rc == MESH_OK ? mesh_gen_call(node, to, mesh_buf_term(&buf), timeout_ms, result)
+    mesh_term message;
+    const int rc = check_build_message(node, site, &buf, pattern, args, count, &message);
+    return rc == MESH_OK ? mesh_gen_call(node, to, message, timeout_ms, result)
                          : check_reject_call(rc, result, 0, false);
 }
 
@@ -137,33 +145,36 @@ int mesh_gen_castf_args(struct mesh_pattern *site, mesh_node *node, const mesh_s
                         const mesh_arg *args, size_t count)
 {
     LOCAL_BUF(buf);
-    const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
-    return rc == MESH_OK ? mesh_gen_cast(node, to, mesh_buf_term(&buf)) : scratch_note_effect(rc);
+    mesh_term message;
+    const int rc = check_build_message(node, site, &buf, pattern, args, count, &message);
+    return rc == MESH_OK ? mesh_gen_cast(node, to, message) : scratch_note_effect(rc);
 }
 
 int mesh_sendf_args(struct mesh_pattern *site, mesh_node *node, const mesh_pid *pid, const char *pattern,
                     const mesh_arg *args, size_t count)
 {
     LOCAL_BUF(buf);
-    const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
-    return rc == MESH_OK ? mesh_send(node, pid, mesh_buf_term(&buf)) : scratch_note_effect(rc);
+    mesh_term message;
+    const int rc = check_build_message(node, site, &buf, pattern, args, count, &message);
+    return rc == MESH_OK ? mesh_send(node, pid, message) : scratch_note_effect(rc);
 }
 
 int mesh_send_afterf_args(struct mesh_pattern *site, mesh_node *node, uint64_t delay_ms, const mesh_pid *pid,
                           mesh_timer *timer, const char *pattern, const mesh_arg *args, size_t count)
 {
     LOCAL_BUF(buf);
-    const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
-    return rc == MESH_OK ? mesh_send_after(node, delay_ms, pid, mesh_buf_term(&buf), timer) : scratch_note_effect(rc);
+    mesh_term message;
+    const int rc = check_build_message(node, site, &buf, pattern, args, count, &message);
+    return rc == MESH_OK ? mesh_send_after(node, delay_ms, pid, message, timer) : scratch_note_effect(rc);
 }
 
 int mesh_send_everyf_args(struct mesh_pattern *site, mesh_node *node, uint64_t interval_ms, const mesh_pid *pid,
                           mesh_timer *timer, const char *pattern, const mesh_arg *args, size_t count)
 {
     LOCAL_BUF(buf);
-    const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
-    return rc == MESH_OK ? mesh_send_every(node, interval_ms, pid, mesh_buf_term(&buf), timer)
-                         : scratch_note_effect(rc);
+    mesh_term message;
+    const int rc = check_build_message(node, site, &buf, pattern, args, count, &message);
+    return rc == MESH_OK ? mesh_send_every(node, interval_ms, pid, message, timer) : scratch_note_effect(rc);
 }
 
 int mesh_remindf_args(struct mesh_pattern *site, mesh_process *self, const char *name, uint64_t at_ms,
@@ -194,16 +205,18 @@ int mesh_publishf_args(struct mesh_pattern *site, mesh_node *node, mesh_bytes to
                        const mesh_arg *args, size_t count)
 {
     LOCAL_BUF(buf);
-    const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
-    return rc == MESH_OK ? mesh_publish(node, topic, mesh_buf_term(&buf)) : scratch_note_effect(rc);
+    mesh_term message;
+    const int rc = check_build_message(node, site, &buf, pattern, args, count, &message);
+    return rc == MESH_OK ? mesh_publish(node, topic, message) : scratch_note_effect(rc);
 }
 
 int mesh_group_sendf_args(struct mesh_pattern *site, mesh_node *node, const char *scope, mesh_term group,
                           const char *pattern, const mesh_arg *args, size_t count)
 {
     LOCAL_BUF(buf);
-    const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
-    return rc == MESH_OK ? mesh_group_send(node, scope, group, mesh_buf_term(&buf)) : scratch_note_effect(rc);
+    mesh_term message;
+    const int rc = check_build_message(node, site, &buf, pattern, args, count, &message);
+    return rc == MESH_OK ? mesh_group_send(node, scope, group, message) : scratch_note_effect(rc);
 }
 
 int mesh_exitf_args(struct mesh_pattern *site, mesh_node *node, const mesh_pid *pid, const char *pattern,

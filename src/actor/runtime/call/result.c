@@ -13,6 +13,7 @@
 #include "actor/runtime/typed/scratch.h"
 #include "actor/runtime/typed/typed_state.h"
 #include "base/term/fields/memory.h"
+#include "base/term/local_buf.h"
 #include "base/util/hot_path.h"
 
 enum { RESULT_SPARED_BYTES = 16 << 10 }; /* a handler keeps one released result that is larger, and then none */
@@ -94,6 +95,19 @@ uint8_t *result_extend(mesh_result *result, size_t size)
     m->reply = (struct payload){value.data, value.len, block};
     result->value = payload_term(&m->reply);
     return block->bytes;
+}
+
+int result_make_term(mesh_result *result)
+{
+    struct message *m = result->held;
+    LOCAL_BUF(space);
+    if (!frame_is(result->value))
+        return MESH_OK;
+    const mesh_term term = frame_as_term(result->value, &space);
+    payload_drop(&m->reply);
+    const int rc = payload_set(&m->reply, m->inline_reply, term);
+    result->value = payload_term(&m->reply);
+    return rc;
 }
 
 /* ---- Releasing ---- */

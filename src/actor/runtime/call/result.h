@@ -28,6 +28,9 @@ void result_clear(mesh_result *result);
 /* Allocates `size` aligned bytes that are freed with the result, or returns NULL. result->value gets a new address. */
 uint8_t *result_extend(mesh_result *result, size_t size);
 
+/* Replaces a result's value, if it is a frame, with its term. Errors: MESH_ENOMEM, which leaves the value nil. */
+int result_make_term(mesh_result *result);
+
 /* Records the result m, to release it when c's handler returns. Call it on c's worker, inside the runtime. */
 void result_track(struct coroutine *c, struct message *m);
 

@@ -1,6 +1,9 @@
 /* The handlers of a typed C actor (mesh/actor.h). They follow the rules of mesh/cpp/typed.hpp and public.hpp, and share
  * its refusals (mesh/cpp_support.h). They run as user code.
  *
+ * A message is a frame or a term. A frame of one of the module's types is copied to the method's arguments, and any
+ * other is read as its term. The result is a frame if the caller has asked for one.
+ *
  * A method's result is encoded before the state is copied, since it may point into the block that the copy replaces.
  * The reply follows the copy, which may still fail the message. */
 #include "actor/runtime/typed/typed_state.h"
@@ -14,17 +17,23 @@
 #include "actor/runtime/hazards/diagnosis.h"
 #include "actor/runtime/hazards/hazards.h"
 #include "actor/runtime/process/process_activation.h"
+#include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
+#include "actor/runtime/typed/method_table.h"
 #include "actor/runtime/typed/scratch.h"
 #include "base/containers/arena.h"
 #include "base/json/convert_typed_read.h"
 #include "base/schema/type_graph.h"
 #include "base/term/fields/method.h"
+#include "base/term/frame/native.h"
 #include "base/term/local_buf.h"
+#include "base/term/wire.h"
 
 enum {
-    METHODS_NONE = INT32_MIN,  /* returned instead of an error: the message names no method. A method may return -1 */
-    METHODS_FRAME_BYTES = 192, /* the largest frame of arguments, with their strings, that is kept on the stack */
+    METHODS_NONE = INT32_MIN, /* returned instead of an error: the message names no method. A method may return -1 */
+    METHODS_ARGUMENT_BYTES = 192, /* larger arguments, with their mesh_frame_, are kept in the scratch */
+    METHODS_RESULT_BYTES = 96,    /* likewise for the result */
+    METHODS_ZEROED_BYTES = 32,    /* of a result, whatever its size */
     METHODS_UNSET = 0xa5, /* with guard_states, a result is first filled with this byte, to detect that it is not set */
     METHODS_NEAR = 2048   /* an int32 this close to the fill counts as unset (false positives: 1 in a million) */
 };
@@ -38,15 +47,43 @@ struct methods_call {
     const mesh_cpp_client_call *client; /* NULL unless the message is a live client's call */
 };
 
-union methods_frame {
-    mesh_frame_ head;
-    max_align_t align;
-    uint8_t bytes[METHODS_FRAME_BYTES];
+/* The memory of a method's arguments and result. It belongs to a caller of methods_run, so that it is no dead stack. */
+struct methods_space {
+    union {
+        mesh_frame_ head;
+        max_align_t align;
+        uint8_t bytes[METHODS_ARGUMENT_BYTES];
+    } arguments;
+    _Alignas(max_align_t) uint8_t result[_Alignof(max_align_t) + METHODS_RESULT_BYTES]; /* after room for a head */
 };
 
-static ON_PATH int methods_serve(const mesh_method *method, mesh_process *self, void *state, mesh_frame_ *frame)
+static OFF_PATH void *methods_allocate(mesh_process *self, size_t size)
 {
-    return method->dispatcher->serve(self, state, frame);
+    return arena_must_allocate(&scratch_of(self->coroutine)->memory, size);
+}
+
+static OFF_PATH void *methods_create_result(mesh_process *self, const struct method_entry *entry, uint8_t *at)
+{
+    const size_t size = entry->type->result.size;
+    if (size > METHODS_RESULT_BYTES)
+        at = (uint8_t *)methods_allocate(self, _Alignof(max_align_t) + size) + _Alignof(max_align_t);
+    return entry->defaults != NULL ? memcpy(at, entry->defaults, size) : memset(at, 0, size);
+}
+
+/* Returns a place for a method's arguments. Its result has its defaults, and room for a frame's head before it. */
+static ON_PATH mesh_frame_ *methods_open(mesh_process *self, const struct method_entry *entry,
+                                         struct methods_space *space)
+{
+    const mesh_typed_method_ *type = entry->type;
+    mesh_frame_ *frame = __builtin_expect(type->frame_size <= sizeof space->arguments, 1)
+                             ? &space->arguments.head
+                             : methods_allocate(self, type->frame_size);
+    uint8_t *result = space->result + _Alignof(max_align_t);
+    frame->method = type;
+    frame->result = __builtin_expect(type->result.size <= METHODS_ZEROED_BYTES && entry->defaults == NULL, 1)
+                        ? __builtin_memset(result, 0, METHODS_ZEROED_BYTES)
+                        : methods_create_result(self, entry, result);
+    return frame;
 }
 
 /* ---- The end of a method ---- */
@@ -90,7 +127,7 @@ static bool methods_has_mark(const mesh_field *row, const uint8_t *result)
 {
     uint8_t mark[sizeof(mesh_term)];
     memset(mark, METHODS_UNSET, sizeof mark);
-    if (!method_is_word(row))
+    if (row->kind > MESH_FIELD_UINT_)
         return memcmp(result, mark, row->size) == 0;
     const uint64_t reach = row->size == sizeof(int32_t) ? METHODS_NEAR : UINT32_MAX;
     return fields_load(result, row->size, false) - fields_load(mark, row->size, false) + reach <= 2 * reach;
@@ -104,52 +141,115 @@ static void methods_check_mark(const struct methods_call *call, const mesh_field
     (void)fields_set_value_default(row, memset(result, 0, row->size));
 }
 
-static int methods_write_result(const struct methods_call *call, const mesh_field *row, void *result, mesh_bytes dead,
-                                mesh_buf *out)
+/* Whether the caller accepts a frame as the reply. */
+static ON_PATH bool methods_may_return_frame(const struct methods_call *call)
 {
-    struct fields_fault fault;
-    if (methods_may_mark(call, row))
-        methods_check_mark(call, row, result);
-    if (call->from == NULL)
-        return MESH_OK;
-    int rc =
-        row->kind >= MESH_FIELD_STRUCT_ ? pointers_check_result(call->self->coroutine, row, result, dead) : MESH_OK;
-    if (rc == MESH_OK && (rc = fields_write_value(row, result, out, &fault)) != MESH_OK) {
-        mesh_reason why;
-        (void)fields_explain(&fault, rc, &why);
-        return diagnosis_explain("", mesh_cpp_crash(call->self, "bad_result", NULL, mesh_error_name(rc)), "%s",
-                                 why.text);
-    }
-    out->sound = method_is_sound(row) ? out->len : 0;
-    return rc;
+    return call->message.data[0] == FRAME_TAG_CALL;
 }
 
-/* Calls a method whose arguments are in the frame, and answers its message. */
-static OFF_PATH int methods_run(const struct methods_call *call, const mesh_method *method, mesh_frame_ *frame)
+/* Returns the frame of a flat result that fits a reply, or else an empty term. */
+static ON_PATH mesh_term methods_flat_reply(const struct methods_call *call, const struct method_entry *entry,
+                                            void *result)
+{
+    const uint32_t head = frame_head(FRAME_TAG_RESULT, entry->plan.number);
+    if (!methods_may_return_frame(call) || entry->plan.result.flat_limit > call->self->runtime->options.max_message)
+        return (mesh_term){0};
+    __builtin_memcpy((uint8_t *)result - sizeof head, &head, sizeof head);
+    return native_in_place(&entry->plan.result, result);
+}
+
+/* Sets *reply to a result that is not void, as a frame or a term. That may lie in `space`. */
+static int methods_write_result(const struct methods_call *call, const struct method_entry *entry, void *result,
+                                mesh_buf *space, mesh_term *reply)
+{
+    const mesh_field *row = &entry->type->result;
+    struct fields_fault fault;
+    if ((*reply = methods_flat_reply(call, entry, result)).len > 0)
+        return MESH_OK;
+    if (!methods_may_return_frame(call) ||
+        !native_write(&entry->plan.result, frame_head(FRAME_TAG_RESULT, entry->plan.number), result,
+                      call->self->runtime->options.max_message, space)) {
+        const int rc = fields_write_value(row, result, space, &fault);
+        if (rc != MESH_OK) {
+            mesh_reason why;
+            (void)fields_explain(&fault, rc, &why);
+            return diagnosis_explain("", mesh_cpp_crash(call->self, "bad_result", NULL, mesh_error_name(rc)), "%s",
+                                     why.text);
+        }
+        space->sound = method_is_sound(row) ? space->len : 0;
+    }
+    *reply = mesh_buf_term(space);
+    return MESH_OK;
+}
+
+/* ---- Running a method whose arguments are in its frame. These also answer its message ---- */
+
+static OFF_PATH int methods_run_checked(const struct methods_call *call, const struct method_entry *entry,
+                                        mesh_frame_ *frame)
 {
     struct coroutine *c = call->self->coroutine;
-    const mesh_field *row = &frame->method->result;
+    const mesh_field *row = &entry->type->result;
     const mesh_bytes dead = pointers_dead_stack(c, __builtin_frame_address(0));
-    mesh_term scalar = {0};
-    LOCAL_BUF(result);
-    frame->result = &scalar;
-    if (row->kind == MESH_FIELD_STRUCT_) /* not on the stack, where pointers between its members would look dangling */
-        frame->result = memset(arena_must_allocate(&scratch_of(c)->memory, row->size), 0, row->size);
-    if (row->kind >= MESH_FIELD_STRUCT_)
-        (void)fields_set_value_default(row, frame->result); /* a default owns no memory */
-    if (methods_may_mark(call, row))
+    const bool is_marked = methods_may_mark(call, row), has_reply = call->from != NULL && row->kind != MESH_FIELD_END_;
+    mesh_term reply = {0};
+    LOCAL_BUF(space);
+    if (is_marked)
         memset(frame->result, METHODS_UNSET, row->size);
-    typed_state_begin_method(call->self, call->state, method, frame, &call->message);
-    int rc = methods_serve(method, call->self, call->state, frame);
+    typed_state_begin_method(call->self, call->state, entry->method, frame, &call->message);
+    int rc = entry->serve(call->self, call->state, frame);
     if (rc != MESH_OK || c->scratch != NULL)
         rc = methods_outcome(call->self, rc);
-    if (rc == MESH_OK && row->kind != MESH_FIELD_END_)
-        rc = methods_write_result(call, row, frame->result, dead, &result);
-    rc = typed_state_end_method(call->self, call->state, method, dead, rc);
-    return rc == MESH_OK || rc == MESH_EREFUSED ? methods_answer(call, rc, mesh_buf_term(&result)) : rc;
+    if (rc == MESH_OK && is_marked)
+        methods_check_mark(call, row, frame->result);
+    if (rc == MESH_OK && has_reply && entry->result_has_pointers)
+        rc = pointers_check_result(c, row, frame->result, dead);
+    if (rc == MESH_OK && has_reply)
+        rc = methods_write_result(call, entry, frame->result, &space, &reply);
+    rc = typed_state_end_method(call->self, call->state, entry->method, dead, rc);
+    return rc == MESH_OK || rc == MESH_EREFUSED ? methods_answer(call, rc, reply) : rc;
 }
 
-/* ---- Arguments ---- */
+/* Ends a method that has skipped the checks, unless that is only a matter of a short reply. */
+static OFF_PATH int methods_end_unchecked(struct methods_call call, const struct method_entry *entry, void *result,
+                                          int rc)
+{
+    mesh_term reply = {0};
+    LOCAL_BUF(space);
+    rc = rc != MESH_OK || call.self->coroutine->scratch != NULL ? methods_outcome(call.self, rc) : rc;
+    if (rc == MESH_OK && call.from != NULL && entry->type->result.kind != MESH_FIELD_END_)
+        rc = methods_write_result(&call, entry, result, &space, &reply);
+    return rc == MESH_OK || rc == MESH_EREFUSED ? methods_answer(&call, rc, reply) : rc;
+}
+
+/* Replies with :ok or a short flat result, or returns false. */
+static ON_PATH bool methods_reply_at_once(const struct methods_call *call, const struct method_entry *entry,
+                                          void *result)
+{
+    static const uint8_t ok[] = {TAG_SMALL_ATOM_UTF8, 2, 'o', 'k'};
+    const mesh_term reply = entry->type->result.kind == MESH_FIELD_END_ ? (mesh_term){ok, sizeof ok, NULL}
+                                                                        : methods_flat_reply(call, entry, result);
+    return call->client == NULL && reply.len - 1 < MESSAGE_INLINE &&
+           ticket_answer_fast(*call->from, reply.data, reply.len) == MESH_OK;
+}
+
+/* A method skips the checks and copies if neither its state nor its result has pointers. */
+static ON_PATH int methods_run(const struct methods_call *call, const struct module *module,
+                               const struct method_entry *entry, mesh_frame_ *frame)
+{
+    mesh_process *self = call->self;
+    if (!module->is_plain || entry->result_has_pointers)
+        return methods_run_checked(&(struct methods_call){self, call->state, call->from, call->message, call->client},
+                                   entry, frame);
+    if (entry->type->is_const && self->requests.access == ACCESS_UNDECLARED)
+        self->requests.access = ACCESS_READS;
+    const int rc = entry->serve(self, call->state, frame);
+    if (__builtin_expect(rc == MESH_OK && self->coroutine->scratch == NULL, 1) &&
+        (call->from == NULL || methods_reply_at_once(call, entry, frame->result)))
+        return MESH_OK;
+    return methods_end_unchecked(*call, entry, frame->result, rc);
+}
+
+/* ---- The arguments in a term ---- */
 
 static int methods_read(const struct methods_call *call, const mesh_field *first, struct method_message *arguments,
                         mesh_frame_ *frame, mesh_reason *why)
@@ -194,22 +294,20 @@ static int methods_read_payload(const struct methods_call *call, const mesh_meth
 /* Reads a method's arguments, then runs it or refuses the message. `arguments` is NULL for a live client's call. */
 static int methods_invoke(const struct methods_call *call, const mesh_method *method, struct method_message *arguments)
 {
-    const mesh_typed_method_ *type = method_type_of(method);
-    union methods_frame space;
+    const struct module *module = actor_module(call->self->actor);
+    const struct method_entry *entry = &module->methods->entries[method - module->declared.methods];
+    struct methods_space space;
     mesh_reason why;
-    mesh_frame_ *frame = type->frame_size <= sizeof space
-                             ? &space.head
-                             : arena_must_allocate(&scratch_of(call->self->coroutine)->memory, type->frame_size);
-    frame->method = type;
-    const int rc = arguments != NULL ? methods_read(call, type->parameters, arguments, frame, &why)
+    mesh_frame_ *frame = methods_open(call->self, entry, &space);
+    const int rc = arguments != NULL ? methods_read(call, entry->type->parameters, arguments, frame, &why)
                                      : methods_read_payload(call, method, frame, &why);
     if (rc != MESH_ENOMATCH)
-        return rc == MESH_OK ? methods_run(call, method, frame) : rc;
+        return rc == MESH_OK ? methods_run(call, module, entry, frame) : rc;
     return arguments != NULL ? mesh_cpp_reject(call->self, call->from, call->message, why.text)
                              : mesh_cpp_reject_client(call->self, call->from, why.text);
 }
 
-/* ---- Finding the method. These return METHODS_NONE if there is none ---- */
+/* ---- Finding the method of a term. These return METHODS_NONE if there is none ---- */
 
 static const mesh_module *methods_module(const mesh_process *self)
 {
@@ -246,8 +344,16 @@ static bool methods_is_of_client(mesh_term message, mesh_cpp_client_call *out)
            message.data[4 + message.data[3]] == TAG_MAP && mesh_cpp_read_client_call(message, out);
 }
 
-static OFF_PATH int methods_handle_any_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
+/* ---- Messages as terms. If a message is a frame, its term is that of the running message ---- */
+
+static mesh_term methods_term_of(const mesh_process *self, mesh_term message)
 {
+    return frame_is(message) ? message_term(self->coroutine->current) : message;
+}
+
+static OFF_PATH int methods_call_with_term(mesh_process *self, void *state, mesh_from from, mesh_term given)
+{
+    const mesh_term message = methods_term_of(self, given);
     mesh_cpp_client_call client;
     const bool is_public = methods_is_of_client(message, &client);
     const struct methods_call call = {self, state, &from, message, is_public ? &client : NULL};
@@ -261,115 +367,19 @@ static OFF_PATH int methods_handle_any_call(mesh_process *self, void *state, mes
                : mesh_cpp_reject(self, &from, message, NULL);
 }
 
-/* ---- The fast path: the usual encoding of a method that takes only integers, bytes and short strings ---- */
-
-/* Reads an argument, and returns its end, or NULL for the slow path. Copies a string to *text, and advances *text. A
- * string takes the slow path if it is empty or guard_states is on, as hazard checks expect it in scratch memory. */
-static ON_PATH const uint8_t *methods_read_usual(const mesh_process *self, const mesh_field *row, const uint8_t *term,
-                                                 union methods_frame *frame, uint8_t **text)
+static OFF_PATH int methods_cast_with_term(mesh_process *self, void *state, mesh_term given)
 {
-    void *at = frame->bytes + row->offset;
-    if (method_is_word(row))
-        return method_read_word(row, term, at);
-    if (!method_is_binary(row) || term[0] != TAG_BINARY)
-        return NULL;
-    const mesh_bytes bytes = {term + METHOD_BINARY_HEAD, load_be32(term + 1)};
-    if (row->kind == MESH_FIELD_BYTES_) {
-        __builtin_memcpy(at, &bytes, sizeof bytes);
-    } else {
-        const size_t room = (size_t)(frame->bytes + sizeof frame->bytes - *text);
-        if (bytes.len == 0 || bytes.len >= room || self->actor->class->is_checked || memchr(bytes.data, 0, bytes.len))
-            return NULL;
-        __builtin_memcpy(at, text, sizeof *text);
-        *text = bytes_put(*text, bytes.data, bytes.len);
-        *(*text)++ = '\0';
-    }
-    return term + METHOD_BINARY_HEAD + bytes.len;
-}
-
-/* Returns the method that a message names, and fills the frame with its arguments. NULL: the slow path must do that. */
-static ON_PATH const mesh_method *methods_open_usual(mesh_process *self, mesh_term message, union methods_frame *frame)
-{
-    const size_t skipped = message.data[0] == TAG_SMALL_TUPLE ? 0 : 2; /* a bare name has no tuple header */
-    for (const mesh_method *method = methods_module(self)->methods; method->name != NULL; method++) {
-        const mesh_typed_method_ *type = method_type_of(method);
-        const size_t len = sizeof type->prefix + type->prefix[3] - skipped;
-        if (len > message.len || !bytes_equal_few((const uint8_t *)type + skipped, message.data, len))
-            continue;
-        if (type->frame_size > sizeof frame->bytes)
-            return NULL;
-        const uint8_t *at = message.data + len;
-        uint8_t *text = frame->bytes + type->frame_size;
-        for (const mesh_field *row = type->parameters; row->kind != MESH_FIELD_END_; row++)
-            if (skipped > 0 || (at = methods_read_usual(self, row, at, frame, &text)) == NULL)
-                return NULL;
-        frame->head.method = type;
-        return method;
-    }
-    return NULL;
-}
-
-/* Whether a method can skip methods_run, since its state and result need no checks or copies. If so, begins it. */
-static ON_PATH bool methods_begin_plain(mesh_process *self, const mesh_typed_method_ *type)
-{
-    if (!actor_module(self->actor)->is_plain ||
-        (!method_is_word(&type->result) && type->result.kind != MESH_FIELD_END_))
-        return false;
-    if (type->is_const && self->requests.access == ACCESS_UNDECLARED)
-        self->requests.access = ACCESS_READS;
-    return true;
-}
-
-/* Ends a method that skipped methods_run, if it has failed, refused or used its scratch, or the fast reply failed. */
-static OFF_PATH int methods_end_plain(mesh_process *self, const mesh_from *from, int rc, mesh_term result)
-{
-    rc = methods_outcome(self, rc);
-    const struct methods_call call = {.self = self, .from = from};
-    return rc == MESH_OK || rc == MESH_EREFUSED ? methods_answer(&call, rc, result) : rc;
-}
-
-int methods_handle_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
-{
-    union methods_frame frame;
-    uint64_t result = 0;
-    uint8_t reply[WIRE_INT_MAX] = {TAG_SMALL_ATOM_UTF8, 2, 'o', 'k'};
-    const mesh_method *method = methods_open_usual(self, message, &frame);
-    if (method == NULL)
-        return methods_handle_any_call(self, state, from, message);
-    if (!methods_begin_plain(self, frame.head.method))
-        return methods_run(&(struct methods_call){self, state, &(mesh_from){from.call, from.ticket}, message, NULL},
-                           method, &frame.head);
-    const mesh_field *row = &frame.head.method->result;
-    frame.head.result = &result;
-    const int rc = methods_serve(method, self, state, &frame.head);
-    const size_t len = row->kind == MESH_FIELD_END_ ? 4 : (size_t)(method_write_word(row, &result, reply) - reply);
-    PATH_ASSUME(len <= sizeof reply);
-    if (__builtin_expect(rc == MESH_OK && self->coroutine->scratch == NULL, 1) &&
-        ticket_answer_fast(from, reply, len) == MESH_OK)
-        return MESH_OK;
-    return methods_end_plain(self, &(mesh_from){from.call, from.ticket}, rc, (mesh_term){reply, len, MESH_TERM_SOUND});
-}
-
-int methods_handle_cast(mesh_process *self, void *state, mesh_term message)
-{
-    union methods_frame frame;
-    const mesh_method *method = methods_open_usual(self, message, &frame);
-    if (method != NULL && methods_begin_plain(self, frame.head.method)) {
-        frame.head.result = &(uint64_t){0};
-        const int rc = methods_serve(method, self, state, &frame.head);
-        return rc == MESH_OK && self->coroutine->scratch == NULL ? rc
-                                                                 : methods_end_plain(self, NULL, rc, (mesh_term){0});
-    }
-    const struct methods_call call = {.self = self, .state = state, .message = message};
-    const int rc = method != NULL ? methods_run(&call, method, &frame.head) : methods_dispatch(&call, true);
+    const mesh_term message = methods_term_of(self, given);
+    const int rc = methods_dispatch(&(struct methods_call){.self = self, .state = state, .message = message}, true);
     return rc != METHODS_NONE                          ? rc
            : methods_module(self)->handle_cast != NULL ? typed_state_handle_cast(self, state, message)
                                                        : mesh_cpp_reject(self, NULL, message, NULL);
 }
 
 /* If the module has its own handle_info, a string never names a method: it is data, which a user may have written. */
-int methods_handle_info(mesh_process *self, void *state, mesh_term info)
+static OFF_PATH int methods_info_with_term(mesh_process *self, void *state, mesh_term given)
 {
+    const mesh_term info = methods_term_of(self, given);
     const bool has_handler = methods_module(self)->handle_info != NULL;
     struct methods_call call = {.self = self, .state = state, .message = info};
     const bool is_saved = mesh_attempt(self) != 0;
@@ -380,4 +390,49 @@ int methods_handle_info(mesh_process *self, void *state, mesh_term info)
     if (has_handler)
         return typed_state_handle_info(self, state, info);
     return mesh_cpp_is_left(info) ? MESH_OK : mesh_cpp_reject(self, NULL, call.message, NULL);
+}
+
+/* ---- Messages as frames ---- */
+
+static OFF_PATH bool methods_read_frame(mesh_process *self, const struct native_part *part, mesh_term message,
+                                        void *arguments)
+{
+    struct arena **memory = part->has_lists ? &scratch_of(self->coroutine)->memory : NULL;
+    return native_read(part, message, arguments, (struct native_memory){.arena = memory});
+}
+
+/* Runs the method of a frame. Returns METHODS_NONE if the message must be read as a term. */
+static ON_PATH int methods_take_frame(const struct methods_call *call)
+{
+    const struct module *module = actor_module(call->self->actor);
+    const mesh_term message = call->message;
+    const struct method_entry *entry =
+        __builtin_expect(frame_is(message), 1) ? method_table_find(module->methods, frame_number(message)) : NULL;
+    struct methods_space space;
+    if (__builtin_expect(entry == NULL, 0))
+        return METHODS_NONE;
+    mesh_frame_ *frame = methods_open(call->self, entry, &space);
+    if (native_is_flat(&entry->plan.arguments))
+        copy_bytes((uint8_t *)frame + offsetof(mesh_frame_, head), message.data, message.len);
+    else if (!methods_read_frame(call->self, &entry->plan.arguments, message, frame + 1))
+        return METHODS_NONE;
+    return methods_run(call, module, entry, frame);
+}
+
+int methods_handle_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
+{
+    const int rc = methods_take_frame(&(struct methods_call){self, state, &from, message, NULL});
+    return __builtin_expect(rc != METHODS_NONE, 1) ? rc : methods_call_with_term(self, state, from, message);
+}
+
+int methods_handle_cast(mesh_process *self, void *state, mesh_term message)
+{
+    const int rc = methods_take_frame(&(struct methods_call){self, state, NULL, message, NULL});
+    return __builtin_expect(rc != METHODS_NONE, 1) ? rc : methods_cast_with_term(self, state, message);
+}
+
+int methods_handle_info(mesh_process *self, void *state, mesh_term info)
+{
+    const int rc = methods_take_frame(&(struct methods_call){self, state, NULL, info, NULL});
+    return __builtin_expect(rc != METHODS_NONE, 1) ? rc : methods_info_with_term(self, state, info);
 }

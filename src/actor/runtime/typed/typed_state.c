@@ -287,6 +287,7 @@ void typed_state_wrap(mesh_module *ops)
         ops->conflict = ops->conflict != NULL ? typed_state_conflict : NULL;
     }
     if (module_is_typed_c(ops)) {
+        ops->traits |= MESH_MODULE_FRAMES_;
         ops->handle_call = methods_handle_call;
         ops->handle_cast = methods_handle_cast;
         ops->handle_info = methods_handle_info;

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/util/bytes.h"
+#include "base/util/hot_path.h"
 #include "base/util/reason.h"
 
 /* Prepends the position of an argument to a fault's path. */
@@ -31,43 +32,18 @@ int method_check(const mesh_typed_method_ *type, struct fields_fault *fault)
     return error == MESH_OK ? error : fields_fail_in(fault, error, type->name);
 }
 
-/* Appends a const char * or a mesh_bytes as a binary. Returns false unless it is short and the buffer has room. */
-static ON_PATH bool method_write_short(const mesh_field *row, const void *at, mesh_buf *out)
+int method_write_message(const mesh_frame_ *frame, mesh_buf *out, struct fields_fault *fault)
 {
-    const mesh_bytes bytes =
-        row->kind == MESH_FIELD_TEXT_ ? mesh_str(*(const char *const *)at) : *(const mesh_bytes *)at;
-    if (bytes.data == NULL || bytes.len > COPY_FEW_MAX || out->cap - out->len < METHOD_BINARY_HEAD + bytes.len)
-        return false;
-    uint8_t *to = out->data + out->len;
-    to[0] = TAG_BINARY;
-    store_be32(to + 1, (uint32_t)bytes.len);
-    copy_few(to + METHOD_BINARY_HEAD, bytes.data, bytes.len);
-    out->len += METHOD_BINARY_HEAD + bytes.len;
-    return true;
-}
-
-ON_PATH int method_write_message(const mesh_frame_ *frame, mesh_buf *out, struct fields_fault *fault)
-{
-    enum { METHOD_SHORT_BYTES = 32 };
     const mesh_typed_method_ *type = frame->method;
     const mesh_field *row = type->parameters;
     const size_t skipped = row->kind == MESH_FIELD_END_ ? 2 : 0, len = sizeof type->prefix + type->prefix[3] - skipped;
     bool is_sound = true;
     _Static_assert(sizeof type->prefix + sizeof type->name <= sizeof out->local, "the name fits every buffer");
-    if (__builtin_expect(frame->is_unfit, 0))
+    if (frame->is_unfit)
         return fields_fail(fault, MESH_EINVAL, "an integer does not fit its parameter");
-    __builtin_memcpy(out->data, (const uint8_t *)type + skipped, METHOD_SHORT_BYTES);
-    if (__builtin_expect(len > METHOD_SHORT_BYTES, 0))
-        memcpy(out->data, (const uint8_t *)type + skipped, len);
+    copy_bytes(out->data, (const uint8_t *)type + skipped, len);
     for (out->len = len; row->kind != MESH_FIELD_END_; row++) {
-        const void *at = (const char *)frame + row->offset;
-        if (__builtin_expect(method_is_word(row) && out->cap - out->len >= WIRE_INT_MAX, 1)) {
-            out->len = (size_t)(method_write_word(row, at, out->data + out->len) - out->data);
-            continue;
-        }
-        if (method_is_binary(row) && method_write_short(row, at, out))
-            continue;
-        const int error = fields_write_value(row, at, out, fault);
+        const int error = fields_write_value(row, (const char *)frame + row->offset, out, fault);
         if (error != MESH_OK)
             return method_fail_in(fault, error, (size_t)(row - type->parameters));
         is_sound = is_sound && method_is_sound(row);

@@ -1,8 +1,7 @@
 /* Encodes and decodes the messages that call typed methods (mesh/actor.h), such as {:add, Item}, or :total for a method
  * without arguments. JSON has no tuples or atoms, so a list and a string are accepted too. The arguments are stored in
- * a struct, the *frame*, and are converted like the members of any struct.
- *
- * Most arguments and results are small integers or short strings, which have inline fast paths. */
+ * a struct after a mesh_frame_, and are converted like the members of any struct. Local messages are frames instead of
+ * these terms (base/term/frame/native.h). */
 #ifndef BASE_TERM_FIELDS_METHOD_H
 #define BASE_TERM_FIELDS_METHOD_H
 
@@ -10,8 +9,6 @@
 #include <mesh/module.h>
 
 #include "base/term/fields/fields.h"
-#include "base/term/wire.h"
-#include "base/util/hot_path.h"
 
 static inline bool module_is_typed_c(const mesh_module *module)
 {
@@ -54,49 +51,6 @@ const mesh_method *method_find(const mesh_method *methods, mesh_bytes name);
  * with the problem in *why, or MESH_ENOMEM on failure. */
 int method_read_arguments(const mesh_field *first, struct method_message *message, struct fields_input *in,
                           mesh_frame_ *frame, mesh_reason *why);
-
-/* Whether a row is for an integer of 4 or 8 bytes. */
-static ON_PATH bool method_is_word(const mesh_field *row)
-{
-    return (uint8_t)(row->kind - MESH_FIELD_INT_) <= MESH_FIELD_UINT_ - MESH_FIELD_INT_ && row->size >= 4;
-}
-
-/* Reads a valid term into a 4- or 8-byte integer, and returns the term's end. Returns NULL unless the term is an
- * integer from 0 to INT32_MAX. */
-static ON_PATH const uint8_t *method_read_word(const mesh_field *row, const uint8_t *term, void *at)
-{
-    uint32_t value = 0;
-    if (term[0] == TAG_SMALL_INTEGER)
-        value = term[1];
-    else if (term[0] != TAG_INTEGER || (value = load_be32(term + 1)) > INT32_MAX)
-        return NULL;
-    if (row->size == sizeof value) /* the builtin is used because the fortified memcpy would not be inlined */
-        __builtin_memcpy(at, &value, sizeof value);
-    else
-        __builtin_memcpy(at, &(uint64_t){value}, sizeof(uint64_t));
-    return term + (term[0] == TAG_SMALL_INTEGER ? 2 : 5);
-}
-
-/* Encodes a 4- or 8-byte integer at `to`, which has room for WIRE_INT_MAX bytes. Returns the end of the term. */
-static ON_PATH uint8_t *method_write_word(const mesh_field *row, const void *at, uint8_t *to)
-{
-    uint32_t half;
-    uint64_t whole;
-    if (row->size == sizeof half) {
-        memcpy(&half, at, sizeof half);
-        return wire_put_int(to, row->kind == MESH_FIELD_INT_ ? (int64_t)(int32_t)half : (int64_t)half);
-    }
-    memcpy(&whole, at, sizeof whole);
-    return row->kind == MESH_FIELD_INT_ ? wire_put_int(to, (int64_t)whole) : wire_put_uint(to, whole);
-}
-
-enum { METHOD_BINARY_HEAD = 5 }; /* the size of a binary's tag and length */
-
-/* Whether a row is for a const char * or a mesh_bytes. */
-static ON_PATH bool method_is_binary(const mesh_field *row)
-{
-    return row->kind == MESH_FIELD_TEXT_ || row->kind == MESH_FIELD_BYTES_;
-}
 
 /* Whether a value of this type always encodes to a valid term, so that the result needs no validation. */
 static inline bool method_is_sound(const mesh_field *row)

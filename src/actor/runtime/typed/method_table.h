@@ -1,0 +1,43 @@
+/* The methods of a typed C module, prepared for dispatch, and indexed by the types of their frames. Immutable. */
+#ifndef ACTOR_RUNTIME_TYPED_METHOD_TABLE_H
+#define ACTOR_RUNTIME_TYPED_METHOD_TABLE_H
+
+#include <mesh/describe.h>
+#include <mesh/module.h>
+
+#include "base/term/frame/native.h"
+
+enum { METHOD_TABLE_BUCKETS = 64 };
+
+struct method_entry {
+    struct native_plan plan; /* a copy, without `older` */
+    mesh_serve_fn_ serve;
+    const mesh_typed_method_ *type;
+    const mesh_method *method;
+    const struct method_entry *next; /* in its bucket */
+    void *defaults;                  /* the result before the method runs; NULL if that is all zero */
+    bool result_has_pointers;
+};
+
+struct method_table {
+    const struct method_entry *buckets[METHOD_TABLE_BUCKETS];
+    size_t count;
+    struct method_entry entries[]; /* in the order of the module's methods */
+};
+
+/* Returns the table of a checked module, or NULL unless that is a typed C actor. Aborts without memory. */
+struct method_table *method_table_create(const mesh_module *module);
+
+/* NULL is ignored. */
+void method_table_destroy(struct method_table *table);
+
+/* Returns the method whose frames have the type with this number, or NULL. */
+static ON_PATH const struct method_entry *method_table_find(const struct method_table *table, uint32_t number)
+{
+    const struct method_entry *entry = table->buckets[number % METHOD_TABLE_BUCKETS];
+    while (entry != NULL && __builtin_expect(entry->plan.number != number, 0))
+        entry = entry->next;
+    return entry;
+}
+
+#endif

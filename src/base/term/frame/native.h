@@ -1,0 +1,107 @@
+/* Copies the arguments and the result of a typed C method (mesh/actor.h) to and from frames (frame.h).
+ *
+ * A method's tables are compiled once into its *plan*: a signature, and a list of copy operations for each direction.
+ * Adjacent numbers become one copy. If that copy is all, the value is *flat*, and its frame needs no writing: the head
+ * is stored just before the value. All functions are thread-safe. */
+#ifndef BASE_TERM_FRAME_NATIVE_H
+#define BASE_TERM_FRAME_NATIVE_H
+
+#include <mesh/describe.h>
+
+#include "base/term/frame/frame.h"
+
+struct arena;
+
+enum native_op_kind {
+    NATIVE_END,
+    NATIVE_COPY,
+    NATIVE_BOOL,
+    NATIVE_ENUM,
+    NATIVE_CHARS,
+    NATIVE_TEXT,
+    NATIVE_BYTES,
+    NATIVE_TERM,
+    NATIVE_FIXED, /* this and the next two are followed by the operations of an element */
+    NATIVE_COUNTED,
+    NATIVE_LIST,
+};
+
+struct native_op {
+    uint8_t kind;
+    bool is_flat, has_gaps; /* of an element, as in struct native_part */
+    uint16_t span;          /* the distance to the next operation of this sequence */
+    uint32_t offset, size;  /* of the value in its object; for an array, `size` is that of an element */
+    uint32_t count_offset;  /* of the count of NATIVE_COUNTED */
+    const mesh_field *row;
+};
+
+/* The arguments, whose object begins after their mesh_frame_, or the result. */
+struct native_part {
+    const struct native_op *ops; /* NULL: no frame has this part */
+    uint32_t size;               /* of the object, up to the end of its last value */
+    uint32_t flat_limit;         /* if flat, the least max_bytes that its frames fit; otherwise UINT32_MAX */
+    bool has_gaps;               /* the operations leave some bytes out, which a reader zeroes */
+    bool has_lists;
+};
+
+struct native_plan {
+    uint32_t number; /* of its type; 0: the method uses terms */
+    struct native_part arguments, result;
+    const struct native_plan *older; /* links all plans, since one outlasts a plugin that is unloaded */
+};
+
+/* Returns the plan of a method, which it compiles at the first use. The method need not have been checked. */
+const struct native_plan *native_compile(const mesh_typed_method_ *method);
+
+static ON_PATH const struct native_plan *native_plan_of(const mesh_typed_method_ *method)
+{
+    /* Acquire: pairs with the release in native_compile. */
+    const struct native_plan *plan = __atomic_load_n(&method->slot->plan, __ATOMIC_ACQUIRE);
+    return __builtin_expect(plan != NULL, 1) ? plan : native_compile(method);
+}
+
+static ON_PATH bool native_is_flat(const struct native_part *part)
+{
+    return part->flat_limit != UINT32_MAX;
+}
+
+/* Returns the frame of a flat object whose head is stored just before it. */
+static ON_PATH mesh_term native_in_place(const struct native_part *part, const void *object)
+{
+    return (mesh_term){(const uint8_t *)object - FRAME_HEAD_BYTES, FRAME_HEAD_BYTES + part->size, MESH_TERM_SOUND};
+}
+
+/* Replaces the content of `out` with the frame of an object. Returns false, and empties `out`, if the caller must write
+ * the term instead: the part has no frames, a value is invalid, the frame does not fit, or memory is short. */
+bool native_write(const struct native_part *part, uint32_t head, const void *object, size_t max_bytes, mesh_buf *out);
+
+/* The memory for the lists that native_read makes. With `copies`, it also gets the strings and terms, which otherwise
+ * point into the frame. */
+struct native_memory {
+    struct arena **arena;
+    bool copies;
+};
+
+/* Reads a valid frame of the part's type into an object. Returns false, with the object in any state, if the caller
+ * must read the term instead: a value does not fit its member, or memory is short. */
+bool native_read(const struct native_part *part, mesh_term frame, void *object, struct native_memory memory);
+
+/* Sets *message to the frame of a method's arguments, with FRAME_TAG_MESSAGE. It lies in `arguments` or in `space`.
+ * Returns false as native_write does. */
+static ON_PATH bool native_write_message(const mesh_frame_ *arguments, size_t max_bytes, mesh_buf *space,
+                                         mesh_term *message)
+{
+    const struct native_plan *plan = native_plan_of(arguments->method);
+    if (__builtin_expect(arguments->is_unfit, 0))
+        return false;
+    if (arguments->head != 0 && plan->arguments.flat_limit <= max_bytes) {
+        *message = native_in_place(&plan->arguments, arguments + 1);
+        return true;
+    }
+    if (!native_write(&plan->arguments, frame_head(FRAME_TAG_MESSAGE, plan->number), arguments + 1, max_bytes, space))
+        return false;
+    *message = (mesh_term){space->data, space->len, MESH_TERM_SOUND};
+    return true;
+}
+
+#endif
