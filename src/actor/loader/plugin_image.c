@@ -20,6 +20,7 @@
 
 #include "base/util/alloc.h"
 #include "base/util/array.h"
+#include "base/util/literals.h"
 #include "base/util/reason.h"
 
 static pthread_mutex_t plugin_image_mutex =
@@ -368,6 +369,14 @@ int plugin_image_open(const char *path, const char *name, const struct module_fi
     plugin_image_rename(found, found->name);
     *image = found;
     return MESH_OK;
+}
+
+void plugin_image_accept(struct plugin_image *image)
+{
+    struct link_map *object;
+    if (!image->accepted && dlinfo(image->handle, RTLD_DI_LINKMAP, &object) == 0)
+        literals_add_object(object->l_ld);
+    image->accepted = true;
 }
 
 /* ---- Discarding and retiring ---- */

@@ -48,10 +48,13 @@ void plugin_image_return_copy(void);
 void plugin_image_lock(void);
 void plugin_image_unlock(void);
 
-/* Finds or loads the image of a file. The caller then sets `accepted`, or discards it. MESH_EPLUGIN. A file for another
+/* Finds or loads the image of a file. The caller then accepts or discards it. MESH_EPLUGIN. A file for another
  * MESH_PLUGIN_VERSION never reaches dlopen, which would run its constructors and load the libmesh that it needs. */
 int plugin_image_open(const char *path, const char *name, const struct module_file *file,
                       enum plugin_image_purpose purpose, struct plugin_image **image, struct plugin_fault *fault);
+
+/* Notes that a node has registered the modules of an image. */
+void plugin_image_accept(struct plugin_image *image);
 
 /* Discarding an image that a node has accepted does nothing. */
 void plugin_image_discard(struct plugin_image *image);

@@ -8,7 +8,11 @@ mesh_sources(
     fields/memory.c
     fields/method.c
     fields/pieces.c
+    fields/plan.c
+    fields/plan_read.c
+    fields/plan_write.c
     fields/read.c
+    fields/stage.c
     fields/write.c
     frame/native_copy.c
     frame/native_plan.c

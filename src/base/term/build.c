@@ -6,6 +6,7 @@
 #include <math.h>
 
 #include "base/term/fields/method.h"
+#include "base/term/fields/plan.h"
 #include "base/term/head.h"
 #include "base/term/local_buf.h"
 #include "base/term/nonfinite.h"
@@ -188,7 +189,7 @@ static OFF_PATH int build_term(const struct mesh_pattern *p, const uint8_t *code
         size_t size = build_size_of(hole, &args[i]);
         if (size == 0)
             return pattern_reject_argument(p, column, i);
-        sound = sound && hole != HOLE_TERM && hole != HOLE_STRUCT; /* ~t and ~m arguments are copied unvalidated */
+        sound = sound && hole != HOLE_TERM; /* its argument is copied unvalidated */
         need += size;
     }
     if (need > buf->cap) {
@@ -217,6 +218,7 @@ __attribute__((noinline)) static int build_with_structs(const struct mesh_patter
     mesh_arg encoded[MESH_PATTERN_MAX_HOLES];
     struct fields_fault fault;
     int error = MESH_OK;
+    bool is_sound = len < MESH_TERM_MAX_DEPTH; /* a level takes two bytes, so the structs cannot lie too deep */
     LOCAL_BUF(maps);
     for (uint32_t i = 0; i < p->count && !error; i++) {
         const size_t start = maps.len;
@@ -224,8 +226,11 @@ __attribute__((noinline)) static int build_with_structs(const struct mesh_patter
         if (code[p->hole[i].at] != HOLE_STRUCT)
             continue;
         error = fields_check_argument(&args[i], false, &fault);
+        const struct fields_plan *plan = !error ? fields_plan_of(args[i].as.object.fields) : NULL;
         if (!error)
-            error = fields_write(args[i].as.object.fields, args[i].as.object.data, (mesh_term){0}, &maps, &fault);
+            error =
+                fields_write_by(plan, args[i].as.object.fields, args[i].as.object.data, (mesh_term){0}, &maps, &fault);
+        is_sound = is_sound && fields_plan_is_sound(plan, len + maps.len);
         if (error == MESH_EINVAL)
             error = pattern_reject_argument(p, column, i);
         encoded[i] = (mesh_arg){.type = BUILD_ARG_ENCODED, .as.bytes.len = maps.len - start};
@@ -239,6 +244,8 @@ __attribute__((noinline)) static int build_with_structs(const struct mesh_patter
     }
     if (!error)
         error = build_term(p, code, len, column, buf, encoded);
+    if (!is_sound)
+        buf->sound = 0;
     return error;
 }
 

@@ -240,14 +240,15 @@ static ON_PATH void match_write_capture(const mesh_arg *arg, const struct captur
 /* Memory that is allocated for a matched value before any argument is written: a list's tail, or a decoded struct. */
 struct match_staged {
     mesh_term rest;
-    void *copy;
+    struct fields_staged fields;
 };
 
-static int match_stage(const struct match *m, uint32_t i, size_t *column, struct match_staged *staged)
+static int match_stage(const struct match *m, uint32_t i, size_t *column, union fields_space *space,
+                       struct match_staged *staged)
 {
     const struct capture *f = &m->capture[i];
     struct fields_fault fault;
-    *staged = (struct match_staged){{NULL, 0, NULL}, NULL};
+    *staged = (struct match_staged){0};
     if (m->args[i].type == MESH_ARG_TO_CHARS)
         return f->as.bytes.len < m->args[i].as.bytes.len && memchr(f->as.bytes.data, '\0', f->as.bytes.len) == NULL
                    ? MESH_OK
@@ -256,8 +257,8 @@ static int match_stage(const struct match *m, uint32_t i, size_t *column, struct
         return f->rest ? match_make_rest(f, &staged->rest) : MESH_OK;
     if (fields_check_argument(&m->args[i], true, &fault) != MESH_OK)
         return pattern_reject_argument(m->pattern, column, i);
-    return fields_stage(&m->args[i], (mesh_term){f->as.bytes.data, f->as.bytes.len, NULL}, FIELDS_MESSAGE,
-                        &staged->copy, &fault);
+    return fields_stage(&m->args[i], (mesh_term){f->as.bytes.data, f->as.bytes.len, NULL}, FIELDS_MESSAGE, space,
+                        &staged->fields, &fault);
 }
 
 /* Writes all matched values to the arguments. List tails and structs are allocated first, so that a failure changes no
@@ -266,13 +267,16 @@ static int match_stage(const struct match *m, uint32_t i, size_t *column, struct
 static int match_write_staged(const struct match *m, size_t *column)
 {
     struct match_staged staged[MESH_PATTERN_MAX_HOLES];
+    union fields_space space;
     uint32_t count = 0;
     int error = MESH_OK;
-    for (; count < m->pattern->count && !error; count++)
-        error = match_stage(m, count, column, &staged[count]);
+    for (union fields_space *unused = &space; count < m->pattern->count && !error; count++) {
+        error = match_stage(m, count, column, unused, &staged[count]);
+        unused = staged[count].fields.copy == &space ? NULL : unused;
+    }
     for (uint32_t i = 0; i < count; i++)
-        if (staged[i].copy)
-            fields_settle(&m->args[i], staged[i].copy, !error);
+        if (staged[i].fields.copy)
+            fields_settle(&m->args[i], &staged[i].fields, !error);
     for (uint32_t i = 0; i < count; i++) {
         if (error)
             mesh_term_release(&staged[i].rest);
@@ -280,7 +284,7 @@ static int match_write_staged(const struct match *m, size_t *column)
             *(mesh_term *)m->args[i].as.to = staged[i].rest;
         else if (m->args[i].type == MESH_ARG_TO_CHARS)
             bytes_to_text(m->args[i].as.to, m->capture[i].as.bytes);
-        else if (!staged[i].copy)
+        else if (m->args[i].type != MESH_ARG_TO_STRUCT)
             match_write_capture(&m->args[i], &m->capture[i]);
     }
     return error;

@@ -139,6 +139,10 @@ int mesh_read_bool(mesh_reader *r, bool *out)
 int mesh_read_empty(mesh_reader *r)
 {
     struct head h;
+    if (r->chars == 0 && r->at != r->end && *r->at == TAG_NIL) {
+        r->at++;
+        return MESH_OK;
+    }
     if (r->chars == 1) {
         r->chars = 0;
         return MESH_OK;
@@ -223,6 +227,18 @@ static int term_read_header(mesh_reader *r, enum mesh_type type, uint32_t *count
     return error;
 }
 
+/* Reads the header of a map or a list that is not empty, if there are enough bytes for its terms. */
+static ON_PATH bool term_read_usual_header(mesh_reader *r, enum tag tag, uint32_t *count)
+{
+    const size_t left = (size_t)(r->end - r->at);
+    const uint64_t n = r->chars == 0 && left >= 5 && *r->at == tag ? load_be32(r->at + 1) : 0;
+    if (n == 0 || (tag == TAG_MAP ? 2 * n : n + 1) > left - 5)
+        return false;
+    *count = (uint32_t)n;
+    r->at += 5;
+    return true;
+}
+
 int mesh_read_tuple(mesh_reader *r, uint32_t *arity)
 {
     return term_read_header(r, MESH_TYPE_TUPLE, arity);
@@ -230,12 +246,14 @@ int mesh_read_tuple(mesh_reader *r, uint32_t *arity)
 
 int mesh_read_map(mesh_reader *r, uint32_t *pairs)
 {
-    return term_read_header(r, MESH_TYPE_MAP, pairs);
+    return term_read_usual_header(r, TAG_MAP, pairs) ? MESH_OK : term_read_header(r, MESH_TYPE_MAP, pairs);
 }
 
 int mesh_read_list(mesh_reader *r, uint32_t *count)
 {
     struct head h;
+    if (term_read_usual_header(r, TAG_LIST, count))
+        return MESH_OK;
     if (mesh_read_type(r) == MESH_TYPE_EMPTY) {
         *count = 0;
         return MESH_OK;

@@ -1,4 +1,4 @@
-/* Detection of string literals, whose address can serve as a cache key. */
+/* Detection of string literals and other constants, whose address can serve as a cache key. */
 #ifndef BASE_UTIL_LITERALS_H
 #define BASE_UTIL_LITERALS_H
 
@@ -7,5 +7,12 @@
 /* Whether text is in the executable's read-only memory. Shared objects do not count, because another may be loaded at
  * the same address later. Thread-safe. */
 bool literals_contain(const char *text);
+
+/* Whether an address is that of a constant which lasts as long as the program: one of the executable, or of a shared
+ * object that literals_add_object has noted. Constants that have pointers count too. Thread-safe. */
+bool literals_are_permanent(const void *address);
+
+/* Notes that the shared object which contains this address is never unloaded. Objects beyond a limit are ignored. */
+void literals_add_object(const void *address);
 
 #endif

@@ -157,7 +157,7 @@ static int plugin_add(mesh_node *node, const char *path, const char *name, const
         plugin_image_discard(image);
         return error;
     }
-    image->accepted = true;
+    plugin_image_accept(image);
     plugin_set_add(node->plugins, path, name, image);
     plugin_warn(node, image);
     return MESH_OK;

@@ -180,7 +180,7 @@ static int plugin_reload_run(struct plugin_reload *r, uint32_t timeout_ms, struc
 static void plugin_reload_finish_file(mesh_node *node, struct plugin_reload_file *f, bool succeeded, bool is_dry)
 {
     if (f->changed && succeeded && !is_dry) {
-        f->image->accepted = true;
+        plugin_image_accept(f->image);
         plugin_image_retire(atomic_exchange(&f->entry->image, f->image));
         log_write(&node->runtime.log, MESH_LOG_INFO, "module file reloaded",
                   log_bytes("file", mesh_str(f->entry->path)), log_name("build", mesh_str(f->image->build.id)));

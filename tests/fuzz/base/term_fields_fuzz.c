@@ -1,6 +1,6 @@
 /* Fuzz target for the reader of field tables, and for that of the arguments of typed methods. The input is read as a
  * term, even if it is malformed, and as text. A refusal must have a reason and change nothing, and whatever is read
- * from a valid term must be written and read again unchanged. */
+ * from a valid term must be written and read again unchanged. A plan must give the same results as the general code. */
 #include <stdlib.h>
 
 #include <mesh/actor.h>
@@ -10,6 +10,7 @@
 #include "base/term/fields/method.h"
 #include "base/term/local_buf.h"
 #include "fuzz/fuzz.h"
+#include "simulated/property/term/agree.h"
 #include "simulated/property/term/sample.h"
 
 /* ---- The members that are copied, fixed arrays and lists ---- */
@@ -143,6 +144,9 @@ static void read_and_write_message(mesh_term term, bool is_valid, enum fields_so
 
 static void try_all(mesh_term term, bool is_valid)
 {
+    for (enum fields_source source = FIELDS_MESSAGE; source <= FIELDS_REPLY; source++)
+        require(agree_on_reading(sample_fields, term, source, &(size_t){0}) &&
+                agree_on_reading(copied_fields, term, source, &(size_t){0}));
     read_and_write(term, is_valid, sample_fields);
     read_and_write(term, is_valid, copied_fields);
     read_and_write_message(term, is_valid, FIELDS_ARGUMENT);

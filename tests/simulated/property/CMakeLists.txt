@@ -6,6 +6,7 @@ mesh_test(property term_decimal term/decimal_test.c DETERMINISTIC RELEASE_TOO LI
 mesh_test(property term_erl term/erl_test.c ONE_THREAD)
 mesh_test(property term_fields term/fields_test.c DETERMINISTIC LIBRARIES mesh_http)
 mesh_test(property term_fields_memory term/fields_memory_test.c DETERMINISTIC COSTLY)
+mesh_test(property term_plans term/plans_test.c DETERMINISTIC)
 mesh_test(property lifetimes lifetimes_test.c DETERMINISTIC)
 mesh_test(property term_inline_pattern term/inline_pattern_test.c DETERMINISTIC RELEASE_TOO)
 mesh_test(property term_pattern term/pattern_test.c DETERMINISTIC RELEASE_TOO)

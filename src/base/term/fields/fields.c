@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/term/fields/memory.h"
+#include "base/term/fields/plan.h"
 #include "base/util/hot_path.h"
 #include "base/util/reason.h"
 
@@ -270,7 +271,8 @@ int fields_check_argument(const mesh_arg *value, bool writable, struct fields_fa
         return fields_fail(fault, MESH_EINVAL, "the struct is const");
     if (value->type != MESH_ARG_STRUCT && value->type != MESH_ARG_TO_STRUCT)
         return fields_fail(fault, MESH_EINVAL, "the table is for another struct, or a pointer is NULL");
-    return fields_check(value->as.object.fields, fields_size(value->as.object.fields), false, fault);
+    const mesh_field *fields = value->as.object.fields;
+    return fields_plan_of(fields) != NULL ? MESH_OK : fields_check(fields, fields_size(fields), false, fault);
 }
 
 /* ---- Owned memory and defaults ---- */
@@ -337,12 +339,22 @@ int fields_set_value_default(const mesh_field *row, void *at)
 
 int fields_set_defaults(const mesh_field *fields, void *object)
 {
+    const struct fields_plan *plan = fields_plan_of(fields);
+    if (plan == NULL || plan->blank == NULL)
+        return fields_set_each_default(fields, object);
+    fields_plan_reset(plan, object, object);
+    return MESH_OK;
+}
+
+int fields_set_each_default(const mesh_field *fields, void *object)
+{
     int error = MESH_OK;
     for (const mesh_field *row = fields; row->kind != MESH_FIELD_END_ && error == MESH_OK; row++) {
         uint64_t count = 0;
         char *at = row->kind >= MESH_FIELD_STRUCT_ && fields_is_member(row) ? fields_values(row, object, &count) : NULL;
         for (uint64_t i = 0; i < count && error == MESH_OK; i++)
-            error = fields_set_value_default(row, at + i * row->size);
+            error = row->kind == MESH_FIELD_STRUCT_ ? fields_set_each_default(row->details, at + i * row->size)
+                                                    : fields_set_value_default(row, at + i * row->size);
     }
     for (const mesh_field *row = fields; row->kind != MESH_FIELD_END_ && error == MESH_OK; row++)
         if (row->kind == MESH_FIELD_DEFAULT_)

@@ -9,6 +9,7 @@
 #include "base/term/fields/pieces.h"
 
 struct arena;
+struct fields_plan;
 
 /* Says why and where reading or writing a value failed. The path is built from the inside out as the error returns. */
 struct fields_fault {
@@ -129,6 +130,9 @@ void fields_trim(const mesh_field *fields, void *object);
 /* Appends the value at `at` as a term, in the way that its row describes. */
 int fields_write_value(const mesh_field *row, const void *at, mesh_buf *out, struct fields_fault *fault);
 
+/* Whether the term of `len` bytes that fields_write_value has written for this row needs no validation. */
+bool fields_is_sound(const mesh_field *row, size_t len);
+
 /* Where a term that is read into a struct comes from, which decides how strictly it is read. For example, a number in a
  * message may be rounded to fit its member, but one in saved data is refused. */
 enum fields_source {
@@ -176,10 +180,25 @@ struct pieces_place fields_host_place(const void *owner);
 bool fields_host_is_temporary(const void *address);
 bool fields_host_salvages(void);
 
-/* Read a term into a validated mesh_struct argument, all or nothing. fields_stage reads into a new copy of the struct,
- * and sets *copy only on success. fields_settle frees the copy, after moving it into the struct if `commit` is true. */
-int fields_stage(const mesh_arg *value, mesh_term term, enum fields_source source, void **copy,
-                 struct fields_fault *fault);
-void fields_settle(const mesh_arg *value, void *copy, bool commit);
+/* A copy of a struct, into which a term has been read. */
+struct fields_staged {
+    void *copy; /* NULL once it is settled, and after an error */
+    struct arena *memory;
+    const struct fields_plan *plan;
+    bool is_allocated;
+};
+
+/* Memory for the copy of a small struct. */
+union fields_space {
+    max_align_t align;
+    uint8_t bytes[256];
+};
+
+/* Read a term into a validated mesh_struct argument, all or nothing. fields_stage reads into a copy of the struct,
+ * which may lie in `space` unless that is NULL. fields_settle frees the copy, after moving it into the struct if
+ * `commit`. */
+int fields_stage(const mesh_arg *value, mesh_term term, enum fields_source source, union fields_space *space,
+                 struct fields_staged *staged, struct fields_fault *fault);
+void fields_settle(const mesh_arg *value, struct fields_staged *staged, bool commit);
 
 #endif

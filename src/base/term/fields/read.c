@@ -1,7 +1,11 @@
 /* Reads a map into a struct, by its field table. The term may come from any peer or store.
  *
  * The first pass over a map reads the members. A second pass runs only if the map has unknown fields to keep, or fields
- * to convert, so that a conversion sees all members. */
+ * to convert, so that a conversion sees all members.
+ *
+ * This is the general reader. Where it has a plan, it leaves the usual pairs and elements to plan_read.c. */
+#include "base/term/fields/read.h"
+
 #include <float.h>
 #include <inttypes.h>
 #include <math.h>
@@ -13,32 +17,15 @@
 
 #include "base/containers/arena.h"
 #include "base/term/elixir_values.h"
-#include "base/term/fields/fields.h"
-#include "base/term/fields/memory.h"
 #include "base/term/local_buf.h"
 #include "base/term/text/outline.h"
 #include "base/util/bytes.h"
 #include "base/util/load.h"
+#include "base/util/minmax.h"
 
 enum { FIELDS_SHOWN_BYTES = 80, FIELDS_TYPED_SHOWN_BYTES = 64 }; /* the most text of a term that an error quotes */
 
 void (*fields_on_unknown)(mesh_reader key);
-
-/* The state of reading one map. */
-struct fields_map {
-    const mesh_field *fields;
-    void *object;
-    mesh_term *rest; /* receives the unknown fields; if it is NULL, they are refused */
-    struct fields_input *in;
-    bool copies_rest; /* if true, *rest points into the arena; if false, *rest owns its bytes */
-    bool has_conversions;
-    bool needs_second_pass;
-    const mesh_field *next; /* the row that the next key probably names */
-    uint64_t seen[MESH_FIELDS_MAX_ROWS / 64];
-};
-
-static int fields_read_struct(const mesh_field *fields, void *object, mesh_reader *r, mesh_term *rest,
-                              struct fields_input *in, struct fields_fault *fault);
 
 /* The runtime's callbacks. Relaxed accesses suffice: it points to a constant, and is set before any handler runs. */
 static _Atomic(const struct fields_host *) fields_host;
@@ -83,11 +70,6 @@ static bool fields_host_may_quote(const void *at)
 {
     const struct fields_host *host = atomic_load_explicit(&fields_host, memory_order_relaxed);
     return host == NULL || host->may_quote == NULL || host->may_quote(at);
-}
-
-static bool fields_is_typed(const struct fields_input *in)
-{
-    return in->source >= FIELDS_ARGUMENT;
 }
 
 static bool fields_is_saved(const struct fields_input *in, const void *at)
@@ -325,8 +307,8 @@ static int fields_read_enum(const mesh_field *row, void *at, mesh_reader *r, str
     return fields_refuse(in, fault, fields_is_typed(in) ? "unknown value" : "unknown enum value", start);
 }
 
-int fields_read_value(const mesh_field *row, void *at, mesh_reader *r, struct fields_input *in,
-                      struct fields_fault *fault)
+int fields_read_by(const struct fields_plan *plan, const mesh_field *row, void *at, mesh_reader *r,
+                   struct fields_input *in, struct fields_fault *fault)
 {
     switch (row->kind) {
     case MESH_FIELD_INT_:
@@ -350,11 +332,28 @@ int fields_read_value(const mesh_field *row, void *at, mesh_reader *r, struct fi
     case MESH_FIELD_ENUM_:
         return fields_read_enum(row, at, r, in, fault);
     default:
-        return fields_read_struct(row->details, at, r, NULL, in, fault);
+        return fields_read_table(plan, row->details, at, r, NULL, in, fault);
     }
 }
 
+int fields_read_value(const mesh_field *row, void *at, mesh_reader *r, struct fields_input *in,
+                      struct fields_fault *fault)
+{
+    if (row->kind == MESH_FIELD_STRUCT_)
+        return fields_read_table(fields_plan_of(row->details), row->details, at, r, NULL, in, fault);
+    return fields_plan_read_scalars(fields_op_of(row), row, at, 1, r, in) == 1
+               ? MESH_OK
+               : fields_read_by(NULL, row, at, r, in, fault);
+}
+
 /* ---- Arrays ---- */
+
+/* The struct whose array is being read. */
+struct fields_owner {
+    const mesh_field *fields;
+    void *object;
+    struct fields_input *in;
+};
 
 /* Returns the lowest capacity among the arrays that share this array's count member. */
 static uint32_t fields_shared_capacity(const mesh_field *fields, const mesh_field *array)
@@ -369,77 +368,100 @@ static uint32_t fields_shared_capacity(const mesh_field *fields, const mesh_fiel
 /* Sets an array's count, and gives its elements their defaults. The count is set first, so that cleanup after an error
  * finds the defaults and frees them. If several arrays share the count, the first one to be read sets the defaults of
  * all, since the map may lack the others. */
-static int fields_set_count(const struct fields_map *map, const mesh_field *array, uint32_t count)
+static int fields_set_count(const struct fields_owner *owner, const mesh_field *array, uint32_t count)
 {
-    const bool is_first = fields_count(array, map->object) == 0;
+    const bool is_first = fields_count(array, owner->object) == 0;
     int error = MESH_OK;
-    fields_store((char *)map->object + array->count_offset, array->count_size, count);
-    for (const mesh_field *row = map->fields; row->kind != MESH_FIELD_END_; row++) {
+    fields_store((char *)owner->object + array->count_offset, array->count_size, count);
+    for (const mesh_field *row = owner->fields; row->kind != MESH_FIELD_END_; row++) {
         const bool is_unread = row == array || (is_first && row->count_offset == array->count_offset);
         if (!is_unread || row->count_size == 0)
             continue;
         for (size_t i = 0; i < count && error == MESH_OK; i++)
-            error = fields_set_value_default(row, (char *)map->object + row->offset + i * row->size);
+            error = fields_set_value_default(row, (char *)owner->object + row->offset + i * row->size);
     }
     return error;
 }
 
 /* Prepares an array with a count member for `count` elements, which get their defaults. */
-static int fields_open_counted(const struct fields_map *map, const mesh_field *row, uint32_t count,
+static int fields_open_counted(const struct fields_owner *owner, const mesh_field *row, uint32_t count,
                                struct fields_fault *fault)
 {
-    const uint32_t capacity = fields_shared_capacity(map->fields, row);
+    const uint32_t capacity = fields_shared_capacity(owner->fields, row);
     if (count > capacity)
         return fields_fail(fault, MESH_ENOMATCH, "the list has %" PRIu32 " elements, and at most %" PRIu32 " fit",
                            count, capacity);
-    const uint64_t shared = fields_count(row, map->object);
+    const uint64_t shared = fields_count(row, owner->object);
     if (shared != 0 && shared != count)
         return fields_fail(fault, MESH_ENOMATCH, "another list with the same count has another length");
-    return fields_set_count(map, row, count) == MESH_OK ? MESH_OK : fields_no_memory(fault);
+    return fields_set_count(owner, row, count) == MESH_OK ? MESH_OK : fields_no_memory(fault);
 }
 
 /* Checks that a list has as many elements as a fixed-size array. A saved list may have fewer, so that a new version of
  * the program can enlarge the array. */
-static int fields_open_fixed(const struct fields_map *map, const mesh_field *row, uint32_t count, const void *at,
+static int fields_open_fixed(const struct fields_owner *owner, const mesh_field *row, uint32_t count, const void *at,
                              struct fields_fault *fault)
 {
-    if (count == row->capacity || (count < row->capacity && fields_is_saved(map->in, at)))
+    if (count == row->capacity || (count < row->capacity && fields_is_saved(owner->in, at)))
         return MESH_OK;
     return fields_fail(fault, MESH_ENOMATCH, "expected %" PRIu32 " elements, got %" PRIu32, row->capacity, count);
 }
 
-static int fields_open_list(const struct fields_map *map, const mesh_field *row, uint32_t count,
-                            struct fields_fault *fault)
+/* Gives zeroed elements their defaults. They own no memory, so that cannot fail, and the first can be copied. */
+static void fields_preset_elements(const struct fields_plan *plan, const mesh_field *row, char *items, size_t size)
+{
+    if (plan != NULL && plan->blank != NULL)
+        copy_bytes(items, plan->blank, plan->size);
+    else if (row->kind == MESH_FIELD_STRUCT_)
+        (void)fields_set_each_default(row->details, items);
+    else
+        (void)fields_set_value_default(row, items);
+    for (size_t done = row->size; done < size; done *= 2)
+        copy_bytes(items + done, items, min_u64(done, size - done));
+}
+
+static int fields_open_list(const struct fields_owner *owner, const struct fields_plan *plan, const mesh_field *row,
+                            uint32_t count, struct fields_fault *fault)
 {
     const uint64_t size = (uint64_t)count * row->size;
-    if (fields_charge(map->in, size, fault) != MESH_OK)
+    if (fields_charge(owner->in, size, fault) != MESH_OK)
         return MESH_ENOMATCH;
-    char *items = count > 0 ? arena_allocate(map->in->memory, size) : NULL;
+    char *items = count > 0 ? arena_allocate(owner->in->memory, size) : NULL;
     if (count > 0 && items == NULL)
         return fields_no_memory(fault);
-    *(struct fields_list *)map->object = (struct fields_list){.items = items, .count = count};
-    for (size_t i = 0; i < count; i++) /* an element owns no memory, so this cannot fail */
-        (void)fields_set_value_default(row, memset(items + i * row->size, 0, row->size));
+    *(struct fields_list *)owner->object = (struct fields_list){.items = items, .count = count};
+    if (count > 0 && row->kind >= MESH_FIELD_STRUCT_)
+        fields_preset_elements(plan, row, memset(items, 0, row->size), size);
+    else if (count > 0)
+        memset(items, 0, size);
     return MESH_OK;
 }
 
-static int fields_read_array(const struct fields_map *map, const mesh_field *row, mesh_reader *r,
-                             struct fields_fault *fault)
+int fields_read_array(const struct fields_step *step, const mesh_field *fields, const mesh_field *row, void *object,
+                      mesh_reader *r, struct fields_input *in, struct fields_fault *fault)
 {
+    const struct fields_owner owner = {fields, object, in};
+    const struct fields_plan *plan = step != NULL ? step->nested : NULL;
     const mesh_reader start = *r;
     uint32_t count;
     if (mesh_read_list(r, &count) != MESH_OK)
-        return fields_expect(map->in, fault, "a list", "list", start);
-    int error = fields_is_list(row)    ? fields_open_list(map, row, count, fault)
-                : row->count_size != 0 ? fields_open_counted(map, row, count, fault)
-                                       : fields_open_fixed(map, row, count, start.at, fault);
+        return fields_expect(in, fault, "a list", "list", start);
+    int error = fields_is_list(row)    ? fields_open_list(&owner, plan, row, count, fault)
+                : row->count_size != 0 ? fields_open_counted(&owner, row, count, fault)
+                                       : fields_open_fixed(&owner, row, count, start.at, fault);
     if (error != MESH_OK)
         return error;
-    char *first = fields_values(row, map->object, &(uint64_t){0});
-    for (size_t i = 0; i < count; i++)
-        if ((error = fields_read_value(row, first + i * row->size, r, map->in, fault)) != MESH_OK)
+    char *first = fields_values(row, object, &(uint64_t){0});
+    for (size_t i = 0, size = row->size; i < count; i++) {
+        if (step != NULL && plan == NULL &&
+            (i += fields_plan_read_scalars(step->element, row, first + i * size, count - i, r, in)) == count)
+            break;
+        error = plan != NULL ? fields_plan_read(plan, first + i * size, r, NULL, in, fault)
+                             : fields_read_by(NULL, row, first + i * size, r, in, fault);
+        if (error != MESH_OK)
             return fields_fail_at(fault, error, i);
-    return mesh_read_empty(r) == MESH_OK ? MESH_OK : fields_expect(map->in, fault, "a proper list", "list", start);
+    }
+    return mesh_read_empty(r) == MESH_OK ? MESH_OK : fields_expect(in, fault, "a proper list", "list", start);
 }
 
 /* ---- Maps ---- */
@@ -478,7 +500,7 @@ __attribute__((noinline)) static bool fields_is_superseded(struct fields_map *ma
     LOCAL_BUF(own);
     if (mesh_read_atom_named(&r, row->name) != MESH_OK || !fields_is_saved(map->in, r.at) ||
         mesh_read_term(&r, &saved) != MESH_OK ||
-        fields_write(alone, map->object, (mesh_term){0}, &own, fault) != MESH_OK)
+        fields_write_by(NULL, alone, map->object, (mesh_term){0}, &own, fault) != MESH_OK)
         return false;
     while (later > 0 && fields_read_key(map, &r) != row && mesh_read_skip(&r) == MESH_OK)
         later--;
@@ -532,6 +554,18 @@ __attribute__((noinline, cold)) static bool fields_skip_nil(mesh_reader *pair, m
     return true;
 }
 
+/* Reads the value of a member. */
+static int fields_read_member(const struct fields_map *map, const mesh_field *row, mesh_reader *r,
+                              struct fields_fault *fault)
+{
+    const struct fields_step *step = map->plan != NULL ? map->plan->steps : NULL;
+    while (step != NULL && step->row != row)
+        step++;
+    return fields_is_array(row) ? fields_read_array(step, map->fields, row, map->object, r, map->in, fault)
+                                : fields_read_by(step != NULL ? step->nested : NULL, row,
+                                                 (char *)map->object + row->offset, r, map->in, fault);
+}
+
 static int fields_read_pair(struct fields_map *map, mesh_reader *r, uint32_t later, struct fields_fault *fault)
 {
     mesh_reader key = *r;
@@ -541,16 +575,14 @@ static int fields_read_pair(struct fields_map *map, mesh_reader *r, uint32_t lat
     if (row[1].kind == MESH_FIELD_RENAMED_ && fields_is_superseded(map, row, key, later, fault))
         return mesh_read_skip(r);
     const size_t index = (size_t)(row - map->fields);
-    if (map->seen[index / 64] >> index % 64 & 1)
+    if (fields_has_seen(map, index))
         return fields_fail_in(fault, fields_refuse_key(map->in, fault, "given a second time as", key), row->name);
-    map->seen[index / 64] |= UINT64_C(1) << index % 64;
+    fields_note_seen(map, index);
     if (!fields_is_member(row)) {
         map->needs_second_pass |= row->kind == MESH_FIELD_CONVERT_;
         return fields_skip_value(map->in, r, fault);
     }
-    const int error = fields_is_array(row)
-                          ? fields_read_array(map, row, r, fault)
-                          : fields_read_value(row, (char *)map->object + row->offset, r, map->in, fault);
+    const int error = fields_read_member(map, row, r, fault);
     if (error == MESH_OK || (error == MESH_ENOMATCH && map->in->source == FIELDS_REPLY && fields_skip_nil(&key, r)))
         return MESH_OK;
     return fields_fail_in(fault, error, row->name);
@@ -591,21 +623,22 @@ static bool fields_converts_again(const struct fields_map *map, const mesh_field
 {
     const mesh_field alone[] = {*member, {0}};
     const mesh_arg value = {.as.object = {map->fields, map->object}};
-    void *copy = NULL;
+    struct fields_staged staged;
     LOCAL_BUF(once);
     LOCAL_BUF(again);
-    if (fields_write(alone, map->object, (mesh_term){0}, &once, fault) != MESH_OK ||
+    if (fields_write_by(NULL, alone, map->object, (mesh_term){0}, &once, fault) != MESH_OK ||
         (once.len > saved.len && memcmp(once.data + once.len - saved.len, saved.data, saved.len) == 0) ||
         fields_write(map->fields, map->object, (mesh_term){0}, &again, fault) != MESH_OK)
         return false;
     mesh_reason why;
-    if (fields_explain(fault, fields_stage(&value, mesh_buf_term(&again), FIELDS_WRITTEN, &copy, fault), &why)) {
+    if (fields_explain(fault, fields_stage(&value, mesh_buf_term(&again), FIELDS_WRITTEN, NULL, &staged, fault),
+                       &why)) {
         (void)fields_warn(why.text);
         return false;
     }
     mesh_buf_clear(&again);
-    const int error = fields_write(alone, copy, (mesh_term){0}, &again, fault);
-    fields_settle(&value, copy, false);
+    const int error = fields_write_by(NULL, alone, staged.copy, (mesh_term){0}, &again, fault);
+    fields_settle(&value, &staged, false);
     return error == MESH_OK && !mesh_term_equal(mesh_buf_term(&once), mesh_buf_term(&again));
 }
 
@@ -678,107 +711,81 @@ __attribute__((noinline)) static int fields_read_keywords(const struct fields_ma
         return why.text[0] != '\0' ? fields_fail(fault, MESH_ENOMATCH, "%s", why.text)
                                    : fields_expect(map->in, fault, "a map", tag != NULL ? tag : "map", *r);
     mesh_reader converted = mesh_reader_of(mesh_buf_term(&pairs));
-    return fields_read_struct(map->fields, map->object, &converted, map->rest, map->in, fault);
+    return fields_read_table(map->plan, map->fields, map->object, &converted, map->rest, map->in, fault);
 }
 
-static int fields_read_struct(const mesh_field *fields, void *object, mesh_reader *r, mesh_term *rest,
-                              struct fields_input *in, struct fields_fault *fault)
+/* Finds the table's MESH_REST and conversions. Returns the conversion for a term that is no map, or NULL. */
+static ON_PATH const mesh_field *fields_open_map(struct fields_map *map)
 {
-    struct fields_map map = {.fields = fields, .object = object, .rest = rest, .in = in, .next = fields};
     const mesh_field *whole = NULL;
-    uint32_t pairs;
-    if (fields_is_list(fields))
-        return fields_read_array(&map, fields, r, fault);
-    for (const mesh_field *row = fields; row->kind != MESH_FIELD_END_; row++) {
+    if (map->plan != NULL && map->plan->rest == NULL && !map->plan->converts)
+        return NULL;
+    for (const mesh_field *row = map->fields; row->kind != MESH_FIELD_END_; row++) {
         if (row->kind == MESH_FIELD_REST_) {
-            map.rest = (void *)((char *)object + row->offset);
-            map.copies_rest = row->count_kind == MESH_FIELD_VIEW_;
+            map->rest = (void *)((char *)map->object + row->offset);
+            map->copies_rest = row->count_kind == MESH_FIELD_VIEW_;
         } else if (row->kind == MESH_FIELD_CONVERT_ && row->name == NULL) {
             whole = row;
         } else if (row->kind == MESH_FIELD_CONVERT_) {
-            map.has_conversions = true;
+            map->has_conversions = true;
         }
     }
+    return whole;
+}
+
+/* Reads the last `left` of a map's pairs. `first` is at its first key. */
+static ON_PATH int fields_read_pairs(struct fields_map *map, mesh_reader first, uint32_t pairs, uint32_t left,
+                                     mesh_reader *r, struct fields_fault *fault)
+{
+    int error = MESH_OK;
+    while (left > 0 && error == MESH_OK) {
+        if (map->plan != NULL)
+            error = fields_plan_read_pairs(map, r, &left, fault);
+        if (left > 0 && error == MESH_OK)
+            error = fields_read_pair(map, r, --left, fault);
+    }
+    if (error != MESH_OK || !map->needs_second_pass)
+        return error;
+    error = fields_read_others(map, first, pairs, fault);
+    if (error == MESH_OK && map->has_conversions && map->in->source != FIELDS_WRITTEN &&
+        fields_is_saved(map->in, first.at))
+        error = fields_check_conversions(map, first, pairs, fault);
+    return error;
+}
+
+OFF_PATH int fields_read_struct(const struct fields_plan *plan, const mesh_field *fields, void *object, mesh_reader *r,
+                                mesh_term *rest, struct fields_input *in, struct fields_fault *fault)
+{
+    struct fields_map map = {.fields = fields, .plan = plan, .object = object, .rest = rest, .in = in, .next = fields};
+    uint32_t pairs;
+    if (fields_is_list(fields))
+        return fields_read_array(NULL, fields, fields, object, r, in, fault);
+    const mesh_field *whole = fields_open_map(&map);
     if (mesh_read_map(r, &pairs) != MESH_OK)
         return whole != NULL ? fields_convert(&map, whole, r, fault) : fields_read_keywords(&map, r, fault);
-    const mesh_reader first = *r;
-    int error = MESH_OK;
-    for (uint32_t i = 0; i < pairs && error == MESH_OK; i++)
-        error = fields_read_pair(&map, r, pairs - i - 1, fault);
-    if (error != MESH_OK || !map.needs_second_pass)
-        return error;
-    error = fields_read_others(&map, first, pairs, fault);
-    if (error == MESH_OK && map.has_conversions && in->source != FIELDS_WRITTEN && fields_is_saved(in, first.at))
-        error = fields_check_conversions(&map, first, pairs, fault);
-    return error;
+    return fields_read_pairs(&map, *r, pairs, pairs, r, fault);
+}
+
+OFF_PATH int fields_resume_struct(const struct fields_plan *plan, void *object, const uint8_t *header, uint32_t done,
+                                  mesh_reader *r, mesh_term *rest, struct fields_input *in, struct fields_fault *fault)
+{
+    struct fields_map map = {
+        .fields = plan->table, .plan = plan, .object = object, .rest = rest, .in = in, .next = plan->table};
+    const mesh_reader first = {.at = header + 1 + sizeof(uint32_t), .end = r->end};
+    const uint32_t pairs = load_be32(header + 1);
+    (void)fields_open_map(&map);
+    for (uint32_t i = 0; i < done; i++)
+        fields_note_seen(&map, plan->steps[i].index);
+    return fields_read_pairs(&map, first, pairs, pairs - done, r, fault);
 }
 
 int fields_read_state(const mesh_field *fields, void *object, mesh_term term, bool is_final, mesh_term *rest,
                       struct fields_fault *fault)
 {
+    const struct fields_plan *plan = fields_plan_of(fields);
     mesh_reader r = mesh_reader_of(term);
     struct fields_input in = {.source = is_final ? FIELDS_FINAL : FIELDS_SAVED};
-    if ((fields_pointers(fields) & FIELDS_COPIED) != 0)
+    if (((plan != NULL ? plan->pointers : fields_pointers(fields)) & FIELDS_COPIED) != 0)
         in.memory = fields_host_memory(NULL);
-    return fields_read_struct(fields, object, &r, rest, &in, fault);
-}
-
-/* ---- All-or-nothing reads ---- */
-
-int fields_stage(const mesh_arg *value, mesh_term term, enum fields_source source, void **copy,
-                 struct fields_fault *fault)
-{
-    const mesh_field *fields = value->as.object.fields;
-    const size_t size = fields_size(fields);
-    void *object = malloc(fields_size_with_tail(size));
-    if (object == NULL)
-        return fields_no_memory(fault);
-    struct fields_input in = {.source = source, .memory = fields_tail(fields, object)};
-    *in.memory = NULL;
-    memcpy(object, value->as.object.data, size); /* keeps the members that the table does not list */
-    fields_clear(fields, object, false);
-    mesh_reader r = mesh_reader_of(term);
-    const int error = fields_set_defaults(fields, object) == MESH_OK
-                          ? fields_read_struct(fields, object, &r, NULL, &in, fault)
-                          : fields_no_memory(fault);
-    if (error == MESH_OK)
-        *copy = object;
-    else
-        fields_settle(value, object, false);
-    return error;
-}
-
-void fields_settle(const mesh_arg *value, void *copy, bool commit)
-{
-    const mesh_field *fields = value->as.object.fields;
-    void *object = (void *)value->as.object.data;
-    struct arena *memory = *(struct arena **)fields_tail(fields, copy);
-    const bool has_copied = commit && (fields_pointers(fields) & FIELDS_COPIED) != 0;
-    struct arena **temporary = has_copied ? fields_host_memory(object) : NULL;
-    const bool owns = has_copied && temporary == NULL;
-    const struct pieces_place place = owns ? fields_host_place(object) : (struct pieces_place){0};
-    if (owns && !place.is_local) /* the earlier values of a task's own variable end with the task anyway */
-        fields_release_owned(fields, object, place.scope);
-    fields_clear(fields, commit ? object : copy, true);
-    if (commit)
-        memcpy(object, copy, fields_size(fields));
-    if (owns)
-        fields_own(fields, object, place);
-    if (temporary != NULL)
-        arena_join(temporary, memory);
-    else
-        arena_free(memory);
-    free(copy);
-}
-
-int mesh_struct_read(mesh_term term, mesh_arg value, mesh_reason *why)
-{
-    struct fields_fault fault;
-    void *copy = NULL;
-    int error = fields_check_argument(&value, true, &fault);
-    if (error == MESH_OK)
-        error = fields_stage(&value, term, FIELDS_MESSAGE, &copy, &fault);
-    if (copy != NULL)
-        fields_settle(&value, copy, true);
-    return fields_explain(&fault, error, why);
+    return fields_read_table(plan, fields, object, &r, rest, &in, fault);
 }

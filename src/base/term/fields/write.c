@@ -1,11 +1,13 @@
 /* Writes a struct as a map, by its field table. A handler may have left any bytes in the struct, so each member is
- * checked before it is used as a length or an index. */
+ * checked before it is used as a length or an index.
+ *
+ * This is the general writer. It runs if a table has no plan, or to explain why plan_write.c has failed. */
 #include <inttypes.h>
 #include <string.h>
 
 #include <mesh/clients.h>
 
-#include "base/term/fields/fields.h"
+#include "base/term/fields/plan.h"
 #include "base/term/wire.h"
 #include "base/util/load.h"
 #include "base/util/minmax.h"
@@ -57,7 +59,7 @@ static int fields_write_client(const mesh_client *who, mesh_buf *out, struct fie
     return fields_wrote(fault, error ? error : mesh_put_binary(out, who->subject));
 }
 
-int fields_write_value(const mesh_field *row, const void *at, mesh_buf *out, struct fields_fault *fault)
+int fields_write_one(const mesh_field *row, const void *at, mesh_buf *out, struct fields_fault *fault)
 {
     switch (row->kind) {
     case MESH_FIELD_INT_:
@@ -93,14 +95,14 @@ int fields_write_value(const mesh_field *row, const void *at, mesh_buf *out, str
     case MESH_FIELD_ENUM_:
         return fields_write_enum(row, at, out, fault);
     default:
-        return fields_write(row->details, at, (mesh_term){0}, out, fault);
+        return fields_write_by(NULL, row->details, at, (mesh_term){0}, out, fault);
     }
 }
 
-/* Returns the highest valid count of an array whose elements begin at `first`. */
-static uint32_t fields_max_count(const mesh_field *row, const char *first)
+int fields_write_value(const mesh_field *row, const void *at, mesh_buf *out, struct fields_fault *fault)
 {
-    return !fields_is_list(row) ? row->capacity : first != NULL ? MESH_BUF_MAX_BYTES : 0;
+    return row->kind == MESH_FIELD_STRUCT_ ? fields_write(row->details, at, (mesh_term){0}, out, fault)
+                                           : fields_write_one(row, at, out, fault);
 }
 
 static int fields_write_array(const mesh_field *row, const void *object, mesh_buf *out, struct fields_fault *fault)
@@ -113,7 +115,7 @@ static int fields_write_array(const mesh_field *row, const void *object, mesh_bu
                            capacity);
     int error = fields_wrote(fault, mesh_put_list(out, (uint32_t)count));
     for (size_t i = 0; i < count && error == MESH_OK; i++) {
-        error = fields_write_value(row, first + i * row->size, out, fault);
+        error = fields_write_one(row, first + i * row->size, out, fault);
         if (error != MESH_OK)
             return fields_fail_at(fault, error, i);
     }
@@ -130,12 +132,11 @@ static int fields_write_member(const mesh_field *row, const void *object, mesh_b
     if (error == MESH_OK && fields_is_array(row))
         error = fields_write_array(row, object, out, fault);
     else if (error == MESH_OK)
-        error = fields_write_value(row, (const char *)object + row->offset, out, fault);
+        error = fields_write_one(row, (const char *)object + row->offset, out, fault);
     return error == MESH_OK ? MESH_OK : fields_fail_in(fault, error, row->name);
 }
 
-/* Appends the pairs of the map `rest`, and adds their number to *pairs. */
-static int fields_write_rest(mesh_term rest, uint32_t *pairs, mesh_buf *out, struct fields_fault *fault)
+int fields_write_rest(mesh_term rest, uint32_t *pairs, mesh_buf *out, struct fields_fault *fault)
 {
     mesh_reader r = mesh_reader_of(rest);
     uint32_t more;
@@ -146,8 +147,8 @@ static int fields_write_rest(mesh_term rest, uint32_t *pairs, mesh_buf *out, str
     return fields_wrote(fault, mesh_buf_append(out, r.at, (size_t)(r.end - r.at)));
 }
 
-int fields_write(const mesh_field *fields, const void *object, mesh_term rest, mesh_buf *out,
-                 struct fields_fault *fault)
+static OFF_PATH int fields_write_struct(const mesh_field *fields, const void *object, mesh_term rest, mesh_buf *out,
+                                        struct fields_fault *fault)
 {
     if (fields_is_list(fields))
         return fields_write_array(fields, object, out, fault);
@@ -170,6 +171,20 @@ int fields_write(const mesh_field *fields, const void *object, mesh_term rest, m
     if (error == MESH_OK)
         store_be32(out->data + header + 1, pairs);
     return error;
+}
+
+int fields_write_by(const struct fields_plan *plan, const mesh_field *fields, const void *object, mesh_term rest,
+                    mesh_buf *out, struct fields_fault *fault)
+{
+    if (plan != NULL && fields_plan_write(plan, object, rest, out))
+        return MESH_OK;
+    return fields_write_struct(fields, object, rest, out, fault);
+}
+
+int fields_write(const mesh_field *fields, const void *object, mesh_term rest, mesh_buf *out,
+                 struct fields_fault *fault)
+{
+    return fields_write_by(fields_plan_of(fields), fields, object, rest, out, fault);
 }
 
 /* A value that is too large or too deep is omitted only from the outermost map, since what remained of it could still
@@ -227,9 +242,13 @@ int mesh_struct_build(mesh_buf *buf, mesh_arg value, mesh_reason *why)
     struct fields_fault fault;
     mesh_buf_clear(buf);
     int error = fields_check_argument(&value, false, &fault);
+    const struct fields_plan *plan = error == MESH_OK ? fields_plan_of(value.as.object.fields) : NULL;
     if (error == MESH_OK)
-        error = fields_write(value.as.object.fields, value.as.object.data, (mesh_term){0}, buf, &fault);
-    if (error != MESH_OK)
+        error = fields_write_by(plan, value.as.object.fields, value.as.object.data, (mesh_term){0}, buf, &fault);
+    if (error != MESH_OK) {
         mesh_buf_clear(buf);
-    return fields_explain(&fault, error, why);
+        return fields_explain(&fault, error, why);
+    }
+    buf->sound = fields_plan_is_sound(plan, buf->len) ? buf->len : 0;
+    return MESH_OK;
 }

@@ -1,0 +1,64 @@
+/* Compares the plans of field tables with the general reader and writer, which use no plan. For a test and a fuzz
+ * target. */
+#ifndef TESTS_PROPERTY_TERM_AGREE_H
+#define TESTS_PROPERTY_TERM_AGREE_H
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/containers/arena.h"
+#include "base/term/fields/plan.h"
+#include "base/term/local_buf.h"
+#include "base/util/bytes.h"
+
+static inline bool agree_on_error(const int error[2], const struct fields_fault fault[2])
+{
+    return error[0] == error[1] && (error[0] == MESH_OK || (strcmp(fault[0].path, fault[1].path) == 0 &&
+                                                            strcmp(fault[0].text, fault[1].text) == 0));
+}
+
+/* Whether the first struct, written by its plan, gives the same as the second, written without. */
+static inline bool agree_on_writing(const mesh_field *fields, const void *first, const void *second)
+{
+    const struct fields_plan *plan = fields_plan_of(fields);
+    struct fields_fault fault[2];
+    LOCAL_BUF(planned);
+    LOCAL_BUF(general);
+    const int error[2] = {fields_write_by(plan, fields, first, (mesh_term){0}, &planned, &fault[0]),
+                          fields_write_by(NULL, fields, second, (mesh_term){0}, &general, &fault[1])};
+    if (plan == NULL || !agree_on_error(error, fault))
+        return false;
+    return error[0] != MESH_OK || (bytes_equal(mesh_buf_bytes(&planned), mesh_buf_bytes(&general)) &&
+                                   (!fields_plan_is_sound(plan, planned.len) ||
+                                    mesh_term_check(planned.data, planned.len, NULL, NULL) == MESH_OK));
+}
+
+/* Whether both readers agree on any bytes: in the error, or else in the struct and in where they stop. Adds 1 to
+ * *accepted if they read it. */
+static inline bool agree_on_reading(const mesh_field *fields, mesh_term term, enum fields_source source,
+                                    size_t *accepted)
+{
+    const size_t size = fields_size(fields);
+    const mesh_field row = {.kind = MESH_FIELD_STRUCT_, .size = (uint32_t)size, .details = fields};
+    void *object[2] = {calloc(1, size), calloc(1, size)};
+    struct arena *memory = NULL;
+    struct fields_input in[2] = {{.source = source, .memory = &memory}, {.source = source, .memory = &memory}};
+    mesh_reader r[2] = {mesh_reader_of(term), mesh_reader_of(term)};
+    struct fields_fault fault[2];
+    if (fields_set_defaults(fields, object[0]) != MESH_OK || fields_set_each_default(fields, object[1]) != MESH_OK)
+        abort();
+    const int error[2] = {fields_read_value(&row, object[0], &r[0], &in[0], &fault[0]),
+                          fields_read_by(NULL, &row, object[1], &r[1], &in[1], &fault[1])};
+    const bool agrees = agree_on_error(error, fault) && in[0].allocated == in[1].allocated &&
+                        (error[0] != MESH_OK || (r[0].at == r[1].at && r[0].chars == r[1].chars)) &&
+                        agree_on_writing(fields, object[0], object[1]);
+    *accepted += error[0] == MESH_OK;
+    for (size_t i = 0; i < 2; i++) {
+        fields_clear(fields, object[i], true);
+        free(object[i]);
+    }
+    arena_free(memory);
+    return agrees;
+}
+
+#endif
