@@ -20,7 +20,7 @@ mesh_define_unit(path -O3
     "base/containers/(arena|backoff|buffers|context|id_table|pids|runq|wheel)"
     "base/term/(block|build|check|hash|head|match|pattern|quick|read|structure|write)$" "base/term/frame/(native_copy|signature|values)"
     "actor/runtime/(classes|runtime|crash/crash_drain|crash/quarantine|hazards/losses)$"
-    "actor/runtime/call/(call|deferred_reply|dispatch|incoming|lobby|offer|queue|result|ticket)"
+    "actor/runtime/call/(call|cast|deferred_reply|dispatch|incoming|lobby|offer|queue|result|ticket)"
     "actor/runtime/message/(backlog|message|pack|signals)"
     "actor/runtime/metrics/(handler_samples|tracing)"
     "actor/runtime/process/(callback|discard|ending|overload|process|state_pins|wait_group)"

@@ -5,6 +5,7 @@ mesh_sources(
     call/call_async.c
     call/call_batch.c
     call/call_thread.c
+    call/cast.c
     classes.c
     scheduler/coroutine.c
     crash/crash.c

@@ -441,9 +441,13 @@ static ON_PATH struct message *actor_next_on(struct actor *a, struct worker *w)
     return m;
 }
 
+/* Like actor_next_on, for code that may change the message or send it on. */
 static inline struct message *actor_next(struct actor *a)
 {
-    return actor_next_on(a, NULL);
+    struct message *m = actor_next_on(a, NULL);
+    if (m != NULL)
+        message_end_bare(m);
+    return m;
 }
 
 /* Makes m the next message. Owner only. */

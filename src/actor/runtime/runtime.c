@@ -26,6 +26,7 @@
 #include "actor/runtime/scheduler/trim.h"
 #include "actor/runtime/scheduler/worker.h"
 #include "base/util/alloc.h"
+#include "base/util/bytes.h"
 #include "base/util/clock.h"
 #include "base/util/defs/defaults.h"
 #include "base/util/log/limits.h"
@@ -56,11 +57,11 @@ ON_PATH void runtime_pid(const struct runtime *rt, uint64_t number, mesh_pid *pi
         memcpy(pid->node, rt->name, rt->name_size);
 }
 
-uint64_t runtime_number(const struct runtime *rt, const mesh_pid *pid)
+ON_PATH uint64_t runtime_number(const struct runtime *rt, const mesh_pid *pid)
 {
-    return pid->creation == rt->creation && !pids_is_remote(pid->number) && strcmp(pid->node, rt->name) == 0
-               ? pid->number
-               : 0;
+    const bool is_local = pid->creation == rt->creation && !pids_is_remote(pid->number) &&
+                          bytes_equal_few((const uint8_t *)pid->node, (const uint8_t *)rt->name, rt->name_size);
+    return is_local ? pid->number : 0;
 }
 
 void runtime_make_ref(const struct runtime *rt, uint64_t number, mesh_ref *ref)

@@ -10,6 +10,7 @@
 #include "actor/durable/step.h"
 #include "actor/runtime/actor_module.h"
 #include "actor/runtime/call/call.h"
+#include "actor/runtime/call/cast.h"
 #include "actor/runtime/call/offer.h"
 #include "actor/runtime/call/queue.h"
 #include "actor/runtime/call/result.h"
@@ -21,6 +22,7 @@
 #include "actor/runtime/routing/absent.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/typed/scratch.h"
+#include "base/term/block.h"
 #include "base/term/frame/frame.h"
 #include "base/term/local_buf.h"
 #include "base/term/nil.h"
@@ -109,12 +111,15 @@ static int api_call_cast_waiting(struct runtime *rt, const mesh_request *request
     return c != NULL && c->step != NULL ? api_call_commit_and_cast(rt, c->step, request) : offer_cast_wait(rt, request);
 }
 
-static OFF_PATH int api_call_cast_slow(mesh_node *node, const mesh_request *to, mesh_term payload, bool waits)
+/* The general path. This and the next functions cast to a module and the rest of the address in `to`. */
+static OFF_PATH int api_call_cast_slow(mesh_node *node, const mesh_request *to, const char *module, mesh_term payload,
+                                       bool waits)
 {
     const char *function = waits ? "mesh_cast_wait" : "mesh_cast";
     if (to == NULL)
         return scratch_note_send(api_call_check_fully(node, function, NULL, NULL));
     mesh_request request = *to;
+    request.module = module;
     request.payload = payload;
     int rc = api_call_check_request(node, function, &request, NULL);
     if (rc == MESH_OK)
@@ -124,43 +129,107 @@ static OFF_PATH int api_call_cast_slow(mesh_node *node, const mesh_request *to, 
                : scratch_note_send(diagnosis_check_receiver(&request, api_call_public_error(function, &request, rc)));
 }
 
-/* Casts to the address in `to`, and ignores its payload. */
-static ON_PATH int api_call_cast(mesh_node *node, const mesh_request *to, mesh_term payload, bool waits)
+/* Whether a cast of len bytes on a live node passes all checks of its arguments, and may take the fast path. */
+static ON_PATH bool api_call_is_plain_cast(const mesh_node *node, const mesh_request *to, const char *module,
+                                           size_t len)
 {
-    const bool is_sent = to != NULL && check_is_valid_address(node, to) && to->init_arg.data == NULL &&
-                         to->init_arg.len == 0 && check_is_short(&node->runtime, payload) &&
-                         call_cast_fast(&node->runtime, to, (mesh_bytes){payload.data, payload.len});
-    return __builtin_expect(is_sent, 1) ? MESH_OK : api_call_cast_slow(node, to, payload, waits);
+    return __builtin_expect(to != NULL && module != NULL && check_is_valid_address(to) &&
+                                ((uintptr_t)to->init_arg.data | to->init_arg.len) == 0 &&
+                                len - 1 < node->runtime.options.max_message,
+                            1);
+}
+
+/* Casts a term or frame that the library has built, on a live node. All arguments are in registers, so that callers can
+ * jump here. */
+static OFF_PATH PATH_ENTRY int api_call_cast_sound(mesh_node *node, const mesh_request *to, const char *module,
+                                                   mesh_bytes body, bool waits)
+{
+    if (api_call_is_plain_cast(node, to, module, body.len) && cast_to_id_inline(&node->runtime, to, module, body))
+        return MESH_OK;
+    return api_call_cast_slow(node, to, module, (mesh_term){body.data, body.len, MESH_TERM_SOUND}, waits);
+}
+
+static ON_PATH int api_call_cast(mesh_node *node, const mesh_request *to, const char *module, mesh_term payload,
+                                 bool waits)
+{
+    return payload.owner == MESH_TERM_SOUND && is_live(node)
+               ? api_call_cast_sound(node, to, module, (mesh_bytes){payload.data, payload.len}, waits)
+               : api_call_cast_slow(node, to, module, payload, waits);
+}
+
+static ON_PATH int api_call_cast_request(mesh_node *node, const mesh_request *request, bool waits)
+{
+    return request != NULL ? api_call_cast(node, request, request->module, request->payload, waits)
+                           : api_call_cast_slow(node, NULL, NULL, term_nil(), waits);
 }
 
 int mesh_cast(mesh_node *node, const mesh_request *request)
 {
-    return api_call_cast(node, request, request != NULL ? request->payload : term_nil(), false);
+    return api_call_cast_request(node, request, false);
 }
 
-/* This function is here, and not in messages.c, so that the cast is inlined. */
-int mesh_castf_args(struct mesh_pattern *site, mesh_node *node, const mesh_request *to, const char *pattern,
-                    const mesh_arg *args, size_t count)
+/* Whether mesh_cast_wait must fail. It does even if there is room, so that the first test shows the mistake. */
+static ON_PATH bool api_call_cannot_wait(void)
+{
+    const struct coroutine *c = coroutine_here();
+    return __builtin_expect(c != NULL && c->must_not_suspend, 0);
+}
+
+int mesh_cast_wait(mesh_node *node, const mesh_request *request)
+{
+    return api_call_cannot_wait() ? diagnosis_result(__func__, MESH_ECONTEXT)
+                                  : api_call_cast_request(node, request, true);
+}
+
+/* Casts the valid content of a buf that has outgrown its inline storage. The message takes over that memory. */
+static int api_call_cast_grown(mesh_node *node, const mesh_request *to, const char *module, mesh_buf *buf, bool waits)
+{
+    struct block *block =
+        is_live(node) && api_call_is_plain_cast(node, to, module, buf->len) ? block_take_from(buf) : NULL;
+    if (block == NULL)
+        return api_call_cast_slow(node, to, module, (mesh_term){buf->data, buf->len, MESH_TERM_SOUND}, waits);
+    if (cast_to_id(&node->runtime, to, module, (mesh_bytes){block->bytes, block->len}, block))
+        return MESH_OK;
+    const int rc = api_call_cast_slow(node, to, module, (mesh_term){block->bytes, block->len, MESH_TERM_SOUND}, waits);
+    block_release(block);
+    return rc;
+}
+
+static ON_PATH int api_call_build_and_cast(struct mesh_pattern *site, mesh_node *node, const mesh_request *to,
+                                           const char *pattern, const mesh_arg *args, size_t count, bool waits)
 {
     LOCAL_BUF(buf);
     mesh_term message;
     const int rc = check_build_message(node, site, &buf, pattern, args, count, &message);
-    mesh_request addressed;
-    if (to != NULL && to->module == NULL) {
-        addressed = *to;
-        addressed.module = check_module_of(to, args, count);
-        to = &addressed;
-    }
-    return rc == MESH_OK ? api_call_cast(node, to, message, false) : scratch_note_effect(rc);
+    const char *module = to != NULL ? check_module_of(to, args, count) : NULL;
+    if (__builtin_expect(rc != MESH_OK, 0))
+        return scratch_note_effect(rc);
+    if (waits && api_call_cannot_wait())
+        return diagnosis_result("mesh_cast_wait", MESH_ECONTEXT);
+    if (buf.data != buf.local && message.data == buf.data && message.owner == MESH_TERM_SOUND)
+        return api_call_cast_grown(node, to, module, &buf, waits);
+    return api_call_cast(node, to, module, message, waits);
 }
 
-/* Fails in a context that cannot wait even if there is room, so that the first test shows the mistake. */
-int mesh_cast_wait(mesh_node *node, const mesh_request *request)
+static OFF_PATH int api_call_castf(struct mesh_pattern *site, mesh_node *node, const mesh_request *to,
+                                   const char *pattern, const mesh_arg *args, size_t count)
 {
-    const struct coroutine *c = coroutine_here();
-    if (c != NULL && c->must_not_suspend)
-        return diagnosis_result(__func__, MESH_ECONTEXT);
-    return api_call_cast(node, request, request != NULL ? request->payload : term_nil(), true);
+    return api_call_build_and_cast(site, node, to, pattern, args, count, false);
+}
+
+/* A flat frame needs no buf, and so this function no stack frame. */
+int mesh_castf_args(struct mesh_pattern *site, mesh_node *node, const mesh_request *to, const char *pattern,
+                    const mesh_arg *args, size_t count)
+{
+    const mesh_bytes frame = to != NULL ? check_find_flat_message(node, args, count) : (mesh_bytes){0};
+    return frame.data != NULL ? api_call_cast_sound(node, to, check_module_of(to, args, count), frame, false)
+                              : api_call_castf(site, node, to, pattern, args, count);
+}
+
+int mesh_cast_waitf_args(struct mesh_pattern *site, mesh_node *node, const mesh_request *to, const char *pattern,
+                         const mesh_arg *args, size_t count)
+{
+    return api_call_build_and_cast(site, node, to, pattern, args, count, true);
 }
 
 int mesh_call_async(mesh_node *node, const mesh_request *request, mesh_done_fn done, void *context)
@@ -361,5 +430,8 @@ int mesh_gen_cast(mesh_node *node, const mesh_server *to, mesh_term message)
     int rc = api_call_resolve(node, "mesh_gen_cast", to, &pid, &server);
     if (rc == MESH_OK)
         rc = check_term_argument(&node->runtime, "mesh_gen_cast", "message", message);
+    if (rc == MESH_OK && check_is_sound(&node->runtime, message) &&
+        cast_to_pid(&node->runtime, server.number, MESSAGE_CAST, (mesh_bytes){message.data, message.len}))
+        return MESH_OK;
     return rc == MESH_OK ? call_server_cast(&node->runtime, &server) : diagnosis_send_result(__func__, rc);
 }

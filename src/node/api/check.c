@@ -83,20 +83,24 @@ void log_rejected_term(struct runtime *rt, const char *function, const char *arg
               log_number("offset", (int64_t)offset));
 }
 
-ON_PATH bool check_is_short(const struct runtime *rt, mesh_term term)
+ON_PATH bool check_is_sound(const struct runtime *rt, mesh_term term)
 {
-    return term.owner == MESH_TERM_SOUND && term.len - 1 < MESSAGE_INLINE && term.len <= rt->options.max_message;
+    return term.owner == MESH_TERM_SOUND && term.len - 1 < rt->options.max_message;
 }
 
-ON_PATH bool check_is_valid_address(const mesh_node *node, const mesh_request *r)
+ON_PATH bool check_is_short(const struct runtime *rt, mesh_term term)
 {
-    return is_live(node) && r->module != NULL && r->capability != NULL && r->reserved == 0 && r->id.data != NULL &&
-           r->id.len - 1 < MESH_ID_MAX;
+    return term.len <= MESSAGE_INLINE && check_is_sound(rt, term);
+}
+
+ON_PATH bool check_is_valid_address(const mesh_request *r)
+{
+    return r->capability != NULL && r->reserved == 0 && r->id.data != NULL && r->id.len - 1 < MESH_ID_MAX;
 }
 
 ON_PATH bool check_is_trusted_request(const mesh_node *node, const mesh_request *r)
 {
-    return r != NULL && check_is_valid_address(node, r) &&
+    return r != NULL && is_live(node) && r->module != NULL && check_is_valid_address(r) &&
            check_is_trusted(r->payload, node->runtime.options.max_message) &&
            check_is_trusted(r->init_arg, node->runtime.options.max_message);
 }
@@ -110,6 +114,14 @@ ON_PATH int check_build_message(const mesh_node *node, struct mesh_pattern *site
     const int rc = mesh_build_compiled(site, NULL, space, pattern, args, count);
     *message = mesh_buf_term(space);
     return rc;
+}
+
+ON_PATH mesh_bytes check_find_flat_message(const mesh_node *node, const mesh_arg *args, size_t count)
+{
+    if (count != 1 || args->type != MESH_ARG_MESSAGE || !is_live(node))
+        return (mesh_bytes){0};
+    const mesh_term frame = native_find_message(args->as.from, node->runtime.options.max_message);
+    return (mesh_bytes){frame.data, frame.len};
 }
 
 int check_request(const mesh_node *node, const char *function, const mesh_request *r, struct term_fault *fault)

@@ -90,6 +90,10 @@ static inline const char *check_module_of(const mesh_request *to, const mesh_arg
 int check_build_message(const mesh_node *node, struct mesh_pattern *site, mesh_buf *space, const char *pattern,
                         const mesh_arg *args, size_t count, mesh_term *message);
 
+/* Returns the message that check_build_message would build, if the node is live and that is a frame which already lies
+ * in the argument. Otherwise its data is NULL. */
+mesh_bytes check_find_flat_message(const mesh_node *node, const mesh_arg *args, size_t count);
+
 /* Fills in the result, if there is one, for a call that was rejected before it was sent. Returns rc. */
 static inline int check_reject_call(int rc, mesh_result *result, size_t fault_at, bool in_init_arg)
 {
@@ -101,8 +105,10 @@ static inline int check_reject_call(int rc, mesh_result *result, size_t fault_at
 /* Fast path: returns true if check_request would succeed without having to parse a term. */
 bool check_is_trusted_request(const mesh_node *node, const mesh_request *r);
 
-/* The two parts of that fast path. The first checks all but a request's terms; the second, a trusted inline term. */
-bool check_is_valid_address(const mesh_node *node, const mesh_request *r);
+/* The parts of that fast path. The first checks all but a request's module and terms. The others accept a term or frame
+ * that the library has built: any that is not empty, or only one that a message holds inline. */
+bool check_is_valid_address(const mesh_request *r);
+bool check_is_sound(const struct runtime *rt, mesh_term term);
 bool check_is_short(const struct runtime *rt, mesh_term term);
 
 /* Validates a term argument and logs a rejection. For functions that cannot return the offset. */

@@ -110,17 +110,6 @@ int mesh_call_once_asyncf_args(struct mesh_pattern *site, mesh_node *node, const
                : rc;
 }
 
-int mesh_cast_waitf_args(struct mesh_pattern *site, mesh_node *node, const mesh_request *to, const char *pattern,
-                         const mesh_arg *args, size_t count)
-{
-    LOCAL_BUF(buf);
-    mesh_request request;
-    mesh_term message;
-    const int rc = check_build_message(node, site, &buf, pattern, args, count, &message);
-    return rc == MESH_OK ? mesh_cast_wait(node, api_messages_request(to, message, args, count, &request))
-                         : scratch_note_effect(rc);
-}
-
 int mesh_postf_args(struct mesh_pattern *site, mesh_process *self, const mesh_request *to, const char *pattern,
                     const mesh_arg *args, size_t count)
 {

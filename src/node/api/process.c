@@ -4,6 +4,7 @@
 #include <mesh/cpp_support.h>
 
 #include "actor/runtime/actor_module.h"
+#include "actor/runtime/call/cast.h"
 #include "actor/runtime/hazards/diagnosis.h"
 #include "actor/runtime/message/signals.h"
 #include "actor/runtime/message/timers.h"
@@ -195,9 +196,12 @@ int mesh_send(mesh_node *node, const mesh_pid *pid, mesh_term message)
 {
     if (!is_live(node) || pid == NULL)
         return diagnosis_send_result(__func__, check_error(node));
-    int rc = check_term_argument(&node->runtime, "mesh_send", "message", message);
-    return diagnosis_send_result(__func__,
-                                 rc == MESH_OK ? signal_info(&node->runtime, pid, message, SEND_ONE_WAY) : rc);
+    struct runtime *rt = &node->runtime;
+    if (check_is_sound(rt, message) &&
+        cast_to_pid(rt, runtime_number(rt, pid), MESSAGE_INFO, (mesh_bytes){message.data, message.len}))
+        return MESH_OK;
+    const int rc = check_term_argument(rt, "mesh_send", "message", message);
+    return diagnosis_send_result(__func__, rc == MESH_OK ? signal_info(rt, pid, message, SEND_ONE_WAY) : rc);
 }
 
 uint64_t mesh_now_ms(void)

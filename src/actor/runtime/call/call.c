@@ -467,8 +467,10 @@ static OFF_PATH void call_note_refused_cast(const struct coroutine *c, const mes
     struct actor *a = c->self.actor;
     if (c->current != NULL && c->current->kind == MESSAGE_CAST &&
         strcmp(request->module, a->class->module->ops.name) == 0 &&
-        bytes_equal(request->id, (mesh_bytes){actor_id(a), a->id_len}))
+        bytes_equal(request->id, (mesh_bytes){actor_id(a), a->id_len})) {
+        message_end_bare(c->current);
         c->current->code = CAST_FOLLOW_UP;
+    }
 }
 
 int call_cast(struct runtime *rt, const mesh_request *request, struct route_obstacle *obstacle)
@@ -486,32 +488,6 @@ int call_cast(struct runtime *rt, const mesh_request *request, struct route_obst
         call_note_refused_cast(c, request);
     worker_leave(w);
     return rc;
-}
-
-static OFF_PATH bool call_cast_overrunning(struct runtime *rt, struct thread_slot *thread, const mesh_request *to,
-                                           mesh_bytes term)
-{
-    struct worker *w = thread_slot_enter_slow(thread) ? thread->worker : NULL;
-    const bool is_sent = route_cast(rt, w, thread->worker, to, term);
-    worker_leave(w);
-    return is_sent;
-}
-
-ON_PATH bool call_cast_fast(struct runtime *rt, const mesh_request *to, mesh_bytes term)
-{
-    struct thread_slot *thread = thread_slot_current();
-    const struct coroutine *c = thread != NULL ? thread->running : NULL;
-    if (__builtin_expect(c == NULL || c->self.runtime != rt || c->step != NULL || c->traced || runtime_is_leaving(rt) ||
-                             atomic_load_explicit(&rt->stopping, memory_order_relaxed),
-                         0))
-        return false;
-    if (!thread_slot_enter_runtime(thread))
-        return call_cast_overrunning(rt, thread, to, term);
-    struct worker *w = thread->worker;
-    PATH_ASSUME(w != NULL);
-    const bool is_sent = route_cast(rt, w, w, to, term);
-    thread_slot_leave_runtime(thread);
-    return is_sent;
 }
 
 /* Casts to a server on another node, with the running process as the sender. */

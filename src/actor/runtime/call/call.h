@@ -60,9 +60,6 @@ int call_server_run(struct runtime *rt, const struct call_server *to, uint32_t t
 int call_cast(struct runtime *rt, const mesh_request *request, struct route_obstacle *obstacle);
 int call_server_cast(struct runtime *rt, const struct call_server *to);
 
-/* Tries the fast path (route_cast) for a cast without init_arg, from user code. Returns false if nothing was sent. */
-bool call_cast_fast(struct runtime *rt, const mesh_request *to, mesh_bytes term);
-
 /* Sends an accepted cast (backlog.h) from inside the runtime, so the caller must count an error as a discard. w is the
  * running worker (after worker_enter), or NULL. trace may be NULL. */
 int call_cast_traced(struct runtime *rt, struct worker *w, const mesh_request *request, const mesh_trace *trace);

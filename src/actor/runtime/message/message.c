@@ -36,7 +36,7 @@ static ON_PATH void message_keep(struct message_cache *cache, struct message *m)
     cache->count++;
 }
 
-static void message_push(struct message_pool *pool, struct message_cache *cache, struct message *m)
+static OFF_PATH void message_push(struct message_pool *pool, struct message_cache *cache, struct message *m)
 {
     message_keep(cache, m);
     if (cache->count < CACHE_MAX)
@@ -47,6 +47,7 @@ static void message_push(struct message_pool *pool, struct message_cache *cache,
     cache->free = (struct message *)last->item.next;
     cache->count -= MESSAGE_BATCH;
     last->item.next = NULL;
+    m->is_bare = false; /* the pool links its batches by the list_next of their first messages */
     bool shared = cache == &pool->loose;
     if (!shared)
         spin_lock(&pool->lock);
@@ -94,6 +95,44 @@ ON_PATH struct message *message_get(struct message_pool *pool, struct message_ca
     return m;
 }
 
+static OFF_PATH struct message *message_make_bare(struct message_pool *pool, struct message_cache *cache)
+{
+    struct message *m = message_get(pool, cache);
+    if (m != NULL)
+        m->is_bare = true;
+    return m;
+}
+
+ON_PATH struct message *message_get_bare(struct message_pool *pool, struct message_cache *cache)
+{
+    const bool is_ready = cache != NULL && cache->free != NULL && cache->free->is_bare;
+    if (__builtin_expect(!is_ready, 0))
+        return message_make_bare(pool, cache);
+    struct message *m = message_pop(cache);
+    PATH_ASSUME(m != NULL);
+    return m;
+}
+
+/* Whether message_reset would change nothing but the fields that the sender of a bare message sets. */
+static bool message_is_really_bare(const struct message *m)
+{
+    const bool has_flags = m->local || m->handed || m->completing || m->timed_out || m->answered || m->traced ||
+                           m->client || m->watched || m->conflict || m->allowed || m->gated;
+    const bool has_pointers = m->init_arg.data != NULL || m->reply.data != NULL || m->home != NULL ||
+                              m->coroutine != NULL || m->done_context != NULL || m->list_next != NULL;
+    return !has_flags && !has_pointers && !message_has_references(m) && m->once == MESSAGE_ONCE_NONE &&
+           (m->deadline_ns | m->from | m->ref) == 0 && m->error == 0 && m->chain_count == 0 && m->refs == 1;
+}
+
+ON_PATH void message_put_bare(struct message_pool *pool, struct message_cache *cache, struct message *m)
+{
+    assert(!CHECKED_BUILD || (m->is_bare && message_is_really_bare(m)));
+    if (__builtin_expect(cache->count + 1 < CACHE_MAX, 1))
+        message_keep(cache, m);
+    else
+        message_push(pool, cache, m);
+}
+
 static OFF_PATH void message_put_slow(struct message_pool *pool, struct message_cache *cache, struct message *m)
 {
     if (message_has_references(m)) {
@@ -123,6 +162,7 @@ static OFF_PATH void message_put_slow(struct message_pool *pool, struct message_
 void message_put(struct message_pool *pool, struct message_cache *cache, struct message *m)
 {
     assert(!CHECKED_BUILD || (m->kind != MESSAGE_CAST && m->kind != MESSAGE_INFO) || !m->is_owed);
+    m->is_bare = false;
     if (__builtin_expect(
             cache == NULL || cache->count + 1 >= CACHE_MAX || m->chain_count > 1 || message_has_references(m), 0)) {
         message_put_slow(pool, cache, m);
@@ -182,6 +222,7 @@ OFF_PATH mesh_term message_term_slow(const struct message *m)
 {
     const mesh_term frame = payload_value(&m->body);
     assert(m->kind != MESSAGE_RELEASE); /* its body is an id */
+    message_end_bare((struct message *)m);
     if (m->term == NULL && (((struct message *)m)->term = frame_term_block(frame)) == NULL)
         abort();
     return (mesh_term){m->term->bytes, m->term->len, MESH_TERM_SOUND};

@@ -163,6 +163,7 @@ struct message {
     union {
         bool by_link; /* MESSAGE_EXIT: a link has caused the signal, which is ignored if the link was removed since */
         bool is_late; /* MESSAGE_CALL: it takes one of the few places that a long mailbox keeps (route_admit_late) */
+        bool is_bare; /* MESSAGE_CAST, MESSAGE_INFO, or a free message: see message_get_bare */
     };
     bool by_pid; /* the message was sent to a pid, so it is dropped rather than kept for the next activation */
     bool local;  /* both sides run on one worker, so refs needs no atomic read-modify-write */
@@ -309,6 +310,21 @@ static ON_PATH bool message_has_references(const struct message *m)
 
 /* Returns a cleared message with one reference, or NULL without memory. cache: the running worker's, or NULL. */
 struct message *message_get(struct message_pool *pool, struct message_cache *cache);
+
+/* Like message_get, for a *bare* message: a cast or info of which only `kind`, `class_index`, `by_pid`, `pid` and an
+ * inline body are set. Its sender must set all five. It stays bare when message_put_bare frees it, so it need not be
+ * cleared for the next such use, and touches three cache lines instead of six. */
+struct message *message_get_bare(struct message_pool *pool, struct message_cache *cache);
+
+/* Frees a message that is bare. Worker's thread only. */
+void message_put_bare(struct message_pool *pool, struct message_cache *cache, struct message *m);
+
+/* Call it before a message from a mailbox is changed in any other way, or passed to code that may change it. */
+static ON_PATH void message_end_bare(struct message *m)
+{
+    if (m->kind == MESSAGE_CAST || m->kind == MESSAGE_INFO)
+        m->is_bare = false;
+}
 
 /* Frees a message and releases its payloads. cache: the running worker's, or NULL. */
 void message_put(struct message_pool *pool, struct message_cache *cache, struct message *m);

@@ -57,12 +57,12 @@ OFF_PATH struct message *pack_begin(struct message *m)
     return m;
 }
 
-ON_PATH bool pack_append_cast(struct actor *a, mesh_bytes term)
+ON_PATH bool pack_append_body(struct actor *a, unsigned kind, uint64_t number, mesh_bytes term)
 {
     struct message *pack = pack_with_room(a, term.len);
-    if (pack == NULL || pack->by_pid || pack->allowed)
+    if (pack == NULL || pack->pack.kind != kind || pack->by_pid != (number != 0) || pack->pid != number ||
+        pack->allowed)
         return false;
-    assert(pack->pack.kind == MESSAGE_CAST); /* an info is always sent by pid, which was excluded above */
     pack_append(a, pack, term);
     return true;
 }
@@ -115,13 +115,16 @@ ON_PATH struct message *pack_take(struct worker *w, struct actor *a)
     if (pack->pack.taken == 0)
         pack_close(rt, a);
     const mesh_term term = pack_read(pack, &pack->pack.taken);
-    struct message *m = message_get(&rt->messages, worker_messages(w));
+    struct message *m = message_get_bare(&rt->messages, worker_messages(w));
     if (__builtin_expect(m != NULL, 1)) {
         m->kind = pack->pack.kind;
         m->class_index = pack->class_index;
         m->by_pid = pack->by_pid;
         m->pid = pack->pid;
-        m->allowed = pack->allowed;
+        if (__builtin_expect(pack->allowed, 0)) {
+            m->is_bare = false;
+            m->allowed = true;
+        }
         payload_set_short(&m->body, m->inline_body, (mesh_bytes){term.data, term.len});
     } else {
         discard_message(rt, w, pack->class_index, pack->pack.kind == MESSAGE_CAST ? DISCARD_CAST : DISCARD_INFO,

@@ -23,9 +23,10 @@ enum { PACK_MIN_QUEUED = 4 }; /* in a shorter mailbox, separate messages are fas
 /* Like actor_push, but may store m as an entry of a pack, and then frees it. w: the running worker or NULL. */
 bool pack_push(struct worker *w, struct actor *a, struct message *m);
 
-/* The two halves of pack_push, for the fast path of casts. pack_append_cast returns false if the inbox has no suitable
- * pack with room. pack_begin turns m into a pack whose only entry is m's term, and returns it. */
-bool pack_append_cast(struct actor *a, mesh_bytes term);
+/* The two halves of pack_push, for cast.c. pack_append_body takes an enum message_kind, and the receiver's number if it
+ * is addressed by pid, or else 0. It returns false if the inbox has no suitable pack with room. pack_begin turns m into
+ * a pack whose only entry is m's term, and returns it. */
+bool pack_append_body(struct actor *a, unsigned kind, uint64_t number, mesh_bytes term);
 struct message *pack_begin(struct message *m);
 
 /* Returns the next entry of the pack at the front of a->pending as a whole message, and dequeues the pack after its

@@ -97,10 +97,10 @@ static ON_PATH int process_end_handler(struct coroutine *c, struct actor *a, str
     return rc;
 }
 
-/* Returns the body for a's handler: a frame stays one if the module takes frames. */
-static ON_PATH mesh_term process_body_for(const struct actor *a, const struct message *m)
+/* Returns the body for a handler of a module: a frame stays one if the module takes frames. */
+static ON_PATH mesh_term process_body_for(const struct module *module, const struct message *m)
 {
-    return (actor_module(a)->ops.traits & MESH_MODULE_FRAMES_) != 0 ? payload_value(&m->body) : message_term(m);
+    return (module->ops.traits & MESH_MODULE_FRAMES_) != 0 ? payload_value(&m->body) : message_term(m);
 }
 
 static ON_PATH int process_run_call(struct worker *w, struct coroutine *c, struct actor *a, struct message *m,
@@ -122,7 +122,7 @@ static ON_PATH int process_run_call(struct worker *w, struct coroutine *c, struc
 
 /* Runs the handler of a cast, an info or a conflict. */
 static ON_PATH int process_run_one_way(struct worker *w, struct coroutine *c, struct actor *a, struct message *m,
-                                       mesh_term term)
+                                       mesh_term term, bool is_conflict)
 {
     const mesh_module *ops = &a->class->module->ops;
     const struct process_watch watch = process_begin_handler(w, a);
@@ -131,7 +131,7 @@ static ON_PATH int process_run_one_way(struct worker *w, struct coroutine *c, st
     c->current = m;
     c->deadline_ns = 0;
     message_set_owed(m, false);
-    if (__builtin_expect(!m->conflict, 1)) {
+    if (!is_conflict) {
         stats_count(watch.stats, m->kind == MESSAGE_CAST ? COUNT_CASTS : COUNT_INFOS);
         handle = m->kind == MESSAGE_CAST ? ops->handle_cast : ops->handle_info;
     }
@@ -221,7 +221,7 @@ int process_run_handler(struct worker *w, struct coroutine *c, struct actor *a, 
         ties_note_fired(c, m);
         w = c->worker;
     }
-    return process_result_of(c, m, &term, process_run_one_way(w, c, a, m, term));
+    return process_result_of(c, m, &term, process_run_one_way(w, c, a, m, term, m->conflict));
 }
 
 /* Carries out the handler's request for a snapshot or a stop, or for a crash whose error it has not returned. */
@@ -259,6 +259,7 @@ static ON_PATH enum fate process_apply_requests(struct coroutine *c, struct acto
 static OFF_PATH enum fate process_after_error(struct coroutine *c, struct actor *a, struct message *m, int rc)
 {
     const mesh_term term = payload_value(&m->body);
+    message_end_bare(m);
     (void)process_note_failure(c, m, &term, rc); /* the fast path has not recorded the failure yet */
     return process_apply_requests(c, a, failure_handle(c, m, rc));
 }
@@ -489,7 +490,7 @@ ON_PATH enum fate process_dispatch(struct coroutine *c, struct actor *a, struct 
         process_accept_call(w, a, m);
     else if (__builtin_expect(m->conflict, 0))
         return a->class->state_ops->merge(c, a, m);
-    const int rc = process_run_handler(w, c, a, m, process_body_for(a, m));
+    const int rc = process_run_handler(w, c, a, m, process_body_for(actor_module(a), m));
     return process_after_handler(rt, c, a, m, rc);
 }
 
@@ -558,41 +559,32 @@ __attribute__((noinline)) static enum fate process_admit_traced(struct worker *w
     return fate;
 }
 
-/* Whether m may take the fast path, because process_admit would do nothing but run its handler. */
-static ON_PATH bool process_is_plain(struct worker *w, struct actor *a, const struct message *m)
+/* Whether neither the process nor its node is in a state that keeps messages off the fast path. */
+static ON_PATH bool process_is_usual(struct worker *w, const struct actor *a)
 {
-    if (__builtin_expect((atomic_load_explicit(&a->flags, memory_order_relaxed) & PROCESS_UNUSUAL) != 0 || m->traced ||
-                             process_needs_baseline(w, a) || process_lease_has_expired(w),
-                         0))
-        return false;
-    if (m->kind == MESSAGE_CALL)
-        return !m->by_pid && !m->client && !process_call_has_expired(w, m);
-    const bool is_one_way = (m->kind == MESSAGE_CAST || m->kind == MESSAGE_INFO) && !m->conflict;
-    return __builtin_expect(is_one_way, 1) && !runtime_is_leaving(w->runtime) &&
-           (__builtin_expect(!m->by_pid, 1) || (m->pid == actor_number(a) && !m->from_timer));
+    const struct runtime *rt = w->runtime;
+    const uint32_t unusual = (atomic_load_explicit(&a->flags, memory_order_relaxed) & PROCESS_UNUSUAL) |
+                             atomic_load_explicit(&rt->leaving, memory_order_relaxed) |
+                             atomic_load_explicit(&rt->partition_tick, memory_order_relaxed);
+    return __builtin_expect(unusual == 0 && !process_lease_has_expired(w), 1);
 }
 
-/* Handles one message. Afterwards it clears c's per-message fields, because c goes on to run other processes. */
-static ON_PATH enum fate process_take(struct worker *w, struct coroutine *c, struct actor *a, struct message *m)
+/* These tell whether process_admit would do nothing but run the handler of m, if the process is in its usual state. */
+static ON_PATH bool process_is_plain_call(struct worker *w, const struct message *m)
 {
-    enum fate fate;
-    if (__builtin_expect(process_is_plain(w, a, m), 1)) {
-        const bool is_call = m->kind == MESSAGE_CALL;
-        c->self.requests = (struct process_requests){.access = ACCESS_UNDECLARED};
-        if (is_call)
-            process_accept_call(w, a, m);
-        const int rc = is_call ? process_run_call(w, c, a, m, process_body_for(a, m), true)
-                               : process_run_one_way(w, c, a, m, process_body_for(a, m));
-        fate = process_after_handler(c->self.runtime, c, a, m, rc);
-    } else {
-        c->self.requests = (struct process_requests){0};
-        (void)worker_fresh_clock(w);
-        fate = m->traced ? process_admit_traced(w, c, a, m) : process_admit(w, c, a, m);
-        fate = process_apply_requests(c, a, fate);
-        if (fate == ACTOR_KEPT && process_is_overloaded(a))
-            overload_after_message(c->worker, a);
-        assert(!c->self.requests.forget); /* it has ended the process, or was withdrawn */
-    }
+    return m->kind == MESSAGE_CALL && !m->traced && !m->by_pid && !m->client && !process_call_has_expired(w, m);
+}
+
+static ON_PATH bool process_is_plain_one_way(const struct actor *a, const struct message *m)
+{
+    return (m->kind == MESSAGE_CAST || m->kind == MESSAGE_INFO) &&
+           (__builtin_expect(m->is_bare, 1) || (!m->traced && !m->conflict && !message_is_timer(m))) &&
+           (!m->by_pid || m->pid == actor_number(a));
+}
+
+/* Clears c's per-message fields, because c goes on to run other processes. */
+static ON_PATH enum fate process_end_message(struct coroutine *c, enum fate fate)
+{
     assert(!process_has_requests(c));
     if (CHECKED_BUILD)
         c->self.is_settled = false;
@@ -600,6 +592,53 @@ static ON_PATH enum fate process_take(struct worker *w, struct coroutine *c, str
         payload_drop(&c->self.reason);
     tracing_set(c, NULL);
     return fate;
+}
+
+static OFF_PATH enum fate process_take_unusual(struct worker *w, struct coroutine *c, struct actor *a,
+                                               struct message *m)
+{
+    c->self.requests = (struct process_requests){0};
+    message_end_bare(m);
+    (void)worker_fresh_clock(w);
+    enum fate fate = m->traced ? process_admit_traced(w, c, a, m) : process_admit(w, c, a, m);
+    fate = process_apply_requests(c, a, fate);
+    if (fate == ACTOR_KEPT && process_is_overloaded(a))
+        overload_after_message(c->worker, a);
+    assert(!c->self.requests.forget); /* it has ended the process, or was withdrawn */
+    return process_end_message(c, fate);
+}
+
+static ON_PATH enum fate process_take_call(struct worker *w, struct coroutine *c, struct actor *a, struct message *m)
+{
+    c->self.requests = (struct process_requests){.access = ACCESS_UNDECLARED};
+    process_accept_call(w, a, m);
+    const int rc = process_run_call(w, c, a, m, process_body_for(a->class->module, m), true);
+    return process_end_message(c, process_after_handler(c->self.runtime, c, a, m, rc));
+}
+
+static ON_PATH enum fate process_take_one_way(struct worker *w, struct coroutine *c, struct actor *a, struct message *m)
+{
+    c->self.requests = (struct process_requests){.access = ACCESS_UNDECLARED};
+    const int rc = process_run_one_way(w, c, a, m, process_body_for(a->class->module, m), false);
+    if (__builtin_expect(rc != MESH_OK, 0))
+        return process_end_message(c, process_after_error(c, a, m, rc));
+    if (__builtin_expect(m->is_bare, 1))
+        message_put_bare(&c->self.runtime->messages, &c->worker->messages, m);
+    else
+        message_unref(c->self.runtime, c->worker, m);
+    return process_end_message(c, process_apply_requests(c, a, ACTOR_KEPT));
+}
+
+/* Handles one message. */
+static ON_PATH enum fate process_take(struct worker *w, struct coroutine *c, struct actor *a, struct message *m)
+{
+    if (process_is_usual(w, a)) {
+        if (process_is_plain_one_way(a, m))
+            return process_take_one_way(w, c, a, m);
+        if (__builtin_expect(process_is_plain_call(w, m), 1))
+            return process_take_call(w, c, a, m);
+    }
+    return process_take_unusual(w, c, a, m);
 }
 
 /* Moves a busy process to the worker of its latest caller, and returns whether it did. Calls and replies then stay in

@@ -1,7 +1,7 @@
 /* Hints: a worker's set-associative cache of actors, by class and id or by pid.
  *
- * Only the worker's thread writes its hints. Handlers that have lost the worker read them too, so all accesses are
- * atomic, and relaxed.
+ * Threads that run no worker use the first worker's hints. All accesses are relaxed atomics, so a race can only lose or
+ * repeat a hint.
  *
  * A hint may be stale, and its memory may hold another actor. So a sender first acquires the actor, which succeeds only
  * for a live, idle one (slab.h), or locks the process that has its pid slot. It then compares the id or the pid. The
@@ -105,16 +105,16 @@ static ON_PATH struct actor *hints_find(struct hints *hints, uint64_t hash)
 }
 
 /* Records a hint, in place of the one with the same tag or else the oldest. a may be freed already, but must be in a
- * cell of the slab: the memory of a larger actor may be reused for anything. */
+ * cell of the slab (route_may_hint). */
 static inline void hints_note(struct hints *hints, uint64_t hash, const struct actor *a)
 {
     uint64_t *set = hints_set_of(hints, hash);
     const uint64_t hint = hint_tag(hash) | (uint64_t)(uintptr_t)a;
     int way = 0;
-    while (way < HINT_WAYS - 1 && (set[way] ^ hint) >> HINT_POINTER_BITS != 0)
+    while (way < HINT_WAYS - 1 && (__atomic_load_n(&set[way], __ATOMIC_RELAXED) ^ hint) >> HINT_POINTER_BITS != 0)
         way++;
     for (; way > 0; way--)
-        __atomic_store_n(&set[way], set[way - 1], __ATOMIC_RELAXED);
+        __atomic_store_n(&set[way], __atomic_load_n(&set[way - 1], __ATOMIC_RELAXED), __ATOMIC_RELAXED);
     __atomic_store_n(&set[0], hint, __ATOMIC_RELAXED);
 }
 

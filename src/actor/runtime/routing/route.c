@@ -19,15 +19,13 @@
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/worker.h"
 #include "base/containers/id_table.h"
-#include "base/containers/slab.h"
 #include "base/util/hot_path.h"
 #include "base/util/log/limits.h"
 #include "base/util/minmax.h"
 
 enum { ROUTE_CROWD_TICKS = 2 }; /* outlasts the time between two calls of route_note_crowd */
 
-/* Releases an actor that was acquired but not run, and enqueues it if a message has arrived meanwhile. */
-static OFF_PATH void route_put_back(struct runtime *rt, struct worker *w, struct actor *a)
+OFF_PATH void route_put_back(struct runtime *rt, struct worker *w, struct actor *a)
 {
     const uint32_t slot = a->slot;
     if (actor_rest(a))
@@ -294,6 +292,7 @@ __attribute__((noinline)) static int route_by_table(struct runtime *rt, struct w
 {
     struct id_table_stripe *stripe;
     struct worker *home = w == NULL ? r->message->home : NULL; /* set for a plain thread's asynchronous call */
+    const bool is_cast = r->message->kind == MESSAGE_CAST;     /* only its casts use hints */
     bool queue = false;
     struct actor *a = route_lock_id(rt, r, &stripe);
     int rc = a != NULL ? route_deliver(rt, w, a, r, &queue) : MESH_OK;
@@ -302,8 +301,8 @@ __attribute__((noinline)) static int route_by_table(struct runtime *rt, struct w
         w->starts = a == NULL;
     if (a == NULL)
         rc = route_activate(rt, w, r);
-    else if (w != NULL && a != r->known && actor_bytes(r->class, r->id.len) <= SLAB_MAX_BYTES)
-        hints_note(&w->hints, r->hint, a);
+    else if ((w != NULL || is_cast) && a != r->known && route_may_hint(r->class, r->id.len))
+        hints_note(route_hints_of(rt, w), w != NULL ? r->hint : hint_hash_id(r->class->salt, r->id), a);
     if (queue && home != NULL)
         worker_queue_at(home, (struct work){.actor = a});
     else if (queue)
@@ -345,85 +344,4 @@ uint64_t route_number(struct runtime *rt, const struct class *class, mesh_bytes 
     const uint64_t number = a != NULL ? actor_number(a) : 0;
     id_table_unlock(stripe);
     return number;
-}
-
-/* ---- The fast path of a cast ----
- *
- * It takes a short term, with no init_arg or trace, to a local process that has a hint. It needs no struct
- * route, and no message if the term joins a pack. It refuses nothing: whenever a limit or a move may matter, it leaves
- * the cast to route_to_id. */
-
-static ON_PATH bool route_cast_is_open(const struct actor *a)
-{
-    return (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_CLOSED) == 0;
-}
-
-static ON_PATH struct message *route_cast_make(struct runtime *rt, struct worker *w, const struct class *class,
-                                               mesh_bytes term)
-{
-    struct message *m = message_get(&rt->messages, worker_messages(w));
-    if (__builtin_expect(m == NULL, 0))
-        return NULL;
-    m->kind = MESSAGE_CAST;
-    m->class_index = class_index_of(class);
-    payload_set_short(&m->body, m->inline_body, term);
-    return m;
-}
-
-/* Casts to the actor a, which the caller has just acquired, and schedules it. On failure, releases the actor. */
-static ON_PATH bool route_cast_to_idle(struct runtime *rt, struct worker *w, struct actor *a, const struct class *class,
-                                       mesh_bytes id, mesh_bytes term)
-{
-    struct message *m =
-        route_has_key(a, class, id) && route_cast_is_open(a) ? route_cast_make(rt, w, class, term) : NULL;
-    if (__builtin_expect(m == NULL, 0)) {
-        route_put_back(rt, w, a);
-        return false;
-    }
-    actor_put_first(a, m);
-    worker_queue_inline(rt, w, a);
-    return true;
-}
-
-/* Pushes the cast, or returns false if there is no room. Under the stripe lock. Sets *queue like route_deliver. */
-static ON_PATH bool route_cast_push(struct runtime *rt, struct worker *w, struct actor *a, mesh_bytes term, bool *queue)
-{
-    const uint32_t queued = actor_queued(a);
-    if (queued >= atomic_load_explicit(&a->class->max_mailbox, memory_order_relaxed) ||
-        (queued >= BACKLOG_SHORT && !backlog_has_room(rt)))
-        return false;
-    if (queued >= PACK_MIN_QUEUED && pack_append_cast(a, term))
-        return true;
-    struct message *m = route_cast_make(rt, w, a->class, term);
-    if (m != NULL)
-        *queue = actor_push(a, queued >= PACK_MIN_QUEUED ? pack_begin(m) : m);
-    return m != NULL;
-}
-
-static ON_PATH bool route_cast_to_busy(struct runtime *rt, struct worker *w, const struct actor *hinted,
-                                       const struct class *class, mesh_bytes id, mesh_bytes term)
-{
-    struct id_table_stripe *stripe;
-    struct actor *a = route_lock_hinted(rt, hinted, class, id, &stripe);
-    bool queue = false;
-    if (__builtin_expect(a == NULL, 0))
-        return false;
-    const bool is_sent = route_cast_is_open(a) && route_cast_push(rt, w, a, term, &queue);
-    id_table_unlock(stripe);
-    if (__builtin_expect(queue, 0))
-        worker_queue(rt, w, (struct work){.actor = a});
-    return is_sent;
-}
-
-ON_PATH bool route_cast(struct runtime *rt, struct worker *w, struct worker *home, const mesh_request *to,
-                        mesh_bytes term)
-{
-    const struct class *class = runtime_cached_class(rt, w, to->module, to->capability);
-    if (__builtin_expect(class == NULL || class->absent, 0) || routing_has_waiting(&rt->routing))
-        return false;
-    struct actor *a = hints_find(&home->hints, hint_hash_id(class->salt, to->id));
-    if (a == NULL)
-        return false;
-    return actor_acquire_if_idle(a) ? route_cast_to_idle(rt, w, a, class, to->id, term)
-                                    : route_cast_to_busy(rt, w, a, class, to->id, term);
 }

@@ -76,11 +76,6 @@ void route_fetch(struct runtime *rt, struct route *r);
 /* Finds or starts the process, and pushes the message or takes ownership. Consumes the message unless it fails. */
 int route_to_id(struct runtime *rt, struct worker *w, struct route *r);
 
-/* The fast path of a cast. Casts a term of 1 to MESSAGE_INLINE bytes to `to`, or returns false without
- * effect. home: the worker of the sending handler or task. w: the same worker, after worker_enter, or NULL if the
- * watchdog has moved it to another thread. */
-bool route_cast(struct runtime *rt, struct worker *w, struct worker *home, const mesh_request *to, mesh_bytes term);
-
 /* Passes the message to routing.take or .forward without a local lookup. MESH_EMOVED: the node is in no cluster. */
 int route_to_cluster(struct runtime *rt, struct worker *w, struct route *r);
 
@@ -99,6 +94,9 @@ bool route_must_start(struct runtime *rt, const struct class *class, mesh_bytes 
 /* Removes an ending actor from all tables and frees it. If messages are queued, returns false instead: the actor gets a
  * new pid, and runs init before the next message. Owner only. */
 bool route_remove(struct runtime *rt, struct worker *w, struct actor *a);
+
+/* Releases an actor that was acquired but not run, and enqueues it if a message has arrived meanwhile. */
+void route_put_back(struct runtime *rt, struct worker *w, struct actor *a);
 
 /* Frees an actor that is in no table. w: the running worker or NULL. */
 void route_discard(struct runtime *rt, struct worker *w, struct actor *a);

@@ -1,4 +1,4 @@
-/* Lookup of a process in the id table, by id or by pid slot, for route*.c and call_batch.c. */
+/* Lookup of a process in the id table, by id or by pid slot, for route*.c, cast.c and call_batch.c. */
 #ifndef ACTOR_RUNTIME_ROUTING_ROUTE_TABLE_H
 #define ACTOR_RUNTIME_ROUTING_ROUTE_TABLE_H
 
@@ -10,8 +10,10 @@
 #include "actor/runtime/routing/route.h"
 #include "actor/runtime/routing/shard_table.h"
 #include "actor/runtime/runtime.h"
+#include "actor/runtime/scheduler/worker.h"
 #include "base/containers/id_table.h"
 #include "base/containers/pids.h"
+#include "base/containers/slab.h"
 #include "base/placement/phash2.h"
 #include "base/util/hot_path.h"
 #include "base/util/load.h"
@@ -22,6 +24,18 @@ struct route_key {
     const struct class *class;
     mesh_bytes id;
 };
+
+/* Returns the hints of the running worker. Threads that run none (w is NULL) share those of the first. */
+static ON_PATH struct hints *route_hints_of(struct runtime *rt, struct worker *w)
+{
+    return w != NULL ? &w->hints : &rt->workers[0].hints;
+}
+
+/* Large actors get no hint, because their memory may be reused for anything. */
+static inline bool route_may_hint(const struct class *class, size_t id_len)
+{
+    return actor_bytes(class, id_len) <= SLAB_MAX_BYTES;
+}
 
 /* Compares ids, which are usually short, faster than memcmp. */
 static ON_PATH bool route_same_id(const uint8_t *a, const uint8_t *b, size_t len)

@@ -86,6 +86,15 @@ struct native_memory {
  * must read the term instead: a value does not fit its member, or memory is short. */
 bool native_read(const struct native_part *part, mesh_term frame, void *object, struct native_memory memory);
 
+/* Returns the frame of a method's arguments if it lies in them already, and fits. Otherwise its data is NULL. */
+static ON_PATH mesh_term native_find_message(const mesh_frame_ *arguments, size_t max_bytes)
+{
+    const struct native_plan *plan = __atomic_load_n(&arguments->method->slot->plan, __ATOMIC_ACQUIRE);
+    const bool is_there =
+        plan != NULL && arguments->head != 0 && !arguments->is_unfit && plan->arguments.flat_limit <= max_bytes;
+    return is_there ? native_in_place(&plan->arguments, arguments + 1) : (mesh_term){0};
+}
+
 /* Sets *message to the frame of a method's arguments, with FRAME_TAG_MESSAGE. It lies in `arguments` or in `space`.
  * Returns false as native_write does. */
 static ON_PATH bool native_write_message(const mesh_frame_ *arguments, size_t max_bytes, mesh_buf *space,
@@ -94,10 +103,8 @@ static ON_PATH bool native_write_message(const mesh_frame_ *arguments, size_t ma
     const struct native_plan *plan = native_plan_of(arguments->method);
     if (__builtin_expect(arguments->is_unfit, 0))
         return false;
-    if (arguments->head != 0 && plan->arguments.flat_limit <= max_bytes) {
-        *message = native_in_place(&plan->arguments, arguments + 1);
+    if ((*message = native_find_message(arguments, max_bytes)).data != NULL)
         return true;
-    }
     if (!native_write(&plan->arguments, frame_head(FRAME_TAG_MESSAGE, plan->number), arguments + 1, max_bytes, space))
         return false;
     *message = (mesh_term){space->data, space->len, MESH_TERM_SOUND};
