@@ -336,6 +336,7 @@ void durable_init(struct durable *durable, struct runtime *rt, const mesh_store 
                                 .log_methods = LOG_LIMIT(100),
                                 .log_cron = LOG_LIMIT(10),
                                 .log_zone = LOG_LIMIT(10)};
+    digest_key_init(&durable->digest_key, rt->key);
     list_init(&durable->gates);
     cast_parking_init(&durable->parking);
     overlay_cache_init(&durable->cache, rt->options.max_table_cache);

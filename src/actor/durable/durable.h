@@ -13,6 +13,7 @@
 #include "actor/durable/rejections.h"
 #include "actor/durable/tables/overlay_cache.h"
 #include "actor/runtime/classes.h"
+#include "base/util/digest.h"
 #include "base/util/list.h"
 #include "base/util/log/log.h"
 #include "base/util/threads/lock.h"
@@ -75,6 +76,7 @@ struct durable {
     _Atomic uint64_t refusals[DURABLE_REFUSAL_SLOTS]; /* keys.c */
     _Atomic uint64_t warned[DURABLE_WARNED_SLOTS];    /* step_warnings.c */
     struct rejections rejections;
+    struct digest_key digest_key; /* for gate_hash. Constant */
 };
 
 /* Whether another node has the capability. */

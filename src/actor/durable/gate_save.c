@@ -17,11 +17,12 @@
 #include "base/util/alloc.h"
 #include "base/util/clock.h"
 #include "base/util/container_of.h"
+#include "base/util/digest.h"
 #include "store/subqueues.h"
 
 uint64_t gate_hash(const struct gate *g, mesh_bytes state)
 {
-    return siphash13(g->runtime->key, state.data, state.len) | 1;
+    return digest_of(&g->runtime->durable->digest_key, 0, state) | 1;
 }
 
 bool gate_has_state(const struct gate *g, mesh_bytes state)

@@ -19,6 +19,7 @@ mesh_sources(
     threads/completion.c
     threads/cpus.c
     threads/descriptors.c
+    digest.c
     error.c
     histogram.c
     index_set.c

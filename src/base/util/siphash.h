@@ -54,10 +54,15 @@ static ON_PATH void siphash_absorb(struct siphash_state *s, uint64_t word, bool 
     s->v0 ^= word;
 }
 
-static ON_PATH uint64_t siphash_of(struct siphash_key key, const unsigned char *p, size_t len, bool is_24)
+static ON_PATH struct siphash_state siphash_begin(struct siphash_key key)
 {
-    struct siphash_state s = {key.k0 ^ 0x736f6d6570736575U, key.k1 ^ 0x646f72616e646f6dU, key.k0 ^ 0x6c7967656e657261U,
-                              key.k1 ^ 0x7465646279746573U};
+    return (struct siphash_state){key.k0 ^ 0x736f6d6570736575U, key.k1 ^ 0x646f72616e646f6dU,
+                                  key.k0 ^ 0x6c7967656e657261U, key.k1 ^ 0x7465646279746573U};
+}
+
+/* Absorbs the last len bytes, and returns the hash. */
+static ON_PATH uint64_t siphash_finish(struct siphash_state s, const unsigned char *p, size_t len, bool is_24)
+{
     for (size_t words = len / 8; words > 0; words--, p += 8)
         siphash_absorb(&s, load_le64(p), is_24);
     /* The final word has the remaining bytes, and the length modulo 256 in its top byte. */
@@ -69,6 +74,11 @@ static ON_PATH uint64_t siphash_of(struct siphash_key key, const unsigned char *
     if (is_24)
         siphash_round(&s);
     return s.v0 ^ s.v1 ^ s.v2 ^ s.v3;
+}
+
+static ON_PATH uint64_t siphash_of(struct siphash_key key, const unsigned char *p, size_t len, bool is_24)
+{
+    return siphash_finish(siphash_begin(key), p, len, is_24);
 }
 
 /* These return the SipHash-1-3 and the SipHash-2-4 of len bytes. data may be NULL if len is 0. */
