@@ -103,7 +103,8 @@ MESH_API __attribute__((format(printf, 1, 2))) const char *mesh_textf(const char
  *
  * A type is one that MESH_LIST takes. A method with the result void has no `out`; any other must set it. Only a struct
  * or list there is initialized, with its defaults. The parameter mesh_process * is not a part of the message. A method
- * that is listed as (result, name, (parameter…), const) gets a const state, which is saved only if it has a list.
+ * that is listed as (result, name, (parameter…), const) gets a const state, which is not saved after it. It must not
+ * change the elements of a list either, which the compiler allows: see docs/reference/types.md#const-methods.
  *
  * A method returns MESH_OK, or the result of mesh_refusef or mesh_roll_backf. Any other value fails its message: the
  * caller gets MESH_ECRASHED, a durable step is undone, and the process continues, unless it has called mesh_crash or is

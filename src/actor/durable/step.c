@@ -538,15 +538,20 @@ int step_pause(struct worker *w, struct coroutine *c, _Atomic uint32_t *is_woken
  *
  * A digest tells the changes of a handler from those of init and restore in the same step. */
 
-uint64_t step_hash_state(struct step *s)
+int step_peek_state(struct step *s, mesh_buf *state)
 {
     struct coroutine *c = s->coroutine;
     const bool has_reason = c->self.reason.data != NULL;
-    LOCAL_BUF(state);
-    const int rc = callback_snapshot(c, &state);
+    const int rc = callback_snapshot(c, state);
     if (!has_reason)
         payload_drop(&c->self.reason);
-    return rc == MESH_OK ? gate_hash(s->gate, mesh_buf_bytes(&state)) : 0;
+    return rc;
+}
+
+uint64_t step_hash_state(struct step *s)
+{
+    LOCAL_BUF(state);
+    return step_peek_state(s, &state) == MESH_OK ? gate_hash(s->gate, mesh_buf_bytes(&state)) : 0;
 }
 
 static uint64_t step_hash_in_user_code(struct step *s)

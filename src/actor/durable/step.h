@@ -200,7 +200,9 @@ void step_end_watch(struct step *s, int error);
 /* Returns the step's changes to rows and tables so far, without the hash of its state. */
 struct step_digest step_digest_rows(const struct gate *g);
 
-/* Takes a snapshot, and returns its hash, or 0 if it fails. That does not fail the step. The worker is entered. */
+/* These take a snapshot whose failure does not fail the step. The second returns its hash, or 0 after a failure. The
+ * worker is entered. */
+int step_peek_state(struct step *s, mesh_buf *state);
 uint64_t step_hash_state(struct step *s);
 
 /* Deletes the rows that end with the state, such as reminders. Posts, marks and keys stay. Errors: MESH_ENOMEM. */

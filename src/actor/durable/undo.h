@@ -43,6 +43,7 @@ struct undo {
     struct reload_speculation speculation;
     struct step_digest before;
     uint64_t object_hash; /* of the state's own bytes, which include its unsaved members; 0: unknown */
+    mesh_bytes earlier;   /* owned: the state to restore, if it is newer than the saved one; or data NULL */
     bool forgets;         /* mesh_forget has preceded the handler or the commit */
     bool ends;            /* so has a request to stop or forget */
     bool follows_work;    /* init or restore has left changes or output in the step, which a rollback would take too */
@@ -60,6 +61,9 @@ struct undo_refusal {
  * undo_end needs no recording. */
 void undo_begin(struct step *s);
 void undo_end(struct step *s);
+
+/* Implements state_ops.on_earlier_write. An undo then restores the state with that change, and the step saves it. */
+void undo_keep_earlier_write(struct step *s);
 
 /* Whether the refusal of the running method must roll its step back, which is then logged. If it has changed nothing, a
  * reply is enough. Runs as user code. */

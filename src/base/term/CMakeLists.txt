@@ -5,6 +5,8 @@ mesh_sources(
     check.c
     elixir_values.c
     fields/fields.c
+    fields/kept.c
+    fields/layout.c
     fields/memory.c
     fields/method.c
     fields/pieces.c

@@ -8,6 +8,7 @@ mesh_test(unit kit_fields fields_test.c DETERMINISTIC)
 mesh_test(unit kit_actor typed/actor_test.c RELEASE_TOO)
 mesh_test(unit kit_replies typed/replies_test.c ../../system/modules/inquirer.c ../../system/modules/inquirer.cpp
     DETERMINISTIC COSTLY)
+mesh_test(unit kit_const typed/const_test.c DETERMINISTIC)
 mesh_test(unit kit_errors typed/errors_test.c DETERMINISTIC)
 mesh_test(unit kit_timers typed/timers_test.c DETERMINISTIC)
 mesh_test(unit kit_ties typed/ties_test.c DETERMINISTIC)

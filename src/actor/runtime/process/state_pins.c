@@ -9,7 +9,7 @@
 #include "actor/runtime/routing/route.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
-#include "base/term/fields/memory.h"
+#include "base/term/fields/kept.h"
 #include "base/util/alloc.h"
 #include "base/util/hash_table.h"
 
@@ -128,7 +128,7 @@ struct state_pin *state_pins_hold(struct runtime *rt)
 static void state_pins_clear_fields(struct state_pin *pin)
 {
     if (pin->fields != NULL)
-        fields_release_state(pin->fields, pin->copy != NULL ? pin->copy : pin->state);
+        kept_release_state(pin->fields, pin->copy != NULL ? pin->copy : pin->state);
     pin->fields = NULL;
 }
 
@@ -200,7 +200,7 @@ bool state_pins_has(struct runtime *rt, const void *state)
 void state_pins_free_fields(struct runtime *rt, void *state, const mesh_field *fields)
 {
     if (!state_pins_defer(rt, state, fields, NULL, false))
-        fields_release_state(fields, state);
+        kept_release_state(fields, state);
 }
 
 void state_pins_free_state(struct runtime *rt, void *state)

@@ -17,6 +17,7 @@
 #include "actor/runtime/typed/scratch.h"
 #include "base/containers/arena.h"
 #include "base/containers/stack.h"
+#include "base/term/fields/kept.h"
 #include "base/term/fields/memory.h"
 #include "base/term/fields/method.h"
 #include "base/term/local_buf.h"
@@ -100,7 +101,8 @@ bool pointers_is_temporary(const void *address)
 {
     const struct coroutine *c = coroutine_here();
     const struct scratch *s = c->scratch;
-    return fields_is_within(fields_block_bytes(s->block), address) || fields_is_within(s->argument, address) ||
+    return kept_contains(s->block, address) || kept_holds(s->block, address) ||
+           fields_is_within(s->argument, address) ||
            (c->self.callback == IN_HANDLER && c->current != NULL && message_body_contains(c->current, address)) ||
            fields_is_within(pointers_dead_stack(c, c->stack->top), address) || arena_contains(s->memory, address) ||
            arena_contains(s->rows.memory, address) || result_list_contains(c->results, address) ||
@@ -113,8 +115,7 @@ static void pointers_check_unsaved(const struct pointers_check *check, const mes
 {
     const void *const *words = at;
     for (size_t i = 0; row->align >= sizeof(void *) && i < row->size / sizeof(void *); i++)
-        if (pointers_is_temporary(words[i]) &&
-            !fields_is_within(fields_block_bytes(check->coroutine->scratch->block), words[i]))
+        if (pointers_is_temporary(words[i]) && !kept_contains(check->coroutine->scratch->block, words[i]))
             pointers_report(check, HAZARD_UNSAVED_POINTER);
 }
 

@@ -11,6 +11,7 @@
 #include "actor/runtime/typed/typed_state.h"
 #include "base/containers/arena.h"
 #include "base/containers/stack.h"
+#include "base/term/fields/kept.h"
 #include "base/term/fields/memory.h"
 
 enum { SCRATCH_LARGE_BYTES = 64 << 20 }; /* more is reported, in a task or in the structs that tasks have filled */
@@ -126,8 +127,9 @@ static bool scratch_is_local(const void *coroutine, const void *address)
 {
     const struct coroutine *c = coroutine;
     if (scratch_copies_state(c)) {
-        const void *block = typed_state_block(actor_module(c->self.actor), actor_module_state(c->self.actor));
-        if (fields_is_within(scratch_state(c), address) || fields_is_within(fields_block_bytes(block), address))
+        const struct kept_block *block =
+            typed_state_block(actor_module(c->self.actor), actor_module_state(c->self.actor));
+        if (fields_is_within(scratch_state(c), address) || kept_contains(block, address))
             return true;
     }
     return scratch_is_on_stack(c, address) || arena_contains(c->scratch->memory, address);

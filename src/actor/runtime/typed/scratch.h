@@ -13,6 +13,7 @@
 
 struct arena;
 struct coroutine;
+struct kept_block;
 struct leftovers;
 struct pointers_view;
 struct runtime;
@@ -30,8 +31,8 @@ struct scratch {
     struct scanned_rows rows;
 
     /* Set only with guard_states, or for a state with unsaved strings or lists (typed_state_begin). */
-    const void *block;   /* the state's block when the callback began; also serves to detect an overrun of the state */
-    mesh_bytes argument; /* the term that the callback has got */
+    const struct kept_block *block; /* the state's when the callback began; also detects an overrun of the state */
+    mesh_bytes argument;            /* the term that the callback has got */
     bool tracks_views;
     uint32_t view_count;
     struct pointers_view *views;

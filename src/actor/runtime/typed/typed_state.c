@@ -12,7 +12,9 @@
 #include "actor/runtime/process/state_pins.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
+#include "actor/runtime/typed/const_methods.h"
 #include "actor/runtime/typed/scratch.h"
+#include "base/term/fields/kept.h"
 #include "base/term/fields/memory.h"
 #include "base/term/fields/method.h"
 #include "base/term/local_buf.h"
@@ -31,10 +33,9 @@ static void typed_state_release(mesh_process *self, void *state)
     relations_drop_unknown_fields(self->actor->relations);
 }
 
-/* The block's address is stored right after the state. */
-const void *typed_state_block(const struct module *module, void *state)
+const struct kept_block *typed_state_block(const struct module *module, void *state)
 {
-    return (module->pointers & FIELDS_KEPT) != 0 ? *(void **)fields_tail(module->declared.fields, state) : NULL;
+    return module->layout != NULL ? kept_block_of(module->layout, state) : NULL;
 }
 
 static OFF_PATH void typed_state_watch(mesh_process *self, void *state, mesh_bytes argument)
@@ -45,11 +46,26 @@ static OFF_PATH void typed_state_watch(mesh_process *self, void *state, mesh_byt
     s->argument = argument;
 }
 
-void typed_state_begin(mesh_process *self, void *state, const mesh_term *argument)
+static ON_PATH void typed_state_begin_reading(mesh_process *self, const struct module *module, void *state,
+                                              const mesh_term *argument)
 {
     self->coroutine->spare_releases = UINT8_MAX;
-    if (actor_module(self->actor)->watches_pointers)
+    if (module->watches_pointers)
         typed_state_watch(self, state, (mesh_bytes){argument->data, argument->len});
+}
+
+static ON_PATH void typed_state_settle(mesh_process *self, const struct module *module, void *state)
+{
+    const struct kept_block *block = typed_state_block(module, state);
+    if (block != NULL && block->watch != NULL)
+        const_methods_settle(self, state);
+}
+
+void typed_state_begin(mesh_process *self, void *state, const mesh_term *argument)
+{
+    const struct module *module = actor_module(self->actor);
+    typed_state_settle(self, module, state);
+    typed_state_begin_reading(self, module, state, argument);
 }
 
 static OFF_PATH void typed_state_check_overrun(mesh_process *self, void *state)
@@ -68,45 +84,54 @@ static ON_PATH void typed_state_end_reading(mesh_process *self, void *state)
 
 /* A copy that fails has cleared the state, which only a crash can repair. A dangling pointer has cost only its member,
  * and the callback's own reason (MESH_ECRASHED) takes precedence over that. */
-int typed_state_end(mesh_process *self, void *state, mesh_bytes dead, int rc)
+static OFF_PATH int typed_state_fail_copy(mesh_process *self, int error, const char *dangling, int rc)
 {
-    const struct module *module = actor_module(self->actor);
-    const char *dangling = NULL;
-    typed_state_end_reading(self, state);
-    const struct scratch *s = self->coroutine->scratch;
-    if (s != NULL && (s->tracks_views || s->rows.rings != NULL) &&
-        pointers_check_state(self->coroutine, module->declared.fields, state, dead) != MESH_OK) {
-        fields_empty_state(module->declared.fields, state);
-        return MESH_ECRASHED;
-    }
-    if ((module->pointers & FIELDS_KEPT) == 0)
-        return rc;
-    const int error = fields_keep_state(module->declared.fields, state, dead, &dangling);
     if (error != MESH_OK)
         return mesh_crash(self, process_atom_term(mesh_error_name(error), (uint8_t[MESSAGE_INLINE]){0}));
-    return dangling == NULL || rc == MESH_ECRASHED ? rc : pointers_crash(self->coroutine, dangling);
+    return rc == MESH_ECRASHED ? rc : pointers_crash(self->coroutine, dangling);
 }
 
-static bool typed_state_only_reads(const mesh_process *self, const mesh_method *method)
+static ON_PATH int typed_state_copy(mesh_process *self, void *state, mesh_bytes dead, int rc)
 {
-    return method_type_of(method)->is_const && (actor_module(self->actor)->pointers & FIELDS_IN_LIST) == 0;
+    const struct module *module = actor_module(self->actor);
+    const struct scratch *s = self->coroutine->scratch;
+    const char *dangling = NULL;
+    if (s != NULL && (s->tracks_views || s->rows.rings != NULL) &&
+        pointers_check_state(self->coroutine, module->declared.fields, state, dead) != MESH_OK) {
+        kept_empty_state(module->declared.fields, state);
+        return MESH_ECRASHED;
+    }
+    if (module->layout == NULL)
+        return rc;
+    const int error = kept_copy(module->layout, state, dead, &dangling);
+    return error == MESH_OK && dangling == NULL ? rc : typed_state_fail_copy(self, error, dangling, rc);
+}
+
+int typed_state_end(mesh_process *self, void *state, mesh_bytes dead, int rc)
+{
+    typed_state_end_reading(self, state);
+    return typed_state_copy(self, state, dead, rc);
 }
 
 void typed_state_begin_method(mesh_process *self, void *state, const mesh_method *method, mesh_frame_ *frame,
                               const mesh_term *argument)
 {
-    (void)frame;
-    if (typed_state_only_reads(self, method))
+    const struct module *module = actor_module(self->actor);
+    const bool is_const = method_type_of(method)->is_const;
+    if (is_const && (module->pointers & FIELDS_IN_LIST) == 0)
         (void)mesh_read_only(self);
-    typed_state_begin(self, state, argument);
+    else if (!is_const || !const_methods_begin(self, state, method, frame))
+        typed_state_settle(self, module, state);
+    typed_state_begin_reading(self, module, state, argument);
 }
 
 int typed_state_end_method(mesh_process *self, void *state, const mesh_method *method, mesh_bytes dead, int rc)
 {
-    if (!typed_state_only_reads(self, method))
-        return typed_state_end(self, state, dead, rc);
     typed_state_end_reading(self, state);
-    return rc;
+    if (method_type_of(method)->is_const &&
+        ((actor_module(self->actor)->pointers & FIELDS_IN_LIST) == 0 || const_methods_end(self, state, method)))
+        return rc;
+    return typed_state_copy(self, state, dead, rc);
 }
 
 /* Runs a callback of the module, which may be NULL. */
@@ -248,6 +273,7 @@ static int typed_state_restore(mesh_process *self, void *state, mesh_term snapsh
 static void typed_state_terminate(mesh_process *self, void *state, mesh_term reason)
 {
     const mesh_module *module = typed_state_module(self);
+    typed_state_settle(self, actor_module(self->actor), state);
     if (module->terminate != NULL)
         module->terminate(self, state, reason);
     typed_state_release(self, state);

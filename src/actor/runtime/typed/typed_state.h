@@ -11,6 +11,7 @@
 #include <mesh/module.h>
 
 struct coroutine;
+struct kept_block;
 struct module;
 
 /* Validates the field table, if any, and the typed methods of a module. Fails with
@@ -21,16 +22,16 @@ int typed_state_check(const mesh_module *module, mesh_reason *why);
 void typed_state_wrap(mesh_module *ops);
 
 /* Returns the block that holds a state's copied values, or NULL. */
-const void *typed_state_block(const struct module *module, void *state);
+const struct kept_block *typed_state_block(const struct module *module, void *state);
 
-/* Call these around a callback that may change the state. typed_state_end copies what the state points to (memory.h),
+/* Call these around a callback that may change the state. typed_state_end copies what the state points to (kept.h),
  * and returns the callback's result rc, or an error that fails its message. dead: from pointers_dead_stack. */
 void typed_state_begin(mesh_process *self, void *state, const mesh_term *argument);
 int typed_state_end(mesh_process *self, void *state, mesh_bytes dead, int rc);
 
-/* These take the place of the two above around a typed method, and apply the rules for a const one. `method` is a row
- * of the module's table. The first may replace the arguments in the frame with copies. Encode or copy the result before
- * the second, which may replace the block, and reply after it. A module with is_plain may skip both. */
+/* These take the place of the two above around a typed method, and apply the rules of const_methods.h. `method` is a
+ * row of the module's table. The first may replace the arguments in the frame with copies. Encode or copy the result
+ * before the second, which may replace the block, and reply after it. A module with is_plain may skip both. */
 void typed_state_begin_method(mesh_process *self, void *state, const mesh_method *method, mesh_frame_ *frame,
                               const mesh_term *argument);
 int typed_state_end_method(mesh_process *self, void *state, const mesh_method *method, mesh_bytes dead, int rc);

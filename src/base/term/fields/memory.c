@@ -2,21 +2,15 @@
 #include "base/term/fields/memory.h"
 
 #include <assert.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include <mesh/actor.h>
 
 #include "base/containers/arena.h"
+#include "base/term/fields/mover.h"
 #include "base/util/bytes.h"
 #include "base/util/hot_path.h"
 #include "base/util/minmax.h"
-
-enum {
-    FIELDS_ALIGN = _Alignof(max_align_t),
-    FIELDS_SHRINK_BYTES = 4096, /* only a state whose data block is larger than this is considered for shrinking */
-    FIELDS_SHRINK_EVERY = 16,   /* the number of handler calls between two checks for unused space */
-};
 
 static size_t fields_round_up(size_t size, size_t multiple)
 {
@@ -53,25 +47,11 @@ void fields_release_owned(const mesh_field *fields, void *object, struct list *s
 
 /* ---- Lists ---- */
 
-/* The header before a list's elements, if the library has allocated them. It records how many elements fit. */
-struct fields_header {
-    _Alignas(FIELDS_ALIGN) const struct fields_list *owner;
-    uint32_t capacity;
-    uint32_t pushes; /* since the elements were allocated; it wraps around */
-};
-
-/* Returns the capacity of a list, or 0 unless the library allocated its elements for this same list. The check is
- * needed because the program may copy another list into it, or point it at any array. */
-static size_t fields_capacity(const struct fields_list *list)
-{
-    const struct fields_header *header = list->header;
-    return header != NULL && header + 1 == list->items && header->owner == list ? header->capacity : 0;
-}
-
 /* Copies a list's elements into the memory that follows header, and makes the list point there. */
 static void fields_adopt(struct fields_list *list, struct fields_header *header, size_t capacity, size_t element_size)
 {
-    *header = (struct fields_header){list, (uint32_t)min_u64(capacity, UINT32_MAX), 0};
+    *header =
+        (struct fields_header){.owner = list, .capacity = min_u64(capacity, FIELDS_CAPACITY_MAX) & FIELDS_CAPACITY_MAX};
     bytes_put((uint8_t *)(header + 1), list->items, list->count * element_size);
     list->header = header;
     list->items = header + 1;
@@ -106,10 +86,15 @@ void *mesh_list_append(void *any_list, size_t element_size)
 {
     struct fields_list *list = any_list;
     const size_t capacity = fields_capacity(list);
-    const bool is_own = capacity > 0 && list->pushes == ((const struct fields_header *)list->header)->pushes;
-    if (!is_own || list->count - 1 >= capacity - 1) /* also if the list is empty */
+    struct fields_header *header = (struct fields_header *)list->header;
+    const bool is_own = capacity > 0 && list->pushes == header->pushes;
+    if (is_own && list->count == 0 && header->is_vacant) {
+        header->is_vacant = false;
+    } else if (!is_own || list->count - 1 >= capacity - 1) { /* also if the list is empty */
         fields_make_room(list, element_size, is_own);
-    list->pushes = ++((struct fields_header *)list->header)->pushes;
+        header = (struct fields_header *)list->header;
+    }
+    list->pushes = ++header->pushes;
     return (char *)list->items + list->count++ * element_size;
 }
 
@@ -152,26 +137,13 @@ void fields_visit_unsaved(const mesh_field *row, void *at, struct fields_visitor
 
 /* ---- Copying ---- */
 
-/* A visitor that copies a struct's lists into the start of a free memory range, and its strings into the end. Members
- * may share a string, so a string that lies inside a list's elements is copied out too. Once the range is full, the
- * mover writes nothing and only adds up sizes, since a list that was not copied may be read-only. */
-struct fields_mover {
-    struct fields_visitor visitor; /* must be the first field */
-    uint8_t *low, *high;           /* the bounds of the free range */
-    size_t missing;                /* the number of bytes that did not fit into the free range */
-    mesh_bytes lists;              /* the memory of the lists that were copied earlier, and need no new copy */
-    mesh_bytes dead;
-    const char *dangling;
-    const struct pieces_place *place; /* if set, each value becomes a piece, instead of a part of the free range */
-};
-
 static bool fields_may_write(const struct fields_mover *m)
 {
     return m->place != NULL || (m->missing == 0 && m->low != NULL);
 }
 
 /* Allocates size bytes for a list or a string. If they do not fit, adds them to m->missing and returns NULL. */
-static void *fields_take(struct fields_mover *m, size_t size, bool is_list)
+static ON_PATH void *fields_take(struct fields_mover *m, size_t size, bool is_list)
 {
     if (m->place != NULL)
         return pieces_allocate(size, *m->place);
@@ -189,25 +161,71 @@ static bool fields_dangles(struct fields_mover *m, const void *pointer)
     return fields_is_within(m->dead, pointer);
 }
 
-static bool fields_move_list(struct fields_mover *m, const mesh_field *row, struct fields_list *list)
+/* Returns the capacity for a copy of a list. The result does not depend on the list's own address, so it is the same
+ * when the list is measured and when it is copied. */
+static size_t fields_plan_capacity(const struct fields_mover *m, const struct fields_list *list, size_t element_size)
 {
-    const bool may_point = row->kind >= MESH_FIELD_STRUCT_; /* otherwise the elements need no visit */
-    if (fields_is_within(m->lists, list->header) && list->count - 1 < fields_capacity(list))
-        return may_point;
+    const struct fields_header *header = list->header;
+    const size_t before = m->spare_bytes > 0 && header != NULL && header + 1 == list->items ? header->capacity : 0;
+    return max_u64(list->count + list->count / 4, min_u64(before, m->spare_bytes / element_size));
+}
+
+bool fields_move_list(struct fields_mover *m, const mesh_field *row, struct fields_list *list)
+{
+    if (fields_is_list_kept(m, list))
+        return true;
     if (list->count == 0 || fields_dangles(m, list->items)) {
         if (fields_may_write(m))
             *list = (struct fields_list){0};
         return false;
     }
-    const size_t capacity = list->count + list->count / 4;
+    const size_t capacity = fields_plan_capacity(m, list, row->size);
     struct fields_header *header =
         fields_take(m, sizeof *header + fields_round_up(capacity * row->size, FIELDS_ALIGN), true);
     if (header != NULL)
         fields_adopt(list, header, capacity, row->size);
-    return may_point;
+    return true;
 }
 
-static bool fields_move(struct fields_visitor *v, const mesh_field *row, void *at);
+/* The three types are handled alike, since each begins with the pointer, and the last two continue with the length. */
+void fields_move_value(struct fields_mover *m, const mesh_field *row, void *at)
+{
+    const bool is_text = row->kind == MESH_FIELD_TEXT_, is_term = row->size == sizeof(mesh_term);
+    const char *data;
+    size_t len = 0;
+    memcpy(&data, at, sizeof data);
+    if (!is_text)
+        memcpy(&len, (char *)at + sizeof data, sizeof len);
+    if (is_text || len > 0)
+        len = fields_dangles(m, data) ? 0 : is_text ? mesh_str(data).len : len;
+    char *copy = len > 0 ? fields_take(m, len + 1, false) : NULL;
+    if (copy != NULL) {
+        copy_bytes(copy, data, len);
+        copy[len] = '\0';
+    } else if (!fields_may_write(m)) {
+        return;
+    }
+    const mesh_term value = {copy != NULL ? (void *)copy : is_term ? NULL : (const void *)m->empty, len, NULL};
+    if (is_text)
+        memcpy(at, &value, sizeof data);
+    else if (is_term) /* an empty term gets NULL, which stands for nil */
+        memcpy(at, &value, sizeof value);
+    else
+        memcpy(at, &value, sizeof(mesh_bytes));
+}
+
+static bool fields_move(struct fields_visitor *v, const mesh_field *row, void *at)
+{
+    struct fields_mover *m = (struct fields_mover *)v;
+    const mesh_field *elements = row->details;
+    if (row->kind == MESH_FIELD_STRUCT_) /* numbers need no visit */
+        return fields_move_list(m, elements, at) && elements->kind >= MESH_FIELD_STRUCT_;
+    if (row->kind == MESH_FIELD_UNSAVED_)
+        fields_move_unsaved(m, row, at);
+    else if (!fields_is_within(v->skipped, *(const void **)at))
+        fields_move_value(m, row, at);
+    return false;
+}
 
 /* Takes the place of fields_move within an unsaved member. A list that the library has allocated is always copied. */
 static bool fields_move_temporary(struct fields_visitor *v, const mesh_field *row, void *at)
@@ -220,78 +238,45 @@ static bool fields_move_temporary(struct fields_visitor *v, const mesh_field *ro
     return moves && fields_move(v, row, at);
 }
 
-static OFF_PATH bool fields_move_unsaved(struct fields_visitor *v, const mesh_field *row, void *at)
+/* Only the walk of a state gets here, and it has no other use for the visitor's function. */
+OFF_PATH void fields_move_unsaved(struct fields_mover *m, const mesh_field *row, void *at)
 {
-    const struct fields_visitor outer = *v;
-    v->visit = fields_move_temporary;
-    fields_visit_unsaved(row, at, v);
-    *v = outer;
-    return false;
-}
-
-/* Copies the data that one member points to. A const char *, a mesh_bytes and a mesh_term are handled alike, since each
- * begins with the pointer, and the last two continue with the length. */
-static bool fields_move(struct fields_visitor *v, const mesh_field *row, void *at)
-{
-    struct fields_mover *m = (struct fields_mover *)v;
-    if (row->kind == MESH_FIELD_STRUCT_)
-        return fields_move_list(m, row->details, at);
-    if (row->kind == MESH_FIELD_UNSAVED_)
-        return fields_move_unsaved(v, row, at);
-    mesh_term value = {0};
-    memcpy(&value.data, at, sizeof value.data);
-    if (row->kind != MESH_FIELD_TEXT_)
-        memcpy(&value.len, (char *)at + sizeof value.data, sizeof value.len);
-    if (row->kind == MESH_FIELD_TEXT_ || value.len > 0)
-        value.len = fields_dangles(m, value.data)   ? 0
-                    : row->kind == MESH_FIELD_TEXT_ ? mesh_str((const char *)value.data).len
-                                                    : value.len;
-    char *copy = value.len > 0 ? fields_take(m, value.len + 1, false) : NULL;
-    if (copy != NULL)
-        bytes_to_text(copy, (mesh_bytes){value.data, value.len});
-    const void *empty = row->size == sizeof value ? NULL : ""; /* an empty term gets NULL, which stands for nil */
-    if (fields_may_write(m))
-        memcpy(at, &(mesh_term){copy != NULL ? (void *)copy : empty, value.len, NULL}, row->size);
-    return false;
+    m->visitor.visit = fields_move_temporary;
+    m->visitor.wanted = FIELDS_KEPT;
+    fields_visit_unsaved(row, at, &m->visitor);
 }
 
 /* Returns a mover that copies into memory, or that only measures if memory is NULL. */
-static struct fields_mover fields_mover_to(uint8_t *memory, size_t size, mesh_bytes dead, unsigned wanted)
+static struct fields_mover fields_mover_to(uint8_t *memory, size_t size)
 {
-    return (struct fields_mover){.visitor = {.visit = fields_move, .wanted = wanted},
+    return (struct fields_mover){.visitor = {.visit = fields_move, .wanted = FIELDS_COPIED},
                                  .low = memory,
                                  .high = memory != NULL ? memory + size : NULL,
-                                 .dead = dead};
+                                 .empty = ""};
 }
 
 size_t fields_measure(const mesh_field *row, void *at)
 {
-    struct fields_mover m = fields_mover_to(NULL, 0, (mesh_bytes){0}, FIELDS_COPIED);
+    struct fields_mover m = fields_mover_to(NULL, 0);
     fields_visit_value(row, at, &m.visitor);
     return m.missing;
 }
 
 void fields_relocate(const mesh_field *row, void *at, uint8_t *memory, size_t size)
 {
-    struct fields_mover m = fields_mover_to(memory, size, (mesh_bytes){0}, FIELDS_COPIED);
+    struct fields_mover m = fields_mover_to(memory, size);
     fields_visit_value(row, at, &m.visitor);
     assert(m.missing == 0);
 }
 
 void fields_own(const mesh_field *fields, void *object, struct pieces_place place)
 {
-    struct fields_mover m = fields_mover_to(NULL, 0, (mesh_bytes){0}, FIELDS_COPIED);
+    struct fields_mover m = fields_mover_to(NULL, 0);
     m.place = &place;
     fields_visit_value(&(mesh_field){.kind = MESH_FIELD_STRUCT_, .details = fields}, object, &m.visitor);
 }
 
-/* ---- States ---- */
-
-struct fields_block {
-    uint8_t *low, *high; /* the bounds of the block's free range */
-    size_t size, handlers;
-    _Alignas(FIELDS_ALIGN) uint8_t bytes[];
-};
+/* ---- Tails ---- */
 
 /* If the struct's size is a multiple of FIELDS_ALIGN, the total is too, since the struct may need that alignment. */
 size_t fields_size_with_tail(size_t size)
@@ -299,75 +284,12 @@ size_t fields_size_with_tail(size_t size)
     return fields_round_up(size, sizeof(void *)) + (size % FIELDS_ALIGN == 0 ? FIELDS_ALIGN : sizeof(void *));
 }
 
+size_t fields_tail_offset(const mesh_field *fields)
+{
+    return fields_round_up(fields_size(fields), sizeof(void *));
+}
+
 void *fields_tail(const mesh_field *fields, void *object)
 {
-    return (char *)object + fields_round_up(fields_size(fields), sizeof(void *));
-}
-
-/* Copies a state's strings and lists into its block b, unless they are there already. Returns false if b fills up. */
-static bool fields_fill(const mesh_field *fields, void *state, struct fields_block *b, mesh_bytes dead,
-                        const char **dangling)
-{
-    struct fields_mover m = fields_mover_to(b->low, (size_t)(b->high - b->low), dead, FIELDS_KEPT);
-    m.lists = (mesh_bytes){b->bytes, (size_t)(b->low - b->bytes)};
-    m.visitor.skipped = (mesh_bytes){b->high, (size_t)(b->bytes + b->size - b->high)};
-    fields_visit(fields, state, &m.visitor);
-    b->low = m.low;
-    b->high = m.high;
-    *dangling = m.dangling != NULL ? m.dangling : *dangling;
-    return m.missing == 0;
-}
-
-mesh_bytes fields_block_bytes(const void *block)
-{
-    const struct fields_block *b = block;
-    return b != NULL ? (mesh_bytes){b->bytes, b->size} : (mesh_bytes){0};
-}
-
-static bool fields_empty_unsaved(struct fields_visitor *v, const mesh_field *row, void *at)
-{
-    (void)v;
-    if (row->kind == MESH_FIELD_UNSAVED_)
-        memset(at, 0, row->size);
-    return false;
-}
-
-void fields_empty_state(const mesh_field *fields, void *state)
-{
-    fields_clear(fields, state, true);
-    fields_visit(fields, state, &(struct fields_visitor){.visit = fields_empty_unsaved, .wanted = FIELDS_CACHED});
-}
-
-int fields_keep_state(const mesh_field *fields, void *state, mesh_bytes dead, const char **dangling)
-{
-    struct fields_block **tail = fields_tail(fields, state), *old = *tail,
-                        none = {.low = none.bytes, .high = none.bytes};
-    const bool fits = fields_fill(fields, state, old != NULL ? old : &none, dead, dangling);
-    if (fits && (old == NULL || old->size <= FIELDS_SHRINK_BYTES || ++old->handlers % FIELDS_SHRINK_EVERY != 0))
-        return MESH_OK;
-    struct fields_mover m = fields_mover_to(NULL, 0, dead, FIELDS_KEPT);
-    fields_visit(fields, state, &m.visitor);
-    if (fits && m.missing > old->size / 4)
-        return MESH_OK;
-    const size_t size = m.missing + m.missing / 2;
-    struct fields_block *b = *tail = malloc(sizeof *b + size);
-    if (b != NULL) {
-        *b = (struct fields_block){.low = b->bytes, .high = b->bytes + size, .size = size};
-        const bool is_whole = fields_fill(fields, state, b, dead, dangling);
-        assert(is_whole);
-    } else {
-        fields_empty_state(fields, state);
-    }
-    free(old);
-    return b != NULL ? MESH_OK : MESH_ENOMEM;
-}
-
-void fields_release_state(const mesh_field *fields, void *state)
-{
-    fields_clear(fields, state, true);
-    if ((fields_pointers(fields) & FIELDS_KEPT) == 0)
-        return;
-    void **tail = fields_tail(fields, state);
-    free(*tail);
-    *tail = NULL;
+    return (char *)object + fields_tail_offset(fields);
 }

@@ -1,13 +1,8 @@
 /* Manages the memory of the struct members that a program assigns but never frees: const char *, mesh_bytes, lists, and
  * a mesh_term declared with MESH_FIELDS.
  *
- * While a handler runs, these members may point anywhere, and new values are allocated in the handler's arena. When it
- * returns, the data that the process's state points to is copied into one block, unless it is there already. So a state
- * needs one allocation, and each handler costs a walk over the pointers and a copy of what changed. Outside a handler,
- * a struct owns its new values (pieces.h).
- *
- * An unsaved member is copied too, but only if it points to memory that ends with the handler. Any other pointer stays
- * as it is, since the program may have allocated it, and may free it. */
+ * In a handler, new values are allocated in its arena, and those of the state are copied when it returns (kept.h).
+ * Outside a handler, a struct owns its new values (pieces.h). */
 #ifndef BASE_TERM_FIELDS_MEMORY_H
 #define BASE_TERM_FIELDS_MEMORY_H
 
@@ -46,23 +41,10 @@ static inline bool fields_is_within(mesh_bytes range, const void *address)
 /* ---- Copying; the field table must have passed fields_check ---- */
 
 /* A struct's *tail* is an extra pointer that is stored right after it. fields_size_with_tail returns the size of the
- * struct including that pointer, and fields_tail returns the pointer's address. */
+ * struct including that pointer, and the other two return the pointer's place. */
 size_t fields_size_with_tail(size_t size);
+size_t fields_tail_offset(const mesh_field *fields);
 void *fields_tail(const mesh_field *fields, void *object);
-
-/* Copies the data that a state points to into the state's own block, whose address is stored after the struct. `dead`
- * is memory that is no longer valid: a member that points into it is emptied, and *dangling is set to that member's
- * name. On MESH_ENOMEM, all members in the field table are cleared. */
-int fields_keep_state(const mesh_field *fields, void *state, mesh_bytes dead, const char **dangling);
-
-/* Empties the members of a state, also the unsaved ones that a block would hold, without following their pointers. */
-void fields_empty_state(const mesh_field *fields, void *state);
-
-/* Returns the memory of a state's block, which may be NULL. */
-mesh_bytes fields_block_bytes(const void *block);
-
-/* Frees the memory that a state owns, including its block of copied data if it has one. */
-void fields_release_state(const mesh_field *fields, void *state);
 
 /* fields_measure returns the size of all data that a value points to. fields_relocate copies it to aligned memory. */
 size_t fields_measure(const mesh_field *row, void *at);

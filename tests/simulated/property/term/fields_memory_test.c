@@ -6,6 +6,7 @@
 #include <mesh/actor.h>
 
 #include "base/containers/arena.h"
+#include "base/term/fields/kept.h"
 #include "base/term/fields/memory.h"
 #include "support/check.h"
 #include "support/random.h"
@@ -36,6 +37,7 @@ static struct model {
 } model;
 
 static struct arena *handler_memory;
+static struct layout *layout;
 
 static struct arena **memory_of_handler(const void *owner)
 {
@@ -120,7 +122,8 @@ static bool change(uint64_t *seed, struct library *l)
 static void end_handler(struct library *l)
 {
     const char *dangling = NULL;
-    assert_int_equal(fields_keep_state(library_fields, l, (mesh_bytes){0}, &dangling), MESH_OK);
+    assert_int_equal(kept_copy(layout, l, (mesh_bytes){0}, &dangling), MESH_OK);
+    assert_int_equal(kept_find_strays(layout, l), 0);
     for (struct arena *chunk = handler_memory; chunk != NULL; chunk = chunk->next)
         memset(chunk->bytes, '?', chunk->used);
     arena_free(handler_memory);
@@ -131,6 +134,7 @@ static struct library *create_library(void)
 {
     static const struct fields_host host = {.memory = memory_of_handler};
     struct library *l = calloc(1, fields_size_with_tail(sizeof *l));
+    layout = layout_create(library_fields);
     fields_set_host(&host);
     assert_int_equal(fields_set_defaults(library_fields, l), MESH_OK);
     for (int i = 0; i < SHELVES; i++)
@@ -140,7 +144,8 @@ static struct library *create_library(void)
 
 static void destroy_library(struct library *l)
 {
-    fields_release_state(library_fields, l);
+    kept_release_state(library_fields, l);
+    layout_destroy(layout);
     free(l);
     fields_set_host(NULL);
 }
@@ -187,6 +192,67 @@ TEST(memory_follows_the_size_of_the_state)
     for (int i = 0; i < 16; i++)
         end_handler(l);
     assert_in_range(malloc_usable_size(*block), 1, 1024);
+    destroy_library(l);
+}
+
+/* In a list that is long enough for the test in groups, whichever element is changed. */
+TEST(a_stray_is_found_and_copied_at_any_position)
+{
+    struct library *l = create_library();
+    for (size_t count = 1; count <= 4 * LAYOUT_GROUP + 1; count++) {
+        mesh_push(&l->shelves.items[1], (struct book){"", count % 3 == 0 ? "" : "kept"});
+        end_handler(l);
+        for (size_t at = 0; at < count; at++) {
+            char text[] = "stray";
+            l->shelves.items[1].items[at].title = text;
+            assert_int_equal(kept_find_strays(layout, l), KEPT_STRAY_ELEMENT);
+            end_handler(l);
+            text[0] = '?';
+            assert_string_equal(l->shelves.items[1].items[at].title, "stray");
+        }
+    }
+    l->motto = "outside";
+    assert_int_equal(kept_find_strays(layout, l), KEPT_STRAY_MEMBER);
+    destroy_library(l);
+}
+
+TEST(the_test_in_groups_has_the_exact_bounds_of_its_range)
+{
+    const uint64_t gib = UINT64_C(1) << 30;
+    for (uint64_t seed = 1, round = 0; round < 300; round++) {
+        const uint64_t start = (random_next(&seed) >> 17 & -(4 * gib)) + (round % 8) * gib / 2 - round % 3;
+        const uint64_t len = 1 + (random_next(&seed) >> (34 + round % 30));
+        const uint64_t distances[] = {0,          len - 1, len,        UINT64_MAX, 2 * gib,
+                                      -(2 * gib), 4 * gib, -(4 * gib), -start,     UINT64_C(1) << 63};
+        for (size_t i = 0; i < sizeof distances / sizeof *distances; i++) {
+            uint64_t pointers[2 * LAYOUT_GROUP][3];
+            for (size_t j = 0; j < sizeof pointers / sizeof *pointers; j++)
+                pointers[j][0] = start + random_below(&seed, len);
+            pointers[LAYOUT_GROUP + round % LAYOUT_GROUP][0] = start + distances[i];
+            assert_int_equal(layout_count_within((const char *)pointers, 2 * LAYOUT_GROUP, sizeof *pointers,
+                                                 (mesh_bytes){(const void *)(uintptr_t)start, len}),
+                             distances[i] < len ? 2 * LAYOUT_GROUP : LAYOUT_GROUP);
+        }
+    }
+}
+
+/* A cart that is filled and emptied again and again. */
+TEST(most_appends_to_a_short_list_allocate_nothing)
+{
+    struct library *l = create_library();
+    size_t allocations = 0;
+    end_handler(l);
+    for (int i = 0; i < 1000; i++) {
+        const struct kept_block *before = kept_block_of(layout, l);
+        if (i % 11 == 10)
+            l->shelves.items[0].count = 0;
+        else
+            mesh_push(&l->shelves.items[0], (struct book){"", "tea"});
+        allocations += handler_memory != NULL;
+        end_handler(l);
+        allocations += kept_block_of(layout, l) != before;
+    }
+    assert_in_range(allocations, 1, 100);
     destroy_library(l);
 }
 

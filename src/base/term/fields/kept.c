@@ -1,0 +1,363 @@
+/* The block that keeps a state's strings, terms and lists: see kept.h. */
+#include "base/term/fields/kept.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/containers/arena.h"
+#include "base/term/fields/mover.h"
+#include "base/util/digest.h"
+#include "base/util/minmax.h"
+
+enum {
+    KEPT_SPARE_BYTES = 512,   /* a short list keeps this much capacity, so that most of its appends allocate nothing */
+    KEPT_SHRINK_BYTES = 4096, /* only a block that is larger than this is considered for shrinking */
+    KEPT_SHRINK_EVERY = 16,   /* the least number of handlers between two searches for unused space */
+    KEPT_HASH_COST = 256,     /* the fixed cost of hashing a list, in bytes */
+};
+
+bool kept_contains(const struct kept_block *b, const void *address)
+{
+    return b != NULL && fields_is_within((mesh_bytes){b->bytes, b->size}, address);
+}
+
+bool kept_holds(const struct kept_block *b, const void *address)
+{
+    return b != NULL && b->watch != NULL && arena_contains(b->watch->held, address);
+}
+
+static ON_PATH mesh_bytes kept_lists_of(const struct kept_block *b)
+{
+    return (mesh_bytes){b->bytes, (size_t)(b->low - b->bytes)};
+}
+
+static ON_PATH mesh_bytes kept_strings_of(const struct kept_block *b)
+{
+    return (mesh_bytes){b->high, (size_t)(b->bytes + b->size - b->high)};
+}
+
+/* Returns the number of an array's elements, and sets *first. A count that is too large gives 0; a save reports it. */
+static size_t kept_open_array(const struct layout_slot *slot, const char *owner, char **first)
+{
+    uint64_t count;
+    *first = fields_values(slot->row, owner, &count);
+    return count <= slot->row->capacity ? count : 0;
+}
+
+/* ---- Walking ----
+ *
+ * A walk handles one slot of a whole *run*, the elements of a list or an array, before the next slot. A *stray* is a
+ * value that is not in the block. */
+
+struct kept_walk {
+    struct fields_mover mover;
+    size_t elements; /* those of the runs so far */
+    bool only_finds; /* it records strays, and does not copy or measure them */
+    uint8_t strays;
+};
+
+static void kept_walk_run(struct kept_walk *w, const struct layout *layout, char *first, size_t count, size_t stride,
+                          uint8_t place);
+
+static ON_PATH void kept_walk_value(struct kept_walk *w, const struct layout_slot *slot, char *at, uint8_t place)
+{
+    const mesh_bytes *value = (const void *)at;
+    if (w->only_finds) { /* an empty term is the only kept value that points nowhere */
+        const bool is_nil = slot->row->size == sizeof(mesh_term) && value->data == NULL && value->len == 0;
+        w->strays |= is_nil ? 0 : place;
+        return;
+    }
+    w->mover.visitor.member = slot->member;
+    fields_move_value(&w->mover, slot->row, at);
+}
+
+static ON_PATH void kept_walk_values(struct kept_walk *w, const struct layout_slot *slot, char *at, size_t count,
+                                     size_t stride, uint8_t place)
+{
+    const mesh_bytes strings = w->mover.visitor.skipped;
+    while (count > 0) {
+        size_t tested = count;
+        if (count >= 2 * LAYOUT_GROUP) {
+            const size_t skipped = layout_count_within(at, count, stride, strings);
+            at += skipped * stride;
+            count -= skipped;
+            tested = min_u64(count, LAYOUT_GROUP);
+        }
+        count -= tested;
+        for (; tested > 0; tested--, at += stride)
+            if (__builtin_expect(!fields_is_within(strings, *(const void **)(void *)at), 0))
+                kept_walk_value(w, slot, at, place);
+    }
+}
+
+/* Handles a list that is empty or a stray, and returns whether it has elements to walk. */
+static OFF_PATH bool kept_walk_other_list(struct kept_walk *w, const struct layout_slot *slot, struct fields_list *list,
+                                          uint8_t place)
+{
+    struct fields_header *header = (struct fields_header *)list->header;
+    const bool is_own = fields_is_within(w->mover.lists, header) && fields_capacity(list) > 0;
+    if (list->count == 0 && (is_own || (header == NULL && list->items == NULL))) {
+        if (is_own && !w->only_finds)
+            header->is_vacant = true;
+        return false;
+    }
+    w->strays |= place;
+    w->mover.visitor.member = slot->member;
+    return !w->only_finds && fields_move_list(&w->mover, slot->row, list);
+}
+
+static ON_PATH void kept_walk_list(struct kept_walk *w, const struct layout_slot *slot, struct fields_list *list,
+                                   uint8_t place)
+{
+    if ((!fields_is_list_kept(&w->mover, list) && !kept_walk_other_list(w, slot, list, place)) ||
+        slot->elements == NULL)
+        return;
+    w->elements += list->count;
+    const struct layout_slot *first = slot->elements->slots;
+    if (slot->elements->count == 1 && first->kind == LAYOUT_VALUE)
+        kept_walk_values(w, first, (char *)list->items + first->offset, list->count, slot->row->size,
+                         KEPT_STRAY_ELEMENT);
+    else
+        kept_walk_run(w, slot->elements, list->items, list->count, slot->row->size, KEPT_STRAY_ELEMENT);
+}
+
+static OFF_PATH void kept_walk_other(struct kept_walk *w, const struct layout_slot *slot, char *at, uint8_t place)
+{
+    if (slot->kind == LAYOUT_ARRAY) {
+        const size_t count = kept_open_array(slot, at, &at);
+        w->elements += count;
+        kept_walk_run(w, slot->elements, at, count, slot->row->size, place);
+    } else if (!w->only_finds) {
+        w->mover.visitor.member = slot->member;
+        fields_move_unsaved(&w->mover, slot->row, at);
+    }
+}
+
+/* place: the bit of KEPT_STRAY_ for a stray in this run. */
+static ON_PATH void kept_walk_slots(struct kept_walk *w, const struct layout *layout, char *first, size_t count,
+                                    size_t stride, uint8_t place)
+{
+    for (const struct layout_slot *slot = layout->slots, *end = slot + layout->count; slot < end; slot++) {
+        char *at = first + slot->offset;
+        if (slot->kind == LAYOUT_VALUE) {
+            kept_walk_values(w, slot, at, count, stride, place);
+            continue;
+        }
+        for (size_t left = count; left > 0; left--, at += stride)
+            if (slot->kind == LAYOUT_LIST)
+                kept_walk_list(w, slot, (struct fields_list *)(void *)at, place);
+            else
+                kept_walk_other(w, slot, at, place);
+    }
+}
+
+static void kept_walk_run(struct kept_walk *w, const struct layout *layout, char *first, size_t count, size_t stride,
+                          uint8_t place)
+{
+    kept_walk_slots(w, layout, first, count, stride, place);
+}
+
+static ON_PATH void kept_walk_state(struct kept_walk *w, const struct layout *layout, void *state)
+{
+    kept_walk_slots(w, layout, state, 1, 0, KEPT_STRAY_MEMBER);
+}
+
+unsigned kept_find_strays(const struct layout *layout, const void *state)
+{
+    const struct kept_block *b = kept_block_of(layout, state);
+    struct kept_walk w; /* such a walk reads no other members */
+    w.mover.lists = kept_lists_of(b);
+    w.mover.visitor.skipped = kept_strings_of(b);
+    w.elements = 0;
+    w.only_finds = true;
+    w.strays = 0;
+    kept_walk_state(&w, layout, (void *)state);
+    return w.strays;
+}
+
+/* ---- Copying ---- */
+
+/* Prepares a walk that copies into b. The members are set one by one, which is faster than clearing them first. */
+static ON_PATH void kept_begin_copy(struct kept_walk *w, const struct kept_block *b, mesh_bytes dead)
+{
+    struct fields_mover *m = &w->mover;
+    m->visitor.skipped = kept_strings_of(b);
+    m->low = b->low;
+    m->high = b->high;
+    m->missing = 0;
+    m->lists = kept_lists_of(b);
+    m->dead = dead;
+    m->dangling = NULL;
+    m->empty = (const char *)b->bytes + b->size - 1;
+    m->spare_bytes = KEPT_SPARE_BYTES;
+    m->place = NULL;
+    w->elements = 0;
+    w->only_finds = false;
+    w->strays = 0;
+}
+
+/* Copies a state's strays into b. Returns false if b fills up. */
+static ON_PATH bool kept_fill(struct kept_walk *w, const struct layout *layout, void *state, struct kept_block *b,
+                              mesh_bytes dead, const char **dangling)
+{
+    kept_begin_copy(w, b, dead);
+    kept_walk_state(w, layout, state);
+    b->low = w->mover.low;
+    b->high = w->mover.high;
+    if (w->mover.dangling != NULL)
+        *dangling = w->mover.dangling;
+    return w->mover.missing == 0;
+}
+
+/* Returns the size of all that a state points to. With `empties`, it also resets the empty and dangling members that
+ * precede the first value, which is all of them if it returns 0. */
+static size_t kept_measure(const struct layout *layout, void *state, mesh_bytes dead, const char **dangling,
+                           bool empties)
+{
+    uint8_t nothing;
+    uint8_t *range = empties ? &nothing : NULL;
+    struct kept_walk w = {
+        .mover = {.low = range, .high = range, .dead = dead, .empty = "", .spare_bytes = KEPT_SPARE_BYTES}};
+    kept_walk_run(&w, layout, state, 1, 0, KEPT_STRAY_MEMBER);
+    if (w.mover.dangling != NULL)
+        *dangling = w.mover.dangling;
+    return w.mover.missing;
+}
+
+void kept_drop_held(struct kept_watch *watch)
+{
+    arena_free(watch->held);
+    watch->held = NULL;
+    watch->held_bytes = 0;
+}
+
+static void kept_free(struct kept_block *b)
+{
+    if (b != NULL && b->watch != NULL) {
+        kept_drop_held(b->watch);
+        free(b->watch);
+    }
+    free(b);
+}
+
+/* Gives a state a new block, unless it needs none, or all values fit into the old one and use a quarter of it.
+ *
+ * The last byte of a block is the empty string, so that this passes the same test as any other. */
+static OFF_PATH int kept_replace(const struct layout *layout, void *state, bool fits, mesh_bytes dead,
+                                 const char **dangling)
+{
+    struct kept_block **tail = (void *)((char *)state + layout->tail_offset), *old = *tail;
+    const size_t needed = kept_measure(layout, state, dead, dangling, old == NULL);
+    if (old == NULL ? needed == 0 : fits && needed > old->size / 4)
+        return MESH_OK;
+    const size_t size = needed + needed / 2 + 1;
+    struct kept_block *b = *tail = size >> 48 == 0 ? malloc(sizeof *b + size) : NULL;
+    if (b == NULL) {
+        kept_empty_state(layout->fields, state);
+        kept_free(old);
+        return MESH_ENOMEM;
+    }
+    *b = (struct kept_block){.low = b->bytes, .high = b->bytes + size - 1, .size = size & (UINT64_MAX >> 16)};
+    *b->high = '\0';
+    const bool is_whole = kept_fill(&(struct kept_walk){0}, layout, state, b, dead, dangling);
+    assert(is_whole);
+    if (old != NULL && (b->watch = old->watch) != NULL)
+        kept_drop_held(b->watch);
+    free(old);
+    return MESH_OK;
+}
+
+/* Whether to search a block for unused space. That measures each string, so it is rarer if there are many. */
+static ON_PATH bool kept_may_shrink(struct kept_block *b, size_t elements)
+{
+    if (b->size <= KEPT_SHRINK_BYTES || ++b->handlers < min_u64(KEPT_SHRINK_EVERY + elements / 8, UINT16_MAX))
+        return false;
+    b->handlers = 0;
+    return true;
+}
+
+int kept_copy(const struct layout *layout, void *state, mesh_bytes dead, const char **dangling)
+{
+    struct kept_block *b = kept_block_of(layout, state);
+    struct kept_walk w;
+    if (b == NULL || !kept_fill(&w, layout, state, b, dead, dangling))
+        return kept_replace(layout, state, false, dead, dangling);
+    if (b->watch != NULL && b->watch->held != NULL)
+        kept_drop_held(b->watch);
+    return kept_may_shrink(b, w.elements) ? kept_replace(layout, state, true, dead, dangling) : MESH_OK;
+}
+
+/* ---- Hashing ---- */
+
+struct kept_hash {
+    struct fields_mover mover; /* only its `lists` */
+    const struct digest_key *key;
+    uint64_t digest;
+    size_t cost;
+};
+
+static void kept_hash_run(struct kept_hash *h, const struct layout *layout, const char *first, size_t count,
+                          size_t stride);
+
+/* A list that is not kept needs no hash: its members are in a const struct, or in elements that are hashed. */
+static void kept_hash_slot(struct kept_hash *h, const struct layout_slot *slot, const char *at)
+{
+    const struct fields_list *list = (const void *)at;
+    if (slot->kind == LAYOUT_ARRAY) {
+        char *first;
+        const size_t count = kept_open_array(slot, at, &first);
+        kept_hash_run(h, slot->elements, first, count, slot->row->size);
+    } else if (fields_is_list_kept(&h->mover, list)) {
+        h->digest = digest_of(h->key, h->digest, (mesh_bytes){list->items, list->count * slot->row->size});
+        h->cost += KEPT_HASH_COST + list->count * slot->row->size;
+        if (slot->elements != NULL)
+            kept_hash_run(h, slot->elements, list->items, list->count, slot->row->size);
+    }
+}
+
+static void kept_hash_run(struct kept_hash *h, const struct layout *layout, const char *first, size_t count,
+                          size_t stride)
+{
+    for (const struct layout_slot *slot = layout->slots; slot < layout->slots + layout->count; slot++) {
+        if (slot->kind != LAYOUT_LIST && slot->kind != LAYOUT_ARRAY)
+            continue;
+        h->cost += count * sizeof(struct fields_list);
+        for (size_t i = 0; i < count; i++)
+            kept_hash_slot(h, slot, first + i * stride + slot->offset);
+    }
+}
+
+uint64_t kept_hash_lists(const struct layout *layout, const void *state, const struct digest_key *key, size_t *cost)
+{
+    struct kept_hash h = {.mover.lists = kept_lists_of(kept_block_of(layout, state)), .key = key};
+    kept_hash_run(&h, layout, state, 1, 0);
+    *cost = h.cost;
+    return h.digest | 1;
+}
+
+/* ---- The end of a state ---- */
+
+static bool kept_empty_unsaved(struct fields_visitor *v, const mesh_field *row, void *at)
+{
+    (void)v;
+    if (row->kind == MESH_FIELD_UNSAVED_)
+        memset(at, 0, row->size);
+    return false;
+}
+
+void kept_empty_state(const mesh_field *fields, void *state)
+{
+    fields_clear(fields, state, true);
+    fields_visit(fields, state, &(struct fields_visitor){.visit = kept_empty_unsaved, .wanted = FIELDS_CACHED});
+}
+
+void kept_release_state(const mesh_field *fields, void *state)
+{
+    fields_clear(fields, state, true);
+    if ((fields_pointers(fields) & FIELDS_KEPT) == 0)
+        return;
+    struct kept_block **tail = fields_tail(fields, state);
+    kept_free(*tail);
+    *tail = NULL;
+}

@@ -1,0 +1,55 @@
+/* The copying of a single string, term or list, which memory.c and kept.c share. Only they include this header. */
+#ifndef BASE_TERM_FIELDS_MOVER_H
+#define BASE_TERM_FIELDS_MOVER_H
+
+#include "base/term/fields/memory.h"
+
+enum { FIELDS_ALIGN = _Alignof(max_align_t), FIELDS_CAPACITY_MAX = INT32_MAX };
+
+/* The header before a list's elements, if the library has allocated them. It records how many elements fit. */
+struct fields_header {
+    _Alignas(FIELDS_ALIGN) const struct fields_list *owner;
+    uint32_t capacity : 31;
+    uint32_t is_vacant : 1; /* a handler has ended with the list empty, so no copy of it uses these elements */
+    uint32_t pushes;        /* since the elements were allocated; it wraps around */
+};
+
+/* Returns the capacity of a list, or 0 unless the library allocated its elements for this same list. The check is
+ * needed because the program may copy another list into it, or point it at any array. */
+static inline size_t fields_capacity(const struct fields_list *list)
+{
+    const struct fields_header *header = list->header;
+    return header != NULL && header + 1 == list->items && header->owner == list ? header->capacity : 0;
+}
+
+/* A visitor that copies a struct's lists into the start of a free memory range, and its strings into the end. Members
+ * may share a string, so a string that lies inside a list's elements is copied out too. Once the range is full, the
+ * mover writes nothing and only adds up sizes, since a list that was not copied may be read-only. */
+struct fields_mover {
+    struct fields_visitor visitor; /* must be the first field */
+    uint8_t *low, *high;           /* the bounds of the free range; NULL if the mover only measures */
+    size_t missing;                /* the number of bytes that did not fit into the free range */
+    mesh_bytes lists;              /* the memory of the lists that were copied earlier, and need no new copy */
+    mesh_bytes dead;
+    const char *dangling;
+    const char *empty;                /* the value of an empty string */
+    size_t spare_bytes;               /* a list keeps its capacity up to this size */
+    const struct pieces_place *place; /* if set, each value becomes a piece, instead of a part of the free range */
+};
+
+/* Whether a list has elements, and they are in the memory that needs no new copy. */
+static inline bool fields_is_list_kept(const struct fields_mover *m, const struct fields_list *list)
+{
+    return fields_is_within(m->lists, list->header) && list->count - 1 < fields_capacity(list);
+}
+
+/* Copies a list with elements of the type `row`, unless it is kept. Returns whether it has elements to visit. */
+bool fields_move_list(struct fields_mover *m, const mesh_field *row, struct fields_list *list);
+
+/* Copies the data of a const char *, a mesh_bytes or a mesh_term. */
+void fields_move_value(struct fields_mover *m, const mesh_field *row, void *at);
+
+/* Copies what an unsaved member points to, if that ends with the handler. */
+void fields_move_unsaved(struct fields_mover *m, const mesh_field *row, void *at);
+
+#endif
