@@ -33,7 +33,7 @@ mesh_define_unit(path -O3
 
 # What some programs run for each message: typed values, JSON, timers, a durable step, a client's push, a link's I/O.
 mesh_define_unit(values -O2
-    "base/util/(array|digest|tree)" "base/placement/" "base/containers/" "base/json/"
+    "base/util/(array|digest|format|tree)" "base/placement/" "base/containers/" "base/json/"
     "base/term/(canonical|fields/|frame/|items|key|order|sort|text/decimal|text/number)"
     "actor/runtime/(message/|typed/|process/(lru|sweep))" "node/api/(clients|cpp_|durable|table)")
 mesh_define_unit(steps -O2

@@ -21,6 +21,7 @@ mesh_sources(
     threads/descriptors.c
     digest.c
     error.c
+    format.c
     histogram.c
     index_set.c
     log/limits.c

@@ -24,32 +24,42 @@
 #include "base/term/wire.h"
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
+#include "base/util/bytes.h"
 #include "base/util/clock.h"
+#include "base/util/format.h"
 #include "node/api/check.h"
 #include "node/core/node.h"
 
 /* ---- In a method ---- */
 
-const char *mesh_textf(const char *format, ...)
+static OFF_PATH char *api_actor_leak_text(const char *format, size_t size)
 {
     static atomic_flag has_warned = ATOMIC_FLAG_INIT;
-    va_list args;
-    va_start(args, format);
-    const int len = vsnprintf(NULL, 0, format, args);
-    va_end(args);
-    struct arena **memory = fields_host_memory(NULL);
-    if (memory == NULL && !atomic_flag_test_and_set(&has_warned)) {
+    if (!atomic_flag_test_and_set(&has_warned)) {
         struct logger log;
         log_init(&log, MESH_LOG_WARN, NULL, NULL);
         log_write(&log, MESH_LOG_WARN, "string of mesh_textf is never freed", log_bytes("format", mesh_str(format)),
                   log_bytes("hint", mesh_str("outside a handler or a task, use snprintf")));
     }
-    const size_t size = len > 0 ? (size_t)len + 1 : 1;
-    char *text = memory != NULL ? arena_must_allocate(memory, size) : must_malloc(size);
-    text[0] = '\0';
+    return must_malloc(size);
+}
+
+/* Only a long text is formatted twice. */
+const char *mesh_textf(const char *format, ...)
+{
+    char start[256];
+    va_list args;
     va_start(args, format);
-    (void)vsnprintf(text, size, format, args);
+    const int result = format_text(start, sizeof start, format, args);
+    const size_t len = result > 0 ? (size_t)result : 0;
+    struct arena **memory = fields_host_memory(NULL);
+    char *text = memory != NULL ? arena_must_allocate(memory, len + 1) : api_actor_leak_text(format, len + 1);
+    if (len < sizeof start)
+        copy_bytes(text, start, len);
+    else
+        (void)format_text(text, len + 1, format, args);
     va_end(args);
+    text[len] = '\0';
     return text;
 }
 
