@@ -18,10 +18,7 @@ static uint64_t record_due_of(const struct store_row *row)
 
 static size_t record_number_size(uint64_t n)
 {
-    size_t size = 1;
-    for (; n >= 0x80; n >>= 7)
-        size++;
-    return size;
+    return n < 0x80 ? 1 : (size_t)(70 - __builtin_clzll(n)) / 7;
 }
 
 static uint8_t *record_put_number(uint8_t *to, uint64_t n)
@@ -32,9 +29,11 @@ static uint8_t *record_put_number(uint8_t *to, uint64_t n)
     return to;
 }
 
-static uint8_t *record_put_bytes(uint8_t *to, mesh_bytes bytes)
+static ON_PATH uint8_t *record_put_bytes(uint8_t *to, mesh_bytes bytes)
 {
-    return bytes_put(record_put_number(to, bytes.len), bytes.data, bytes.len);
+    to = record_put_number(to, bytes.len);
+    copy_bytes(to, bytes.data, bytes.len);
+    return to + bytes.len;
 }
 
 size_t record_size(const struct store_save *save)
@@ -84,7 +83,7 @@ uint8_t *record_write(uint8_t *to, const struct store_save *save)
 static uint64_t record_checksum(mesh_bytes commit, uint64_t number)
 {
     const struct siphash_key key = {number, 0x6d6573682d6a6f75};
-    return siphash13(key, (const uint8_t *)commit.data + RECORD_HEAD_BYTES, commit.len - RECORD_HEAD_BYTES);
+    return siphash13_long(key, (const uint8_t *)commit.data + RECORD_HEAD_BYTES, commit.len - RECORD_HEAD_BYTES);
 }
 
 void record_seal(uint8_t *commit, size_t len, uint64_t number)
@@ -97,11 +96,18 @@ bool record_verify_checksum(mesh_bytes commit, uint64_t number)
     return commit.len >= RECORD_HEAD_BYTES && load_le64(commit.data) == record_checksum(commit, number);
 }
 
-/* Consumes len bytes. Returns NULL, and marks the reader bad, if fewer remain. */
-static const uint8_t *record_get(struct record_reader *r, uint64_t len)
+/* A bad reader is at its end, so that no read needs to test for that. */
+static ON_PATH void record_fail(struct record_reader *r)
 {
-    if (r->bad || len > (size_t)(r->end - r->at)) {
-        r->bad = true;
+    r->bad = true;
+    r->at = r->end;
+}
+
+/* Consumes len bytes. Returns NULL, and marks the reader bad, if fewer remain. */
+static ON_PATH const uint8_t *record_get(struct record_reader *r, uint64_t len)
+{
+    if (__builtin_expect(len > (size_t)(r->end - r->at), 0)) {
+        record_fail(r);
         return NULL;
     }
     const uint8_t *found = r->at;
@@ -111,17 +117,16 @@ static const uint8_t *record_get(struct record_reader *r, uint64_t len)
 
 static ON_PATH uint64_t record_get_number(struct record_reader *r)
 {
-    const uint8_t *at = r->bad ? r->end : r->at;
+    if (__builtin_expect(r->at != r->end && *r->at < 0x80, 1))
+        return *r->at++;
     uint64_t n = 0;
-    for (unsigned shift = 0; shift < 64 && at != r->end; shift += 7) {
-        const uint8_t byte = *at++;
+    for (unsigned shift = 0; shift < 64 && r->at != r->end; shift += 7) {
+        const uint8_t byte = *r->at++;
         n |= (uint64_t)(byte & 0x7f) << shift;
-        if (byte < 0x80) {
-            r->at = at;
+        if (byte < 0x80)
             return n;
-        }
     }
-    r->bad = true;
+    record_fail(r);
     return 0;
 }
 
@@ -132,7 +137,7 @@ static ON_PATH mesh_bytes record_get_bytes(struct record_reader *r)
     return (mesh_bytes){data, data != NULL ? (size_t)len : 0};
 }
 
-static uint64_t record_get_generation(struct record_reader *r)
+static ON_PATH uint64_t record_get_generation(struct record_reader *r)
 {
     const size_t len = sizeof record_generation_prefix;
     if ((size_t)(r->end - r->at) < len || memcmp(r->at, record_generation_prefix, len) != 0)
@@ -148,8 +153,10 @@ struct record_reader record_begin(mesh_bytes commit)
     return r;
 }
 
-bool record_next(struct record_reader *r, struct record_save *save)
+/* This and the next function work on a copy of the reader, which the compiler keeps in registers. */
+bool record_next(struct record_reader *reader, struct record_save *save)
 {
+    struct record_reader copy = *reader, *r = &copy;
     if (r->bad || r->at == r->end)
         return false;
     save->of.capability = record_get_bytes(r);
@@ -160,18 +167,21 @@ bool record_next(struct record_reader *r, struct record_save *save)
     save->version.count = record_get_number(r);
     save->generation = record_get_generation(r);
     save->row_count = record_get_number(r);
+    *reader = copy;
     return !r->bad;
 }
 
-struct store_row record_next_row(struct record_reader *r)
+struct store_row record_next_row(struct record_reader *reader)
 {
+    struct record_reader copy = *reader, *r = &copy;
     const uint8_t *part = record_get(r, 1);
     struct store_row row = {.part = part != NULL ? *part : 0};
     if (row.part >= RECORD_DUE) {
         row.part -= RECORD_DUE;
         row.due_ms = record_get_number(r);
         const uint64_t shard = record_get_number(r);
-        r->bad = r->bad || row.due_ms == 0 || row.due_ms > INT64_MAX || shard >= STORE_SHARDS;
+        if (row.due_ms == 0 || row.due_ms > INT64_MAX || shard >= STORE_SHARDS)
+            record_fail(r);
         r->shard = (uint16_t)shard;
     }
     row.name = record_get_bytes(r);
@@ -179,7 +189,8 @@ struct store_row record_next_row(struct record_reader *r)
     if (len > 0)
         row.value = (mesh_bytes){record_get(r, len - 1), (size_t)len - 1};
     else if (row.due_ms != 0)
-        r->bad = true;
+        record_fail(r);
+    *reader = copy;
     return r->bad ? (struct store_row){0} : row;
 }
 

@@ -349,10 +349,9 @@ static bool unmerged_read_plain(struct record_reader *reader, const struct recor
            state->value.data != NULL && len <= UNMERGED_PLAIN_BYTES;
 }
 
-/* Returns the size of a commit without its plain saves. */
-static size_t unmerged_measure_rest(mesh_bytes commit)
+/* Returns the size of a commit that has only the remaining saves of a reader, without the plain ones. */
+static size_t unmerged_measure_rest(struct record_reader reader)
 {
-    struct record_reader reader = record_begin(commit);
     struct record_save save;
     struct store_row state;
     size_t rest = RECORD_HEAD_BYTES;
@@ -381,53 +380,69 @@ static void unmerged_add_plain(struct unmerged *r, const struct record_save *sav
     p->copy_capacity = (uint16_t)capacity;
 }
 
-/* Applies the saves of a commit, copying the plain ones to the arena and the others to `rest`. */
-static void unmerged_split(struct unmerged *r, mesh_bytes commit, uint8_t *rest, const uint64_t *hashes)
+/* The saves of a commit that are not applied yet. */
+struct unmerged_saves {
+    struct record_reader reader;
+    const uint64_t *hashes; /* or NULL */
+};
+
+static uint64_t unmerged_take_hash(const struct unmerged *r, struct unmerged_saves *saves, const struct store_id *of)
 {
-    struct record_reader reader = record_begin(commit);
+    return saves->hashes != NULL ? *saves->hashes++ : unmerged_hash(r->key, of);
+}
+
+/* Applies the plain saves that come next, by copying them to the arena. Returns the next save of another kind, which it
+ * does not consume, or an empty one at the end. */
+static mesh_bytes unmerged_add_plain_saves(struct unmerged *r, struct unmerged_saves *saves)
+{
+    struct record_reader reader = saves->reader;
     struct record_save save;
     struct store_row state;
-    size_t used = RECORD_HEAD_BYTES;
-    for (const uint8_t *begin = reader.at; record_next(&reader, &save); begin = reader.at) {
-        const uint64_t hash = hashes != NULL ? *hashes++ : unmerged_hash(r->key, &save.of);
-        if (unmerged_read_plain(&reader, &save, &state)) {
-            unmerged_add_plain(r, &save, hash, state, reader.shard);
-            continue;
-        }
-        assert(rest != NULL);
-        struct record_reader kept = {.at = rest + used,
-                                     .end = bytes_put(rest + used, begin, (size_t)(reader.at - begin))};
-        used = (size_t)(kept.end - rest);
-        record_next(&kept, &save);
-        unmerged_add_save(r, unmerged_find_or_add(r, &save.of, hash), &save, &kept);
+    while (record_next(&reader, &save) && unmerged_read_plain(&reader, &save, &state)) {
+        unmerged_add_plain(r, &save, unmerged_take_hash(r, saves, &save.of), state, reader.shard);
+        saves->reader.at = reader.at;
     }
+    return (mesh_bytes){saves->reader.at, (size_t)(reader.at - saves->reader.at)};
 }
 
-static void unmerged_add_in_place(struct unmerged *r, mesh_bytes commit, const uint64_t *hashes)
+/* Applies saves, copying the plain ones to the arena and the others to `rest`. */
+static void unmerged_split(struct unmerged *r, struct unmerged_saves *saves, uint8_t *rest)
 {
-    struct record_reader reader = record_begin(commit);
+    uint8_t *end = rest + RECORD_HEAD_BYTES;
     struct record_save save;
-    while (record_next(&reader, &save)) {
-        const uint64_t hash = hashes != NULL ? *hashes++ : unmerged_hash(r->key, &save.of);
-        unmerged_add_save(r, unmerged_find_or_add(r, &save.of, hash), &save, &reader);
+    for (mesh_bytes other; (other = unmerged_add_plain_saves(r, saves)).len > 0; saves->reader.at += other.len) {
+        struct record_reader kept = {.at = end};
+        kept.end = end = bytes_put(end, other.data, other.len);
+        record_next(&kept, &save);
+        unmerged_add_save(r, unmerged_find_or_add(r, &save.of, unmerged_take_hash(r, saves, &save.of)), &save, &kept);
     }
 }
 
+static void unmerged_add_in_place(struct unmerged *r, struct unmerged_saves *saves)
+{
+    struct record_save save;
+    while (record_next(&saves->reader, &save))
+        unmerged_add_save(r, unmerged_find_or_add(r, &save.of, unmerged_take_hash(r, saves, &save.of)), &save,
+                          &saves->reader);
+}
+
+/* Most commits have only plain saves, and are decoded once. */
 void unmerged_add(struct unmerged *r, void *commit, size_t len, uint64_t number, const uint64_t *hashes)
 {
-    const mesh_bytes whole = {commit, len};
-    const size_t rest_len = unmerged_measure_rest(whole);
+    struct unmerged_saves saves = {record_begin((mesh_bytes){commit, len}), hashes};
+    const size_t rest_len = unmerged_add_plain_saves(r, &saves).len > 0 ? unmerged_measure_rest(saves.reader) : 0;
     struct unmerged_commit *entry = unmerged_alloc(r, sizeof *entry);
     *entry = (struct unmerged_commit){r->lists.commits, commit, len, len, number};
     r->lists.commits = entry;
     r->last = number;
     if (rest_len <= len / 2) { /* otherwise copying saves too little */
-        entry->len = rest_len > RECORD_HEAD_BYTES ? rest_len : 0;
-        entry->bytes = entry->len > 0 ? must_calloc(entry->len, 1) : NULL;
-        unmerged_split(r, whole, entry->bytes, hashes);
+        entry->len = rest_len;
+        entry->bytes = rest_len > 0 ? must_calloc(rest_len, 1) : NULL;
+        if (rest_len > 0)
+            unmerged_split(r, &saves, entry->bytes);
         free(commit);
     } else {
-        unmerged_add_in_place(r, whole, hashes);
+        unmerged_add_in_place(r, &saves);
     }
     r->bytes += len;
     r->kept_bytes += entry->len;

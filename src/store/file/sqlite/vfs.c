@@ -40,7 +40,7 @@ static sqlite3_file *vfs_real(sqlite3_file *file)
 static uint64_t vfs_sum(const uint8_t *page, sqlite3_int64 offset)
 {
     const struct siphash_key key = {(uint64_t)offset, 0x6d6573682d706167};
-    const uint64_t sum = siphash13(key, page, VFS_PAGE_BYTES - VFS_SUM_BYTES);
+    const uint64_t sum = siphash13_long(key, page, VFS_PAGE_BYTES - VFS_SUM_BYTES);
     return sum != 0 ? sum : 1;
 }
 

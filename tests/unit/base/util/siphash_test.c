@@ -76,3 +76,12 @@ TEST(random_bytes_fills_the_whole_buffer)
         assert_int_not_equal(seen[i], 0);
     assert_int_equal(random_bytes(NULL, 0), MESH_OK);
 }
+
+TEST(the_unrolled_variant_gives_the_same_values)
+{
+    unsigned char data[1100];
+    for (size_t i = 0; i < sizeof data; i++)
+        data[i] = (unsigned char)(i * 7 + i / 256);
+    for (size_t len = 0; len < sizeof data; len++)
+        assert_true(siphash13_long(counting_key(), data + 1, len) == siphash13(counting_key(), data + 1, len));
+}
