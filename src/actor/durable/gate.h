@@ -34,6 +34,7 @@
 #include "base/util/threads/lock.h"
 #include "store/store.h"
 
+struct block;
 struct cast_outbox;
 struct class;
 struct coroutine;
@@ -65,8 +66,8 @@ struct gate_steps {
     uint64_t message;       /* if count is 1: its coroutine.saved_message */
 };
 
-/* A save with its copy of the state, in one allocation. It is freed once the save completes, by a worker if it has
- * output, so an idle process keeps no second copy. */
+/* A save with its state, in one buffer unless the state is large. It is freed once the save completes, by a worker if
+ * it has output, so an idle process keeps no second copy. */
 struct gate_save_request {
     struct store_save save; /* first, because the store prefetches the lines that follow it */
     struct gate *gate;
@@ -76,6 +77,7 @@ struct gate_save_request {
     bool has_rows, has_tables; /* whether it includes changes of g->rows, and of g->overlay */
     struct gate_steps steps;   /* once it is in flight */
     void *table_rows;          /* from overlay_add_to_save, or NULL */
+    struct block *block;       /* owned: has a large state; NULL if that is in `bytes` */
     char bytes[];
 };
 
@@ -142,6 +144,7 @@ struct gate {
 
 struct gate_step {
     mesh_bytes state;        /* data NULL: unchanged */
+    mesh_buf *buffer;        /* NULL, or it has `state`. The save may then take its memory */
     bool deletes;            /* delete the state. A process without a state is deleted with its last row */
     bool partial;            /* the handler continues, and its remainder is saved later */
     bool handles_call;       /* whose reply may be deferred */

@@ -150,7 +150,8 @@ static void gate_emit_all(struct gate *g, struct worker *w)
         if (done)
             return;
         gate_emit_list(w, &ready);
-        gate_discard_list(g, w, &failed, refused, effect_step);
+        if (failed.first != NULL)
+            gate_discard_list(g, w, &failed, refused, effect_step);
     }
 }
 
@@ -159,7 +160,7 @@ void gate_on_ready(struct worker *w, struct deferred *p)
     struct gate_save_request *s = container_of(p, struct gate_save_request, callback);
     struct gate *g = s->gate;
     path_fetch_lines(g, 5);
-    free(s);
+    gate_free_save(s);
     gate_emit_all(g, w);
     gate_release(g);
 }

@@ -14,7 +14,10 @@
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/worker.h"
 #include "actor/state/stored/awake_beacon.h"
+#include "base/containers/buffers.h"
+#include "base/term/block.h"
 #include "base/util/alloc.h"
+#include "base/util/bytes.h"
 #include "base/util/clock.h"
 #include "base/util/container_of.h"
 #include "base/util/digest.h"
@@ -65,21 +68,44 @@ static struct gate_steps gate_add_steps(struct gate_steps a, struct gate_steps b
     return (struct gate_steps){a.count + b.count, a.casts + b.casts, a.others + b.others, a.message | b.message};
 }
 
-/* Allocates a save with a copy of the state (data NULL: none). Returns NULL if out of memory. */
-static struct gate_save_request *gate_create_save(struct gate *g, mesh_bytes state)
+static size_t gate_save_size(const struct block *block, size_t state_bytes)
 {
-    struct gate_save_request *s = malloc(sizeof *s + state.len);
-    if (s == NULL)
+    return sizeof(struct gate_save_request) + (block == NULL ? state_bytes : 0);
+}
+
+/* Allocates a save with the state (data NULL: none). It copies that, unless it is large and `buffer` has it, which is
+ * then emptied. Returns NULL if out of memory. */
+static struct gate_save_request *gate_create_save(struct gate *g, mesh_bytes state, mesh_buf *buffer)
+{
+    enum { GATE_COPIED_BYTES = 1024 };
+    const bool takes = buffer != NULL && state.len > GATE_COPIED_BYTES && state.data == buffer->data;
+    struct block *block = takes ? block_take_from(buffer) : NULL;
+    struct gate_save_request *s = !takes || block != NULL ? buffers_get(gate_save_size(block, state.len)) : NULL;
+    if (s == NULL) {
+        block_release(block);
         return NULL;
+    }
     *s = (struct gate_save_request){.gate = g,
                                     .callback.deliver = gate_on_ready,
                                     .save = {.prefetch = g, .done = gate_on_saved},
-                                    .row.part = STORE_STATE};
-    if (state.data != NULL) {
-        memcpy(s->bytes, state.data, state.len);
+                                    .row.part = STORE_STATE,
+                                    .block = block};
+    if (block != NULL) {
+        s->row.value = (mesh_bytes){block->bytes, state.len};
+    } else if (state.data != NULL) {
+        copy_bytes(s->bytes, state.data, state.len);
         s->row.value = (mesh_bytes){s->bytes, state.len};
     }
     return s;
+}
+
+void gate_free_save(struct gate_save_request *s)
+{
+    if (s == NULL)
+        return;
+    if (s->block != NULL)
+        block_release(s->block);
+    buffers_put(s, gate_save_size(s->block, s->row.value.len));
 }
 
 /* Makes the queued save the one in flight. Lock held; the caller must call gate_submit after unlocking. */
@@ -193,7 +219,7 @@ static void gate_end_save(struct gate_save_request *s, int outcome, struct defer
     g->emit_scheduled = g->emit_scheduled || schedule;
     struct worker *w = &g->runtime->workers[g->worker];
     spin_unlock(&g->lock);
-    free(lost);
+    gate_free_save(lost);
     if (s->has_rows && outcome != MESH_OK) /* only now, or rows_is_unsaved would take them for saved */
         rows_end_save(g->rows);
     if (overlay != NULL && outcome != MESH_OK)
@@ -207,7 +233,7 @@ static void gate_end_save(struct gate_save_request *s, int outcome, struct defer
     if (schedule) {
         defer_chain_add(chain, w, &s->callback); /* passes on the save and its reference */
     } else {
-        free(s);
+        gate_free_save(s);
         gate_release(g);
     }
 }
@@ -292,10 +318,12 @@ int gate_save(struct gate *g, struct worker *w, const struct gate_step *step)
     const bool changes = differs || step->deletes || changes_rows;
     struct gate_save_request *s = NULL; /* allocated before locking, although it may be unused */
     if (changes || store_is_shared(g->runtime->durable->store)) {
-        s = gate_create_save(g, differs ? state : (mesh_bytes){0});
+        s = gate_create_save(g, differs ? state : (mesh_bytes){0}, step->buffer);
         if (s == NULL)
             return MESH_ENOMEM;
         s->row.due_ms = has_ties ? STORE_TIES_NOTE : 0;
+        if (differs || step->deletes)
+            gate_copy_state(g, s->row.value);
     }
     spin_lock(&g->lock);
     const int refused = g->refused;
@@ -318,7 +346,7 @@ int gate_save(struct gate *g, struct worker *w, const struct gate_step *step)
     g->running = step->partial;
     atomic_store_explicit(&g->has_replied, false, memory_order_relaxed);
     spin_unlock(&g->lock);
-    free(s);
+    gate_free_save(s);
     if (refused == MESH_OK)
         rows_release_removed(g->rows);
     if (start)
@@ -326,7 +354,6 @@ int gate_save(struct gate *g, struct worker *w, const struct gate_step *step)
     if (differs || step->deletes) {
         g->defaults = NULL;
         g->has_ties_note = differs && has_ties;
-        gate_copy_state(g, differs ? state : (mesh_bytes){0});
     }
     if (refused != MESH_OK && changes && g->permanent_error != NULL)
         gate_count_discards(g, step->steps);
@@ -339,7 +366,7 @@ int gate_save(struct gate *g, struct worker *w, const struct gate_step *step)
 
 int gate_save_ahead(struct gate *g, struct worker *w, struct rows *changed)
 {
-    struct gate_save_request *s = gate_create_save(g, (mesh_bytes){0});
+    struct gate_save_request *s = gate_create_save(g, (mesh_bytes){0}, NULL);
     if (s == NULL)
         return MESH_ENOMEM;
     spin_lock(&g->lock);
@@ -352,7 +379,7 @@ int gate_save_ahead(struct gate *g, struct worker *w, struct rows *changed)
         gate_start_save(g);
     }
     spin_unlock(&g->lock);
-    free(s);
+    gate_free_save(s);
     if (start)
         gate_submit(g, w);
     return start ? MESH_OK : MESH_EBUSY;

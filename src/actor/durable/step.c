@@ -256,8 +256,11 @@ static int step_save_state(struct step *s, bool partial)
         s->gate->shares_state = true;
     const bool lacks_note = !s->gate->has_ties_note && ties_exist(a);
     if (!step_is_read_only(s) || c->self.runtime->options.check_read_only || lacks_note) {
+        if (s->gate->state_bytes > state.cap) /* so that it is not copied while it grows; the snapshot may fail too */
+            (void)mesh_buf_reserve(&state, s->gate->state_bytes + s->gate->state_bytes / 16);
         rc = callback_snapshot(c, &state);
         result.state = mesh_buf_bytes(&state);
+        result.buffer = &state;
         rc = rc == MESH_OK ? step_check_snapshot(s, &state) : rc;
     }
     if (rc == MESH_OK && s->gate->hash == 0)

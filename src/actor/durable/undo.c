@@ -3,6 +3,7 @@
 
 #include <assert.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "actor/durable/delivery/delivery.h"
 #include "actor/durable/durable.h"
@@ -109,18 +110,24 @@ void savepoint_end_speculation(struct coroutine *c, struct savepoint_speculation
 
 enum { UNDO_OBJECT_BYTES = 16 << 10 };
 
-/* Hashes the bytes of the state's struct. Returns 0 if they are too many, or a task may be writing them. */
-static uint64_t undo_hash_object(const struct step *s)
+/* The image is unknown if the struct is too large, or a task may be writing it. */
+static void undo_take_image(const struct step *s, struct undo_image *image)
 {
     struct actor *a = s->coroutine->self.actor;
     const mesh_bytes object = {actor_module_state(a), actor_module(a)->ops.state_size};
-    const bool is_stable = object.data != NULL && !state_pins_has(s->gate->runtime, object.data);
-    return is_stable && object.len <= UNDO_OBJECT_BYTES ? gate_hash(s->gate, object) : 0;
+    if (object.data == NULL || object.len > UNDO_OBJECT_BYTES || state_pins_has(s->gate->runtime, object.data)) {
+        image->len = 0;
+    } else if (object.len > 0 && object.len <= sizeof image->bytes) {
+        image->len = object.len;
+        copy_few(image->bytes, object.data, object.len);
+    } else {
+        image->len = sizeof(uint64_t);
+        store_le64(image->bytes, gate_hash(s->gate, object));
+    }
 }
 
-static void undo_attach(struct step *s, struct undo u)
+static void undo_attach(struct step *s)
 {
-    *s->undo_space = u;
     s->undo = s->undo_space;
     s->coroutine->speculation = &s->undo->speculation;
 }
@@ -128,15 +135,18 @@ static void undo_attach(struct step *s, struct undo u)
 void undo_begin(struct step *s)
 {
     struct gate *g = s->gate;
-    struct undo u = {.before = step_digest_rows(g),
-                     .object_hash = undo_hash_object(s),
-                     .forgets = s->coroutine->self.requests.forget,
-                     .ends = s->coroutine->self.requests.stop};
-    u.before.state_hash = g->has_snapshot ? g->hash : step_hash_state(s);
-    u.follows_work = !g->has_snapshot && (u.before.rows != NULL || u.before.table_bytes != 0 || gate_has_output(g));
-    if (!g->has_snapshot && !u.follows_work) /* the step's savepoint precedes the load, and so lacks the tables */
+    struct undo *u = s->undo_space;
+    u->speculation = (struct reload_speculation){0};
+    u->before = step_digest_rows(g);
+    u->earlier = (mesh_bytes){0};
+    u->forgets = s->coroutine->self.requests.forget;
+    u->ends = s->coroutine->self.requests.stop;
+    undo_take_image(s, &u->image);
+    u->before.state_hash = g->has_snapshot ? g->hash : step_hash_state(s);
+    u->follows_work = !g->has_snapshot && (u->before.rows != NULL || u->before.table_bytes != 0 || gate_has_output(g));
+    if (!g->has_snapshot && !u->follows_work) /* the step's savepoint precedes the load, and so lacks the tables */
         *s->begun = savepoint_of(g);
-    undo_attach(s, u);
+    undo_attach(s);
 }
 
 void undo_end(struct step *s)
@@ -238,10 +248,13 @@ static bool undo_must_restore(struct step *s)
     const struct coroutine *c = s->coroutine;
     if (c->self.requests.access == ACCESS_READS)
         return false;
-    const uint64_t before = s->undo->object_hash, now = undo_hash_object(s);
-    const bool differs = before != 0 && now != 0 && now != before;
+    const struct undo_image *before = &s->undo->image;
+    struct undo_image now;
+    undo_take_image(s, &now);
+    const bool is_known = before->len > 0 && now.len > 0;
+    const bool differs = is_known && (now.len != before->len || memcmp(now.bytes, before->bytes, now.len) != 0);
     const bool may_keep = !c->self.requests.roll_back && !s->has_sent && !actor_is_tentative(c->self.actor);
-    if (actor_is_typed(c->self.actor) ? differs && !may_keep : differs || before == 0 || now == 0)
+    if (actor_is_typed(c->self.actor) ? differs && !may_keep : differs || !is_known)
         return true;
     return undo_changes_data(s);
 }
@@ -286,7 +299,8 @@ bool undo_in_place(struct step *s, const struct undo_refusal *refusal)
     struct coroutine *c = s->coroutine;
     struct actor *a = c->self.actor;
     if (s->undo == NULL) { /* the state of a step that was not recorded counts as changed */
-        undo_attach(s, (struct undo){.speculation.timers = s->timers});
+        *s->undo_space = (struct undo){.speculation.timers = s->timers};
+        undo_attach(s);
         s->timers = NULL;
     }
     struct undo *u = s->undo;

@@ -16,6 +16,7 @@
 #include "actor/durable/rows.h"
 #include "actor/durable/step.h"
 #include "actor/runtime/reload/reload.h"
+#include "base/util/bytes.h"
 
 /* ---- Savepoints ----
  *
@@ -38,15 +39,21 @@ void savepoint_end_speculation(struct coroutine *c, struct savepoint_speculation
 
 /* ---- Refusals ---- */
 
+/* The bytes of the state's struct, which include its unsaved members; or their hash, if there are more. */
+struct undo_image {
+    size_t len; /* 0: unknown */
+    uint8_t bytes[COPY_FEW_MAX];
+};
+
 /* A step's baseline, taken when its handler begins or commits. An undo compares the step with it to find changes. */
 struct undo {
     struct reload_speculation speculation;
     struct step_digest before;
-    uint64_t object_hash; /* of the state's own bytes, which include its unsaved members; 0: unknown */
-    mesh_bytes earlier;   /* owned: the state to restore, if it is newer than the saved one; or data NULL */
-    bool forgets;         /* mesh_forget has preceded the handler or the commit */
-    bool ends;            /* so has a request to stop or forget */
-    bool follows_work;    /* init or restore has left changes or output in the step, which a rollback would take too */
+    mesh_bytes earlier; /* owned: the state to restore, if it is newer than the saved one; or data NULL */
+    bool forgets;       /* mesh_forget has preceded the handler or the commit */
+    bool ends;          /* so has a request to stop or forget */
+    bool follows_work;  /* init or restore has left changes or output in the step, which a rollback would take too */
+    struct undo_image image;
 };
 
 /* The answer to the message of a step that is undone. */
