@@ -80,6 +80,7 @@ mesh_sources(
     message/timers.c
     metrics/tracing.c
     scheduler/trim.c
+    typed/const_methods.c
     typed/defaults.c
     typed/leftovers.c
     typed/method_table.c
