@@ -247,6 +247,10 @@ template <class T> struct codec<T, std::enable_if_t<detail::is_integer<T> && siz
     static constexpr bool owns = true;
     static constexpr const char *term_kind = "integer";
     using wide = std::conditional_t<std::is_signed_v<T>, std::int64_t, std::uint64_t>;
+    static bool holds(std::int64_t number) noexcept
+    {
+        return static_cast<std::int64_t>(static_cast<T>(number)) == number && (std::is_signed_v<T> || number >= 0);
+    }
     static int put(mesh_buf *buf, T value) noexcept
     {
         if constexpr (std::is_signed_v<T>)
@@ -277,6 +281,13 @@ template <class T> struct codec<T, std::enable_if_t<std::is_same_v<T, double> ||
     using parts = detail::made_of<T>;
     static constexpr bool owns = true;
     static constexpr const char *term_kind = "float";
+    using wide = double;
+    // Whether a finite number fits without rounding.
+    static bool holds(double number) noexcept
+    {
+        return std::is_same_v<T, double> || (std::fabs(number) <= static_cast<double>(std::numeric_limits<T>::max()) &&
+                                             !std::islessgreater(static_cast<double>(static_cast<T>(number)), number));
+    }
     static int put(mesh_buf *buf, T value) noexcept
     {
         return detail::wire::put_float(buf, static_cast<double>(value));
@@ -290,8 +301,8 @@ template <class T> struct codec<T, std::enable_if_t<std::is_same_v<T, double> ||
             error = detail::read_whole_double(r, value);
         if (error != MESH_OK)
             return error;
-        if ((std::fabs(value) > static_cast<double>(std::numeric_limits<T>::max()) && detail::wire::is_finite(value)) ||
-            (detail::is_saved(how) && std::islessgreater(static_cast<double>(static_cast<T>(value)), value))) {
+        if (!holds(value) && detail::wire::is_finite(value) &&
+            (detail::is_saved(how) || std::fabs(value) > static_cast<double>(std::numeric_limits<T>::max()))) {
             *r = before;
             return MESH_ENOMATCH;
         }
@@ -344,7 +355,7 @@ template <> struct codec<std::string> {
         std::string_view found;
         int error = codec<std::string_view>::get(r, found);
         if (error == MESH_OK)
-            out.assign(found);
+            detail::assign(out, found);
         return error;
     }
 };

@@ -260,6 +260,59 @@ template <class Map, class... Compare> struct map_codec {
     }
 };
 
+// ---- Arrays of numbers. Their loops keep the position in a register, and leave an unusual number to its codec ----
+
+template <class T> constexpr bool is_number = (is_integer<T> || std::is_floating_point_v<T>)&&is_sound<T>;
+
+template <class List> constexpr bool is_number_array = false;
+template <class T, class A> constexpr bool is_number_array<std::vector<T, A>> = is_number<T>;
+template <class T, std::size_t N> constexpr bool is_number_array<std::array<T, N>> = is_number<T>;
+
+template <class T> int put_numbers(mesh_buf *buf, const T *at, std::size_t count) noexcept
+{
+    const T *const end = at + count;
+    int error = mesh_buf_reserve(buf, count * (is_integer<T> ? 2 : 9)); // the least that they take
+    while (error == MESH_OK && at != end) {
+        const std::size_t room = (buf->cap - buf->len) / wire::longest_number;
+        const T *const stop = at + std::min(room, static_cast<std::size_t>(end - at));
+        std::uint8_t *to = buf->data + buf->len, *next;
+        for (; at != stop && (next = wire::store_number(to, static_cast<typename codec<T>::wide>(*at))); at++)
+            to = next;
+        buf->len = static_cast<std::size_t>(to - buf->data);
+        if (at != end)
+            error = codec<T>::put(buf, *at++);
+    }
+    return error;
+}
+
+// Reads a number in its usual encoding, and returns its end. Otherwise it returns null, and leaves `out` unchanged.
+template <class T> const std::uint8_t *load_usual(const std::uint8_t *at, const std::uint8_t *end, T &out) noexcept
+{
+    std::conditional_t<is_integer<T>, std::int64_t, double> number{};
+    const std::uint8_t *next = wire::load_number(at, end, number);
+    return next != nullptr && codec<T>::holds(number) ? (out = static_cast<T>(number), next) : nullptr;
+}
+
+template <class T> [[gnu::noinline]] int read_numbers(mesh_reader *r, T *const first, std::uint32_t count, reading *how)
+{
+    const std::uint8_t *const end = r->end;
+    for (T *out = first, *const last = first + count; out != last; out++) {
+        const std::uint8_t *at = r->at, *next;
+        // No number of this stretch can reach the end, which saves checking each.
+        const std::ptrdiff_t safe = r->chars == 0 ? std::min((end - at) / wire::longest_number, last - out) : 0;
+        for (T *const stop = out + safe; out != stop && (next = load_usual(at, at + wire::longest_number, *out)); out++)
+            at = next;
+        r->at = at;
+        if (out == last)
+            break;
+        if (const int error = read_element(r, *out, static_cast<std::uint32_t>(out - first), how))
+            return error;
+    }
+    return MESH_OK;
+}
+
+// ---- Lists ----
+
 // The container may be the program's own, so its size is checked against its elements.
 template <class List> int put_list(mesh_buf *buf, const List &list) noexcept
 {
@@ -267,14 +320,21 @@ template <class List> int put_list(mesh_buf *buf, const List &list) noexcept
         return MESH_ETOOBIG;
     auto left = static_cast<std::uint32_t>(list.size());
     int error = wire::put_list(buf, left);
-    for (auto at = list.begin(); error == MESH_OK && at != list.end(); ++at, left--)
-        error = write_as<typename List::value_type>(buf, *at);
+    if constexpr (is_number_array<List>)
+        error = error != MESH_OK ? error : put_numbers(buf, list.data(), std::exchange(left, 0));
+    else
+        for (auto at = list.begin(); error == MESH_OK && at != list.end(); ++at, left--)
+            error = write_as<typename List::value_type>(buf, *at);
     return error != MESH_OK ? error : left != 0 ? MESH_EINVAL : wire::put_empty(buf);
 }
 
 template <class T> using capacity_of = decltype(std::declval<T &>().capacity());
 template <class T> using key_type_of = typename T::key_type;
 template <class T> using pop_front_of = decltype(std::declval<T &>().pop_front(), std::declval<T &>().pop_back());
+
+// True if an element is read in its place, which saves moving it.
+template <class List> constexpr bool is_read_in_place = false;
+template <class T> constexpr bool is_read_in_place<std::vector<T>> = !std::is_same_v<T, bool>;
 
 // The codec for sequences and sets.
 template <class List, class T> struct list_codec {
@@ -299,22 +359,44 @@ template <class List, class T> struct list_codec {
             r = &members;
         }
         out.clear();
-        if constexpr (is_detected<capacity_of, List>) // no more than the remaining bytes could encode
-            out.reserve(std::min<std::size_t>(count, static_cast<std::size_t>(r->end - r->at)));
-        for (std::uint32_t i = 0; i < count; i++) {
+        const int error = get_elements(r, out, count, is_map, how);
+        return error != MESH_OK || is_map ? error : mesh_read_empty(r);
+    }
+
+  private:
+    static int get_elements(mesh_reader *r, List &out, std::uint32_t count, [[maybe_unused]] bool is_map, reading *how)
+    {
+        // An element takes at least one byte, so the last of these fails if the count is higher.
+        const std::size_t most = std::min<std::size_t>(count, static_cast<std::size_t>(r->end - r->at) + 1);
+        if constexpr (is_number_array<List>) {
+            out.resize(most);
+            return read_numbers(r, out.data(), static_cast<std::uint32_t>(most), how);
+        } else {
+            if constexpr (is_detected<capacity_of, List>)
+                out.reserve(most);
+            int error = MESH_OK;
+            for (std::uint32_t i = 0; error == MESH_OK && i < count; i++)
+                error = get_element(r, out, i, is_map, how);
+            return error;
+        }
+    }
+    static int get_element(mesh_reader *r, List &out, std::uint32_t i, [[maybe_unused]] bool is_map, reading *how)
+    {
+        if constexpr (is_read_in_place<List>) {
+            return read_element(r, out.emplace_back(), i, how);
+        } else {
             scratch<T> element;
             if (const int error = read_element(r, element.value, i, how))
                 return error;
             if (is_map)
                 mesh_read_skip(r);
-            if constexpr (is_set)
+            if constexpr (is_detected<key_type_of, List>)
                 out.insert(out.end(), std::move(element.value));
             else
                 out.push_back(std::move(element.value));
-            if (out.size() == i)
-                return mesh_cpp_describe(why_of(how), MESH_ENOMATCH, "[%u]: duplicate element", i);
+            return out.size() != i ? MESH_OK
+                                   : mesh_cpp_describe(why_of(how), MESH_ENOMATCH, "[%u]: duplicate element", i);
         }
-        return is_map ? MESH_OK : mesh_read_empty(r);
     }
 };
 
@@ -345,8 +427,11 @@ template <class T, std::size_t N> struct default_codec<std::array<T, N>, std::en
         int error = mesh_read_list(r, &count);
         if (error == MESH_OK && count != N && (count > N || !is_saved(how)))
             return wrong_length(how, N, count);
-        for (std::uint32_t i = 0; error == MESH_OK && i < count; i++)
-            error = read_element(r, out[i], i, how);
+        if constexpr (is_number<T>)
+            error = error != MESH_OK ? error : read_numbers(r, out.data(), count, how);
+        else
+            for (std::uint32_t i = 0; error == MESH_OK && i < count; i++)
+                error = read_element(r, out[i], i, how);
         return error != MESH_OK ? error : mesh_read_empty(r);
     }
 };

@@ -73,10 +73,19 @@ template <class F> constexpr bool is_field = !is_detected<table_trait_of, F> && 
 
 // ---- The description of a struct, without its type ----
 
+// The name of a field as an atom, and 0xff for each of its bytes. If the name is too long, the mask is zero, and
+// so no term matches.
+struct field_key {
+    std::uint8_t bytes[16], mask[16];
+};
+
+struct layout : mesh_cpp_layout {
+    const field_key *keys;
+};
+
 struct struct_access {
     // Appends the fields of an object, and the unknown ones, which may be null.
-    [[gnu::noinline]] static int put(mesh_buf *buf, const mesh_cpp_layout &of, const void *object,
-                                     const rest *unknown) noexcept
+    [[gnu::noinline]] static int put(mesh_buf *buf, const layout &of, const void *object, const rest *unknown) noexcept
     {
         if (unknown != nullptr && !unknown->map_.empty()) {
             const mesh_cpp_rest kept = {unknown->map_.view(), unknown->absent_.view()};
@@ -85,8 +94,9 @@ struct struct_access {
         const std::size_t header = buf->len;
         if (const int error = wire::put_map(buf, static_cast<std::uint32_t>(of.count)))
             return error;
-        for (const mesh_cpp_field *f = of.fields, *const end = f + of.count; f != end; f++) {
-            int error = put_name(buf, {f->name, f->name_len});
+        const field_key *key = of.keys;
+        for (const mesh_cpp_field *f = of.fields, *const end = f + of.count; f != end; f++, key++) {
+            int error = put_key(buf, *key, *f);
             error = error != MESH_OK ? error : f->put(buf, object);
             if (__builtin_expect(error != MESH_OK, 0))
                 if (const int failure = mesh_cpp_omit_field(buf, header, f, end, error))
@@ -96,21 +106,45 @@ struct struct_access {
     }
 
     // Reads a map or a keyword list into an object. Its unknown fields replace *unknown, if that is not null.
-    template <bool IsKeywords = false>
-    [[gnu::noinline]] static int get(mesh_reader *r, const mesh_cpp_layout &of, void *object, rest *unknown,
-                                     reading *how)
+    [[gnu::noinline]] static int get(mesh_reader *r, const layout &of, void *object, rest *unknown, reading *how)
     {
-        const mesh_reader map = *r;
+        const std::uint8_t *const map = r->at;
         std::uint32_t pairs = 0;
-        if constexpr (IsKeywords) {
-            if (!begin_keywords(r, pairs, how))
-                return MESH_ENOMATCH;
-        } else if (const int error = wire::read_map(r, &pairs)) {
-            return error == MESH_ENOMATCH ? get<true>(r, of, object, unknown, how) : error;
+        if (const int error = wire::read_map(r, &pairs))
+            return error == MESH_ENOMATCH ? get_keywords(r, of, object, unknown, how) : error;
+        const field_key *key = of.keys, *const last = key + std::min<std::size_t>(pairs, of.count);
+        for (const mesh_cpp_field *f = of.fields; key != last; key++, f++) {
+            const std::uint8_t *const pair = r->at;
+            if (!skip_key(r, *key))
+                break;
+            if (const int error = f->get(r, object, how))
+                if (field_failed(error, f->name, pair, r, how) != MESH_OK)
+                    return error;
         }
-        std::uint64_t seen = 0;
+        const auto done = static_cast<std::uint32_t>(key - of.keys);
+        return done == pairs && unknown == nullptr
+                   ? MESH_OK
+                   : get_pairs<false>(r, {map, r->end, 0}, pairs - done, done, of, object, unknown, how);
+    }
+
+    [[gnu::noinline]] static int get_keywords(mesh_reader *r, const layout &of, void *object, rest *unknown,
+                                              reading *how)
+    {
+        const mesh_reader list = *r;
+        std::uint32_t pairs = 0;
+        return begin_keywords(r, pairs, how) ? get_pairs<true>(r, list, pairs, 0, of, object, unknown, how)
+                                             : MESH_ENOMATCH;
+    }
+
+    // Reads the remaining pairs of `map`, in any order. The fields before `next` have been read.
+    template <bool IsKeywords>
+    [[gnu::noinline]] static int get_pairs(mesh_reader *r, const mesh_reader &map, std::uint32_t pairs,
+                                           std::size_t next, const layout &of, void *object, rest *unknown,
+                                           reading *how)
+    {
+        std::uint64_t seen = next < 64 ? (std::uint64_t{1} << next) - 1 : UINT64_MAX;
         bool has_others = unknown != nullptr && !unknown->map_.empty();
-        for (std::size_t next = 0; pairs > 0; pairs--) {
+        for (; pairs > 0; pairs--) {
             if (IsKeywords && mesh_cpp_enter_keyword(r, why_of(how)) != MESH_OK)
                 return MESH_ENOMATCH;
             const mesh_reader first = *r;
@@ -128,10 +162,11 @@ struct struct_access {
                 continue;
             }
             const std::uint64_t bit = std::uint64_t{1} << at;
-            const int error = (seen & bit) != 0 ? mesh_cpp_describe(why_of(how), MESH_ENOMATCH, ": duplicate field")
-                                                : of.fields[at].get(r, object, how);
-            if (error != MESH_OK && ((seen & bit) != 0 || !skip_nil(first, r, how)))
-                return mesh_cpp_describe(why_of(how), error, ".%s", of.fields[at].name);
+            if ((seen & bit) != 0)
+                return mesh_cpp_describe(why_of(how), MESH_ENOMATCH, ".%s: duplicate field", of.fields[at].name);
+            if (const int error = of.fields[at].get(r, object, how))
+                if (field_failed(error, of.fields[at].name, first.at, r, how) != MESH_OK)
+                    return error;
             seen |= bit;
             next = at + 1;
         }
@@ -141,8 +176,8 @@ struct struct_access {
     }
 
     // Like get, after the struct's hook has converted the fields.
-    static int upgrade_and_get(void (*upgrade)(rest &), mesh_reader *r, const mesh_cpp_layout &of, void *object,
-                               rest *unknown, reading *how)
+    static int upgrade_and_get(void (*upgrade)(rest &), mesh_reader *r, const layout &of, void *object, rest *unknown,
+                               reading *how)
     {
         const std::uint8_t *const start = r->at;
         rest fields;
@@ -176,9 +211,40 @@ struct struct_access {
     }
 
   private:
+    static int put_key(mesh_buf *buf, const field_key &key, const mesh_cpp_field &f) noexcept
+    {
+        if (key.mask[0] == 0 || !wire::has_room(buf, sizeof key.bytes))
+            return put_name(buf, {f.name, f.name_len});
+        std::uint8_t *to = buf->data + buf->len;
+        buf->len += 2 + f.name_len;
+        std::memcpy(to, key.bytes, sizeof key.bytes);
+        return MESH_OK;
+    }
+
+    // Moves r past a key, if that comes next in its usual encoding. r must not be inside an Erlang string.
+    static bool skip_key(mesh_reader *r, const field_key &key) noexcept
+    {
+        const auto differs_at = [&](int at) {
+            using wire::load;
+            return (load<std::uint64_t>(r->at + at) & load<std::uint64_t>(key.mask + at)) !=
+                   load<std::uint64_t>(key.bytes + at);
+        };
+        if (r->end - r->at < 16 || differs_at(0) || differs_at(8))
+            return false;
+        r->at += 2 + key.bytes[1];
+        return true;
+    }
+
+    // Handles the error of a field whose pair begins at `pair`.
+    [[gnu::cold]] static int field_failed(int error, const char *name, const std::uint8_t *pair, mesh_reader *r,
+                                          reading *how) noexcept
+    {
+        return skip_nil({pair, r->end, 0}, r, how) ? MESH_OK : mesh_cpp_describe(why_of(how), error, ".%s", name);
+    }
+
     // Whether a reply's map, none of whose keys is a field, is of another type. It may instead be that of an earlier
     // version, if it has a dropped field, or that of a later one, if this struct has no fields yet.
-    [[gnu::cold, gnu::noinline]] static bool is_foreign(mesh_reader r, const mesh_cpp_layout &of) noexcept
+    [[gnu::cold, gnu::noinline]] static bool is_foreign(mesh_reader r, const layout &of) noexcept
     {
         term map;
         buffer converted;
@@ -231,8 +297,8 @@ struct struct_access {
     }
 
     // Replaces `unknown` with the unknown fields of the term at r, which has been read into the object.
-    [[gnu::noinline]] static int keep_unknown(mesh_reader r, const mesh_cpp_layout &of, const void *object,
-                                              rest &unknown, reading *how) noexcept
+    [[gnu::noinline]] static int keep_unknown(mesh_reader r, const layout &of, const void *object, rest &unknown,
+                                              reading *how) noexcept
     {
         term map;
         buffer converted;
@@ -254,8 +320,8 @@ struct struct_access {
 
     // Returns a field that the hook has changed from `given` to `once`, and would change again if the object were saved
     // and read, or null. A failure of that write is left for the real one to report; one of the hook is a warning.
-    [[gnu::noinline]] static const char *converted_again(void (*upgrade)(rest &), const mesh_cpp_layout &of,
-                                                         const void *object, const rest *unknown, term given, term once)
+    [[gnu::noinline]] static const char *converted_again(void (*upgrade)(rest &), const layout &of, const void *object,
+                                                         const rest *unknown, term given, term once)
     {
         const mesh_cpp_field *f = of.fields, *const end = f + of.count;
         while (f != end && !differs(f->name, given, once))
@@ -295,7 +361,7 @@ struct struct_access {
     }
 
     // Finds a field by name, or returns the count. Fields usually arrive in order, so the search begins at `at`.
-    static std::size_t index_of(const mesh_cpp_layout &of, std::string_view name, std::size_t at) noexcept
+    static std::size_t index_of(const layout &of, std::string_view name, std::size_t at) noexcept
     {
         for (std::size_t left = of.count; left > 0; left--, at++) {
             at = at < of.count ? at : 0;
@@ -343,19 +409,43 @@ template <class T, auto Field, class Type> int put_field(mesh_buf *buf, const vo
         return MESH_EINVAL;
 }
 
+// Not inlined, so that the usual case of get_field needs no stack frame.
+template <class Type> [[gnu::noinline]] int read_field(mesh_reader *r, Type &out, void *how)
+{
+    return read_as(r, out, static_cast<reading *>(how));
+}
+
 template <class T, auto Field, class Type> int get_field(mesh_reader *r, void *object, void *how)
 {
-    if constexpr (is_savable<Type>)
-        return read_as(r, static_cast<T *>(object)->*Field, static_cast<reading *>(how));
-    else
+    if constexpr (is_savable<Type>) {
+        Type &out = static_cast<T *>(object)->*Field;
+        if constexpr (is_number<Type>)
+            if (const std::uint8_t *next = load_usual(r->at, r->end, out)) // a map's value is in no Erlang string
+                return r->at = next, MESH_OK;
+        return read_field(r, out, how);
+    } else {
         return MESH_EINVAL;
+    }
 }
 
 template <std::size_t N> struct field_array {
     mesh_cpp_field at[N + 1];
+    field_key keys[N + 1];
     std::size_t count;
     bool distinct;
 };
+
+constexpr field_key key_for(std::string_view name) noexcept
+{
+    field_key key = {{wire::small_atom}, {}};
+    for (std::size_t i = 0; 2 + name.size() <= sizeof key.bytes && i < 2 + name.size(); i++) {
+        key.bytes[i] = i == 0   ? std::uint8_t{wire::small_atom}
+                       : i == 1 ? static_cast<std::uint8_t>(name.size())
+                                : static_cast<std::uint8_t>(name[i - 2]);
+        key.mask[i] = UINT8_MAX;
+    }
+    return key;
+}
 
 template <class T, class Member, std::size_t At, class Array> constexpr void add_field(Array &to) noexcept
 {
@@ -364,6 +454,7 @@ template <class T, class Member, std::size_t At, class Array> constexpr void add
         const char *name = saved_names<T, field_labels<T>>::value[At];
         for (std::size_t i = 0; i < to.count; i++)
             to.distinct = to.distinct && !same_name(to.at[i].name, name);
+        to.keys[to.count] = key_for(name);
         to.at[to.count++] = {name, std::string_view(name).size(), &put_field<T, Member::value, type>,
                              &get_field<T, Member::value, type>};
     }
@@ -372,7 +463,7 @@ template <class T, class Member, std::size_t At, class Array> constexpr void add
 template <class T, class... Members, std::size_t... At>
 constexpr field_array<sizeof...(At)> field_array_of(members<Members...>, std::index_sequence<At...>) noexcept
 {
-    field_array<sizeof...(At)> made{{}, 0, true};
+    field_array<sizeof...(At)> made{{}, {}, 0, true};
     (add_field<T, Members, At>(made), ...);
     return made;
 }
@@ -394,7 +485,7 @@ template <class Member, class T> void find_rest(T &object, rest *&found) noexcep
 template <class T, class... Members> struct MESH_HIDDEN_ described<T, members<Members...>> {
     static constexpr auto array = field_array_of<T>(fields_of<T>{}, std::index_sequence_for<Members...>{});
     static constexpr auto dropped = dropped_names<T>();
-    static constexpr mesh_cpp_layout value = {array.at, array.count, dropped.names};
+    static constexpr layout value = {{array.at, array.count, dropped.names}, array.keys};
     static constexpr int rests = (0 + ... + int{std::is_same_v<type_of<Members>, rest>});
     static_assert(array.distinct, "two fields have the same name");
     static_assert(rests <= 1, "a struct has at most one mesh::rest");

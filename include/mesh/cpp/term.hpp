@@ -33,6 +33,15 @@ inline std::string_view view_of(mesh_bytes bytes) noexcept
     return bytes.len != 0 ? std::string_view(static_cast<const char *>(bytes.data), bytes.len) : std::string_view();
 }
 
+// Like out.assign(text), but faster for an empty string, which text cannot overlap.
+inline void assign(std::string &out, std::string_view text)
+{
+    if (out.empty())
+        out.append(text.data(), text.size());
+    else
+        out.assign(text.data(), text.size());
+}
+
 inline mesh_bytes bytes_of(std::string_view text) noexcept
 {
     return {text.data(), text.size()};
