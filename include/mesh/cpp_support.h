@@ -1,4 +1,4 @@
-/* The rare paths of mesh.hpp: describing a mismatch, keeping unknown fields, and refusing a message. Internal.
+/* The library's part of mesh.hpp: describing mismatches, keeping unknown fields, frames, and refusals. Internal.
  *
  * They are in the library so that a program does not compile them again in each file. No C++ exception passes through
  * them. */
@@ -92,6 +92,27 @@ MESH_API int mesh_cpp_read_set(mesh_reader *r, bool takes_bare, mesh_reader *mem
 /* Reads a DateTime, NaiveDateTime or Date if is_point is true, and otherwise a Time or Duration. Replaces the content
  * of out with {count, unit}. */
 MESH_API int mesh_cpp_read_time(mesh_reader *r, bool is_point, mesh_buf *out, mesh_reason *why);
+
+/* ---- Frames: see mesh/cpp/frame.hpp. The numbers are part of the ABI ---- */
+
+enum { MESH_CPP_FRAME_MESSAGE = 1, MESH_CPP_FRAME_RESULT, MESH_CPP_FRAME_CALL }; /* the tags */
+enum { MESH_CPP_SIGNATURE_MAX_BYTES = 4096, MESH_CPP_NO_FRAME = INT32_MAX };
+
+/* Returns the number of a method's type, which is not 0, or MESH_CPP_NO_FRAME if its messages must be terms.
+ * types: its signature after the name, or NULL if it has none. */
+MESH_API uint32_t mesh_cpp_frame_type(const char *name, size_t arity, const char *types);
+
+/* Returns whether a frame may be sent on this node. Otherwise only its term tells whether it is too large. */
+MESH_API bool mesh_cpp_frame_fits(const mesh_node *node, const mesh_buf *frame);
+
+/* Appends the term of a frame. Errors: those of mesh_buf_reserve. */
+MESH_API int mesh_cpp_put_frame_term(mesh_buf *buf, mesh_term frame);
+
+/* Returns the term of the frame that self is handling. It is valid until the handler returns. */
+MESH_API mesh_term mesh_cpp_message_term(const mesh_process *self);
+
+/* Like mesh_reply, for a call whose frame has the tag MESH_CPP_FRAME_CALL. */
+MESH_API int mesh_cpp_reply_with_frame(mesh_from call, const mesh_buf *result);
 
 /* ---- Callers ---- */
 

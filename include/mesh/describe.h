@@ -126,13 +126,15 @@ typedef struct mesh_table_shape {
 /* Calls `each` with every declared table, which is valid during that call. Fails if the class's constructor throws. */
 typedef int (*mesh_tables_fn)(void (*each)(void *context, const mesh_table_shape *table), void *context);
 
-/* The saved data of a module. Each pointer may be NULL. */
+/* The saved data and the handlers of a module. Each pointer may be NULL. */
+struct mesh_module;
 typedef struct mesh_module_details {
     const struct mesh_shape *state;
     mesh_trial_fn try_state;
     mesh_trial_fn try_message; /* of a post or a reminder, such as {:add, Item} */
     mesh_tables_fn tables;
-    int (*write_defaults)(mesh_buf *out); /* writes the snapshot of a newly constructed object */
+    int (*write_defaults)(mesh_buf *out);                   /* writes the snapshot of a newly constructed object */
+    bool (*takes_frames)(const struct mesh_module *module); /* false if the program has replaced one of its handlers */
 } mesh_module_details;
 
 /* Writes the places of a struct's listed members to an empty field table. Returns true if it knows of further ones. */

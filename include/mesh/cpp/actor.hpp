@@ -68,6 +68,15 @@ class reference
     {
         return {timeout_, init_arg_.view(), key_};
     }
+    // A call with a key is saved, and so is a term.
+    framing for_call() const noexcept
+    {
+        return {key_.empty() ? std::uint8_t{MESH_CPP_FRAME_CALL} : std::uint8_t{0}, node_.get()};
+    }
+    framing for_cast() const noexcept
+    {
+        return {MESH_CPP_FRAME_MESSAGE, node_.get()};
+    }
     mesh_request request(const value &message) const noexcept
     {
         return request_of(address(), message.view(), given());
@@ -81,7 +90,7 @@ class reference
     {
         const answer got = ask(message);
         reading how(source::reply);
-        if (const int misfit = read(got.value(), out, how))
+        if (const int misfit = read(got.value(), result_head(message.view()), out, how))
             open_reply_or_throw(got.raw(), misfit, read, out, how);
     }
     template <class R> R ask_for(const value &message) const
@@ -118,37 +127,40 @@ template <class T> class actor : public detail::reference
     template <class M, class... Args, class = typename detail::checked_call<T, M, Args...>::is_valid>
     detail::result_of<M> call(M method, Args &&...args) const MESH_IF_LISTED_(T)
     {
-        const value message = detail::invocation_of<T>(method, std::forward<Args>(args)...);
+        const value message = detail::message_as<T>(for_call(), method, std::forward<Args>(args)...);
         return ask_for<detail::result_of<M>>(message);
     }
     // Like call, but returns a refusal or an error in its result. It still throws for arguments that no term can hold.
     template <class M, class... Args, class = typename detail::checked_call<T, M, Args...>::is_valid>
     result<detail::result_of<M>> try_call(M method, Args &&...args) const MESH_IF_LISTED_(T)
     {
-        const answer got = ask(detail::invocation_of<T>(method, std::forward<Args>(args)...));
-        return {got.number(), got.raw()};
+        const value message = detail::message_as<T>(for_call(), method, std::forward<Args>(args)...);
+        const answer got = ask(message);
+        return {got.number(), got.raw(), detail::result_head(message.view())};
     }
     // Makes the call in a task, whose get() returns or throws what call would. Such calls may overtake each other.
     template <class M, class... Args, class = typename detail::checked_call<T, M, Args...>::is_valid>
     task<detail::result_of<M>> call_async(M method, Args &&...args) const MESH_IF_LISTED_(T)
     {
-        return node_.spawn([to = *this, message = detail::invocation_of<T>(method, std::forward<Args>(args)...)] {
-            return to.template ask_for<detail::result_of<M>>(message);
-        });
+        return node_.spawn(
+            [to = *this, message = detail::message_as<T>(for_call(), method, std::forward<Args>(args)...)] {
+                return to.template ask_for<detail::result_of<M>>(message);
+            });
     }
     // Makes the call without waiting, and passes its mesh::result to done, which runs on a worker and must not block,
     // call or throw; see mesh_call_async. If this function throws, done is never called.
     template <class F, class M, class... Args, class = typename detail::checked_call<T, M, Args...>::is_valid>
     void call_then(F done, M method, Args &&...args) const MESH_IF_LISTED_(T)
     {
-        const value message = detail::invocation_of<T>(method, std::forward<Args>(args)...);
+        const value message = detail::message_as<T>(for_call(), method, std::forward<Args>(args)...);
         const mesh_request sent = request(message);
         const mesh_bytes key = detail::bytes_of(given().key);
+        using waiting = std::pair<F, std::uint32_t>; // with the head of the result
         const mesh_done_fn complete = [](void *context, int number, const mesh_result *outcome) noexcept {
-            const std::unique_ptr<F> callback(static_cast<F *>(context));
-            (*callback)(result<detail::result_of<M>>(number, *outcome));
+            const std::unique_ptr<waiting> callback(static_cast<waiting *>(context));
+            callback->first(result<detail::result_of<M>>(number, *outcome, callback->second));
         };
-        F *callback = new F(std::move(done));
+        waiting *callback = new waiting(std::move(done), detail::result_head(sent.payload));
         const int number = key.len == 0 ? mesh_call_async(node_.get(), &sent, complete, callback)
                                         : mesh_call_once_async(node_.get(), &sent, key, complete, callback);
         if (number != MESH_OK)
@@ -161,14 +173,14 @@ template <class T> class actor : public detail::reference
     void cast(M method, Args &&...args) const MESH_IF_LISTED_(T)
     {
         check_no_key("casting with an idempotency key");
-        node_.cast(address(), detail::invocation_of<T>(method, std::forward<Args>(args)...), given());
+        node_.cast(address(), detail::message_as<T>(for_cast(), method, std::forward<Args>(args)...), given());
     }
     // Like cast, but waits for room if the mailbox or link is full; see mesh_cast_wait.
     template <class M, class... Args, class = typename detail::checked_call<T, M, Args...>::is_valid>
     void cast_wait(M method, Args &&...args) const MESH_IF_LISTED_(T)
     {
         check_no_key("casting with an idempotency key");
-        node_.cast_wait(address(), detail::invocation_of<T>(method, std::forward<Args>(args)...), given());
+        node_.cast_wait(address(), detail::message_as<T>(for_cast(), method, std::forward<Args>(args)...), given());
     }
     // Invokes a method exactly once, from the running durable process; see mesh_post. Elsewhere: MESH_ECONTEXT.
     template <class M, class... Args, class = typename detail::checked_call<T, M, Args...>::is_valid>

@@ -29,6 +29,9 @@ namespace mesh
 namespace detail
 {
 
+template <class A> constexpr bool is_optional = false;
+template <class A> constexpr bool is_optional<std::optional<A>> = true;
+
 // The content of an optional or a pointer may itself be nil. It then gets an obsolete encoding of that atom, which
 // OTP sends only to a peer without UTF-8 atoms. Every other reader sees a plain nil.
 template <class T> constexpr bool may_be_nil = !std::is_arithmetic_v<T> && !std::is_same_v<T, std::string>;

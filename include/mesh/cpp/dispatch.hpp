@@ -1,5 +1,7 @@
 // Dispatching a message to a typed method. Internal; it runs in the handlers of typed.hpp.
 //
+// A frame invokes the method that has its type. If there is none, or its values do not fit, it is read as a term.
+//
 // A message that names no method, or whose arguments do not fit, is refused:
 //
 //     a call                  gets {:error, {:unknown_method, name}} or {:error, {:bad_argument, method, text}}
@@ -65,6 +67,7 @@ struct invocation {
     process &self;
     from &call; // empty unless the message is a call
     mesh_reader r;
+    std::uint32_t head = 0;  // of a frame, at whose beginning r then stands; 0 for a term
     std::uint32_t count = 0; // of arguments
     bool is_list = false;
     bool is_public = false;     // the caller is a live client: public.hpp
@@ -76,6 +79,8 @@ struct invocation {
 struct method {
     std::string_view name;
     int (*serve)(void *object, invocation &in); // returns the error of reading the arguments
+    std::size_t arity;
+    const char *types; // see types_of
 };
 
 template <std::size_t I, class A> struct argument {
@@ -84,9 +89,6 @@ template <std::size_t I, class A> struct argument {
 template <class Indexes, class... A> struct arguments;
 template <std::size_t... I, class... A> struct arguments<std::index_sequence<I...>, A...> : argument<I, A>... {
 };
-
-template <class A> constexpr bool is_optional = false;
-template <class A> constexpr bool is_optional<std::optional<A>> = true;
 
 // How the first argument is read from the event or response of a fetch: by its codec, as the event's data, or else as
 // JSON. on_event sets the reader for that, so that other types instantiate no code for JSON.
@@ -137,7 +139,16 @@ template <std::size_t I, class A> int read_argument(invocation &in, argument<I, 
 }
 
 template <std::size_t... I, class... A>
-int read_arguments(invocation &in, arguments<std::index_sequence<I...>, A...> &out)
+bool read_frame([[maybe_unused]] frame_cursor at, [[maybe_unused]] arguments<std::index_sequence<I...>, A...> &out)
+{
+    if constexpr (are_framed<A...>)
+        return (form_of<A>::get(at, out.argument<I, A>::value) && ...);
+    else
+        return false;
+}
+
+template <std::size_t... I, class... A>
+[[gnu::noinline]] int read_arguments(invocation &in, arguments<std::index_sequence<I...>, A...> &out)
 {
     if (in.count > sizeof...(A))
         return mesh_cpp_describe(why_of(&in.how), MESH_ENOMATCH, "expected %zu arguments, got %u", sizeof...(A),
@@ -152,7 +163,7 @@ int read_arguments(invocation &in, arguments<std::index_sequence<I...>, A...> &o
 
 // Lends the call to a method that replies later, and takes it back unless the method has moved or answered it.
 template <class R> struct lent_call {
-    explicit lent_call(invocation &in) noexcept : owner(in.call), reply(std::move(in.call), in.is_public)
+    explicit lent_call(invocation &in) noexcept : owner(in.call), reply(std::move(in.call), in.is_public, in.head)
     {
     }
     ~lent_call()
@@ -171,12 +182,10 @@ template <auto Method, class T, class... Args> decltype(auto) invoke(T &object, 
         return (void)self, (object.*Method)(std::forward<Args>(args)...);
 }
 
-// Replies if the message is a call. Only `put` is instantiated for each type of result.
+// Replies to a call with a term. Only `put` is instantiated for each type of result.
 [[gnu::noinline]] inline void reply_with(invocation &in, int (*put)(mesh_buf *, const void *), const void *result,
                                          std::size_t max_sound_bytes)
 {
-    if (!in.call)
-        return;
     buffer encoded;
     if (const int error = put(&encoded, result))
         throw_error(mesh_cpp_crash(in.self.get(), "bad_result", nullptr, mesh_error_name(error)), nullptr);
@@ -194,7 +203,17 @@ template <class R> int put_result(mesh_buf *buf, const void *result) noexcept
 
 template <class R> void reply_to(invocation &in, const R &result)
 {
-    reply_with(in, &put_result<R>, std::addressof(result), sound_bytes<R>);
+    if (in.call && !reply_with_frame(in.call, in.head, result))
+        reply_with(in, &put_result<R>, std::addressof(result), sound_bytes<R>);
+}
+
+// Replies to the call of a method that returns void.
+[[gnu::noinline]] inline void reply_done(invocation &in)
+{
+    if (in.is_public)
+        reply_to_client(in.call, accepts, term());
+    else
+        in.call.reply(term(mesh_term{wire::ok, sizeof wire::ok, MESH_TERM_SOUND}));
 }
 
 template <class P>
@@ -208,8 +227,12 @@ int serve_with(T *object, invocation &in, parameters<P...>, std::index_sequence<
     using of = shape<decltype(Method)>;
     using returned = typename of::returned;
     arguments<std::index_sequence<I...>, std::decay_t<P>...> given;
-    if (const int error = read_arguments(in, given); error != MESH_OK || in.is_trial)
+    if (in.head != 0) {
+        if (!read_frame(in.r.at + frame_head_bytes, given))
+            return MESH_ENOMATCH;
+    } else if (const int error = read_arguments(in, given); error != MESH_OK || in.is_trial) {
         return error;
+    }
     if constexpr (ReadOnly)
         mesh_read_only(in.self.get());
     if constexpr (of::defers) {
@@ -217,7 +240,8 @@ int serve_with(T *object, invocation &in, parameters<P...>, std::index_sequence<
         invoke<Method>(*object, in.self, lent.reply, static_cast<P &&>(given.argument<I, std::decay_t<P>>::value)...);
     } else if constexpr (std::is_void_v<returned>) {
         invoke<Method>(*object, in.self, static_cast<P &&>(given.argument<I, std::decay_t<P>>::value)...);
-        reply_to(in, atom(in.is_public ? "nil" : "ok"));
+        if (in.call)
+            reply_done(in);
     } else {
         reply_to(in, invoke<Method>(*object, in.self, static_cast<P &&>(given.argument<I, std::decay_t<P>>::value)...));
     }
@@ -262,6 +286,45 @@ template <class T, auto Method, bool Constant> int serve(void *object, invocatio
 struct dispatcher {
     const method *methods;
     std::size_t count;
+    std::uint32_t *numbers; // see frame_numbers
+    std::uint8_t *hints;    // for each number modulo hint_count, 1 + the place of a method that has it, or 0
+    static constexpr std::size_t hint_count = 256;
+
+    // Invokes the method that has a frame's type, and returns true. Otherwise replaces the frame with its term.
+    bool dispatch_frame(void *object, process &self, from &call, term &message) const
+    {
+        invocation in(self, call, message);
+        in.head = wire::load<std::uint32_t>(message.data);
+        try {
+            const method *m = method_of_type(in.head >> 8);
+            if (m != nullptr && m->serve(object, in) == MESH_OK)
+                return true;
+        } catch (const refusing &e) {
+            refuse_with(mesh_cpp_refuse_with_status, self.get(), call, e.status(), e.reason());
+            return true;
+        }
+        message = mesh_cpp_message_term(self.get());
+        return false;
+    }
+
+    // A hint is checked before it is used, so the accesses are relaxed.
+    const method *method_of_type(std::uint32_t number) const noexcept
+    {
+        const std::size_t hint = __atomic_load_n(&hints[number % hint_count], __ATOMIC_RELAXED);
+        return hint != 0 && __atomic_load_n(&numbers[hint - 1], __ATOMIC_RELAXED) == number ? &methods[hint - 1]
+                                                                                            : search_type(number);
+    }
+    [[gnu::noinline]] const method *search_type(std::uint32_t number) const noexcept
+    {
+        for (std::size_t at = 0; at < count; at++) {
+            if (frame_number(numbers[at], methods[at].name.data(), methods[at].arity, methods[at].types) != number)
+                continue;
+            if (std::uint8_t *hint = &hints[number % hint_count]; __atomic_load_n(hint, __ATOMIC_RELAXED) == 0)
+                __atomic_store_n(hint, static_cast<std::uint8_t>(at + 1), __ATOMIC_RELAXED);
+            return &methods[at];
+        }
+        return nullptr;
+    }
 
     // Invokes the method that a message names. Returns false, and does nothing, if it names none.
     [[gnu::noinline]] bool dispatch(void *object, process &self, from &call, term message,
@@ -323,8 +386,13 @@ template <class T, bool Constant, class List = methods_of<T>, class = std::make_
 struct MESH_HIDDEN_ dispatch_table;
 template <class T, bool Constant, class... Members, std::size_t... I>
 struct MESH_HIDDEN_ dispatch_table<T, Constant, members<Members...>, std::index_sequence<I...>> {
-    static constexpr method methods[] = {{saved_methods<T>::value[I], &serve<T, Members::value, Constant>}..., {}};
-    static constexpr dispatcher value = {methods, sizeof...(I)};
+    static constexpr method methods[] = {{saved_methods<T>::value[I], &serve<T, Members::value, Constant>,
+                                          indexes_of(typename shape<decltype(Members::value)>::arguments()).size(),
+                                          types_of<typename shape<decltype(Members::value)>::returned>(
+                                              typename shape<decltype(Members::value)>::arguments())}...,
+                                         {}};
+    static inline std::uint8_t hints[dispatcher::hint_count];
+    static constexpr dispatcher value = {methods, sizeof...(I), frame_numbers<T>::value, hints};
 };
 
 } // namespace detail

@@ -416,7 +416,7 @@ attempt_option on_attempt(M method, Args &&...args) MESH_IF_LISTED_(detail::owne
 template <class M, class... Args, class = typename detail::checked_call<detail::owner_of<M>, M, Args...>::is_valid>
 fetch_option on_start(M method, Args &&...args) MESH_IF_LISTED_(detail::owner_of<M>)
 {
-    return {MESH_FETCH_WHOLE, message_for(method, std::forward<Args>(args)...)};
+    return {MESH_FETCH_WHOLE, detail::invocation_of<detail::owner_of<M>>(method, std::forward<Args>(args)...)};
 }
 
 // These make a stream of the response, and invoke a method for each server-sent event, line or chunk. Its first

@@ -12,6 +12,7 @@
 #include <stdexcept>
 
 #include <mesh/cpp/containers.hpp>
+#include <mesh/cpp/frame_values.hpp>
 #include <mesh/cpp/saved_as.hpp>
 
 // MESH_METHODS(type, method…) lists up to 64 methods of a class, none of them overloaded. Write it where MESH_FIELDS
@@ -194,19 +195,35 @@ template <class T> struct MESH_HIDDEN_ saved_methods : saved_names<T, method_lab
                   "two methods have the same saved name");
 };
 
-template <class T, class List = methods_of<T>> struct MESH_HIDDEN_ method_names;
-template <class T, class... Members> struct MESH_HIDDEN_ method_names<T, members<Members...>> {
-    template <std::size_t I> static constexpr std::size_t length = std::string_view(saved_methods<T>::value[I]).size();
-
-    template <class M, std::size_t... I>
-    static std::string_view of([[maybe_unused]] M method, std::index_sequence<I...>) noexcept
-    {
-        std::string_view found;
-        ((found = is_method<M, Members>(method) ? std::string_view(saved_methods<T>::value[I], length<I>) : found),
-         ...);
-        return found;
-    }
+// The numbers of the methods' frame types, each 0 until it is first needed.
+template <class T> struct MESH_HIDDEN_ frame_numbers {
+    static inline std::uint32_t value[methods_of<T>::count + 1];
 };
+
+// Returns the number that `known` caches, or MESH_CPP_NO_FRAME. Release and acquire order the type before its number.
+inline std::uint32_t frame_number(std::uint32_t &known, const char *name, std::size_t arity, const char *types) noexcept
+{
+    std::uint32_t number = __atomic_load_n(&known, __ATOMIC_ACQUIRE);
+    if (__builtin_expect(number == 0, 0))
+        __atomic_store_n(&known, number = mesh_cpp_frame_type(name, arity, types), __ATOMIC_RELEASE);
+    return number;
+}
+
+// Returns the signature of a method after its name, or null if its messages are terms.
+template <class R, class... P> constexpr const char *types_of(parameters<P...>) noexcept
+{
+    if constexpr (are_framed<std::decay_t<P>...>)
+        return method_signature<std::decay_t<R>, std::decay_t<P>...>::value.text;
+    else
+        return nullptr;
+}
+
+template <class M, class... Members> std::size_t find_method([[maybe_unused]] M method, members<Members...> *) noexcept
+{
+    std::size_t at = 0;
+    static_cast<void>(((is_method<M, Members>(method) || (at++, false)) || ...));
+    return at;
+}
 
 // Not a mesh::error, of which the reason of a crash has only the code.
 [[noreturn, gnu::cold, gnu::noinline]] inline void throw_unlisted()
@@ -214,43 +231,58 @@ template <class T, class... Members> struct MESH_HIDDEN_ method_names<T, members
     throw std::invalid_argument("the method is not listed in MESH_METHODS");
 }
 
-// Returns the name of a method of T, which ends with a NUL. Throws for an unlisted method that MESH_IF_LISTED_ has
-// missed.
-template <class T, class M> std::string_view name_of_method(M method)
+// Returns the place of a method in MESH_METHODS(T, …). Throws for an unlisted method that MESH_IF_LISTED_ has missed.
+template <class T, class M> std::size_t place_of_method(M method)
 {
     static_assert(is_detected<methods_of, T>, "this class has no MESH_METHODS");
     static_assert(lists_type<M, methods_of<T>>, "this method is not listed in MESH_METHODS");
-    const std::string_view name = method_names<T>::of(method, std::make_index_sequence<methods_of<T>::count>());
-    if (name.empty())
+    const std::size_t at = find_method(method, static_cast<methods_of<T> *>(nullptr));
+    if (at == methods_of<T>::count)
         throw_unlisted();
-    return name;
+    return at;
 }
 
-// An integer is sent as it is, so that the receiver refuses one that is out of range.
-template <class P, class Given> int put_argument(mesh_buf *buf, Given &&given)
+// Returns the name of a method of T, which ends with a NUL.
+template <class T, class M> std::string_view name_of_method(M method)
 {
-    static_assert(is_writable<P>, "a parameter of this method has no mesh::codec");
-    if constexpr (std::is_same_v<std::decay_t<Given>, P> || (is_integer<plain<Given>> && is_integer<plain<P>>))
-        return codec<std::decay_t<Given>>::put(buf, given);
-    else if constexpr (std::is_same_v<P, std::string> && std::is_convertible_v<Given, std::string_view>)
-        return codec<std::string_view>::put(buf, given);
-    else
-        return codec<P>::put(buf, static_cast<P>(std::forward<Given>(given)));
+    return saved_methods<T>::value[place_of_method<T>(method)];
 }
 
-template <class... P, class... Args>
-void put_invocation(value &out, std::string_view name, parameters<P...>, Args &&...args)
+// Converts an argument for the parameter P, without a copy where it can. An integer is sent as it is, so that the
+// receiver refuses one that is out of range.
+template <class P, class Given> decltype(auto) argument_for(Given &&given)
+{
+    using own = std::decay_t<Given>;
+    static_assert(is_writable<P>, "a parameter of this method has no mesh::codec");
+    if constexpr (std::is_same_v<own, P> || (is_integer<plain<Given>> && is_integer<plain<P>>))
+        return static_cast<std::conditional_t<std::is_scalar_v<own>, own, const own &>>(given);
+    else if constexpr (std::is_same_v<P, std::string> && std::is_convertible_v<Given, std::string_view>)
+        return static_cast<std::string_view>(given);
+    else
+        return static_cast<P>(std::forward<Given>(given));
+}
+
+// Replaces the content of out with the term of a message. args: the results of argument_for.
+template <class... P, class... A>
+[[gnu::noinline]] void put_term_message(value &out, const char *name, parameters<P...>, const A &...args)
 {
     static_assert(sizeof...(P) < UINT8_MAX, "a method has too many parameters");
+    mesh_buf_clear(&out);
     if constexpr (sizeof...(P) > 0)
         *wire::append(&out, wire::small_tuple, 2) = sizeof...(P) + 1;
     int error = put_name(&out, name);
-    ((error = error != MESH_OK ? error : put_argument<std::decay_t<P>>(&out, std::forward<Args>(args))), ...);
+    ((error = error != MESH_OK ? error : codec<A>::put(&out, args)), ...);
     check(error, "encoding the arguments of a method");
     mark_message(&out, sound_bytes<std::decay_t<P>...>);
 }
 
-// Returns the message that invokes a method of T.
+template <class... P, class... Args>
+void put_invocation(value &out, std::string_view name, parameters<P...> list, Args &&...args)
+{
+    put_term_message(out, name.data(), list, argument_for<std::decay_t<P>>(std::forward<Args>(args))...);
+}
+
+// Returns the term that invokes a method of T.
 template <class T, class M, class... Args> value invocation_of(M method, Args &&...args)
 {
     value message;
@@ -258,13 +290,68 @@ template <class T, class M, class... Args> value invocation_of(M method, Args &&
     return message;
 }
 
+// Appends a result of argument_for to a frame. Returns false if only a term can hold it.
+template <class P, class A> bool put_frame_argument([[maybe_unused]] mesh_buf *buf, [[maybe_unused]] const A &given)
+{
+    if constexpr (std::is_same_v<A, P> || is_text<P>) {
+        return form_of<P>::put(buf, given);
+    } else if constexpr (is_integer<A> && is_sound<A>) {
+        plain<P> fitted{};
+        return !__builtin_add_overflow(given, 0, &fitted) && form_of<P>::put(buf, fitted);
+    } else {
+        return false;
+    }
+}
+
+// The choice between a frame and a term.
+struct framing {
+    std::uint8_t tag;      // of the frame; 0 for a term
+    const mesh_node *node; // whose limits a frame must fit; null if they are checked later
+};
+
+template <class T, class R, class... P, class... A>
+void put_converted(value &out, framing as, std::size_t place, parameters<P...> list, const A &...args)
+{
+    const char *name = saved_methods<T>::value[place];
+    if constexpr (are_framed<std::decay_t<P>...>) {
+        const std::uint32_t number =
+            frame_number(frame_numbers<T>::value[place], name, sizeof...(P), types_of<R>(parameters<P...>()));
+        if (__builtin_expect(as.tag != 0 && number != MESH_CPP_NO_FRAME &&
+                                 number_form<std::uint32_t>::put(&out, as.tag | number << 8) &&
+                                 (put_frame_argument<std::decay_t<P>>(&out, args) && ...) &&
+                                 (as.node == nullptr || mesh_cpp_frame_fits(as.node, &out)),
+                             1))
+            return mark_message(&out, SIZE_MAX);
+    }
+    put_term_message(out, name, list, args...);
+}
+
+// Writes the frame or the term that invokes a method of T to an empty buffer.
+template <class T, class M, class... P, class... Args>
+void put_message(value &out, framing as, M method, parameters<P...> list, Args &&...args)
+{
+    put_converted<T, typename shape<M>::returned>(out, as, place_of_method<T>(method), list,
+                                                  argument_for<std::decay_t<P>>(std::forward<Args>(args))...);
+}
+
+template <class T, class M, class... Args> value message_as(framing as, M method, Args &&...args)
+{
+    value message;
+    put_message<T>(message, as, method, typename shape<M>::arguments(), std::forward<Args>(args)...);
+    return message;
+}
+
 } // namespace detail
 
 // Returns the message that invokes a method, for functions that take any message, such as node.publish.
 template <class M, class... Args, class = typename detail::checked_call<detail::owner_of<M>, M, Args...>::is_valid>
-value message_for(M method, Args &&...args) MESH_IF_LISTED_(detail::owner_of<M>)
+method_message message_for(M method, Args &&...args) MESH_IF_LISTED_(detail::owner_of<M>)
 {
-    return detail::invocation_of<detail::owner_of<M>>(method, std::forward<Args>(args)...);
+    return {std::in_place, [&](value &out) {
+                detail::put_message<detail::owner_of<M>>(out, {MESH_CPP_FRAME_MESSAGE, nullptr}, method,
+                                                         typename detail::shape<M>::arguments(),
+                                                         std::forward<Args>(args)...);
+            }};
 }
 
 } // namespace mesh

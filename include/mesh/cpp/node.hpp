@@ -67,7 +67,7 @@ class new_timer
     template <class M>
     new_timer(mesh_node *node, saturating_ms time, bool repeats, const mesh_pid &to, const M &message) : node_(node)
     {
-        const message_of<M> encoded(message);
+        const outgoing<M> encoded(node, message);
         check(encoded.error(), "setting a timer");
         const std::uint64_t ms = time.count() <= 0 ? 0 : static_cast<std::uint64_t>(time.count());
         check(mesh_cpp_start_timer(node, ms, repeats, &to, encoded.view(), &timer_), "setting a timer");
@@ -212,7 +212,7 @@ class node_ref
     template <class M>
     answer try_call(const address &to, const M &message, const call_options &options = {}) const noexcept
     {
-        const detail::message_of<M> encoded(message);
+        const detail::outgoing<M> encoded(options.key.empty() ? node_ : nullptr, message);
         if (encoded.error() != MESH_OK)
             return answer(encoded.error());
         const mesh_request request = detail::request_of(to, encoded.view(), options);
@@ -228,7 +228,7 @@ class node_ref
             got.check();
             return got;
         } else {
-            const detail::message_of<M> encoded(message);
+            const detail::outgoing<M> encoded(options.key.empty() ? node_ : nullptr, message);
             check(encoded.error(), "calling a process");
             const mesh_request request = detail::request_of(to, encoded.view(), options);
             return read<R>([&](mesh_result *result) { return detail::call(node_, request, options, result); });
@@ -239,7 +239,7 @@ class node_ref
     template <class M>
     int try_cast(const address &to, const M &message, const call_options &options = {}) const noexcept
     {
-        const detail::message_of<M> encoded(message);
+        const detail::outgoing<M> encoded(node_, message);
         if (encoded.error() != MESH_OK)
             return encoded.error();
         const mesh_request request = detail::request_of(to, encoded.view(), options);
@@ -254,7 +254,7 @@ class node_ref
     template <class M>
     int try_cast_wait(const address &to, const M &message, const call_options &options = {}) const noexcept
     {
-        const detail::message_of<M> encoded(message);
+        const detail::outgoing<M> encoded(node_, message);
         if (encoded.error() != MESH_OK)
             return encoded.error();
         const mesh_request request = detail::request_of(to, encoded.view(), options);
@@ -268,7 +268,7 @@ class node_ref
     // Publishes a message to a topic's subscribers on all nodes; see mesh_publish.
     template <class M> void publish(std::string_view topic, const M &message) const
     {
-        const detail::message_of<M> encoded(message);
+        const detail::outgoing<M> encoded(node_, message);
         check(encoded.error(), "publishing");
         check(mesh_publish(node_, detail::bytes_of(topic), encoded.view()), "publishing");
     }
@@ -278,7 +278,7 @@ class node_ref
     template <class M>
     answer try_call(const mesh_server &to, const M &message, detail::saturating_ms timeout = {}) const noexcept
     {
-        const detail::message_of<M> encoded(message);
+        const detail::outgoing<M> encoded(node_, message);
         if (encoded.error() != MESH_OK)
             return answer(encoded.error());
         return answer([&](mesh_result *result) {
@@ -293,7 +293,7 @@ class node_ref
             got.check();
             return got;
         } else {
-            const detail::message_of<M> encoded(message);
+            const detail::outgoing<M> encoded(node_, message);
             check(encoded.error(), "calling a server");
             return read<R>([&](mesh_result *result) {
                 return mesh_gen_call(node_, &to, encoded.view(), detail::timeout_ms(timeout), result);
@@ -302,7 +302,7 @@ class node_ref
     }
     template <class M> int try_cast(const mesh_server &to, const M &message) const noexcept
     {
-        const detail::message_of<M> encoded(message);
+        const detail::outgoing<M> encoded(node_, message);
         return encoded.error() != MESH_OK ? encoded.error() : mesh_gen_cast(node_, &to, encoded.view());
     }
 
@@ -310,7 +310,7 @@ class node_ref
 
     template <class M> int try_send(const mesh_pid &to, const M &message) const noexcept
     {
-        const detail::message_of<M> encoded(message);
+        const detail::outgoing<M> encoded(node_, message);
         return encoded.error() != MESH_OK ? encoded.error() : mesh_send(node_, &to, encoded.view());
     }
     template <class M> void send(const mesh_pid &to, const M &message) const

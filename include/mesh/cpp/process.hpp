@@ -210,7 +210,7 @@ class process
     template <class M, class... Args, class = typename detail::checked_call<detail::owner_of<M>, M, Args...>::is_valid>
     void remind(const char *name, schedule when, M method, Args &&...args) MESH_IF_LISTED_(detail::owner_of<M>)
     {
-        const value message = message_for(method, std::forward<Args>(args)...);
+        const value message = detail::invocation_of<detail::owner_of<M>>(method, std::forward<Args>(args)...);
         set_reminder(name, when, message.view());
     }
     template <class M, class... Args, class = typename detail::checked_call<detail::owner_of<M>, M, Args...>::is_valid>
@@ -222,7 +222,7 @@ class process
     template <class M, class... Args, class = typename detail::checked_call<detail::owner_of<M>, M, Args...>::is_valid>
     void remind(const char *name, const cron &when, M method, Args &&...args) MESH_IF_LISTED_(detail::owner_of<M>)
     {
-        const value message = message_for(method, std::forward<Args>(args)...);
+        const value message = detail::invocation_of<detail::owner_of<M>>(method, std::forward<Args>(args)...);
         when.set(self_, name, message.view());
     }
     template <class M, class... Args, class = typename detail::checked_call<detail::owner_of<M>, M, Args...>::is_valid>

@@ -7,6 +7,7 @@
 #define MESH_CPP_REPLIES_HPP
 
 #include <mesh/cpp/call.hpp>
+#include <mesh/cpp/frame_values.hpp>
 
 namespace mesh
 {
@@ -52,6 +53,28 @@ template <class F, class... Args> void refuse_with(F refuser, mesh_process *self
     if (error != MESH_OK && owed)
         call = from(raw);
     check(error, "replying");
+}
+
+// Replies to an open call with a result's frame, and throws like from::reply. head: that of the call's frame, or 0.
+// Returns false, and does nothing, if the reply must be a term.
+template <class R>
+bool reply_with_frame([[maybe_unused]] from &call, [[maybe_unused]] std::uint32_t head,
+                      [[maybe_unused]] const R &result)
+{
+    if constexpr (is_framed_result<R>()) {
+        buffer frame;
+        if (static_cast<std::uint8_t>(head) != MESH_CPP_FRAME_CALL ||
+            !number_form<std::uint32_t>::put(&frame, head - MESH_CPP_FRAME_CALL + MESH_CPP_FRAME_RESULT) ||
+            !form_of<R>::put(&frame, result))
+            return false;
+        const mesh_from raw = call.release();
+        const int error = mesh_cpp_reply_with_frame(raw, &frame);
+        if (error == MESH_OK || error == MESH_EREPLIED)
+            return true;
+        call = from(raw);
+        throw_error(error, "answering a call");
+    }
+    return false;
 }
 
 // Answers a live client with {:ok, value} if the status is `accepts`, and otherwise with a refusal.
@@ -116,7 +139,8 @@ template <class R> class deferred
 {
   public:
     deferred() noexcept = default;
-    explicit deferred(from call, bool is_public = false) noexcept : call_(std::move(call)), is_public_(is_public)
+    explicit deferred(from call, bool is_public = false, std::uint32_t head = 0) noexcept
+        : call_(std::move(call)), is_public_(is_public), head_(head)
     {
     }
     // Returns whether a caller is waiting for a reply through this handle.
@@ -129,7 +153,7 @@ template <class R> class deferred
     {
         if (is_public_)
             detail::reply_to_client(call_, detail::accepts, encoded(with).view());
-        else if (call_)
+        else if (call_ && !detail::reply_with_frame(call_, head_, with))
             call_.reply(with);
     }
     void reply()
@@ -165,6 +189,7 @@ template <class R> class deferred
 
     from call_;
     bool is_public_ = false; // the caller is a live client
+    std::uint32_t head_ = 0; // of the call's frame, if it was one
 };
 
 namespace detail
@@ -180,13 +205,27 @@ template <class R> using reply_type = std::conditional_t<std::is_void_v<R>, done
 template <class R> constexpr bool takes_any_atom = std::is_same_v<R, kept_term> || std::is_same_v<R, kept_atom>;
 template <class R> constexpr bool takes_any_atom<std::optional<R>> = takes_any_atom<R>;
 
-using reply_reader = int (*)(term reply, void *out, reading &how);
+using reply_reader = int (*)(const mesh_term &reply, std::uint32_t head, void *out, reading &how);
 
-// Returns MESH_OK if a reply is simply the result, and otherwise the `misfit` for open_reply.
-template <class R> int read_reply(term reply, [[maybe_unused]] void *out, [[maybe_unused]] reading &how)
+// In the place of an error: the reply is a frame, but only its term can tell the outcome.
+constexpr int needs_term = INT32_MAX;
+
+// Returns MESH_OK if a reply is simply the result, and otherwise the `misfit` for open_reply. head: see result_head; a
+// peer may have sent a frame of another type.
+template <class R>
+int read_reply(const mesh_term &reply, [[maybe_unused]] std::uint32_t head, [[maybe_unused]] void *out,
+               [[maybe_unused]] reading &how)
 {
+    if (is_frame(reply)) {
+        if constexpr (is_framed_result<R>()) {
+            frame_cursor at = reply.data + frame_head_bytes;
+            if (wire::load<std::uint32_t>(reply.data) == head && form_of<R>::get(at, *static_cast<R *>(out)))
+                return MESH_OK;
+        }
+        return needs_term;
+    }
     if constexpr (std::is_same_v<R, done>) {
-        constexpr std::uint8_t ok[] = {wire::small_atom, 2, 'o', 'k'};
+        using wire::ok;
         return reply.len == sizeof ok && std::memcmp(reply.data, ok, sizeof ok) == 0 ? int{MESH_OK} : MESH_CPP_FOR_VOID;
     } else {
         static_assert(is_readable<R> && owns<R>, "the result of this method has no mesh::codec, or contains views");
@@ -197,10 +236,17 @@ template <class R> int read_reply(term reply, [[maybe_unused]] void *out, [[mayb
 }
 
 // Goes on after `read` has returned `misfit` for a reply. Returns MESH_OK if `out` has the result, MESH_EREFUSED if
-// `content` is the reason of a refusal, or else the error of a mismatch, which `how` describes.
-[[gnu::cold, gnu::noinline]] inline int open_reply(const mesh_result &reply, int misfit, reply_reader read, void *out,
-                                                   reading &how, term &content)
+// `content` is the reason of a refusal, or else the error of a mismatch, which `how` describes. If the reply is a
+// frame, its term is made in `space`.
+[[gnu::cold, gnu::noinline]] inline int open_reply(mesh_result reply, int misfit, reply_reader read, void *out,
+                                                   reading &how, term &content, value &space)
 {
+    if (misfit == needs_term) {
+        space = term_of_frame(reply.value);
+        reply.value = space.view();
+        if ((misfit = read(reply.value, 0, out, how)) == MESH_OK)
+            return MESH_OK;
+    }
     const int number = mesh_cpp_open_reply(&reply, misfit, &content);
     if (misfit == MESH_CPP_FOR_VOID && number == MESH_ENOMATCH) {
         const mesh_reader r = mesh_reader_of(reply.value);
@@ -209,7 +255,7 @@ template <class R> int read_reply(term reply, [[maybe_unused]] void *out, [[mayb
     if (number != MESH_OK || misfit == MESH_CPP_FOR_VOID || misfit == MESH_CPP_FOR_ANY)
         return number;
     how.forget();
-    const int error = read(content, out, how);
+    const int error = read(content, 0, out, how);
     return error == MESH_CPP_FOR_ANY ? int{MESH_OK} : error; // {:ok, :error} is no refusal
 }
 
@@ -218,7 +264,8 @@ template <class R> int read_reply(term reply, [[maybe_unused]] void *out, [[mayb
                                                              void *out, reading &how)
 {
     term content;
-    const int number = open_reply(reply, misfit, read, out, how, content);
+    value space;
+    const int number = open_reply(reply, misfit, read, out, how, content, space);
     if (number == MESH_EREFUSED)
         throw refusal(content);
     if (number != MESH_OK)
@@ -231,20 +278,21 @@ template <class R> int read_reply(term reply, [[maybe_unused]] void *out, [[mayb
 template <class R> class result
 {
   public:
-    // Decodes the outcome of a call, as mesh_call gives it.
-    result(int number, const mesh_result &outcome) : number_(number)
+    // Decodes the outcome of a call, as mesh_call gives it. head is internal.
+    result(int number, const mesh_result &outcome, std::uint32_t head = 0) : number_(number)
     {
         constexpr detail::reply_reader read = &detail::read_reply<decltype(value_)>;
         detail::reading how(detail::source::reply);
-        if (number == MESH_OK && (number_ = read(outcome.value, std::addressof(value_), how)) == MESH_OK)
+        if (number == MESH_OK && (number_ = read(outcome.value, head, std::addressof(value_), how)) == MESH_OK)
             return;
         term content;
-        if (number == MESH_OK &&
-            (number_ = detail::open_reply(outcome, number_, read, std::addressof(value_), how, content)) == MESH_OK)
+        mesh::value space;
+        if (number == MESH_OK && (number_ = detail::open_reply(outcome, number_, read, std::addressof(value_), how,
+                                                               content, space)) == MESH_OK)
             return;
         refused_ = number == MESH_OK && number_ == MESH_EREFUSED;
         number_ = refused_ ? MESH_EINVAL : number_;
-        reason_ = kept_term(refused_ ? content : term(outcome.value));
+        reason_ = kept_term(refused_ ? content : space.len > 0 ? space.view() : term(outcome.value));
     }
     // The same without the rest of the mesh_result, so that the reply is taken for that of a typed method.
     result(int number, term given) : result(number, mesh_result{given, {}, nullptr, 0, false})

@@ -191,6 +191,8 @@ template <class T> class host
     void handle_call(process &self, from &call, term message)
     {
         constexpr std::size_t hook = place_of_hook(static_cast<methods_of<T> *>(nullptr));
+        if (takes_frame(self, call, message))
+            return;
         if (is_hook_call(message))
             return dispatch_hook(methods(), hook, std::addressof(object_), self, call, message);
         public_call of_client;
@@ -211,7 +213,7 @@ template <class T> class host
     void handle_cast(process &self, term message)
     {
         from none;
-        if (methods().dispatch(std::addressof(object_), self, none, message))
+        if (takes_frame(self, none, message) || methods().dispatch(std::addressof(object_), self, none, message))
             return;
         if constexpr (is_detected<cast_of, T>)
             object_.handle_cast(self, message);
@@ -222,6 +224,8 @@ template <class T> class host
     void handle_info(process &self, term info)
     {
         from none;
+        if (takes_frame(self, none, info))
+            return;
         term message = info;
         fetch_news news;
         const bool is_news = news.read(info);
@@ -313,6 +317,11 @@ template <class T> class host
         }
         return other;
     }
+    // Returns whether a message is a frame that a method has handled. Otherwise the message is a term afterwards.
+    bool takes_frame(process &self, from &call, term &message)
+    {
+        return is_frame(message) && methods().dispatch_frame(std::addressof(object_), self, call, message);
+    }
     bool serve_public([[maybe_unused]] process &self, [[maybe_unused]] from &call,
                       [[maybe_unused]] const public_call &of)
     {
@@ -334,6 +343,13 @@ template <class T> class host
     T object_ = T();
     rest unknown_;
 };
+
+template <class T> bool has_typed_handlers(const mesh_module *module) noexcept
+{
+    using own = entries<host<T>>;
+    return module->handle_call == &own::handle_call && module->handle_cast == &own::handle_cast &&
+           module->handle_info == &own::handle_info;
+}
 
 template <class T> constexpr bool has_saved_data() noexcept
 {
@@ -366,7 +382,7 @@ template <class T, class... Settings> mesh_module typed_module(const char *name,
     static_assert(saves || !(std::is_same_v<Settings, durable_setting> || ...), "a durable class needs MESH_FIELDS");
     mesh_module made = module<host>(name);
     made.ignores_init_arg = !detail::is_detected<detail::init_of, T>;
-    made.traits = MESH_MODULE_CLASS_;
+    made.traits = MESH_MODULE_CLASS_ | MESH_MODULE_FRAMES_;
     if constexpr (host::saves_fields && !detail::is_detected<detail::after_restore_of, T>)
         made.traits |= MESH_MODULE_PLAIN_RESTORE_;
     if constexpr (!detail::is_detected<detail::init_of, T> && !detail::is_detected<detail::plain_init_of, T>)

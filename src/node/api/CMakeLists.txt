@@ -5,6 +5,7 @@ mesh_sources(
     check.c
     clients.c
     cluster.c
+    cpp_frames.c
     cpp_support.c
     durable.c
     epmd_daemon.c

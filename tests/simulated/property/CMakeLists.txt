@@ -20,6 +20,7 @@ if(MESH_PRESET STREQUAL "release") # nearly all of its time is spent in its own 
 endif()
 mesh_test(property runtime_quarantine runtime/quarantine_test.c DETERMINISTIC)
 mesh_test(property cpp_values cpp_values_test.cpp DETERMINISTIC COSTLY LIBRARIES mesh_http)
+mesh_test(property cpp_frames cpp_frames_test.cpp cpp_frames_relay.c DETERMINISTIC COSTLY)
 mesh_test(property key_bounds key_bounds_test.cpp DETERMINISTIC COSTLY)
 mesh_test(property attempts attempts_test.c DETERMINISTIC)
 mesh_test(property proof proof_test.c proof_world.c DETERMINISTIC)
