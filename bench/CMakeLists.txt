@@ -23,7 +23,7 @@ add_executable(mesh_bench baselines/bare_table.c baselines/yardsticks.c cluster/
 set_source_files_properties(cluster/ring_1000.c baselines/bare_table.c durable/tables.c durable/tag_find.c
     PROPERTIES INCLUDE_DIRECTORIES ${PROJECT_SOURCE_DIR}/src)
 set(conditions conditions/fetches.c conditions/flooded_room.c conditions/growth.c conditions/herd.c
-    conditions/instructions.c conditions/ledger.c conditions/links.c conditions/load.c conditions/merge.c
+    conditions/ledger.c conditions/links.c conditions/load.c conditions/merge.c
     conditions/overload.c conditions/provider.c conditions/refusal.c conditions/relay.c conditions/round_trips.c
     conditions/tick.c conditions/transfers.c)
 target_sources(mesh_bench PRIVATE ${conditions})
@@ -34,11 +34,6 @@ target_link_libraries(mesh_bench PRIVATE mesh_bench_kit mesh_static mesh_flags m
 # Both languages, each as users have it.
 add_executable(mesh_bench_cpp local/cpp_calls.cpp)
 target_link_libraries(mesh_bench_cpp PRIVATE mesh_bench_kit mesh_static mesh_flags)
-
-add_executable(bench_typed_state EXCLUDE_FROM_ALL conditions/typed_state.cpp) # mesh_bench runs it under callgrind
-set_target_properties(bench_typed_state PROPERTIES OUTPUT_NAME typed_state)
-target_link_libraries(bench_typed_state PRIVATE mesh_static mesh_flags)
-add_dependencies(benchmarks bench_typed_state)
 
 add_executable(mesh_bench_suspended local/suspended.c)
 target_link_libraries(mesh_bench_suspended PRIVATE mesh_static mesh_flags)

@@ -50,7 +50,7 @@ C_ROWS = [
     Row("durable_16b", "durable", 500, 6000, rounds=2),
     Row("durable_16b_lone", "durable", 1),
     Row("durable_100kb", "durable_bytes", 100_000, 800_000),
-    Row("durable_100kb_list", "durable_list", 2500),
+    Row("durable_100kb_list", "durable_list", 2500, 3_000_000),
     *(Row(f"echo_faults_{kb}kb", "echo", kb * 1000, 0, rounds=2, faults=True) for kb in (60, 200, 1000)),
 ]
 IN_CPP = {"cast", "integer", "double", "structs", "block", "const", "append", "term", "json", "durable_list"}

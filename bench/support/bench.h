@@ -96,7 +96,7 @@ void bench_durable_bytes(const struct bench_options *options);
 /* The durable counter of durable_call, with 100 bytes of state. */
 extern const mesh_module bench_account;
 
-/* ---- under real conditions, in the file of each name; instructions.c has typed_state ---- */
+/* ---- under real conditions, in the file of each name ---- */
 
 void bench_overload(const struct bench_options *options);
 void bench_round_trips(const struct bench_options *options);
@@ -112,7 +112,6 @@ void bench_streams(const struct bench_options *options); /* fetches.c */
 void bench_streams_tls(const struct bench_options *options);
 void bench_fetch(const struct bench_options *options);
 void bench_fetch_lone(const struct bench_options *options);
-void bench_typed_state(const struct bench_options *options);
 void bench_merge(const struct bench_options *options);
 void bench_merge_large(const struct bench_options *options);
 void bench_growth(const struct bench_options *options);

@@ -72,7 +72,6 @@ static const struct bench benches[] = {
     {"streams_tls", "the same over TLS", bench_streams_tls},
     {"fetch", "the CPU time of a fetch relative to a bare libcurl loop, with 64 at a time", bench_fetch},
     {"fetch_lone", "the same with one at a time", bench_fetch_lone},
-    {"typed_state", "instructions of a durable step with a typed state of 100 KB", bench_typed_state},
     {"merge", "the p99 of 20,000 saves a second during the merges of a file, and between them", bench_merge},
     {"merge_large", "the same with states of 500 bytes", bench_merge_large},
     {"growth", "the cost of ten times the work: a sliding window of rows, and overdue reminders", bench_growth},

@@ -27,6 +27,7 @@ types)
     mypy --strict --no-error-summary --cache-dir build/mypy tests/project/deploy/counter.py \
         tests/project/deploy/kubernetes/*.py
     mypy --strict --no-error-summary --cache-dir build/mypy bench/savina/*.py
+    mypy --strict --no-error-summary --cache-dir build/mypy bench/counts/run.py
     ;;
 *)
     echo "usage: python.sh lint | types" >&2
