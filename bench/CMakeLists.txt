@@ -93,6 +93,13 @@ foreach(program counts_c counts_cpp)
     add_dependencies(counts ${program})
 endforeach()
 
+add_executable(bench_width width/actors.c width/actors.cpp width/floors.c width/http.c width/main.c width/measure.c)
+set_target_properties(bench_width PROPERTIES OUTPUT_NAME width)
+target_link_libraries(bench_width PRIVATE mesh_gateway mesh_flags Threads::Threads)
+if(MESH_TESTS AND MESH_SANITIZE STREQUAL "" AND NOT CMAKE_CROSSCOMPILING)
+    mesh_add_test(system bench_width bench_width --quick --out ${CMAKE_CURRENT_BINARY_DIR})
+endif()
+
 add_executable(mesh_benchmark runner/runner.c runner/plan.c runner/child.c runner/results.c runner/table.c runner/chart.c)
 target_link_libraries(mesh_benchmark PRIVATE mesh_terminal mesh_flags m)
 if(MESH_TESTS)

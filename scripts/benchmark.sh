@@ -12,7 +12,8 @@ usage: benchmark.sh [--suite SUITE] [--only BENCH[,BENCH]] [--runs N] [--quick]
   --suite SUITE     local (default): one node; cluster: nodes of two programs; beam: C and a BEAM;
                     durable: states that are saved; conditions: overload, distance and skew;
                     gateway: HTTP and WebSocket clients; savina: the Savina suite;
-                    counts: instructions of typed operations, with --only and --keep FOLDER
+                    counts: instructions of typed operations, with --only and --keep FOLDER;
+                    width: every interface beside its floor, with --only and --quick
   --only BENCH,...  these benchmarks only; bench/README.md lists the rows of each suite
   --runs N          how often each program runs, 1 to 99 (default 5)
   --quick           once and shorter, to try things out: writes SUITE-quick.jsonl and SUITE-quick.svg
@@ -50,6 +51,7 @@ mkdir -p build/benchmark
 case " $* " in
 *" --suite savina "*) target=savina runner=bench/savina/run.py ;;
 *" --suite counts "*) target=counts runner=bench/counts/run.py ;;
+*" --suite width "*) target=bench_width runner=build/release/bench/width ;;
 *) target=benchmarks runner=build/release/bench/mesh_benchmark ;;
 esac
 TARGET=$target scripts/build.sh release >&2
