@@ -465,9 +465,10 @@ MESH_SLOTS_(MESH_EMPTY_SLOT_, ~)
     mesh_packed_.frame->head.is_unfit |= _Generic(slot, mesh_integer_: slot, default: 0) !=                            \
                                          _Generic(slot, mesh_integer_: mesh_packed_.frame->slot, default: 0);
 #define MESH_PACK_RESULT_(T, m, slot) mesh_packed_.frame->head.result = _result;
-#define MESH_UNPACK_(T, m, slot) , ((struct m##_frame_ *)mesh_frame)->slot
+#define MESH_UNPACK_(T, m, slot) , ((const struct __attribute__((packed, may_alias)) { m##slot##_ value; } *)          \
+    (mesh_arguments_ + (offsetof(struct m##_frame_, slot) - sizeof(mesh_frame_))))->value
 #define MESH_UNPACK_SELF_(T, m, slot) , mesh_self_
-#define MESH_UNPACK_RESULT_(T, m, slot) , mesh_frame->result
+#define MESH_UNPACK_RESULT_(T, m, slot) , mesh_result_
 
 /* f(tag, tag_name, name, result, parameters, const or nothing) for an argument of MESH_METHODS. */
 #define MESH_METHOD_(f, tag, m)                                                                                        \
@@ -510,14 +511,14 @@ MESH_SLOTS_(MESH_EMPTY_SLOT_, ~)
     }                                                                                                                  \
     MESH_CALLED_AS_(m##_call_) MESH_USED_AS_(m##_error_)
 
-/* Its row in the module's methods, the function that calls it with a frame, and the statement that returns that. */
+/* Its row in the module's methods, the function that calls it, and the statement that returns that. */
 #define MESH_DESCRIBE_(tag, m) MESH_METHOD_(MESH_DESCRIBE_ONE_, tag, m)
 #define MESH_DESCRIBE_ONE_(tag, m, text, ...)                                                                          \
     {.name = text, .typed = &m##_method_, .dispatcher = &tag##_dispatcher_},
 #define MESH_SERVE_(tag, m) MESH_METHOD_(MESH_SERVE_ONE_, tag, m)
 #define MESH_SERVE_ONE_(tag, m, text, R, list, is_const)                                                               \
     static inline MESH_UNUSED_ int m##_serve_(mesh_process *mesh_self_ MESH_UNUSED_, void *mesh_state_,                \
-                                              mesh_frame_ *mesh_frame MESH_UNUSED_)                                    \
+        const char *mesh_arguments_ MESH_UNUSED_, void *mesh_result_ MESH_UNUSED_)                                     \
     {                                                                                                                  \
         return m(mesh_state_ MESH_PARAMETERS_(MESH_UNPACK_, MESH_UNPACK_SELF_, m, list)                                \
                  MESH_RESULT_(MESH_UNPACK_RESULT_, m, R));                                                             \

@@ -62,9 +62,10 @@ typedef struct mesh_frame_ {
     uint32_t head; /* unless 0, this and the arguments after it are the message */
 } mesh_frame_;
 
-/* Returns the function that calls a method with a frame. Internal. */
+/* Returns the function that calls a method. Its arguments lie as after a mesh_frame_, but need not be aligned.
+ * Internal. */
 struct mesh_process;
-typedef int (*mesh_serve_fn_)(struct mesh_process *self, void *state, mesh_frame_ *frame);
+typedef int (*mesh_serve_fn_)(struct mesh_process *self, void *state, const char *arguments, void *result);
 typedef struct mesh_dispatcher_ {
     mesh_serve_fn_ (*select)(const mesh_typed_method_ *method);
 } mesh_dispatcher_;

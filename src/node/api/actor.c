@@ -24,7 +24,6 @@
 #include "base/term/wire.h"
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
-#include "base/util/bytes.h"
 #include "base/util/clock.h"
 #include "base/util/format.h"
 #include "node/api/check.h"
@@ -164,7 +163,7 @@ static OFF_PATH int api_actor_open_reply(const mesh_frame_ *frame, mesh_result *
     return diagnosis_explain("mesh_invoke", rc, "the result of %s: %.120s", frame->method->name, why.text);
 }
 
-/* Reads a method's reply, unless it is the :ok or the flat frame that mesh_invoke_frame reads itself. */
+/* Reads a method's reply, unless it is the :ok or the frame of numbers that mesh_invoke_frame reads itself. */
 static OFF_PATH int api_actor_take_reply(const mesh_frame_ *frame, mesh_result *reply, bool is_kept)
 {
     const mesh_field *row = &frame->method->result;
@@ -237,9 +236,11 @@ static ON_PATH int api_actor_finish(const mesh_frame_ *frame, const struct nativ
 {
     const mesh_term value = reply->value;
     const bool has_type = frame_is(value) && load_le32(value.data) == frame_head(FRAME_TAG_RESULT, plan->number);
-    if (has_type && native_is_flat(&plan->result)) {
-        if (frame->result != NULL)
+    if (has_type && (native_is_flat(&plan->result) || plan->result.is_short)) {
+        if (frame->result != NULL && native_is_flat(&plan->result))
             copy_bytes(frame->result, value.data + FRAME_HEAD_BYTES, value.len - FRAME_HEAD_BYTES);
+        else if (frame->result != NULL)
+            native_read_short(&plan->result, value.data + FRAME_HEAD_BYTES, frame->result);
         return is_kept ? result_make_term(reply) : MESH_OK;
     }
     if (frame->method->result.kind == MESH_FIELD_END_ && api_actor_is_ok(reply))
@@ -255,7 +256,7 @@ int mesh_invoke_frame(mesh_node *node, const mesh_request *to, mesh_result *repl
     mesh_result own, *result = reply != NULL ? reply : &own;
     int rc;
     LOCAL_BUF(message);
-    if (to == NULL || (method->result.kind >= MESH_FIELD_STRUCT_ && !native_is_flat(&plan->result) && reply == NULL &&
+    if (to == NULL || (method->result.kind >= MESH_FIELD_STRUCT_ && !plan->result.is_short && reply == NULL &&
                        api_actor_lacks_memory(node, frame)))
         return check_reject_call(MESH_EINVAL, reply, 0, false);
     mesh_request request = *to;

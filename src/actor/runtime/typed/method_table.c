@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/term/fields/method.h"
+#include "base/term/wire.h"
 #include "base/util/alloc.h"
 
 /* Returns a result with its defaults, which own no memory, or NULL if they are all zero. */
@@ -20,7 +21,31 @@ static void *method_table_make_defaults(const mesh_field *result)
     return NULL;
 }
 
-struct method_table *method_table_create(const mesh_module *module)
+static void method_table_fill(struct method_entry *e, const mesh_method *method, bool is_plain, size_t max_message)
+{
+    const mesh_typed_method_ *type = method_type_of(method);
+    const struct native_plan *plan = native_plan_of(type);
+    const struct native_part *arguments = &plan->arguments, *result = &plan->result;
+    *e = (struct method_entry){.plan = {plan->number, *arguments, *result, NULL},
+                               .serve = method->dispatcher->select(type),
+                               .type = type,
+                               .method = method,
+                               .defaults = method_table_make_defaults(&type->result),
+                               .result_has_pointers = fields_row_pointers(&type->result) != 0,
+                               .is_const = type->is_const};
+    if (type->result.kind == MESH_FIELD_END_) {
+        e->reply_bytes = sizeof e->reply_head;
+        e->reply_head = load_le32((const uint8_t[]){TAG_SMALL_ATOM_UTF8, 2, 'o', 'k'});
+    } else if (result->is_short && FRAME_HEAD_BYTES + result->fixed_bytes + result->base <= max_message) {
+        e->reply_bytes = (uint8_t)(FRAME_HEAD_BYTES + result->fixed_bytes);
+        e->reply_head = frame_head(FRAME_TAG_RESULT, plan->number);
+    }
+    e->is_direct =
+        is_plain && e->reply_bytes != 0 && e->defaults == NULL && !e->result_has_pointers &&
+        (native_is_flat(arguments) || (arguments->size <= METHOD_TABLE_ARGUMENT_BYTES && !arguments->has_lists));
+}
+
+struct method_table *method_table_create(const mesh_module *module, bool is_plain, size_t max_message)
 {
     if (!module_is_typed_c(module))
         return NULL;
@@ -30,20 +55,11 @@ struct method_table *method_table_create(const mesh_module *module)
     struct method_table *table = must_calloc(1, sizeof *table + count * sizeof *table->entries);
     table->count = count;
     for (size_t i = 0; i < count; i++) {
-        const mesh_method *method = &module->methods[i];
-        const mesh_typed_method_ *type = method_type_of(method);
-        const struct native_plan *plan = native_plan_of(type);
-        const struct method_entry **bucket = &table->buckets[plan->number % METHOD_TABLE_BUCKETS];
-        table->entries[i] = (struct method_entry){.serve = method->dispatcher->select(type),
-                                                  .type = type,
-                                                  .method = method,
-                                                  .next = *bucket,
-                                                  .defaults = method_table_make_defaults(&type->result),
-                                                  .result_has_pointers = fields_row_pointers(&type->result) != 0};
-        table->entries[i].plan.number = plan->number;
-        table->entries[i].plan.arguments = plan->arguments;
-        table->entries[i].plan.result = plan->result;
-        *bucket = &table->entries[i];
+        struct method_entry *entry = &table->entries[i];
+        method_table_fill(entry, &module->methods[i], is_plain, max_message);
+        const struct method_entry **bucket = &table->buckets[entry->plan.number % METHOD_TABLE_BUCKETS];
+        entry->next = *bucket;
+        *bucket = entry;
     }
     return table;
 }

@@ -7,7 +7,10 @@
 
 #include "base/term/frame/native.h"
 
-enum { METHOD_TABLE_BUCKETS = 64 };
+enum {
+    METHOD_TABLE_BUCKETS = 64,
+    METHOD_TABLE_ARGUMENT_BYTES = 192, /* larger arguments that are not flat are read into the scratch */
+};
 
 struct method_entry {
     struct native_plan plan; /* a copy, without `older` */
@@ -17,6 +20,14 @@ struct method_entry {
     const struct method_entry *next; /* in its bucket */
     void *defaults;                  /* the result before the method runs; NULL if that is all zero */
     bool result_has_pointers;
+    bool is_const;
+
+    /* A *short* reply is :ok, or the frame of a short result (native.h) that fits the node's max_message. */
+    uint8_t reply_bytes; /* 0: the method has no short reply */
+    uint32_t reply_head; /* its first four bytes */
+
+    /* The method needs no checks and no scratch, and has a short reply, whose result begins as zero. */
+    bool is_direct;
 };
 
 struct method_table {
@@ -25,8 +36,9 @@ struct method_table {
     struct method_entry entries[]; /* in the order of the module's methods */
 };
 
-/* Returns the table of a checked module, or NULL unless that is a typed C actor. Aborts without memory. */
-struct method_table *method_table_create(const mesh_module *module);
+/* Returns the table of a checked module, or NULL unless that is a typed C actor. is_plain: as in struct module.
+ * Aborts without memory. */
+struct method_table *method_table_create(const mesh_module *module, bool is_plain, size_t max_message);
 
 /* NULL is ignored. */
 void method_table_destroy(struct method_table *table);

@@ -30,10 +30,9 @@
 #include "base/term/wire.h"
 
 enum {
-    METHODS_NONE = INT32_MIN, /* returned instead of an error: the message names no method. A method may return -1 */
-    METHODS_ARGUMENT_BYTES = 192, /* larger arguments, with their mesh_frame_, are kept in the scratch */
-    METHODS_RESULT_BYTES = 96,    /* likewise for the result */
-    METHODS_ZEROED_BYTES = 32,    /* of a result, whatever its size */
+    METHODS_NONE = INT32_MIN,  /* returned instead of an error: the message names no method. A method may return -1 */
+    METHODS_RESULT_BYTES = 96, /* a larger result is kept in the scratch */
+    METHODS_HEAD_ROOM = _Alignof(max_align_t), /* before a result, so that a flat one can be sent where it lies */
     METHODS_UNSET = 0xa5, /* with guard_states, a result is first filled with this byte, to detect that it is not set */
     METHODS_NEAR = 2048   /* an int32 this close to the fill counts as unset (false positives: 1 in a million) */
 };
@@ -47,14 +46,14 @@ struct methods_call {
     const mesh_cpp_client_call *client; /* NULL unless the message is a live client's call */
 };
 
-/* The memory of a method's arguments and result. It belongs to a caller of methods_run, so that it is no dead stack. */
+/* The memory of a method's arguments and result. It belongs to a caller of methods_run, and so is no dead stack. */
 struct methods_space {
     union {
         mesh_frame_ head;
         max_align_t align;
-        uint8_t bytes[METHODS_ARGUMENT_BYTES];
+        uint8_t bytes[sizeof(mesh_frame_) + METHOD_TABLE_ARGUMENT_BYTES];
     } arguments;
-    _Alignas(max_align_t) uint8_t result[_Alignof(max_align_t) + METHODS_RESULT_BYTES]; /* after room for a head */
+    _Alignas(max_align_t) uint8_t result[METHODS_HEAD_ROOM + METHODS_RESULT_BYTES];
 };
 
 static OFF_PATH void *methods_allocate(mesh_process *self, size_t size)
@@ -66,22 +65,21 @@ static OFF_PATH void *methods_create_result(mesh_process *self, const struct met
 {
     const size_t size = entry->type->result.size;
     if (size > METHODS_RESULT_BYTES)
-        at = (uint8_t *)methods_allocate(self, _Alignof(max_align_t) + size) + _Alignof(max_align_t);
+        at = (uint8_t *)methods_allocate(self, METHODS_HEAD_ROOM + size) + METHODS_HEAD_ROOM;
     return entry->defaults != NULL ? memcpy(at, entry->defaults, size) : memset(at, 0, size);
 }
 
-/* Returns a place for a method's arguments. Its result has its defaults, and room for a frame's head before it. */
-static ON_PATH mesh_frame_ *methods_open(mesh_process *self, const struct method_entry *entry,
+/* Returns a frame with room for `size` bytes of arguments, and with a result that has its defaults. */
+static ON_PATH mesh_frame_ *methods_open(mesh_process *self, const struct method_entry *entry, size_t size,
                                          struct methods_space *space)
 {
-    const mesh_typed_method_ *type = entry->type;
-    mesh_frame_ *frame = __builtin_expect(type->frame_size <= sizeof space->arguments, 1)
+    mesh_frame_ *frame = __builtin_expect(size <= METHOD_TABLE_ARGUMENT_BYTES, 1)
                              ? &space->arguments.head
-                             : methods_allocate(self, type->frame_size);
-    uint8_t *result = space->result + _Alignof(max_align_t);
-    frame->method = type;
-    frame->result = __builtin_expect(type->result.size <= METHODS_ZEROED_BYTES && entry->defaults == NULL, 1)
-                        ? __builtin_memset(result, 0, METHODS_ZEROED_BYTES)
+                             : methods_allocate(self, sizeof *frame + size);
+    uint8_t *result = space->result + METHODS_HEAD_ROOM;
+    frame->method = entry->type;
+    frame->result = __builtin_expect(entry->type->result.size <= NATIVE_SHORT_BYTES && entry->defaults == NULL, 1)
+                        ? __builtin_memset(result, 0, NATIVE_SHORT_BYTES)
                         : methods_create_result(self, entry, result);
     return frame;
 }
@@ -141,34 +139,22 @@ static void methods_check_mark(const struct methods_call *call, const mesh_field
     (void)fields_set_value_default(row, memset(result, 0, row->size));
 }
 
-/* Whether the caller accepts a frame as the reply. */
-static ON_PATH bool methods_may_return_frame(const struct methods_call *call)
-{
-    return call->message.data[0] == FRAME_TAG_CALL;
-}
-
-/* Returns the frame of a flat result that fits a reply, or else an empty term. */
-static ON_PATH mesh_term methods_flat_reply(const struct methods_call *call, const struct method_entry *entry,
-                                            void *result)
-{
-    const uint32_t head = frame_head(FRAME_TAG_RESULT, entry->plan.number);
-    if (!methods_may_return_frame(call) || entry->plan.result.flat_limit > call->self->runtime->options.max_message)
-        return (mesh_term){0};
-    __builtin_memcpy((uint8_t *)result - sizeof head, &head, sizeof head);
-    return native_in_place(&entry->plan.result, result);
-}
-
 /* Sets *reply to a result that is not void, as a frame or a term. That may lie in `space`. */
 static int methods_write_result(const struct methods_call *call, const struct method_entry *entry, void *result,
                                 mesh_buf *space, mesh_term *reply)
 {
     const mesh_field *row = &entry->type->result;
     struct fields_fault fault;
-    if ((*reply = methods_flat_reply(call, entry, result)).len > 0)
+    const struct native_part *part = &entry->plan.result;
+    const uint32_t head = frame_head(FRAME_TAG_RESULT, entry->plan.number);
+    const size_t max_bytes = call->self->runtime->options.max_message;
+    const bool takes_frame = call->message.data[0] == FRAME_TAG_CALL;
+    if (takes_frame && part->flat_limit <= max_bytes) {
+        __builtin_memcpy((uint8_t *)result - sizeof head, &head, sizeof head);
+        *reply = native_in_place(part, result);
         return MESH_OK;
-    if (!methods_may_return_frame(call) ||
-        !native_write(&entry->plan.result, frame_head(FRAME_TAG_RESULT, entry->plan.number), result,
-                      call->self->runtime->options.max_message, space)) {
+    }
+    if (!takes_frame || !native_write(part, head, result, max_bytes, space)) {
         const int rc = fields_write_value(row, result, space, &fault);
         if (rc != MESH_OK) {
             mesh_reason why;
@@ -182,71 +168,89 @@ static int methods_write_result(const struct methods_call *call, const struct me
     return MESH_OK;
 }
 
-/* ---- Running a method whose arguments are in its frame. These also answer its message ---- */
+/* Answers the message of a method that has returned MESH_OK, and whose result does not point into the state. */
+static OFF_PATH int methods_reply(const struct methods_call *call, const struct method_entry *entry, void *result)
+{
+    mesh_term reply = {0};
+    LOCAL_BUF(space);
+    const int rc = call->from != NULL && entry->type->result.kind != MESH_FIELD_END_
+                       ? methods_write_result(call, entry, result, &space, &reply)
+                       : MESH_OK;
+    return rc == MESH_OK ? methods_answer(call, rc, reply) : rc;
+}
 
-static OFF_PATH int methods_run_checked(const struct methods_call *call, const struct method_entry *entry,
-                                        mesh_frame_ *frame)
+/* Whether a message that begins with this byte may get the method's short reply. */
+static ON_PATH bool methods_has_short_reply(const struct method_entry *entry, uint8_t tag)
+{
+    return tag == FRAME_TAG_CALL ? entry->reply_bytes != 0 : entry->reply_bytes == sizeof entry->reply_head;
+}
+
+/* Sends the short reply, or returns false if that needs methods_reply. */
+static ON_PATH bool methods_reply_short(mesh_from from, const struct method_entry *entry, uint8_t *result)
+{
+    uint8_t packed[FRAME_HEAD_BYTES + NATIVE_SHORT_BYTES], *reply = result - FRAME_HEAD_BYTES;
+    if (entry->plan.result.is_short && !native_is_flat(&entry->plan.result))
+        native_write_short(&entry->plan.result, result, (reply = packed) + FRAME_HEAD_BYTES);
+    __builtin_memcpy(reply, &entry->reply_head, sizeof entry->reply_head);
+    PATH_ASSUME(entry->reply_bytes >= FRAME_HEAD_BYTES && entry->reply_bytes <= sizeof packed);
+    return ticket_answer_fast(from, reply, entry->reply_bytes) == MESH_OK;
+}
+
+/* ---- Running a method whose arguments have been read. These also answer its message ---- */
+
+/* A method skips the checks and copies if neither its state nor its result has pointers. */
+static ON_PATH int methods_serve_unchecked(mesh_process *self, void *state, const struct method_entry *entry,
+                                           const void *arguments, void *result)
+{
+    if (entry->is_const && self->requests.access == ACCESS_UNDECLARED)
+        self->requests.access = ACCESS_READS;
+    const int rc = entry->serve(self, state, arguments, result);
+    return __builtin_expect(rc == MESH_OK && self->coroutine->scratch == NULL, 1) ? rc : methods_outcome(self, rc);
+}
+
+/* Unless `space` is NULL, sets *reply to the result before the state is copied. It must not be inlined, since the
+ * caller's variables would count as dead stack. */
+static OFF_PATH int methods_serve_checked(const struct methods_call *call, const struct method_entry *entry,
+                                          mesh_frame_ *frame, const void *arguments, mesh_buf *space, mesh_term *reply)
 {
     struct coroutine *c = call->self->coroutine;
     const mesh_field *row = &entry->type->result;
     const mesh_bytes dead = pointers_dead_stack(c, __builtin_frame_address(0));
-    const bool is_marked = methods_may_mark(call, row), has_reply = call->from != NULL && row->kind != MESH_FIELD_END_;
-    mesh_term reply = {0};
-    LOCAL_BUF(space);
+    const bool is_marked = methods_may_mark(call, row);
     if (is_marked)
         memset(frame->result, METHODS_UNSET, row->size);
     typed_state_begin_method(call->self, call->state, entry->method, frame, &call->message);
-    int rc = entry->serve(call->self, call->state, frame);
+    int rc = entry->serve(call->self, call->state, arguments, frame->result);
     if (rc != MESH_OK || c->scratch != NULL)
         rc = methods_outcome(call->self, rc);
     if (rc == MESH_OK && is_marked)
         methods_check_mark(call, row, frame->result);
-    if (rc == MESH_OK && has_reply && entry->result_has_pointers)
+    if (rc == MESH_OK && space != NULL && entry->result_has_pointers)
         rc = pointers_check_result(c, row, frame->result, dead);
-    if (rc == MESH_OK && has_reply)
-        rc = methods_write_result(call, entry, frame->result, &space, &reply);
-    rc = typed_state_end_method(call->self, call->state, entry->method, dead, rc);
-    return rc == MESH_OK || rc == MESH_EREFUSED ? methods_answer(call, rc, reply) : rc;
+    if (rc == MESH_OK && space != NULL)
+        rc = methods_write_result(call, entry, frame->result, space, reply);
+    return typed_state_end_method(call->self, call->state, entry->method, dead, rc);
 }
 
-/* Ends a method that has skipped the checks, unless that is only a matter of a short reply. */
-static OFF_PATH int methods_end_unchecked(struct methods_call call, const struct method_entry *entry, void *result,
-                                          int rc)
+/* The arguments follow the frame, unless they are flat. */
+static int methods_run(const struct methods_call *call, const struct method_entry *entry, mesh_frame_ *frame,
+                       const void *arguments)
 {
+    const bool is_checked = !actor_module(call->self->actor)->is_plain || entry->result_has_pointers;
+    const bool is_short =
+        call->from != NULL && call->client == NULL && methods_has_short_reply(entry, call->message.data[0]);
+    const bool writes_early =
+        is_checked && call->from != NULL && !is_short && entry->type->result.kind != MESH_FIELD_END_;
     mesh_term reply = {0};
     LOCAL_BUF(space);
-    rc = rc != MESH_OK || call.self->coroutine->scratch != NULL ? methods_outcome(call.self, rc) : rc;
-    if (rc == MESH_OK && call.from != NULL && entry->type->result.kind != MESH_FIELD_END_)
-        rc = methods_write_result(&call, entry, result, &space, &reply);
-    return rc == MESH_OK || rc == MESH_EREFUSED ? methods_answer(&call, rc, reply) : rc;
-}
-
-/* Replies with :ok or a short flat result, or returns false. */
-static ON_PATH bool methods_reply_at_once(const struct methods_call *call, const struct method_entry *entry,
-                                          void *result)
-{
-    static const uint8_t ok[] = {TAG_SMALL_ATOM_UTF8, 2, 'o', 'k'};
-    const mesh_term reply = entry->type->result.kind == MESH_FIELD_END_ ? (mesh_term){ok, sizeof ok, NULL}
-                                                                        : methods_flat_reply(call, entry, result);
-    return call->client == NULL && reply.len - 1 < MESSAGE_INLINE &&
-           ticket_answer_fast(*call->from, reply.data, reply.len) == MESH_OK;
-}
-
-/* A method skips the checks and copies if neither its state nor its result has pointers. */
-static ON_PATH int methods_run(const struct methods_call *call, const struct module *module,
-                               const struct method_entry *entry, mesh_frame_ *frame)
-{
-    mesh_process *self = call->self;
-    if (!module->is_plain || entry->result_has_pointers)
-        return methods_run_checked(&(struct methods_call){self, call->state, call->from, call->message, call->client},
-                                   entry, frame);
-    if (entry->type->is_const && self->requests.access == ACCESS_UNDECLARED)
-        self->requests.access = ACCESS_READS;
-    const int rc = entry->serve(self, call->state, frame);
-    if (__builtin_expect(rc == MESH_OK && self->coroutine->scratch == NULL, 1) &&
-        (call->from == NULL || methods_reply_at_once(call, entry, frame->result)))
-        return MESH_OK;
-    return methods_end_unchecked(*call, entry, frame->result, rc);
+    const int rc = is_checked
+                       ? methods_serve_checked(call, entry, frame, arguments, writes_early ? &space : NULL, &reply)
+                       : methods_serve_unchecked(call->self, call->state, entry, arguments, frame->result);
+    if (rc == MESH_EREFUSED || (rc == MESH_OK && writes_early))
+        return methods_answer(call, rc, reply);
+    if (rc != MESH_OK || call->from == NULL || (is_short && methods_reply_short(*call->from, entry, frame->result)))
+        return rc;
+    return methods_reply(call, entry, frame->result);
 }
 
 /* ---- The arguments in a term ---- */
@@ -298,11 +302,11 @@ static int methods_invoke(const struct methods_call *call, const mesh_method *me
     const struct method_entry *entry = &module->methods->entries[method - module->declared.methods];
     struct methods_space space;
     mesh_reason why;
-    mesh_frame_ *frame = methods_open(call->self, entry, &space);
+    mesh_frame_ *frame = methods_open(call->self, entry, entry->type->frame_size - sizeof *frame, &space);
     const int rc = arguments != NULL ? methods_read(call, entry->type->parameters, arguments, frame, &why)
                                      : methods_read_payload(call, method, frame, &why);
     if (rc != MESH_ENOMATCH)
-        return rc == MESH_OK ? methods_run(call, module, entry, frame) : rc;
+        return rc == MESH_OK ? methods_run(call, entry, frame, frame + 1) : rc;
     return arguments != NULL ? mesh_cpp_reject(call->self, call->from, call->message, why.text)
                              : mesh_cpp_reject_client(call->self, call->from, why.text);
 }
@@ -351,9 +355,9 @@ static mesh_term methods_term_of(const mesh_process *self, mesh_term message)
     return frame_is(message) ? message_term(self->coroutine->current) : message;
 }
 
-static OFF_PATH int methods_call_with_term(mesh_process *self, void *state, mesh_from from, mesh_term given)
+static OFF_PATH int methods_call_with_term(mesh_process *self, void *state, mesh_from from, const mesh_term *given)
 {
-    const mesh_term message = methods_term_of(self, given);
+    const mesh_term message = methods_term_of(self, *given);
     mesh_cpp_client_call client;
     const bool is_public = methods_is_of_client(message, &client);
     const struct methods_call call = {self, state, &from, message, is_public ? &client : NULL};
@@ -367,9 +371,9 @@ static OFF_PATH int methods_call_with_term(mesh_process *self, void *state, mesh
                : mesh_cpp_reject(self, &from, message, NULL);
 }
 
-static OFF_PATH int methods_cast_with_term(mesh_process *self, void *state, mesh_term given)
+static OFF_PATH int methods_cast_with_term(mesh_process *self, void *state, const mesh_term *given)
 {
-    const mesh_term message = methods_term_of(self, given);
+    const mesh_term message = methods_term_of(self, *given);
     const int rc = methods_dispatch(&(struct methods_call){.self = self, .state = state, .message = message}, true);
     return rc != METHODS_NONE                          ? rc
            : methods_module(self)->handle_cast != NULL ? typed_state_handle_cast(self, state, message)
@@ -377,9 +381,9 @@ static OFF_PATH int methods_cast_with_term(mesh_process *self, void *state, mesh
 }
 
 /* If the module has its own handle_info, a string never names a method: it is data, which a user may have written. */
-static OFF_PATH int methods_info_with_term(mesh_process *self, void *state, mesh_term given)
+static OFF_PATH int methods_info_with_term(mesh_process *self, void *state, const mesh_term *given)
 {
-    const mesh_term info = methods_term_of(self, given);
+    const mesh_term info = methods_term_of(self, *given);
     const bool has_handler = methods_module(self)->handle_info != NULL;
     struct methods_call call = {.self = self, .state = state, .message = info};
     const bool is_saved = mesh_attempt(self) != 0;
@@ -394,45 +398,73 @@ static OFF_PATH int methods_info_with_term(mesh_process *self, void *state, mesh
 
 /* ---- Messages as frames ---- */
 
-static OFF_PATH bool methods_read_frame(mesh_process *self, const struct native_part *part, mesh_term message,
-                                        void *arguments)
+/* Returns the method of a message that is a frame of one of the module's types, or NULL. */
+static ON_PATH const struct method_entry *methods_find(const mesh_process *self, mesh_term message)
 {
-    struct arena **memory = part->has_lists ? &scratch_of(self->coroutine)->memory : NULL;
-    return native_read(part, message, arguments, (struct native_memory){.arena = memory});
+    const bool is_frame = __builtin_expect(message.data[0] <= FRAME_TAG_CALL, 1); /* a message is never empty */
+    return is_frame ? method_table_find(actor_module(self->actor)->methods, frame_number(message)) : NULL;
 }
 
 /* Runs the method of a frame. Returns METHODS_NONE if the message must be read as a term. */
-static ON_PATH int methods_take_frame(const struct methods_call *call)
+static OFF_PATH int methods_take_frame(const struct methods_call *call, const struct method_entry *entry)
 {
-    const struct module *module = actor_module(call->self->actor);
-    const mesh_term message = call->message;
-    const struct method_entry *entry =
-        __builtin_expect(frame_is(message), 1) ? method_table_find(module->methods, frame_number(message)) : NULL;
+    const struct native_part *part = &entry->plan.arguments;
+    struct methods_space space;
+    const bool is_flat = native_is_flat(part);
+    mesh_frame_ *frame = methods_open(call->self, entry, is_flat ? 0 : part->size, &space);
+    if (is_flat)
+        return methods_run(call, entry, frame, call->message.data + FRAME_HEAD_BYTES);
+    const struct native_memory memory = {.arena = part->has_lists ? &scratch_of(call->self->coroutine)->memory : NULL};
+    return native_read(part, call->message, frame + 1, memory) ? methods_run(call, entry, frame, frame + 1)
+                                                               : METHODS_NONE;
+}
+
+/* Ends a direct method that has failed or refused, or whose reply is not the short one. */
+static OFF_PATH int methods_end_direct(mesh_process *self, const mesh_from *from, const struct method_entry *entry,
+                                       void *result, int rc)
+{
+    const struct methods_call call = {self, NULL, from, payload_value(&self->coroutine->current->body), NULL};
+    return rc == MESH_OK         ? methods_reply(&call, entry, result)
+           : rc == MESH_EREFUSED ? methods_answer(&call, rc, (mesh_term){0})
+                                 : rc;
+}
+
+/* Like methods_take_frame, and inline for a direct method. `from` is NULL unless the message is a call. */
+static ON_PATH int methods_try_frame(mesh_process *self, void *state, const mesh_from *from, mesh_term message)
+{
+    const struct method_entry *entry = methods_find(self, message);
     struct methods_space space;
     if (__builtin_expect(entry == NULL, 0))
         return METHODS_NONE;
-    mesh_frame_ *frame = methods_open(call->self, entry, &space);
-    if (native_is_flat(&entry->plan.arguments))
-        copy_bytes((uint8_t *)frame + offsetof(mesh_frame_, head), message.data, message.len);
-    else if (!methods_read_frame(call->self, &entry->plan.arguments, message, frame + 1))
+    if (!entry->is_direct)
+        return methods_take_frame(&(struct methods_call){self, state, from, message, NULL}, entry);
+    const void *arguments = message.data + FRAME_HEAD_BYTES;
+    if (!native_is_flat(&entry->plan.arguments) &&
+        !native_read(&entry->plan.arguments, message, (void *)(arguments = &space.arguments.head + 1),
+                     (struct native_memory){0}))
         return METHODS_NONE;
-    return methods_run(call, module, entry, frame);
+    uint8_t *result = __builtin_memset(space.result + METHODS_HEAD_ROOM, 0, NATIVE_SHORT_BYTES);
+    const bool is_short = from != NULL && methods_has_short_reply(entry, message.data[0]);
+    const int rc = methods_serve_unchecked(self, state, entry, arguments, result);
+    if (__builtin_expect(rc == MESH_OK && (from == NULL || (is_short && methods_reply_short(*from, entry, result))), 1))
+        return MESH_OK;
+    return methods_end_direct(self, from, entry, result, rc);
 }
 
 int methods_handle_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
-    const int rc = methods_take_frame(&(struct methods_call){self, state, &from, message, NULL});
-    return __builtin_expect(rc != METHODS_NONE, 1) ? rc : methods_call_with_term(self, state, from, message);
+    const int rc = methods_try_frame(self, state, &from, message);
+    return __builtin_expect(rc != METHODS_NONE, 1) ? rc : methods_call_with_term(self, state, from, &message);
 }
 
 int methods_handle_cast(mesh_process *self, void *state, mesh_term message)
 {
-    const int rc = methods_take_frame(&(struct methods_call){self, state, NULL, message, NULL});
-    return __builtin_expect(rc != METHODS_NONE, 1) ? rc : methods_cast_with_term(self, state, message);
+    const int rc = methods_try_frame(self, state, NULL, message);
+    return __builtin_expect(rc != METHODS_NONE, 1) ? rc : methods_cast_with_term(self, state, &message);
 }
 
 int methods_handle_info(mesh_process *self, void *state, mesh_term info)
 {
-    const int rc = methods_take_frame(&(struct methods_call){self, state, NULL, info, NULL});
-    return __builtin_expect(rc != METHODS_NONE, 1) ? rc : methods_info_with_term(self, state, info);
+    const int rc = methods_try_frame(self, state, NULL, info);
+    return __builtin_expect(rc != METHODS_NONE, 1) ? rc : methods_info_with_term(self, state, &info);
 }

@@ -9,8 +9,11 @@
 #include <mesh/describe.h>
 
 #include "base/term/frame/frame.h"
+#include "base/util/bytes.h"
 
 struct arena;
+
+enum { NATIVE_SHORT_BYTES = 48 };
 
 enum native_op_kind {
     NATIVE_END,
@@ -32,6 +35,7 @@ struct native_op {
     uint16_t span;          /* the distance to the next operation of this sequence */
     uint32_t offset, size;  /* of the value in its object; for an array, `size` is that of an element */
     uint32_t count_offset;  /* of the count of NATIVE_COUNTED */
+    uint32_t fixed_bytes;   /* of an element, as in struct native_part */
     const mesh_field *row;
 };
 
@@ -40,6 +44,9 @@ struct native_part {
     const struct native_op *ops; /* NULL: no frame has this part */
     uint32_t size;               /* of the object, up to the end of its last value */
     uint32_t flat_limit;         /* if flat, the least max_bytes that its frames fit; otherwise UINT32_MAX */
+    uint32_t fixed_bytes;        /* of its values in a frame, without the content of strings, terms and arrays */
+    uint32_t base, ratio;        /* as in struct frame_part (signature.h) */
+    bool is_short;               /* it has only numbers and bools, in 1 to NATIVE_SHORT_BYTES bytes */
     bool has_gaps;               /* the operations leave some bytes out, which a reader zeroes */
     bool has_lists;
 };
@@ -69,6 +76,32 @@ static ON_PATH bool native_is_flat(const struct native_part *part)
 static ON_PATH mesh_term native_in_place(const struct native_part *part, const void *object)
 {
     return (mesh_term){(const uint8_t *)object - FRAME_HEAD_BYTES, FRAME_HEAD_BYTES + part->size, MESH_TERM_SOUND};
+}
+
+static ON_PATH void native_zero(void *object, size_t size)
+{
+    static const uint8_t zeros[COPY_FEW_MAX];
+    if (size <= sizeof zeros)
+        copy_few(object, zeros, size);
+    else
+        memset(object, 0, size);
+}
+
+/* Copy the values of a short part, which cannot fail. They take its fixed_bytes. */
+static ON_PATH void native_write_short(const struct native_part *part, const uint8_t *object, uint8_t *values)
+{
+    for (const struct native_op *op = part->ops; op->kind != NATIVE_END; values += op->size, op++)
+        if (op->kind == NATIVE_BOOL)
+            *values = object[op->offset] != 0;
+        else
+            copy_few(values, object + op->offset, op->size);
+}
+
+static ON_PATH void native_read_short(const struct native_part *part, const uint8_t *values, uint8_t *object)
+{
+    native_zero(object, part->size);
+    for (const struct native_op *op = part->ops; op->kind != NATIVE_END; values += op->size, op++)
+        copy_few(object + op->offset, values, op->size);
 }
 
 /* Replaces the content of `out` with the frame of an object. Returns false, and empties `out`, if the caller must write

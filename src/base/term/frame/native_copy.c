@@ -8,13 +8,14 @@
 #include "base/term/frame/native.h"
 #include "base/term/nil.h"
 #include "base/util/bytes.h"
+#include "base/util/minmax.h"
 
 /* The most that one read allocates for lists. It is below the limit for terms, whose reader reports the error. */
 enum { NATIVE_LISTS_MAX_BYTES = MESH_BUF_MAX_BYTES / 4 };
 
 /* ---- Writing. The functions take the end of the frame, and return its new end, or NULL ---- */
 
-static uint8_t *native_put_object(const struct native_op *op, const uint8_t *object, mesh_buf *out, uint8_t *to);
+static uint8_t *native_put_array(const struct native_op *op, const uint8_t *object, mesh_buf *out, uint8_t *to);
 
 static OFF_PATH uint8_t *native_grow(mesh_buf *out, const uint8_t *to, size_t size)
 {
@@ -28,40 +29,69 @@ static ON_PATH uint8_t *native_reserve(mesh_buf *out, uint8_t *to, size_t size)
     return __builtin_expect(size <= (size_t)(out->data + out->cap - to), 1) ? to : native_grow(out, to, size);
 }
 
-static ON_PATH uint8_t *native_put(mesh_buf *out, uint8_t *to, const void *from, size_t size)
+static ON_PATH uint8_t *native_put_count(uint8_t *to, uint64_t count)
 {
-    if ((to = native_reserve(out, to, size)) == NULL)
-        return NULL;
-    copy_bytes(to, from, size);
-    return to + size;
+    __builtin_memcpy(to, &(uint32_t){(uint32_t)count}, sizeof(uint32_t));
+    return to + sizeof(uint32_t);
 }
 
-static ON_PATH uint8_t *native_put_bytes(mesh_buf *out, uint8_t *to, mesh_bytes bytes)
-{
-    const uint32_t len = (uint32_t)bytes.len;
-    if (bytes.len > MESH_BUF_MAX_BYTES || (bytes.data == NULL && len > 0) ||
-        (to = native_reserve(out, to, sizeof len + bytes.len + 1)) == NULL)
-        return NULL;
-    __builtin_memcpy(to, &len, sizeof len);
-    copy_bytes(to + sizeof len, bytes.data, len);
-    to[sizeof len + len] = '\0';
-    return to + sizeof len + len + 1;
-}
-
-static OFF_PATH uint8_t *native_put_enum(const struct native_op *op, const uint8_t *at, mesh_buf *out, uint8_t *to)
+static OFF_PATH uint8_t *native_put_enum(const struct native_op *op, const uint8_t *at, uint8_t *to)
 {
     const char *const *names = op->row->details;
     const uint64_t value = op->size == sizeof(uint32_t) ? load_le32(at) : fields_load(at, op->size, false);
-    return value < op->row->name_count && names[value] != NULL
-               ? native_put(out, to, &(uint32_t){(uint32_t)value}, sizeof(uint32_t))
-               : NULL;
+    return value < op->row->name_count && names[value] != NULL ? native_put_count(to, value) : NULL;
 }
 
-static OFF_PATH uint8_t *native_put_term(const mesh_term *given, mesh_buf *out, uint8_t *to)
+/* Returns the bytes of a member that is a string or a term. Their data is NULL if the member is invalid. */
+static ON_PATH mesh_bytes native_content_of(const struct native_op *op, const void *at)
 {
-    const mesh_term term = given->len > 0 ? *given : term_nil();
-    const mesh_bytes bytes = {term.data, term.len};
-    return term.data != NULL && frame_may_embed(bytes) ? native_put_bytes(out, to, bytes) : NULL;
+    if (op->kind == NATIVE_TEXT) {
+        const char *text = *(const char *const *)at;
+        return text != NULL ? (mesh_bytes){text, strlen(text)} : (mesh_bytes){"", 0};
+    }
+    if (op->kind == NATIVE_CHARS) {
+        const size_t len = strnlen(at, op->size);
+        return (mesh_bytes){len < op->size ? at : NULL, len};
+    }
+    mesh_bytes bytes;
+    __builtin_memcpy(&bytes, at, sizeof bytes); /* a mesh_term has the same first two members */
+    if (bytes.len == 0)
+        return op->kind == NATIVE_BYTES ? (mesh_bytes){"", 0} : (mesh_bytes){term_nil().data, term_nil().len};
+    const bool is_valid =
+        bytes.len <= MESH_BUF_MAX_BYTES && (op->kind == NATIVE_BYTES || (bytes.data != NULL && frame_may_embed(bytes)));
+    return is_valid ? bytes : (mesh_bytes){0};
+}
+
+/* There is room for fixed_bytes before each operation, so that only those of a variable size have to make room. */
+static ON_PATH uint8_t *native_put_object(const struct native_op *op, size_t fixed_bytes, const uint8_t *object,
+                                          mesh_buf *out, uint8_t *to)
+{
+    if ((to = native_reserve(out, to, fixed_bytes)) == NULL)
+        return NULL;
+    for (;; op++) {
+        const uint8_t *at = object + op->offset;
+        if (op->kind == NATIVE_COPY) {
+            copy_bytes(to, at, op->size);
+            to += op->size;
+        } else if (op->kind == NATIVE_END) {
+            return to;
+        } else if (op->kind >= NATIVE_CHARS && op->kind <= NATIVE_TERM) {
+            const mesh_bytes content = native_content_of(op, at);
+            if (content.data == NULL || (to = native_reserve(out, to, content.len + fixed_bytes)) == NULL)
+                return NULL;
+            to = native_put_count(to, content.len);
+            copy_bytes(to, content.data, content.len);
+            to += content.len;
+            *to++ = '\0';
+        } else if (op->kind == NATIVE_BOOL) {
+            *to++ = *at != 0;
+        } else {
+            to = op->kind == NATIVE_ENUM ? native_put_enum(op, at, to) : native_put_array(op, object, out, to);
+            if (to == NULL || (to = native_reserve(out, to, fixed_bytes)) == NULL)
+                return NULL;
+            op += op->span - 1;
+        }
+    }
 }
 
 static OFF_PATH uint8_t *native_put_array(const struct native_op *op, const uint8_t *object, mesh_buf *out, uint8_t *to)
@@ -78,58 +108,21 @@ static OFF_PATH uint8_t *native_put_array(const struct native_op *op, const uint
     }
     if (count > most)
         return NULL;
-    if (op->kind != NATIVE_FIXED)
-        to = native_put(out, to, &(uint32_t){(uint32_t)count}, sizeof(uint32_t));
+    to = native_reserve(out, op->kind != NATIVE_FIXED ? native_put_count(to, count) : to, count * op->fixed_bytes);
     if (op->is_flat)
-        return to != NULL ? native_put(out, to, at, count * op->size) : NULL;
+        return to != NULL ? bytes_put(to, at, count * op->size) : NULL;
     for (; count > 0 && to != NULL; count--, at += op->size)
-        to = native_put_object(op + 1, at, out, to);
-    return to;
-}
-
-static ON_PATH uint8_t *native_put_value(const struct native_op *op, const uint8_t *object, mesh_buf *out, uint8_t *to)
-{
-    const void *at = object + op->offset;
-    mesh_bytes bytes;
-    if (op->kind == NATIVE_COPY)
-        return native_put(out, to, at, op->size);
-    switch (op->kind) {
-    case NATIVE_BOOL:
-        return native_put(out, to, &(uint8_t){*(const uint8_t *)at != 0}, 1);
-    case NATIVE_ENUM:
-        return native_put_enum(op, at, out, to);
-    case NATIVE_CHARS:
-        bytes = (mesh_bytes){at, strnlen(at, op->size)};
-        if (bytes.len == op->size)
-            return NULL;
-        break;
-    case NATIVE_TEXT:
-        bytes = mesh_str(*(const char *const *)at);
-        break;
-    case NATIVE_BYTES:
-        bytes = *(const mesh_bytes *)at;
-        break;
-    case NATIVE_TERM:
-        return native_put_term(at, out, to);
-    default:
-        return native_put_array(op, object, out, to);
-    }
-    return native_put_bytes(out, to, bytes);
-}
-
-static uint8_t *native_put_object(const struct native_op *op, const uint8_t *object, mesh_buf *out, uint8_t *to)
-{
-    for (; op->kind != NATIVE_END && to != NULL; op += op->span)
-        to = native_put_value(op, object, out, to);
+        to = native_put_object(op + 1, op->fixed_bytes, at, out, to);
     return to;
 }
 
 bool native_write(const struct native_part *part, uint32_t head, const void *object, size_t max_bytes, mesh_buf *out)
 {
-    __builtin_memcpy(out->data, &head, sizeof head); /* every buffer has room for that */
-    const uint8_t *end = part->ops != NULL ? native_put_object(part->ops, object, out, out->data + sizeof head) : NULL;
+    uint8_t *end = native_put_count(out->data, head); /* every buffer has room for that */
+    end = part->ops != NULL ? native_put_object(part->ops, part->fixed_bytes, object, out, end) : NULL;
     const size_t len = end != NULL ? (size_t)(end - out->data) : 0;
-    const bool fits = end != NULL && frame_fits((mesh_term){out->data, len, NULL}, max_bytes);
+    const bool fits = end != NULL && (part->base + part->ratio * len <= min_u64(max_bytes, MESH_TERM_MAX_ELEMENTS) ||
+                                      frame_fits((mesh_term){out->data, len, NULL}, max_bytes));
     out->sound = out->len = fits ? len : 0;
     return fits;
 }
@@ -141,8 +134,8 @@ struct native_reader {
     size_t list_bytes;
 };
 
-static const uint8_t *native_get_object(const struct native_op *op, uint8_t *object, struct native_reader *r,
-                                        const uint8_t *from);
+static const uint8_t *native_get_array(const struct native_op *op, uint8_t *object, struct native_reader *r,
+                                       const uint8_t *from);
 
 static ON_PATH const uint8_t *native_get_bytes(const struct native_op *op, void *at, const struct native_reader *r,
                                                const uint8_t *from)
@@ -170,6 +163,29 @@ static ON_PATH const uint8_t *native_get_bytes(const struct native_op *op, void 
     else
         *(mesh_term *)at = (mesh_term){data, len, NULL};
     return end;
+}
+
+static ON_PATH const uint8_t *native_get_object(const struct native_op *op, uint8_t *object, struct native_reader *r,
+                                                const uint8_t *from)
+{
+    for (; op->kind != NATIVE_END; op++) {
+        uint8_t *at = object + op->offset;
+        if (op->kind <= NATIVE_BOOL) {
+            copy_bytes(at, from, op->size);
+            from += op->size;
+        } else if (op->kind == NATIVE_ENUM) {
+            fields_store(at, op->size, load_le32(from));
+            from += sizeof(uint32_t);
+        } else if (op->kind <= NATIVE_TERM) {
+            if ((from = native_get_bytes(op, at, r, from)) == NULL)
+                return NULL;
+        } else {
+            if ((from = native_get_array(op, object, r, from)) == NULL)
+                return NULL;
+            op += op->span - 1;
+        }
+    }
+    return from;
 }
 
 /* Gives a list its own elements, which are aligned, and which the program may change. */
@@ -213,30 +229,12 @@ static OFF_PATH const uint8_t *native_get_array(const struct native_op *op, uint
     return from;
 }
 
-static const uint8_t *native_get_object(const struct native_op *op, uint8_t *object, struct native_reader *r,
-                                        const uint8_t *from)
-{
-    for (; op->kind != NATIVE_END && from != NULL; op += op->span) {
-        uint8_t *at = object + op->offset;
-        if (op->kind <= NATIVE_BOOL) {
-            copy_bytes(at, from, op->size);
-            from += op->size;
-        } else if (op->kind == NATIVE_ENUM) {
-            fields_store(at, op->size, load_le32(from));
-            from += sizeof(uint32_t);
-        } else {
-            from = op->kind <= NATIVE_TERM ? native_get_bytes(op, at, r, from) : native_get_array(op, object, r, from);
-        }
-    }
-    return from;
-}
-
 bool native_read(const struct native_part *part, mesh_term frame, void *object, struct native_memory memory)
 {
     if (part->has_gaps)
-        memset(object, 0, part->size);
+        native_zero(object, part->size);
     const uint8_t *end =
         native_get_object(part->ops, object, &(struct native_reader){memory, 0}, frame.data + FRAME_HEAD_BYTES);
-    assert(end == NULL || end == frame.data + frame.len);
+    assert(!CHECKED_BUILD || end == NULL || end == frame.data + frame.len);
     return end != NULL;
 }

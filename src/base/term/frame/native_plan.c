@@ -30,7 +30,9 @@ struct native_sequence {
     size_t first;
     size_t last;  /* the index of its latest operation, if it has one */
     uint32_t end; /* of the latest value */
+    uint32_t fixed_bytes;
     bool has_gaps;
+    bool has_checks; /* it has more than numbers and bools */
 };
 
 static void native_add_value(struct native_compiler *c, struct native_sequence *s, const mesh_field *row, uint32_t at);
@@ -87,6 +89,8 @@ static void native_add_op(struct native_compiler *c, struct native_sequence *s, 
     struct native_op *last = native_op_count(c) > s->first ? native_op_at(c, s->last) : NULL;
     s->has_gaps |= op.offset != s->end;
     s->end = op.offset + covered;
+    s->fixed_bytes += op.kind <= NATIVE_BOOL ? op.size : sizeof(uint32_t) + 1;
+    s->has_checks |= op.kind > NATIVE_BOOL;
     if (op.kind == NATIVE_COPY && last != NULL && last->kind == NATIVE_COPY && last->offset + last->size == op.offset) {
         last->size += op.size;
         return;
@@ -120,7 +124,11 @@ static void native_add_array(struct native_compiler *c, struct native_sequence *
         (void)snprintf(opening, sizeof opening, "*%" PRIu32, row->capacity);
     native_add_text(c, opening);
     native_add_op(c, s,
-                  (struct native_op){kind, false, false, 1, at + row->offset, row->size, at + row->count_offset, row},
+                  (struct native_op){.kind = kind,
+                                     .offset = at + row->offset,
+                                     .size = row->size,
+                                     .count_offset = at + row->count_offset,
+                                     .row = row},
                   covered);
     struct native_sequence element = native_begin(c);
     native_add_value(c, &element, row, 0);
@@ -131,6 +139,7 @@ static void native_add_array(struct native_compiler *c, struct native_sequence *
     struct native_op *op = native_op_at(c, s->last);
     op->is_flat = is_flat;
     op->has_gaps = element.has_gaps;
+    op->fixed_bytes = element.fixed_bytes;
     op->span = (uint16_t)(native_op_count(c) - s->last);
     s->has_gaps |= kind == NATIVE_COUNTED || (kind == NATIVE_FIXED && element.has_gaps);
     c->has_lists |= kind == NATIVE_LIST;
@@ -204,7 +213,13 @@ static struct native_part native_end_part(struct native_compiler *c, struct nati
 {
     const bool is_flat = native_end(c, s, size), has_lists = c->has_lists;
     c->has_lists = false;
-    return (struct native_part){NULL, size, is_flat ? 0 : UINT32_MAX, s->has_gaps, has_lists};
+    return (struct native_part){.size = size,
+                                .flat_limit = is_flat ? 0 : UINT32_MAX,
+                                .fixed_bytes = s->fixed_bytes,
+                                .is_short = !s->has_checks && s->fixed_bytes - 1 < NATIVE_SHORT_BYTES &&
+                                            size <= NATIVE_SHORT_BYTES,
+                                .has_gaps = s->has_gaps,
+                                .has_lists = has_lists};
 }
 
 /* The padding between two arguments is no gap, since the method gets each by itself. */
@@ -237,6 +252,8 @@ static void native_finish(struct native_part *part, const struct native_op *ops,
 {
     const uint64_t limit = (uint64_t)FRAME_HEAD_BYTES + part->size + type->base;
     part->ops = ops;
+    part->base = type->base;
+    part->ratio = type->ratio;
     part->flat_limit = native_is_flat(part) && limit <= MESH_TERM_MAX_ELEMENTS ? (uint32_t)limit : UINT32_MAX;
 }
 
