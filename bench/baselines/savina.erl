@@ -378,7 +378,9 @@ shopper(Cart, Seed, Done, N, Sum) ->
     case collect(1, 0) =:= ?CART_LINES orelse Done =:= N - 1 of
         true ->
             Cart ! {check_out, self()},
-            receive {receipt, Lines, Letters, Cents} -> shopper(Cart, Drawn, Done + 1, N, Sum + Lines + Letters + Cents) end;
+            receive
+                {receipt, Lines, Letters, Cents} -> shopper(Cart, Drawn, Done + 1, N, Sum + Lines + Letters + Cents)
+            end;
         false ->
             shopper(Cart, Drawn, Done + 1, N, Sum)
     end.

@@ -71,7 +71,8 @@ def count(row: Row, programs: Path, keep: Path | None) -> int:
         profile = (keep or Path(scratch)) / f"{row.name}.callgrind"
         tool = ["valgrind", "-q", "--tool=callgrind", "--instr-atstart=no", f"--callgrind-out-file={profile}",
                 *(["--dump-instr=yes"] if keep else [])]
-        line = [*([] if row.faults else tool), str(programs / row.program), row.workload, str(row.size), str(row.rounds)]
+        program = [str(programs / row.program), row.workload, str(row.size), str(row.rounds)]
+        line = program if row.faults else tool + program
         try:
             done = subprocess.run(line, cwd=scratch, stdin=subprocess.DEVNULL, capture_output=True, text=True,
                                   timeout=LIMIT_S)

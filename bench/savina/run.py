@@ -150,7 +150,7 @@ def print_means(rows: list[dict[str, Sample]]) -> None:
 
 def compare(commands: Commands, names: list[str], cores: int, runs: int) -> None:
     for group, members in GROUPS.items():
-        rows = []
+        rows: list[dict[str, Sample]] = []
         for workload in (member for member in members if member.name in names):
             contenders = contenders_of(workload, commands)
             if not rows:

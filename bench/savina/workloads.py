@@ -54,7 +54,8 @@ def sum_of_records(n: int) -> int:
         return (ord(key[-2]) * 10 + ord(key[-1])) % 16
 
     archives = [archive(f"/{key}") for key in range(61)]
-    return sum(1024 + step % 1024 % 251 + archives[(7 * step + writer) % 61] for writer in range(10) for step in range(n))
+    records = itertools.product(range(10), range(n))
+    return sum(1024 + step % 1024 % 251 + archives[(7 * step + writer) % 61] for writer, step in records)
 
 
 def fibonacci(n: int) -> int:
