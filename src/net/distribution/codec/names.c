@@ -24,10 +24,11 @@ static int distribution_names_count_at(mesh_bytes name, bool (*is_forbidden)(uin
         return -1;
     for (size_t i = 0, n; i < name.len; i += n) {
         uint32_t c = 0;
-        n = utf8_read(text + i, name.len - i, &c);
-        if (n == 0 || is_forbidden(c))
+        const bool is_visible_ascii = text[i] > ' ' && text[i] < 0x7F; /* never forbidden */
+        n = is_visible_ascii ? 1 : utf8_read(text + i, name.len - i, &c);
+        if (!is_visible_ascii && (n == 0 || is_forbidden(c)))
             return -1;
-        at += c == '@';
+        at += text[i] == '@';
     }
     return at;
 }
