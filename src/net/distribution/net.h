@@ -4,11 +4,11 @@
  * needs no lock. After its handshake a connection becomes a *link*, owned by the worker that the hash of the peer's
  * name selects. That worker reads, writes, sends ticks and ends the link, and can directly run a message's recipient.
  *
- * For each peer, the callbacks run on the link's worker, between handlers, in this order: `up`; `message` or `expected`
- * for each message; `down` once. A new link to the peer comes up only after the old link's `down` has returned. These
- * callbacks and dial_failed must not block or run user code. They may call any function here except net_create,
- * net_stop, net_destroy, and net_send with a wait. No function invokes a callback synchronously, so a caller that does
- * not wait may hold locks that the callbacks take.
+ * For each peer, the callbacks run on the link's worker, between handlers, in this order: `up`; `message`, `expected`
+ * or `compact` for each message; `down` once. A new link to the peer comes up only after the old link's `down` has
+ * returned. These callbacks and dial_failed must not block or run user code. They may call any function here except
+ * net_create, net_stop, net_destroy, and net_send with a wait. No function invokes a callback synchronously, so a
+ * caller that does not wait may hold locks that the callbacks take.
  *
  * Links between C nodes are resumable (DIST_RESUME). When a connection breaks, both ends redial immediately and then
  * every 250 ms, and resend unacknowledged data; no callback reports this. A stalled connection is replaced in the same
@@ -34,6 +34,7 @@
 struct net;
 struct net_link;
 struct runtime;
+struct spin;
 struct worker;
 
 #define NET_PROBE_MS 3000u /* the default of net_options.probe_ms */
@@ -114,17 +115,21 @@ struct net_ops {
      * block_hold keeps them alive. */
     void (*message)(void *context, struct net_link *link, const struct control *control, struct block *hold);
 
-    /* Called instead of `message` for a packet that starts with the control tuple given to net_link_expect, and for
-     * compact frames (flags.h) on that link. The bytes are not validated. Return REFUSAL_TERM to end the link for a
+    /* Called instead of `message` for a packet that starts with the control tuple given to net_link_expect. The
+     * bytes are not validated. Return REFUSAL_TERM to end the link for a
      * protocol violation, or REFUSAL_TOO_BIG to skip the message. May be NULL if net_link_expect is not used. */
     enum refusal (*expected)(void *context, struct net_link *link, mesh_bytes message, struct block *hold);
+
+    /* Like `expected`, for a compact frame (flags.h) on such a link, with the link's net_link_user and its worker.
+     * MESH_ETOOBIG skips the message, and any other error ends the link. May be NULL if no peer sends such frames. */
+    int (*compact)(void *user, struct worker *w, mesh_bytes frame, struct block *hold);
 
     /* A message exceeded a limit and was skipped. *control is its prefix, with the atom `toobig` for each missing part,
      * which is enough to notify a waiting caller. If is_oversized is false, the message was skipped only for lack of
      * room. May be NULL. */
     void (*skipped)(void *context, struct net_link *link, const struct control *control, bool is_oversized);
 
-    /* Called instead of `skipped` for a compact frame, with its first bytes. May be NULL if `expected` is. */
+    /* Called instead of `skipped` for a compact frame, with its first bytes. May be NULL if `compact` is. */
     void (*skipped_compact)(void *context, struct net_link *link, mesh_bytes prefix);
 
     /* The link has ended. net_find no longer returns it, and sending on it gives MESH_ESTOPPED. */
@@ -276,9 +281,10 @@ int net_send(struct net_link *link, const struct outbox_message *m, uint32_t wai
  * next poll. The sender must send nothing else until it has the reply, or its messages could be reordered. */
 int net_send_packed(struct net_link *link, struct worker *w, const struct outbox_message *m);
 
-/* Appends a compact frame (a short encoding between C nodes) to output whose flush is already scheduled. Unless w
- * is NULL, the rules of net_send_packed apply. If it returns false, use that or net_send. */
-bool net_append(struct net_link *link, const struct worker *w, mesh_bytes head, mesh_bytes rest);
+/* Adds a compact frame (a short encoding between C nodes) of len bytes to output whose flush is already scheduled, and
+ * returns where the caller must write it. Sets *lock to a lock that the caller must then release, or to NULL. Unless w
+ * is NULL, the rules of net_send_packed apply. If it returns NULL, use that or net_send. */
+uint8_t *net_reserve(struct net_link *link, const struct worker *w, size_t len, struct spin **lock);
 
 /* Returns whether the send queue has room for such a message, or the link has ended. Thread-safe. It reserves nothing,
  * so each thread may add one message beyond the limit. */

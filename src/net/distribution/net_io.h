@@ -30,7 +30,7 @@
 
 enum {
     NET_READ_BYTES = 65536,
-    NET_BUFFER_BYTES = OUTBOX_SCRATCH_BYTES,
+    NET_BUFFER_BYTES = 4 * OUTBOX_SCRATCH_BYTES, /* only reads within large messages use all of it */
     NET_DEADLINE_CHECK_MS = 50,
     NET_RELOAD_MS = 5000,
     NET_DIAL_MS = 15000, /* a dial's timeout, counted from the end of its DNS lookup */

@@ -8,6 +8,7 @@
 #include "base/util/container_of.h"
 #include "base/util/hot_path.h"
 #include "base/util/log/limits.h"
+#include "base/util/minmax.h"
 #include "net/distribution/codec/control.h"
 #include "net/distribution/codec/flags.h"
 #include "net/distribution/net_io.h"
@@ -24,10 +25,14 @@ static bool net_link_is_expected(const struct net_link *link, mesh_bytes body)
     return e->len > 0 && body.len > e->len && memcmp(body.data, e->data, e->len) == 0;
 }
 
-static ON_PATH bool net_link_is_compact(const struct net_link *link, mesh_bytes body)
+static bool net_link_takes_compact(const struct net_link *link)
 {
-    return link->flags & DIST_COMPACT && link->expected.len > 0 && body.len > 0 &&
-           *(const uint8_t *)body.data < DIST_COMPACT_END;
+    return link->flags & DIST_COMPACT && link->expected.len > 0 && link->net->ops->compact != NULL;
+}
+
+static bool net_link_is_compact(const struct net_link *link, mesh_bytes body)
+{
+    return net_link_takes_compact(link) && body.len > 0 && *(const uint8_t *)body.data < DIST_COMPACT_END;
 }
 
 /* Reports a message that exceeds a limit. The message is lost, but the link stays up. */
@@ -73,12 +78,33 @@ static OFF_PATH enum refusal net_link_deliver_term(struct net_link *link, const 
     return why;
 }
 
-static ON_PATH enum refusal net_link_deliver(struct net_link *link, const struct frame *frame)
+static enum refusal net_link_refusal_of(int error)
 {
-    struct net *net = link->net;
+    return error == MESH_OK ? REFUSAL_NONE : error == MESH_ETOOBIG ? REFUSAL_TOO_BIG : REFUSAL_TERM;
+}
+
+static enum refusal net_link_deliver(struct net_link *link, const struct frame *frame)
+{
     if (net_link_is_compact(link, frame->body))
-        return net->ops->expected(net->context, link, frame->body, frame->block);
+        return net_link_refusal_of(link->net->ops->compact(link->user, link->part->worker, frame->body, frame->block));
     return net_link_deliver_term(link, frame);
+}
+
+/* Delivers the compact frames at the start of the input, which is the usual input from a C node, and counts them. Stops
+ * after one that fails, and returns why the link must end, if it must. */
+static PATH_ENTRY OFF_PATH enum refusal net_link_feed_compact(struct net_link *link, mesh_bytes *input, size_t *count)
+{
+    int (*const deliver)(void *, struct worker *, mesh_bytes, struct block *) = link->net->ops->compact;
+    mesh_bytes in = *input, body;
+    int rc = MESH_OK;
+    while (frame_read_whole(&link->reader, &in, DIST_COMPACT_END, &body) &&
+           (rc = deliver(link->user, link->part->worker, body, NULL)) == MESH_OK)
+        ++*count;
+    *input = in;
+    if (rc != MESH_ETOOBIG)
+        return net_link_refusal_of(rc);
+    net_link_skip_message(link, body, body.len, REFUSAL_TOO_BIG);
+    return REFUSAL_NONE;
 }
 
 /* Handles an acknowledgement. The first on a new connection sets the offset from which output is resent. */
@@ -120,6 +146,9 @@ size_t link_feed(struct net_link *link, mesh_bytes in)
     bool large = false;
     worker_clock(link->part->worker); /* one clock read for all this input; call deadlines count from it */
     while (why == REFUSAL_NONE && event != FRAME_END) {
+        if (net_link_takes_compact(link) && frame_reader_is_idle(&link->reader) &&
+            (why = net_link_feed_compact(link, &in, &messages)) != REFUSAL_NONE)
+            break;
         event = frame_read(&link->reader, &in, &frame, &why);
         if (event == FRAME_MORE)
             break;
@@ -196,10 +225,12 @@ static void net_link_pause_reading(struct net_link *link)
         uv_timer_start(&part->pause, net_link_on_pause_over, READ_DELAY_MS, 0);
 }
 
+/* A packet that spans two reads is copied once more, so a large message is read several fragments at a time. */
 static size_t net_link_read_size(const struct net_link *link, size_t allowance)
 {
     const size_t min_bytes = channel_read_min_bytes(&link->channel);
-    return allowance < min_bytes ? min_bytes : allowance < NET_READ_BYTES ? allowance : NET_READ_BYTES;
+    const bool is_large = link->reader.unfinished_count > 0 || link->pace.message_bytes > FRAME_PIECE_BYTES / 2;
+    return max_u64(min_bytes, min_u64(allowance, is_large ? NET_BUFFER_BYTES : NET_READ_BYTES));
 }
 
 bool link_read_some(struct net_link *link)

@@ -64,15 +64,20 @@ static int net_link_put(struct net_link *link, const struct outbox_message *m)
     return error;
 }
 
-ON_PATH bool net_append(struct net_link *link, const struct worker *w, mesh_bytes head, mesh_bytes rest)
+ON_PATH uint8_t *net_reserve(struct net_link *link, const struct worker *w, size_t len, struct spin **lock)
 {
-    if (w != NULL && w != link->part->worker) /* a pack that has a chunk is queued */
-        return atomic_load_explicit(&link->takes_packs, memory_order_relaxed) &&
-               outbox_pack_append(&link->packs[w->index].pack, head, rest);
+    if (w != NULL && w != link->part->worker) { /* a pack that has a chunk is queued */
+        *lock = NULL;
+        return atomic_load_explicit(&link->takes_packs, memory_order_relaxed)
+                   ? outbox_pack_reserve(&link->packs[w->index].pack, len)
+                   : NULL;
+    }
+    *lock = &link->lock;
     spin_lock(&link->lock);
-    const bool appended = link->flush_queued && !link->outbox_closed && outbox_append(&link->outbox, head, rest);
-    spin_unlock(&link->lock);
-    return appended;
+    uint8_t *to = link->flush_queued && !link->outbox_closed ? outbox_reserve_frame(&link->outbox, len) : NULL;
+    if (to == NULL)
+        spin_unlock(&link->lock);
+    return to;
 }
 
 static void net_link_put_pack(struct net_link *link, struct outbox_pack *pack)

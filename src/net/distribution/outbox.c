@@ -8,6 +8,7 @@
 #include <mesh/error.h>
 #include <mesh/term.h>
 
+#include "base/containers/buffers.h"
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
 #include "base/util/hot_path.h"
@@ -16,6 +17,14 @@
 #include "net/distribution/outbox_item.h"
 
 enum { OUTBOX_CHUNK_BYTES = 16384, PACKED_BYTES = 1024 };
+
+void outbox_free_item(struct outbox_item *item)
+{
+    if (item->is_buffer)
+        buffers_put(item, sizeof *item + item->cap);
+    else
+        free(item);
+}
 
 void outbox_free_large(struct outbox_item *item)
 {
@@ -106,9 +115,10 @@ static ON_PATH struct outbox_list *outbox_list_for(struct outbox *o, const struc
 static OFF_PATH struct outbox_item *outbox_create_chunk(size_t len)
 {
     size_t cap = len > OUTBOX_CHUNK_BYTES ? len : OUTBOX_CHUNK_BYTES;
-    struct outbox_item *chunk = malloc(sizeof *chunk + cap);
+    struct outbox_item *chunk = buffers_get(sizeof *chunk + cap);
     if (chunk == NULL)
         return NULL;
+    chunk->is_buffer = true;
     chunk->large = chunk->raw = chunk->marked = chunk->piece = false;
     chunk->len = chunk->owed = 0;
     chunk->cap = cap;
@@ -227,7 +237,7 @@ static OFF_PATH int outbox_put_large(struct outbox *o, const struct outbox_messa
     const mesh_bytes message = m->block ? m->message : bytes_pack(&end, m->message);
     item->block = m->block ? block_hold(m->block) : NULL;
     item->large = true;
-    item->raw = item->marked = item->piece = false;
+    item->raw = item->marked = item->piece = item->is_buffer = false;
     item->atoms = NULL;
     item->len = control.len + message.len;
     item->owed = outbox_owed_of(m, item->len);
@@ -317,31 +327,31 @@ ON_PATH int outbox_put(struct outbox *o, const struct outbox_message *m)
 
 /* ---- packs ------------------------------------------------------------------------------------------------------- */
 
-/* Appends a packet to a chunk. Returns false if there is no chunk, or it has no room. */
-static ON_PATH bool outbox_chunk_add(struct outbox_item *chunk, mesh_bytes control, mesh_bytes message)
+/* Appends a packet with a body of len bytes, and returns its place. Returns NULL without a chunk, or room in it. */
+static ON_PATH uint8_t *outbox_chunk_add(struct outbox_item *chunk, size_t len)
 {
-    const size_t len = FRAME_WHOLE_BYTES + control.len + message.len;
-    if (chunk == NULL || chunk->cap - chunk->len < len)
-        return false;
-    chunk->len += len;
-    chunk->owed += len;
-    frame_put_whole(chunk->bytes + chunk->len - len, control, message);
-    return true;
+    if (chunk == NULL || chunk->cap - chunk->len < FRAME_WHOLE_BYTES + len)
+        return NULL;
+    uint8_t *packet = chunk->bytes + chunk->len;
+    chunk->len += FRAME_WHOLE_BYTES + len;
+    chunk->owed += FRAME_WHOLE_BYTES + len;
+    return frame_put_whole_header(packet, len);
 }
 
-ON_PATH bool outbox_append(struct outbox *o, mesh_bytes head, mesh_bytes rest)
+ON_PATH uint8_t *outbox_reserve_frame(struct outbox *o, size_t len)
 {
-    if (!outbox_takes_packs(o) || !outbox_chunk_add(outbox_list_last(&o->ready), head, rest))
-        return false;
-    o->bytes += FRAME_WHOLE_BYTES + head.len + rest.len;
-    o->enqueued += FRAME_WHOLE_BYTES + head.len + rest.len;
+    uint8_t *to = outbox_takes_packs(o) ? outbox_chunk_add(outbox_list_last(&o->ready), len) : NULL;
+    if (to == NULL)
+        return NULL;
+    o->bytes += FRAME_WHOLE_BYTES + len;
+    o->enqueued += FRAME_WHOLE_BYTES + len;
     o->owed.queues_one_way = true;
-    return true;
+    return to;
 }
 
-ON_PATH bool outbox_pack_append(struct outbox_pack *pack, mesh_bytes head, mesh_bytes rest)
+ON_PATH uint8_t *outbox_pack_reserve(struct outbox_pack *pack, size_t len)
 {
-    return outbox_chunk_add(pack->chunk, head, rest);
+    return outbox_chunk_add(pack->chunk, len);
 }
 
 bool outbox_pack_add(struct outbox_pack *pack, const struct outbox_message *m)
@@ -350,7 +360,10 @@ bool outbox_pack_add(struct outbox_pack *pack, const struct outbox_message *m)
         return false;
     if (pack->chunk == NULL)
         pack->chunk = outbox_create_chunk(0);
-    return outbox_chunk_add(pack->chunk, m->control, m->message);
+    uint8_t *to = outbox_chunk_add(pack->chunk, m->control.len + m->message.len);
+    if (to != NULL)
+        bytes_put(bytes_put(to, m->control.data, m->control.len), m->message.data, m->message.len);
+    return to != NULL;
 }
 
 ON_PATH bool outbox_takes_packs(const struct outbox *o)
@@ -370,7 +383,8 @@ void outbox_put_pack(struct outbox *o, struct outbox_pack *pack)
 
 void outbox_pack_fini(struct outbox_pack *pack)
 {
-    free(pack->chunk);
+    if (pack->chunk != NULL)
+        outbox_free_item(pack->chunk);
     pack->chunk = NULL;
 }
 
@@ -518,7 +532,7 @@ static struct outbox_item *outbox_encode_chunk(struct outbox_item *chunk, struct
         at += len;
     }
     encoded->len = (size_t)(to - encoded->bytes);
-    free(chunk);
+    outbox_free_item(chunk);
     return encoded;
 }
 
@@ -612,6 +626,6 @@ void outbox_finish(struct outbox *o, struct outbox_batch *batch)
     if (o->retains)
         outbox_sent_retain(o, batch);
     while (batch->chunks.first != NULL)
-        free(outbox_list_take(&batch->chunks));
+        outbox_free_item(outbox_list_take(&batch->chunks));
     batch->at = batch->count = 0;
 }

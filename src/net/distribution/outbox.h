@@ -136,8 +136,9 @@ void outbox_fini(struct outbox *o);
  * MESH_EBUSY (the queue is full), MESH_ETOOBIG (over max_message), MESH_ENOMEM. */
 int outbox_put(struct outbox *o, const struct outbox_message *m);
 
-/* Enqueues a compact frame if it fits into the last chunk, which is the common case. Otherwise returns false. */
-bool outbox_append(struct outbox *o, mesh_bytes head, mesh_bytes rest);
+/* Enqueues a compact frame of len bytes if it fits into the last chunk, which is the common case. Returns where the
+ * caller must write it, or NULL. */
+uint8_t *outbox_reserve_frame(struct outbox *o, size_t len);
 
 /* Small messages collected outside the outbox and enqueued together. All zero means empty. They keep their order, but
  * messages enqueued directly in the meantime overtake them. */
@@ -148,8 +149,8 @@ struct outbox_pack {
 /* Adds a message to the pack. Returns false if the message is too large for a pack, or the pack is full. */
 bool outbox_pack_add(struct outbox_pack *pack, const struct outbox_message *m);
 
-/* Adds a compact frame to a pack that is not empty. Returns false if it is, or has no room. */
-bool outbox_pack_append(struct outbox_pack *pack, mesh_bytes head, mesh_bytes rest);
+/* Like outbox_reserve_frame, for a pack. It fails if the pack is empty. */
+uint8_t *outbox_pack_reserve(struct outbox_pack *pack, size_t len);
 
 /* Whether a pack may be enqueued now: there is room, and no large message is pending that it could overtake. */
 bool outbox_takes_packs(const struct outbox *o);

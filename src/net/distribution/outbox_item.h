@@ -10,10 +10,11 @@
 struct outbox_item {
     struct outbox_item *next;
     bool large;
-    bool raw;    /* the item is sent without the atom cache; for a large message, from its next fragment on */
-    bool marked; /* outbox_count_owed has marked the item, and counts only marked items */
-    size_t owed; /* the bytes that count as lost if the link ends now, without fragments already written */
-    size_t len;  /* the used part of `bytes`; for a large message, the size of control and message */
+    bool is_buffer; /* the item is a chunk from buffers_get; any other is from malloc */
+    bool raw;       /* the item is sent without the atom cache; for a large message, from its next fragment on */
+    bool marked;    /* outbox_count_owed has marked the item, and counts only marked items */
+    size_t owed;    /* the bytes that count as lost if the link ends now, without fragments already written */
+    size_t len;     /* the used part of `bytes`; for a large message, the size of control and message */
     size_t cap;
     uint64_t sequence; /* the position of a large message or a fence among all enqueued messages */
 
@@ -79,6 +80,9 @@ static inline void outbox_list_move(struct outbox_list *to, struct outbox_list *
     to->tail = from->tail;
     outbox_list_init(from);
 }
+
+/* Frees the memory of an item itself. */
+void outbox_free_item(struct outbox_item *item);
 
 /* Frees a large message. */
 void outbox_free_large(struct outbox_item *item);

@@ -28,7 +28,7 @@ void outbox_free_sent(struct outbox_item *item)
 {
     if (item->piece && item->ends != NULL)
         outbox_free_large(item->ends);
-    free(item);
+    outbox_free_item(item);
 }
 
 void outbox_sent_record(struct outbox_batch *batch, struct outbox_item *item, size_t owed)
@@ -59,7 +59,7 @@ static void outbox_sent_add(struct outbox *o, struct outbox_item *item)
     memcpy(last->bytes + last->len, item->bytes, item->len);
     last->len += item->len;
     last->owed += item->owed;
-    free(item);
+    outbox_free_item(item);
 }
 
 /* Frees the items that are fully acknowledged. */
@@ -81,7 +81,7 @@ void outbox_sent_retain(struct outbox *o, struct outbox_batch *batch)
     while (batch->chunks.first != NULL) {
         struct outbox_item *item = outbox_list_take(&batch->chunks);
         if (item->raw)
-            free(item);
+            outbox_free_item(item);
         else
             outbox_sent_add(o, item);
     }

@@ -35,11 +35,8 @@ struct node_link *link_hold(struct node_link *link)
     return link;
 }
 
-void link_drop(struct node_link *link)
+static OFF_PATH void link_free(struct node_link *link)
 {
-    /* Acquire-release: other owners' accesses happen before the free. */
-    if (link == NULL || atomic_fetch_sub_explicit(&link->refs, 1, memory_order_acq_rel) > 1)
-        return;
     link->m->transport.ops->release(link->peer);
     block_release(link->place);
     straggler_set_clear(&link->stragglers.listed);
@@ -48,6 +45,13 @@ void link_drop(struct node_link *link)
     straggler_set_clear(&link->barrier.arriving);
     free(atomic_load_explicit(&link->types, memory_order_relaxed));
     free(link);
+}
+
+void link_drop(struct node_link *link)
+{
+    /* Acquire-release: other owners' accesses happen before the free. */
+    if (link != NULL && atomic_fetch_sub_explicit(&link->refs, 1, memory_order_acq_rel) == 1)
+        link_free(link);
 }
 
 ON_PATH void link_hold_share(struct node_link *link, uint32_t share)
@@ -98,6 +102,7 @@ void node_link_up(struct mesh_node *node, mesh_bytes name, uint32_t creation, en
     up->compact = kind == CLUSTER_C && m->transport.ops->has_compact != NULL && m->transport.ops->has_compact(peer);
     up->full_compact =
         up->compact && m->transport.ops->has_full_compact != NULL && m->transport.ops->has_full_compact(peer);
+    up->compact_max = up->full_compact ? node->runtime.options.max_message : 0;
     up->place = result_encode_node(name, creation);
     up->self.creation = creation;
     memcpy(up->self.node, name.data, name.len < MESH_NAME_SIZE ? name.len : MESH_NAME_SIZE - 1);
@@ -292,25 +297,34 @@ static OFF_PATH int link_receive_other(struct node_link *link, mesh_bytes messag
     return rc == MESH_ENOMATCH ? link_queue_message(link, message) : rc;
 }
 
-static uint64_t link_reply_number(mesh_bytes message)
+static OFF_PATH int link_note_error(struct node_link *link, int rc)
 {
-    return compact_is_frame(message) ? compact_reply_number(message) : envelope_reply_number(message);
+    if (rc == MESH_EBADTERM || rc == MESH_ETOOBIG) {
+        pthread_mutex_lock(&link->m->lock);
+        link->m->stats.malformed++;
+        pthread_mutex_unlock(&link->m->lock);
+    }
+    return rc;
 }
 
-static PATH_ENTRY OFF_PATH int link_receive(struct node_link *link, struct worker *w, mesh_bytes message,
-                                            struct block *block, bool may_batch)
+/* Lets a payload share the block in which it has arrived (payload_set_slow). */
+static ON_PATH void link_lend_block(mesh_term *payload, struct block *block)
+{
+    if (__builtin_expect(block != NULL, 0))
+        payload->owner = block;
+}
+
+/* Handles any message. */
+static OFF_PATH int link_receive(struct node_link *link, struct worker *w, mesh_bytes message, struct block *block)
 {
     struct envelope e;
-    struct membership *m = link->m;
-    if (may_batch && reply_batches_add(link, w, link_reply_number(message), message))
-        return MESH_OK;
     if (link->kind != CLUSTER_C)
         return MESH_OK;
-    const size_t max_bytes = m->runtime->options.max_message;
-    int rc = link->compact && compact_is_frame(message) ? compact_read(message, link->full_compact ? max_bytes : 0, &e)
-                                                        : envelope_read(message, max_bytes, &e);
-    if (__builtin_expect(block != NULL, 0) && rc == MESH_OK && e.op <= ENVELOPE_REPLY)
-        (e.op == ENVELOPE_REPLY ? &e.value : &e.payload)->owner = block; /* payload_set_slow then shares the block */
+    int rc = link->compact && compact_is_frame(message)
+                 ? compact_read(message, link->compact_max, &e)
+                 : envelope_read(message, link->m->runtime->options.max_message, &e);
+    if (rc == MESH_OK && e.op <= ENVELOPE_REPLY)
+        link_lend_block(e.op == ENVELOPE_REPLY ? &e.value : &e.payload, block);
     if (rc == MESH_OK && e.op == ENVELOPE_OTHER)
         rc = link_receive_other(link, message);
     else if (rc == MESH_OK && e.op <= ENVELOPE_CAST)
@@ -321,12 +335,55 @@ static PATH_ENTRY OFF_PATH int link_receive(struct node_link *link, struct worke
         rc = link_receive_sync(link, &e);
     else if (rc == MESH_OK)
         relay_handle_reply(link, w, &e);
-    if (rc == MESH_EBADTERM || rc == MESH_ETOOBIG) {
-        pthread_mutex_lock(&m->lock);
-        m->stats.malformed++;
-        pthread_mutex_unlock(&m->lock);
-    }
-    return rc;
+    return rc == MESH_OK ? rc : link_note_error(link, rc);
+}
+
+/* The fast path of link_receive, for a compact request of a class that the link has cached. */
+static PATH_ENTRY OFF_PATH int link_receive_request(struct node_link *link, struct worker *w, mesh_bytes frame,
+                                                    struct block *block)
+{
+    struct compact_request r;
+    struct chain_entry chain[MESSAGE_CHAIN_MAX];
+    mesh_term payload;
+    struct class *class = compact_open_request(frame, &r, chain, &payload) && link->m->node->rights == NULL
+                              ? relay_cached_class(link, r.module, r.capability)
+                              : NULL;
+    if (__builtin_expect(class == NULL, 0))
+        return link_receive(link, w, frame, block);
+    const int rc = compact_check(frame, r.init_arg, payload, link->compact_max);
+    if (__builtin_expect(rc != MESH_OK, 0))
+        return link_note_error(link, rc);
+    link_lend_block(&payload, block);
+    request_receive_compact(link, w, frame, class, &r, payload);
+    return MESH_OK;
+}
+
+/* The fast path of link_receive, for a compact reply. */
+static PATH_ENTRY OFF_PATH int link_receive_reply(struct node_link *link, struct worker *w, mesh_bytes frame,
+                                                  struct block *block)
+{
+    struct compact_reply r;
+    const int rc = compact_open_reply(frame, &r) ? compact_check(frame, (mesh_bytes){0}, r.value, link->compact_max)
+                                                 : MESH_EBADTERM;
+    if (__builtin_expect(rc != MESH_OK, 0))
+        return link_note_error(link, rc);
+    link_lend_block(&r.value, block);
+    relay_handle_compact_reply(link, w, &r);
+    return MESH_OK;
+}
+
+static ON_PATH int link_dispatch(struct node_link *link, struct worker *w, mesh_bytes message, struct block *block)
+{
+    if (!link->compact || !compact_is_frame(message))
+        return link_receive(link, w, message, block);
+    return (compact_is_reply(message) ? link_receive_reply : link_receive_request)(link, w, message, block);
+}
+
+/* Passes a reply to the worker that has made its call, and handles any other message. */
+static OFF_PATH int link_batch_or_dispatch(struct node_link *link, struct worker *w, mesh_bytes message)
+{
+    const uint64_t number = compact_is_frame(message) ? compact_reply_number(message) : envelope_reply_number(message);
+    return reply_batches_add(link, w, number, message) ? MESH_OK : link_dispatch(link, w, message, NULL);
 }
 
 int node_link_message(struct node_link *link, struct worker *w, mesh_bytes message)
@@ -336,14 +393,16 @@ int node_link_message(struct node_link *link, struct worker *w, mesh_bytes messa
 
 int node_link_message_in(struct node_link *link, struct worker *w, mesh_bytes message, struct block *block)
 {
-    return link_receive(link, w, message, block, block == NULL && link->m->replies.count > 1);
+    const bool may_batch =
+        link->m->replies.count > 1 && block == NULL && (!compact_is_frame(message) || compact_is_reply(message));
+    return may_batch ? link_batch_or_dispatch(link, w, message) : link_dispatch(link, w, message, block);
 }
 
 void link_handle_reply(struct node_link *link, struct worker *w, mesh_bytes message)
 {
     if (link->kind == CLUSTER_BEAM)
         beam_handle_reply(link, w, message);
-    else if (link_receive(link, w, message, NULL, false) != MESH_OK)
+    else if (link_dispatch(link, w, message, NULL) != MESH_OK)
         link->m->transport.ops->close(link->peer);
 }
 

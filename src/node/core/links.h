@@ -36,8 +36,9 @@ struct node_link {
     mesh_pid self;       /* the peer's identity; only `node` and `creation` (its run number) are set */
     uint64_t hash;       /* identifies this run of the peer (membership_hash_node) */
     enum cluster_kind kind;
-    bool compact;      /* both ends support compact frames */
-    bool full_compact; /* the frames may have any length, and carry typed values */
+    uint32_t compact_max; /* the max_bytes of compact_read: this node's max_message, or 0 without full_compact */
+    bool compact;         /* both ends support compact frames */
+    bool full_compact;    /* the frames may have any length, and carry typed values */
 
     _Atomic(struct pending_calls *) calls; /* the peer's pending-call table; read it with link_pending */
     _Atomic(struct peer_types *) types;    /* the peer's numbers for types; NULL until one is needed */

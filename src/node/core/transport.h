@@ -20,6 +20,7 @@
 #include "net/distribution/codec/control.h"
 
 struct mesh_node;
+struct spin;
 struct worker;
 
 /* Opaque to the transport, and valid from node_link_up to node_link_down. */
@@ -50,9 +51,10 @@ struct transport_ops {
      * is short (ENCODED_INLINE_BYTES) and must be copied. Errors: MESH_EBUSY (backlog full), MESH_ETOOBIG, MESH_ENOMEM,
      * MESH_ENOPROCESS (the link is down, and node_link_down was or will be called). */
     int (*send)(void *peer, mesh_bytes message, struct block *block, struct send_options opts);
-    /* A faster `send` for a compact frame, which is copied from its two parts; `batch` is as in send_options. It takes
-     * only a leaf lock, and allocates nothing. False: use `send` instead. May be NULL. */
-    bool (*append)(void *peer, mesh_bytes head, mesh_bytes rest, const struct worker *batch);
+    /* A faster `send` for a compact frame of len bytes; `batch` is as in send_options. Returns where to write it. Sets
+     * *lock to a leaf lock that the caller must then release, or to NULL. Allocates nothing. Returns NULL, and holds no
+     * lock, if `send` must be used instead. May be NULL. */
+    uint8_t *(*reserve)(void *peer, size_t len, const struct worker *batch, struct spin **lock);
     /* Sends a control message to a BEAM node, from the pid that this node uses for requests (PIDS_REQUESTS). Its terms
      * are valid only during the call. Errors as for `send`. NULL if the transport has no BEAM peers. */
     int (*send_control)(void *peer, const struct control *message, struct send_options opts);

@@ -184,6 +184,12 @@ static enum refusal link_on_expected(void *context, struct net_link *link, mesh_
     return rc == MESH_OK ? REFUSAL_NONE : rc == MESH_ETOOBIG ? REFUSAL_TOO_BIG : REFUSAL_TERM;
 }
 
+/* Only a member's link expects messages, and so gets compact frames. */
+static int link_on_compact(void *user, struct worker *w, mesh_bytes frame, struct block *hold)
+{
+    return node_link_message_in(((const struct junction_peer *)user)->member, w, frame, hold);
+}
+
 /* Handles a message that was too large: delivers a short error in its place, where possible. */
 static void link_on_skipped(void *context, struct net_link *link, const struct control *control, bool is_oversized)
 {
@@ -208,7 +214,7 @@ static void link_on_skipped_compact(void *context, struct net_link *link, mesh_b
 {
     struct junction_peer *p = net_link_user(link);
     (void)context;
-    if (p->member != NULL && !oversized_handle_compact(p, thread_slot_current()->worker, prefix))
+    if (!oversized_handle_compact(p, thread_slot_current()->worker, prefix))
         net_abort(link);
 }
 
@@ -286,6 +292,7 @@ const struct net_ops junction_net_ops = {.created = junction_created,
                                          .up = link_on_up,
                                          .message = link_on_message,
                                          .expected = link_on_expected,
+                                         .compact = link_on_compact,
                                          .skipped = link_on_skipped,
                                          .skipped_compact = link_on_skipped_compact,
                                          .down = link_on_down,
@@ -391,9 +398,10 @@ static int link_transport_send(void *peer, mesh_bytes message, struct block *blo
     return link_map_error(opts.batch != NULL ? net_send_packed(p->link, opts.batch, &m) : net_send(p->link, &m, 0));
 }
 
-static PATH_ENTRY bool link_transport_append(void *peer, mesh_bytes head, mesh_bytes rest, const struct worker *batch)
+static PATH_ENTRY uint8_t *link_transport_reserve(void *peer, size_t len, const struct worker *batch,
+                                                  struct spin **lock)
 {
-    return net_append(((struct junction_peer *)peer)->link, batch, head, rest);
+    return net_reserve(((struct junction_peer *)peer)->link, batch, len, lock);
 }
 
 static int link_transport_send_control(void *peer, const struct control *message, struct send_options opts)
@@ -476,7 +484,7 @@ static int link_transport_ask(void *context, const char *peer, const char *funct
 }
 
 const struct transport_ops junction_transport_ops = {.send = link_transport_send,
-                                                     .append = link_transport_append,
+                                                     .reserve = link_transport_reserve,
                                                      .send_control = link_transport_send_control,
                                                      .has_room = link_transport_has_room,
                                                      .has_compact = link_transport_has_compact,

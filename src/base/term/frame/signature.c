@@ -256,7 +256,10 @@ static bool signature_end_part(struct signature_parser *p, size_t first, struct 
                                struct frame_part *part)
 {
     signature_add_step(p, FRAME_STEP_END, 0, &cost);
-    *part = (struct frame_part){&p->steps[first], (uint32_t)cost.term, (uint32_t)p->ratio};
+    *part = (struct frame_part){&p->steps[first], (uint32_t)cost.term, (uint32_t)p->ratio, (uint32_t)cost.frame};
+    for (size_t i = first; i < p->step_count; i++)
+        if (p->steps[i].kind > FRAME_STEP_FLOAT && p->steps[i].kind != FRAME_STEP_ARRAY)
+            part->numbers_len = UINT32_MAX;
     const bool is_bounded = cost.term <= MESH_TERM_MAX_BYTES && p->ratio <= MESH_TERM_MAX_BYTES;
     p->ratio = 1;
     return is_bounded;

@@ -34,6 +34,7 @@ struct frame_step {
 struct frame_part {
     const struct frame_step *steps; /* NULL: the type has no result */
     uint32_t base, ratio;
+    uint32_t numbers_len; /* the bytes of the values if all are numbers, so that any bytes are valid; else UINT32_MAX */
 };
 
 struct frame_type {

@@ -143,12 +143,22 @@ bool frame_fits(mesh_term frame, size_t max_bytes)
            frame_scan_all(&(struct frame_scan){.rest = frame_values_of(frame), .is_trusted = true}, head, max_bytes);
 }
 
-bool frame_check(uint32_t head, mesh_bytes values, size_t max_bytes)
+static OFF_PATH bool frame_check_steps(uint32_t head, mesh_bytes values, size_t max_bytes)
+{
+    return frame_scan_all(&(struct frame_scan){.rest = {values.len > 0 ? values.data : "", values.len}}, head,
+                          max_bytes);
+}
+
+ON_PATH bool frame_check(uint32_t head, mesh_bytes values, size_t max_bytes)
 {
     const uint8_t tag = (uint8_t)head;
-    return tag >= FRAME_TAG_MESSAGE && tag <= FRAME_TAG_CALL &&
-           frame_scan_all(&(struct frame_scan){.rest = {values.len > 0 ? values.data : "", values.len}}, head,
-                          max_bytes);
+    if (tag < FRAME_TAG_MESSAGE || tag > FRAME_TAG_CALL)
+        return false;
+    const struct frame_part *part = frame_part_for(head);
+    if (values.len == part->numbers_len && part->steps != NULL &&
+        FRAME_HEAD_BYTES + values.len + part->base <= min_u64(max_bytes, MESH_TERM_MAX_ELEMENTS))
+        return true;
+    return frame_check_steps(head, values, max_bytes);
 }
 
 /* ---- Writing the term of a valid frame ---- */

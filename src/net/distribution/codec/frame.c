@@ -478,17 +478,21 @@ static enum frame_event frame_read_one(struct frame_reader *reader, mesh_bytes *
     return frame_parse_packet(reader, frame_consume(in, reader->packet_len), out);
 }
 
-/* Reads the common packet, a complete and unfragmented message without cached atoms. Returns false for any other. */
-static ON_PATH bool frame_read_fast(struct frame_reader *reader, mesh_bytes *in, struct frame *out)
+ON_PATH bool frame_reader_is_idle(const struct frame_reader *reader)
+{
+    return reader->length_len == 0 && reader->delivered == NULL && !reader->refused && !reader->plain;
+}
+
+ON_PATH bool frame_read_whole(struct frame_reader *reader, mesh_bytes *in, unsigned first_end, mesh_bytes *body)
 {
     const uint8_t *p = in->data;
-    if (in->len <= FRAME_WHOLE_BYTES || reader->length_len != 0 || reader->delivered != NULL || reader->refused ||
-        reader->plain || p[4] != TAG_VERSION || p[5] != HEADER_WHOLE || p[6] != 0)
+    if (in->len <= FRAME_WHOLE_BYTES || (load_le32(p + 4) & 0xffffff) != (TAG_VERSION | HEADER_WHOLE << 8) ||
+        p[FRAME_WHOLE_BYTES] >= first_end)
         return false;
     const size_t len = sizeof reader->length + load_be32(p);
     if (len <= FRAME_WHOLE_BYTES || len > in->len || len > reader->limits.max_message)
         return false;
-    *out = (struct frame){.body = {p + FRAME_WHOLE_BYTES, len - FRAME_WHOLE_BYTES}};
+    *body = (mesh_bytes){p + FRAME_WHOLE_BYTES, len - FRAME_WHOLE_BYTES};
     reader->received += frame_consume(in, len).len;
     return true;
 }
@@ -514,7 +518,11 @@ static OFF_PATH enum frame_event frame_read_slow(struct frame_reader *reader, me
 
 ON_PATH enum frame_event frame_read(struct frame_reader *reader, mesh_bytes *in, struct frame *out, enum refusal *why)
 {
-    return frame_read_fast(reader, in, out) ? FRAME_MESSAGE : frame_read_slow(reader, in, out, why);
+    mesh_bytes body;
+    if (!frame_reader_is_idle(reader) || !frame_read_whole(reader, in, UINT8_MAX + 1, &body))
+        return frame_read_slow(reader, in, out, why);
+    *out = (struct frame){.body = body};
+    return FRAME_MESSAGE;
 }
 
 /* ---- writing ----------------------------------------------------------------------------------------------------- */
@@ -531,14 +539,20 @@ int frame_writer_init(struct frame_writer *writer, mesh_bytes control, mesh_byte
     return MESH_OK;
 }
 
-ON_PATH void frame_put_whole(uint8_t *to, mesh_bytes control, mesh_bytes message)
+ON_PATH uint8_t *frame_put_whole_header(uint8_t *to, size_t len)
 {
-    store_be32(to, (uint32_t)(WHOLE_HEADER_BYTES + control.len + message.len));
+    store_be32(to, (uint32_t)(WHOLE_HEADER_BYTES + len));
     to[4] = TAG_VERSION;
     to[5] = HEADER_WHOLE;
     to[6] = 0;
-    copy_bytes(to + FRAME_WHOLE_BYTES, control.data, control.len);
-    copy_bytes(to + FRAME_WHOLE_BYTES + control.len, message.data, message.len);
+    return to + FRAME_WHOLE_BYTES;
+}
+
+ON_PATH void frame_put_whole(uint8_t *to, mesh_bytes control, mesh_bytes message)
+{
+    to = frame_put_whole_header(to, control.len + message.len);
+    copy_bytes(to, control.data, control.len);
+    copy_bytes(to + control.len, message.data, message.len);
 }
 
 size_t frame_plain_bytes(mesh_bytes control, mesh_bytes message)

@@ -128,6 +128,13 @@ void frame_reader_rewind(struct frame_reader *reader);
  * entirely within *in is not copied, unless it uses cached atoms. */
 enum frame_event frame_read(struct frame_reader *reader, mesh_bytes *in, struct frame *out, enum refusal *why);
 
+/* Whether the reader is between two packets, and supports fragments. frame_read_whole leaves it so. */
+bool frame_reader_is_idle(const struct frame_reader *reader);
+
+/* The fast path of frame_read, for an idle reader. It reads a complete and unfragmented message without cached atoms,
+ * whose first byte is below `first_end`. For any other input it returns false, and consumes nothing. */
+bool frame_read_whole(struct frame_reader *reader, mesh_bytes *in, unsigned first_end, mesh_bytes *body);
+
 /* ---- writing ----------------------------------------------------------------------------------------------------- */
 
 #define FRAME_TICK_BYTES "\0\0\0\0" /* a keep-alive packet, sent without the literal's terminating NUL */
@@ -139,6 +146,9 @@ void frame_put_ack(uint8_t to[FRAME_ACK_BYTES], uint64_t received, uint16_t port
 
 /* Encodes an unfragmented packet, which is FRAME_WHOLE_BYTES longer than control and message together. */
 void frame_put_whole(uint8_t *to, mesh_bytes control, mesh_bytes message);
+
+/* Encodes the header of such a packet, and returns the place of its body of len bytes. */
+uint8_t *frame_put_whole_header(uint8_t *to, size_t len);
 
 /* For a peer that does not support fragments: frame_plain_bytes returns a packet's size, and frame_put_plain encodes
  * the packet. */

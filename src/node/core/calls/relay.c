@@ -23,6 +23,7 @@
 #include "node/core/calls/requests.h"
 #include "node/core/links.h"
 #include "node/core/membership.h"
+#include "node/core/wire/compact.h"
 
 /* ---- finding links ---- */
 
@@ -307,14 +308,11 @@ static OFF_PATH void relay_forward_reply(struct node_link *from, struct request 
     request_free(q);
 }
 
-static ON_PATH void relay_end_local(struct membership *m, struct node_link *from, struct worker *w,
-                                    struct message *message, const struct envelope *e)
+static void relay_end_local(struct node_link *from, struct worker *w, struct message *message, const struct envelope *e)
 {
-    if (e->error == MESH_OK && from->place != NULL && link_is_of_peer(from, &e->pid) &&
-        ticket_end_fast(m->runtime, w, message, e->value, e->pid.number, from->place))
-        return;
     struct block *place = link_place_of(from, &e->pid);
-    ticket_end(m->runtime, w, message, relay_known_error(e->error), e->value, place != NULL ? e->pid.number : 0, place);
+    ticket_end(from->m->runtime, w, message, relay_known_error(e->error), e->value, place != NULL ? e->pid.number : 0,
+               place);
 }
 
 /* Handles `moved`: the peer did not handle the call, and names the node to try instead. */
@@ -345,40 +343,56 @@ static OFF_PATH void relay_on_moved(struct node_link *from, struct worker *w, st
         request_end(m, w, q, rc);
 }
 
-/* Whether a local call accepts this typed result: its own arguments have that type, and say so. */
-static ON_PATH bool relay_accepts(const struct message *call, mesh_term result)
+/* Whether a call takes a value as it is: a term, or a typed result that its own arguments have asked for. */
+static ON_PATH bool relay_accepts(const struct message *call, mesh_term value)
 {
-    return call != NULL && frame_is(payload_value(&call->body)) &&
-           load_le32(call->body.data) == frame_head(FRAME_TAG_CALL, frame_number(result));
+    return !frame_is(value) || (call != NULL && frame_is(payload_value(&call->body)) &&
+                                load_le32(call->body.data) == frame_head(FRAME_TAG_CALL, frame_number(value)));
 }
 
-/* Ends a call, which is either `message` or q, with the term of a typed result that it has not asked for. */
-static OFF_PATH void relay_end_with_term(struct node_link *from, struct worker *w, struct message *message,
-                                         struct request *q, struct envelope e)
+/* Ends the call that a reply answers: the local `message`, or the forwarded q, or neither. It may change e->value. */
+static void relay_end_replied(struct node_link *from, struct worker *w, struct message *message, struct request *q,
+                              struct envelope *e)
 {
     LOCAL_BUF(space);
-    e.value = frame_as_term((mesh_term){e.value.data, e.value.len, MESH_TERM_SOUND}, &space);
+    if ((message != NULL || q != NULL) && !relay_accepts(message, e->value))
+        e->value = frame_as_term(e->value, &space);
     if (message != NULL)
-        relay_end_local(from->m, from, w, message, &e);
-    else if (q != NULL)
-        relay_forward_reply(from, q, &e);
-}
-
-ON_PATH void relay_handle_reply(struct node_link *from, struct worker *w, const struct envelope *e)
-{
-    struct pending_calls *calls = link_pending(from);
-    struct membership *m = from->m;
-    struct message *message = NULL;
-    struct request *q = NULL;
-    membership_observe_clock(m, e->clock);
-    if (calls != NULL)
-        q = e->op == ENVELOPE_MOVED ? pending_take(calls, e->number) : pending_take_replied(calls, e->number, &message);
-    if (__builtin_expect(frame_is(e->value) && !relay_accepts(message, e->value), 0))
-        relay_end_with_term(from, w, message, q, *e);
-    else if (message != NULL)
-        relay_end_local(m, from, w, message, e);
-    else if (q != NULL && e->op == ENVELOPE_MOVED)
-        relay_on_moved(from, w, q, e);
+        relay_end_local(from, w, message, e);
     else if (q != NULL)
         relay_forward_reply(from, q, e);
+}
+
+void relay_handle_reply(struct node_link *from, struct worker *w, struct envelope *e)
+{
+    struct pending_calls *calls = link_pending(from);
+    struct message *message = NULL;
+    struct request *q = NULL;
+    membership_observe_clock(from->m, e->clock);
+    if (calls != NULL)
+        q = e->op == ENVELOPE_MOVED ? pending_take(calls, e->number) : pending_take_replied(calls, e->number, &message);
+    if (q != NULL && e->op == ENVELOPE_MOVED)
+        relay_on_moved(from, w, q, e);
+    else
+        relay_end_replied(from, w, message, q, e);
+}
+
+static OFF_PATH void relay_end_compact(struct node_link *from, struct worker *w, struct message *message,
+                                       struct request *q, struct compact_reply reply)
+{
+    struct envelope e;
+    compact_reply_envelope(&reply, &e);
+    relay_end_replied(from, w, message, q, &e);
+}
+
+ON_PATH void relay_handle_compact_reply(struct node_link *from, struct worker *w, const struct compact_reply *reply)
+{
+    struct pending_calls *calls = link_pending(from);
+    struct message *message = NULL;
+    membership_observe_clock(from->m, reply->clock);
+    struct request *q = calls != NULL ? pending_take_replied(calls, reply->number, &message) : NULL;
+    if (__builtin_expect(message == NULL || from->place == NULL || !relay_accepts(message, reply->value) ||
+                             !ticket_end_fast(from->m->runtime, w, message, reply->value, reply->pid, from->place),
+                         0))
+        relay_end_compact(from, w, message, q, *reply);
 }

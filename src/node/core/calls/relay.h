@@ -21,7 +21,9 @@
 
 struct block;
 struct class;
+struct compact_reply;
 struct deadlock_probe;
+struct incoming_request;
 struct membership;
 struct message;
 struct node_link;
@@ -64,9 +66,15 @@ int relay_find_class(struct membership *m, mesh_bytes module, mesh_bytes capabil
  * frees q. MESH_EMOVED: this node does not hold the shard. */
 int relay_serve(struct membership *m, struct worker *w, struct request *q, uint64_t permit);
 
-/* Delivers a request that was just decoded, without consulting the cluster. A deadline_ns of 0 means no deadline.
- * MESH_EMOVED: the process is not active here, and starting it needs the cluster's consent. */
-int relay_serve_envelope(struct node_link *from, struct worker *w, const struct envelope *e, uint64_t deadline_ns);
+/* These return the class of a peer's request: the first only from the link's cache, and for any bytes; the second also
+ * from the runtime, and for valid names. They return NULL otherwise. The link's thread only. */
+struct class *relay_cached_class(struct node_link *from, mesh_bytes module, mesh_bytes capability);
+struct class *relay_find_cached_class(struct node_link *from, mesh_bytes module, mesh_bytes capability);
+
+/* Delivers a peer's request to its process, and completes *s for that. number: the peer's call number; 0 for a cast.
+ * MESH_EMOVED: the process is not active here, and s->permit does not allow its start. */
+int relay_serve_message(struct membership *m, struct worker *w, struct incoming_request *s, struct node_link *from,
+                        uint64_t number);
 
 /* These two answer a peer's call: relay_reject with an error, relay_send_moved with the node to try instead. */
 void relay_reject(struct membership *m, struct node_link *to, uint64_t number, int error);
@@ -104,8 +112,9 @@ struct worker *relay_batch_worker(const struct message *message, struct worker *
 void relay_end(struct membership *m, struct worker *w, struct request *q, int error, mesh_term value, uint64_t number,
                struct block *place);
 
-/* Handles a peer's `reply` or `moved`. Ignores it if the call has ended. */
-void relay_handle_reply(struct node_link *from, struct worker *w, const struct envelope *e);
+/* Handles a peer's `reply` or `moved`. Ignores it if the call has ended. The first may change e->value. */
+void relay_handle_reply(struct node_link *from, struct worker *w, struct envelope *e);
+void relay_handle_compact_reply(struct node_link *from, struct worker *w, const struct compact_reply *reply);
 
 /* ---- probes.c ---- */
 
@@ -126,7 +135,7 @@ int relay_send_compact(struct membership *m, struct worker *w, const struct rout
                        struct pending_calls *calls, uint64_t version);
 
 /* Sends the reply of the local process `pid` as a compact frame. Returns false if it must go as a term. */
-bool relay_reply_compact(struct node_link *to, uint64_t number, uint64_t pid, const struct payload *value);
+bool relay_reply_compact(struct node_link *to, uint64_t number, uint64_t pid, const struct payload *reply);
 
 /* Returns a different send_options.order for each reply, so that a large reply does not delay the others. */
 static inline uint64_t relay_reply_order(uint64_t number)

@@ -1,6 +1,6 @@
 /* Sends requests and replies between C nodes as compact frames (wire/compact.h). Any thread.
  *
- * The usual request is numbered, entered in the pending-call table and appended to the link's output under one lock,
+ * The usual request is numbered, entered in the pending-call table and written into the link's output under one lock,
  * that of its worker's part of the table. The lock keeps the link alive and the call from ending, so the request needs
  * no reference to either, and its payload is copied once. The transport takes a frame in this way only if it has room
  * ready. Any other frame is first made independent of its message, and then sent without the lock.
@@ -21,82 +21,96 @@
 #include "node/core/membership.h"
 #include "node/core/wire/compact.h"
 
-enum { RELAY_SPACE_BYTES = COMPACT_MAX_BYTES + FRAME_HEAD_BYTES };
-
-/* A compact frame in two parts. */
-struct relay_parts {
-    uint8_t *space; /* RELAY_SPACE_BYTES, which begin with the head */
-    size_t len;
-    mesh_bytes rest;
-    struct block *block; /* contains `rest`, or is NULL */
+/* What follows the head of a compact frame. */
+struct relay_value {
+    uint32_t typed_head; /* if not 0, it replaces the first bytes, which are the head of typed values */
+    mesh_bytes bytes;
+    struct block *block; /* contains the bytes, or is NULL */
 };
 
-/* Makes `value` follow a head of p->len bytes, which may be encoded later. Returns false if the link does not take such
- * a frame. A typed value's own head is replaced, and so joins the first part. */
-static ON_PATH bool relay_take_value(struct relay_parts *p, const struct node_link *to, const struct payload *value)
+/* Returns false if the link does not take a frame with this value, behind a head of head_len bytes. */
+static ON_PATH bool relay_take_value(const struct node_link *to, size_t head_len, const struct payload *payload,
+                                     struct relay_value *value)
 {
-    p->rest = payload_bytes(value);
-    p->block = value->block;
-    if (__builtin_expect(p->len + p->rest.len > COMPACT_MAX_BYTES, 0)
-            ? !to->full_compact || p->len > COMPACT_MAX_BYTES || p->block == NULL
+    *value = (struct relay_value){.bytes = payload_bytes(payload), .block = payload->block};
+    if (__builtin_expect(head_len + value->bytes.len > COMPACT_MAX_BYTES, 0)
+            ? !to->full_compact || head_len > COMPACT_MAX_BYTES || value->block == NULL
             : !to->compact)
         return false;
-    const mesh_term typed = {.data = p->rest.data, .len = p->rest.len};
-    if (!frame_is(typed))
-        return true;
-    const uint32_t head = peer_types_head(to, typed);
-    __builtin_memcpy(p->space + p->len, &head, sizeof head); /* it is 0 unless this machine is little-endian */
-    p->len += FRAME_HEAD_BYTES;
-    p->rest = (mesh_bytes){typed.data + FRAME_HEAD_BYTES, typed.len - FRAME_HEAD_BYTES};
-    return head != 0;
+    const mesh_term typed = {.data = value->bytes.data, .len = value->bytes.len};
+    return !frame_is(typed) || (value->typed_head = peer_types_head(to, typed)) != 0;
 }
 
-static ON_PATH bool relay_append(const struct node_link *to, const struct relay_parts *p, const struct worker *batch)
+/* Writes the first len bytes of a value, which are all of them or at least FRAME_HEAD_BYTES. */
+static ON_PATH void relay_put_value(uint8_t *to, const struct relay_value *value, size_t len)
+{
+    copy_bytes(to, value->bytes.data, len);
+    if (value->typed_head != 0) /* so this machine is little-endian */
+        __builtin_memcpy(to, &value->typed_head, sizeof value->typed_head);
+}
+
+/* Calls the transport's `reserve`. If it returns a place, relay_commit must follow. */
+static ON_PATH uint8_t *relay_reserve(const struct node_link *to, size_t len, const struct worker *batch,
+                                      struct spin **lock)
 {
     const struct transport_ops *ops = to->m->transport.ops;
-    return ops->append != NULL && ops->append(to->peer, (mesh_bytes){p->space, p->len}, p->rest, batch);
+    return ops->reserve != NULL ? ops->reserve(to->peer, len, batch, lock) : NULL;
 }
 
-/* Makes a frame independent of its message: joins the parts of a short one, and holds the block of a long one. */
-static void relay_detach(struct relay_parts *p)
+static ON_PATH void relay_commit(struct spin *lock)
 {
-    if (p->len + p->rest.len > COMPACT_MAX_BYTES) {
-        block_hold(p->block);
-        return;
-    }
-    p->len = (size_t)(bytes_put(p->space + p->len, p->rest.data, p->rest.len) - p->space);
-    p->block = NULL;
+    if (lock != NULL)
+        spin_unlock(lock);
 }
 
-/* Sends and consumes a detached frame. Errors: the transport's. */
-static int relay_send_detached(const struct node_link *to, const struct relay_parts *p, struct send_options opts)
+/* A compact frame that is independent of its message. A long one refers to most of its value. */
+struct relay_frame {
+    size_t len;
+    mesh_bytes rest;
+    struct block *block;                                 /* contains `rest`, and is held; NULL for a short frame */
+    uint8_t space[COMPACT_MAX_BYTES + FRAME_HEAD_BYTES]; /* a short frame, or the first bytes of a long one */
+};
+
+/* Completes a frame whose space has a head of head_len bytes. */
+static void relay_complete_frame(struct relay_frame *f, size_t head_len, const struct relay_value *value)
 {
-    const mesh_bytes first = {p->space, p->len};
+    const bool is_long = head_len + value->bytes.len > COMPACT_MAX_BYTES && value->bytes.len > FRAME_HEAD_BYTES;
+    const size_t copied = is_long ? FRAME_HEAD_BYTES : value->bytes.len;
+    relay_put_value(f->space + head_len, value, copied);
+    f->len = head_len + copied;
+    f->block = is_long ? block_hold(value->block) : NULL;
+    if (is_long)
+        f->rest = (mesh_bytes){(const uint8_t *)value->bytes.data + copied, value->bytes.len - copied};
+}
+
+/* Sends and consumes a frame. Errors: the transport's. */
+static int relay_send_frame(const struct node_link *to, const struct relay_frame *f, struct send_options opts)
+{
+    const mesh_bytes first = {f->space, f->len};
     opts.frame = true;
-    opts.head = p->block != NULL ? first : (mesh_bytes){0};
-    const int rc = to->m->transport.ops->send(to->peer, p->block != NULL ? p->rest : first, p->block, opts);
-    block_release(p->block);
+    opts.head = f->block != NULL ? first : (mesh_bytes){0};
+    const int rc = to->m->transport.ops->send(to->peer, f->block != NULL ? f->rest : first, f->block, opts);
+    block_release(f->block);
     return rc;
 }
 
 /* ---- Requests ---- */
 
 /* Describes a local message as a compact request, except for its number. */
-static ON_PATH struct compact_request relay_describe(struct membership *m, struct worker *w, const struct route *r)
+static ON_PATH struct compact_request relay_describe(struct membership *m, const struct route *r, uint64_t now_ns)
 {
     const struct message *message = r->message;
     const bool call = message->kind == MESSAGE_CALL;
-    return (struct compact_request){
-        .call = call,
-        .clock = membership_clock(m),
-        .left_ms = call ? relay_left_ms(message->deadline_ns, w != NULL ? w->now_ns : clock_now_ns()) : CAST_WAIT_MS,
-        .capability = r->class->capability_name,
-        .module = r->class->module_name,
-        .id = r->id,
-        .init_arg = payload_bytes(&message->init_arg),
-        .chain = message->chain,
-        .chain_count = message->chain_count,
-        .chain_hash = m->self_hash};
+    return (struct compact_request){.call = call,
+                                    .clock = membership_clock(m),
+                                    .left_ms = call ? relay_left_ms(message->deadline_ns, now_ns) : CAST_WAIT_MS,
+                                    .capability = r->class->capability_name,
+                                    .module = r->class->module_name,
+                                    .id = r->id,
+                                    .init_arg = payload_bytes(&message->init_arg),
+                                    .chain = message->chain,
+                                    .chain_count = message->chain_count,
+                                    .chain_hash = m->self_hash};
 }
 
 /* Removes a call that could not be sent from the pending table. Returns false if another thread has ended it. */
@@ -108,14 +122,14 @@ static bool relay_take_back(struct pending_calls *calls, uint64_t number)
     return q != NULL;
 }
 
-/* Sends a request that pending_put has numbered, if the transport cannot append it. Unlocks t, the part that has it. */
+/* Sends a request that pending_put has numbered, and whose head is in the frame. Unlocks t, the part that has it. */
 static OFF_PATH int relay_unlock_and_send(struct pending_calls *calls, struct pending_part *t, uint64_t number,
-                                          struct relay_parts parts, struct send_options opts)
+                                          struct relay_frame *frame, struct relay_value value, struct send_options opts)
 {
-    relay_detach(&parts);
+    relay_complete_frame(frame, frame->len, &value);
     const struct reservation res = pending_hold(calls, t, number);
     pending_unlock(t);
-    int rc = relay_send_detached(res.link, &parts, opts);
+    int rc = relay_send_frame(res.link, frame, opts);
     if (rc != MESH_OK && opts.rank == SEND_CALL && !relay_take_back(calls, number))
         rc = MESH_OK;
     pending_release(&res);
@@ -136,19 +150,42 @@ static OFF_PATH void relay_unlock_and_ask(struct pending_calls *calls, struct pe
     pending_release(&res);
 }
 
+/* Writes and sends a request that pending_put has numbered. Unlocks t, the part that has it. */
+static ON_PATH int relay_emit(struct pending_calls *calls, struct pending_part *t,
+                              const struct compact_request *request, const struct relay_value *value, uint32_t hash,
+                              struct worker *batch)
+{
+    struct relay_frame frame;
+    struct spin *lock;
+    const size_t head_len = compact_request_bytes(request);
+    uint8_t *to = relay_reserve(t->link, head_len + value->bytes.len, batch, &lock);
+    compact_put_request(to != NULL ? to : frame.space, request);
+    if (__builtin_expect(to == NULL, 0)) {
+        const enum send_rank rank = request->call ? SEND_CALL : SEND_ONE_WAY;
+        frame.len = head_len;
+        return relay_unlock_and_send(calls, t, request->number, &frame, *value,
+                                     (struct send_options){relay_order(hash), (uint8_t)rank, .batch = batch});
+    }
+    relay_put_value(to + head_len, value, value->bytes.len);
+    relay_commit(lock);
+    pending_unlock(t);
+    return MESH_OK;
+}
+
 /* Sends r's message with this body. Results are those of relay_send_compact. */
 static ON_PATH int relay_send_body(struct membership *m, struct worker *w, const struct route *r, uint32_t hash,
                                    struct pending_calls *calls, uint64_t version, const struct payload *body)
 {
-    uint8_t space[RELAY_SPACE_BYTES];
     struct message *message = r->message;
-    struct compact_request request = relay_describe(m, w, r);
-    struct relay_parts parts = {.space = space, .len = compact_request_bytes(&request)};
-    struct worker *batch = request.call ? relay_batch_worker(message, w) : NULL;
+    const bool call = message->kind == MESSAGE_CALL;
+    const uint64_t now_ns = w != NULL ? w->now_ns : call ? clock_now_ns() : 0;
+    struct pending_part *t = pending_lock(calls, call ? message->home : w);
+    struct compact_request request = relay_describe(m, r, now_ns);
+    struct worker *batch = call ? relay_batch_worker(message, w) : NULL;
+    struct relay_value value;
     uint64_t due_ns = UINT64_MAX;
-    struct pending_part *t = pending_lock(calls, request.call ? message->home : w);
     int rc = t->link == NULL || routes_have_changed(&m->routes, version) ? MESH_EMOVED : MESH_OK;
-    if (rc == MESH_OK && !relay_take_value(&parts, t->link, body)) {
+    if (rc == MESH_OK && !relay_take_value(t->link, compact_request_bytes(&request), body, &value)) {
         relay_unlock_and_ask(calls, t, body);
         return MESH_ENOMATCH;
     }
@@ -159,18 +196,12 @@ static ON_PATH int relay_send_body(struct membership *m, struct worker *w, const
         pending_unlock(t);
         return rc;
     }
-    compact_put_request(space, &request);
-    if (__builtin_expect(relay_append(t->link, &parts, batch), 1))
-        pending_unlock(t);
-    else
-        rc = relay_unlock_and_send(
-            calls, t, request.number, parts,
-            (struct send_options){relay_order(hash), .rank = request.call ? SEND_CALL : SEND_ONE_WAY, .batch = batch});
+    rc = relay_emit(calls, t, &request, &value, hash, batch);
     if (due_ns != UINT64_MAX)
         runner_wake_at(m, due_ns);
-    if (!request.call && rc == MESH_OK)
+    if (!call && rc == MESH_OK)
         message_finish(m->runtime, w, message);
-    if (!request.call && w != NULL)
+    if (!call && w != NULL)
         w->turns++; /* makes w poll sooner; the cast is written only then, and the peer idles until it is */
     return rc;
 }
@@ -196,22 +227,29 @@ ON_PATH int relay_send_compact(struct membership *m, struct worker *w, const str
 
 /* ---- Replies ---- */
 
-static OFF_PATH void relay_send_reply(struct node_link *to, uint64_t number, struct relay_parts parts)
+static OFF_PATH void relay_send_reply(struct node_link *to, uint64_t number, uint64_t pid, struct relay_value value)
 {
+    struct relay_frame frame;
     const struct send_options opts = {relay_reply_order(number), .rank = SEND_FORCED, .reply = true};
-    relay_detach(&parts);
-    if (relay_send_detached(to, &parts, opts) != MESH_OK)
+    compact_put_reply(frame.space, number, membership_clock(to->m), pid);
+    relay_complete_frame(&frame, COMPACT_REPLY_BYTES, &value);
+    if (relay_send_frame(to, &frame, opts) != MESH_OK)
         to->m->transport.ops->close(to->peer);
 }
 
-ON_PATH bool relay_reply_compact(struct node_link *to, uint64_t number, uint64_t pid, const struct payload *value)
+ON_PATH bool relay_reply_compact(struct node_link *to, uint64_t number, uint64_t pid, const struct payload *reply)
 {
-    uint8_t space[RELAY_SPACE_BYTES];
-    struct relay_parts parts = {.space = space, .len = COMPACT_REPLY_BYTES};
-    if (!relay_take_value(&parts, to, value))
+    struct relay_value value;
+    struct spin *lock;
+    if (!relay_take_value(to, COMPACT_REPLY_BYTES, reply, &value))
         return false;
-    compact_put_reply(space, number, membership_clock(to->m), pid);
-    if (!relay_append(to, &parts, NULL))
-        relay_send_reply(to, number, parts);
+    uint8_t *place = relay_reserve(to, COMPACT_REPLY_BYTES + value.bytes.len, NULL, &lock);
+    if (__builtin_expect(place == NULL, 0)) {
+        relay_send_reply(to, number, pid, value);
+        return true;
+    }
+    compact_put_reply(place, number, membership_clock(to->m), pid);
+    relay_put_value(place + COMPACT_REPLY_BYTES, &value, value.bytes.len);
+    relay_commit(lock);
     return true;
 }

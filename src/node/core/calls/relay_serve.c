@@ -137,10 +137,8 @@ static void relay_on_durable_reply(void *context, const uint64_t tags[2], int er
     relay_on_reply(context, tags, error, result);
 }
 
-/* Delivers a peer's request to its process. number: the peer's call number; 0 for a cast. For a call, it first sets
- * the callback that will send the reply. */
-static ON_PATH int relay_serve_message(struct membership *m, struct worker *w, struct incoming_request *s,
-                                       struct node_link *from, uint64_t number)
+ON_PATH int relay_serve_message(struct membership *m, struct worker *w, struct incoming_request *s,
+                                struct node_link *from, uint64_t number)
 {
     const bool durable = s->class->durable && number != 0;
     if (durable && !half_quota_acquire(&from->durable, m->max_requests)) {
@@ -190,33 +188,27 @@ static ON_PATH bool relay_is_named(mesh_bytes name, mesh_bytes bytes)
     return name.len == bytes.len && route_same_id(name.data, bytes.data, name.len);
 }
 
-/* Returns a request's class (module and capability), usually from the link's cache, or NULL if this node lacks it. */
-static ON_PATH struct class *relay_find_cached_class(struct node_link *from, const struct envelope *e)
+static ON_PATH struct class **relay_class_cell(struct node_link *from, mesh_bytes module, mesh_bytes capability)
 {
-    const uint8_t *last = (const uint8_t *)e->module.data + e->module.len - 1;
-    struct class **class_cache = &from->class_cache[(*last + e->module.len + e->capability.len) % LINK_CLASSES];
-    if (*class_cache != NULL && relay_is_named((*class_cache)->module_name, e->module) &&
-        relay_is_named((*class_cache)->capability_name, e->capability))
-        return *class_cache;
-    struct class *class;
-    return relay_find_class(from->m, e->module, e->capability, &class) == MESH_OK ? *class_cache = class : NULL;
+    const uint8_t last = ((const uint8_t *)module.data)[module.len - 1];
+    return &from->class_cache[(last + module.len + capability.len) % LINK_CLASSES];
 }
 
-ON_PATH int relay_serve_envelope(struct node_link *from, struct worker *w, const struct envelope *e,
-                                 uint64_t deadline_ns)
+ON_PATH struct class *relay_cached_class(struct node_link *from, mesh_bytes module, mesh_bytes capability)
 {
-    struct incoming_request s = {.class = relay_find_cached_class(from, e),
-                                 .id = e->id,
-                                 .payload = e->payload,
-                                 .init_arg = e->init_arg,
-                                 .deadline_ns = deadline_ns,
-                                 .permit = 1,
-                                 .is_accepted = e->op == ENVELOPE_CAST,
-                                 .once = e->once,
-                                 .trace = e->traceparent,
-                                 .chain = e->chain,
-                                 .chain_count = e->chain_count};
-    const uint64_t number = e->op == ENVELOPE_CALL ? e->number : 0;
-    /* If this node lacks the module or capability, MESH_EMOVED makes the caller ask the cluster for a route. */
-    return s.class != NULL ? relay_serve_message(from->m, w, &s, from, number) : MESH_EMOVED;
+    struct class *class = module.len > 0 ? *relay_class_cell(from, module, capability) : NULL;
+    return class != NULL && relay_is_named(class->module_name, module) &&
+                   relay_is_named(class->capability_name, capability)
+               ? class
+               : NULL;
+}
+
+struct class *relay_find_cached_class(struct node_link *from, mesh_bytes module, mesh_bytes capability)
+{
+    struct class *class = relay_cached_class(from, module, capability);
+    if (class != NULL)
+        return class;
+    return relay_find_class(from->m, module, capability, &class) == MESH_OK
+               ? *relay_class_cell(from, module, capability) = class
+               : NULL;
 }

@@ -2,8 +2,10 @@
  * a request, and acts without the lock. Also has the lock-free fast paths for local and incoming requests. */
 #include "node/core/calls/request_routing.h"
 
+#include <assert.h>
 #include <string.h>
 
+#include "actor/runtime/call/incoming.h"
 #include "actor/runtime/message/signals.h"
 #include "actor/runtime/routing/route.h"
 #include "actor/runtime/runtime.h"
@@ -18,6 +20,7 @@
 #include "node/core/links.h"
 #include "node/core/membership.h"
 #include "node/core/node.h"
+#include "node/core/wire/compact.h"
 #include "node/services/rights.h"
 
 /* What each waiting request adds to the delay before a retry, because a retry reroutes all of a shard's requests. */
@@ -480,28 +483,33 @@ static void request_reject_envelope(struct node_link *from, const struct envelop
 }
 
 /* The fast path: delivers a peer's request without consulting the cluster. It works only while the route cache is open,
- * since all earlier messages of the link have then taken effect. Returns false if the request must be routed. */
-static ON_PATH bool request_serve_at_once(struct node_link *from, struct worker *w, const struct envelope *e)
+ * since all earlier messages of the link have then taken effect. `number` is 0 for a cast. Returns MESH_EMOVED if the
+ * request must be routed. request_follow_up takes any result. */
+static ON_PATH int request_serve_at_once(struct node_link *from, struct worker *w, struct incoming_request *s,
+                                         uint64_t number, uint64_t left_ms, uint64_t clock)
 {
     struct membership *m = from->m;
     struct pending_calls *calls = link_pending(from);
-    uint64_t now_ns = w != NULL ? w->now_ns : clock_now_ns(); /* when the bytes were read */
-    if (calls == NULL || request_needs_cluster(m, now_ns))
-        return false;
-    if (routing_has_waiting(&m->runtime->routing) && request_count_ahead(m, phash2_binary(e->id)) > 0)
-        return false;
-    int rc = relay_serve_envelope(from, w, e, e->op == ENVELOPE_CAST ? 0 : request_deadline_ns(e, now_ns));
-    if (rc != MESH_OK && (rc == MESH_EMOVED || (rc == MESH_ELIMIT && e->op == ENVELOPE_CAST)))
-        return false;
-    membership_observe_clock(m, e->clock);
+    const uint64_t now_ns = w != NULL ? w->now_ns : clock_now_ns(); /* when the bytes were read */
+    if (calls == NULL || request_needs_cluster(m, now_ns) ||
+        (routing_has_waiting(&m->runtime->routing) && request_count_ahead(m, phash2_binary(s->id)) > 0))
+        return MESH_EMOVED;
+    s->permit = 1;
+    s->is_accepted = number == 0;
+    s->deadline_ns = number != 0 ? request_deadline_in(left_ms, now_ns) : 0;
+    const int rc = relay_serve_message(m, w, s, from, number);
+    if (rc == MESH_EMOVED || (rc == MESH_ELIMIT && number == 0))
+        return MESH_EMOVED;
+    membership_observe_clock(m, clock);
     pending_increment(&calls->received);
     if (rc == MESH_OK)
         pending_increment(&calls->served);
-    else
-        request_reject_envelope(from, e, rc);
-    if (e->op == ENVELOPE_CAST && __builtin_expect(backlog_count_crowdings(&m->runtime->backlog) != from->crowdings, 0))
-        crowds_check_cast(from, e);
-    return true;
+    return rc;
+}
+
+static ON_PATH bool request_may_have_crowded(const struct node_link *from, bool is_cast)
+{
+    return is_cast && __builtin_expect(backlog_count_crowdings(&from->m->runtime->backlog) != from->crowdings, 0);
 }
 
 /* Takes back one of this node's casts, which a peer has returned. Returns false if no recall is open for it, or if
@@ -544,13 +552,62 @@ static OFF_PATH void request_route_received(struct node_link *from, struct worke
         crowds_check_cast(from, e);
 }
 
-ON_PATH void request_receive(struct node_link *from, struct worker *w, mesh_bytes bytes, const struct envelope *e)
+/* Acts on the result of request_serve_at_once. */
+static void request_follow_up(struct node_link *from, struct worker *w, mesh_bytes bytes, const struct envelope *e,
+                              int rc)
+{
+    if (rc == MESH_EMOVED) {
+        request_route_received(from, w, bytes, e);
+        return;
+    }
+    if (rc != MESH_OK)
+        request_reject_envelope(from, e, rc);
+    if (request_may_have_crowded(from, e->op == ENVELOPE_CAST))
+        crowds_check_cast(from, e);
+}
+
+void request_receive(struct node_link *from, struct worker *w, mesh_bytes bytes, const struct envelope *e)
 {
     struct rights *rights = from->m->node->rights;
     if (e->way == ENVELOPE_RETURNED && request_take_returned(from, bytes, e))
         return;
-    if (rights != NULL && !rights_may_call(rights, mesh_str(from->self.node), e->capability))
+    if (rights != NULL && !rights_may_call(rights, mesh_str(from->self.node), e->capability)) {
         request_reject_envelope(from, e, MESH_EDENIED);
-    else if (!request_serve_at_once(from, w, e))
-        request_route_received(from, w, bytes, e);
+        return;
+    }
+    struct incoming_request s = {.class = relay_find_cached_class(from, e->module, e->capability),
+                                 .id = e->id,
+                                 .payload = e->payload,
+                                 .init_arg = e->init_arg,
+                                 .once = e->once,
+                                 .trace = e->traceparent,
+                                 .chain = e->chain,
+                                 .chain_count = e->chain_count};
+    const uint64_t number = e->op == ENVELOPE_CALL ? e->number : 0;
+    /* If this node lacks the module or capability, the cluster finds a route. */
+    const int rc = s.class != NULL ? request_serve_at_once(from, w, &s, number, e->left_ms, e->clock) : MESH_EMOVED;
+    request_follow_up(from, w, bytes, e, rc);
+}
+
+static OFF_PATH void request_follow_up_compact(struct node_link *from, struct worker *w, mesh_bytes frame, int rc)
+{
+    struct envelope e;
+    const int error = compact_read_head(frame, &e);
+    assert(error == MESH_OK); /* the frame is valid */
+    (void)error;
+    request_follow_up(from, w, frame, &e, rc);
+}
+
+ON_PATH void request_receive_compact(struct node_link *from, struct worker *w, mesh_bytes frame, struct class *class,
+                                     const struct compact_request *r, mesh_term payload)
+{
+    struct incoming_request s = {.class = class,
+                                 .id = r->id,
+                                 .payload = payload,
+                                 .init_arg = compact_term_of(r->init_arg),
+                                 .chain = r->chain,
+                                 .chain_count = r->chain_count};
+    const int rc = request_serve_at_once(from, w, &s, r->call ? r->number : 0, r->left_ms, r->clock);
+    if (__builtin_expect(rc != MESH_OK, 0) || request_may_have_crowded(from, !r->call))
+        request_follow_up_compact(from, w, frame, rc);
 }

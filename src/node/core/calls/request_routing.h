@@ -18,6 +18,7 @@
 #include "node/core/wire/envelope.h"
 
 struct class;
+struct compact_request;
 struct membership;
 struct node_link;
 struct request;
@@ -64,6 +65,11 @@ bool request_admit_cast(void *context, struct class *class, mesh_bytes id, size_
 
 /* Routes a peer's request. *e was decoded from `bytes`. Call without the lock. */
 void request_receive(struct node_link *from, struct worker *w, mesh_bytes bytes, const struct envelope *e);
+
+/* Like request_receive, for a valid compact frame that was decoded into *r and `payload`. This node must have the
+ * class, and no access rules. */
+void request_receive_compact(struct node_link *from, struct worker *w, mesh_bytes frame, struct class *class,
+                             const struct compact_request *r, mesh_term payload);
 
 /* Whether a peer's request must be checked with the cluster even if its process runs here. That is so while the runner
  * is active or a shard is paused, or if the node may have been paused. now_ns is from clock_now_ns. Any thread. */

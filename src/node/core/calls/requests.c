@@ -102,11 +102,10 @@ static mesh_term request_term_in_copy(mesh_term term, mesh_bytes bytes, const st
     return term;
 }
 
-uint64_t request_deadline_ns(const struct envelope *e, uint64_t now_ns)
+static uint64_t request_deadline_ns(const struct envelope *e, uint64_t now_ns)
 {
     bool waits_less = e->op == ENVELOPE_CAST && (e->left_ms == 0 || e->left_ms > CAST_WAIT_MS);
-    uint64_t left_ms = waits_less ? CAST_WAIT_MS : e->left_ms;
-    return left_ms != 0 && left_ms <= ENVELOPE_LEFT_MAX_MS ? now_ns + left_ms * 1000000 : 0;
+    return request_deadline_in(waits_less ? CAST_WAIT_MS : e->left_ms, now_ns);
 }
 
 /* Copies a peer's request, and sets *payload to its term in the copy. Typed arguments, which end their request, are

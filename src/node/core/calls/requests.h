@@ -152,8 +152,11 @@ struct request *request_from_call(const struct route *r, uint32_t hash);
 /* Builds a request from *e and a copy of the `bytes` that it was decoded from. Returns NULL if out of memory. */
 struct request *request_from_peer(struct node_link *from, mesh_bytes bytes, const struct envelope *e);
 
-/* Returns the deadline of a peer's request, or 0 for none. */
-uint64_t request_deadline_ns(const struct envelope *e, uint64_t now_ns);
+/* Returns the deadline of a peer's request that has left_ms, or 0 for none. */
+static inline uint64_t request_deadline_in(uint64_t left_ms, uint64_t now_ns)
+{
+    return left_ms != 0 && left_ms <= ENVELOPE_LEFT_MAX_MS ? now_ns + left_ms * 1000000 : 0;
+}
 
 /* Frees a request that the caller owns, and sends no reply. Never use it on a cast that was queued or parked. */
 void request_free(struct request *q);

@@ -5,10 +5,10 @@
 
 #include "base/term/frame/frame.h"
 #include "base/term/quick.h"
+#include "base/term/wire_header.h"
 #include "base/util/bytes.h"
 #include "base/util/hot_path.h"
 #include "base/util/load.h"
-#include "net/distribution/codec/cursor.h"
 
 enum {
     COMPACT_REQUEST_BYTES = 28, /* the size of a request's header, which the chain follows */
@@ -61,59 +61,85 @@ ON_PATH void compact_put_reply(uint8_t to[COMPACT_REPLY_BYTES], uint64_t number,
     store_be64(to + 17, pid);
 }
 
-static ON_PATH mesh_term compact_term_of(mesh_bytes bytes)
+ON_PATH bool compact_open_request(mesh_bytes bytes, struct compact_request *r,
+                                  struct chain_entry chain[MESSAGE_CHAIN_MAX], mesh_term *payload)
 {
-    return bytes.len > 0 ? (mesh_term){.data = bytes.data, .len = bytes.len, .owner = MESH_TERM_SOUND} : (mesh_term){0};
+    const uint8_t *head = bytes_take(&bytes, COMPACT_REQUEST_BYTES);
+    if (head == NULL || head[3] > MESSAGE_CHAIN_MAX)
+        return false;
+    *r = (struct compact_request){.call = head[0] == COMPACT_CALL,
+                                  .number = load_be64(head + COMPACT_NUMBER_AT),
+                                  .clock = load_be64(head + 20),
+                                  .left_ms = load_be32(head + 8),
+                                  .capability.len = head[1],
+                                  .module.len = head[2],
+                                  .id.len = load_be16(head + 4),
+                                  .init_arg.len = load_be16(head + 6),
+                                  .chain = chain,
+                                  .chain_count = head[3]};
+    const size_t head_len = compact_request_bytes(r);
+    const uint8_t *at = bytes_take(&bytes, head_len - COMPACT_REQUEST_BYTES);
+    if (at == NULL || head_len > COMPACT_MAX_BYTES || r->number == 0 || r->id.len == 0)
+        return false;
+    for (uint32_t i = 0; i < r->chain_count; i++, at += COMPACT_LINK_BYTES)
+        chain[i] = (struct chain_entry){load_be64(at), load_be64(at + 8)};
+    r->capability.data = at;
+    r->module.data = at += r->capability.len;
+    r->id.data = at += r->module.len;
+    r->init_arg.data = at + r->id.len;
+    *payload = compact_term_of(bytes);
+    return true;
 }
 
-static ON_PATH int compact_read_request(struct cursor *c, struct envelope *e)
+ON_PATH bool compact_open_reply(mesh_bytes bytes, struct compact_reply *r)
 {
-    const uint8_t *head = cursor_take(c, COMPACT_REQUEST_BYTES);
-    if (head == NULL || head[3] > MESSAGE_CHAIN_MAX)
+    const uint8_t *head = bytes_take(&bytes, COMPACT_REPLY_BYTES);
+    if (head == NULL)
+        return false;
+    *r = (struct compact_reply){load_be64(head + 1), load_be64(head + 9), load_be64(head + 17), compact_term_of(bytes)};
+    return r->number != 0;
+}
+
+void compact_reply_envelope(const struct compact_reply *r, struct envelope *e)
+{
+    envelope_clear(e, ENVELOPE_REPLY);
+    e->number = r->number;
+    e->clock = r->clock;
+    e->pid.number = r->pid;
+    e->value = r->value;
+}
+
+static int compact_read_request(mesh_bytes bytes, struct envelope *e)
+{
+    struct compact_request r;
+    mesh_term payload;
+    if (!compact_open_request(bytes, &r, e->chain, &payload) || !wire_is_name(r.capability) || !wire_is_name(r.module))
         return MESH_EBADTERM;
-    const uint64_t number = load_be64(head + COMPACT_NUMBER_AT);
-    const size_t capability_len = head[1], names_len = capability_len + head[2];
-    const size_t id_len = load_be16(head + 4), init_len = load_be16(head + 6);
-    const uint8_t *links = cursor_take(c, (size_t)head[3] * COMPACT_LINK_BYTES);
-    const uint8_t *names = cursor_take(c, names_len + id_len + init_len);
-    if (c->failed || c->at - head > COMPACT_MAX_BYTES || number == 0 || head[1] == 0 || head[2] == 0 || id_len == 0 ||
-        memchr(names, 0, names_len) != NULL)
-        return MESH_EBADTERM;
-    envelope_clear(e, head[0] == COMPACT_CALL ? ENVELOPE_CALL : ENVELOPE_CAST);
-    e->capability = (mesh_bytes){names, capability_len};
-    e->module = (mesh_bytes){names + capability_len, names_len - capability_len};
-    e->id = (mesh_bytes){names + names_len, id_len};
+    envelope_clear(e, r.call ? ENVELOPE_CALL : ENVELOPE_CAST);
+    e->capability = r.capability;
+    e->module = r.module;
+    e->id = r.id;
     e->hops = 1;
-    e->left_ms = load_be32(head + 8);
-    e->number = head[0] == COMPACT_CALL ? number : 0;
-    e->clock = load_be64(head + 20);
-    e->chain_count = head[3];
-    for (uint32_t i = 0; i < e->chain_count; i++, links += COMPACT_LINK_BYTES)
-        e->chain[i] = (struct chain_entry){load_be64(links), load_be64(links + 8)};
-    e->init_arg = compact_term_of((mesh_bytes){names + names_len + id_len, init_len});
-    e->payload = compact_term_of(cursor_rest(c));
+    e->left_ms = r.left_ms;
+    e->number = r.call ? r.number : 0;
+    e->clock = r.clock;
+    e->chain_count = r.chain_count;
+    e->init_arg = compact_term_of(r.init_arg);
+    e->payload = payload;
     return MESH_OK;
 }
 
-static ON_PATH int compact_read_reply(struct cursor *c, struct envelope *e)
+int compact_read_head(mesh_bytes bytes, struct envelope *e)
 {
-    const uint8_t *head = cursor_take(c, COMPACT_REPLY_BYTES);
-    if (head == NULL)
-        return MESH_EBADTERM;
-    envelope_clear(e, ENVELOPE_REPLY);
-    e->number = load_be64(head + 1);
-    e->clock = load_be64(head + 9);
-    e->pid.number = load_be64(head + 17);
-    e->value = compact_term_of(cursor_rest(c));
-    return e->number != 0 ? MESH_OK : MESH_EBADTERM;
-}
-
-ON_PATH int compact_read_head(mesh_bytes bytes, struct envelope *e)
-{
-    struct cursor c = cursor_of(bytes);
+    struct compact_reply reply;
     if (!compact_is_frame(bytes))
         return MESH_EBADTERM;
-    return *c.at == COMPACT_REPLY ? compact_read_reply(&c, e) : compact_read_request(&c, e);
+    if (!compact_is_reply(bytes))
+        return compact_read_request(bytes, e);
+    if (!compact_open_reply(bytes, &reply))
+        return MESH_EBADTERM;
+    compact_reply_envelope(&reply, e);
+    return MESH_OK;
 }
 
 /* Validates a term of a long frame. Its limits are those of a term in an envelope, as which it may be forwarded. */
@@ -126,7 +152,7 @@ static OFF_PATH int compact_check_long(mesh_term term, size_t max_bytes)
 }
 
 /* Validates that `term` is empty or exactly one term. */
-static ON_PATH int compact_check(mesh_term term, bool is_long, size_t max_bytes)
+static ON_PATH int compact_check_term(mesh_term term, bool is_long, size_t max_bytes)
 {
     if (term.len == 0 || quick_length(term.data, term.len) == term.len)
         return MESH_OK;
@@ -140,30 +166,35 @@ static OFF_PATH int compact_refuse_typed(uint32_t head, mesh_bytes values)
 }
 
 /* Validates typed values, which bear this node's number for their type. */
-static ON_PATH int compact_check_typed(mesh_term typed, enum envelope_op op, size_t max_bytes)
+static ON_PATH int compact_check_typed(mesh_term typed, bool is_reply, size_t max_bytes)
 {
     const uint32_t head = load_le32(typed.data), tag = typed.data[0];
     const mesh_bytes values = {typed.data + FRAME_HEAD_BYTES, typed.len - FRAME_HEAD_BYTES};
-    if (max_bytes == 0 || (tag == FRAME_TAG_RESULT) != (op == ENVELOPE_REPLY) || !frame_type_exists(head >> 8))
+    if (max_bytes == 0 || (tag == FRAME_TAG_RESULT) != is_reply || !frame_type_exists(head >> 8))
         return MESH_EBADTERM;
     return frame_check(head, values, max_bytes + ENVELOPE_OVERHEAD_BYTES) ? MESH_OK
                                                                           : compact_refuse_typed(head, values);
 }
 
-ON_PATH int compact_read(mesh_bytes bytes, size_t max_bytes, struct envelope *e)
+ON_PATH int compact_check(mesh_bytes bytes, mesh_bytes init_arg, mesh_term rest, size_t max_bytes)
 {
     const bool is_long = bytes.len > COMPACT_MAX_BYTES;
-    if (is_long && max_bytes == 0)
-        return MESH_EBADTERM;
-    int rc = compact_read_head(bytes, e);
-    if (rc == MESH_OK && is_long && bytes.len > max_bytes + ENVELOPE_OVERHEAD_BYTES)
-        rc = MESH_ETOOBIG;
-    if (rc == MESH_OK)
-        rc = compact_check(e->init_arg, is_long, max_bytes);
+    if (__builtin_expect(is_long, 0) && (max_bytes == 0 || bytes.len > max_bytes + ENVELOPE_OVERHEAD_BYTES))
+        return max_bytes == 0 ? MESH_EBADTERM : MESH_ETOOBIG;
+    const int rc = compact_check_term(compact_term_of(init_arg), is_long, max_bytes);
     if (rc != MESH_OK)
         return rc;
-    const mesh_term rest = e->op == ENVELOPE_REPLY ? e->value : e->payload;
-    return frame_is(rest) ? compact_check_typed(rest, e->op, max_bytes) : compact_check(rest, is_long, max_bytes);
+    return frame_is(rest) ? compact_check_typed(rest, compact_is_reply(bytes), max_bytes)
+                          : compact_check_term(rest, is_long, max_bytes);
+}
+
+int compact_read(mesh_bytes bytes, size_t max_bytes, struct envelope *e)
+{
+    const int rc = compact_read_head(bytes, e);
+    if (rc != MESH_OK)
+        return rc;
+    return compact_check(bytes, (mesh_bytes){e->init_arg.data, e->init_arg.len},
+                         e->op == ENVELOPE_REPLY ? e->value : e->payload, max_bytes);
 }
 
 ON_PATH uint64_t compact_reply_number(mesh_bytes bytes)

@@ -30,6 +30,12 @@ static inline bool compact_is_frame(mesh_bytes bytes)
     return bytes.len > 0 && *(const uint8_t *)bytes.data - (unsigned)COMPACT_CALL <= COMPACT_REPLY - COMPACT_CALL;
 }
 
+/* Whether a frame is a reply, and not a request. */
+static inline bool compact_is_reply(mesh_bytes frame)
+{
+    return *(const uint8_t *)frame.data == COMPACT_REPLY;
+}
+
 /* A request that goes straight from its origin to a peer. The fields mean the same as in struct envelope. */
 struct compact_request {
     bool call;
@@ -57,6 +63,32 @@ int compact_read(mesh_bytes bytes, size_t max_bytes, struct envelope *e);
 
 /* Decodes the head, after which `bytes` may end anywhere. The terms in *e are not validated. MESH_EBADTERM. */
 int compact_read_head(mesh_bytes bytes, struct envelope *e);
+
+/* ---- The steps of compact_read, for the fast paths, which need no envelope ---- */
+
+struct compact_reply {
+    uint64_t number, clock, pid;
+    mesh_term value;
+};
+
+/* Returns bytes that are a valid term as that, and none as nil. */
+static inline mesh_term compact_term_of(mesh_bytes bytes)
+{
+    return (mesh_term){.data = bytes.len > 0 ? bytes.data : NULL, .len = bytes.len, .owner = MESH_TERM_SOUND};
+}
+
+/* These decode a frame whose first byte says that it is a request or a reply. They return false if it is malformed, but
+ * validate neither its terms, nor that its names are free of NULs. The request's chain is stored in `chain`. */
+bool compact_open_request(mesh_bytes bytes, struct compact_request *r, struct chain_entry chain[MESSAGE_CHAIN_MAX],
+                          mesh_term *payload);
+bool compact_open_reply(mesh_bytes bytes, struct compact_reply *r);
+
+/* Validates the length of a frame, its init_arg, and `rest`, which is its payload or value. max_bytes and the errors
+ * are as for compact_read. */
+int compact_check(mesh_bytes bytes, mesh_bytes init_arg, mesh_term rest, size_t max_bytes);
+
+/* Makes a reply's envelope. */
+void compact_reply_envelope(const struct compact_reply *r, struct envelope *e);
 
 /* Returns the call number in a reply frame, or 0 for any other message. */
 uint64_t compact_reply_number(mesh_bytes bytes);

@@ -404,22 +404,30 @@ TEST(a_pack_is_bounded)
     outbox_pack_fini(&pack);
 }
 
+static bool append(struct outbox *box, const char *frame)
+{
+    const mesh_bytes bytes = mesh_str(frame);
+    uint8_t *to = outbox_reserve_frame(box, bytes.len);
+    if (to != NULL)
+        memcpy(to, bytes.data, bytes.len);
+    return to != NULL;
+}
+
 TEST(frames_are_appended_in_order_and_within_the_limit)
 {
     struct wire w;
     begin(&w, &(struct outbox_limits){.bytes = 30});
-    assert_false(outbox_append(&w.box, mesh_str("x"), mesh_str("xx"))); /* there is no chunk */
+    assert_false(append(&w.box, "xxx")); /* there is no chunk */
     assert_int_equal(put(&w, 'a', 0, 1), MESH_OK);
-    assert_true(outbox_append(&w.box, mesh_str("b"), mesh_str("bb")));
-    assert_true(outbox_append(&w.box, mesh_str("c"), mesh_str("cc")));
-    assert_false(outbox_append(&w.box, mesh_str("x"), mesh_str("xx")));
+    assert_true(append(&w.box, "bbb"));
+    assert_true(append(&w.box, "ccc"));
+    assert_false(append(&w.box, "xxx"));
     assert_int_equal(outbox_count_owed(&w.box, true), w.box.bytes);
     assert_int_equal(put(&w, 'L', LARGE, 1), MESH_OK); /* starts after the appended bytes */
     write_all(&w);
     assert_int_equal(put(&w, 'd', 0, 1), MESH_OK);
     assert_int_equal(put(&w, 'M', LARGE, 1), MESH_OK);
-    assert_false(
-        outbox_append(&w.box, mesh_str("x"), mesh_str("xx"))); /* it might overtake its sender's large message */
+    assert_false(append(&w.box, "xxx")); /* it might overtake its sender's large message */
     write_all(&w);
     assert_string_equal(w.order, "abcLdM");
     end(&w);
