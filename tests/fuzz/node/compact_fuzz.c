@@ -1,10 +1,12 @@
 /* Fuzz target for compact frames. An accepted frame must encode to the same bytes again. It must also parse in its term
- * form, because a node may forward it. */
+ * form, because a node may forward it. Typed values may have one of a few types, and must have a valid term. */
 #include "fuzz/fuzz.h"
 
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/term/frame/frame.h"
+#include "base/term/local_buf.h"
 #include "base/util/load.h"
 #include "node/core/wire/compact.h"
 
@@ -31,21 +33,52 @@ static size_t write_again(const struct envelope *e, const uint8_t *frame, uint8_
     return compact_request_bytes(&r);
 }
 
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+/* Replaces a small number in the head of typed values with that of a type, which the fuzzer could not guess. */
+static void choose_type(uint8_t *data, size_t size)
 {
+    static const char *const signatures[] = {"'add'(l)l", "'put'({'sku'b'n'*2d}?)[{'at'(Cf)}]",
+                                             "'any'(te('a'-'b')ob[[s]])t"};
+    struct envelope e;
+    if (compact_read_head((mesh_bytes){data, size}, &e) != MESH_OK)
+        return;
+    const mesh_term rest = e.op == ENVELOPE_REPLY ? e.value : e.payload;
+    if (!frame_is(rest) || frame_number(rest) >= sizeof signatures / sizeof *signatures)
+        return;
+    const uint32_t number = frame_intern(mesh_str(signatures[frame_number(rest)]));
+    if (number == 0)
+        abort();
+    data[size - rest.len + 1] = (uint8_t)number;
+    data[size - rest.len + 2] = (uint8_t)(number >> 8);
+}
+
+static void check_frame(const uint8_t *data, size_t size)
+{
+    LOCAL_BUF(space);
     uint8_t again[COMPACT_MAX_BYTES];
     struct envelope e, as_term;
     struct encoded_message encoded;
     const uint64_t answers = compact_reply_number((mesh_bytes){data, size});
     if (compact_read((mesh_bytes){data, size}, MESH_TERM_MAX_BYTES, &e) != MESH_OK)
-        return 0;
+        return;
     const size_t head_len = write_again(&e, data, again);
     if (answers != (e.op == ENVELOPE_REPLY ? e.number : 0) || head_len + e.payload.len + e.value.len != size ||
         (e.left_ms <= ENVELOPE_LEFT_MAX_MS && memcmp(again, data, head_len) != 0))
         abort();
+    e.payload = frame_as_term(e.payload, &space);
+    e.value = frame_as_term(e.value, &space); /* only one of the two is set */
     if (envelope_write(&e, &encoded) != MESH_OK ||
         envelope_read(encoded.bytes, MESH_TERM_MAX_BYTES, &as_term) != MESH_OK)
         abort();
     encoded_fini(&encoded);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    uint8_t *copy = size > 0 ? malloc(size) : NULL;
+    if (copy == NULL)
+        return 0;
+    choose_type(memcpy(copy, data, size), size);
+    check_frame(copy, size);
+    free(copy);
     return 0;
 }
