@@ -3,8 +3,6 @@
 
 #include <stdio.h>
 
-#include <mesh/process.h>
-
 #include "actor/runtime/actor_module.h"
 #include "actor/runtime/hazards/hazards.h"
 #include "actor/runtime/process/state_pins.h"
@@ -39,6 +37,13 @@ enum const_call {
 static ON_PATH uint64_t const_methods_bit(const struct module *module, const mesh_method *method)
 {
     return UINT64_C(1) << ((size_t)(method - module->declared.methods) % 64);
+}
+
+/* A method always runs in a handler, so this is mesh_read_only. */
+ON_PATH void const_methods_declare(mesh_process *self)
+{
+    if (self->requests.access == ACCESS_UNDECLARED)
+        self->requests.access = ACCESS_READS;
 }
 
 /* ---- Checks ---- */
@@ -93,7 +98,7 @@ void const_methods_settle(mesh_process *self, void *state)
 
 /* Makes sure that the watch has a digest of the lists as they are. False: the call must count as a write, because it
  * has one to save, or because a task may change the lists at any time. */
-static bool const_methods_take_digest(mesh_process *self, void *state, struct kept_watch *watch)
+static OFF_PATH bool const_methods_take_digest(mesh_process *self, void *state, struct kept_watch *watch)
 {
     if (watch->digest != 0 && watch->suspects == 0)
         return true;
@@ -120,7 +125,7 @@ static OFF_PATH bool const_methods_end_check(mesh_process *self, void *state, st
     }
     watch->checked |= method;
     watch->countdown = const_methods_interval(self, cost);
-    (void)mesh_read_only(self);
+    const_methods_declare(self);
     return true;
 }
 
@@ -133,7 +138,7 @@ static ON_PATH size_t const_methods_room(const struct kept_block *b)
 }
 
 /* Copies what the arguments point to into the scratch. False: that is too much to hold, or belongs to a client. */
-static bool const_methods_copy_arguments(struct coroutine *c, mesh_frame_ *frame, size_t room)
+static OFF_PATH bool const_methods_copy_arguments(struct coroutine *c, mesh_frame_ *frame, size_t room)
 {
     for (const mesh_field *row = frame->method->parameters; row->kind != MESH_FIELD_END_; row++) {
         if (method_is_client(row))
@@ -193,12 +198,13 @@ static enum const_call const_methods_choose(mesh_process *self, void *state, con
         return CONST_WRITES;
     watch->countdown--;
     watch->suspects |= method;
-    (void)mesh_read_only(self);
+    const_methods_declare(self);
     if (!module->layout->exposes_pointers)
         return CONST_TRUSTED;
     watch->unwalked |= method;
     return kept_list_bytes(b) > CONST_WALK_BYTES &&
-                   const_methods_copy_arguments(self->coroutine, frame, const_methods_room(b))
+                   (frame->method->parameters->kind == MESH_FIELD_END_ ||
+                    const_methods_copy_arguments(self->coroutine, frame, const_methods_room(b)))
                ? CONST_HELD
                : CONST_WALKED;
 }
@@ -211,7 +217,7 @@ bool const_methods_begin(mesh_process *self, void *state, const mesh_method *met
     if (module->layout->exposes_unsaved)
         return false;
     if (kept_list_bytes(b) == 0) {
-        (void)mesh_read_only(self);
+        const_methods_declare(self);
         return true;
     }
     if (b->watch == NULL)

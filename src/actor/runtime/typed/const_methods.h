@@ -22,6 +22,9 @@
 #include <mesh/describe.h>
 #include <mesh/module.h>
 
+/* Declares the running handler as read-only. It needs no layout. */
+void const_methods_declare(mesh_process *self);
+
 /* Call these around a const method. They return false if it must be treated as one that writes. If the first does, so
  * does the second. They declare the step as read-only otherwise. */
 bool const_methods_begin(mesh_process *self, void *state, const mesh_method *method, mesh_frame_ *frame);

@@ -119,7 +119,7 @@ void typed_state_begin_method(mesh_process *self, void *state, const mesh_method
     const struct module *module = actor_module(self->actor);
     const bool is_const = method_type_of(method)->is_const;
     if (is_const && (module->pointers & FIELDS_IN_LIST) == 0)
-        (void)mesh_read_only(self);
+        const_methods_declare(self);
     else if (!is_const || !const_methods_begin(self, state, method, frame))
         typed_state_settle(self, module, state);
     typed_state_begin_reading(self, module, state, argument);

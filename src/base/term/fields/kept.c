@@ -45,10 +45,88 @@ static size_t kept_open_array(const struct layout_slot *slot, const char *owner,
     return count <= slot->row->capacity ? count : 0;
 }
 
+/* ---- The quick pass ----
+ *
+ * Most states have only strings and short lists of flat elements, and most handlers leave at most a few *strays*, which
+ * are values outside the block. The quick pass lists those without a call. At anything else, a walk starts over. */
+
+enum { KEPT_STRAYS_MAX = 8 };
+
+struct kept_stray {
+    const mesh_field *row;
+    void *at;
+};
+
+/* Lists the strays among the values from `at` to `end`, which differ. Returns the end of the list, or NULL if full. */
+static ON_PATH struct kept_stray *kept_pass_values(const mesh_field *row, char *at, const char *end, size_t stride,
+                                                   mesh_bytes strings, struct kept_stray *next,
+                                                   const struct kept_stray *full)
+{
+    do {
+        if (__builtin_expect(fields_is_within(strings, *(const void **)(void *)at), 1))
+            continue;
+        if (next == full)
+            return NULL;
+        *next++ = (struct kept_stray){row, at};
+    } while ((at += stride) != end);
+    return next;
+}
+
+/* Whether a list needs neither a copy nor a mark. */
+static ON_PATH bool kept_is_settled(const struct kept_block *b, const struct fields_list *list)
+{
+    const struct fields_header *header = list->header;
+    if (!fields_is_within(kept_lists_of(b), header))
+        return list->count == 0 && header == NULL && list->items == NULL;
+    return header + 1 == list->items && header->owner == list &&
+           (list->count - 1 < header->capacity || (list->count == 0 && header->is_vacant));
+}
+
+/* Lists the strays of a state, and returns their end; or NULL if the state needs a walk. */
+static OFF_PATH struct kept_stray *kept_pass(const struct kept_block *b, const struct layout *layout, char *state,
+                                             struct kept_stray strays[KEPT_STRAYS_MAX])
+{
+    const mesh_bytes strings = kept_strings_of(b);
+    const struct layout_slot *slot = layout->slots, *last = slot + layout->count;
+    struct kept_stray *next = strays;
+    do {
+        char *at = state + slot->offset;
+        const struct fields_list *list = (const void *)at;
+        if (slot->kind == LAYOUT_VALUE) {
+            next = kept_pass_values(slot->row, at, at + 1, 1, strings, next, strays + KEPT_STRAYS_MAX);
+            continue;
+        }
+        if (!slot->is_flat || !kept_is_settled(b, list))
+            return NULL;
+        if (slot->elements == NULL || list->count == 0)
+            continue;
+        if (list->count >= LAYOUT_GROUP)
+            return NULL;
+        const struct layout_slot *value = slot->elements->slots + slot->elements->count;
+        do {
+            at = (char *)list->items + (--value)->offset;
+            next = kept_pass_values(value->row, at, at + list->count * slot->row->size, slot->row->size, strings, next,
+                                    strays + KEPT_STRAYS_MAX);
+        } while (next != NULL && value != slot->elements->slots);
+    } while (next != NULL && ++slot != last);
+    return next;
+}
+
+/* Returns false if one of them dangles or does not fit. */
+static OFF_PATH bool kept_copy_strays(struct kept_block *b, const struct kept_stray *stray,
+                                      const struct kept_stray *end, mesh_bytes dead)
+{
+    struct fields_mover m = {.low = b->low, .high = b->high, .empty = (const char *)b->bytes + b->size - 1};
+    PATH_ASSUME(m.low != NULL);
+    for (; stray != end && !fields_is_within(dead, *(const void **)stray->at); stray++)
+        fields_move_value(&m, stray->row, stray->at);
+    b->high = m.high;
+    return stray == end && m.missing == 0;
+}
+
 /* ---- Walking ----
  *
- * A walk handles one slot of a whole *run*, the elements of a list or an array, before the next slot. A *stray* is a
- * value that is not in the block. */
+ * A walk handles one slot of a whole *run*, the elements of a list or an array, before the next slot. */
 
 struct kept_walk {
     struct fields_mover mover;
@@ -78,7 +156,7 @@ static ON_PATH void kept_walk_values(struct kept_walk *w, const struct layout_sl
     const mesh_bytes strings = w->mover.visitor.skipped;
     while (count > 0) {
         size_t tested = count;
-        if (count >= 2 * LAYOUT_GROUP) {
+        if (count >= LAYOUT_GROUP) {
             const size_t skipped = layout_count_within(at, count, stride, strings);
             at += skipped * stride;
             count -= skipped;
@@ -110,16 +188,11 @@ static OFF_PATH bool kept_walk_other_list(struct kept_walk *w, const struct layo
 static ON_PATH void kept_walk_list(struct kept_walk *w, const struct layout_slot *slot, struct fields_list *list,
                                    uint8_t place)
 {
-    if ((!fields_is_list_kept(&w->mover, list) && !kept_walk_other_list(w, slot, list, place)) ||
-        slot->elements == NULL)
-        return;
-    w->elements += list->count;
-    const struct layout_slot *first = slot->elements->slots;
-    if (slot->elements->count == 1 && first->kind == LAYOUT_VALUE)
-        kept_walk_values(w, first, (char *)list->items + first->offset, list->count, slot->row->size,
-                         KEPT_STRAY_ELEMENT);
-    else
+    if ((fields_is_list_kept(&w->mover, list) || kept_walk_other_list(w, slot, list, place)) &&
+        slot->elements != NULL) {
+        w->elements += list->count;
         kept_walk_run(w, slot->elements, list->items, list->count, slot->row->size, KEPT_STRAY_ELEMENT);
+    }
 }
 
 static OFF_PATH void kept_walk_other(struct kept_walk *w, const struct layout_slot *slot, char *at, uint8_t place)
@@ -135,8 +208,8 @@ static OFF_PATH void kept_walk_other(struct kept_walk *w, const struct layout_sl
 }
 
 /* place: the bit of KEPT_STRAY_ for a stray in this run. */
-static ON_PATH void kept_walk_slots(struct kept_walk *w, const struct layout *layout, char *first, size_t count,
-                                    size_t stride, uint8_t place)
+static void kept_walk_run(struct kept_walk *w, const struct layout *layout, char *first, size_t count, size_t stride,
+                          uint8_t place)
 {
     for (const struct layout_slot *slot = layout->slots, *end = slot + layout->count; slot < end; slot++) {
         char *at = first + slot->offset;
@@ -152,62 +225,41 @@ static ON_PATH void kept_walk_slots(struct kept_walk *w, const struct layout *la
     }
 }
 
-static void kept_walk_run(struct kept_walk *w, const struct layout *layout, char *first, size_t count, size_t stride,
-                          uint8_t place)
+static OFF_PATH unsigned kept_walk_for_strays(const struct layout *layout, void *state, const struct kept_block *b)
 {
-    kept_walk_slots(w, layout, first, count, stride, place);
-}
-
-static ON_PATH void kept_walk_state(struct kept_walk *w, const struct layout *layout, void *state)
-{
-    kept_walk_slots(w, layout, state, 1, 0, KEPT_STRAY_MEMBER);
-}
-
-unsigned kept_find_strays(const struct layout *layout, const void *state)
-{
-    const struct kept_block *b = kept_block_of(layout, state);
-    struct kept_walk w; /* such a walk reads no other members */
-    w.mover.lists = kept_lists_of(b);
-    w.mover.visitor.skipped = kept_strings_of(b);
-    w.elements = 0;
-    w.only_finds = true;
-    w.strays = 0;
-    kept_walk_state(&w, layout, (void *)state);
+    struct kept_walk w = {.mover = {.visitor.skipped = kept_strings_of(b), .lists = kept_lists_of(b)},
+                          .only_finds = true};
+    kept_walk_run(&w, layout, state, 1, 0, KEPT_STRAY_MEMBER);
     return w.strays;
+}
+
+ON_PATH unsigned kept_find_strays(const struct layout *layout, const void *state)
+{
+    struct kept_block *b = kept_block_of(layout, state);
+    struct kept_stray strays[KEPT_STRAYS_MAX];
+    return kept_pass(b, layout, (void *)state, strays) == strays ? 0 : kept_walk_for_strays(layout, (void *)state, b);
 }
 
 /* ---- Copying ---- */
 
-/* Prepares a walk that copies into b. The members are set one by one, which is faster than clearing them first. */
-static ON_PATH void kept_begin_copy(struct kept_walk *w, const struct kept_block *b, mesh_bytes dead)
+/* Copies a state's strays into b, and sets *elements to the number of those with pointers. False: b has filled up. */
+static bool kept_fill(const struct layout *layout, void *state, struct kept_block *b, mesh_bytes dead,
+                      const char **dangling, size_t *elements)
 {
-    struct fields_mover *m = &w->mover;
-    m->visitor.skipped = kept_strings_of(b);
-    m->low = b->low;
-    m->high = b->high;
-    m->missing = 0;
-    m->lists = kept_lists_of(b);
-    m->dead = dead;
-    m->dangling = NULL;
-    m->empty = (const char *)b->bytes + b->size - 1;
-    m->spare_bytes = KEPT_SPARE_BYTES;
-    m->place = NULL;
-    w->elements = 0;
-    w->only_finds = false;
-    w->strays = 0;
-}
-
-/* Copies a state's strays into b. Returns false if b fills up. */
-static ON_PATH bool kept_fill(struct kept_walk *w, const struct layout *layout, void *state, struct kept_block *b,
-                              mesh_bytes dead, const char **dangling)
-{
-    kept_begin_copy(w, b, dead);
-    kept_walk_state(w, layout, state);
-    b->low = w->mover.low;
-    b->high = w->mover.high;
-    if (w->mover.dangling != NULL)
-        *dangling = w->mover.dangling;
-    return w->mover.missing == 0;
+    struct kept_walk w = {.mover = {.visitor.skipped = kept_strings_of(b),
+                                    .low = b->low,
+                                    .high = b->high,
+                                    .lists = kept_lists_of(b),
+                                    .dead = dead,
+                                    .empty = (const char *)b->bytes + b->size - 1,
+                                    .spare_bytes = KEPT_SPARE_BYTES}};
+    kept_walk_run(&w, layout, state, 1, 0, KEPT_STRAY_MEMBER);
+    *elements = w.elements;
+    b->low = w.mover.low;
+    b->high = w.mover.high;
+    if (w.mover.dangling != NULL)
+        *dangling = w.mover.dangling;
+    return w.mover.missing == 0;
 }
 
 /* Returns the size of all that a state points to. With `empties`, it also resets the empty and dangling members that
@@ -243,7 +295,8 @@ static void kept_free(struct kept_block *b)
 
 /* Gives a state a new block, unless it needs none, or all values fit into the old one and use a quarter of it.
  *
- * The last byte of a block is the empty string, so that this passes the same test as any other. */
+ * A small block that is replaced gets more room, since its state evidently changes. The last byte of a block is the
+ * empty string, so that this passes the same test as any other. */
 static OFF_PATH int kept_replace(const struct layout *layout, void *state, bool fits, mesh_bytes dead,
                                  const char **dangling)
 {
@@ -251,7 +304,7 @@ static OFF_PATH int kept_replace(const struct layout *layout, void *state, bool 
     const size_t needed = kept_measure(layout, state, dead, dangling, old == NULL);
     if (old == NULL ? needed == 0 : fits && needed > old->size / 4)
         return MESH_OK;
-    const size_t size = needed + needed / 2 + 1;
+    const size_t size = needed + max_u64(needed / 2, old != NULL ? min_u64(needed, KEPT_SPARE_BYTES) : 0) + 1;
     struct kept_block *b = *tail = size >> 48 == 0 ? malloc(sizeof *b + size) : NULL;
     if (b == NULL) {
         kept_empty_state(layout->fields, state);
@@ -260,7 +313,7 @@ static OFF_PATH int kept_replace(const struct layout *layout, void *state, bool 
     }
     *b = (struct kept_block){.low = b->bytes, .high = b->bytes + size - 1, .size = size & (UINT64_MAX >> 16)};
     *b->high = '\0';
-    const bool is_whole = kept_fill(&(struct kept_walk){0}, layout, state, b, dead, dangling);
+    const bool is_whole = kept_fill(layout, state, b, dead, dangling, &(size_t){0});
     assert(is_whole);
     if (old != NULL && (b->watch = old->watch) != NULL)
         kept_drop_held(b->watch);
@@ -277,15 +330,28 @@ static ON_PATH bool kept_may_shrink(struct kept_block *b, size_t elements)
     return true;
 }
 
-int kept_copy(const struct layout *layout, void *state, mesh_bytes dead, const char **dangling)
+/* is_passed: the quick pass has kept all values. */
+static OFF_PATH int kept_copy_rest(const struct layout *layout, void *state, bool is_passed, mesh_bytes dead,
+                                   const char **dangling)
 {
     struct kept_block *b = kept_block_of(layout, state);
-    struct kept_walk w;
-    if (b == NULL || !kept_fill(&w, layout, state, b, dead, dangling))
+    size_t elements = 0;
+    if (b == NULL || (!is_passed && !kept_fill(layout, state, b, dead, dangling, &elements)))
         return kept_replace(layout, state, false, dead, dangling);
     if (b->watch != NULL && b->watch->held != NULL)
         kept_drop_held(b->watch);
-    return kept_may_shrink(b, w.elements) ? kept_replace(layout, state, true, dead, dangling) : MESH_OK;
+    return kept_may_shrink(b, elements) ? kept_replace(layout, state, true, dead, dangling) : MESH_OK;
+}
+
+ON_PATH int kept_copy(const struct layout *layout, void *state, mesh_bytes dead, const char **dangling)
+{
+    struct kept_block *b = kept_block_of(layout, state);
+    struct kept_stray strays[KEPT_STRAYS_MAX];
+    const struct kept_stray *end = b != NULL ? kept_pass(b, layout, state, strays) : NULL;
+    const bool is_passed = end == strays || (end != NULL && kept_copy_strays(b, strays, end, dead));
+    if (is_passed && b->size <= KEPT_SHRINK_BYTES && (b->watch == NULL || b->watch->held == NULL))
+        return MESH_OK;
+    return kept_copy_rest(layout, state, is_passed, dead, dangling);
 }
 
 /* ---- Hashing ---- */

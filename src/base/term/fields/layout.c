@@ -2,10 +2,15 @@
 #include "base/term/fields/layout.h"
 
 #include <stdlib.h>
-#include <string.h>
+#if defined(__x86_64__)
+#include <smmintrin.h>
+#else
+#include <arm_neon.h>
+#endif
 
 #include "base/term/fields/memory.h"
 #include "base/util/alloc.h"
+#include "base/util/load.h"
 
 static void layout_add_value(struct layout **layout, const mesh_field *row, size_t offset, const char *member);
 
@@ -13,9 +18,12 @@ static void layout_add(struct layout **layout, struct layout_slot slot)
 {
     const uint32_t count = *layout != NULL ? (*layout)->count : 0;
     const size_t size = sizeof **layout + (count + 1) * sizeof slot;
-    struct layout *l = *layout = alloc_must(realloc(*layout, size), 1, size);
+    struct layout *l = *layout = must_realloc(*layout, size);
     if (count == 0)
         *l = (struct layout){0};
+    slot.is_flat = slot.kind == LAYOUT_LIST;
+    for (uint32_t i = 0; slot.elements != NULL && i < slot.elements->count; i++)
+        slot.is_flat &= slot.elements->slots[i].kind == LAYOUT_VALUE;
     l->slots[l->count++] = slot;
     if (slot.elements != NULL) {
         l->exposes_pointers |= slot.kind == LAYOUT_LIST || slot.elements->exposes_pointers;
@@ -36,7 +44,7 @@ static void layout_add_table(struct layout **layout, const mesh_field *fields, s
         if ((fields_row_pointers(row) & FIELDS_KEPT) == 0)
             continue;
         if (fields_is_array(row))
-            layout_add(layout, (struct layout_slot){(uint32_t)offset, LAYOUT_ARRAY, row, row->name,
+            layout_add(layout, (struct layout_slot){(uint32_t)offset, LAYOUT_ARRAY, false, row, row->name,
                                                     layout_of_value(row, row->name)});
         else
             layout_add_value(layout, row, offset + row->offset, row->name);
@@ -47,7 +55,7 @@ static void layout_add_unsaved(struct layout **layout, const mesh_field *row, si
 {
     const mesh_field value = fields_unsaved_value(row);
     struct layout *inner = layout_of_value(&value, member);
-    layout_add(layout, (struct layout_slot){(uint32_t)offset, LAYOUT_UNSAVED, row, member, NULL});
+    layout_add(layout, (struct layout_slot){(uint32_t)offset, LAYOUT_UNSAVED, false, row, member, NULL});
     (*layout)->exposes_unsaved |= inner != NULL && (inner->exposes_pointers || inner->exposes_unsaved);
     layout_destroy(inner);
 }
@@ -60,12 +68,12 @@ static void layout_add_value(struct layout **layout, const mesh_field *row, size
     if (row->kind == MESH_FIELD_UNSAVED_) {
         layout_add_unsaved(layout, row, offset, member);
     } else if (row->kind != MESH_FIELD_STRUCT_) {
-        layout_add(layout, (struct layout_slot){(uint32_t)offset, LAYOUT_VALUE, row, member, NULL});
+        layout_add(layout, (struct layout_slot){(uint32_t)offset, LAYOUT_VALUE, false, row, member, NULL});
     } else if (!fields_is_list(table)) {
         layout_add_table(layout, table, offset);
     } else {
-        layout_add(layout,
-                   (struct layout_slot){(uint32_t)offset, LAYOUT_LIST, table, member, layout_of_value(table, member)});
+        layout_add(layout, (struct layout_slot){(uint32_t)offset, LAYOUT_LIST, false, table, member,
+                                                layout_of_value(table, member)});
         (*layout)->exposes_unsaved |= (fields_pointers(table) & FIELDS_CACHED) != 0;
     }
 }
@@ -90,37 +98,47 @@ void layout_destroy(struct layout *layout)
 
 /* ---- Testing many pointers ----
  *
- * SSE2, which every x86-64 has, compares only signed 32-bit numbers. A pointer is in a range of under 2 GiB if the high
- * half of its distance from the start is 0, and the low half is below the length. Adding INT32_MIN to each half turns
- * both into signed comparisons. A carry between the halves leaves the low one positive, which fails its test. */
+ * A pointer is in a range of up to 4 GiB if the high half of its distance from the start is 0, and the low half is
+ * below the length. So the maximum of each half decides for a whole group, and takes one instruction for two pointers.
+ */
 
 typedef uint64_t layout_words __attribute__((vector_size(16)));
-typedef int32_t layout_halves __attribute__((vector_size(16)));
 
-static ON_PATH layout_halves layout_find_outside(const char *at, size_t stride, layout_words bias, layout_halves last)
+#if defined(__x86_64__)
+#define LAYOUT_VECTORS __attribute__((target("sse4.1")))
+#define LAYOUT_HAS_VECTORS __builtin_cpu_supports("sse4.1")
+#define LAYOUT_MAX(a, b) _mm_max_epu32((__m128i)(a), (__m128i)(b))
+#else
+#define LAYOUT_VECTORS
+#define LAYOUT_HAS_VECTORS true
+#define LAYOUT_MAX(a, b) vmaxq_u32((uint32x4_t)(a), (uint32x4_t)(b))
+#endif
+
+static LAYOUT_VECTORS size_t layout_test_groups(const uint8_t *at, size_t count, size_t stride, mesh_bytes range)
 {
-    uint64_t first, second;
-    memcpy(&first, at, sizeof first);
-    memcpy(&second, at + stride, sizeof second);
-    return (layout_halves)((layout_words){first, second} + bias) > last;
+    const layout_words start = {(uintptr_t)range.data, (uintptr_t)range.data}, last = {range.len - 1, range.len - 1};
+    size_t left = count;
+    for (; left >= LAYOUT_GROUP; left -= LAYOUT_GROUP) {
+        layout_words most = last;
+#pragma GCC unroll 4
+        for (size_t round = 0; round < LAYOUT_GROUP / 8; round++, at += 8 * stride) {
+            __asm__("" : "+r"(at)); /* or else the compiler wants a register for each offset in the group */
+#pragma GCC unroll 4
+            for (size_t i = 0; i < 8; i += 2) {
+                const layout_words pair = {load_le64(at + i * stride), load_le64(at + (i + 1) * stride)};
+                most = (layout_words)LAYOUT_MAX(most, pair - start);
+            }
+        }
+        most ^= last;
+        if ((most[0] | most[1]) != 0)
+            break;
+    }
+    return count - left;
 }
 
 size_t layout_count_within(const char *first, size_t count, size_t stride, mesh_bytes range)
 {
-    if (range.len - 1 >= INT32_MAX)
-        return 0;
-    const uint64_t offset = UINT64_C(0x8000000080000000) - (uintptr_t)range.data;
-    const int32_t low = INT32_MIN + (int32_t)(range.len - 1);
-    const layout_words bias = {offset, offset};
-    const layout_halves last = {low, INT32_MIN, low, INT32_MIN}; /* both architectures are little-endian */
-    size_t left = count;
-    for (; left >= LAYOUT_GROUP; left -= LAYOUT_GROUP, first += LAYOUT_GROUP * stride) {
-        layout_halves outside = {0};
-#pragma GCC unroll 8
-        for (size_t i = 0; i < LAYOUT_GROUP; i += 2)
-            outside |= layout_find_outside(first + i * stride, stride, bias, last);
-        if ((((layout_words)outside)[0] | ((layout_words)outside)[1]) != 0)
-            break;
-    }
-    return count - left;
+    return range.len - 1 <= UINT32_MAX && LAYOUT_HAS_VECTORS
+               ? layout_test_groups((const uint8_t *)first, count, stride, range)
+               : 0;
 }

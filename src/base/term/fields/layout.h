@@ -6,7 +6,6 @@
 #define BASE_TERM_FIELDS_LAYOUT_H
 
 #include "base/term/fields/fields.h"
-#include "base/util/hot_path.h"
 
 enum layout_kind {
     LAYOUT_VALUE,   /* a const char *, a mesh_bytes or a mesh_term */
@@ -17,7 +16,8 @@ enum layout_kind {
 
 struct layout_slot {
     uint32_t offset;
-    enum layout_kind kind;
+    uint8_t kind;            /* enum layout_kind */
+    bool is_flat;            /* it is a list whose elements have only slots of LAYOUT_VALUE, or none */
     const mesh_field *row;   /* of the value, or of the elements */
     const char *member;      /* its name in reports */
     struct layout *elements; /* owned; NULL if they have no pointers */
@@ -37,7 +37,7 @@ struct layout {
 struct layout *layout_create(const mesh_field *fields);
 void layout_destroy(struct layout *layout); /* NULL is ignored */
 
-enum { LAYOUT_GROUP = 16 };
+enum { LAYOUT_GROUP = 32 };
 
 /* Tests pointers that are `stride` bytes apart, in groups of LAYOUT_GROUP. Returns the number of those before the first
  * group that is incomplete, or may have one outside the range. It takes under three instructions for each. */

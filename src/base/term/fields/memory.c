@@ -137,30 +137,6 @@ void fields_visit_unsaved(const mesh_field *row, void *at, struct fields_visitor
 
 /* ---- Copying ---- */
 
-static bool fields_may_write(const struct fields_mover *m)
-{
-    return m->place != NULL || (m->missing == 0 && m->low != NULL);
-}
-
-/* Allocates size bytes for a list or a string. If they do not fit, adds them to m->missing and returns NULL. */
-static ON_PATH void *fields_take(struct fields_mover *m, size_t size, bool is_list)
-{
-    if (m->place != NULL)
-        return pieces_allocate(size, *m->place);
-    if (m->missing > 0 || size > (uintptr_t)m->high - (uintptr_t)m->low) {
-        m->missing += size;
-        return NULL;
-    }
-    return is_list ? (m->low += size) - size : (m->high -= size);
-}
-
-static bool fields_dangles(struct fields_mover *m, const void *pointer)
-{
-    if (fields_is_within(m->dead, pointer))
-        m->dangling = m->visitor.member;
-    return fields_is_within(m->dead, pointer);
-}
-
 /* Returns the capacity for a copy of a list. The result does not depend on the list's own address, so it is the same
  * when the list is measured and when it is copied. */
 static size_t fields_plan_capacity(const struct fields_mover *m, const struct fields_list *list, size_t element_size)
@@ -185,33 +161,6 @@ bool fields_move_list(struct fields_mover *m, const mesh_field *row, struct fiel
     if (header != NULL)
         fields_adopt(list, header, capacity, row->size);
     return true;
-}
-
-/* The three types are handled alike, since each begins with the pointer, and the last two continue with the length. */
-void fields_move_value(struct fields_mover *m, const mesh_field *row, void *at)
-{
-    const bool is_text = row->kind == MESH_FIELD_TEXT_, is_term = row->size == sizeof(mesh_term);
-    const char *data;
-    size_t len = 0;
-    memcpy(&data, at, sizeof data);
-    if (!is_text)
-        memcpy(&len, (char *)at + sizeof data, sizeof len);
-    if (is_text || len > 0)
-        len = fields_dangles(m, data) ? 0 : is_text ? mesh_str(data).len : len;
-    char *copy = len > 0 ? fields_take(m, len + 1, false) : NULL;
-    if (copy != NULL) {
-        copy_bytes(copy, data, len);
-        copy[len] = '\0';
-    } else if (!fields_may_write(m)) {
-        return;
-    }
-    const mesh_term value = {copy != NULL ? (void *)copy : is_term ? NULL : (const void *)m->empty, len, NULL};
-    if (is_text)
-        memcpy(at, &value, sizeof data);
-    else if (is_term) /* an empty term gets NULL, which stands for nil */
-        memcpy(at, &value, sizeof value);
-    else
-        memcpy(at, &value, sizeof(mesh_bytes));
 }
 
 static bool fields_move(struct fields_visitor *v, const mesh_field *row, void *at)

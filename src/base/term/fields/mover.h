@@ -2,7 +2,11 @@
 #ifndef BASE_TERM_FIELDS_MOVER_H
 #define BASE_TERM_FIELDS_MOVER_H
 
+#include <string.h>
+
 #include "base/term/fields/memory.h"
+#include "base/util/bytes.h"
+#include "base/util/hot_path.h"
 
 enum { FIELDS_ALIGN = _Alignof(max_align_t), FIELDS_CAPACITY_MAX = INT32_MAX };
 
@@ -46,8 +50,57 @@ static inline bool fields_is_list_kept(const struct fields_mover *m, const struc
 /* Copies a list with elements of the type `row`, unless it is kept. Returns whether it has elements to visit. */
 bool fields_move_list(struct fields_mover *m, const mesh_field *row, struct fields_list *list);
 
-/* Copies the data of a const char *, a mesh_bytes or a mesh_term. */
-void fields_move_value(struct fields_mover *m, const mesh_field *row, void *at);
+static ON_PATH bool fields_may_write(const struct fields_mover *m)
+{
+    return m->place != NULL || (m->missing == 0 && m->low != NULL);
+}
+
+/* Allocates size bytes for a list or a string. If they do not fit, adds them to m->missing and returns NULL. */
+static ON_PATH void *fields_take(struct fields_mover *m, size_t size, bool is_list)
+{
+    if (m->place != NULL)
+        return pieces_allocate(size, *m->place);
+    if (m->missing > 0 || size > (uintptr_t)m->high - (uintptr_t)m->low) {
+        m->missing += size;
+        return NULL;
+    }
+    return is_list ? (m->low += size) - size : (m->high -= size);
+}
+
+static ON_PATH bool fields_dangles(struct fields_mover *m, const void *pointer)
+{
+    if (fields_is_within(m->dead, pointer))
+        m->dangling = m->visitor.member;
+    return fields_is_within(m->dead, pointer);
+}
+
+/* Copies the data of a const char *, a mesh_bytes or a mesh_term. They are handled alike, since each begins with the
+ * pointer, and the last two continue with the length. */
+static ON_PATH void fields_move_value(struct fields_mover *m, const mesh_field *row, void *at)
+{
+    const bool is_text = row->kind == MESH_FIELD_TEXT_, is_term = row->size == sizeof(mesh_term);
+    const char *data;
+    size_t len = 0;
+    memcpy(&data, at, sizeof data);
+    if (!is_text)
+        memcpy(&len, (char *)at + sizeof data, sizeof len);
+    if (is_text || len > 0)
+        len = fields_dangles(m, data) ? 0 : is_text ? mesh_str(data).len : len;
+    char *copy = len > 0 ? fields_take(m, len + 1, false) : NULL;
+    if (copy != NULL) {
+        copy_bytes(copy, data, len);
+        copy[len] = '\0';
+    } else if (!fields_may_write(m)) {
+        return;
+    }
+    const mesh_term value = {copy != NULL ? (void *)copy : is_term ? NULL : (const void *)m->empty, len, NULL};
+    if (is_text)
+        memcpy(at, &value, sizeof data);
+    else if (is_term) /* an empty term gets NULL, which stands for nil */
+        memcpy(at, &value, sizeof value);
+    else
+        memcpy(at, &value, sizeof(mesh_bytes));
+}
 
 /* Copies what an unsaved member points to, if that ends with the handler. */
 void fields_move_unsaved(struct fields_mover *m, const mesh_field *row, void *at);

@@ -236,6 +236,49 @@ TEST(the_test_in_groups_has_the_exact_bounds_of_its_range)
     }
 }
 
+/* A state of strings and one flat list takes the quick pass, unless it has many strays or elements. */
+struct rack {
+    const char *label;
+    struct books books;
+};
+MESH_FIELDS(rack, label, (struct books, books));
+
+TEST(a_flat_state_keeps_any_number_of_changes)
+{
+    static const struct fields_host host = {.memory = memory_of_handler};
+    struct layout *flat = layout_create(rack_fields);
+    struct rack *r = calloc(1, fields_size_with_tail(sizeof *r));
+    char expected[BOOKS_MAX][24], texts[BOOKS_MAX][24];
+    const char *dangling = NULL;
+    fields_set_host(&host);
+    for (uint64_t seed = 1, handler = 0; handler < 1000; handler++) {
+        if (random_below(&seed, 80) == 0)
+            r->books.count = 0;
+        else if (r->books.count < BOOKS_MAX)
+            mesh_push(&r->books, (struct book){"", strcpy(expected[r->books.count], "new")});
+        for (size_t left = random_below(&seed, 14); left > 0 && r->books.count > 0; left--) {
+            const size_t at = random_below(&seed, r->books.count);
+            snprintf(texts[at], sizeof texts[at], "%.*d", (int)random_below(&seed, 20), (int)(handler % 3));
+            r->label = r->books.items[at].title = texts[at];
+            strcpy(expected[at], texts[at]);
+        }
+        assert_int_equal(kept_copy(flat, r, (mesh_bytes){0}, &dangling), MESH_OK);
+        assert_int_equal(kept_find_strays(flat, r), 0);
+        memset(texts, '?', sizeof texts);
+        arena_free(handler_memory);
+        handler_memory = NULL;
+        for (size_t at = 0; at < r->books.count; at++)
+            assert_string_equal(r->books.items[at].title, expected[at]);
+    }
+    r->label = texts[0];
+    assert_int_equal(kept_copy(flat, r, (mesh_bytes){texts, sizeof texts}, &dangling), MESH_OK);
+    assert_string_equal(dangling, "label");
+    kept_release_state(rack_fields, r);
+    layout_destroy(flat);
+    free(r);
+    fields_set_host(NULL);
+}
+
 /* A cart that is filled and emptied again and again. */
 TEST(most_appends_to_a_short_list_allocate_nothing)
 {
