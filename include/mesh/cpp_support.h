@@ -116,6 +116,9 @@ MESH_API int mesh_cpp_reply_with_frame(mesh_from call, const mesh_buf *result);
 
 /* ---- Callers ---- */
 
+/* Returns whether a text is known to be constant, and to last as long as the program. */
+MESH_API bool mesh_cpp_is_constant(const char *text);
+
 /* In the place of an error: the result is void; it is any term or atom; it is a mesh_term of typed C, which unlike
  * those never holds {:error, reason}. */
 enum { MESH_CPP_FOR_VOID = INT32_MIN, MESH_CPP_FOR_ANY, MESH_CPP_FOR_C_TERM };

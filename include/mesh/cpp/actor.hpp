@@ -17,10 +17,11 @@ namespace mesh
 namespace detail
 {
 
-// A name under which a class was declared or added. References point into it, so it is never freed.
+// A name under which a class was declared or added. References point to its text, so it is never freed.
 struct module_name {
     const module_name *older;
-    char text[MESH_NAME_SIZE];
+    const char *text; // the program's constant, which the library recognizes by its address, or else the copy
+    char copy[MESH_NAME_SIZE];
 };
 
 template <class T> inline const module_name *newest_module_name = nullptr;
@@ -31,8 +32,10 @@ inline void record_module_name(const module_name *&newest, const char *name)
     const module_name *older = __atomic_load_n(&newest, __ATOMIC_ACQUIRE);
     if (name == nullptr || (older != nullptr && std::strcmp(older->text, name) == 0))
         return;
-    module_name *made = new module_name{older, {}};
-    std::snprintf(made->text, sizeof made->text, "%s", name);
+    module_name *made = new module_name{older, name, {}};
+    std::snprintf(made->copy, sizeof made->copy, "%s", name);
+    if (!mesh_cpp_is_constant(name))
+        made->text = made->copy;
     while (!__atomic_compare_exchange_n(&newest, &made->older, made, true, __ATOMIC_RELEASE, __ATOMIC_RELAXED)) {
     }
 }
@@ -64,10 +67,6 @@ class reference
     }
 
   protected:
-    call_options given() const noexcept
-    {
-        return {timeout_, init_arg_.view(), key_};
-    }
     // A call with a key is saved, and so is a term.
     framing for_call() const noexcept
     {
@@ -79,19 +78,23 @@ class reference
     }
     mesh_request request(const value &message) const noexcept
     {
-        return request_of(address(), message.view(), given());
+        return {module_, bytes_of(id_), message.view(), capability_, init_arg_.view(), timeout_ms_, 0};
     }
-    answer ask(const value &message) const noexcept
+    answer ask(const value &message, bool &needs_guard) const noexcept
     {
-        return node_.try_call(address(), message, given());
+        const mesh_request sent = request(message);
+        return {[&](mesh_result *result) { return call(node_.get(), sent, key_, result); }, needs_guard};
     }
     // Makes a call, and decodes its reply into `out` with `read`. Throws as actor::call does.
     [[gnu::noinline]] void ask(const value &message, reply_reader read, void *out) const
     {
-        const answer got = ask(message);
+        bool needs_guard;
+        answer got = ask(message, needs_guard);
         reading how(source::reply);
-        if (const int misfit = read(got.value(), result_head(message.view()), out, how))
+        if (const int misfit = read(got.check().raw().value, result_head(message.view()), out, how))
             open_reply_or_throw(got.raw(), misfit, read, out, how);
+        if (!needs_guard)
+            mesh_result_release(&got.result_);
     }
     template <class R> R ask_for(const value &message) const
     {
@@ -106,7 +109,7 @@ class reference
     }
 
     node_ref node_;
-    std::chrono::milliseconds timeout_{0};
+    std::uint32_t timeout_ms_ = 0;
     std::string key_;
     kept_term init_arg_;
 
@@ -135,7 +138,8 @@ template <class T> class actor : public detail::reference
     result<detail::result_of<M>> try_call(M method, Args &&...args) const MESH_IF_LISTED_(T)
     {
         const value message = detail::message_as<T>(for_call(), method, std::forward<Args>(args)...);
-        const answer got = ask(message);
+        bool ignored;
+        const answer got = ask(message, ignored);
         return {got.number(), got.raw(), detail::result_head(message.view())};
     }
     // Makes the call in a task, whose get() returns or throws what call would. Such calls may overtake each other.
@@ -154,7 +158,7 @@ template <class T> class actor : public detail::reference
     {
         const value message = detail::message_as<T>(for_call(), method, std::forward<Args>(args)...);
         const mesh_request sent = request(message);
-        const mesh_bytes key = detail::bytes_of(given().key);
+        const mesh_bytes key = detail::bytes_of(key_);
         using waiting = std::pair<F, std::uint32_t>; // with the head of the result
         const mesh_done_fn complete = [](void *context, int number, const mesh_result *outcome) noexcept {
             const std::unique_ptr<waiting> callback(static_cast<waiting *>(context));
@@ -173,14 +177,18 @@ template <class T> class actor : public detail::reference
     void cast(M method, Args &&...args) const MESH_IF_LISTED_(T)
     {
         check_no_key("casting with an idempotency key");
-        node_.cast(address(), detail::message_as<T>(for_cast(), method, std::forward<Args>(args)...), given());
+        const value message = detail::message_as<T>(for_cast(), method, std::forward<Args>(args)...);
+        const mesh_request sent = request(message);
+        check(mesh_cast(node_.get(), &sent), "casting to a process");
     }
     // Like cast, but waits for room if the mailbox or link is full; see mesh_cast_wait.
     template <class M, class... Args, class = typename detail::checked_call<T, M, Args...>::is_valid>
     void cast_wait(M method, Args &&...args) const MESH_IF_LISTED_(T)
     {
         check_no_key("casting with an idempotency key");
-        node_.cast_wait(address(), detail::message_as<T>(for_cast(), method, std::forward<Args>(args)...), given());
+        const value message = detail::message_as<T>(for_cast(), method, std::forward<Args>(args)...);
+        const mesh_request sent = request(message);
+        check(detail::suspending(mesh_cast_wait, node_.get(), &sent), "casting to a process");
     }
     // Invokes a method exactly once, from the running durable process; see mesh_post. Elsewhere: MESH_ECONTEXT.
     template <class M, class... Args, class = typename detail::checked_call<T, M, Args...>::is_valid>
@@ -204,7 +212,7 @@ template <class T> class actor : public detail::reference
     [[nodiscard]] actor with_timeout(detail::saturating_ms timeout) const
     {
         actor changed = *this;
-        changed.timeout_ = timeout;
+        changed.timeout_ms_ = detail::timeout_ms(timeout);
         return changed;
     }
     template <class V> [[nodiscard]] actor with_init_arg(const V &init_arg) const

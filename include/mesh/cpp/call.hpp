@@ -31,6 +31,8 @@ struct call_options {
 namespace detail
 {
 
+class reference;
+
 // Converts a duration to a C timeout. A negative one becomes 1 ms, and the maximum is MESH_NEVER.
 inline std::uint32_t timeout_ms(std::chrono::milliseconds timeout) noexcept
 {
@@ -45,11 +47,10 @@ inline mesh_request request_of(const address &to, mesh_term payload, const call_
     return {to.module, bytes_of(to.id), payload, to.capability, options.init_arg, timeout_ms(options.timeout), 0};
 }
 
-inline int call(mesh_node *node, const mesh_request &request, const call_options &options, mesh_result *result) noexcept
+// key: the idempotency key, or empty.
+inline int call(mesh_node *node, const mesh_request &request, std::string_view key, mesh_result *result) noexcept
 {
-    if (options.key.empty())
-        return mesh_call(node, &request, result);
-    return mesh_call_once(node, &request, bytes_of(options.key), result);
+    return key.empty() ? mesh_call(node, &request, result) : mesh_call_once(node, &request, bytes_of(key), result);
 }
 
 } // namespace detail
@@ -151,11 +152,19 @@ class answer
 
   private:
     friend class node_ref;
+    friend class detail::reference;
 
     // Makes the call by running fn(&result_), which must always set the result.
     template <class F> explicit answer(F fn) noexcept
     {
         const detail::suspension around;
+        error_ = fn(&result_);
+    }
+    // The same. If needs_guard is false afterwards, the calling function may release the result without a guard.
+    template <class F> answer(F fn, bool &needs_guard) noexcept
+    {
+        const detail::suspension around;
+        needs_guard = around.is_needed();
         error_ = fn(&result_);
     }
     // Makes the call, decodes a successful reply into out and releases it, all within one suspension guard. read

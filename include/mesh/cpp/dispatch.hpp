@@ -290,24 +290,7 @@ struct dispatcher {
     std::uint8_t *hints;    // for each number modulo hint_count, 1 + the place of a method that has it, or 0
     static constexpr std::size_t hint_count = 256;
 
-    // Invokes the method that has a frame's type, and returns true. Otherwise replaces the frame with its term.
-    bool dispatch_frame(void *object, process &self, from &call, term &message) const
-    {
-        invocation in(self, call, message);
-        in.head = wire::load<std::uint32_t>(message.data);
-        try {
-            const method *m = method_of_type(in.head >> 8);
-            if (m != nullptr && m->serve(object, in) == MESH_OK)
-                return true;
-        } catch (const refusing &e) {
-            refuse_with(mesh_cpp_refuse_with_status, self.get(), call, e.status(), e.reason());
-            return true;
-        }
-        message = mesh_cpp_message_term(self.get());
-        return false;
-    }
-
-    // A hint is checked before it is used, so the accesses are relaxed.
+    // Returns the method whose frames have this number, or null. A hint is checked, so the accesses are relaxed.
     const method *method_of_type(std::uint32_t number) const noexcept
     {
         const std::size_t hint = __atomic_load_n(&hints[number % hint_count], __ATOMIC_RELAXED);

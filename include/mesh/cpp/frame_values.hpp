@@ -61,6 +61,14 @@ inline std::uint8_t *extend(mesh_buf *buf, std::size_t size) noexcept
     return buf->data + buf->len - size;
 }
 
+// Writes the head of a frame to a buffer that is empty and has no allocation.
+inline bool begin_frame(buffer &out, std::uint32_t head) noexcept
+{
+    std::memcpy(out.local, &head, sizeof head);
+    out.len = sizeof head;
+    return true;
+}
+
 // ---- Scalars ----
 
 template <class T> struct number_form {

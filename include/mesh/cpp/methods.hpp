@@ -316,17 +316,16 @@ void put_converted(value &out, framing as, std::size_t place, parameters<P...> l
     if constexpr (are_framed<std::decay_t<P>...>) {
         const std::uint32_t number =
             frame_number(frame_numbers<T>::value[place], name, sizeof...(P), types_of<R>(parameters<P...>()));
-        if (__builtin_expect(as.tag != 0 && number != MESH_CPP_NO_FRAME &&
-                                 number_form<std::uint32_t>::put(&out, as.tag | number << 8) &&
+        if (__builtin_expect(as.tag != 0 && number != MESH_CPP_NO_FRAME && begin_frame(out, as.tag | number << 8) &&
                                  (put_frame_argument<std::decay_t<P>>(&out, args) && ...) &&
                                  (as.node == nullptr || mesh_cpp_frame_fits(as.node, &out)),
                              1))
-            return mark_message(&out, SIZE_MAX);
+            return void(out.sound = out.len);
     }
     put_term_message(out, name, list, args...);
 }
 
-// Writes the frame or the term that invokes a method of T to an empty buffer.
+// Writes the frame or the term that invokes a method of T to a new buffer.
 template <class T, class M, class... P, class... Args>
 void put_message(value &out, framing as, M method, parameters<P...> list, Args &&...args)
 {

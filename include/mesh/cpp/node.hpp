@@ -216,7 +216,7 @@ class node_ref
         if (encoded.error() != MESH_OK)
             return answer(encoded.error());
         const mesh_request request = detail::request_of(to, encoded.view(), options);
-        return answer([&](mesh_result *result) { return detail::call(node_, request, options, result); });
+        return answer([&](mesh_result *result) { return detail::call(node_, request, options.key, result); });
     }
     // Calls a process and waits for the reply; throws call_error on failure. With a type argument, as in
     // node.call<int>(…), returns the reply decoded as that type, and throws MESH_ENOMATCH if it does not match.
@@ -231,7 +231,7 @@ class node_ref
             const detail::outgoing<M> encoded(options.key.empty() ? node_ : nullptr, message);
             check(encoded.error(), "calling a process");
             const mesh_request request = detail::request_of(to, encoded.view(), options);
-            return read<R>([&](mesh_result *result) { return detail::call(node_, request, options, result); });
+            return read<R>([&](mesh_result *result) { return detail::call(node_, request, options.key, result); });
         }
     }
 

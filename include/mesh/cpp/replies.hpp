@@ -64,8 +64,7 @@ bool reply_with_frame([[maybe_unused]] from &call, [[maybe_unused]] std::uint32_
     if constexpr (is_framed_result<R>()) {
         buffer frame;
         if (static_cast<std::uint8_t>(head) != MESH_CPP_FRAME_CALL ||
-            !number_form<std::uint32_t>::put(&frame, head - MESH_CPP_FRAME_CALL + MESH_CPP_FRAME_RESULT) ||
-            !form_of<R>::put(&frame, result))
+            !begin_frame(frame, head - MESH_CPP_FRAME_CALL + MESH_CPP_FRAME_RESULT) || !form_of<R>::put(&frame, result))
             return false;
         const mesh_from raw = call.release();
         const int error = mesh_cpp_reply_with_frame(raw, &frame);

@@ -50,8 +50,13 @@ class suspension
     }
     ~suspension()
     {
-        if (taken_.caught != nullptr || taken_.uncaught != 0)
+        if (is_needed())
             *current_eh_globals() = taken_;
+    }
+    // Returns whether the handler has exception state. Without it, the guard does nothing.
+    bool is_needed() const noexcept
+    {
+        return taken_.caught != nullptr || taken_.uncaught != 0;
     }
     suspension(const suspension &) = delete;
     suspension &operator=(const suspension &) = delete;

@@ -211,7 +211,8 @@ struct buffer : mesh_buf {
     buffer &operator=(const buffer &) = delete;
     ~buffer()
     {
-        mesh_buf_fini(this);
+        if (data != local)
+            mesh_buf_fini(this);
     }
 
     // Returns the content as a term, valid until the buffer changes or is destroyed.

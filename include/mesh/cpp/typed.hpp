@@ -174,6 +174,48 @@ inline returned_post returned_post_of(term info)
     return {atom(reason), capability, module, id, message};
 }
 
+// In the place of a handler's result: no method can take the frame, so its term must be handled.
+constexpr int unserved = INT32_MIN;
+
+// The handler of a frame. owed.call is null unless the message is a call.
+[[gnu::noinline]] inline int serve_frame(mesh_process *raw, void *object, mesh_from owed, const std::uint8_t *frame,
+                                         const dispatcher &all) noexcept
+{
+    const auto head = wire::load<std::uint32_t>(frame);
+    const method *m = all.method_of_type(head >> 8);
+    if (m == nullptr)
+        return unserved;
+    process self(raw);
+    from call = owed.call != nullptr ? from(owed) : from();
+    int error = MESH_OK;
+    try {
+        invocation in(self, call, mesh_term{frame, frame_head_bytes, nullptr});
+        in.head = head;
+        try {
+            error = m->serve(object, in) == MESH_OK ? int{MESH_OK} : unserved;
+        } catch (const refusing &e) {
+            refuse_with(mesh_cpp_refuse_with_status, raw, call, e.status(), e.reason());
+        }
+    } catch (...) {
+        error = crash_with_exception(raw);
+    }
+    if (error != MESH_OK)
+        call.release(); // it stays open for the term, or for the crash and its reason
+    return error;
+}
+
+// These run the handler of a term, with the term of any message. They keep that handler out of the path of frames.
+[[gnu::noinline]] inline int take_call_term(decltype(mesh_module::handle_call) handle, mesh_process *raw, void *state,
+                                            mesh_from call, const mesh_term &message) noexcept
+{
+    return handle(raw, state, call, is_frame(message) ? mesh_cpp_message_term(raw) : message);
+}
+[[gnu::noinline]] inline int take_term(decltype(mesh_module::handle_cast) handle, mesh_process *raw, void *state,
+                                       const mesh_term &message) noexcept
+{
+    return handle(raw, state, is_frame(message) ? mesh_cpp_message_term(raw) : message);
+}
+
 // The untyped module that hosts an object of the class T.
 template <class T> class host
 {
@@ -191,8 +233,6 @@ template <class T> class host
     void handle_call(process &self, from &call, term message)
     {
         constexpr std::size_t hook = place_of_hook(static_cast<methods_of<T> *>(nullptr));
-        if (takes_frame(self, call, message))
-            return;
         if (is_hook_call(message))
             return dispatch_hook(methods(), hook, std::addressof(object_), self, call, message);
         public_call of_client;
@@ -213,7 +253,7 @@ template <class T> class host
     void handle_cast(process &self, term message)
     {
         from none;
-        if (takes_frame(self, none, message) || methods().dispatch(std::addressof(object_), self, none, message))
+        if (methods().dispatch(std::addressof(object_), self, none, message))
             return;
         if constexpr (is_detected<cast_of, T>)
             object_.handle_cast(self, message);
@@ -224,8 +264,6 @@ template <class T> class host
     void handle_info(process &self, term info)
     {
         from none;
-        if (takes_frame(self, none, info))
-            return;
         term message = info;
         fetch_news news;
         const bool is_news = news.read(info);
@@ -254,6 +292,23 @@ template <class T> class host
             restore_fields(self, saved, source_of_state<T>, &get_fields, std::addressof(object_), &unknown_);
         if constexpr (is_detected<after_restore_of, T>)
             object_.after_restore(self);
+    }
+
+    // The handlers of the module. They pass a term on to the members above.
+    static int take_call(mesh_process *raw, void *state, mesh_from call, mesh_term message) noexcept
+    {
+        const int error = take_frame(raw, state, call, message);
+        return error != unserved ? error : take_call_term(&entries<host>::handle_call, raw, state, call, message);
+    }
+    static int take_cast(mesh_process *raw, void *state, mesh_term message) noexcept
+    {
+        const int error = take_frame(raw, state, mesh_from{}, message);
+        return error != unserved ? error : take_term(&entries<host>::handle_cast, raw, state, message);
+    }
+    static int take_info(mesh_process *raw, void *state, mesh_term message) noexcept
+    {
+        const int error = take_frame(raw, state, mesh_from{}, message);
+        return error != unserved ? error : take_term(&entries<host>::handle_info, raw, state, message);
     }
 
     static int save(mesh_process *raw, const void *state, mesh_buf *out) noexcept
@@ -317,10 +372,11 @@ template <class T> class host
         }
         return other;
     }
-    // Returns whether a message is a frame that a method has handled. Otherwise the message is a term afterwards.
-    bool takes_frame(process &self, from &call, term &message)
+    static int take_frame(mesh_process *raw, void *state, mesh_from call, const mesh_term &message) noexcept
     {
-        return is_frame(message) && methods().dispatch_frame(std::addressof(object_), self, call, message);
+        return is_frame(message) ? serve_frame(raw, std::addressof(entries<host>::object(state).object_), call,
+                                               message.data, methods())
+                                 : unserved;
     }
     bool serve_public([[maybe_unused]] process &self, [[maybe_unused]] from &call,
                       [[maybe_unused]] const public_call &of)
@@ -346,9 +402,8 @@ template <class T> class host
 
 template <class T> bool has_typed_handlers(const mesh_module *module) noexcept
 {
-    using own = entries<host<T>>;
-    return module->handle_call == &own::handle_call && module->handle_cast == &own::handle_cast &&
-           module->handle_info == &own::handle_info;
+    return module->handle_call == &host<T>::take_call && module->handle_cast == &host<T>::take_cast &&
+           module->handle_info == &host<T>::take_info;
 }
 
 template <class T> constexpr bool has_saved_data() noexcept
@@ -381,6 +436,9 @@ template <class T, class... Settings> mesh_module typed_module(const char *name,
     detail::check_typed_module<T>();
     static_assert(saves || !(std::is_same_v<Settings, durable_setting> || ...), "a durable class needs MESH_FIELDS");
     mesh_module made = module<host>(name);
+    made.handle_call = &host::take_call;
+    made.handle_cast = &host::take_cast;
+    made.handle_info = &host::take_info;
     made.ignores_init_arg = !detail::is_detected<detail::init_of, T>;
     made.traits = MESH_MODULE_CLASS_ | MESH_MODULE_FRAMES_;
     if constexpr (host::saves_fields && !detail::is_detected<detail::after_restore_of, T>)

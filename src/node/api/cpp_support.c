@@ -30,6 +30,7 @@
 #include "base/term/text/outline.h"
 #include "base/util/bytes.h"
 #include "base/util/clock.h"
+#include "base/util/literals.h"
 #include "base/util/load.h"
 #include "base/util/log/limits.h"
 #include "base/util/reason.h"
@@ -303,6 +304,13 @@ int mesh_cpp_read_time(mesh_reader *r, bool is_point, mesh_buf *out, mesh_reason
     /* A double holds the seconds of any date exactly, but not its microseconds. */
     return time_us % second_us == 0 ? mesh_build(out, "{~i, :second}", time_us / second_us)
                                     : mesh_build(out, "{~i, :microsecond}", time_us);
+}
+
+/* ---- Callers ---- */
+
+bool mesh_cpp_is_constant(const char *text)
+{
+    return literals_are_permanent(text);
 }
 
 /* ---- Handlers ---- */
