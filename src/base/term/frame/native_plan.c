@@ -89,7 +89,7 @@ static void native_add_op(struct native_compiler *c, struct native_sequence *s, 
     struct native_op *last = native_op_count(c) > s->first ? native_op_at(c, s->last) : NULL;
     s->has_gaps |= op.offset != s->end;
     s->end = op.offset + covered;
-    s->fixed_bytes += op.kind <= NATIVE_BOOL ? op.size : sizeof(uint32_t) + 1;
+    s->fixed_bytes += op.kind <= NATIVE_BOOL ? op.size : (uint32_t)sizeof(uint32_t) + 1;
     s->has_checks |= op.kind > NATIVE_BOOL;
     if (op.kind == NATIVE_COPY && last != NULL && last->kind == NATIVE_COPY && last->offset + last->size == op.offset) {
         last->size += op.size;
