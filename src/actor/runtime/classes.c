@@ -352,7 +352,7 @@ static OFF_PATH int class_look_up(struct runtime *rt, struct worker *w, const ch
         class_set_keeper(*class, w);
         set->older = set->newer;
         set->newer = (struct class_cache_entry){module, capability, *class,
-                                                literals_contain(module) && literals_contain(capability)};
+                                                literals_are_permanent(module) && literals_are_permanent(capability)};
     }
     return MESH_OK;
 }

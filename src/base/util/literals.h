@@ -4,10 +4,6 @@
 
 #include <stdbool.h>
 
-/* Whether text is in the executable's read-only memory. Shared objects do not count, because another may be loaded at
- * the same address later. Thread-safe. */
-bool literals_contain(const char *text);
-
 /* Whether an address is that of a constant which lasts as long as the program: one of the executable, or of a shared
  * object that literals_add_object has noted. Constants that have pointers count too. Thread-safe. */
 bool literals_are_permanent(const void *address);
