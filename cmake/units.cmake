@@ -22,7 +22,7 @@ mesh_define_unit(path -O3
     "actor/runtime/(classes|runtime|crash/crash_drain|crash/quarantine|hazards/losses)$"
     "actor/runtime/call/(call|cast|deferred_reply|dispatch|incoming|lobby|offer|queue|result|ticket)"
     "actor/runtime/message/(backlog|message|pack|signals)"
-    "actor/runtime/metrics/(handler_samples|tracing)"
+    "actor/runtime/metrics/(handler_samples|stats|tracing)"
     "actor/runtime/process/(callback|discard|ending|overload|process|state_pins|wait_group)"
     "actor/runtime/routing/(absent|closing|route|shard)"
     "actor/runtime/scheduler/(coroutine|task|thread_slot|worker)"

@@ -1,9 +1,9 @@
 /* Timing of handlers and calls, which counts every event but reads the clock only for a sample of the short ones.
  *
- * A reading of the clock takes a quarter of the time of a short message. So while the events of a class on a worker are
- * frequent and short, only one in TIMING_MEAN_GAP is *timed*. Each of the others enters the histogram with the duration
- * of the latest timed one, so the count is exact at all times. The estimate is unbiased, because the gap after a timed
- * event is drawn before its duration is known. Gaps are random, so no periodic workload is favoured.
+ * A reading of the clock takes a tenth or more of the time of a short message. So while the events of a class on a
+ * worker are frequent and short, only one in TIMING_MEAN_GAP is *timed*. Each of the others enters the histogram with
+ * the duration of the latest timed one, so the count is exact at all times. The estimate is unbiased, because the gap
+ * after a timed event is drawn before its duration is known. Gaps are random, so no periodic workload is favoured.
  *
  * Events from TIMING_EXACT_NS on are not estimated. The watchdog makes every busy worker read its clock at least that
  * often (SLOT_TICK), so such an event shows when it ends. It is recorded once, and stands in for no other.
@@ -21,9 +21,10 @@
 
 enum {
     TIMING_MEAN_GAP = 16,
-    TIMING_SHORT_NS = 1 << 14,   /* an event is short below this duration; a power of two */
+    TIMING_BRIEF_NS = 1 << 14,   /* longer events get shorter gaps, so that a gap lasts at most 0.5 ms */
+    TIMING_SHORT_NS = 1 << 16,   /* an event is short below this duration; a power of two */
     TIMING_FREQUENT_NS = 125000, /* events are frequent while they begin closer together than this, on average */
-    TIMING_STREAK = 128,         /* how many timed events in a row must be frequent and short before any is skipped */
+    TIMING_STREAK = 64,          /* how many timed events in a row must be frequent and short before any is skipped */
     TIMING_EXACT_NS = 4000000,
 };
 
@@ -50,7 +51,7 @@ static inline uint32_t timing_begin(struct timing *t, uint64_t now_ns, uint32_t 
 {
     const bool is_frequent = now_ns - t->began_ns < (uint64_t)t->weight * TIMING_FREQUENT_NS;
     t->streak = is_frequent && t->last_ns < TIMING_SHORT_NS ? t->streak + (t->streak < TIMING_STREAK) : 0;
-    t->skip = t->streak == TIMING_STREAK ? (int32_t)random : 0;
+    t->skip = t->streak == TIMING_STREAK ? (int32_t)(random / (uint32_t)(1 + t->last_ns / TIMING_BRIEF_NS)) : 0;
     t->began_ns = now_ns;
     t->weight = 1 + (uint32_t)t->skip;
     return t->weight;

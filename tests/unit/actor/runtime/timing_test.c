@@ -56,9 +56,9 @@ TEST(rare_events_and_slow_ones_are_all_timed)
     for (int i = 0; i < 1000; i++)
         run_event(100, 1000000);
     for (int i = 0; i < 1000; i++)
-        run_event(50000, 0);
+        run_event(70000, 0);
     assert_int_equal(timed, 2000);
-    assert_int_equal(snapshot().sum_ns, 1000 * (100 + 50000));
+    assert_int_equal(snapshot().sum_ns, 1000 * (100 + 70000));
 }
 
 TEST(the_count_is_exact_after_every_event)
@@ -67,7 +67,7 @@ TEST(the_count_is_exact_after_every_event)
         run_event(100, 0);
         assert_int_equal(snapshot().count, i);
     }
-    assert_in_range(timed, 200, 300);
+    assert_in_range(timed, 150, 230);
 }
 
 TEST(no_period_of_slower_events_is_favoured)
