@@ -7,7 +7,7 @@
  * a call to an idle actor needs no queue.
  *
  * Messages are pushed under the lock of the actor's stripe in the id table. An actor is removed under the same lock, by
- * its owner, so no thread pushes to a freed actor. An idle actor can be acquired without the lock (route.c), because
+ * its owner, so no thread pushes to a freed actor. An idle actor can be acquired without the lock (hints.h), because
  * the memory of a small actor is reused only for actors, and its inbox is 0 while the cell is free (slab.h). */
 #ifndef ACTOR_RUNTIME_ACTOR_H
 #define ACTOR_RUNTIME_ACTOR_H
@@ -192,7 +192,7 @@ struct actor {
     uint16_t shard;
     _Atomic uint16_t flags;
     struct class *class;
-    /* A thread with a stale hint (route.c) may read `slot` and `inbox` even after the actor is freed. */
+    /* A thread with a stale hint (hints.h) may read `slot` and `inbox` even after the actor is freed. */
     uint32_t slot;           /* index in the pid table; stored atomically */
     _Atomic uint32_t serial; /* tells apart the users of `slot`; a pid as an integer is serial << 32 | slot */
     _Atomic(struct message *) inbox;
@@ -425,6 +425,25 @@ static inline void actor_take_all(struct actor *a)
     while (*end != NULL)
         end = (struct message **)&(*end)->item.next;
     *end = actor_take(a);
+}
+
+/* Whether the oldest message is in `pending`, and needs nothing but actor_pop to leave the mailbox. Owner only. */
+static ON_PATH bool actor_has_plain_next(const struct actor *a)
+{
+    const unsigned late_calls = (uint16_t) ~(ACTOR_LATE_CALL - 1U),
+                   facts = ACTOR_HAS_TIMERS | ACTOR_HAS_OFFERS | late_calls;
+    return a->pending != NULL && (atomic_load_explicit(&a->facts, memory_order_relaxed) & facts) == 0 &&
+           a->pending->kind != MESSAGE_PACK && a->pending->kind != MESSAGE_SHORT;
+}
+
+static ON_PATH struct message *actor_pop(struct actor *a)
+{
+    struct message *m = a->pending;
+    a->pending = (struct message *)m->item.next;
+    actor_count_taken(a, 1);
+    message_set_owed(m, true);
+    PATH_ASSUME(m != NULL);
+    return m;
 }
 
 /* Dequeues the oldest message, or returns NULL. Owner only, with no lock held. w: the running worker or NULL. */

@@ -129,11 +129,12 @@ static OFF_PATH int api_call_cast_slow(mesh_node *node, const mesh_request *to, 
                : scratch_note_send(diagnosis_check_receiver(&request, api_call_public_error(function, &request, rc)));
 }
 
-/* Whether a cast of len bytes on a live node passes all checks of its arguments, and may take the fast path. */
+/* Whether a cast of len bytes on a live node passes all checks of its arguments, and may take the fast path. `to` may
+ * be NULL only if `module` is. */
 static ON_PATH bool api_call_is_plain_cast(const mesh_node *node, const mesh_request *to, const char *module,
                                            size_t len)
 {
-    return __builtin_expect(to != NULL && module != NULL && check_is_valid_address(to) &&
+    return __builtin_expect(module != NULL && check_is_valid_address(to) &&
                                 ((uintptr_t)to->init_arg.data | to->init_arg.len) == 0 &&
                                 len - 1 < node->runtime.options.max_message,
                             1);
@@ -221,9 +222,10 @@ static OFF_PATH int api_call_castf(struct mesh_pattern *site, mesh_node *node, c
 int mesh_castf_args(struct mesh_pattern *site, mesh_node *node, const mesh_request *to, const char *pattern,
                     const mesh_arg *args, size_t count)
 {
-    const mesh_bytes frame = to != NULL ? check_find_flat_message(node, args, count) : (mesh_bytes){0};
-    return frame.data != NULL ? api_call_cast_sound(node, to, check_module_of(to, args, count), frame, false)
-                              : api_call_castf(site, node, to, pattern, args, count);
+    const mesh_bytes frame = check_find_flat_message(node, args, count);
+    if (frame.len == 0 || to == NULL)
+        return api_call_castf(site, node, to, pattern, args, count);
+    return api_call_cast_sound(node, to, check_module_of(to, args, count), frame, false);
 }
 
 int mesh_cast_waitf_args(struct mesh_pattern *site, mesh_node *node, const mesh_request *to, const char *pattern,

@@ -6,6 +6,15 @@
 
 struct running_set running_sets[RUNNING_SETS];
 
+bool running_nodes_search(const struct mesh_node *node)
+{
+    struct running_set *set = running_set_of(node);
+    for (size_t i = 0; i < RUNNING_WAYS; i++)
+        if (atomic_load_explicit(&set->nodes[i], memory_order_relaxed) == node)
+            return true;
+    return atomic_load_explicit(&set->overflow, memory_order_relaxed) > 0;
+}
+
 void running_nodes_clear(void)
 {
     memset(running_sets, 0, sizeof running_sets);

@@ -14,6 +14,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "base/util/hot_path.h"
+
 struct mesh_node;
 
 enum { RUNNING_SETS = 256, RUNNING_WAYS = 7 };
@@ -30,14 +32,18 @@ static inline struct running_set *running_set_of(const struct mesh_node *node)
     return &running_sets[((uintptr_t)node >> 12) % RUNNING_SETS];
 }
 
-/* Whether a node is running. Relaxed: a thread can only have obtained its address after it was added. */
-static inline bool running_nodes_contains(const struct mesh_node *node)
+/* Whether a node is running. Relaxed: a thread can only have obtained its address after it was added. The first way of
+ * a set nearly always has the answer, so running_nodes_is_first tests that alone, and running_nodes_search all. */
+bool running_nodes_search(const struct mesh_node *node);
+
+static ON_PATH bool running_nodes_is_first(const struct mesh_node *node)
 {
-    struct running_set *set = running_set_of(node);
-    for (size_t i = 0; i < RUNNING_WAYS; i++)
-        if (atomic_load_explicit(&set->nodes[i], memory_order_relaxed) == node)
-            return true;
-    return atomic_load_explicit(&set->overflow, memory_order_relaxed) > 0;
+    return __builtin_expect(atomic_load_explicit(&running_set_of(node)->nodes[0], memory_order_relaxed) == node, 1);
+}
+
+static ON_PATH bool running_nodes_contains(const struct mesh_node *node)
+{
+    return running_nodes_is_first(node) || running_nodes_search(node);
 }
 
 void running_nodes_add(const struct mesh_node *node);

@@ -1,7 +1,7 @@
 /* Synchronous calls from handlers and tasks, which suspend until the reply, and casts.
  *
  * A call to an idle local process is not queued. The caller suspends, the next coroutine acquires the callee and runs
- * its handler, and the reply resumes the caller. If a hint finds the callee (route.c), this takes no lock, no
+ * its handler, and the reply resumes the caller. If a hint finds the callee (hints.h), this takes no lock, no
  * timer and three compare-exchanges: to acquire the actor, close the ticket and release the actor. Otherwise it also
  * locks one stripe of the id table. Calls of several ready callers are batched: see call_batch.h.
  *
@@ -205,7 +205,9 @@ static ON_PATH void call_leave(struct coroutine *c, const struct route *r)
 {
     c->call = NULL;
     if (c->self.actor != NULL) {
-        atomic_store_explicit(&c->self.actor->waiting, 0, memory_order_seq_cst);
+        /* A release is enough: a thread that still sees the wait has its worker check it again, or compares its number.
+         */
+        atomic_store_explicit(&c->self.actor->waiting, 0, memory_order_release);
         atomic_store_explicit(&c->call_number, 0, memory_order_release);
     }
     if (__builtin_expect(call_is_durable(r), 0))

@@ -33,7 +33,7 @@ struct call_batch {
     uint32_t usual;        /* CALL_BATCH_USUAL, but less in a simulation, which runs one handler at a time */
     uint32_t untimed;      /* how many of the newest calls have no timestamp yet */
     uint32_t eager;        /* how many of the next calls each read the clock, after a slow batch */
-    bool last_unhinted;    /* no hint (route.c) was found for the callee of the newest call */
+    bool last_unhinted;    /* no hint (hints.h) was found for the callee of the newest call */
     uint64_t until_ns;     /* the batch is sent once the clock is seen to have passed this time */
     struct coroutine *ring[CALL_BATCH_MAX];
 };

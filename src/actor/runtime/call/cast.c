@@ -156,6 +156,13 @@ static ON_PATH bool cast_to_busy(struct runtime *rt, struct worker *w, struct ac
     return a != NULL;
 }
 
+/* hinted may be NULL for a pid. */
+static ON_PATH bool cast_to_actor(struct runtime *rt, struct worker *w, struct actor *hinted, const struct cast *cast)
+{
+    return hinted != NULL && actor_acquire_if_idle(hinted) ? cast_to_idle(rt, w, hinted, cast)
+                                                           : cast_to_busy(rt, w, hinted, cast);
+}
+
 /* ---- Finding the process ---- */
 
 /* Whether the node is in a state that only the general path handles. */
@@ -173,18 +180,25 @@ static ON_PATH bool cast_is_restricted(const struct coroutine *c)
     return __builtin_expect(c->step != NULL || c->traced, 0);
 }
 
-/* An absent class has no processes, so no hint leads to one. */
-static ON_PATH bool cast_find_by_id(struct runtime *rt, struct worker *w, const mesh_request *to, const char *module,
-                                    struct payload body)
+/* Sends a cast by id that is not short, or whose receiver is not idle. It is apart, and has few enough arguments for
+ * registers, so that the other casts need no stack frame for it. */
+static OFF_PATH PATH_ENTRY bool cast_to_hinted(struct worker *w, struct actor *a, const struct class *class,
+                                               const mesh_request *to, mesh_bytes body)
 {
-    const struct class *class = runtime_cached_class(rt, w, module, to->capability);
-    if (__builtin_expect(class == NULL, 0))
-        return false;
-    const struct cast cast = {.class = class, .id = to->id, .kind = MESSAGE_CAST, .body = body};
-    struct actor *a = hints_find(route_hints_of(rt, w), hint_hash_id(class->salt, cast.id));
-    if (__builtin_expect(a == NULL, 0))
-        return false;
-    return actor_acquire_if_idle(a) ? cast_to_idle(rt, w, a, &cast) : cast_to_busy(rt, w, a, &cast);
+    PATH_ASSUME(w != NULL && class != NULL);
+    const struct cast cast = {.class = class, .id = to->id, .kind = MESSAGE_CAST, .body = {body.data, body.len, NULL}};
+    return cast_to_actor(w->runtime, w, a, &cast);
+}
+
+/* Returns the hint for a request, or NULL, and sets *class. An absent class has no processes, so no hint leads to one.
+ */
+static ON_PATH struct actor *cast_find_hint(struct runtime *rt, struct worker *w, const mesh_request *to,
+                                            const char *module, const struct class **class)
+{
+    *class = runtime_cached_class(rt, w, module, to->capability);
+    if (__builtin_expect(*class == NULL, 0))
+        return NULL;
+    return hints_find(route_hints_of(rt, w), hint_hash_id((*class)->salt, to->id));
 }
 
 /* ---- Entry points ---- */
@@ -203,7 +217,9 @@ static OFF_PATH bool cast_on_any_thread(struct runtime *rt, const mesh_request *
                                         struct block *block)
 {
     struct worker *w = worker_enter();
-    const bool is_sent = cast_find_by_id(rt, w, to, module, (struct payload){body.data, body.len, block});
+    struct cast cast = {.id = to->id, .kind = MESSAGE_CAST, .body = {body.data, body.len, block}};
+    struct actor *a = cast_find_hint(rt, w, to, module, &cast.class);
+    const bool is_sent = a != NULL && cast_to_actor(rt, w, a, &cast);
     worker_leave(w);
     return is_sent;
 }
@@ -224,7 +240,11 @@ ON_PATH bool cast_to_id_inline(struct runtime *rt, const mesh_request *to, const
         return cast_on_any_thread(rt, to, module, body, NULL);
     struct worker *w = thread->worker;
     PATH_ASSUME(w != NULL);
-    const bool is_sent = cast_find_by_id(rt, w, to, module, (struct payload){body.data, body.len, NULL});
+    struct cast cast = {.id = to->id, .kind = MESSAGE_CAST, .body = {body.data, body.len, NULL}};
+    struct actor *a = cast_find_hint(rt, w, to, module, &cast.class);
+    const bool is_sent = a != NULL && (__builtin_expect(body.len <= MESSAGE_INLINE && actor_acquire_if_idle(a), 1)
+                                           ? cast_to_idle(rt, w, a, &cast)
+                                           : cast_to_hinted(w, a, cast.class, to, body));
     thread_slot_leave_runtime(thread);
     return is_sent;
 }
@@ -235,9 +255,7 @@ PATH_ENTRY bool cast_to_pid(struct runtime *rt, uint64_t number, enum message_ki
         return false;
     const struct cast cast = {.number = number, .kind = kind, .body = {body.data, body.len, NULL}};
     struct worker *w = worker_enter();
-    struct actor *a = hints_find(route_hints_of(rt, w), hint_hash_pid(number));
-    const bool is_sent =
-        a != NULL && actor_acquire_if_idle(a) ? cast_to_idle(rt, w, a, &cast) : cast_to_busy(rt, w, a, &cast);
+    const bool is_sent = cast_to_actor(rt, w, hints_find(route_hints_of(rt, w), hint_hash_pid(number)), &cast);
     worker_leave(w);
     return is_sent;
 }

@@ -13,6 +13,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/util/hot_path.h"
 #include "base/util/threads/lock.h"
 
 struct actor;
@@ -56,7 +57,7 @@ void lru_relist(struct lru *lru, uint32_t slot);
 
 /* Makes a process evictable again, as it may have become idle. Call it after actor_rest, and after a thread other than
  * its owner sends a deferred reply. The process may have ended meanwhile. The caller must hold no leaf lock. */
-static inline void lru_note_rest(struct lru *lru, uint32_t slot)
+static ON_PATH void lru_note_rest(struct lru *lru, uint32_t slot)
 {
     if (slot < lru->slots && atomic_load_explicit(&lru->unlisted[slot], memory_order_seq_cst))
         lru_relist(lru, slot);

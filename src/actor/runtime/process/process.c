@@ -673,6 +673,8 @@ static ON_PATH struct message *process_next(struct worker *w, struct actor *a, u
         /* Yield only after at least one message, so that a stolen process does not return to its old worker at once. */
         if (waits && count > 0 && process_yield(w, a, count, began_ns))
             return NULL;
+        if (__builtin_expect(waits && actor_has_plain_next(a), 1))
+            return actor_pop(a);
         if (waits && __builtin_expect(actor_has_fact(a, ACTOR_HAS_TIMERS), 0))
             overtake_arrange(w, a);
         struct message *m = waits ? actor_next_on(a, w) : call_batch_take_for(w, a);
