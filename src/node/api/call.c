@@ -378,9 +378,10 @@ static int api_call_resolve_name(mesh_node *node, const mesh_server *server, str
 {
     to->name = mesh_str(server->name);
     to->node = mesh_str(server->node);
-    if (check_name(server->name) != MESH_OK || !names_valid_node(to->node))
+    const bool is_local = strcmp(server->node, node->runtime.name) == 0; /* the node's own name needs no check */
+    if (check_name(server->name) != MESH_OK || (!is_local && !names_valid_node(to->node)))
         return MESH_EBADNAME;
-    if (strcmp(server->node, node->runtime.name) != 0)
+    if (!is_local)
         return MESH_OK;
     to->number = registered_find(&node->runtime, to->name);
     return to->number != 0 ? MESH_OK : MESH_ENOPROCESS;

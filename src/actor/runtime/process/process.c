@@ -569,17 +569,23 @@ static ON_PATH bool process_is_usual(struct worker *w, const struct actor *a)
     return __builtin_expect(unusual == 0 && !process_lease_has_expired(w), 1);
 }
 
-/* These tell whether process_admit would do nothing but run the handler of m, if the process is in its usual state. */
-static ON_PATH bool process_is_plain_call(struct worker *w, const struct message *m)
+static ON_PATH bool process_is_addressee(const struct actor *a, const struct message *m)
 {
-    return m->kind == MESSAGE_CALL && !m->traced && !m->by_pid && !m->client && !process_call_has_expired(w, m);
+    return !m->by_pid || m->pid == actor_number(a);
+}
+
+/* These tell whether process_admit would do nothing but run the handler of m, if the process is in its usual state. */
+static ON_PATH bool process_is_plain_call(struct worker *w, const struct actor *a, const struct message *m)
+{
+    return m->kind == MESSAGE_CALL && !m->traced && !m->client && process_is_addressee(a, m) &&
+           !process_call_has_expired(w, m);
 }
 
 static ON_PATH bool process_is_plain_one_way(const struct actor *a, const struct message *m)
 {
     return (m->kind == MESSAGE_CAST || m->kind == MESSAGE_INFO) &&
            (__builtin_expect(m->is_bare, 1) || (!m->traced && !m->conflict && !message_is_timer(m))) &&
-           (!m->by_pid || m->pid == actor_number(a));
+           process_is_addressee(a, m);
 }
 
 /* Clears c's per-message fields, because c goes on to run other processes. */
@@ -635,7 +641,7 @@ static ON_PATH enum fate process_take(struct worker *w, struct coroutine *c, str
     if (process_is_usual(w, a)) {
         if (process_is_plain_one_way(a, m))
             return process_take_one_way(w, c, a, m);
-        if (__builtin_expect(process_is_plain_call(w, m), 1))
+        if (__builtin_expect(process_is_plain_call(w, a, m), 1))
             return process_take_call(w, c, a, m);
     }
     return process_take_unusual(w, c, a, m);
