@@ -495,7 +495,7 @@ MESH_SLOTS_(MESH_EMPTY_SLOT_, ~)
     MESH_CALLER_(struct m##_packed_, m##_message_, #m " takes " #list ", except for a mesh_process *")                 \
         (mesh_node *mesh_method_ MESH_UNUSED_ MESH_VALUES_(MESH_OF_CALLER_, m, list))                                  \
     {                                                                                                                  \
-        struct m##_packed_ mesh_packed_ = {{{.head.method = &m##_method_}}};                                           \
+        struct m##_packed_ mesh_packed_; mesh_packed_.frame->head = (mesh_frame_){.method = &m##_method_};             \
         mesh_packed_.frame->head.head = __atomic_load_n(&m##_slot_.head, __ATOMIC_RELAXED);                            \
         MESH_VALUES_(MESH_PACK_, m, list) return mesh_packed_;                                                         \
     }                                                                                                                  \
@@ -505,7 +505,7 @@ MESH_SLOTS_(MESH_EMPTY_SLOT_, ~)
         (mesh_node *mesh_node_, const mesh_request *mesh_to_, mesh_result *mesh_reply_,                                \
         int mesh_method_ MESH_UNUSED_ MESH_VALUES_(MESH_OF_CALLER_, m, list) MESH_RESULT_(MESH_OUT_OF_CALLER_, m, R))  \
     {                                                                                                                  \
-        struct m##_packed_ mesh_packed_ = {{{.head.method = &m##_method_}}};                                           \
+        struct m##_packed_ mesh_packed_; mesh_packed_.frame->head = (mesh_frame_){.method = &m##_method_};             \
         MESH_VALUES_(MESH_PACK_, m, list) MESH_RESULT_(MESH_PACK_RESULT_, m, R)                                        \
         return mesh_invoke_frame(mesh_node_, mesh_to_, mesh_reply_, &mesh_packed_.frame->head);                        \
     }                                                                                                                  \

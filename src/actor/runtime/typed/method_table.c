@@ -43,6 +43,7 @@ static void method_table_fill(struct method_entry *e, const mesh_method *method,
     e->is_direct =
         is_plain && e->reply_bytes != 0 && e->defaults == NULL && !e->result_has_pointers &&
         (native_is_flat(arguments) || (arguments->size <= METHOD_TABLE_ARGUMENT_BYTES && !arguments->has_lists));
+    e->needs_no_memory = e->is_direct && native_is_flat(arguments) && type->result.kind == MESH_FIELD_END_;
 }
 
 struct method_table *method_table_create(const mesh_module *module, bool is_plain, size_t max_message)

@@ -28,6 +28,7 @@ struct method_entry {
 
     /* The method needs no checks and no scratch, and has a short reply, whose result begins as zero. */
     bool is_direct;
+    bool needs_no_memory; /* it is direct, its arguments are flat, and it has no result */
 };
 
 struct method_table {

@@ -355,9 +355,9 @@ static mesh_term methods_term_of(const mesh_process *self, mesh_term message)
     return frame_is(message) ? message_term(self->coroutine->current) : message;
 }
 
-static OFF_PATH int methods_call_with_term(mesh_process *self, void *state, mesh_from from, const mesh_term *given)
+static OFF_PATH int methods_call_with_term(mesh_process *self, void *state, mesh_from from, mesh_term given)
 {
-    const mesh_term message = methods_term_of(self, *given);
+    const mesh_term message = methods_term_of(self, given);
     mesh_cpp_client_call client;
     const bool is_public = methods_is_of_client(message, &client);
     const struct methods_call call = {self, state, &from, message, is_public ? &client : NULL};
@@ -371,9 +371,9 @@ static OFF_PATH int methods_call_with_term(mesh_process *self, void *state, mesh
                : mesh_cpp_reject(self, &from, message, NULL);
 }
 
-static OFF_PATH int methods_cast_with_term(mesh_process *self, void *state, const mesh_term *given)
+static OFF_PATH int methods_cast_with_term(mesh_process *self, void *state, mesh_term given)
 {
-    const mesh_term message = methods_term_of(self, *given);
+    const mesh_term message = methods_term_of(self, given);
     const int rc = methods_dispatch(&(struct methods_call){.self = self, .state = state, .message = message}, true);
     return rc != METHODS_NONE                          ? rc
            : methods_module(self)->handle_cast != NULL ? typed_state_handle_cast(self, state, message)
@@ -381,9 +381,9 @@ static OFF_PATH int methods_cast_with_term(mesh_process *self, void *state, cons
 }
 
 /* If the module has its own handle_info, a string never names a method: it is data, which a user may have written. */
-static OFF_PATH int methods_info_with_term(mesh_process *self, void *state, const mesh_term *given)
+static OFF_PATH int methods_info_with_term(mesh_process *self, void *state, mesh_term given)
 {
-    const mesh_term info = methods_term_of(self, *given);
+    const mesh_term info = methods_term_of(self, given);
     const bool has_handler = methods_module(self)->handle_info != NULL;
     struct methods_call call = {.self = self, .state = state, .message = info};
     const bool is_saved = mesh_attempt(self) != 0;
@@ -397,6 +397,11 @@ static OFF_PATH int methods_info_with_term(mesh_process *self, void *state, cons
 }
 
 /* ---- Messages as frames ---- */
+
+static ON_PATH mesh_term methods_frame_of(const mesh_process *self)
+{
+    return payload_value(&self->coroutine->current->body);
+}
 
 /* Returns the method of a message that is a frame of one of the module's types, or NULL. */
 static ON_PATH const struct method_entry *methods_find(const mesh_process *self, mesh_term message)
@@ -423,28 +428,28 @@ static OFF_PATH int methods_take_frame(const struct methods_call *call, const st
 static OFF_PATH int methods_end_direct(mesh_process *self, const mesh_from *from, const struct method_entry *entry,
                                        void *result, int rc)
 {
-    const struct methods_call call = {self, NULL, from, payload_value(&self->coroutine->current->body), NULL};
+    const struct methods_call call = {self, NULL, from, methods_frame_of(self), NULL};
     return rc == MESH_OK         ? methods_reply(&call, entry, result)
            : rc == MESH_EREFUSED ? methods_answer(&call, rc, (mesh_term){0})
                                  : rc;
 }
 
 /* Like methods_take_frame, and inline for a direct method. `from` is NULL unless the message is a call. */
-static ON_PATH int methods_try_frame(mesh_process *self, void *state, const mesh_from *from, mesh_term message)
+static ON_PATH int methods_try_frame(mesh_process *self, void *state, const mesh_from *from,
+                                     const struct method_entry *entry, const uint8_t *frame)
 {
-    const struct method_entry *entry = methods_find(self, message);
     struct methods_space space;
-    if (__builtin_expect(entry == NULL, 0))
-        return METHODS_NONE;
     if (!entry->is_direct)
-        return methods_take_frame(&(struct methods_call){self, state, from, message, NULL}, entry);
-    const void *arguments = message.data + FRAME_HEAD_BYTES;
-    if (!native_is_flat(&entry->plan.arguments) &&
-        !native_read(&entry->plan.arguments, message, (void *)(arguments = &space.arguments.head + 1),
-                     (struct native_memory){0}))
-        return METHODS_NONE;
+        return methods_take_frame(&(struct methods_call){self, state, from, methods_frame_of(self), NULL}, entry);
+    const void *arguments = frame + FRAME_HEAD_BYTES;
+    if (!native_is_flat(&entry->plan.arguments)) {
+        arguments = &space.arguments.head + 1;
+        if (!native_read(&entry->plan.arguments, methods_frame_of(self), &space.arguments.head + 1,
+                         (struct native_memory){0}))
+            return METHODS_NONE;
+    }
     uint8_t *result = __builtin_memset(space.result + METHODS_HEAD_ROOM, 0, NATIVE_SHORT_BYTES);
-    const bool is_short = from != NULL && methods_has_short_reply(entry, message.data[0]);
+    const bool is_short = from != NULL && methods_has_short_reply(entry, frame[0]);
     const int rc = methods_serve_unchecked(self, state, entry, arguments, result);
     if (__builtin_expect(rc == MESH_OK && (from == NULL || (is_short && methods_reply_short(*from, entry, result))), 1))
         return MESH_OK;
@@ -453,18 +458,41 @@ static ON_PATH int methods_try_frame(mesh_process *self, void *state, const mesh
 
 int methods_handle_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
-    const int rc = methods_try_frame(self, state, &from, message);
-    return __builtin_expect(rc != METHODS_NONE, 1) ? rc : methods_call_with_term(self, state, from, &message);
+    const struct method_entry *entry = methods_find(self, message);
+    const int rc = entry != NULL ? methods_try_frame(self, state, &from, entry, message.data) : METHODS_NONE;
+    return __builtin_expect(rc != METHODS_NONE, 1) ? rc : methods_call_with_term(self, state, from, message);
+}
+
+/* Not inlined, so that methods_take_one_way has no memory on its stack to set up and protect. */
+static OFF_PATH int methods_take_with_memory(mesh_process *self, void *state, const struct method_entry *entry)
+{
+    const int rc = methods_try_frame(self, state, NULL, entry, methods_frame_of(self).data);
+    if (__builtin_expect(rc != METHODS_NONE, 1))
+        return rc;
+    return self->coroutine->current->kind == MESSAGE_CAST ? methods_cast_with_term(self, state, methods_frame_of(self))
+                                                          : methods_info_with_term(self, state, methods_frame_of(self));
+}
+
+/* Handles a cast or an info that is a frame of this method. */
+static ON_PATH int methods_take_one_way(mesh_process *self, void *state, const struct method_entry *entry,
+                                        const uint8_t *frame)
+{
+    if (!entry->needs_no_memory)
+        return methods_take_with_memory(self, state, entry);
+    const int rc = methods_serve_unchecked(self, state, entry, frame + FRAME_HEAD_BYTES, NULL);
+    return __builtin_expect(rc == MESH_OK, 1) ? rc : methods_end_direct(self, NULL, entry, NULL, rc);
 }
 
 int methods_handle_cast(mesh_process *self, void *state, mesh_term message)
 {
-    const int rc = methods_try_frame(self, state, NULL, message);
-    return __builtin_expect(rc != METHODS_NONE, 1) ? rc : methods_cast_with_term(self, state, &message);
+    const struct method_entry *entry = methods_find(self, message);
+    return entry != NULL ? methods_take_one_way(self, state, entry, message.data)
+                         : methods_cast_with_term(self, state, message);
 }
 
 int methods_handle_info(mesh_process *self, void *state, mesh_term info)
 {
-    const int rc = methods_try_frame(self, state, NULL, info);
-    return __builtin_expect(rc != METHODS_NONE, 1) ? rc : methods_info_with_term(self, state, &info);
+    const struct method_entry *entry = methods_find(self, info);
+    return entry != NULL ? methods_take_one_way(self, state, entry, info.data)
+                         : methods_info_with_term(self, state, info);
 }
