@@ -153,6 +153,13 @@ static inline uint32_t runq_count(const struct runq *q)
     return count > 0 ? (uint32_t)count : 0;
 }
 
+/* Like runq_count(q) == 0, but faster. Either answer may be wrong while another thread changes the queue. */
+static ON_PATH bool runq_is_empty(const struct runq *q)
+{
+    return __atomic_load_n(&q->fifo.head, __ATOMIC_RELAXED) == __atomic_load_n(&q->fifo.tail, __ATOMIC_RELAXED) &&
+           __atomic_load_n(&q->arrivals.tail, __ATOMIC_RELAXED) == 0;
+}
+
 /* Whether the queue is empty, shared and unlocked. If so, every later push sees the caller's earlier sequentially
  * consistent writes, because the lock is taken first, also to make the queue private. */
 static inline bool runq_is_quiet(const struct runq *q)

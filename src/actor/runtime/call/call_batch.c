@@ -124,7 +124,7 @@ static ON_PATH bool call_batch_is_direct(const struct worker *w, const struct ro
     if (__builtin_expect(r->known == NULL, 0) && r->class != NULL && r->class->durable && w->ready != NULL &&
         atomic_load_explicit(&r->class->max_mailbox, memory_order_relaxed) >= CALL_BATCH_QUEUED_MAILBOX)
         return false;
-    return w->streak < STREAK_MAX + CALL_BATCH_MAX || runq_count(&w->queue) == 0;
+    return w->streak < STREAK_MAX + CALL_BATCH_MAX || runq_is_empty(&w->queue);
 }
 
 ON_PATH void call_batch_send_next(struct worker *w, struct coroutine *self)

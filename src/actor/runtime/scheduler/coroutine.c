@@ -144,7 +144,7 @@ void coroutine_refill_reserve(struct worker *w)
         coroutine_cache_trim(w, w->cached - 1);
 }
 
-void coroutine_put(struct worker *w, struct coroutine *c)
+ON_PATH void coroutine_put(struct worker *w, struct coroutine *c)
 {
     c->next = w->cache;
     w->cache = c;
@@ -203,9 +203,9 @@ ON_PATH struct coroutine *coroutine_take_ready(struct worker *w)
 }
 
 /* Whether the run queue must go next, because STREAK_MAX resumed coroutines and direct calls have bypassed it. */
-static bool coroutine_others_wait(struct worker *w)
+static ON_PATH bool coroutine_others_wait(struct worker *w)
 {
-    return w->streak >= STREAK_MAX && runq_count(&w->queue) > 0;
+    return w->streak >= STREAK_MAX && !runq_is_empty(&w->queue);
 }
 
 /* Runs the work that self has taken from a run queue. */
@@ -233,14 +233,6 @@ static bool coroutine_must_send(struct worker *w)
            (w->ready == NULL || call_batch_is_full(&w->call_batch) || w->turns >= POLL_TURNS);
 }
 
-/* Whether the run queue is next because nothing else waits. One test for all, as this is the path of every cast. */
-static ON_PATH bool coroutine_has_only_queue(const struct worker *w)
-{
-    const uintptr_t others = (uintptr_t)atomic_load_explicit(&w->inbound, memory_order_relaxed) | (uintptr_t)w->ready |
-                             (uintptr_t)w->completions;
-    return others == 0 && w->turns < POLL_TURNS;
-}
-
 static void coroutine_main(void *arg, void *data)
 {
     (void)arg;
@@ -253,26 +245,27 @@ static void coroutine_main(void *arg, void *data)
             call_batch_send_next(w, self);
             continue;
         }
-        bool takes = coroutine_has_only_queue(w);
-        if (!takes && w->turns < POLL_TURNS) {
+        if (__builtin_expect(w->turns < POLL_TURNS, 1)) {
             if (__builtin_expect(w->completions != NULL, 0)) {
                 call_async_complete(w, self);
                 continue;
             }
-            takes = coroutine_others_wait(w);
-            if (!takes && (next = coroutine_take_ready(w)) == NULL) {
-                coroutine_deliver(w);
+            const bool has_inbound = atomic_load_explicit(&w->inbound, memory_order_relaxed) != NULL;
+            if ((w->ready != NULL || has_inbound) && !coroutine_others_wait(w)) {
+                if ((next = coroutine_take_ready(w)) == NULL) {
+                    coroutine_deliver(w);
+                    continue;
+                }
+            } else if (__builtin_expect(worker_take(w, &self->turn), 1)) {
+                coroutine_run_turn(w, self);
+                continue;
+            } else if (w->ready != NULL) {
+                w->streak = 0; /* other workers stole the whole run queue */
                 continue;
             }
         }
-        if (takes && __builtin_expect(worker_take(w, &self->turn), 1)) {
-            coroutine_run_turn(w, self);
-        } else if (takes && w->ready != NULL) {
-            w->streak = 0; /* other workers stole the whole run queue */
-        } else {
-            coroutine_put(w, self);
-            coroutine_switch(w, self, next);
-        }
+        coroutine_put(w, self);
+        coroutine_switch(w, self, next);
     }
 }
 
@@ -322,9 +315,10 @@ ON_PATH struct coroutine *coroutine_suspend(struct worker *w, struct coroutine *
     coroutine_note_wait(w, c);
     coroutine_count_suspended(w, 1);
     struct coroutine *next = NULL;
-    if (!call_batch_is_full(&w->call_batch) && w->turns < POLL_TURNS && !coroutine_others_wait(w) &&
-        (next = coroutine_take_ready(w)) != NULL)
+    if (w->ready != NULL && !call_batch_is_full(&w->call_batch) && w->turns < POLL_TURNS && !coroutine_others_wait(w)) {
+        next = coroutine_take_ready(w);
         w->streak++;
+    }
     /* coroutine_get can fail only if none was reserved. The worker then continues on the thread's own stack. */
     if (next == NULL && (w->call_batch.count > 0 || w->turns < POLL_TURNS))
         next = coroutine_get(w);
