@@ -168,8 +168,6 @@ ON_PATH void runq_push_own(struct runq *q, struct work work)
 
 void runq_push_all(struct runq *q, const struct work *work, uint32_t count)
 {
-    if (count == 0)
-        return;
     runq_lock_own(q);
     for (uint32_t i = 0; i < count; i++)
         runq_append(&q->fifo, work[i]);

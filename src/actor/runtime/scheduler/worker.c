@@ -4,7 +4,8 @@
  * worker of a node spins, plus those that read connections. They do so only after worker_expect_more, and only while
  * spinning pays (spin_backoff.h). A worker then sets `sleeping`, checks once more for work, and blocks on a futex, or
  * in its libuv loop if that has active handles. worker_queue.c has the waking side. While other workers have work that
- * it may want to steal later, it sleeps for at most NAP_NS. */
+ * it may want to steal later, it sleeps for at most NAP_NS. A worker that keeps up with a fast stream of messages
+ * pauses instead, so that they gather (gathering.h). */
 #include "actor/runtime/scheduler/worker.h"
 
 #include <sched.h>
@@ -38,11 +39,22 @@ enum {
 
 #define WORKER_TRIM_STACKS_NS UINT64_C(1000000000)
 
-static bool worker_has_work(struct worker *w)
+/* Whether there is work outside the run queues. */
+static bool worker_has_events(const struct worker *w)
 {
     return w->ready != NULL || w->call_batch.count > 0 || w->completions != NULL || w->poll_callbacks != NULL ||
-           atomic_load_explicit(&w->inbound, memory_order_seq_cst) != NULL || runq_count(&w->queue) > 0 ||
-           worker_find_victim(w) || atomic_load_explicit(&w->runtime->ending, memory_order_seq_cst);
+           atomic_load_explicit(&w->inbound, memory_order_seq_cst) != NULL ||
+           atomic_load_explicit(&w->runtime->ending, memory_order_seq_cst);
+}
+
+static bool worker_has_own_work(const struct worker *w)
+{
+    return worker_has_events(w) || runq_count(&w->queue) > 0;
+}
+
+static bool worker_has_work(struct worker *w)
+{
+    return worker_has_own_work(w) || worker_find_victim(w);
 }
 
 /* Whether there is work for a coroutine, as opposed to work for the poll. */
@@ -182,12 +194,18 @@ static void worker_poll_streams(struct worker *w)
 
 /* ---- Idling ---- */
 
+/* Makes w the node's spinning worker, which gets the messages of plain threads. Returns false if there is one. */
+static bool worker_begin_spin(struct worker *w)
+{
+    uint32_t none = 0;
+    return atomic_compare_exchange_strong_explicit(&w->runtime->polling, &none, w->index + 1, memory_order_seq_cst,
+                                                   memory_order_relaxed);
+}
+
 static void worker_spin_for_work(struct worker *w)
 {
     struct runtime *rt = w->runtime;
-    uint32_t none = 0;
-    bool alone = atomic_compare_exchange_strong_explicit(&rt->polling, &none, w->index + 1, memory_order_seq_cst,
-                                                         memory_order_relaxed);
+    const bool alone = worker_begin_spin(w);
     if (!alone && w->streams == NULL)
         return;
     uint64_t until = worker_clock(w) + (uint64_t)rt->options.spin_us * 1000;
@@ -292,6 +310,25 @@ static void worker_block(struct worker *w)
         w->trial = steal_trial_interrupt(w->trial);
 }
 
+/* Lets messages gather, if that makes the node faster (gathering.h). A worker that has connections never pauses. */
+static void worker_gather(struct worker *w)
+{
+    struct runtime *rt = w->runtime;
+    if (rt->options.spin_us == 0 || uv_loop_alive(&w->loop) || !gathering_is_due(&w->gathering))
+        return;
+    w->gathering = gathering_next(w->gathering, worker_clock(w), worker_count_handled(rt));
+    if (w->gathering.pause_ns == 0)
+        return;
+    const uint64_t until_ns = min_u64(w->now_ns + w->gathering.pause_ns, worker_next_event_ns(w));
+    const bool alone = worker_begin_spin(w);
+    atomic_store_explicit(&w->busy_ns, until_ns + STEAL_NS, memory_order_relaxed);
+    while (!worker_has_events(w) && worker_clock(w) < until_ns)
+        sched_yield();
+    if (alone)
+        atomic_store_explicit(&rt->polling, 0, memory_order_seq_cst);
+    worker_poll_once(w);
+}
+
 static void worker_idle(struct worker *w)
 {
     const uint32_t spin_us = w->runtime->options.spin_us;
@@ -330,6 +367,7 @@ static OFF_PATH void worker_await_stack(struct worker *w)
 /* Runs coroutines until they are idle or a poll is due. Returns false if another thread has taken the worker. */
 static bool worker_run_coroutines(struct worker *w, struct thread_slot *thread)
 {
+    const bool steals = !worker_has_own_work(w);
     struct coroutine *c = w->min_streak != 0 ? coroutine_get(w) : NULL;
     if (c == NULL)
         c = coroutine_take_ready(w);
@@ -340,6 +378,8 @@ static bool worker_run_coroutines(struct worker *w, struct thread_slot *thread)
         return true;
     }
     atomic_store_explicit(&w->stackless_ns, 0, memory_order_relaxed);
+    if (steals) /* only with a coroutine, or the stolen work could not run */
+        worker_steal(w);
     watchdog_notice(&w->runtime->watchdog);
     __atomic_store_n(&thread->running, c, __ATOMIC_RELAXED);
     context_switch(&thread->base, &c->context, NULL);
@@ -377,7 +417,7 @@ void worker_run(void *arg)
     struct worker *w = arg;
     struct runtime *rt = w->runtime;
     struct thread_slot *thread = thread_slot_acquire(rt, w);
-    bool own = true;
+    bool own = true, has_run = false;
     threads_set_worker(true);
     buffers_open_cache();
     if (!rt->watchdog.only_reports)
@@ -387,6 +427,9 @@ void worker_run(void *arg)
         worker_poll_once(w);
         worker_trim_stacks(w);
         runq_share_if_unused(&w->queue); /* lets other workers sleep deeply */
+        if (has_run && !worker_has_work(w))
+            worker_gather(w);
+        has_run = false;
         if (!worker_has_work(w)) {
             worker_idle(w);
             if (!worker_has_runnable(w))
@@ -398,6 +441,7 @@ void worker_run(void *arg)
             w->trim_stacks_ns = w->now_ns + WORKER_TRIM_STACKS_NS;
         atomic_fetch_add_explicit(&thread->turn, 1, memory_order_relaxed);
         own = worker_run_coroutines(w, thread);
+        has_run = true;
         if (own)
             worker_share_time(w);
     }

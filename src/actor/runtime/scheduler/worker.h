@@ -23,6 +23,7 @@
 #include "actor/runtime/message/message.h"
 #include "actor/runtime/metrics/handler_samples.h"
 #include "actor/runtime/routing/hints.h"
+#include "actor/runtime/scheduler/gathering.h"
 #include "actor/runtime/scheduler/spin_backoff.h"
 #include "actor/runtime/scheduler/steal_trial.h"
 #include "actor/runtime/scheduler/thread_slot.h"
@@ -146,6 +147,7 @@ struct worker {
     bool expects_more;                    /* spin before the next sleep: worker_expect_more */
     bool naps;                            /* it sleeps for at most NAP_NS, so it need not be woken to steal */
     struct spin_backoff spins;
+    struct gathering gathering;
     struct steal_trial trial;
     uint32_t victim; /* the index of the worker at which the next search for work begins */
     struct poll_callback *poll_callbacks, **poll_callbacks_tail;
@@ -271,7 +273,7 @@ void worker_wake(struct worker *w);
 /* Wakes a worker that would not look for work to steal by itself, unless one is spinning. Any thread. */
 void worker_wake_one(struct runtime *rt);
 
-/* Takes the next work from the worker's own queue, or steals some. Worker's thread only. */
+/* Takes the next work from the worker's own queue. Worker's thread only. */
 bool worker_take(struct worker *w, struct work *work);
 
 /* Runs all queued deferred callbacks, oldest first. Worker's thread only. */
@@ -280,11 +282,14 @@ void worker_deliver(struct worker *w);
 /* Runs the poll callbacks that worker_deliver has collected. Worker's thread only, on its own stack. */
 void worker_run_poll_callbacks(struct worker *w);
 
-/* Returns whether w may steal from a worker, whose index is then w->victim. Worker's thread only, like the next two. */
+/* Returns whether w may steal from a worker, whose index is then w->victim. Worker's thread only, like worker_steal. */
 bool worker_find_victim(struct worker *w);
 
-/* Steals work: one entry into *work, and the others into w's queue. Returns false if there is none. */
-bool worker_steal(struct worker *w, struct work *work);
+/* Moves work from another worker's queue to that of w, if there is some that w may steal. */
+void worker_steal(struct worker *w);
+
+/* Returns the number of handlers that the node's workers have run, each until its last poll. Thread-safe. */
+uint64_t worker_count_handled(const struct runtime *rt);
 
 /* Whether another worker has queued work, or may queue some without waking w. If so, w must not sleep beyond NAP_NS. */
 bool worker_must_watch(const struct worker *w);

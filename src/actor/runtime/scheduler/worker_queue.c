@@ -258,7 +258,7 @@ static OFF_PATH void worker_prefetch_queue(const struct runq_ring *q)
         path_fetch_lines(first->relations->gate, 7);
 }
 
-/* Takes work from a queue that is empty or not private. Other cores may have written its processes. */
+/* Takes work from a queue that is not private. Other cores may have written its processes. */
 static OFF_PATH bool worker_take_shared(struct worker *w, struct work *work)
 {
     struct runq *q = &w->queue;
@@ -270,7 +270,7 @@ static OFF_PATH bool worker_take_shared(struct worker *w, struct work *work)
             worker_prefetch_queue(&q->fifo);
         runq_unlock(q);
     }
-    return is_taken || (w->ready == NULL && worker_steal(w, work));
+    return is_taken;
 }
 
 ON_PATH bool worker_take(struct worker *w, struct work *work)
@@ -281,7 +281,7 @@ ON_PATH bool worker_take(struct worker *w, struct work *work)
     const uint32_t length = runq_length(&q->fifo);
     if (!runq_take_held(q, work)) {
         runq_leave(q);
-        return worker_take_shared(w, work);
+        return false;
     }
     /* A waker does not touch a process's relations. If this process has some, the next ones probably do. */
     if (__builtin_expect(length > 1, 0) &&

@@ -15,14 +15,12 @@
 
 enum { WORKER_STEAL_MIN = 2, WORKER_STEAL_MAX = 64, WORKER_SEARCH_MAX = 8 };
 
-static struct steal_reading worker_read_progress(struct worker *w)
+uint64_t worker_count_handled(const struct runtime *rt)
 {
-    const struct runtime *rt = w->runtime;
-    struct steal_reading reading = {.at_ns = worker_clock(w), .by_self = w->handled};
-    atomic_store_explicit(&w->handled_at_poll, w->handled, memory_order_relaxed);
+    uint64_t handled = 0;
     for (uint32_t i = 0; i < rt->worker_count; i++)
-        reading.by_node += atomic_load_explicit(&rt->workers[i].handled_at_poll, memory_order_relaxed);
-    return reading;
+        handled += atomic_load_explicit(&rt->workers[i].handled_at_poll, memory_order_relaxed);
+    return handled;
 }
 
 static bool worker_may_steal_from(struct worker *w, struct worker *other)
@@ -33,7 +31,8 @@ static bool worker_may_steal_from(struct worker *w, struct worker *other)
     if (!(is_due || w->trial.helps) || w->runtime->simulation != NULL || runq_count(&other->queue) < WORKER_STEAL_MIN)
         return false;
     if (is_due)
-        w->trial = steal_trial_next(w->trial, worker_read_progress(w));
+        w->trial =
+            steal_trial_next(w->trial, (struct steal_reading){w->now_ns, worker_count_handled(w->runtime), w->handled});
     return w->trial.helps;
 }
 
@@ -63,19 +62,17 @@ bool worker_find_victim(struct worker *w)
     return worker_search(w, first, &budget);
 }
 
-OFF_PATH bool worker_steal(struct worker *w, struct work *work)
+OFF_PATH void worker_steal(struct worker *w)
 {
     if (!worker_find_victim(w))
-        return false;
+        return;
     struct runq *from = &w->runtime->workers[w->victim].queue;
     struct work taken[WORKER_STEAL_MAX];
     const uint32_t count = runq_steal(from, taken, (uint32_t)min_u64((runq_count(from) + 1) / 2, WORKER_STEAL_MAX));
     if (count == 0)
-        return false;
-    runq_push_all(&w->queue, taken + 1, count - 1);
-    *work = taken[0];
+        return;
+    runq_push_all(&w->queue, taken, count);
     worker_wake_one(w->runtime);
-    return true;
 }
 
 bool worker_must_watch(const struct worker *w)
