@@ -57,7 +57,7 @@ static void play(int targets, bool is_punctual)
 {
     const uint32_t workers = workers_or(2);
     perturb_seed(1);
-    for (int round = 0; round < rounds_of(12, 600); round++) {
+    for (int round = 0; round < rounds_scaled(12, 600, 2); round++) {
         /* A theft keeps a queue shared for long, so each round has a new node. */
         mesh_node *node = agent_node(&(mesh_node_options){.workers = workers + (workers == 1), .no_spin = round % 2});
         const int before = gate_count(&ended);
