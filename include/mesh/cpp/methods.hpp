@@ -12,7 +12,7 @@
 #include <stdexcept>
 
 #include <mesh/cpp/containers.hpp>
-#include <mesh/cpp/frame_values.hpp>
+#include <mesh/cpp/detail/frame_values.hpp>
 #include <mesh/cpp/saved_as.hpp>
 
 // MESH_METHODS(type, method…) lists up to 64 methods of a class, none of them overloaded. Write it where MESH_FIELDS

@@ -7,7 +7,7 @@
 #define MESH_CPP_REPLIES_HPP
 
 #include <mesh/cpp/call.hpp>
-#include <mesh/cpp/frame_values.hpp>
+#include <mesh/cpp/detail/frame_values.hpp>
 
 namespace mesh
 {

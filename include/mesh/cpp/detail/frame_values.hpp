@@ -1,12 +1,12 @@
-// The form of each C++ type in a frame (frame.hpp). Internal.
+// The form of each C++ type in a frame (mesh/cpp/frame.hpp). Internal.
 //
 // A form has three functions. `sign` appends the type to a signature, `put` appends a value, and `get` reads one from a
 // valid frame. If put or get returns false, the message or reply is a term instead, so only codecs report errors.
 //
 // Only a sound type has a form, since the library's codecs are known to read what they write. A sound type without a
 // native form, such as a map, a set or a variant, is embedded as its term.
-#ifndef MESH_CPP_FRAME_VALUES_HPP
-#define MESH_CPP_FRAME_VALUES_HPP
+#ifndef MESH_CPP_DETAIL_FRAME_VALUES_HPP
+#define MESH_CPP_DETAIL_FRAME_VALUES_HPP
 
 #include <mesh/cpp/choices.hpp>
 #include <mesh/cpp/durations.hpp>
