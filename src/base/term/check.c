@@ -3,6 +3,9 @@
  * There is no recursion: a depth-limited stack has a frame per open container. The first frames and keys are on the C
  * stack; the rest are on the heap, in proportion to the input.
  *
+ * Most terms, or most of their parts, pass quick_walk instead. An attempt that fails has read its bytes in vain. Once
+ * such bytes exceed the size of the term, only flat containers are tried, so the time stays linear.
+ *
  * When a map ends, its keys are sorted to find duplicates in O(n log n). All comparisons share a work limit of that
  * size. Only keys crafted to compare slowly (maps nested deeply in keys) exhaust it. */
 #include <stdlib.h>
@@ -33,6 +36,7 @@ struct term_checker {
     struct order order;
     uint32_t elements;
     uint32_t depth;
+    size_t wasted;      /* the bytes that failed attempts of quick_walk have read */
     struct entry *keys; /* the keys of the open maps; points to local_keys or to the heap */
     uint32_t key_count, key_cap;
     struct term_check_open *open; /* the stack of open containers; points to local_open or to the heap */
@@ -158,18 +162,22 @@ static bool term_check_fits_fun(const struct term_check_open *o, const struct he
 /* The offset of a fun's count of free variables. The size, the arity, a 16-byte hash and the index precede it. */
 #define FUN_FREE_AT 25
 
-/* Fast path: skips a simple, valid element of a container. Returns false if the element needs the full check. */
-static bool term_check_skip_simple(struct term_checker *c, struct term_check_open *top)
+/* Fast path: skips a usual, valid term within `top`, which may be NULL. Returns false if it needs the full check. */
+static bool term_check_skip_usual(struct term_checker *c, struct term_check_open *top)
 {
-    uint32_t elements;
-    if (top->fun_end || top->in_key || top->left > top->values || c->depth == c->limits.depth)
+    struct quick_extent walk = {.depth = c->limits.depth - c->depth, .elements = c->limits.elements - c->elements};
+    if (top && (top->fun_end || top->in_key || top->left > top->values))
         return false;
-    size_t len = quick_step(c->at, (size_t)(c->end - c->at), &elements);
-    if (len == 0 || elements > c->limits.elements - c->elements)
+    if (c->wasted > (size_t)(c->end - c->data) && walk.depth > 1)
+        walk.depth = 1;
+    if (!quick_walk(c->at, (size_t)(c->end - c->at), &walk)) {
+        c->wasted += walk.scanned;
         return false;
-    c->elements += elements;
-    c->at += len;
-    top->left--;
+    }
+    c->elements += walk.elements;
+    c->at += walk.scanned;
+    if (top)
+        top->left--;
     return true;
 }
 
@@ -178,7 +186,7 @@ static int term_check_one(struct term_checker *c)
     struct head h;
     struct term_check_open *top = c->depth ? &c->open[c->depth - 1] : NULL;
     bool is_key = top && top->map && top->left % 2 == 0;
-    if (top && !is_key && term_check_skip_simple(c, top))
+    if (!is_key && term_check_skip_usual(c, top))
         return MESH_OK;
     if (c->elements++ == c->limits.elements)
         return term_check_fail(c, c->at, MESH_ETOOBIG);
@@ -248,6 +256,7 @@ int mesh_term_check(const void *data, size_t len, const mesh_limits *limits, siz
     c.limits.elements = term_check_limit_or(limits->elements, MESH_TERM_MAX_ELEMENTS, UINT32_MAX);
     c.order = order_for_keys(len);
     c.elements = c.depth = c.key_count = 0;
+    c.wasted = 0;
     c.keys = c.local_keys;
     c.key_cap = sizeof c.local_keys / sizeof *c.local_keys;
     c.open = c.local_open;

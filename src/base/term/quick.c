@@ -1,5 +1,8 @@
-/* Fast validation of small, simple terms, in a single pass. It needs no stack, only a count of the unread elements. A
- * map is accepted only if it is flat: at most KEYS_MAX distinct keys (ASCII atoms or binaries), with scalar values. */
+/* Fast validation of usual terms, in a single pass.
+ *
+ * quick_length needs no stack, only a count of the unread elements. It accepts a map only if that is flat: at most
+ * KEYS_MAX distinct keys (ASCII atoms or binaries), with scalar values. quick_walk has a small stack, and tells the
+ * keys of a map apart by their hashes. */
 #include "base/term/quick.h"
 
 #include <string.h>
@@ -9,6 +12,7 @@
 #include "base/util/load.h"
 
 enum { KEYS_MAX = 8 };
+enum { QUICK_WALK_DEPTH = 12, QUICK_WALK_KEYS = 64 /* in all open maps together */ };
 
 /* Returns the encoded size of the small atom at p, or 0 if it is truncated or not ASCII. The tag at p[0] is not
  * checked. `left`, the number of readable bytes, is at least 2. */
@@ -89,13 +93,101 @@ static ON_PATH size_t quick_flat_map(const uint8_t *p, size_t left)
     return pairs == 0 || len > 0 ? 5 + len : 0;
 }
 
-size_t quick_step(const uint8_t *data, size_t left, uint32_t *elements)
+/* An open container. */
+struct quick_level {
+    uint32_t left;      /* its unread elements, or pairs */
+    uint32_t first_key; /* the index of a map's first hash; UINT32_MAX for another container */
+    uint64_t seen;      /* a bit for each of a map's hashes, which spares most searches */
+};
+
+/* Validates a map's key, and returns its encoded size, or 0. Equal keys have equal hashes. The map's header precedes
+ * the key, so the eight bytes that end with it can be read. */
+static ON_PATH size_t quick_key(const uint8_t *p, size_t left, uint64_t *hash)
 {
-    size_t len = left > 0 ? quick_scalar(data, left) : 0;
-    *elements = 1;
-    if (len == 0 && left > 0 && (len = quick_flat_map(data, left)) != 0)
-        *elements = 1 + 2 * load_be32(data + 1);
+    const uint64_t factor = UINT64_C(0x9e3779b97f4a7c15);
+    if (left < 3 || (p[0] != TAG_SMALL_ATOM_UTF8 && (p[0] != TAG_BINARY || left < 5)))
+        return 0;
+    const size_t len = p[0] == TAG_BINARY ? 5 + (size_t)load_be32(p + 1) : 2 + (size_t)p[1];
+    if (len < 3 || len > left)
+        return 0;
+    uint64_t word = load_le64(p + len - 8);
+    if (len <= 8) {
+        word >>= 64 - 8 * len;
+        if ((word & UINT64_C(0x8080808080808080)) != 0)
+            return 0;
+    } else if (p[0] == TAG_BINARY || quick_ascii_name(p, left) != 0) {
+        word ^= load_le64(p) * factor;
+    } else {
+        return 0;
+    }
+    *hash = word * factor;
     return len;
+}
+
+static ON_PATH bool quick_add_key(struct quick_level *map, uint64_t *hashes, uint32_t *count, uint64_t hash)
+{
+    const uint64_t bit = UINT64_C(1) << (hash >> 58);
+    for (uint32_t i = map->first_key; (map->seen & bit) != 0 && i < *count; i++)
+        if (hashes[i] == hash)
+            return false;
+    if (*count == QUICK_WALK_KEYS)
+        return false;
+    map->seen |= bit;
+    hashes[(*count)++] = hash;
+    return true;
+}
+
+/* Returns the size of a container's header, or of a whole compact list, or 0. Sets *count to its elements or pairs. */
+static ON_PATH size_t quick_header(const uint8_t *p, size_t left, uint64_t *count)
+{
+    *count = 0;
+    if (p[0] == TAG_SMALL_TUPLE && left >= 2) {
+        *count = p[1];
+        return 2;
+    }
+    if (left >= 5 && (p[0] == TAG_MAP || (p[0] == TAG_LIST && load_be32(p + 1) > 0))) {
+        *count = (uint64_t)load_be32(p + 1) + (p[0] == TAG_LIST);
+        return 5;
+    }
+    const size_t characters = p[0] == TAG_STRING && left >= 3 ? load_be16(p + 1) : 0;
+    return characters > 0 && characters <= left - 3 ? 3 + characters : 0;
+}
+
+bool quick_walk(const uint8_t *data, size_t len, struct quick_extent *walk)
+{
+    struct quick_level outer[QUICK_WALK_DEPTH], top = {1, UINT32_MAX, 0};
+    uint64_t hashes[QUICK_WALK_KEYS], hash, count, elements = 1;
+    const uint8_t *p = data, *const end = data + len;
+    uint32_t depth = 0, keys = 0;
+    for (size_t step; p != end; p += step) {
+        if (top.first_key != UINT32_MAX && ((step = quick_key(p, (size_t)(end - p), &hash)) == 0 ||
+                                            !quick_add_key(&top, hashes, &keys, hash) || (p += step) == end))
+            break;
+        top.left--;
+        if ((step = quick_scalar(p, (size_t)(end - p))) == 0) {
+            if ((step = quick_header(p, (size_t)(end - p), &count)) == 0)
+                break;
+            if (count > 0) {
+                elements += *p == TAG_MAP ? 2 * count : count;
+                if (depth == walk->depth || depth == QUICK_WALK_DEPTH || elements > walk->elements)
+                    break;
+                outer[depth++] = top;
+                top = (struct quick_level){(uint32_t)count, *p == TAG_MAP ? keys : UINT32_MAX, 0};
+            }
+        }
+        for (; top.left == 0; top = outer[--depth]) {
+            if (depth == 0) {
+                walk->scanned = (size_t)(p + step - data);
+                if (walk->elements == 0)
+                    return false;
+                walk->elements = (uint32_t)elements;
+                return true;
+            }
+            keys = top.first_key < keys ? top.first_key : keys;
+        }
+    }
+    walk->scanned = (size_t)(p - data);
+    return false;
 }
 
 size_t quick_length(const uint8_t *data, size_t len)

@@ -12,9 +12,14 @@
 /* Returns the size of the valid term at the start of data, or 0 if it needs a full check. Other bytes may follow. */
 size_t quick_length(const uint8_t *data, size_t len);
 
-/* Returns the size of the valid scalar, or small map of scalars, at data, or 0 if it needs a full check. Sets *elements
- * to the number of terms in it. */
-size_t quick_step(const uint8_t *data, size_t left, uint32_t *elements);
+struct quick_extent {
+    uint32_t depth;    /* the most levels of containers that the term may have */
+    uint32_t elements; /* the most terms that it may consist of; on success, the number that it has */
+    size_t scanned;    /* the bytes that were read; on success, the size of the term */
+};
+
+/* Like quick_length for a term of any size, which may have maps within maps. Returns false if it needs a full check. */
+bool quick_walk(const uint8_t *data, size_t len, struct quick_extent *walk);
 
 /* Returns true if data is exactly one valid term, and false if mesh_term_check must decide. */
 static inline bool quick_check(const uint8_t *data, size_t len)

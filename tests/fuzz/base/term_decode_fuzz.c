@@ -5,6 +5,7 @@
 #include "base/term/equality.h"
 #include "base/term/local_buf.h"
 #include "fuzz/fuzz.h"
+#include "simulated/property/term/agree.h"
 
 static void read_all(mesh_term term)
 {
@@ -77,6 +78,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     mesh_term term, kept;
     size_t offset = 0;
     if (mesh_decode((mesh_bytes){data, size}, &small, &term, &offset) != MESH_OK && offset > size)
+        abort();
+    if (size > 0 && !agree_on_validity((mesh_bytes){data, size}, small.depth, small.elements))
         abort();
     read_elixir_values((mesh_term){data, size, NULL});
     if (mesh_term_check(data, size, NULL, &offset) != MESH_OK) {

@@ -1,5 +1,5 @@
-/* Compares the plans of field tables with the general reader and writer, which use no plan. For a test and a fuzz
- * target. */
+/* Compares the plans of field tables with the general reader and writer, which use no plan, and the fast validation
+ * of terms with the full one. For a test and the fuzz targets. */
 #ifndef TESTS_PROPERTY_TERM_AGREE_H
 #define TESTS_PROPERTY_TERM_AGREE_H
 
@@ -9,6 +9,7 @@
 #include "base/containers/arena.h"
 #include "base/term/fields/plan.h"
 #include "base/term/local_buf.h"
+#include "base/term/quick.h"
 #include "base/util/bytes.h"
 
 static inline bool agree_on_error(const int error[2], const struct fields_fault fault[2])
@@ -59,6 +60,23 @@ static inline bool agree_on_reading(const mesh_field *fields, mesh_term term, en
     }
     arena_free(memory);
     return agrees;
+}
+
+/* Whether a term that quick_walk accepts is valid, within its limits and with the elements that it counts. The term is
+ * made a map's key for that, since keys always get the full check. */
+static inline bool agree_on_validity(mesh_bytes bytes, uint32_t depth, uint32_t elements)
+{
+    struct quick_extent walk = {.depth = depth < MESH_TERM_MAX_KEY_MAPS ? depth : MESH_TERM_MAX_KEY_MAPS,
+                                .elements = elements};
+    LOCAL_BUF(map);
+    if (!quick_walk(bytes.data, bytes.len, &walk))
+        return true;
+    if (mesh_put_map(&map, 1) != MESH_OK || mesh_put_tuple(&map, 1) != MESH_OK ||
+        mesh_buf_append(&map, bytes.data, walk.scanned) != MESH_OK || mesh_put_nil(&map) != MESH_OK)
+        abort();
+    const mesh_limits exact = {.depth = walk.depth + 2, .elements = walk.elements + 3};
+    return walk.elements <= elements && mesh_term_check(map.data, map.len, &exact, NULL) == MESH_OK &&
+           mesh_term_check(map.data, map.len, &(mesh_limits){.elements = walk.elements + 2}, NULL) == MESH_ETOOBIG;
 }
 
 #endif
