@@ -162,7 +162,7 @@ static int methods_write_result(const struct methods_call *call, const struct me
             return diagnosis_explain("", mesh_cpp_crash(call->self, "bad_result", NULL, mesh_error_name(rc)), "%s",
                                      why.text);
         }
-        space->sound = method_is_sound(row) ? space->len : 0;
+        space->sound = fields_is_sound(row, space->len) ? space->len : 0;
     }
     *reply = mesh_buf_term(space);
     return MESH_OK;

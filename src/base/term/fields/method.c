@@ -46,8 +46,9 @@ int method_write_message(const mesh_frame_ *frame, mesh_buf *out, struct fields_
         const int error = fields_write_value(row, (const char *)frame + row->offset, out, fault);
         if (error != MESH_OK)
             return method_fail_in(fault, error, (size_t)(row - type->parameters));
-        is_sound = is_sound && method_is_sound(row);
     }
+    for (row = type->parameters; row->kind != MESH_FIELD_END_; row++)
+        is_sound = is_sound && fields_is_sound(row, out->len);
     out->sound = is_sound ? out->len : 0;
     return MESH_OK;
 }

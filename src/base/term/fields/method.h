@@ -52,10 +52,4 @@ const mesh_method *method_find(const mesh_method *methods, mesh_bytes name);
 int method_read_arguments(const mesh_field *first, struct method_message *message, struct fields_input *in,
                           mesh_frame_ *frame, mesh_reason *why);
 
-/* Whether a value of this type always encodes to a valid term, so that the result needs no validation. */
-static inline bool method_is_sound(const mesh_field *row)
-{
-    return row->kind != MESH_FIELD_STRUCT_ && row->kind != MESH_FIELD_VIEW_;
-}
-
 #endif
