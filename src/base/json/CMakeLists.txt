@@ -1,6 +1,8 @@
 mesh_helper_sources(
     convert_exact.c
     convert_plain.c
+    convert_quick_read.c
+    convert_quick_write.c
     convert_read.c
     convert_sort.c
     convert_typed_read.c

@@ -18,6 +18,7 @@ struct catalog_type {
         const char *label;
         struct catalog_type *type;
         const char *declared; /* in a schema: the name in the source code; "" if the part is only read, never saved */
+        size_t label_len;     /* may be 0 instead, which only slows down convert_quick.h */
     } * parts;
     const char *name;
     int64_t min;
@@ -44,6 +45,12 @@ static inline const struct catalog_part *catalog_find_from(const struct catalog_
 static inline const struct catalog_part *catalog_find_part(const struct catalog_type *type, mesh_bytes label)
 {
     return catalog_find_from(type, label, 0);
+}
+
+/* Whether an integer type has this value. */
+static inline bool catalog_holds(const struct catalog_type *type, int64_t whole)
+{
+    return whole >= type->min && (whole < 0 || (uint64_t)whole <= type->max);
 }
 
 /* Returns the number that is the tag of a variant's alternative, or -1 if its tag is a name. */

@@ -104,10 +104,7 @@ int convert_read_strict(mesh_bytes json, size_t max_bytes, size_t max_elements, 
 /* Appends a term of the plain mapping, with the members of each object sorted by name. Recurses to its depth. */
 int convert_sort_plain(mesh_term term, mesh_buf *out);
 
-/* Returns the hash of an object's key, for convert_pop_distinct_hashes. It is never 0. */
-uint64_t convert_hash_key(const uint8_t *key, size_t len);
-
-/* Pops the hashes of an object's `count` (> 0) keys. Returns true if they all differ, and false if two may be equal. */
+/* Pops the hashes (cursor_hash_key) of an object's `count` (> 0) keys. Returns false if two may be equal. */
 bool convert_pop_distinct_hashes(mesh_buf *hashes, uint32_t count);
 
 /* Returns the first duplicate key in the map at the reader's position, or NULL if there is none or memory runs out. */

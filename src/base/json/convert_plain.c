@@ -1,7 +1,8 @@
 /* JSON-to-term decoder for the plain mapping, which convert.h defines.
  *
- * It reads every request and message, so it writes the term in one pass, without a tree. The external term format
- * has a container's count before its elements; the count is filled in when the container ends.
+ * This is the general reader, for whatever convert_quick_read.c leaves, and for all errors. It writes the term in
+ * one pass, without a tree. The external term format has a container's count before its elements; the count is
+ * filled in when the container ends.
  *
  * That pass is also the term's validation, so the result is marked as valid (out->sound). The keys of an object are
  * compared by their hashes, and only if two may be equal does mesh_term_check decide. */
@@ -14,6 +15,7 @@
 #include <mesh/json.h>
 
 #include "base/json/convert.h"
+#include "base/json/convert_quick.h"
 #include "base/json/cursor.h"
 #include "base/term/local_buf.h"
 #include "base/term/text/number.h"
@@ -27,11 +29,6 @@ enum { CONVERT_PLAIN_EXACT_DIGITS = 19 /* this many digits always fit uint64_t, 
 #define CONVERT_PLAIN_REPEATED_KEY "expected each key of an object once"
 
 enum convert_plain_place { CONVERT_PLAIN_VALUE, CONVERT_PLAIN_KEY, CONVERT_PLAIN_AFTER };
-
-struct convert_plain_limits {
-    size_t bytes, depth, elements;
-    bool is_strict; /* also rejects integers beyond int64_t, lone surrogates and NUL in keys */
-};
 
 struct convert_plain {
     const uint8_t *begin, *at, *end;
@@ -341,7 +338,7 @@ static int convert_plain_key(struct convert_plain *p)
     convert_plain_skip_blanks(p);
     if (!convert_plain_accept(p, ':'))
         return convert_plain_unexpected(p, CONVERT_PLAIN_AFTER, "a : after the key");
-    const uint64_t hash = convert_hash_key(p->out->data + name_at, p->out->len - name_at);
+    const uint64_t hash = cursor_hash_key(p->out->data + name_at, p->out->len - name_at);
     return cursor_append(p->keys, &hash, sizeof hash);
 }
 
@@ -453,23 +450,39 @@ static int convert_plain_document(struct convert_plain *p, size_t max_bytes)
     return rc == MESH_OK && p->may_repeat_keys ? convert_plain_check_keys(p) : rc;
 }
 
-static int convert_plain_read_within(mesh_bytes json, struct convert_plain_limits max, mesh_buf *out,
-                                     mesh_reason *reason)
+/* Sets all members but the array `open`, which is large. */
+static void convert_plain_init(struct convert_plain *p, mesh_bytes json, const struct convert_limits *max,
+                               mesh_buf *out, mesh_reason *reason)
+{
+    p->begin = p->at = json.len > 0 ? json.data : (const uint8_t *)"";
+    p->end = p->begin + json.len;
+    p->out = out;
+    p->keys = NULL;
+    p->reason = reason;
+    p->depth = p->elements = p->repeated_at = 0;
+    p->max_depth = max->depth;
+    p->is_strict = max->is_strict;
+    p->max_elements = max->elements;
+    p->may_repeat_keys = false;
+    reason->text[0] = '\0';
+}
+
+OFF_PATH const uint8_t *convert_plain_read_scalar(mesh_bytes json, bool is_strict, mesh_buf *out)
+{
+    struct convert_plain p;
+    mesh_reason ignored;
+    convert_plain_init(&p, json, &(struct convert_limits){.elements = 1, .is_strict = is_strict}, out, &ignored);
+    return convert_plain_value(&p) == MESH_OK ? p.at : NULL;
+}
+
+OFF_PATH int convert_plain_read_all(mesh_bytes json, const struct convert_limits *max, mesh_buf *out,
+                                    mesh_reason *reason)
 {
     LOCAL_BUF(keys);
-    struct convert_plain p; /* not zeroed, because its array `open` is large */
-    p.begin = p.at = json.len > 0 ? json.data : (const uint8_t *)"";
-    p.end = p.begin + json.len;
-    p.out = out;
+    struct convert_plain p;
+    convert_plain_init(&p, json, max, out, reason);
     p.keys = &keys;
-    p.reason = reason;
-    p.depth = p.repeated_at = 0;
-    p.max_depth = max.depth;
-    p.is_strict = max.is_strict;
-    p.max_elements = max.elements;
-    p.may_repeat_keys = false;
-    reason->text[0] = '\0';
-    const int rc = convert_plain_document(&p, max.bytes);
+    const int rc = convert_plain_document(&p, max->bytes);
     out->sound = out->len;
     if (rc == MESH_OK)
         return rc;
@@ -477,9 +490,15 @@ static int convert_plain_read_within(mesh_bytes json, struct convert_plain_limit
     return reason->text[0] != '\0' ? rc : convert_plain_fail(&p, rc, "%s", mesh_strerror(rc));
 }
 
+static int convert_plain_read_within(mesh_bytes json, struct convert_limits max, mesh_buf *out, mesh_reason *reason)
+{
+    reason->text[0] = '\0';
+    return convert_quick_read(json, &max, out) ? MESH_OK : convert_plain_read_all(json, &max, out, reason);
+}
+
 static int convert_plain_read(mesh_bytes json, size_t max_depth, mesh_buf *out, mesh_reason *reason)
 {
-    const struct convert_plain_limits max = {CONVERT_MAX_BYTES, max_depth, CONVERT_MAX_ELEMENTS, false};
+    const struct convert_limits max = {CONVERT_MAX_BYTES, max_depth, CONVERT_MAX_ELEMENTS, false};
     return convert_plain_read_within(json, max, out, reason);
 }
 
@@ -494,13 +513,13 @@ int convert_read_document(mesh_bytes json, mesh_buf *out, mesh_reason *reason)
     static_assert(2 * MESH_JSON_MAX_ELEMENTS <= MESH_TERM_MAX_ELEMENTS &&
                       MESH_JSON_MAX_BYTES + 16 * MESH_JSON_MAX_ELEMENTS <= MESH_TERM_MAX_BYTES,
                   "the term is marked as sound, so it must be within the limits of a message");
-    const struct convert_plain_limits max = {MESH_JSON_MAX_BYTES, MESH_JSON_MAX_DEPTH, MESH_JSON_MAX_ELEMENTS, false};
+    const struct convert_limits max = {MESH_JSON_MAX_BYTES, MESH_JSON_MAX_DEPTH, MESH_JSON_MAX_ELEMENTS, false};
     return convert_plain_read_within(json, max, out, reason);
 }
 
 int convert_read_strict(mesh_bytes json, size_t max_bytes, size_t max_elements, mesh_buf *out, mesh_reason *reason)
 {
-    const struct convert_plain_limits max = {max_bytes, CONVERT_MAX_DEPTH, max_elements, true};
+    const struct convert_limits max = {max_bytes, CONVERT_MAX_DEPTH, max_elements, true};
     return convert_plain_read_within(json, max, out, reason);
 }
 

@@ -76,17 +76,6 @@ int convert_sort_plain(mesh_term term, mesh_buf *out)
     return convert_sort_members(&r, out);
 }
 
-uint64_t convert_hash_key(const uint8_t *key, size_t len)
-{
-    const uint64_t factor = UINT64_C(0x9e3779b97f4a7c15);
-    uint64_t hash = (uint64_t)len << 56;
-    for (; len >= 8; key += 8, len -= 8) {
-        hash = (hash ^ load_le64(key)) * factor;
-        hash ^= hash >> 32;
-    }
-    return (hash ^ load_le_part(key, len)) * factor | 1;
-}
-
 /* The hash has no secret key, so crafted input could force collisions. The number of probes is therefore limited. */
 bool convert_pop_distinct_hashes(mesh_buf *hashes, uint32_t count)
 {

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/json/convert.h"
+#include "base/json/convert_quick.h"
 #include "base/json/cursor.h"
 #include "base/term/local_buf.h"
 #include "base/term/text/outline.h"
@@ -123,11 +124,6 @@ static bool convert_typed_number(mesh_reader *r, long double *value)
     return true;
 }
 
-static bool convert_typed_holds(const struct catalog_type *type, int64_t whole)
-{
-    return whole >= type->min && (whole < 0 || (uint64_t)whole <= type->max);
-}
-
 /* Appends the next number if it is an integer in the type's range. A float beyond 2^53 is refused as inexact. */
 static int convert_typed_whole(mesh_buf *out, const struct catalog_type *type, mesh_reader *r)
 {
@@ -141,7 +137,7 @@ static int convert_typed_whole(mesh_buf *out, const struct catalog_type *type, m
     } else if (mesh_read_int(r, &whole) != MESH_OK) {
         return mesh_read_uint(r, &large) == MESH_OK && large <= type->max ? mesh_put_uint(out, large) : MESH_ENOMATCH;
     }
-    return convert_typed_holds(type, whole) ? mesh_put_int(out, whole) : MESH_ENOMATCH;
+    return catalog_holds(type, whole) ? mesh_put_int(out, whole) : MESH_ENOMATCH;
 }
 
 /* Converts an integer on the slow path. It also accepts a float such as 3.0 and, for 64-bit types, a digit string. */
@@ -168,7 +164,7 @@ static ON_PATH int convert_typed_integer(struct convert_typed *t, const struct c
 {
     const mesh_reader given = *r;
     int64_t whole;
-    if (cursor_read_int(r, &whole) == MESH_OK && convert_typed_holds(type, whole))
+    if (cursor_read_int(r, &whole) == MESH_OK && catalog_holds(type, whole))
         return cursor_put_int(t->out, whole);
     *r = given;
     return convert_typed_other_integer(t, type, r);
@@ -294,18 +290,23 @@ static bool convert_typed_is_nullable(const struct catalog_type *type)
     return type->kind == MESH_SHAPE_OPTIONAL_ || type->kind == MESH_SHAPE_NIL_ || type->kind == MESH_SHAPE_ANY_;
 }
 
-/* Whether to skip a document's member, whose value is at r. That applies to an unknown member (field is NULL), unless
- * the struct keeps or upgrades unknown fields, and to a null that the field's type does not allow. */
-static bool convert_typed_is_skipped(const struct catalog_type *type, const struct catalog_part *field, mesh_reader r)
+/* An unknown member is skipped, unless the struct keeps or upgrades unknown fields. So is a null that the field's type
+ * does not allow. */
+bool convert_typed_skips(const struct catalog_type *type, const struct catalog_part *field, bool is_null)
 {
     if (field == NULL)
         return (type->flags & (MESH_SHAPE_KEEPS_ | MESH_SHAPE_UPGRADES_)) == 0;
-    if (cursor_type(&r) != MESH_TYPE_ATOM || mesh_read_atom_named(&r, "nil") != MESH_OK)
+    if (!is_null)
         return false;
     for (uint32_t i = 0; field->type->kind == MESH_SHAPE_VARIANT_ && i < field->type->count; i++)
         if (convert_typed_is_nullable(field->type->parts[i].type))
             return false;
     return !convert_typed_is_nullable(field->type);
+}
+
+static bool convert_typed_is_null(mesh_reader r)
+{
+    return cursor_type(&r) == MESH_TYPE_ATOM && mesh_read_atom_named(&r, "nil") == MESH_OK;
 }
 
 /* Converts or skips one member of an object. Its field is sought from index *next, as members tend to be in order. */
@@ -317,7 +318,7 @@ static int convert_typed_field(struct convert_typed *t, const struct catalog_typ
     if (!convert_typed_name(r, &name))
         return convert_typed_fail(t, key, "expected the name of a field, got");
     const struct catalog_part *field = catalog_find_from(type, name, *next);
-    if (t->is_document && convert_typed_is_skipped(type, field, *r))
+    if (t->is_document && convert_typed_skips(type, field, convert_typed_is_null(*r)))
         return mesh_read_skip(r);
     if (field == NULL && type->min == 0 && !t->is_document)
         return convert_typed_fail(t, key, "unknown field");
@@ -358,7 +359,7 @@ static OFF_PATH int convert_typed_key(struct convert_typed *t, const struct cata
 {
     int64_t whole;
     if (type->kind == MESH_SHAPE_INTEGER_ && t->depth < CONVERT_CLIENT_DEPTH &&
-        convert_typed_read_digits(text, &whole) && convert_typed_holds(type, whole))
+        convert_typed_read_digits(text, &whole) && catalog_holds(type, whole))
         return cursor_put_int(t->out, whole);
     LOCAL_BUF(parsed);
     t->needs_check = true;
@@ -511,6 +512,16 @@ static int convert_typed_value(struct convert_typed *t, const struct catalog_typ
     default:
         return convert_typed_copy(t, r);
     }
+}
+
+bool convert_typed_part(const struct catalog_type *type, mesh_term value, bool is_document, uint32_t depth,
+                        mesh_buf *out, bool *needs_check)
+{
+    struct convert_typed t = {.out = out, .name = "", .depth = depth, .hides_values = true, .is_document = is_document};
+    mesh_reader r = mesh_reader_of(value);
+    const int rc = convert_typed_value(&t, type, &r);
+    *needs_check |= t.needs_check;
+    return rc == MESH_OK;
 }
 
 int convert_typed_document(const struct catalog_type *type, mesh_term document, bool hides_values, mesh_buf *out,

@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "base/json/catalog_type.h"
+#include "base/json/convert_quick.h"
 #include "base/json/cursor.h"
 #include "base/term/local_buf.h"
 #include "base/term/text/number.h"
@@ -141,14 +142,12 @@ static OFF_PATH int convert_write_other(mesh_buf *out, mesh_reader *r, bool bare
 
 static OFF_PATH int convert_write_integer(const struct convert_writer *writer, mesh_reader *r)
 {
-    char text[COPY_FEW_MAX], *const end = text + sizeof text;
+    char text[NUMBER_FLOAT_MAX] = "-";
     int64_t number;
     if (cursor_read_int(r, &number) != MESH_OK)
         return convert_write_other(writer->out, r, writer->plain);
-    char *at = decimal_put_digits(end, number < 0 ? 0 - (uint64_t)number : (uint64_t)number);
-    if (number < 0)
-        *--at = '-';
-    return cursor_append(writer->out, at, (size_t)(end - at));
+    const char *end = decimal_append(text + (number < 0), number < 0 ? 0 - (uint64_t)number : (uint64_t)number);
+    return mesh_buf_append(writer->out, text, (size_t)(end - text));
 }
 
 static OFF_PATH int convert_write_float(mesh_buf *out, mesh_reader *r)
@@ -490,10 +489,20 @@ int convert_write(mesh_term term, mesh_buf *out)
     return convert_write_value(&writer, NULL, &r);
 }
 
+int convert_write_next(const struct catalog_type *type, mesh_reader *r, mesh_buf *out)
+{
+    return convert_write_value(&(struct convert_writer){.out = out, .plain = true}, type, r);
+}
+
+int convert_write_next_pair(const struct catalog_type *type, mesh_reader *r, mesh_buf *out)
+{
+    return convert_write_member(&(struct convert_writer){.out = out, .plain = true}, type, r, out->len);
+}
+
 int convert_write_typed(const struct catalog_type *type, mesh_term term, mesh_buf *out)
 {
     mesh_reader r = mesh_reader_of(term);
-    return convert_write_value(&(struct convert_writer){.out = out, .plain = true}, type, &r);
+    return convert_quick_write(type, term, out) ? MESH_OK : convert_write_next(type, &r, out);
 }
 
 int convert_write_without_nulls(const struct catalog_type *type, mesh_term term, mesh_buf *out)

@@ -3,6 +3,10 @@
 #ifndef BASE_JSON_CURSOR_H
 #define BASE_JSON_CURSOR_H
 
+#ifdef __SSE2__
+#include <emmintrin.h>
+#endif
+
 #include <mesh/term.h>
 
 #include "base/term/wire.h"
@@ -127,12 +131,71 @@ static ON_PATH int cursor_put_int(mesh_buf *out, int64_t value)
     return rc;
 }
 
-/* Returns the length of the text at `at` before its first quote, backslash or control character, testing eight bytes at
- * a time. Sets *is_ascii to whether that part is all ASCII. */
+/* Returns the hash of an object's key, for convert_pop_distinct_hashes. It is never 0. */
+static ON_PATH uint64_t cursor_hash_key(const uint8_t *key, size_t len)
+{
+    const uint64_t factor = UINT64_C(0x9e3779b97f4a7c15);
+    uint64_t hash = (uint64_t)len << 56;
+    for (; len >= 8; key += 8, len -= 8) {
+        hash = (hash ^ load_le64(key)) * factor;
+        hash ^= hash >> 32;
+    }
+    return (hash ^ load_le_part(key, len)) * factor | 1;
+}
+
+/* ---- The text of strings, which is tested in blocks ---- */
+
+enum { CURSOR_BLOCK_BYTES = 16 };
+typedef int8_t cursor_block __attribute__((vector_size(CURSOR_BLOCK_BYTES)));
+typedef uint8_t cursor_unsigned_block __attribute__((vector_size(CURSOR_BLOCK_BYTES)));
+
+/* Returns the index of the first byte that a comparison of blocks has set, or CURSOR_BLOCK_BYTES. */
+static ON_PATH size_t cursor_first_set(cursor_block flags)
+{
+#ifdef __SSE2__
+    return (unsigned)__builtin_ctz((unsigned)_mm_movemask_epi8((__m128i)flags) | 1u << CURSOR_BLOCK_BYTES);
+#else
+    uint64_t halves[2];
+    __builtin_memcpy(halves, &flags, sizeof flags);
+    return halves[0] != 0   ? (size_t)__builtin_ctzll(halves[0]) / 8
+           : halves[1] != 0 ? 8 + (size_t)__builtin_ctzll(halves[1]) / 8
+                            : CURSOR_BLOCK_BYTES;
+#endif
+}
+
+/* Copies ASCII text up to its first quote, backslash or control character, and returns its length. It stops once that
+ * is at least `len`. It may read all `readable` bytes, and overwrite CURSOR_BLOCK_BYTES more than it returns. */
+static ON_PATH size_t cursor_copy_ascii(uint8_t *to, const uint8_t *from, size_t len, size_t readable)
+{
+    size_t n = 0;
+    for (cursor_block block; readable - n >= sizeof block;) {
+        __builtin_memcpy(&block, from + n, sizeof block);
+        __builtin_memcpy(to + n, &block, sizeof block);
+        const size_t plain = cursor_first_set((cursor_block)((block < ' ') | (block == '"') | (block == '\\')));
+        if (plain < sizeof block)
+            return n + plain;
+        if ((n += sizeof block) >= len)
+            return n;
+    }
+    for (; n < len && (int8_t)from[n] >= ' ' && from[n] != '"' && from[n] != '\\'; n++)
+        to[n] = from[n];
+    return n;
+}
+
+/* Returns the length of the text at `at` before its first quote, backslash or control character. Sets *is_ascii to
+ * whether that part is all ASCII. */
 static ON_PATH size_t cursor_unescaped_len(const uint8_t *at, size_t len, bool *is_ascii)
 {
     const uint64_t ones = UINT64_MAX / 255, high_bits = ones * 0x80;
-    for (uint64_t n = 0, before = 0;; n += 8) {
+    cursor_block block, skipped = {0};
+    size_t n = 0;
+    for (; len - n >= sizeof block; n += sizeof block, skipped |= block) {
+        __builtin_memcpy(&block, at + n, sizeof block);
+        if (cursor_first_set((cursor_block)((cursor_unsigned_block)block < ' ') |
+                             (cursor_block)((block == '"') | (block == '\\'))) < sizeof block)
+            break;
+    }
+    for (uint64_t before = cursor_first_set((cursor_block)(skipped < 0)) < sizeof block ? high_bits : 0;; n += 8) {
         const uint64_t word = len - n >= 8 ? load_le64(at + n) : load_le_part(at + n, len - n); /* zero-padded */
         const uint64_t borrows = (word - ones * ' ') | ((word ^ ones * '"') - ones) | ((word ^ ones * '\\') - ones);
         const uint64_t stops = borrows & ~word & high_bits;

@@ -172,7 +172,7 @@ static bool schema_decode_type(struct schema_part *part, mesh_term term, struct 
         if (mesh_match(item, "[~b, ~u, ~b | _]", &name, &index, &declared) != MESH_OK || index >= part->count)
             return false;
         type->parts[type->count++] = (struct catalog_part){schema_keep_text(part, name), &part->types[index].type,
-                                                           schema_keep_text(part, declared)};
+                                                           schema_keep_text(part, declared), 0};
     }
     return items_ended(at);
 }

@@ -96,11 +96,12 @@ static void call_route_begin(struct exchange *x)
     LOCAL_BUF(body);
     LOCAL_BUF(message);
     x->is_plain = is_typed || head_asks_plain(x->request->query);
-    const int rc = call_route_read_body(x, &body, &reason);
+    const bool is_built = is_typed && method_route_build_quickly(x, mesh_buf_bytes(&x->body), &message);
+    const int rc = is_built ? MESH_OK : call_route_read_body(x, &body, &reason);
     if (rc != MESH_OK) {
         exchange_drop_body(x);
         exchange_respond_error(x, rc, reason.text);
-    } else if (!is_typed || method_route_build(x, mesh_buf_term(&body), &message)) {
+    } else if (!is_typed || is_built || method_route_build(x, mesh_buf_term(&body), &message)) {
         exchange_drop_body(x);
         (x->target.kind == TARGET_CALL ? call_route_call : call_route_cast)(x,
                                                                             mesh_buf_term(is_typed ? &message : &body));

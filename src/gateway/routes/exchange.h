@@ -155,6 +155,9 @@ void status_route_run(struct exchange *x);
  */
 bool method_route_build(struct exchange *x, mesh_term body, mesh_buf *message);
 
+/* Builds it straight from the JSON, if that is usual and fits the first version of the method. Never responds. */
+bool method_route_build_quickly(struct exchange *x, mesh_bytes json, mesh_buf *message);
+
 /* Returns true, and sets x->refusal, if the reply to a typed call is a refusal. */
 bool method_route_is_refused(struct exchange *x);
 

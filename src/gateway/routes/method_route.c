@@ -12,6 +12,7 @@
 
 #include "base/json/annotation.h"
 #include "base/json/convert.h"
+#include "base/json/convert_quick.h"
 #include "base/json/convert_typed_read.h"
 #include "base/term/reply_form.h"
 #include "base/util/bytes.h"
@@ -97,20 +98,40 @@ static void method_route_respond_failed(struct exchange *x)
 
 enum method_route_fit { METHOD_ROUTE_NO_MODULE, METHOD_ROUTE_NO_METHOD, METHOD_ROUTE_MISMATCH, METHOD_ROUTE_FITS };
 
+/* Returns the method that the request names, or NULL. Sets *module to its module in this offer, or to NULL. */
+static const struct catalog_part *method_route_find(const struct exchange *x, const struct catalog_offer *offer,
+                                                    const struct catalog_module **module)
+{
+    const struct catalog_module *m = *module = catalog_find_module(offer, x->target.capability, x->target.module);
+    return m != NULL && m->method_count > 0 ? catalog_find_part(m->types, mesh_str(x->target.method)) : NULL;
+}
+
+/* Completes the message for a method that accepts the body. */
+static int method_route_finish(const struct exchange *x, const struct catalog_part *method, mesh_buf *message)
+{
+    return method->type->max != 0 && x->key.len == 0 ? annotation_set(message)
+                                                     : MESH_OK; /* C has the status in its reply */
+}
+
+static void method_route_accept(struct exchange *x, uint64_t catalog_age_ms)
+{
+    x->refusal.status = 0;
+    if (catalog_age_ms > METHOD_ROUTE_STALE_MS)
+        method_route_renew(x, false);
+}
+
 /* Builds the message for the first version of the module that accepts the body. Otherwise sets x->refusal, from the
  * version that came closest. */
 static enum method_route_fit method_route_match(struct exchange *x, mesh_term body, mesh_buf *message)
 {
     enum method_route_fit best = METHOD_ROUTE_NO_MODULE;
     for (const struct catalog_offer *o = x->catalog != NULL ? x->catalog->offers : NULL; o != NULL; o = o->next) {
-        const struct catalog_module *m = catalog_find_module(o, x->target.capability, x->target.module);
-        const struct catalog_part *method =
-            m != NULL && m->method_count > 0 ? catalog_find_part(m->types, mesh_str(x->target.method)) : NULL;
+        const struct catalog_module *m;
+        const struct catalog_part *method = method_route_find(x, o, &m);
         mesh_reason reason;
         if (method != NULL && method->type->kind == MESH_SHAPE_METHOD_) {
             int rc = convert_typed_message(method, body, message, &reason);
-            if (rc == MESH_OK && method->type->max != 0 && x->key.len == 0) /* C has the status in its reply */
-                rc = annotation_set(message);
+            rc = rc ? rc : method_route_finish(x, method, message);
             x->result = method->type->parts[0].type;
             if (rc == MESH_OK)
                 return METHOD_ROUTE_FITS;
@@ -155,9 +176,7 @@ bool method_route_build(struct exchange *x, mesh_term body, mesh_buf *message)
     const uint64_t age_ms = method_route_take_catalog(x);
     const enum method_route_fit match = method_route_match(x, body, message);
     if (match == METHOD_ROUTE_FITS) {
-        x->refusal.status = 0;
-        if (age_ms > METHOD_ROUTE_STALE_MS)
-            method_route_renew(x, false);
+        method_route_accept(x, age_ms);
     } else if (!method_route_has_waited(x) && (match == METHOD_ROUTE_NO_MODULE || age_ms > METHOD_ROUTE_FRESH_MS)) {
         x->refusal.status = 0;
         method_route_renew(x, true);
@@ -167,6 +186,24 @@ bool method_route_build(struct exchange *x, mesh_term body, mesh_buf *message)
         exchange_respond_refusal(x);
     }
     return match == METHOD_ROUTE_FITS;
+}
+
+bool method_route_build_quickly(struct exchange *x, mesh_bytes json, mesh_buf *message)
+{
+    const struct catalog_module *m;
+    const struct catalog_part *method = NULL;
+    if (x->error != MESH_OK || x->key.len > 0 || !(convert_starts(json, '{') || convert_starts(json, '[')))
+        return false;
+    const uint64_t age_ms = method_route_take_catalog(x);
+    for (const struct catalog_offer *o = x->catalog != NULL ? x->catalog->offers : NULL; o != NULL && method == NULL;
+         o = o->next)
+        method = method_route_find(x, o, &m);
+    if (method == NULL || method->type->kind != MESH_SHAPE_METHOD_ || !convert_quick_message(method, json, message) ||
+        method_route_finish(x, method, message) != MESH_OK)
+        return false;
+    x->result = method->type->parts[0].type;
+    method_route_accept(x, age_ms);
+    return true;
 }
 
 /* ---- Replies ---- */

@@ -1,9 +1,10 @@
 /* Fuzz target for the conversion of JSON to terms. It must return an error message or a valid term whose JSON
- * round-trips. */
+ * round-trips. The fast conversions must agree with the general ones. */
 #include <stdlib.h>
 
 #include "base/json/convert.h"
 #include "fuzz/fuzz.h"
+#include "unit/base/json/agree_json.h"
 
 /* The plain decoder accepts all JSON that convert_read accepts, and its terms survive a round trip. */
 static void check_plain(mesh_bytes input, mesh_buf *term, mesh_buf *json, mesh_buf *again)
@@ -24,6 +25,18 @@ static void check_plain(mesh_bytes input, mesh_buf *term, mesh_buf *json, mesh_b
     mesh_buf_clear(again);
 }
 
+/* The input is taken as JSON, and as a term. */
+static void check_quick(mesh_bytes input)
+{
+    const struct convert_limits usual = {CONVERT_MAX_BYTES, CONVERT_MAX_DEPTH, CONVERT_MAX_ELEMENTS, false};
+    const struct convert_limits tight = {100, 3, 12, true};
+    size_t taken = 0;
+    if (!agree_on_plain(input, &usual, &taken) || !agree_on_plain(input, &tight, &taken) ||
+        (mesh_term_check(input.data, input.len, NULL, NULL) == MESH_OK &&
+         !agree_on_json(NULL, (mesh_term){input.data, input.len, NULL}, &taken)))
+        abort();
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     mesh_buf term, json, again;
@@ -31,6 +44,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     mesh_buf_init(&term);
     mesh_buf_init(&json);
     mesh_buf_init(&again);
+    check_quick((mesh_bytes){data, size});
     check_plain((mesh_bytes){data, size}, &term, &json, &again);
     if (convert_read((mesh_bytes){data, size}, &term, &reason) != MESH_OK) {
         if (reason.text[0] == '\0' || term.len != 0)

@@ -1,6 +1,6 @@
 /* Fuzz target for descriptions and typed JSON. The first line of the input is a module's types in Elixir syntax, and
  * the rest is the body of a request to each method, and a document of each of its types. A mismatch must have a
- * reason in UTF-8, and all output must be JSON. */
+ * reason in UTF-8, and all output must be JSON. The fast conversions must agree with the general ones. */
 #include <stdlib.h>
 
 #include "base/json/convert.h"
@@ -8,6 +8,7 @@
 #include "base/term/local_buf.h"
 #include "fuzz/fuzz.h"
 #include "gateway/routes/catalog.h"
+#include "unit/base/json/agree_json.h"
 
 /* Nothing validates a sound term later. */
 static void check_mark(const mesh_buf *term)
@@ -59,6 +60,10 @@ static void check_method(const struct catalog_part *method, mesh_term body)
     if (convert_write_typed(method->type->parts[0].type, body, &json) == MESH_OK &&
         !convert_is_utf8(mesh_buf_bytes(&json)))
         abort();
+    mesh_term argument;
+    if (method->type->count == 2 && mesh_match(body, "{_, ~t}", &argument) == MESH_OK &&
+        !agree_on_json(method->type->parts[1].type, argument, &(size_t){0}))
+        abort();
     mesh_buf_fini(&json);
     mesh_buf_fini(&message);
 }
@@ -73,6 +78,12 @@ static void check_catalog(const struct catalog *catalog, mesh_bytes json)
     mesh_buf_init(&document);
     if (m == NULL || openapi_write(catalog, false, &document) == MESH_ENOMEM)
         abort();
+    for (uint32_t i = 0; i < m->method_count; i++)
+        if (m->methods[i].type->kind == MESH_SHAPE_METHOD_ && !agree_on_message(&m->methods[i], json, &(size_t){0}))
+            abort();
+    for (uint32_t i = 0; i < m->type_count; i++)
+        if (m->types[i].kind == MESH_SHAPE_STRUCT_ && !agree_on_document(&m->types[i], json, &(size_t){0}))
+            abort();
     if (convert_read_plain(json, &body, &reason) == MESH_OK) {
         if (convert_read_plain_sorted(json, &sorted, &reason) != MESH_OK || sorted.len != body.len)
             abort();

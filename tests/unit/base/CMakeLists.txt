@@ -21,6 +21,7 @@ if(MESH_PRESET STREQUAL "aarch64") # qemu enforces branch protection
 endif()
 
 mesh_test(unit http_convert_exact json/convert_exact_test.c DETERMINISTIC LIBRARIES mesh_http)
+mesh_test(unit http_convert_quick json/convert_quick_test.c DETERMINISTIC LIBRARIES mesh_http m)
 mesh_test(unit http_convert_sound json/convert_sound_test.c DETERMINISTIC LIBRARIES mesh_http)
 mesh_test(unit http_convert json/convert_test.c DETERMINISTIC LIBRARIES mesh_http)
 

@@ -106,6 +106,20 @@ static void *fields_cut(struct fields_pool *pool, size_t size)
     return NULL;
 }
 
+void *fields_plan_allocate(size_t size)
+{
+    return fields_cut(&fields_pools[true], size);
+}
+
+static bool fields_has_permanent_names(const mesh_field *row)
+{
+    const char *const *names = row->details;
+    for (uint32_t i = 0; row->kind == MESH_FIELD_ENUM_ && i < row->name_count; i++)
+        if (!literals_are_permanent(&names[i]) || (names[i] != NULL && !literals_are_permanent(names[i])))
+            return false;
+    return true;
+}
+
 static size_t fields_count_named(const mesh_field *fields, mesh_bytes name)
 {
     size_t count = 0;
@@ -138,6 +152,7 @@ static void fields_add_step(struct fields_plan *plan, const mesh_field *row, uin
         plan->is_sound &= !bytes_equal((mesh_bytes){earlier->key, earlier->key_len}, (mesh_bytes){s->key, s->key_len});
     plan->is_sound &= row->kind != MESH_FIELD_TERM_ && row->kind != MESH_FIELD_VIEW_;
     plan->is_sound &= s->nested == NULL || s->nested->is_sound;
+    plan->is_constant &= fields_has_permanent_names(row) && (s->nested == NULL || s->nested->is_constant);
     plan->converts |= s->nested != NULL && s->nested->converts;
 }
 
@@ -209,7 +224,8 @@ static const struct fields_plan *fields_compile(const mesh_field *fields)
                                  .size = (uint32_t)fields_size(fields),
                                  .pointers = (uint8_t)fields_pointers(fields),
                                  .is_list = fields_is_list(fields),
-                                 .is_sound = true};
+                                 .is_sound = true,
+                                 .is_constant = e.is_permanent};
     fields_add_steps(plan, &text);
     if (!e.is_permanent) {
         struct fields_row_copy *copies = (void *)((uint8_t *)plan + copies_at);

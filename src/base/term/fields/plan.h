@@ -2,8 +2,8 @@
  * the size of the term, and an image of the struct with its defaults.
  *
  * A plan only makes the usual case fast. The general writer and reader (write.c, read.c) define every result and error,
- * and take over wherever a value is unusual, or a table has no plan. Plans are immutable and never freed, so any thread
- * may use them. */
+ * and take over wherever a value is unusual, or a table has no plan. Plans are never freed, and only their `json_types`
+ * changes, so any thread may use them. */
 #ifndef BASE_TERM_FIELDS_PLAN_H
 #define BASE_TERM_FIELDS_PLAN_H
 
@@ -60,16 +60,18 @@ struct fields_step {
 struct fields_plan {
     const mesh_field *table;
     const struct fields_row_copy *copies; /* the rows as they were compiled; NULL if the table cannot change */
-    const uint8_t *blank, *unlisted; /* the images for fields_plan_reset; NULL if the struct is large or owns memory */
-    const mesh_field *rest;          /* the MESH_REST row, or NULL */
-    uint32_t size;                   /* of the struct */
-    uint32_t room;                   /* the space for the map's header and all steps */
-    uint32_t count;                  /* of the steps, which an unreadable one follows */
-    uint8_t pointers;                /* the result of fields_pointers */
-    bool is_list;                    /* the table is a MESH_LIST, whose only step has no key */
-    bool is_sound;                   /* the term is valid whatever the struct holds */
-    bool converts;                   /* this table or a nested one has a MESH_CONVERT */
-    bool names_module;               /* a row has the name __struct__ */
+    const uint8_t *blank, *unlisted;  /* the images for fields_plan_reset; NULL if the struct is large or owns memory */
+    const mesh_field *rest;           /* the MESH_REST row, or NULL */
+    _Atomic(const void *) json_types; /* a cache for node/api/http/json.c, which only a constant plan may have */
+    uint32_t size;                    /* of the struct */
+    uint32_t room;                    /* the space for the map's header and all steps */
+    uint32_t count;                   /* of the steps, which an unreadable one follows */
+    uint8_t pointers;                 /* the result of fields_pointers */
+    bool is_list;                     /* the table is a MESH_LIST, whose only step has no key */
+    bool is_sound;                    /* the term is valid whatever the struct holds */
+    bool is_constant;                 /* the tables and all their names are permanent */
+    bool converts;                    /* this table or a nested one has a MESH_CONVERT */
+    bool names_module;                /* a row has the name __struct__ */
     struct fields_step steps[];
 };
 
@@ -77,6 +79,9 @@ struct fields_plan {
  * plan. Returns NULL for an invalid table, a key that is empty or no short atom, or once the memory for plans is used
  * up. The result describes the table only as long as that stays unchanged. It takes no lock and allocates nothing. */
 const struct fields_plan *fields_plan_of(const mesh_field *fields);
+
+/* Returns zeroed memory that is never freed, for data that belongs to a constant plan. NULL if there is no more. */
+void *fields_plan_allocate(size_t size);
 
 /* Returns the operation for one value of a member, a parameter or a result. */
 static inline enum fields_op fields_op_of(const mesh_field *row)

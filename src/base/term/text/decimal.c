@@ -16,6 +16,17 @@ enum {
 
 #define DECIMAL_HIDDEN_BIT (UINT64_C(1) << 52)
 
+const char decimal_pairs[201] =
+    "0001020304050607080910111213141516171819202122232425262728293031323334353637383940414243444546474849"
+    "5051525354555657585960616263646566676869707172737475767778798081828384858687888990919293949596979899";
+
+// clang-format off
+const uint64_t decimal_tens[20] = {
+    1, 10, 100, 1000, 10000, 100000, 1000000, 10000000, 100000000, 1000000000, 10000000000, 100000000000,
+    1000000000000, 10000000000000, 100000000000000, 1000000000000000, 10000000000000000, 100000000000000000,
+    1000000000000000000, 10000000000000000000u};
+// clang-format on
+
 /* The leading bits of 10^-336, 10^-308, … 10^308. */
 static const uint64_t decimal_steps[2 * DECIMAL_RANGE / DECIMAL_STEP][2] = {
     {0xe3e27a444d8d98b7, 0xfd1b1b2308169b25}, {0xe61acf033d1a45df, 0x6fb92487298e33bd},
@@ -100,6 +111,20 @@ bool decimal_to_double(struct decimal d, double *out)
 static decimal_wide decimal_distance(decimal_wide a, decimal_wide b)
 {
     return a > b ? a - b : b - a;
+}
+
+bool decimal_to_millionths(double value, uint64_t *out)
+{
+    uint64_t bits;
+    memcpy(&bits, &value, sizeof bits);
+    const uint64_t shift = 1023 + 52 - (bits >> 52); /* value = mantissa / 2^shift */
+    if (shift < 24 || shift > 61)
+        return false;
+    const uint64_t half = UINT64_C(1) << (shift % 64 - 1);
+    const decimal_wide scaled = (decimal_wide)(bits % DECIMAL_HIDDEN_BIT + DECIMAL_HIDDEN_BIT) * 1000000 + half;
+    const uint64_t dropped = (uint64_t)scaled & (2 * half - 1);
+    *out = (uint64_t)(scaled >> shift % 64);
+    return (dropped > half ? dropped - half : half - dropped) < 1000000 / 2; /* less than half the gap to a neighbor */
 }
 
 bool decimal_of_double(double value, struct decimal *out)

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "base/term/local_buf.h"
+#include "base/util/hot_path.h"
 #include "base/util/utf8.h"
 
 /* Fallback for decimal_of_double: finds the fewest digits that parse back to value, with snprintf and strtod. For a
@@ -52,7 +53,7 @@ static char *number_put(char *out, const char *from, long len)
 }
 
 /* The format is that of Erlang's float_to_binary(short): below 10^16, only very small numbers get an exponent. */
-size_t number_float_text(double value, char text[NUMBER_FLOAT_MAX])
+static OFF_PATH size_t number_any_float_text(double value, char text[NUMBER_FLOAT_MAX])
 {
     static const char zeros[] = "0000000000000000";
     char space[20], *const end = space + sizeof space, *out = text;
@@ -70,6 +71,25 @@ size_t number_float_text(double value, char text[NUMBER_FLOAT_MAX])
         digits = decimal_put_digits(end, (uint64_t)labs(place - 1));
         out = number_put(number_put(out, "e-", place < 1 ? 2 : 1), digits, end - digits);
     }
+    *out = '\0';
+    return (size_t)(out - text);
+}
+
+/* Most numbers that people have entered or rounded have few decimal places, and need no search for their digits. */
+size_t number_float_text(double value, char text[NUMBER_FLOAT_MAX])
+{
+    uint64_t millionths;
+    if (!decimal_to_millionths(fabs(value), &millionths))
+        return number_any_float_text(value, text);
+    text[0] = '-';
+    char *out = decimal_append(text + (value < 0), millionths / 1000000);
+    *out++ = '.';
+    uint64_t part = millionths % 1000000;
+    do {
+        __builtin_memcpy(out, decimal_pairs + 2 * (part / 10000), 2);
+        out += 2;
+    } while ((part = part % 10000 * 100) != 0);
+    out -= out[-1] == '0';
     *out = '\0';
     return (size_t)(out - text);
 }

@@ -41,13 +41,36 @@ bool decimal_to_double(struct decimal d, double *out);
 /* Rounds a positive, finite value to 15, 16 or 17 digits: the fewest that parse back to it. They may end in zeros. */
 bool decimal_of_double(double value, struct decimal *out);
 
+/* Whether a value from 2^-9 to below 2^29 is what a number with six decimal places parses to. Such a number has at most
+ * 15 digits, so no other one as short does. Sets *out to a million times that number. */
+bool decimal_to_millionths(double value, uint64_t *out);
+
+/* The texts from "00" to "99", and the powers from 10^0 to 10^19. */
+extern const char decimal_pairs[201];
+extern const uint64_t decimal_tens[20];
+
 /* Writes the decimal digits of n, at most 20, so that they end at `end`. Returns the address of the first digit. */
 static inline char *decimal_put_digits(char *end, uint64_t n)
 {
-    do
-        *--end = (char)('0' + n % 10);
-    while ((n /= 10) > 0);
-    return end;
+    for (; n >= 100; n /= 100)
+        __builtin_memcpy(end -= 2, decimal_pairs + 2 * (n % 100), 2);
+    if (n >= 10)
+        return __builtin_memcpy(end - 2, decimal_pairs + 2 * n, 2);
+    end[-1] = (char)('0' + n);
+    return end - 1;
+}
+
+/* Writes them at `to` instead, and returns their end. */
+static inline char *decimal_append(char *to, uint64_t n)
+{
+    if (n < 10) {
+        *to = (char)('0' + n);
+        return to + 1;
+    }
+    const unsigned guess = (64 - (unsigned)__builtin_clzll(n)) * 1233 >> 12; /* bits × log10(2), rounded down */
+    to += guess + (n >= decimal_tens[guess]);
+    (void)decimal_put_digits(to, n);
+    return to;
 }
 
 #endif

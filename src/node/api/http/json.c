@@ -2,7 +2,7 @@
  * mapping of typed routes converts between JSON and that term, and a field table or a codec does the rest.
  *
  * The types of a C++ shape are cached in its plugin's own memory, so no reload can leave a stale entry. Those of a
- * field table are derived for each call, because a table has no such place. */
+ * constant field table are cached with its plan, and those of any other table are derived for each call. */
 #include <assert.h>
 #include <stdatomic.h>
 #include <string.h>
@@ -11,9 +11,10 @@
 
 #include "actor/runtime/hazards/diagnosis.h"
 #include "base/json/convert.h"
+#include "base/json/convert_quick.h"
 #include "base/json/convert_typed_read.h"
 #include "base/schema/type_graph.h"
-#include "base/term/fields/fields.h"
+#include "base/term/fields/plan.h"
 #include "base/term/local_buf.h"
 #include "base/term/nil.h"
 #include "base/util/reason.h"
@@ -22,19 +23,24 @@
 
 enum { API_JSON_EMPTY, API_JSON_CLAIMED, API_JSON_READY };
 
-/* The content of a mesh_json_site: a cache of types. A site that is too small for them stays claimed. */
+/* The content of a mesh_json_site: a cache of types. A site that is too small for them stays empty. */
 struct api_json_site {
     _Atomic uint64_t state;      /* the release of READY pairs with the acquire in api_json_type_of */
     struct catalog_type types[]; /* in the graph's order; their parts follow them */
 };
 
-static void api_json_cache(struct api_json_site *site, const struct type_graph *graph)
+/* Returns the size of a site for the graph, and sets *types to their number. */
+static size_t api_json_measure(const struct type_graph *graph, size_t *types)
 {
-    size_t types = 0, parts = 0;
-    for (const struct type_graph_node *n = &graph->root; n != NULL; n = n->next, types++)
+    size_t parts = 0;
+    *types = 0;
+    for (const struct type_graph_node *n = &graph->root; n != NULL; n = n->next, ++*types)
         parts += n->type.count;
-    if (sizeof *site + types * sizeof *site->types + parts * sizeof(struct catalog_part) > sizeof(mesh_json_site))
-        return;
+    return sizeof(struct api_json_site) + *types * sizeof(struct catalog_type) + parts * sizeof(struct catalog_part);
+}
+
+static void api_json_cache(struct api_json_site *site, const struct type_graph *graph, size_t types)
+{
     struct catalog_part *part = (struct catalog_part *)(site->types + types);
     for (const struct type_graph_node *n = &graph->root; n != NULL; n = n->next) {
         assert(n->index < types);
@@ -53,16 +59,25 @@ static void api_json_cache(struct api_json_site *site, const struct type_graph *
 static int api_json_type_of(mesh_json_site *memory, const void *source, struct type_graph *graph,
                             const struct catalog_type **type, mesh_reason *why)
 {
-    struct api_json_site *site = (struct api_json_site *)memory;
+    struct fields_plan *plan = memory == NULL ? (struct fields_plan *)fields_plan_of(source) : NULL;
+    struct api_json_site *site =
+        plan != NULL ? (void *)atomic_load_explicit(&plan->json_types, memory_order_acquire) : memory;
     if (site != NULL && atomic_load_explicit(&site->state, memory_order_acquire) == API_JSON_READY) {
         *type = site->types;
         return MESH_OK;
     }
-    type_graph_init_schema(graph, site != NULL ? TYPE_GRAPH_SHAPE : TYPE_GRAPH_TABLE, source);
+    type_graph_init_schema(graph, memory != NULL ? TYPE_GRAPH_SHAPE : TYPE_GRAPH_TABLE, source);
     if (graph->problem != NULL)
         return reason_set(why, MESH_EINVAL, "the type cannot be described: %s", graph->problem);
-    if (site != NULL && atomic_compare_exchange_strong(&site->state, &(uint64_t){API_JSON_EMPTY}, API_JSON_CLAIMED))
-        api_json_cache(site, graph);
+    size_t types;
+    const size_t size = api_json_measure(graph, &types);
+    if (site == NULL && plan != NULL && plan->is_constant && size <= sizeof *memory) {
+        site = fields_plan_allocate(size);
+        atomic_store_explicit(&plan->json_types, site, memory_order_release); /* pairs with the load above */
+    }
+    if (site != NULL && size <= sizeof *memory &&
+        atomic_compare_exchange_strong(&site->state, &(uint64_t){API_JSON_EMPTY}, API_JSON_CLAIMED))
+        api_json_cache(site, graph, types);
     *type = &graph->root.type;
     return MESH_OK;
 }
@@ -91,9 +106,16 @@ static int api_json_read(mesh_json_site *site, const void *source, mesh_bytes js
     struct type_graph graph = {0};
     const struct catalog_type *type = NULL;
     LOCAL_BUF(document);
-    int rc = api_json_parse(json, &document, why);
-    rc = rc ? rc : api_json_type_of(site, source, &graph, &type, why);
-    rc = rc ? rc : convert_typed_document(type, mesh_buf_term(&document), !diagnosis_may_quote(NULL), buf, why);
+    mesh_reason problem;
+    const int type_error = api_json_type_of(site, source, &graph, &type, &problem);
+    int rc = MESH_OK;
+    if (type_error != MESH_OK || !convert_quick_document(type, json, buf)) {
+        mesh_buf_clear(buf);
+        rc = api_json_parse(json, &document, why);
+        if (rc == MESH_OK && type_error != MESH_OK)
+            rc = reason_set(why, type_error, "%s", problem.text);
+        rc = rc ? rc : convert_typed_document(type, mesh_buf_term(&document), !diagnosis_may_quote(NULL), buf, why);
+    }
     type_graph_fini(&graph);
     if (rc == MESH_ENOMEM)
         return reason_set(why, rc, "%s", mesh_strerror(rc));
@@ -128,9 +150,10 @@ int mesh_term_from_json(mesh_bytes json, mesh_buf *buf, mesh_reason *why)
 /* ---- Writing ---- */
 
 /* Writes a term whose type has this site and source, or no type if the source is NULL. error: that of making the term,
- * which is returned if it is not MESH_OK. The check of the term bounds the recursion of the encoder. */
-static int api_json_write(int error, mesh_json_site *site, const void *source, mesh_term term, unsigned flags,
-                          mesh_buf *buf, mesh_reason *why)
+ * which is returned if it is not MESH_OK. The check of the term bounds the recursion of the encoder, unless the
+ * term is known to be valid and shallow. */
+static int api_json_write(int error, mesh_json_site *site, const void *source, mesh_term term, bool is_shallow,
+                          unsigned flags, mesh_buf *buf, mesh_reason *why)
 {
     static const mesh_limits limits = {MESH_BUF_MAX_BYTES, MESH_JSON_MAX_DEPTH, UINT32_MAX};
     struct type_graph graph = {0};
@@ -142,7 +165,7 @@ static int api_json_write(int error, mesh_json_site *site, const void *source, m
     if (error != MESH_OK)
         return error;
     term = term.len > 0 ? term : term_nil();
-    int rc = mesh_term_check(term.data, term.len, &limits, NULL);
+    int rc = is_shallow ? MESH_OK : mesh_term_check(term.data, term.len, &limits, NULL);
     if (rc == MESH_ETOOBIG)
         return reason_set(why, rc, "the value is nested more than %d levels deep", MESH_JSON_MAX_DEPTH);
     rc = rc != MESH_OK || source == NULL ? rc : api_json_type_of(site, source, &graph, &type, why);
@@ -156,7 +179,7 @@ static int api_json_write(int error, mesh_json_site *site, const void *source, m
 int mesh_cpp_to_json(mesh_json_site *site, const mesh_shape *shape, mesh_term term, unsigned flags, mesh_buf *buf,
                      mesh_reason *why)
 {
-    return api_json_write(MESH_OK, site, shape, term, flags, buf, why);
+    return api_json_write(MESH_OK, site, shape, term, false, flags, buf, why);
 }
 
 int mesh_to_json(mesh_buf *buf, mesh_arg value, unsigned flags, mesh_reason *why)
@@ -164,17 +187,17 @@ int mesh_to_json(mesh_buf *buf, mesh_arg value, unsigned flags, mesh_reason *why
     LOCAL_BUF(map);
     const int rc = mesh_struct_build(&map, value, why);
     const mesh_field *fields = flags != 0 ? value.as.object.fields : NULL; /* only a flag needs the types */
-    return api_json_write(rc, NULL, fields, mesh_buf_term(&map), flags, buf, why);
+    return api_json_write(rc, NULL, fields, mesh_buf_term(&map), map.sound == map.len, flags, buf, why);
 }
 
 int mesh_term_to_json(mesh_buf *buf, mesh_term term, mesh_reason *why)
 {
-    return api_json_write(MESH_OK, NULL, NULL, term, 0, buf, why);
+    return api_json_write(MESH_OK, NULL, NULL, term, false, 0, buf, why);
 }
 
 int mesh_jsonf_args(struct mesh_pattern *site, mesh_buf *buf, const char *pattern, const mesh_arg *args, size_t count)
 {
     LOCAL_BUF(term);
     const int rc = mesh_build_compiled(site, NULL, &term, pattern, args, count);
-    return api_json_write(rc, NULL, NULL, mesh_buf_term(&term), 0, buf, NULL);
+    return api_json_write(rc, NULL, NULL, mesh_buf_term(&term), false, 0, buf, NULL);
 }

@@ -1,0 +1,435 @@
+/* Reads usual JSON into a term, by the plain mapping or directed by a type: see convert_quick.h. A NULL type stands for
+ * the plain mapping.
+ *
+ * The text must end with a closing bracket, which stops every scan for digits or blanks. So the position is compared
+ * with the end only after a bracket, and within a string or a literal.
+ *
+ * Before each element or member, the buffer has room for all remaining text and CONVERT_QUICK_SLACK more. One member
+ * cannot need more than that before the next test, and neither can closing brackets. */
+#include "base/json/convert_quick.h"
+
+#include <string.h>
+
+#include <mesh/json.h>
+
+#include "base/json/convert.h"
+#include "base/json/cursor.h"
+#include "base/term/local_buf.h"
+#include "base/term/text/number.h"
+#include "base/util/minmax.h"
+
+enum {
+    CONVERT_QUICK_SLACK = 40,
+    CONVERT_QUICK_HEADER = 5, /* the bytes of a tag and a count */
+    CONVERT_QUICK_DIGITS = 18 /* this many always fit int64_t */
+};
+
+struct convert_quick {
+    const uint8_t *end;
+    const uint8_t *full; /* CONVERT_QUICK_SLACK before the end of the buffer */
+    mesh_buf *out;
+    mesh_buf *keys; /* the hashes of the keys in the open objects */
+    size_t elements, depth_left;
+    bool is_strict, is_document, needs_check;
+};
+
+#define CONVERT_QUICK_FAILED ((struct convert_position){NULL, NULL})
+
+static struct convert_position convert_quick_object(struct convert_quick *q, const struct catalog_type *type,
+                                                    struct convert_position p);
+static struct convert_position convert_quick_array(struct convert_quick *q, const struct catalog_type *type,
+                                                   struct convert_position p);
+static struct convert_position convert_quick_any(struct convert_quick *q, const struct catalog_type *type,
+                                                 struct convert_position p);
+
+static ON_PATH const uint8_t *convert_quick_skip_blanks(const uint8_t *at)
+{
+    while (__builtin_expect(*at <= ' ', 0) && (*at == ' ' || *at == '\n' || *at == '\r' || *at == '\t'))
+        at++;
+    return at;
+}
+
+/* Continues at `at`, which may be NULL, and at the end of the buffer's content. */
+static OFF_PATH struct convert_position convert_quick_resume(struct convert_quick *q, const uint8_t *at)
+{
+    mesh_buf *out = q->out;
+    if (at == NULL || cursor_reserve(out, (size_t)(q->end - at) + CONVERT_QUICK_SLACK) != MESH_OK)
+        return CONVERT_QUICK_FAILED;
+    q->full = out->data + out->cap - CONVERT_QUICK_SLACK;
+    return (struct convert_position){at, out->data + out->len};
+}
+
+static ON_PATH struct convert_position convert_quick_reserve(struct convert_quick *q, struct convert_position p)
+{
+    if (__builtin_expect(q->full - p.to >= q->end - p.at, 1))
+        return p;
+    q->out->len = (size_t)(p.to - q->out->data);
+    return convert_quick_resume(q, p.at);
+}
+
+/* ---- Unusual values ---- */
+
+/* Reads a scalar by the plain mapping, with the general reader. */
+static OFF_PATH struct convert_position convert_quick_scalar(struct convert_quick *q, struct convert_position p)
+{
+    q->out->len = (size_t)(p.to - q->out->data);
+    return convert_quick_resume(
+        q, convert_plain_read_scalar((mesh_bytes){p.at, (size_t)(q->end - p.at)}, q->is_strict, q->out));
+}
+
+/* Reads a value by the plain mapping, and has the general code convert that term to the type. */
+static OFF_PATH struct convert_position convert_quick_part(struct convert_quick *q, const struct catalog_type *type,
+                                                           struct convert_position p)
+{
+    mesh_buf *out = q->out;
+    const size_t begin = (size_t)(p.to - out->data);
+    LOCAL_BUF(plain);
+    p = convert_quick_any(q, NULL, p);
+    if (p.at == NULL || mesh_buf_append(&plain, out->data + begin, (size_t)(p.to - out->data) - begin) != MESH_OK)
+        return CONVERT_QUICK_FAILED;
+    out->len = begin;
+    const uint32_t depth = (uint32_t)(CONVERT_QUICK_DEPTH - q->depth_left);
+    const bool fits = convert_typed_part(type, mesh_buf_term(&plain), q->is_document, depth, out, &q->needs_check);
+    return convert_quick_resume(q, fits ? p.at : NULL);
+}
+
+/* Reads the value of a document's member that is skipped, and removes the `written` bytes of its key. */
+static OFF_PATH struct convert_position convert_quick_drop(struct convert_quick *q, struct convert_position p,
+                                                           size_t written)
+{
+    const size_t begin = (size_t)(p.to - q->out->data) - written;
+    p = convert_quick_any(q, NULL, p);
+    return (struct convert_position){p.at, q->out->data + begin};
+}
+
+/* ---- Scalars ---- */
+
+/* Reads a string as a binary, and sets *len to its length. */
+static ON_PATH struct convert_position convert_quick_string(struct convert_quick *q, struct convert_position p,
+                                                            size_t *len)
+{
+    const size_t left = (size_t)(q->end - p.at) - 1;
+    *len = cursor_copy_ascii(p.to + CONVERT_QUICK_HEADER, p.at + 1, left, left);
+    if (__builtin_expect(*len == left || p.at[1 + *len] != '"', 0)) {
+        const size_t begin = (size_t)(p.to - q->out->data);
+        p = convert_quick_scalar(q, p);
+        *len = q->out->len - begin - CONVERT_QUICK_HEADER;
+        return p;
+    }
+    p.to[0] = TAG_BINARY;
+    store_be32(p.to + 1, (uint32_t)*len);
+    return (struct convert_position){p.at + *len + 2, p.to + CONVERT_QUICK_HEADER + *len};
+}
+
+/* Reads the name of a struct's field or an enum's value as an atom. The search begins at *part, and
+ * sets it to NULL if the type lacks the name. */
+static ON_PATH struct convert_position convert_quick_label(const struct convert_quick *q,
+                                                           const struct catalog_type *type, struct convert_position p,
+                                                           const struct catalog_part **part)
+{
+    const size_t left = (size_t)(q->end - p.at) - 1, len = cursor_copy_ascii(p.to + 2, p.at + 1, left, left);
+    const struct catalog_part *next = *part;
+    if (len == left || p.at[1 + len] != '"' || len - 1 >= UINT8_MAX)
+        return CONVERT_QUICK_FAILED;
+    if (next == type->parts + type->count || next->label_len != len ||
+        !bytes_equal_few(p.at + 1, (const uint8_t *)next->label, len))
+        *part = catalog_find_from(type, (mesh_bytes){p.at + 1, len}, (size_t)(next - type->parts));
+    p.to[0] = TAG_SMALL_ATOM_UTF8;
+    p.to[1] = (uint8_t)len;
+    return (struct convert_position){p.at + len + 2, p.to + 2 + len};
+}
+
+static OFF_PATH struct convert_position convert_quick_enum(const struct convert_quick *q,
+                                                           const struct catalog_type *type, struct convert_position p)
+{
+    const struct catalog_part *part = type->parts;
+    p = convert_quick_label(q, type, p, &part);
+    return part != NULL ? p : CONVERT_QUICK_FAILED;
+}
+
+static ON_PATH const uint8_t *convert_quick_digits(const uint8_t *at, uint64_t *value)
+{
+    for (uint64_t digit; (digit = (uint64_t)*at - '0') <= 9; at++)
+        *value = *value * 10 + digit;
+    return at;
+}
+
+static ON_PATH struct convert_position convert_quick_put_float(const uint8_t *at, uint8_t *to, double value)
+{
+    to[0] = TAG_NEW_FLOAT;
+    wire_put_double(to + 1, value);
+    return (struct convert_position){at, to + 1 + sizeof value};
+}
+
+/* Reads a number without an exponent. Returns CONVERT_QUICK_FAILED for any other, or if it does not suit the type. */
+static ON_PATH struct convert_position convert_quick_number(enum mesh_shape_kind kind, const struct catalog_type *type,
+                                                            struct convert_position p)
+{
+    uint64_t digits = 0;
+    double real;
+    const bool is_negative = *p.at == '-';
+    const uint8_t *first = p.at + is_negative, *at = convert_quick_digits(first, &digits);
+    if ((size_t)(at - first) - 1 >= CONVERT_QUICK_DIGITS || (*first == '0' && at - first > 1) || (*at | 32) == 'e')
+        return CONVERT_QUICK_FAILED;
+    if (*at == '.') {
+        const uint8_t *part = at + 1;
+        at = convert_quick_digits(part, &digits);
+        if (at == part || at - first > CONVERT_QUICK_DIGITS + 2 || (*at | 32) == 'e' ||
+            (kind != MESH_SHAPE_ANY_ && kind != MESH_SHAPE_FLOAT_) ||
+            !decimal_to_double((struct decimal){digits, part - at}, &real))
+            return CONVERT_QUICK_FAILED;
+        return convert_quick_put_float(at, p.to, is_negative ? -real : real);
+    }
+    const int64_t whole = is_negative ? -(int64_t)digits : (int64_t)digits;
+    if (kind == MESH_SHAPE_ANY_ || (kind == MESH_SHAPE_INTEGER_ && catalog_holds(type, whole)))
+        return (struct convert_position){at, wire_put_int(p.to, whole)};
+    return kind == MESH_SHAPE_FLOAT_ ? convert_quick_put_float(at, p.to, (double)whole) : CONVERT_QUICK_FAILED;
+}
+
+/* Reads true, false or null. A letter after it fails as the next token. */
+static ON_PATH struct convert_position convert_quick_literal(const struct convert_quick *q, struct convert_position p)
+{
+    static const struct {
+        char word[4];
+        uint8_t len, atom[8];
+    } literals[] = {{"true", 4, {TAG_SMALL_ATOM_UTF8, 4, 't', 'r', 'u', 'e'}},
+                    {"alse", 5, {TAG_SMALL_ATOM_UTF8, 5, 'f', 'a', 'l', 's', 'e'}},
+                    {"null", 4, {TAG_SMALL_ATOM_UTF8, 3, 'n', 'i', 'l'}}};
+    const size_t i = *p.at == 'f' ? 1 : *p.at == 'n' ? 2 : 0, len = literals[i].len;
+    if ((size_t)(q->end - p.at) <= len || memcmp(p.at + len - 4, literals[i].word, 4) != 0)
+        return CONVERT_QUICK_FAILED;
+    __builtin_memcpy(p.to, literals[i].atom, sizeof literals[i].atom);
+    return (struct convert_position){p.at + len, p.to + 2 + literals[i].atom[1]};
+}
+
+/* ---- Values ---- */
+
+static ON_PATH struct convert_position convert_quick_value(struct convert_quick *q, const struct catalog_type *type,
+                                                           struct convert_position p)
+{
+    struct convert_position next = CONVERT_QUICK_FAILED;
+    const uint8_t first = *p.at;
+    if (type != NULL && type->kind == MESH_SHAPE_OPTIONAL_)
+        type = first != 'n' ? catalog_unwrap(type) : NULL;
+    const enum mesh_shape_kind kind = type != NULL ? type->kind : MESH_SHAPE_ANY_;
+    const bool is_any = kind == MESH_SHAPE_ANY_;
+    if (first == '"' && (is_any || kind == MESH_SHAPE_STRING_)) {
+        size_t len;
+        p = convert_quick_string(q, p, &len);
+        return is_any || type->max == 0 || len <= type->max ? p : CONVERT_QUICK_FAILED;
+    }
+    if (first <= '9' && first >= '-')
+        next = convert_quick_number(kind, type, p);
+    else if (first == '{' && (is_any || kind == MESH_SHAPE_STRUCT_))
+        return convert_quick_object(q, is_any ? NULL : type, p);
+    else if (first == '[' && (is_any || kind == MESH_SHAPE_LIST_ || kind == MESH_SHAPE_SET_))
+        return convert_quick_array(q, is_any ? NULL : type, p);
+    else if (is_any || (kind == MESH_SHAPE_BOOL_ && first != 'n'))
+        return convert_quick_literal(q, p);
+    else if (first == '"' && kind == MESH_SHAPE_ENUM_)
+        next = convert_quick_enum(q, type, p);
+    return next.at != NULL ? next : is_any ? convert_quick_scalar(q, p) : convert_quick_part(q, type, p);
+}
+
+static OFF_PATH struct convert_position convert_quick_any(struct convert_quick *q, const struct catalog_type *type,
+                                                          struct convert_position p)
+{
+    return convert_quick_value(q, type, p);
+}
+
+/* Ends a container at its bracket, and counts its elements. Only the outermost may end the text, and its caller tests
+ * that, so any other value is followed by a byte. */
+static ON_PATH struct convert_position convert_quick_close(struct convert_quick *q, struct convert_position p,
+                                                           uint8_t bracket, size_t elements)
+{
+    q->elements += elements > 0 ? elements : q->is_strict;
+    q->depth_left++;
+    return *p.at++ == bracket ? p : CONVERT_QUICK_FAILED;
+}
+
+static struct convert_position convert_quick_array(struct convert_quick *q, const struct catalog_type *type,
+                                                   struct convert_position p)
+{
+    const struct catalog_type *element = type != NULL ? type->parts[0].type : NULL;
+    const size_t header = (size_t)(p.to - q->out->data);
+    uint32_t count = 0;
+    if (q->depth_left-- == 0)
+        return CONVERT_QUICK_FAILED;
+    p.at = convert_quick_skip_blanks(p.at + 1);
+    if (*p.at != ']') {
+        for (p.to += CONVERT_QUICK_HEADER;; p.at = convert_quick_skip_blanks(p.at + 1)) {
+            if ((p = convert_quick_reserve(q, p)).at == NULL || (p = convert_quick_value(q, element, p)).at == NULL ||
+                p.at == q->end)
+                return CONVERT_QUICK_FAILED;
+            count++;
+            if (*p.at != ',' && *(p.at = convert_quick_skip_blanks(p.at)) != ',')
+                break;
+        }
+        q->out->data[header] = TAG_LIST;
+        store_be32(q->out->data + header + 1, count);
+    }
+    if (type != NULL && (count < (uint64_t)type->min || (type->max != 0 && count > type->max)))
+        return CONVERT_QUICK_FAILED;
+    *p.to++ = TAG_NIL;
+    return convert_quick_close(q, p, ']', count);
+}
+
+/* The state of reading an object. */
+struct convert_quick_members {
+    const struct catalog_part *next; /* the field that probably comes next */
+    uint64_t seen;                   /* a bit for each hash of a key; bit 0 is set once two share a bit */
+    uint32_t dropped;
+};
+
+/* Notes the key of `len` bytes that ends at `end`. */
+static ON_PATH bool convert_quick_note_key(struct convert_quick *q, const uint8_t *end, size_t len, uint64_t *seen)
+{
+    const uint64_t hash = cursor_hash_key(end - len, len), bit = UINT64_C(1) << (hash >> 58);
+    *seen |= bit | ((*seen & bit) != 0);
+    return cursor_append(q->keys, &hash, sizeof hash) == MESH_OK;
+}
+
+/* Reads a key and its value. */
+static ON_PATH struct convert_position convert_quick_member(struct convert_quick *q, const struct catalog_type *type,
+                                                            struct convert_position p, struct convert_quick_members *m)
+{
+    const struct catalog_part *field = m->next;
+    const uint8_t *key = p.at;
+    size_t len;
+    if (*key != '"')
+        return CONVERT_QUICK_FAILED;
+    p = type != NULL ? convert_quick_label(q, type, p, &field) : convert_quick_string(q, p, &len);
+    if (p.at == NULL)
+        return p;
+    len = type != NULL ? (size_t)(p.at - key) - 2 : len;
+    if ((q->is_strict && memchr(p.to - len, '\0', len) != NULL) || !convert_quick_note_key(q, p.to, len, &m->seen) ||
+        (*p.at != ':' && *(p.at = convert_quick_skip_blanks(p.at)) != ':'))
+        return CONVERT_QUICK_FAILED;
+    p.at = convert_quick_skip_blanks(p.at + 1);
+    if (type == NULL)
+        return convert_quick_value(q, NULL, p);
+    if ((field == NULL || *p.at == 'n') && q->is_document && convert_typed_skips(type, field, *p.at == 'n')) {
+        m->dropped++;
+        return convert_quick_drop(q, p, 2 + len);
+    }
+    if (field == NULL)
+        return CONVERT_QUICK_FAILED;
+    m->next = field + 1;
+    return convert_quick_value(q, field->type, p);
+}
+
+static ON_PATH struct convert_position convert_quick_map(struct convert_quick *q, const struct catalog_type *type,
+                                                         struct convert_position p)
+{
+    struct convert_quick_members m = {.next = type != NULL ? type->parts : NULL};
+    const size_t header = (size_t)(p.to - q->out->data);
+    uint32_t count = 0;
+    if (q->depth_left-- == 0)
+        return CONVERT_QUICK_FAILED;
+    p.at = convert_quick_skip_blanks(p.at + 1);
+    p.to += CONVERT_QUICK_HEADER;
+    for (bool has_more = *p.at != '}'; has_more; count++) {
+        if ((p = convert_quick_reserve(q, p)).at == NULL || (p = convert_quick_member(q, type, p, &m)).at == NULL ||
+            p.at == q->end)
+            return CONVERT_QUICK_FAILED;
+        has_more = *p.at == ',' || *(p.at = convert_quick_skip_blanks(p.at)) == ',';
+        p.at = has_more ? convert_quick_skip_blanks(p.at + 1) : p.at;
+    }
+    if ((m.seen & 1) == 0)
+        q->keys->len -= count * sizeof m.seen;
+    else if (!convert_pop_distinct_hashes(q->keys, count))
+        return CONVERT_QUICK_FAILED;
+    q->out->data[header] = TAG_MAP;
+    store_be32(q->out->data + header + 1, count - m.dropped);
+    return convert_quick_close(q, p, '}', 2 * (size_t)count);
+}
+
+/* Has one copy of the loop for the plain mapping, and one for structs. */
+static struct convert_position convert_quick_object(struct convert_quick *q, const struct catalog_type *type,
+                                                    struct convert_position p)
+{
+    return type == NULL ? convert_quick_map(q, NULL, p) : convert_quick_map(q, type, p);
+}
+
+/* ---- Documents ---- */
+
+/* Reads an array of a method's arguments into the tuple with which the buffer begins. */
+static struct convert_position convert_quick_arguments(struct convert_quick *q, const struct catalog_type *method,
+                                                       struct convert_position p)
+{
+    uint32_t count = 0;
+    if (*p.at != '[' || q->depth_left-- == 0)
+        return CONVERT_QUICK_FAILED;
+    do {
+        p.at = convert_quick_skip_blanks(p.at + 1);
+        if (++count == method->count || (p = convert_quick_reserve(q, p)).at == NULL ||
+            (p = convert_quick_any(q, method->parts[count].type, p)).at == NULL || p.at == q->end)
+            return CONVERT_QUICK_FAILED;
+    } while (*(p.at = convert_quick_skip_blanks(p.at)) == ',');
+    q->out->data[1] = (uint8_t)(1 + count);
+    return count >= catalog_required(method) ? convert_quick_close(q, p, ']', count) : CONVERT_QUICK_FAILED;
+}
+
+/* Appends a text as a value of the type, or as the arguments if that is a method. */
+static bool convert_quick_text(const struct catalog_type *type, bool is_document, mesh_bytes json,
+                               const struct convert_limits *max, mesh_buf *out)
+{
+    if (json.len == 0 || json.len > max->bytes)
+        return false;
+    const uint8_t *at = json.data, *end = at + json.len;
+    while (end - at > 1 && (end[-1] == '\n' || end[-1] == '\r' || end[-1] == ' '))
+        end--;
+    if (end[-1] != ']' && end[-1] != '}')
+        return false;
+    LOCAL_BUF(keys);
+    struct convert_quick q = {.end = end,
+                              .out = out,
+                              .keys = &keys,
+                              .elements = 1,
+                              .depth_left = min_u64(max->depth, CONVERT_QUICK_DEPTH),
+                              .is_strict = max->is_strict,
+                              .is_document = is_document};
+    struct convert_position p = convert_quick_resume(&q, convert_quick_skip_blanks(at));
+    const bool is_method = type != NULL && !is_document;
+    if (p.at != NULL && is_method && type->count > 2)
+        p = convert_quick_arguments(&q, type, p);
+    else if (p.at != NULL)
+        p = convert_quick_any(&q, is_method ? type->parts[1].type : type, p);
+    if (p.at != end || q.elements > max->elements)
+        return false;
+    out->len = (size_t)(p.to - out->data);
+    out->sound = type == NULL || (!q.needs_check && out->len <= MESH_TERM_MAX_ELEMENTS) ? out->len : 0;
+    return !is_document || out->sound == out->len ||
+           mesh_term_check(out->data, out->len, &(mesh_limits){.bytes = MESH_BUF_MAX_BYTES}, NULL) == MESH_OK;
+}
+
+bool convert_quick_read(mesh_bytes json, const struct convert_limits *max, mesh_buf *out)
+{
+    mesh_buf_clear(out);
+    return convert_quick_text(NULL, false, json, max, out);
+}
+
+/* Whether this file converts the containers of a type in its own loops. */
+static bool convert_quick_has_loop(const struct catalog_type *type)
+{
+    const enum mesh_shape_kind kind = catalog_unwrap(type)->kind;
+    return kind == MESH_SHAPE_STRUCT_ || kind == MESH_SHAPE_LIST_ || kind == MESH_SHAPE_SET_ || kind == MESH_SHAPE_ANY_;
+}
+
+bool convert_quick_message(const struct catalog_part *method, mesh_bytes json, mesh_buf *out)
+{
+    static const struct convert_limits max = {CONVERT_MAX_BYTES, CONVERT_MAX_DEPTH, CONVERT_MAX_ELEMENTS, false};
+    const struct catalog_type *type = method->type;
+    mesh_buf_clear(out);
+    if (type->count == 2 ? !convert_quick_has_loop(type->parts[1].type) : type->count < 2 || type->count > UINT8_MAX)
+        return false;
+    return mesh_put_tuple(out, 2) == MESH_OK && mesh_put_atom(out, mesh_str(method->label)) == MESH_OK &&
+           convert_quick_text(type, false, json, &max, out);
+}
+
+bool convert_quick_document(const struct catalog_type *type, mesh_bytes json, mesh_buf *out)
+{
+    static const struct convert_limits max = {MESH_JSON_MAX_BYTES, MESH_JSON_MAX_DEPTH, MESH_JSON_MAX_ELEMENTS, false};
+    mesh_buf_clear(out);
+    return convert_quick_has_loop(type) && convert_quick_text(type, true, json, &max, out);
+}
