@@ -49,6 +49,25 @@ size_t utf8_write(uint32_t c, uint8_t out[4])
     return n;
 }
 
+/* Skips characters of two and three bytes, of which most text beyond ASCII consists, without decoding them. It stops
+ * within the last three bytes. Lowers *count by the bytes that begin no character. */
+static ON_PATH size_t utf8_skip_usual(const uint8_t *text, size_t at, size_t len, size_t *count)
+{
+    while (at + 4 <= len) {
+        const uint32_t word = load_le32(text + at), top = word & 0x200F;
+        if ((word & 0xC0C0F0) == 0x8080E0 && top != 0 && top != 0x200D) { /* neither overlong nor a surrogate */
+            at += 3;
+            *count -= 2;
+        } else if ((word & 0xC0E0) == 0x80C0 && (word & 0x1E) != 0) {
+            at += 2;
+            *count -= 1;
+        } else {
+            break;
+        }
+    }
+    return at;
+}
+
 bool utf8_count(const uint8_t *text, size_t len, size_t *characters)
 {
     const uint64_t high_bits = UINT64_C(0x8080808080808080);
@@ -58,6 +77,8 @@ bool utf8_count(const uint8_t *text, size_t len, size_t *characters)
         if (text[i] < 0x80) {
             const uint64_t high = (len - i >= 8 ? load_le64(text + i) : load_le_part(text + i, len - i)) & high_bits;
             n = high == 0 ? 8 : (size_t)__builtin_ctzll(high) / 8;
+        } else if ((n = utf8_skip_usual(text, i, len, &count) - i) > 0) {
+            continue;
         } else if ((n = utf8_read_long(text + i, len - i, &c)) > 0) {
             count -= n - 1;
         } else {

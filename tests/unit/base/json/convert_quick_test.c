@@ -287,3 +287,18 @@ TEST(a_float_with_few_decimal_places_is_printed_with_those_and_its_neighbors_are
         assert_true(strtod(got, NULL) == neighbor);
     }
 }
+
+/* ---- UTF-8, against the table of well-formed sequences in the Unicode standard ---- */
+
+TEST(characters_of_two_and_three_bytes_are_valid_exactly_in_their_ranges)
+{
+    static const uint8_t thirds[] = {'a', 0x80, 0xBF, 0xC0};
+    for (unsigned i = 0; i < 0x80 * 0x100 * 4; i++) {
+        const uint8_t a = (uint8_t)(0x80 + i / 0x400), b = (uint8_t)(i / 4), c = thirds[i % 4];
+        const bool is_two = a >= 0xC2 && a <= 0xDF && b >= 0x80 && b <= 0xBF && c == 'a';
+        const bool is_three = a >= 0xE0 && a <= 0xEF && b >= (a == 0xE0 ? 0xA0 : 0x80) &&
+                              b <= (a == 0xED ? 0x9F : 0xBF) && c >= 0x80 && c <= 0xBF;
+        if (convert_is_utf8((mesh_bytes){(uint8_t[]){a, b, c, 'a', 'a'}, 5}) != (is_two || is_three))
+            fail_msg("wrong for %02X %02X %02X", a, b, c);
+    }
+}
