@@ -21,6 +21,11 @@ static size_t record_number_size(uint64_t n)
     return n < 0x80 ? 1 : (size_t)(70 - __builtin_clzll(n)) / 7;
 }
 
+static size_t record_bytes_size(mesh_bytes bytes)
+{
+    return record_number_size(bytes.len) + bytes.len;
+}
+
 static uint8_t *record_put_number(uint8_t *to, uint64_t n)
 {
     for (; n >= 0x80; n >>= 7)
@@ -38,16 +43,16 @@ static ON_PATH uint8_t *record_put_bytes(uint8_t *to, mesh_bytes bytes)
 
 size_t record_size(const struct store_save *save)
 {
-    const mesh_bytes names[] = {save->of.capability, save->of.module, save->of.id};
-    size_t size = 8 + record_number_size(save->version.count) + record_number_size(save->row_count);
+    size_t size = record_bytes_size(save->of.capability) + record_bytes_size(save->of.module) +
+                  record_bytes_size(save->of.id) + 8 + record_number_size(save->version.count) +
+                  record_number_size(save->row_count);
     size += save->generation != 0 ? sizeof record_generation_prefix + 8 : 0;
-    for (int i = 0; i < 3; i++)
-        size += record_number_size(names[i].len) + names[i].len;
     for (uint32_t i = 0; i < save->row_count; i++) {
         const struct store_row *row = &save->rows[i];
-        size += 1 + record_number_size(row->name.len) + row->name.len;
-        if (record_due_of(row) != 0)
-            size += record_number_size(record_due_of(row)) + record_number_size(save->shard);
+        const uint64_t due_ms = record_due_of(row);
+        size += 1 + record_bytes_size(row->name);
+        if (due_ms != 0)
+            size += record_number_size(due_ms) + record_number_size(save->shard);
         size += row->value.data == NULL ? 1 : record_number_size((uint64_t)row->value.len + 1) + row->value.len;
     }
     return size;
@@ -68,9 +73,10 @@ uint8_t *record_write(uint8_t *to, const struct store_save *save)
     to = record_put_number(to, save->row_count);
     for (uint32_t i = 0; i < save->row_count; i++) {
         const struct store_row *row = &save->rows[i];
-        *to++ = (uint8_t)(row->part | (record_due_of(row) != 0 ? RECORD_DUE : 0));
-        if (record_due_of(row) != 0)
-            to = record_put_number(record_put_number(to, record_due_of(row)), save->shard);
+        const uint64_t due_ms = record_due_of(row);
+        *to++ = (uint8_t)(row->part | (due_ms != 0 ? RECORD_DUE : 0));
+        if (due_ms != 0)
+            to = record_put_number(record_put_number(to, due_ms), save->shard);
         to = record_put_bytes(to, row->name);
         if (row->value.data == NULL)
             *to++ = 0;
@@ -191,7 +197,9 @@ struct store_row record_next_row(struct record_reader *reader)
     else if (row.due_ms != 0)
         record_fail(r);
     *reader = copy;
-    return r->bad ? (struct store_row){0} : row;
+    if (__builtin_expect(r->bad, 0))
+        return (struct store_row){0};
+    return row;
 }
 
 bool record_check(mesh_bytes commit)

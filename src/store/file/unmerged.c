@@ -92,9 +92,16 @@ size_t unmerged_memory(const struct unmerged *r)
 
 /* ---- Processes ---- */
 
+/* Names are short, and a call of memcmp would cost more than the comparison. */
+static ON_PATH bool unmerged_names_equal(mesh_bytes a, mesh_bytes b)
+{
+    return a.len == b.len && bytes_equal_few(a.data, b.data, a.len);
+}
+
 static uint64_t unmerged_hash_names(struct unmerged_hasher *h, const struct store_id *of)
 {
-    if (h->names == 0 || !bytes_equal(h->module, of->module) || !bytes_equal(h->capability, of->capability)) {
+    if (h->names == 0 || !unmerged_names_equal(h->module, of->module) ||
+        !unmerged_names_equal(h->capability, of->capability)) {
         const struct siphash_key module = {h->key.k0, siphash13(h->key, of->capability.data, of->capability.len)};
         h->capability = of->capability;
         h->module = of->module;
@@ -118,8 +125,8 @@ static struct unmerged_process *unmerged_find_hashed(const struct unmerged *r, c
 {
     for (struct hash_node *n = hash_table_find(&r->processes, hash); n != NULL; n = hash_table_find_next(n)) {
         struct unmerged_process *p = container_of(n, struct unmerged_process, hashed);
-        if (bytes_equal(p->of.id, of->id) && bytes_equal(p->of.module, of->module) &&
-            bytes_equal(p->of.capability, of->capability))
+        if (unmerged_names_equal(p->of.id, of->id) && unmerged_names_equal(p->of.module, of->module) &&
+            unmerged_names_equal(p->of.capability, of->capability))
             return p;
     }
     return NULL;
