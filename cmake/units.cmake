@@ -33,8 +33,8 @@ mesh_define_unit(path -O3
 
 # What some programs run for each message: typed values, JSON, timers, a durable step, a client's push, a link's I/O.
 mesh_define_unit(values -O2
-    "base/util/(array|digest|format|tree)" "base/placement/" "base/containers/" "base/json/"
-    "base/term/(canonical|fields/|frame/|items|key|order|sort|text/decimal|text/number)"
+    "base/util/(array|tree)" "base/placement/" "base/containers/" "base/json/"
+    "base/term/(canonical|digest|fields/|frame/|items|key|order|sort|text/(decimal|format|number))"
     "actor/runtime/(message/|typed/|process/(lru|sweep))" "node/api/(clients|cpp_|durable|table)")
 mesh_define_unit(steps -O2
     "actor/state/(release|snapshots|state|stored/load_slots|stored/unsaved)"

@@ -13,7 +13,7 @@
 #include "actor/durable/rejections.h"
 #include "actor/durable/tables/overlay_cache.h"
 #include "actor/runtime/classes.h"
-#include "base/util/digest.h"
+#include "base/term/digest.h"
 #include "base/util/list.h"
 #include "base/util/log/log.h"
 #include "base/util/threads/lock.h"

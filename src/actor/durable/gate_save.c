@@ -16,11 +16,11 @@
 #include "actor/state/stored/awake_beacon.h"
 #include "base/containers/buffers.h"
 #include "base/term/block.h"
+#include "base/term/digest.h"
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
 #include "base/util/clock.h"
 #include "base/util/container_of.h"
-#include "base/util/digest.h"
 #include "store/subqueues.h"
 
 uint64_t gate_hash(const struct gate *g, mesh_bytes state)

@@ -19,11 +19,11 @@
 #include "actor/runtime/typed/method_table.h"
 #include "actor/runtime/typed/typed_state.h"
 #include "base/schema/unlisted.h"
+#include "base/term/digest.h"
 #include "base/term/fields/layout.h"
 #include "base/term/fields/method.h"
 #include "base/util/alloc.h"
 #include "base/util/build_id.h"
-#include "base/util/digest.h"
 #include "base/util/log/limits.h"
 #include "base/util/reason.h"
 

@@ -3,6 +3,7 @@ mesh_sources(
     build.c
     canonical.c
     check.c
+    digest.c
     elixir_values.c
     fields/fields.c
     fields/kept.c
@@ -20,6 +21,7 @@ mesh_sources(
     frame/native_plan.c
     frame/signature.c
     frame/values.c
+    text/format.c
     hash.c
     head.c
     text/inspect.c

@@ -19,9 +19,7 @@ mesh_sources(
     threads/completion.c
     threads/cpus.c
     threads/descriptors.c
-    digest.c
     error.c
-    format.c
     histogram.c
     index_set.c
     log/limits.c

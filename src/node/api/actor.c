@@ -20,12 +20,12 @@
 #include "base/term/fields/method.h"
 #include "base/term/frame/native.h"
 #include "base/term/local_buf.h"
+#include "base/term/text/format.h"
 #include "base/term/text/outline.h"
 #include "base/term/wire.h"
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
 #include "base/util/clock.h"
-#include "base/util/format.h"
 #include "node/api/check.h"
 #include "node/core/node.h"
 

@@ -6,8 +6,8 @@
 #include <string.h>
 
 #include "base/containers/arena.h"
+#include "base/term/digest.h"
 #include "base/term/fields/mover.h"
-#include "base/util/digest.h"
 #include "base/util/minmax.h"
 
 enum {

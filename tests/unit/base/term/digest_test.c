@@ -1,5 +1,5 @@
 /* Tests that a digest depends on each bit, on the length, on the order of blocks, on what precedes, and on the key. */
-#include "base/util/digest.h"
+#include "base/term/digest.h"
 #include "support/check.h"
 #include "support/random.h"
 

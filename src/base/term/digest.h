@@ -4,8 +4,8 @@
  * "UMAC: Fast and Secure Message Authentication", 1999). Without the key, two blocks collide with a probability of at
  * most 2^-64, however they are chosen. SipHash then hashes these sums. The values last only as long as the key, and are
  * never stored or sent. Thread-safe. */
-#ifndef BASE_UTIL_DIGEST_H
-#define BASE_UTIL_DIGEST_H
+#ifndef BASE_TERM_DIGEST_H
+#define BASE_TERM_DIGEST_H
 
 #include <mesh/bytes.h>
 

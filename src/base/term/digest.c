@@ -1,5 +1,5 @@
 /* The digest of long data: see digest.h. */
-#include "base/util/digest.h"
+#include "base/term/digest.h"
 
 #include "base/util/minmax.h"
 

@@ -1,7 +1,7 @@
 /* Tests that format_text gives the results of vsnprintf, for each size of the buffer. */
 #include <limits.h>
 
-#include "base/util/format.h"
+#include "base/term/text/format.h"
 #include "support/check.h"
 #include "support/random.h"
 

@@ -1,6 +1,6 @@
 /* A faster vsnprintf for the formats that build keys and labels. Thread-safe. */
-#ifndef BASE_UTIL_FORMAT_H
-#define BASE_UTIL_FORMAT_H
+#ifndef BASE_TERM_TEXT_FORMAT_H
+#define BASE_TERM_TEXT_FORMAT_H
 
 #include <stdarg.h>
 #include <stddef.h>

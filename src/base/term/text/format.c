@@ -1,5 +1,5 @@
 /* A faster vsnprintf: see format.h. */
-#include "base/util/format.h"
+#include "base/term/text/format.h"
 
 #include <limits.h>
 #include <stdio.h>
