@@ -440,7 +440,7 @@ template <class T, class... Settings> mesh_module typed_module(const char *name,
     made.handle_cast = &host::take_cast;
     made.handle_info = &host::take_info;
     made.ignores_init_arg = !detail::is_detected<detail::init_of, T>;
-    made.traits = MESH_MODULE_CLASS_ | MESH_MODULE_FRAMES_;
+    made.traits = MESH_MODULE_CLASS_;
     if constexpr (host::saves_fields && !detail::is_detected<detail::after_restore_of, T>)
         made.traits |= MESH_MODULE_PLAIN_RESTORE_;
     if constexpr (!detail::is_detected<detail::init_of, T> && !detail::is_detected<detail::plain_init_of, T>)

@@ -128,6 +128,9 @@ void module_init(struct module *m, struct runtime *rt, const mesh_module *defini
     m->ops.name = must_strdup(definition->name);
     m->ops.durable = module_is_durable(definition, rt->kinds.may_be_durable);
     m->durable_setting = definition->durable;
+    const mesh_module_details *details = mesh_module_details_(definition->shape);
+    if (details != NULL && details->takes_frames != NULL && details->takes_frames(definition))
+        m->ops.traits |= MESH_MODULE_FRAMES_;
     build_init(&m->build, module_code_of(&m->ops));
     m->declared = m->ops;
     m->pointers = m->ops.fields != NULL ? (uint8_t)fields_pointers(m->ops.fields) : 0;

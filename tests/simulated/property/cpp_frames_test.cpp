@@ -303,7 +303,7 @@ int spy(mesh_process *, void *, mesh_from from, mesh_term message)
     return mesh_from_drop(from);
 }
 
-// A frame begins with a byte below those of terms.
+// A frame begins with a byte below those of terms. A handler of the program gets none unless the test sets the trait.
 void c_and_cpp_send_the_same_frame(bool takes_frames)
 {
     mesh_test_begin(1);
@@ -347,6 +347,7 @@ void run(std::uint64_t seed)
 int main()
 {
     c_and_cpp_send_the_same_frame(true);
+    c_and_cpp_send_the_same_frame(false);
     for (int seed = 1; seed <= rounds_of(9, 2000) && failures == 0; seed++)
         run(static_cast<std::uint64_t>(seed));
     return failures != 0;
