@@ -93,7 +93,7 @@ MESH_API int mesh_cpp_read_set(mesh_reader *r, bool takes_bare, mesh_reader *mem
  * of out with {count, unit}. */
 MESH_API int mesh_cpp_read_time(mesh_reader *r, bool is_point, mesh_buf *out, mesh_reason *why);
 
-/* ---- Frames: see mesh/cpp/frame.hpp. The numbers are part of the ABI ---- */
+/* ---- Frames: see mesh/cpp/detail/frame.hpp. The numbers are part of the ABI ---- */
 
 enum { MESH_CPP_FRAME_MESSAGE = 1, MESH_CPP_FRAME_RESULT, MESH_CPP_FRAME_CALL }; /* the tags */
 enum { MESH_CPP_SIGNATURE_MAX_BYTES = 4096, MESH_CPP_NO_FRAME = INT32_MAX };

@@ -8,7 +8,7 @@
 
 #include <mesh/call.h>
 #include <mesh/cpp/containers.hpp>
-#include <mesh/cpp/frame.hpp>
+#include <mesh/cpp/detail/frame.hpp>
 #include <mesh/cpp/suspend.hpp>
 
 namespace mesh

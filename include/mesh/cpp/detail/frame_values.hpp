@@ -1,4 +1,4 @@
-// The form of each C++ type in a frame (mesh/cpp/frame.hpp). Internal.
+// The form of each C++ type in a frame (frame.hpp). Internal.
 //
 // A form has three functions. `sign` appends the type to a signature, `put` appends a value, and `get` reads one from a
 // valid frame. If put or get returns false, the message or reply is a term instead, so only codecs report errors.
@@ -9,9 +9,9 @@
 #define MESH_CPP_DETAIL_FRAME_VALUES_HPP
 
 #include <mesh/cpp/choices.hpp>
+#include <mesh/cpp/detail/frame.hpp>
 #include <mesh/cpp/durations.hpp>
 #include <mesh/cpp/fields.hpp>
-#include <mesh/cpp/frame.hpp>
 
 namespace mesh
 {

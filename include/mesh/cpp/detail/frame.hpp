@@ -1,10 +1,10 @@
 // Frames: the messages and results of typed methods in native form, which stand where a term would.
 //
 // The library defines their format, and turns a frame into its term wherever one is needed. A frame begins with a head
-// of four bytes: a tag, and the number of its type. detail/frame_values.hpp writes and reads the rest. A program never
+// of four bytes: a tag, and the number of its type. frame_values.hpp writes and reads the rest. A program never
 // gets the bytes of a frame.
-#ifndef MESH_CPP_FRAME_HPP
-#define MESH_CPP_FRAME_HPP
+#ifndef MESH_CPP_DETAIL_FRAME_HPP
+#define MESH_CPP_DETAIL_FRAME_HPP
 
 #include <mesh/cpp/codec.hpp>
 
