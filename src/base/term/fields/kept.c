@@ -17,6 +17,14 @@ enum {
     KEPT_HASH_COST = 256,     /* the fixed cost of hashing a list, in bytes */
 };
 
+/* Stands in for the block of a state whose values are all empty. It has only the empty string, and is never written. */
+static union {
+    struct kept_block block;
+    uint8_t space[sizeof(struct kept_block) + 1];
+} kept_none = {.block = {.low = kept_none.space + offsetof(struct kept_block, bytes),
+                         .high = kept_none.space + offsetof(struct kept_block, bytes),
+                         .size = 1}};
+
 bool kept_contains(const struct kept_block *b, const void *address)
 {
     return b != NULL && fields_is_within((mesh_bytes){b->bytes, b->size}, address);
@@ -269,8 +277,11 @@ static size_t kept_measure(const struct layout *layout, void *state, mesh_bytes 
 {
     uint8_t nothing;
     uint8_t *range = empties ? &nothing : NULL;
-    struct kept_walk w = {
-        .mover = {.low = range, .high = range, .dead = dead, .empty = "", .spare_bytes = KEPT_SPARE_BYTES}};
+    struct kept_walk w = {.mover = {.low = range,
+                                    .high = range,
+                                    .dead = dead,
+                                    .empty = (const char *)kept_none.block.high,
+                                    .spare_bytes = KEPT_SPARE_BYTES}};
     kept_walk_run(&w, layout, state, 1, 0, KEPT_STRAY_MEMBER);
     if (w.mover.dangling != NULL)
         *dangling = w.mover.dangling;
@@ -347,9 +358,9 @@ ON_PATH int kept_copy(const struct layout *layout, void *state, mesh_bytes dead,
 {
     struct kept_block *b = kept_block_of(layout, state);
     struct kept_stray strays[KEPT_STRAYS_MAX];
-    const struct kept_stray *end = b != NULL ? kept_pass(b, layout, state, strays) : NULL;
-    const bool is_passed = end == strays || (end != NULL && kept_copy_strays(b, strays, end, dead));
-    if (is_passed && b->size <= KEPT_SHRINK_BYTES && (b->watch == NULL || b->watch->held == NULL))
+    const struct kept_stray *end = kept_pass(b != NULL ? b : &kept_none.block, layout, state, strays);
+    const bool is_passed = end == strays || (end != NULL && b != NULL && kept_copy_strays(b, strays, end, dead));
+    if (is_passed && (b == NULL || (b->size <= KEPT_SHRINK_BYTES && (b->watch == NULL || b->watch->held == NULL))))
         return MESH_OK;
     return kept_copy_rest(layout, state, is_passed, dead, dangling);
 }

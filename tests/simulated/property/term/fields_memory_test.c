@@ -251,6 +251,10 @@ TEST(a_flat_state_keeps_any_number_of_changes)
     char expected[BOOKS_MAX][24], texts[BOOKS_MAX][24];
     const char *dangling = NULL;
     fields_set_host(&host);
+    for (int i = 0; i < 2; i++) { /* empty values need no block */
+        assert_int_equal(kept_copy(flat, r, (mesh_bytes){0}, &dangling), MESH_OK);
+        assert_true(kept_block_of(flat, r) == NULL && strcmp(r->label, "") == 0);
+    }
     for (uint64_t seed = 1, handler = 0; handler < 1000; handler++) {
         if (random_below(&seed, 80) == 0)
             r->books.count = 0;
