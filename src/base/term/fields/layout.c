@@ -117,7 +117,12 @@ typedef uint64_t layout_words __attribute__((vector_size(16)));
 static LAYOUT_VECTORS size_t layout_test_groups(const uint8_t *at, size_t count, size_t stride, mesh_bytes range)
 {
     const layout_words start = {(uintptr_t)range.data, (uintptr_t)range.data}, last = {range.len - 1, range.len - 1};
-    size_t left = count;
+    size_t left = count, offsets[8] = {0};
+#pragma GCC unroll 8
+    for (size_t i = 1; i < 8; i++) {
+        offsets[i] = i * stride;
+        __asm__("" : "+r"(offsets[i])); /* or else the compiler computes each address from the one before */
+    }
     for (; left >= LAYOUT_GROUP; left -= LAYOUT_GROUP) {
         layout_words most = last;
 #pragma GCC unroll 4
@@ -125,7 +130,7 @@ static LAYOUT_VECTORS size_t layout_test_groups(const uint8_t *at, size_t count,
             __asm__("" : "+r"(at)); /* or else the compiler wants a register for each offset in the group */
 #pragma GCC unroll 4
             for (size_t i = 0; i < 8; i += 2) {
-                const layout_words pair = {load_le64(at + i * stride), load_le64(at + (i + 1) * stride)};
+                const layout_words pair = {load_le64(at + offsets[i]), load_le64(at + offsets[i + 1])};
                 most = (layout_words)LAYOUT_MAX(most, pair - start);
             }
         }
