@@ -92,6 +92,13 @@ foreach(program counts_c counts_cpp)
     target_link_libraries(${program} PRIVATE counts_harness)
     add_dependencies(counts ${program})
 endforeach()
+find_path(MESH_CALLGRIND_INCLUDE valgrind/callgrind.h)
+mark_as_advanced(MESH_CALLGRIND_INCLUDE)
+if(MESH_TESTS AND MESH_PRESET STREQUAL "release" AND MESH_CALLGRIND_INCLUDE AND NOT CMAKE_CROSSCOMPILING)
+    set_target_properties(counts_c counts_cpp PROPERTIES EXCLUDE_FROM_ALL FALSE)
+    mesh_add_test(system bench_counts ${CMAKE_CURRENT_SOURCE_DIR}/counts/run.py --programs $<TARGET_FILE_DIR:counts_c>
+        --gate)
+endif()
 
 add_executable(bench_width width/actors.c width/actors.cpp width/floors.c width/http.c width/main.c width/measure.c)
 set_target_properties(bench_width PROPERTIES OUTPUT_NAME width)
