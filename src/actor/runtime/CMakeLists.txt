@@ -44,6 +44,7 @@ mesh_sources(
     call/probe.c
     process/process.c
     process/process_activation.c
+    process/process_admit.c
     process/process_replace.c
     process/process_signals.c
     crash/quarantine.c
@@ -94,5 +95,6 @@ mesh_sources(
     process/wait_group.c
     scheduler/watchdog.c
     scheduler/worker.c
+    scheduler/worker_idle.c
     scheduler/worker_queue.c
     scheduler/worker_steal.c)

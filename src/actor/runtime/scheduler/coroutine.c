@@ -19,9 +19,12 @@
 #include "base/containers/wheel.h"
 #include "base/util/alloc.h"
 #include "base/util/container_of.h"
+#include "base/util/minmax.h"
 
 /* The stack bytes that mesh.hpp's codecs need for each nesting level of a term, unoptimized and with a margin. */
 enum { COROUTINE_LEVEL_BYTES = 2048, COROUTINE_ASAN_LEVEL_BYTES = 8192 };
+
+enum { COROUTINE_CACHE_SHARE_MAX = 32 };
 
 static void coroutine_main(void *arg, void *data);
 static void coroutine_wait_expired(struct worker *w, struct deadline *d);
@@ -149,6 +152,11 @@ ON_PATH void coroutine_put(struct worker *w, struct coroutine *c)
     c->next = w->cache;
     w->cache = c;
     w->cached++;
+}
+
+uint32_t coroutine_cache_share(const struct runtime *rt)
+{
+    return (uint32_t)min_u64(1 + rt->options.max_threads / rt->worker_count, COROUTINE_CACHE_SHARE_MAX);
 }
 
 void coroutine_cache_trim(struct worker *w, uint32_t keep)

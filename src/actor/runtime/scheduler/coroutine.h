@@ -223,6 +223,9 @@ void coroutine_put(struct worker *w, struct coroutine *c);
 /* Calls coroutine_arm_waits, and destroys cached coroutines until `keep` remain. None of them may be running. */
 void coroutine_cache_trim(struct worker *w, uint32_t keep);
 
+/* Returns how many coroutines a worker may cache. The node's limit leaves room for these on top of max_suspended. */
+uint32_t coroutine_cache_share(const struct runtime *rt);
+
 /* Returns the unused pages of idle stacks, in the worker's cache and in the pool, to the system. Call it only on the
  * thread's own stack. */
 void coroutine_trim_stacks(struct worker *w);

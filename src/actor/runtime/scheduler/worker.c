@@ -1,14 +1,7 @@
-/* The main loop of a worker: polling, spinning and sleeping. See worker.h for the design.
- *
- * An idle worker spins for spin_us before it blocks, because a reply to a sleeping thread takes twice as long. Only one
- * worker of a node spins, plus those that read connections. They do so only after worker_expect_more, and only while
- * spinning pays (spin_backoff.h). A worker then sets `sleeping`, checks once more for work, and blocks on a futex, or
- * in its libuv loop if that has active handles. worker_queue.c has the waking side. While other workers have work that
- * it may want to steal later, it sleeps for at most NAP_NS. A worker that keeps up with a fast stream of messages
- * pauses instead, so that they gather (gathering.h). */
+/* The main loop of a worker, which polls and runs coroutines, and its start and end. See worker.h for the design, and
+ * worker_idle.h for a worker without work. */
 #include "actor/runtime/scheduler/worker.h"
 
-#include <sched.h>
 #include <stdlib.h>
 
 #include "actor/runtime/message/timers.h"
@@ -16,8 +9,8 @@
 #include "actor/runtime/process/sweep.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
-#include "actor/runtime/scheduler/sleepers.h"
 #include "actor/runtime/scheduler/watchdog.h"
+#include "actor/runtime/scheduler/worker_idle.h"
 #include "base/containers/buffers.h"
 #include "base/containers/context.h"
 #include "base/util/alloc.h"
@@ -30,32 +23,11 @@
 #include "base/util/threads/wait.h"
 
 enum {
-    CACHE_RETAINED_MAX = 32,
     WORKER_STACKLESS_NAP_NS = 100000, /* the sleep while no coroutine is free; short, as nothing can interrupt it */
-    WORKER_RETRY_NS = 10000000,       /* the delay before a retry, after a lack of coroutines or messages */
-    WORKER_PAUSE_NS = 1000000,        /* a deep sleep of this length ends a trial of stealing */
     WORKER_THEFT_TURNS = 2048,        /* runq_allow_private's argument for each worker, as a barrier interrupts all */
 };
 
 #define WORKER_TRIM_STACKS_NS UINT64_C(1000000000)
-
-/* Whether there is work outside the run queues. */
-static bool worker_has_events(const struct worker *w)
-{
-    return w->ready != NULL || w->call_batch.count > 0 || w->completions != NULL || w->poll_callbacks != NULL ||
-           atomic_load_explicit(&w->inbound, memory_order_seq_cst) != NULL ||
-           atomic_load_explicit(&w->runtime->ending, memory_order_seq_cst);
-}
-
-static bool worker_has_own_work(const struct worker *w)
-{
-    return worker_has_events(w) || runq_count(&w->queue) > 0;
-}
-
-static bool worker_has_work(struct worker *w)
-{
-    return worker_has_own_work(w) || worker_find_victim(w);
-}
 
 /* Whether there is work for a coroutine, as opposed to work for the poll. */
 static bool worker_has_runnable(struct worker *w)
@@ -65,21 +37,15 @@ static bool worker_has_runnable(struct worker *w)
 
 /* ---- Cached coroutines: they count against the limit of the whole node ---- */
 
-/* Returns how many coroutines a worker may cache. The node's limit leaves room for these on top of max_suspended. */
-static uint32_t worker_cache_share(const struct runtime *rt)
-{
-    return (uint32_t)min_u64(1 + rt->options.max_threads / rt->worker_count, CACHE_RETAINED_MAX);
-}
-
 /* Shrinks the worker's cache of coroutines once three quarters of the node's limit are in use. Only a worker that never
  * sleeps needs this, since every worker shrinks its cache before it sleeps. */
 static OFF_PATH void worker_return_surplus(struct worker *w)
 {
     struct runtime *rt = w->runtime;
-    if (w->cached <= worker_cache_share(rt))
+    if (w->cached <= coroutine_cache_share(rt))
         return;
     if (atomic_load_explicit(&rt->coroutines_live, memory_order_relaxed) > rt->coroutine_max - rt->coroutine_max / 4)
-        coroutine_cache_trim(w, worker_cache_share(rt));
+        coroutine_cache_trim(w, coroutine_cache_share(rt));
 }
 
 void worker_trim(struct worker *w)
@@ -102,7 +68,7 @@ static void worker_trim_stacks(struct worker *w)
     coroutine_trim_stacks(w);
 }
 
-/* ---- Polling and sleeping ---- */
+/* ---- Polling ---- */
 
 static void worker_fire_deadlines(struct worker *w)
 {
@@ -121,14 +87,6 @@ static void worker_begin_turns(struct worker *w)
     atomic_store_explicit(&w->busy_ns, worker_clock(w) + STEAL_NS, memory_order_relaxed);
     w->poll_ns = w->now_ns + TURNS_NS;
     w->turns = 0;
-}
-
-/* Runs the libuv callbacks that are due. The worker's own handles are unreferenced, so the loop is skipped unless an
- * upper layer has a request, or an active or closing handle, on it. */
-static void worker_poll_loop(struct worker *w)
-{
-    if (uv_loop_alive(&w->loop))
-        uv_run(&w->loop, UV_RUN_NOWAIT);
 }
 
 static void worker_poll_once(struct worker *w)
@@ -158,189 +116,6 @@ static void worker_poll_once(struct worker *w)
     worker_poll_loop(w);
     w->polls = false;
     worker_begin_turns(w);
-}
-
-/* ---- Connections on which replies arrive ---- */
-
-void worker_add_stream(struct worker *w, struct reply_stream *s)
-{
-    s->next = w->streams;
-    w->streams = s;
-    atomic_fetch_add_explicit(&w->stream_count, 1, memory_order_relaxed);
-}
-
-void worker_remove_stream(struct worker *w, struct reply_stream *s)
-{
-    struct reply_stream **at = &w->streams;
-    while (*at != s)
-        at = &(*at)->next;
-    *at = s->next;
-    atomic_fetch_sub_explicit(&w->stream_count, 1, memory_order_relaxed);
-}
-
-/* Tries to read the reply connections directly, which is faster than polling the loop first if there are only a few. */
-static void worker_poll_streams(struct worker *w)
-{
-    const uint32_t count = atomic_load_explicit(&w->stream_count, memory_order_relaxed);
-    if (count == 0 || count > STREAMS_TRIED) {
-        worker_poll_loop(w);
-        return;
-    }
-    for (struct reply_stream *s = w->streams, *next; s != NULL; s = next) {
-        next = s->next;
-        s->read(s);
-    }
-}
-
-/* ---- Idling ---- */
-
-/* Makes w the node's spinning worker, which gets the messages of plain threads. Returns false if there is one. */
-static bool worker_begin_spin(struct worker *w)
-{
-    uint32_t none = 0;
-    return atomic_compare_exchange_strong_explicit(&w->runtime->polling, &none, w->index + 1, memory_order_seq_cst,
-                                                   memory_order_relaxed);
-}
-
-static void worker_spin_for_work(struct worker *w)
-{
-    struct runtime *rt = w->runtime;
-    const bool alone = worker_begin_spin(w);
-    if (!alone && w->streams == NULL)
-        return;
-    uint64_t until = worker_clock(w) + (uint64_t)rt->options.spin_us * 1000;
-    w->polls = true;
-    bool has_work;
-    while (!(has_work = worker_has_work(w)) && worker_clock(w) < until) {
-        sched_yield();
-        worker_poll_streams(w);
-    }
-    w->polls = false;
-    /* A spin also counts as a success if it has read a reply that was meant for another worker. */
-    w->spins = spin_backoff_after_spin(w->spins, has_work || w->expects_more);
-    if (alone)
-        atomic_store_explicit(&rt->polling, 0, memory_order_seq_cst);
-}
-
-static bool worker_is_stackless(const struct worker *w)
-{
-    return atomic_load_explicit(&w->stackless_ns, memory_order_relaxed) != 0;
-}
-
-/* Returns when to retry what has failed for lack of a coroutine or a message; UINT64_MAX if nothing has. */
-static uint64_t worker_retry_ns(const struct worker *w)
-{
-    return worker_is_stackless(w) || w->unscheduled != NULL ? w->now_ns + WORKER_RETRY_NS : UINT64_MAX;
-}
-
-static uint64_t worker_next_event_ns(struct worker *w)
-{
-    uint64_t next = min_u64(min_u64(wheel_next_ns(&w->deadlines), timers_next_ns(w)), worker_retry_ns(w));
-    if (w->index == 0 && w->sweep_ns < next)
-        next = w->sweep_ns;
-    return w->trim_stacks_ns < next ? w->trim_stacks_ns : next;
-}
-
-/* Returns when a worker that is about to block must wake: 0 if it has work, UINT64_MAX if nothing is scheduled. */
-static uint64_t worker_wake_ns(struct worker *w)
-{
-    if (worker_has_work(w))
-        return 0;
-    const uint64_t next = worker_next_event_ns(w), nap_end_ns = w->now_ns + NAP_NS;
-    return (w->naps || worker_must_watch(w)) && nap_end_ns < next ? nap_end_ns : next;
-}
-
-static void worker_sleep_on_futex(struct worker *w)
-{
-    const uint64_t until_ns = worker_wake_ns(w);
-    if (until_ns != 0)
-        wait_on_word(&w->sleeping, WORKER_ON_FUTEX, until_ns);
-}
-
-static void worker_on_alarm(uv_timer_t *alarm)
-{
-    (void)alarm;
-}
-
-/* Sets how long the loop blocks, just before it does. It cannot be set earlier, because libuv before 1.45 runs due
- * timers and then blocks: the alarm could already have fired, and work queued by those timers would have to wait. */
-static void worker_set_alarm(uv_prepare_t *prepare)
-{
-    struct worker *w = prepare->data;
-    const uint64_t until_ns = worker_wake_ns(w), now_ns = worker_clock(w);
-    if (until_ns <= now_ns) {
-        uv_stop(&w->loop);
-    } else if (until_ns != UINT64_MAX) {
-        uv_update_time(&w->loop);
-        uv_timer_start(&w->alarm, worker_on_alarm, (until_ns - now_ns + 999999) / 1000000, 0);
-    }
-}
-
-static void worker_sleep_in_loop(struct worker *w)
-{
-    uv_prepare_start(&w->prepare, worker_set_alarm);
-    uv_run(&w->loop, UV_RUN_ONCE);
-    uv_prepare_stop(&w->prepare);
-    uv_timer_stop(&w->alarm);
-}
-
-static void worker_block(struct worker *w)
-{
-    struct runtime *rt = w->runtime;
-    atomic_store_explicit(&w->stackless_ns, 0, memory_order_relaxed); /* others may have stolen the waiting work */
-    coroutine_cache_trim(w, worker_cache_share(rt));
-    const bool in_loop = uv_loop_alive(&w->loop);
-    const uint64_t began_ns = w->now_ns;
-    w->naps = worker_must_watch(w);
-    atomic_store_explicit(&w->sleeping, in_loop ? WORKER_IN_LOOP : WORKER_ON_FUTEX, memory_order_seq_cst);
-    perturb();
-    sleepers_add(&rt->asleep, w->index, !w->naps);
-    if (!w->naps)
-        atomic_fetch_add_explicit(&rt->sleepers, 1, memory_order_seq_cst);
-    runq_share(&w->queue);
-    if (in_loop)
-        worker_sleep_in_loop(w);
-    else
-        worker_sleep_on_futex(w);
-    atomic_store_explicit(&w->sleeping, WORKER_AWAKE, memory_order_seq_cst);
-    sleepers_remove(&rt->asleep, w->index);
-    if (!w->naps)
-        atomic_fetch_sub_explicit(&rt->sleepers, 1, memory_order_seq_cst);
-    if (w->trial.until_ns != 0 && !w->naps && worker_clock(w) - began_ns >= WORKER_PAUSE_NS)
-        w->trial = steal_trial_interrupt(w->trial);
-}
-
-/* Lets messages gather, if that makes the node faster (gathering.h). A worker that has connections never pauses. */
-static void worker_gather(struct worker *w)
-{
-    struct runtime *rt = w->runtime;
-    if (rt->options.spin_us == 0 || uv_loop_alive(&w->loop) || !gathering_is_due(&w->gathering))
-        return;
-    w->gathering = gathering_next(w->gathering, worker_clock(w), worker_count_handled(rt));
-    if (w->gathering.pause_ns == 0)
-        return;
-    const uint64_t until_ns = min_u64(w->now_ns + w->gathering.pause_ns, worker_next_event_ns(w));
-    const bool alone = worker_begin_spin(w);
-    atomic_store_explicit(&w->busy_ns, until_ns + STEAL_NS, memory_order_relaxed);
-    while (!worker_has_events(w) && worker_clock(w) < until_ns)
-        sched_yield();
-    if (alone)
-        atomic_store_explicit(&rt->polling, 0, memory_order_seq_cst);
-    worker_poll_once(w);
-}
-
-static void worker_idle(struct worker *w)
-{
-    const uint32_t spin_us = w->runtime->options.spin_us;
-    const bool wants_spin = spin_us > 0 && w->expects_more, skips_spin = wants_spin && w->spins.skips > 0;
-    const uint64_t began_ns = w->now_ns;
-    w->expects_more = false;
-    if (wants_spin && !skips_spin)
-        worker_spin_for_work(w);
-    if (!worker_has_work(w))
-        worker_block(w);
-    if (skips_spin)
-        w->spins = spin_backoff_after_skip(w->spins, worker_clock(w) - began_ns, spin_us);
 }
 
 /* ---- The loop ---- */
@@ -427,8 +202,8 @@ void worker_run(void *arg)
         worker_poll_once(w);
         worker_trim_stacks(w);
         runq_share_if_unused(&w->queue); /* lets other workers sleep deeply */
-        if (has_run && !worker_has_work(w))
-            worker_gather(w);
+        if (has_run && !worker_has_work(w) && worker_gather(w))
+            worker_poll_once(w);
         has_run = false;
         if (!worker_has_work(w)) {
             worker_idle(w);

@@ -1,0 +1,42 @@
+/* The tests that the admission of a message (process_admit.c) shares with the message loop (process.c). */
+#ifndef ACTOR_RUNTIME_PROCESS_PROCESS_ADMIT_H
+#define ACTOR_RUNTIME_PROCESS_PROCESS_ADMIT_H
+
+#include <stdbool.h>
+
+#include "actor/runtime/actor.h"
+#include "actor/runtime/message/message.h"
+#include "actor/runtime/metrics/timing.h"
+#include "actor/runtime/process/process.h"
+#include "actor/runtime/process/relations.h"
+#include "actor/runtime/scheduler/worker.h"
+#include "base/util/hot_path.h"
+
+/* Flags that take a message off the fast path. */
+enum {
+    PROCESS_UNUSUAL =
+        ACTOR_PHASE | ACTOR_PAUSED | ACTOR_SLOW | ACTOR_COMPARES | ACTOR_SUPERSEDED | ACTOR_ENDING | ACTOR_CLOSED
+};
+
+/* Whether a call has expired. Posts never do, since a resent copy would wait behind the same slow handlers. The clock
+ * lags by less than twice TIMING_EXACT_NS, so only a nearer deadline needs a reading. If the watchdog is late too, the
+ * expired calls before the next timed handler still run, like those that expire a moment after this test. */
+static ON_PATH bool process_call_has_expired(struct worker *w, const struct message *call)
+{
+    return __builtin_expect(w->now_ns + 2 * TIMING_EXACT_NS > call->deadline_ns - 1, 0) &&
+           worker_fresh_clock(w) > call->deadline_ns && call->once != MESSAGE_ONCE_POST;
+}
+
+static ON_PATH bool process_is_overloaded(const struct actor *a)
+{
+    return a->relations != NULL && a->relations->overload != NULL;
+}
+
+/* Whether m must wait for the lease, the cluster's permission to run handlers (lease.h). It must if it would run a
+ * handler of an unsupervised process. An unstarted process in another node's shard is exempt: it only forwards. */
+bool process_needs_lease(struct actor *a, const struct message *m);
+
+/* Skips a call whose caller has already timed out. */
+enum fate process_reject_expired(struct runtime *rt, struct worker *w, struct actor *a, struct message *m);
+
+#endif
