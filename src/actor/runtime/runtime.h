@@ -276,10 +276,11 @@ struct runtime {
     struct spin thread_slots_lock;
     struct thread_slot *thread_slots; /* a list that only grows */
 
-    /* These fields are read whenever a process is enqueued, and written only by idle workers. */
+    /* These fields are read whenever a process is enqueued, and written only by idle workers or to end a pause. */
     _Alignas(64) _Atomic uint32_t polling; /* index + 1 of the spinning worker; 0: none */
     _Atomic uint32_t sleepers;             /* the number of workers that sleep until they are woken */
-    _Alignas(64) struct sleepers asleep;   /* those workers, and the ones that sleep for at most NAP_NS */
+    _Atomic bool gathers;                  /* workers may continue their pauses: worker_end_pauses. Relaxed */
+    _Alignas(64) struct sleepers asleep;   /* the `sleepers`, and the ones that sleep for at most NAP_NS */
 
     /* Calls from plain threads, such as the gateway's, write these fields. They share a cache line to save misses. */
     _Alignas(64) _Atomic uint64_t async; /* asynchronous calls that are not complete */

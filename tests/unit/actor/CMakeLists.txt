@@ -53,6 +53,7 @@ mesh_test(unit runtime_timing runtime/timing_test.c)
 mesh_test(unit runtime_tracing runtime/tracing_test.c ${support}/courier.c DETERMINISTIC RELEASE_TOO)
 mesh_test(unit runtime_trim runtime/trim_test.c)
 mesh_test(unit runtime_watchdog runtime/watchdog_test.c)
+mesh_test(unit runtime_worker_idle runtime/worker_idle_test.c)
 
 mesh_test(unit state_calling_store state/calling_store_test.c DETERMINISTIC)
 mesh_test(unit state_failures state/failures_test.c DETERMINISTIC)

@@ -293,6 +293,7 @@ __attribute__((noinline)) static int route_by_table(struct runtime *rt, struct w
     struct id_table_stripe *stripe;
     struct worker *home = w == NULL ? r->message->home : NULL; /* set for a plain thread's asynchronous call */
     const bool is_cast = r->message->kind == MESSAGE_CAST;     /* only its casts use hints */
+    const bool is_awaited = message_has_trait(r->message, HAS_TICKET);
     bool queue = false;
     struct actor *a = route_lock_id(rt, r, &stripe);
     int rc = a != NULL ? route_deliver(rt, w, a, r, &queue) : MESH_OK;
@@ -307,6 +308,8 @@ __attribute__((noinline)) static int route_by_table(struct runtime *rt, struct w
         worker_queue_at(home, (struct work){.actor = a});
     else if (queue)
         worker_queue(rt, w, (struct work){.actor = a});
+    if (is_awaited && r->actor == NULL)
+        worker_end_pauses(rt);
     return rc == MESH_EMOVED ? route_to_cluster(rt, w, r) : rc;
 }
 

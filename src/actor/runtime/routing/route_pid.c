@@ -148,6 +148,7 @@ int route_to_pid(struct runtime *rt, struct worker *w, uint64_t number, struct m
     struct actor *a = route_lock_actor(rt, number, &stripe);
     if (a == NULL)
         return MESH_ENOPROCESS;
+    const bool is_awaited = message_has_trait(m, HAS_TICKET);
     bool queue = false;
     m->by_pid = true;
     m->pid = number;
@@ -157,7 +158,7 @@ int route_to_pid(struct runtime *rt, struct worker *w, uint64_t number, struct m
         if (m->kind == MESSAGE_RELEASE && rt->routing.reopened != NULL)
             atomic_fetch_or_explicit(&a->flags, ACTOR_CLOSED, memory_order_release);
         if (m->kind == MESSAGE_LINK || m->kind == MESSAGE_UNLINK || m->kind == MESSAGE_MONITOR ||
-            m->kind == MESSAGE_DEMONITOR || message_has_trait(m, HAS_TICKET))
+            m->kind == MESSAGE_DEMONITOR || is_awaited)
             actor_set_fact(a, ACTOR_MAY_RELATE, true);
         route_interrupt_if_ending(rt, a, m);
         queue = pack_push(w, a, m);
@@ -165,5 +166,7 @@ int route_to_pid(struct runtime *rt, struct worker *w, uint64_t number, struct m
     id_table_unlock(stripe);
     if (queue)
         worker_queue(rt, w, (struct work){.actor = a});
+    if (is_awaited)
+        worker_end_pauses(rt);
     return rc;
 }

@@ -5,7 +5,8 @@
  * there and back. The sender is then several times slower than if the messages had gathered in the mailboxes. A pause
  * lets them gather, but delays a sender that waits for its answers. So a worker that often runs out of work at a high
  * rate of handlers tries a pause, and continues only while the node runs clearly more handlers per second. After each
- * futile attempt, it waits twice as long for the next. */
+ * futile attempt, it waits twice as long for the next. A call or a task ends a pause at once (worker_end_pauses),
+ * because the node's rate does not show the delay of a few callers beside the stream. */
 #ifndef ACTOR_RUNTIME_SCHEDULER_GATHERING_H
 #define ACTOR_RUNTIME_SCHEDULER_GATHERING_H
 

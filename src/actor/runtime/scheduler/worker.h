@@ -273,6 +273,9 @@ void worker_wake(struct worker *w);
 /* Wakes a worker that would not look for work to steal by itself, unless one is spinning. Any thread. */
 void worker_wake_one(struct runtime *rt);
 
+/* Ends the workers' pauses (gathering.h). Call it after enqueueing work that someone waits for. Any thread. */
+void worker_end_pauses(struct runtime *rt);
+
 /* Takes the next work from the worker's own queue. Worker's thread only. */
 bool worker_take(struct worker *w, struct work *work);
 

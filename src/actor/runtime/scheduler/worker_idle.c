@@ -182,11 +182,16 @@ bool worker_gather(struct worker *w)
     if (w->gathering.pause_ns == 0)
         return false;
     const uint64_t until_ns = min_u64(w->now_ns + w->gathering.pause_ns, worker_next_event_ns(w));
+    atomic_store_explicit(&rt->gathers, true, memory_order_relaxed);
     const bool alone = worker_begin_spin(w);
     atomic_store_explicit(&w->busy_ns, until_ns + STEAL_NS, memory_order_relaxed);
-    while (!worker_has_events(w) && worker_clock(w) < until_ns)
+    while (atomic_load_explicit(&rt->gathers, memory_order_relaxed) && !worker_has_events(w) &&
+           worker_clock(w) < until_ns)
         sched_yield();
-    if (alone)
+    if (alone) {
         atomic_store_explicit(&rt->polling, 0, memory_order_seq_cst);
+        if (worker_must_watch(w)) /* the others have woken no helper meanwhile, and this worker has not stolen */
+            worker_wake_one(rt);
+    }
     return true;
 }

@@ -56,6 +56,12 @@ void worker_wake_one(struct runtime *rt)
     worker_wake_sleeper(rt, NULL);
 }
 
+ON_PATH void worker_end_pauses(struct runtime *rt)
+{
+    if (__builtin_expect(atomic_load_explicit(&rt->gathers, memory_order_relaxed), 0))
+        atomic_store_explicit(&rt->gathers, false, memory_order_relaxed);
+}
+
 /* ---- Deferred callbacks ---- */
 
 static void worker_defer_list(struct worker *w, struct deferred *newest, struct deferred *oldest)
@@ -223,10 +229,14 @@ void worker_queue_child(struct worker *w, struct actor *child)
 
 void worker_queue(struct runtime *rt, struct worker *from, struct work work)
 {
-    if (from != NULL)
+    if (from != NULL) {
         worker_queue_own(from, work);
-    else
-        worker_queue_at(work.actor != NULL ? worker_choose_for_actor(rt) : worker_choose_for_task(rt), work);
+    } else if (work.actor != NULL) {
+        worker_queue_at(worker_choose_for_actor(rt), work);
+    } else {
+        worker_queue_at(worker_choose_for_task(rt), work);
+        worker_end_pauses(rt);
+    }
 }
 
 ON_PATH void worker_queue_inline(struct runtime *rt, struct worker *from, struct actor *a)
