@@ -71,20 +71,25 @@ static bool const_methods_rehash(mesh_process *self, void *state, struct kept_wa
     return before != 0 && before != watch->digest;
 }
 
-/* Renews the digest, and returns whether calls that were not checked have written. The running step then saves that,
- * even if it is undone. */
-static OFF_PATH bool const_methods_find_earlier_write(mesh_process *self, void *state, struct kept_watch *watch)
+/* Makes the running step save the state as it is, even if the step is undone. */
+static void const_methods_keep_state(mesh_process *self)
 {
     struct coroutine *c = self->coroutine;
+    if (self->callback != IN_HANDLER)
+        return;
+    self->requests.access = ACCESS_WRITES;
+    if (c->step != NULL)
+        coroutine_step_ops(c)->on_earlier_write(c->step);
+}
+
+/* Renews the digest, and returns whether calls that were not checked have written. That is then kept. */
+static OFF_PATH bool const_methods_find_earlier_write(mesh_process *self, void *state, struct kept_watch *watch)
+{
     const uint64_t suspects = watch->suspects;
     if (!const_methods_rehash(self, state, watch, &(size_t){0}))
         return false;
     const_methods_blame(self, suspects);
-    if (self->callback == IN_HANDLER) {
-        self->requests.access = ACCESS_WRITES;
-        if (c->step != NULL)
-            coroutine_step_ops(c)->on_earlier_write(c->step);
-    }
+    const_methods_keep_state(self);
     return true;
 }
 
@@ -243,4 +248,12 @@ bool const_methods_end(mesh_process *self, void *state, const mesh_method *metho
     self->requests.access = ACCESS_WRITES;
     watch->digest = watch->suspects = watch->unwalked = 0;
     return false;
+}
+
+/* A test of the pointers cannot tell which call has written, and earlier ones have been answered already. */
+void const_methods_keep_unchecked(mesh_process *self, void *state)
+{
+    const struct kept_block *b = kept_block_of(actor_module(self->actor)->layout, state);
+    if (b != NULL && b->watch != NULL && (b->watch->call == CONST_WALKED || b->watch->call == CONST_HELD))
+        const_methods_keep_state(self);
 }

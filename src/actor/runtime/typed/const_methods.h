@@ -30,6 +30,10 @@ void const_methods_declare(mesh_process *self);
 bool const_methods_begin(mesh_process *self, void *state, const mesh_method *method, mesh_frame_ *frame);
 bool const_methods_end(mesh_process *self, void *state, const mesh_method *method);
 
+/* Keeps the writes of unchecked calls even if the step is undone. Call it after const_methods_end has returned false,
+ * once the state is copied. */
+void const_methods_keep_unchecked(mesh_process *self, void *state);
+
 /* Looks for the writes of calls that were not checked. Call it before any other callback that may change the state, if
  * the block has a watch. */
 void const_methods_settle(mesh_process *self, void *state);

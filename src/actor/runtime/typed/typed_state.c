@@ -127,11 +127,15 @@ void typed_state_begin_method(mesh_process *self, void *state, const mesh_method
 
 int typed_state_end_method(mesh_process *self, void *state, const mesh_method *method, mesh_bytes dead, int rc)
 {
+    const bool is_const = method_type_of(method)->is_const;
     typed_state_end_reading(self, state);
-    if (method_type_of(method)->is_const &&
+    if (is_const &&
         ((actor_module(self->actor)->pointers & FIELDS_IN_LIST) == 0 || const_methods_end(self, state, method)))
         return rc;
-    return typed_state_copy(self, state, dead, rc);
+    rc = typed_state_copy(self, state, dead, rc);
+    if (is_const && rc != MESH_ECRASHED)
+        const_methods_keep_unchecked(self, state);
+    return rc;
 }
 
 /* Runs a callback of the module, which may be NULL. */

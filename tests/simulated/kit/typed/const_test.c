@@ -30,7 +30,7 @@ struct order {
 MESH_FIELDS(order, (struct lines, lines), edits, (MESH_UNSAVED, cached));
 MESH_METHODS(order, "Order", (void, fill, (int)), (void, edit, (bool)), (void, cache, (int)),
              (const char *, cached, (void)), (int, count, (void), const), (struct line, get, (int), const),
-             (void, poke, (mesh_process *, int, int, const char *), const));
+             (void, poke, (mesh_process *, int, int, const char *), const), (void, ask, (mesh_process *, bool), const));
 
 struct echo {
     int unused;
@@ -97,6 +97,16 @@ int order_poke(const struct order *o, mesh_process *self, int source, int at, co
     if (rc == MESH_OK && (rc = mesh_match(reply.value, "~b", &bytes)) == MESH_OK)
         line->sku = bytes.data;
     return rc;
+}
+
+/* Has a reply, and so always ends with a test of the pointers. */
+int order_ask(const struct order *o, mesh_process *self, bool refuses)
+{
+    const mesh_request echo = {.capability = "shop", .module = "Echo", .id = {"e", 1}};
+    mesh_result reply;
+    (void)o;
+    (void)mesh_callf(mesh_process_node(self), &echo, &reply, "~b", ((mesh_bytes){(char[200]){0}, 200}));
+    return refuses ? mesh_refusef(0, ":no") : MESH_EINVAL;
 }
 
 int echo_nothing(struct echo *e)
@@ -271,6 +281,22 @@ TEST(the_next_write_finds_and_saves_an_unchecked_one_even_if_it_is_undone)
         assert_logged("WARN const method has changed a list of the state method=poke *");
         kill_and_restart();
         assert_line(3, "tea", 2);
+    }
+}
+
+TEST(a_const_method_that_finds_an_unchecked_write_saves_it_even_if_it_fails)
+{
+    for (int refuses = 0; refuses < 2; refuses++) {
+        begin(true, false, LONG);
+        const int rc = mesh_invoke(node, &ada, NULL, order_ask, refuses);
+        assert_invoked(order_poke, NUMBER, 3, "");
+        assert_invoked(order_poke, ARGUMENT, 3, "jam");
+        assert_int_equal(reports(), 0);
+        assert_int_equal(mesh_invoke(node, &ada, NULL, order_ask, refuses), rc);
+        assert_int_equal(reports(), 1);
+        assert_line(3, "jam", 2);
+        kill_and_restart();
+        assert_line(3, "jam", 2);
     }
 }
 
