@@ -3,8 +3,11 @@
 
 #include <limits.h>
 #include <stdio.h>
+#include <string.h>
 
+#include "base/term/text/number.h"
 #include "base/util/bytes.h"
+#include "base/util/hot_path.h"
 
 enum { FORMAT_NUMBER_BYTES = 21 };
 
@@ -14,11 +17,7 @@ _Static_assert(sizeof(long) == sizeof(long long) && sizeof(long) == sizeof(size_
 static ON_PATH mesh_bytes format_number(char space[FORMAT_NUMBER_BYTES], uint64_t value, bool is_signed)
 {
     const bool is_negative = is_signed && (int64_t)value < 0;
-    char *const end = space + FORMAT_NUMBER_BYTES, *at = end;
-    uint64_t rest = is_negative ? -value : value;
-    do
-        *--at = (char)('0' + rest % 10);
-    while ((rest /= 10) > 0);
+    char *const end = space + FORMAT_NUMBER_BYTES, *at = decimal_put_digits(end, is_negative ? -value : value);
     if (is_negative)
         *--at = '-';
     return (mesh_bytes){at, (size_t)(end - at)};
