@@ -221,8 +221,10 @@ void fields_relocate(const mesh_field *row, void *at, uint8_t *memory, size_t si
 void fields_own(const mesh_field *fields, void *object, struct pieces_place place)
 {
     struct fields_mover m = fields_mover_to(NULL, 0);
-    m.place = &place;
+    struct pieces_series pieces = {.place = place};
+    m.pieces = &pieces;
     fields_visit_value(&(mesh_field){.kind = MESH_FIELD_STRUCT_, .details = fields}, object, &m.visitor);
+    pieces_end_series(&pieces);
 }
 
 /* ---- Tails ---- */

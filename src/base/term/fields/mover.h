@@ -36,9 +36,9 @@ struct fields_mover {
     mesh_bytes lists;              /* the memory of the lists that were copied earlier, and need no new copy */
     mesh_bytes dead;
     const char *dangling;
-    const char *empty;                /* the value of an empty string */
-    size_t spare_bytes;               /* a list keeps its capacity up to this size */
-    const struct pieces_place *place; /* if set, each value becomes a piece, instead of a part of the free range */
+    const char *empty;            /* the value of an empty string */
+    size_t spare_bytes;           /* a list keeps its capacity up to this size */
+    struct pieces_series *pieces; /* if set, each value becomes a piece, instead of a part of the free range */
 };
 
 /* Whether a list has elements, and they are in the memory that needs no new copy. */
@@ -52,14 +52,14 @@ bool fields_move_list(struct fields_mover *m, const mesh_field *row, struct fiel
 
 static ON_PATH bool fields_may_write(const struct fields_mover *m)
 {
-    return m->place != NULL || (m->missing == 0 && m->low != NULL);
+    return m->pieces != NULL || (m->missing == 0 && m->low != NULL);
 }
 
 /* Allocates size bytes for a list or a string. If they do not fit, adds them to m->missing and returns NULL. */
 static ON_PATH void *fields_take(struct fields_mover *m, size_t size, bool is_list)
 {
-    if (m->place != NULL)
-        return pieces_allocate(size, *m->place);
+    if (m->pieces != NULL)
+        return pieces_allocate_next(m->pieces, size);
     if (m->missing > 0 || size > (uintptr_t)m->high - (uintptr_t)m->low) {
         m->missing += size;
         return NULL;

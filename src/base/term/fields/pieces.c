@@ -1,4 +1,7 @@
-/* The table of pieces, their scopes, and the queue of abandoned ones: see pieces.h. */
+/* The table of pieces, their scopes, and the queue of abandoned ones: see pieces.h.
+ *
+ * The small pieces of a series are cut from *batches*, which double in size up to a limit. A batch is freed with its
+ * last piece, so that limit bounds the memory that one piece keeps. Any other piece is alone in its batch. */
 #include "base/term/fields/pieces.h"
 
 #include <assert.h>
@@ -9,10 +12,14 @@
 #include "base/util/alloc.h"
 #include "base/util/container_of.h"
 #include "base/util/hash_table.h"
+#include "base/util/minmax.h"
 #include "base/util/threads/lock.h"
 
 enum {
     PIECES_ABANDONED_BYTES = 1 << 20,
+    PIECES_BATCH_COUNT = 64,
+    PIECES_SMALL_BYTES = 256,
+    PIECES_ALIGN = _Alignof(max_align_t),
     PIECES_RECENT = 64 /* how many pieces are searched for the list that contains another list */
 };
 
@@ -22,6 +29,7 @@ struct piece {
     void *value;             /* the address; NULL while only a struct has it, so that a leak checker finds a leak */
     uintptr_t hidden;        /* the complement of the address */
     size_t size;
+    struct pieces_batch *batch;
     uintptr_t owner, root; /* the complements of these addresses of its place */
     uint64_t serial;       /* tells the piece from a later one at the same address */
     struct piece *earlier; /* the list's previous memory, which has left the table and ends with this piece */
@@ -30,6 +38,15 @@ struct piece {
     } source;
     bool is_local, is_left, is_abandoned;
     uint8_t copies; /* how many lists have it as their source, counted up to 2 */
+};
+
+/* The values are in an allocation of their own, to which a batch has no plain pointer either. */
+struct pieces_batch {
+    _Atomic size_t live; /* each decrement releases and acquires, so all uses of the pieces precede the free */
+    size_t count, capacity;
+    size_t used, size; /* of the values, in bytes */
+    uintptr_t hidden;  /* the complement of their address */
+    struct piece pieces[];
 };
 
 static struct {
@@ -108,28 +125,80 @@ static struct piece *pieces_collect_expired(struct piece *chain)
 void pieces_free(struct piece *piece)
 {
     for (struct piece *next; piece != NULL; piece = next) {
+        struct pieces_batch *batch = piece->batch;
         next = piece->earlier;
-        free((void *)~piece->hidden);
-        free(piece);
+        if (atomic_fetch_sub_explicit(&batch->live, 1, memory_order_acq_rel) == 1) {
+            free((void *)~batch->hidden);
+            free(batch);
+        }
     }
+}
+
+/* Returns a batch for so many pieces of this size. */
+static struct pieces_batch *pieces_create_batch(size_t capacity, size_t size)
+{
+    struct pieces_batch *batch = must_malloc(sizeof *batch + capacity * sizeof *batch->pieces);
+    *batch = (struct pieces_batch){
+        .capacity = capacity, .size = capacity * size, .hidden = ~(uintptr_t)must_malloc(capacity * size)};
+    return batch;
+}
+
+static void *pieces_cut(struct pieces_batch *batch, size_t size, const struct pieces_place *place)
+{
+    assert(size > 0 && size <= batch->size - batch->used && batch->count < batch->capacity);
+    void *value = (void *)(~batch->hidden + batch->used);
+    batch->pieces[batch->count++] = (struct piece){.hashed.hash = hash_table_hash_address(value),
+                                                   .hidden = ~(uintptr_t)value,
+                                                   .size = size,
+                                                   .batch = batch,
+                                                   .owner = ~(uintptr_t)place->owner,
+                                                   .root = ~(uintptr_t)place->root,
+                                                   .is_local = place->is_local};
+    batch->used += size;
+    return value;
+}
+
+/* Adds the pieces of a batch to the table, and to the scope unless that is NULL. */
+static void pieces_close_batch(struct pieces_batch *batch, struct list *scope)
+{
+    atomic_store_explicit(&batch->live, batch->count, memory_order_relaxed); /* the lock publishes it */
+    spin_lock(&pieces_all.lock);
+    for (struct piece *piece = batch->pieces; piece < batch->pieces + batch->count; piece++) {
+        piece->serial = ++pieces_all.serial;
+        hash_table_must_add(&pieces_all.table, &piece->hashed);
+        pieces_relink(piece, scope);
+    }
+    spin_unlock(&pieces_all.lock);
 }
 
 void *pieces_allocate(size_t size, struct pieces_place place)
 {
-    void *value = must_malloc(size);
-    struct piece *piece = must_malloc(sizeof *piece);
-    *piece = (struct piece){.hashed.hash = hash_table_hash_address(value),
-                            .hidden = ~(uintptr_t)value,
-                            .size = size,
-                            .owner = ~(uintptr_t)place.owner,
-                            .root = ~(uintptr_t)place.root,
-                            .is_local = place.is_local};
-    spin_lock(&pieces_all.lock);
-    piece->serial = ++pieces_all.serial;
-    hash_table_must_add(&pieces_all.table, &piece->hashed);
-    pieces_relink(piece, place.scope);
-    spin_unlock(&pieces_all.lock);
+    struct pieces_batch *batch = pieces_create_batch(1, size);
+    void *value = pieces_cut(batch, size, &place);
+    pieces_close_batch(batch, place.scope);
     return value;
+}
+
+void *pieces_allocate_next(struct pieces_series *series, size_t size)
+{
+    const struct pieces_batch *open = series->open;
+    if (size > PIECES_SMALL_BYTES)
+        return pieces_allocate(size, series->place);
+    size = (size + PIECES_ALIGN - 1) / PIECES_ALIGN * PIECES_ALIGN;
+    if (open == NULL || open->count == open->capacity || size > open->size - open->used) {
+        const size_t capacity = open != NULL ? min_u64(2 * open->count, PIECES_BATCH_COUNT) : 1;
+        const size_t usual = open != NULL ? open->used / open->count : 0;
+        pieces_end_series(series);
+        series->open = pieces_create_batch(capacity, max_u64(size, usual));
+    }
+    return pieces_cut(series->open, size, &series->place);
+}
+
+void pieces_end_series(struct pieces_series *series)
+{
+    if (series->open != NULL)
+        pieces_close_batch(series->open, series->place.scope);
+    series->open = NULL;
 }
 
 void pieces_note_move(const void *old, const void *value, bool owned_old)

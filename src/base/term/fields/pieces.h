@@ -16,6 +16,7 @@
 #include "base/util/list.h"
 
 struct piece;
+struct pieces_batch;
 
 /* Says who, besides a struct, frees the pieces of that struct. */
 struct pieces_place {
@@ -29,6 +30,16 @@ struct pieces_place {
 typedef bool pieces_is_local_fn(const void *context, const void *address);
 
 void *pieces_allocate(size_t size, struct pieces_place place);
+
+/* Allocates many pieces for one place, with few calls of malloc. Each is freed like any other, but only after
+ * pieces_end_series. */
+struct pieces_series {
+    struct pieces_place place;
+    struct pieces_batch *open; /* NULL at first */
+};
+
+void *pieces_allocate_next(struct pieces_series *series, size_t size);
+void pieces_end_series(struct pieces_series *series);
 
 /* Notes that a list has moved from `old`, which may be any address, to the piece `value`. Copies of the list may still
  * use `old`, so it is not freed. If the list owned `old`, both are freed together. Otherwise the list was itself a

@@ -333,6 +333,36 @@ TEST(outside_a_handler_a_struct_owns_its_values)
     mesh_struct_free(mesh_struct(library_fields, &moved));
 }
 
+/* The values of one read share allocations, but each lasts as long as a struct has it. */
+TEST(an_element_that_is_moved_out_outlives_the_rest_of_its_read)
+{
+    enum { COUNT = 300 };
+    static char titles[COUNT][TEXT_BYTES];
+    static struct book given[COUNT];
+    mesh_buf term;
+    mesh_buf_init(&term);
+    for (uint64_t seed = 1, i = 0; i < COUNT; i++)
+        given[i].title = memset(titles[i], 'a' + (int)i % 26, random_below(&seed, i % 7 == 0 ? TEXT_BYTES : 20));
+    struct books all = {.items = given, .count = COUNT}, moved = {0};
+    assert_int_equal(mesh_struct_build(&term, mesh_struct(books_fields, &all), NULL), MESH_OK);
+    size_t before = 0;
+    for (size_t round = 0; round < COUNT; round++) {
+        struct books read = {0};
+        assert_int_equal(mesh_struct_read(mesh_buf_term(&term), mesh_struct(books_fields, &read), NULL), MESH_OK);
+        for (size_t i = 0; i < COUNT; i++)
+            assert_string_equal(read.items[i].title, titles[i]);
+        mesh_push(&moved, read.items[round]);
+        read.items[round].title = "";
+        mesh_struct_free(mesh_struct(books_fields, &read));
+        before = round == 0 ? mallinfo2().uordblks : before;
+    }
+    for (size_t i = 0; i < COUNT; i++)
+        assert_string_equal(moved.items[i].title, titles[i]);
+    mesh_struct_free(mesh_struct(books_fields, &moved));
+    assert_in_range(mallinfo2().uordblks, 0, before + 100000);
+    mesh_buf_fini(&term);
+}
+
 struct big {
     char text[1 << 20];
 };
