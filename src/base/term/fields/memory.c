@@ -110,7 +110,8 @@ void fields_visit(const mesh_field *fields, void *object, struct fields_visitor 
         if ((pointers & v->wanted) == 0)
             continue;
         char *at = fields_values(row, object, &count);
-        if (row->count_size != 0 && count > row->capacity) /* skipped here; saving the struct reports the bad count */
+        if (at == NULL ||
+            (row->count_size != 0 && count > row->capacity)) /* writing the struct reports the bad count */
             continue;
         v->member = fields_is_list(row) ? outer : row->name;
         for (; count > 0; count--, at += row->size)
@@ -155,6 +156,8 @@ bool fields_move_list(struct fields_mover *m, const mesh_field *row, struct fiel
             *list = (struct fields_list){0};
         return false;
     }
+    if (list->items == NULL) /* writing the struct reports the bad count */
+        return false;
     const size_t capacity = fields_plan_capacity(m, list, row->size);
     struct fields_header *header =
         fields_take(m, sizeof *header + fields_round_up(capacity * row->size, FIELDS_ALIGN), true);

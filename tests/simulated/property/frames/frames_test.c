@@ -427,8 +427,6 @@ TEST(an_invalid_result_fails_its_call)
     const mesh_request to = address("k");
     for (enum flaw flaw = 0; flaw < FLAWS; flaw++) {
         mesh_result reply;
-        if (flaw == NO_ITEMS) /* the check of a result's pointers follows its lists */
-            continue;
         assert_int_equal(mesh_invoke(node, &to, &reply, keeper_spoil, flaw, NULL), MESH_ECRASHED);
         assert_int_equal(mesh_match(reply.value, "{:bad_result, _}") == MESH_OK, flaw != BAD_TERM);
         mesh_result_release(&reply);

@@ -333,6 +333,21 @@ TEST(outside_a_handler_a_struct_owns_its_values)
     mesh_struct_free(mesh_struct(library_fields, &moved));
 }
 
+TEST(a_list_with_a_count_and_no_elements_is_left_for_the_save_to_refuse)
+{
+    struct library *l = create_library();
+    const char *dangling = NULL;
+    mesh_buf term;
+    mesh_buf_init(&term);
+    l->shelves.items[1].count = 2;
+    assert_int_equal(kept_copy(layout, l, (mesh_bytes){0}, &dangling), MESH_OK);
+    assert_int_equal(mesh_struct_build(&term, mesh_struct(library_fields, l), NULL), MESH_EINVAL);
+    l->shelves.items[1].count = 0;
+    end_handler(l);
+    destroy_library(l);
+    mesh_buf_fini(&term);
+}
+
 /* The values of one read share allocations, but each lasts as long as a struct has it. */
 TEST(an_element_that_is_moved_out_outlives_the_rest_of_its_read)
 {
