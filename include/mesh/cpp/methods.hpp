@@ -94,6 +94,8 @@ template <> struct received<term> : received<kept_term> {
 };
 template <> struct received<value> : received<kept_term> {
 };
+template <> struct received<method_message> : received<kept_term> {
+};
 template <class M> using result_of = typename received<std::decay_t<typename shape<M>::returned>>::type;
 
 // ---- Checking a call. The compiler's error names one of these types ----

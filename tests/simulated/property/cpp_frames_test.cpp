@@ -322,6 +322,44 @@ void c_and_cpp_send_the_same_frame(bool takes_frames)
     mesh_test_end();
 }
 
+// ---- The result of message_for ----
+
+mesh::term view_of(const mesh::value &given)
+{
+    return given.view();
+}
+
+void a_message_is_used_like_a_value()
+{
+    mesh_test_begin(1);
+    const mesh::node_ref node = start("a@test");
+    const auto painted = [&](const auto &message) { return node.call({"c", "Mirror", "x"}, message).view().inspect(); };
+    const mesh::value expected = std::tuple(mesh::atom("paint"), 7);
+    const auto constant = mesh::message_for(&mirror::paint, 7);
+    const mesh::value &extended = mesh::message_for(&mirror::paint, 7);
+    const mesh::buffer &base = constant;
+    CHECK(constant.content() == expected.content() && extended.content() == expected.content());
+    CHECK(view_of(constant).data == constant.view().data && base.data == mesh_buf_term(&constant).data);
+    CHECK_TEXT(painted(constant), ":blue");
+
+    auto message = mesh::message_for(&mirror::paint, 7);
+    CHECK(mesh_build(&message, "{:paint, 0}") == MESH_OK);
+    CHECK_TEXT(painted(message), ":red");
+    message = mesh::message_for(&mirror::paint, 7);
+    CHECK_TEXT(painted(message), ":blue");
+    CHECK(message.assign(std::tuple(mesh::atom("paint"), 1)) == MESH_OK);
+    CHECK_TEXT(painted(message), "nil");
+    message = mesh::value(std::tuple(mesh::atom("paint"), 0));
+    CHECK_TEXT(painted(message), ":red");
+    mesh::value &alias = message;
+    alias = mesh::message_for(&mirror::paint, 7);
+    std::vector<mesh::value> values;
+    values.push_back(std::move(message));
+    values.emplace_back(values.empty() ? mesh::value() : mesh::message_for(&mirror::paint, 7));
+    CHECK(values[0].content() == expected.content() && values[1].content() == expected.content());
+    mesh_test_end();
+}
+
 void run(std::uint64_t seed)
 {
     mesh_test_begin(state = seed);
@@ -348,6 +386,7 @@ int main()
 {
     c_and_cpp_send_the_same_frame(true);
     c_and_cpp_send_the_same_frame(false);
+    a_message_is_used_like_a_value();
     for (int seed = 1; seed <= rounds_of(9, 2000) && failures == 0; seed++)
         run(static_cast<std::uint64_t>(seed));
     return failures != 0;

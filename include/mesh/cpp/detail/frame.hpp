@@ -6,6 +6,8 @@
 #ifndef MESH_CPP_DETAIL_FRAME_HPP
 #define MESH_CPP_DETAIL_FRAME_HPP
 
+#include <memory>
+
 #include <mesh/cpp/codec.hpp>
 
 namespace mesh
@@ -42,23 +44,31 @@ template <class M> class outgoing;
 
 } // namespace detail
 
-// The message that invokes a method; see message_for. It stands for its term, and converts to a mesh::value.
+// The message that invokes a method; see message_for. It is used like the mesh::value of its term. That value is made
+// at the first such use, which is thread-safe, and is the message from then on.
 class method_message
 {
   public:
     // write(value &) writes the frame or the term. Internal.
     template <class F> method_message(std::in_place_t, F write)
     {
-        write(content_);
+        write(written_);
     }
     method_message(method_message &&other) noexcept
-        : content_(std::move(other.content_)), term_(std::exchange(other.term_, nullptr))
+        : written_(std::move(other.written_)), term_(std::exchange(other.term_, nullptr))
     {
     }
     method_message &operator=(method_message &&other) noexcept
     {
-        content_ = std::move(other.content_);
-        std::swap(term_, other.term_);
+        if (this != std::addressof(other)) {
+            written_ = std::move(other.written_);
+            delete std::exchange(term_, std::exchange(other.term_, nullptr));
+        }
+        return *this;
+    }
+    method_message &operator=(value &&other)
+    {
+        as_value() = std::move(other);
         return *this;
     }
     ~method_message()
@@ -66,38 +76,68 @@ class method_message
         delete term_;
     }
 
-    // Returns the term, which is valid while this object exists. Thread-safe.
     term view() const
     {
-        if (!detail::is_frame(content_.view()))
-            return content_.view();
-        value *known = __atomic_load_n(&term_, __ATOMIC_ACQUIRE); // pairs with the release below
-        if (known != nullptr)
-            return known->view();
-        auto made = std::make_unique<value>(detail::term_of_frame(content_.view()));
-        if (!__atomic_compare_exchange_n(&term_, &known, made.get(), false, __ATOMIC_RELEASE, __ATOMIC_ACQUIRE))
-            return known->view();
-        return made.release()->view();
+        return as_value().view();
     }
-    operator value() const
+    std::string_view content() const
     {
-        value made;
-        check(put(&made), "making a term");
-        return made;
+        return as_value().content();
+    }
+    template <class T> int assign(const T &from)
+    {
+        return as_value().assign(from);
+    }
+    value *operator&()
+    {
+        return &as_value();
+    }
+    const value *operator&() const
+    {
+        return &as_value();
+    }
+    operator value &() &
+    {
+        return as_value();
+    }
+    // With volatile, a temporary cannot choose this conversion, whose reference would outlast it.
+    operator const value &() const volatile &
+    {
+        return const_cast<const method_message *>(this)->as_value();
+    }
+    operator value() &&
+    {
+        return detail::is_frame(current().view()) ? detail::term_of_frame(written_.view()) : std::move(current());
     }
 
   private:
     friend struct codec<method_message>;
     friend class detail::outgoing<method_message>;
 
+    // Returns the frame or the term that is the message.
+    value &current() const noexcept
+    {
+        value *known = __atomic_load_n(&term_, __ATOMIC_ACQUIRE); // pairs with the release in as_value
+        return known != nullptr ? *known : written_;
+    }
+    value &as_value() const
+    {
+        if (value &now = current(); !detail::is_frame(now.view()))
+            return now;
+        auto made = std::make_unique<value>(detail::term_of_frame(written_.view()));
+        value *known = nullptr;
+        if (!__atomic_compare_exchange_n(&term_, &known, made.get(), false, __ATOMIC_ACQ_REL, __ATOMIC_ACQUIRE))
+            return *known;
+        return *made.release();
+    }
     int put(mesh_buf *buf) const noexcept
     {
-        const term content = content_.view();
-        return detail::is_frame(content) ? mesh_cpp_put_frame_term(buf, content) : mesh_put_term(buf, content);
+        const term now = current().view();
+        return detail::is_frame(now) ? mesh_cpp_put_frame_term(buf, now) : codec<term>::put(buf, now);
     }
 
-    value content_;
-    mutable value *term_ = nullptr; // of a frame, once view has made it
+    mutable value written_;
+    mutable value *term_ = nullptr; // replaces a frame in written_
 };
 
 template <> struct codec<method_message> {
@@ -122,9 +162,9 @@ template <class M> class outgoing : public message_of<M>
 template <> class outgoing<method_message>
 {
   public:
-    outgoing(mesh_node *node, const method_message &from) noexcept : sent_(from.content_.view())
+    outgoing(mesh_node *node, const method_message &from) noexcept : sent_(message_of<value>(from.current()).view())
     {
-        if (is_frame(sent_) && !mesh_cpp_frame_fits(node, &from.content_)) {
+        if (is_frame(sent_) && !mesh_cpp_frame_fits(node, &from.written_)) {
             error_ = from.put(&term_);
             sent_ = term_.view();
         }
