@@ -285,7 +285,7 @@ template <class T, class = void> constexpr mesh_tables_fn declared_tables = null
 template <class T>
 constexpr bool declares_tables = !std::is_same_v<member<declared_tables<T>>, member<mesh_tables_fn{}>>;
 
-template <class T> bool has_typed_handlers(const mesh_module *module) noexcept; // in typed.hpp
+template <class T> class host; // in typed.hpp
 
 template <class T, bool Typed> constexpr mesh_module_details details_of_module() noexcept
 {
@@ -303,7 +303,7 @@ template <class T, bool Typed> constexpr mesh_module_details details_of_module()
     if constexpr (Typed)
         made.try_message = &try_message < T, is_detected<fields_of, T> && !is_detected < snapshot_of, T >> ;
     if constexpr (Typed)
-        made.takes_frames = &has_typed_handlers<T>;
+        made.takes_frames = &host<T>::takes_frames;
     return made;
 }
 

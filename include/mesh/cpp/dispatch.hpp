@@ -297,6 +297,7 @@ struct dispatcher {
         return hint != 0 && __atomic_load_n(&numbers[hint - 1], __ATOMIC_RELAXED) == number ? &methods[hint - 1]
                                                                                             : search_type(number);
     }
+    // The same without a hint. It adds the types of the methods that it passes.
     [[gnu::noinline]] const method *search_type(std::uint32_t number) const noexcept
     {
         for (std::size_t at = 0; at < count; at++) {

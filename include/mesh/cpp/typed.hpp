@@ -311,6 +311,14 @@ template <class T> class host
         return error != unserved ? error : take_term(&entries<host>::handle_info, raw, state, message);
     }
 
+    // Called at registration. A peer sends frames only of types that this program has, so it adds those of the methods.
+    static bool takes_frames(const mesh_module *module) noexcept
+    {
+        methods().search_type(0); // no type has this number
+        return module->handle_call == &take_call && module->handle_cast == &take_cast &&
+               module->handle_info == &take_info;
+    }
+
     static int save(mesh_process *raw, const void *state, mesh_buf *out) noexcept
     {
         const host &of = *std::launder(static_cast<const host *>(state));
@@ -399,12 +407,6 @@ template <class T> class host
     T object_ = T();
     rest unknown_;
 };
-
-template <class T> bool has_typed_handlers(const mesh_module *module) noexcept
-{
-    return module->handle_call == &host<T>::take_call && module->handle_cast == &host<T>::take_cast &&
-           module->handle_info == &host<T>::take_info;
-}
 
 template <class T> constexpr bool has_saved_data() noexcept
 {

@@ -9,6 +9,7 @@
 #include "unit/node/api/cpp/check.hpp"
 
 extern "C" mesh_module relay_module;
+extern "C" std::uint32_t frame_lookup(mesh_bytes signature); // of base/term/frame/frame.h, which is not C++
 
 namespace
 {
@@ -322,6 +323,25 @@ void c_and_cpp_send_the_same_frame(bool takes_frames)
     mesh_test_end();
 }
 
+// Nothing in this program sends its method.
+struct recluse {
+    double halve(double given)
+    {
+        return given / 2;
+    }
+};
+MESH_METHODS(recluse, halve);
+
+// A node answers a peer's question only for a type that it has.
+void a_node_that_only_serves_has_the_types()
+{
+    mesh_test_begin(1);
+    mesh::node node(quiet(0));
+    node.add<recluse>("Recluse");
+    CHECK(frame_lookup(mesh_str("'halve'(d)d")) != 0);
+    mesh_test_end();
+}
+
 // ---- The result of message_for ----
 
 mesh::term view_of(const mesh::value &given)
@@ -386,6 +406,7 @@ int main()
 {
     c_and_cpp_send_the_same_frame(true);
     c_and_cpp_send_the_same_frame(false);
+    a_node_that_only_serves_has_the_types();
     a_message_is_used_like_a_value();
     for (int seed = 1; seed <= rounds_of(9, 2000) && failures == 0; seed++)
         run(static_cast<std::uint64_t>(seed));
