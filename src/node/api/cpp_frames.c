@@ -9,10 +9,8 @@
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "base/term/frame/frame.h"
-#include "base/term/frame/signature.h"
 #include "base/term/local_buf.h"
 #include "base/util/hot_path.h"
-#include "base/util/minmax.h"
 #include "node/api/check.h"
 #include "node/core/node.h"
 
@@ -44,22 +42,9 @@ static ON_PATH mesh_term cpp_frames_view(const mesh_buf *frame)
     return (mesh_term){frame->data, frame->len, MESH_TERM_SOUND};
 }
 
-/* Whether the type alone shows that a frame of this part fits. */
-static ON_PATH bool cpp_frames_is_short(const struct frame_part *part, size_t len, const struct runtime *rt)
-{
-    return part->base + (uint64_t)part->ratio * len <= min_u64(rt->options.max_message, MESH_TERM_MAX_ELEMENTS);
-}
-
-static OFF_PATH bool cpp_frames_long_fits(const mesh_buf *frame, const struct runtime *rt)
-{
-    return frame_fits(cpp_frames_view(frame), rt->options.max_message);
-}
-
 bool mesh_cpp_frame_fits(const mesh_node *node, const mesh_buf *frame)
 {
-    const struct frame_type *type = frame_type_at(frame_number(cpp_frames_view(frame)));
-    return is_live(node) && (cpp_frames_is_short(&type->arguments, frame->len, &node->runtime) ||
-                             cpp_frames_long_fits(frame, &node->runtime));
+    return is_live(node) && frame_fits(cpp_frames_view(frame), node->runtime.options.max_message);
 }
 
 /* An element takes at least one byte, so a short term is within the limits of a message. */
@@ -79,10 +64,8 @@ mesh_term mesh_cpp_message_term(const mesh_process *self)
     return message_term(self->coroutine->current);
 }
 
-static OFF_PATH int cpp_frames_reply_long(mesh_from call, const mesh_buf *result)
+static OFF_PATH int cpp_frames_reply_with_term(mesh_from call, const mesh_buf *result)
 {
-    if (cpp_frames_long_fits(result, message_runtime(call.call)))
-        return mesh_reply(call, cpp_frames_view(result));
     LOCAL_BUF(term);
     const int rc = mesh_cpp_put_frame_term(&term, cpp_frames_view(result));
     return rc ? rc : mesh_reply(call, mesh_buf_term(&term));
@@ -91,7 +74,7 @@ static OFF_PATH int cpp_frames_reply_long(mesh_from call, const mesh_buf *result
 int mesh_cpp_reply_with_frame(mesh_from call, const mesh_buf *result)
 {
     const mesh_term frame = cpp_frames_view(result);
-    return cpp_frames_is_short(&frame_type_at(frame_number(frame))->result, frame.len, message_runtime(call.call))
+    return frame_fits(frame, message_runtime(call.call)->options.max_message)
                ? mesh_reply(call, frame)
-               : cpp_frames_reply_long(call, result);
+               : cpp_frames_reply_with_term(call, result);
 }

@@ -99,8 +99,8 @@ mesh_bytes frame_method_name(uint32_t number);
  * must ask this, and otherwise send the term. It takes constant time unless the frame is large. */
 bool frame_fits(mesh_term frame, size_t max_bytes);
 
-/* Returns a length up to which every frame with this head fits max_bytes. It may be 0. */
-size_t frame_fitting_length(uint32_t head, size_t max_bytes);
+/* Whether every frame with this head and length fits max_bytes. It takes constant time. */
+bool frame_surely_fits(uint32_t head, size_t len, size_t max_bytes);
 
 /* Whether untrusted bytes, which follow a head of an existing type, complete a valid frame that fits max_bytes. */
 bool frame_check(uint32_t head, mesh_bytes values, size_t max_bytes);

@@ -45,7 +45,7 @@ struct native_part {
     uint32_t size;               /* of the object, up to the end of its last value */
     uint32_t flat_limit;         /* if flat, the least max_bytes that its frames fit; otherwise UINT32_MAX */
     uint32_t fixed_bytes;        /* of its values in a frame, without the content of strings, terms and arrays */
-    uint32_t base, ratio;        /* as in struct frame_part (signature.h) */
+    uint32_t base;               /* as in struct frame_part (signature.h) */
     bool is_short;               /* it has only numbers and bools, in 1 to NATIVE_SHORT_BYTES bytes */
     bool has_gaps;               /* the operations leave some bytes out, which a reader zeroes */
     bool has_lists;

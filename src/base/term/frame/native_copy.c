@@ -8,7 +8,6 @@
 #include "base/term/frame/native.h"
 #include "base/term/nil.h"
 #include "base/util/bytes.h"
-#include "base/util/minmax.h"
 
 /* The most that one read allocates for lists. It is below the limit for terms, whose reader reports the error. */
 enum { NATIVE_LISTS_MAX_BYTES = MESH_BUF_MAX_BYTES / 4 };
@@ -121,8 +120,7 @@ bool native_write(const struct native_part *part, uint32_t head, const void *obj
     uint8_t *end = native_put_count(out->data, head); /* every buffer has room for that */
     end = part->ops != NULL ? native_put_object(part->ops, part->fixed_bytes, object, out, end) : NULL;
     const size_t len = end != NULL ? (size_t)(end - out->data) : 0;
-    const bool fits = end != NULL && (part->base + part->ratio * len <= min_u64(max_bytes, MESH_TERM_MAX_ELEMENTS) ||
-                                      frame_fits((mesh_term){out->data, len, NULL}, max_bytes));
+    const bool fits = end != NULL && frame_fits((mesh_term){out->data, len, NULL}, max_bytes);
     out->sound = out->len = fits ? len : 0;
     return fits;
 }

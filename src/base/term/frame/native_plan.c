@@ -253,7 +253,6 @@ static void native_finish(struct native_part *part, const struct native_op *ops,
     const uint64_t limit = (uint64_t)FRAME_HEAD_BYTES + part->size + type->base;
     part->ops = ops;
     part->base = type->base;
-    part->ratio = type->ratio;
     part->flat_limit = native_is_flat(part) && limit <= MESH_TERM_MAX_ELEMENTS ? (uint32_t)limit : UINT32_MAX;
 }
 

@@ -17,7 +17,7 @@
 
 enum { FRAME_LOOSE_ROOM_BYTES = 16384 }; /* a term for which the type's ratio would reserve more is measured */
 
-static const struct frame_part *frame_part_for(uint32_t head)
+static ON_PATH const struct frame_part *frame_part_for(uint32_t head)
 {
     const struct frame_type *type = frame_type_at(head >> 8);
     return (uint8_t)head == FRAME_TAG_RESULT ? &type->result : &type->arguments;
@@ -125,22 +125,25 @@ static bool frame_scan_all(struct frame_scan *s, uint32_t head, size_t max_bytes
     const size_t len = FRAME_HEAD_BYTES + s->rest.len;
     const struct frame_step *steps = frame_part_for(head)->steps;
     return len <= max_bytes && steps != NULL && frame_scan_steps(s, steps) && s->rest.len == 0 &&
-           (len <= frame_fitting_length(head, max_bytes) ||
+           (frame_surely_fits(head, len, max_bytes) ||
             (s->term_bytes <= max_bytes && s->term_bytes - s->binary_bytes <= MESH_TERM_MAX_ELEMENTS));
 }
 
-size_t frame_fitting_length(uint32_t head, size_t max_bytes)
+ON_PATH bool frame_surely_fits(uint32_t head, size_t len, size_t max_bytes)
 {
     const struct frame_part *part = frame_part_for(head);
-    const size_t most = min_u64(max_bytes, MESH_TERM_MAX_ELEMENTS);
-    return most > part->base ? (uint32_t)(most - part->base) / part->ratio : 0;
+    return part->base + (uint64_t)part->ratio * len <= min_u64(max_bytes, MESH_TERM_MAX_ELEMENTS);
 }
 
-bool frame_fits(mesh_term frame, size_t max_bytes)
+static OFF_PATH bool frame_long_fits(uint32_t head, mesh_bytes values, size_t max_bytes)
+{
+    return frame_scan_all(&(struct frame_scan){.rest = values, .is_trusted = true}, head, max_bytes);
+}
+
+ON_PATH bool frame_fits(mesh_term frame, size_t max_bytes)
 {
     const uint32_t head = load_le32(frame.data);
-    return frame.len <= frame_fitting_length(head, max_bytes) ||
-           frame_scan_all(&(struct frame_scan){.rest = frame_values_of(frame), .is_trusted = true}, head, max_bytes);
+    return frame_surely_fits(head, frame.len, max_bytes) || frame_long_fits(head, frame_values_of(frame), max_bytes);
 }
 
 static OFF_PATH bool frame_check_steps(uint32_t head, mesh_bytes values, size_t max_bytes)

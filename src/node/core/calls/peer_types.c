@@ -34,7 +34,7 @@ ON_PATH uint32_t peer_types_head(const struct node_link *link, mesh_term frame)
     if (entry < PEER_TYPES_KNOWN)
         return 0;
     const uint32_t max_bytes = atomic_load_explicit(&types->max_bytes, memory_order_relaxed);
-    if (__builtin_expect(max_bytes != 0, 0) && frame.len > frame_fitting_length(load_le32(frame.data), max_bytes))
+    if (__builtin_expect(max_bytes != 0, 0) && !frame_surely_fits(load_le32(frame.data), frame.len, max_bytes))
         return 0;
     return frame_head(frame.data[0], entry - PEER_TYPES_KNOWN);
 }
