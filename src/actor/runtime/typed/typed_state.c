@@ -61,7 +61,8 @@ static ON_PATH void typed_state_settle(mesh_process *self, const struct module *
         const_methods_settle(self, state);
 }
 
-void typed_state_begin(mesh_process *self, void *state, const mesh_term *argument)
+/* This and typed_state_end enclose a callback that may change the state. */
+static void typed_state_begin(mesh_process *self, void *state, const mesh_term *argument)
 {
     const struct module *module = actor_module(self->actor);
     typed_state_settle(self, module, state);
@@ -107,7 +108,7 @@ static ON_PATH int typed_state_copy(mesh_process *self, void *state, mesh_bytes 
     return error == MESH_OK && dangling == NULL ? rc : typed_state_fail_copy(self, error, dangling, rc);
 }
 
-int typed_state_end(mesh_process *self, void *state, mesh_bytes dead, int rc)
+static int typed_state_end(mesh_process *self, void *state, mesh_bytes dead, int rc)
 {
     typed_state_end_reading(self, state);
     return typed_state_copy(self, state, dead, rc);

@@ -24,19 +24,16 @@ void typed_state_wrap(mesh_module *ops);
 /* Returns the block that holds a state's copied values, or NULL. */
 const struct kept_block *typed_state_block(const struct module *module, void *state);
 
-/* Call these around a callback that may change the state. typed_state_end copies what the state points to (kept.h),
- * and returns the callback's result rc, or an error that fails its message. dead: from pointers_dead_stack. */
-void typed_state_begin(mesh_process *self, void *state, const mesh_term *argument);
-int typed_state_end(mesh_process *self, void *state, mesh_bytes dead, int rc);
-
-/* These take the place of the two above around a typed method, and apply the rules of const_methods.h. `method` is a
- * row of the module's table. The first may replace the arguments in the frame with copies. Encode or copy the result
- * before the second, which may replace the block, and reply after it. A module with is_plain may skip both. */
+/* Call these around a typed method, which is a row of the module's table. A module with is_plain may skip both.
+ *
+ * The first may replace the arguments in the frame with copies. The second copies what the state points to (kept.h),
+ * unless const_methods.h spares it that, and may replace the block: encode or copy the result before it, and reply
+ * after it. It returns the method's result rc, or an error that fails its message. dead: from pointers_dead_stack. */
 void typed_state_begin_method(mesh_process *self, void *state, const mesh_method *method, mesh_frame_ *frame,
                               const mesh_term *argument);
 int typed_state_end_method(mesh_process *self, void *state, const mesh_method *method, mesh_bytes dead, int rc);
 
-/* Run the module's own handlers between typed_state_begin and typed_state_end. */
+/* Run the module's own handlers in the same way. */
 int typed_state_handle_call(mesh_process *self, void *state, mesh_from from, mesh_term message);
 int typed_state_handle_cast(mesh_process *self, void *state, mesh_term message);
 int typed_state_handle_info(mesh_process *self, void *state, mesh_term message);
