@@ -7,9 +7,10 @@
 
 #include "base/util/alloc.h"
 #include "base/util/hot_path.h"
+#include "base/util/os/os_clock.h"
 #include "base/util/threads/barrier.h"
 
-enum { RUNQ_MIN_CAPACITY = 64 };
+enum { RUNQ_MIN_CAPACITY = 64, RUNQ_DRAIN_NS = 20000000 };
 
 static ON_PATH struct work *runq_entry(const struct runq_ring *ring, uint32_t index)
 {
@@ -83,29 +84,34 @@ ON_PATH void runq_lock_own(struct runq *q)
         runq_set_access(q, RUNQ_PRIVATE);
 }
 
+/* Takes the place of a barrier that the system refuses, as a seccomp filter may from any moment on. A core publishes a
+ * store within microseconds, and at the latest at its next interrupt. So after this wait, the owner's `entered` is
+ * visible, or the owner has seen the request. The queue then stays shared, so it waits only once. */
+static OFF_PATH void runq_await_stores(struct runq *q)
+{
+    q->theft_turns = 0;
+    for (const uint64_t until_ns = os_now_ns() + RUNQ_DRAIN_NS; os_now_ns() < until_ns;)
+        os_sleep_ns(RUNQ_DRAIN_NS / 4);
+}
+
 /* Takes a queue that is not shared from its owner. The caller has the lock. */
-static OFF_PATH bool runq_seize(struct runq *q)
+static OFF_PATH void runq_seize(struct runq *q)
 {
     runq_set_access(q, RUNQ_ASKED);
     perturb();
-    if (!barrier_everywhere()) {
-        q->theft_turns = 0;
-        return false;
-    }
+    if (!barrier_everywhere())
+        runq_await_stores(q);
     while (atomic_load_explicit(&q->entered, memory_order_acquire))
         sched_yield();
     runq_become_shared(q);
-    return true;
 }
 
-bool runq_lock(struct runq *q)
+void runq_lock(struct runq *q)
 {
     runq_take_lock(q);
     q->shared_turns = q->theft_turns;
-    if (runq_access_of(q) == RUNQ_SHARED || runq_seize(q))
-        return true;
-    runq_unlock(q);
-    return false;
+    if (runq_access_of(q) != RUNQ_SHARED)
+        runq_seize(q);
 }
 
 void runq_allow_private(struct runq *q, uint32_t theft_turns)
@@ -215,8 +221,9 @@ ON_PATH bool runq_take_held(struct runq *q, struct work *work)
 uint32_t runq_steal(struct runq *q, struct work *work, uint32_t max)
 {
     uint32_t count = 0;
-    if (max == 0 || !runq_lock(q))
+    if (max == 0)
         return 0;
+    runq_lock(q);
     while (count < max && runq_length(&q->fifo) > 0)
         work[count++] = runq_dequeue(q, true);
     runq_unlock(q);

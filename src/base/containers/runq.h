@@ -119,9 +119,9 @@ void runq_push(struct runq *q, struct work work);
 /* Dequeues up to max of the oldest entries into work, and returns their number. */
 uint32_t runq_steal(struct runq *q, struct work *work, uint32_t max);
 
-/* Holds the queue until runq_unlock. Returns false if the system refuses the barrier that a private queue needs. The
- * queue is then shared from its owner's next operation on. */
-bool runq_lock(struct runq *q);
+/* Holds the queue until runq_unlock. If the system refuses the barrier that a private queue needs, that takes 20 ms,
+ * and the queue stays shared from then on. */
+void runq_lock(struct runq *q);
 
 static inline void runq_unlock(struct runq *q)
 {

@@ -306,10 +306,11 @@ uint32_t worker_inspect_queue(struct worker *w, uint32_t at, uint32_t step, stru
 {
     struct runq *q = &w->queue;
     uint32_t n = 0;
-    if (runq_count(q) == 0 || !runq_lock(q)) {
+    if (runq_count(q) == 0) {
         *end = true;
         return 0;
     }
+    runq_lock(q);
     const uint32_t in_fifo = runq_length(&q->fifo), count = in_fifo + runq_length(&q->descendants);
     for (uint32_t looked = 0; looked < max && at < count; looked++, at += step) {
         struct actor *a = at < in_fifo ? runq_actor_at(&q->fifo, at) : runq_actor_at(&q->descendants, at - in_fifo);

@@ -167,3 +167,19 @@ TEST(a_private_queue_is_quiet_only_after_it_was_unused)
     assert_true(runq_is_quiet(&q));
     runq_fini(&q);
 }
+
+/* This program has not called barrier_register, so the system refuses the barrier, as after a late seccomp filter. */
+TEST(a_refused_barrier_prevents_no_theft_and_keeps_the_queue_shared)
+{
+    struct runq q = {0};
+    struct work work;
+    runq_allow_private(&q, 1);
+    push_own(&q, 0);
+    take(&q, 0);
+    assert_true(make_private(&q));
+    push_own(&q, 1);
+    assert_int_equal(runq_steal(&q, &work, 1), 1);
+    assert_ptr_equal(work.task, &things[1]);
+    assert_false(make_private(&q));
+    runq_fini(&q);
+}
