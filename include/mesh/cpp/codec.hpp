@@ -501,6 +501,8 @@ template <class T, class As> struct codec_by {
     }
 };
 
+class method_message; // it converts itself to a value
+
 // A term encoded from a C++ value, in a buffer that it owns. Handlers return it, and requests can carry it.
 class value : public buffer
 {
@@ -510,7 +512,8 @@ class value : public buffer
 
     // Encodes a C++ value. Throws mesh::error with MESH_EINVAL if no term can represent it (an atom over 255
     // characters), MESH_ETOOBIG or MESH_ENOMEM.
-    template <class T, class = std::enable_if_t<is_writable<T> && !std::is_base_of_v<value, std::decay_t<T>>>>
+    template <class T, class = std::enable_if_t<is_writable<T> && !std::is_base_of_v<value, std::decay_t<T>> &&
+                                                !std::is_same_v<T, method_message>>>
     value(const T &from)
     {
         check(assign(from), "making a term");

@@ -96,12 +96,9 @@ class method_message
     {
         return &as_value();
     }
-    operator value &() &
-    {
-        return as_value();
-    }
-    // With volatile, a temporary cannot choose this conversion, whose reference would outlast it.
-    operator const value &() const volatile &
+    // With volatile, a temporary cannot choose this conversion, whose reference would outlast it. gcc follows that rule
+    // only for a template.
+    template <class T, class = std::enable_if_t<std::is_base_of_v<T, value>>> operator T &() const volatile &
     {
         return const_cast<const method_message *>(this)->as_value();
     }
