@@ -56,27 +56,46 @@ static size_t kept_open_array(const struct layout_slot *slot, const char *owner,
 /* ---- The quick pass ----
  *
  * Most states have only strings and short lists of flat elements, and most handlers leave at most a few *strays*, which
- * are values outside the block. The quick pass lists those without a call. At anything else, a walk starts over. */
+ * are values outside the block. The quick pass lists those. At anything else, a walk starts over. */
 
-enum { KEPT_STRAYS_MAX = 8 };
+enum {
+    KEPT_STRAYS_MAX = 8,
+    KEPT_PASS_ELEMENTS_MAX = 8 * KEPT_SHRINK_EVERY, /* kept_may_shrink needs the walk's count of a longer list */
+};
 
 struct kept_stray {
     const mesh_field *row;
     void *at;
 };
 
-/* Lists the strays among the values from `at` to `end`, which differ. Returns the end of the list, or NULL if full. */
-static ON_PATH struct kept_stray *kept_pass_values(const mesh_field *row, char *at, const char *end, size_t stride,
-                                                   mesh_bytes strings, struct kept_stray *next,
-                                                   const struct kept_stray *full)
+/* Lists a value if it is a stray. Returns the end of the list, or NULL if that is full. */
+static ON_PATH struct kept_stray *kept_pass_value(const mesh_field *row, char *at, mesh_bytes strings,
+                                                  struct kept_stray *next, const struct kept_stray *full)
 {
-    do {
-        if (__builtin_expect(fields_is_within(strings, *(const void **)(void *)at), 1))
-            continue;
-        if (next == full)
+    if (__builtin_expect(fields_is_within(strings, *(const void **)(void *)at), 1))
+        return next;
+    if (next == full)
+        return NULL;
+    *next = (struct kept_stray){row, at};
+    return next + 1;
+}
+
+/* The same for `count` values that are `stride` bytes apart. Long runs are tested in groups, and others in pairs. */
+static ON_PATH struct kept_stray *kept_pass_run(const mesh_field *row, char *at, size_t count, size_t stride,
+                                                mesh_bytes strings, struct kept_stray *next,
+                                                const struct kept_stray *full)
+{
+    const char *end = at + count * stride;
+    if (count >= LAYOUT_GROUP) {
+        at += layout_count_within(at, count, stride, strings) * stride;
+        if (at + LAYOUT_GROUP * stride < end) /* a stray before the last elements: the walk resumes its groups */
             return NULL;
-        *next++ = (struct kept_stray){row, at};
-    } while ((at += stride) != end);
+    }
+    while (at + stride < end && fields_is_within(strings, *(const void **)(void *)at) &&
+           fields_is_within(strings, *(const void **)(void *)(at + stride)))
+        at += 2 * stride;
+    for (; at != end && next != NULL; at += stride)
+        next = kept_pass_value(row, at, strings, next, full);
     return next;
 }
 
@@ -101,20 +120,19 @@ static OFF_PATH struct kept_stray *kept_pass(const struct kept_block *b, const s
         char *at = state + slot->offset;
         const struct fields_list *list = (const void *)at;
         if (slot->kind == LAYOUT_VALUE) {
-            next = kept_pass_values(slot->row, at, at + 1, 1, strings, next, strays + KEPT_STRAYS_MAX);
+            next = kept_pass_value(slot->row, at, strings, next, strays + KEPT_STRAYS_MAX);
             continue;
         }
         if (!slot->is_flat || !kept_is_settled(b, list))
             return NULL;
         if (slot->elements == NULL || list->count == 0)
             continue;
-        if (list->count >= LAYOUT_GROUP)
+        if (list->count > KEPT_PASS_ELEMENTS_MAX)
             return NULL;
         const struct layout_slot *value = slot->elements->slots + slot->elements->count;
         do {
             at = (char *)list->items + (--value)->offset;
-            next = kept_pass_values(value->row, at, at + list->count * slot->row->size, slot->row->size, strings, next,
-                                    strays + KEPT_STRAYS_MAX);
+            next = kept_pass_run(value->row, at, list->count, slot->row->size, strings, next, strays + KEPT_STRAYS_MAX);
         } while (next != NULL && value != slot->elements->slots);
     } while (next != NULL && ++slot != last);
     return next;
