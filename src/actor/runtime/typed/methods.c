@@ -46,7 +46,7 @@ struct methods_call {
     const mesh_cpp_client_call *client; /* NULL unless the message is a live client's call */
 };
 
-/* The memory of a method's arguments and result. It belongs to a caller of methods_run, and so is no dead stack. */
+/* The memory of a method's arguments and result. It lies above the stack pointer of methods_run, so it is not dead. */
 struct methods_space {
     union {
         mesh_frame_ head;
@@ -140,8 +140,8 @@ static void methods_check_mark(const struct methods_call *call, const mesh_field
 }
 
 /* Sets *reply to a result that is not void, as a frame or a term. That may lie in `space`. */
-static int methods_write_result(const struct methods_call *call, const struct method_entry *entry, void *result,
-                                mesh_buf *space, mesh_term *reply)
+static ON_PATH int methods_write_result(const struct methods_call *call, const struct method_entry *entry, void *result,
+                                        mesh_buf *space, mesh_term *reply)
 {
     const mesh_field *row = &entry->type->result;
     struct fields_fault fault;
@@ -208,39 +208,56 @@ static ON_PATH int methods_serve_unchecked(mesh_process *self, void *state, cons
     return __builtin_expect(rc == MESH_OK && self->coroutine->scratch == NULL, 1) ? rc : methods_outcome(self, rc);
 }
 
-/* Unless `space` is NULL, sets *reply to the result before the state is copied. It must not be inlined, since the
- * caller's variables would count as dead stack. */
-static OFF_PATH int methods_serve_checked(const struct methods_call *call, const struct method_entry *entry,
-                                          mesh_frame_ *frame, const void *arguments, mesh_buf *space, mesh_term *reply)
+/* Returns the stack pointer of its caller: a frame's address is that of its saved frame pointer and return address. */
+static OFF_PATH const void *methods_stack_pointer(void)
 {
-    struct coroutine *c = call->self->coroutine;
+    return (const void *const *)__builtin_frame_address(0) + 2;
+}
+
+/* Checks the pointers of a result. Most need only the test of its plan. */
+static ON_PATH int methods_check_result(struct coroutine *c, const struct method_entry *entry, void *result,
+                                        mesh_bytes dead)
+{
+    const struct scratch *s = c->scratch;
+    const bool has_views = s != NULL && (s->tracks_views || s->rows.rings != NULL);
+    return has_views || native_may_point_into(&entry->plan.result, result, dead)
+               ? pointers_check_result(c, &entry->type->result, result, dead)
+               : MESH_OK;
+}
+
+/* Unless `space` is NULL, sets *reply to the result before the state is copied. */
+static ON_PATH int methods_serve_checked(const struct methods_call *call, const struct method_entry *entry,
+                                         mesh_frame_ *frame, const void *arguments, mesh_buf *space, mesh_term *reply)
+{
+    mesh_process *self = call->self;
+    struct coroutine *c = self->coroutine;
+    void *state = call->state;
     const mesh_field *row = &entry->type->result;
-    const mesh_bytes dead = pointers_dead_stack(c, __builtin_frame_address(0));
-    const bool is_marked = methods_may_mark(call, row);
+    const bool is_marked = __builtin_expect(methods_may_mark(call, row), 0);
     if (is_marked)
         memset(frame->result, METHODS_UNSET, row->size);
-    typed_state_begin_method(call->self, call->state, entry->method, frame, &call->message);
-    int rc = entry->serve(call->self, call->state, arguments, frame->result);
+    typed_state_begin_method(self, state, entry->method, frame, &call->message);
+    int rc = entry->serve(self, state, arguments, frame->result);
+    const mesh_bytes dead = pointers_dead_stack(c, methods_stack_pointer());
     if (rc != MESH_OK || c->scratch != NULL)
-        rc = methods_outcome(call->self, rc);
+        rc = methods_outcome(self, rc);
     if (rc == MESH_OK && is_marked)
         methods_check_mark(call, row, frame->result);
     if (rc == MESH_OK && space != NULL && entry->result_has_pointers)
-        rc = pointers_check_result(c, row, frame->result, dead);
+        rc = methods_check_result(c, entry, frame->result, dead);
     if (rc == MESH_OK && space != NULL)
         rc = methods_write_result(call, entry, frame->result, space, reply);
-    return typed_state_end_method(call->self, call->state, entry->method, dead, rc);
+    return typed_state_end_method(self, state, entry->method, dead, rc);
 }
 
 /* The arguments follow the frame, unless they are flat. */
-static int methods_run(const struct methods_call *call, const struct method_entry *entry, mesh_frame_ *frame,
-                       const void *arguments)
+static ON_PATH int methods_run(const struct methods_call *call, const struct method_entry *entry, mesh_frame_ *frame,
+                               const void *arguments)
 {
+    const mesh_from *from = call->from;
     const bool is_checked = !actor_module(call->self->actor)->is_plain || entry->result_has_pointers;
-    const bool is_short =
-        call->from != NULL && call->client == NULL && methods_has_short_reply(entry, call->message.data[0]);
-    const bool writes_early =
-        is_checked && call->from != NULL && !is_short && entry->type->result.kind != MESH_FIELD_END_;
+    const bool is_short = from != NULL && call->client == NULL && methods_has_short_reply(entry, call->message.data[0]);
+    const bool writes_early = is_checked && from != NULL && !is_short && entry->type->result.kind != MESH_FIELD_END_;
     mesh_term reply = {0};
     LOCAL_BUF(space);
     const int rc = is_checked
@@ -248,7 +265,7 @@ static int methods_run(const struct methods_call *call, const struct method_entr
                        : methods_serve_unchecked(call->self, call->state, entry, arguments, frame->result);
     if (rc == MESH_EREFUSED || (rc == MESH_OK && writes_early))
         return methods_answer(call, rc, reply);
-    if (rc != MESH_OK || call->from == NULL || (is_short && methods_reply_short(*call->from, entry, frame->result)))
+    if (rc != MESH_OK || from == NULL || (is_short && methods_reply_short(*from, entry, frame->result)))
         return rc;
     return methods_reply(call, entry, frame->result);
 }
@@ -411,17 +428,23 @@ static ON_PATH const struct method_entry *methods_find(const mesh_process *self,
 }
 
 /* Runs the method of a frame. Returns METHODS_NONE if the message must be read as a term. */
-static OFF_PATH int methods_take_frame(const struct methods_call *call, const struct method_entry *entry)
+static ON_PATH int methods_take_frame(mesh_process *self, void *state, const mesh_from *from,
+                                      const struct method_entry *entry)
 {
+    const struct methods_call call = {self, state, from, methods_frame_of(self), NULL};
     const struct native_part *part = &entry->plan.arguments;
     struct methods_space space;
     const bool is_flat = native_is_flat(part);
-    mesh_frame_ *frame = methods_open(call->self, entry, is_flat ? 0 : part->size, &space);
-    if (is_flat)
-        return methods_run(call, entry, frame, call->message.data + FRAME_HEAD_BYTES);
-    const struct native_memory memory = {.arena = part->has_lists ? &scratch_of(call->self->coroutine)->memory : NULL};
-    return native_read(part, call->message, frame + 1, memory) ? methods_run(call, entry, frame, frame + 1)
-                                                               : METHODS_NONE;
+    mesh_frame_ *frame = methods_open(self, entry, is_flat ? 0 : part->size, &space);
+    const struct native_memory memory = {.arena = part->has_lists ? &scratch_of(self->coroutine)->memory : NULL};
+    if (!is_flat && !native_read(part, call.message, frame + 1, memory))
+        return METHODS_NONE;
+    return methods_run(&call, entry, frame, is_flat ? (const void *)(call.message.data + FRAME_HEAD_BYTES) : frame + 1);
+}
+
+static OFF_PATH int methods_take_call(mesh_process *self, void *state, mesh_from from, const struct method_entry *entry)
+{
+    return methods_take_frame(self, state, &from, entry);
 }
 
 /* Ends a direct method that has failed or refused, or whose reply is not the short one. */
@@ -434,13 +457,11 @@ static OFF_PATH int methods_end_direct(mesh_process *self, const mesh_from *from
                                  : rc;
 }
 
-/* Like methods_take_frame, and inline for a direct method. `from` is NULL unless the message is a call. */
-static ON_PATH int methods_try_frame(mesh_process *self, void *state, const mesh_from *from,
-                                     const struct method_entry *entry, const uint8_t *frame)
+/* Like methods_take_frame, for a direct method. `from` is NULL unless the message is a call. */
+static ON_PATH int methods_take_direct(mesh_process *self, void *state, const mesh_from *from,
+                                       const struct method_entry *entry, const uint8_t *frame)
 {
     struct methods_space space;
-    if (!entry->is_direct)
-        return methods_take_frame(&(struct methods_call){self, state, from, methods_frame_of(self), NULL}, entry);
     const void *arguments = frame + FRAME_HEAD_BYTES;
     if (!native_is_flat(&entry->plan.arguments)) {
         arguments = &space.arguments.head + 1;
@@ -459,14 +480,17 @@ static ON_PATH int methods_try_frame(mesh_process *self, void *state, const mesh
 int methods_handle_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
     const struct method_entry *entry = methods_find(self, message);
-    const int rc = entry != NULL ? methods_try_frame(self, state, &from, entry, message.data) : METHODS_NONE;
+    const int rc = entry == NULL      ? METHODS_NONE
+                   : entry->is_direct ? methods_take_direct(self, state, &from, entry, message.data)
+                                      : methods_take_call(self, state, from, entry);
     return __builtin_expect(rc != METHODS_NONE, 1) ? rc : methods_call_with_term(self, state, from, message);
 }
 
 /* Not inlined, so that methods_take_one_way has no memory on its stack to set up and protect. */
 static OFF_PATH int methods_take_with_memory(mesh_process *self, void *state, const struct method_entry *entry)
 {
-    const int rc = methods_try_frame(self, state, NULL, entry, methods_frame_of(self).data);
+    const int rc = entry->is_direct ? methods_take_direct(self, state, NULL, entry, methods_frame_of(self).data)
+                                    : methods_take_frame(self, state, NULL, entry);
     if (__builtin_expect(rc != METHODS_NONE, 1))
         return rc;
     return self->coroutine->current->kind == MESSAGE_CAST ? methods_cast_with_term(self, state, methods_frame_of(self))

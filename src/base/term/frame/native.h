@@ -108,6 +108,9 @@ static ON_PATH void native_read_short(const struct native_part *part, const uint
  * the term instead: the part has no frames, a value is invalid, the frame does not fit, or memory is short. */
 bool native_write(const struct native_part *part, uint32_t head, const void *object, size_t max_bytes, mesh_buf *out);
 
+/* Returns false if certainly no string, term or list of an object points into a range, which it does not read. */
+bool native_may_point_into(const struct native_part *part, const void *object, mesh_bytes range);
+
 /* The memory for the lists that native_read makes. With `copies`, it also gets the strings and terms, which otherwise
  * point into the frame. */
 struct native_memory {

@@ -5,12 +5,56 @@
 
 #include "base/containers/arena.h"
 #include "base/term/fields/fields.h"
+#include "base/term/fields/memory.h"
 #include "base/term/frame/native.h"
 #include "base/term/nil.h"
 #include "base/util/bytes.h"
 
 /* The most that one read allocates for lists. It is below the limit for terms, whose reader reports the error. */
 enum { NATIVE_LISTS_MAX_BYTES = MESH_BUF_MAX_BYTES / 4 };
+
+/* Finds the elements of an array or a list. Returns false if their count is invalid. */
+static ON_PATH bool native_open_array(const struct native_op *op, const uint8_t *object, const uint8_t **first,
+                                      uint64_t *count)
+{
+    *first = object + op->offset;
+    *count = op->row->capacity;
+    if (op->kind == NATIVE_LIST) {
+        const struct fields_list *list = (const void *)*first;
+        *first = list->items;
+        *count = list->count;
+        return *count <= (*first != NULL ? MESH_TERM_MAX_ELEMENTS : 0);
+    }
+    if (op->kind == NATIVE_COUNTED)
+        *count = fields_load(object + op->count_offset, op->row->count_size, op->row->count_kind == MESH_FIELD_INT_);
+    return *count <= op->row->capacity;
+}
+
+/* ---- Pointers ---- */
+
+/* Tests each operation on `count` objects, so that one without pointers costs the same for any number. */
+static bool native_run_may_point_into(const struct native_op *op, const uint8_t *objects, uint64_t count, size_t stride,
+                                      mesh_bytes range)
+{
+    for (; op->kind != NATIVE_END; op += op->span) {
+        for (uint64_t i = 0; op->kind >= NATIVE_TEXT && i < count; i++) {
+            const uint8_t *object = objects + i * stride, *first;
+            uint64_t elements;
+            if ((op->kind < NATIVE_FIXED || op->kind == NATIVE_LIST) &&
+                fields_is_within(range, *(const void *const *)(const void *)(object + op->offset)))
+                return true;
+            if (op->kind >= NATIVE_FIXED && (!native_open_array(op, object, &first, &elements) ||
+                                             native_run_may_point_into(op + 1, first, elements, op->size, range)))
+                return true;
+        }
+    }
+    return false;
+}
+
+bool native_may_point_into(const struct native_part *part, const void *object, mesh_bytes range)
+{
+    return part->ops == NULL || native_run_may_point_into(part->ops, object, 1, 0, range);
+}
 
 /* ---- Writing. The functions take the end of the frame, and return its new end, or NULL ---- */
 
@@ -95,17 +139,9 @@ static ON_PATH uint8_t *native_put_object(const struct native_op *op, size_t fix
 
 static OFF_PATH uint8_t *native_put_array(const struct native_op *op, const uint8_t *object, mesh_buf *out, uint8_t *to)
 {
-    const uint8_t *at = object + op->offset;
-    uint64_t count = op->row->capacity, most = count;
-    if (op->kind == NATIVE_LIST) {
-        const struct fields_list *list = (const void *)at;
-        at = list->items;
-        count = list->count;
-        most = at != NULL ? MESH_TERM_MAX_ELEMENTS : 0;
-    } else if (op->kind == NATIVE_COUNTED) {
-        count = fields_load(object + op->count_offset, op->row->count_size, op->row->count_kind == MESH_FIELD_INT_);
-    }
-    if (count > most)
+    const uint8_t *at;
+    uint64_t count;
+    if (!native_open_array(op, object, &at, &count))
         return NULL;
     to = native_reserve(out, op->kind != NATIVE_FIXED ? native_put_count(to, count) : to, count * op->fixed_bytes);
     if (op->is_flat)
