@@ -64,7 +64,7 @@ struct block *block_shorten(struct block *block, size_t len)
     return block;
 }
 
-struct block *block_take_from(mesh_buf *buf)
+ON_PATH struct block *block_take_from(mesh_buf *buf)
 {
     const bool is_copied = buf->data == buf->local || buf->len < buf->cap / 2;
     struct block *block = is_copied ? block_copy(buf->data, buf->len) : block_of_buf(buf);

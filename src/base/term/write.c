@@ -38,7 +38,7 @@ static OFF_PATH int term_write_grow(mesh_buf *buf, size_t more)
     if (!block)
         return MESH_ENOMEM;
     if (is_inline)
-        memcpy(block->bytes, buf->local, sizeof buf->local);
+        copy_bytes(block->bytes, buf->local, buf->len);
     buf->data = block->bytes;
     buf->cap = cap;
     return MESH_OK;

@@ -26,6 +26,7 @@
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
 #include "base/util/clock.h"
+#include "node/api/call.h"
 #include "node/api/check.h"
 #include "node/core/node.h"
 
@@ -215,16 +216,11 @@ static OFF_PATH bool api_actor_may_address(mesh_node *node, const char *name, co
     return false;
 }
 
-/* Sets *payload to the message of a call, which may lie in its frame or in `space`. Returns the error of the call. */
-static OFF_PATH int api_actor_write(mesh_node *node, const mesh_frame_ *frame, mesh_buf *space, mesh_term *payload)
+/* Writes the message of a call that has no frame. Returns the error of the call. */
+static OFF_PATH int api_actor_write_term(const mesh_frame_ *frame, mesh_buf *space)
 {
-    const struct native_plan *plan = native_plan_of(frame->method);
     struct fields_fault fault;
-    const bool is_frame = is_live(node) && !frame->is_unfit &&
-                          native_write(&plan->arguments, frame_head(FRAME_TAG_CALL, plan->number), frame + 1,
-                                       node->runtime.options.max_message, space);
-    const int rc = is_frame ? MESH_OK : method_write_message(frame, space, &fault);
-    *payload = mesh_buf_term(space);
+    const int rc = method_write_message(frame, space, &fault);
     return rc == MESH_OK ? rc
                          : diagnosis_explain("mesh_invoke", rc, "%s: %.40s%s%.80s", frame->method->name, fault.path,
                                              fault.path[0] != '\0' ? ": " : "", fault.text);
@@ -249,7 +245,7 @@ static ON_PATH int api_actor_finish(const mesh_frame_ *frame, const struct nativ
     return rc == MESH_OK ? api_actor_take_reply(frame, reply, is_kept) : rc;
 }
 
-int mesh_invoke_frame(mesh_node *node, const mesh_request *to, mesh_result *reply, mesh_frame_ *frame)
+PATH_ENTRY int mesh_invoke_frame(mesh_node *node, const mesh_request *to, mesh_result *reply, mesh_frame_ *frame)
 {
     const mesh_typed_method_ *method = frame->method;
     const struct native_plan *plan = native_plan_of(method);
@@ -257,20 +253,26 @@ int mesh_invoke_frame(mesh_node *node, const mesh_request *to, mesh_result *repl
     int rc;
     LOCAL_BUF(message);
     if (to == NULL || (method->result.kind >= MESH_FIELD_STRUCT_ && !plan->result.is_short && reply == NULL &&
-                       api_actor_lacks_memory(node, frame)))
+                       coroutine_here() == NULL && api_actor_lacks_memory(node, frame)))
         return check_reject_call(MESH_EINVAL, reply, 0, false);
     mesh_request request = *to;
-    if (is_live(node) && !frame->is_unfit && plan->arguments.flat_limit <= node->runtime.options.max_message) {
-        frame->head = frame_head(FRAME_TAG_CALL, plan->number);
+    const size_t max_bytes = is_live(node) && !frame->is_unfit ? node->runtime.options.max_message : 0;
+    const uint32_t head = frame_head(FRAME_TAG_CALL, plan->number);
+    if (plan->arguments.flat_limit <= max_bytes) {
+        frame->head = head;
         request.payload = native_in_place(&plan->arguments, frame + 1);
-    } else if ((rc = api_actor_write(node, frame, &message, &request.payload)) != MESH_OK) {
+    } else if (max_bytes > 0 && native_write(&plan->arguments, head, frame + 1, max_bytes, &message)) {
+        request.payload = (mesh_term){message.data, message.len, MESH_TERM_SOUND};
+    } else if ((rc = api_actor_write_term(frame, &message)) == MESH_OK) {
+        request.payload = mesh_buf_term(&message);
+    } else {
         return check_reject_call(rc, reply, 0, false);
     }
     if (request.module == NULL)
         request.module = method->module;
     else if (request.module != method->module && !api_actor_may_address(node, request.module, method))
         return check_reject_call(MESH_EINVAL, reply, 0, false);
-    rc = mesh_call(node, &request, result);
+    rc = api_call_run(node, &request, result);
     if (rc == MESH_OK)
         rc = api_actor_finish(frame, plan, result, reply != NULL);
     if (reply == NULL)

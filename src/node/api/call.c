@@ -28,6 +28,7 @@
 #include "base/term/nil.h"
 #include "base/util/hot_path.h"
 #include "net/distribution/codec/names.h"
+#include "node/api/call.h"
 #include "node/api/check.h"
 #include "node/core/node.h"
 #include "node/transport/services/services.h"
@@ -64,17 +65,20 @@ static OFF_PATH int api_call_public_error(const char *function, const mesh_reque
                              mesh_strerror(rc));
 }
 
-int mesh_call(mesh_node *node, const mesh_request *request, mesh_result *result)
+ON_PATH int api_call_run(mesh_node *node, const mesh_request *request, mesh_result *result)
 {
-    if (result == NULL)
-        return MESH_EINVAL;
     int rc = api_call_check_request(node, "mesh_call", request, result);
     if (rc != MESH_OK)
         return rc;
     result->fault_at = 0;
     result->fault_in_init_arg = false;
     rc = call_run_inline(&node->runtime, request, result);
-    return __builtin_expect(rc == MESH_OK, 1) ? MESH_OK : api_call_public_error(__func__, request, rc);
+    return __builtin_expect(rc == MESH_OK, 1) ? MESH_OK : api_call_public_error("mesh_call", request, rc);
+}
+
+int mesh_call(mesh_node *node, const mesh_request *request, mesh_result *result)
+{
+    return result != NULL ? api_call_run(node, request, result) : MESH_EINVAL;
 }
 
 void mesh_result_release(mesh_result *result)
@@ -145,7 +149,7 @@ static ON_PATH bool api_call_is_plain_cast(const mesh_node *node, const mesh_req
 static OFF_PATH PATH_ENTRY int api_call_cast_sound(mesh_node *node, const mesh_request *to, const char *module,
                                                    mesh_bytes body, bool waits)
 {
-    if (api_call_is_plain_cast(node, to, module, body.len) && cast_to_id_inline(&node->runtime, to, module, body))
+    if (api_call_is_plain_cast(node, to, module, body.len) && cast_to_id(&node->runtime, to, module, body, NULL))
         return MESH_OK;
     return api_call_cast_slow(node, to, module, (mesh_term){body.data, body.len, MESH_TERM_SOUND}, waits);
 }
@@ -183,7 +187,8 @@ int mesh_cast_wait(mesh_node *node, const mesh_request *request)
 }
 
 /* Casts the valid content of a buf that has outgrown its inline storage. The message takes over that memory. */
-static int api_call_cast_grown(mesh_node *node, const mesh_request *to, const char *module, mesh_buf *buf, bool waits)
+static OFF_PATH PATH_ENTRY int api_call_cast_grown(mesh_node *node, const mesh_request *to, const char *module,
+                                                   mesh_buf *buf, bool waits)
 {
     struct block *block =
         is_live(node) && api_call_is_plain_cast(node, to, module, buf->len) ? block_take_from(buf) : NULL;

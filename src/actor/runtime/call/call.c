@@ -62,7 +62,7 @@ static int call_set_chain(struct coroutine *c, struct message *m, uint64_t numbe
 }
 
 /* Marks the process as waiting, before the call is sent. Returns MESH_ESTOPPING if the process must end. */
-static int call_announce(struct worker *w, struct coroutine *c, struct message *m)
+static ON_PATH int call_announce(struct worker *w, struct coroutine *c, struct message *m)
 {
     struct actor *a = c->self.actor;
     uint64_t number = coroutine_next_number(w);

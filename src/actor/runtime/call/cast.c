@@ -46,7 +46,6 @@ static ON_PATH struct message *cast_make(struct runtime *rt, struct worker *w, c
         payload_set_short(&m->body, m->inline_body, (mesh_bytes){body->data, body->len});
         return m;
     }
-    m->is_bare = false;
     m->body = *body;
     if (body->block != NULL || payload_set_slow(&m->body, payload_value(body)) == MESH_OK)
         return m;
@@ -224,25 +223,27 @@ static OFF_PATH bool cast_on_any_thread(struct runtime *rt, const mesh_request *
     return is_sent;
 }
 
-OFF_PATH bool cast_to_id(struct runtime *rt, const mesh_request *to, const char *module, mesh_bytes body,
-                         struct block *block)
+static OFF_PATH bool cast_if_allowed(struct runtime *rt, const mesh_request *to, const char *module, mesh_bytes body,
+                                     struct block *block)
 {
     return cast_may_begin(rt) && cast_on_any_thread(rt, to, module, body, block);
 }
 
-ON_PATH bool cast_to_id_inline(struct runtime *rt, const mesh_request *to, const char *module, mesh_bytes body)
+ON_PATH bool cast_to_id(struct runtime *rt, const mesh_request *to, const char *module, mesh_bytes body,
+                        struct block *block)
 {
     struct thread_slot *thread = thread_slot_current();
     const struct coroutine *c = thread != NULL ? thread->running : NULL;
     if (__builtin_expect(c == NULL || c->self.runtime != rt || cast_is_restricted(c) || cast_is_obstructed(rt), 0))
-        return cast_to_id(rt, to, module, body, NULL);
+        return cast_if_allowed(rt, to, module, body, block);
     if (!thread_slot_enter_runtime(thread))
-        return cast_on_any_thread(rt, to, module, body, NULL);
+        return cast_on_any_thread(rt, to, module, body, block);
     struct worker *w = thread->worker;
     PATH_ASSUME(w != NULL);
-    struct cast cast = {.id = to->id, .kind = MESSAGE_CAST, .body = {body.data, body.len, NULL}};
+    struct cast cast = {.id = to->id, .kind = MESSAGE_CAST, .body = {body.data, body.len, block}};
     struct actor *a = cast_find_hint(rt, w, to, module, &cast.class);
-    const bool is_sent = a != NULL && (__builtin_expect(body.len <= MESSAGE_INLINE && actor_acquire_if_idle(a), 1)
+    const bool is_sent = a != NULL && (block != NULL ? cast_to_actor(rt, w, a, &cast)
+                                       : __builtin_expect(body.len <= MESSAGE_INLINE && actor_acquire_if_idle(a), 1)
                                            ? cast_to_idle(rt, w, a, &cast)
                                            : cast_to_hinted(w, a, cast.class, to, body));
     thread_slot_leave_runtime(thread);

@@ -19,11 +19,9 @@
 struct runtime;
 
 /* Casts to the capability and the id of a valid request, whose other fields it ignores. The body, here and below, is
- * not empty. If `block` is not NULL, it holds the body, and a sent message takes over the caller's reference. */
+ * not empty. If `block` is not NULL, it holds the body, and a sent message takes over the caller's reference. It is
+ * inlined, so it has few callers. */
 bool cast_to_id(struct runtime *rt, const mesh_request *to, const char *module, mesh_bytes body, struct block *block);
-
-/* Like cast_to_id without a block, but inlined for handlers and tasks. */
-bool cast_to_id_inline(struct runtime *rt, const mesh_request *to, const char *module, mesh_bytes body);
 
 /* Sends a MESSAGE_CAST or MESSAGE_INFO to the local process with this number, which may be 0. */
 bool cast_to_pid(struct runtime *rt, uint64_t number, enum message_kind kind, mesh_bytes body);

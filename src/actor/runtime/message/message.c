@@ -124,8 +124,18 @@ static bool message_is_really_bare(const struct message *m)
            (m->deadline_ns | m->from | m->ref) == 0 && m->error == 0 && m->chain_count == 0 && m->refs == 1;
 }
 
+static ON_PATH void message_drop_body(struct message *m)
+{
+    if (m->charged_bytes != 0)
+        backlog_refund(m->runtime, m->charged_bytes);
+    m->charged_bytes = 0;
+    payload_drop(&m->body);
+}
+
 ON_PATH void message_put_bare(struct message_pool *pool, struct message_cache *cache, struct message *m)
 {
+    if (m->body.block != NULL)
+        message_drop_body(m);
     assert(!CHECKED_BUILD || (m->is_bare && message_is_really_bare(m)));
     if (__builtin_expect(cache->count + 1 < CACHE_MAX, 1))
         message_keep(cache, m);
@@ -136,14 +146,11 @@ ON_PATH void message_put_bare(struct message_pool *pool, struct message_cache *c
 static OFF_PATH void message_put_slow(struct message_pool *pool, struct message_cache *cache, struct message *m)
 {
     if (message_has_references(m)) {
-        if (m->charged_bytes != 0)
-            backlog_refund(m->runtime, m->charged_bytes);
-        m->charged_bytes = 0;
+        message_drop_body(m);
         class_release(m->absent);
         m->absent = NULL;
         block_release(m->term);
         m->term = NULL;
-        payload_drop(&m->body);
         payload_drop(&m->init_arg);
         payload_drop(&m->reply);
     }

@@ -312,7 +312,7 @@ static ON_PATH bool message_has_references(const struct message *m)
 struct message *message_get(struct message_pool *pool, struct message_cache *cache);
 
 /* Like message_get, for a *bare* message: a cast or info of which only `kind`, `class_index`, `by_pid`, `pid` and an
- * inline body are set. Its sender must set all five. It stays bare when message_put_bare frees it, so it need not be
+ * body are set. Its sender must set all five. It stays bare when message_put_bare frees it, so it need not be
  * cleared for the next such use, and touches three cache lines instead of six. */
 struct message *message_get_bare(struct message_pool *pool, struct message_cache *cache);
 
