@@ -114,8 +114,8 @@ static int typed_state_end(mesh_process *self, void *state, mesh_bytes dead, int
     return typed_state_copy(self, state, dead, rc);
 }
 
-void typed_state_begin_method(mesh_process *self, void *state, const mesh_method *method, mesh_frame_ *frame,
-                              const mesh_term *argument)
+ON_PATH void typed_state_begin_method(mesh_process *self, void *state, const mesh_method *method, mesh_frame_ *frame,
+                                      const mesh_term *argument)
 {
     const struct module *module = actor_module(self->actor);
     const bool is_const = method_type_of(method)->is_const;
@@ -126,7 +126,7 @@ void typed_state_begin_method(mesh_process *self, void *state, const mesh_method
     typed_state_begin_reading(self, module, state, argument);
 }
 
-int typed_state_end_method(mesh_process *self, void *state, const mesh_method *method, mesh_bytes dead, int rc)
+ON_PATH int typed_state_end_method(mesh_process *self, void *state, const mesh_method *method, mesh_bytes dead, int rc)
 {
     const bool is_const = method_type_of(method)->is_const;
     typed_state_end_reading(self, state);
