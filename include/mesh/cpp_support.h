@@ -108,7 +108,7 @@ MESH_API bool mesh_cpp_frame_fits(const mesh_node *node, const mesh_buf *frame);
 /* Appends the term of a frame. Errors: those of mesh_buf_reserve. */
 MESH_API int mesh_cpp_put_frame_term(mesh_buf *buf, mesh_term frame);
 
-/* Returns the term of the frame that self is handling. It is valid until the handler returns. */
+/* Returns the term of the frame that self is handling, valid until the handler returns. Empty without memory. */
 MESH_API mesh_term mesh_cpp_message_term(const mesh_process *self);
 
 /* Like mesh_reply, for a call whose frame has the tag MESH_CPP_FRAME_CALL. */

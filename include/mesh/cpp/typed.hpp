@@ -204,16 +204,24 @@ constexpr int unserved = INT32_MIN;
     return error;
 }
 
+// Replaces the frame that a process is handling with its term. Returns false without memory.
+inline bool find_term(const mesh_process *raw, mesh_term &message) noexcept
+{
+    return !is_frame(message) || (message = mesh_cpp_message_term(raw)).len > 0;
+}
+
 // These run the handler of a term, with the term of any message. They keep that handler out of the path of frames.
 [[gnu::noinline]] inline int take_call_term(decltype(mesh_module::handle_call) handle, mesh_process *raw, void *state,
                                             mesh_from call, const mesh_term &message) noexcept
 {
-    return handle(raw, state, call, is_frame(message) ? mesh_cpp_message_term(raw) : message);
+    mesh_term given = message;
+    return find_term(raw, given) ? handle(raw, state, call, given) : int{MESH_ENOMEM};
 }
 [[gnu::noinline]] inline int take_term(decltype(mesh_module::handle_cast) handle, mesh_process *raw, void *state,
                                        const mesh_term &message) noexcept
 {
-    return handle(raw, state, is_frame(message) ? mesh_cpp_message_term(raw) : message);
+    mesh_term given = message;
+    return find_term(raw, given) ? handle(raw, state, given) : int{MESH_ENOMEM};
 }
 
 // The untyped module that hosts an object of the class T.

@@ -534,7 +534,9 @@ int output_cast(struct runtime *rt, struct worker *w, struct coroutine *c, const
         return MESH_EBUSY;
     }
     LOCAL_BUF(term);
-    const mesh_term payload = frame_as_term(request->payload, &term); /* the cast may be saved */
+    mesh_term payload = request->payload;
+    if (frame_to_term(&payload, &term) != MESH_OK) /* the cast may be saved */
+        return MESH_ENOMEM;
     const size_t bytes =
         sizeof(struct output_cast_copy) + module + capability + request->id.len + payload.len + request->init_arg.len;
     struct output_cast_copy *cast = malloc(bytes);

@@ -185,8 +185,9 @@ static int publish_to_peers(struct groups *g, uint64_t sender, const char *capab
     if (a->count > 0) {
         LOCAL_BUF(term);
         rc = service_put_pid(&g->service, &from, sender != 0 ? sender : PIDS_ANONYMOUS);
+        rc = rc ? rc : frame_to_term(&message, &term);
         rc = rc ? rc
-                : mesh_build(&body, "{:forward_to_local, ~b, ~t, ~a}", topic, frame_as_term(message, &term),
+                : mesh_build(&body, "{:forward_to_local, ~b, ~t, ~a}", topic, message,
                              mesh_str(GROUPS_PUBSUB)); /* Phoenix's default dispatcher */
     }
     struct control c = {.from = mesh_buf_term(&from), .message = mesh_buf_term(&body)};

@@ -274,7 +274,9 @@ static int remote_hook_call(void *context, struct worker *w, const struct call_s
     (void)w;
     int rc = to->pid != NULL ? mesh_put_pid(&name, to->pid) : mesh_put_atom(&name, to->name);
     struct call_server server = *to; /* m stays valid meanwhile, because the caller has not begun to wait */
-    server.message = m != NULL ? message_term(m) : frame_as_term(to->message, &term);
+    if (m != NULL)
+        server.message = payload_value(&m->body);
+    rc = rc ? rc : frame_to_term(&server.message, &term);
     if (rc != MESH_OK || m == NULL)
         return rc ? rc : remote_client_send_cast(f, &server, from, mesh_buf_term(&name));
     server.trace = tracing_of_message(m);
@@ -312,7 +314,7 @@ int remote_forward(struct remote *f, struct worker *w, mesh_bytes peer, const st
     if ((m->kind != MESSAGE_CALL && m->kind != MESSAGE_CAST) || m->once == MESSAGE_ONCE_POST)
         return MESH_EMOVED;
     LOCAL_BUF(request);
-    int rc = remote_put_forwarded(&request, r);
+    int rc = message_make_term(m) ? remote_put_forwarded(&request, r) : MESH_ENOMEM;
     if (rc != MESH_OK)
         return rc;
     const struct call_server to = {.node = peer, .message = mesh_buf_term(&request)};

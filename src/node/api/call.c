@@ -93,8 +93,8 @@ static int api_call_commit_and_cast(struct runtime *rt, struct step *s, const me
     struct class *class;
     LOCAL_BUF(term);
     mesh_request with_term = *given, *request = &with_term;
-    request->payload = frame_as_term(given->payload, &term); /* the cast may be saved */
-    int rc = runtime_class(rt, NULL, request->module, request->capability, &class);
+    int rc = frame_to_term(&request->payload, &term); /* the cast may be saved */
+    rc = rc ? rc : runtime_class(rt, NULL, request->module, request->capability, &class);
     if (rc != MESH_OK)
         return rc;
     const bool may_save = s->gate->runtime == rt && actor_is_typed(s->coroutine->self.actor);

@@ -61,7 +61,8 @@ int mesh_cpp_put_frame_term(mesh_buf *buf, mesh_term frame)
 
 mesh_term mesh_cpp_message_term(const mesh_process *self)
 {
-    return message_term(self->coroutine->current);
+    struct message *m = self->coroutine->current;
+    return message_make_term(m) ? message_term(m) : (mesh_term){0};
 }
 
 static OFF_PATH int cpp_frames_reply_with_term(mesh_from call, const mesh_buf *result)

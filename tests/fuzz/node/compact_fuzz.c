@@ -64,9 +64,8 @@ static void check_frame(const uint8_t *data, size_t size)
     if (answers != (e.op == ENVELOPE_REPLY ? e.number : 0) || head_len + e.payload.len + e.value.len != size ||
         (e.left_ms <= ENVELOPE_LEFT_MAX_MS && memcmp(again, data, head_len) != 0))
         abort();
-    e.payload = frame_as_term(e.payload, &space);
-    e.value = frame_as_term(e.value, &space); /* only one of the two is set */
-    if (envelope_write(&e, &encoded) != MESH_OK ||
+    if (frame_to_term(e.op == ENVELOPE_REPLY ? &e.value : &e.payload, &space) != MESH_OK ||
+        envelope_write(&e, &encoded) != MESH_OK ||
         envelope_read(encoded.bytes, MESH_TERM_MAX_BYTES, &as_term) != MESH_OK)
         abort();
     encoded_fini(&encoded);

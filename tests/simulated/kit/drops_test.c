@@ -3,8 +3,10 @@
 #include "support/check.h"
 
 #include <mesh.h>
+#include <mesh/actor.h>
 #include <mesh_test.h>
 
+#include "base/containers/buffers.h"
 #include "base/term/local_buf.h"
 #include "net/groups/groups_state.h"
 #include "net/groups/topics.h"
@@ -23,11 +25,13 @@ static const char padding_bytes[600];
 static const mesh_bytes padding = {padding_bytes, sizeof padding_bytes};
 
 static mesh_node *sender, *receiver;
+static mesh_pid subscriber; /* the latest listener to get a message */
 static int heard;
 
 static int handle_message(mesh_process *self, void *state, mesh_term message)
 {
     (void)state;
+    mesh_self(self, &subscriber);
     if (mesh_match(message, ":subscribe") == MESH_OK)
         return mesh_subscribe(self, mesh_str("news"));
     if (mesh_match(message, ":group") == MESH_OK)
@@ -195,6 +199,52 @@ TEST(a_durable_publication_arrives_or_is_counted)
 TEST(a_durable_group_message_arrives_or_is_counted)
 {
     fail_each_allocation_of_step("{:group, ~b}");
+}
+
+/* ---- Frames whose terms find no memory ---- */
+
+MESH_LIST(flag_list, bool);
+struct panel;
+MESH_METHODS(panel, "Listener", (void, show, (struct flag_list))); /* that module needs the term */
+
+static bool flags[1 << 16];
+
+/* Casts, publishes or sends a frame. Its term has seven times its size. */
+static int send_flags(mesh_node *from, int way)
+{
+    const struct flag_list list = {.items = flags, .count = sizeof flags};
+    const mesh_request request = request_to("0");
+    return way == 0   ? mesh_castf(from, &request, mesh_message(panel_show, list))
+           : way == 1 ? mesh_publishf(from, mesh_str("news"), mesh_message(panel_show, list))
+                      : mesh_sendf(from, &subscriber, mesh_message(panel_show, list));
+}
+
+TEST(a_frame_without_memory_for_its_term_is_refused_or_counted)
+{
+    begin(1);
+    wire = sender->groups->transport;
+    sender->groups->transport.send = sender->remote->ops.send = send_without_failure;
+    assert_int_equal(send_flags(receiver, 0), MESH_OK); /* a method whose first use lacks memory gets no frames */
+    mesh_test_settle();
+    for (int way = 0; way < 6; way++) {
+        mesh_node *from = way < 3 ? receiver : sender;
+        bool is_untouched = false;
+        for (int n = 0; !is_untouched; n++) {
+            const uint64_t before = count_drops(sender) + count_drops(receiver);
+            buffers_trim_depot();
+            heard = 0;
+            refuse_after(n);
+            const int rc = send_flags(from, way % 3);
+            if (from == receiver)
+                mesh_test_settle();
+            is_untouched = refuse_end();
+            mesh_test_advance(LINKED_MS);
+            assert_true(rc == MESH_OK || rc == MESH_ENOMEM);
+            if (rc == MESH_OK)
+                assert_int_equal(count_drops(sender) + count_drops(receiver) - before, 1 - heard);
+        }
+        assert_int_equal(heard, 1);
+    }
 }
 
 int main(void)

@@ -103,9 +103,9 @@ int result_make_term(mesh_result *result)
     LOCAL_BUF(space);
     if (!frame_is(result->value))
         return MESH_OK;
-    const mesh_term term = frame_as_term(result->value, &space);
+    int rc = frame_to_term(&result->value, &space);
     payload_drop(&m->reply);
-    const int rc = payload_set(&m->reply, m->inline_reply, term);
+    rc = rc ? rc : payload_set(&m->reply, m->inline_reply, result->value);
     result->value = payload_term(&m->reply);
     return rc;
 }

@@ -13,6 +13,7 @@
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/thread_slot.h"
 #include "actor/runtime/scheduler/worker.h"
+#include "base/util/alloc.h"
 
 enum { CACHE_MAX = 4 * MESSAGE_BATCH, SHARED_MIN_BYTES = 16384 };
 
@@ -225,13 +226,20 @@ int payload_set_slow(struct payload *p, mesh_term term)
     return MESH_OK;
 }
 
+OFF_PATH bool message_make_term(struct message *m)
+{
+    const mesh_term body = payload_value(&m->body);
+    assert(m->kind != MESSAGE_RELEASE); /* its body is an id */
+    if (!frame_is(body) || m->term != NULL)
+        return true;
+    message_end_bare(m);
+    return (m->term = frame_term_block(body)) != NULL;
+}
+
 OFF_PATH mesh_term message_term_slow(const struct message *m)
 {
-    const mesh_term frame = payload_value(&m->body);
-    assert(m->kind != MESSAGE_RELEASE); /* its body is an id */
-    message_end_bare((struct message *)m);
-    if (m->term == NULL && (((struct message *)m)->term = frame_term_block(frame)) == NULL)
-        abort();
+    if (!message_make_term((struct message *)m))
+        (void)alloc_must(NULL, 1, frame_term_room(payload_value(&m->body)));
     return (mesh_term){m->term->bytes, m->term->len, MESH_TERM_SOUND};
 }
 

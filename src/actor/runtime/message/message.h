@@ -385,8 +385,12 @@ static inline mesh_term payload_term(const struct payload *p)
     return payload_value(p);
 }
 
-/* Returns the body as a term, which lives as long as the message. For a frame, message_term_slow makes the term once,
- * and leaves the frame as it is. So only the thread that has the message may call this. Aborts without memory. */
+/* If the body is a frame, makes its term once, and leaves the frame as it is. Returns false without memory. Only the
+ * thread that has the message may call this. */
+bool message_make_term(struct message *m);
+
+/* Returns the body as a term, which lives as long as the message. message_term_slow aborts if message_make_term fails,
+ * so a caller that can report an error calls that first. */
 mesh_term message_term_slow(const struct message *m);
 
 static inline mesh_term message_term(const struct message *m)

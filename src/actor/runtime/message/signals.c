@@ -113,7 +113,8 @@ int signal_push_to_pid(struct runtime *rt, struct worker *w, const mesh_pid *pid
         return signal_push(rt, w, runtime_number(rt, pid), signal);
     LOCAL_BUF(term);
     struct signal sent = *signal;
-    sent.term = frame_as_term(signal->term, &term);
+    if (frame_to_term(&sent.term, &term) != MESH_OK)
+        return MESH_ENOMEM;
     return rt->remote.send != NULL ? rt->remote.send(rt->remote.context, pid, &sent) : MESH_ENOPROCESS;
 }
 

@@ -31,10 +31,16 @@
 #include "actor/runtime/ties/ties.h"
 #include "base/util/hot_path.h"
 
-/* Returns the body for a handler of a module: a frame stays one if the module takes frames. */
-static ON_PATH mesh_term process_body_for(const struct module *module, const struct message *m)
+/* Sets *body for a handler of a module: a frame stays one if the module takes frames. Returns false without memory. */
+static ON_PATH bool process_find_body(const struct module *module, struct message *m, mesh_term *body)
 {
-    return (module->ops.traits & MESH_MODULE_FRAMES_) != 0 ? payload_value(&m->body) : message_term(m);
+    *body = payload_value(&m->body);
+    if ((module->ops.traits & MESH_MODULE_FRAMES_) != 0 || !frame_is(*body))
+        return true;
+    if (!message_make_term(m))
+        return false;
+    *body = message_term(m);
+    return true;
 }
 
 static ON_PATH int process_run_call(struct worker *w, struct coroutine *c, struct actor *a, struct message *m,
@@ -264,11 +270,14 @@ ON_PATH enum fate process_dispatch(struct coroutine *c, struct actor *a, struct 
     }
     if (__builtin_expect(!message_has_trait(m, IS_ORDINARY), 0)) /* signals have their own dispatcher */
         return process_apply_requests(c, a, process_handle_signal(rt, w, c, a, m));
+    mesh_term body;
+    if (!process_find_body(actor_module(a), m, &body))
+        return process_reject_for_memory(rt, w, a, m);
     if (m->kind == MESSAGE_CALL)
         process_accept_call(w, a, m);
     else if (__builtin_expect(m->conflict, 0))
         return a->class->state_ops->merge(c, a, m);
-    const int rc = process_run_handler(w, c, a, m, process_body_for(actor_module(a), m));
+    const int rc = process_run_handler(w, c, a, m, body);
     return process_after_handler(rt, c, a, m, rc);
 }
 
@@ -340,16 +349,22 @@ static OFF_PATH enum fate process_take_unusual(struct worker *w, struct coroutin
 
 static ON_PATH enum fate process_take_call(struct worker *w, struct coroutine *c, struct actor *a, struct message *m)
 {
+    mesh_term body;
+    if (!process_find_body(a->class->module, m, &body))
+        return process_take_unusual(w, c, a, m);
     c->self.requests = (struct process_requests){.access = ACCESS_UNDECLARED};
     process_accept_call(w, a, m);
-    const int rc = process_run_call(w, c, a, m, process_body_for(a->class->module, m), true);
+    const int rc = process_run_call(w, c, a, m, body, true);
     return process_end_message(c, process_after_handler(c->self.runtime, c, a, m, rc));
 }
 
 static ON_PATH enum fate process_take_one_way(struct worker *w, struct coroutine *c, struct actor *a, struct message *m)
 {
+    mesh_term body;
+    if (!process_find_body(a->class->module, m, &body))
+        return process_take_unusual(w, c, a, m);
     c->self.requests = (struct process_requests){.access = ACCESS_UNDECLARED};
-    const int rc = process_run_one_way(w, c, a, m, process_body_for(a->class->module, m), false);
+    const int rc = process_run_one_way(w, c, a, m, body, false);
     if (__builtin_expect(rc != MESH_OK, 0))
         return process_end_message(c, process_after_error(c, a, m, rc));
     if (__builtin_expect(m->is_bare, 1))

@@ -57,6 +57,13 @@ __attribute__((noinline)) enum fate process_reject_expired(struct runtime *rt, s
     return process_keep_or_remove(rt, w, a);
 }
 
+OFF_PATH enum fate process_reject_for_memory(struct runtime *rt, struct worker *w, struct actor *a, struct message *m)
+{
+    tracing_fail(worker_running(w), MESH_ENOMEM, (mesh_term){0});
+    process_refuse_for(DISCARD_LIMIT, w, a->class, m, MESH_ENOMEM, (mesh_term){0});
+    return process_keep_or_remove(rt, w, a);
+}
+
 /* Refuses a call that the overloaded process would answer too late. */
 static OFF_PATH enum fate process_shed(struct worker *w, struct actor *a, struct message *m)
 {

@@ -39,4 +39,7 @@ bool process_needs_lease(struct actor *a, const struct message *m);
 /* Skips a call whose caller has already timed out. */
 enum fate process_reject_expired(struct runtime *rt, struct worker *w, struct actor *a, struct message *m);
 
+/* Refuses a frame whose term has found no memory. */
+enum fate process_reject_for_memory(struct runtime *rt, struct worker *w, struct actor *a, struct message *m);
+
 #endif

@@ -17,6 +17,7 @@
 #include "base/term/frame/frame.h"
 #include "base/term/local_buf.h"
 #include "base/term/nil.h"
+#include "base/util/alloc.h"
 #include "base/util/array.h"
 
 /* The key by which timers are compared. Its hashes use the node's secret key, and include the receiver. */
@@ -128,8 +129,9 @@ static void reload_timers_note(struct coroutine *c, struct timers_delay delay, u
     const bool is_own = number == actor_number(c->self.actor);
     const bool is_listed = (spec != NULL || c->step != NULL) && (is_own || actor_is_typed(c->self.actor));
     LOCAL_BUF(term);
-    if (is_listed || is_own) /* keys and ties outlast the program's code, so they have terms */
-        message = frame_as_term(message, &term);
+    /* Keys and ties outlast the program's code, so they have terms. Like their lists, these must find memory. */
+    if ((is_listed || is_own) && frame_to_term(&message, &term) != MESH_OK)
+        (void)alloc_must(NULL, 1, frame_term_room(message));
     if (is_listed)
         reload_timers_append(spec != NULL ? &spec->timers : &c->step->timers,
                              (struct reload_timer){.key = reload_timers_key(c, number, message, delay.ms),

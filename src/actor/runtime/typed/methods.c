@@ -367,14 +367,18 @@ static bool methods_is_of_client(mesh_term message, mesh_cpp_client_call *out)
 
 /* ---- Messages as terms. If a message is a frame, its term is that of the running message ---- */
 
-static mesh_term methods_term_of(const mesh_process *self, mesh_term message)
+/* Returns false without memory. */
+static bool methods_make_term(const mesh_process *self, mesh_term *message)
 {
-    return frame_is(message) ? message_term(self->coroutine->current) : message;
+    if (frame_is(*message))
+        *message = mesh_cpp_message_term(self);
+    return message->len > 0;
 }
 
-static OFF_PATH int methods_call_with_term(mesh_process *self, void *state, mesh_from from, mesh_term given)
+static OFF_PATH int methods_call_with_term(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
-    const mesh_term message = methods_term_of(self, given);
+    if (!methods_make_term(self, &message))
+        return MESH_ENOMEM;
     mesh_cpp_client_call client;
     const bool is_public = methods_is_of_client(message, &client);
     const struct methods_call call = {self, state, &from, message, is_public ? &client : NULL};
@@ -388,9 +392,10 @@ static OFF_PATH int methods_call_with_term(mesh_process *self, void *state, mesh
                : mesh_cpp_reject(self, &from, message, NULL);
 }
 
-static OFF_PATH int methods_cast_with_term(mesh_process *self, void *state, mesh_term given)
+static OFF_PATH int methods_cast_with_term(mesh_process *self, void *state, mesh_term message)
 {
-    const mesh_term message = methods_term_of(self, given);
+    if (!methods_make_term(self, &message))
+        return MESH_ENOMEM;
     const int rc = methods_dispatch(&(struct methods_call){.self = self, .state = state, .message = message}, true);
     return rc != METHODS_NONE                          ? rc
            : methods_module(self)->handle_cast != NULL ? typed_state_handle_cast(self, state, message)
@@ -398,9 +403,10 @@ static OFF_PATH int methods_cast_with_term(mesh_process *self, void *state, mesh
 }
 
 /* If the module has its own handle_info, a string never names a method: it is data, which a user may have written. */
-static OFF_PATH int methods_info_with_term(mesh_process *self, void *state, mesh_term given)
+static OFF_PATH int methods_info_with_term(mesh_process *self, void *state, mesh_term info)
 {
-    const mesh_term info = methods_term_of(self, given);
+    if (!methods_make_term(self, &info))
+        return MESH_ENOMEM;
     const bool has_handler = methods_module(self)->handle_info != NULL;
     struct methods_call call = {.self = self, .state = state, .message = info};
     const bool is_saved = mesh_attempt(self) != 0;

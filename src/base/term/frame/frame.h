@@ -115,8 +115,7 @@ uint8_t *frame_write_term(mesh_term frame, uint8_t *to);
 /* Returns a new block that is exactly the term of a valid frame, or NULL without memory. */
 struct block *frame_term_block(mesh_term frame);
 
-/* Returns a term as it is. For a frame, replaces the content of `space` with its term, and returns that. Aborts without
- * memory. */
-mesh_term frame_as_term(mesh_term value, mesh_buf *space);
+/* If *value is a frame, replaces it with its term, which becomes the content of `space`. Errors: MESH_ENOMEM. */
+int frame_to_term(mesh_term *value, mesh_buf *space);
 
 #endif

@@ -3,7 +3,6 @@
  * The functions recurse over the type, at most FRAME_TYPE_DEPTH deep, and never over the bytes. */
 #include <assert.h>
 #include <math.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/term/block.h"
@@ -294,13 +293,14 @@ struct block *frame_term_block(mesh_term frame)
     return block != NULL ? block_shorten(block, (size_t)(frame_write_term(frame, block->bytes) - block->bytes)) : NULL;
 }
 
-mesh_term frame_as_term(mesh_term value, mesh_buf *space)
+int frame_to_term(mesh_term *value, mesh_buf *space)
 {
-    if (!frame_is(value))
-        return value;
+    if (!frame_is(*value))
+        return MESH_OK;
     mesh_buf_clear(space);
-    if (mesh_buf_reserve(space, frame_term_room(value)) != MESH_OK)
-        abort();
-    space->sound = space->len = (size_t)(frame_write_term(value, space->data) - space->data);
-    return mesh_buf_term(space);
+    if (mesh_buf_reserve(space, frame_term_room(*value)) != MESH_OK)
+        return MESH_ENOMEM;
+    space->sound = space->len = (size_t)(frame_write_term(*value, space->data) - space->data);
+    *value = mesh_buf_term(space);
+    return MESH_OK;
 }

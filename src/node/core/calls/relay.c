@@ -131,6 +131,8 @@ static int relay_cast_as_term(struct membership *m, const struct route *r, uint3
     const struct message *message = r->message;
     struct encoded_message encoded;
     struct envelope e;
+    if (!message_make_term(r->message))
+        return MESH_ENOMEM;
     envelope_clear(&e, ENVELOPE_CAST);
     e.clock = membership_clock(m);
     e.once = message_once_of(message);
@@ -350,13 +352,21 @@ static ON_PATH bool relay_accepts(const struct message *call, mesh_term value)
                                 load_le32(call->body.data) == frame_head(FRAME_TAG_CALL, frame_number(value)));
 }
 
+void relay_make_reply_term(struct envelope *reply, mesh_buf *space)
+{
+    if (frame_to_term(&reply->value, space) == MESH_OK)
+        return;
+    reply->error = MESH_ENOREPLY; /* not MESH_ENOMEM, which would mean that the call was not handled */
+    reply->value = (mesh_term){0};
+}
+
 /* Ends the call that a reply answers: the local `message`, or the forwarded q, or neither. It may change e->value. */
 static void relay_end_replied(struct node_link *from, struct worker *w, struct message *message, struct request *q,
                               struct envelope *e)
 {
     LOCAL_BUF(space);
     if ((message != NULL || q != NULL) && !relay_accepts(message, e->value))
-        e->value = frame_as_term(e->value, &space);
+        relay_make_reply_term(e, &space);
     if (message != NULL)
         relay_end_local(from, w, message, e);
     else if (q != NULL)

@@ -112,6 +112,9 @@ struct worker *relay_batch_worker(const struct message *message, struct worker *
 void relay_end(struct membership *m, struct worker *w, struct request *q, int error, mesh_term value, uint64_t number,
                struct block *place);
 
+/* Like frame_to_term for the value of a reply. Without memory, the reply becomes an error. */
+void relay_make_reply_term(struct envelope *reply, mesh_buf *space);
+
 /* Handles a peer's `reply` or `moved`. Ignores it if the call has ended. The first may change e->value. */
 void relay_handle_reply(struct node_link *from, struct worker *w, struct envelope *e);
 void relay_handle_compact_reply(struct node_link *from, struct worker *w, const struct compact_reply *reply);

@@ -209,6 +209,8 @@ static ON_PATH int relay_send_body(struct membership *m, struct worker *w, const
 static OFF_PATH int relay_send_term_of_typed(struct membership *m, struct worker *w, const struct route *r,
                                              uint32_t hash, struct pending_calls *calls, uint64_t version)
 {
+    if (!message_make_term(r->message))
+        return MESH_ENOMEM;
     const mesh_term term = message_term(r->message);
     return relay_send_body(m, w, r, hash, calls, version, &(struct payload){term.data, term.len, r->message->term});
 }

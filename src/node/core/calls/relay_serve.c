@@ -6,7 +6,6 @@
 #include "actor/runtime/metrics/stats.h"
 #include "actor/runtime/routing/route_table.h"
 #include "actor/runtime/runtime.h"
-#include "base/term/frame/frame.h"
 #include "base/term/local_buf.h"
 #include "base/util/bytes.h"
 #include "base/util/half_quota.h"
@@ -112,7 +111,8 @@ static OFF_PATH void relay_reply_as_term(struct node_link *to, uint64_t number, 
     e.error = error;
     if (error == MESH_OK || error == MESH_ECRASHED || error == MESH_EINIT || error == MESH_ECYCLE ||
         error == MESH_EBACKOFF || error == MESH_EBUSY)
-        e.value = frame_as_term(result->value, &space);
+        e.value = result->value;
+    relay_make_reply_term(&e, &space);
     e.pid.number = result->pid.number;
     e.pid.creation = result->pid.creation;
     memcpy(e.pid.node, result->pid.node, strlen(result->pid.node) + 1);

@@ -78,7 +78,7 @@ static struct request *request_fill(struct request *q, const struct route *r, ui
 
 struct request *request_from_message(const struct route *r, uint32_t hash)
 {
-    struct request *q = request_alloc(r->id.len);
+    struct request *q = message_make_term(r->message) ? request_alloc(r->id.len) : NULL;
     return q != NULL ? request_fill(q, r, hash) : NULL;
 }
 

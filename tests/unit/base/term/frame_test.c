@@ -36,7 +36,8 @@ static void assert_term(enum frame_tag tag, const char *signature, mesh_bytes va
         assert_int_equal(frame_check(head, (mesh_bytes){values.data, len}, MESH_TERM_MAX_BYTES), len == values.len);
     assert_int_equal(mesh_buf_append(&frame, &head, sizeof head), MESH_OK);
     assert_int_equal(mesh_buf_append(&frame, values.data, values.len), MESH_OK);
-    const mesh_term term = frame_as_term(mesh_buf_term(&frame), &space);
+    mesh_term term = mesh_buf_term(&frame);
+    assert_int_equal(frame_to_term(&term, &space), MESH_OK);
     assert_int_equal(mesh_term_check(term.data, term.len, NULL, NULL), MESH_OK);
     assert_string_equal(mesh_inspect_text(term, text, sizeof text), expected);
     assert_false(frame_fits(mesh_buf_term(&frame), term.len - 1));
