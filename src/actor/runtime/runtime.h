@@ -131,7 +131,7 @@ static inline int routing_take_credit(struct routing_hooks *e, const struct call
 }
 
 /* Whether has_waiting could be true for any id. Any thread. */
-static inline bool routing_has_waiting(struct routing_hooks *e)
+static ON_PATH bool routing_has_waiting(struct routing_hooks *e)
 {
     return __builtin_expect(atomic_load_explicit(&e->waiting, memory_order_acquire) != 0, 0);
 }
