@@ -199,7 +199,8 @@ static void compare_readers(const mesh_field *fields, const uint8_t *bytes, size
     uint8_t *exact = memcpy(malloc(len), bytes, len);
     if (!agree_on_reading(fields, (mesh_term){exact, len, NULL}, sources[seed / 4 % 5], accepted))
         fail_msg("the readers differ with the seed %llu", (unsigned long long)seed);
-    if (!agree_on_validity((mesh_bytes){exact, len}, 1 + seed / 4 % 7, seed / 4 % 3 == 0 ? seed % 29 : 100000))
+    if (!agree_on_validity((mesh_bytes){exact, len}, (uint32_t)(1 + seed / 4 % 7),
+                           seed / 4 % 3 == 0 ? (uint32_t)(seed % 29) : 100000))
         fail_msg("the validations differ with the seed %llu", (unsigned long long)seed);
     free(exact);
 }
