@@ -239,7 +239,7 @@ OFF_PATH bool message_make_term(struct message *m)
 OFF_PATH mesh_term message_term_slow(const struct message *m)
 {
     if (!message_make_term((struct message *)m))
-        (void)alloc_must(NULL, 1, frame_term_room(payload_value(&m->body)));
+        (void)alloc_must(NULL, 1, frame_term_room((mesh_term){m->body.data, m->body.len, NULL}));
     return (mesh_term){m->term->bytes, m->term->len, MESH_TERM_SOUND};
 }
 
