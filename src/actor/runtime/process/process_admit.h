@@ -23,7 +23,7 @@ enum {
  * expired calls before the next timed handler still run, like those that expire a moment after this test. */
 static ON_PATH bool process_call_has_expired(struct worker *w, const struct message *call)
 {
-    return __builtin_expect(w->now_ns + 2 * TIMING_EXACT_NS > call->deadline_ns - 1, 0) &&
+    return __builtin_expect(w->now_ns + UINT64_C(2) * TIMING_EXACT_NS > call->deadline_ns - 1, 0) &&
            worker_fresh_clock(w) > call->deadline_ns && call->once != MESSAGE_ONCE_POST;
 }
 
