@@ -543,7 +543,10 @@ static void connect_and_freeze(int *fds, int count)
     assert_true(party_stats(&a).accepted >= accepted);
     exchange(1);
     party_set_frozen(&a, true);
-    exchange(2);
+    struct net_link *to_a = party_link(&b, a.name); /* a sends nothing, since it might freeze before it has written */
+    assert_int_equal(party_send(&b, to_a, 1, 2, PARTY_TIMEOUT_MS), MESH_OK);
+    party_await_messages(&a, 2);
+    net_link_release(to_a);
 }
 
 /* An overloaded node that began with the oldest hellos would spend its time on handshakes that are about to expire. */
