@@ -8,7 +8,7 @@ from pathlib import Path
 from hosts import Host, Shell
 from machines import until
 from manual import Manual
-from probes.ports import open_ports
+from probes.ports import Port, open_ports
 from setups.setup import CHECKOUT, Setup, make_checkout, start_node
 from survey import survey
 from world import World
@@ -24,11 +24,18 @@ def stop_driver(host: Host, program: str, nodes: int) -> int:
     if not pids:
         return 0
     driver = min(pids)
-    others = {port.pid for port in open_ports(host) if port.pid != driver and "epmd" not in port.words("cmdline")[:2]}
+    others = {port.pid for port in open_ports(host) if port.pid != driver and is_node(port)}
     if len(others) < nodes or not (nodes or any(host.written.glob("home/**/*.db-wal"))):
         return 0
     os.kill(driver, signal.SIGSTOP)
     return driver
+
+
+def is_node(port: Port) -> bool:
+    try:
+        return "epmd" not in port.words("cmdline")[:2]
+    except (FileNotFoundError, ProcessLookupError):  # its program has ended since the ports were listed
+        return False
 
 
 def name_of(file: Path) -> str:
