@@ -17,6 +17,8 @@ from pathlib import Path
 
 LIMIT_S = 300
 SKIPPED = 77
+# With this, glibc returns the pages of every large allocation. Otherwise that depends on the history of the heap.
+UNMAPPING = ["env", "MALLOC_MMAP_THRESHOLD_=32768"]
 
 
 @dataclasses.dataclass(frozen=True)
@@ -51,7 +53,7 @@ C_ROWS = [
     Row("durable_16b_lone", "durable", 1),
     Row("durable_100kb", "durable_bytes", 100_000, 800_000),
     Row("durable_100kb_list", "durable_list", 2500, 3_000_000),
-    *(Row(f"echo_faults_{kb}kb", "echo", kb * 1000, 0, rounds=2, faults=True) for kb in (60, 200, 1000)),
+    *(Row(f"echo_faults_{kb}kb", "echo", kb * 1000, 0, rounds=8, faults=True) for kb in (60, 200, 1000)),
 ]
 IN_CPP = {"cast", "integer", "double", "structs", "block", "const", "append", "term", "json", "durable_list"}
 
@@ -72,7 +74,7 @@ def count(row: Row, programs: Path, keep: Path | None) -> int:
         tool = ["valgrind", "-q", "--tool=callgrind", "--instr-atstart=no", f"--callgrind-out-file={profile}",
                 *(["--dump-instr=yes"] if keep else [])]
         program = [str(programs / row.program), row.workload, str(row.size), str(row.rounds)]
-        line = program if row.faults else tool + program
+        line = UNMAPPING + program if row.faults else tool + program
         try:
             done = subprocess.run(line, cwd=scratch, stdin=subprocess.DEVNULL, capture_output=True, text=True,
                                   timeout=LIMIT_S)
@@ -82,7 +84,7 @@ def count(row: Row, programs: Path, keep: Path | None) -> int:
         if done.returncode != 0 or printed is None:
             sys.exit(f"{row.name}: no result, and exit code {done.returncode}\n{done.stdout}{done.stderr}")
         total = printed[2] if row.faults else profile.read_text().rpartition("\ntotals:")[2]
-        return round(int(total) / int(printed[1]))
+        return int(total) // int(printed[1])
 
 
 def report(row: Row, options: argparse.Namespace) -> bool:

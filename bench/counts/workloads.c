@@ -148,8 +148,9 @@ static int64_t call_block(void)
     return COUNTS_REPEATS;
 }
 
-static int64_t echo(void)
+static void echo_on_thread(void *unused)
 {
+    (void)unused;
     const mesh_request to = REQUEST(0);
     const mesh_bytes in = {filler, (size_t)counts_size};
     COUNTS_NEED(in.len > 0 && in.len <= sizeof filler);
@@ -161,6 +162,13 @@ static int64_t echo(void)
         COUNTS_NEED(out.len == in.len && memcmp(out.data, filler, in.len) == 0);
         mesh_result_release(&reply);
     }
+}
+
+/* The caller is a thread. A task that the system preempts loses its worker, and its released results then wait for that
+ * worker. The pages of those further buffers would measure the machine's load. */
+static int64_t echo(void)
+{
+    COUNTS_NEED(mesh_blocking(counts_node, echo_on_thread, NULL) == MESH_OK);
     return COUNTS_REPEATS;
 }
 
