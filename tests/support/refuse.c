@@ -3,6 +3,7 @@
 
 #include <stddef.h>
 
+#include "base/containers/buffers.h"
 #include "base/containers/slab.h"
 
 void *__real_malloc(size_t size);
@@ -26,6 +27,8 @@ static bool spares_calloc;
  * of its variables must not be kept across a call. */
 void refuse_after(int n)
 {
+    buffers_trim_cache(); /* a kept buffer would need no allocation */
+    buffers_trim_depot();
     left = n;
 }
 
