@@ -73,7 +73,7 @@ extern bool width_keeps_payload; /* receivers assign the payload to their state,
 extern int64_t width_batches;    /* if not 0, a row makes exactly this many batches, whatever their time */
 
 /* Starts the nodes of a place, and stops them. A store is created in the current folder, and removed. */
-void width_open(enum width_place place);
+void width_open(enum width_place which);
 void width_close(void);
 
 /* Returns the nanoseconds for each message of a row, whose place is open. */
