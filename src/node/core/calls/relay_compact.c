@@ -21,7 +21,7 @@
 #include "node/core/membership.h"
 #include "node/core/wire/compact.h"
 
-/* What follows the head of a compact frame. */
+/* The payload or reply that follows the head of a compact frame. */
 struct relay_value {
     uint32_t typed_head; /* if not 0, it replaces the first bytes, which are the head of typed values */
     mesh_bytes bytes;
