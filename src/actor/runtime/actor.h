@@ -153,13 +153,13 @@ enum actor_phase {
 };
 
 enum actor_flags {
-    ACTOR_PHASE = 7,         /* the bits that hold the enum actor_phase, so that the fast path tests a single word */
-    ACTOR_FRESH = PHASE_NEW, /* the bit that only NEW, RESTARTING and DELAYED have */
-    ACTOR_ENDING = 8,        /* an untrapped exit signal is in the inbox: calls return MESH_ESTOPPING */
-    ACTOR_ENDED = 16,        /* the process's monitors and links have been told that it has ended */
-    ACTOR_PAUSED = 32,       /* the shard is paused (shard_pause), so requests go to routing.take first */
-    ACTOR_SLOW = 64,   /* the process skips the fast path: it is durable, reloadable, overloaded, or in a strict test */
-    ACTOR_SAVED = 128, /* this activation has saved a snapshot */
+    ACTOR_PHASE = 7,          /* the bits that hold the enum actor_phase, so that the fast path tests a single word */
+    ACTOR_FRESH = PHASE_NEW,  /* the bit that only NEW, RESTARTING and DELAYED have */
+    ACTOR_ENDING = 8,         /* an untrapped exit signal is in the inbox: calls return MESH_ESTOPPING */
+    ACTOR_ENDED = 16,         /* the process's monitors and links have been told that it has ended */
+    ACTOR_PAUSED = 32,        /* the shard is paused (shard_pause), so requests go to routing.take first */
+    ACTOR_SLOW = 64,          /* the process skips the fast path: it is durable, overloaded, or in a strict test */
+    ACTOR_SAVED = 128,        /* this activation has saved a snapshot */
     ACTOR_EVICTING = 256,     /* the process is being evicted, and no longer counts against max_processes (lru.h) */
     ACTOR_COMPARES = 512,     /* before its next message, the process must check the store for a later state */
     ACTOR_MEMBER = 1024,      /* it stays in memory for a group or a topic (registered.h), or a tie (ties.h) */

@@ -24,12 +24,27 @@
 #include "actor/runtime/process/process_admit.h"
 #include "actor/runtime/process/relations.h"
 #include "actor/runtime/process/watch.h"
+#include "actor/runtime/reload/instance.h"
+#include "actor/runtime/reload/reload.h"
 #include "actor/runtime/routing/lease.h"
 #include "actor/runtime/routing/route.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/worker.h"
 #include "actor/runtime/ties/ties.h"
 #include "base/util/hot_path.h"
+
+/* The module whose handlers a started process runs, and the state that they get. */
+struct process_code {
+    const struct module *module;
+    void *state;
+};
+
+static ON_PATH struct process_code process_code_of(struct actor *a)
+{
+    return __builtin_expect(!a->class->reloadable, 1)
+               ? (struct process_code){a->class->module, actor_state(a)}
+               : (struct process_code){&instance_version(a)->module, instance_of(a)->state};
+}
 
 /* Sets *body for a handler of a module: a frame stays one if the module takes frames. Returns false without memory. */
 static ON_PATH bool process_find_body(const struct module *module, struct message *m, mesh_term *body)
@@ -44,27 +59,26 @@ static ON_PATH bool process_find_body(const struct module *module, struct messag
 }
 
 static ON_PATH int process_run_call(struct worker *w, struct coroutine *c, struct actor *a, struct message *m,
-                                    mesh_term term, bool inherits_deadline)
+                                    struct process_code code, mesh_term term, bool inherits_deadline)
 {
-    const mesh_module *ops = &a->class->module->ops;
+    const mesh_module *ops = &code.module->ops;
     const struct process_watch watch = process_begin_handler(w, a);
     const mesh_from from = {m, atomic_load_explicit(&m->ticket, memory_order_relaxed)};
-    void *state = actor_state(a);
     c->interrupted = c->has_replied = false;
     c->current = m;
     c->deadline_ns = inherits_deadline ? m->deadline_ns : 0; /* nested calls inherit this deadline */
     stats_count(watch.stats, COUNT_CALLS);
     callback_enter(w, c, IN_HANDLER);
-    const int rc = __builtin_expect(ops->handle_call != NULL, 1) ? ops->handle_call(&c->self, state, from, term)
+    const int rc = __builtin_expect(ops->handle_call != NULL, 1) ? ops->handle_call(&c->self, code.state, from, term)
                                                                  : callback_drop_call(c, from);
     return process_end_handler(c, a, watch, rc);
 }
 
 /* Runs the handler of a cast, an info or a conflict. */
 static ON_PATH int process_run_one_way(struct worker *w, struct coroutine *c, struct actor *a, struct message *m,
-                                       mesh_term term, bool is_conflict)
+                                       struct process_code code, mesh_term term, bool is_conflict)
 {
-    const mesh_module *ops = &a->class->module->ops;
+    const mesh_module *ops = &code.module->ops;
     const struct process_watch watch = process_begin_handler(w, a);
     int (*handle)(mesh_process *, void *, mesh_term) = ops->conflict;
     c->interrupted = false;
@@ -76,14 +90,14 @@ static ON_PATH int process_run_one_way(struct worker *w, struct coroutine *c, st
         handle = m->kind == MESSAGE_CAST ? ops->handle_cast : ops->handle_info;
     }
     callback_enter(w, c, IN_HANDLER);
-    const int rc = __builtin_expect(handle != NULL, 1) ? handle(&c->self, actor_state(a), term)
+    const int rc = __builtin_expect(handle != NULL, 1) ? handle(&c->self, code.state, term)
                                                        : callback_drop_message(&c->self, term);
     return process_end_handler(c, a, watch, rc);
 }
 
 int process_run_client_call(struct coroutine *c, struct actor *a, struct message *m, mesh_term term)
 {
-    const int rc = process_run_call(c->worker, c, a, m, term, false);
+    const int rc = process_run_call(c->worker, c, a, m, process_code_of(a), term, false);
     if (rc != MESH_OK && rc != MESH_EREPLIED)
         diagnosis_note_failure(c, "handle_call", term, rc);
     return rc;
@@ -155,13 +169,14 @@ int process_run_handler(struct worker *w, struct coroutine *c, struct actor *a, 
     if (__builtin_expect(c->step != NULL, 0))
         coroutine_step_ops(c)->on_handler(c->step, term);
     if (m->kind == MESSAGE_CALL)
-        return process_result_of(
-            c, m, &term, m->client ? w->runtime->clients.run(c, a, m, term) : process_run_call(w, c, a, m, term, true));
+        return process_result_of(c, m, &term,
+                                 m->client ? w->runtime->clients.run(c, a, m, term)
+                                           : process_run_call(w, c, a, m, process_code_of(a), term, true));
     if (message_is_timer(m)) {
         ties_note_fired(c, m);
         w = c->worker;
     }
-    return process_result_of(c, m, &term, process_run_one_way(w, c, a, m, term, m->conflict));
+    return process_result_of(c, m, &term, process_run_one_way(w, c, a, m, process_code_of(a), term, m->conflict));
 }
 
 /* Carries out the handler's request for a snapshot or a stop, or for a crash whose error it has not returned. */
@@ -347,24 +362,26 @@ static OFF_PATH enum fate process_take_unusual(struct worker *w, struct coroutin
     return process_end_message(c, fate);
 }
 
-static ON_PATH enum fate process_take_call(struct worker *w, struct coroutine *c, struct actor *a, struct message *m)
+static ON_PATH enum fate process_take_call(struct worker *w, struct coroutine *c, struct actor *a, struct message *m,
+                                           struct process_code code)
 {
     mesh_term body;
-    if (!process_find_body(a->class->module, m, &body))
+    if (!process_find_body(code.module, m, &body))
         return process_take_unusual(w, c, a, m);
     c->self.requests = (struct process_requests){.access = ACCESS_UNDECLARED};
     process_accept_call(w, a, m);
-    const int rc = process_run_call(w, c, a, m, body, true);
+    const int rc = process_run_call(w, c, a, m, code, body, true);
     return process_end_message(c, process_after_handler(c->self.runtime, c, a, m, rc));
 }
 
-static ON_PATH enum fate process_take_one_way(struct worker *w, struct coroutine *c, struct actor *a, struct message *m)
+static ON_PATH enum fate process_take_one_way(struct worker *w, struct coroutine *c, struct actor *a, struct message *m,
+                                              struct process_code code)
 {
     mesh_term body;
-    if (!process_find_body(a->class->module, m, &body))
+    if (!process_find_body(code.module, m, &body))
         return process_take_unusual(w, c, a, m);
     c->self.requests = (struct process_requests){.access = ACCESS_UNDECLARED};
-    const int rc = process_run_one_way(w, c, a, m, body, false);
+    const int rc = process_run_one_way(w, c, a, m, code, body, false);
     if (__builtin_expect(rc != MESH_OK, 0))
         return process_end_message(c, process_after_error(c, a, m, rc));
     if (__builtin_expect(m->is_bare, 1))
@@ -377,11 +394,12 @@ static ON_PATH enum fate process_take_one_way(struct worker *w, struct coroutine
 /* Handles one message. */
 static ON_PATH enum fate process_take(struct worker *w, struct coroutine *c, struct actor *a, struct message *m)
 {
-    if (process_is_usual(w, a)) {
+    if (process_is_usual(w, a) && reload_is_settled(w->runtime, a)) {
+        const struct process_code code = process_code_of(a);
         if (process_is_plain_one_way(a, m))
-            return process_take_one_way(w, c, a, m);
+            return process_take_one_way(w, c, a, m, code);
         if (__builtin_expect(process_is_plain_call(w, a, m), 1))
-            return process_take_call(w, c, a, m);
+            return process_take_call(w, c, a, m, code);
     }
     return process_take_unusual(w, c, a, m);
 }

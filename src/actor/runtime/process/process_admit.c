@@ -191,7 +191,8 @@ enum fate process_admit(struct worker *w, struct coroutine *c, struct actor *a, 
     if (__builtin_expect((flags & ACTOR_SUPERSEDED) != 0 || lease_has_expired(&rt->lease, w->now_ns), 0) &&
         process_needs_lease(a, m))
         return process_handle_unleased(w, c, a, m);
-    if (__builtin_expect((flags & PROCESS_UNUSUAL) != 0 || m->client, 0) || runtime_is_leaving(rt)) {
+    if (__builtin_expect((flags & PROCESS_UNUSUAL) != 0 || m->client, 0) || runtime_is_leaving(rt) ||
+        a->class->reloadable) {
         enum fate fate;
         ending_note_cast(rt, a, m);
         if (a->class->reloadable && reload_intercept(c, a, m, &fate))

@@ -4,7 +4,6 @@
 #include <stdlib.h>
 
 #include "actor/runtime/message/signals.h"
-#include "actor/runtime/process/callback.h"
 #include "actor/runtime/process/guard.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/state_pins.h"
@@ -56,7 +55,6 @@ void instance_end(struct runtime *rt, struct actor *a)
 
 static int instance_end_start(mesh_process *self, struct module_version *refused, int rc)
 {
-    atomic_fetch_or_explicit(&self->actor->flags, ACTOR_SLOW, memory_order_relaxed);
     if (rc == MESH_OK)
         instance_settle(self->coroutine, refused);
     else
@@ -135,38 +133,6 @@ static const mesh_module *instance_ops(const mesh_process *self)
     return &instance_version(self->actor)->module.ops;
 }
 
-static int instance_handle_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
-{
-    const mesh_module *ops = instance_ops(self);
-    (void)state;
-    return ops->handle_call != NULL ? ops->handle_call(self, instance_of(self->actor)->state, from, message)
-                                    : callback_drop_call(self->coroutine, from);
-}
-
-static int instance_handle(mesh_process *self, int (*handler)(mesh_process *, void *, mesh_term), mesh_term message)
-{
-    return handler != NULL ? handler(self, instance_of(self->actor)->state, message)
-                           : callback_drop_message(self, message);
-}
-
-static int instance_handle_cast(mesh_process *self, void *state, mesh_term message)
-{
-    (void)state;
-    return instance_handle(self, instance_ops(self)->handle_cast, message);
-}
-
-static int instance_handle_info(mesh_process *self, void *state, mesh_term message)
-{
-    (void)state;
-    return instance_handle(self, instance_ops(self)->handle_info, message);
-}
-
-static int instance_conflict(mesh_process *self, void *state, mesh_term snapshot)
-{
-    (void)state;
-    return instance_handle(self, instance_ops(self)->conflict, snapshot);
-}
-
 static int instance_snapshot(mesh_process *self, const void *state, mesh_buf *out)
 {
     (void)state;
@@ -185,11 +151,7 @@ void instance_wrap(mesh_module *ops)
 {
     ops->state_size = 0;
     ops->init = instance_init;
-    ops->handle_call = instance_handle_call;
-    ops->handle_cast = instance_handle_cast;
-    ops->handle_info = instance_handle_info;
     ops->terminate = instance_terminate;
-    ops->conflict = ops->conflict != NULL || ops->snapshot != NULL || ops->restore != NULL ? instance_conflict : NULL;
     ops->snapshot = ops->snapshot != NULL ? instance_snapshot : NULL;
     ops->restore = ops->restore != NULL ? instance_restore : NULL;
 }

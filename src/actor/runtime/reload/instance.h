@@ -2,7 +2,8 @@
  *
  * A class fixes the size of its actors, so there it reserves a struct instance instead of a state. The callbacks of the
  * registered module are forwarders, which the rest of the runtime calls like those of any module. They ignore their
- * `state` argument, and run as user code. Other nodes pay nothing for each message. */
+ * `state` argument, and run as user code. Only the handlers, `conflict` among them, have none: process.c calls those of
+ * the process's version directly. */
 #ifndef ACTOR_RUNTIME_RELOAD_INSTANCE_H
 #define ACTOR_RUNTIME_RELOAD_INSTANCE_H
 

@@ -171,8 +171,8 @@ enum fate reload_switch(struct coroutine *c, struct actor *a, struct message *m)
 
 /* ---- Before a message ---- */
 
-/* Whether a process should switch. A node that drains after a fatal signal makes none: the new code may be at fault. */
-static bool reload_is_due(struct runtime *rt, const struct actor *a)
+/* A node that drains after a fatal signal makes no switch: the new code may be at fault. */
+bool reload_is_due(struct runtime *rt, const struct actor *a)
 {
     const struct module *m = a->class->module;
     const struct version_use *use = &instance_of(a)->use;
