@@ -3,6 +3,8 @@
  *    harness.c      starts the nodes, and switches callgrind on for the rounds that follow the warm-up
  *    workloads.c    the workloads in typed C, for counts_c
  *    workloads.cpp  the local ones in C++, for counts_cpp
+ *    loaded.c       makes a module file of either, which its program can load
+ *    interfaces.c   the other ways to send a message, for counts_interfaces
  *    run.py         has the rows and their targets */
 #ifndef BENCH_COUNTS_H
 #define BENCH_COUNTS_H
@@ -41,6 +43,11 @@ struct counts_workload {
 extern const struct counts_workload counts_workloads[];
 void counts_register(mesh_node *node);
 
+/* A module file uses the rest. */
+#pragma GCC visibility push(default)
+
+extern const struct counts_workload *counts_loaded; /* those of the module file, if there is one */
+
 extern mesh_node *counts_node;            /* the node of the task; the capability is "bench" */
 extern int64_t counts_size;               /* the workload's parameter, from the command line */
 extern mesh_bytes counts_ids[COUNTS_IDS]; /* "user-0", "user-1", … */
@@ -50,6 +57,8 @@ void counts_wait(void);
 int counts_wake(void);
 
 void counts_fail(const char *condition, int line) __attribute__((noreturn));
+
+#pragma GCC visibility pop
 
 /* Ends the program with exit code 1 unless the condition holds. */
 #define COUNTS_NEED(...) ((__VA_ARGS__) ? (void)0 : counts_fail(#__VA_ARGS__, __LINE__))

@@ -1,5 +1,6 @@
 /* PROGRAM WORKLOAD SIZE ROUNDS: runs the rounds of a workload, and prints "OPERATIONS PAGE_FAULTS". A store is created
- * in the current folder.
+ * in the current folder. If MODULE_FILE follows, the node is reloadable and runs the workload of that file; after a
+ * further word, it also checks its handlers like `mesh dev`.
  *
  * Under `callgrind --instr-atstart=no` only those rounds are counted, in all threads. Workers do not poll, because that
  * would count the time that they wait. */
@@ -14,6 +15,8 @@
 #include <unistd.h>
 #include <valgrind/callgrind.h>
 
+#include <mesh/plugin.h>
+
 #include "counts.h"
 
 enum {
@@ -21,11 +24,14 @@ enum {
     MAX_CPU_S = 1, /* a workload that is far over its target makes fewer rounds */
 };
 
+const struct counts_workload *counts_loaded;
 mesh_node *counts_node;
 int64_t counts_size;
 mesh_bytes counts_ids[COUNTS_IDS];
 
 static const struct counts_workload *workload = counts_workloads;
+static const char *module_file;
+static bool checks_handlers;
 static int64_t rounds;
 static sem_t woken;
 
@@ -87,9 +93,15 @@ static mesh_node *start_node(const char *name)
                                        .workers = 1,
                                        .no_spin = true,
                                        .log_level = MESH_LOG_ERROR,
+                                       .reloadable = module_file != NULL,
+                                       .guard_states = checks_handlers,
+                                       .check_read_only = checks_handlers,
                                        .store = store};
     COUNTS_NEED(mesh_node_start(&options, &node) == MESH_OK);
-    counts_register(node);
+    if (module_file != NULL)
+        COUNTS_NEED(mesh_load_modules(node, module_file, NULL, NULL) == MESH_OK);
+    else
+        counts_register(node);
     return node;
 }
 
@@ -121,15 +133,19 @@ static void start_pair(void)
 int main(int argc, char **argv)
 {
     static char names[COUNTS_IDS][sizeof "user-999"];
-    while (argc == 4 && workload->name != NULL && strcmp(workload->name, argv[1]) != 0)
+    while (argc >= 4 && workload->name != NULL && strcmp(workload->name, argv[1]) != 0)
         workload++;
-    if (argc != 4 || workload->name == NULL) {
-        fprintf(stderr, "usage: %s WORKLOAD SIZE ROUNDS\nbench/counts/run.py lists the workloads.\n", argv[0]);
+    if (argc < 4 || workload->name == NULL) {
+        fprintf(stderr,
+                "usage: %s WORKLOAD SIZE ROUNDS [MODULE_FILE [checked]]\nbench/counts/run.py lists the workloads.\n",
+                argv[0]);
         return 2;
     }
     sem_init(&woken, 0, 0);
     counts_size = strtoll(argv[2], NULL, 10);
     rounds = strtoll(argv[3], NULL, 10);
+    module_file = argv[4];
+    checks_handlers = argc > 5;
     for (unsigned i = 0; i < COUNTS_IDS; i++) {
         snprintf(names[i], sizeof names[i], "user-%u", i);
         counts_ids[i] = mesh_str(names[i]);
@@ -140,6 +156,8 @@ int main(int argc, char **argv)
         counts_node = start_node(NULL);
         COUNTS_NEED(mesh_register_capability(counts_node, "bench", NULL) == MESH_OK);
     }
+    if (module_file != NULL)
+        workload = &counts_loaded[workload - counts_workloads];
     COUNTS_NEED(mesh_spawn(counts_node, run_rounds, NULL, NULL) == MESH_OK);
     for (;;)
         pause();

@@ -8,6 +8,7 @@ import argparse
 import dataclasses
 import fnmatch
 import functools
+import itertools
 import re
 import shutil
 import subprocess
@@ -31,6 +32,7 @@ class Row:
     rounds: int = 20
     faults: bool = False  # counts page faults, without callgrind
     program: str = "counts_c"
+    node: str = ""  # "loaded": reloadable, with the program's module file; "checked": also with the checks of mesh dev
 
 
 C_ROWS = [
@@ -63,7 +65,22 @@ def in_cpp(row: Row) -> Row:
     return dataclasses.replace(row, name="cpp_" + row.name, gate=gate, program="counts_cpp")
 
 
-ROWS = {row.name: row for row in [*C_ROWS, *(in_cpp(row) for row in C_ROWS if row.workload in IN_CPP)]}
+def in_module(row: Row, node: str) -> Row:
+    gate = (1.15, row.name) if node == "loaded" else None
+    return dataclasses.replace(row, name=f"{node}_{row.name}", most=None, gate=gate, node=node)
+
+
+LINKED = [*C_ROWS, *(in_cpp(row) for row in C_ROWS if row.workload in IN_CPP)]
+IN_MODULE = [in_module(row, node) for node in ("loaded", "checked") for row in LINKED
+             if row.name.removeprefix("cpp_") in ("cast", "call_integer", "call_structs")]
+# The last two lists are in the order of bench/width/width.h.
+SENDERS = ["c.task", "c.thread", "cpp.task", "cpp.thread"]
+INTERFACES = ["call_id", "call_pid", "call_name", "cast_id", "cast_pid", "cast_name", "send", "timer", "topic"]
+PAYLOADS = ["integer", "struct", "1kb", "100kb"]
+WIDTH = [Row(".".join([sender, *names]), sender, size, rounds=8, program="counts_interfaces")
+         for sender in SENDERS for size, names in enumerate(itertools.product(INTERFACES, PAYLOADS))]
+TIMER_CHAIN = Row("timer_chain", "chains", 20, rounds=2, program="counts_interfaces")
+ROWS = {row.name: row for row in [*LINKED, *IN_MODULE, TIMER_CHAIN, *WIDTH]}
 
 
 @functools.cache
@@ -74,6 +91,8 @@ def count(row: Row, programs: Path, keep: Path | None) -> int:
         tool = ["valgrind", "-q", "--tool=callgrind", "--instr-atstart=no", f"--callgrind-out-file={profile}",
                 *(["--dump-instr=yes"] if keep else [])]
         program = [str(programs / row.program), row.workload, str(row.size), str(row.rounds)]
+        if row.node:
+            program += [program[0] + ".so", *(["checked"] if row.node == "checked" else [])]
         line = UNMAPPING + program if row.faults else tool + program
         try:
             done = subprocess.run(line, cwd=scratch, stdin=subprocess.DEVNULL, capture_output=True, text=True,
@@ -98,7 +117,7 @@ def report(row: Row, options: argparse.Namespace) -> bool:
         ratio = value / count(ROWS[other], options.programs, options.keep)
         verdicts.append((f"{ratio:,.2f} times {other}, at most {factor}", ratio <= factor))
     targets = "; ".join(f"{text}: {'met' if met else 'NOT MET'}" for text, met in verdicts)
-    print(f"{row.name:24}{value:>11,}   {targets}".rstrip(), flush=True)
+    print(f"{row.name:30}{value:>11,}   {targets}".rstrip(), flush=True)
     return all(met for _, met in verdicts)
 
 
@@ -106,7 +125,8 @@ def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__, epilog="rows: " + " ".join(ROWS))
     parser.add_argument("--programs", type=lambda text: Path(text).resolve(), required=True,
                         help="the folder of counts_c and counts_cpp")
-    parser.add_argument("--only", type=lambda text: text.split(","), default=["*"], metavar="ROW,...",
+    parser.add_argument("--only", type=lambda text: text.split(","), metavar="ROW,...",
+                        default=[row.name for row in ROWS.values() if row not in WIDTH],
                         help="these rows only; * stands for any text")
     parser.add_argument("--keep", type=lambda text: Path(text).resolve(), metavar="FOLDER",
                         help="keep ROW.callgrind there, for callgrind_annotate")

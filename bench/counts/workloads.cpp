@@ -71,6 +71,7 @@ struct till {
 };
 MESH_FIELDS(till, lines, cents);
 MESH_METHODS(till, set, halve, add, last, pass);
+MESH_ACTOR(till, "Till");
 
 std::int64_t cast()
 {
@@ -142,6 +143,7 @@ struct cart {
 };
 MESH_FIELDS(cart, items, visits);
 MESH_METHODS(cart, fill, add, visit, lines);
+MESH_ACTOR(cart, "Cart");
 
 mesh::actor<cart> filled_cart()
 {
@@ -221,6 +223,6 @@ const counts_workload counts_workloads[] = {
 
 void counts_register(mesh_node *node)
 {
-    mesh::node_ref(node).add<till>("Till");
-    mesh::node_ref(node).add<cart>("Cart");
+    mesh::node_ref(node).add<till>();
+    mesh::node_ref(node).add<cart>();
 }
