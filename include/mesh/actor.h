@@ -37,6 +37,13 @@
 
 #ifndef __cplusplus
 
+/* Marks a function that changes no memory of the program, so that a const method may call it for free. Internal. */
+#ifdef MESH_BUILDING
+#define MESH_PURE_
+#else
+#define MESH_PURE_ __attribute__((pure))
+#endif
+
 /* The first parameter of a method that public requests may invoke, and also clients that have joined. With mesh_client,
  * only the latter may. No client can invoke any other method. */
 typedef struct mesh_requester {
@@ -47,7 +54,7 @@ typedef struct mesh_requester {
 
 /* Returns a formatted string, which lasts until the calling handler or task returns. Elsewhere it is never freed, which
  * is logged as a mistake. It aborts without memory, as does mesh_push. */
-MESH_API __attribute__((format(printf, 1, 2))) const char *mesh_textf(const char *format, ...);
+MESH_API MESH_PURE_ __attribute__((format(printf, 1, 2))) const char *mesh_textf(const char *format, ...);
 
 /* int mesh_refusef(int status, const char *pattern, …)
  * Returns MESH_EREFUSED, which the method must return in turn. Its caller then gets {:error, reason}, where the pattern
@@ -103,8 +110,8 @@ MESH_API __attribute__((format(printf, 1, 2))) const char *mesh_textf(const char
  *
  * A type is one that MESH_LIST takes. A method with the result void has no `out`; any other must set it. Only a struct
  * or list there is initialized, with its defaults. The parameter mesh_process * is not a part of the message. A method
- * that is listed as (result, name, (parameter…), const) gets a const state, which is not saved after it. It must not
- * change the elements of a list either, which the compiler allows: see docs/reference/types.md#const-methods.
+ * that is listed as (result, name, (parameter…), const) gets a const state, which is not saved after it. The compiler
+ * lets it change the elements of a list, and Mesh keeps that change: see docs/reference/types.md#const-methods.
  *
  * A method returns MESH_OK, or the result of mesh_refusef or mesh_roll_backf. Any other value fails its message: the
  * caller gets MESH_ECRASHED, a durable step is undone, and the process continues, unless it has called mesh_crash or is
@@ -516,15 +523,27 @@ MESH_SLOTS_(MESH_EMPTY_SLOT_, ~)
 #define MESH_DESCRIBE_ONE_(tag, m, text, ...)                                                                          \
     {.name = text, .typed = &m##_method_, .dispatcher = &tag##_dispatcher_},
 #define MESH_SERVE_(tag, m) MESH_METHOD_(MESH_SERVE_ONE_, tag, m)
-#define MESH_SERVE_ONE_(tag, m, text, R, list, is_const)                                                               \
-    static inline MESH_UNUSED_ int m##_serve_(mesh_process *mesh_self_ MESH_UNUSED_, void *mesh_state_,                \
-        const char *mesh_arguments_ MESH_UNUSED_, void *mesh_result_ MESH_UNUSED_)                                     \
-    {                                                                                                                  \
-        return m(mesh_state_ MESH_PARAMETERS_(MESH_UNPACK_, MESH_UNPACK_SELF_, m, list)                                \
-                 MESH_RESULT_(MESH_UNPACK_RESULT_, m, R));                                                             \
-    }
+#define MESH_SERVE_ONE_(tag, m, text, R, list, C) MESH_SERVE_AS_##C(m, m(mesh_state_                                   \
+    MESH_PARAMETERS_(MESH_UNPACK_, MESH_UNPACK_SELF_, m, list) MESH_RESULT_(MESH_UNPACK_RESULT_, m, R)))
+#define MESH_SERVER_(m) static inline MESH_UNUSED_ int m##_serve_(mesh_process *mesh_self_ MESH_UNUSED_,               \
+    void *mesh_state_, const char *mesh_arguments_ MESH_UNUSED_, void *__restrict mesh_result_ MESH_UNUSED_)
+#define MESH_SERVE_AS_(m, ...) MESH_SERVER_(m) { return __VA_ARGS__; }
 #define MESH_SELECT_(tag, m) MESH_METHOD_(MESH_SELECT_ONE_, tag, m)
 #define MESH_SELECT_ONE_(tag, m, ...) if (mesh_method_ == &m##_method_) return m##_serve_;
+
+/* A const method sets the first byte of its process if the compiler proves that it has changed no list. The empty asm
+ * hides where the witness points, so it may be any byte of any element. A compiler that still knows its value after the
+ * call has therefore seen all of the method's stores, and none can reach an element. */
+#define MESH_SERVE_AS_const(m, ...) __attribute__((flatten)) MESH_SERVER_(m)                                           \
+    {                                                                                                                  \
+        unsigned char *mesh_witness_ = (unsigned char *)mesh_self_;                                                    \
+        __asm__("" : "+r"(mesh_witness_));                                                                             \
+        const unsigned char mesh_before_ = *mesh_witness_;                                                             \
+        const int mesh_error_ = __VA_ARGS__;                                                                           \
+        if (mesh_error_ == MESH_OK && __builtin_constant_p(*mesh_witness_ == mesh_before_))                            \
+            *mesh_witness_ = 1;                                                                                        \
+        return mesh_error_;                                                                                            \
+    }
 
 /* f(member) for the members of mesh_module that MESH_ACTOR passes on; a declaration of one; and its initializer. */
 #define MESH_SETTINGS_(f)                                                                                              \

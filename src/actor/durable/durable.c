@@ -296,7 +296,6 @@ static const struct state_ops durable_ops = {
     .digest = step_take_digest,
     .has_changed = step_has_changed,
     .on_handler = step_on_handler,
-    .on_earlier_write = undo_keep_earlier_write,
     .on_refusal = undo_on_refusal,
     .on_suspend = step_on_suspend,
     .lend = step_lend,

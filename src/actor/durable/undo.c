@@ -138,7 +138,6 @@ void undo_begin(struct step *s)
     struct undo *u = s->undo_space;
     u->speculation = (struct reload_speculation){0};
     u->before = step_digest_rows(g);
-    u->earlier = (mesh_bytes){0};
     u->forgets = s->coroutine->self.requests.forget;
     u->ends = s->coroutine->self.requests.stop;
     undo_take_image(s, &u->image);
@@ -158,23 +157,8 @@ void undo_end(struct step *s)
     if (s->undo == NULL)
         return;
     reload_timers_free(s->gate->runtime, &s->undo->speculation);
-    if (s->undo->earlier.data != NULL)
-        free((void *)s->undo->earlier.data);
     s->undo = NULL;
     s->coroutine->speculation = NULL;
-}
-
-/* If the snapshot fails, so does the one at the step's end, which reports it. */
-void undo_keep_earlier_write(struct step *s)
-{
-    struct coroutine *c = s->coroutine;
-    LOCAL_BUF(state);
-    (void)user_end(c);
-    if (s->undo != NULL && s->undo->earlier.data == NULL && step_peek_state(s, &state) == MESH_OK) {
-        s->undo->earlier = (mesh_bytes){must_copy(state.data, state.len), state.len};
-        s->undo->before.state_hash = gate_hash(s->gate, s->undo->earlier);
-    }
-    user_begin(c->worker);
 }
 
 /* Whether the handler has changed the saved fields, rows, tables or timers. */
@@ -283,17 +267,6 @@ static bool undo_spares_start(struct step *s, bool restores)
     return !restores || (is_stored && s->undo->before.state_hash == s->gate->hash);
 }
 
-/* Reads the state that an undo restores. False: the activation cannot continue. */
-static bool undo_read_state(struct step *s, mesh_buf *state)
-{
-    const mesh_bytes earlier = s->undo->earlier;
-    if (!durable_read_state(s->coroutine, state))
-        return false;
-    if (earlier.data != NULL)
-        mesh_buf_clear(state);
-    return earlier.data == NULL || mesh_buf_append(state, earlier.data, earlier.len) == MESH_OK;
-}
-
 bool undo_in_place(struct step *s, const struct undo_refusal *refusal)
 {
     struct coroutine *c = s->coroutine;
@@ -320,7 +293,7 @@ bool undo_in_place(struct step *s, const struct undo_refusal *refusal)
     const bool has_cancelled = reload_timers_withdraw(c, &u->speculation);
     reload_timers_resume(c->self.runtime, &u->speculation);
     (void)user_end(c);
-    if (!has_cancelled || (restores && !undo_read_state(s, &saved)) || !undo_take_back(s, restores))
+    if (!has_cancelled || (restores && !durable_read_state(c, &saved)) || !undo_take_back(s, restores))
         return false;
     undo_end(s);
     ties_undo(c);

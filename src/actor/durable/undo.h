@@ -49,10 +49,9 @@ struct undo_image {
 struct undo {
     struct reload_speculation speculation;
     struct step_digest before;
-    mesh_bytes earlier; /* owned: the state to restore, if it is newer than the saved one; or data NULL */
-    bool forgets;       /* mesh_forget has preceded the handler or the commit */
-    bool ends;          /* so has a request to stop or forget */
-    bool follows_work;  /* init or restore has left changes or output in the step, which a rollback would take too */
+    bool forgets;      /* mesh_forget has preceded the handler or the commit */
+    bool ends;         /* so has a request to stop or forget */
+    bool follows_work; /* init or restore has left changes or output in the step, which a rollback would take too */
     struct undo_image image;
 };
 
@@ -68,9 +67,6 @@ struct undo_refusal {
  * undo_end needs no recording. */
 void undo_begin(struct step *s);
 void undo_end(struct step *s);
-
-/* Implements state_ops.on_earlier_write. An undo then restores the state with that change, and the step saves it. */
-void undo_keep_earlier_write(struct step *s);
 
 /* Whether the refusal of the running method must roll its step back, which is then logged. If it has changed nothing, a
  * reply is enough. Runs as user code. */

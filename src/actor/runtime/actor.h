@@ -29,7 +29,7 @@
 #include "base/util/hash_table.h"
 #include "base/util/threads/lock.h"
 
-struct digest_key;
+struct const_methods;
 struct layout;
 struct module_versions;
 struct shard_table;
@@ -49,10 +49,7 @@ struct module {
     _Atomic(mesh_term *) defaults; /* owned: the snapshot of a new state, once it is needed (typed/defaults.h) */
     bool watches_pointers; /* callbacks need pointers_is_temporary: for unsaved strings or lists, or for guard_states */
     struct layout *layout; /* owned: of the state's pointers; NULL unless it has some of FIELDS_KEPT */
-    struct digest_key *digest_key; /* owned: for the checks of const methods; NULL unless the state has lists */
-    /* The const methods that were found to write (typed/const_methods.h). Relaxed: a stale read misses one more check.
-     */
-    _Atomic uint64_t writing_methods;
+    struct const_methods *const_methods; /* owned; NULL unless the state has lists */
     /* Set by crash_limit_repeats to skip a callback that keeps crashing. Relaxed: a stale read costs one more crash. */
     atomic_bool skips_snapshot, skips_terminate;
     const void *_Atomic complete_rows[16]; /* a cache of the types that module_check_row has accepted. Relaxed */

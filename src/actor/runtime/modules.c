@@ -16,10 +16,10 @@
 #include "actor/runtime/reload/reload.h"
 #include "actor/runtime/reload/versions.h"
 #include "actor/runtime/runtime.h"
+#include "actor/runtime/typed/const_methods.h"
 #include "actor/runtime/typed/method_table.h"
 #include "actor/runtime/typed/typed_state.h"
 #include "base/schema/unlisted.h"
-#include "base/term/digest.h"
 #include "base/term/fields/layout.h"
 #include "base/term/fields/method.h"
 #include "base/util/alloc.h"
@@ -135,9 +135,7 @@ void module_init(struct module *m, struct runtime *rt, const mesh_module *defini
     m->declared = m->ops;
     m->pointers = m->ops.fields != NULL ? (uint8_t)fields_pointers(m->ops.fields) : 0;
     m->layout = m->ops.fields != NULL ? layout_create(m->ops.fields) : NULL;
-    m->digest_key = (m->pointers & FIELDS_IN_LIST) != 0 ? must_malloc(sizeof *m->digest_key) : NULL;
-    if (m->digest_key != NULL)
-        digest_key_init(m->digest_key, rt->key);
+    m->const_methods = (m->pointers & FIELDS_IN_LIST) != 0 ? const_methods_create(rt->key) : NULL;
     m->has_unsaved = unlisted_has_unsaved(definition) || hazard_is_listed(definition->on_purpose, UNLISTED_MARKER);
     m->watches_pointers = (m->pointers & FIELDS_CACHED) != 0 || rt->options.guard_states;
     m->is_plain = (m->pointers & FIELDS_KEPT) == 0 && !rt->options.guard_states;
@@ -158,7 +156,7 @@ void module_fini(struct module *m)
     build_fini(&m->build);
     method_table_destroy(m->methods);
     layout_destroy(m->layout);
-    free(m->digest_key);
+    free(m->const_methods);
     free(m->defaults);
     free((char *)m->ops.name);
 }

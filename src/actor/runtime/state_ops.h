@@ -110,8 +110,6 @@ struct state_ops {
     bool (*has_changed)(struct step *s, const struct step_digest *before);
     /* Called before a handler runs with this message. */
     void (*on_handler)(struct step *s, mesh_term message);
-    /* Called as user code, before the handler's own, if the state has a change of earlier steps that is not saved. */
-    void (*on_earlier_write)(struct step *s);
     /* Called when a handler has returned with its step's has_refused set. It may request a roll-back. */
     void (*on_refusal)(struct step *s);
     /* Called before the handler suspends. call: the handler's call, if any, which must not overtake its output. Only

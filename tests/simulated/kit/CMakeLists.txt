@@ -9,6 +9,10 @@ mesh_test(unit kit_actor typed/actor_test.c RELEASE_TOO)
 mesh_test(unit kit_replies typed/replies_test.c ../../system/modules/inquirer.c ../../system/modules/inquirer.cpp
     DETERMINISTIC COSTLY)
 mesh_test(unit kit_const typed/const_test.c DETERMINISTIC)
+# Only an optimizer proves that a method reads, and instrumentation adds stores to it.
+mesh_test(unit kit_const_optimized typed/const_test.c DETERMINISTIC RELEASE_TOO)
+target_compile_options(unit_kit_const_optimized PRIVATE -O2 -fno-sanitize=all
+    "$<$<C_COMPILER_ID:Clang>:-fno-profile-instr-generate;-fno-coverage-mapping>")
 mesh_test(unit kit_errors typed/errors_test.c DETERMINISTIC)
 mesh_test(unit kit_timers typed/timers_test.c DETERMINISTIC)
 mesh_test(unit kit_ties typed/ties_test.c DETERMINISTIC)

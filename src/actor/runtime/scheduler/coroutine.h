@@ -94,12 +94,13 @@ enum callback {
 
 /* The process handle that a handler receives. Each coroutine has one. */
 struct mesh_process {
-    struct actor *actor; /* NULL: the coroutine runs a task, or nothing */
-    struct process_requests requests;
+    bool has_only_read; /* the code of a const method sets it: typed/const_methods.h. Its place is part of the ABI */
     uint8_t callback;   /* enum callback */
     bool is_reloading;  /* the result of mesh_is_reloading */
     bool is_terminated; /* terminate has run, but restoring the new state failed, so the process must end */
     bool is_settled;    /* the state was saved, sent or discarded during this message. Only for an assertion */
+    struct process_requests requests;
+    struct actor *actor; /* NULL: the coroutine runs a task, or nothing */
     struct runtime *runtime;
     struct coroutine *coroutine;
     struct payload reason; /* the exit reason that mesh_stop or mesh_crash gave during this message */

@@ -1,41 +1,36 @@
 /* The const methods of a state with lists, whose elements C's const does not protect.
  *
- * Such a method skips the copy of the state and the snapshot, so that its cost does not grow with the state. But it may
- * write all the same, and three rules keep that from doing harm:
+ * A call skips the copy of the state and the snapshot only if it is known to have changed nothing. Any other call ends
+ * like one that is not const, before its reply, so no write is lost or left dangling. There are two ways to know:
  *
- * 1. A *check* compares a digest of the lists before and after a call. A method that has changed them is reported, its
- *    write is copied and saved, and it counts as not const from then on. A node that checks its handlers checks every
- *    call. Any other checks a method's first call in each process, and a sample whose cost per call is bounded. The
- *    sample of a durable process has every call if its lists are short.
- * 2. The digest outlasts the calls that are not checked. It is compared again before the next callback that may write,
- *    and when the process ends, so their writes are found then. A durable process always has a digest while const
- *    methods run, since the snapshot of the write before them has cost far more.
- * 3. An element must not point to memory that has ended. So after a call that is not checked, the pointers are tested,
- *    unless there are many. Then the call's arguments and scratch are *held* instead, until they are a quarter of the
- *    size of the lists, or a handler writes. A call that has had other temporary memory always ends with the test.
+ * 1. The *proof* costs nothing. The program's compiler has seen that the call stores only to its result, and the code
+ *    of MESH_METHODS says so (mesh/actor.h). That needs an optimized build, and a method that calls nothing opaque.
+ * 2. The *check* compares a digest of the lists before and after the call, at a small part of a snapshot's cost. So a
+ *    durable process checks each call without a proof. For any other process, the copy of the state is cheaper than the
+ *    check. It checks only a method's first call, unless its node checks its handlers.
  *
- * The record of this is the kept_watch of the state's block. All functions run as user code, on the process's
- * coroutine, and need a module with a layout. */
+ * A method that fails a check is reported, and is not checked again. A digest is kept in the state's block, until the
+ * next copy of the state.
+ *
+ * A sample of checks would answer calls whose writes it has missed. Protected pages would need a handler for SIGSEGV,
+ * and that signal belongs to the program.
+ *
+ * The functions for calls run as user code, on the process's coroutine. */
 #ifndef ACTOR_RUNTIME_TYPED_CONST_METHODS_H
 #define ACTOR_RUNTIME_TYPED_CONST_METHODS_H
 
 #include <mesh/describe.h>
 #include <mesh/module.h>
 
-/* Declares the running handler as read-only. It needs no layout. */
-void const_methods_declare(mesh_process *self);
+#include "base/util/siphash.h"
 
-/* Call these around a const method. They return false if it must be treated as one that writes. If the first does, so
- * does the second. They declare the step as read-only otherwise. */
-bool const_methods_begin(mesh_process *self, void *state, const mesh_method *method, mesh_frame_ *frame);
+/* The record of a module's const methods. Free it with free. Aborts without memory. */
+struct const_methods;
+struct const_methods *const_methods_create(struct siphash_key secret);
+
+/* Call these around a const method. The second returns whether the state is unchanged, and then declares the handler as
+ * read-only. Otherwise the state must be copied. */
+void const_methods_begin(mesh_process *self, void *state, const mesh_method *method);
 bool const_methods_end(mesh_process *self, void *state, const mesh_method *method);
-
-/* Keeps the writes of unchecked calls even if the step is undone. Call it after const_methods_end has returned false,
- * once the state is copied. */
-void const_methods_keep_unchecked(mesh_process *self, void *state);
-
-/* Looks for the writes of calls that were not checked. Call it before any other callback that may change the state, if
- * the block has a watch. */
-void const_methods_settle(mesh_process *self, void *state);
 
 #endif

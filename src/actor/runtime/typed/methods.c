@@ -236,7 +236,7 @@ static ON_PATH int methods_serve_checked(const struct methods_call *call, const 
     const bool is_marked = __builtin_expect(methods_may_mark(call, row), 0);
     if (is_marked)
         memset(frame->result, METHODS_UNSET, row->size);
-    typed_state_begin_method(self, state, entry->method, frame, &call->message);
+    typed_state_begin_method(self, state, entry->method, &call->message);
     int rc = entry->serve(self, state, arguments, frame->result);
     const mesh_bytes dead = pointers_dead_stack(c, methods_stack_pointer());
     if (rc != MESH_OK || c->scratch != NULL)

@@ -101,8 +101,7 @@ bool pointers_is_temporary(const void *address)
 {
     const struct coroutine *c = coroutine_here();
     const struct scratch *s = c->scratch;
-    return kept_contains(s->block, address) || kept_holds(s->block, address) ||
-           fields_is_within(s->argument, address) ||
+    return kept_contains(s->block, address) || fields_is_within(s->argument, address) ||
            (c->self.callback == IN_HANDLER && c->current != NULL && message_body_contains(c->current, address)) ||
            fields_is_within(pointers_dead_stack(c, c->stack->top), address) || arena_contains(s->memory, address) ||
            arena_contains(s->rows.memory, address) || result_list_contains(c->results, address) ||

@@ -46,27 +46,12 @@ static OFF_PATH void typed_state_watch(mesh_process *self, void *state, mesh_byt
     s->argument = argument;
 }
 
-static ON_PATH void typed_state_begin_reading(mesh_process *self, const struct module *module, void *state,
-                                              const mesh_term *argument)
+/* This and typed_state_end enclose a callback that may change the state. */
+static ON_PATH void typed_state_begin(mesh_process *self, void *state, const mesh_term *argument)
 {
     self->coroutine->spare_releases = UINT8_MAX;
-    if (module->watches_pointers)
+    if (actor_module(self->actor)->watches_pointers)
         typed_state_watch(self, state, (mesh_bytes){argument->data, argument->len});
-}
-
-static ON_PATH void typed_state_settle(mesh_process *self, const struct module *module, void *state)
-{
-    const struct kept_block *block = typed_state_block(module, state);
-    if (block != NULL && block->watch != NULL)
-        const_methods_settle(self, state);
-}
-
-/* This and typed_state_end enclose a callback that may change the state. */
-static void typed_state_begin(mesh_process *self, void *state, const mesh_term *argument)
-{
-    const struct module *module = actor_module(self->actor);
-    typed_state_settle(self, module, state);
-    typed_state_begin_reading(self, module, state, argument);
 }
 
 static OFF_PATH void typed_state_check_overrun(mesh_process *self, void *state)
@@ -114,29 +99,20 @@ static int typed_state_end(mesh_process *self, void *state, mesh_bytes dead, int
     return typed_state_copy(self, state, dead, rc);
 }
 
-ON_PATH void typed_state_begin_method(mesh_process *self, void *state, const mesh_method *method, mesh_frame_ *frame,
+ON_PATH void typed_state_begin_method(mesh_process *self, void *state, const mesh_method *method,
                                       const mesh_term *argument)
 {
-    const struct module *module = actor_module(self->actor);
-    const bool is_const = method_type_of(method)->is_const;
-    if (is_const && (module->pointers & FIELDS_IN_LIST) == 0)
-        const_methods_declare(self);
-    else if (!is_const || !const_methods_begin(self, state, method, frame))
-        typed_state_settle(self, module, state);
-    typed_state_begin_reading(self, module, state, argument);
+    if (method_type_of(method)->is_const)
+        const_methods_begin(self, state, method);
+    typed_state_begin(self, state, argument);
 }
 
 ON_PATH int typed_state_end_method(mesh_process *self, void *state, const mesh_method *method, mesh_bytes dead, int rc)
 {
-    const bool is_const = method_type_of(method)->is_const;
     typed_state_end_reading(self, state);
-    if (is_const &&
-        ((actor_module(self->actor)->pointers & FIELDS_IN_LIST) == 0 || const_methods_end(self, state, method)))
-        return rc;
-    rc = typed_state_copy(self, state, dead, rc);
-    if (is_const && rc != MESH_ECRASHED)
-        const_methods_keep_unchecked(self, state);
-    return rc;
+    return method_type_of(method)->is_const && const_methods_end(self, state, method)
+               ? rc
+               : typed_state_copy(self, state, dead, rc);
 }
 
 /* Runs a callback of the module, which may be NULL. */
@@ -278,7 +254,6 @@ static int typed_state_restore(mesh_process *self, void *state, mesh_term snapsh
 static void typed_state_terminate(mesh_process *self, void *state, mesh_term reason)
 {
     const mesh_module *module = typed_state_module(self);
-    typed_state_settle(self, actor_module(self->actor), state);
     if (module->terminate != NULL)
         module->terminate(self, state, reason);
     typed_state_release(self, state);

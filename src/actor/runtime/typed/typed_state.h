@@ -26,11 +26,10 @@ const struct kept_block *typed_state_block(const struct module *module, void *st
 
 /* Call these around a typed method, which is a row of the module's table. A module with is_plain may skip both.
  *
- * The first may replace the arguments in the frame with copies. The second copies what the state points to (kept.h),
- * unless const_methods.h spares it that, and may replace the block: encode or copy the result before it, and reply
- * after it. It returns the method's result rc, or an error that fails its message. dead: from pointers_dead_stack. */
-void typed_state_begin_method(mesh_process *self, void *state, const mesh_method *method, mesh_frame_ *frame,
-                              const mesh_term *argument);
+ * The second copies what the state points to (kept.h), unless const_methods.h spares it that, and may replace the
+ * block: encode or copy the result before it, and reply after it. It returns the method's result rc, or an error that
+ * fails its message. dead: from pointers_dead_stack. */
+void typed_state_begin_method(mesh_process *self, void *state, const mesh_method *method, const mesh_term *argument);
 int typed_state_end_method(mesh_process *self, void *state, const mesh_method *method, mesh_bytes dead, int rc);
 
 /* Run the module's own handlers in the same way. */

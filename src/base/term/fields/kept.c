@@ -5,7 +5,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/containers/arena.h"
 #include "base/term/digest.h"
 #include "base/term/fields/mover.h"
 #include "base/util/minmax.h"
@@ -14,7 +13,6 @@ enum {
     KEPT_SPARE_BYTES = 512,   /* a short list keeps this much capacity, so that most of its appends allocate nothing */
     KEPT_SHRINK_BYTES = 4096, /* only a block that is larger than this is considered for shrinking */
     KEPT_SHRINK_EVERY = 16,   /* the least number of handlers between two searches for unused space */
-    KEPT_HASH_COST = 256,     /* the fixed cost of hashing a list, in bytes */
 };
 
 /* Stands in for the block of a state whose values are all empty. It has only the empty string, and is never written. */
@@ -28,11 +26,6 @@ static union {
 bool kept_contains(const struct kept_block *b, const void *address)
 {
     return b != NULL && fields_is_within((mesh_bytes){b->bytes, b->size}, address);
-}
-
-bool kept_holds(const struct kept_block *b, const void *address)
-{
-    return b != NULL && b->watch != NULL && arena_contains(b->watch->held, address);
 }
 
 static ON_PATH mesh_bytes kept_lists_of(const struct kept_block *b)
@@ -69,10 +62,10 @@ struct kept_stray {
 };
 
 /* Lists a value if it is a stray. Returns the end of the list, or NULL if that is full. */
-static ON_PATH struct kept_stray *kept_pass_value(const mesh_field *row, char *at, mesh_bytes strings,
+static ON_PATH struct kept_stray *kept_pass_value(const mesh_field *row, void *at, mesh_bytes strings,
                                                   struct kept_stray *next, const struct kept_stray *full)
 {
-    if (__builtin_expect(fields_is_within(strings, *(const void **)(void *)at), 1))
+    if (__builtin_expect(fields_is_within(strings, *(const void **)at), 1))
         return next;
     if (next == full)
         return NULL;
@@ -157,27 +150,18 @@ static OFF_PATH bool kept_copy_strays(struct kept_block *b, const struct kept_st
 struct kept_walk {
     struct fields_mover mover;
     size_t elements; /* those of the runs so far */
-    bool only_finds; /* it records strays, and does not copy or measure them */
-    uint8_t strays;
 };
 
-static void kept_walk_run(struct kept_walk *w, const struct layout *layout, char *first, size_t count, size_t stride,
-                          uint8_t place);
+static void kept_walk_run(struct kept_walk *w, const struct layout *layout, char *first, size_t count, size_t stride);
 
-static ON_PATH void kept_walk_value(struct kept_walk *w, const struct layout_slot *slot, char *at, uint8_t place)
+static ON_PATH void kept_walk_value(struct kept_walk *w, const struct layout_slot *slot, char *at)
 {
-    const mesh_bytes *value = (const void *)at;
-    if (w->only_finds) { /* an empty term is the only kept value that points nowhere */
-        const bool is_nil = slot->row->size == sizeof(mesh_term) && value->data == NULL && value->len == 0;
-        w->strays |= is_nil ? 0 : place;
-        return;
-    }
     w->mover.visitor.member = slot->member;
     fields_move_value(&w->mover, slot->row, at);
 }
 
 static ON_PATH void kept_walk_values(struct kept_walk *w, const struct layout_slot *slot, char *at, size_t count,
-                                     size_t stride, uint8_t place)
+                                     size_t stride)
 {
     const mesh_bytes strings = w->mover.visitor.skipped;
     while (count > 0) {
@@ -191,79 +175,58 @@ static ON_PATH void kept_walk_values(struct kept_walk *w, const struct layout_sl
         count -= tested;
         for (; tested > 0; tested--, at += stride)
             if (__builtin_expect(!fields_is_within(strings, *(const void **)(void *)at), 0))
-                kept_walk_value(w, slot, at, place);
+                kept_walk_value(w, slot, at);
     }
 }
 
 /* Handles a list that is empty or a stray, and returns whether it has elements to walk. */
-static OFF_PATH bool kept_walk_other_list(struct kept_walk *w, const struct layout_slot *slot, struct fields_list *list,
-                                          uint8_t place)
+static OFF_PATH bool kept_walk_other_list(struct kept_walk *w, const struct layout_slot *slot, struct fields_list *list)
 {
     struct fields_header *header = (struct fields_header *)list->header;
     const bool is_own = fields_is_within(w->mover.lists, header) && fields_capacity(list) > 0;
     if (list->count == 0 && (is_own || (header == NULL && list->items == NULL))) {
-        if (is_own && !w->only_finds)
+        if (is_own)
             header->is_vacant = true;
         return false;
     }
-    w->strays |= place;
     w->mover.visitor.member = slot->member;
-    return !w->only_finds && fields_move_list(&w->mover, slot->row, list);
+    return fields_move_list(&w->mover, slot->row, list);
 }
 
-static ON_PATH void kept_walk_list(struct kept_walk *w, const struct layout_slot *slot, struct fields_list *list,
-                                   uint8_t place)
+static ON_PATH void kept_walk_list(struct kept_walk *w, const struct layout_slot *slot, struct fields_list *list)
 {
-    if ((fields_is_list_kept(&w->mover, list) || kept_walk_other_list(w, slot, list, place)) &&
-        slot->elements != NULL) {
+    if ((fields_is_list_kept(&w->mover, list) || kept_walk_other_list(w, slot, list)) && slot->elements != NULL) {
         w->elements += list->count;
-        kept_walk_run(w, slot->elements, list->items, list->count, slot->row->size, KEPT_STRAY_ELEMENT);
+        kept_walk_run(w, slot->elements, list->items, list->count, slot->row->size);
     }
 }
 
-static OFF_PATH void kept_walk_other(struct kept_walk *w, const struct layout_slot *slot, char *at, uint8_t place)
+static OFF_PATH void kept_walk_other(struct kept_walk *w, const struct layout_slot *slot, char *at)
 {
     if (slot->kind == LAYOUT_ARRAY) {
         const size_t count = kept_open_array(slot, at, &at);
         w->elements += count;
-        kept_walk_run(w, slot->elements, at, count, slot->row->size, place);
-    } else if (!w->only_finds) {
+        kept_walk_run(w, slot->elements, at, count, slot->row->size);
+    } else {
         w->mover.visitor.member = slot->member;
         fields_move_unsaved(&w->mover, slot->row, at);
     }
 }
 
-/* place: the bit of KEPT_STRAY_ for a stray in this run. */
-static void kept_walk_run(struct kept_walk *w, const struct layout *layout, char *first, size_t count, size_t stride,
-                          uint8_t place)
+static void kept_walk_run(struct kept_walk *w, const struct layout *layout, char *first, size_t count, size_t stride)
 {
     for (const struct layout_slot *slot = layout->slots, *end = slot + layout->count; slot < end; slot++) {
         char *at = first + slot->offset;
         if (slot->kind == LAYOUT_VALUE) {
-            kept_walk_values(w, slot, at, count, stride, place);
+            kept_walk_values(w, slot, at, count, stride);
             continue;
         }
         for (size_t left = count; left > 0; left--, at += stride)
             if (slot->kind == LAYOUT_LIST)
-                kept_walk_list(w, slot, (struct fields_list *)(void *)at, place);
+                kept_walk_list(w, slot, (struct fields_list *)(void *)at);
             else
-                kept_walk_other(w, slot, at, place);
+                kept_walk_other(w, slot, at);
     }
-}
-
-static OFF_PATH unsigned kept_walk_for_strays(const struct layout *layout, void *state, const struct kept_block *b)
-{
-    struct kept_walk w = {.mover = {.visitor.skipped = kept_strings_of(b), .lists = kept_lists_of(b)},
-                          .only_finds = true};
-    kept_walk_run(&w, layout, state, 1, 0, KEPT_STRAY_MEMBER);
-    return w.strays;
-}
-
-ON_PATH unsigned kept_find_strays(const struct layout *layout, const void *state)
-{
-    struct kept_block *b = kept_block_of(layout, state);
-    struct kept_stray strays[KEPT_STRAYS_MAX];
-    return kept_pass(b, layout, (void *)state, strays) == strays ? 0 : kept_walk_for_strays(layout, (void *)state, b);
 }
 
 /* ---- Copying ---- */
@@ -279,7 +242,7 @@ static bool kept_fill(const struct layout *layout, void *state, struct kept_bloc
                                     .dead = dead,
                                     .empty = (const char *)b->bytes + b->size - 1,
                                     .spare_bytes = KEPT_SPARE_BYTES}};
-    kept_walk_run(&w, layout, state, 1, 0, KEPT_STRAY_MEMBER);
+    kept_walk_run(&w, layout, state, 1, 0);
     *elements = w.elements;
     b->low = w.mover.low;
     b->high = w.mover.high;
@@ -300,26 +263,10 @@ static size_t kept_measure(const struct layout *layout, void *state, mesh_bytes 
                                     .dead = dead,
                                     .empty = (const char *)kept_none.block.high,
                                     .spare_bytes = KEPT_SPARE_BYTES}};
-    kept_walk_run(&w, layout, state, 1, 0, KEPT_STRAY_MEMBER);
+    kept_walk_run(&w, layout, state, 1, 0);
     if (w.mover.dangling != NULL)
         *dangling = w.mover.dangling;
     return w.mover.missing;
-}
-
-void kept_drop_held(struct kept_watch *watch)
-{
-    arena_free(watch->held);
-    watch->held = NULL;
-    watch->held_bytes = 0;
-}
-
-static void kept_free(struct kept_block *b)
-{
-    if (b != NULL && b->watch != NULL) {
-        kept_drop_held(b->watch);
-        free(b->watch);
-    }
-    free(b);
 }
 
 /* Gives a state a new block, unless it needs none, or all values fit into the old one and use a quarter of it.
@@ -337,15 +284,13 @@ static OFF_PATH int kept_replace(const struct layout *layout, void *state, bool 
     struct kept_block *b = *tail = size >> 48 == 0 ? malloc(sizeof *b + size) : NULL;
     if (b == NULL) {
         kept_empty_state(layout->fields, state);
-        kept_free(old);
+        free(old);
         return MESH_ENOMEM;
     }
     *b = (struct kept_block){.low = b->bytes, .high = b->bytes + size - 1, .size = size & (UINT64_MAX >> 16)};
     *b->high = '\0';
     const bool is_whole = kept_fill(layout, state, b, dead, dangling, &(size_t){0});
     assert(is_whole);
-    if (old != NULL && (b->watch = old->watch) != NULL)
-        kept_drop_held(b->watch);
     free(old);
     return MESH_OK;
 }
@@ -367,8 +312,6 @@ static OFF_PATH int kept_copy_rest(const struct layout *layout, void *state, boo
     size_t elements = 0;
     if (b == NULL || (!is_passed && !kept_fill(layout, state, b, dead, dangling, &elements)))
         return kept_replace(layout, state, false, dead, dangling);
-    if (b->watch != NULL && b->watch->held != NULL)
-        kept_drop_held(b->watch);
     return kept_may_shrink(b, elements) ? kept_replace(layout, state, true, dead, dangling) : MESH_OK;
 }
 
@@ -377,8 +320,10 @@ ON_PATH int kept_copy(const struct layout *layout, void *state, mesh_bytes dead,
     struct kept_block *b = kept_block_of(layout, state);
     struct kept_stray strays[KEPT_STRAYS_MAX];
     const struct kept_stray *end = kept_pass(b != NULL ? b : &kept_none.block, layout, state, strays);
+    if (b != NULL)
+        b->digest = 0;
     const bool is_passed = end == strays || (end != NULL && b != NULL && kept_copy_strays(b, strays, end, dead));
-    if (is_passed && (b == NULL || (b->size <= KEPT_SHRINK_BYTES && (b->watch == NULL || b->watch->held == NULL))))
+    if (is_passed && (b == NULL || b->size <= KEPT_SHRINK_BYTES))
         return MESH_OK;
     return kept_copy_rest(layout, state, is_passed, dead, dangling);
 }
@@ -389,7 +334,6 @@ struct kept_hash {
     struct fields_mover mover; /* only its `lists` */
     const struct digest_key *key;
     uint64_t digest;
-    size_t cost;
 };
 
 static void kept_hash_run(struct kept_hash *h, const struct layout *layout, const char *first, size_t count,
@@ -405,7 +349,6 @@ static void kept_hash_slot(struct kept_hash *h, const struct layout_slot *slot, 
         kept_hash_run(h, slot->elements, first, count, slot->row->size);
     } else if (fields_is_list_kept(&h->mover, list)) {
         h->digest = digest_of(h->key, h->digest, (mesh_bytes){list->items, list->count * slot->row->size});
-        h->cost += KEPT_HASH_COST + list->count * slot->row->size;
         if (slot->elements != NULL)
             kept_hash_run(h, slot->elements, list->items, list->count, slot->row->size);
     }
@@ -417,17 +360,15 @@ static void kept_hash_run(struct kept_hash *h, const struct layout *layout, cons
     for (const struct layout_slot *slot = layout->slots; slot < layout->slots + layout->count; slot++) {
         if (slot->kind != LAYOUT_LIST && slot->kind != LAYOUT_ARRAY)
             continue;
-        h->cost += count * sizeof(struct fields_list);
         for (size_t i = 0; i < count; i++)
             kept_hash_slot(h, slot, first + i * stride + slot->offset);
     }
 }
 
-uint64_t kept_hash_lists(const struct layout *layout, const void *state, const struct digest_key *key, size_t *cost)
+uint64_t kept_hash_lists(const struct layout *layout, const void *state, const struct digest_key *key)
 {
     struct kept_hash h = {.mover.lists = kept_lists_of(kept_block_of(layout, state)), .key = key};
     kept_hash_run(&h, layout, state, 1, 0);
-    *cost = h.cost;
     return h.digest | 1;
 }
 
@@ -453,6 +394,6 @@ void kept_release_state(const mesh_field *fields, void *state)
     if ((fields_pointers(fields) & FIELDS_KEPT) == 0)
         return;
     struct kept_block **tail = fields_tail(fields, state);
-    kept_free(*tail);
+    free(*tail);
     *tail = NULL;
 }

@@ -25,10 +25,7 @@ static void layout_add(struct layout **layout, struct layout_slot slot)
     for (uint32_t i = 0; slot.elements != NULL && i < slot.elements->count; i++)
         slot.is_flat &= slot.elements->slots[i].kind == LAYOUT_VALUE;
     l->slots[l->count++] = slot;
-    if (slot.elements != NULL) {
-        l->exposes_pointers |= slot.kind == LAYOUT_LIST || slot.elements->exposes_pointers;
-        l->exposes_unsaved |= slot.elements->exposes_unsaved;
-    }
+    l->exposes_unsaved |= slot.elements != NULL && slot.elements->exposes_unsaved;
 }
 
 static struct layout *layout_of_value(const mesh_field *row, const char *member)
@@ -54,10 +51,8 @@ static void layout_add_table(struct layout **layout, const mesh_field *fields, s
 static void layout_add_unsaved(struct layout **layout, const mesh_field *row, size_t offset, const char *member)
 {
     const mesh_field value = fields_unsaved_value(row);
-    struct layout *inner = layout_of_value(&value, member);
     layout_add(layout, (struct layout_slot){(uint32_t)offset, LAYOUT_UNSAVED, false, row, member, NULL});
-    (*layout)->exposes_unsaved |= inner != NULL && (inner->exposes_pointers || inner->exposes_unsaved);
-    layout_destroy(inner);
+    (*layout)->exposes_unsaved |= (fields_row_pointers(&value) & FIELDS_IN_LIST) != 0;
 }
 
 static void layout_add_value(struct layout **layout, const mesh_field *row, size_t offset, const char *member)

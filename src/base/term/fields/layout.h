@@ -27,8 +27,7 @@ struct layout {
     const mesh_field *fields; /* the table; NULL in the layout of elements */
     uint32_t tail_offset;     /* of the struct's tail (memory.h) */
     uint32_t count;
-    /* A list's elements stay writable in a const struct. These say whether that exposes pointers, and unsaved ones. */
-    bool exposes_pointers, exposes_unsaved;
+    bool exposes_unsaved; /* it has unsaved lists, or unsaved pointers in a list. These stay writable if it is const */
     struct layout_slot slots[];
 };
 

@@ -1,6 +1,7 @@
 /* Const methods on a state with lists: they skip the work on the state, and one that writes all the same loses nothing.
  *
- * The test kit checks every call, so most cases turn its checks off, and get the sample of a default node. */
+ * Most cases turn the checks of the test kit off, as on a default node. The file is built with and without
+ * optimization, since only an optimizer proves that a method reads. */
 #include <mesh/actor.h>
 #include <mesh_test.h>
 
@@ -13,7 +14,7 @@
 enum { SHORT = 10, LONG = 2000, TEXT_BYTES = 24 };
 
 /* The sources of the string that `poke` stores in an element. */
-enum source { NOWHERE, NUMBER, ARGUMENT, SCRATCH, REPLY, SOURCES };
+enum source { NOWHERE, NUMBER, ARGUMENT, SCRATCH, REPLY, BUFFER, SOURCES, STACK };
 
 struct line {
     const char *sku;
@@ -28,9 +29,12 @@ struct order {
     const char *cached;
 };
 MESH_FIELDS(order, (struct lines, lines), edits, (MESH_UNSAVED, cached));
-MESH_METHODS(order, "Order", (void, fill, (int)), (void, edit, (bool)), (void, cache, (int)),
+MESH_METHODS(order, "Order", (void, fill, (int)), (void, edit, (bool)), (int64_t, edits, (void)), (void, cache, (int)),
              (const char *, cached, (void)), (int, count, (void), const), (struct line, get, (int), const),
-             (void, poke, (mesh_process *, int, int, const char *), const), (void, ask, (mesh_process *, bool), const));
+             (const char *, find, (const char *), const), (struct lines, page, (int), const),
+             (void, poke, (mesh_process *, int, int, const char *), const), (void, spoil, (bool), const),
+             (void, by_loop, (int), const), (void, by_copy, (int), const), (void, by_helper, (int), const),
+             (void, by_atomic, (int), const), (struct lines, by_result, (int), const));
 
 struct echo {
     int unused;
@@ -39,12 +43,14 @@ MESH_FIELDS(echo, unused);
 MESH_METHODS(echo, "Echo", (void, nothing, (void)));
 
 static const mesh_request ada = {.capability = "shop", .id = {"ada", 3}};
-static struct line *running_lines; /* of the state, as of the latest call of `count` */
+static struct order *running; /* the state, as of the latest call of `fill` */
+static char buffer[TEXT_BYTES];
 static mesh_store *store;
 static mesh_node *node;
 
 int order_fill(struct order *o, int count)
 {
+    running = o;
     while (count-- > 0)
         mesh_push(&o->lines, (struct line){"tea", 1});
     return MESH_OK;
@@ -54,6 +60,12 @@ int order_edit(struct order *o, bool refuses)
 {
     o->edits++;
     return refuses ? mesh_refusef(0, ":no") : MESH_OK;
+}
+
+int order_edits(struct order *o, int64_t *edits)
+{
+    *edits = o->edits;
+    return MESH_OK;
 }
 
 int order_cache(struct order *o, int at)
@@ -70,15 +82,40 @@ int order_cached(struct order *o, const char **cached)
 
 int order_count(const struct order *o, int *count)
 {
-    running_lines = o->lines.items;
     *count = (int)o->lines.count;
     return MESH_OK;
 }
 
 int order_get(const struct order *o, int at, struct line *line)
 {
+    if ((size_t)at >= o->lines.count)
+        return mesh_refusef(0, ":no");
     *line = o->lines.items[at];
     return MESH_OK;
+}
+
+int order_find(const struct order *o, const char *sku, const char **text)
+{
+    size_t at = 0;
+    while (at < o->lines.count && strcmp(o->lines.items[at].sku, sku) != 0)
+        at++;
+    *text = mesh_textf("%s is at %zu", sku, at);
+    return MESH_OK;
+}
+
+/* No compiler can see into mesh_push. */
+int order_page(const struct order *o, int count, struct lines *page)
+{
+    for (int at = 0; at < count; at++)
+        mesh_push(page, o->lines.items[at]);
+    return MESH_OK;
+}
+
+static __attribute__((noinline)) void store_local(struct line *line)
+{
+    char local[] = "local";
+    const char *volatile hidden = local;
+    line->sku = hidden; /* NOLINT(clang-analyzer-core.StackAddressEscape) */
 }
 
 int order_poke(const struct order *o, mesh_process *self, int source, int at, const char *text)
@@ -90,6 +127,10 @@ int order_poke(const struct order *o, mesh_process *self, int source, int at, co
         line->qty++;
     else if (source == ARGUMENT || source == SCRATCH)
         line->sku = source == ARGUMENT ? text : mesh_textf("%s", text);
+    else if (source == BUFFER)
+        line->sku = memcpy(buffer, text, strlen(text) + 1);
+    else if (source == STACK)
+        store_local(line);
     if (source != REPLY)
         return MESH_OK;
     const mesh_request echo = {.capability = "shop", .module = "Echo", .id = {"e", 1}};
@@ -99,14 +140,50 @@ int order_poke(const struct order *o, mesh_process *self, int source, int at, co
     return rc;
 }
 
-/* Has a reply, and so always ends with a test of the pointers. */
-int order_ask(const struct order *o, mesh_process *self, bool refuses)
+int order_spoil(const struct order *o, bool refuses)
 {
-    const mesh_request echo = {.capability = "shop", .module = "Echo", .id = {"e", 1}};
-    mesh_result reply;
-    (void)o;
-    (void)mesh_callf(mesh_process_node(self), &echo, &reply, "~b", ((mesh_bytes){(char[200]){0}, 200}));
+    o->lines.items[3].qty++;
     return refuses ? mesh_refusef(0, ":no") : MESH_EINVAL;
+}
+
+/* These add n to the first quantity, in ways that the compiler can follow to the end. */
+int order_by_loop(const struct order *o, int n)
+{
+    for (struct line *restrict first = o->lines.items; n > 0; n--)
+        first->qty++;
+    return MESH_OK;
+}
+
+int order_by_copy(const struct order *o, int n)
+{
+    const int qty = o->lines.items[0].qty + n;
+    memcpy(&o->lines.items[0].qty, &qty, sizeof qty);
+    return MESH_OK;
+}
+
+static __attribute__((noinline)) void add_to(int *restrict number, int n)
+{
+    *number += n;
+}
+
+int order_by_helper(const struct order *o, int n)
+{
+    if (n != 0)
+        add_to(&o->lines.items[0].qty, n);
+    return MESH_OK;
+}
+
+int order_by_atomic(const struct order *o, int n)
+{
+    __atomic_fetch_add(&o->lines.items[0].qty, n, __ATOMIC_RELAXED);
+    return MESH_OK;
+}
+
+int order_by_result(const struct order *o, int n, struct lines *first)
+{
+    *first = (struct lines){.items = o->lines.items, .count = 1};
+    first->items[0].qty += n;
+    return MESH_OK;
 }
 
 int echo_nothing(struct echo *e)
@@ -136,13 +213,6 @@ static void start(bool checks)
 
 #define assert_invoked(...) assert_int_equal(mesh_invoke(node, &ada, NULL, __VA_ARGS__), MESH_OK)
 
-static void count_lines(void)
-{
-    int count;
-    assert_invoked(order_count, &count);
-}
-
-/* Each const method has had its first call, which does not write, and the next check is as far away as it can be. */
 static void begin(bool is_durable, bool checks, int lines)
 {
     if (node != NULL) /* a case may begin several times */
@@ -152,9 +222,8 @@ static void begin(bool is_durable, bool checks, int lines)
     store = is_durable ? mesh_test_store() : NULL;
     start(checks);
     assert_invoked(order_fill, lines);
-    count_lines();
-    (void)mesh_test_call(node, "shop", "Order", "ada", "{:get, 0}");
-    assert_invoked(order_poke, NOWHERE, 0, "");
+    for (int i = 0; i < 3; i++) /* the first calls of a method are checked on any node */
+        assert_invoked(order_poke, NOWHERE, 0, "");
 }
 
 static void kill_and_restart(void)
@@ -188,48 +257,53 @@ FIXTURE(NULL, end)
 
 /* ---- Work ---- */
 
-/* Counts the const calls that do not look at the elements: any look would find the change that the test has made. */
-static int count_blind_calls(bool is_durable, int lines)
+static void call(const char *message)
 {
-    int calls = 0;
-    begin(is_durable, false, lines);
-    running_lines[lines / 2].sku = "elsewhere";
-    for (; reports() == 0; calls++) {
-        assert_in_range(calls, 0, 2 * lines + 100);
-        count_lines();
-    }
-    return calls - 1;
+    assert_null(strstr(mesh_test_call(node, "shop", "Order", "ada", message), "error"));
 }
 
-TEST(the_longer_a_list_is_the_more_const_calls_skip_it)
+/* A snapshot would save the change that the test makes, and a check does not cover that member. */
+TEST(a_const_method_that_reads_takes_no_snapshot)
 {
+    begin(true, false, LONG);
+    running->edits = 7;
+    for (int i = 0; i < 3; i++) {
+        call(":count");
+        call("{:get, 1}");
+        call("{:find, \"jam\"}");
+        call("{:page, 3}");
+        assert_int_equal(mesh_invoke(node, &ada, NULL, order_poke, NOWHERE, 0, "text"), MESH_OK);
+    }
+    kill_and_restart();
+    assert_string_equal(mesh_test_call(node, "shop", "Order", "ada", ":edits"), "0");
+}
+
+#ifdef __OPTIMIZE__
+/* A check would report the pointer that the test stores, and a copy would replace it. */
+TEST(a_method_that_is_proven_to_read_skips_the_list)
+{
+    static const char *const messages[] = {":count", "{:get, 1}", "{:find, \"tea\"}"};
+    static const char elsewhere[] = "elsewhere";
     for (int is_durable = 0; is_durable < 2; is_durable++) {
-        assert_int_equal(count_blind_calls(is_durable, SHORT), 0);
-        assert_true(count_blind_calls(is_durable, LONG / 4) >= LONG / 4 / 100);
-        assert_true(count_blind_calls(is_durable, LONG) >= LONG / 100);
+        begin(is_durable, false, LONG);
+        call("{:page, 3}");
+        running->lines.items[5].sku = elsewhere;
+        for (int i = 0; i < 300; i++)
+            call(messages[i % 3]);
+        assert_ptr_equal(running->lines.items[5].sku, elsewhere);
+        assert_int_equal(reports(), 0);
     }
 }
-
-TEST(a_call_with_arguments_and_scratch_skips_a_long_list_too)
-{
-    begin(false, false, LONG);
-    running_lines[1].sku = "elsewhere";
-    assert_invoked(order_poke, NOWHERE, 0, "an argument");
-    assert_line(0, "tea", 1);
-    assert_int_equal(reports(), 0);
-    for (int i = 0; i < LONG / 10; i++) /* the held memory has a bound */
-        assert_invoked(order_poke, NOWHERE, 0, "an argument");
-    assert_int_equal(reports(), 1);
-}
+#endif
 
 TEST(methods_that_only_read_are_never_reported)
 {
-    for (int is_durable = 0; is_durable < 2; is_durable++) {
-        begin(is_durable, false, 200);
-        for (int i = 0; i < 400; i++) {
-            assert_line(i % 200, "tea", 1);
+    for (int mode = 0; mode < 4; mode++) {
+        begin(mode % 2, mode / 2, 200);
+        for (int i = 0; i < 100; i++) {
+            assert_line(i, "tea", 1);
             assert_invoked(order_poke, NOWHERE, 0, "text");
-            if (i % 50 == 0)
+            if (i % 20 == 0)
                 assert_invoked(order_fill, 30);
         }
         assert_int_equal(mesh_node_stop(node), MESH_OK);
@@ -239,81 +313,69 @@ TEST(methods_that_only_read_are_never_reported)
 
 /* ---- Writes ---- */
 
-static void assert_write_is_saved_at_once(void)
+TEST(a_durable_write_is_reported_and_saved_before_its_reply)
 {
-    assert_invoked(order_poke, NUMBER, 3, "");
-    assert_logged("WARN const method has changed a list of the state method=poke module=Order*hazard=const_write*");
-    assert_invoked(order_poke, ARGUMENT, 4, "jam");
-    assert_invoked(order_poke, NUMBER, 4, "");
-    kill_and_restart();
-    assert_line(3, "tea", 2);
-    assert_line(4, "jam", 2);
-}
-
-TEST(a_node_with_checks_finds_any_write)
-{
-    begin(true, true, LONG);
-    assert_write_is_saved_at_once();
-}
-
-TEST(a_default_node_finds_any_write_to_a_short_durable_list)
-{
-    begin(true, false, SHORT);
-    assert_write_is_saved_at_once();
-}
-
-TEST(a_default_node_checks_the_first_call_in_each_process)
-{
-    begin(true, false, LONG);
-    kill_and_restart();
-    count_lines();
-    assert_write_is_saved_at_once();
-}
-
-TEST(the_next_write_finds_and_saves_an_unchecked_one_even_if_it_is_undone)
-{
-    for (int refuses = 0; refuses < 2; refuses++) {
-        begin(true, false, LONG);
-        assert_invoked(order_edit, false);
+    for (int mode = 0; mode < 4; mode++) {
+        begin(true, mode % 2, mode / 2 ? SHORT : LONG);
         assert_invoked(order_poke, NUMBER, 3, "");
-        assert_int_equal(reports(), 0);
-        assert_int_equal(mesh_invoke(node, &ada, NULL, order_edit, refuses), refuses ? MESH_EREFUSED : MESH_OK);
-        assert_logged("WARN const method has changed a list of the state method=poke *");
+        assert_logged("WARN const method has changed a list of the state method=poke module=Order*hazard=const_write*");
         kill_and_restart();
         assert_line(3, "tea", 2);
-    }
-}
-
-TEST(a_const_method_that_finds_an_unchecked_write_saves_it_even_if_it_fails)
-{
-    for (int refuses = 0; refuses < 2; refuses++) {
-        begin(true, false, LONG);
-        const int rc = mesh_invoke(node, &ada, NULL, order_ask, refuses);
-        assert_invoked(order_poke, NUMBER, 3, "");
-        assert_invoked(order_poke, ARGUMENT, 3, "jam");
-        assert_int_equal(reports(), 0);
-        assert_int_equal(mesh_invoke(node, &ada, NULL, order_ask, refuses), rc);
-        assert_int_equal(reports(), 1);
-        assert_line(3, "jam", 2);
+        assert_invoked(order_poke, ARGUMENT, 4, "jam");
+        assert_invoked(order_poke, NUMBER, 4, "");
         kill_and_restart();
-        assert_line(3, "jam", 2);
+        assert_line(4, "jam", 2);
     }
 }
 
-TEST(a_passivation_finds_and_saves_an_unchecked_write)
+TEST(no_proof_covers_a_write)
+{
+    static const char *const methods[] = {"by_loop", "by_copy", "by_helper", "by_atomic", "by_result"};
+    begin(true, false, LONG);
+    for (int i = 0; i < (int)(sizeof methods / sizeof *methods); i++) {
+        for (int round = 0; round <= 3; round++) {
+            char message[TEXT_BYTES];
+            snprintf(message, sizeof message, "{:%s, %d}", methods[i], round / 3);
+            call(message);
+        }
+        kill_and_restart();
+        assert_line(0, "tea", 2 + i);
+    }
+}
+
+TEST(a_process_in_memory_has_its_first_call_checked_or_all_with_checks)
+{
+    begin(false, false, LONG);
+    call("{:by_copy, 1}");
+    assert_int_equal(reports(), 1);
+    begin(false, true, LONG);
+    assert_invoked(order_poke, NUMBER, 3, "");
+    assert_int_equal(reports(), 1);
+}
+
+TEST(a_write_is_undone_with_its_step)
 {
     begin(true, false, LONG);
-    assert_invoked(order_poke, SCRATCH, 3, "jam");
-    count_lines();
-    assert_int_equal(reports(), 0);
-    assert_int_equal(mesh_passivate(node, "shop", 0, NULL), MESH_OK);
-    mesh_test_settle();
-    assert_logged("WARN const method has changed a list of the state method=\"count or poke\" *");
-    kill_and_restart();
-    assert_line(3, "jam", 1);
+    for (int i = 0; i < 4; i++) {
+        assert_int_equal(mesh_invoke(node, &ada, NULL, order_spoil, i % 2), i % 2 ? MESH_EREFUSED : MESH_ECRASHED);
+        assert_line(3, "tea", 1);
+    }
 }
 
-TEST(an_unsaved_member_may_point_to_an_unchecked_write)
+TEST(a_stored_pointer_is_copied_or_refused_before_the_reply)
+{
+    for (int is_durable = 0; is_durable < 2; is_durable++) {
+        begin(is_durable, false, LONG);
+        assert_invoked(order_poke, BUFFER, 3, "jam");
+        memset(buffer, '?', 3);
+        assert_line(3, "jam", 1);
+        begin(is_durable, false, LONG);
+        assert_int_equal(mesh_invoke(node, &ada, NULL, order_poke, STACK, 3, ""), MESH_ECRASHED);
+        assert_line(3, is_durable ? "tea" : "", 1);
+    }
+}
+
+TEST(an_unsaved_member_may_point_to_the_write_of_a_const_method)
 {
     begin(false, false, LONG);
     assert_invoked(order_poke, ARGUMENT, 3, "jam");
@@ -322,7 +384,7 @@ TEST(an_unsaved_member_may_point_to_an_unchecked_write)
     assert_string_equal(mesh_test_call(node, "shop", "Order", "ada", ":cached"), "\"jam\"");
 }
 
-/* Const methods write at random, and the state has every write, also after anything that saves it. */
+/* Const methods write at random, and the state has every write, also after a kill. */
 static void play(uint64_t seed)
 {
     static struct {
@@ -346,6 +408,8 @@ static void play(uint64_t seed)
             break;
         case 1:
             assert_invoked(order_edit, false);
+            break;
+        case 8:
             if (is_durable)
                 kill_and_restart();
             break;

@@ -123,7 +123,6 @@ static void end_handler(struct library *l)
 {
     const char *dangling = NULL;
     assert_int_equal(kept_copy(layout, l, (mesh_bytes){0}, &dangling), MESH_OK);
-    assert_int_equal(kept_find_strays(layout, l), 0);
     for (struct arena *chunk = handler_memory; chunk != NULL; chunk = chunk->next)
         memset(chunk->bytes, '?', chunk->used);
     arena_free(handler_memory);
@@ -205,14 +204,11 @@ TEST(a_stray_is_found_and_copied_at_any_position)
         for (size_t at = 0; at < count; at++) {
             char text[] = "stray";
             l->shelves.items[1].items[at].title = text;
-            assert_int_equal(kept_find_strays(layout, l), KEPT_STRAY_ELEMENT);
             end_handler(l);
             text[0] = '?';
             assert_string_equal(l->shelves.items[1].items[at].title, "stray");
         }
     }
-    l->motto = "outside";
-    assert_int_equal(kept_find_strays(layout, l), KEPT_STRAY_MEMBER);
     destroy_library(l);
 }
 
@@ -267,7 +263,6 @@ TEST(a_flat_state_keeps_any_number_of_changes)
             strcpy(expected[at], texts[at]);
         }
         assert_int_equal(kept_copy(flat, r, (mesh_bytes){0}, &dangling), MESH_OK);
-        assert_int_equal(kept_find_strays(flat, r), 0);
         memset(texts, '?', sizeof texts);
         arena_free(handler_memory);
         handler_memory = NULL;
