@@ -73,9 +73,10 @@ OFF_PATH uint32_t stats_begin_timed(struct worker *w, struct timing *t)
 
 OFF_PATH void stats_time_call(struct worker *w, struct timing *t, uint64_t since_ns)
 {
-    const uint32_t weight = t->skip < 0 ? stats_begin_timed(w, t) : 0;
-    const uint64_t now_ns = worker_fresh_clock(w);
-    (void)timing_end(t, weight, now_ns > since_ns ? now_ns - since_ns : 0);
+    const uint64_t now_ns = worker_fresh_clock(w), took_ns = now_ns > since_ns ? now_ns - since_ns : 0;
+    if (t->skip < 0 && took_ns >= TIMING_EXACT_NS) /* it stands for no other call, so the next one is timed */
+        t->skip = 0;
+    (void)timing_end(t, t->skip < 0 ? stats_begin_timed(w, t) : 0, took_ns);
 }
 
 static void stats_raise_max(struct histogram *h, uint64_t ns)

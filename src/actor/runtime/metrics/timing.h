@@ -4,6 +4,7 @@
  * worker are frequent and short, only one in TIMING_MEAN_GAP is *timed*. Each of the others enters the histogram with
  * the duration of the latest timed one, so the count is exact at all times. The estimate is unbiased, because the gap
  * after a timed event is drawn before its duration is known. Gaps are random, so no periodic workload is favoured.
+ * Events that overlap, as the calls of many callers do, count as short if they follow each other that closely.
  *
  * Events from TIMING_EXACT_NS on are not estimated. The watchdog makes every busy worker read its clock at least that
  * often (SLOT_TICK), so such an event shows when it ends. It is recorded once, and stands in for no other.
@@ -18,6 +19,7 @@
 
 #include "base/util/histogram.h"
 #include "base/util/hot_path.h"
+#include "base/util/minmax.h"
 
 enum {
     TIMING_MEAN_GAP = 16,
@@ -50,8 +52,9 @@ static ON_PATH bool timing_skips(struct timing *t)
 static inline uint32_t timing_begin(struct timing *t, uint64_t now_ns, uint32_t random)
 {
     const bool is_frequent = now_ns - t->began_ns < (uint64_t)t->weight * TIMING_FREQUENT_NS;
-    t->streak = is_frequent && t->last_ns < TIMING_SHORT_NS ? t->streak + (t->streak < TIMING_STREAK) : 0;
-    t->skip = t->streak == TIMING_STREAK ? (int32_t)(random / (uint32_t)(1 + t->last_ns / TIMING_BRIEF_NS)) : 0;
+    const uint64_t share_ns = min_u64(t->last_ns, now_ns - t->began_ns); /* less than last_ns if events overlap */
+    t->streak = is_frequent && share_ns < TIMING_SHORT_NS ? t->streak + (t->streak < TIMING_STREAK) : 0;
+    t->skip = t->streak == TIMING_STREAK ? (int32_t)(random / (uint32_t)(1 + share_ns / TIMING_BRIEF_NS)) : 0;
     t->began_ns = now_ns;
     t->weight = 1 + (uint32_t)t->skip;
     return t->weight;

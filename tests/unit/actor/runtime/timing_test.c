@@ -61,6 +61,18 @@ TEST(rare_events_and_slow_ones_are_all_timed)
     assert_int_equal(snapshot().sum_ns, 1000 * (100 + 70000));
 }
 
+/* Each event takes 300 µs, and one ends every microsecond. */
+TEST(slow_events_that_overlap_are_sampled)
+{
+    for (int i = 0; i < 2000; i++) {
+        run_event(300000, 1000);
+        now_ns -= 300000;
+    }
+    assert_in_range(timed, 150, 300);
+    assert_int_equal(snapshot().count, 2000);
+    assert_int_equal(snapshot().sum_ns, 2000 * 300000);
+}
+
 TEST(the_count_is_exact_after_every_event)
 {
     for (uint64_t i = 1; i <= 2000; i++) {
