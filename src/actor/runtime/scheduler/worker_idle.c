@@ -14,7 +14,10 @@
 #include "base/util/threads/perturb.h"
 #include "base/util/threads/wait.h"
 
-enum { WORKER_LONG_SLEEP_NS = 1000000 }; /* a deep sleep of this length ends a trial of stealing */
+enum {
+    WORKER_LONG_SLEEP_NS = 1000000, /* a deep sleep of this length ends a trial of stealing */
+    WORKER_FEW_WAITS = 16,          /* setting and removing this many timers costs less than a wake-up */
+};
 
 /* ---- Connections on which replies arrive ---- */
 
@@ -85,6 +88,8 @@ static uint64_t worker_next_event_ns(struct worker *w)
     uint64_t next = min_u64(min_u64(wheel_next_ns(&w->deadlines), timers_next_ns(w)), worker_retry_ns(w));
     if (w->index == 0 && w->sweep_ns < next)
         next = w->sweep_ns;
+    if (w->noted != NULL && w->arm_ns < next)
+        next = w->arm_ns;
     return w->trim_stacks_ns < next ? w->trim_stacks_ns : next;
 }
 
@@ -131,11 +136,21 @@ static void worker_sleep_in_loop(struct worker *w)
     uv_timer_stop(&w->alarm);
 }
 
+/* A worker that is about to sleep gives up its spare coroutines, which also sets the timers of all waits. But many
+ * callers that await another node let their worker sleep after each batch of replies, and would all get a timer for
+ * every call. That worker instead wakes in time to set the timers that are still needed. */
+static void worker_tidy_coroutines(struct worker *w)
+{
+    const uint32_t share = coroutine_cache_share(w->runtime);
+    if (w->cached > share || atomic_load_explicit(&w->suspended, memory_order_relaxed) <= WORKER_FEW_WAITS)
+        coroutine_cache_trim(w, share);
+}
+
 static void worker_block(struct worker *w)
 {
     struct runtime *rt = w->runtime;
     atomic_store_explicit(&w->stackless_ns, 0, memory_order_relaxed); /* others may have stolen the waiting work */
-    coroutine_cache_trim(w, coroutine_cache_share(rt));
+    worker_tidy_coroutines(w);
     const bool in_loop = uv_loop_alive(&w->loop);
     const uint64_t began_ns = w->now_ns;
     w->naps = worker_must_watch(w);
