@@ -373,7 +373,8 @@ void membership_end(struct membership *m)
     pthread_mutex_lock(&m->lock);
     assert(m->closed);
     m->has_ended = true;
-    while (m->runner.running) /* the runner empties its queue, and waits for no peer, store or handler */
+    /* The runner empties its queue, and waits for no peer, store or handler. */
+    while (m->runner.running || m->runner.is_due)
         (void)wait_for_change(&m->changed, &m->lock, UINT64_MAX);
     assert(list_is_empty(&m->runner.queue));
     pthread_mutex_unlock(&m->lock);

@@ -271,13 +271,25 @@ static int runner_work(mesh_node *node, void *arg)
     return MESH_OK;
 }
 
-void runner_wake(struct membership *m)
+static bool runner_may_begin(const struct membership *m)
 {
-    if (m->runner.running || (m->has_ended && list_is_empty(&m->runner.queue)))
-        return;
+    return !m->runner.running && !(m->has_ended && list_is_empty(&m->runner.queue));
+}
+
+/* Makes the runner active if it may begin, and returns whether the caller must then run it. Requires the lock. */
+static bool runner_begin(struct membership *m)
+{
+    if (!runner_may_begin(m))
+        return false;
     m->runner.running = true;
     routes_close(&m->routes);
-    task_start(m->runtime, runner_work, m);
+    return true;
+}
+
+void runner_wake(struct membership *m)
+{
+    if (runner_begin(m))
+        task_start(m->runtime, runner_work, m);
 }
 
 void runner_wake_for_cluster(struct membership *m)
@@ -288,12 +300,27 @@ void runner_wake_for_cluster(struct membership *m)
 
 /* ---- the tick ---- */
 
+static int runner_work_when_due(mesh_node *node, void *arg)
+{
+    struct membership *m = arg;
+    pthread_mutex_lock(&m->lock);
+    m->runner.is_due = false;
+    const bool begins = runner_begin(m);
+    if (!begins)
+        pthread_cond_broadcast(&m->changed);
+    pthread_mutex_unlock(&m->lock);
+    return begins ? runner_work(node, m) : MESH_OK;
+}
+
 static void runner_on_tick(struct worker *w, struct alarm *tick)
 {
     struct membership *m = container_of(tick, struct membership, runner.tick);
     (void)w;
     pthread_mutex_lock(&m->lock);
-    runner_wake(m);
+    if (!m->runner.is_due && runner_may_begin(m)) {
+        m->runner.is_due = true;
+        task_start(m->runtime, runner_work_when_due, m);
+    }
     pthread_mutex_unlock(&m->lock);
 }
 

@@ -4,6 +4,7 @@
  * Events (events.h) and requests (requests.h) share one queue. The thread that enqueues the first item starts the
  * runner, which ends when the queue is empty and the cluster has no more actions. Actions are executed one at a time
  * without membership->lock, so messages are sent in order. For timeouts, a timer on worker 0, the *tick*, starts it.
+ * No request must stay behind a tick, so the runner then counts as active only once its task has left the run queue.
  *
  * A new request joins the queue while the runner is active, and so keeps it active. Under sustained load the runner
  * would never end, and the route cache would stay closed. Senders therefore wait while it routes queued requests. */
@@ -38,6 +39,7 @@ struct runner_item {
 /* The state of the task that drives the cluster state machine. Guarded by membership->lock. */
 struct runner {
     bool running;
+    bool is_due;                      /* the tick has queued a task, which starts the runner when it has its turn */
     bool needs_run;                   /* the cluster has new input, and needs cluster_run */
     bool changed;                     /* the cluster may have changed since the route cache last opened */
     uint64_t runs, ran_ns;            /* the number of calls of cluster_run, and the time of the last one */
