@@ -245,6 +245,8 @@ int relay_forward(struct membership *m, struct worker *w, struct request *q, con
 {
     struct encoded_message encoded;
     int rc = relay_check_once(res->link, q->once);
+    if (rc == MESH_OK)
+        rc = request_make_term(q);
     if (rc == MESH_OK && res->link->kind == CLUSTER_BEAM) {
         int sent = beam_send(m, w, q, res);
         pending_release(res);

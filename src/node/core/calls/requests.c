@@ -66,7 +66,7 @@ static struct request *request_fill(struct request *q, const struct route *r, ui
     q->module = r->class->module_name;
     copy_bytes(q->space, r->id.data, r->id.len);
     q->id = (mesh_bytes){q->space, r->id.len};
-    q->payload = message_term(message);
+    q->payload = payload_value(&message->body);
     if (message->init_arg.data != NULL)
         q->init_arg = payload_term(&message->init_arg);
     q->traceparent = tracing_of_message(message);
@@ -78,8 +78,21 @@ static struct request *request_fill(struct request *q, const struct route *r, ui
 
 struct request *request_from_message(const struct route *r, uint32_t hash)
 {
-    struct request *q = message_make_term(r->message) ? request_alloc(r->id.len) : NULL;
-    return q != NULL ? request_fill(q, r, hash) : NULL;
+    struct request *q = request_alloc(r->id.len);
+    if (q == NULL || request_make_term(request_fill(q, r, hash)) == MESH_OK)
+        return q;
+    free(q);
+    return NULL;
+}
+
+int request_make_term(struct request *q)
+{
+    if (!frame_is(q->payload))
+        return MESH_OK;
+    if (!message_make_term(q->message))
+        return MESH_ENOMEM;
+    q->payload = message_term(q->message);
+    return MESH_OK;
 }
 
 struct request *request_from_call(const struct route *r, uint32_t hash)

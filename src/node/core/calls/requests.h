@@ -146,8 +146,12 @@ static inline bool request_is_accepted_cast(const struct request *q)
  * all other functions that end a request consume the message. Returns NULL if out of memory. */
 struct request *request_from_message(const struct route *r, uint32_t hash);
 
-/* Builds a request for a call that was already sent. The call can no longer be refused, so lack of memory aborts. */
+/* Builds a request for a call that was already sent, and so cannot fail. Most such calls only end with an error, so a
+ * payload that is a frame stays one until request_make_term. */
 struct request *request_from_call(const struct route *r, uint32_t hash);
+
+/* Makes q's payload a term, as it must be to be sent again. Errors: MESH_ENOMEM. */
+int request_make_term(struct request *q);
 
 /* Builds a request from *e and a copy of the `bytes` that it was decoded from. Returns NULL if out of memory. */
 struct request *request_from_peer(struct node_link *from, mesh_bytes bytes, const struct envelope *e);

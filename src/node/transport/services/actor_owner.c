@@ -77,7 +77,7 @@ static int owner_put_bad_id(mesh_buf *out, mesh_term id, bool cast)
 static int owner_put_crash(mesh_buf *out, const struct message *m, uint32_t shard, mesh_term reason)
 {
     mesh_pid pid;
-    const mesh_term payload = message_term(m);
+    const mesh_term payload = payload_term(&m->body); /* the caller's own term, and so never a frame */
     runtime_pid(m->runtime, m->kind == MESSAGE_CALL ? m->pid : 0, &pid); /* 0: a remote process with an unknown pid */
     return mesh_build(out,
                       "{{~t, {GenServer, :call, [~p, ~t, ~u]}}, {GenServer, :call, [{:via, Registry, "

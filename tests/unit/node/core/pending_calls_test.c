@@ -1,9 +1,12 @@
 /* Tests of the table of calls that await a peer's reply, and of the route cache. */
 #include "support/check.h"
 
+#include <mesh/pattern.h>
+
 #include "actor/runtime/routing/route.h"
 #include "actor/runtime/runtime.h"
 #include "base/placement/phash2.h"
+#include "base/term/frame/frame.h"
 #include "base/util/alloc.h"
 #include "node/core/calls/pending_calls.h"
 #include "node/core/calls/requests.h"
@@ -11,6 +14,7 @@
 #include "node/core/membership.h"
 #include "support/fixtures/callbacks.h"
 #include "support/limits.h"
+#include "support/refuse.h"
 
 enum { SLOT = 7, MOST = 1000 };
 
@@ -249,6 +253,28 @@ static void assert_is_request_of(struct request *q, const struct class *class, c
     assert_true(q->id.len == PENDING_ID_MAX && q->space[0] == 'x' && q->space[PENDING_ID_MAX - 1] == 'x');
     assert_int_equal(q->hash, phash2_binary(q->id));
     request_free(q);
+}
+
+TEST(test_a_typed_call_ends_without_memory_for_its_term)
+{
+    struct fixture f = begin();
+    struct class class = {.index = 1};
+    const uint32_t head = frame_head(FRAME_TAG_CALL, frame_intern(mesh_str("'add'(c)c")));
+    const uint8_t frame[] = {(uint8_t)head, (uint8_t)(head >> 8), (uint8_t)(head >> 16), (uint8_t)(head >> 24), 5};
+    struct message call = {.body = {frame, sizeof frame, NULL}};
+    uint64_t number = 0;
+    assert_int_equal(put(&f, &class, &call, &number), MESH_OK);
+    refuse_spare_calloc();
+    refuse_after(0);
+    struct request *q = pending_take(f.table, number);
+    assert_non_null(q);
+    assert_int_equal(request_make_term(q), MESH_ENOMEM);
+    assert_false(refuse_end());
+    assert_int_equal(request_make_term(q), MESH_OK);
+    assert_int_equal(mesh_match(q->payload, "{:add, 5}"), MESH_OK);
+    request_free(q);
+    block_release(call.term);
+    end(&f);
 }
 
 /* One is answered, one is to go elsewhere, one is late, and the link of the last ends. */
