@@ -2,7 +2,7 @@
  *
  * A hint (hints.h) finds an idle actor without a lock, and a busy one without the keyed hash of its id. Otherwise the
  * id table is searched. The stripe lock keeps a found actor from being freed. Shards and limits are consulted only to
- * start a process (route_start.c). */
+ * start a process (route_start.c). A worker whose messages go to other nodes looks at the shard first instead. */
 #include "actor/runtime/routing/route.h"
 
 #include <string.h>
@@ -222,6 +222,20 @@ static void route_prepare_lookup(struct runtime *rt, struct route *r)
     path_fetch(id_table_stripe_of(&rt->table, r->hash));
 }
 
+/* Whether the route's shard is known to have no process here, and to allow no start. The loads are relaxed: a sender
+ * that has reached a process of the shard sees its count, and for any other the cluster layer decides. */
+static ON_PATH bool route_is_away(const struct route *r)
+{
+    return r->local != NULL && r->permit == 0 && !atomic_load_explicit(&r->local->held, memory_order_relaxed) &&
+           __atomic_load_n(&r->local->count, __ATOMIC_RELAXED) == 0;
+}
+
+static OFF_PATH bool route_find_shard_away(struct route *r)
+{
+    route_shard(r);
+    return route_is_away(r);
+}
+
 ON_PATH void route_prepare(struct runtime *rt, struct worker *w, struct route *r)
 {
     r->actor = r->known = NULL;
@@ -234,6 +248,8 @@ ON_PATH void route_prepare(struct runtime *rt, struct worker *w, struct route *r
         r->known = hints_find(&w->hints, r->hint);
     }
     if (r->known == NULL) {
+        if (w != NULL && w->sends_away && route_find_shard_away(r))
+            return;
         route_prepare_lookup(rt, r);
         if (w != NULL && w->starts) {
             route_shard(r);
@@ -280,8 +296,9 @@ static ON_PATH struct actor *route_lock_id(struct runtime *rt, struct route *r, 
         struct actor *a = route_lock_hinted(rt, r->known, r->class, r->id, stripe);
         if (__builtin_expect(a != NULL, 1))
             return a;
-        route_prepare_lookup(rt, r);
     }
+    if (r->hash == 0)
+        route_prepare_lookup(rt, r);
     *stripe = id_table_stripe_of(&rt->table, r->hash);
     id_table_lock(*stripe);
     return route_find(*stripe, r->hash, r->class, r->id);
@@ -304,6 +321,8 @@ __attribute__((noinline)) static int route_by_table(struct runtime *rt, struct w
         rc = route_activate(rt, w, r);
     else if ((w != NULL || is_cast) && a != r->known && route_may_hint(r->class, r->id.len))
         hints_note(route_hints_of(rt, w), w != NULL ? r->hint : hint_hash_id(r->class->salt, r->id), a);
+    if (w != NULL)
+        w->sends_away = a == NULL && rc == MESH_EMOVED;
     if (queue && home != NULL)
         worker_queue_at(home, (struct work){.actor = a});
     else if (queue)
@@ -325,7 +344,7 @@ ON_PATH int route_to_id(struct runtime *rt, struct worker *w, struct route *r)
     if (routing_has_waiting(&rt->routing) && route_would_overtake(rt, r))
         return route_to_cluster(rt, w, r);
     if (r->known == NULL) {
-        if (!r->class->absent)
+        if (!r->class->absent && (r->hash != 0 || !route_is_away(r)))
             return route_by_table(rt, w, r);
         return atomic_load_explicit(&rt->stopping, memory_order_relaxed) ? MESH_ESTOPPING : route_to_cluster(rt, w, r);
     }

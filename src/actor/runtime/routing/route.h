@@ -45,8 +45,8 @@ struct route {
     /* Set by route_prepare. */
     uint64_t hash, hint;       /* the id's hashes for the id table (0 until needed) and for the worker's hints */
     struct actor *known;       /* the actor that the worker's hint names, which may be stale; or NULL */
-    struct local_shard *local; /* the shard, as cached by route_shard, or NULL; used only for prefetching */
-    uint32_t shard;            /* valid if `local` is set */
+    struct local_shard *local; /* the shard, as cached by route_shard, or NULL; it is not locked */
+    uint32_t shard, phash;     /* its number, and the id's phash2; valid if `local` is set */
 
     const struct call_server *server; /* if not NULL, the destination is this server, and class is NULL */
     uint64_t remote_call;             /* identifies a call to a remote server (set by remote_hooks.call), or 0 */

@@ -73,7 +73,8 @@ static inline uint64_t route_hash_of(const struct runtime *rt, const struct clas
 static inline uint32_t route_shard(struct route *r)
 {
     if (r->local == NULL) {
-        r->shard = phash2_range(r->id, r->class->capability->shards);
+        r->phash = phash2_binary(r->id);
+        r->shard = r->phash % r->class->capability->shards;
         r->local = shard_at(r->class->capability, r->shard);
     }
     return r->shard;

@@ -127,6 +127,7 @@ struct worker {
     struct call_batch call_batch;
     const struct actor *fetched; /* the actor that route_prepare prefetched last */
     bool starts;                 /* the last lookup started a process, so the next one probably will too */
+    bool sends_away;             /* the last lookup was for another node's shard, so the next one probably is too */
     bool clock_is_stale;         /* an untimed handler (timing.h) has run since the last clock reading */
     struct cycles clock;
     uint64_t now_ns;         /* the last clock reading */
