@@ -77,6 +77,8 @@ struct routing_hooks {
     int (*take)(void *context, struct worker *w, const struct route *r);
     /* Set on a hidden node, in place of all other hooks: takes a message for an absent class, as `take` does. */
     int (*forward)(void *context, struct worker *w, const struct route *r);
+    /* Gets the outcome of a peer's call (incoming.h), as a peer_done_fn does, but straight from its message. */
+    void (*reply)(struct message *call, int error);
     /* Sends a copy of a deadlock probe to the node that has the process of an id, if there is one. May be NULL. */
     void (*send_probe)(void *context, const struct class *class, mesh_bytes id, const struct deadlock_probe *q);
     /* Sends a copy of a deadlock probe to the node of the server that r calls. */

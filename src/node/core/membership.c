@@ -128,6 +128,7 @@ struct membership *membership_create(struct mesh_node *node, const struct member
     node->state.requeue = action_on_unmerged;
     rt->routing = (struct routing_hooks){.context = m,
                                          .take = request_route_message,
+                                         .reply = relay_on_reply,
                                          .admit_cast = request_admit_cast,
                                          .send_probe = probes_send,
                                          .send_server_probe = probes_send_to_server,

@@ -41,6 +41,11 @@ struct send_options {
     mesh_bytes head; /* for a long compact frame: its head, which precedes the message and must be copied */
 };
 
+struct frame_place {
+    uint8_t *to;       /* where to write a frame, or NULL */
+    struct spin *lock; /* a leaf lock to release after that, or NULL */
+};
+
 /* Kinds of link that are allowed only while a cluster changes over to TLS or to a new cookie. */
 enum transport_trait { TRANSPORT_PLAIN, TRANSPORT_OLD_COOKIE };
 
@@ -51,10 +56,9 @@ struct transport_ops {
      * is short (ENCODED_INLINE_BYTES) and must be copied. Errors: MESH_EBUSY (backlog full), MESH_ETOOBIG, MESH_ENOMEM,
      * MESH_ENOPROCESS (the link is down, and node_link_down was or will be called). */
     int (*send)(void *peer, mesh_bytes message, struct block *block, struct send_options opts);
-    /* A faster `send` for a compact frame of len bytes; `batch` is as in send_options. Returns where to write it. Sets
-     * *lock to a leaf lock that the caller must then release, or to NULL. Allocates nothing. Returns NULL, and holds no
-     * lock, if `send` must be used instead. May be NULL. */
-    uint8_t *(*reserve)(void *peer, size_t len, const struct worker *batch, struct spin **lock);
+    /* A faster `send` for a compact frame of len bytes; `batch` is as in send_options. Allocates nothing. Returns no
+     * place, and holds no lock, if `send` must be used instead. May be NULL. */
+    struct frame_place (*reserve)(void *peer, size_t len, const struct worker *batch);
     /* Sends a control message to a BEAM node, from the pid that this node uses for requests (PIDS_REQUESTS). Its terms
      * are valid only during the call. Errors as for `send`. NULL if the transport has no BEAM peers. */
     int (*send_control)(void *peer, const struct control *message, struct send_options opts);

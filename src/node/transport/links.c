@@ -398,10 +398,11 @@ static int link_transport_send(void *peer, mesh_bytes message, struct block *blo
     return link_map_error(opts.batch != NULL ? net_send_packed(p->link, opts.batch, &m) : net_send(p->link, &m, 0));
 }
 
-static PATH_ENTRY uint8_t *link_transport_reserve(void *peer, size_t len, const struct worker *batch,
-                                                  struct spin **lock)
+static PATH_ENTRY struct frame_place link_transport_reserve(void *peer, size_t len, const struct worker *batch)
 {
-    return net_reserve(((struct junction_peer *)peer)->link, batch, len, lock);
+    struct frame_place place;
+    place.to = net_reserve(((struct junction_peer *)peer)->link, batch, len, &place.lock);
+    return place;
 }
 
 static int link_transport_send_control(void *peer, const struct control *message, struct send_options opts)

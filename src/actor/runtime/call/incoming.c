@@ -22,17 +22,25 @@
 
 /* ---- Replies ---- */
 
+static OFF_PATH void incoming_run_done(struct runtime *rt, struct message *m, int error)
+{
+    mesh_result result;
+    result_read(rt, m, &result);
+    m->peer_done(m->done_context, m->tags, error, &result);
+}
+
 static ON_PATH void incoming_reply_to_peer(struct runtime *rt, struct worker *w, struct message *m)
 {
     const bool is_to_id = m->waiter == WAITER_PEER;
-    mesh_result result;
     if (is_to_id && w != NULL)
         stats_count_call(w, m);
     else if (is_to_id)
         stats_note_call(rt, m->class_index, clock_now_ns() - m->since_ns);
-    result_read(rt, m, &result);
-    m->peer_done(m->done_context, m->tags, is_to_id && m->error == MESH_EMOVED ? MESH_ENOCAPABILITY : m->error,
-                 &result);
+    const int error = __builtin_expect(m->error == MESH_EMOVED, 0) && is_to_id ? MESH_ENOCAPABILITY : m->error;
+    if (m->peer_done == NULL)
+        rt->routing.reply(m, error);
+    else
+        incoming_run_done(rt, m, error);
     message_unref(rt, w, m);
 }
 
@@ -49,7 +57,7 @@ static OFF_PATH void incoming_reply_to_pid_call(struct runtime *rt, struct worke
     atomic_fetch_sub_explicit(&rt->async, 1, memory_order_release);
 }
 
-/* Not inlined: its mesh_result would enlarge the stack frame of every reply. */
+/* Not inlined, because it would enlarge the code of every local reply. */
 __attribute__((noinline)) void incoming_on_reply(struct runtime *rt, struct worker *w, struct message *m)
 {
     if (m->waiter == WAITER_PID_CALL)
@@ -110,9 +118,10 @@ ON_PATH int incoming_send_inline(struct runtime *rt, struct worker *w, const str
     struct message *m = r.message = message_get(&rt->messages, worker_messages(w));
     if (m == NULL)
         return MESH_ENOMEM;
-    m->kind = s->done != NULL ? MESSAGE_CALL : s->signal != 0 ? s->signal : MESSAGE_CAST;
+    const bool is_call = s->done != NULL || s->is_peer_call;
+    m->kind = is_call ? MESSAGE_CALL : s->signal != 0 ? s->signal : MESSAGE_CAST;
     int rc = incoming_fill(m, s);
-    if (rc == MESH_OK && s->done != NULL) {
+    if (rc == MESH_OK && is_call) {
         m->peer_done = s->done;
         m->tags[0] = s->tags[0];
         m->tags[1] = s->tags[1];

@@ -29,6 +29,7 @@ struct incoming_request {
     uint64_t chain_hash;  /* a node's hash, which is XORed into each call number in `chain` on delivery */
     uint32_t chain_count; /* at most MESSAGE_CHAIN_MAX */
     peer_done_fn done;    /* gets the outcome of a call; NULL for a cast */
+    bool is_peer_call;    /* it is a call without `done`, whose outcome routing_hooks.reply gets instead */
     bool conflict;        /* the cast carries another copy of the process's state, to be merged */
     bool is_accepted;     /* the sender of this cast can no longer be told of a refusal (backlog.h) */
     uint8_t signal;       /* if not 0, the MESSAGE_WAKE or MESSAGE_DUE to send instead of a cast */

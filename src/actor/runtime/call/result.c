@@ -58,11 +58,6 @@ const struct message *result_message(const mesh_result *result)
     return result->held != NULL ? result->held : c != NULL ? c->completed : NULL;
 }
 
-bool result_is_local(const mesh_result *result)
-{
-    return ((const struct message *)result->held)->kind != MESSAGE_ANSWERED;
-}
-
 /* ---- Reading ---- */
 
 ON_PATH void result_read(struct runtime *rt, struct message *m, mesh_result *result)

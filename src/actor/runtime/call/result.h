@@ -70,7 +70,4 @@ void result_remote_pid(const struct message *m, mesh_pid *pid);
  * only borrows its result. NULL if there is neither. Call it in user code. */
 const struct message *result_message(const mesh_result *result);
 
-/* Whether a result from result_read was produced on this node. */
-bool result_is_local(const mesh_result *result);
-
 #endif

@@ -4,6 +4,8 @@
  * deferred callback to another worker, by a futex to a plain thread, and by an immediate callback to an upper layer. */
 #include "actor/runtime/call/ticket.h"
 
+#include <assert.h>
+
 #include <mesh/pattern.h>
 
 #include "actor/runtime/call/call.h"
@@ -257,18 +259,35 @@ void ticket_end(struct runtime *rt, struct worker *w, struct message *m, int err
 ON_PATH bool ticket_end_fast(struct runtime *rt, struct worker *w, struct message *m, mesh_term value, uint64_t number,
                              const struct block *place)
 {
+    const uint64_t ticket = atomic_load_explicit(&m->ticket, memory_order_relaxed); /* ticket_close acquires */
     bool deferred;
-    if (m->waiter != WAITER_COROUTINE || m->home != w || m->gated || m->init_arg.block != NULL || number == 0 ||
-        value.len > MESSAGE_INLINE || place->len > MESSAGE_INLINE || !ticket_close(m, ticket_value(m), &deferred))
+    if (m->waiter != WAITER_COROUTINE || m->home != w || m->gated || m->watched || m->init_arg.block != NULL ||
+        (ticket & TICKET_RETURNED) != 0 || number == 0 || place->len > MESSAGE_INLINE)
         return false;
-    copy_few(m->inline_body, place->bytes, place->len); /* the request's body is no longer needed, so reuse its space */
+    struct payload reply = {.len = value.len};
+    if (value.len > MESSAGE_INLINE && payload_set_slow(&reply, value) != MESH_OK)
+        return false;
+    if (__builtin_expect(!ticket_close(m, ticket, &deferred), 0)) {
+        block_release(reply.block);
+        return false;
+    }
+    assert(!deferred); /* no handler on this node has the call */
+    if (value.len > MESSAGE_INLINE)
+        m->reply = reply;
+    else
+        (void)payload_set(&m->reply, m->inline_reply, value);
+    m->error = MESH_OK;
     m->init_arg = (struct payload){.data = m->inline_body, .len = place->len};
+    copy_few(m->inline_body, place->bytes, place->len); /* the request's body is no longer needed, so reuse its space */
     m->kind = MESSAGE_ANSWERED;
     m->pid = number;
     m->local = true; /* the only other reference is the caller's, on this worker */
     class_count(w, m->absent, -1);
     m->absent = NULL;
-    ticket_write(rt, w, m, MESH_OK, &(struct payload){.data = value.data, .len = value.len}, deferred);
+    if (m->coroutine != NULL)
+        coroutine_resume(w, m->coroutine, MESH_OK);
+    else /* the caller has given up */
+        message_unref(rt, w, m);
     message_unref(rt, w, m);
     return true;
 }

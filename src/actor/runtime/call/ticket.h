@@ -97,7 +97,7 @@ void ticket_refuse(struct runtime *rt, struct worker *w, struct message *m, int 
 void ticket_end(struct runtime *rt, struct worker *w, struct message *m, int error, mesh_term value, uint64_t number,
                 struct block *place);
 
-/* The fast path of ticket_end, for a short reply to a coroutine on w. It copies `place` instead of taking a reference,
+/* The fast path of ticket_end, for a reply to a coroutine on w. It copies `place` instead of taking a reference,
  * because all workers would contend for the count. Returns false, without effect, if it does not apply. */
 bool ticket_end_fast(struct runtime *rt, struct worker *w, struct message *m, mesh_term value, uint64_t number,
                      const struct block *place);

@@ -27,8 +27,10 @@ struct pending_calls *pending_create(uint16_t slot, uint32_t workers)
     calls->slot = slot;
     calls->part_count = (uint16_t)count;
     calls->due_ns = UINT64_MAX;
-    for (uint32_t i = 0; i < count; i++)
+    for (uint32_t i = 0; i < count; i++) {
+        calls->parts[i].origin = (uint64_t)slot << PENDING_SLOT_SHIFT | i << PENDING_INDEX_BITS;
         calls->parts[i].due_ns = UINT64_MAX;
+    }
     return calls;
 }
 
@@ -215,15 +217,12 @@ static OFF_PATH int pending_refuse(const struct pending_part *t)
     return limit_refuse(t->link->m->runtime->limits, LIMIT_PEER_CALLS, MESH_EBUSY);
 }
 
-/* Returns the error with which a new call or cast is refused, or MESH_OK. May grow the table. Requires t->lock. */
-static ON_PATH int pending_check_room(const struct pending_calls *calls, struct pending_part *t, bool call,
-                                      uint32_t max)
+/* Returns the error with which a new call is refused, or MESH_OK. May grow the table. Requires t->lock, and a link. */
+static ON_PATH int pending_check_room(const struct pending_calls *calls, struct pending_part *t, uint32_t max)
 {
-    if (t->link == NULL)
-        return MESH_EMOVED;
-    if (call && pending_is_full(calls, t, max))
+    if (__builtin_expect(pending_is_full(calls, t, max), 0))
         return pending_refuse(t);
-    if (call && t->free == t->entry_count && !pending_grow(t))
+    if (__builtin_expect(t->free == t->entry_count, 0) && !pending_grow(t))
         return t->entry_count == PENDING_CALLS_MAX ? pending_refuse(t) : MESH_ENOMEM;
     return MESH_OK;
 }
@@ -233,7 +232,7 @@ static ON_PATH struct pending_part *pending_part_for(struct pending_calls *calls
     if (w == NULL)
         return &calls->parts[0];
     const uint32_t others = calls->part_count - 1U;
-    return &calls->parts[1 + (w->index < others ? w->index : w->index % others)];
+    return &calls->parts[1 + (__builtin_expect(w->index < others, 1) ? w->index : w->index % others)];
 }
 
 ON_PATH struct pending_part *pending_lock(struct pending_calls *calls, const struct worker *w)
@@ -254,22 +253,24 @@ struct reservation pending_hold(struct pending_calls *calls, struct pending_part
     return (struct reservation){.calls = calls, .part = t, .link = t->link, .number = number};
 }
 
-/* Sets *number after pending_check_room has passed. Returns a call's entry, or NULL for a cast. Requires t->lock. */
-static ON_PATH struct pending_entry *pending_grant(struct pending_calls *calls, struct pending_part *t, bool call,
-                                                   uint64_t *number)
+/* Counts a request, and returns its number with an entry index of 0. Requires t->lock. */
+static ON_PATH uint64_t pending_next_number(struct pending_part *t)
 {
     enum { PENDING_SERIAL_SHIFT = PENDING_INDEX_BITS + PENDING_PART_BITS };
-    const uint32_t part = (uint32_t)(t - calls->parts), index = call ? t->free : 0;
-    *number = (uint64_t)calls->slot << PENDING_SLOT_SHIFT |
-              (++t->serial << PENDING_SERIAL_SHIFT) % (UINT64_C(1) << PENDING_SLOT_SHIFT) |
-              (uint64_t)part << PENDING_INDEX_BITS | index;
-    t->sent++;
-    if (!call) {
-        t->casts++;
-        return NULL;
-    }
-    struct pending_entry *entry = &t->entries[index];
-    entry->number = *number;
+    return t->origin | (++t->sent << PENDING_SERIAL_SHIFT) % (UINT64_C(1) << PENDING_SLOT_SHIFT);
+}
+
+ON_PATH uint64_t pending_put_cast(struct pending_part *t)
+{
+    t->casts++;
+    return pending_next_number(t);
+}
+
+/* Returns the numbered entry of a new call, after pending_check_room has passed. Requires t->lock. */
+static ON_PATH struct pending_entry *pending_grant(struct pending_part *t)
+{
+    struct pending_entry *entry = &t->entries[t->free];
+    entry->number = pending_next_number(t) | t->free;
     t->free = entry->next_free;
     pending_add_calls(t, 1);
     return entry;
@@ -280,11 +281,9 @@ ON_PATH int pending_reserve(struct pending_calls *calls, const struct worker *w,
 {
     struct pending_part *t = pending_lock(calls, w);
     call = call || atomic_load_explicit(&calls->beam, memory_order_relaxed);
-    const int rc = pending_check_room(calls, t, call, max);
+    const int rc = t->link == NULL ? MESH_EMOVED : call ? pending_check_room(calls, t, max) : MESH_OK;
     if (rc == MESH_OK) {
-        uint64_t number;
-        (void)pending_grant(calls, t, call, &number);
-        *res = pending_hold(calls, t, number);
+        *res = pending_hold(calls, t, call ? pending_grant(t)->number : pending_put_cast(t));
         res->call = call;
     }
     spin_unlock(&t->lock);
@@ -332,19 +331,17 @@ bool pending_insert(const struct reservation *res, struct request *q, uint64_t *
 ON_PATH int pending_put(struct pending_calls *calls, struct pending_part *t, const struct route *r,
                         const struct coroutine *caller, uint32_t max, uint64_t *number, uint64_t *due_ns)
 {
-    const bool call = r->message->kind == MESSAGE_CALL;
-    const int rc = pending_check_room(calls, t, call, max);
-    if (rc != MESH_OK)
+    const int rc = t->link != NULL ? pending_check_room(calls, t, max) : MESH_EMOVED;
+    if (__builtin_expect(rc != MESH_OK, 0))
         return rc;
-    struct pending_entry *entry = pending_grant(calls, t, call, number);
-    if (!call)
-        return MESH_OK;
+    struct pending_entry *entry = pending_grant(t);
+    *number = entry->number;
     entry->message = r->message;
     entry->caller = caller != NULL ? &caller->ready : (const void *)entry;
     entry->class = r->class;
     entry->id_len = (uint32_t)r->id.len;
-    copy_bytes(entry->id, r->id.data, r->id.len);
     pending_track_deadline(calls, t, r->message->deadline_ns, due_ns);
+    copy_bytes(entry->id, r->id.data, r->id.len);
     return MESH_OK;
 }
 

@@ -60,10 +60,10 @@ struct pending_part {
     struct node_link *link;        /* the current link, held through link_hold_share; NULL if no link is up */
     struct pending_entry *entries;
     uint32_t entry_count;
-    uint32_t free; /* the index of the first free entry, or entry_count if there is none */
-    uint64_t serial;
+    uint32_t free;   /* the index of the first free entry, or entry_count if there is none */
+    uint64_t origin; /* the bits of a call number that name the peer's slot and this part; immutable */
     uint64_t due_ns; /* no call in this part expires before this time; UINT64_MAX if none has a deadline */
-    uint64_t sent;   /* the total number of requests sent */
+    uint64_t sent;   /* the total number of requests sent, and so the serial of the latest */
     uint64_t casts;  /* those of them that were casts */
 };
 
@@ -132,11 +132,14 @@ int pending_reserve(struct pending_calls *calls, const struct worker *w, bool ca
 struct pending_part *pending_lock(struct pending_calls *calls, const struct worker *w);
 void pending_unlock(struct pending_part *t);
 
-/* Numbers r's request, and stores it if it is a call. Part t must be locked, and have a link to a C node. The id must
+/* Numbers and stores r's call. Part t must be locked, and have a link to a C node. The id must
  * have at most PENDING_ID_MAX bytes. `caller` is the waiting coroutine, or NULL. *due_ns is as for pending_insert.
  * Errors: those of pending_reserve. */
 int pending_put(struct pending_calls *calls, struct pending_part *t, const struct route *r,
                 const struct coroutine *caller, uint32_t max, uint64_t *number, uint64_t *due_ns);
+
+/* Numbers a cast, which needs no entry. Part t is as for pending_put. */
+uint64_t pending_put_cast(struct pending_part *t);
 
 /* Returns a reservation for the link of a locked part, with which to send after the unlock. It has no entry. */
 struct reservation pending_hold(struct pending_calls *calls, struct pending_part *t, uint64_t number);

@@ -76,6 +76,9 @@ struct class *relay_find_cached_class(struct node_link *from, mesh_bytes module,
 int relay_serve_message(struct membership *m, struct worker *w, struct incoming_request *s, struct node_link *from,
                         uint64_t number);
 
+/* The hook routing.reply, which sends the outcome of a call that relay_serve_message has delivered. */
+void relay_on_reply(struct message *call, int error);
+
 /* These two answer a peer's call: relay_reject with an error, relay_send_moved with the node to try instead. */
 void relay_reject(struct membership *m, struct node_link *to, uint64_t number, int error);
 void relay_send_moved(struct membership *m, struct node_link *to, uint64_t number, mesh_bytes node);

@@ -50,17 +50,16 @@ static ON_PATH void relay_put_value(uint8_t *to, const struct relay_value *value
 }
 
 /* Calls the transport's `reserve`. If it returns a place, relay_commit must follow. */
-static ON_PATH uint8_t *relay_reserve(const struct node_link *to, size_t len, const struct worker *batch,
-                                      struct spin **lock)
+static ON_PATH struct frame_place relay_reserve(const struct node_link *to, size_t len, const struct worker *batch)
 {
     const struct transport_ops *ops = to->m->transport.ops;
-    return ops->reserve != NULL ? ops->reserve(to->peer, len, batch, lock) : NULL;
+    return __builtin_expect(ops->reserve != NULL, 1) ? ops->reserve(to->peer, len, batch) : (struct frame_place){0};
 }
 
-static ON_PATH void relay_commit(struct spin *lock)
+static ON_PATH void relay_commit(struct frame_place place)
 {
-    if (lock != NULL)
-        spin_unlock(lock);
+    if (place.lock != NULL)
+        spin_unlock(place.lock);
 }
 
 /* A compact frame that is independent of its message. A long one refers to most of its value. */
@@ -96,21 +95,35 @@ static int relay_send_frame(const struct node_link *to, const struct relay_frame
 
 /* ---- Requests ---- */
 
-/* Describes a local message as a compact request, except for its number. */
-static ON_PATH struct compact_request relay_describe(struct membership *m, const struct route *r, uint64_t now_ns)
+/* Describes a local message as a compact request, except for its number and its times. */
+static ON_PATH struct compact_request relay_describe(const struct route *r)
 {
     const struct message *message = r->message;
-    const bool call = message->kind == MESSAGE_CALL;
-    return (struct compact_request){.call = call,
-                                    .clock = membership_clock(m),
-                                    .left_ms = call ? relay_left_ms(message->deadline_ns, now_ns) : CAST_WAIT_MS,
+    return (struct compact_request){.call = message->kind == MESSAGE_CALL,
                                     .capability = r->class->capability_name,
                                     .module = r->class->module_name,
                                     .id = r->id,
                                     .init_arg = payload_bytes(&message->init_arg),
                                     .chain = message->chain,
-                                    .chain_count = message->chain_count,
-                                    .chain_hash = m->self_hash};
+                                    .chain_count = message->chain_count};
+}
+
+static ON_PATH size_t relay_head_bytes(const struct route *r)
+{
+    const struct compact_request request = relay_describe(r);
+    return compact_request_bytes(&request);
+}
+
+/* Writes the head of r's request. Inlined, it would keep all its fields on the stack while the room is found. */
+static OFF_PATH PATH_ENTRY void relay_put_head(uint8_t *to, struct membership *m, const struct route *r,
+                                               uint64_t number, uint64_t now_ns)
+{
+    struct compact_request request = relay_describe(r);
+    request.number = number;
+    request.clock = membership_clock(m);
+    request.left_ms = request.call ? relay_left_ms(r->message->deadline_ns, now_ns) : CAST_WAIT_MS;
+    request.chain_hash = m->self_hash;
+    compact_put_request(to, &request);
 }
 
 /* Removes a call that could not be sent from the pending table. Returns false if another thread has ended it. */
@@ -122,14 +135,17 @@ static bool relay_take_back(struct pending_calls *calls, uint64_t number)
     return q != NULL;
 }
 
-/* Sends a request that pending_put has numbered, and whose head is in the frame. Unlocks t, the part that has it. */
-static OFF_PATH int relay_unlock_and_send(struct pending_calls *calls, struct pending_part *t, uint64_t number,
-                                          struct relay_frame *frame, struct relay_value value, struct send_options opts)
+/* Sends r's request, which has a number, without a reserved place. Unlocks t, the part that has it. */
+static OFF_PATH int relay_unlock_and_send(struct pending_calls *calls, struct pending_part *t, const struct route *r,
+                                          uint64_t number, uint64_t now_ns, struct relay_value value,
+                                          struct send_options opts)
 {
-    relay_complete_frame(frame, frame->len, &value);
+    struct relay_frame frame;
+    relay_put_head(frame.space, t->link->m, r, number, now_ns);
+    relay_complete_frame(&frame, relay_head_bytes(r), &value);
     const struct reservation res = pending_hold(calls, t, number);
     pending_unlock(t);
-    int rc = relay_send_frame(res.link, frame, opts);
+    int rc = relay_send_frame(res.link, &frame, opts);
     if (rc != MESH_OK && opts.rank == SEND_CALL && !relay_take_back(calls, number))
         rc = MESH_OK;
     pending_release(&res);
@@ -150,54 +166,42 @@ static OFF_PATH void relay_unlock_and_ask(struct pending_calls *calls, struct pe
     pending_release(&res);
 }
 
-/* Writes and sends a request that pending_put has numbered. Unlocks t, the part that has it. */
-static ON_PATH int relay_emit(struct pending_calls *calls, struct pending_part *t,
-                              const struct compact_request *request, const struct relay_value *value, uint32_t hash,
-                              struct worker *batch)
-{
-    struct relay_frame frame;
-    struct spin *lock;
-    const size_t head_len = compact_request_bytes(request);
-    uint8_t *to = relay_reserve(t->link, head_len + value->bytes.len, batch, &lock);
-    compact_put_request(to != NULL ? to : frame.space, request);
-    if (__builtin_expect(to == NULL, 0)) {
-        const enum send_rank rank = request->call ? SEND_CALL : SEND_ONE_WAY;
-        frame.len = head_len;
-        return relay_unlock_and_send(calls, t, request->number, &frame, *value,
-                                     (struct send_options){relay_order(hash), (uint8_t)rank, .batch = batch});
-    }
-    relay_put_value(to + head_len, value, value->bytes.len);
-    relay_commit(lock);
-    pending_unlock(t);
-    return MESH_OK;
-}
-
-/* Sends r's message with this body. Results are those of relay_send_compact. */
+/* Sends r's message, which is a call or a cast as `call` says, with this body. Results are those of relay_send_compact.
+ */
 static ON_PATH int relay_send_body(struct membership *m, struct worker *w, const struct route *r, uint32_t hash,
-                                   struct pending_calls *calls, uint64_t version, const struct payload *body)
+                                   struct pending_calls *calls, uint64_t version, const struct payload *body, bool call)
 {
     struct message *message = r->message;
-    const bool call = message->kind == MESSAGE_CALL;
-    const uint64_t now_ns = w != NULL ? w->now_ns : call ? clock_now_ns() : 0;
+    const uint64_t now_ns = !call ? 0 : __builtin_expect(w != NULL, 1) ? w->now_ns : clock_now_ns();
     struct pending_part *t = pending_lock(calls, call ? message->home : w);
-    struct compact_request request = relay_describe(m, r, now_ns);
-    struct worker *batch = call ? relay_batch_worker(message, w) : NULL;
+    const size_t head_len = relay_head_bytes(r);
     struct relay_value value;
-    uint64_t due_ns = UINT64_MAX;
+    uint64_t number, due_ns = UINT64_MAX;
     int rc = t->link == NULL || routes_have_changed(&m->routes, version) ? MESH_EMOVED : MESH_OK;
-    if (rc == MESH_OK && !relay_take_value(t->link, compact_request_bytes(&request), body, &value)) {
+    if (rc == MESH_OK && __builtin_expect(!relay_take_value(t->link, head_len, body, &value), 0)) {
         relay_unlock_and_ask(calls, t, body);
         return MESH_ENOMATCH;
     }
-    if (rc == MESH_OK)
-        rc = pending_put(calls, t, r, batch != NULL ? message->coroutine : NULL, m->max_requests, &request.number,
-                         &due_ns);
+    struct worker *batch = call ? relay_batch_worker(message, w) : NULL;
+    if (rc == MESH_OK && call)
+        rc = pending_put(calls, t, r, batch != NULL ? message->coroutine : NULL, m->max_requests, &number, &due_ns);
+    else if (rc == MESH_OK)
+        number = pending_put_cast(t);
     if (__builtin_expect(rc != MESH_OK, 0)) {
         pending_unlock(t);
         return rc;
     }
-    rc = relay_emit(calls, t, &request, &value, hash, batch);
-    if (due_ns != UINT64_MAX)
+    const struct frame_place place = relay_reserve(t->link, head_len + value.bytes.len, batch);
+    if (__builtin_expect(place.to != NULL, 1)) {
+        relay_put_value(place.to + head_len, &value, value.bytes.len);
+        relay_put_head(place.to, m, r, number, now_ns);
+        relay_commit(place);
+        pending_unlock(t);
+    } else {
+        const struct send_options opts = {relay_order(hash), call ? SEND_CALL : SEND_ONE_WAY, .batch = batch};
+        rc = relay_unlock_and_send(calls, t, r, number, now_ns, value, opts);
+    }
+    if (__builtin_expect(due_ns != UINT64_MAX, 0))
         runner_wake_at(m, due_ns);
     if (!call && rc == MESH_OK)
         message_finish(m->runtime, w, message);
@@ -212,7 +216,8 @@ static OFF_PATH int relay_send_term_of_typed(struct membership *m, struct worker
     if (!message_make_term(r->message))
         return MESH_ENOMEM;
     const mesh_term term = message_term(r->message);
-    return relay_send_body(m, w, r, hash, calls, version, &(struct payload){term.data, term.len, r->message->term});
+    const struct payload body = {term.data, term.len, r->message->term};
+    return relay_send_body(m, w, r, hash, calls, version, &body, r->message->kind == MESSAGE_CALL);
 }
 
 ON_PATH int relay_send_compact(struct membership *m, struct worker *w, const struct route *r, uint32_t hash,
@@ -221,7 +226,9 @@ ON_PATH int relay_send_compact(struct membership *m, struct worker *w, const str
     const struct message *message = r->message;
     if (message->once != MESSAGE_ONCE_NONE || message->client || message->traced || r->id.len > PENDING_ID_MAX)
         return MESH_ENOMATCH;
-    const int rc = relay_send_body(m, w, r, hash, calls, version, &message->body);
+    const int rc = message->kind == MESSAGE_CALL
+                       ? relay_send_body(m, w, r, hash, calls, version, &message->body, true)
+                       : relay_send_body(m, w, r, hash, calls, version, &message->body, false);
     if (__builtin_expect(rc != MESH_ENOMATCH, 1) || !frame_is(payload_value(&message->body)))
         return rc;
     return relay_send_term_of_typed(m, w, r, hash, calls, version);
@@ -242,16 +249,15 @@ static OFF_PATH void relay_send_reply(struct node_link *to, uint64_t number, uin
 ON_PATH bool relay_reply_compact(struct node_link *to, uint64_t number, uint64_t pid, const struct payload *reply)
 {
     struct relay_value value;
-    struct spin *lock;
     if (!relay_take_value(to, COMPACT_REPLY_BYTES, reply, &value))
         return false;
-    uint8_t *place = relay_reserve(to, COMPACT_REPLY_BYTES + value.bytes.len, NULL, &lock);
-    if (__builtin_expect(place == NULL, 0)) {
+    const struct frame_place place = relay_reserve(to, COMPACT_REPLY_BYTES + value.bytes.len, NULL);
+    if (__builtin_expect(place.to == NULL, 0)) {
         relay_send_reply(to, number, pid, value);
         return true;
     }
-    compact_put_reply(place, number, membership_clock(to->m), pid);
-    relay_put_value(place + COMPACT_REPLY_BYTES, &value, value.bytes.len);
-    relay_commit(lock);
+    compact_put_reply(place.to, number, membership_clock(to->m), pid);
+    relay_put_value(place.to + COMPACT_REPLY_BYTES, &value, value.bytes.len);
+    relay_commit(place);
     return true;
 }

@@ -98,43 +98,41 @@ void relay_send_recall_op(struct node_link *to, enum envelope_op op, mesh_bytes 
 
 /* ---- serving ---- */
 
-static OFF_PATH void relay_reply_as_term(struct node_link *to, uint64_t number, int error, const mesh_result *result)
+/* The tags of a peer's call: its number, and whether it counts in link->durable. */
+enum { RELAY_TAG_NUMBER, RELAY_TAG_DURABLE };
+
+static OFF_PATH void relay_reply_as_term(struct node_link *to, struct message *call, int error)
 {
     struct envelope e;
+    mesh_result result;
     LOCAL_BUF(space);
     if (error == MESH_ESTOPPING) {
-        relay_reject(to->m, to, number, error);
+        relay_reject(to->m, to, call->tags[RELAY_TAG_NUMBER], error);
         return;
     }
+    result_read(to->m->runtime, call, &result);
     envelope_clear(&e, ENVELOPE_REPLY);
-    e.number = number;
+    e.number = call->tags[RELAY_TAG_NUMBER];
     e.error = error;
     if (error == MESH_OK || error == MESH_ECRASHED || error == MESH_EINIT || error == MESH_ECYCLE ||
         error == MESH_EBACKOFF || error == MESH_EBUSY)
-        e.value = result->value;
+        e.value = result.value;
     relay_make_reply_term(&e, &space);
-    e.pid.number = result->pid.number;
-    e.pid.creation = result->pid.creation;
-    memcpy(e.pid.node, result->pid.node, strlen(result->pid.node) + 1);
+    e.pid.number = result.pid.number;
+    e.pid.creation = result.pid.creation;
+    memcpy(e.pid.node, result.pid.node, strlen(result.pid.node) + 1);
     relay_send_envelope(to->m, to, &e);
 }
 
-/* Completion callback of a peer's call. tags[0] is the call's number. */
-static PATH_ENTRY void relay_on_reply(void *context, const uint64_t tags[2], int error, const mesh_result *result)
+PATH_ENTRY void relay_on_reply(struct message *call, int error)
 {
-    struct node_link *to = context;
-    const struct message *call = result->held;
-    if (error != MESH_OK || !result_is_local(result) || !relay_reply_compact(to, tags[0], call->pid, &call->reply))
-        relay_reply_as_term(to, tags[0], error, result);
+    struct node_link *to = call->done_context;
+    if (__builtin_expect(call->tags[RELAY_TAG_DURABLE] != 0, 0))
+        half_quota_release(&to->durable);
+    if (__builtin_expect(error != MESH_OK || call->kind == MESSAGE_ANSWERED, 0) ||
+        !relay_reply_compact(to, call->tags[RELAY_TAG_NUMBER], call->pid, &call->reply))
+        relay_reply_as_term(to, call, error);
     link_drop(to);
-}
-
-/* Like relay_on_reply, for a durable process. It also lowers the peer's count of durable calls in flight. */
-static void relay_on_durable_reply(void *context, const uint64_t tags[2], int error, const mesh_result *result)
-{
-    struct node_link *to = context;
-    half_quota_release(&to->durable);
-    relay_on_reply(context, tags, error, result);
 }
 
 ON_PATH int relay_serve_message(struct membership *m, struct worker *w, struct incoming_request *s,
@@ -147,9 +145,10 @@ ON_PATH int relay_serve_message(struct membership *m, struct worker *w, struct i
     }
     s->chain_hash = m->self_hash;
     if (number != 0) {
-        s->done = durable ? relay_on_durable_reply : relay_on_reply;
+        s->is_peer_call = true;
         s->context = link_hold(from);
-        s->tags[0] = number;
+        s->tags[RELAY_TAG_NUMBER] = number;
+        s->tags[RELAY_TAG_DURABLE] = durable;
     }
     int rc = incoming_send_inline(m->runtime, w, s);
     if (rc != MESH_OK && durable)

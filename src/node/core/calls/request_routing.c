@@ -56,6 +56,12 @@ static struct cluster_request request_build_query(struct request *q, bool recall
     return r;
 }
 
+static void request_wake_runner_if_due(struct membership *m)
+{
+    if (cluster_wake_ms(m->cluster) <= clock_boot_ms())
+        runner_wake(m);
+}
+
 /* Asks the cluster where q belongs. Also sets q->shard, q->ordered and the shard count *shards. */
 static enum cluster_decision request_query_cluster(struct membership *m, struct request *q, uint32_t *shards,
                                                    uint16_t *peer, int *error)
@@ -70,8 +76,7 @@ static enum cluster_decision request_query_cluster(struct membership *m, struct 
     if (where == CLUSTER_TO && q->from == NULL && cluster_needs_relay(m->cluster, q->capability, q->shard))
         q->relayed = true; /* a peer must forward it, since the holder may be unreachable from here */
     q->ordered = recallable || (q->from == NULL && q->hint == 0 && q->hops == 0 && !q->relayed);
-    if (cluster_wake_ms(m->cluster) <= clock_boot_ms())
-        runner_wake(m);
+    request_wake_runner_if_due(m);
     return where;
 }
 
@@ -425,21 +430,30 @@ static bool request_needs_credit(const struct route *r)
     return r->message->kind == MESSAGE_CAST && !r->message->is_accepted && r->permit == 0;
 }
 
+/* Acts on the refusal of a message by the peer of its cached route. */
+static OFF_PATH int request_follow_refusal(struct membership *m, struct worker *w, const struct route *r, uint32_t hash,
+                                           uint16_t peer, int rc)
+{
+    if (rc == MESH_EMOVED || (rc == MESH_EBUSY && message_is_accepted(r->message))) /* it has more room: relay_rank */
+        return request_route_uncached(m, w, r, hash);
+    if (rc == MESH_EBUSY && r->obstacle != NULL)
+        r->obstacle->peer = peer;
+    return rc;
+}
+
 static ON_PATH int request_route_new(struct membership *m, struct worker *w, const struct route *r)
 {
+    const uint32_t hash = r->local != NULL ? r->phash : phash2_binary(r->id);
     if (routing_has_accounts(&m->runtime->routing) && request_needs_credit(r) && credits_take(m, r) != MESH_OK)
         return MESH_EBUSY;
-    const uint32_t hash = phash2_binary(r->id);
     const uint64_t version = routes_state(&m->routes);
     /* The cache has routes for whole shards, but a request to one id may have to wait for stragglers. */
     const bool may_wait = routing_has_waiting(&m->runtime->routing) && request_count_ahead(m, hash) > 0;
     const uint16_t peer = r->permit == 0 && !may_wait ? routes_find(&m->routes, r->class, hash) : 0;
-    const int rc = peer != 0 ? relay_send(m, w, r, hash, pending_tables_find(&m->pending, peer), version) : MESH_EMOVED;
-    if (rc == MESH_EBUSY && message_is_accepted(r->message)) /* the link has more room for it (relay_rank) */
+    if (__builtin_expect(peer == 0, 0))
         return request_route_uncached(m, w, r, hash);
-    if (rc == MESH_EBUSY && r->obstacle != NULL)
-        r->obstacle->peer = peer;
-    return rc != MESH_EMOVED ? rc : request_route_uncached(m, w, r, hash);
+    const int rc = relay_send(m, w, r, hash, pending_tables_find(&m->pending, peer), version);
+    return __builtin_expect(rc == MESH_OK, 1) ? rc : request_follow_refusal(m, w, r, hash, peer, rc);
 }
 
 /* A process may move while its asynchronous call is on a link. */
@@ -482,6 +496,21 @@ static void request_reject_envelope(struct node_link *from, const struct envelop
         request_report_dropped(from->m, e->capability, e->module, error, discard_cause_of(error));
 }
 
+/* Shows the cluster the time, which starts the runner if this node has been paused. Returns request_needs_cluster. */
+static OFF_PATH bool request_needs_cluster_after_refresh(struct membership *m, uint64_t now_ns)
+{
+    if (!routes_serve(&m->routes))
+        return true;
+    pthread_mutex_lock(&m->lock);
+    if (routes_serve(&m->routes) && !m->closed) {
+        membership_refresh(m);
+        request_wake_runner_if_due(m);
+    }
+    const bool needs_cluster = m->closed || request_needs_cluster(m, now_ns);
+    pthread_mutex_unlock(&m->lock);
+    return needs_cluster;
+}
+
 /* The fast path: delivers a peer's request without consulting the cluster. It works only while the route cache is open,
  * since all earlier messages of the link have then taken effect. `number` is 0 for a cast. Returns MESH_EMOVED if the
  * request must be routed. request_follow_up takes any result. */
@@ -491,7 +520,8 @@ static ON_PATH int request_serve_at_once(struct node_link *from, struct worker *
     struct membership *m = from->m;
     struct pending_calls *calls = link_pending(from);
     const uint64_t now_ns = w != NULL ? w->now_ns : clock_now_ns(); /* when the bytes were read */
-    if (calls == NULL || request_needs_cluster(m, now_ns) ||
+    if (calls == NULL ||
+        (__builtin_expect(request_needs_cluster(m, now_ns), 0) && request_needs_cluster_after_refresh(m, now_ns)) ||
         (routing_has_waiting(&m->runtime->routing) && request_count_ahead(m, phash2_binary(s->id)) > 0))
         return MESH_EMOVED;
     s->permit = 1;

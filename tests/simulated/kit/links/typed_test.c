@@ -215,6 +215,17 @@ TEST(values_are_typed_once_both_sides_have_announced_the_type)
     }
 }
 
+TEST(a_request_stays_typed_after_the_link_was_idle)
+{
+    begin_with(false, 0);
+    (void)add(&shelf_x, 1);
+    for (uint32_t calls = 1; calls <= 20; calls++) {
+        mesh_test_advance(37);
+        (void)add(&shelf_x, 1);
+        assert_int_equal(spy.typed, 2 * calls);
+    }
+}
+
 TEST(a_new_link_starts_without_numbers)
 {
     begin_with(false, 0);
