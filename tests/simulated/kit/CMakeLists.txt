@@ -15,6 +15,7 @@ target_compile_options(unit_kit_const_optimized PRIVATE -O2 -fno-sanitize=all
     "$<$<C_COMPILER_ID:Clang>:-fno-profile-instr-generate;-fno-coverage-mapping>")
 mesh_test(unit kit_errors typed/errors_test.c DETERMINISTIC)
 mesh_test(unit kit_timers typed/timers_test.c DETERMINISTIC)
+mesh_test(unit kit_timers_memory typed/timers_memory_test.c DETERMINISTIC REFUSES)
 mesh_test(unit kit_ties typed/ties_test.c DETERMINISTIC)
 mesh_test(unit kit_ties_cpp typed/ties_cpp_test.cpp DETERMINISTIC)
 mesh_test(unit kit_errors_cpp typed/errors_cpp_test.cpp DETERMINISTIC)

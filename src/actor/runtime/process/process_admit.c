@@ -35,7 +35,7 @@ __attribute__((noinline)) static enum fate process_reject_stale_pid(struct runti
     return process_keep_or_remove(rt, w, a);
 }
 
-static OFF_PATH bool process_admit_timer(struct worker *w, struct coroutine *c, struct actor *a, struct message *m)
+static OFF_PATH int process_admit_timer(struct worker *w, struct coroutine *c, struct actor *a, struct message *m)
 {
     overtake_before_timer(w, a, m);
     return reload_timers_admit(c, m);
@@ -182,8 +182,9 @@ enum fate process_admit(struct worker *w, struct coroutine *c, struct actor *a, 
     if (__builtin_expect(m->by_pid, 0)) {
         if (m->pid != actor_number(a) || (m->kind == MESSAGE_SYSTEM && actor_is_fresh(a)))
             return process_reject_stale_pid(rt, w, a, m);
-        if (message_is_timer(m) && !process_admit_timer(w, c, a, m))
-            return process_skip_tick(rt, w, a, m);
+        const int rc = message_is_timer(m) ? process_admit_timer(w, c, a, m) : MESH_OK;
+        if (rc != MESH_OK)
+            return rc == MESH_ENOMEM ? process_reject_for_memory(rt, w, a, m) : process_skip_tick(rt, w, a, m);
     }
     if (__builtin_expect(m->kind == MESSAGE_CALL && process_call_has_expired(w, m), 0))
         return process_reject_expired(rt, w, a, m);

@@ -85,7 +85,8 @@ void reload_timers_free(struct runtime *rt, struct reload_speculation *spec);
 /* Whether a speculation has set a timer for its own process. */
 bool reload_timers_has_own(const struct reload_speculation *spec);
 
-/* Whether the speculation on c has set a single timer with the message of m. If so, sets *delay_ms to its delay. */
+/* Whether the speculation on c has set a single timer with the message of m. If so, sets *delay_ms to its delay.
+ * Without memory it returns false, and counts that for the limit on timers. */
 bool reload_timers_find_next(const struct coroutine *c, const struct message *m, uint64_t *delay_ms);
 
 /* reload_timers_withdraw cancels a speculation's timers, and takes the messages of those that have fired out of the
@@ -108,7 +109,11 @@ struct reload_timers *reload_timers_detach_held(struct actor *a);
 void reload_timers_attach_held(struct actor *a, struct reload_timers *held);
 void reload_timers_end_held(struct coroutine *c, struct reload_timers *held, bool expects_renewal);
 
-/* Whether the process on c is to handle m, the info of a timer, which may have been cancelled or replaced since. */
-bool reload_timers_admit(struct coroutine *c, struct message *m);
+/* Returns MESH_OK if the process on c is to handle m, the info of a timer. MESH_ENOPROCESS: the timer was cancelled or
+ * replaced since. MESH_ENOMEM. */
+int reload_timers_admit(struct coroutine *c, struct message *m);
+
+/* Whether reload_timers_admit would do nothing but return MESH_OK. */
+bool reload_timers_surely_admit(const struct actor *a, const struct message *m);
 
 #endif

@@ -17,8 +17,9 @@
 #include "base/term/frame/frame.h"
 #include "base/term/local_buf.h"
 #include "base/term/nil.h"
-#include "base/util/alloc.h"
 #include "base/util/array.h"
+#include "base/util/hot_path.h"
+#include "base/util/log/limits.h"
 
 /* The key by which timers are compared. Its hashes use the node's secret key, and include the receiver. */
 struct reload_key {
@@ -61,9 +62,15 @@ static struct reload_key reload_timers_key(const struct coroutine *c, uint64_t n
     return (struct reload_key){method.len > 0 ? siphash13(rt->key, method.data, method.len) : hash, hash, delay_ms};
 }
 
-static struct reload_key reload_timers_key_of(const struct coroutine *c, const struct message *m)
+/* Returns false without memory. */
+static bool reload_timers_key_of(const struct coroutine *c, const struct message *m, struct reload_key *key)
 {
-    return reload_timers_key(c, m->pid, message_term(m), m->delay_ms);
+    mesh_term message = payload_value(&m->body);
+    LOCAL_BUF(term);
+    if (frame_to_term(&message, &term) != MESH_OK)
+        return false;
+    *key = reload_timers_key(c, m->pid, message, m->delay_ms);
+    return true;
 }
 
 static int reload_timers_compare_methods(const void *a, const void *b)
@@ -121,40 +128,56 @@ static void reload_timers_append(struct reload_timers **list, struct reload_time
 
 /* ---- Steps and speculations ---- */
 
-/* Records a timer that the process on c has set. */
-static void reload_timers_note(struct coroutine *c, struct timers_delay delay, uint64_t number, mesh_term message,
-                               mesh_timer set)
+/* Whether the running step or speculation lists a timer that the process on c sets. */
+static bool reload_timers_lists(const struct coroutine *c, bool is_own)
+{
+    return (c->speculation != NULL || c->step != NULL) && (is_own || actor_is_typed(c->self.actor));
+}
+
+/* Starts and records a timer of the process on c. Keys and ties outlast the program's code, so they have terms. All
+ * memory whose size the message decides is allocated before the timer starts. */
+static OFF_PATH int reload_timers_send_noted(struct coroutine *c, struct timers_delay delay, uint64_t number,
+                                             mesh_term message, mesh_timer *timer)
 {
     struct reload_speculation *spec = c->speculation;
     const bool is_own = number == actor_number(c->self.actor);
-    const bool is_listed = (spec != NULL || c->step != NULL) && (is_own || actor_is_typed(c->self.actor));
-    LOCAL_BUF(term);
-    /* Keys and ties outlast the program's code, so they have terms. Like their lists, these must find memory. */
-    if ((is_listed || is_own) && frame_to_term(&message, &term) != MESH_OK)
-        (void)alloc_must(NULL, 1, frame_term_room(message));
-    if (is_listed)
+    struct tie *tie = NULL;
+    mesh_term term = message;
+    LOCAL_BUF(space);
+    int rc = frame_to_term(&term, &space);
+    if (rc == MESH_OK && is_own)
+        rc = ties_prepare_timer(c, term, &tie);
+    if (rc == MESH_OK)
+        rc = timers_send_after(c->self.runtime, delay, number, message, timer);
+    if (rc != MESH_OK) {
+        free(tie);
+        return rc;
+    }
+    if (reload_timers_lists(c, is_own))
         reload_timers_append(spec != NULL ? &spec->timers : &c->step->timers,
-                             (struct reload_timer){.key = reload_timers_key(c, number, message, delay.ms),
-                                                   .timer = set,
+                             (struct reload_timer){.key = reload_timers_key(c, number, term, delay.ms),
+                                                   .timer = *timer,
                                                    .first_serial = spec != NULL ? spec->first_serial : 0,
                                                    .repeats = delay.repeats,
                                                    .is_own = is_own});
-    if (!is_own)
-        return;
-    ties_note_timer(c, set, delay, message);
-    losses_note_timer(c, set, delay.ms);
+    if (tie != NULL)
+        ties_note_timer(c, tie, *timer, delay);
+    if (is_own)
+        losses_note_timer(c, *timer, delay.ms);
+    return MESH_OK;
 }
 
 int reload_timers_send_after(struct runtime *rt, struct timers_delay delay, uint64_t number, mesh_term message,
                              mesh_timer *timer)
 {
+    const uint64_t running = signal_running(rt);
+    struct coroutine *c = running != 0 ? coroutine_here() : NULL;
     *timer = (mesh_timer){0};
     if (callback_rule_for(callback_of(rt, number), OPERATION_RELATE) != ALLOW)
         return MESH_OK;
-    const int rc = timers_send_after(rt, delay, number, message, timer);
-    if (rc == MESH_OK && signal_running(rt) != 0)
-        reload_timers_note(coroutine_here(), delay, number, message, *timer);
-    return rc;
+    return c != NULL && (number == running || reload_timers_lists(c, false))
+               ? reload_timers_send_noted(c, delay, number, message, timer)
+               : timers_send_after(rt, delay, number, message, timer);
 }
 
 /* A repeating timer that is just sending a tick cannot be kept, and stays cancelled. */
@@ -199,8 +222,14 @@ bool reload_timers_has_own(const struct reload_speculation *spec)
 bool reload_timers_find_next(const struct coroutine *c, const struct message *m, uint64_t *delay_ms)
 {
     const struct reload_timers *list = c->speculation != NULL ? c->speculation->timers : NULL;
-    const struct reload_key key = reload_timers_key_of(c, m);
-    for (size_t i = 0; list != NULL && i < list->count; i++) {
+    struct reload_key key;
+    if (list == NULL)
+        return false;
+    if (!reload_timers_key_of(c, m, &key)) {
+        limit_reached(c->self.runtime->limits, LIMIT_TIMERS);
+        return false;
+    }
+    for (size_t i = 0; i < list->count; i++) {
         if (list->at[i].key.message == key.message && !list->at[i].repeats) {
             *delay_ms = list->at[i].key.delay_ms;
             return true;
@@ -275,27 +304,45 @@ static bool reload_timers_adopt(struct coroutine *c, struct reload_timer *later,
     return rc == MESH_OK;
 }
 
-/* Returns a timer that has replaced the one of the message m, or NULL. *is_same: it has that message and delay. */
-static struct reload_timer *reload_timers_successor(const struct coroutine *c, const struct message *m, bool *is_same)
+static struct reload_timers *reload_timers_replacing(const struct actor *a)
 {
-    const struct relations_timers *lists = reload_timers_if_any(c->self.actor);
-    struct reload_timers *list = lists != NULL ? lists->replacing : NULL;
-    if (list == NULL)
-        return NULL;
-    const struct reload_key key = reload_timers_key_of(c, m);
-    struct reload_timer *later = reload_timers_find(list->at, list->count, key);
-    *is_same = later != NULL && reload_timers_has_key(later, key);
-    return later != NULL && m->serial < later->first_serial ? later : NULL;
+    const struct relations_timers *lists = reload_timers_if_any(a);
+    return lists != NULL ? lists->replacing : NULL;
 }
 
-bool reload_timers_admit(struct coroutine *c, struct message *m)
+/* Sets *later to a timer that has replaced the one of the message m, or NULL. *is_same: it has that message and delay.
+ * Returns false if there is no memory to find out. */
+static bool reload_timers_find_successor(const struct coroutine *c, const struct message *m,
+                                         struct reload_timer **later, bool *is_same)
+{
+    struct reload_timers *list = reload_timers_replacing(c->self.actor);
+    struct reload_key key;
+    *later = NULL;
+    if (list == NULL)
+        return true;
+    if (!reload_timers_key_of(c, m, &key))
+        return false;
+    struct reload_timer *found = reload_timers_find(list->at, list->count, key);
+    *is_same = found != NULL && reload_timers_has_key(found, key);
+    *later = found != NULL && m->serial < found->first_serial ? found : NULL;
+    return true;
+}
+
+bool reload_timers_surely_admit(const struct actor *a, const struct message *m)
+{
+    return reload_timers_replacing(a) == NULL && !timers_series_has_ended(m);
+}
+
+int reload_timers_admit(struct coroutine *c, struct message *m)
 {
     bool is_same = false;
-    struct reload_timer *later = reload_timers_successor(c, m, &is_same);
+    struct reload_timer *later;
+    if (!reload_timers_find_successor(c, m, &later, &is_same))
+        return MESH_ENOMEM;
     if (later == NULL)
-        return !timers_series_has_ended(m);
+        return timers_series_has_ended(m) ? MESH_ENOPROCESS : MESH_OK;
     timers_end_series(m);
-    return is_same && reload_timers_adopt(c, later, m);
+    return is_same && reload_timers_adopt(c, later, m) ? MESH_OK : MESH_ENOPROCESS;
 }
 
 /* ---- Held timers ---- */
@@ -373,12 +420,13 @@ static void reload_timers_end_one(struct coroutine *c, mesh_timer timer, bool ex
         return;
     ties_note_cancelled(c->self.actor, timer);
     bool is_same = false;
-    struct reload_timer *later = reload_timers_successor(c, m, &is_same);
+    struct reload_timer *later;
+    const bool is_known = reload_timers_find_successor(c, m, &later, &is_same);
     if (later != NULL && is_same && timers_move(rt, later->timer, due_ns))
         later->first_ns = due_ns;
-    if (later == NULL && expects_renewal) {
+    if (is_known && later == NULL && expects_renewal) {
         mesh_bytes method = mesh_str("handle_info");
-        diagnosis_find_method(message_term(m), false, &method);
+        diagnosis_find_method(payload_value(&m->body), false, &method);
         hazard_report_in(c, HAZARD_NOT_RENEWED, log_name("method", method),
                          "its handle was lost with a replaced state");
     }

@@ -2,6 +2,7 @@
 #include "actor/runtime/ties/ties_list.h"
 
 #include <assert.h>
+#include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -13,10 +14,13 @@
 #include "actor/runtime/process/failure.h"
 #include "actor/runtime/runtime.h"
 #include "base/placement/phash2.h"
+#include "base/term/frame/frame.h"
+#include "base/term/local_buf.h"
 #include "base/term/nil.h"
 #include "base/util/alloc.h"
 #include "base/util/clock.h"
 #include "base/util/durations.h"
+#include "base/util/log/limits.h"
 
 enum { TIES_PRUNE_MIN = 16 };
 
@@ -139,9 +143,21 @@ static struct tie *ties_find_timer(const struct ties *t, const void *timer, uint
     return (struct tie *)n;
 }
 
-struct tie *ties_add(struct ties *t, const struct tie_record *record)
+/* Returns the memory of a tie that has only its subject, or NULL. */
+static struct tie *ties_allocate(mesh_term subject)
 {
-    struct tie *tie = must_malloc(sizeof *tie + record->subject.len);
+    struct tie *tie = malloc(sizeof *tie + subject.len);
+    if (tie == NULL)
+        return NULL;
+    tie->len = (uint32_t)subject.len;
+    copy_bytes(tie->subject, subject.data, subject.len);
+    return tie;
+}
+
+/* Adds a result of ties_allocate, which has the record's subject. */
+static void ties_insert(struct ties *t, struct tie *tie, const struct tie_record *record)
+{
+    _Static_assert(offsetof(struct tie, subject) == sizeof(struct tie), "the assignment leaves the subject intact");
     *tie = (struct tie){.at_ms = record->at_ms,
                         .delay_ms = record->delay_ms,
                         .chain = record->chain,
@@ -149,12 +165,17 @@ struct tie *ties_add(struct ties *t, const struct tie_record *record)
                         .type = (uint8_t)record->type,
                         .is_of_start = record->is_of_start,
                         .is_waiting = true};
-    memcpy(tie->subject, record->subject.data, record->subject.len);
     list_append(&t->all, &tie->listed);
     if (!tie_type_is_timer(record->type)) {
         tie->hashed.hash = ties_hash(t, record->type, record->subject);
         hash_table_must_add(&t->table, &tie->hashed);
     }
+}
+
+struct tie *ties_add(struct ties *t, const struct tie_record *record)
+{
+    struct tie *tie = alloc_must(ties_allocate(record->subject), 1, record->subject.len);
+    ties_insert(t, tie, record);
     return tie;
 }
 
@@ -357,25 +378,30 @@ static bool ties_carries_call(const struct coroutine *c, mesh_term message)
 }
 
 /* A timer that is to answer a call ends with that call. In another program, its mesh_from would be a wild pointer. */
-void ties_note_timer(struct coroutine *c, mesh_timer timer, struct timers_delay delay, mesh_term message)
+int ties_prepare_timer(const struct coroutine *c, mesh_term message, struct tie **tie)
 {
-    const struct message *m = c->current;
-    if (!ties_apply_to(c->self.actor) || ties_carries_call(c, message))
-        return;
+    const bool is_tie = ties_apply_to(c->self.actor) && !ties_carries_call(c, message);
+    *tie = is_tie ? ties_allocate(term_or_nil(message)) : NULL;
+    return is_tie && *tie == NULL ? MESH_ENOMEM : MESH_OK;
+}
+
+void ties_note_timer(struct coroutine *c, struct tie *tie, mesh_timer timer, struct timers_delay delay)
+{
+    struct message *m = c->current;
     struct ties *t = ties_of(c->self.runtime, c->self.actor);
     const bool is_start = callback_is_start(&c->self), follows = m != NULL && message_is_timer(m);
     const bool continues = !delay.repeats && ties_is_in_chain(t, c);
     struct tie_record record = {.type = delay.repeats ? TIE_INTERVAL : TIE_TIMER,
-                                .subject = term_or_nil(message),
+                                .subject = ties_subject_of(tie),
                                 .delay_ms = delay.ms,
                                 .is_of_start = follows ? m->is_of_start : is_start};
     record.chain = continues ? t->fired.chain : ties_begin_chain(t, record.subject);
-    struct tie *tie = ties_add(t, &record);
+    ties_insert(t, tie, &record);
     tie->is_new = is_start;
     tie->is_compared = continues && t->fired.is_compared;
     ties_set_timer(t, tie, timer);
     ties_mark(t, tie);
-    if (continues && t->has_generations)
+    if (continues && t->has_generations && message_make_term(m)) /* otherwise a later timer of the chain is compared */
         ties_join_chains(t, message_term(m), tie);
 }
 
@@ -418,8 +444,11 @@ static void ties_note_tick(struct coroutine *c, struct ties *t, const struct mes
     }
     if (m->delay_ms < TIES_SHORT_MS || !t->actor->class->durable)
         return;
+    mesh_term message = payload_value(&m->body);
+    LOCAL_BUF(term);
+    const bool marks_all = frame_to_term(&message, &term) != MESH_OK;
     LIST_FOR_EACH (struct tie, tie, &t->all, listed)
-        if (tie->type == TIE_INTERVAL && !tie->is_held && ties_has_subject(tie, message_term(m)))
+        if (tie->type == TIE_INTERVAL && !tie->is_held && (marks_all || ties_has_subject(tie, message)))
             ties_mark(t, tie);
 }
 
@@ -442,23 +471,31 @@ bool ties_repeat_timer(struct coroutine *c, const struct message *fired, uint64_
 {
     struct actor *a = c->self.actor;
     const struct timers_again again = {.number = actor_number(a),
-                                       .message = message_term(fired),
+                                       .message = payload_value(&fired->body),
                                        .delay.ms = delay_ms,
                                        .due_ns = clock_now_ns() + delay_ms * NS_PER_MS,
                                        .is_chained = fired->is_chained,
                                        .is_of_start = fired->is_of_start,
                                        .is_own = fired->is_own};
+    const bool is_tie = ties_apply_to(a) && fired->is_own;
+    mesh_term message = again.message;
     mesh_timer timer;
-    if (!timers_resend(c->worker, &again, &timer))
+    LOCAL_BUF(term);
+    struct tie *tie = is_tie && frame_to_term(&message, &term) == MESH_OK ? ties_allocate(message) : NULL;
+    if (is_tie && tie == NULL) {
+        limit_reached(c->self.runtime->limits, LIMIT_TIMERS);
         return false;
-    if (!ties_apply_to(a) || !fired->is_own)
+    }
+    if (!timers_resend(c->worker, &again, &timer)) {
+        free(tie);
+        return false;
+    }
+    if (!is_tie)
         return true;
     struct ties *t = ties_of(c->self.runtime, a);
     ties_note_fired(c, fired);
-    const struct tie_chain chain =
-        fired->serial == t->fired.serial ? t->fired.chain : ties_begin_chain(t, again.message);
-    struct tie *tie =
-        ties_add(t, &(struct tie_record){TIE_TIMER, again.message, 0, delay_ms, again.is_of_start, chain});
+    const struct tie_chain chain = fired->serial == t->fired.serial ? t->fired.chain : ties_begin_chain(t, message);
+    ties_insert(t, tie, &(struct tie_record){TIE_TIMER, message, 0, delay_ms, again.is_of_start, chain});
     ties_set_timer(t, tie, timer);
     ties_mark(t, tie);
     return true;

@@ -23,6 +23,8 @@
 #include "actor/runtime/process/relations.h"
 #include "actor/runtime/ties/tie_record.h"
 
+struct tie;
+
 /* Returns the list of a process, or NULL if its activation has never had a tie. */
 static inline struct ties *ties_if_any(const struct actor *a)
 {
@@ -46,8 +48,12 @@ void ties_free(struct ties *ties);
 /* Notes that a tie other than a timer was made or ended. */
 void ties_note(struct coroutine *c, enum tie_type type, mesh_term subject, bool is_made);
 
-/* Note that the process has set a timer for itself, or has taken its handle. is_renewed: a start can set it again. */
-void ties_note_timer(struct coroutine *c, mesh_timer timer, struct timers_delay delay, mesh_term message);
+/* Allocates the tie of a timer that the process is about to set for itself, or sets *tie to NULL if it needs none. The
+ * caller passes it to ties_note_timer once the timer is set, or else to free. MESH_ENOMEM. */
+MUST_CHECK int ties_prepare_timer(const struct coroutine *c, mesh_term message, struct tie **tie);
+void ties_note_timer(struct coroutine *c, struct tie *tie, mesh_timer timer, struct timers_delay delay);
+
+/* Notes that the process has taken the handle of a timer. is_renewed: a start can set it again. */
 void ties_note_handle(const struct coroutine *c, mesh_timer timer, bool is_renewed);
 
 /* Notes that a timer is cancelled. Also inside the runtime. */
@@ -58,7 +64,8 @@ void ties_note_cancelled(struct actor *a, mesh_timer timer);
 /* Notes that the handler of m, the message of a timer, begins. c->worker may change. */
 void ties_note_fired(struct coroutine *c, const struct message *m);
 
-/* Sends the message of a single timer that has fired once more, after delay_ms. Returns false without memory. */
+/* Sends the message of a single timer that has fired once more, after delay_ms. Returns false without memory, and
+ * counts that for the limit on timers. */
 bool ties_repeat_timer(struct coroutine *c, const struct message *fired, uint64_t delay_ms);
 
 /* Whether the running durable handler has made or ended a tie other than a timer. ties_undo takes that back. */

@@ -29,7 +29,7 @@ struct tie {
     bool has_ended : 1;  /* it remains only as a change */
     bool is_touched : 1; /* the running durable handler has made or ended it */
     bool existed : 1;    /* before that handler */
-    uint8_t subject[];
+    _Alignas(uint64_t) uint8_t subject[];
 };
 
 struct ties {

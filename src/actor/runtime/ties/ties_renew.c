@@ -299,7 +299,7 @@ void ties_note_crash(struct actor *a, const struct message *m)
 {
     struct ties *t = ties_if_any(a);
     if (t != NULL && m != NULL && message_is_timer(m) && !timers_is_tick(m))
-        t->crashed_method = ties_method_of(t, message_term(m));
+        t->crashed_method = ties_method_of(t, payload_value(&m->body));
 }
 
 bool ties_has_crashed(const struct actor *a)
