@@ -79,12 +79,23 @@ struct guard_run {
     struct step_digest before; /* a summary of the durable step's changes before the handler ran */
 };
 
+typedef uint64_t guard_word __attribute__((aligned(1), may_alias));
+
+/* Returns the eight guard bytes from an offset on, as a little-endian number. No byte of the pattern overflows. */
+static uint64_t guard_pattern_word(uint32_t at)
+{
+    return guard_pattern(at) * UINT64_C(0x0101010101010101) + UINT64_C(0x0706050403020100);
+}
+
 /* Returns the index of the first guard byte that has changed, or the guard's size if none has. */
 __attribute__((no_sanitize_address)) static uint32_t guard_find_damage(struct actor *a)
 {
     const volatile uint8_t *guard = guard_of(a);
+    const uint32_t size = guard_size_of(a);
     uint32_t at = 0;
-    while (at < guard_size_of(a) && guard[at] == guard_pattern(at))
+    while (at + sizeof(guard_word) <= size && *(const volatile guard_word *)(guard + at) == guard_pattern_word(at))
+        at += sizeof(guard_word);
+    while (at < size && guard[at] == guard_pattern(at))
         at++;
     return at;
 }
