@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "actor/runtime/call/cast.h"
 #include "actor/runtime/message/backlog.h"
 #include "actor/runtime/message/message.h"
 #include "actor/runtime/routing/route_pid.h"
@@ -193,6 +194,12 @@ int fanout_push(struct runtime *rt, struct worker *w, const uint64_t *to, uint32
 
 int fanout_send(struct runtime *rt, const uint64_t *to, uint32_t count, mesh_term message)
 {
+    /* Where no copy could be shared, each message is a plain send, as long as that meets no limit. */
+    if (count == 1 || (count < FANOUT_CHUNK && message.len <= MESSAGE_INLINE))
+        for (; count > 0 && cast_to_pid(rt, *to, MESSAGE_INFO, (mesh_bytes){message.data, message.len}); count--)
+            to++;
+    if (count == 0)
+        return MESH_OK;
     struct fanout_sender s = {.rt = rt, .message = message};
     int rc = fanout_begin(&s, count);
     for (uint32_t i = 0; rc == MESH_OK && i < count; i += FANOUT_BATCH_MAX) {
