@@ -169,7 +169,7 @@ typedef struct mesh_timer {
 } mesh_timer;
 
 /* Starts a timer that sends message to the handle_info of a local process after delay_ms, which may be up to 30 years.
- * The timer fires about 1 ms late, unless its worker is busy, and even a full mailbox takes its message. One that a
+ * It fires up to about 1 ms late, unless its worker is busy, and even a full mailbox takes its message. One that a
  * process has set for itself passes a backlog, unless its delay is 0. The timers of a process that has ended are freed.
  * timer: may be NULL; receives a handle for mesh_cancel_timer. A timer that a typed actor sets for itself moves and is
  * saved with its state, unless the actor takes the handle. The timer then ends with the actor's unsaved members, as in

@@ -151,12 +151,22 @@ static void wheel_sort(struct list *head)
     }
 }
 
+/* Timers with equal delays are in order already. The list is not empty. */
+static bool wheel_is_sorted(struct list *head)
+{
+    struct list *link = head->next;
+    while (link->next != head && wheel_timer_of(link)->deadline_ns <= wheel_timer_of(link->next)->deadline_ns)
+        link = link->next;
+    return link->next == head;
+}
+
 /* Sorts the expired timers and appends them to the due list. */
 static void wheel_add_due(struct wheel *wheel, struct list *expired)
 {
     if (list_is_empty(expired))
         return;
-    wheel_sort(expired);
+    if (!wheel_is_sorted(expired))
+        wheel_sort(expired);
     list_prepend_all(wheel->due.prev, expired); /* inserts the expired timers after the last due one */
 }
 
@@ -178,7 +188,7 @@ static uint64_t wheel_search(const struct wheel *wheel)
     return next;
 }
 
-void wheel_advance(struct wheel *wheel, uint64_t now_ns)
+static void wheel_advance_ticks(struct wheel *wheel, uint64_t now_ns)
 {
     uint64_t tick = now_ns >> wheel->resolution;
     if (tick <= wheel->tick)
@@ -205,7 +215,9 @@ void wheel_advance(struct wheel *wheel, uint64_t now_ns)
 
 void wheel_advance_exactly(struct wheel *wheel, uint64_t now_ns)
 {
-    wheel_advance(wheel, now_ns);
+    wheel_advance_ticks(wheel, now_ns);
+    if (now_ns >= wheel->hurried_ns)
+        wheel->hurried_ns = 0;
     /* Deadlines are rounded up to ticks, so any timer that has expired but is not yet due is in the next slot. */
     unsigned slot = wheel_slot_of(wheel->tick + 1);
     LIST_FOR_EACH (struct timer, timer, &wheel->slots[slot], link)
@@ -215,6 +227,14 @@ void wheel_advance_exactly(struct wheel *wheel, uint64_t now_ns)
     list_init(&expired);
     wheel_expire(wheel, slot, wheel->tick, &expired);
     wheel_add_due(wheel, &expired);
+}
+
+void wheel_advance(struct wheel *wheel, uint64_t now_ns)
+{
+    if (wheel->hurried_ns != 0)
+        wheel_advance_exactly(wheel, now_ns);
+    else
+        wheel_advance_ticks(wheel, now_ns);
 }
 
 struct timer *wheel_pop(struct wheel *wheel)
@@ -234,9 +254,9 @@ static uint64_t wheel_ns_of(const struct wheel *wheel, uint64_t tick)
 
 uint64_t wheel_next_ns(const struct wheel *wheel)
 {
-    if (!list_is_empty(&wheel->due))
-        return 0;
-    return wheel->count > 0 ? wheel_ns_of(wheel, wheel->soonest) : UINT64_MAX;
+    if (wheel->count == 0)
+        return UINT64_MAX;
+    return !list_is_empty(&wheel->due) || wheel->hurried_ns != 0 ? 0 : wheel_ns_of(wheel, wheel->soonest);
 }
 
 uint64_t wheel_first_ns(const struct wheel *wheel)

@@ -3,6 +3,7 @@
  *
  * Advancing a wheel visits all timers in a slot, which the fine wheel does every millisecond. So it holds only the
  * timers of one revolution. Later ones wait in a coarse wheel, and move over TIMERS_NEAR_NS before they are due.
+ * A timer without a delay waits for no slot: it fires at its worker's next poll, after all earlier ones.
  *
  * A repeating timer never enters a mailbox. It sends copies of itself, its *ticks*, which share a block with it. The
  * block's reference count tells whether a tick still exists, so the code that frees a tick need not report that.
@@ -146,22 +147,23 @@ static void timers_insert(struct worker *w, struct message *m, uint64_t at_ns, u
 
 /* Schedules m for a process. w: the running worker of this runtime, or NULL. timer may be NULL. */
 static void timers_start(struct runtime *rt, struct worker *w, uint64_t number, struct message *m, uint64_t at_ns,
-                         mesh_timer *timer)
+                         uint64_t now_ns, mesh_timer *timer)
 {
     struct worker *at = w != NULL ? w : &rt->workers[number % rt->worker_count];
     m->pid = number;
     if (m->kind == MESSAGE_INFO)
         pids_hold(&rt->pids, number);
-    const uint64_t now_ns = clock_now_ns();
     spin_lock(&at->timers_lock);
-    uint64_t before = timers_next_locked_ns(at);
+    const uint64_t before_ns = at != w ? timers_next_locked_ns(at) : 0;
     ticket_open(m);
     timers_insert(at, m, at_ns, now_ns);
-    bool earlier = timers_next_locked_ns(at) < before;
+    if (at_ns == now_ns)
+        wheel_hurry(&at->timers, now_ns);
+    const bool wakes = before_ns != 0 && timers_next_locked_ns(at) < before_ns;
     if (timer != NULL)
         *timer = (mesh_timer){.timer = m, .ticket = timers_ticket(m), .worker = at->index};
     spin_unlock(&at->timers_lock);
-    if (earlier && at != w)
+    if (wakes)
         timers_wake_worker(rt, at);
 }
 
@@ -237,7 +239,8 @@ int timers_send_unlimited(struct runtime *rt, struct timers_delay delay, uint64_
         m->is_own = number == signal_running(rt);
         timers_note_chain(rt, number, m);
         backlog_charge_payload(rt, m);
-        timers_start(rt, own, number, m, clock_now_ns() + delay.ms * 1000000, timer);
+        const uint64_t now_ns = clock_now_ns();
+        timers_start(rt, own, number, m, now_ns + delay.ms * 1000000, now_ns, timer);
     } else if (m != NULL) {
         message_put(&rt->messages, worker_messages(own), m);
     }
@@ -264,7 +267,7 @@ bool timers_resend(struct worker *w, const struct timers_again *again, mesh_time
     m->is_own = again->is_own;
     m->yields = false;
     backlog_charge_payload(rt, m);
-    timers_start(rt, w, again->number, m, again->due_ns, timer);
+    timers_start(rt, w, again->number, m, again->due_ns, clock_now_ns(), timer);
     return true;
 }
 
@@ -291,7 +294,7 @@ static bool timers_try_signal(struct worker *w, const struct timers_signal *sign
         return false;
     m->kind = (uint8_t)signal->kind;
     m->subject = signal->subject;
-    timers_start(w->runtime, w, signal->number, m, signal->at_ns, NULL);
+    timers_start(w->runtime, w, signal->number, m, signal->at_ns, clock_now_ns(), NULL);
     return true;
 }
 

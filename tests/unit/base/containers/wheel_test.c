@@ -75,6 +75,30 @@ TEST(exact_advance_has_nanosecond_precision)
     assert_true(wheel_first_ns(&w) == UINT64_MAX);
 }
 
+TEST(a_hurried_wheel_fires_within_the_slot_and_in_order)
+{
+    static struct wheel hurried;
+    const uint64_t start_ns = UINT64_C(7) << resolution;
+    struct timer earlier = {0}, at_once = {0}, later = {0};
+    wheel_init(&hurried, resolution, start_ns);
+    wheel_add(&hurried, &later, start_ns + 30);
+    wheel_add(&hurried, &at_once, start_ns + 20);
+    wheel_add(&hurried, &earlier, start_ns + 10);
+    wheel_hurry(&hurried, start_ns + 20);
+    wheel_advance(&hurried, start_ns + 5); /* the clock of the wheel's thread may lag */
+    assert_null(wheel_pop(&hurried));
+    assert_int_equal(wheel_next_ns(&hurried), 0);
+    wheel_advance(&hurried, start_ns + 20);
+    assert_ptr_equal(wheel_pop(&hurried), &earlier);
+    assert_ptr_equal(wheel_pop(&hurried), &at_once);
+    assert_null(wheel_pop(&hurried));
+    assert_int_equal(wheel_next_ns(&hurried), UINT64_C(8) << resolution);
+
+    wheel_hurry(&hurried, start_ns + 30);
+    assert_true(wheel_remove(&hurried, &later));
+    assert_int_equal(wheel_next_ns(&hurried), UINT64_MAX);
+}
+
 TEST(removing_is_idempotent)
 {
     struct wheel w;
