@@ -13,7 +13,7 @@ macro(mesh_define_unit name level)
     set(MESH_UNIT_PATTERNS_${name} ${ARGN})
 endmacro()
 
-# What a call, a cast or an activation runs, on one node or between two.
+# What a call, a cast, a timer or an activation runs, on one node or between two.
 mesh_define_unit(path -O3
     "base/util/(clock|hash_table|utf8|threads/simulation|threads/wait)$"
     "base/placement/phash2"
@@ -21,9 +21,10 @@ mesh_define_unit(path -O3
     "base/term/(block|build|check|hash|head|match|pattern|quick|read|structure|write)$" "base/term/frame/(native_copy|signature|values)"
     "actor/runtime/(classes|runtime|crash/crash_drain|crash/quarantine|hazards/losses)$"
     "actor/runtime/call/(call|cast|deferred_reply|dispatch|incoming|lobby|offer|queue|result|ticket)"
-    "actor/runtime/message/(backlog|message|pack|signals)"
+    "actor/runtime/message/(backlog|fanout|message|pack|signals|timers)"
     "actor/runtime/metrics/(handler_samples|stats|tracing)"
-    "actor/runtime/process/(callback|discard|ending|overload|process|state_pins|wait_group)"
+    "actor/runtime/process/(callback|discard|ending|overload|overtake|process|state_pins|wait_group)"
+    "actor/runtime/reload/reload_timers" "actor/runtime/ties/ties$"
     "actor/runtime/routing/(absent|closing|route|shard)"
     "actor/runtime/scheduler/(coroutine|task|thread_slot|worker)"
     "actor/runtime/typed/(methods|scratch|typed_state)" "base/term/fields/kept"
@@ -31,11 +32,12 @@ mesh_define_unit(path -O3
     "node/core/wire/(compact|envelope$)"
     "node/api/(actor|call|check|cpp_frames|messages|process)$")
 
-# What some programs run for each message: typed values, JSON, timers, a durable step, a client's push, a link's I/O.
+# What some programs run for each message: typed values, JSON, topics, a durable step, a client's push, a link's I/O.
 mesh_define_unit(values -O2
     "base/util/(array|tree)" "base/placement/" "base/containers/" "base/json/"
     "base/term/(canonical|digest|fields/|frame/|items|key|order|sort|text/(decimal|format|number))"
-    "actor/runtime/(message/|typed/|process/(lru|sweep))" "node/api/(clients|cpp_|durable|table)")
+    "actor/runtime/(message/|typed/|process/(guard|lru|registered|sweep))" "net/groups/(publish|topics)"
+    "node/api/(clients|cpp_|durable|groups|table)")
 mesh_define_unit(steps -O2
     "actor/state/(release|snapshots|state|stored/load_slots|stored/unsaved)"
     "actor/durable/(durable|gate|load|pending_output|rejections|rows|step$|undo)"

@@ -42,7 +42,7 @@ void overtake_arrange(struct worker *w, struct actor *a);
 /* Call it for a timer's message that is removed from the mailbox unhandled. Returns its batch, or NULL. */
 struct overtake *overtake_leave_batch(struct actor *a, struct message *m);
 
-/* Call it before handling the message of any timer. */
+/* Call it before handling the message of a timer that may be in a batch. */
 void overtake_before_timer(const struct worker *w, struct actor *a, struct message *m);
 
 /* Call it after each message that has left the fast path. Returns whether o is still needed. */

@@ -391,6 +391,25 @@ static ON_PATH enum fate process_take_one_way(struct worker *w, struct coroutine
     return process_end_message(c, process_apply_requests(c, a, ACTOR_KEPT));
 }
 
+/* Like process_is_plain_one_way, for the message of a timer. */
+static ON_PATH bool process_is_plain_timer(const struct actor *a, const struct message *m)
+{
+    return message_is_timer(m) && !m->traced && !m->is_of_batch && process_is_addressee(a, m) &&
+           !process_is_overloaded(a) && reload_timers_surely_admit(a, m);
+}
+
+static OFF_PATH enum fate process_take_timer(struct worker *w, struct coroutine *c, struct actor *a, struct message *m)
+{
+    const struct process_code code = process_code_of(a);
+    mesh_term body;
+    if (!process_find_body(code.module, m, &body))
+        return process_take_unusual(w, c, a, m);
+    c->self.requests = (struct process_requests){.access = ACCESS_UNDECLARED};
+    ties_note_fired(c, m);
+    const int rc = process_run_one_way(c->worker, c, a, m, code, body, false);
+    return process_end_message(c, process_after_handler(c->self.runtime, c, a, m, rc));
+}
+
 /* Handles one message. */
 static ON_PATH enum fate process_take(struct worker *w, struct coroutine *c, struct actor *a, struct message *m)
 {
@@ -400,6 +419,8 @@ static ON_PATH enum fate process_take(struct worker *w, struct coroutine *c, str
             return process_take_one_way(w, c, a, m, code);
         if (__builtin_expect(process_is_plain_call(w, a, m), 1))
             return process_take_call(w, c, a, m, code);
+        if (process_is_plain_timer(a, m))
+            return process_take_timer(w, c, a, m);
     }
     return process_take_unusual(w, c, a, m);
 }
