@@ -4,6 +4,8 @@
 #include "actor/runtime/actor.h"
 #include "actor/runtime/message/timers.h"
 #include "actor/runtime/runtime.h"
+#include "base/containers/buffers.h"
+#include "base/term/block.h"
 #include "base/util/hot_path.h"
 #include "base/util/log/limits.h"
 
@@ -59,7 +61,9 @@ static void backlog_charge_block(struct runtime *rt, struct message *m, size_t m
 {
     if (m->body.block == NULL || m->body.len < min_bytes || m->charged_bytes != 0)
         return;
-    m->charged_bytes = (uint32_t)m->body.len;
+    /* A buffer has spare bytes. But a body that is a small part of its block may share that with many others. */
+    const struct block *block = m->body.block;
+    m->charged_bytes = (uint32_t)(m->body.len > block->len / 2 ? buffers_capacity(block->size) : m->body.len);
     backlog_charge(rt, m->charged_bytes);
 }
 

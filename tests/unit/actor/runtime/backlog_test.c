@@ -2,10 +2,14 @@
  * says so, which makes every receiver slow. */
 #include "support/check.h"
 
+#include <malloc.h>
+
 #include <mesh.h>
 #include <mesh_test.h>
 
 #include "actor/runtime/message/timers.h"
+#include "base/term/block.h"
+#include "base/term/local_buf.h"
 #include "node/core/node.h"
 #include "support/fixtures/setup.h"
 #include "support/limits.h"
@@ -237,6 +241,21 @@ TEST(large_messages_count_with_their_size)
     assert_int_equal(mesh_send_after(node, 1, &pids[1], numbered(0, 0), NULL), MESH_OK);
     mesh_test_settle();
     assert_int_equal(mesh_send_after(node, 1, &pids[1], numbered(1, LARGE), NULL), MESH_OK);
+}
+
+/* The payload has grown in a buffer of which it fills only half. */
+TEST(a_payload_counts_with_the_spare_bytes_of_its_block)
+{
+    enum { RESERVED = 8000 };
+    LOCAL_BUF(buf);
+    assert_int_equal(mesh_buf_reserve(&buf, RESERVED), MESH_OK);
+    buf.len = buf.cap / 2 + 1;
+    struct block *block = block_take_from(&buf);
+    struct message m = {.body = {block->bytes, block->len, block}};
+    backlog_charge_payload(&node->runtime, &m);
+    assert_in_range(node->runtime.backlog.bytes, RESERVED, malloc_usable_size(block));
+    backlog_refund(&node->runtime, m.charged_bytes);
+    block_release(block);
 }
 
 TEST(many_mailboxes_together_are_bounded)
