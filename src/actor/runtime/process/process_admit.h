@@ -18,12 +18,15 @@ enum {
         ACTOR_PHASE | ACTOR_PAUSED | ACTOR_SLOW | ACTOR_COMPARES | ACTOR_SUPERSEDED | ACTOR_ENDING | ACTOR_CLOSED
 };
 
-/* Whether a call has expired. Posts never do, since a resent copy would wait behind the same slow handlers. The clock
- * lags by less than twice TIMING_EXACT_NS, so only a nearer deadline needs a reading. If the watchdog is late too, the
- * expired calls before the next timed handler still run, like those that expire a moment after this test. */
+/* Whether a call has expired. Posts never do, since a resent copy would wait behind the same slow handlers.
+ *
+ * The worker's clock lags by less than twice TIMING_EXACT_NS, unless the whole program was paused. A coroutine shares
+ * that pause, and cannot tell it from one just after this test. So only a near deadline needs a reading for its call.
+ * Any other caller may act for another program, which has given up long ago. */
 static ON_PATH bool process_call_has_expired(struct worker *w, const struct message *call)
 {
-    return __builtin_expect(w->now_ns + UINT64_C(2) * TIMING_EXACT_NS > call->deadline_ns - 1, 0) &&
+    const uint64_t lag_ns = call->waiter == WAITER_COROUTINE ? UINT64_C(2) * TIMING_EXACT_NS : UINT64_MAX / 2;
+    return __builtin_expect(w->now_ns + lag_ns > call->deadline_ns - 1, 0) &&
            worker_fresh_clock(w) > call->deadline_ns && call->once != MESSAGE_ONCE_POST;
 }
 

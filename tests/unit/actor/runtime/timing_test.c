@@ -4,8 +4,10 @@
 #include <sched.h>
 
 #include "actor/runtime/metrics/timing.h"
+#include "actor/runtime/process/process_admit.h"
 #include "actor/runtime/scheduler/thread_slot.h"
 #include "base/util/clock.h"
+#include "base/util/minmax.h"
 #include "node/core/node.h"
 #include "support/fixtures/setup.h"
 
@@ -156,6 +158,31 @@ TEST(no_handler_runs_after_the_lease)
     assert_int_equal(mesh_node_stop(node), MESH_OK);
 }
 
+static atomic_int expiries;
+
+/* Leaves the worker's clock as after a pause of a second, halfway through which the deadline of a call has passed. */
+static void miss_deadline(mesh_node *node)
+{
+    static const uint8_t waiters[] = {WAITER_THREAD, WAITER_DONE, WAITER_PEER};
+    struct worker *w = thread_slot_current()->worker;
+    const uint64_t before_ns = worker_clock(w), pause_ns = 1000000000;
+    const struct message call = {.waiter = waiters[expiries % 3], .deadline_ns = before_ns - pause_ns / 2};
+    (void)node;
+    w->now_ns -= pause_ns;
+    w->clock_is_stale = true;
+    expiries += process_call_has_expired(w, &call);
+    w->now_ns = max_u64(w->now_ns, before_ns);
+}
+
+TEST(a_call_from_outside_expires_during_a_pause)
+{
+    mesh_node *node = start_runner(miss_deadline);
+    for (const uint64_t until_ms = now_ms() + PATIENCE_MS; handled < LAP * LAPS; sched_yield())
+        assert_true(now_ms() < until_ms);
+    assert_int_equal(mesh_node_stop(node), MESH_OK);
+    assert_int_equal(expiries, LAPS);
+}
+
 /* Computes until the watchdog has had a turn, and for longer than the bound of a bucket of mesh_times. */
 static void compute_long(mesh_node *node)
 {
@@ -169,7 +196,7 @@ TEST(every_slow_handler_is_seen_and_every_handler_counted)
 {
     mesh_node *node = start_runner(compute_long);
     mesh_times handlers = {0}, calls;
-    for (const uint64_t until_ms = now_ms() + PATIENCE_MS; handlers.count < LAP * LAPS; sched_yield()) {
+    for (const uint64_t until_ms = now_ms() + PATIENCE_MS; handlers.count < (uint64_t)LAP * LAPS; sched_yield()) {
         assert_true(now_ms() < until_ms);
         assert_int_equal(mesh_times_read(node, "test", "Runner", &handlers, &calls), MESH_OK);
     }
