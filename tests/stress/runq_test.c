@@ -73,16 +73,17 @@ static bool take_own(struct party *p)
     return is_taken;
 }
 
-TEST(all_work_runs_once_and_in_order)
+/* A refused barrier leaves the queue shared, so the owner keeps allowing it to become private. */
+static void play(size_t rounds)
 {
     struct party *owner = &parties[OTHERS];
-    if (!barrier_register())
-        skip();
-    runq_allow_private(&queue, 2);
+    queue = (struct runq){0};
+    *owner = (struct party){0};
+    finished = 0;
     perturb_seed(1);
     owner->index = OTHERS;
     for (size_t i = 0; i < OTHERS; i++) {
-        parties[i] = (struct party){.index = i, .rounds = (size_t)rounds_scaled(200, 5000, 2)};
+        parties[i] = (struct party){.index = i, .rounds = rounds};
         assert_int_equal(pthread_create(&parties[i].thread, NULL, push_and_steal, &parties[i]), 0);
     }
     for (size_t round = 0; atomic_load(&finished) < OTHERS; round++) {
@@ -90,8 +91,10 @@ TEST(all_work_runs_once_and_in_order)
             runq_push_own(&queue, make_work(owner));
         while (take_own(owner))
             continue;
-        if (round % BURST == 0)
+        if (round % BURST == 0) {
             runq_trim(&queue);
+            runq_allow_private(&queue, 2);
+        }
         if (round % 8 == 0)
             sched_yield();
     }
@@ -106,4 +109,19 @@ TEST(all_work_runs_once_and_in_order)
             assert_int_equal(runs[i][k], 2);
     }
     runq_fini(&queue);
+}
+
+/* The system refuses the barrier before barrier_register, as it does after a late seccomp filter. */
+TEST(all_work_runs_once_and_in_order_without_the_barrier)
+{
+    if (barrier_everywhere())
+        skip();
+    play((size_t)rounds_of(12, 500));
+}
+
+TEST(all_work_runs_once_and_in_order)
+{
+    if (!barrier_register())
+        skip();
+    play((size_t)rounds_scaled(200, 5000, 2));
 }
