@@ -286,7 +286,7 @@ static bool signature_parse(struct signature_parser *p, struct frame_type *type)
 static struct frame_type *signature_compile(mesh_bytes signature)
 {
     const size_t steps = SIGNATURE_STEPS_PER_CHAR * signature.len + 2;
-    const size_t texts = SIGNATURE_TEXT_PER_CHAR * signature.len + 5 * FRAME_TYPE_DEPTH; /* unclosed headers */
+    const size_t texts = SIGNATURE_TEXT_PER_CHAR * signature.len + (size_t)5 * FRAME_TYPE_DEPTH; /* open headers */
     struct frame_type *type = calloc(1, sizeof *type + steps * sizeof(struct frame_step) + texts + signature.len);
     if (type == NULL)
         return NULL;

@@ -422,7 +422,7 @@ static void play(uint64_t seed)
             assert_invoked(order_poke, source, at, text);
             model[at].qty += source == NUMBER;
             if (source >= ARGUMENT)
-                strcpy(model[at].sku, text);
+                memcpy(model[at].sku, text, sizeof text);
             break;
         case 6:
         case 7:

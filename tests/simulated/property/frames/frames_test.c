@@ -526,7 +526,7 @@ TEST(waiting_frames_survive_a_reload)
         next.handle_call = count_marks;
         fill_mailboxes(node);
         OK(mesh_replace_modules(node, &(const mesh_module *){&next}, 1, &why));
-        mesh_test_advance(2 * TIMER_MS);
+        mesh_test_advance(UINT64_C(2) * TIMER_MS);
         assert_all_arrived();
         assert_string_equal(mesh_test_call(node, "c", "Keeper", "a", ":marks"), "25");
         OK(mesh_node_stop(node));
@@ -541,7 +541,7 @@ TEST(waiting_frames_survive_a_move)
     fill_mailboxes(first);
     serve_shards(second, "c", 16);
     OK(mesh_node_stop(first));
-    mesh_test_advance(2 * TIMER_MS);
+    mesh_test_advance(UINT64_C(2) * TIMER_MS);
     assert_all_arrived();
 }
 

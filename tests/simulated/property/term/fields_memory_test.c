@@ -225,7 +225,7 @@ TEST(the_test_in_groups_has_the_exact_bounds_of_its_range)
             for (size_t j = 0; j < sizeof pointers / sizeof *pointers; j++)
                 pointers[j][0] = start + random_below(&seed, len);
             pointers[LAYOUT_GROUP + round % LAYOUT_GROUP][0] = start + distances[i];
-            assert_int_equal(layout_count_within((const char *)pointers, 2 * LAYOUT_GROUP, sizeof *pointers,
+            assert_int_equal(layout_count_within((const char *)pointers, (size_t)2 * LAYOUT_GROUP, sizeof *pointers,
                                                  (mesh_bytes){(const void *)(uintptr_t)start, len}),
                              distances[i] < len ? 2 * LAYOUT_GROUP : LAYOUT_GROUP);
         }
@@ -260,7 +260,7 @@ TEST(a_flat_state_keeps_any_number_of_changes)
             const size_t at = random_below(&seed, r->books.count);
             snprintf(texts[at], sizeof texts[at], "%.*d", (int)random_below(&seed, 20), (int)(handler % 3));
             r->label = r->books.items[at].title = texts[at];
-            strcpy(expected[at], texts[at]);
+            memcpy(expected[at], texts[at], sizeof texts[at]);
         }
         assert_int_equal(kept_copy(flat, r, (mesh_bytes){0}, &dangling), MESH_OK);
         memset(texts, '?', sizeof texts);

@@ -89,9 +89,8 @@ static int send_all(mesh_node *node, void *unused)
     for (int round = 0; round < 3000; round++) {
         seed = seed * UINT64_C(6364136223846793005) + 1;
         const int receiver = (int)((seed >> 33) % RECEIVERS), burst = round % 20 == 0 ? 60 : 1;
-        const mesh_request to = {.capability = "test",
-                                 .module = strcpy(module, module_names[receiver % MODULES]),
-                                 .id = id_of(receiver, text)};
+        snprintf(module, sizeof module, "%s", module_names[receiver % MODULES]);
+        const mesh_request to = {.capability = "test", .module = module, .id = id_of(receiver, text)};
         for (int i = 0; i < burst; i++, count++) {
             const mesh_bytes bytes = {fill, sizes[(size_t)(round + i / 8) % (sizeof sizes / sizeof *sizes)]};
             if (mesh_castf(node, &to, "{~i, ~i, ~b}", receiver, sent[receiver]++, bytes) != MESH_OK)

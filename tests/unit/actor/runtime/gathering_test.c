@@ -42,5 +42,5 @@ TEST(a_sender_that_gains_nothing_is_rarely_delayed)
     struct model waits = {.now_ns = MS}, paced = {.now_ns = MS}, slow = {.now_ns = MS};
     assert_true(play(&waits, TURN_NS, 0, 500) <= 3);
     assert_true(play(&paced, TURN_NS, TURN_NS, 500) <= 30);
-    assert_int_equal(play(&slow, 10 * TURN_NS, TURN_NS, 500), 0);
+    assert_int_equal(play(&slow, UINT64_C(10) * TURN_NS, TURN_NS, 500), 0);
 }

@@ -45,7 +45,7 @@ TEST(after_a_pause_a_worker_helps_at_once_unless_that_has_failed)
         struct model m = {.now.at_ns = 1};
         (void)play(&m, rate, 20);
         const int level = m.trial.level;
-        m.now.at_ns += 1000 * MS;
+        m.now.at_ns += UINT64_C(1000) * MS;
         m.trial = steal_trial_next(steal_trial_interrupt(m.trial), m.now);
         assert_int_equal(m.trial.helps, rate > ALONE_EACH_US);
         assert_int_equal(m.trial.level, level);

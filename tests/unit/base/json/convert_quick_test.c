@@ -262,7 +262,9 @@ TEST(integers_have_their_digits)
 {
     char got[24], wanted[24];
     for (unsigned i = 0; i < 3 * (64 + 20); i++) {
-        const uint64_t n = (i / 3 < 64 ? UINT64_C(1) << i / 3 : (uint64_t)powl(10, i / 3 - 64)) + i % 3 - 1;
+        const uint64_t power = i / 3;
+        const uint64_t n =
+            (power < 64 ? UINT64_C(1) << power : (uint64_t)powl(10, (long double)(power - 64))) + i % 3 - 1;
         *decimal_append(got, n) = '\0';
         snprintf(wanted, sizeof wanted, "%" PRIu64, n);
         assert_string_equal(got, wanted);
