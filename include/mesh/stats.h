@@ -108,7 +108,7 @@ enum { MESH_TIMES_BOUNDS = 14 };
 
 /* A cumulative histogram of durations, in the style of Prometheus. `count` is exact, and so are durations from 4 ms on.
  * Where a module has over 8,000 short handlers or calls a second on a worker, the other durations are estimated from a
- * random one in 16. So are the percentiles and maxima of mesh_stats. */
+ * random one in 32. So are the percentiles and maxima of mesh_stats. */
 typedef struct mesh_times {
     uint64_t count, sum_ns;            /* number of all samples, and the sum of their durations */
     uint64_t under[MESH_TIMES_BOUNDS]; /* under[i] counts all samples shorter than mesh_times_bound_ns(i) */

@@ -22,8 +22,8 @@
 #include "base/util/minmax.h"
 
 enum {
-    TIMING_MEAN_GAP = 16,
-    TIMING_BRIEF_NS = 1 << 14,   /* longer events get shorter gaps, so that a gap lasts at most 0.5 ms */
+    TIMING_MEAN_GAP = 32,
+    TIMING_BRIEF_NS = 1 << 14,   /* longer events get shorter gaps, so that a gap lasts at most 1 ms */
     TIMING_SHORT_NS = 1 << 16,   /* an event is short below this duration; a power of two */
     TIMING_FREQUENT_NS = 125000, /* events are frequent while they begin closer together than this, on average */
     TIMING_STREAK = 64,          /* how many timed events in a row must be frequent and short before any is skipped */
@@ -51,9 +51,10 @@ static ON_PATH bool timing_skips(struct timing *t)
  * 2 * TIMING_MEAN_GAP - 1, or 0 to time the next event too. */
 static inline uint32_t timing_begin(struct timing *t, uint64_t now_ns, uint32_t random)
 {
-    const bool is_frequent = now_ns - t->began_ns < (uint64_t)t->weight * TIMING_FREQUENT_NS;
-    const uint64_t share_ns = min_u64(t->last_ns, now_ns - t->began_ns); /* less than last_ns if events overlap */
-    t->streak = is_frequent && share_ns < TIMING_SHORT_NS ? t->streak + (t->streak < TIMING_STREAK) : 0;
+    const uint64_t apart_ns = (now_ns - t->began_ns) / max_u64(t->weight, 1);
+    const uint64_t share_ns = min_u64(t->last_ns, apart_ns); /* less than last_ns if events overlap */
+    t->streak =
+        apart_ns < TIMING_FREQUENT_NS && share_ns < TIMING_SHORT_NS ? t->streak + (t->streak < TIMING_STREAK) : 0;
     t->skip = t->streak == TIMING_STREAK ? (int32_t)(random / (uint32_t)(1 + share_ns / TIMING_BRIEF_NS)) : 0;
     t->began_ns = now_ns;
     t->weight = 1 + (uint32_t)t->skip;

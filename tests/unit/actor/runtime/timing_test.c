@@ -70,7 +70,7 @@ TEST(slow_events_that_overlap_are_sampled)
         run_event(300000, 1000);
         now_ns -= 300000;
     }
-    assert_in_range(timed, 150, 300);
+    assert_in_range(timed, 100, 160);
     assert_int_equal(snapshot().count, 2000);
     assert_int_equal(snapshot().sum_ns, 2000 * 300000);
 }
@@ -81,13 +81,13 @@ TEST(the_count_is_exact_after_every_event)
         run_event(100, 0);
         assert_int_equal(snapshot().count, i);
     }
-    assert_in_range(timed, 150, 230);
+    assert_in_range(timed, 100, 160);
 }
 
 TEST(no_period_of_slower_events_is_favoured)
 {
     enum { EVENTS = 400000 };
-    static const uint64_t periods[] = {2, 15, 16, 17, 31, 32};
+    static const uint64_t periods[] = {2, 16, 31, 32, 33, 63, 64};
     for (size_t k = 0; k < 2 * sizeof periods / sizeof *periods; k++) {
         const uint64_t period = periods[k / 2], slow_ns = k % 2 == 0 ? 3000 : 100000;
         set_up(NULL);
