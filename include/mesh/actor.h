@@ -159,7 +159,7 @@ MESH_API MESH_PURE_ __attribute__((format(printf, 1, 2))) const char *mesh_textf
  * Calls a method, such as counter_add, like mesh_call. The request may omit its module. Put parentheses around a
  * compound literal in `to`.
  * out: may be NULL, and is absent if the result is void. Its strings and lists last until the calling handler returns.
- * So they do in a task, which keeps only the latest 4 MiB of those whose reply it has released. A plain thread needs a
+ * So they do in a task, which keeps only the latest 2 MiB of those whose reply it has released. A plain thread needs a
  * reply, and they last until that is released.
  * reply: may be NULL. Otherwise it is set as by mesh_call, and after MESH_EREFUSED its value is the reason.
  * The callee may also be a GenServer or a plain module: see docs/reference/types.md#replies.

@@ -12,7 +12,7 @@
 #include "base/util/container_of.h"
 #include "base/util/hash_table.h"
 
-enum { LEFTOVERS_RELEASED_BYTES = 4 << 20, LEFTOVERS_THREAD_BYTES = 1 << 20 };
+enum { LEFTOVERS_RELEASED_BYTES = 2 << 20, LEFTOVERS_THREAD_BYTES = 1 << 20 };
 
 /* The memory of a typed result, which also holds this struct. */
 struct leftovers_loan {

@@ -26,7 +26,7 @@ void leftovers_add_memory(struct leftovers *l, struct arena *memory);
 void leftovers_add_results(struct leftovers *l, struct message *results);
 
 /* Adds the strings and lists of a typed result. If leftovers_release is then told that the program has released their
- * reply, they end once 4 MiB of later ones have been released. */
+ * reply, they end once 2 MiB of later ones have been released. */
 void leftovers_lend(struct leftovers *l, const struct message *reply, struct arena *memory);
 void leftovers_release(struct leftovers *l, const struct message *reply);
 
