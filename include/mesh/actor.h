@@ -465,13 +465,13 @@ MESH_SLOTS_(MESH_EMPTY_SLOT_, ~)
 #define MESH_IN_ROWS_(T, m, slot)                                                                                      \
     {.offset = offsetof(struct m##_frame_, slot), .size = sizeof(m##slot##_), MESH_KIND_OF_(T, m##slot##_)},
 #define MESH_RESULT_ROW_(T, m, slot) .result = {.size = sizeof(m##_result_), MESH_KIND_OF_(T, m##_result_)},
-#define MESH_OF_CALLER_(T, m, slot) , m##_argument##slot slot
+#define MESH_OF_CALLER_(T, m, slot) , const m##_argument##slot slot
 #define MESH_OUT_OF_CALLER_(T, m, slot) , m##_result_ *_result
-#define MESH_PACK_(T, m, slot)                                                                                         \
-    mesh_packed_.frame->slot = __extension__(m##slot##_)slot;                                                          \
-    mesh_packed_.frame->head.is_unfit |= _Generic(slot, mesh_integer_: slot, default: 0) !=                            \
-                                         _Generic(slot, mesh_integer_: mesh_packed_.frame->slot, default: 0);
-#define MESH_PACK_RESULT_(T, m, slot) mesh_packed_.frame->head.result = _result;
+#define MESH_PACK_(T, m, slot) , __extension__(m##slot##_)slot
+#define MESH_IS_UNFIT_(T, m, slot) |                                                                                   \
+    (_Generic(slot, mesh_integer_: slot, default: 0) !=                                                                \
+     _Generic(slot, mesh_integer_: __extension__(m##slot##_)slot, default: 0))
+#define MESH_PACK_RESULT_(T, m, slot) mesh_packed_.head.result = _result;
 #define MESH_UNPACK_(T, m, slot) , ((const struct __attribute__((packed, may_alias)) { m##slot##_ value; } *)          \
     (mesh_arguments_ + (offsetof(struct m##_frame_, slot) - sizeof(mesh_frame_))))->value
 #define MESH_UNPACK_SELF_(T, m, slot) , mesh_self_
@@ -502,9 +502,8 @@ MESH_SLOTS_(MESH_EMPTY_SLOT_, ~)
     MESH_CALLER_(struct m##_packed_, m##_message_, #m " takes " #list ", except for a mesh_process *")                 \
         (mesh_node *mesh_method_ MESH_UNUSED_ MESH_VALUES_(MESH_OF_CALLER_, m, list))                                  \
     {                                                                                                                  \
-        struct m##_packed_ mesh_packed_; mesh_packed_.frame->head = (mesh_frame_){.method = &m##_method_};             \
-        mesh_packed_.frame->head.head = __atomic_load_n(&m##_slot_.head, __ATOMIC_RELAXED);                            \
-        MESH_VALUES_(MESH_PACK_, m, list) return mesh_packed_;                                                         \
+        return (struct m##_packed_){{{{&m##_method_, NULL, 0 MESH_VALUES_(MESH_IS_UNFIT_, m, list),                    \
+            __atomic_load_n(&m##_slot_.head, __ATOMIC_RELAXED)} MESH_VALUES_(MESH_PACK_, m, list)}}};                  \
     }                                                                                                                  \
     MESH_CALLED_AS_(m##_message_)                                                                                      \
     MESH_CALLER_(int, m##_call_, #m " takes " #list ", except for a mesh_process *, and then a pointer to its "        \
@@ -512,9 +511,10 @@ MESH_SLOTS_(MESH_EMPTY_SLOT_, ~)
         (mesh_node *mesh_node_, const mesh_request *mesh_to_, mesh_result *mesh_reply_,                                \
         int mesh_method_ MESH_UNUSED_ MESH_VALUES_(MESH_OF_CALLER_, m, list) MESH_RESULT_(MESH_OUT_OF_CALLER_, m, R))  \
     {                                                                                                                  \
-        struct m##_packed_ mesh_packed_; mesh_packed_.frame->head = (mesh_frame_){.method = &m##_method_};             \
-        MESH_VALUES_(MESH_PACK_, m, list) MESH_RESULT_(MESH_PACK_RESULT_, m, R)                                        \
-        return mesh_invoke_frame(mesh_node_, mesh_to_, mesh_reply_, &mesh_packed_.frame->head);                        \
+        struct m##_frame_ mesh_packed_ = {{&m##_method_, NULL, 0 MESH_VALUES_(MESH_IS_UNFIT_, m, list), 0}             \
+            MESH_VALUES_(MESH_PACK_, m, list)};                                                                        \
+        MESH_RESULT_(MESH_PACK_RESULT_, m, R)                                                                          \
+        return mesh_invoke_frame(mesh_node_, mesh_to_, mesh_reply_, &mesh_packed_.head);                               \
     }                                                                                                                  \
     MESH_CALLED_AS_(m##_call_) MESH_USED_AS_(m##_error_)
 
