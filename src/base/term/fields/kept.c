@@ -49,47 +49,55 @@ static size_t kept_open_array(const struct layout_slot *slot, const char *owner,
 /* ---- The quick pass ----
  *
  * Most states have only strings and short lists of flat elements, and most handlers leave at most a few *strays*, which
- * are values outside the block. The quick pass lists those. At anything else, a walk starts over. */
+ * are values outside the block. The quick pass copies those. At anything else, a walk starts over. */
 
-enum {
-    KEPT_STRAYS_MAX = 8,
-    KEPT_PASS_ELEMENTS_MAX = 8 * KEPT_SHRINK_EVERY, /* kept_may_shrink needs the walk's count of a longer list */
-};
+enum { KEPT_PASS_ELEMENTS_MAX = 8 * KEPT_SHRINK_EVERY }; /* kept_may_shrink needs the walk's count of a longer list */
 
-struct kept_stray {
-    const mesh_field *row;
-    void *at;
-};
-
-/* Lists a value if it is a stray. Returns the end of the list, or NULL if that is full. */
-static ON_PATH struct kept_stray *kept_pass_value(const mesh_field *row, void *at, mesh_bytes strings,
-                                                  struct kept_stray *next, const struct kept_stray *full)
+/* Returns false if the stray dangles or does not fit. */
+static OFF_PATH bool kept_copy_stray(struct kept_block *b, const mesh_field *row, void *at, const mesh_bytes *dead)
 {
-    if (__builtin_expect(fields_is_within(strings, *(const void **)at), 1))
-        return next;
-    if (next == full)
-        return NULL;
-    *next = (struct kept_stray){row, at};
-    return next + 1;
+    if (b == &kept_none.block || fields_is_within(*dead, *(const void **)at))
+        return false;
+    struct fields_mover m = {.low = b->low, .high = b->high, .empty = (const char *)b->bytes + b->size - 1};
+    PATH_ASSUME(m.low != NULL);
+    fields_move_value(&m, row, at);
+    b->high = m.high;
+    return m.missing == 0;
 }
 
-/* The same for `count` values that are `stride` bytes apart. Long runs are tested in groups, and others in pairs. */
-static ON_PATH struct kept_stray *kept_pass_run(const mesh_field *row, char *at, size_t count, size_t stride,
-                                                mesh_bytes strings, struct kept_stray *next,
-                                                const struct kept_stray *full)
+static ON_PATH bool kept_points_into(mesh_bytes strings, const char *at)
 {
-    const char *end = at + count * stride;
-    if (count >= LAYOUT_GROUP) {
-        at += layout_count_within(at, count, stride, strings) * stride;
-        if (at + LAYOUT_GROUP * stride < end) /* a stray before the last elements: the walk resumes its groups */
-            return NULL;
-    }
-    while (at + stride < end && fields_is_within(strings, *(const void **)(void *)at) &&
-           fields_is_within(strings, *(const void **)(void *)(at + stride)))
-        at += 2 * stride;
-    for (; at != end && next != NULL; at += stride)
-        next = kept_pass_value(row, at, strings, next, full);
-    return next;
+    return __builtin_expect(fields_is_within(strings, *(const void *const *)(const void *)at), 1);
+}
+
+/* Returns the first stray among the values from `at` to `end`, which are `stride` bytes apart, or else `end`. */
+static ON_PATH char *kept_find_stray(char *at, const char *end, size_t stride, mesh_bytes strings)
+{
+    while (at + 3 * stride < end && kept_points_into(strings, at) && kept_points_into(strings, at + stride) &&
+           kept_points_into(strings, at + 2 * stride) && kept_points_into(strings, at + 3 * stride))
+        at += 4 * stride;
+    while (at != end && kept_points_into(strings, at))
+        at += stride;
+    return at;
+}
+
+/* Keeps the values of a list's flat elements. Long runs are tested in groups, up to their first stray. */
+static OFF_PATH bool kept_pass_elements(struct kept_block *b, const struct layout_slot *slot,
+                                        const struct fields_list *list, const mesh_bytes *dead)
+{
+    const mesh_bytes strings = kept_strings_of(b);
+    const size_t stride = slot->row->size;
+    const struct layout_slot *value = slot->elements->slots + slot->elements->count;
+    do {
+        char *at = (char *)list->items + (--value)->offset;
+        const char *end = at + list->count * stride;
+        if (list->count >= LAYOUT_GROUP)
+            at += layout_count_within(at, list->count, stride, strings) * stride;
+        for (; (at = kept_find_stray(at, end, stride, strings)) != end; at += stride)
+            if (!kept_copy_stray(b, value->row, at, dead))
+                return false;
+    } while (value != slot->elements->slots);
+    return true;
 }
 
 /* Whether a list needs neither a copy nor a mark. */
@@ -102,45 +110,16 @@ static ON_PATH bool kept_is_settled(const struct kept_block *b, const struct fie
            (list->count - 1 < header->capacity || (list->count == 0 && header->is_vacant));
 }
 
-/* Lists the strays of a state, and returns their end; or NULL if the state needs a walk. */
-static OFF_PATH struct kept_stray *kept_pass(const struct kept_block *b, const struct layout *layout, char *state,
-                                             struct kept_stray strays[KEPT_STRAYS_MAX])
+/* Keeps the values of one slot, or returns false if the state needs a walk. */
+static ON_PATH bool kept_pass_slot(struct kept_block *b, const struct layout_slot *slot, char *at,
+                                   const mesh_bytes *dead)
 {
-    const mesh_bytes strings = kept_strings_of(b);
-    const struct layout_slot *slot = layout->slots, *last = slot + layout->count;
-    struct kept_stray *next = strays;
-    do {
-        char *at = state + slot->offset;
-        const struct fields_list *list = (const void *)at;
-        if (slot->kind == LAYOUT_VALUE) {
-            next = kept_pass_value(slot->row, at, strings, next, strays + KEPT_STRAYS_MAX);
-            continue;
-        }
-        if (!slot->is_flat || !kept_is_settled(b, list))
-            return NULL;
-        if (slot->elements == NULL || list->count == 0)
-            continue;
-        if (list->count > KEPT_PASS_ELEMENTS_MAX)
-            return NULL;
-        const struct layout_slot *value = slot->elements->slots + slot->elements->count;
-        do {
-            at = (char *)list->items + (--value)->offset;
-            next = kept_pass_run(value->row, at, list->count, slot->row->size, strings, next, strays + KEPT_STRAYS_MAX);
-        } while (next != NULL && value != slot->elements->slots);
-    } while (next != NULL && ++slot != last);
-    return next;
-}
-
-/* Returns false if one of them dangles or does not fit. */
-static OFF_PATH bool kept_copy_strays(struct kept_block *b, const struct kept_stray *stray,
-                                      const struct kept_stray *end, mesh_bytes dead)
-{
-    struct fields_mover m = {.low = b->low, .high = b->high, .empty = (const char *)b->bytes + b->size - 1};
-    PATH_ASSUME(m.low != NULL);
-    for (; stray != end && !fields_is_within(dead, *(const void **)stray->at); stray++)
-        fields_move_value(&m, stray->row, stray->at);
-    b->high = m.high;
-    return stray == end && m.missing == 0;
+    const struct fields_list *list = (const void *)at;
+    if (slot->kind == LAYOUT_VALUE)
+        return kept_points_into(kept_strings_of(b), at) || kept_copy_stray(b, slot->row, at, dead);
+    return slot->is_flat && kept_is_settled(b, list) &&
+           (slot->elements == NULL || list->count == 0 ||
+            (list->count <= KEPT_PASS_ELEMENTS_MAX && kept_pass_elements(b, slot, list, dead)));
 }
 
 /* ---- Walking ----
@@ -318,11 +297,13 @@ static OFF_PATH int kept_copy_rest(const struct layout *layout, void *state, boo
 ON_PATH int kept_copy(const struct layout *layout, void *state, mesh_bytes dead, const char **dangling)
 {
     struct kept_block *b = kept_block_of(layout, state);
-    struct kept_stray strays[KEPT_STRAYS_MAX];
-    const struct kept_stray *end = kept_pass(b != NULL ? b : &kept_none.block, layout, state, strays);
+    struct kept_block *passed = b != NULL ? b : &kept_none.block;
+    const struct layout_slot *slot = layout->slots, *end = slot + layout->count;
     if (b != NULL)
         b->digest = 0;
-    const bool is_passed = end == strays || (end != NULL && b != NULL && kept_copy_strays(b, strays, end, dead));
+    while (kept_pass_slot(passed, slot, (char *)state + slot->offset, &dead) && ++slot != end)
+        ;
+    const bool is_passed = slot == end;
     if (is_passed && (b == NULL || b->size <= KEPT_SHRINK_BYTES))
         return MESH_OK;
     return kept_copy_rest(layout, state, is_passed, dead, dangling);
