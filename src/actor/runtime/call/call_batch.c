@@ -32,6 +32,15 @@ static ON_PATH void call_batch_drop_oldest(struct call_batch *s)
         s->threshold = s->usual;
 }
 
+static ON_PATH void call_batch_set_times(struct worker *w, const struct coroutine *c, uint64_t now_ns)
+{
+    const uint64_t deadline_ns = dispatch_deadline_ns(now_ns, c->route->timeout_ms, c->deadline_ns);
+    struct message *m = c->call;
+    m->since_ns = now_ns;
+    m->deadline_ns = deadline_ns;
+    coroutine_arm_by(w, deadline_ns);
+}
+
 static OFF_PATH void call_batch_read_clock(struct worker *w)
 {
     struct call_batch *s = &w->call_batch;
@@ -42,13 +51,8 @@ static OFF_PATH void call_batch_read_clock(struct worker *w)
         s->eager = CALL_BATCH_EAGER;
     if (now_ns > s->until_ns)
         s->threshold = 0;
-    for (uint32_t at = s->first + s->count - s->untimed, end = s->first + s->count; at != end; at++) {
-        const struct coroutine *c = s->ring[at % CALL_BATCH_MAX];
-        struct message *m = c->call;
-        m->since_ns = now_ns;
-        m->deadline_ns = dispatch_deadline_ns(now_ns, c->route->timeout_ms, c->deadline_ns);
-        coroutine_arm_by(w, m->deadline_ns);
-    }
+    for (uint32_t at = s->first + s->count - s->untimed, end = s->first + s->count; at != end; at++)
+        call_batch_set_times(w, s->ring[at % CALL_BATCH_MAX], now_ns);
     s->untimed = 0;
 }
 
@@ -130,10 +134,15 @@ static ON_PATH bool call_batch_is_direct(const struct worker *w, const struct ro
 ON_PATH void call_batch_send_next(struct worker *w, struct coroutine *self)
 {
     struct call_batch *s = &w->call_batch;
-    call_batch_stamp(w);
-    if (s->threshold != 0 && s->count > 1 && !call_batch_begin(w))
-        return;
     struct coroutine *c = *call_batch_at(s, 0);
+    if (s->count > 1) {
+        call_batch_stamp(w);
+        if (s->threshold != 0 && !call_batch_begin(w))
+            return;
+    } else if (s->untimed > 0) { /* a single call has waited for no other, so it needs only its times */
+        s->untimed = 0;
+        call_batch_set_times(w, c, worker_clock(w));
+    }
     struct route *r = c->route;
     call_batch_drop_oldest(s);
     if (c->ready) /* the caller has timed out or was interrupted, and cancels the call itself */
