@@ -44,8 +44,9 @@ struct module {
     uint32_t index;
     uint8_t pointers; /* the kinds of pointers in the state, as flags like FIELDS_COPIED (base/term/fields/fields.h) */
     bool is_plain;    /* a typed method may take the fast path: no state values need copying, and guard_states is off */
-    bool has_unsaved; /* the state has members that its snapshots leave out */
-    int durable_setting; /* may be MESH_DURABLE_UNSET_, whereas the three definitions above say true or false */
+    bool takes_frames_directly; /* it has `methods`, and no wrapper of its handlers needs to see their frames */
+    bool has_unsaved;           /* the state has members that its snapshots leave out */
+    int durable_setting;        /* may be MESH_DURABLE_UNSET_, whereas the three definitions above say true or false */
     _Atomic(mesh_term *) defaults; /* owned: the snapshot of a new state, once it is needed (typed/defaults.h) */
     bool watches_pointers; /* callbacks need pointers_is_temporary: for unsaved strings or lists, or for guard_states */
     struct layout *layout; /* owned: of the state's pointers; NULL unless it has some of FIELDS_KEPT */

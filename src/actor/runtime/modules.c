@@ -140,7 +140,8 @@ void module_init(struct module *m, struct runtime *rt, const mesh_module *defini
     m->watches_pointers = (m->pointers & FIELDS_CACHED) != 0 || rt->options.guard_states;
     m->is_plain = (m->pointers & FIELDS_KEPT) == 0 && !rt->options.guard_states;
     typed_state_wrap(&m->ops);
-    m->methods = method_table_create(definition, m->is_plain, rt->options.max_message);
+    m->methods = method_table_create(m, rt->options.max_message);
+    m->takes_frames_directly = m->methods != NULL && !rt->options.guard_states;
     m->handle_other_info = m->ops.handle_info;
     if (m->ops.handle_returned != NULL)
         m->ops.handle_info = module_handle_info_or_return;

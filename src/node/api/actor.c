@@ -8,11 +8,13 @@
 
 #include <mesh/cpp_support.h>
 
+#include "actor/runtime/call/call.h"
 #include "actor/runtime/call/result.h"
 #include "actor/runtime/hazards/diagnosis.h"
 #include "actor/runtime/modules.h"
 #include "actor/runtime/process/state_pins.h"
 #include "actor/runtime/scheduler/coroutine.h"
+#include "actor/runtime/scheduler/worker.h"
 #include "actor/runtime/typed/scratch.h"
 #include "base/containers/arena.h"
 #include "base/containers/buffers.h"
@@ -103,8 +105,9 @@ static int api_actor_keep(const mesh_field *row, void *value, struct arena *memo
 static int api_actor_decode(const mesh_typed_method_ *method, void *value, const mesh_term *term, mesh_result *reply,
                             bool is_kept, struct fields_input *in, struct fields_fault *fault)
 {
-    const bool is_read = frame_is(*term) && native_read(&native_plan_of(method)->result, *term, value,
-                                                        (struct native_memory){in->memory, .copies = true});
+    const bool is_read =
+        frame_is(*term) && native_read(&native_plan_of(method)->result, (mesh_bytes){term->data, term->len}, value,
+                                       &(struct native_memory){in->memory, .copies = true});
     if ((is_kept || !is_read) && result_make_term(reply) != MESH_OK)
         return fields_fail(fault, MESH_ENOMEM, "%s", mesh_strerror(MESH_ENOMEM));
     if (is_read)
@@ -164,7 +167,7 @@ static OFF_PATH int api_actor_open_reply(const mesh_frame_ *frame, mesh_result *
     return diagnosis_explain("mesh_invoke", rc, "the result of %s: %.120s", frame->method->name, why.text);
 }
 
-/* Reads a method's reply, unless it is the :ok or the frame of numbers that mesh_invoke_frame reads itself. */
+/* Reads a method's reply, unless it is one that api_actor_read_plain reads. */
 static OFF_PATH int api_actor_take_reply(const mesh_frame_ *frame, mesh_result *reply, bool is_kept)
 {
     const mesh_field *row = &frame->method->result;
@@ -174,14 +177,6 @@ static OFF_PATH int api_actor_take_reply(const mesh_frame_ *frame, mesh_result *
                            ? MESH_CPP_FOR_C_TERM
                            : api_actor_read(frame, &reply->value, reply, is_kept, &fault);
     return misfit == MESH_OK ? MESH_OK : api_actor_open_reply(frame, reply, is_kept, misfit, &fault);
-}
-
-/* Whether a reply is :ok in its usual encoding. A reply that is shorter lies in its message's inline_reply, so four
- * bytes can always be read. */
-static ON_PATH bool api_actor_is_ok(const mesh_result *reply)
-{
-    static const uint8_t ok[] = {TAG_SMALL_ATOM_UTF8, 2, 'o', 'k'};
-    return __builtin_memcmp(reply->value.data, ok, sizeof ok) == 0;
 }
 
 /* Whether the result has strings or lists, and nothing would keep their memory. Logs a warning if so. */
@@ -226,56 +221,134 @@ static OFF_PATH int api_actor_write_term(const mesh_frame_ *frame, mesh_buf *spa
                                              fault.path[0] != '\0' ? ": " : "", fault.text);
 }
 
-/* Reads the reply of a call that has succeeded. */
-static ON_PATH int api_actor_finish(const mesh_frame_ *frame, const struct native_plan *plan, mesh_result *reply,
-                                    bool is_kept)
+/* Reads a reply that is :ok in its usual encoding, or the frame of a result of numbers. Returns false for any other. A
+ * reply that is shorter than a head lies in its message's inline_reply, so four bytes can always be read. */
+static ON_PATH bool api_actor_read_plain(const mesh_frame_ *frame, const struct native_plan *plan, mesh_bytes reply)
 {
-    const mesh_term value = reply->value;
-    const bool has_type = frame_is(value) && load_le32(value.data) == frame_head(FRAME_TAG_RESULT, plan->number);
-    if (has_type && (native_is_flat(&plan->result) || plan->result.is_short)) {
-        if (frame->result != NULL && native_is_flat(&plan->result))
-            copy_bytes(frame->result, value.data + FRAME_HEAD_BYTES, value.len - FRAME_HEAD_BYTES);
-        else if (frame->result != NULL)
-            native_read_short(&plan->result, value.data + FRAME_HEAD_BYTES, frame->result);
-        return is_kept ? result_make_term(reply) : MESH_OK;
+    static const uint8_t ok[] = {TAG_SMALL_ATOM_UTF8, 2, 'o', 'k'};
+    const uint8_t *values = (const uint8_t *)reply.data + FRAME_HEAD_BYTES;
+    if (load_le32(reply.data) != frame_head(FRAME_TAG_RESULT, plan->number))
+        return load_le32(reply.data) == load_le32(ok) && frame->method->result.kind == MESH_FIELD_END_;
+    if (native_is_flat(&plan->result)) {
+        if (frame->result != NULL)
+            copy_bytes(frame->result, values, reply.len - FRAME_HEAD_BYTES);
+        return true;
     }
-    if (frame->method->result.kind == MESH_FIELD_END_ && api_actor_is_ok(reply))
-        return MESH_OK;
+    if (plan->result.is_short && frame->result != NULL)
+        native_read_short(&plan->result, values, frame->result);
+    return plan->result.is_short;
+}
+
+/* Reads the frame of any other small result, for a handler or task that keeps no reply. Its strings and lists go to the
+ * scratch. Returns false, without setting the caller's variable, if the reply needs api_actor_take_reply. */
+static OFF_PATH bool api_actor_read_frame(const mesh_frame_ *frame, const struct native_plan *plan, mesh_bytes reply)
+{
+    const struct native_part *part = &plan->result;
+    max_align_t value[8];
+    if (load_le32(reply.data) != frame_head(FRAME_TAG_RESULT, plan->number) || frame->result == NULL ||
+        part->size > sizeof value)
+        return false;
+    struct native_memory memory = {part->has_pointers ? scratch_memory_for(NULL) : NULL, .copies = true};
+    if (!native_read(part, reply, value, &memory))
+        return false;
+    copy_bytes(frame->result, value, part->size);
+    return true;
+}
+
+/* Reads the reply of a call that has succeeded. A reply that the caller keeps becomes a term. */
+static int api_actor_finish(const mesh_frame_ *frame, mesh_result *reply, bool is_kept)
+{
+    const struct native_plan *plan = native_plan_of(frame->method);
+    const mesh_term value = reply->value;
+    if (api_actor_read_plain(frame, plan, (mesh_bytes){value.data, value.len}))
+        return is_kept ? result_make_term(reply) : MESH_OK;
+    const bool has_type = frame_is(value) && load_le32(value.data) == frame_head(FRAME_TAG_RESULT, plan->number);
     const int rc = has_type ? MESH_OK : result_make_term(reply); /* a peer may have sent a frame of another type */
     return rc == MESH_OK ? api_actor_take_reply(frame, reply, is_kept) : rc;
 }
 
-PATH_ENTRY int mesh_invoke_frame(mesh_node *node, const mesh_request *to, mesh_result *reply, mesh_frame_ *frame)
+/* Ends a call of the fast path that has failed, or whose reply needs a mesh_result. `reply` may be NULL. */
+static OFF_PATH int api_actor_end_call(struct call_outcome outcome, const mesh_request *to, mesh_result *reply,
+                                       const mesh_frame_ *frame)
+{
+    mesh_result own, *result = reply != NULL ? reply : &own;
+    result->fault_at = 0;
+    result->fault_in_init_arg = false;
+    int rc = call_end_with_result(outcome, result);
+    rc = rc == MESH_OK ? api_actor_finish(frame, result, reply != NULL)
+                       : api_call_explain(to, to->module != NULL ? to->module : frame->method->module, rc);
+    if (reply == NULL)
+        result_discard(&own);
+    return rc;
+}
+
+/* Returns the frame of a call's arguments, which lies in them or in `space`. Its data is NULL if they need a term. */
+static ON_PATH mesh_term api_actor_write_frame(const struct runtime *rt, mesh_frame_ *frame,
+                                               const struct native_plan *plan, mesh_buf *space)
+{
+    const uint32_t head = frame_head(FRAME_TAG_CALL, plan->number);
+    if (__builtin_expect(frame->is_unfit, 0))
+        return (mesh_term){0};
+    if (plan->arguments.flat_limit <= rt->options.max_message) {
+        frame->head = head;
+        return native_in_place(&plan->arguments, frame + 1);
+    }
+    if (!native_write(&plan->arguments, head, frame + 1, rt->options.max_message, space))
+        return (mesh_term){0};
+    PATH_ASSUME(space->data != NULL);
+    return (mesh_term){space->data, space->len, MESH_TERM_SOUND};
+}
+
+/* The general path of mesh_invoke_frame, for any caller and request. */
+static OFF_PATH int api_actor_invoke(mesh_node *node, const mesh_request *to, mesh_result *reply, mesh_frame_ *frame)
 {
     const mesh_typed_method_ *method = frame->method;
-    const struct native_plan *plan = native_plan_of(method);
     mesh_result own, *result = reply != NULL ? reply : &own;
-    int rc;
     LOCAL_BUF(message);
-    if (to == NULL || (method->result.kind >= MESH_FIELD_STRUCT_ && !plan->result.is_short && reply == NULL &&
-                       coroutine_here() == NULL && api_actor_lacks_memory(node, frame)))
+    if (to == NULL ||
+        (method->result.kind >= MESH_FIELD_STRUCT_ && reply == NULL && api_actor_lacks_memory(node, frame)))
         return check_reject_call(MESH_EINVAL, reply, 0, false);
     mesh_request request = *to;
-    const size_t max_bytes = is_live(node) && !frame->is_unfit ? node->runtime.options.max_message : 0;
-    const uint32_t head = frame_head(FRAME_TAG_CALL, plan->number);
-    if (plan->arguments.flat_limit <= max_bytes) {
-        frame->head = head;
-        request.payload = native_in_place(&plan->arguments, frame + 1);
-    } else if (max_bytes > 0 && native_write(&plan->arguments, head, frame + 1, max_bytes, &message)) {
-        request.payload = (mesh_term){message.data, message.len, MESH_TERM_SOUND};
-    } else if ((rc = api_actor_write_term(frame, &message)) == MESH_OK) {
-        request.payload = mesh_buf_term(&message);
-    } else {
+    request.payload =
+        is_live(node) ? api_actor_write_frame(&node->runtime, frame, native_plan_of(method), &message) : (mesh_term){0};
+    int rc = request.payload.data != NULL ? MESH_OK : api_actor_write_term(frame, &message);
+    if (rc != MESH_OK)
         return check_reject_call(rc, reply, 0, false);
-    }
+    if (request.payload.data == NULL)
+        request.payload = mesh_buf_term(&message);
     if (request.module == NULL)
         request.module = method->module;
     else if (request.module != method->module && !api_actor_may_address(node, request.module, method))
         return check_reject_call(MESH_EINVAL, reply, 0, false);
-    rc = api_call_run(node, &request, result);
+    rc = api_call_run(node, &request, &message, result);
     if (rc == MESH_OK)
-        rc = api_actor_finish(frame, plan, result, reply != NULL);
+        rc = api_actor_finish(frame, result, reply != NULL);
     if (reply == NULL)
         result_discard(&own);
     return rc;
+}
+
+/* A handler or task of the node sends a frame here, and reads most replies without a mesh_result. The node of a running
+ * coroutine is live, unless it is stopping, which call_find_caller tests. */
+PATH_ENTRY int mesh_invoke_frame(mesh_node *node, const mesh_request *to, mesh_result *reply, mesh_frame_ *frame)
+{
+    const char *module = frame->method->module;
+    const struct native_plan *plan = native_plan_of(frame->method);
+    struct coroutine *c = node != NULL ? call_find_caller(&node->runtime) : NULL;
+    if (__builtin_expect(c == NULL || to == NULL || (to->module != NULL && to->module != module) ||
+                             !check_is_valid_address(to) || ((uintptr_t)to->init_arg.data | to->init_arg.len) != 0,
+                         0))
+        return api_actor_invoke(node, to, reply, frame);
+    LOCAL_BUF(space);
+    const mesh_term body = api_actor_write_frame(&node->runtime, frame, plan, &space);
+    if (__builtin_expect(body.data == NULL || worker_enter() == NULL, 0))
+        return api_actor_invoke(node, to, reply, frame);
+    const struct call_outcome outcome = call_exchange(c, to, module, body, &space);
+    if (outcome.error != MESH_OK || reply != NULL || outcome.answer->reply.data == NULL)
+        return api_actor_end_call(outcome, to, reply, frame);
+    const mesh_bytes answer = {outcome.answer->reply.data, outcome.answer->reply.len};
+    if (!api_actor_read_plain(frame, plan, answer) && !api_actor_read_frame(frame, plan, answer))
+        return api_actor_end_call(outcome, to, NULL, frame);
+    call_end_without_result(outcome);
+    return MESH_OK;
 }

@@ -24,6 +24,7 @@
 #include "actor/runtime/typed/scratch.h"
 #include "base/term/block.h"
 #include "base/term/frame/frame.h"
+#include "base/term/frame/native.h"
 #include "base/term/local_buf.h"
 #include "base/term/nil.h"
 #include "base/util/hot_path.h"
@@ -65,20 +66,29 @@ static OFF_PATH int api_call_public_error(const char *function, const mesh_reque
                              mesh_strerror(rc));
 }
 
-ON_PATH int api_call_run(mesh_node *node, const mesh_request *request, mesh_result *result)
+OFF_PATH int api_call_explain(const mesh_request *to, const char *module, int rc)
+{
+    return api_call_public_error("mesh_call", &(mesh_request){.module = module, .capability = to->capability}, rc);
+}
+
+OFF_PATH PATH_ENTRY int api_call_run(mesh_node *node, const mesh_request *request, mesh_buf *holder,
+                                     mesh_result *result)
 {
     int rc = api_call_check_request(node, "mesh_call", request, result);
     if (rc != MESH_OK)
         return rc;
     result->fault_at = 0;
     result->fault_in_init_arg = false;
-    rc = call_run_inline(&node->runtime, request, result);
-    return __builtin_expect(rc == MESH_OK, 1) ? MESH_OK : api_call_public_error("mesh_call", request, rc);
+    struct coroutine *c = call_find_caller(&node->runtime);
+    rc = __builtin_expect(c != NULL && worker_enter() != NULL, 1)
+             ? call_end_with_result(call_exchange(c, request, request->module, request->payload, holder), result)
+             : call_run(&node->runtime, request, result);
+    return __builtin_expect(rc == MESH_OK, 1) ? MESH_OK : api_call_explain(request, request->module, rc);
 }
 
 int mesh_call(mesh_node *node, const mesh_request *request, mesh_result *result)
 {
-    return result != NULL ? api_call_run(node, request, result) : MESH_EINVAL;
+    return result != NULL ? api_call_run(node, request, NULL, result) : MESH_EINVAL;
 }
 
 void mesh_result_release(mesh_result *result)
@@ -186,12 +196,11 @@ int mesh_cast_wait(mesh_node *node, const mesh_request *request)
                                   : api_call_cast_request(node, request, true);
 }
 
-/* Casts the valid content of a buf that has outgrown its inline storage. The message takes over that memory. */
+/* Likewise for the content of a buf that has outgrown its inline storage. The message takes over that memory. */
 static OFF_PATH PATH_ENTRY int api_call_cast_grown(mesh_node *node, const mesh_request *to, const char *module,
                                                    mesh_buf *buf, bool waits)
 {
-    struct block *block =
-        is_live(node) && api_call_is_plain_cast(node, to, module, buf->len) ? block_take_from(buf) : NULL;
+    struct block *block = api_call_is_plain_cast(node, to, module, buf->len) ? block_take_from(buf) : NULL;
     if (block == NULL)
         return api_call_cast_slow(node, to, module, (mesh_term){buf->data, buf->len, MESH_TERM_SOUND}, waits);
     if (cast_to_id(&node->runtime, to, module, (mesh_bytes){block->bytes, block->len}, block))
@@ -201,42 +210,62 @@ static OFF_PATH PATH_ENTRY int api_call_cast_grown(mesh_node *node, const mesh_r
     return rc;
 }
 
-static ON_PATH int api_call_build_and_cast(struct mesh_pattern *site, mesh_node *node, const mesh_request *to,
-                                           const char *pattern, const mesh_arg *args, size_t count, bool waits)
+ON_PATH int api_call_cast_built(mesh_node *node, const mesh_request *to, const char *module, mesh_buf *buf, bool waits)
+{
+    return buf->data != buf->local ? api_call_cast_grown(node, to, module, buf, waits)
+                                   : api_call_cast_sound(node, to, module, (mesh_bytes){buf->data, buf->len}, waits);
+}
+
+/* Casts the term of a pattern, or of a mesh_message that has no frame. */
+static OFF_PATH int api_call_cast_pattern(struct mesh_pattern *site, mesh_node *node, const mesh_request *to,
+                                          const char *pattern, const mesh_arg *args, size_t count, bool waits)
 {
     LOCAL_BUF(buf);
-    mesh_term message;
-    const int rc = check_build_message(node, site, &buf, pattern, args, count, &message);
+    const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
     const char *module = to != NULL ? check_module_of(to, args, count) : NULL;
     if (__builtin_expect(rc != MESH_OK, 0))
         return scratch_note_effect(rc);
     if (waits && api_call_cannot_wait())
         return diagnosis_result("mesh_cast_wait", MESH_ECONTEXT);
-    if (buf.data != buf.local && message.data == buf.data && message.owner == MESH_TERM_SOUND)
-        return api_call_cast_grown(node, to, module, &buf, waits);
-    return api_call_cast(node, to, module, message, waits);
+    const mesh_term message = mesh_buf_term(&buf);
+    return message.owner == MESH_TERM_SOUND && is_live(node) ? api_call_cast_built(node, to, module, &buf, waits)
+                                                             : api_call_cast_slow(node, to, module, message, waits);
 }
 
-static OFF_PATH int api_call_castf(struct mesh_pattern *site, mesh_node *node, const mesh_request *to,
-                                   const char *pattern, const mesh_arg *args, size_t count)
+/* Casts a mesh_message whose frame does not lie in its argument already. The node is live, and `to` is not NULL. */
+static OFF_PATH PATH_ENTRY int api_call_cast_method(mesh_node *node, const mesh_request *to, const char *module,
+                                                    const mesh_arg *message, bool waits)
 {
-    return api_call_build_and_cast(site, node, to, pattern, args, count, false);
+    LOCAL_BUF(buf);
+    return native_write_arguments(message->as.from, node->runtime.options.max_message, &buf)
+               ? api_call_cast_built(node, to, module, &buf, waits)
+               : api_call_cast_pattern(NULL, node, to, "~m", message, 1, waits);
 }
 
-/* A flat frame needs no buf, and so this function no stack frame. */
+/* Every branch ends in a jump, so a flat frame is cast without a stack frame of this function. */
+static ON_PATH int api_call_castf(struct mesh_pattern *site, mesh_node *node, const mesh_request *to,
+                                  const char *pattern, const mesh_arg *args, size_t count, bool waits)
+{
+    if (count != 1 || args->type != MESH_ARG_MESSAGE || to == NULL || !is_live(node) ||
+        (waits && api_call_cannot_wait()))
+        return api_call_cast_pattern(site, node, to, pattern, args, count, waits);
+    const mesh_frame_ *arguments = args->as.from;
+    const char *module = to->module != NULL ? to->module : arguments->method->module;
+    const mesh_term flat = native_find_message(arguments, node->runtime.options.max_message);
+    return flat.data != NULL ? api_call_cast_sound(node, to, module, (mesh_bytes){flat.data, flat.len}, waits)
+                             : api_call_cast_method(node, to, module, args, waits);
+}
+
 int mesh_castf_args(struct mesh_pattern *site, mesh_node *node, const mesh_request *to, const char *pattern,
                     const mesh_arg *args, size_t count)
 {
-    const mesh_bytes frame = check_find_flat_message(node, args, count);
-    if (frame.len == 0 || to == NULL)
-        return api_call_castf(site, node, to, pattern, args, count);
-    return api_call_cast_sound(node, to, check_module_of(to, args, count), frame, false);
+    return api_call_castf(site, node, to, pattern, args, count, false);
 }
 
 int mesh_cast_waitf_args(struct mesh_pattern *site, mesh_node *node, const mesh_request *to, const char *pattern,
                          const mesh_arg *args, size_t count)
 {
-    return api_call_build_and_cast(site, node, to, pattern, args, count, true);
+    return api_call_castf(site, node, to, pattern, args, count, true);
 }
 
 int mesh_call_async(mesh_node *node, const mesh_request *request, mesh_done_fn done, void *context)

@@ -116,14 +116,6 @@ ON_PATH int check_build_message(const mesh_node *node, struct mesh_pattern *site
     return rc;
 }
 
-ON_PATH mesh_bytes check_find_flat_message(const mesh_node *node, const mesh_arg *args, size_t count)
-{
-    if (count != 1 || args->type != MESH_ARG_MESSAGE || node == NULL || !running_nodes_is_first(node))
-        return (mesh_bytes){0};
-    const mesh_term frame = native_find_message(args->as.from, node->runtime.options.max_message);
-    return (mesh_bytes){frame.data, frame.len};
-}
-
 int check_request(const mesh_node *node, const char *function, const mesh_request *r, struct term_fault *fault)
 {
     *fault = (struct term_fault){0};

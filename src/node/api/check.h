@@ -90,10 +90,6 @@ static inline const char *check_module_of(const mesh_request *to, const mesh_arg
 int check_build_message(const mesh_node *node, struct mesh_pattern *site, mesh_buf *space, const char *pattern,
                         const mesh_arg *args, size_t count, mesh_term *message);
 
-/* Returns the message that check_build_message would build, if the node is plainly live and that is a frame which
- * already lies in the argument. Otherwise it is empty. */
-mesh_bytes check_find_flat_message(const mesh_node *node, const mesh_arg *args, size_t count);
-
 /* Fills in the result, if there is one, for a call that was rejected before it was sent. Returns rc. */
 static inline int check_reject_call(int rc, mesh_result *result, size_t fault_at, bool in_init_arg)
 {

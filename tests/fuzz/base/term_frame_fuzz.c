@@ -42,7 +42,8 @@ static void read_arguments(mesh_term frame, mesh_term term)
     const struct native_part *part = &native_plan_of(&store_put_method_)->arguments;
     struct arena *memory = NULL;
     LOCAL_BUF(written);
-    if (native_read(part, frame, &arguments.head + 1, (struct native_memory){&memory, false})) {
+    if (native_read(part, (mesh_bytes){frame.data, frame.len}, &arguments.head + 1,
+                    &(struct native_memory){.arena = &memory})) {
         require(method_write_message(&arguments.head, &written, &(struct fields_fault){0}) == MESH_OK);
         require(mesh_term_equal(mesh_buf_term(&written), term));
         require(native_write(part, load_le32(frame.data), &arguments.head + 1, MAX_BYTES, &written));

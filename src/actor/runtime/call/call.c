@@ -8,7 +8,6 @@
  * A call to another node of the same program is made by a helper thread, because a worker belongs to one node. */
 #include "actor/runtime/call/call.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 #include "actor/runtime/actor.h"
@@ -31,34 +30,39 @@
 #include "actor/runtime/scheduler/task.h"
 #include "actor/runtime/scheduler/worker.h"
 #include "base/containers/backoff.h"
+#include "base/containers/buffers.h"
 #include "base/util/half_quota.h"
 #include "base/util/hot_path.h"
 #include "base/util/log/limits.h"
+#include "base/util/minmax.h"
 
 /* ---- Publishing that a caller waits ---- */
 
-/* Stores in m the chain of waiting callers, starting with this process, so that a callee can detect a call cycle. */
-static int call_set_chain(struct coroutine *c, struct message *m, uint64_t number)
+/* Appends the chain of the call that is being handled to that of m, which has one entry. */
+static OFF_PATH int call_extend_chain(struct message *m, const struct message *current)
 {
-    struct message *current = c->current;
-    /* Extend the current call's chain only while it is unanswered: a caller that has its reply no longer waits. */
-    const bool waits = current != NULL && current->kind == MESSAGE_CALL && ticket_is_open(current);
-    uint32_t above = waits ? current->chain_count : 0;
-    m->first = (struct chain_entry){.pid = actor_number(c->self.actor), .call = number};
-    m->chain = &m->first;
-    m->chain_count = 1;
-    if (above == 0)
-        return MESH_OK;
-    if (above == MESSAGE_CHAIN_MAX)
-        above--; /* drop the oldest: longer cycles are left to the deadlock probe */
-    struct chain_entry *chain = malloc((above + 1) * sizeof *chain);
+    /* Drops the oldest entry of a full chain: longer cycles are left to the deadlock probe. */
+    const size_t above = min_u64(current->chain_count, MESSAGE_CHAIN_MAX - 1);
+    struct chain_entry *chain = buffers_get((above + 1) * sizeof *chain);
     if (chain == NULL)
         return MESH_ENOMEM;
     chain[0] = m->first;
-    memcpy(chain + 1, current->chain, above * sizeof *chain);
+    copy_bytes(chain + 1, current->chain, above * sizeof *chain);
     m->chain = chain;
     m->chain_count = (uint8_t)(above + 1);
     return MESH_OK;
+}
+
+/* Stores in m the chain of waiting callers, starting with this process, so that a callee can detect a call cycle. */
+static ON_PATH int call_set_chain(struct coroutine *c, struct message *m, uint64_t number)
+{
+    struct message *current = c->current;
+    m->first = (struct chain_entry){.pid = actor_number(c->self.actor), .call = number};
+    m->chain = &m->first;
+    m->chain_count = 1;
+    /* Extend the current call's chain only while it is unanswered: a caller that has its reply no longer waits. */
+    const bool waits = current != NULL && current->kind == MESSAGE_CALL && ticket_is_open(current);
+    return waits && current->chain_count > 0 ? call_extend_chain(m, current) : MESH_OK;
 }
 
 /* Marks the process as waiting, before the call is sent. Returns MESH_ESTOPPING if the process must end. */
@@ -144,9 +148,25 @@ static OFF_PATH int call_admit_restricted(struct worker *w, struct coroutine *c,
     return c->must_not_suspend ? MESH_ECONTEXT : w != NULL ? task_admit_call(w, c, d) : MESH_OK;
 }
 
+static ON_PATH int call_reserve_coroutine(struct runtime *rt, struct worker *w)
+{
+    return __builtin_expect(coroutine_reserve(w), 1) ? MESH_OK
+                                                     : limit_refuse(rt->limits, LIMIT_SUSPENDED, MESH_ESUSPENDED);
+}
+
+/* Counts a call to a durable process against the half of max_suspended that those may take, or frees its message. */
+static OFF_PATH int call_reserve_durable(struct runtime *rt, struct worker *w, const struct route *r)
+{
+    if (half_quota_acquire(&rt->on_durable, rt->options.max_suspended))
+        return MESH_OK;
+    message_put(&rt->messages, worker_messages(w), r->message);
+    limit_reached(rt->limits, LIMIT_SUSPENDED);
+    return stats_note_error(rt, w, r->class, stats_note_refused(rt, w, r->class, MESH_ESUSPENDED));
+}
+
 /* Checks that c may make a call now, and creates its message and route. w is NULL in an overrunning handler. */
-static ON_PATH int call_admit(struct runtime *rt, struct worker *w, struct coroutine *c, const struct dispatch *d,
-                              struct route *r)
+static int call_admit(struct runtime *rt, struct worker *w, struct coroutine *c, const struct dispatch *d,
+                      struct route *r)
 {
     int refusal;
     if (call_is_restricted(c) && (refusal = call_admit_restricted(w, c, d)) != MESH_OK)
@@ -156,19 +176,10 @@ static ON_PATH int call_admit(struct runtime *rt, struct worker *w, struct corou
     if (__builtin_expect(c->step != NULL, 0) && w != NULL &&
         (refusal = coroutine_step_ops(c)->on_suspend(w, c, d)) != MESH_OK)
         return refusal;
-    if (!coroutine_reserve(w)) {
-        limit_reached(rt->limits, LIMIT_SUSPENDED);
-        return MESH_ESUSPENDED;
-    }
-    const int rc = dispatch_make(rt, w, d, true, r);
-    if (__builtin_expect(rc != MESH_OK, 0))
-        return rc;
-    if (__builtin_expect(call_is_durable(r), 0) && !half_quota_acquire(&rt->on_durable, rt->options.max_suspended)) {
-        message_put(&rt->messages, worker_messages(w), r->message);
-        limit_reached(rt->limits, LIMIT_SUSPENDED);
-        return stats_note_error(rt, w, r->class, stats_note_refused(rt, w, r->class, MESH_ESUSPENDED));
-    }
-    return MESH_OK;
+    int rc = call_reserve_coroutine(rt, w);
+    if (rc == MESH_OK)
+        rc = dispatch_make(rt, w, d, true, r);
+    return rc == MESH_OK && call_is_durable(r) ? call_reserve_durable(rt, w, r) : rc;
 }
 
 /* Checks whether a call would be admitted, for a handler that ran too long and lost its worker. The check comes before
@@ -186,11 +197,11 @@ static OFF_PATH int call_check_overrunning(struct runtime *rt, struct coroutine 
 }
 
 /* Opens the ticket of an admitted call, and records c as the coroutine that waits for its reply. */
-static ON_PATH void call_open(struct worker *w, struct coroutine *c, const struct dispatch *d, struct route *r)
+static ON_PATH void call_open(struct worker *w, struct coroutine *c, uint32_t timeout_ms, struct route *r)
 {
     struct message *m = r->message;
     class_count(w, r->class, 1); /* hold the class: after a timeout, the route may outlive the message */
-    r->timeout_ms = d->timeout_ms;
+    r->timeout_ms = timeout_ms;
     tracing_attach(m, tracing_of(c));
     m->waiter = WAITER_COROUTINE;
     m->home = w;
@@ -230,7 +241,7 @@ static OFF_PATH void call_end_unanswered(struct coroutine *c, const struct route
     class_release(r->class);
 }
 
-static ON_PATH int call_end_answered(struct coroutine *c, const struct route *r, mesh_result *result)
+static ON_PATH void call_end_answered(struct coroutine *c, const struct route *r)
 {
     struct worker *w = c->worker;
     struct message *m = r->message;
@@ -240,9 +251,6 @@ static ON_PATH int call_end_answered(struct coroutine *c, const struct route *r,
     if (r->class != NULL)
         stats_count_call(w, m);
     class_count(w, r->class, -1);
-    result_read(w->runtime, m, result);
-    result_track(c, m);
-    return m->error;
 }
 
 /* Makes the wait visible to deadlock probes and exit signals. Returns MESH_ESTOPPING if the process must end. */
@@ -255,33 +263,54 @@ static ON_PATH int call_begin_wait(struct worker *w, struct coroutine *c, struct
     return MESH_OK;
 }
 
-/* Submits a call, suspends c until the outcome, and returns to user code. */
-static ON_PATH int call_in_coroutine(struct runtime *rt, struct worker *w, struct coroutine *c,
-                                     const struct dispatch *d, mesh_result *result)
+/* Submits an admitted call, and suspends c until the outcome. */
+static ON_PATH struct call_outcome call_await(struct worker *w, struct coroutine *c, uint32_t timeout_ms,
+                                              struct route *r)
 {
-    struct route r;
-    PATH_ASSUME(w != NULL);
-    int rc = call_admit(rt, w, c, d, &r);
-    if (__builtin_expect(rc != MESH_OK, 0)) {
-        result_clear(result);
-        worker_leave(w);
-        return rc;
-    }
-    call_open(w, c, d, &r);
-    rc = call_begin_wait(w, c, r.message);
+    call_open(w, c, timeout_ms, r);
+    int rc = call_begin_wait(w, c, r->message);
     if (__builtin_expect(rc == MESH_OK, 1)) {
         call_batch_add(w, c);
         c = coroutine_suspend(w, c, WAIT_CALL);
         rc = c->outcome;
     }
     if (__builtin_expect(rc != MESH_OK, 0)) {
-        call_end_unanswered(c, &r, rc);
-        result_clear(result);
+        call_end_unanswered(c, r, rc);
+        return (struct call_outcome){c, NULL, rc};
+    }
+    call_end_answered(c, r);
+    return (struct call_outcome){c, r->message, r->message->error};
+}
+
+ON_PATH int call_end_with_result(struct call_outcome outcome, mesh_result *result)
+{
+    struct coroutine *c = outcome.caller;
+    if (__builtin_expect(outcome.answer != NULL, 1)) {
+        result_read(c->self.runtime, outcome.answer, result);
+        result_track(c, outcome.answer);
     } else {
-        rc = call_end_answered(c, &r, result);
+        result_clear(result);
     }
     user_begin(c->worker);
-    return rc;
+    return outcome.error;
+}
+
+ON_PATH void call_end_without_result(struct call_outcome outcome)
+{
+    struct worker *w = outcome.caller->worker;
+    PATH_ASSUME(w != NULL);
+    message_unref(w->runtime, w, outcome.answer);
+    user_begin(w);
+}
+
+/* Submits a call, suspends c until the outcome, and returns to user code. */
+static int call_in_coroutine(struct runtime *rt, struct worker *w, struct coroutine *c, const struct dispatch *d,
+                             mesh_result *result)
+{
+    struct route r;
+    const int rc = call_admit(rt, w, c, d, &r);
+    return call_end_with_result(
+        rc == MESH_OK ? call_await(w, c, d->timeout_ms, &r) : (struct call_outcome){c, NULL, rc}, result);
 }
 
 /* ---- Calls from a handler to another node of the same program ---- */
@@ -357,15 +386,36 @@ OFF_PATH int call_run(struct runtime *rt, const mesh_request *request, mesh_resu
     return call_wait(rt, &d, result);
 }
 
-/* The fast path of call_wait, for the common case: a handler or task of this node whose thread runs a worker. */
-ON_PATH int call_run_inline(struct runtime *rt, const mesh_request *request, mesh_result *result)
+ON_PATH struct coroutine *call_find_caller(const struct runtime *rt)
 {
-    struct thread_slot *thread = thread_slot_current();
-    struct coroutine *c = thread != NULL ? thread->running : NULL;
-    if (__builtin_expect(c == NULL || c->self.runtime != rt || !thread_slot_enter_runtime(thread), 0))
-        return call_run(rt, request, result);
-    const struct dispatch d = {.request = request, .timeout_ms = request->timeout_ms};
-    return call_in_coroutine(rt, thread->worker, c, &d, result);
+    struct coroutine *c = coroutine_here();
+    if (__builtin_expect(c == NULL || c->self.runtime != rt || call_is_restricted(c) || c->step != NULL, 0))
+        return NULL;
+    const struct actor *a = c->self.actor;
+    if (__builtin_expect((atomic_load_explicit(&rt->stopping, memory_order_relaxed) |
+                          atomic_load_explicit(&rt->leaving, memory_order_relaxed)) != 0 ||
+                             (a != NULL && actor_has_flag(a, ACTOR_ENDING)),
+                         0))
+        return NULL;
+    return c;
+}
+
+ON_PATH struct call_outcome call_exchange(struct coroutine *c, const mesh_request *to, const char *module,
+                                          mesh_term body, mesh_buf *holder)
+{
+    struct runtime *rt = c->self.runtime;
+    struct worker *w = c->worker;
+    struct route r;
+    PATH_ASSUME(w != NULL);
+    int rc = call_reserve_coroutine(rt, w);
+    if (__builtin_expect(rc == MESH_OK, 1))
+        rc = dispatch_make_call(rt, w, to, module, body, holder, &r);
+    if (rc == MESH_OK && __builtin_expect(r.class->durable, 0))
+        rc = call_reserve_durable(rt, w, &r);
+    if (__builtin_expect(rc != MESH_OK, 0))
+        return (struct call_outcome){c, NULL, rc};
+    PATH_ASSUME(r.class != NULL);
+    return call_await(w, c, to->timeout_ms, &r);
 }
 
 int call_start(struct runtime *rt, const mesh_request *request, uint64_t permit, uint64_t parent, mesh_result *result)

@@ -35,8 +35,22 @@ static inline mesh_bytes call_server_node(const struct call_server *to)
  * other thread. Always sets the result. Fails like mesh_call, or with MESH_EMOVED if the shard is not held. */
 int call_run(struct runtime *rt, const mesh_request *request, mesh_result *result);
 
-/* Like call_run, but inlined for speed. Only mesh_call uses it. */
-int call_run_inline(struct runtime *rt, const mesh_request *request, mesh_result *result);
+/* The fast path of call_run, in three inlined steps, so that a typed caller can read the reply without a result.
+ *
+ * call_find_caller returns the running coroutine, if that is a handler or task of rt that may call without further
+ * checks, or else NULL. After a successful worker_enter, call_exchange makes its call; the arguments are those of
+ * dispatch_make_call. One of the last two functions then returns to user code. */
+struct call_outcome {
+    struct coroutine *caller;
+    struct message *answer; /* has the reply and the caller's reference; NULL if the call has ended without an answer */
+    int error;
+};
+
+struct coroutine *call_find_caller(const struct runtime *rt);
+struct call_outcome call_exchange(struct coroutine *c, const mesh_request *to, const char *module, mesh_term body,
+                                  mesh_buf *holder);
+int call_end_with_result(struct call_outcome outcome, mesh_result *result); /* returns outcome.error */
+void call_end_without_result(struct call_outcome outcome);                  /* needs an answer, which it frees */
 
 /* Starts a process without calling it, and links it to the local process `parent` unless that is 0. permit is the
  * cluster's permission to start it (see struct route). The result has the new pid. Otherwise like call_run. */

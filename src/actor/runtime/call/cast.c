@@ -47,6 +47,12 @@ static ON_PATH struct message *cast_make(struct runtime *rt, struct worker *w, c
         return m;
     }
     m->body = *body;
+    if (body->len <= MESSAGE_CAST_INLINE && body->block == NULL) {
+        const size_t last = body->len - MESSAGE_INLINE;
+        m->body.data = __builtin_memcpy(m->inline_cast, body->data, MESSAGE_INLINE);
+        __builtin_memcpy(m->inline_cast + last, body->data + last, MESSAGE_INLINE);
+        return m;
+    }
     if (body->block != NULL || payload_set_slow(&m->body, payload_value(body)) == MESH_OK)
         return m;
     message_put(&rt->messages, worker_messages(w), m);

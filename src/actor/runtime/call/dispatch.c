@@ -16,40 +16,56 @@
 #include "actor/runtime/scheduler/worker.h"
 #include "base/util/hot_path.h"
 
+/* Creates the route to a request's id, and a message with this body. Consumes the reference to the class. */
+static ON_PATH int dispatch_open(struct runtime *rt, struct worker *w, struct class *class, const mesh_request *to,
+                                 enum message_kind kind, mesh_term body, mesh_buf *holder, struct route *r)
+{
+    route_init(r, class, to->id, to->init_arg, 0);
+    route_prepare(rt, w, r);
+    struct message *m = message_get(&rt->messages, worker_messages(w));
+    if (__builtin_expect(m == NULL, 0)) {
+        class_release(class);
+        return MESH_ENOMEM;
+    }
+    if (__builtin_expect(class->absent, 0))
+        m->absent = class;
+    m->kind = (uint8_t)kind;
+    m->class_index = class_index_of(class);
+    r->message = m;
+    const int rc = payload_take(&m->body, m->inline_body, body, holder);
+    if (__builtin_expect(rc != MESH_OK, 0))
+        message_put(&rt->messages, worker_messages(w), m);
+    return rc;
+}
+
 ON_PATH int dispatch_make_request(struct runtime *rt, struct worker *w, const mesh_request *request,
                                   enum message_kind kind, bool direct, struct route *r)
 {
-    route_init(r, NULL, request->id, request->init_arg, 0);
-    r->direct = direct;
+    struct class *class = NULL;
     int rc = kind == MESSAGE_CALL && runtime_is_leaving(rt) ? closing_refusal(rt, request->capability) : MESH_OK;
     if (rc == MESH_OK)
-        rc = runtime_class(rt, w, request->module, request->capability, &r->class);
-    if (__builtin_expect(message_needs_durable(request->reserved), 0) && rc == MESH_OK && !r->class->absent &&
-        !r->class->durable)
+        rc = runtime_class(rt, w, request->module, request->capability, &class);
+    if (__builtin_expect(message_needs_durable(request->reserved), 0) && rc == MESH_OK && !class->absent &&
+        !class->durable)
         rc = message_not_durable(request->reserved);
+    if (rc == MESH_OK)
+        rc = dispatch_open(rt, w, class, request, kind, request->payload, NULL, r);
     if (rc != MESH_OK)
         return rc;
-    route_prepare(rt, w, r);
-    struct message *m = message_get(&rt->messages, worker_messages(w));
-    if (m == NULL) {
-        class_release(r->class);
-        return MESH_ENOMEM;
-    }
-    if (__builtin_expect(r->class->absent, 0))
-        m->absent = r->class; /* the message takes over the reference to the class */
-    m->kind = (uint8_t)kind;
-    m->class_index = class_index_of(r->class);
     if (__builtin_expect(request->reserved != 0, 0))
-        message_set_once(m, request->reserved);
-    rc = payload_set(&m->body, m->inline_body, request->payload);
-    if (rc != MESH_OK) {
-        message_put(&rt->messages, worker_messages(w), m);
-        return rc;
-    }
-    r->message = m;
+        message_set_once(r->message, request->reserved);
+    r->direct = direct;
     if (!direct) /* for a direct call, call_batch.c prefetches later */
         route_fetch(rt, r);
     return MESH_OK;
+}
+
+ON_PATH int dispatch_make_call(struct runtime *rt, struct worker *w, const mesh_request *to, const char *module,
+                               mesh_term body, mesh_buf *holder, struct route *r)
+{
+    struct class *class;
+    const int rc = runtime_class(rt, w, module, to->capability, &class);
+    return __builtin_expect(rc == MESH_OK, 1) ? dispatch_open(rt, w, class, to, MESSAGE_CALL, body, holder, r) : rc;
 }
 
 static int dispatch_make_to_server(struct runtime *rt, struct worker *w, const struct call_server *to, struct route *r)
@@ -106,7 +122,7 @@ void dispatch_abandon(struct runtime *rt, struct worker *w, const struct route *
         rt->remote.abandon(rt->remote.context, w, r->remote_call);
 }
 
-uint64_t dispatch_deadline_ns(uint64_t now_ns, uint32_t timeout_ms, uint64_t latest_ns)
+ON_PATH uint64_t dispatch_deadline_ns(uint64_t now_ns, uint32_t timeout_ms, uint64_t latest_ns)
 {
     if (timeout_ms == MESH_NEVER)
         return latest_ns;

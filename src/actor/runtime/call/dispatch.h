@@ -37,6 +37,11 @@ int dispatch_make(struct runtime *rt, struct worker *w, const struct dispatch *d
 int dispatch_make_request(struct runtime *rt, struct worker *w, const mesh_request *request, enum message_kind kind,
                           bool direct, struct route *r);
 
+/* Like dispatch_make_request, for a call without a guarantee that will join the batch of w (call_batch.h), on a node
+ * that is not leaving. The module and the body replace those of the request. holder: as in payload_take. */
+int dispatch_make_call(struct runtime *rt, struct worker *w, const mesh_request *to, const char *module, mesh_term body,
+                       mesh_buf *holder, struct route *r);
+
 /* Sends the route's message. `from` is the calling process or NULL. After an error the caller still owns the message.
  * Fails like route_to_id, route_to_pid and remote.call, or with MESH_ELOST if the node has no distribution. */
 int dispatch_send(struct runtime *rt, struct worker *w, const struct actor *from, struct route *r);

@@ -5,8 +5,6 @@
  * an upper layer, without a process. */
 #include "actor/runtime/call/incoming.h"
 
-#include <stdlib.h>
-
 #include "actor/runtime/actor.h"
 #include "actor/runtime/call/result.h"
 #include "actor/runtime/call/ticket.h"
@@ -18,6 +16,7 @@
 #include "actor/runtime/routing/route_pid.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/worker.h"
+#include "base/containers/buffers.h"
 #include "base/util/clock.h"
 
 /* ---- Replies ---- */
@@ -86,7 +85,7 @@ static ON_PATH int incoming_fill(struct message *m, const struct incoming_reques
         return rc;
     m->chain = &m->first;
     if (s->chain_count > 1)
-        m->chain = malloc(s->chain_count * sizeof *m->chain);
+        m->chain = buffers_get(s->chain_count * sizeof *m->chain);
     if (m->chain == NULL)
         return MESH_ENOMEM;
     for (uint32_t i = 0; i < s->chain_count; i++)

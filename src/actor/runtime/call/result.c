@@ -100,7 +100,7 @@ int result_make_term(mesh_result *result)
         return MESH_OK;
     int rc = frame_to_term(&result->value, &space);
     payload_drop(&m->reply);
-    rc = rc ? rc : payload_set(&m->reply, m->inline_reply, result->value);
+    rc = rc ? rc : payload_take(&m->reply, m->inline_reply, result->value, &space);
     result->value = payload_term(&m->reply);
     return rc;
 }

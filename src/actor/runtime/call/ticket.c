@@ -95,9 +95,14 @@ static void ticket_note_deferred_reply(const struct message *m)
 
 int ticket_answer(mesh_from from, mesh_term term)
 {
+    return ticket_answer_from(from, term, NULL);
+}
+
+int ticket_answer_from(mesh_from from, mesh_term term, mesh_buf *holder)
+{
     struct message *m = from.call;
     struct payload value = {.data = term.data, .len = term.len};
-    if (term.len > MESSAGE_INLINE && payload_set_slow(&value, term) != MESH_OK)
+    if (term.len > MESSAGE_INLINE && payload_take_slow(&value, term, holder) != MESH_OK)
         return MESH_ENOMEM;
     struct worker *w = worker_enter();
     bool deferred = false;

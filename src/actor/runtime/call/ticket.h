@@ -72,6 +72,9 @@ static inline bool ticket_return(struct message *m, uint64_t ticket)
  * on any thread, and return MESH_EREPLIED if the call was already answered. After MESH_ENOMEM, it is still open. */
 int ticket_answer(mesh_from from, mesh_term term);
 
+/* Like ticket_answer, but may take over the memory of `holder`, as payload_take does. */
+int ticket_answer_from(mesh_from from, mesh_term term, mesh_buf *holder);
+
 /* Like ticket_answer, for an error reply with an HTTP status (base/json/annotation.h). Ignores an answered call. */
 void ticket_answer_with_status(mesh_from from, mesh_term refusal);
 bool ticket_wants_status(const struct message *m);

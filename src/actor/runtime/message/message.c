@@ -6,13 +6,13 @@
 
 #include <assert.h>
 #include <stddef.h>
-#include <stdlib.h>
 
 #include "actor/runtime/routing/absent.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/thread_slot.h"
 #include "actor/runtime/scheduler/worker.h"
+#include "base/containers/buffers.h"
 #include "base/util/alloc.h"
 
 enum { CACHE_MAX = 4 * MESSAGE_BATCH, SHARED_MIN_BYTES = 16384 };
@@ -156,7 +156,7 @@ static OFF_PATH void message_put_slow(struct message_pool *pool, struct message_
         payload_drop(&m->reply);
     }
     if (m->chain_count > 1)
-        free(m->chain);
+        buffers_put(m->chain, m->chain_count * sizeof *m->chain);
     m->chain_count = 0;
     if (cache != NULL) {
         message_push(pool, cache, m);
@@ -224,6 +224,15 @@ int payload_set_slow(struct payload *p, mesh_term term)
         return MESH_ENOMEM;
     *p = (struct payload){.data = block->bytes, .len = term.len, .block = block};
     return MESH_OK;
+}
+
+OFF_PATH int payload_take_slow(struct payload *p, mesh_term term, mesh_buf *holder)
+{
+    if (holder == NULL || holder->data != term.data || holder->len != term.len)
+        return payload_set_slow(p, term);
+    struct block *block = block_take_from(holder);
+    *p = block != NULL ? (struct payload){block->bytes, block->len, block} : (struct payload){0};
+    return block != NULL ? MESH_OK : MESH_ENOMEM;
 }
 
 OFF_PATH bool message_make_term(struct message *m)

@@ -106,7 +106,12 @@ enum message_waiter {
  * any thread without a lock, possibly inside a handler, and must not block. result is borrowed. */
 typedef void (*peer_done_fn)(void *context, const uint64_t tags[2], int error, const mesh_result *result);
 
-enum { MESSAGE_INLINE = COPY_FEW_MAX, MESSAGE_CHAIN_MAX = 16, MESSAGE_SHORT_BYTES = 64 };
+enum {
+    MESSAGE_INLINE = COPY_FEW_MAX,
+    MESSAGE_CAST_INLINE = 2 * MESSAGE_INLINE,
+    MESSAGE_CHAIN_MAX = 16,
+    MESSAGE_SHORT_BYTES = 64
+};
 
 /* The kind of a MESSAGE_EXIT, stored in its code. */
 enum {
@@ -207,8 +212,13 @@ struct message {
     uint64_t deadline_ns; /* 0: none */
 
     /* Lines 3 and 4. */
-    uint8_t inline_body[MESSAGE_INLINE];
-    uint8_t inline_reply[MESSAGE_INLINE];
+    union {
+        struct {
+            uint8_t inline_body[MESSAGE_INLINE];
+            uint8_t inline_reply[MESSAGE_INLINE];
+        };
+        uint8_t inline_cast[MESSAGE_CAST_INLINE]; /* the body of a message from cast.h, which has no reply */
+    };
 
     /* Fields that only one side or few messages use. */
     struct payload init_arg;
@@ -241,7 +251,7 @@ struct message {
         };
         uint64_t tags[2]; /* WAITER_PEER, WAITER_OPEN: passed to peer_done */
     };
-    struct chain_entry *chain; /* the calls that led here: chain_count entries, at &first or allocated */
+    struct chain_entry *chain; /* the calls that led here: chain_count entries, at &first or in a buffer */
     union {
         struct chain_entry first; /* an asynchronous call has no chain */
         struct deferred arm;      /* WAITER_DONE: queued by a plain thread, so that the home worker sets `deadline` */
@@ -360,6 +370,15 @@ static ON_PATH int payload_set(struct payload *p, uint8_t *space, mesh_term term
     p->data = term.data == NULL ? NULL : space;
     copy_few(space, term.data, term.data == NULL ? 0 : term.len);
     return MESH_OK;
+}
+
+/* Like payload_set_slow. If the term is the content of `holder`, which may be NULL, p may take over that buf's memory
+ * instead of copying it, and leave it empty. */
+int payload_take_slow(struct payload *p, mesh_term term, mesh_buf *holder);
+
+static ON_PATH int payload_take(struct payload *p, uint8_t *space, mesh_term term, mesh_buf *holder)
+{
+    return term.len > MESSAGE_INLINE ? payload_take_slow(p, term, holder) : payload_set(p, space, term);
 }
 
 /* Like payload_set, for a term of 1 to MESSAGE_INLINE bytes and a payload that has no block. */

@@ -31,19 +31,22 @@
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/worker.h"
 #include "actor/runtime/ties/ties.h"
+#include "actor/runtime/typed/method_table.h"
+#include "actor/runtime/typed/typed_state.h"
 #include "base/util/hot_path.h"
 
 /* The module whose handlers a started process runs, and the state that they get. */
 struct process_code {
     const struct module *module;
     void *state;
+    const struct method_entry *method; /* if not NULL, this typed method runs in place of a handler */
 };
 
 static ON_PATH struct process_code process_code_of(struct actor *a)
 {
     return __builtin_expect(!a->class->reloadable, 1)
-               ? (struct process_code){a->class->module, actor_state(a)}
-               : (struct process_code){&instance_version(a)->module, instance_of(a)->state};
+               ? (struct process_code){a->class->module, actor_state(a), NULL}
+               : (struct process_code){&instance_version(a)->module, instance_of(a)->state, NULL};
 }
 
 /* Sets *body for a handler of a module: a frame stays one if the module takes frames. Returns false without memory. */
@@ -58,6 +61,15 @@ static ON_PATH bool process_find_body(const struct module *module, struct messag
     return true;
 }
 
+/* Sets code->method if m is a frame that the module takes directly. Otherwise like process_find_body. */
+static ON_PATH bool process_find_method(struct process_code *code, struct message *m, mesh_term *body)
+{
+    *body = (mesh_term){0};
+    if (__builtin_expect(code->module->takes_frames_directly && m->body.data != NULL, 1))
+        code->method = method_table_find(code->module->methods, m->body.data);
+    return __builtin_expect(code->method != NULL, 1) || process_find_body(code->module, m, body);
+}
+
 static ON_PATH int process_run_call(struct worker *w, struct coroutine *c, struct actor *a, struct message *m,
                                     struct process_code code, mesh_term term, bool inherits_deadline)
 {
@@ -69,8 +81,9 @@ static ON_PATH int process_run_call(struct worker *w, struct coroutine *c, struc
     c->deadline_ns = inherits_deadline ? m->deadline_ns : 0; /* nested calls inherit this deadline */
     stats_count(watch.stats, COUNT_CALLS);
     callback_enter(w, c, IN_HANDLER);
-    const int rc = __builtin_expect(ops->handle_call != NULL, 1) ? ops->handle_call(&c->self, code.state, from, term)
-                                                                 : callback_drop_call(c, from);
+    const int rc = code.method != NULL        ? methods_take_call(&c->self, code.state, from, code.method)
+                   : ops->handle_call != NULL ? ops->handle_call(&c->self, code.state, from, term)
+                                              : callback_drop_call(c, from);
     return process_end_handler(c, a, watch, rc);
 }
 
@@ -80,16 +93,18 @@ static ON_PATH int process_run_one_way(struct worker *w, struct coroutine *c, st
 {
     const mesh_module *ops = &code.module->ops;
     const struct process_watch watch = process_begin_handler(w, a);
-    int (*handle)(mesh_process *, void *, mesh_term) = ops->conflict;
     c->interrupted = false;
     c->current = m;
     c->deadline_ns = 0;
     message_set_owed(m, false);
-    if (!is_conflict) {
+    if (!is_conflict)
         stats_count(watch.stats, m->kind == MESSAGE_CAST ? COUNT_CASTS : COUNT_INFOS);
-        handle = m->kind == MESSAGE_CAST ? ops->handle_cast : ops->handle_info;
-    }
     callback_enter(w, c, IN_HANDLER);
+    if (code.method != NULL)
+        return process_end_handler(c, a, watch, methods_take_one_way(&c->self, code.state, code.method, m->body.data));
+    int (*handle)(mesh_process *, void *, mesh_term) = is_conflict               ? ops->conflict
+                                                       : m->kind == MESSAGE_CAST ? ops->handle_cast
+                                                                                 : ops->handle_info;
     const int rc = __builtin_expect(handle != NULL, 1) ? handle(&c->self, code.state, term)
                                                        : callback_drop_message(&c->self, term);
     return process_end_handler(c, a, watch, rc);
@@ -366,7 +381,7 @@ static ON_PATH enum fate process_take_call(struct worker *w, struct coroutine *c
                                            struct process_code code)
 {
     mesh_term body;
-    if (!process_find_body(code.module, m, &body))
+    if (!process_find_method(&code, m, &body))
         return process_take_unusual(w, c, a, m);
     c->self.requests = (struct process_requests){.access = ACCESS_UNDECLARED};
     process_accept_call(w, a, m);
@@ -378,7 +393,7 @@ static ON_PATH enum fate process_take_one_way(struct worker *w, struct coroutine
                                               struct process_code code)
 {
     mesh_term body;
-    if (!process_find_body(code.module, m, &body))
+    if (!process_find_method(&code, m, &body))
         return process_take_unusual(w, c, a, m);
     c->self.requests = (struct process_requests){.access = ACCESS_UNDECLARED};
     const int rc = process_run_one_way(w, c, a, m, code, body, false);

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "actor/runtime/actor.h"
 #include "base/term/fields/method.h"
 #include "base/term/wire.h"
 #include "base/util/alloc.h"
@@ -21,7 +22,8 @@ static void *method_table_make_defaults(const mesh_field *result)
     return NULL;
 }
 
-static void method_table_fill(struct method_entry *e, const mesh_method *method, bool is_plain, size_t max_message)
+static void method_table_fill(struct method_entry *e, const struct module *module, const mesh_method *method,
+                              size_t max_message)
 {
     const mesh_typed_method_ *type = method_type_of(method);
     const struct native_plan *plan = native_plan_of(type);
@@ -30,9 +32,11 @@ static void method_table_fill(struct method_entry *e, const mesh_method *method,
                                .serve = method->dispatcher->select(type),
                                .type = type,
                                .method = method,
+                               .module = module,
                                .defaults = method_table_make_defaults(&type->result),
                                .result_has_pointers = fields_row_pointers(&type->result) != 0,
-                               .is_const = type->is_const};
+                               .is_const = type->is_const,
+                               .is_plain = module->is_plain};
     if (type->result.kind == MESH_FIELD_END_) {
         e->reply_bytes = sizeof e->reply_head;
         e->reply_head = load_le32((const uint8_t[]){TAG_SMALL_ATOM_UTF8, 2, 'o', 'k'});
@@ -41,23 +45,25 @@ static void method_table_fill(struct method_entry *e, const mesh_method *method,
         e->reply_head = frame_head(FRAME_TAG_RESULT, plan->number);
     }
     e->is_direct =
-        is_plain && e->reply_bytes != 0 && e->defaults == NULL && !e->result_has_pointers &&
+        !module->watches_pointers && e->reply_bytes != 0 && e->defaults == NULL && !e->result_has_pointers &&
         (native_is_flat(arguments) || (arguments->size <= METHOD_TABLE_ARGUMENT_BYTES && !arguments->has_lists));
-    e->needs_no_memory = e->is_direct && native_is_flat(arguments) && type->result.kind == MESH_FIELD_END_;
+    e->needs_no_memory =
+        e->is_direct && e->is_plain && native_is_flat(arguments) && type->result.kind == MESH_FIELD_END_;
 }
 
-struct method_table *method_table_create(const mesh_module *module, bool is_plain, size_t max_message)
+struct method_table *method_table_create(const struct module *module, size_t max_message)
 {
-    if (!module_is_typed_c(module))
+    const mesh_method *methods = module->declared.methods;
+    if (!module_is_typed_c(&module->declared))
         return NULL;
     size_t count = 0;
-    while (module->methods[count].name != NULL)
+    while (methods[count].name != NULL)
         count++;
     struct method_table *table = must_calloc(1, sizeof *table + count * sizeof *table->entries);
     table->count = count;
     for (size_t i = 0; i < count; i++) {
         struct method_entry *entry = &table->entries[i];
-        method_table_fill(entry, &module->methods[i], is_plain, max_message);
+        method_table_fill(entry, module, &methods[i], max_message);
         const struct method_entry **bucket = &table->buckets[entry->plan.number % METHOD_TABLE_BUCKETS];
         entry->next = *bucket;
         *bucket = entry;

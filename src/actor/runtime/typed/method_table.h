@@ -7,6 +7,8 @@
 
 #include "base/term/frame/native.h"
 
+struct module;
+
 enum {
     METHOD_TABLE_BUCKETS = 64,
     METHOD_TABLE_ARGUMENT_BYTES = 192, /* larger arguments that are not flat are read into the scratch */
@@ -17,18 +19,21 @@ struct method_entry {
     mesh_serve_fn_ serve;
     const mesh_typed_method_ *type;
     const mesh_method *method;
+    const struct module *module;
     const struct method_entry *next; /* in its bucket */
     void *defaults;                  /* the result before the method runs; NULL if that is all zero */
     bool result_has_pointers;
     bool is_const;
+    bool is_plain; /* as in struct module */
 
     /* A *short* reply is :ok, or the frame of a short result (native.h) that fits the node's max_message. */
     uint8_t reply_bytes; /* 0: the method has no short reply */
     uint32_t reply_head; /* its first four bytes */
 
-    /* The method needs no checks and no scratch, and has a short reply, whose result begins as zero. */
+    /* The method's pointers are not watched, it needs no scratch, and it has a short reply, whose result begins as
+     * zero. */
     bool is_direct;
-    bool needs_no_memory; /* it is direct, its arguments are flat, and it has no result */
+    bool needs_no_memory; /* it is direct and plain, its arguments are flat, and it has no result */
 };
 
 struct method_table {
@@ -37,16 +42,20 @@ struct method_table {
     struct method_entry entries[]; /* in the order of the module's methods */
 };
 
-/* Returns the table of a checked module, or NULL unless that is a typed C actor. is_plain: as in struct module.
- * Aborts without memory. */
-struct method_table *method_table_create(const mesh_module *module, bool is_plain, size_t max_message);
+/* Returns the table of a checked module, or NULL unless that is a typed C actor. It reads the module's `declared`,
+ * is_plain and watches_pointers, and keeps its address. Aborts without memory. */
+struct method_table *method_table_create(const struct module *module, size_t max_message);
 
 /* NULL is ignored. */
 void method_table_destroy(struct method_table *table);
 
-/* Returns the method whose frames have the type with this number, or NULL. */
-static ON_PATH const struct method_entry *method_table_find(const struct method_table *table, uint32_t number)
+/* Returns the method of a message, which is not empty, if that is a frame of one of the table's types. Otherwise NULL.
+ */
+static ON_PATH const struct method_entry *method_table_find(const struct method_table *table, const uint8_t *message)
 {
+    if (__builtin_expect(message[0] > FRAME_TAG_CALL, 0))
+        return NULL;
+    const uint32_t number = load_le32(message) >> 8;
     const struct method_entry *entry = table->buckets[number % METHOD_TABLE_BUCKETS];
     while (entry != NULL && __builtin_expect(entry->plan.number != number, 0))
         entry = entry->next;

@@ -139,44 +139,77 @@ static void methods_check_mark(const struct methods_call *call, const mesh_field
     (void)fields_set_value_default(row, memset(result, 0, row->size));
 }
 
-/* Sets *reply to a result that is not void, as a frame or a term. That may lie in `space`. */
-static ON_PATH int methods_write_result(const struct methods_call *call, const struct method_entry *entry, void *result,
-                                        mesh_buf *space, mesh_term *reply)
+/* Sets *reply to the frame of a result that is not void, if the caller accepts one. It may lie in `space`. Returns
+ * false if the result needs a term, or points into *dead. */
+static ON_PATH bool methods_write_frame(const struct methods_call *call, const struct method_entry *entry, void *result,
+                                        const mesh_bytes *dead, mesh_buf *space, mesh_term *reply)
 {
-    const mesh_field *row = &entry->type->result;
-    struct fields_fault fault;
     const struct native_part *part = &entry->plan.result;
     const uint32_t head = frame_head(FRAME_TAG_RESULT, entry->plan.number);
     const size_t max_bytes = call->self->runtime->options.max_message;
-    const bool takes_frame = call->message.data[0] == FRAME_TAG_CALL;
-    if (takes_frame && part->flat_limit <= max_bytes) {
+    if (call->message.data[0] != FRAME_TAG_CALL)
+        return false;
+    if (part->flat_limit <= max_bytes) {
         __builtin_memcpy((uint8_t *)result - sizeof head, &head, sizeof head);
         *reply = native_in_place(part, result);
-        return MESH_OK;
+        return true;
     }
-    if (!takes_frame || !native_write(part, head, result, max_bytes, space)) {
-        const int rc = fields_write_value(row, result, space, &fault);
-        if (rc != MESH_OK) {
-            mesh_reason why;
-            (void)fields_explain(&fault, rc, &why);
-            return diagnosis_explain("", mesh_cpp_crash(call->self, "bad_result", NULL, mesh_error_name(rc)), "%s",
-                                     why.text);
-        }
+    if (!native_write_outside(part, head, result, max_bytes, space, dead))
+        return false;
+    *reply = (mesh_term){space->data, space->len, MESH_TERM_SOUND};
+    return true;
+}
+
+static OFF_PATH int methods_write_term(mesh_process *self, const mesh_field *row, void *result, mesh_buf *space)
+{
+    struct fields_fault fault;
+    mesh_reason why;
+    const int rc = fields_write_value(row, result, space, &fault);
+    if (rc == MESH_OK) {
         space->sound = fields_is_sound(row, space->len) ? space->len : 0;
+        return rc;
     }
+    (void)fields_explain(&fault, rc, &why);
+    return diagnosis_explain("", mesh_cpp_crash(self, "bad_result", NULL, mesh_error_name(rc)), "%s", why.text);
+}
+
+/* Checks the pointers of a result that is not void, and sets *reply to its frame or term. That may lie in `space`. The
+ * writer of a frame tests for the dead stack itself. */
+static ON_PATH int methods_write_result(const struct methods_call *call, const struct method_entry *entry, void *result,
+                                        mesh_bytes dead, mesh_buf *space, mesh_term *reply)
+{
+    struct coroutine *c = call->self->coroutine;
+    const struct scratch *s = c->scratch;
+    const bool has_views = entry->result_has_pointers && s != NULL && (s->tracks_views || s->rows.rings != NULL);
+    if (!has_views && methods_write_frame(call, entry, result, &dead, space, reply))
+        return MESH_OK;
+    int rc = entry->result_has_pointers ? pointers_check_result(c, &entry->type->result, result, dead) : MESH_OK;
+    if (rc != MESH_OK || (has_views && methods_write_frame(call, entry, result, &(mesh_bytes){0}, space, reply)))
+        return rc;
+    rc = methods_write_term(call->self, &entry->type->result, result, space);
     *reply = mesh_buf_term(space);
-    return MESH_OK;
+    return rc;
+}
+
+/* Answers a call with what methods_write_result has written. The reply takes over the memory of `space`. */
+static ON_PATH int methods_send(const struct methods_call *call, mesh_term reply, mesh_buf *space)
+{
+    if (call->client != NULL || reply.owner != MESH_TERM_SOUND || reply.len > call->self->runtime->options.max_message)
+        return methods_answer(call, MESH_OK, reply);
+    if (reply.len <= MESSAGE_INLINE && ticket_answer_fast(*call->from, reply.data, reply.len) == MESH_OK)
+        return MESH_OK;
+    return ticket_answer_from(*call->from, reply, space);
 }
 
 /* Answers the message of a method that has returned MESH_OK, and whose result does not point into the state. */
 static OFF_PATH int methods_reply(const struct methods_call *call, const struct method_entry *entry, void *result)
 {
     mesh_term reply = {0};
+    if (call->from == NULL || entry->type->result.kind == MESH_FIELD_END_)
+        return methods_answer(call, MESH_OK, reply);
     LOCAL_BUF(space);
-    const int rc = call->from != NULL && entry->type->result.kind != MESH_FIELD_END_
-                       ? methods_write_result(call, entry, result, &space, &reply)
-                       : MESH_OK;
-    return rc == MESH_OK ? methods_answer(call, rc, reply) : rc;
+    const int rc = methods_write_result(call, entry, result, (mesh_bytes){0}, &space, &reply);
+    return rc == MESH_OK ? methods_send(call, reply, &space) : rc;
 }
 
 /* Whether a message that begins with this byte may get the method's short reply. */
@@ -214,40 +247,43 @@ static OFF_PATH const void *methods_stack_pointer(void)
     return (const void *const *)__builtin_frame_address(0) + 2;
 }
 
-/* Checks the pointers of a result. Most need only the test of its plan. */
-static ON_PATH int methods_check_result(struct coroutine *c, const struct method_entry *entry, void *result,
-                                        mesh_bytes dead)
+/* Runs a method between typed_state_begin_method and typed_state_end_method, and sets *dead for the latter. */
+static ON_PATH int methods_serve(mesh_process *self, void *state, const struct method_entry *entry,
+                                 const void *arguments, void *result, mesh_bytes *dead)
 {
-    const struct scratch *s = c->scratch;
-    const bool has_views = s != NULL && (s->tracks_views || s->rows.rings != NULL);
-    return has_views || native_may_point_into(&entry->plan.result, result, dead)
-               ? pointers_check_result(c, &entry->type->result, result, dead)
-               : MESH_OK;
+    const int rc = entry->serve(self, state, arguments, result);
+    const struct coroutine *c = self->coroutine;
+    *dead = pointers_dead_stack(c, methods_stack_pointer());
+    return __builtin_expect(rc == MESH_OK && c->scratch == NULL, 1) ? rc : methods_outcome(self, rc);
+}
+
+/* Runs a direct method whose state has pointers. */
+static ON_PATH int methods_serve_and_keep(mesh_process *self, void *state, const struct method_entry *entry,
+                                          const void *arguments, void *result)
+{
+    mesh_bytes dead;
+    typed_state_begin_method(self, state, entry, NULL);
+    const int rc = methods_serve(self, state, entry, arguments, result, &dead);
+    return typed_state_end_method(self, state, entry, dead, rc);
 }
 
 /* Unless `space` is NULL, sets *reply to the result before the state is copied. */
 static ON_PATH int methods_serve_checked(const struct methods_call *call, const struct method_entry *entry,
-                                         mesh_frame_ *frame, const void *arguments, mesh_buf *space, mesh_term *reply)
+                                         const void *arguments, void *result, mesh_buf *space, mesh_term *reply)
 {
     mesh_process *self = call->self;
-    struct coroutine *c = self->coroutine;
-    void *state = call->state;
     const mesh_field *row = &entry->type->result;
     const bool is_marked = __builtin_expect(methods_may_mark(call, row), 0);
+    mesh_bytes dead;
     if (is_marked)
-        memset(frame->result, METHODS_UNSET, row->size);
-    typed_state_begin_method(self, state, entry->method, &call->message);
-    int rc = entry->serve(self, state, arguments, frame->result);
-    const mesh_bytes dead = pointers_dead_stack(c, methods_stack_pointer());
-    if (rc != MESH_OK || c->scratch != NULL)
-        rc = methods_outcome(self, rc);
+        memset(result, METHODS_UNSET, row->size);
+    typed_state_begin_method(self, call->state, entry, &call->message);
+    int rc = methods_serve(self, call->state, entry, arguments, result, &dead);
     if (rc == MESH_OK && is_marked)
-        methods_check_mark(call, row, frame->result);
-    if (rc == MESH_OK && space != NULL && entry->result_has_pointers)
-        rc = methods_check_result(c, entry, frame->result, dead);
+        methods_check_mark(call, row, result);
     if (rc == MESH_OK && space != NULL)
-        rc = methods_write_result(call, entry, frame->result, space, reply);
-    return typed_state_end_method(self, state, entry->method, dead, rc);
+        rc = methods_write_result(call, entry, result, dead, space, reply);
+    return typed_state_end_method(self, call->state, entry, dead, rc);
 }
 
 /* The arguments follow the frame, unless they are flat. */
@@ -255,16 +291,18 @@ static ON_PATH int methods_run(const struct methods_call *call, const struct met
                                const void *arguments)
 {
     const mesh_from *from = call->from;
-    const bool is_checked = !actor_module(call->self->actor)->is_plain || entry->result_has_pointers;
+    const bool is_checked = !entry->is_plain || entry->result_has_pointers;
     const bool is_short = from != NULL && call->client == NULL && methods_has_short_reply(entry, call->message.data[0]);
     const bool writes_early = is_checked && from != NULL && !is_short && entry->type->result.kind != MESH_FIELD_END_;
     mesh_term reply = {0};
     LOCAL_BUF(space);
-    const int rc = is_checked
-                       ? methods_serve_checked(call, entry, frame, arguments, writes_early ? &space : NULL, &reply)
-                       : methods_serve_unchecked(call->self, call->state, entry, arguments, frame->result);
-    if (rc == MESH_EREFUSED || (rc == MESH_OK && writes_early))
+    const int rc =
+        is_checked ? methods_serve_checked(call, entry, arguments, frame->result, writes_early ? &space : NULL, &reply)
+                   : methods_serve_unchecked(call->self, call->state, entry, arguments, frame->result);
+    if (rc == MESH_EREFUSED)
         return methods_answer(call, rc, reply);
+    if (rc == MESH_OK && writes_early)
+        return methods_send(call, reply, &space);
     if (rc != MESH_OK || from == NULL || (is_short && methods_reply_short(*from, entry, frame->result)))
         return rc;
     return methods_reply(call, entry, frame->result);
@@ -426,31 +464,30 @@ static ON_PATH mesh_term methods_frame_of(const mesh_process *self)
     return payload_value(&self->coroutine->current->body);
 }
 
-/* Returns the method of a message that is a frame of one of the module's types, or NULL. */
-static ON_PATH const struct method_entry *methods_find(const mesh_process *self, mesh_term message)
+/* Handles the current message, whose frame its method could not read, as a term. */
+static OFF_PATH int methods_take_term(mesh_process *self, void *state, const mesh_from *from)
 {
-    const bool is_frame = __builtin_expect(message.data[0] <= FRAME_TAG_CALL, 1); /* a message is never empty */
-    return is_frame ? method_table_find(actor_module(self->actor)->methods, frame_number(message)) : NULL;
+    const mesh_term frame = methods_frame_of(self);
+    return from != NULL                                     ? methods_call_with_term(self, state, *from, frame)
+           : self->coroutine->current->kind == MESSAGE_CAST ? methods_cast_with_term(self, state, frame)
+                                                            : methods_info_with_term(self, state, frame);
 }
 
-/* Runs the method of a frame. Returns METHODS_NONE if the message must be read as a term. */
-static ON_PATH int methods_take_frame(mesh_process *self, void *state, const mesh_from *from,
-                                      const struct method_entry *entry)
+/* Runs the method of the current message. `from` is NULL unless that is a call. */
+static OFF_PATH PATH_ENTRY int methods_take_frame(mesh_process *self, void *state, const mesh_from *from,
+                                                  const struct method_entry *entry)
 {
-    const struct methods_call call = {self, state, from, methods_frame_of(self), NULL};
+    const struct payload *body = &self->coroutine->current->body;
+    const struct methods_call call = {self, state, from, {body->data, body->len, MESH_TERM_SOUND}, NULL};
     const struct native_part *part = &entry->plan.arguments;
     struct methods_space space;
     const bool is_flat = native_is_flat(part);
     mesh_frame_ *frame = methods_open(self, entry, is_flat ? 0 : part->size, &space);
-    const struct native_memory memory = {.arena = part->has_lists ? &scratch_of(self->coroutine)->memory : NULL};
-    if (!is_flat && !native_read(part, call.message, frame + 1, memory))
-        return METHODS_NONE;
+    if (!is_flat &&
+        !native_read(part, (mesh_bytes){body->data, body->len}, frame + 1,
+                     part->has_lists ? &(struct native_memory){.arena = &scratch_of(self->coroutine)->memory} : NULL))
+        return methods_take_term(self, state, from);
     return methods_run(&call, entry, frame, is_flat ? (const void *)(call.message.data + FRAME_HEAD_BYTES) : frame + 1);
-}
-
-static OFF_PATH int methods_take_call(mesh_process *self, void *state, mesh_from from, const struct method_entry *entry)
-{
-    return methods_take_frame(self, state, &from, entry);
 }
 
 /* Ends a direct method that has failed or refused, or whose reply is not the short one. */
@@ -463,54 +500,61 @@ static OFF_PATH int methods_end_direct(mesh_process *self, const mesh_from *from
                                  : rc;
 }
 
-/* Like methods_take_frame, for a direct method. `from` is NULL unless the message is a call. */
+/* Like methods_take_frame, for a direct method. */
 static ON_PATH int methods_take_direct(mesh_process *self, void *state, const mesh_from *from,
-                                       const struct method_entry *entry, const uint8_t *frame)
+                                       const struct method_entry *entry)
 {
+    const struct payload *body = &self->coroutine->current->body;
+    const bool is_short = from != NULL && methods_has_short_reply(entry, body->data[0]);
+    const void *arguments = body->data + FRAME_HEAD_BYTES;
     struct methods_space space;
-    const void *arguments = frame + FRAME_HEAD_BYTES;
     if (!native_is_flat(&entry->plan.arguments)) {
         arguments = &space.arguments.head + 1;
-        if (!native_read(&entry->plan.arguments, methods_frame_of(self), &space.arguments.head + 1,
-                         (struct native_memory){0}))
-            return METHODS_NONE;
+        if (!native_read(&entry->plan.arguments, (mesh_bytes){body->data, body->len}, &space.arguments.head + 1, NULL))
+            return methods_take_term(self, state, from);
     }
     uint8_t *result = __builtin_memset(space.result + METHODS_HEAD_ROOM, 0, NATIVE_SHORT_BYTES);
-    const bool is_short = from != NULL && methods_has_short_reply(entry, frame[0]);
-    const int rc = methods_serve_unchecked(self, state, entry, arguments, result);
+    const int rc = entry->is_plain ? methods_serve_unchecked(self, state, entry, arguments, result)
+                                   : methods_serve_and_keep(self, state, entry, arguments, result);
     if (__builtin_expect(rc == MESH_OK && (from == NULL || (is_short && methods_reply_short(*from, entry, result))), 1))
         return MESH_OK;
     return methods_end_direct(self, from, entry, result, rc);
 }
 
+/* This and the next function are not inlined, so that the message loop has no memory on its stack to protect. */
+OFF_PATH PATH_ENTRY int methods_take_call(mesh_process *self, void *state, mesh_from from,
+                                          const struct method_entry *entry)
+{
+    return __builtin_expect(entry->is_direct, 1) ? methods_take_direct(self, state, &from, entry)
+                                                 : methods_take_frame(self, state, &from, entry);
+}
+
+static OFF_PATH PATH_ENTRY int methods_take_direct_one_way(mesh_process *self, void *state,
+                                                           const struct method_entry *entry)
+{
+    return methods_take_direct(self, state, NULL, entry);
+}
+
+ON_PATH int methods_take_one_way(mesh_process *self, void *state, const struct method_entry *entry,
+                                 const uint8_t *frame)
+{
+    if (!entry->needs_no_memory)
+        return entry->is_direct ? methods_take_direct_one_way(self, state, entry)
+                                : methods_take_frame(self, state, NULL, entry);
+    const int rc = methods_serve_unchecked(self, state, entry, frame + FRAME_HEAD_BYTES, NULL);
+    return __builtin_expect(rc == MESH_OK, 1) ? rc : methods_end_direct(self, NULL, entry, NULL, rc);
+}
+
+static const struct method_entry *methods_find(const mesh_process *self, mesh_term message)
+{
+    return method_table_find(actor_module(self->actor)->methods, message.data);
+}
+
 int methods_handle_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
     const struct method_entry *entry = methods_find(self, message);
-    const int rc = entry == NULL      ? METHODS_NONE
-                   : entry->is_direct ? methods_take_direct(self, state, &from, entry, message.data)
-                                      : methods_take_call(self, state, from, entry);
-    return __builtin_expect(rc != METHODS_NONE, 1) ? rc : methods_call_with_term(self, state, from, message);
-}
-
-/* Not inlined, so that methods_take_one_way has no memory on its stack to set up and protect. */
-static OFF_PATH int methods_take_with_memory(mesh_process *self, void *state, const struct method_entry *entry)
-{
-    const int rc = entry->is_direct ? methods_take_direct(self, state, NULL, entry, methods_frame_of(self).data)
-                                    : methods_take_frame(self, state, NULL, entry);
-    if (__builtin_expect(rc != METHODS_NONE, 1))
-        return rc;
-    return self->coroutine->current->kind == MESSAGE_CAST ? methods_cast_with_term(self, state, methods_frame_of(self))
-                                                          : methods_info_with_term(self, state, methods_frame_of(self));
-}
-
-/* Handles a cast or an info that is a frame of this method. */
-static ON_PATH int methods_take_one_way(mesh_process *self, void *state, const struct method_entry *entry,
-                                        const uint8_t *frame)
-{
-    if (!entry->needs_no_memory)
-        return methods_take_with_memory(self, state, entry);
-    const int rc = methods_serve_unchecked(self, state, entry, frame + FRAME_HEAD_BYTES, NULL);
-    return __builtin_expect(rc == MESH_OK, 1) ? rc : methods_end_direct(self, NULL, entry, NULL, rc);
+    return entry != NULL ? methods_take_call(self, state, from, entry)
+                         : methods_call_with_term(self, state, from, message);
 }
 
 int methods_handle_cast(mesh_process *self, void *state, mesh_term message)

@@ -160,11 +160,6 @@ static bool pointers_check_one_owned(struct fields_visitor *v, const mesh_field 
     return false;
 }
 
-mesh_bytes pointers_dead_stack(const struct coroutine *c, const void *frame)
-{
-    return (mesh_bytes){c->stack->low, (uintptr_t)frame - (uintptr_t)c->stack->low};
-}
-
 static int pointers_fail(struct coroutine *c, const char *mistake, const char *name)
 {
     LOCAL_BUF(reason);

@@ -13,6 +13,7 @@
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/typed/const_methods.h"
+#include "actor/runtime/typed/method_table.h"
 #include "actor/runtime/typed/scratch.h"
 #include "base/term/fields/kept.h"
 #include "base/term/fields/memory.h"
@@ -47,10 +48,11 @@ static OFF_PATH void typed_state_watch(mesh_process *self, void *state, mesh_byt
 }
 
 /* This and typed_state_end enclose a callback that may change the state. */
-static ON_PATH void typed_state_begin(mesh_process *self, void *state, const mesh_term *argument)
+static ON_PATH void typed_state_begin(mesh_process *self, const struct module *module, void *state,
+                                      const mesh_term *argument)
 {
     self->coroutine->spare_releases = UINT8_MAX;
-    if (actor_module(self->actor)->watches_pointers)
+    if (argument != NULL && module->watches_pointers)
         typed_state_watch(self, state, (mesh_bytes){argument->data, argument->len});
 }
 
@@ -61,10 +63,10 @@ static OFF_PATH void typed_state_check_overrun(mesh_process *self, void *state)
         guard_report_overrun(self->actor, fields_size(module->declared.fields));
 }
 
-static ON_PATH void typed_state_end_reading(mesh_process *self, void *state)
+static ON_PATH void typed_state_end_reading(mesh_process *self, const struct module *module, void *state)
 {
     self->coroutine->spare_releases = 0;
-    if (self->actor->class->is_checked)
+    if (module->watches_pointers && self->actor->class->is_checked)
         typed_state_check_overrun(self, state);
 }
 
@@ -77,9 +79,9 @@ static OFF_PATH int typed_state_fail_copy(mesh_process *self, int error, const c
     return rc == MESH_ECRASHED ? rc : pointers_crash(self->coroutine, dangling);
 }
 
-static ON_PATH int typed_state_copy(mesh_process *self, void *state, mesh_bytes dead, int rc)
+static ON_PATH int typed_state_copy(mesh_process *self, const struct module *module, void *state, mesh_bytes dead,
+                                    int rc)
 {
-    const struct module *module = actor_module(self->actor);
     const struct scratch *s = self->coroutine->scratch;
     const char *dangling = NULL;
     if (s != NULL && (s->tracks_views || s->rows.rings != NULL) &&
@@ -95,38 +97,40 @@ static ON_PATH int typed_state_copy(mesh_process *self, void *state, mesh_bytes 
 
 static int typed_state_end(mesh_process *self, void *state, mesh_bytes dead, int rc)
 {
-    typed_state_end_reading(self, state);
-    return typed_state_copy(self, state, dead, rc);
+    const struct module *module = actor_module(self->actor);
+    typed_state_end_reading(self, module, state);
+    return typed_state_copy(self, module, state, dead, rc);
 }
 
-ON_PATH void typed_state_begin_method(mesh_process *self, void *state, const mesh_method *method,
+ON_PATH void typed_state_begin_method(mesh_process *self, void *state, const struct method_entry *entry,
                                       const mesh_term *argument)
 {
-    if (method_type_of(method)->is_const)
-        const_methods_begin(self, state, method);
-    typed_state_begin(self, state, argument);
+    if (entry->is_const)
+        const_methods_begin(self, state, entry->method);
+    typed_state_begin(self, entry->module, state, argument);
 }
 
-ON_PATH int typed_state_end_method(mesh_process *self, void *state, const mesh_method *method, mesh_bytes dead, int rc)
+ON_PATH int typed_state_end_method(mesh_process *self, void *state, const struct method_entry *entry, mesh_bytes dead,
+                                   int rc)
 {
-    typed_state_end_reading(self, state);
-    return method_type_of(method)->is_const && const_methods_end(self, state, method)
+    typed_state_end_reading(self, entry->module, state);
+    return entry->is_const && const_methods_end(self, state, entry->method)
                ? rc
-               : typed_state_copy(self, state, dead, rc);
+               : typed_state_copy(self, entry->module, state, dead, rc);
 }
 
 /* Runs a callback of the module, which may be NULL. */
 static OFF_PATH int typed_state_run(mesh_process *self, void *state, mesh_term term,
                                     int (*callback)(mesh_process *, void *, mesh_term))
 {
-    typed_state_begin(self, state, &term);
+    typed_state_begin(self, actor_module(self->actor), state, &term);
     const int rc = callback != NULL ? callback(self, state, term) : MESH_OK;
     return typed_state_end(self, state, pointers_dead_stack(self->coroutine, __builtin_frame_address(0)), rc);
 }
 
 OFF_PATH int typed_state_handle_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
-    typed_state_begin(self, state, &message);
+    typed_state_begin(self, actor_module(self->actor), state, &message);
     const int rc = typed_state_module(self)->handle_call(self, state, from, message);
     return typed_state_end(self, state, pointers_dead_stack(self->coroutine, __builtin_frame_address(0)), rc);
 }

@@ -10,8 +10,11 @@
 #include <mesh/fields.h>
 #include <mesh/module.h>
 
-struct coroutine;
+#include "actor/runtime/scheduler/coroutine.h"
+#include "base/containers/stack.h"
+
 struct kept_block;
+struct method_entry;
 struct module;
 
 /* Validates the field table, if any, and the typed methods of a module. Fails with
@@ -24,13 +27,15 @@ void typed_state_wrap(mesh_module *ops);
 /* Returns the block that holds a state's copied values, or NULL. */
 const struct kept_block *typed_state_block(const struct module *module, void *state);
 
-/* Call these around a typed method, which is a row of the module's table. A module with is_plain may skip both.
+/* Call these around a typed method, of the process's module. A module with is_plain may skip both. `argument` may be
+ * NULL unless it has watches_pointers.
  *
  * The second copies what the state points to (kept.h), unless const_methods.h spares it that, and may replace the
  * block: encode or copy the result before it, and reply after it. It returns the method's result rc, or an error that
  * fails its message. dead: from pointers_dead_stack. */
-void typed_state_begin_method(mesh_process *self, void *state, const mesh_method *method, const mesh_term *argument);
-int typed_state_end_method(mesh_process *self, void *state, const mesh_method *method, mesh_bytes dead, int rc);
+void typed_state_begin_method(mesh_process *self, void *state, const struct method_entry *entry,
+                              const mesh_term *argument);
+int typed_state_end_method(mesh_process *self, void *state, const struct method_entry *entry, mesh_bytes dead, int rc);
 
 /* Run the module's own handlers in the same way. */
 int typed_state_handle_call(mesh_process *self, void *state, mesh_from from, mesh_term message);
@@ -49,10 +54,18 @@ int methods_handle_call(mesh_process *self, void *state, mesh_from from, mesh_te
 int methods_handle_cast(mesh_process *self, void *state, mesh_term message);
 int methods_handle_info(mesh_process *self, void *state, mesh_term info);
 
+/* The same for the process's current message, if it is a frame of this method. The message loop calls them directly,
+ * unless the handlers have further wrappers (takes_frames_directly in struct module). */
+int methods_take_call(mesh_process *self, void *state, mesh_from from, const struct method_entry *entry);
+int methods_take_one_way(mesh_process *self, void *state, const struct method_entry *entry, const uint8_t *frame);
+
 /* ---- pointers.c: the checks of the pointers in a state or a result. User code, on the process's coroutine ---- */
 
 /* Returns the *dead* part of the stack, below `frame`: the frames of called functions that have since returned. */
-mesh_bytes pointers_dead_stack(const struct coroutine *c, const void *frame);
+static inline mesh_bytes pointers_dead_stack(const struct coroutine *c, const void *frame)
+{
+    return (mesh_bytes){c->stack->low, (uintptr_t)frame - (uintptr_t)c->stack->low};
+}
 
 /* Fails the callback because the named member or result points into the dead stack, and returns that error. */
 int pointers_crash(struct coroutine *c, const char *name);

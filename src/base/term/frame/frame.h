@@ -42,6 +42,7 @@
 
 #include "base/util/hot_path.h"
 #include "base/util/load.h"
+#include "base/util/minmax.h"
 
 struct block;
 
@@ -98,6 +99,12 @@ mesh_bytes frame_method_name(uint32_t number);
 /* Whether a valid frame, and its term, are certainly within max_bytes and MESH_TERM_MAX_ELEMENTS. The writer of a frame
  * must ask this, and otherwise send the term. It takes constant time unless the frame is large. */
 bool frame_fits(mesh_term frame, size_t max_bytes);
+
+/* Whether a frame fits whose term takes at most base + ratio * len bytes (struct frame_part in signature.h). */
+static ON_PATH bool frame_bound_fits(uint32_t base, uint32_t ratio, size_t len, size_t max_bytes)
+{
+    return base + (uint64_t)ratio * len <= min_u64(max_bytes, MESH_TERM_MAX_ELEMENTS);
+}
 
 /* Whether every frame with this head and length fits max_bytes. It takes constant time. */
 bool frame_surely_fits(uint32_t head, size_t len, size_t max_bytes);

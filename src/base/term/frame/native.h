@@ -17,7 +17,9 @@ enum { NATIVE_SHORT_BYTES = 48 };
 
 enum native_op_kind {
     NATIVE_END,
-    NATIVE_COPY,
+    NATIVE_WORDS,  /* a copy of 8 to 16 bytes */
+    NATIVE_HALVES, /* a copy of 4 to 7 bytes */
+    NATIVE_COPY,   /* any other copy */
     NATIVE_BOOL,
     NATIVE_ENUM,
     NATIVE_CHARS,
@@ -45,10 +47,11 @@ struct native_part {
     uint32_t size;               /* of the object, up to the end of its last value */
     uint32_t flat_limit;         /* if flat, the least max_bytes that its frames fit; otherwise UINT32_MAX */
     uint32_t fixed_bytes;        /* of its values in a frame, without the content of strings, terms and arrays */
-    uint32_t base;               /* as in struct frame_part (signature.h) */
+    uint32_t base, ratio;        /* as in struct frame_part (signature.h) */
     bool is_short;               /* it has only numbers and bools, in 1 to NATIVE_SHORT_BYTES bytes */
     bool has_gaps;               /* the operations leave some bytes out, which a reader zeroes */
     bool has_lists;
+    bool has_pointers; /* it has strings or terms that are not arrays, or lists */
 };
 
 struct native_plan {
@@ -87,40 +90,66 @@ static ON_PATH void native_zero(void *object, size_t size)
         memset(object, 0, size);
 }
 
+/* Copies the bytes of an operation that is a copy or a bool. Most take two moves, which may overlap. */
+static ON_PATH void native_copy(const struct native_op *op, uint8_t *to, const uint8_t *from)
+{
+    const size_t size = op->size;
+    if (op->kind == NATIVE_WORDS) {
+        __builtin_memcpy(to, from, sizeof(uint64_t));
+        __builtin_memcpy(to + size - sizeof(uint64_t), from + size - sizeof(uint64_t), sizeof(uint64_t));
+    } else if (op->kind == NATIVE_HALVES) {
+        __builtin_memcpy(to, from, sizeof(uint32_t));
+        __builtin_memcpy(to + size - sizeof(uint32_t), from + size - sizeof(uint32_t), sizeof(uint32_t));
+    } else if (op->kind == NATIVE_BOOL) {
+        *to = *from != 0;
+    } else {
+        copy_bytes(to, from, size);
+    }
+}
+
 /* Copy the values of a short part, which cannot fail. They take its fixed_bytes. */
 static ON_PATH void native_write_short(const struct native_part *part, const uint8_t *object, uint8_t *values)
 {
-    for (const struct native_op *op = part->ops; op->kind != NATIVE_END; values += op->size, op++)
-        if (op->kind == NATIVE_BOOL)
-            *values = object[op->offset] != 0;
-        else
-            copy_few(values, object + op->offset, op->size);
+    for (const struct native_op *op = part->ops; op->kind != NATIVE_END; op++) {
+        const size_t size = op->size;
+        PATH_ASSUME(size <= NATIVE_SHORT_BYTES);
+        native_copy(op, values, object + op->offset);
+        values += size;
+    }
 }
 
 static ON_PATH void native_read_short(const struct native_part *part, const uint8_t *values, uint8_t *object)
 {
+    PATH_ASSUME(part->size <= NATIVE_SHORT_BYTES);
     native_zero(object, part->size);
-    for (const struct native_op *op = part->ops; op->kind != NATIVE_END; values += op->size, op++)
-        copy_few(object + op->offset, values, op->size);
+    for (const struct native_op *op = part->ops; op->kind != NATIVE_END; op++) {
+        const size_t size = op->size;
+        PATH_ASSUME(size <= NATIVE_SHORT_BYTES);
+        native_copy(op, object + op->offset, values);
+        values += size;
+    }
 }
 
 /* Replaces the content of `out` with the frame of an object. Returns false, and empties `out`, if the caller must write
  * the term instead: the part has no frames, a value is invalid, the frame does not fit, or memory is short. */
 bool native_write(const struct native_part *part, uint32_t head, const void *object, size_t max_bytes, mesh_buf *out);
 
-/* Returns false if certainly no string, term or list of an object points into a range, which it does not read. */
-bool native_may_point_into(const struct native_part *part, const void *object, mesh_bytes range);
+/* Like native_write, but also fails at a string, term or list that points into *dead, which it does not read. */
+bool native_write_outside(const struct native_part *part, uint32_t head, const void *object, size_t max_bytes,
+                          mesh_buf *out, const mesh_bytes *dead);
 
 /* The memory for the lists that native_read makes. With `copies`, it also gets the strings and terms, which otherwise
  * point into the frame. */
 struct native_memory {
     struct arena **arena;
     bool copies;
+    size_t list_bytes; /* allocated so far */
 };
 
-/* Reads a valid frame of the part's type into an object. Returns false, with the object in any state, if the caller
- * must read the term instead: a value does not fit its member, or memory is short. */
-bool native_read(const struct native_part *part, mesh_term frame, void *object, struct native_memory memory);
+/* Reads a valid frame of the part's type into an object. `memory` may be NULL unless the part has lists. Returns false,
+ * with the object in any state, if the caller must read the term instead: a value does not fit its member, or memory is
+ * short. */
+bool native_read(const struct native_part *part, mesh_bytes frame, void *object, struct native_memory *memory);
 
 /* Returns the frame of a method's arguments if it lies in them already, and fits. Otherwise its data is NULL. */
 static ON_PATH mesh_term native_find_message(const mesh_frame_ *arguments, size_t max_bytes)
@@ -131,17 +160,21 @@ static ON_PATH mesh_term native_find_message(const mesh_frame_ *arguments, size_
     return is_there ? native_in_place(&plan->arguments, arguments + 1) : (mesh_term){0};
 }
 
-/* Sets *message to the frame of a method's arguments, with FRAME_TAG_MESSAGE. It lies in `arguments` or in `space`.
- * Returns false as native_write does. */
+/* Like native_write, for a method's arguments, with FRAME_TAG_MESSAGE. */
+static ON_PATH bool native_write_arguments(const mesh_frame_ *arguments, size_t max_bytes, mesh_buf *out)
+{
+    const struct native_plan *plan = native_plan_of(arguments->method);
+    return !arguments->is_unfit &&
+           native_write(&plan->arguments, frame_head(FRAME_TAG_MESSAGE, plan->number), arguments + 1, max_bytes, out);
+}
+
+/* Sets *message to that frame. It lies in `arguments` or in `space`. Returns false as native_write does. */
 static ON_PATH bool native_write_message(const mesh_frame_ *arguments, size_t max_bytes, mesh_buf *space,
                                          mesh_term *message)
 {
-    const struct native_plan *plan = native_plan_of(arguments->method);
-    if (__builtin_expect(arguments->is_unfit, 0))
-        return false;
     if ((*message = native_find_message(arguments, max_bytes)).data != NULL)
         return true;
-    if (!native_write(&plan->arguments, frame_head(FRAME_TAG_MESSAGE, plan->number), arguments + 1, max_bytes, space))
+    if (!native_write_arguments(arguments, max_bytes, space))
         return false;
     *message = (mesh_term){space->data, space->len, MESH_TERM_SOUND};
     return true;

@@ -22,7 +22,7 @@ static _Atomic(const struct native_plan *) native_newest_plan; /* only keeps the
 struct native_compiler {
     mesh_buf *signature;
     mesh_buf *ops; /* an array of struct native_op */
-    bool has_failed, has_lists;
+    bool has_failed, has_lists, has_pointers;
 };
 
 /* The operations of one object, while they are added. */
@@ -200,6 +200,7 @@ static void native_add_value(struct native_compiler *c, struct native_sequence *
     const uint8_t op = kinds[row->kind].op;
     c->has_failed |= op == NATIVE_END;
     s->has_gaps |= op == NATIVE_CHARS;
+    c->has_pointers |= op >= NATIVE_TEXT;
     native_add_text(c, (char[]){kinds[row->kind].letters[op == NATIVE_COPY ? (row->size - 1) % 8 : 0], '\0'});
     if (op == NATIVE_ENUM)
         native_add_names(c, row);
@@ -211,15 +212,16 @@ static void native_add_value(struct native_compiler *c, struct native_sequence *
 /* Ends a part. native_finish completes it. */
 static struct native_part native_end_part(struct native_compiler *c, struct native_sequence *s, uint32_t size)
 {
-    const bool is_flat = native_end(c, s, size), has_lists = c->has_lists;
-    c->has_lists = false;
+    const bool is_flat = native_end(c, s, size), has_lists = c->has_lists, has_pointers = c->has_pointers;
+    c->has_lists = c->has_pointers = false;
     return (struct native_part){.size = size,
                                 .flat_limit = is_flat ? 0 : UINT32_MAX,
                                 .fixed_bytes = s->fixed_bytes,
                                 .is_short = !s->has_checks && s->fixed_bytes - 1 < NATIVE_SHORT_BYTES &&
                                             size <= NATIVE_SHORT_BYTES,
                                 .has_gaps = s->has_gaps,
-                                .has_lists = has_lists};
+                                .has_lists = has_lists,
+                                .has_pointers = has_pointers || has_lists};
 }
 
 /* The padding between two arguments is no gap, since the method gets each by itself. */
@@ -253,7 +255,18 @@ static void native_finish(struct native_part *part, const struct native_op *ops,
     const uint64_t limit = (uint64_t)FRAME_HEAD_BYTES + part->size + type->base;
     part->ops = ops;
     part->base = type->base;
+    part->ratio = type->ratio;
     part->flat_limit = native_is_flat(part) && limit <= MESH_TERM_MAX_ELEMENTS ? (uint32_t)limit : UINT32_MAX;
+}
+
+/* Gives each copy the kind for its size, which is known only once its neighbours have joined it. */
+static void native_classify_copies(const struct native_compiler *c)
+{
+    for (size_t i = 0; i < native_op_count(c); i++) {
+        struct native_op *op = native_op_at(c, i);
+        if (op->kind == NATIVE_COPY && op->size >= sizeof(uint32_t) && op->size <= 2 * sizeof(uint64_t))
+            op->kind = op->size >= sizeof(uint64_t) ? NATIVE_WORDS : NATIVE_HALVES;
+    }
 }
 
 /* Returns a new plan, which is one allocation, or NULL. A result that is a bare term is always sent as one. */
@@ -261,7 +274,7 @@ static struct native_plan *native_create(const mesh_typed_method_ *method)
 {
     LOCAL_BUF(signature);
     LOCAL_BUF(ops);
-    struct native_compiler c = {&signature, &ops, false, false};
+    struct native_compiler c = {.signature = &signature, .ops = &ops};
     struct native_plan made = native_no_plan;
     const bool has_result = method->result.kind != MESH_FIELD_END_ && method->result.kind != MESH_FIELD_VIEW_;
     if (method_check(method, &(struct fields_fault){0}) != MESH_OK || native_resembles_client(method))
@@ -276,6 +289,7 @@ static struct native_plan *native_create(const mesh_typed_method_ *method)
     struct native_plan *plan = made.number != 0 ? malloc(sizeof *plan + ops.len) : NULL;
     if (plan == NULL)
         return NULL;
+    native_classify_copies(&c);
     const struct native_op *copied = memcpy(plan + 1, ops.data, ops.len);
     native_finish(&made.arguments, copied, &frame_type_at(made.number)->arguments);
     if (has_result)

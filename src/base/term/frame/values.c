@@ -131,7 +131,7 @@ static bool frame_scan_all(struct frame_scan *s, uint32_t head, size_t max_bytes
 ON_PATH bool frame_surely_fits(uint32_t head, size_t len, size_t max_bytes)
 {
     const struct frame_part *part = frame_part_for(head);
-    return part->base + (uint64_t)part->ratio * len <= min_u64(max_bytes, MESH_TERM_MAX_ELEMENTS);
+    return frame_bound_fits(part->base, part->ratio, len, max_bytes);
 }
 
 static OFF_PATH bool frame_long_fits(uint32_t head, mesh_bytes values, size_t max_bytes)

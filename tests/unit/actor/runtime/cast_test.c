@@ -81,7 +81,8 @@ static mesh_node *start_receivers(uint32_t workers)
 /* Casts single messages and bursts of all sizes, with one buffer for all module names. Returns their number, or -1. */
 static int send_all(mesh_node *node, void *unused)
 {
-    static const size_t sizes[] = {0, 1, 7, 30, 48, 49, 50, 51, 52, 53, 54, 55, 120, 1500, FILL_MAX};
+    static const size_t sizes[] = {0,  1,   7,   30,  48,  49,  50,  51,  52,  53,   54,
+                                   55, 112, 113, 114, 115, 116, 117, 118, 119, 1500, FILL_MAX};
     int sent[RECEIVERS] = {0}, count = 0;
     char module[8], text[ID_SIZE];
     uint64_t seed = 1;
