@@ -307,41 +307,73 @@ struct order {
 };
 MESH_FIELDS(order, (struct items, items));
 
-static int64_t convert(bool as_json)
+enum conversion { CONVERT_TERM, CONVERT_JSON, CONVERT_FROM_JSON };
+
+static void convert(enum conversion conversion, bool frees)
 {
     static mesh_buf buf;
     static struct item items[COUNTS_LIST];
     const struct order order = {{.items = items, .count = COUNTS_LIST}};
+    struct order back = {0};
     if (items[0].sku == NULL) {
         mesh_buf_init(&buf);
         for (int i = 0; i < COUNTS_LIST; i++)
             items[i] = (struct item){tea.sku, 1 + i % 9, 99 + 50 * i};
     }
-    for (int i = 0; i < COUNTS_LARGE_REPEATS; i++) {
-        struct order back = {0};
-        if (as_json) {
+    if (conversion == CONVERT_TERM) {
+        COUNTS_NEED(mesh_struct_build(&buf, mesh_struct(order_fields, &order), NULL) == MESH_OK);
+        COUNTS_NEED(mesh_struct_read(mesh_buf_term(&buf), mesh_struct(order_fields, &back), NULL) == MESH_OK);
+    } else {
+        if (conversion == CONVERT_JSON || buf.len == 0)
             COUNTS_NEED(mesh_to_json(&buf, mesh_struct(order_fields, &order), 0, NULL) == MESH_OK);
-            COUNTS_NEED(mesh_from_json(mesh_buf_bytes(&buf), mesh_struct(order_fields, &back), NULL) == MESH_OK);
-        } else {
-            COUNTS_NEED(mesh_struct_build(&buf, mesh_struct(order_fields, &order), NULL) == MESH_OK);
-            COUNTS_NEED(mesh_struct_read(mesh_buf_term(&buf), mesh_struct(order_fields, &back), NULL) == MESH_OK);
-        }
-        COUNTS_NEED(back.items.count == COUNTS_LIST);
-        const struct item *last = &back.items.items[COUNTS_LIST - 1];
-        COUNTS_NEED(last->cents == items[COUNTS_LIST - 1].cents && strcmp(last->sku, tea.sku) == 0);
-        mesh_struct_free(mesh_struct(order_fields, &back));
+        COUNTS_NEED(mesh_from_json(mesh_buf_bytes(&buf), mesh_struct(order_fields, &back), NULL) == MESH_OK);
     }
+    COUNTS_NEED(back.items.count == COUNTS_LIST);
+    const struct item *last = &back.items.items[COUNTS_LIST - 1];
+    COUNTS_NEED(last->cents == items[COUNTS_LIST - 1].cents && strcmp(last->sku, tea.sku) == 0);
+    if (frees)
+        mesh_struct_free(mesh_struct(order_fields, &back));
+}
+
+/* In a handler, the strings that are read end with its memory. In a task, the struct owns each, and must be freed. */
+struct converter {
+    int64_t runs;
+};
+MESH_FIELDS(converter, runs);
+MESH_METHODS(converter, "Converter", (void, run, (int)));
+
+int converter_run(struct converter *c, int conversion)
+{
+    c->runs++;
+    convert((enum conversion)conversion, false);
+    return MESH_OK;
+}
+
+MESH_ACTOR(converter);
+
+static int64_t convert_in_task(enum conversion conversion)
+{
+    for (int i = 0; i < COUNTS_LARGE_REPEATS; i++)
+        convert(conversion, true);
     return (int64_t)COUNTS_LARGE_REPEATS * COUNTS_LIST;
 }
 
 static int64_t convert_term(void)
 {
-    return convert(false);
+    return convert_in_task(CONVERT_TERM);
 }
 
 static int64_t convert_json(void)
 {
-    return convert(true);
+    return convert_in_task(CONVERT_JSON);
+}
+
+static int64_t convert_in_handler(void)
+{
+    const mesh_request to = REQUEST(0);
+    for (int i = 0; i < COUNTS_LARGE_REPEATS; i++)
+        INVOKE(&to, converter_run, (int)counts_size);
+    return (int64_t)COUNTS_LARGE_REPEATS * COUNTS_LIST;
 }
 
 const struct counts_workload counts_workloads[] = {
@@ -355,6 +387,7 @@ const struct counts_workload counts_workloads[] = {
     {"append", append, COUNTS_LOCAL},
     {"term", convert_term, COUNTS_LOCAL},
     {"json", convert_json, COUNTS_LOCAL},
+    {"convert_in_handler", convert_in_handler, COUNTS_LOCAL},
     {"remote", many_callers, COUNTS_REMOTE},
     {"durable", many_callers, COUNTS_DURABLE},
     {"durable_const", call_const, COUNTS_DURABLE},
@@ -367,4 +400,5 @@ void counts_register(mesh_node *node)
 {
     COUNTS_NEED(mesh_register_module(node, &till_module) == MESH_OK);
     COUNTS_NEED(mesh_register_module(node, &cart_module) == MESH_OK);
+    COUNTS_NEED(mesh_register_module(node, &converter_module) == MESH_OK);
 }
