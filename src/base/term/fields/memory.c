@@ -19,30 +19,57 @@ static size_t fields_round_up(size_t size, size_t multiple)
 
 /* ---- Values that a struct owns ---- */
 
+enum { FIELDS_RELEASE_BATCH = 32 };
+
 struct fields_releaser {
     struct fields_visitor visitor; /* must be first */
     struct list *scope;
     mesh_bytes object;
+    size_t count;
+    const void **values; /* up to FIELDS_RELEASE_BATCH strings and terms, which are freed together */
 };
+
+static OFF_PATH void fields_release_list(const mesh_field *row, struct fields_list *list, struct fields_visitor *v)
+{
+    struct piece *piece = list->header != NULL ? pieces_take(list->header) : NULL;
+    if (piece != NULL)
+        fields_visit(row->details, list, v);
+    pieces_free(piece);
+}
 
 static bool fields_release_value(struct fields_visitor *v, const mesh_field *row, void *at)
 {
+    struct fields_releaser *r = (struct fields_releaser *)v;
+    if (row->kind == MESH_FIELD_STRUCT_) {
+        fields_release_list(row, at, v);
+        return false;
+    }
+    r->values[r->count++] = *(const void **)at;
+    if (r->count == FIELDS_RELEASE_BATCH) {
+        r->count = 0;
+        pieces_release(r->values, FIELDS_RELEASE_BATCH);
+    }
+    return false;
+}
+
+static bool fields_give_value(struct fields_visitor *v, const mesh_field *row, void *at)
+{
     const struct fields_releaser *r = (struct fields_releaser *)v;
     const void *value = row->kind == MESH_FIELD_STRUCT_ ? ((struct fields_list *)at)->header : *(const void **)at;
-    if (value != NULL && r->scope != NULL)
-        return pieces_give_to(r->scope, value, r->object);
-    struct piece *piece = value != NULL ? pieces_take(value) : NULL;
-    if (piece != NULL && row->kind == MESH_FIELD_STRUCT_)
-        fields_visit(row->details, at, v);
-    pieces_free(piece);
-    return false;
+    return value != NULL && pieces_give_to(r->scope, value, r->object);
 }
 
 void fields_release_owned(const mesh_field *fields, void *object, struct list *scope)
 {
+    const void *values[FIELDS_RELEASE_BATCH];
     struct fields_releaser r = {
-        {.visit = fields_release_value, .wanted = FIELDS_COPIED}, scope, {object, fields_size(fields)}};
+        .visitor = {.visit = scope != NULL ? fields_give_value : fields_release_value, .wanted = FIELDS_COPIED},
+        .scope = scope,
+        .object = {object, fields_size(fields)},
+        .values = values};
     fields_visit_value(&(mesh_field){.kind = MESH_FIELD_STRUCT_, .details = fields}, object, &r.visitor);
+    if (r.count > 0)
+        pieces_release(values, r.count);
 }
 
 /* ---- Lists ---- */
@@ -100,25 +127,60 @@ void *mesh_list_append(void *any_list, size_t element_size)
 
 /* ---- Walking ---- */
 
-void fields_visit(const mesh_field *fields, void *object, struct fields_visitor *v)
+/* Values of one type, `stride` bytes apart. */
+struct fields_column {
+    char *first;
+    size_t count, stride;
+};
+
+enum { FIELDS_VISIT_BATCH = 64 }; /* the elements whose members are visited together, and so stay in the cache */
+
+static void fields_visit_members(const mesh_field *fields, struct fields_column structs, struct fields_visitor *v);
+
+static void fields_visit_column(const mesh_field *row, struct fields_column c, struct fields_visitor *v)
+{
+    if (row->kind != MESH_FIELD_STRUCT_) {
+        const mesh_bytes skipped = fields_row_pointers(row) == FIELDS_COPIED ? v->skipped : (mesh_bytes){0};
+        for (; c.count > 0; c.count--, c.first += c.stride)
+            if (skipped.len == 0 || !fields_is_within(skipped, *(const void **)(void *)c.first))
+                (void)v->visit(v, row, c.first);
+    } else if (fields_is_list(row->details)) {
+        for (; c.count > 0; c.count--, c.first += c.stride)
+            fields_visit_value(row, c.first, v);
+    } else {
+        for (size_t batch; c.count > 0; c.count -= batch, c.first += batch * c.stride) {
+            batch = min_u64(c.count, FIELDS_VISIT_BATCH);
+            fields_visit_members(row->details, (struct fields_column){c.first, batch, c.stride}, v);
+        }
+    }
+}
+
+/* Visits one member in all the structs before the next, so that it interprets their table only once. */
+static void fields_visit_members(const mesh_field *fields, struct fields_column structs, struct fields_visitor *v)
 {
     const char *outer = v->member;
     for (const mesh_field *row = fields; row->kind != MESH_FIELD_END_; row++) {
-        uint64_t count;
-        const unsigned pointers = fields_row_pointers(row);
-        const bool may_skip = pointers == FIELDS_COPIED && row->kind != MESH_FIELD_STRUCT_;
-        if ((pointers & v->wanted) == 0)
-            continue;
-        char *at = fields_values(row, object, &count);
-        if (at == NULL ||
-            (row->count_size != 0 && count > row->capacity)) /* writing the struct reports the bad count */
+        if ((fields_row_pointers(row) & v->wanted) == 0)
             continue;
         v->member = fields_is_list(row) ? outer : row->name;
-        for (; count > 0; count--, at += row->size)
-            if (!may_skip || !fields_is_within(v->skipped, *(const void **)(void *)at))
-                fields_visit_value(row, at, v);
+        if (!fields_is_array(row)) {
+            fields_visit_column(row, (struct fields_column){structs.first + row->offset, structs.count, structs.stride},
+                                v);
+            continue;
+        }
+        for (size_t i = 0; i < structs.count; i++) {
+            uint64_t count;
+            char *at = fields_values(row, structs.first + i * structs.stride, &count);
+            if (at != NULL && (row->count_size == 0 || count <= row->capacity)) /* the writer reports a bad count */
+                fields_visit_column(row, (struct fields_column){at, count, row->size}, v);
+        }
     }
     v->member = outer;
+}
+
+void fields_visit(const mesh_field *fields, void *object, struct fields_visitor *v)
+{
+    fields_visit_members(fields, (struct fields_column){object, 1, 0}, v);
 }
 
 void fields_visit_value(const mesh_field *row, void *at, struct fields_visitor *v)

@@ -20,7 +20,7 @@ void fields_release_owned(const mesh_field *fields, void *object, struct list *s
 
 struct fields_visitor {
     /* Called for each list, string, bytes, term or unsaved member. For a list, it returns whether to visit the elements
-     * too. */
+     * too. A list comes before its elements, and otherwise the order is unspecified. */
     bool (*visit)(struct fields_visitor *v, const mesh_field *row, void *at);
     unsigned wanted;    /* the kinds of pointers to visit, such as FIELDS_COPIED */
     mesh_bytes skipped; /* strings and terms that begin in this range are not visited */

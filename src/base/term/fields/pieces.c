@@ -12,6 +12,7 @@
 #include "base/util/alloc.h"
 #include "base/util/container_of.h"
 #include "base/util/hash_table.h"
+#include "base/util/hot_path.h"
 #include "base/util/minmax.h"
 #include "base/util/threads/lock.h"
 
@@ -75,33 +76,48 @@ static size_t pieces_cost(const struct piece *piece)
     return sizeof *piece + piece->size;
 }
 
+/* Takes a piece out of its list, and out of the sums of left and abandoned bytes. */
+static ON_PATH void pieces_unlink(struct piece *piece)
+{
+    if (__builtin_expect(piece->is_left, 0))
+        atomic_fetch_sub_explicit(&pieces_all.left_bytes, pieces_cost(piece), memory_order_relaxed);
+    if (__builtin_expect(piece->is_abandoned, 0))
+        pieces_all.abandoned_bytes -= pieces_cost(piece);
+    piece->is_left = piece->is_abandoned = false;
+    piece->value = NULL;
+    list_remove(&piece->link);
+}
+
+/* Appends a piece that is in no list to this one, unless that is NULL. */
+static ON_PATH void pieces_link(struct piece *piece, struct list *list)
+{
+    if (list == NULL)
+        return;
+    piece->value = (void *)~piece->hidden;
+    list_append(list, &piece->link);
+}
+
 /* Moves a piece to the end of a list, or out of any if that is NULL. */
 static void pieces_relink(struct piece *piece, struct list *list)
 {
-    if (piece->is_left)
-        atomic_fetch_sub_explicit(&pieces_all.left_bytes, pieces_cost(piece), memory_order_relaxed);
-    piece->is_left = false;
-    pieces_all.abandoned_bytes -= piece->is_abandoned ? pieces_cost(piece) : 0;
+    pieces_unlink(piece);
     piece->is_abandoned = list == &pieces_all.abandoned;
     pieces_all.abandoned_bytes += piece->is_abandoned ? pieces_cost(piece) : 0;
-    piece->value = list != NULL ? (void *)~piece->hidden : NULL;
-    list_remove(&piece->link);
-    if (list != NULL)
-        list_append(list, &piece->link);
+    pieces_link(piece, list);
 }
 
 /* Takes a piece out of the table. A source that several lists have copied is evidently in use, and is not abandoned. */
-static void pieces_remove(struct piece *piece)
+static ON_PATH void pieces_remove(struct piece *piece)
 {
     struct piece *source = piece->source.serial != 0 ? pieces_find(piece->source.hash) : NULL;
     if (source != NULL && source->serial == piece->source.serial && source->copies == 1)
         pieces_relink(source, &pieces_all.abandoned);
-    pieces_relink(piece, NULL);
+    pieces_unlink(piece);
     hash_table_remove(&pieces_all.table, &piece->hashed);
 }
 
 /* Removes a piece, and returns it at the front of `chain`, which `earlier` links. */
-static struct piece *pieces_collect(struct piece *piece, struct piece *chain)
+static ON_PATH struct piece *pieces_collect(struct piece *piece, struct piece *chain)
 {
     struct piece *last = piece;
     pieces_remove(piece);
@@ -124,10 +140,12 @@ static struct piece *pieces_collect_expired(struct piece *chain)
 
 void pieces_free(struct piece *piece)
 {
-    for (struct piece *next; piece != NULL; piece = next) {
+    while (piece != NULL) {
         struct pieces_batch *batch = piece->batch;
-        next = piece->earlier;
-        if (atomic_fetch_sub_explicit(&batch->live, 1, memory_order_acq_rel) == 1) {
+        size_t count = 0;
+        for (; piece != NULL && piece->batch == batch; piece = piece->earlier)
+            count++;
+        if (atomic_fetch_sub_explicit(&batch->live, count, memory_order_acq_rel) == count) {
             free((void *)~batch->hidden);
             free(batch);
         }
@@ -143,7 +161,7 @@ static struct pieces_batch *pieces_create_batch(size_t capacity, size_t size)
     return batch;
 }
 
-static void *pieces_cut(struct pieces_batch *batch, size_t size, const struct pieces_place *place)
+static ON_PATH void *pieces_cut(struct pieces_batch *batch, size_t size, const struct pieces_place *place)
 {
     assert(size > 0 && size <= batch->size - batch->used && batch->count < batch->capacity);
     void *value = (void *)(~batch->hidden + batch->used);
@@ -166,7 +184,7 @@ static void pieces_close_batch(struct pieces_batch *batch, struct list *scope)
     for (struct piece *piece = batch->pieces; piece < batch->pieces + batch->count; piece++) {
         piece->serial = ++pieces_all.serial;
         hash_table_must_add(&pieces_all.table, &piece->hashed);
-        pieces_relink(piece, scope);
+        pieces_link(piece, scope);
     }
     spin_unlock(&pieces_all.lock);
 }
@@ -179,19 +197,26 @@ void *pieces_allocate(size_t size, struct pieces_place place)
     return value;
 }
 
-void *pieces_allocate_next(struct pieces_series *series, size_t size)
+/* Replaces the open batch of a series with one that has room for a piece of this size. */
+static OFF_PATH void *pieces_cut_from_next(struct pieces_series *series, size_t size)
 {
     const struct pieces_batch *open = series->open;
+    const size_t capacity = open != NULL ? min_u64(2 * open->count, PIECES_BATCH_COUNT) : 1;
+    const size_t usual = open != NULL ? open->used / open->count : 0;
+    pieces_end_series(series);
+    series->open = pieces_create_batch(capacity, max_u64(size, usual));
+    return pieces_cut(series->open, size, &series->place);
+}
+
+void *pieces_allocate_next(struct pieces_series *series, size_t size)
+{
+    struct pieces_batch *open = series->open;
     if (size > PIECES_SMALL_BYTES)
         return pieces_allocate(size, series->place);
     size = (size + PIECES_ALIGN - 1) / PIECES_ALIGN * PIECES_ALIGN;
-    if (open == NULL || open->count == open->capacity || size > open->size - open->used) {
-        const size_t capacity = open != NULL ? min_u64(2 * open->count, PIECES_BATCH_COUNT) : 1;
-        const size_t usual = open != NULL ? open->used / open->count : 0;
-        pieces_end_series(series);
-        series->open = pieces_create_batch(capacity, max_u64(size, usual));
-    }
-    return pieces_cut(series->open, size, &series->place);
+    if (open == NULL || open->count == open->capacity || size > open->size - open->used)
+        return pieces_cut_from_next(series, size);
+    return pieces_cut(open, size, &series->place);
 }
 
 void pieces_end_series(struct pieces_series *series)
@@ -232,6 +257,20 @@ struct piece *pieces_take(const void *address)
     spin_unlock(&pieces_all.lock);
     pieces_free(expired);
     return piece;
+}
+
+void pieces_release(const void *const *addresses, size_t count)
+{
+    struct piece *chain = NULL;
+    spin_lock(&pieces_all.lock);
+    for (size_t i = 0; i < count; i++) {
+        struct piece *piece = pieces_find(hash_table_hash_address(addresses[i]));
+        if (piece != NULL)
+            chain = pieces_collect(piece, chain);
+    }
+    chain = pieces_collect_expired(chain);
+    spin_unlock(&pieces_all.lock);
+    pieces_free(chain);
 }
 
 /* ---- Scopes ---- */

@@ -50,6 +50,9 @@ void pieces_note_move(const void *old, const void *value, bool owned_old);
 struct piece *pieces_take(const void *address);
 void pieces_free(struct piece *piece);
 
+/* Takes and frees the pieces at these addresses, which may be any, with one use of the lock. */
+void pieces_release(const void *const *addresses, size_t count);
+
 /* Makes the piece at an address end with a scope, since its struct no longer points to it. Returns false if there is no
  * piece, or if its owner is outside `owners`: a stale pointer may meet the piece of another struct. */
 bool pieces_give_to(struct list *scope, const void *address, mesh_bytes owners);
