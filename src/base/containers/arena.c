@@ -30,13 +30,11 @@ static __attribute__((noinline)) void *arena_grow(struct arena **arena, size_t s
 
 void *arena_allocate(struct arena **arena, size_t size)
 {
-    const size_t mask = _Alignof(max_align_t) - 1;
-    struct arena *chunk = *arena;
-    const size_t at = chunk != NULL ? (chunk->used + mask) & ~mask : 0;
-    if (chunk == NULL || at > chunk->size || size > chunk->size - at)
+    uint8_t *memory = arena_peek(*arena, size);
+    if (memory == NULL)
         return arena_grow(arena, size);
-    chunk->used = at + size;
-    return chunk->bytes + at;
+    arena_take_peeked(*arena, memory + size);
+    return memory;
 }
 
 void *arena_must_allocate(struct arena **arena, size_t size)

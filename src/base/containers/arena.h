@@ -17,6 +17,19 @@ struct arena {
 void *arena_allocate(struct arena **arena, size_t size);
 void *arena_must_allocate(struct arena **arena, size_t size);
 
+/* Returns the memory with which the next allocation begins, if at least `size` bytes are left there, and otherwise
+ * NULL. The caller may write to them, and then allocate a part with arena_take_peeked. */
+static inline uint8_t *arena_peek(struct arena *arena, size_t size)
+{
+    const size_t mask = _Alignof(max_align_t) - 1, at = arena != NULL ? (arena->used + mask) & ~mask : 0;
+    return arena != NULL && at <= arena->size && size <= arena->size - at ? arena->bytes + at : NULL;
+}
+
+static inline void arena_take_peeked(struct arena *arena, const uint8_t *end)
+{
+    arena->used = (size_t)(end - arena->bytes);
+}
+
 /* Whether an address lies in memory that was allocated from the arena. */
 bool arena_contains(const struct arena *arena, const void *address);
 

@@ -85,7 +85,7 @@ static bool fields_measure_plan(const mesh_field *fields, struct fields_extent *
         if (key.len == 0 || key.len > UINT8_MAX || !head_is_atom_name(key))
             return false;
         e->steps++;
-        e->text += 2 + key.len + FIELDS_KEY_PIECE;
+        e->text += 2 + key.len + CHUNK_BYTES;
     }
     e->is_permanent = e->is_permanent && fields_is_permanent_row(row, NULL);
     for (row = fields; row->kind != MESH_FIELD_END_ && !e->is_permanent; row++)
@@ -142,9 +142,9 @@ static void fields_add_step(struct fields_plan *plan, const mesh_field *row, uin
     s->nested = row->kind == MESH_FIELD_STRUCT_ ? fields_plan_of(row->details) : NULL;
     (*text)[0] = TAG_SMALL_ATOM_UTF8;
     (*text)[1] = (uint8_t)name.len;
-    *text = bytes_put(*text + 2, name.data, name.len) + FIELDS_KEY_PIECE;
+    *text = bytes_put(*text + 2, name.data, name.len) + CHUNK_BYTES;
     s->is_readable = uses == 1 && utf8_count(name.data, name.len, &characters) && characters == name.len;
-    const size_t len = s->key_len < 8 ? s->key_len : 8;
+    const size_t len = name.len < 6 ? 2 + name.len : 8;
     s->tail = load_le_part(s->key + s->key_len - len, len) << (64 - 8 * len);
     s->tail_mask = s->is_readable ? UINT64_MAX << (64 - 8 * len) : 0;
     s->tail |= !s->is_readable;
@@ -166,8 +166,9 @@ static void fields_add_steps(struct fields_plan *plan, uint8_t **text)
     }
     plan->is_sound &= plan->rest == NULL;
     plan->names_module = fields_count_named(plan->table, mesh_str("__struct__")) > 0;
-    plan->steps[plan->count] = (struct fields_step){.tail = 1, .key_len = 3}; /* a key is at least that long */
-    uint32_t room = FIELDS_KEY_PIECE;
+    plan->steps[plan->count] =
+        (struct fields_step){.tail = 1, .key_len = 3, .op = FIELDS_OP_END}; /* no key is shorter */
+    uint32_t room = CHUNK_BYTES;
     for (struct fields_step *s = plan->steps + plan->count; s-- > plan->steps;) {
         s->room = room;
         room += s->key_len + (s->op <= FIELDS_OP_BOOL ? FIELDS_BOUNDED_BYTES : 0);

@@ -8,6 +8,7 @@
 #define BASE_TERM_FIELDS_PLAN_H
 
 #include "base/term/fields/fields.h"
+#include "base/term/text/chunk.h"
 #include "base/util/hot_path.h"
 #include "base/util/load.h"
 
@@ -36,17 +37,15 @@ enum fields_op {
     FIELDS_OP_OTHER, /* a scalar that is left to the general code */
     FIELDS_OP_STRUCT,
     FIELDS_OP_ARRAY,
+    FIELDS_OP_END, /* of the step that follows the last member */
 };
 
-enum {
-    FIELDS_BOUNDED_BYTES = 14, /* the space that the writer needs for a number or a bool */
-    FIELDS_KEY_PIECE = 16      /* the writer copies at least this many bytes for a key */
-};
+enum { FIELDS_BOUNDED_BYTES = 14 }; /* the space that the writer needs for a number or a bool */
 
 /* The plan of one member. */
 struct fields_step {
     uint64_t tail, tail_mask; /* the eight bytes that end with the key, and the bits of them that belong to it */
-    const uint8_t *key;       /* the atom under which the member is written, padded to FIELDS_KEY_PIECE */
+    const uint8_t *key;       /* the atom under which the member is written, followed by a chunk of padding */
     uint32_t key_len;
     uint32_t offset;
     uint32_t room;       /* the space for all later steps, without the contents of strings, arrays and structs */
@@ -65,7 +64,7 @@ struct fields_plan {
     _Atomic(const void *) json_types; /* a cache for node/api/http/json.c, which only a constant plan may have */
     uint32_t size;                    /* of the struct */
     uint32_t room;                    /* the space for the map's header and all steps */
-    uint32_t count;                   /* of the steps, which an unreadable one follows */
+    uint32_t count;                   /* of the steps, which an unreadable FIELDS_OP_END follows */
     uint8_t pointers;                 /* the result of fields_pointers */
     bool is_list;                     /* the table is a MESH_LIST, whose only step has no key */
     bool is_sound;                    /* the term is valid whatever the struct holds */
@@ -137,6 +136,17 @@ int fields_read_by(const struct fields_plan *plan, const mesh_field *row, void *
 
 /* Like fields_set_defaults, without any plan. */
 int fields_set_each_default(const mesh_field *fields, void *object);
+
+/* Reads a member that may be unaligned. */
+#define FIELDS_LOAD(type, at) (*(type *)__builtin_memcpy(&(type){0}, at, sizeof(type)))
+
+/* Returns the name of an enum's value, or NULL if it has none. */
+static inline const char *fields_enum_name(const mesh_field *row, const void *at)
+{
+    const uint64_t value =
+        row->size == sizeof(uint32_t) ? FIELDS_LOAD(uint32_t, at) : fields_load(at, row->size, false);
+    return value < row->name_count ? ((const char *const *)row->details)[value] : NULL;
+}
 
 /* Returns the highest valid count of an array whose elements begin at `first`. */
 static inline uint32_t fields_max_count(const mesh_field *row, const char *first)

@@ -10,8 +10,10 @@
 
 #include "base/containers/arena.h"
 #include "base/term/fields/read.h"
+#include "base/term/text/chunk.h"
 #include "base/term/wire.h"
 #include "base/util/bytes.h"
+#include "base/util/minmax.h"
 
 enum { FIELDS_HEADER_BYTES = 5 }; /* of a binary, a list or a map */
 
@@ -75,9 +77,12 @@ static ON_PATH const uint8_t *fields_take_bool(const uint8_t *p, const uint8_t *
 {
     mesh_bytes name;
     const uint8_t *next = fields_take_name(p, end, &name);
-    if (next == NULL || *p == TAG_BINARY || !(bytes_equal_text(name, "true") || bytes_equal_text(name, "false")))
+    if (next == NULL || *p == TAG_BINARY || (name.len != strlen("true") && name.len != strlen("false")))
         return NULL;
-    *(bool *)at = name.len == strlen("true");
+    const bool value = name.len == strlen("true");
+    if (load_le32(next - 4) != load_le32((const uint8_t *)(value ? "true" : "alse")) || (!value && next[-5] != 'f'))
+        return NULL;
+    *(bool *)at = value;
     return next;
 }
 
@@ -111,9 +116,34 @@ static ON_PATH const uint8_t *fields_take_bounded(enum fields_op op, const uint8
     }
 }
 
+/* Reads a const char * that is shorter than two chunks, without a call. The term and the arena must extend so far. */
+static ON_PATH const uint8_t *fields_take_short_text(const uint8_t *p, const uint8_t *end, char *at,
+                                                     struct fields_input *in)
+{
+    const size_t most = 2 * (size_t)CHUNK_BYTES;
+    if (end - p < FIELDS_HEADER_BYTES + (ptrdiff_t)most || p[0] != TAG_BINARY)
+        return NULL;
+    struct arena *arena = *in->memory;
+    const size_t len = load_be32(p + 1);
+    uint8_t *copy = arena_peek(arena, most);
+    if (copy == NULL || in->allocated > MESH_BUF_MAX_BYTES - most)
+        return NULL;
+    p += FIELDS_HEADER_BYTES;
+    size_t clean = chunk_first_set((text_chunk)(chunk_copy(copy, p) == 0));
+    if (len >= CHUNK_BYTES && len < most && clean == CHUNK_BYTES)
+        clean += chunk_first_set((text_chunk)(chunk_copy(copy + CHUNK_BYTES, p + CHUNK_BYTES) == 0));
+    if (clean < len)
+        return NULL;
+    arena_take_peeked(arena, copy + len + 1);
+    in->allocated += len + 1;
+    copy[len] = '\0';
+    __builtin_memcpy(at, &copy, sizeof copy);
+    return p + len;
+}
+
 /* Reads a const char *, a mesh_bytes or a char[N]. */
-static ON_PATH const uint8_t *fields_take_string(enum fields_op op, const mesh_field *row, const uint8_t *p,
-                                                 const uint8_t *end, char *at, struct fields_input *in)
+static OFF_PATH const uint8_t *fields_take_string(enum fields_op op, const mesh_field *row, const uint8_t *p,
+                                                  const uint8_t *end, char *at, struct fields_input *in)
 {
     if (end - p < FIELDS_HEADER_BYTES || p[0] != TAG_BINARY)
         return NULL;
@@ -163,8 +193,9 @@ static OFF_PATH const uint8_t *fields_take_enum(const mesh_field *row, const uin
     return NULL;
 }
 
-static ON_PATH const uint8_t *fields_take_scalar(enum fields_op op, const mesh_field *row, const uint8_t *p,
-                                                 const uint8_t *end, char *at, struct fields_input *in)
+/* Reads a scalar that needs no call. */
+static ON_PATH const uint8_t *fields_take_simple(enum fields_op op, const uint8_t *p, const uint8_t *end, char *at,
+                                                 struct fields_input *in)
 {
     switch (op) {
 #define FIELDS_TAKE_ONE(name, type)                                                                                    \
@@ -172,15 +203,26 @@ static ON_PATH const uint8_t *fields_take_scalar(enum fields_op op, const mesh_f
         return fields_take_bounded(name, p, end, at, in);
         FIELDS_BOUNDED_OPS(FIELDS_TAKE_ONE)
     case FIELDS_OP_TEXT:
-        return fields_take_string(FIELDS_OP_TEXT, row, p, end, at, in);
-    case FIELDS_OP_BYTES:
-    case FIELDS_OP_CHARS:
-        return fields_take_string(op, row, p, end, at, in);
-    case FIELDS_OP_ENUM:
-        return fields_take_enum(row, p, end, at);
+        return fields_take_short_text(p, end, at, in);
     default:
         return NULL;
     }
+}
+
+/* Reads a scalar that fields_take_simple has left. */
+static ON_PATH const uint8_t *fields_take_other(enum fields_op op, const mesh_field *row, const uint8_t *p,
+                                                const uint8_t *end, char *at, struct fields_input *in)
+{
+    if (op == FIELDS_OP_TEXT || op == FIELDS_OP_BYTES || op == FIELDS_OP_CHARS)
+        return fields_take_string(op, row, p, end, at, in);
+    return op == FIELDS_OP_ENUM ? fields_take_enum(row, p, end, at) : NULL;
+}
+
+static ON_PATH const uint8_t *fields_take_scalar(enum fields_op op, const mesh_field *row, const uint8_t *p,
+                                                 const uint8_t *end, char *at, struct fields_input *in)
+{
+    const uint8_t *next = fields_take_simple(op, p, end, at, in);
+    return next != NULL ? next : fields_take_other(op, row, p, end, at, in);
 }
 
 /* ---- Arrays ---- */
@@ -250,8 +292,12 @@ static int fields_take_container(const struct fields_plan *plan, const struct fi
 static ON_PATH bool fields_is_at_key(const struct fields_step *s, const uint8_t *p, const uint8_t *end)
 {
     const size_t len = s->key_len;
-    return len < (size_t)(end - p) && (load_le64(p + len - 8) & s->tail_mask) == s->tail &&
-           (len <= 8 || (load_le64(p) == load_le64(s->key) && (len <= 16 || memcmp(p, s->key, len) == 0)));
+    if (__builtin_expect(len >= (size_t)(end - p) || (load_le64(p + len - 8) & s->tail_mask) != s->tail, 0))
+        return false;
+    for (size_t i = 8; i < len; i += 8)
+        if (load_le64(p + i - 8) != load_le64(s->key + i - 8))
+            return false;
+    return true;
 }
 
 /* Returns the readable step with this name, which is a map's key, or NULL. The search begins at the step `s`. */
@@ -315,31 +361,100 @@ int fields_plan_read_pairs(struct fields_map *map, mesh_reader *r, uint32_t *lef
     return MESH_OK;
 }
 
+/* The state of reading adjacent structs. */
+struct fields_run {
+    const struct fields_plan *plan;
+    struct fields_input *in;
+    const uint8_t *end;
+    size_t left; /* structs, including the current one, to which the rest refers */
+    char *object;
+    const uint8_t *header;          /* of its map */
+    const struct fields_step *stop; /* the step before which that map would end */
+    ptrdiff_t least;                /* the bytes that a map of its size needs; PTRDIFF_MAX if it has extra pairs */
+};
+
+/* A member, and the position of its key. */
+struct fields_place {
+    const struct fields_step *step;
+    const uint8_t *key;
+};
+
+/* Reads members in their order, also of the next structs, up to the first that needs a call. Without calls, all stays
+ * in registers. */
+static OFF_PATH PATH_ENTRY struct fields_place fields_take_members(struct fields_place from, struct fields_run *run)
+{
+    const struct fields_step *s = from.step;
+    const uint8_t *p = from.key, *const end = run->end, *next;
+    for (char *object = run->object;; run->left--) {
+        for (; s != run->stop; s++, p = next)
+            if (!fields_is_at_key(s, p, end) ||
+                (next = fields_take_simple(s->op, p + s->key_len, end, object + s->offset, run->in)) == NULL)
+                return (struct fields_place){s, p};
+        if (run->left == 1 || end - p < run->least || *p != TAG_MAP || load_le32(p + 1) != load_le32(run->header + 1))
+            return (struct fields_place){s, p};
+        run->object = object += run->plan->size;
+        run->header = p;
+        p += FIELDS_HEADER_BYTES;
+        s = run->plan->steps;
+    }
+}
+
+/* Reads the map at r->at, and perhaps some that follow. The current struct is then the last of them. */
+static ON_PATH int fields_take_maps(struct fields_run *run, mesh_reader *r, mesh_term *rest, struct fields_fault *fault)
+{
+    const struct fields_plan *plan = run->plan;
+    const uint32_t pairs = load_be32(r->at + 1);
+    struct fields_place at = {plan->steps, r->at + FIELDS_HEADER_BYTES};
+    run->header = r->at;
+    run->least = pairs <= plan->count ? FIELDS_HEADER_BYTES + 2 * (ptrdiff_t)pairs : PTRDIFF_MAX;
+    run->stop = plan->steps + min_u64(pairs, plan->count);
+    while ((at = fields_take_members(at, run)).step != run->stop && fields_is_at_key(at.step, at.key, run->end)) {
+        const struct fields_step *s = at.step;
+        r->at = at.key + s->key_len;
+        if (fields_is_container(s, r->at, run->end)) {
+            const int error = fields_take_container(plan, s, run->object, r, run->in, fault);
+            if (error != MESH_OK)
+                return error;
+        } else if ((r->at = fields_take_other(s->op, s->row, r->at, run->end, run->object + s->offset, run->in)) ==
+                   NULL) {
+            break;
+        }
+        at = (struct fields_place){s + 1, r->at};
+    }
+    r->at = at.key;
+    if (at.step == run->stop && pairs <= plan->count)
+        return MESH_OK;
+    return fields_resume_struct(plan, run->object, run->header, (uint32_t)(at.step - plan->steps), r, rest, run->in,
+                                fault);
+}
+
+static ON_PATH int fields_take_structs(struct fields_run *run, mesh_reader *r, mesh_term *rest,
+                                       struct fields_fault *fault)
+{
+    const struct fields_plan *plan = run->plan;
+    const ptrdiff_t left = r->end - r->at - FIELDS_HEADER_BYTES;
+    if (plan->is_list)
+        return fields_read_array(plan->steps, plan->table, plan->table, run->object, r, run->in, fault);
+    if (r->chars > 0 || left < 0 || *r->at != TAG_MAP || 2 * (ptrdiff_t)load_be32(r->at + 1) > left)
+        return fields_read_struct(plan, plan->table, run->object, r, rest, run->in, fault);
+    return fields_take_maps(run, r, rest, fault);
+}
+
 int fields_plan_read(const struct fields_plan *plan, void *object, mesh_reader *r, mesh_term *rest,
                      struct fields_input *in, struct fields_fault *fault)
 {
-    const struct fields_step *s = plan->steps;
-    const uint8_t *const header = r->at, *const end = r->end;
-    if (plan->is_list)
-        return fields_read_array(s, plan->table, plan->table, object, r, in, fault);
-    if (r->chars > 0 || end - header < FIELDS_HEADER_BYTES || *header != TAG_MAP ||
-        2 * (uint64_t)load_be32(header + 1) > (size_t)(end - header) - FIELDS_HEADER_BYTES)
-        return fields_read_struct(plan, plan->table, object, r, rest, in, fault);
-    const uint8_t *p = header + FIELDS_HEADER_BYTES, *next;
-    uint32_t left = load_be32(header + 1);
-    for (; left > 0 && fields_is_at_key(s, p, end); left--, s++, p = next) {
-        const uint8_t *value = p + s->key_len;
-        if ((next = fields_take_scalar(s->op, s->row, value, end, (char *)object + s->offset, in)) != NULL)
-            continue;
-        if (!fields_is_container(s, value, end))
-            break;
-        r->at = value;
-        const int error = fields_take_container(plan, s, object, r, in, fault);
+    struct fields_run run = {.plan = plan, .in = in, .end = r->end, .left = 1, .object = object};
+    return fields_take_structs(&run, r, rest, fault);
+}
+
+int fields_plan_read_structs(const struct fields_plan *plan, char *first, size_t count, mesh_reader *r,
+                             struct fields_input *in, struct fields_fault *fault)
+{
+    struct fields_run run = {.plan = plan, .in = in, .end = r->end, .left = count, .object = first};
+    for (; run.left > 0; run.left--, run.object += plan->size) {
+        const int error = fields_take_structs(&run, r, NULL, fault);
         if (error != MESH_OK)
-            return error;
-        next = r->at;
+            return fields_fail_at(fault, error, count - run.left);
     }
-    r->at = p;
-    return left == 0 ? MESH_OK
-                     : fields_resume_struct(plan, object, header, (uint32_t)(s - plan->steps), r, rest, in, fault);
+    return MESH_OK;
 }

@@ -18,10 +18,10 @@ enum { FIELDS_BATCH = 256 }; /* the numbers of an array for which space is reser
 _Static_assert(FIELDS_BOUNDED_BYTES >= WIRE_INT_MAX && FIELDS_BOUNDED_BYTES >= (int)NONFINITE_TERM_BYTES,
                "the space holds every number");
 
-static uint8_t *fields_put_struct(const struct fields_plan *plan, const char *object, const mesh_term *rest,
-                                  uint8_t *to, mesh_buf *out);
+static uint8_t *fields_put_structs(const struct fields_plan *plan, const char *object, size_t count, uint8_t *to,
+                                   mesh_buf *out);
 
-static OFF_PATH uint8_t *fields_grow(const uint8_t *to, size_t size, mesh_buf *out)
+static __attribute__((cold, noinline)) uint8_t *fields_grow(const uint8_t *to, size_t size, mesh_buf *out)
 {
     out->len = (size_t)(to - out->data);
     return mesh_buf_reserve(out, size) == MESH_OK ? out->data + out->len : NULL;
@@ -39,7 +39,7 @@ static ON_PATH uint8_t *fields_put_header(enum tag tag, uint32_t count, uint8_t 
     return to + 1 + sizeof count;
 }
 
-static OFF_PATH uint8_t *fields_put_nonfinite(double value, uint8_t *to)
+static __attribute__((cold, noinline)) uint8_t *fields_put_nonfinite(double value, uint8_t *to)
 {
     const mesh_bytes name = nonfinite_name(value);
     to[0] = TAG_SMALL_ATOM_UTF8;
@@ -55,9 +55,6 @@ static ON_PATH uint8_t *fields_put_double(double value, uint8_t *to)
     wire_put_double(to + 1, value);
     return to + 1 + sizeof value;
 }
-
-/* Reads a member that may be unaligned. */
-#define FIELDS_LOAD(type, at) (*(type *)__builtin_memcpy(&(type){0}, at, sizeof(type)))
 
 /* Writes a number or a bool, for which there is space. op should be a constant. */
 static ON_PATH uint8_t *fields_put_bounded(enum fields_op op, const char *at, uint8_t *to)
@@ -97,18 +94,24 @@ static OFF_PATH uint8_t *fields_put_other(const struct fields_step *s, const cha
                                                                 : NULL;
 }
 
-/* Writes one value whose term has no bounded size. */
-static ON_PATH uint8_t *fields_put_unbounded(const struct fields_step *s, const char *at, uint8_t *to, mesh_buf *out)
+/* Writes `count` adjacent structs of a step. */
+static ON_PATH uint8_t *fields_put_nested(const struct fields_step *s, const char *at, size_t count, uint8_t *to,
+                                          mesh_buf *out)
+{
+    to = fields_put_structs(s->nested, at, count, to, out);
+    return to != NULL ? fields_reserve(to, s->room, out) : NULL;
+}
+
+/* Writes one scalar whose term has no bounded size. */
+static ON_PATH uint8_t *fields_put_unbounded(enum fields_op op, const struct fields_step *s, const char *at,
+                                             uint8_t *to, mesh_buf *out)
 {
     mesh_bytes bytes;
-    if (s->element == FIELDS_OP_TEXT) {
+    if (op == FIELDS_OP_TEXT) {
         bytes = mesh_str(FIELDS_LOAD(const char *, at));
-    } else if (s->element == FIELDS_OP_STRUCT) {
-        to = fields_put_struct(s->nested, at, NULL, to, out);
-        return to != NULL ? fields_reserve(to, s->room, out) : NULL;
-    } else if (s->element == FIELDS_OP_BYTES) {
+    } else if (op == FIELDS_OP_BYTES) {
         bytes = FIELDS_LOAD(mesh_bytes, at);
-    } else if (s->element == FIELDS_OP_CHARS) {
+    } else if (op == FIELDS_OP_CHARS) {
         bytes = (mesh_bytes){at, strnlen(at, s->row->size)};
         if (bytes.len == s->row->size)
             return NULL;
@@ -133,7 +136,7 @@ static ON_PATH uint8_t *fields_put_batch(enum fields_op op, const char *at, cons
     }
 }
 
-/* The final [] fits, since each step's room includes FIELDS_KEY_PIECE. */
+/* The final [] fits, since each step's room includes CHUNK_BYTES. */
 static OFF_PATH uint8_t *fields_put_array(const struct fields_step *s, const char *object, uint8_t *to, mesh_buf *out)
 {
     uint64_t count;
@@ -149,9 +152,11 @@ static OFF_PATH uint8_t *fields_put_array(const struct fields_step *s, const cha
             return NULL;
         to = fields_put_batch(s->element, at, at + batch * size, to);
     }
-    for (; count > 0; count--, at += size)
-        if ((to = fields_put_unbounded(s, at, to, out)) == NULL)
+    for (; s->element != FIELDS_OP_STRUCT && count > 0; count--, at += size)
+        if ((to = fields_put_unbounded(s->element, s, at, to, out)) == NULL)
             return NULL;
+    if (count > 0 && (to = fields_put_nested(s, at, count, to, out)) == NULL)
+        return NULL;
     *to = TAG_NIL;
     return fields_reserve(to + 1, s->room, out);
 }
@@ -168,39 +173,62 @@ static OFF_PATH uint8_t *fields_put_rest(mesh_term rest, size_t header, const ui
     return out->data + out->len;
 }
 
-/* rest: the extra pairs for a table without MESH_REST, or NULL. */
-static uint8_t *fields_put_struct(const struct fields_plan *plan, const char *object, const mesh_term *rest,
-                                  uint8_t *to, mesh_buf *out)
+/* Writes the pairs of a struct, for which plan->room is reserved. */
+static ON_PATH uint8_t *fields_put_members(const struct fields_step *s, const char *object, uint8_t *to, mesh_buf *out)
 {
-    if (plan->is_list)
-        return fields_put_array(plan->steps, object, to, out);
-    if ((to = fields_reserve(to, plan->room, out)) == NULL)
-        return NULL;
-    const size_t header = (size_t)(to - out->data);
-    to = fields_put_header(TAG_MAP, plan->count, to);
-    for (const struct fields_step *s = plan->steps, *end = s + plan->count; s != end; s++) {
-        __builtin_memcpy(to, s->key, FIELDS_KEY_PIECE);
-        if (__builtin_expect(s->key_len > FIELDS_KEY_PIECE, 0))
-            __builtin_memcpy(to, s->key, s->key_len);
-        to += s->key_len;
+    for (; s->op != FIELDS_OP_END; s++) {
+        const size_t len = s->key_len;
+        (void)chunk_copy(to, s->key);
+        for (size_t done = CHUNK_BYTES; __builtin_expect(done < len, 0); done += CHUNK_BYTES)
+            (void)chunk_copy(to + done, s->key + done);
+        to += len;
         switch (s->op) {
 #define FIELDS_PUT_MEMBER(name, type)                                                                                  \
     case name:                                                                                                         \
         to = fields_put_bounded(name, object + s->offset, to);                                                         \
         continue;
             FIELDS_BOUNDED_OPS(FIELDS_PUT_MEMBER)
+        case FIELDS_OP_TEXT:
+            to = fields_put_unbounded(FIELDS_OP_TEXT, s, object + s->offset, to, out);
+            break;
+        case FIELDS_OP_STRUCT:
+            to = fields_put_nested(s, object + s->offset, 1, to, out);
+            break;
         case FIELDS_OP_ARRAY:
             to = fields_put_array(s, object, to, out);
             break;
+        case FIELDS_OP_BYTES:
+        case FIELDS_OP_CHARS:
+        case FIELDS_OP_ENUM:
+        case FIELDS_OP_OTHER:
+            to = fields_put_unbounded(s->op, s, object + s->offset, to, out);
+            break;
         default:
-            to = fields_put_unbounded(s, object + s->offset, to, out);
+            __builtin_unreachable();
         }
-        if (to == NULL)
+        if (__builtin_expect(to == NULL, 0))
+            break;
+    }
+    return to;
+}
+
+static PATH_ENTRY uint8_t *fields_put_structs(const struct fields_plan *plan, const char *object, size_t count,
+                                              uint8_t *to, mesh_buf *out)
+{
+    for (; plan->is_list && count > 0; count--, object += plan->size)
+        if ((to = fields_put_array(plan->steps, object, to, out)) == NULL)
+            return NULL;
+    for (; count > 0; count--, object += plan->size) {
+        if ((to = fields_reserve(to, plan->room, out)) == NULL)
+            return NULL;
+        const size_t header = (size_t)(to - out->data);
+        to = fields_put_members(plan->steps, object, fields_put_header(TAG_MAP, plan->count, to), out);
+        if (to == NULL ||
+            (plan->rest != NULL &&
+             (to = fields_put_rest(FIELDS_LOAD(mesh_term, object + plan->rest->offset), header, to, out)) == NULL))
             return NULL;
     }
-    if (plan->rest != NULL)
-        rest = (const void *)(object + plan->rest->offset);
-    return rest == NULL ? to : fields_put_rest(*rest, header, to, out);
+    return to;
 }
 
 bool fields_plan_write(const struct fields_plan *plan, const void *object, mesh_term rest, mesh_buf *out)
@@ -208,7 +236,9 @@ bool fields_plan_write(const struct fields_plan *plan, const void *object, mesh_
     const size_t begin = out->len;
     if (out->data == NULL) /* the buffer was zeroed instead of initialized */
         mesh_buf_init(out);
-    const uint8_t *end = fields_put_struct(plan, object, rest.len > 0 ? &rest : NULL, out->data + begin, out);
+    const uint8_t *end = fields_put_structs(plan, object, 1, out->data + begin, out);
+    if (rest.len > 0 && end != NULL && plan->rest == NULL && !plan->is_list)
+        end = fields_put_rest(rest, begin, end, out);
     out->len = end != NULL ? (size_t)(end - out->data) : begin;
     return end != NULL;
 }

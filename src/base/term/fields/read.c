@@ -437,6 +437,21 @@ static int fields_open_list(const struct fields_owner *owner, const struct field
     return MESH_OK;
 }
 
+/* Reads elements that are scalars, or have no plan. */
+static int fields_read_elements(const struct fields_step *step, const mesh_field *row, char *first, size_t count,
+                                mesh_reader *r, struct fields_input *in, struct fields_fault *fault)
+{
+    for (size_t i = 0, size = row->size; i < count; i++) {
+        if (step != NULL &&
+            (i += fields_plan_read_scalars(step->element, row, first + i * size, count - i, r, in)) == count)
+            break;
+        const int error = fields_read_by(NULL, row, first + i * size, r, in, fault);
+        if (error != MESH_OK)
+            return fields_fail_at(fault, error, i);
+    }
+    return MESH_OK;
+}
+
 int fields_read_array(const struct fields_step *step, const mesh_field *fields, const mesh_field *row, void *object,
                       mesh_reader *r, struct fields_input *in, struct fields_fault *fault)
 {
@@ -452,15 +467,10 @@ int fields_read_array(const struct fields_step *step, const mesh_field *fields, 
     if (error != MESH_OK)
         return error;
     char *first = fields_values(row, object, &(uint64_t){0});
-    for (size_t i = 0, size = row->size; i < count; i++) {
-        if (step != NULL && plan == NULL &&
-            (i += fields_plan_read_scalars(step->element, row, first + i * size, count - i, r, in)) == count)
-            break;
-        error = plan != NULL ? fields_plan_read(plan, first + i * size, r, NULL, in, fault)
-                             : fields_read_by(NULL, row, first + i * size, r, in, fault);
-        if (error != MESH_OK)
-            return fields_fail_at(fault, error, i);
-    }
+    error = plan != NULL ? fields_plan_read_structs(plan, first, count, r, in, fault)
+                         : fields_read_elements(step, row, first, count, r, in, fault);
+    if (error != MESH_OK)
+        return error;
     return mesh_read_empty(r) == MESH_OK ? MESH_OK : fields_expect(in, fault, "a proper list", "list", start);
 }
 

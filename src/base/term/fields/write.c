@@ -36,11 +36,11 @@ static int fields_write_name(const char *name, mesh_buf *out, struct fields_faul
 
 static int fields_write_enum(const mesh_field *row, const void *at, mesh_buf *out, struct fields_fault *fault)
 {
-    const char *const *names = row->details;
-    const uint64_t value = fields_load(at, row->size, false);
-    if (value >= row->name_count || names[value] == NULL)
-        return fields_fail(fault, MESH_EINVAL, "the enum value %" PRIu64 " has no name", value);
-    return fields_write_name(names[value], out, fault);
+    const char *name = fields_enum_name(row, at);
+    if (name == NULL)
+        return fields_fail(fault, MESH_EINVAL, "the enum value %" PRIu64 " has no name",
+                           fields_load(at, row->size, false));
+    return fields_write_name(name, out, fault);
 }
 
 static int fields_write_float(const mesh_field *row, const void *at, mesh_buf *out, struct fields_fault *fault)
