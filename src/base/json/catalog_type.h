@@ -18,7 +18,8 @@ struct catalog_type {
         const char *label;
         struct catalog_type *type;
         const char *declared; /* in a schema: the name in the source code; "" if the part is only read, never saved */
-        size_t label_len;     /* may be 0 instead, which only slows down convert_quick.h */
+        char key[15];         /* if key_len is set: the first bytes of the label, a quote and a colon */
+        uint8_t key_len;      /* set by catalog_find_keys; 0 only slows down convert_quick.h */
     } * parts;
     const char *name;
     int64_t min;
@@ -45,6 +46,25 @@ static inline const struct catalog_part *catalog_find_from(const struct catalog_
 static inline const struct catalog_part *catalog_find_part(const struct catalog_type *type, mesh_bytes label)
 {
     return catalog_find_from(type, label, 0);
+}
+
+enum { CATALOG_MAX_KEYS = 64 };
+
+/* Sets key_len to the length of the label, in those first fields of a struct whose labels are unique, and are the same
+ * bytes in JSON and in a short atom. A reader can then compare them without decoding. */
+static inline void catalog_find_keys(struct catalog_type *type)
+{
+    for (uint32_t i = 0; type->kind == MESH_SHAPE_STRUCT_ && i < type->count && i < CATALOG_MAX_KEYS; i++) {
+        struct catalog_part *part = &type->parts[i];
+        const char *end = part->label;
+        while ((signed char)*end >= ' ' && *end != '"' && *end != '\\')
+            end++;
+        const mesh_bytes label = {part->label, (size_t)(end - part->label)};
+        const bool is_key = *end == '\0' && label.len <= UINT8_MAX && catalog_find_from(type, label, i + 1) == part;
+        part->key_len = is_key ? (uint8_t)label.len : 0;
+        for (size_t at = 0; at < sizeof part->key && at < label.len + 2; at++)
+            part->key[at] = at < label.len ? part->label[at] : "\":"[at - label.len];
+    }
 }
 
 /* Whether an integer type has this value. */

@@ -35,7 +35,8 @@ struct convert_quick {
 
 #define CONVERT_QUICK_FAILED ((struct convert_position){NULL, NULL})
 
-static struct convert_position convert_quick_object(struct convert_quick *q, const struct catalog_type *type,
+static struct convert_position convert_quick_object(struct convert_quick *q, struct convert_position p);
+static struct convert_position convert_quick_struct(struct convert_quick *q, const struct catalog_type *type,
                                                     struct convert_position p);
 static struct convert_position convert_quick_array(struct convert_quick *q, const struct catalog_type *type,
                                                    struct convert_position p);
@@ -59,9 +60,14 @@ static OFF_PATH struct convert_position convert_quick_resume(struct convert_quic
     return (struct convert_position){at, out->data + out->len};
 }
 
+static ON_PATH bool convert_quick_has_room(const struct convert_quick *q, struct convert_position p)
+{
+    return __builtin_expect(q->full - p.to >= q->end - p.at, 1);
+}
+
 static ON_PATH struct convert_position convert_quick_reserve(struct convert_quick *q, struct convert_position p)
 {
-    if (__builtin_expect(q->full - p.to >= q->end - p.at, 1))
+    if (convert_quick_has_room(q, p))
         return p;
     q->out->len = (size_t)(p.to - q->out->data);
     return convert_quick_resume(q, p.at);
@@ -104,6 +110,14 @@ static OFF_PATH struct convert_position convert_quick_drop(struct convert_quick 
 
 /* ---- Scalars ---- */
 
+/* Completes the binary of a string without escapes, whose text has been copied. */
+static ON_PATH struct convert_position convert_quick_end_string(struct convert_position p, size_t len)
+{
+    p.to[0] = TAG_BINARY;
+    store_be32(p.to + 1, (uint32_t)len);
+    return (struct convert_position){p.at + len + 2, p.to + CONVERT_QUICK_HEADER + len};
+}
+
 /* Reads a string as a binary, and sets *len to its length. */
 static ON_PATH struct convert_position convert_quick_string(struct convert_quick *q, struct convert_position p,
                                                             size_t *len)
@@ -116,9 +130,7 @@ static ON_PATH struct convert_position convert_quick_string(struct convert_quick
         *len = q->out->len - begin - CONVERT_QUICK_HEADER;
         return p;
     }
-    p.to[0] = TAG_BINARY;
-    store_be32(p.to + 1, (uint32_t)*len);
-    return (struct convert_position){p.at + *len + 2, p.to + CONVERT_QUICK_HEADER + *len};
+    return convert_quick_end_string(p, *len);
 }
 
 /* Reads the name of a struct's field or an enum's value as an atom. The search begins at *part, and
@@ -128,12 +140,9 @@ static ON_PATH struct convert_position convert_quick_label(const struct convert_
                                                            const struct catalog_part **part)
 {
     const size_t left = (size_t)(q->end - p.at) - 1, len = cursor_copy_ascii(p.to + 2, p.at + 1, left, left);
-    const struct catalog_part *next = *part;
     if (len == left || p.at[1 + len] != '"' || len - 1 >= UINT8_MAX)
         return CONVERT_QUICK_FAILED;
-    if (next == type->parts + type->count || next->label_len != len ||
-        !bytes_equal_few(p.at + 1, (const uint8_t *)next->label, len))
-        *part = catalog_find_from(type, (mesh_bytes){p.at + 1, len}, (size_t)(next - type->parts));
+    *part = catalog_find_from(type, (mesh_bytes){p.at + 1, len}, (size_t)(*part - type->parts));
     p.to[0] = TAG_SMALL_ATOM_UTF8;
     p.to[1] = (uint8_t)len;
     return (struct convert_position){p.at + len + 2, p.to + 2 + len};
@@ -172,10 +181,11 @@ static ON_PATH struct convert_position convert_quick_number(enum mesh_shape_kind
     if ((size_t)(at - first) - 1 >= CONVERT_QUICK_DIGITS || (*first == '0' && at - first > 1) || (*at | 32) == 'e')
         return CONVERT_QUICK_FAILED;
     if (*at == '.') {
+        if (kind != MESH_SHAPE_ANY_ && kind != MESH_SHAPE_FLOAT_)
+            return CONVERT_QUICK_FAILED;
         const uint8_t *part = at + 1;
         at = convert_quick_digits(part, &digits);
         if (at == part || at - first > CONVERT_QUICK_DIGITS + 2 || (*at | 32) == 'e' ||
-            (kind != MESH_SHAPE_ANY_ && kind != MESH_SHAPE_FLOAT_) ||
             !decimal_to_double((struct decimal){digits, part - at}, &real))
             return CONVERT_QUICK_FAILED;
         return convert_quick_put_float(at, p.to, is_negative ? -real : real);
@@ -221,7 +231,7 @@ static ON_PATH struct convert_position convert_quick_value(struct convert_quick 
     if (first <= '9' && first >= '-')
         next = convert_quick_number(kind, type, p);
     else if (first == '{' && (is_any || kind == MESH_SHAPE_STRUCT_))
-        return convert_quick_object(q, is_any ? NULL : type, p);
+        return is_any ? convert_quick_object(q, p) : convert_quick_struct(q, type, p);
     else if (first == '[' && (is_any || kind == MESH_SHAPE_LIST_ || kind == MESH_SHAPE_SET_))
         return convert_quick_array(q, is_any ? NULL : type, p);
     else if (is_any || (kind == MESH_SHAPE_BOOL_ && first != 'n'))
@@ -235,6 +245,20 @@ static OFF_PATH struct convert_position convert_quick_any(struct convert_quick *
                                                           struct convert_position p)
 {
     return convert_quick_value(q, type, p);
+}
+
+/* Reads an integer or a short ASCII string, which need no call. Returns CONVERT_QUICK_FAILED for any other value. */
+static ON_PATH struct convert_position convert_quick_simple(const uint8_t *end, const struct catalog_type *type,
+                                                            struct convert_position p)
+{
+    if (type->kind == MESH_SHAPE_INTEGER_)
+        return convert_quick_number(MESH_SHAPE_INTEGER_, type, p);
+    if (type->kind != MESH_SHAPE_STRING_ || *p.at != '"' || end - p.at <= 1 + CHUNK_BYTES)
+        return CONVERT_QUICK_FAILED;
+    const size_t len = cursor_copy_chunk(p.to + CONVERT_QUICK_HEADER, p.at + 1);
+    if (p.at[1 + len] != '"' || (len > type->max && type->max != 0))
+        return CONVERT_QUICK_FAILED;
+    return convert_quick_end_string(p, len);
 }
 
 /* Ends a container at its bracket, and counts its elements. Only the outermost may end the text, and its caller tests
@@ -251,6 +275,7 @@ static struct convert_position convert_quick_array(struct convert_quick *q, cons
                                                    struct convert_position p)
 {
     const struct catalog_type *element = type != NULL ? type->parts[0].type : NULL;
+    const bool has_structs = element != NULL && element->kind == MESH_SHAPE_STRUCT_;
     const size_t header = (size_t)(p.to - q->out->data);
     uint32_t count = 0;
     if (q->depth_left-- == 0)
@@ -258,8 +283,10 @@ static struct convert_position convert_quick_array(struct convert_quick *q, cons
     p.at = convert_quick_skip_blanks(p.at + 1);
     if (*p.at != ']') {
         for (p.to += CONVERT_QUICK_HEADER;; p.at = convert_quick_skip_blanks(p.at + 1)) {
-            if ((p = convert_quick_reserve(q, p)).at == NULL || (p = convert_quick_value(q, element, p)).at == NULL ||
-                p.at == q->end)
+            if ((p = convert_quick_reserve(q, p)).at == NULL)
+                return p;
+            p = *p.at == '{' && has_structs ? convert_quick_struct(q, element, p) : convert_quick_value(q, element, p);
+            if (p.at == NULL || p.at == q->end)
                 return CONVERT_QUICK_FAILED;
             count++;
             if (*p.at != ',' && *(p.at = convert_quick_skip_blanks(p.at)) != ',')
@@ -274,81 +301,170 @@ static struct convert_position convert_quick_array(struct convert_quick *q, cons
     return convert_quick_close(q, p, ']', count);
 }
 
-/* The state of reading an object. */
+/* ---- Objects ---- */
+
+/* Reads the key of this field and its colon, if the text has them as they are. Otherwise returns false. */
+static ON_PATH bool convert_quick_take_key(const uint8_t *end, const struct catalog_part *field,
+                                           struct convert_position *p)
+{
+    const size_t len = field->key_len, known = sizeof field->key;
+    const uint8_t *name = p->at + 1;
+    if (len == 0 || *p->at != '"' || (size_t)(end - name) < len + CHUNK_BYTES)
+        return false;
+    const text_chunk key = chunk_load((const char *)field + offsetof(struct catalog_part, key));
+    const size_t same = chunk_first_clear((text_chunk)(chunk_copy(p->to + 2, name) == key));
+    if (__builtin_expect(len + 2 > known, 0)) {
+        if (same < known || len > COPY_FEW_MAX || name[len] != '"' || name[len + 1] != ':' ||
+            !bytes_equal_few(name, (const uint8_t *)field->label, len))
+            return false;
+        copy_few(p->to + 2, name, len);
+    } else if (same < len + 2) {
+        return false;
+    }
+    p->to[0] = TAG_SMALL_ATOM_UTF8;
+    p->to[1] = (uint8_t)len;
+    *p = (struct convert_position){convert_quick_skip_blanks(name + len + 2), p->to + 2 + len};
+    return true;
+}
+
+/* The state of reading members in any order. */
 struct convert_quick_members {
     const struct catalog_part *next; /* the field that probably comes next */
-    uint64_t seen;                   /* a bit for each hash of a key; bit 0 is set once two share a bit */
-    uint32_t dropped;
+    uint64_t fields;                 /* a bit for each field with a key_len that has occurred */
+    uint64_t hashes;                 /* a bit for each hash of another key; bit 0 is set once two share a bit */
+    uint32_t hashed, dropped;
 };
 
-/* Notes the key of `len` bytes that ends at `end`. */
-static ON_PATH bool convert_quick_note_key(struct convert_quick *q, const uint8_t *end, size_t len, uint64_t *seen)
+/* Notes a key, whose field may be NULL. Returns false if it is known to repeat, or is not allowed. */
+static ON_PATH bool convert_quick_note_key(struct convert_quick *q, const struct catalog_type *type,
+                                           const struct catalog_part *field, mesh_bytes key,
+                                           struct convert_quick_members *m)
 {
-    const uint64_t hash = cursor_hash_key(end - len, len), bit = UINT64_C(1) << (hash >> 58);
-    *seen |= bit | ((*seen & bit) != 0);
-    return cursor_append(q->keys, &hash, sizeof hash) == MESH_OK;
+    if (field != NULL && field->key_len != 0) {
+        const uint64_t before = m->fields;
+        m->fields |= UINT64_C(1) << (field - type->parts);
+        return m->fields != before;
+    }
+    const uint64_t hash = cursor_hash_key(key.data, key.len), bit = UINT64_C(1) << (hash >> 58);
+    m->hashes |= bit | ((m->hashes & bit) != 0);
+    m->hashed++;
+    return (!q->is_strict || memchr(key.data, '\0', key.len) == NULL) &&
+           cursor_append(q->keys, &hash, sizeof hash) == MESH_OK;
 }
 
 /* Reads a key and its value. */
 static ON_PATH struct convert_position convert_quick_member(struct convert_quick *q, const struct catalog_type *type,
                                                             struct convert_position p, struct convert_quick_members *m)
 {
-    const struct catalog_part *field = m->next;
+    const struct catalog_part *field = type != NULL ? m->next : NULL;
     const uint8_t *key = p.at;
     size_t len;
-    if (*key != '"')
+    if (type != NULL && (size_t)(field - type->parts) < type->count && convert_quick_take_key(q->end, field, &p)) {
+        len = field->key_len;
+    } else {
+        if (*key != '"')
+            return CONVERT_QUICK_FAILED;
+        p = type != NULL ? convert_quick_label(q, type, p, &field) : convert_quick_string(q, p, &len);
+        if (p.at == NULL)
+            return p;
+        len = type != NULL ? (size_t)(p.at - key) - 2 : len;
+        if (*p.at != ':' && *(p.at = convert_quick_skip_blanks(p.at)) != ':')
+            return CONVERT_QUICK_FAILED;
+        p.at = convert_quick_skip_blanks(p.at + 1);
+    }
+    if (!convert_quick_note_key(q, type, field, (mesh_bytes){p.to - len, len}, m))
         return CONVERT_QUICK_FAILED;
-    p = type != NULL ? convert_quick_label(q, type, p, &field) : convert_quick_string(q, p, &len);
-    if (p.at == NULL)
-        return p;
-    len = type != NULL ? (size_t)(p.at - key) - 2 : len;
-    if ((q->is_strict && memchr(p.to - len, '\0', len) != NULL) || !convert_quick_note_key(q, p.to, len, &m->seen) ||
-        (*p.at != ':' && *(p.at = convert_quick_skip_blanks(p.at)) != ':'))
-        return CONVERT_QUICK_FAILED;
-    p.at = convert_quick_skip_blanks(p.at + 1);
     if (type == NULL)
         return convert_quick_value(q, NULL, p);
+    m->next = field != NULL ? field + 1 : m->next;
     if ((field == NULL || *p.at == 'n') && q->is_document && convert_typed_skips(type, field, *p.at == 'n')) {
         m->dropped++;
         return convert_quick_drop(q, p, 2 + len);
     }
-    if (field == NULL)
-        return CONVERT_QUICK_FAILED;
-    m->next = field + 1;
-    return convert_quick_value(q, field->type, p);
+    return field != NULL ? convert_quick_value(q, field->type, p) : CONVERT_QUICK_FAILED;
 }
 
-static ON_PATH struct convert_position convert_quick_map(struct convert_quick *q, const struct catalog_type *type,
-                                                         struct convert_position p)
+/* Begins an object, whose header convert_quick_end_map writes. */
+static ON_PATH struct convert_position convert_quick_begin_map(struct convert_position p)
+{
+    return (struct convert_position){convert_quick_skip_blanks(p.at + 1), p.to + CONVERT_QUICK_HEADER};
+}
+
+static ON_PATH struct convert_position convert_quick_end_map(struct convert_quick *q, struct convert_position p,
+                                                             size_t header, uint32_t count, uint32_t dropped)
+{
+    uint8_t *to = q->out->data + header;
+    to[0] = TAG_MAP;
+    store_be32(to + 1, count - dropped);
+    return convert_quick_close(q, p, '}', 2 * (size_t)count);
+}
+
+/* Reads the rest of an object from a key on. The first `count` fields of the type have been read. */
+static ON_PATH struct convert_position convert_quick_members(struct convert_quick *q, const struct catalog_type *type,
+                                                             struct convert_position p, size_t header, uint32_t count)
 {
     struct convert_quick_members m = {.next = type != NULL ? type->parts : NULL};
-    const size_t header = (size_t)(p.to - q->out->data);
-    uint32_t count = 0;
-    if (q->depth_left-- == 0)
-        return CONVERT_QUICK_FAILED;
-    p.at = convert_quick_skip_blanks(p.at + 1);
-    p.to += CONVERT_QUICK_HEADER;
-    for (bool has_more = *p.at != '}'; has_more; count++) {
+    for (uint32_t i = 0; i < count; i++, m.next++)
+        m.fields |= UINT64_C(1) << i;
+    for (bool has_more = true; has_more; count++) {
         if ((p = convert_quick_reserve(q, p)).at == NULL || (p = convert_quick_member(q, type, p, &m)).at == NULL ||
             p.at == q->end)
             return CONVERT_QUICK_FAILED;
         has_more = *p.at == ',' || *(p.at = convert_quick_skip_blanks(p.at)) == ',';
         p.at = has_more ? convert_quick_skip_blanks(p.at + 1) : p.at;
     }
-    if ((m.seen & 1) == 0)
-        q->keys->len -= count * sizeof m.seen;
-    else if (!convert_pop_distinct_hashes(q->keys, count))
+    if ((m.hashes & 1) == 0)
+        q->keys->len -= m.hashed * sizeof m.hashes;
+    else if (!convert_pop_distinct_hashes(q->keys, m.hashed))
         return CONVERT_QUICK_FAILED;
-    q->out->data[header] = TAG_MAP;
-    store_be32(q->out->data + header + 1, count - m.dropped);
-    return convert_quick_close(q, p, '}', 2 * (size_t)count);
+    return convert_quick_end_map(q, p, header, count, m.dropped);
 }
 
-/* Has one copy of the loop for the plain mapping, and one for structs. */
-static struct convert_position convert_quick_object(struct convert_quick *q, const struct catalog_type *type,
-                                                    struct convert_position p)
+static struct convert_position convert_quick_object(struct convert_quick *q, struct convert_position p)
 {
-    return type == NULL ? convert_quick_map(q, NULL, p) : convert_quick_map(q, type, p);
+    const size_t header = (size_t)(p.to - q->out->data);
+    if (q->depth_left-- == 0)
+        return CONVERT_QUICK_FAILED;
+    p = convert_quick_begin_map(p);
+    return *p.at == '}' ? convert_quick_end_map(q, p, header, 0, 0) : convert_quick_members(q, NULL, p, header, 0);
+}
+
+static OFF_PATH struct convert_position convert_quick_unordered(struct convert_quick *q,
+                                                                const struct catalog_type *type,
+                                                                struct convert_position p, size_t header,
+                                                                uint32_t count)
+{
+    PATH_ASSUME(type != NULL);
+    return convert_quick_members(q, type, p, header, count);
+}
+
+/* As long as the members have the order of their fields, no key needs a search, and none can repeat. */
+static PATH_ENTRY struct convert_position convert_quick_struct(struct convert_quick *q, const struct catalog_type *type,
+                                                               struct convert_position p)
+{
+    const size_t header = (size_t)(p.to - q->out->data);
+    uint32_t count = 0;
+    if (q->depth_left-- == 0)
+        return CONVERT_QUICK_FAILED;
+    p = convert_quick_begin_map(p);
+    for (const struct catalog_part *field = type->parts; count < type->count; field++) {
+        struct convert_position value = p;
+        if (!convert_quick_has_room(q, p) || !convert_quick_take_key(q->end, field, &value))
+            break;
+        struct convert_position next = convert_quick_simple(q->end, field->type, value);
+        if (next.at == NULL) {
+            if (*value.at == 'n' && field->type->kind != MESH_SHAPE_OPTIONAL_) /* it may be skipped */
+                break;
+            if ((next = convert_quick_any(q, field->type, value)).at == NULL || next.at == q->end)
+                return CONVERT_QUICK_FAILED;
+        }
+        count++;
+        if (*next.at != ',' && *(next.at = convert_quick_skip_blanks(next.at)) != ',')
+            return convert_quick_end_map(q, next, header, count, 0);
+        p = (struct convert_position){convert_quick_skip_blanks(next.at + 1), next.to};
+    }
+    return count == 0 && *p.at == '}' ? convert_quick_end_map(q, p, header, 0, 0)
+                                      : convert_quick_unordered(q, type, p, header, count);
 }
 
 /* ---- Documents ---- */

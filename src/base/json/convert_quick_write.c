@@ -13,7 +13,7 @@
 #include "base/json/cursor.h"
 #include "base/term/text/number.h"
 
-enum { CONVERT_QUICK_ROOM = NUMBER_FLOAT_MAX + 8 };
+enum { CONVERT_QUICK_ROOM = CHUNK_BYTES + NUMBER_FLOAT_MAX + 12 }; /* a short key, a number and punctuation */
 
 struct convert_quick_writer {
     const uint8_t *end;
@@ -29,9 +29,10 @@ struct convert_place {
     const uint8_t *key;                /* a short atom or a binary; NULL in a list */
 };
 
-static struct convert_position convert_quick_put_container(struct convert_quick_writer *w,
-                                                           const struct convert_place *place,
-                                                           struct convert_position p);
+static struct convert_position convert_quick_put_map(struct convert_quick_writer *w, const struct convert_place *place,
+                                                     struct convert_position p);
+static struct convert_position convert_quick_put_list(struct convert_quick_writer *w, const struct convert_place *place,
+                                                      struct convert_position p);
 
 static const struct catalog_type *convert_quick_type_at(const struct convert_quick_writer *w,
                                                         const struct convert_place *place)
@@ -105,6 +106,19 @@ static ON_PATH bool convert_quick_put_string(struct convert_quick_writer *w, str
     return true;
 }
 
+/* Likewise for a text of up to a chunk, after a header of this size. It needs no room beyond CONVERT_QUICK_ROOM. */
+static ON_PATH bool convert_quick_put_short(const uint8_t *end, size_t header, struct convert_position *p)
+{
+    if (end - p->at < (ptrdiff_t)(header + CHUNK_BYTES))
+        return false;
+    const size_t len = header == 2 ? p->at[1] : load_be32(p->at + 1);
+    if (cursor_copy_chunk(p->to + 1, p->at + header) < len)
+        return false;
+    p->to[0] = p->to[len + 1] = '"';
+    *p = (struct convert_position){p->at + header + len, p->to + len + 2};
+    return true;
+}
+
 static ON_PATH struct convert_position convert_quick_put_integer(const uint8_t *next, uint8_t *to, bool is_negative,
                                                                  uint64_t magnitude)
 {
@@ -122,6 +136,24 @@ static ON_PATH struct convert_position convert_quick_put_word(const uint8_t *ato
     return (struct convert_position){atom + 2 + atom[1], __builtin_mempcpy(to, word, strlen(word))};
 }
 
+/* Writes a small integer or a short string, which need no call. Returns false, having advanced nothing, for others. */
+static ON_PATH bool convert_quick_put_simple(const uint8_t *end, struct convert_position *p)
+{
+    const uint8_t *at = p->at;
+    if (end - at >= 2 && at[0] == TAG_SMALL_INTEGER) {
+        *p = (struct convert_position){at + 2, (uint8_t *)decimal_append((char *)p->to, at[1])};
+        return true;
+    }
+    if (end - at < 5)
+        return false;
+    if (at[0] != TAG_INTEGER)
+        return at[0] == TAG_BINARY && convert_quick_put_short(end, 5, p);
+    const int64_t value = (int32_t)load_be32(at + 1);
+    *p = convert_quick_put_integer(at + 5, p->to, value < 0, (uint64_t)(value < 0 ? -value : value));
+    return true;
+}
+
+/* Writes a value that convert_quick_put_simple has left. */
 static ON_PATH struct convert_position
 convert_quick_put_value(struct convert_quick_writer *w, const struct convert_place *place, struct convert_position p)
 {
@@ -130,17 +162,11 @@ convert_quick_put_value(struct convert_quick_writer *w, const struct convert_pla
     if (left == 0)
         return (struct convert_position){0};
     const uint8_t tag = at[0];
+    if ((tag == TAG_MAP || tag == TAG_LIST) && left >= 5 && load_be32(at + 1) > 0 && w->depth < CONVERT_QUICK_DEPTH)
+        return tag == TAG_MAP ? convert_quick_put_map(w, place, p) : convert_quick_put_list(w, place, p);
     if (tag == TAG_BINARY) {
         if (convert_quick_put_string(w, &p))
             return p;
-    } else if (tag == TAG_SMALL_INTEGER && left >= 2) {
-        return convert_quick_put_integer(at + 2, p.to, false, at[1]);
-    } else if (tag == TAG_INTEGER && left >= 5) {
-        const int64_t value = (int32_t)load_be32(at + 1);
-        return convert_quick_put_integer(at + 5, p.to, value < 0, (uint64_t)(value < 0 ? -value : value));
-    } else if ((tag == TAG_MAP || tag == TAG_LIST) && left >= 5 && load_be32(at + 1) > 0 &&
-               w->depth < CONVERT_QUICK_DEPTH) {
-        return convert_quick_put_container(w, place, p);
     } else if (tag == TAG_NEW_FLOAT && left >= 9 && isfinite(wire_double(at + 1))) {
         return (struct convert_position){at + 9, p.to + number_float_text(wire_double(at + 1), (char *)p.to)};
     } else if (tag == TAG_SMALL_ATOM_UTF8 && left >= 2) {
@@ -161,34 +187,70 @@ convert_quick_put_value(struct convert_quick_writer *w, const struct convert_pla
     return convert_quick_put_other(w, place, p, false);
 }
 
-static struct convert_position convert_quick_put_container(struct convert_quick_writer *w,
-                                                           const struct convert_place *place, struct convert_position p)
+static OFF_PATH struct convert_position
+convert_quick_put_any(struct convert_quick_writer *w, const struct convert_place *place, struct convert_position p)
 {
-    struct convert_place inner = {.outer = place};
-    const bool is_map = *p.at == TAG_MAP;
-    uint32_t count = load_be32(p.at + 1);
+    return convert_quick_put_simple(w->end, &p) ? p : convert_quick_put_value(w, place, p);
+}
+
+/* Writes a pair whose key is not short. `value` is the place of its value. */
+static OFF_PATH struct convert_position
+convert_quick_put_pair(struct convert_quick_writer *w, const struct convert_place *value, struct convert_position p)
+{
+    if (!convert_quick_put_string(w, &p))
+        return convert_quick_put_other(w, value->outer, p, true);
+    *p.to++ = ':';
+    return convert_quick_put_any(w, value, p);
+}
+
+/* Replaces the last comma of a container with its closing bracket. */
+static ON_PATH struct convert_position convert_quick_put_end(struct convert_quick_writer *w, struct convert_position p,
+                                                             uint8_t bracket)
+{
+    w->depth--;
+    p.to[-1] = bracket;
+    p.to = convert_quick_make_room(w, p.to, 0);
+    return p.to != NULL ? p : (struct convert_position){0};
+}
+
+static PATH_ENTRY struct convert_position
+convert_quick_put_map(struct convert_quick_writer *w, const struct convert_place *place, struct convert_position p)
+{
+    struct convert_place value = {.outer = place};
+    uint32_t left = load_be32(p.at + 1);
     p.at += 5;
-    *p.to++ = is_map ? '{' : '[';
-    for (w->depth++; count > 0; count--) {
+    *p.to++ = '{';
+    for (w->depth++; left > 0; left--) {
         if (p.at == w->end || (p.to = convert_quick_make_room(w, p.to, 0)) == NULL)
             return (struct convert_position){0};
-        inner.key = is_map ? p.at : NULL;
-        if (is_map && !convert_quick_put_string(w, &p)) {
-            p = convert_quick_put_other(w, place, p, true);
-        } else {
-            *p.to = ':';
-            p.to += is_map;
-            p = convert_quick_put_value(w, &inner, p);
-        }
-        if (p.at == NULL)
+        value.key = p.at;
+        if (*p.at == TAG_SMALL_ATOM_UTF8 ? convert_quick_put_short(w->end, 2, &p)
+                                         : *p.at == TAG_BINARY && convert_quick_put_short(w->end, 5, &p)) {
+            *p.to++ = ':';
+            if (!convert_quick_put_simple(w->end, &p) && (p = convert_quick_put_value(w, &value, p)).at == NULL)
+                return p;
+        } else if ((p = convert_quick_put_pair(w, &value, p)).at == NULL) {
             return p;
+        }
         *p.to++ = ',';
     }
-    w->depth--;
-    p.to[-1] = is_map ? '}' : ']';
-    if ((!is_map && (p.at == w->end || *p.at++ != TAG_NIL)) || (p.to = convert_quick_make_room(w, p.to, 0)) == NULL)
-        return (struct convert_position){0};
-    return p;
+    return convert_quick_put_end(w, p, '}');
+}
+
+static struct convert_position convert_quick_put_list(struct convert_quick_writer *w, const struct convert_place *place,
+                                                      struct convert_position p)
+{
+    const struct convert_place element = {.outer = place};
+    uint32_t left = load_be32(p.at + 1);
+    p.at += 5;
+    *p.to++ = '[';
+    for (w->depth++; left > 0; left--) {
+        if ((p.to = convert_quick_make_room(w, p.to, 0)) == NULL ||
+            (!convert_quick_put_simple(w->end, &p) && (p = convert_quick_put_value(w, &element, p)).at == NULL))
+            return (struct convert_position){0};
+        *p.to++ = ',';
+    }
+    return p.at != w->end && *p.at++ == TAG_NIL ? convert_quick_put_end(w, p, ']') : (struct convert_position){0};
 }
 
 bool convert_quick_write(const struct catalog_type *type, mesh_term term, mesh_buf *out)
@@ -199,7 +261,7 @@ bool convert_quick_write(const struct catalog_type *type, mesh_term term, mesh_b
     struct convert_quick_writer w = {
         .end = term.data + term.len, .full = out->data + out->cap - CONVERT_QUICK_ROOM, .out = out, .type = type};
     const struct convert_position p =
-        convert_quick_put_value(&w, NULL, (struct convert_position){term.data, out->data + begin});
+        convert_quick_put_any(&w, NULL, (struct convert_position){term.data, out->data + begin});
     out->len = p.at != NULL ? (size_t)(p.to - out->data) : begin;
     return p.at != NULL;
 }

@@ -3,12 +3,9 @@
 #ifndef BASE_JSON_CURSOR_H
 #define BASE_JSON_CURSOR_H
 
-#ifdef __SSE2__
-#include <emmintrin.h>
-#endif
-
 #include <mesh/term.h>
 
+#include "base/term/text/chunk.h"
 #include "base/term/wire.h"
 #include "base/util/bytes.h"
 
@@ -143,38 +140,30 @@ static ON_PATH uint64_t cursor_hash_key(const uint8_t *key, size_t len)
     return (hash ^ load_le_part(key, len)) * factor | 1;
 }
 
-/* ---- The text of strings, which is tested in blocks ---- */
+/* ---- The text of strings, which is tested in chunks ---- */
 
-enum { CURSOR_BLOCK_BYTES = 16 };
-typedef int8_t cursor_block __attribute__((vector_size(CURSOR_BLOCK_BYTES)));
-typedef uint8_t cursor_unsigned_block __attribute__((vector_size(CURSOR_BLOCK_BYTES)));
-
-/* Returns the index of the first byte that a comparison of blocks has set, or CURSOR_BLOCK_BYTES. */
-static ON_PATH size_t cursor_first_set(cursor_block flags)
+/* Returns the length of the ASCII text before a chunk's first quote, backslash or control character. */
+static ON_PATH size_t cursor_plain_len(text_chunk chunk)
 {
-#ifdef __SSE2__
-    return (unsigned)__builtin_ctz((unsigned)_mm_movemask_epi8((__m128i)flags) | 1u << CURSOR_BLOCK_BYTES);
-#else
-    uint64_t halves[2];
-    __builtin_memcpy(halves, &flags, sizeof flags);
-    return halves[0] != 0   ? (size_t)__builtin_ctzll(halves[0]) / 8
-           : halves[1] != 0 ? 8 + (size_t)__builtin_ctzll(halves[1]) / 8
-                            : CURSOR_BLOCK_BYTES;
-#endif
+    /* Flipping this bit moves the quote next to the control characters. Bytes beyond ASCII are negative. */
+    return chunk_first_clear((text_chunk)(((chunk ^ 2) > ' ') & ~(chunk == '\\')));
+}
+
+static ON_PATH size_t cursor_copy_chunk(uint8_t *to, const uint8_t *from)
+{
+    return cursor_plain_len(chunk_copy(to, from));
 }
 
 /* Copies ASCII text up to its first quote, backslash or control character, and returns its length. It stops once that
- * is at least `len`. It may read all `readable` bytes, and overwrite CURSOR_BLOCK_BYTES more than it returns. */
+ * is at least `len`. It may read all `readable` bytes, and overwrite CHUNK_BYTES more than it returns. */
 static ON_PATH size_t cursor_copy_ascii(uint8_t *to, const uint8_t *from, size_t len, size_t readable)
 {
     size_t n = 0;
-    for (cursor_block block; readable - n >= sizeof block;) {
-        __builtin_memcpy(&block, from + n, sizeof block);
-        __builtin_memcpy(to + n, &block, sizeof block);
-        const size_t plain = cursor_first_set((cursor_block)((block < ' ') | (block == '"') | (block == '\\')));
-        if (plain < sizeof block)
+    while (readable - n >= CHUNK_BYTES) {
+        const size_t plain = cursor_copy_chunk(to + n, from + n);
+        if (plain < CHUNK_BYTES)
             return n + plain;
-        if ((n += sizeof block) >= len)
+        if ((n += CHUNK_BYTES) >= len)
             return n;
     }
     for (; n < len && (int8_t)from[n] >= ' ' && from[n] != '"' && from[n] != '\\'; n++)
@@ -187,15 +176,15 @@ static ON_PATH size_t cursor_copy_ascii(uint8_t *to, const uint8_t *from, size_t
 static ON_PATH size_t cursor_unescaped_len(const uint8_t *at, size_t len, bool *is_ascii)
 {
     const uint64_t ones = UINT64_MAX / 255, high_bits = ones * 0x80;
-    cursor_block block, skipped = {0};
+    text_chunk chunk, skipped = {0};
     size_t n = 0;
-    for (; len - n >= sizeof block; n += sizeof block, skipped |= block) {
-        __builtin_memcpy(&block, at + n, sizeof block);
-        if (cursor_first_set((cursor_block)((cursor_unsigned_block)block < ' ') |
-                             (cursor_block)((block == '"') | (block == '\\'))) < sizeof block)
+    for (; len - n >= sizeof chunk; n += sizeof chunk, skipped |= chunk) {
+        __builtin_memcpy(&chunk, at + n, sizeof chunk);
+        if (chunk_first_set((text_chunk)((text_unsigned_chunk)chunk < ' ') |
+                            (text_chunk)((chunk == '"') | (chunk == '\\'))) < sizeof chunk)
             break;
     }
-    for (uint64_t before = cursor_first_set((cursor_block)(skipped < 0)) < sizeof block ? high_bits : 0;; n += 8) {
+    for (uint64_t before = chunk_first_set((text_chunk)(skipped < 0)) < sizeof chunk ? high_bits : 0;; n += 8) {
         const uint64_t word = len - n >= 8 ? load_le64(at + n) : load_le_part(at + n, len - n); /* zero-padded */
         const uint64_t borrows = (word - ones * ' ') | ((word ^ ones * '"') - ones) | ((word ^ ones * '\\') - ones);
         const uint64_t stops = borrows & ~word & high_bits;

@@ -171,8 +171,9 @@ static bool schema_decode_type(struct schema_part *part, mesh_term term, struct 
     while (items_next(&at, &item)) {
         if (mesh_match(item, "[~b, ~u, ~b | _]", &name, &index, &declared) != MESH_OK || index >= part->count)
             return false;
-        type->parts[type->count++] = (struct catalog_part){schema_keep_text(part, name), &part->types[index].type,
-                                                           schema_keep_text(part, declared), 0};
+        type->parts[type->count++] = (struct catalog_part){.label = schema_keep_text(part, name),
+                                                           .type = &part->types[index].type,
+                                                           .declared = schema_keep_text(part, declared)};
     }
     return items_ended(at);
 }

@@ -45,8 +45,7 @@ static void type_graph_part(struct type_graph *g, const char *label, enum type_g
     }
     if (to->type.count == to->capacity)
         ARRAY_MUST_GROW(to->type.parts, to->capacity, 4);
-    to->type.parts[to->type.count++] =
-        (struct catalog_part){.label = label, .type = &n->type, .declared = "", .label_len = mesh_str(label).len};
+    to->type.parts[to->type.count++] = (struct catalog_part){.label = label, .type = &n->type, .declared = ""};
 }
 
 /* Records the source name of the part that was added last. */

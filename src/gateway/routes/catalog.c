@@ -117,8 +117,8 @@ static bool catalog_read_type(struct catalog *c, const struct catalog_module *m,
             index >= m->type_count || (t->parts[i].label = catalog_text(c, text)) == NULL)
             return false;
         t->parts[i].type = &m->types[index];
-        t->parts[i].label_len = strlen(t->parts[i].label);
     }
+    catalog_find_keys(t);
     return catalog_has_its_parts(t);
 }
 

@@ -10,7 +10,7 @@
 
 #define PART(text, of)                                                                                                 \
     {                                                                                                                  \
-        .label = (text), .type = &(of), .declared = "", .label_len = sizeof(text) - 1                                  \
+        .label = (text), .type = &(of), .declared = ""                                                                 \
     }
 #define PARTS(...)                                                                                                     \
     .parts = (struct catalog_part[]){__VA_ARGS__},                                                                     \
@@ -29,17 +29,22 @@ static struct catalog_type pair = {.kind = MESH_SHAPE_TUPLE_, PARTS(PART("", sma
 static struct catalog_type delays = {.kind = MESH_SHAPE_MAP_, PARTS(PART("", text), PART("", delay))};
 static struct catalog_type reals = {.kind = MESH_SHAPE_LIST_, .max = 3, PARTS(PART("", real))};
 static struct catalog_type item, items = {.kind = MESH_SHAPE_LIST_, PARTS(PART("", item))};
-static struct catalog_type item = {.kind = MESH_SHAPE_STRUCT_,
-                                   PARTS(PART("a", small), PART("added", wide), PART("price", real), PART("gift", flag),
-                                         PART("name", text), PART("a_label_of_more_than_one_block", code),
-                                         PART("color", color), PART("delay", delay), PART("maybe", maybe),
-                                         PART("pair", pair), PART("delays", delays), PART("reals", reals),
-                                         PART("any", any), PART("items", items))};
+static struct catalog_type item = {
+    .kind = MESH_SHAPE_STRUCT_,
+    PARTS(PART("a", small), PART("added", wide), PART("price", real), PART("gift", flag), PART("name", text),
+          PART("a_label_of_more_than_one_block", code), PART("color", color), PART("delay", delay),
+          PART("maybe", maybe), PART("pair", pair), PART("delays", delays), PART("reals", reals), PART("any", any),
+          PART("items", items), PART("thirteen_long", small), PART("fourteen__long", small))};
 static struct catalog_type methods[] = {
     {.kind = MESH_SHAPE_METHOD_, PARTS(PART("", none), PART("", item))},
     {.kind = MESH_SHAPE_METHOD_, PARTS(PART("", none), PART("", items))},
     {.kind = MESH_SHAPE_METHOD_, PARTS(PART("", none), PART("", any))},
     {.kind = MESH_SHAPE_METHOD_, PARTS(PART("", none), PART("", text), PART("", item), PART("", maybe))}};
+
+__attribute__((constructor)) static void find_keys(void)
+{
+    catalog_find_keys(&item);
+}
 
 /* ---- Texts, which mostly fit a type ---- */
 
@@ -113,7 +118,8 @@ static void put_object(struct maker *m, const struct catalog_type *type)
 {
     const bool is_struct = type->kind == MESH_SHAPE_STRUCT_;
     const size_t count = m->depth > 3 ? 0 : random_below(&m->seed, is_struct ? type->count : 4);
-    const size_t first = random_below(&m->seed, item.count), stride = random_below(&m->seed, 2) == 0 ? 1 : 3;
+    const size_t first = random_below(&m->seed, 2) == 0 ? 0 : random_below(&m->seed, item.count);
+    const size_t stride = random_below(&m->seed, 2) == 0 ? 1 : 3;
     put_token(m, "{");
     for (size_t i = 0; i < count; i++) {
         const struct catalog_part *field = &item.parts[(first + (is_odd(m) ? 0 : i * stride)) % item.count];
@@ -224,6 +230,29 @@ TEST(the_fast_conversions_agree_with_the_general_ones)
     }
     assert_true(taken.plain > seeds / 2 && taken.typed > seeds / 3 && taken.documents > seeds / 3 &&
                 taken.written > seeds);
+}
+
+TEST(a_repeated_key_is_refused_wherever_it_stands)
+{
+    static const char *const texts[] = {"{\"a\":1,\"a\":1,\"name\":\"a padding of some length\"}",
+                                        "{\"added\":1,\"a\":1,\"added\":2,\"name\":\"a padding of some length\"}",
+                                        "{\"a\":null,\"a\":1,\"name\":\"a padding of some length\"}"};
+    struct catalog_type twice = {.kind = MESH_SHAPE_STRUCT_,
+                                 PARTS(PART("a", small), PART("a", small), PART("added", wide), PART("name", text))};
+    LOCAL_BUF(term);
+    catalog_find_keys(&twice);
+    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
+        assert_false(convert_quick_document(&item, mesh_str(texts[i]), &term));
+        assert_false(convert_quick_document(&twice, mesh_str(texts[i]), &term));
+    }
+}
+
+TEST(a_label_that_needs_an_escape_matches_no_raw_text)
+{
+    struct catalog_type quoted = {.kind = MESH_SHAPE_STRUCT_, PARTS(PART("a\"b", text))};
+    LOCAL_BUF(term);
+    catalog_find_keys(&quoted);
+    assert_false(convert_quick_document(&quoted, mesh_str("{\"a\"b\":\"a padding of some length\"}"), &term));
 }
 
 TEST(terms_without_a_form_in_json_are_written_as_by_the_general_writer)

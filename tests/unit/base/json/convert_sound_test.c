@@ -9,13 +9,15 @@
 
 static struct catalog_type integer = {.kind = MESH_SHAPE_INTEGER_, .min = INT64_MIN, .max = INT64_MAX};
 static struct catalog_type any = {.kind = MESH_SHAPE_ANY_}, node;
-static struct catalog_part map_parts[] = {{"", &integer, "", 0}, {"", &integer, "", 0}};
+static struct catalog_part map_parts[] = {{.label = "", .type = &integer}, {.label = "", .type = &integer}};
 static struct catalog_type map = {.kind = MESH_SHAPE_MAP_, .count = 2, .parts = map_parts};
 static struct catalog_type list = {.kind = MESH_SHAPE_LIST_, .count = 1, .parts = map_parts};
-static struct catalog_part node_parts[] = {
-    {"next", &node, "", 0}, {"map", &map, "", 0}, {"any", &any, "", 0}, {"list", &list, "", 0}};
+static struct catalog_part node_parts[] = {{.label = "next", .type = &node},
+                                           {.label = "map", .type = &map},
+                                           {.label = "any", .type = &any},
+                                           {.label = "list", .type = &list}};
 static struct catalog_type node = {.kind = MESH_SHAPE_STRUCT_, .count = 4, .parts = node_parts};
-static struct catalog_part method_parts[] = {{"", &node, "", 0}, {"", &node, "", 0}};
+static struct catalog_part method_parts[] = {{.label = "", .type = &node}, {.label = "", .type = &node}};
 static struct catalog_type method = {.kind = MESH_SHAPE_METHOD_, .count = 2, .parts = method_parts};
 
 enum verdict { SOUND, VALID, INVALID };
@@ -41,7 +43,8 @@ static int read_typed(mesh_bytes json, mesh_buf *message, mesh_reason *reason)
     LOCAL_BUF(body);
     int rc = convert_read_plain(json, &body, reason);
     rc = rc ? rc
-            : convert_typed_message(&(struct catalog_part){"m", &method, "", 0}, mesh_buf_term(&body), message, reason);
+            : convert_typed_message(&(struct catalog_part){.label = "m", .type = &method}, mesh_buf_term(&body),
+                                    message, reason);
     return rc ? rc : annotation_set(message);
 }
 
