@@ -8,3 +8,4 @@ mesh_helper_sources(
     convert_typed_read.c
     convert_write.c
     print.c)
+mesh_sources(convert_struct.c)

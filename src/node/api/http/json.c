@@ -1,5 +1,6 @@
-/* The functions of mesh/json.h, which run on any thread. A document passes through a term in both directions: the
- * mapping of typed routes converts between JSON and that term, and a field table or a codec does the rest.
+/* The functions of mesh/json.h, which run on any thread. A document passes through a term: the mapping of typed routes
+ * converts between JSON and that term, and a field table or a codec does the rest. Only a usual C struct is written
+ * directly.
  *
  * The types of a C++ shape are cached in its plugin's own memory, so no reload can leave a stale entry. Those of a
  * constant field table are cached with its plan, and those of any other table are derived for each call. */
@@ -12,6 +13,7 @@
 #include "actor/runtime/hazards/diagnosis.h"
 #include "base/json/convert.h"
 #include "base/json/convert_quick.h"
+#include "base/json/convert_struct.h"
 #include "base/json/convert_typed_read.h"
 #include "base/schema/type_graph.h"
 #include "base/term/fields/plan.h"
@@ -69,13 +71,15 @@ static int api_json_type_of(mesh_json_site *memory, const void *source, struct t
     type_graph_init_schema(graph, memory != NULL ? TYPE_GRAPH_SHAPE : TYPE_GRAPH_TABLE, source);
     if (graph->problem != NULL)
         return reason_set(why, MESH_EINVAL, "the type cannot be described: %s", graph->problem);
+    for (struct type_graph_node *n = &graph->root; n != NULL; n = n->next)
+        catalog_find_keys(&n->type);
     size_t types;
     const size_t size = api_json_measure(graph, &types);
-    if (site == NULL && plan != NULL && plan->is_constant && size <= sizeof *memory) {
+    if (site == NULL && plan != NULL && plan->is_constant) {
         site = fields_plan_allocate(size);
         atomic_store_explicit(&plan->json_types, site, memory_order_release); /* pairs with the load above */
     }
-    if (site != NULL && size <= sizeof *memory &&
+    if (site != NULL && (plan != NULL || size <= sizeof *memory) &&
         atomic_compare_exchange_strong(&site->state, &(uint64_t){API_JSON_EMPTY}, API_JSON_CLAIMED))
         api_json_cache(site, graph, types);
     *type = &graph->root.type;
@@ -184,6 +188,11 @@ int mesh_cpp_to_json(mesh_json_site *site, const mesh_shape *shape, mesh_term te
 
 int mesh_to_json(mesh_buf *buf, mesh_arg value, unsigned flags, mesh_reason *why)
 {
+    struct fields_fault fault;
+    const bool is_usual = buf != NULL && flags == 0 && fields_check_argument(&value, false, &fault) == MESH_OK;
+    const struct fields_plan *plan = is_usual ? fields_plan_of(value.as.object.fields) : NULL;
+    if (plan != NULL && convert_struct_write(plan, value.as.object.data, buf))
+        return MESH_OK;
     LOCAL_BUF(map);
     const int rc = mesh_struct_build(&map, value, why);
     const mesh_field *fields = flags != 0 ? value.as.object.fields : NULL; /* only a flag needs the types */

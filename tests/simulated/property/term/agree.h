@@ -7,6 +7,8 @@
 #include <string.h>
 
 #include "base/containers/arena.h"
+#include "base/json/convert.h"
+#include "base/json/convert_struct.h"
 #include "base/term/fields/plan.h"
 #include "base/term/local_buf.h"
 #include "base/term/quick.h"
@@ -18,6 +20,17 @@ static inline bool agree_on_error(const int error[2], const struct fields_fault 
                                                             strcmp(fault[0].text, fault[1].text) == 0));
 }
 
+/* Whether a struct is written as JSON directly exactly if it has a sound plan and a term, and with that term's text. */
+static inline bool agree_on_text(const struct fields_plan *plan, const void *object, int error, const mesh_buf *term)
+{
+    LOCAL_BUF(direct);
+    LOCAL_BUF(general);
+    if (!convert_struct_write(plan, object, &direct))
+        return error != MESH_OK || !plan->is_sound;
+    return error == MESH_OK && convert_write_plain(mesh_buf_term(term), &general) == MESH_OK &&
+           bytes_equal(mesh_buf_bytes(&direct), mesh_buf_bytes(&general)) && direct.data[direct.len] == '\0';
+}
+
 /* Whether the first struct, written by its plan, gives the same as the second, written without. */
 static inline bool agree_on_writing(const mesh_field *fields, const void *first, const void *second)
 {
@@ -27,7 +40,7 @@ static inline bool agree_on_writing(const mesh_field *fields, const void *first,
     LOCAL_BUF(general);
     const int error[2] = {fields_write_by(plan, fields, first, (mesh_term){0}, &planned, &fault[0]),
                           fields_write_by(NULL, fields, second, (mesh_term){0}, &general, &fault[1])};
-    if (plan == NULL || !agree_on_error(error, fault))
+    if (plan == NULL || !agree_on_error(error, fault) || !agree_on_text(plan, first, error[1], &general))
         return false;
     return error[0] != MESH_OK || (bytes_equal(mesh_buf_bytes(&planned), mesh_buf_bytes(&general)) &&
                                    (!fields_plan_is_sound(plan, planned.len) ||

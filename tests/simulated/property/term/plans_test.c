@@ -102,8 +102,9 @@ static void put_string(struct maker *m, size_t size)
 {
     char text[100];
     const size_t len = random_below(&m->seed, is_odd(m) ? size + 2 : size);
+    const size_t kind = random_below(&m->seed, 4);
     for (size_t i = 0; i < len; i++)
-        text[i] = (char)(1 + random_below(&m->seed, 255));
+        text[i] = (char)(kind == 0 || is_odd(m) ? 1 + random_below(&m->seed, 255) : 'a' + random_below(&m->seed, 26));
     if (len > 0 && is_odd(m))
         text[random_below(&m->seed, len)] = '\0';
     assert_int_equal(mesh_put_binary(&m->out, (mesh_bytes){text, len}), MESH_OK);
@@ -223,6 +224,14 @@ TEST(a_plan_reads_and_writes_what_the_general_code_does)
         mesh_buf_fini(&m.out);
     }
     assert_in_range(accepted, seeds / 4, seeds - seeds / 8);
+}
+
+TEST(an_enum_has_the_json_of_its_atom)
+{
+    static const char *const names[] = {"nil", "true", "false", "ok", "", "grün", "a \"b\"", "\xff", NULL};
+    static const mesh_field rows[] = {MESH_ENUM(struct line, qty, names), {0}};
+    for (struct line line = {0}; line.qty <= (int)(sizeof names / sizeof *names); line.qty++)
+        assert_true(agree_on_writing(rows, &line, &line));
 }
 
 TEST(a_struct_without_a_term_has_the_same_error)
