@@ -286,13 +286,10 @@ static void remote_on_unlink_ack(struct remote *f, mesh_bytes peer, const struct
 
 /* ---- messages and exit signals; without the lock ---- */
 
-/* Asks the peer to slow down, if it is a member and the receiver of c is crowded. */
-static void remote_check_crowd(struct remote *f, mesh_bytes peer, uint64_t number, const struct control *c)
+/* Asks the peer to slow down, if it is a member and the receiver is crowded. name: as for routing.check_crowd. */
+static void remote_check_crowd(struct remote *f, mesh_bytes peer, uint64_t number, mesh_bytes name)
 {
     const struct routing_hooks *routing = &f->runtime->routing;
-    mesh_bytes name = {NULL, 0};
-    if (c->kind == CONTROL_SEND_NAME)
-        (void)mesh_match(c->to, "~a", &name);
     if (routing->check_crowd != NULL)
         routing->check_crowd(routing->context, peer, number, name);
 }
@@ -306,8 +303,11 @@ static bool remote_on_message(struct remote *f, struct worker *w, mesh_bytes pee
     }
     const uint32_t crowdings = backlog_count_crowdings(&f->runtime->backlog);
     const bool exists = number != 0 && remote_serve_process(f, w, number, c->message, c->trace);
-    if (exists && backlog_count_crowdings(&f->runtime->backlog) != crowdings)
-        remote_check_crowd(f, peer, number, c);
+    if (exists && backlog_count_crowdings(&f->runtime->backlog) != crowdings) {
+        mesh_bytes name = {NULL, 0};
+        (void)mesh_match(c->to, "~a", &name); /* a pid does not match */
+        remote_check_crowd(f, peer, number, name);
+    }
     if (!exists && remote_is_one_way(c))
         remote_discard(f->runtime, c->message, DISCARD_NO_PROCESS);
     return exists;
@@ -367,13 +367,24 @@ static bool remote_is_foreign_call(mesh_bytes peer, const struct control *c)
            !bytes_equal(service_node(call.from), peer);
 }
 
+/* Whether `access` bars a peer from a process. may_reach_endpoint: the signal is one that a gateway's endpoint must
+ * get from the processes that it has joined. */
+static bool remote_denies_process(struct remote *f, struct access *access, mesh_bytes peer, uint64_t number,
+                                  bool may_reach_endpoint)
+{
+    struct process_info info;
+    if (number == 0 || !route_inspect(f->runtime, number, &info, NULL))
+        return false;
+    return !(may_reach_endpoint && clients_is_endpoint(info.class)) &&
+           !access_admits(access, peer, info.class->capability->name, ACCESS_MESSAGE);
+}
+
 /* Whether a restricted peer may not send a signal. A process whose capability it may not call appears not to exist. */
 static bool remote_is_denied(struct remote *f, mesh_bytes peer, const struct control *c)
 {
     const bool is_signal = c->kind == CONTROL_SEND || c->kind == CONTROL_SEND_NAME || c->kind == CONTROL_EXIT2 ||
                            c->kind == CONTROL_MONITOR || c->kind == CONTROL_LINK;
     struct access *access = is_signal && f->ops.access_of != NULL ? f->ops.access_of(f->context, peer) : NULL;
-    struct process_info info;
     if (access == NULL)
         return false;
     if (remote_is_foreign_call(peer, c)) {
@@ -383,11 +394,28 @@ static bool remote_is_denied(struct remote *f, mesh_bytes peer, const struct con
     uint64_t number = c->kind != CONTROL_SEND_NAME ? remote_local_number(f, c->to) : 0;
     if (number == 0)
         number = remote_named_number(f, c->to);
-    if (number == 0 || !route_inspect(f->runtime, number, &info, NULL))
-        return false;
-    if (clients_is_endpoint(info.class) && (c->kind == CONTROL_SEND || c->kind == CONTROL_MONITOR))
-        return false; /* a gateway's endpoint must get the replies of the processes that it has joined */
-    return !access_admits(access, peer, info.class->capability->name, ACCESS_MESSAGE);
+    return remote_denies_process(f, access, peer, number, c->kind == CONTROL_SEND || c->kind == CONTROL_MONITOR);
+}
+
+void remote_deliver_typed(struct remote *f, struct worker *w, mesh_bytes peer, const struct typed_signal *typed)
+{
+    struct runtime *rt = f->runtime;
+    const enum discard_kind kind = typed->is_cast ? DISCARD_CAST : DISCARD_INFO;
+    const uint64_t number = typed->name.len > 0 ? registered_find(rt, typed->name) : typed->number;
+    const bool may_exist = number != 0 && !pids_is_remote(number);
+    struct access *access = may_exist && f->ops.access_of != NULL ? f->ops.access_of(f->context, peer) : NULL;
+    if (access != NULL && remote_denies_process(f, access, peer, number, typed->name.len == 0)) {
+        remote_count_discard(rt, kind, DISCARD_REFUSED);
+        return;
+    }
+    const uint32_t crowdings = backlog_count_crowdings(&rt->backlog);
+    const struct signal signal = {
+        .kind = typed->is_cast ? MESSAGE_CAST : MESSAGE_INFO, .is_accepted = true, .term = typed->values};
+    const int rc = may_exist ? signal_push(rt, w, number, &signal) : MESH_ENOPROCESS;
+    if (rc != MESH_OK)
+        remote_count_discard(rt, kind, rc == MESH_ENOPROCESS ? DISCARD_NO_PROCESS : discard_cause_of(rc));
+    if (rc != MESH_ENOPROCESS && backlog_count_crowdings(&rt->backlog) != crowdings)
+        remote_check_crowd(f, peer, number, typed->name.len > 0 ? typed->name : (mesh_bytes){0});
 }
 
 bool remote_deliver(struct remote *f, struct worker *w, mesh_bytes peer, const struct control *message)

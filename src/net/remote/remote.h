@@ -26,6 +26,14 @@
 #include "net/distribution/codec/control.h"
 #include "net/otp/access.h"
 
+/* A cast or an info that crosses a link between C nodes as a frame (base/term/frame/frame.h), and not as its term. */
+struct typed_signal {
+    bool is_cast;
+    uint64_t number; /* of the receiver, or 0 if it is addressed by `name` */
+    mesh_bytes name; /* a registered name of 1 to 255 bytes; empty if there is a number */
+    mesh_term values;
+};
+
 /* Transport callbacks. They run on any thread, possibly under remote->lock, so they must not block, call this module,
  * or take a lock that their owner holds while calling this module. */
 struct remote_ops {
@@ -33,6 +41,10 @@ struct remote_ops {
      * only during the call. It ignores the link's limits, and ends the link if out of memory. Returns MESH_ENOPROCESS
      * if there is no link, or if remote_peer_down for the previous link has not returned yet. */
     int (*send)(void *context, mesh_bytes peer, const struct control *message, uint64_t sender);
+    /* Like `send`, but never called under the lock. Returns false, without effect, if the term must be sent instead, as
+     * when the signal has a number, and `creation` is not that of the peer. May be NULL. */
+    bool (*send_typed)(void *context, mesh_bytes peer, uint32_t creation, const struct typed_signal *signal,
+                       uint64_t sender);
     /* Whether the link to a peer has room for a message of this size and rank. A NULL callback admits everything. */
     bool (*admit)(void *context, mesh_bytes peer, size_t bytes, enum send_rank rank);
     /* Requests a connection. remote_peer_up follows, or remote_peer_down on failure. */
@@ -87,6 +99,9 @@ void remote_discard(struct runtime *rt, mesh_term message, enum discard_cause ca
 /* Delivers a control message from a connected peer (`deliver` of struct system_config). Returns false if the target
  * does not exist. The caller acknowledges unlinks. A link or monitor over the limit fires with :system_limit. */
 bool remote_deliver(struct remote *f, struct worker *w, mesh_bytes peer, const struct control *message);
+
+/* Delivers a signal with valid values, or discards it, as remote_deliver would its term. */
+void remote_deliver_typed(struct remote *f, struct worker *w, mesh_bytes peer, const struct typed_signal *typed);
 
 /* Passes a call or a cast by id to the server `mesh` of a peer, which routes it. On success it owns r->message. Errors:
  * MESH_EBUSY, MESH_ENOMEM, MESH_ESTOPPING, MESH_ENOCLIENTS (a live client's call), MESH_EMOVED (any other message). */

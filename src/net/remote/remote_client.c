@@ -269,6 +269,8 @@ static int remote_hook_call(void *context, struct worker *w, const struct call_s
                             struct message *m, uint64_t *number)
 {
     struct remote *f = context;
+    if (m == NULL && remote_send_typed(f, to, true, from))
+        return MESH_OK;
     LOCAL_BUF(name);
     LOCAL_BUF(term);
     (void)w;

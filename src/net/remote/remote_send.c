@@ -7,7 +7,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "actor/runtime/call/call.h"
 #include "actor/runtime/message/signals.h"
+#include "base/term/frame/frame.h"
 #include "base/term/local_buf.h"
 #include "base/term/nil.h"
 #include "base/util/bytes.h"
@@ -76,13 +78,18 @@ bool remote_is_one_way(const struct control *c)
            !service_is_call(c->message, &call);
 }
 
+void remote_count_discard(struct runtime *rt, enum discard_kind kind, enum discard_cause cause)
+{
+    if (cause == DISCARD_NO_PROCESS) /* BEAM nodes routinely send to names that a node lacks, so that is no `dropped` */
+        discard(rt, NULL, kind, cause);
+    else
+        discard_message(rt, NULL, CLASS_UNLISTED, kind, cause);
+}
+
 void remote_discard(struct runtime *rt, mesh_term message, enum discard_cause cause)
 {
     const bool is_cast = message.data != NULL && mesh_match(message, "{:\"$gen_cast\", _}") == MESH_OK;
-    if (cause == DISCARD_NO_PROCESS) /* BEAM nodes routinely send to names that a node lacks, so that is no `dropped` */
-        discard(rt, NULL, is_cast ? DISCARD_CAST : DISCARD_INFO, cause);
-    else
-        discard_message(rt, NULL, CLASS_UNLISTED, is_cast ? DISCARD_CAST : DISCARD_INFO, cause);
+    remote_count_discard(rt, is_cast ? DISCARD_CAST : DISCARD_INFO, cause);
 }
 
 void remote_empty_queue(struct remote *f, struct remote_peer *peer, bool send)
@@ -191,6 +198,33 @@ int remote_send_or_connect(struct remote *f, mesh_bytes peer, const struct contr
     return rc;
 }
 
+/* Whether only a process can get a signal, and takes its term as it is. The receiving node would read an info as a
+ * request if its name were that of one in OTP. */
+static bool remote_is_plain(const struct typed_signal *signal)
+{
+    if (signal->name.len > 0)
+        return signal->name.len <= UINT8_MAX && !bytes_equal_text(signal->name, "mesh");
+    if ((uint32_t)signal->number < PIDS_RESERVED)
+        return false;
+    const mesh_bytes method = signal->is_cast ? (mesh_bytes){0} : frame_method_name(frame_number(signal->values));
+    return method.len == 0 || (*(const char *)method.data != '$' && !bytes_equal_text(method, "system"));
+}
+
+bool remote_send_typed(struct remote *f, const struct call_server *to, bool is_cast, uint64_t sender)
+{
+    const struct typed_signal signal = {.is_cast = is_cast,
+                                        .number = to->pid != NULL ? to->pid->number : 0,
+                                        .name = to->pid != NULL ? (mesh_bytes){0} : to->name,
+                                        .values = to->message};
+    /* Acquire: as in remote_send_or_connect. */
+    if (!frame_is(signal.values) || to->trace != NULL || f->ops.send_typed == NULL || !remote_is_plain(&signal) ||
+        atomic_load_explicit(&f->waiting, memory_order_acquire) != 0 ||
+        !f->ops.send_typed(f->context, call_server_node(to), to->pid != NULL ? to->pid->creation : 0, &signal, sender))
+        return false;
+    routing_note_sent(&f->runtime->routing);
+    return true;
+}
+
 void remote_send_follow_up(struct remote *f, mesh_bytes peer, const struct control *c, uint64_t sender)
 {
     pthread_mutex_lock(&f->lock);
@@ -207,11 +241,15 @@ static bool remote_hook_admit(void *context, mesh_bytes peer, size_t bytes, enum
 static int remote_hook_send(void *context, const mesh_pid *pid, const struct signal *signal)
 {
     struct remote *f = context;
+    if (signal->kind == MESSAGE_INFO &&
+        remote_send_typed(f, &(struct call_server){.pid = pid, .message = signal->term}, false, signal->from))
+        return MESH_OK;
     struct control c = {.kind = signal->kind == MESSAGE_INFO ? CONTROL_SEND : CONTROL_EXIT2,
                         .is_monitored = signal->is_monitored};
     uint64_t from_number = signal->from;
     LOCAL_BUF(to);
     LOCAL_BUF(from);
+    LOCAL_BUF(term);
     if (from_number == 0 && c.kind == CONTROL_EXIT2)
         from_number = PIDS_ANONYMOUS;
     int rc = mesh_put_pid(&to, pid);
@@ -220,6 +258,7 @@ static int remote_hook_send(void *context, const mesh_pid *pid, const struct sig
     c.to = mesh_buf_term(&to);
     c.from = mesh_buf_term(&from);
     c.message = term_or_nil(signal->term);
+    rc = rc ? rc : frame_to_term(&c.message, &term);
     return rc ? rc : remote_send_or_connect(f, mesh_str(pid->node), &c, signal->from);
 }
 

@@ -139,6 +139,12 @@ static inline mesh_term block_term(const struct block *block)
 
 /* ---- remote_send.c ---- */
 
+/* Sends a cast or an info as a frame, and returns true, if it is one and the link takes it. Call without the lock. */
+bool remote_send_typed(struct remote *f, const struct call_server *to, bool is_cast, uint64_t sender);
+
+/* Counts a peer's message to a pid or a name as discarded. */
+void remote_count_discard(struct runtime *rt, enum discard_kind kind, enum discard_cause cause);
+
 void remote_send_init(struct remote *f);
 
 /* Appends the local pid with this number. It needs no lock. */

@@ -15,6 +15,7 @@
 #include "base/util/hot_path.h"
 #include "base/util/os/os_clock.h"
 #include "net/groups/groups.h"
+#include "net/remote/remote.h"
 #include "node/beam/beam.h"
 #include "node/core/calls/peer_types.h"
 #include "node/core/calls/recalls.h"
@@ -314,7 +315,20 @@ static ON_PATH void link_lend_block(mesh_term *payload, struct block *block)
         payload->owner = block;
 }
 
-/* Handles any message. */
+static PATH_ENTRY OFF_PATH int link_receive_signal(struct node_link *link, struct worker *w, mesh_bytes frame,
+                                                   struct block *block)
+{
+    struct typed_signal signal;
+    struct remote *remote = link->m->node->remote;
+    const int rc = remote != NULL ? compact_read_signal(frame, link->compact_max, &signal) : MESH_EBADTERM;
+    if (rc != MESH_OK)
+        return link_note_error(link, rc);
+    link_lend_block(&signal.values, block);
+    remote_deliver_typed(remote, w, mesh_str(link->self.node), &signal);
+    return MESH_OK;
+}
+
+/* Handles any message but a signal. */
 static OFF_PATH int link_receive(struct node_link *link, struct worker *w, mesh_bytes message, struct block *block)
 {
     struct envelope e;
@@ -375,7 +389,8 @@ static PATH_ENTRY OFF_PATH int link_receive_reply(struct node_link *link, struct
 static ON_PATH int link_dispatch(struct node_link *link, struct worker *w, mesh_bytes message, struct block *block)
 {
     if (!link->compact || !compact_is_frame(message))
-        return link_receive(link, w, message, block);
+        return (link->compact && compact_is_signal(message) ? link_receive_signal : link_receive)(link, w, message,
+                                                                                                  block);
     return (compact_is_reply(message) ? link_receive_reply : link_receive_request)(link, w, message, block);
 }
 

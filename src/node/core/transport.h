@@ -33,12 +33,13 @@ struct send_options {
     bool fence;     /* the message is short, and must arrive after all earlier ones, whatever their `order` */
     bool urgent;    /* the message belongs to the cluster protocol, and may overtake all that are not urgent */
     bool reply;     /* the message answers a call, which fails at the peer if the link ends first */
+    bool is_signal; /* `order` is the transport's own for a sender of control messages (remote_ops.send) */
     /* If not 0, a fence waits only for messages whose `order` (low 32 bits) equals the fence's modulo this number. */
     uint32_t modulus;
     /* If set, the write may be delayed until this worker's next poll, to batch it. Set it only for a call that this
      * worker sends from inside the runtime, and whose caller sends nothing else before the reply. */
     struct worker *batch;
-    mesh_bytes head; /* for a long compact frame: its head, which precedes the message and must be copied */
+    mesh_bytes head; /* for a signal or a long frame: its head, which precedes the message and must be copied */
 };
 
 struct frame_place {
@@ -53,7 +54,7 @@ enum transport_trait { TRANSPORT_PLAIN, TRANSPORT_OLD_COOKIE };
 struct transport_ops {
     /* Sends a term, without its version byte, to the peer's name `mesh`. A large message may be overtaken by those with
      * another `order`. The transport keeps the message by taking a reference to `block`. If that is NULL, the message
-     * is short (ENCODED_INLINE_BYTES) and must be copied. Errors: MESH_EBUSY (backlog full), MESH_ETOOBIG, MESH_ENOMEM,
+     * must be copied. Errors: MESH_EBUSY (backlog full), MESH_ETOOBIG, MESH_ENOMEM,
      * MESH_ENOPROCESS (the link is down, and node_link_down was or will be called). */
     int (*send)(void *peer, mesh_bytes message, struct block *block, struct send_options opts);
     /* A faster `send` for a compact frame of len bytes; `batch` is as in send_options. Allocates nothing. Returns no

@@ -15,6 +15,7 @@
 #include "net/otp/service.h"
 #include "net/remote/remote.h"
 #include "node/assembly/node.h"
+#include "node/core/calls/relay.h"
 #include "node/core/membership.h"
 #include "node/services/rights.h"
 #include "node/storage/find.h"
@@ -279,6 +280,13 @@ static int wires_on_control(void *context, mesh_bytes peer, const struct control
     m.control = mesh_buf_bytes(&control);
     m.housekeeping = sender == PIDS_GROUPS || control_is_relation(message->kind);
     return rc ? rc : wires_send(e, PACKET_CONTROL, m);
+}
+
+static bool wires_on_typed(void *context, mesh_bytes peer, uint32_t creation, const struct typed_signal *signal,
+                           uint64_t sender)
+{
+    const struct wire_end *e = wires_find_end(context, peer);
+    return e != NULL && e->up && e->link != NULL && relay_send_signal(e->link, creation, signal, ~sender);
 }
 
 static bool wires_on_admit(void *context, mesh_bytes peer, size_t bytes, enum send_rank rank)
@@ -567,6 +575,7 @@ static const struct transport_ops wires_transport_ops = {.send = wires_on_send,
                                                          .count_untaken = wires_on_count_untaken,
                                                          .stop = wires_on_stop};
 static const struct remote_ops wires_remote_ops = {.send = wires_on_control,
+                                                   .send_typed = wires_on_typed,
                                                    .admit = wires_on_admit,
                                                    .connect = wires_on_connect,
                                                    .access_of = wires_on_access_of,

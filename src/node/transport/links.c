@@ -380,6 +380,13 @@ void link_disconnect(void *context, mesh_bytes peer)
     net_link_release(link);
 }
 
+static uint64_t link_sender_of(struct send_options opts)
+{
+    if (opts.is_signal)
+        return opts.order;
+    return opts.order != 0 ? SENDER_REQUESTS | opts.order : SENDER_MEMBERSHIP;
+}
+
 /* A reply from before a stop is no loss of that stop if the link fails. It has usually arrived, since TCP delays the
  * acknowledgement, and otherwise its caller gets MESH_ELOST. */
 static int link_transport_send(void *peer, mesh_bytes message, struct block *block, struct send_options opts)
@@ -388,7 +395,7 @@ static int link_transport_send(void *peer, mesh_bytes message, struct block *blo
     const struct outbox_message m = {.control = opts.frame ? opts.head : mesh_buf_bytes(&p->junction->to_mesh),
                                      .message = message,
                                      .block = block,
-                                     .sender = opts.order != 0 ? SENDER_REQUESTS | opts.order : SENDER_MEMBERSHIP,
+                                     .sender = link_sender_of(opts),
                                      .rank = opts.rank,
                                      .fence = opts.fence,
                                      .modulus = opts.modulus,

@@ -48,6 +48,12 @@ bool oversized_handle_envelope(struct junction_peer *p, struct worker *w, mesh_t
 bool oversized_handle_compact(struct junction_peer *p, struct worker *w, mesh_bytes prefix)
 {
     struct envelope e;
+    if (compact_is_signal(prefix)) {
+        const bool is_cast = *(const uint8_t *)prefix.data == COMPACT_SIGNAL_CAST;
+        discard_message(&p->junction->node->runtime, NULL, CLASS_UNLISTED, is_cast ? DISCARD_CAST : DISCARD_INFO,
+                        DISCARD_LIMIT);
+        return true;
+    }
     return compact_read_head(prefix, &e) == MESH_OK && oversized_fail(p, w, &e);
 }
 

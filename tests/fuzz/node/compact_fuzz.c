@@ -8,6 +8,7 @@
 #include "base/term/frame/frame.h"
 #include "base/term/local_buf.h"
 #include "base/util/load.h"
+#include "net/remote/remote.h"
 #include "node/core/wire/compact.h"
 
 enum { NUMBER_AT = 12 };
@@ -33,15 +34,23 @@ static size_t write_again(const struct envelope *e, const uint8_t *frame, uint8_
     return compact_request_bytes(&r);
 }
 
+/* Returns what follows the head of a frame, or nothing. */
+static mesh_term find_values(const uint8_t *data, size_t size)
+{
+    struct envelope e;
+    if (compact_is_signal((mesh_bytes){data, size}) && size > 1 && size > (size_t)COMPACT_SIGNAL_BYTES + data[1])
+        return (mesh_term){data + COMPACT_SIGNAL_BYTES + data[1], size - COMPACT_SIGNAL_BYTES - data[1], NULL};
+    if (compact_read_head((mesh_bytes){data, size}, &e) != MESH_OK)
+        return (mesh_term){0};
+    return e.op == ENVELOPE_REPLY ? e.value : e.payload;
+}
+
 /* Replaces a small number in the head of typed values with that of a type, which the fuzzer could not guess. */
 static void choose_type(uint8_t *data, size_t size)
 {
     static const char *const signatures[] = {"'add'(l)l", "'put'({'sku'b'n'*2d}?)[{'at'(Cf)}]",
                                              "'any'(te('a'-'b')ob[[s]])t"};
-    struct envelope e;
-    if (compact_read_head((mesh_bytes){data, size}, &e) != MESH_OK)
-        return;
-    const mesh_term rest = e.op == ENVELOPE_REPLY ? e.value : e.payload;
+    const mesh_term rest = find_values(data, size);
     if (!frame_is(rest) || frame_number(rest) >= sizeof signatures / sizeof *signatures)
         return;
     const uint32_t number = frame_intern(mesh_str(signatures[frame_number(rest)]));
@@ -71,6 +80,21 @@ static void check_frame(const uint8_t *data, size_t size)
     encoded_fini(&encoded);
 }
 
+static void check_signal(const uint8_t *data, size_t size)
+{
+    LOCAL_BUF(space);
+    uint8_t again[COMPACT_MAX_BYTES];
+    struct typed_signal signal;
+    if (compact_read_signal((mesh_bytes){data, size}, MESH_TERM_MAX_BYTES, &signal) != MESH_OK)
+        return;
+    const size_t head_len = COMPACT_SIGNAL_BYTES + signal.name.len;
+    compact_put_signal(again, &signal);
+    if (head_len + signal.values.len != size || memcmp(again, data, head_len) != 0 || !frame_is(signal.values) ||
+        frame_to_term(&signal.values, &space) != MESH_OK ||
+        mesh_term_check(signal.values.data, signal.values.len, NULL, NULL) != MESH_OK)
+        abort();
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     uint8_t *copy = size > 0 ? malloc(size) : NULL;
@@ -78,6 +102,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         return 0;
     choose_type(memcpy(copy, data, size), size);
     check_frame(copy, size);
+    check_signal(copy, size);
     free(copy);
     return 0;
 }

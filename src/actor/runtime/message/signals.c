@@ -111,11 +111,7 @@ int signal_push_to_pid(struct runtime *rt, struct worker *w, const mesh_pid *pid
 {
     if (!signal_is_remote(rt, pid))
         return signal_push(rt, w, runtime_number(rt, pid), signal);
-    LOCAL_BUF(term);
-    struct signal sent = *signal;
-    if (frame_to_term(&sent.term, &term) != MESH_OK)
-        return MESH_ENOMEM;
-    return rt->remote.send != NULL ? rt->remote.send(rt->remote.context, pid, &sent) : MESH_ENOPROCESS;
+    return rt->remote.send != NULL ? rt->remote.send(rt->remote.context, pid, signal) : MESH_ENOPROCESS;
 }
 
 /* In a durable step, queues the signal until the step is saved, sets *rc and returns true. Otherwise returns false. */

@@ -52,7 +52,7 @@
 
 /* A packet body may be a compact frame (docs/internals/protocol.md), whose first byte is below DIST_COMPACT_END. */
 #define DIST_COMPACT (UINT64_C(1) << 60)
-#define DIST_COMPACT_END 4u
+#define DIST_COMPACT_END 6u
 
 /* Compact frames may have any length, and may carry typed values. It has effect only together with DIST_COMPACT. */
 #define DIST_COMPACT_FULL (UINT64_C(1) << 53)

@@ -29,6 +29,7 @@ struct message;
 struct node_link;
 struct request;
 struct route;
+struct typed_signal;
 struct worker;
 
 /* These return a new reference to the link to the node of an id, or to a named node. They return NULL unless that is
@@ -44,6 +45,9 @@ void relay_cancel(const struct reservation *res);
  * nothing was sent. */
 int relay_send(struct membership *m, struct worker *w, const struct route *r, uint32_t hash,
                struct pending_calls *calls, uint64_t version);
+
+/* Implements remote_ops.send_typed, once the transport has found the link. */
+bool relay_send_signal(struct node_link *to, uint32_t creation, const struct typed_signal *signal, uint64_t sender);
 
 /* Returns q's send priority, which decides whether a full link refuses it. A local cast that has waited is never
  * refused, because its sender has already returned and relay_check_room has admitted it. */

@@ -1,4 +1,4 @@
-/* Sends requests and replies between C nodes as compact frames (wire/compact.h). Any thread.
+/* Sends requests, replies and signals between C nodes as compact frames (wire/compact.h). Any thread.
  *
  * The usual request is numbered, entered in the pending-call table and written into the link's output under one lock,
  * that of its worker's part of the table. The lock keeps the link alive and the call from ending, so the request needs
@@ -7,6 +7,8 @@
  *
  * Typed arguments and results (base/term/frame/frame.h) go as they are, under the peer's number for their type, if that
  * is known (peer_types.h). Otherwise their term goes. */
+#include <assert.h>
+
 #include "actor/runtime/routing/route.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/worker.h"
@@ -14,6 +16,7 @@
 #include "base/util/bytes.h"
 #include "base/util/clock.h"
 #include "base/util/hot_path.h"
+#include "net/remote/remote.h"
 #include "node/core/calls/peer_types.h"
 #include "node/core/calls/relay.h"
 #include "node/core/calls/requests.h"
@@ -258,6 +261,43 @@ ON_PATH bool relay_reply_compact(struct node_link *to, uint64_t number, uint64_t
     }
     compact_put_reply(place.to, number, membership_clock(to->m), pid);
     relay_put_value(place.to + COMPACT_REPLY_BYTES, &value, value.bytes.len);
+    relay_commit(place);
+    return true;
+}
+
+/* ---- Signals ---- */
+
+/* Sends a signal without a reserved place. The transport copies its values. */
+static OFF_PATH bool relay_send_signal_copy(struct node_link *to, const struct typed_signal *signal,
+                                            const struct relay_value *value, uint64_t sender)
+{
+    uint8_t head[COMPACT_SIGNAL_BYTES + UINT8_MAX + FRAME_HEAD_BYTES];
+    const size_t head_len = COMPACT_SIGNAL_BYTES + signal->name.len;
+    const mesh_bytes rest = {signal->values.data + FRAME_HEAD_BYTES, signal->values.len - FRAME_HEAD_BYTES};
+    const struct send_options opts = {sender, SEND_FORCED, .frame = true, .is_signal = true,
+                                      .head = {head, head_len + FRAME_HEAD_BYTES}};
+    compact_put_signal(head, signal);
+    relay_put_value(head + head_len, value, FRAME_HEAD_BYTES);
+    return to->m->transport.ops->send(to->peer, rest, NULL, opts) == MESH_OK;
+}
+
+bool relay_send_signal(struct node_link *to, uint32_t creation, const struct typed_signal *signal, uint64_t sender)
+{
+    assert(frame_is(signal->values) && signal->name.len <= UINT8_MAX);
+    if (!to->full_compact || (signal->number != 0 && creation != to->self.creation))
+        return false;
+    const struct relay_value value = {.typed_head = peer_types_head(to, signal->values),
+                                      .bytes = {signal->values.data, signal->values.len}};
+    if (value.typed_head == 0) {
+        peer_types_ask(to, frame_number(signal->values));
+        return false;
+    }
+    const size_t head_len = COMPACT_SIGNAL_BYTES + signal->name.len;
+    const struct frame_place place = relay_reserve(to, head_len + value.bytes.len, NULL);
+    if (place.to == NULL)
+        return relay_send_signal_copy(to, signal, &value, sender);
+    compact_put_signal(place.to, signal);
+    relay_put_value(place.to + head_len, &value, value.bytes.len);
     relay_commit(place);
     return true;
 }

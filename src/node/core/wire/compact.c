@@ -9,6 +9,7 @@
 #include "base/util/bytes.h"
 #include "base/util/hot_path.h"
 #include "base/util/load.h"
+#include "net/remote/remote.h"
 
 enum {
     COMPACT_REQUEST_BYTES = 28, /* the size of a request's header, which the chain follows */
@@ -16,6 +17,7 @@ enum {
     COMPACT_LINK_BYTES = 16,
 };
 
+_Static_assert(COMPACT_SIGNAL_INFO == (COMPACT_SIGNAL_CAST | 1), "compact_is_signal tests both at once");
 _Static_assert(MESH_NAME_SIZE - 1 <= UINT8_MAX, "the length of a name is one byte");
 
 static ON_PATH uint8_t *compact_put_bytes(uint8_t *to, mesh_bytes bytes)
@@ -201,4 +203,26 @@ ON_PATH uint64_t compact_reply_number(mesh_bytes bytes)
 {
     const uint8_t *p = bytes.data;
     return bytes.len >= COMPACT_REPLY_BYTES && p[0] == COMPACT_REPLY ? load_be64(p + 1) : 0;
+}
+
+ON_PATH void compact_put_signal(uint8_t *to, const struct typed_signal *s)
+{
+    to[0] = s->is_cast ? COMPACT_SIGNAL_CAST : COMPACT_SIGNAL_INFO;
+    to[1] = (uint8_t)s->name.len;
+    store_be64(to + 2, s->number);
+    compact_put_bytes(to + COMPACT_SIGNAL_BYTES, s->name);
+}
+
+int compact_read_signal(mesh_bytes bytes, size_t max_bytes, struct typed_signal *s)
+{
+    mesh_bytes rest = bytes;
+    const uint8_t *head = compact_is_signal(bytes) ? bytes_take(&rest, COMPACT_SIGNAL_BYTES) : NULL;
+    const uint8_t *name = head != NULL ? bytes_take(&rest, head[1]) : NULL;
+    if (name == NULL || (load_be64(head + 2) == 0) == (head[1] == 0) || !frame_is(compact_term_of(rest)))
+        return MESH_EBADTERM;
+    const int rc = compact_check(bytes, (mesh_bytes){0}, compact_term_of(rest), max_bytes);
+    if (rc == MESH_OK)
+        *s = (struct typed_signal){
+            head[0] == COMPACT_SIGNAL_CAST, load_be64(head + 2), {name, head[1]}, compact_term_of(rest)};
+    return rc;
 }

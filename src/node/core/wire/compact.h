@@ -8,6 +8,10 @@
  *    request  u8 1 (call) or 2 (cast), u8 c, u8 m, u8 links, u16 i, u16 a, u32 left, u64 number, u64 clock,
  *             links × (u64 pid, u64 call), c bytes capability, m module, i id, a init_arg, the rest payload
  *    reply    u8 3, u64 number, u64 clock, u64 pid, the rest value
+ *    signal   u8 4 (cast) or 5 (info), u8 n, u64 pid, n bytes name, the rest typed values
+ *
+ * A *signal* goes to a process by the number in its pid, or else by its registered name; the other is 0 or empty. It
+ * stands for a control message, needs full compact frames, and has no envelope.
  *
  * Integers are big-endian, and an empty term is nil. With full compact frames, a payload or a value may be typed
  * (base/term/frame/frame.h). It then bears the receiver's number for its type, and is decoded as it is. All functions
@@ -21,10 +25,18 @@
 
 #include "node/core/wire/envelope.h"
 
-enum compact_kind { COMPACT_CALL = 1, COMPACT_CAST, COMPACT_REPLY };
+struct typed_signal;
 
-enum { COMPACT_MAX_BYTES = ENCODED_INLINE_BYTES, COMPACT_REPLY_BYTES = 25 };
+enum compact_kind { COMPACT_CALL = 1, COMPACT_CAST, COMPACT_REPLY, COMPACT_SIGNAL_CAST, COMPACT_SIGNAL_INFO };
 
+enum { COMPACT_MAX_BYTES = ENCODED_INLINE_BYTES, COMPACT_REPLY_BYTES = 25, COMPACT_SIGNAL_BYTES = 10 };
+
+static inline bool compact_is_signal(mesh_bytes bytes)
+{
+    return bytes.len > 0 && (*(const uint8_t *)bytes.data | 1) == COMPACT_SIGNAL_INFO;
+}
+
+/* Whether bytes are a request or a reply in compact form. */
 static inline bool compact_is_frame(mesh_bytes bytes)
 {
     return bytes.len > 0 && *(const uint8_t *)bytes.data - (unsigned)COMPACT_CALL <= COMPACT_REPLY - COMPACT_CALL;
@@ -63,6 +75,12 @@ int compact_read(mesh_bytes bytes, size_t max_bytes, struct envelope *e);
 
 /* Decodes the head, after which `bytes` may end anywhere. The terms in *e are not validated. MESH_EBADTERM. */
 int compact_read_head(mesh_bytes bytes, struct envelope *e);
+
+/* Encodes the head of a signal, which is COMPACT_SIGNAL_BYTES and its name. */
+void compact_put_signal(uint8_t *to, const struct typed_signal *s);
+
+/* Decodes and validates a signal, which points into `bytes`. max_bytes and the errors are as for compact_read. */
+int compact_read_signal(mesh_bytes bytes, size_t max_bytes, struct typed_signal *s);
 
 /* ---- The steps of compact_read, for the fast paths, which need no envelope ---- */
 

@@ -14,7 +14,9 @@
 #include "node/admin/functions.h"
 #include "node/admin/jobs.h"
 #include "node/beam_tools/tools.h"
+#include "node/core/calls/relay.h"
 #include "node/core/leaving.h"
+#include "node/core/links.h"
 #include "node/services/callables.h"
 #include "node/services/rights.h"
 #include "node/storage/find.h"
@@ -25,10 +27,24 @@
  * A plain message to a pid bypasses the services and their lock. Messages to names, and signals that may need a noproc
  * reply, go through the services. */
 
+static uint64_t services_sender_of(uint64_t sender)
+{
+    return sender != 0 ? sender : SENDER_SERVICES;
+}
+
 static int services_on_remote_send(void *context, mesh_bytes peer, const struct control *message, uint64_t sender)
 {
-    return link_send_or_close(context, peer, message, sender != 0 ? sender : SENDER_SERVICES,
+    return link_send_or_close(context, peer, message, services_sender_of(sender),
                               sender == PIDS_GROUPS || control_is_relation(message->kind));
+}
+
+static bool services_on_send_typed(void *context, mesh_bytes peer, uint32_t creation, const struct typed_signal *signal,
+                                   uint64_t sender)
+{
+    struct node_link *link = link_member(context, peer);
+    const bool is_sent = link != NULL && relay_send_signal(link, creation, signal, services_sender_of(sender));
+    link_drop(link);
+    return is_sent;
 }
 
 static bool services_on_admit(void *context, mesh_bytes peer, size_t bytes, enum send_rank rank)
@@ -75,6 +91,7 @@ static void services_on_exit(void *context, uint64_t number)
 void services_begin_remote(struct junction *j)
 {
     const struct remote_ops ops = {.send = services_on_remote_send,
+                                   .send_typed = services_on_send_typed,
                                    .admit = services_on_admit,
                                    .connect = link_dial,
                                    .on_exit = services_on_exit,

@@ -9,6 +9,7 @@
 #include "base/term/local_buf.h"
 #include "base/term/wire_header.h"
 #include "base/util/bytes.h"
+#include "net/remote/remote_state.h"
 #include "node/core/calls/peer_types.h"
 #include "node/core/links.h"
 #include "node/core/membership.h"
@@ -59,6 +60,7 @@ static struct {
     bool drops_requests;  /* compact requests do */
     uint32_t types;       /* counts the `type` messages */
     uint32_t typed;       /* counts the requests and replies with typed values */
+    uint32_t signals;     /* counts the casts and infos with typed values to a pid or a name */
     size_t longest;       /* of the compact frames */
     uint32_t typed_head;  /* of the latest typed request */
     uint64_t call_number; /* of the latest compact request */
@@ -72,6 +74,10 @@ static int spy_send(void *peer, mesh_bytes message, struct block *block, struct 
         const bool is_type = wire_header_read(message, &header) && bytes_equal_text(header.op, "type");
         spy.types += is_type;
         return is_type && spy.drops_types ? MESH_OK : spy.real->send(peer, message, block, opts);
+    }
+    if (opts.is_signal) {
+        spy.signals++;
+        return spy.real->send(peer, message, block, opts);
     }
     assert_int_equal(compact_read_head(opts.head.len > 0 ? opts.head : message, &e), MESH_OK);
     spy.typed += frame_is(e.payload) || frame_is(e.value);
@@ -325,6 +331,110 @@ TEST(invalid_values_are_refused)
     assert_int_equal(inject_cast(frame_head(FRAME_TAG_MESSAGE, number), 8), MESH_OK);
     assert_int_equal(inject_cast(frame_head(FRAME_TAG_CALL, number), 8), MESH_OK);
     assert_int_equal(add(&shelf_x, 0), 10);
+}
+
+static mesh_pid pid_of_x(void)
+{
+    mesh_result reply;
+    assert_int_equal(mesh_callf(client, &shelf_x, &reply, "{:add, 0}"), MESH_OK);
+    const mesh_pid pid = reply.pid;
+    mesh_result_release(&reply);
+    return pid;
+}
+
+/* Adds 7 to the shelf, in three messages. */
+static void signal_x(const mesh_pid *pid)
+{
+    const mesh_server by_pid = mesh_server_pid(pid), by_name = mesh_server_named("shelf", "server@test");
+    assert_int_equal(mesh_sendf(client, pid, mesh_message(shelf_add, 1)), MESH_OK);
+    assert_int_equal(mesh_gen_castf(client, &by_pid, mesh_message(shelf_add, 2)), MESH_OK);
+    assert_int_equal(mesh_gen_castf(client, &by_name, mesh_message(shelf_add, 4)), MESH_OK);
+    mesh_test_advance(10);
+}
+
+TEST(messages_to_a_pid_or_a_name_are_typed_unless_the_peer_is_old)
+{
+    for (int is_old = 0; is_old < 2; is_old++) {
+        begin_with(is_old, 0);
+        const mesh_pid pid = pid_of_x();
+        assert_int_equal(mesh_register_name(server, "shelf", &pid), MESH_OK);
+        signal_x(&pid);
+        assert_int_equal(spy.signals, 0);
+        signal_x(&pid);
+        assert_int_equal(spy.signals, is_old ? 0 : 3);
+        assert_int_equal(add(&shelf_x, 0), 14);
+        if (!is_old)
+            mesh_test_end();
+    }
+}
+
+TEST(a_pid_of_an_earlier_run_reaches_no_process)
+{
+    begin_with(false, 0);
+    mesh_pid pid = pid_of_x();
+    (void)add(&shelf_x, 0);
+    pid.creation ^= 1;
+    signal_x(&pid);
+    assert_int_equal(spy.signals, 1); /* to a name that nobody has */
+    assert_int_equal(add(&shelf_x, 0), 0);
+}
+
+static int refusals;
+
+static bool may_call_nothing(const struct access *access, const char *capability)
+{
+    (void)access, (void)capability;
+    return false;
+}
+
+static void count_refusal(struct access *access, mesh_bytes peer, const char *capability, enum access_item item)
+{
+    (void)access, (void)peer, (void)item;
+    refusals += strcmp(capability, "shop") == 0;
+}
+
+static struct access *no_access(void *context, mesh_bytes peer)
+{
+    static struct access none = {may_call_nothing, count_refusal};
+    (void)context, (void)peer;
+    return &none;
+}
+
+TEST(a_restricted_peer_reaches_no_protected_process)
+{
+    begin_with(false, 0);
+    const mesh_pid pid = pid_of_x();
+    (void)add(&shelf_x, 0);
+    assert_int_equal(mesh_register_name(server, "shelf", &pid), MESH_OK);
+    server->remote->ops.access_of = no_access;
+    signal_x(&pid);
+    assert_true(spy.signals == 3 && refusals == 3);
+    assert_int_equal(add(&shelf_x, 0), 0);
+}
+
+static int inject_signal(uint64_t number, const char *name, uint32_t head, size_t len)
+{
+    uint8_t bytes[COMPACT_MAX_BYTES];
+    compact_put_signal(bytes, &(struct typed_signal){.is_cast = true, .number = number, .name = mesh_str(name)});
+    const uint8_t *end = put_five(bytes + COMPACT_SIGNAL_BYTES + strlen(name), head, len);
+    return inject(server, (mesh_bytes){bytes, (size_t)(end - bytes)});
+}
+
+TEST(invalid_signals_are_refused)
+{
+    begin_with(false, 0);
+    const uint64_t x = pid_of_x().number;
+    const uint32_t head = frame_head(FRAME_TAG_MESSAGE, number_of_add());
+    assert_int_equal(inject_signal(0, "", head, 8), MESH_EBADTERM);
+    assert_int_equal(inject_signal(x, "shelf", head, 8), MESH_EBADTERM);
+    assert_int_equal(inject_signal(x, "", head, 7), MESH_EBADTERM);
+    assert_int_equal(inject_signal(x, "", frame_head(FRAME_TAG_RESULT, number_of_add()), 8), MESH_EBADTERM);
+    assert_int_equal(inject_signal(x, "", 'b', 1), MESH_EBADTERM); /* a term */
+    const uint64_t nobody[] = {x | PIDS_REMOTE, PIDS_REMOTE, PIDS_MESH, x + (UINT64_C(1) << 32)};
+    for (size_t i = 0; i < sizeof nobody / sizeof *nobody; i++)
+        assert_int_equal(inject_signal(nobody[i], "", head, 8), MESH_OK);
+    assert_int_equal(inject_signal(x, "", head, 8), MESH_OK);
+    assert_int_equal(add(&shelf_x, 0), 5);
 }
 
 TEST(a_peer_adds_no_type)

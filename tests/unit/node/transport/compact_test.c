@@ -3,6 +3,8 @@
 #include "support/fixtures/setup.h"
 #include "support/net/nodes.h"
 
+#include <mesh/actor.h>
+
 #include "base/util/minmax.h"
 #include "node/core/calls/pending_calls.h"
 #include "node/core/wire/compact.h"
@@ -41,6 +43,23 @@ static int call_all_sizes(mesh_node *node, void *arg)
     return wrong;
 }
 
+/* Counts the numbers that arrive in order. */
+struct tape {
+    int64_t next;
+};
+
+MESH_FIELDS(tape, next);
+MESH_METHODS(tape, "Tape", (int64_t, put, (int64_t, mesh_bytes)));
+
+int tape_put(struct tape *tape, int64_t number, mesh_bytes padding, int64_t *next)
+{
+    (void)padding;
+    *next = tape->next += number == tape->next;
+    return MESH_OK;
+}
+
+MESH_ACTOR(tape);
+
 static int begin(void **state)
 {
     static const mesh_module module = {.size = sizeof module, .name = "Echo", .handle_call = reply_with_message};
@@ -50,6 +69,7 @@ static int begin(void **state)
     caller = nodes_start("a@127.0.0.1", NULL, NULL);
     server = nodes_start("b@127.0.0.1", NULL, NULL);
     assert_int_equal(mesh_register_module(server, &module), MESH_OK);
+    assert_int_equal(mesh_register_module(server, &tape_module), MESH_OK);
     serve_shards(server, "far", 1);
     nodes_connect(caller, server);
     assert_int_equal(mesh_wait_for(caller, 2, PATIENCE_MS), MESH_OK);
@@ -98,6 +118,39 @@ TEST(short_replies_use_compact_frames)
     for (int i = 0; i < SHORT_CALLS; i++)
         assert_true(is_echoed(3, 3));
     assert_in_range(cluster_stats_of(caller).bytes_in - before, SHORT_CALLS * 40, SHORT_CALLS * 80);
+}
+
+/* A small message must not overtake a large one, in whichever form each goes. */
+TEST(typed_messages_to_a_pid_keep_their_order_among_terms)
+{
+    static const char padding[200000];
+    static const size_t sizes[] = {0, sizeof padding, 5, 20000, 1000};
+    const mesh_request to = {.module = "Tape", .capability = "far", .id = {"t", 1}, .timeout_ms = PATIENCE_MS};
+    mesh_result result;
+    int64_t sent = 0, next = 0;
+    assert_int_equal(mesh_callf(caller, &to, &result, "{:put, -1, <<>>}"), MESH_OK);
+    const mesh_pid pid = result.pid;
+    const mesh_server tape = mesh_server_pid(&pid);
+    mesh_result_release(&result);
+    for (int round = 0; round < 2; round++) { /* the first announces the type */
+        for (int i = 0; i < 15; i++, sent++) {
+            const mesh_bytes bytes = {padding, sizes[i % 5]};
+            const int rc = i % 3 == 0   ? mesh_sendf(caller, &pid, mesh_message(tape_put, sent, bytes))
+                           : i % 3 == 1 ? mesh_gen_castf(caller, &tape, mesh_message(tape_put, sent, bytes))
+                                        : mesh_gen_castf(caller, &tape, "{:put, ~i, ~b}", sent, bytes);
+            assert_int_equal(rc, MESH_OK);
+        }
+        assert_int_equal(mesh_gen_callf(caller, &tape, PATIENCE_MS, &result, "{:put, -1, <<>>}"), MESH_OK);
+        assert_int_equal(mesh_match(result.value, "~i", &next), MESH_OK);
+        mesh_result_release(&result);
+        assert_int_equal(next, sent);
+    }
+    const uint64_t before = cluster_stats_of(server).bytes_in;
+    for (int i = 0; i < SHORT_CALLS; i++)
+        assert_int_equal(mesh_sendf(caller, &pid, mesh_message(tape_put, sent++, mesh_str(""))), MESH_OK);
+    assert_int_equal(mesh_gen_callf(caller, &tape, PATIENCE_MS, &result, "{:put, -1, <<>>}"), MESH_OK);
+    mesh_result_release(&result);
+    assert_in_range(cluster_stats_of(server).bytes_in - before, SHORT_CALLS * 30, SHORT_CALLS * 45); /* terms: 55 */
 }
 
 int main(void)
