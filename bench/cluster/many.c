@@ -2,15 +2,14 @@
  * cost of forming the full mesh, and the idle cost of each of the 100 nodes.
  *
  * Costs are CPU time, because the nodes share a few cores here, unlike in a real cluster. */
-#include <netinet/in.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/resource.h>
-#include <sys/socket.h>
 #include <unistd.h>
 
 #include "pair.h"
 #include "support/bench.h"
+#include "support/free_port.h"
 #include "support/net/join.h"
 
 enum { FEW = 10, MANY = 100, LINKED_MS = 120000, CALM_MS = 8000, IDLE_MS = 10000, QUICK_IDLE_MS = 2000 };
@@ -26,18 +25,6 @@ static void many_allow_descriptors(void)
     const rlim_t needed = (rlim_t)2 * MANY * MANY;
     if (limit.rlim_cur < needed)
         bench_die("%d nodes need %d descriptors (ulimit -n)", MANY, (int)needed);
-}
-
-static uint16_t many_free_port(void)
-{
-    struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    socklen_t len = sizeof address;
-    int fd = socket(AF_INET, SOCK_STREAM, 0);
-    if (fd < 0 || bind(fd, (struct sockaddr *)&address, len) != 0 ||
-        getsockname(fd, (struct sockaddr *)&address, &len) != 0)
-        bench_die("no port is free");
-    close(fd);
-    return ntohs(address.sin_port);
 }
 
 static void many_log(void *context, const mesh_log_event *event)
@@ -70,7 +57,7 @@ static mesh_node *many_start(uint32_t number, uint16_t port)
 /* The processor time until all are linked and hold their shards. */
 static double many_link_ms(mesh_node **nodes, uint32_t count)
 {
-    const uint16_t port = many_free_port();
+    const uint16_t port = bench_free_port();
     const uint64_t from_ns = bench_cpu_ns();
     for (uint32_t i = 0; i < count; i++) {
         nodes[i] = many_start(i, port);

@@ -1,7 +1,6 @@
 /* Fixture with two nodes in two programs: startup, the control channel, and the second program's main loop. */
 #include "pair.h"
 
-#include <arpa/inet.h>
 #include <errno.h>
 #include <signal.h>
 #include <stdio.h>
@@ -11,6 +10,8 @@
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
+
+#include "support/free_port.h"
 
 enum order { ORDER_REPORT, ORDER_COUNT, ORDER_JOIN };
 enum { PATIENCE_MS = 10000, ORDERS_FD = 0 };
@@ -170,18 +171,6 @@ int pair_serve(int argc, char **argv)
 /* ---- the first -----------------------------------------------------------------------------------------------------
  */
 
-static uint16_t free_port(void)
-{
-    struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    socklen_t len = sizeof at;
-    int fd = socket(AF_INET, SOCK_STREAM, 0);
-    if (fd < 0 || bind(fd, (struct sockaddr *)&at, sizeof at) != 0 ||
-        getsockname(fd, (struct sockaddr *)&at, &len) != 0)
-        bench_die("no free port: %s", strerror(errno));
-    close(fd);
-    return ntohs(at.sin_port);
-}
-
 /* Starts the second program, which listens at port. */
 static struct pair spawn(uint16_t port, uint16_t peer_port, enum pair_workers workers)
 {
@@ -225,7 +214,7 @@ static void give(struct pair *p, enum order order)
 
 struct pair pair_start(enum pair_workers workers)
 {
-    const uint16_t port = free_port();
+    const uint16_t port = bench_free_port();
     struct pair p = spawn(port, 0, workers);
     p.node = start(pair_name_of("load").text, false, workers);
     join(p.node, pair_options(0, port));
@@ -237,7 +226,7 @@ struct pair pair_start(enum pair_workers workers)
 
 struct pair pair_start_hidden(void)
 {
-    const uint16_t port = free_port();
+    const uint16_t port = bench_free_port();
     struct pair p = spawn(port, 0, PAIR_HALF);
     mesh_cluster_options options = pair_options(0, port);
     options.hidden = true;
@@ -263,8 +252,8 @@ void pair_connect_briefly(struct pair *p)
 
 struct pair pair_start_alone(void)
 {
-    const uint16_t port = free_port();
-    struct pair p = spawn(free_port(), port, PAIR_DEFAULT);
+    const uint16_t port = bench_free_port();
+    struct pair p = spawn(bench_free_port(), port, PAIR_DEFAULT);
     p.node = start(pair_name_of("load").text, true, PAIR_DEFAULT);
     join(p.node, pair_options(port, port));
     pair_hold_all(p.node);

@@ -4,13 +4,11 @@
  *
  * Under `callgrind --instr-atstart=no` only those rounds are counted, in all threads. Workers do not poll, because that
  * would count the time that they wait. */
-#include <arpa/inet.h>
 #include <semaphore.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
-#include <sys/socket.h>
 #include <time.h>
 #include <unistd.h>
 #include <valgrind/callgrind.h>
@@ -18,6 +16,7 @@
 #include <mesh/plugin.h>
 
 #include "counts.h"
+#include "support/free_port.h"
 
 enum {
     WARM_UP_ROUNDS = 2,
@@ -105,20 +104,10 @@ static mesh_node *start_node(const char *name)
     return node;
 }
 
-static uint16_t free_port(void)
-{
-    struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    socklen_t len = sizeof at;
-    const int fd = socket(AF_INET, SOCK_STREAM, 0);
-    COUNTS_NEED(bind(fd, (struct sockaddr *)&at, len) == 0 && getsockname(fd, (struct sockaddr *)&at, &len) == 0);
-    close(fd);
-    return ntohs(at.sin_port);
-}
-
 static void start_pair(void)
 {
     mesh_node *host = start_node("host@127.0.0.1");
-    const uint16_t port = free_port();
+    const uint16_t port = bench_free_port();
     mesh_cluster_options options = {
         .size = sizeof options, .cookie = "the benchmarks' cookie", .port = port, .no_epmd = true, .dial_port = port};
     COUNTS_NEED(mesh_cluster_join(host, &options, NULL) == MESH_OK);

@@ -4,6 +4,7 @@
 #include <mesh/actor.h>
 
 #include "counts.h"
+#include "support/item.h"
 
 enum { CALLS_EACH = 20, MAX_BYTES = 1000000 };
 
@@ -13,12 +14,6 @@ enum { CALLS_EACH = 20, MAX_BYTES = 1000000 };
     }
 #define INVOKE(to, ...) COUNTS_NEED(mesh_invoke(counts_node, to, NULL, __VA_ARGS__) == MESH_OK)
 
-struct item {
-    const char *sku;
-    int qty;
-    int64_t cents;
-};
-MESH_FIELDS(item, sku, qty, cents);
 MESH_LIST(items, struct item);
 
 struct total {
@@ -32,7 +27,7 @@ struct block {
 };
 MESH_FIELDS(block, samples);
 
-static const struct item tea = {"green tea", 2, 499};
+static const struct item tea = {ITEM_SKU, ITEM_QTY, ITEM_CENTS};
 static char filler[MAX_BYTES];
 
 /* ---- A process with 16 bytes of state ---- */

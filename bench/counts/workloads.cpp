@@ -4,16 +4,12 @@
 #include <mesh.hpp>
 
 #include "counts.h"
+#include "support/item.h"
 
 namespace
 {
 
-struct item {
-    std::string sku;
-    int qty = 0;
-    std::int64_t cents = 0;
-};
-MESH_FIELDS(item, sku, qty, cents);
+using bench::item;
 
 struct total {
     int lines = 0;
@@ -26,7 +22,7 @@ struct block {
 };
 MESH_FIELDS(block, samples);
 
-const item tea = {"green tea", 2, 499};
+const item tea = {ITEM_SKU, ITEM_QTY, ITEM_CENTS};
 
 template <class T> mesh::actor<T> actor_of(std::size_t number)
 {

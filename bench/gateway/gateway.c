@@ -20,6 +20,8 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "support/free_port.h"
+
 static const struct {
     const char *name;
     void (*run)(struct gateway_run *run);
@@ -85,17 +87,6 @@ static bool isolate(void)
 static struct sockaddr_in loopback(uint16_t port)
 {
     return (struct sockaddr_in){.sin_family = AF_INET, .sin_port = htons(port), .sin_addr = {htonl(INADDR_LOOPBACK)}};
-}
-
-uint16_t gateway_free_port(void)
-{
-    struct sockaddr_in at = loopback(0);
-    socklen_t len = sizeof at;
-    const int fd = socket(AF_INET, SOCK_STREAM, 0);
-    if (bind(fd, (struct sockaddr *)&at, len) != 0 || getsockname(fd, (struct sockaddr *)&at, &len) != 0)
-        bench_die("no free port: %s", strerror(errno));
-    close(fd);
-    return ntohs(at.sin_port);
 }
 
 void gateway_start(struct gateway_run *run, const char *const argv[])
@@ -174,7 +165,7 @@ static void run_row(struct gateway_run *run, void (*row)(struct gateway_run *run
     snprintf(pattern, sizeof pattern, "%s/gateway-XXXXXX", run->folder);
     if (mkdtemp(pattern) == NULL || (run->data = realpath(pattern, data)) == NULL)
         bench_die("%s: %s", pattern, strerror(errno));
-    run->port = gateway_free_port();
+    run->port = bench_free_port();
     row(run);
     gateway_kill(run);
     if (nftw(data, remove_entry, 8, FTW_DEPTH | FTW_PHYS) != 0)

@@ -22,8 +22,6 @@ bool gateway_is(const struct gateway_run *run, const char *who);
 /* Returns how many of a row's operations to measure: a fifth in a quick run, and a fifth of that with workerd. */
 unsigned gateway_share(const struct gateway_run *run, unsigned operations);
 
-uint16_t gateway_free_port(void);
-
 /* Starts the server, and waits until it prints a line. argv[0] is relative to the folder. */
 void gateway_start(struct gateway_run *run, const char *const argv[]);
 

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "gateway.h"
+#include "support/free_port.h"
 
 enum { CONNECTIONS = 64, IDS_EACH = 16, WARM_UP_CALLS = 20000, CALLS = 200000, PATIENCE_MS = 10000 };
 enum { PACED_CALLS = 20000, PACE_NS = 100000 };
@@ -127,7 +128,7 @@ static double measure_paced_calls(struct gateway_run *run, const char *option, c
 {
     static struct client clients[CONNECTIONS];
     const unsigned calls = gateway_share(run, PACED_CALLS);
-    run->port = gateway_free_port();
+    run->port = bench_free_port();
     start_mesh(run, option, value);
     for (unsigned i = 0; i < CONNECTIONS; i++)
         clients[i] = (struct client){.fd = gateway_connect(run), .index = i};

@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "gateway.h"
+#include "support/free_port.h"
 
 enum { PATIENCE_MS = 10000, SHORT_BYTES = 125 /* of a payload whose length fits the frame's second byte */ };
 enum { CALLERS = 64, WARM_UP_CALLS = 20000, CALLS = 200000 };
@@ -253,7 +254,7 @@ static double measure_rounds(struct gateway_run *run, unsigned pushes, unsigned 
     static int fds[HEARERS];
     unsigned ticks = 0;
     need_files((rlim_t)4 * HEARERS);
-    run->port = gateway_free_port();
+    run->port = bench_free_port();
     start_server(run);
     for (unsigned i = 0; i < HEARERS; i++)
         fds[i] = gateway_join(run, gateway_connect(run), 0);
@@ -333,7 +334,7 @@ static void check_histories(struct gateway_run *run, unsigned lines)
     char push[SHORT_BYTES], count[16];
     if (!gateway_is(run, "in_memory")) {
         gateway_kill(run);
-        run->port = gateway_free_port();
+        run->port = bench_free_port();
         start_chat(run);
     }
     snprintf(count, sizeof count, "%u", lines);
@@ -400,7 +401,7 @@ static double measure_joins(struct gateway_run *run, const char *module, const c
     const unsigned count = gateway_share(run, JOINERS);
     const int poller = epoll_create1(0);
     char address[32], store[PATH_MAX + 16];
-    run->port = gateway_free_port();
+    run->port = bench_free_port();
     snprintf(address, sizeof address, "127.0.0.1:%u", (unsigned)run->port);
     snprintf(store, sizeof store, "%s/%s.db", run->data, mark);
     gateway_start(run, (const char *const[]){"../mesh", "run", "--http", address, "--module", module, "--capability",
@@ -470,7 +471,7 @@ static double compare_lone_calls(const struct gateway_run *run)
 {
     static uint64_t times[2][LONE_CALLS];
     struct gateway_run empty = *run;
-    empty.port = gateway_free_port();
+    empty.port = bench_free_port();
     start_server(&empty); /* it ends with this program */
     const int fds[] = {gateway_connect(run), gateway_connect(&empty)};
     for (size_t i = 0; i < (size_t)2 * LONE_CALLS; i++) {

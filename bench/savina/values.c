@@ -2,15 +2,10 @@
 #include <string.h>
 
 #include "savina.h"
+#include "support/item.h"
 
 /* ---- carts: each shopper adds N items to a cart like the manual's, and checks out whenever that is full ---- */
 
-struct item {
-    const char *sku;
-    int qty;
-    int64_t cents;
-};
-MESH_FIELDS(item, sku, qty, cents);
 MESH_LIST(items, struct item);
 
 struct receipt {

@@ -3,16 +3,10 @@
 
 #include <mesh/actor.h>
 
+#include "support/item.h"
 #include "width.h"
 
 #define MODULE "SinkC"
-
-struct item {
-    const char *sku;
-    int qty;
-    int64_t cents;
-};
-MESH_FIELDS(item, sku, qty, cents);
 
 struct sink {
     int64_t count;
@@ -38,7 +32,7 @@ int sink_integer(struct sink *s, int64_t value, int64_t *count)
 
 int sink_item(struct sink *s, struct item item, int64_t *count)
 {
-    WIDTH_NEED(strcmp(item.sku, WIDTH_SKU) == 0 && item.qty == WIDTH_QTY && item.cents == WIDTH_CENTS);
+    WIDTH_NEED(strcmp(item.sku, ITEM_SKU) == 0 && item.qty == ITEM_QTY && item.cents == ITEM_CENTS);
     return sink_note(s, mesh_str(item.sku), count);
 }
 
@@ -118,7 +112,7 @@ static int64_t send_payload(const struct width_target *to, enum width_interface 
     if (payload == WIDTH_INTEGER)
         return send_sink_integer(to, interface, WIDTH_TIMESTAMP);
     if (payload == WIDTH_STRUCT)
-        return send_sink_item(to, interface, (struct item){WIDTH_SKU, WIDTH_QTY, WIDTH_CENTS});
+        return send_sink_item(to, interface, (struct item){ITEM_SKU, ITEM_QTY, ITEM_CENTS});
     return send_sink_text(to, interface, width_bytes(payload));
 }
 

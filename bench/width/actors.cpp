@@ -1,6 +1,7 @@
 // The receiver and the senders in C++.
 #include <mesh.hpp>
 
+#include "support/item.h"
 #include "width.h"
 
 namespace
@@ -8,12 +9,7 @@ namespace
 
 constexpr const char *module_name = "SinkCpp";
 
-struct line {
-    std::string sku;
-    int qty = 0;
-    std::int64_t cents = 0;
-};
-MESH_FIELDS(line, sku, qty, cents);
+using line = bench::item;
 
 struct sink {
     std::int64_t counted = 0;
@@ -32,7 +28,7 @@ struct sink {
     }
     std::int64_t item(const line &what)
     {
-        WIDTH_NEED(what.sku == WIDTH_SKU && what.qty == WIDTH_QTY && what.cents == WIDTH_CENTS);
+        WIDTH_NEED(what.sku == ITEM_SKU && what.qty == ITEM_QTY && what.cents == ITEM_CENTS);
         return note(what.sku);
     }
     std::int64_t text(const std::string &what)
@@ -86,7 +82,7 @@ std::int64_t send(const width_target &to, width_interface interface, Method meth
 
 std::int64_t send_payload(const width_target *to, width_interface interface, width_payload payload)
 try {
-    static const line tea = {WIDTH_SKU, WIDTH_QTY, WIDTH_CENTS};
+    static const line tea = {ITEM_SKU, ITEM_QTY, ITEM_CENTS};
     static const std::string small(width_bytes(WIDTH_1KB).len, WIDTH_LETTER), large(WIDTH_MAX_BYTES, WIDTH_LETTER);
     if (payload == WIDTH_INTEGER)
         return send(*to, interface, &sink::integer, std::int64_t{WIDTH_TIMESTAMP});

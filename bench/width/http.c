@@ -6,6 +6,7 @@
 #include <string.h>
 #include <sys/socket.h>
 
+#include "support/item.h"
 #include "width.h"
 
 enum { HEAD_BYTES = 1000 };
@@ -33,7 +34,7 @@ void width_prepare_post(const struct width_row *row)
     if (row->payload == WIDTH_INTEGER)
         snprintf(body, sizeof body, "%lld", (long long)WIDTH_TIMESTAMP);
     else if (row->payload == WIDTH_STRUCT)
-        snprintf(body, sizeof body, "{\"sku\":\"%s\",\"qty\":%d,\"cents\":%d}", WIDTH_SKU, WIDTH_QTY, WIDTH_CENTS);
+        snprintf(body, sizeof body, "{\"sku\":\"%s\",\"qty\":%d,\"cents\":%d}", ITEM_SKU, ITEM_QTY, ITEM_CENTS);
     else
         snprintf(body, sizeof body, "\"%.*s\"", (int)text.len, (const char *)text.data);
     request_len = snprintf(request, sizeof request,

@@ -1,15 +1,14 @@
 /* Starts the nodes of a place with default options, and times the rows: on the main thread, or in a driver's method. */
-#include <arpa/inet.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/socket.h>
 #include <time.h>
 #include <unistd.h>
 
 #include <mesh/actor.h>
 #include <mesh/gateway.h>
 
+#include "support/free_port.h"
 #include "width.h"
 
 #define STORE "width.db"
@@ -177,19 +176,9 @@ static mesh_node *start_node(const char *name)
     return node;
 }
 
-static uint16_t free_port(void)
-{
-    struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    socklen_t len = sizeof at;
-    const int fd = socket(AF_INET, SOCK_STREAM, 0);
-    WIDTH_NEED(bind(fd, (struct sockaddr *)&at, len) == 0 && getsockname(fd, (struct sockaddr *)&at, &len) == 0);
-    close(fd);
-    return ntohs(at.sin_port);
-}
-
 static void join_nodes(void)
 {
-    const uint16_t port = free_port();
+    const uint16_t port = bench_free_port();
     mesh_cluster_options options = {
         .size = sizeof options, .cookie = "the benchmarks' cookie", .port = port, .no_epmd = true, .dial_port = port};
     WIDTH_MUST(mesh_cluster_join(place.host, &options, NULL));

@@ -33,10 +33,9 @@ enum width_interface {
     WIDTH_INTERFACES
 };
 
-/* The values of the payloads. A text is a run of WIDTH_LETTER. */
+/* The values of the payloads, besides that of support/item.h. A text is a run of WIDTH_LETTER. */
 #define WIDTH_TIMESTAMP 1800000000000
-#define WIDTH_SKU "green tea"
-enum { WIDTH_QTY = 2, WIDTH_CENTS = 499, WIDTH_LETTER = 'x', WIDTH_MAX_BYTES = 100000 };
+enum { WIDTH_LETTER = 'x', WIDTH_MAX_BYTES = 100000 };
 
 #define WIDTH_CAPABILITY "bench"
 #define WIDTH_ID "user-17"
