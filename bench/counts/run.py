@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Counts the instructions of typed operations with callgrind, and prints each count beside its target.
 
-The counts do not depend on the machine's load. A wrong result or a failed program ends the run with exit code 1, and
+The counts depend little on the machine's load. A wrong result or a failed program ends the run with exit code 1, and
 with --gate so does a missed target. bench/README.md explains each row."""
 
 import argparse
@@ -45,6 +45,7 @@ C_ROWS = [
     Row("call_128_doubles", "block", most=2000),
     Row("const_10", "const", 10),
     Row("const_5000", "const", 5000, gate=(1.2, "const_10")),
+    *(Row(f"const_unproven_{lines}", "unproven", lines, rounds=4) for lines in (10, 5000)),
     Row("append_5000", "append", 5000, 20_000),
     Row("struct_term", "term", most=400),
     Row("struct_json", "json", most=1200),
@@ -54,6 +55,7 @@ C_ROWS = [
     Row("remote_call", "remote", 500, 2300, rounds=2),
     Row("durable_const_10", "durable_const", 10),
     Row("durable_const_5000", "durable_const", 5000, gate=(1.2, "durable_const_10")),
+    *(Row(f"durable_unproven_{lines}", "durable_unproven", lines, rounds=4) for lines in (10, 5000)),
     Row("durable_16b", "durable", 500, 6000, rounds=2),
     Row("durable_16b_lone", "durable", 1),
     Row("durable_100kb", "durable_bytes", 100_000, 800_000),

@@ -211,7 +211,7 @@ struct cart {
 };
 MESH_FIELDS(cart, (struct items, items), picture, visits);
 MESH_METHODS(cart, "Cart", (void, fill, (int64_t, mesh_bytes)), (size_t, add, (struct item)), (int64_t, visit, (void)),
-             (size_t, lines, (void), const));
+             (size_t, lines, (void), const), (struct items, newest, (void), const));
 
 int cart_fill(struct cart *c, int64_t lines, mesh_bytes picture)
 {
@@ -240,6 +240,13 @@ int cart_lines(const struct cart *c, size_t *lines)
     return MESH_OK;
 }
 
+/* No compiler can prove that mesh_push leaves the cart unchanged. */
+int cart_newest(const struct cart *c, struct items *newest)
+{
+    mesh_push(newest, c->items.items[c->items.count - 1]);
+    return MESH_OK;
+}
+
 MESH_ACTOR(cart);
 
 static mesh_request filled_cart(int64_t lines, int64_t picture_bytes)
@@ -261,6 +268,18 @@ static int64_t call_const(void)
         INVOKE(&to, cart_lines, &lines);
         COUNTS_NEED(lines == (size_t)counts_size);
     }
+    return COUNTS_REPEATS;
+}
+
+static int64_t call_unproven(void)
+{
+    const mesh_request to = filled_cart(counts_size, 0);
+    for (int i = 0; i < COUNTS_REPEATS; i++) {
+        struct items newest;
+        INVOKE(&to, cart_newest, &newest);
+        COUNTS_NEED(newest.count == 1 && newest.items[0].cents == tea.cents);
+    }
+    COUNTS_NEED(mesh_release_all() == MESH_OK);
     return COUNTS_REPEATS;
 }
 
@@ -379,6 +398,7 @@ const struct counts_workload counts_workloads[] = {
     {"block", call_block, COUNTS_LOCAL},
     {"echo", echo, COUNTS_LOCAL},
     {"const", call_const, COUNTS_LOCAL},
+    {"unproven", call_unproven, COUNTS_LOCAL},
     {"append", append, COUNTS_LOCAL},
     {"term", convert_term, COUNTS_LOCAL},
     {"json", convert_json, COUNTS_LOCAL},
@@ -386,6 +406,7 @@ const struct counts_workload counts_workloads[] = {
     {"remote", many_callers, COUNTS_REMOTE},
     {"durable", many_callers, COUNTS_DURABLE},
     {"durable_const", call_const, COUNTS_DURABLE},
+    {"durable_unproven", call_unproven, COUNTS_DURABLE},
     {"durable_bytes", visit_bytes, COUNTS_DURABLE},
     {"durable_list", visit_list, COUNTS_DURABLE},
     {0},
