@@ -111,7 +111,8 @@ int order_page(const struct order *o, int count, struct lines *page)
     return MESH_OK;
 }
 
-static __attribute__((noinline)) void store_local(struct line *line)
+/* AddressSanitizer would move the array off the stack. */
+static __attribute__((noinline, no_sanitize_address)) void store_local(struct line *line)
 {
     char local[] = "local";
     const char *volatile hidden = local;
