@@ -37,13 +37,6 @@
 
 #ifndef __cplusplus
 
-/* Marks a function that changes no memory of the program, so that a const method may call it for free. Internal. */
-#ifdef MESH_BUILDING
-#define MESH_PURE_
-#else
-#define MESH_PURE_ __attribute__((pure))
-#endif
-
 /* The first parameter of a method that public requests may invoke, and also clients that have joined. With mesh_client,
  * only the latter may. No client can invoke any other method. */
 typedef struct mesh_requester {
@@ -54,7 +47,7 @@ typedef struct mesh_requester {
 
 /* Returns a formatted string, which lasts until the calling handler or task returns. Elsewhere it is never freed, which
  * is logged as a mistake. It aborts without memory, as does mesh_push. */
-MESH_API MESH_PURE_ __attribute__((format(printf, 1, 2))) const char *mesh_textf(const char *format, ...);
+MESH_API __attribute__((format(printf, 1, 2))) const char *mesh_textf(const char *format, ...);
 
 /* int mesh_refusef(int status, const char *pattern, …)
  * Returns MESH_EREFUSED, which the method must return in turn. Its caller then gets {:error, reason}, where the pattern
@@ -544,6 +537,11 @@ MESH_SLOTS_(MESH_EMPTY_SLOT_, ~)
             *mesh_witness_ = 1;                                                                                        \
         return mesh_error_;                                                                                            \
     }
+
+/* mesh_textf changes no memory of the program, so a call of it need not prevent that proof. */
+#ifndef MESH_BUILDING
+__attribute__((pure)) const char *mesh_textf(const char *format, ...);
+#endif
 
 /* f(member) for the members of mesh_module that MESH_ACTOR passes on; a declaration of one; and its initializer. */
 #define MESH_SETTINGS_(f)                                                                                              \
