@@ -135,8 +135,8 @@ static void runtime_set_defaults(mesh_node_options *o, struct logger *log)
         o->workers = 1;
         o->spin_us = 0;
         o->crash_reports = false; /* no other thread could drain */
-        o->guard_states = true;
-        o->check_read_only = true;
+        o->guard_states |= !simulation_here()->is_unchecked;
+        o->check_read_only |= !simulation_here()->is_unchecked;
     }
 }
 

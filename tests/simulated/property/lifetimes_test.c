@@ -6,6 +6,7 @@
 #include <mesh/actor.h>
 #include <mesh_test.h>
 
+#include "base/util/threads/simulation.h"
 #include "support/check.h"
 #include "support/fixtures/setup.h"
 #include "support/random.h"
@@ -345,6 +346,7 @@ TEST(values_keep_their_contents)
         seed = first;
         memset(places, 0, sizeof places);
         mesh_test_begin(first);
+        simulation_here()->is_unchecked = first % 3 == 0;
         node = new_node((mesh_node_options){.store = first % 2 == 0 ? mesh_test_store() : NULL});
         assert_int_equal(mesh_register_module(node, &source_module), MESH_OK);
         assert_int_equal(mesh_register_module(node, &keeper_module), MESH_OK);

@@ -34,6 +34,7 @@ struct simulation {
     bool has_faults;   /* the test has injected a fault, stopped a node, or tolerated a warning */
     bool is_strict;    /* the test has called mesh_test_strict, so hazards and unexpected warnings fail it */
     bool bounds_pools; /* thread pools enforce their maximum, and fail on injected shortages (shortage.h) */
+    bool is_unchecked; /* new nodes do not check their handlers, so they take the fast paths of a default node */
     bool is_ending;    /* the test is over: it has closed all links between nodes, and is stopping the nodes */
 };
 

@@ -6,6 +6,7 @@
 #include <mesh_test.h>
 
 #include "base/term/local_buf.h"
+#include "base/util/threads/simulation.h"
 #include "sample.h"
 #include "support/check.h"
 #include "support/fixtures/setup.h"
@@ -381,6 +382,33 @@ TEST(a_local_typed_receiver_gets_the_values)
     play(serve((mesh_node_options){0}, &keeper_module, false), rounds_of(20, 2000));
 }
 
+/* From a task, and on a node without the kit's checks, a message takes the fast paths of both sides. */
+static int invoke_in_task(mesh_node *node, void *arg)
+{
+    struct specimen s;
+    struct sample got;
+    const mesh_request to = address("k");
+    LOCAL_BUF(message);
+    (void)arg;
+    sample_make(&seed, &s);
+    invoke_both(node, "k", &s.value);
+    expect(keep_message(&message, &s.value));
+    OK(mesh_invoke(node, &to, NULL, keeper_keep, s.value, &got));
+    assert_same(&got, &s.value);
+    return MESH_OK;
+}
+
+TEST(the_fast_paths_give_the_same_values)
+{
+    simulation_here()->is_unchecked = true;
+    mesh_node *node = serve((mesh_node_options){0}, &keeper_module, false);
+    for (int round = 0; round < rounds_of(10, 1000); round++) {
+        OK(mesh_spawn(node, invoke_in_task, NULL, NULL));
+        mesh_test_settle();
+        play(node, 1);
+    }
+}
+
 TEST(a_plain_receiver_gets_the_terms)
 {
     play(serve((mesh_node_options){0}, &plain_module, false), rounds_of(20, 2000));
@@ -545,7 +573,6 @@ TEST(waiting_frames_survive_a_move)
     assert_all_arrived();
 }
 
-/* The kit checks every handler, so only a node with threads runs a method without the checks. */
 TEST_WITH(a_node_without_checks_gets_the_values, NULL, NULL)
 {
     mesh_node *node = new_node((mesh_node_options){.workers = 1});
