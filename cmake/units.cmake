@@ -21,7 +21,7 @@ mesh_define_unit(path -O3
     "base/term/(block|build|check|hash|head|match|pattern|quick|read|structure|write)$" "base/term/frame/(native_copy|signature|values)"
     "actor/runtime/(classes|runtime|crash/crash_drain|crash/quarantine|hazards/losses)$"
     "actor/runtime/call/(call|cast|deferred_reply|dispatch|incoming|lobby|offer|queue|result|ticket)"
-    "actor/runtime/message/(backlog|fanout|message|pack|signals|timers)"
+    "actor/runtime/message/(backlog|fanout|inset|message|pack|signals|timers)"
     "actor/runtime/metrics/(handler_samples|stats|tracing)"
     "actor/runtime/process/(callback|discard|ending|overload|overtake|process|state_pins|wait_group)"
     "actor/runtime/reload/reload_timers" "actor/runtime/ties/ties$"

@@ -34,6 +34,7 @@ mesh_sources(
     reload/instance.c
     routing/lease.c
     process/lru.c
+    message/inset.c
     message/message.c
     message/message_pool.c
     message/pack.c

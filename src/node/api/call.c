@@ -17,6 +17,7 @@
 #include "actor/runtime/call/ticket.h"
 #include "actor/runtime/hazards/diagnosis.h"
 #include "actor/runtime/hazards/hazards.h"
+#include "actor/runtime/message/inset.h"
 #include "actor/runtime/message/message.h"
 #include "actor/runtime/metrics/tracing.h"
 #include "actor/runtime/routing/absent.h"
@@ -232,12 +233,43 @@ static OFF_PATH int api_call_cast_pattern(struct mesh_pattern *site, mesh_node *
                                                              : api_call_cast_slow(node, to, module, message, waits);
 }
 
+/* Casts the frame in buf, which has an inset. If that needs the general path, it fills the inset first. */
+static int api_call_cast_with_inset(mesh_node *node, const mesh_request *to, const char *module, mesh_buf *buf,
+                                    const struct inset *inset, bool waits)
+{
+    struct block *block = api_call_is_plain_cast(node, to, module, buf->len) ? block_take_from(buf) : NULL;
+    if (block != NULL && cast_with_inset(&node->runtime, to, module, block, inset))
+        return MESH_OK;
+    uint8_t *frame = block != NULL ? block->bytes : buf->data;
+    memcpy(frame + inset->at, inset->content.data, inset->content.len);
+    const mesh_term message = {frame, block != NULL ? block->len : buf->len, MESH_TERM_SOUND};
+    const int rc = api_call_cast_slow(node, to, module, message, waits);
+    block_release(block);
+    return rc;
+}
+
+/* Like api_call_cast_method, in a handler whose message has bytes that the cast may share. */
+static OFF_PATH int api_call_cast_sharing(mesh_node *node, const mesh_request *to, const char *module,
+                                          const mesh_arg *message, struct block *source, bool waits)
+{
+    struct native_ranges ranges = {.shared = {source->bytes, source->len}};
+    LOCAL_BUF(buf);
+    if (!native_write_arguments(message->as.from, node->runtime.options.max_message, &buf, &ranges))
+        return api_call_cast_pattern(NULL, node, to, "~m", message, 1, waits);
+    const struct inset inset = {ranges.inset_at, ranges.inset_content, source};
+    return inset.at != 0 ? api_call_cast_with_inset(node, to, module, &buf, &inset, waits)
+                         : api_call_cast_built(node, to, module, &buf, waits);
+}
+
 /* Casts a mesh_message whose frame does not lie in its argument already. The node is live, and `to` is not NULL. */
 static OFF_PATH PATH_ENTRY int api_call_cast_method(mesh_node *node, const mesh_request *to, const char *module,
                                                     const mesh_arg *message, bool waits)
 {
+    struct block *source = inset_find_source();
+    if (source != NULL)
+        return api_call_cast_sharing(node, to, module, message, source, waits);
     LOCAL_BUF(buf);
-    return native_write_arguments(message->as.from, node->runtime.options.max_message, &buf)
+    return native_write_arguments(message->as.from, node->runtime.options.max_message, &buf, NULL)
                ? api_call_cast_built(node, to, module, &buf, waits)
                : api_call_cast_pattern(NULL, node, to, "~m", message, 1, waits);
 }

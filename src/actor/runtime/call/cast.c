@@ -22,6 +22,7 @@ struct cast {
     uint64_t number; /* 0 for a cast by id */
     enum message_kind kind;
     struct payload body;
+    const struct inset *inset; /* of the body, or NULL */
 };
 
 static ON_PATH bool cast_is_for(const struct cast *cast, const struct actor *a)
@@ -47,6 +48,8 @@ static ON_PATH struct message *cast_make(struct runtime *rt, struct worker *w, c
         return m;
     }
     m->body = *body;
+    if (cast->inset != NULL)
+        inset_attach(m, cast->inset);
     if (body->len <= MESSAGE_CAST_INLINE && body->block == NULL) {
         const size_t last = body->len - MESSAGE_INLINE;
         m->body.data = __builtin_memcpy(m->inline_cast, body->data, MESSAGE_INLINE);
@@ -219,10 +222,10 @@ static ON_PATH bool cast_may_begin(struct runtime *rt)
 }
 
 static OFF_PATH bool cast_on_any_thread(struct runtime *rt, const mesh_request *to, const char *module, mesh_bytes body,
-                                        struct block *block)
+                                        struct block *block, const struct inset *inset)
 {
     struct worker *w = worker_enter();
-    struct cast cast = {.id = to->id, .kind = MESSAGE_CAST, .body = {body.data, body.len, block}};
+    struct cast cast = {.id = to->id, .kind = MESSAGE_CAST, .body = {body.data, body.len, block}, .inset = inset};
     struct actor *a = cast_find_hint(rt, w, to, module, &cast.class);
     const bool is_sent = a != NULL && cast_to_actor(rt, w, a, &cast);
     worker_leave(w);
@@ -232,7 +235,7 @@ static OFF_PATH bool cast_on_any_thread(struct runtime *rt, const mesh_request *
 static OFF_PATH bool cast_if_allowed(struct runtime *rt, const mesh_request *to, const char *module, mesh_bytes body,
                                      struct block *block)
 {
-    return cast_may_begin(rt) && cast_on_any_thread(rt, to, module, body, block);
+    return cast_may_begin(rt) && cast_on_any_thread(rt, to, module, body, block, NULL);
 }
 
 ON_PATH bool cast_to_id(struct runtime *rt, const mesh_request *to, const char *module, mesh_bytes body,
@@ -243,7 +246,7 @@ ON_PATH bool cast_to_id(struct runtime *rt, const mesh_request *to, const char *
     if (__builtin_expect(c == NULL || c->self.runtime != rt || cast_is_restricted(c) || cast_is_obstructed(rt), 0))
         return cast_if_allowed(rt, to, module, body, block);
     if (!thread_slot_enter_runtime(thread))
-        return cast_on_any_thread(rt, to, module, body, block);
+        return cast_on_any_thread(rt, to, module, body, block, NULL);
     struct worker *w = thread->worker;
     PATH_ASSUME(w != NULL);
     struct cast cast = {.id = to->id, .kind = MESSAGE_CAST, .body = {body.data, body.len, block}};
@@ -254,6 +257,13 @@ ON_PATH bool cast_to_id(struct runtime *rt, const mesh_request *to, const char *
                                            : cast_to_hinted(w, a, cast.class, to, body));
     thread_slot_leave_runtime(thread);
     return is_sent;
+}
+
+bool cast_with_inset(struct runtime *rt, const mesh_request *to, const char *module, struct block *block,
+                     const struct inset *inset)
+{
+    return cast_may_begin(rt) &&
+           cast_on_any_thread(rt, to, module, (mesh_bytes){block->bytes, block->len}, block, inset);
 }
 
 PATH_ENTRY bool cast_to_pid(struct runtime *rt, uint64_t number, enum message_kind kind, mesh_bytes body)

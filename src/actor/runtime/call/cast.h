@@ -23,6 +23,10 @@ struct runtime;
  * inlined, so it has few callers. */
 bool cast_to_id(struct runtime *rt, const mesh_request *to, const char *module, mesh_bytes body, struct block *block);
 
+/* Like cast_to_id, for a block that is a frame with an inset (inset.h). */
+bool cast_with_inset(struct runtime *rt, const mesh_request *to, const char *module, struct block *block,
+                     const struct inset *inset);
+
 /* Sends a MESSAGE_CAST or MESSAGE_INFO to the local process with this number, which may be 0. */
 bool cast_to_pid(struct runtime *rt, uint64_t number, enum message_kind kind, mesh_bytes body);
 

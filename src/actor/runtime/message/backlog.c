@@ -64,6 +64,9 @@ static void backlog_charge_block(struct runtime *rt, struct message *m, size_t m
     /* A buffer has spare bytes. But a body that is a small part of its block may share that with many others. */
     const struct block *block = m->body.block;
     m->charged_bytes = (uint32_t)(m->body.len > block->len / 2 ? buffers_capacity(block->size) : m->body.len);
+    /* The first cast to share a block keeps it after the running message, which has the other reference. */
+    if (message_has_inset(m) && atomic_load_explicit(&m->reply.block->refs, memory_order_relaxed) <= 2)
+        m->charged_bytes += (uint32_t)m->reply.block->len;
     backlog_charge(rt, m->charged_bytes);
 }
 

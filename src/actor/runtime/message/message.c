@@ -135,8 +135,11 @@ static ON_PATH void message_drop_body(struct message *m)
 
 ON_PATH void message_put_bare(struct message_pool *pool, struct message_cache *cache, struct message *m)
 {
-    if (m->body.block != NULL)
+    if (m->body.block != NULL) {
         message_drop_body(m);
+        if (__builtin_expect(m->reply.block != NULL, 0)) /* the content of an inset */
+            payload_drop(&m->reply);
+    }
     assert(!CHECKED_BUILD || (m->is_bare && message_is_really_bare(m)));
     if (__builtin_expect(cache->count + 1 < CACHE_MAX, 1))
         message_keep(cache, m);
@@ -255,6 +258,8 @@ OFF_PATH mesh_term message_term_slow(const struct message *m)
 bool message_body_contains(const struct message *m, const void *address)
 {
     const mesh_term body = payload_value(&m->body);
+    const struct block *shared = m->kind == MESSAGE_CAST ? m->reply.block : NULL;
     return (uintptr_t)address - (uintptr_t)body.data <= body.len ||
+           (shared != NULL && (uintptr_t)address - (uintptr_t)shared->bytes <= shared->len) ||
            (m->term != NULL && (uintptr_t)address - (uintptr_t)m->term->bytes <= m->term->len);
 }

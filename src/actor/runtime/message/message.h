@@ -16,6 +16,7 @@
 #include <mesh/call.h>
 #include <mesh/trace.h>
 
+#include "actor/runtime/message/inset.h"
 #include "actor/runtime/message/message_pool.h"
 #include "base/containers/wheel.h"
 #include "base/term/block.h"
@@ -235,6 +236,7 @@ struct message {
         mesh_done_fn done;      /* WAITER_DONE, WAITER_PID_CALL */
         peer_done_fn peer_done; /* WAITER_PEER, WAITER_OPEN */
         uint64_t delay_ms;      /* a timer or its tick: the delay or interval */
+        size_t inset_at;        /* a cast with an inset (inset.h): its offset in the body. `reply` has the content */
     };
     void *done_context;
     union {
@@ -321,7 +323,7 @@ static ON_PATH bool message_has_references(const struct message *m)
 /* Returns a cleared message with one reference, or NULL without memory. cache: the running worker's, or NULL. */
 struct message *message_get(struct message_pool *pool, struct message_cache *cache);
 
-/* Like message_get, for a *bare* message: a cast or info of which only `kind`, `class_index`, `by_pid`, `pid` and an
+/* Like message_get, for a *bare* message: a cast or info of which only `kind`, `class_index`, `by_pid`, `pid` and a
  * body are set. Its sender must set all five. It stays bare when message_put_bare frees it, so it need not be
  * cleared for the next such use, and touches three cache lines instead of six. */
 struct message *message_get_bare(struct message_pool *pool, struct message_cache *cache);
@@ -329,11 +331,19 @@ struct message *message_get_bare(struct message_pool *pool, struct message_cache
 /* Frees a message that is bare. Worker's thread only. */
 void message_put_bare(struct message_pool *pool, struct message_cache *cache, struct message *m);
 
-/* Call it before a message from a mailbox is changed in any other way, or passed to code that may change it. */
+static ON_PATH bool message_has_inset(const struct message *m)
+{
+    return __builtin_expect(m->kind == MESSAGE_CAST && m->reply.data != NULL, 0);
+}
+
+/* Call it before a message from a mailbox is changed in any other way, or passed to code that may change it or read its
+ * frame. */
 static ON_PATH void message_end_bare(struct message *m)
 {
     if (m->kind == MESSAGE_CAST || m->kind == MESSAGE_INFO)
         m->is_bare = false;
+    if (message_has_inset(m))
+        inset_fill(m);
 }
 
 /* Frees a message and releases its payloads. cache: the running worker's, or NULL. */
@@ -417,7 +427,8 @@ static inline mesh_term message_term(const struct message *m)
     return frame_is(payload_value(&m->body)) ? message_term_slow(m) : payload_value(&m->body);
 }
 
-/* Whether an address is in the body or its term, or at the end of either, as that of an empty binary may be. */
+/* Whether an address is in the body, its inset's content or its term, or at their end, as that of an empty binary may
+ * be. */
 bool message_body_contains(const struct message *m, const void *address);
 
 /* Returns the encoded bytes, which may be empty for nil. */

@@ -52,6 +52,8 @@ static ON_PATH struct process_code process_code_of(struct actor *a)
 /* Sets *body for a handler of a module: a frame stays one if the module takes frames. Returns false without memory. */
 static ON_PATH bool process_find_body(const struct module *module, struct message *m, mesh_term *body)
 {
+    if (message_has_inset(m))
+        message_end_bare(m);
     *body = payload_value(&m->body);
     if ((module->ops.traits & MESH_MODULE_FRAMES_) != 0 || !frame_is(*body))
         return true;

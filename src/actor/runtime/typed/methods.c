@@ -140,9 +140,9 @@ static void methods_check_mark(const struct methods_call *call, const mesh_field
 }
 
 /* Sets *reply to the frame of a result that is not void, if the caller accepts one. It may lie in `space`. Returns
- * false if the result needs a term, or points into *dead. */
+ * false if the result needs a term, or points into `dead`. */
 static ON_PATH bool methods_write_frame(const struct methods_call *call, const struct method_entry *entry, void *result,
-                                        const mesh_bytes *dead, mesh_buf *space, mesh_term *reply)
+                                        mesh_bytes dead, mesh_buf *space, mesh_term *reply)
 {
     const struct native_part *part = &entry->plan.result;
     const uint32_t head = frame_head(FRAME_TAG_RESULT, entry->plan.number);
@@ -154,7 +154,7 @@ static ON_PATH bool methods_write_frame(const struct methods_call *call, const s
         *reply = native_in_place(part, result);
         return true;
     }
-    if (!native_write_outside(part, head, result, max_bytes, space, dead))
+    if (!native_write_around(part, head, result, max_bytes, space, &(struct native_ranges){.dead = dead}))
         return false;
     *reply = (mesh_term){space->data, space->len, MESH_TERM_SOUND};
     return true;
@@ -181,10 +181,10 @@ static ON_PATH int methods_write_result(const struct methods_call *call, const s
     struct coroutine *c = call->self->coroutine;
     const struct scratch *s = c->scratch;
     const bool has_views = entry->result_has_pointers && s != NULL && (s->tracks_views || s->rows.rings != NULL);
-    if (!has_views && methods_write_frame(call, entry, result, &dead, space, reply))
+    if (!has_views && methods_write_frame(call, entry, result, dead, space, reply))
         return MESH_OK;
     int rc = entry->result_has_pointers ? pointers_check_result(c, &entry->type->result, result, dead) : MESH_OK;
-    if (rc != MESH_OK || (has_views && methods_write_frame(call, entry, result, &(mesh_bytes){0}, space, reply)))
+    if (rc != MESH_OK || (has_views && methods_write_frame(call, entry, result, (mesh_bytes){0}, space, reply)))
         return rc;
     rc = methods_write_term(call->self, &entry->type->result, result, space);
     *reply = mesh_buf_term(space);
@@ -473,6 +473,18 @@ static OFF_PATH int methods_take_term(mesh_process *self, void *state, const mes
                                                             : methods_info_with_term(self, state, frame);
 }
 
+/* Reads the current message's frame. */
+static ON_PATH bool methods_read_frame(struct coroutine *c, const struct native_part *part, void *arguments)
+{
+    const struct message *m = c->current;
+    struct native_memory memory = {.arena = part->has_lists ? &scratch_of(c)->memory : NULL};
+    if (message_has_inset(m)) {
+        memory.inset = m->body.data + m->inset_at;
+        memory.inset_content = m->reply.data;
+    }
+    return native_read(part, (mesh_bytes){m->body.data, m->body.len}, arguments, &memory);
+}
+
 /* Runs the method of the current message. `from` is NULL unless that is a call. */
 static OFF_PATH PATH_ENTRY int methods_take_frame(mesh_process *self, void *state, const mesh_from *from,
                                                   const struct method_entry *entry)
@@ -483,9 +495,7 @@ static OFF_PATH PATH_ENTRY int methods_take_frame(mesh_process *self, void *stat
     struct methods_space space;
     const bool is_flat = native_is_flat(part);
     mesh_frame_ *frame = methods_open(self, entry, is_flat ? 0 : part->size, &space);
-    if (!is_flat &&
-        !native_read(part, (mesh_bytes){body->data, body->len}, frame + 1,
-                     part->has_lists ? &(struct native_memory){.arena = &scratch_of(self->coroutine)->memory} : NULL))
+    if (!is_flat && !methods_read_frame(self->coroutine, part, frame + 1))
         return methods_take_term(self, state, from);
     return methods_run(&call, entry, frame, is_flat ? (const void *)(call.message.data + FRAME_HEAD_BYTES) : frame + 1);
 }
@@ -509,6 +519,8 @@ static ON_PATH int methods_take_direct(mesh_process *self, void *state, const me
     const void *arguments = body->data + FRAME_HEAD_BYTES;
     struct methods_space space;
     if (!native_is_flat(&entry->plan.arguments)) {
+        if (from == NULL && body->block != NULL && message_has_inset(self->coroutine->current))
+            return methods_take_frame(self, state, NULL, entry);
         arguments = &space.arguments.head + 1;
         if (!native_read(&entry->plan.arguments, (mesh_bytes){body->data, body->len}, &space.arguments.head + 1, NULL))
             return methods_take_term(self, state, from);

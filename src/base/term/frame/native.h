@@ -134,21 +134,33 @@ static ON_PATH void native_read_short(const struct native_part *part, const uint
  * the term instead: the part has no frames, a value is invalid, the frame does not fit, or memory is short. */
 bool native_write(const struct native_part *part, uint32_t head, const void *object, size_t max_bytes, mesh_buf *out);
 
-/* Like native_write, but also fails at a string, term or list that points into *dead, which it does not read. */
-bool native_write_outside(const struct native_part *part, uint32_t head, const void *object, size_t max_bytes,
-                          mesh_buf *out, const mesh_bytes *dead);
+/* Memory that a writer does not read. */
+struct native_ranges {
+    mesh_bytes dead; /* a string, term or list that points into it makes the writer fail */
+
+    /* The first mesh_bytes that fills most of `shared`, with the NUL after it, is not written. Its place in the frame
+     * is an *inset*, whose offset and content the writer sets. */
+    mesh_bytes shared;
+    size_t inset_at;
+    mesh_bytes inset_content;
+};
+
+/* Like native_write, with such ranges. */
+bool native_write_around(const struct native_part *part, uint32_t head, const void *object, size_t max_bytes,
+                         mesh_buf *out, struct native_ranges *ranges);
 
 /* The memory for the lists that native_read makes. With `copies`, it also gets the strings and terms, which otherwise
  * point into the frame. */
 struct native_memory {
     struct arena **arena;
     bool copies;
-    size_t list_bytes; /* allocated so far */
+    size_t list_bytes;                    /* allocated so far */
+    const uint8_t *inset, *inset_content; /* NULL unless the frame has an inset */
 };
 
-/* Reads a valid frame of the part's type into an object. `memory` may be NULL unless the part has lists. Returns false,
- * with the object in any state, if the caller must read the term instead: a value does not fit its member, or memory is
- * short. */
+/* Reads a valid frame of the part's type into an object. `memory` may be NULL unless the part has lists or the frame a
+ * inset. Returns false, with the object in any state, if the caller must read the term instead: a value does not fit
+ * its member, or memory is short. */
 bool native_read(const struct native_part *part, mesh_bytes frame, void *object, struct native_memory *memory);
 
 /* Returns the frame of a method's arguments if it lies in them already, and fits. Otherwise its data is NULL. */
@@ -160,12 +172,16 @@ static ON_PATH mesh_term native_find_message(const mesh_frame_ *arguments, size_
     return is_there ? native_in_place(&plan->arguments, arguments + 1) : (mesh_term){0};
 }
 
-/* Like native_write, for a method's arguments, with FRAME_TAG_MESSAGE. */
-static ON_PATH bool native_write_arguments(const mesh_frame_ *arguments, size_t max_bytes, mesh_buf *out)
+/* Like native_write_around, for a method's arguments, with FRAME_TAG_MESSAGE. `ranges` may be NULL. */
+static ON_PATH bool native_write_arguments(const mesh_frame_ *arguments, size_t max_bytes, mesh_buf *out,
+                                           struct native_ranges *ranges)
 {
     const struct native_plan *plan = native_plan_of(arguments->method);
-    return !arguments->is_unfit &&
-           native_write(&plan->arguments, frame_head(FRAME_TAG_MESSAGE, plan->number), arguments + 1, max_bytes, out);
+    const uint32_t head = frame_head(FRAME_TAG_MESSAGE, plan->number);
+    if (__builtin_expect(arguments->is_unfit, 0))
+        return false;
+    return ranges == NULL ? native_write(&plan->arguments, head, arguments + 1, max_bytes, out)
+                          : native_write_around(&plan->arguments, head, arguments + 1, max_bytes, out, ranges);
 }
 
 /* Sets *message to that frame. It lies in `arguments` or in `space`. Returns false as native_write does. */
@@ -174,7 +190,7 @@ static ON_PATH bool native_write_message(const mesh_frame_ *arguments, size_t ma
 {
     if ((*message = native_find_message(arguments, max_bytes)).data != NULL)
         return true;
-    if (!native_write_arguments(arguments, max_bytes, space))
+    if (!native_write_arguments(arguments, max_bytes, space, NULL))
         return false;
     *message = (mesh_term){space->data, space->len, MESH_TERM_SOUND};
     return true;

@@ -32,8 +32,8 @@ static ON_PATH bool native_open_array(const struct native_op *op, const uint8_t 
 
 /* ---- Writing. The functions take the end of the frame, and return its new end, or NULL ---- */
 
-static uint8_t *native_put_array(const struct native_op *op, const uint8_t *object, mesh_bytes dead, mesh_buf *out,
-                                 uint8_t *to);
+static uint8_t *native_put_array(const struct native_op *op, const uint8_t *object, struct native_ranges *ranges,
+                                 mesh_buf *out, uint8_t *to);
 
 static OFF_PATH uint8_t *native_grow(mesh_buf *out, const uint8_t *to, size_t size)
 {
@@ -60,9 +60,24 @@ static OFF_PATH uint8_t *native_put_enum(const struct native_op *op, const uint8
     return value < op->row->name_count && names[value] != NULL ? native_put_count(to, value) : NULL;
 }
 
+/* Here and below, `ranges` may be NULL. */
+static ON_PATH bool native_is_dead(const struct native_ranges *ranges, const void *pointer)
+{
+    return ranges != NULL && fields_is_within(ranges->dead, pointer);
+}
+
+static ON_PATH bool native_is_shared(const struct native_ranges *ranges, mesh_bytes content)
+{
+    const uint8_t *data = content.data;
+    return ranges != NULL && ranges->inset_at == 0 && content.len > ranges->shared.len / 2 &&
+           fields_is_within(ranges->shared, data) && fields_is_within(ranges->shared, data + content.len) &&
+           data[content.len] == '\0';
+}
+
 /* Returns the bytes of a member that is an array of chars, a mesh_bytes or a term. Their data is NULL if the member is
  * invalid. */
-static ON_PATH mesh_bytes native_content_of(const struct native_op *op, const void *at, mesh_bytes dead)
+static ON_PATH mesh_bytes native_content_of(const struct native_op *op, const void *at,
+                                            const struct native_ranges *ranges)
 {
     if (op->kind == NATIVE_CHARS) {
         const size_t len = strnlen(at, op->size);
@@ -70,7 +85,7 @@ static ON_PATH mesh_bytes native_content_of(const struct native_op *op, const vo
     }
     mesh_bytes bytes;
     __builtin_memcpy(&bytes, at, sizeof bytes); /* a mesh_term has the same first two members */
-    if (fields_is_within(dead, bytes.data))
+    if (native_is_dead(ranges, bytes.data))
         return (mesh_bytes){0};
     if (bytes.len == 0)
         return op->kind == NATIVE_BYTES ? (mesh_bytes){"", 0} : (mesh_bytes){term_nil().data, term_nil().len};
@@ -79,28 +94,34 @@ static ON_PATH mesh_bytes native_content_of(const struct native_op *op, const vo
     return is_valid ? bytes : (mesh_bytes){0};
 }
 
-static ON_PATH mesh_bytes native_text_of(const void *at, mesh_bytes dead)
+static ON_PATH mesh_bytes native_text_of(const void *at, const struct native_ranges *ranges)
 {
     const char *text = *(const char *const *)at;
     if (__builtin_expect(text == NULL, 0))
         return (mesh_bytes){"", 0};
-    return !fields_is_within(dead, text) ? (mesh_bytes){text, strlen(text)} : (mesh_bytes){0};
+    return !native_is_dead(ranges, text) ? (mesh_bytes){text, strlen(text)} : (mesh_bytes){0};
 }
 
-/* Also leaves room for fixed_bytes more. */
-static ON_PATH uint8_t *native_put_content(mesh_bytes content, size_t fixed_bytes, mesh_buf *out, uint8_t *to)
+/* Also leaves room for fixed_bytes more. If `leaving` is not NULL, the content becomes its inset. */
+static ON_PATH uint8_t *native_put_content(mesh_bytes content, size_t fixed_bytes, struct native_ranges *leaving,
+                                           mesh_buf *out, uint8_t *to)
 {
     if (content.data == NULL || (to = native_reserve(out, to, content.len + fixed_bytes)) == NULL)
         return NULL;
     to = native_put_count(to, content.len);
     to[content.len] = '\0';
-    copy_bytes(to, content.data, content.len);
+    if (leaving != NULL) {
+        leaving->inset_at = (size_t)(to - out->data);
+        leaving->inset_content = content;
+    } else {
+        copy_bytes(to, content.data, content.len);
+    }
     return to + content.len + 1;
 }
 
 /* There is room for fixed_bytes before each operation, so that only those of a variable size have to make room. */
 static ON_PATH uint8_t *native_put_object(const struct native_op *op, size_t fixed_bytes, const uint8_t *object,
-                                          mesh_bytes dead, mesh_buf *out, uint8_t *to)
+                                          struct native_ranges *ranges, mesh_buf *out, uint8_t *to)
 {
     if ((to = native_reserve(out, to, fixed_bytes)) == NULL)
         return NULL;
@@ -111,13 +132,15 @@ static ON_PATH uint8_t *native_put_object(const struct native_op *op, size_t fix
             native_copy(op, to, at);
             to += size;
         } else if (__builtin_expect(op->kind == NATIVE_TEXT, 1)) {
-            if ((to = native_put_content(native_text_of(at, dead), fixed_bytes, out, to)) == NULL)
+            if ((to = native_put_content(native_text_of(at, ranges), fixed_bytes, NULL, out, to)) == NULL)
                 return NULL;
         } else if (op->kind >= NATIVE_CHARS && op->kind <= NATIVE_TERM) {
-            if ((to = native_put_content(native_content_of(op, at, dead), fixed_bytes, out, to)) == NULL)
+            const mesh_bytes content = native_content_of(op, at, ranges);
+            const bool is_left = op->kind == NATIVE_BYTES && native_is_shared(ranges, content);
+            if ((to = native_put_content(content, fixed_bytes, is_left ? ranges : NULL, out, to)) == NULL)
                 return NULL;
         } else {
-            to = op->kind == NATIVE_ENUM ? native_put_enum(op, at, to) : native_put_array(op, object, dead, out, to);
+            to = op->kind == NATIVE_ENUM ? native_put_enum(op, at, to) : native_put_array(op, object, ranges, out, to);
             if (to == NULL || (to = native_reserve(out, to, fixed_bytes)) == NULL)
                 return NULL;
             op += op->span - 1;
@@ -127,26 +150,26 @@ static ON_PATH uint8_t *native_put_object(const struct native_op *op, size_t fix
     return to;
 }
 
-static OFF_PATH uint8_t *native_put_array(const struct native_op *op, const uint8_t *object, mesh_bytes dead,
-                                          mesh_buf *out, uint8_t *to)
+static OFF_PATH uint8_t *native_put_array(const struct native_op *op, const uint8_t *object,
+                                          struct native_ranges *ranges, mesh_buf *out, uint8_t *to)
 {
     const uint8_t *at;
     uint64_t count;
-    if (!native_open_array(op, object, &at, &count) || (op->kind == NATIVE_LIST && fields_is_within(dead, at)))
+    if (!native_open_array(op, object, &at, &count) || (op->kind == NATIVE_LIST && native_is_dead(ranges, at)))
         return NULL;
     to = native_reserve(out, op->kind != NATIVE_FIXED ? native_put_count(to, count) : to, count * op->fixed_bytes);
     if (op->is_flat)
         return to != NULL ? bytes_put(to, at, count * op->size) : NULL;
     for (; count > 0 && to != NULL; count--, at += op->size)
-        to = native_put_object(op + 1, op->fixed_bytes, at, dead, out, to);
+        to = native_put_object(op + 1, op->fixed_bytes, at, ranges, out, to);
     return to;
 }
 
 static ON_PATH bool native_put_frame(const struct native_part *part, uint32_t head, const void *object,
-                                     size_t max_bytes, mesh_bytes dead, mesh_buf *out)
+                                     size_t max_bytes, struct native_ranges *ranges, mesh_buf *out)
 {
     uint8_t *end = native_put_count(out->data, head); /* every buffer has room for that */
-    end = part->ops != NULL ? native_put_object(part->ops, part->fixed_bytes, object, dead, out, end) : NULL;
+    end = part->ops != NULL ? native_put_object(part->ops, part->fixed_bytes, object, ranges, out, end) : NULL;
     const size_t len = (uintptr_t)end - (uintptr_t)out->data;
     if (__builtin_expect(end != NULL && (frame_bound_fits(part->base, part->ratio, len, max_bytes) ||
                                          frame_fits((mesh_term){out->data, len, NULL}, max_bytes)),
@@ -161,13 +184,13 @@ static ON_PATH bool native_put_frame(const struct native_part *part, uint32_t he
 OFF_PATH PATH_ENTRY bool native_write(const struct native_part *part, uint32_t head, const void *object,
                                       size_t max_bytes, mesh_buf *out)
 {
-    return native_put_frame(part, head, object, max_bytes, (mesh_bytes){0}, out);
+    return native_put_frame(part, head, object, max_bytes, NULL, out);
 }
 
-OFF_PATH PATH_ENTRY bool native_write_outside(const struct native_part *part, uint32_t head, const void *object,
-                                              size_t max_bytes, mesh_buf *out, const mesh_bytes *dead)
+OFF_PATH PATH_ENTRY bool native_write_around(const struct native_part *part, uint32_t head, const void *object,
+                                             size_t max_bytes, mesh_buf *out, struct native_ranges *ranges)
 {
-    return native_put_frame(part, head, object, max_bytes, *dead, out);
+    return native_put_frame(part, head, object, max_bytes, ranges, out);
 }
 
 /* ---- Reading. The functions take the place of a value in the frame, and return its end, or NULL ---- */
@@ -192,6 +215,8 @@ static ON_PATH const uint8_t *native_get_content(const struct native_op *op, uin
 {
     const size_t len = load_le32(from);
     const uint8_t *data = from + sizeof(uint32_t), *end = data + len + 1;
+    if (__builtin_expect(memory != NULL && data == memory->inset, 0))
+        data = memory->inset_content;
     if (kind <= NATIVE_TEXT && strlen((const char *)data) != len)
         return NULL;
     if (kind == NATIVE_CHARS) {
