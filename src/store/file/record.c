@@ -18,7 +18,7 @@ static uint64_t record_due_of(const struct store_row *row)
 
 static size_t record_number_size(uint64_t n)
 {
-    return n < 0x80 ? 1 : (size_t)(70 - __builtin_clzll(n)) / 7;
+    return n < 0x80 ? 1 : (70 - (unsigned)__builtin_clzll(n)) * 37 >> 8; /* divides by 7 */
 }
 
 static size_t record_bytes_size(mesh_bytes bytes)
@@ -125,7 +125,15 @@ static ON_PATH uint64_t record_get_number(struct record_reader *r)
 {
     if (__builtin_expect(r->at != r->end && *r->at < 0x80, 1))
         return *r->at++;
+    const uint64_t word = r->end - r->at >= 8 ? load_le64(r->at) : UINT64_MAX, ends = ~word & 0x8080808080808080;
     uint64_t n = 0;
+    if (ends != 0) { /* joins the groups of seven bits in pairs, fours and eights */
+        r->at += (unsigned)__builtin_ctzll(ends) / 8 + 1;
+        n = word & (ends ^ (ends - 1));
+        n = (n & 0x007f007f007f007f) | (n >> 1 & 0x3f803f803f803f80);
+        n = (n & 0x00003fff00003fff) | (n >> 2 & 0x0fffc0000fffc000);
+        return (n & 0x0fffffff) | n >> 32 << 28;
+    }
     for (unsigned shift = 0; shift < 64 && r->at != r->end; shift += 7) {
         const uint8_t byte = *r->at++;
         n |= (uint64_t)(byte & 0x7f) << shift;

@@ -399,8 +399,8 @@ static uint64_t unmerged_take_hash(const struct unmerged *r, struct unmerged_sav
 }
 
 /* Applies the plain saves that come next, by copying them to the arena. Returns the next save of another kind, which it
- * does not consume, or an empty one at the end. */
-static mesh_bytes unmerged_add_plain_saves(struct unmerged *r, struct unmerged_saves *saves)
+ * does not consume, or an empty one at the end. Nearly every save comes here, so its decoder is inlined. */
+static __attribute__((flatten)) mesh_bytes unmerged_add_plain_saves(struct unmerged *r, struct unmerged_saves *saves)
 {
     struct record_reader reader = saves->reader;
     struct record_save save;

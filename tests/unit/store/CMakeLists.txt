@@ -18,6 +18,7 @@ mesh_test(unit store_formats file/formats_test.c SLOW_IN tsan)
 mesh_test(unit store_injection file/injection_test.c file/workload.c UNTIMED RELEASE_ONLY LIBRARIES faulty_disk)
 mesh_test(unit store_modes file/modes_test.c STATIC WRAP chmod)
 mesh_test(unit store_pace file/pace_test.c NOT_UNDER thread LIBRARIES faulty_disk)
+mesh_test(unit store_record file/record_test.c DETERMINISTIC)
 mesh_test(unit store_rescue file/rescue_test.c DETERMINISTIC)
 mesh_test(unit store_sets file/sets_test.c file/workload.c UNTIMED NOT_UNDER thread SLOW_IN release
     LIBRARIES faulty_disk)
