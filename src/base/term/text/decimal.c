@@ -142,8 +142,9 @@ bool decimal_of_double(double value, struct decimal *out)
     const int shift = 62 - exponent - log2;
     const decimal_wide scaled = decimal_multiply(power, mantissa << 11) >> shift, half_gap = power >> (54 + shift);
     const uint64_t whole = (uint64_t)(scaled >> 64), finest = whole < UINT64_C(100000000000000000) ? 1 : 10;
-    for (uint64_t unit = 100 * finest;; unit /= 10) {
-        const uint64_t units = whole / unit;
+    const uint64_t longest = finest == 1 ? whole : whole / 10, truncated[] = {longest / 100, longest / 10, longest};
+    for (size_t i = 0;; i++) {
+        const uint64_t unit = finest * decimal_tens[2 - i], units = truncated[i];
         const decimal_wide middle = (decimal_wide)(2 * units + 1) * unit << 63;
         const bool rounds_up = scaled > middle || (scaled == middle && units % 2 != 0);
         const uint64_t digits = (units + rounds_up) * unit;

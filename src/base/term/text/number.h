@@ -2,6 +2,7 @@
 #ifndef BASE_TERM_TEXT_NUMBER_H
 #define BASE_TERM_TEXT_NUMBER_H
 
+#include <endian.h>
 #include <stdint.h>
 
 #include <mesh/term.h>
@@ -49,14 +50,26 @@ bool decimal_to_millionths(double value, uint64_t *out);
 extern const char decimal_pairs[201];
 extern const uint64_t decimal_tens[20];
 
+/* Writes a number below 10^8 as eight digits. It halves all its parts at once: into fours, pairs and digits. */
+static inline void decimal_put_eight(char *to, uint32_t n)
+{
+    const uint64_t fours = n / 10000 | (uint64_t)(n % 10000) << 32;
+    const uint64_t hundreds = (fours * 10486 >> 20) & 0x7F0000007F, pairs = hundreds | (fours - 100 * hundreds) << 16;
+    const uint64_t tens = (pairs * 103 >> 10) & 0xF000F000F000F, digits = tens | (pairs - 10 * tens) << 8;
+    __builtin_memcpy(to, &(uint64_t){htole64(digits | UINT64_MAX / 255 * '0')}, sizeof digits);
+}
+
 /* Writes the decimal digits of n, at most 20, so that they end at `end`. Returns the address of the first digit. */
 static inline char *decimal_put_digits(char *end, uint64_t n)
 {
-    for (; n >= 100; n /= 100)
-        __builtin_memcpy(end -= 2, decimal_pairs + 2 * (n % 100), 2);
-    if (n >= 10)
-        return __builtin_memcpy(end - 2, decimal_pairs + 2 * n, 2);
-    end[-1] = (char)('0' + n);
+    for (; n >= 100000000; n /= 100000000)
+        decimal_put_eight(end -= 8, (uint32_t)(n % 100000000));
+    uint32_t rest = (uint32_t)n;
+    for (; rest >= 100; rest /= 100)
+        __builtin_memcpy(end -= 2, decimal_pairs + 2 * (size_t)(rest % 100), 2);
+    if (rest >= 10)
+        return __builtin_memcpy(end - 2, decimal_pairs + 2 * (size_t)rest, 2);
+    end[-1] = (char)('0' + rest);
     return end - 1;
 }
 
