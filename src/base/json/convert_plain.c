@@ -154,14 +154,19 @@ static int convert_plain_escape(struct convert_plain *p)
                         : convert_plain_put_character(p->out, 0xFFFD);
 }
 
-/* Sets *run to a string's text up to the next quote, backslash or control character, and consumes that text. */
-static ON_PATH int convert_plain_run(struct convert_plain *p, mesh_bytes *run)
+/* Consumes and appends a string's text up to the next quote, backslash or control character. */
+static ON_PATH int convert_plain_run(struct convert_plain *p)
 {
-    bool is_ascii;
-    *run = (mesh_bytes){p->at, cursor_unescaped_len(p->at, (size_t)(p->end - p->at), &is_ascii)};
-    if (!is_ascii && !convert_is_utf8(*run))
-        return convert_plain_reject(p, p->at + utf8_span_text(*run, &(size_t){0}), "expected UTF-8");
-    p->at += run->len;
+    const size_t left = (size_t)(p->end - p->at);
+    const int rc = cursor_reserve(p->out, left + CHUNK_BYTES);
+    bool is_valid;
+    if (rc != MESH_OK)
+        return rc;
+    const mesh_bytes run = {p->at, cursor_copy_utf8(p->out->data + p->out->len, p->at, left, &is_valid)};
+    if (!is_valid)
+        return convert_plain_reject(p, p->at + utf8_span_text(run, &(size_t){0}), "expected UTF-8");
+    p->at += run.len;
+    p->out->len += run.len;
     return MESH_OK;
 }
 
@@ -172,30 +177,21 @@ static int convert_plain_unterminated(const struct convert_plain *p)
     return convert_plain_fail(p, MESH_EBADTERM, "expected an escape, such as \\n, for a control character in a string");
 }
 
-/* Reads the rest of a string, from its first escape on, and appends it to the binary whose header is at header_at. */
-static OFF_PATH int convert_plain_escapes(struct convert_plain *p, size_t header_at)
-{
-    mesh_bytes run;
-    int rc = MESH_OK;
-    while (rc == MESH_OK && convert_plain_peek(p) == '\\') {
-        rc = convert_plain_escape(p);
-        if (rc == MESH_OK && convert_plain_peek(p) != '\\' && (rc = convert_plain_run(p, &run)) == MESH_OK)
-            rc = cursor_append(p->out, run.data, run.len);
-    }
-    if (rc == MESH_OK && !convert_plain_accept(p, '"'))
-        return convert_plain_unterminated(p);
-    convert_plain_set_count(p, header_at, p->out->len - header_at - CONVERT_PLAIN_HEADER_BYTES);
-    return rc;
-}
-
 /* Reads a string whose opening quote has already been consumed. */
-static ON_PATH int convert_plain_string(struct convert_plain *p)
+static OFF_PATH int convert_plain_string(struct convert_plain *p)
 {
     const size_t header_at = p->out->len;
-    mesh_bytes run;
-    int rc = convert_plain_run(p, &run);
-    rc = rc ? rc : cursor_put_binary(p->out, run);
-    return rc != MESH_OK || convert_plain_accept(p, '"') ? rc : convert_plain_escapes(p, header_at);
+    int rc = cursor_put_header(p->out, TAG_BINARY, 0);
+    while (rc == MESH_OK && (rc = convert_plain_run(p)) == MESH_OK && !convert_plain_accept(p, '"')) {
+        if (convert_plain_peek(p) != '\\')
+            return convert_plain_unterminated(p);
+        do
+            rc = convert_plain_escape(p);
+        while (rc == MESH_OK && convert_plain_peek(p) == '\\');
+    }
+    if (rc == MESH_OK)
+        convert_plain_set_count(p, header_at, p->out->len - header_at - CONVERT_PLAIN_HEADER_BYTES);
+    return rc;
 }
 
 /* Consumes and returns a run of digits, and accumulates them into *value, modulo 2^64. */

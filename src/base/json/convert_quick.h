@@ -26,7 +26,7 @@ struct convert_position {
 /* Replaces the content of out with the term of an array or an object, by the plain mapping. */
 bool convert_quick_read(mesh_bytes json, const struct convert_limits *max, mesh_buf *out);
 
-/* Does the work of convert_read_plain and convert_typed_message together, for an array or an object. */
+/* Does the work of convert_read_plain and convert_typed_message together, for an array, an object or a string. */
 bool convert_quick_message(const struct catalog_part *method, mesh_bytes json, mesh_buf *out);
 
 /* Does the work of convert_read_document and convert_typed_document together, for an array or an object. */

@@ -123,7 +123,7 @@ static ON_PATH struct convert_position convert_quick_string(struct convert_quick
                                                             size_t *len)
 {
     const size_t left = (size_t)(q->end - p.at) - 1;
-    *len = cursor_copy_ascii(p.to + CONVERT_QUICK_HEADER, p.at + 1, left, left);
+    *len = cursor_copy_plain(p.to + CONVERT_QUICK_HEADER, p.at + 1, left, true);
     if (__builtin_expect(*len == left || p.at[1 + *len] != '"', 0)) {
         const size_t begin = (size_t)(p.to - q->out->data);
         p = convert_quick_scalar(q, p);
@@ -139,7 +139,7 @@ static ON_PATH struct convert_position convert_quick_label(const struct convert_
                                                            const struct catalog_type *type, struct convert_position p,
                                                            const struct catalog_part **part)
 {
-    const size_t left = (size_t)(q->end - p.at) - 1, len = cursor_copy_ascii(p.to + 2, p.at + 1, left, left);
+    const size_t left = (size_t)(q->end - p.at) - 1, len = cursor_copy_plain(p.to + 2, p.at + 1, left, true);
     if (len == left || p.at[1 + len] != '"' || len - 1 >= UINT8_MAX)
         return CONVERT_QUICK_FAILED;
     *part = catalog_find_from(type, (mesh_bytes){p.at + 1, len}, (size_t)(*part - type->parts));
@@ -400,8 +400,8 @@ static ON_PATH struct convert_position convert_quick_end_map(struct convert_quic
 }
 
 /* Reads the rest of an object from a key on. The first `count` fields of the type have been read. */
-static ON_PATH struct convert_position convert_quick_members(struct convert_quick *q, const struct catalog_type *type,
-                                                             struct convert_position p, size_t header, uint32_t count)
+static ON_PATH struct convert_position convert_quick_pairs(struct convert_quick *q, const struct catalog_type *type,
+                                                           struct convert_position p, size_t header, uint32_t count)
 {
     struct convert_quick_members m = {.next = type != NULL ? type->parts : NULL};
     for (uint32_t i = 0; i < count; i++, m.next++)
@@ -426,7 +426,7 @@ static struct convert_position convert_quick_object(struct convert_quick *q, str
     if (q->depth_left-- == 0)
         return CONVERT_QUICK_FAILED;
     p = convert_quick_begin_map(p);
-    return *p.at == '}' ? convert_quick_end_map(q, p, header, 0, 0) : convert_quick_members(q, NULL, p, header, 0);
+    return *p.at == '}' ? convert_quick_end_map(q, p, header, 0, 0) : convert_quick_pairs(q, NULL, p, header, 0);
 }
 
 static OFF_PATH struct convert_position convert_quick_unordered(struct convert_quick *q,
@@ -435,7 +435,7 @@ static OFF_PATH struct convert_position convert_quick_unordered(struct convert_q
                                                                 uint32_t count)
 {
     PATH_ASSUME(type != NULL);
-    return convert_quick_members(q, type, p, header, count);
+    return convert_quick_pairs(q, type, p, header, count);
 }
 
 /* As long as the members have the order of their fields, no key needs a search, and none can repeat. */
@@ -486,15 +486,22 @@ static struct convert_position convert_quick_arguments(struct convert_quick *q, 
     return count >= catalog_required(method) ? convert_quick_close(q, p, ']', count) : CONVERT_QUICK_FAILED;
 }
 
+/* Returns the end of a text that is not empty, without the blanks that usually follow. */
+static const uint8_t *convert_quick_trim(mesh_bytes json)
+{
+    const uint8_t *const at = json.data, *end = at + json.len;
+    while (end - at > 1 && (end[-1] == '\n' || end[-1] == '\r' || end[-1] == ' '))
+        end--;
+    return end;
+}
+
 /* Appends a text as a value of the type, or as the arguments if that is a method. */
 static bool convert_quick_text(const struct catalog_type *type, bool is_document, mesh_bytes json,
                                const struct convert_limits *max, mesh_buf *out)
 {
     if (json.len == 0 || json.len > max->bytes)
         return false;
-    const uint8_t *at = json.data, *end = at + json.len;
-    while (end - at > 1 && (end[-1] == '\n' || end[-1] == '\r' || end[-1] == ' '))
-        end--;
+    const uint8_t *at = json.data, *end = convert_quick_trim(json);
     if (end[-1] != ']' && end[-1] != '}')
         return false;
     LOCAL_BUF(keys);
@@ -532,15 +539,32 @@ static bool convert_quick_has_loop(const struct catalog_type *type)
     return kind == MESH_SHAPE_STRUCT_ || kind == MESH_SHAPE_LIST_ || kind == MESH_SHAPE_SET_ || kind == MESH_SHAPE_ANY_;
 }
 
+/* Appends a text that is one string, and so may be long. */
+static bool convert_quick_lone_string(const struct catalog_type *type, mesh_bytes json, mesh_buf *out)
+{
+    const uint8_t *const end = convert_quick_trim(json);
+    const size_t begin = out->len + CONVERT_QUICK_HEADER;
+    if (json.len > CONVERT_MAX_BYTES || convert_plain_read_scalar(json, false, out) != end ||
+        (type->max != 0 && out->len - begin > type->max))
+        return false;
+    out->sound = out->len;
+    return true;
+}
+
 bool convert_quick_message(const struct catalog_part *method, mesh_bytes json, mesh_buf *out)
 {
     static const struct convert_limits max = {CONVERT_MAX_BYTES, CONVERT_MAX_DEPTH, CONVERT_MAX_ELEMENTS, false};
     const struct catalog_type *type = method->type;
     mesh_buf_clear(out);
-    if (type->count == 2 ? !convert_quick_has_loop(type->parts[1].type) : type->count < 2 || type->count > UINT8_MAX)
+    const bool is_string =
+        type->count == 2 && type->parts[1].type->kind == MESH_SHAPE_STRING_ && convert_starts(json, '"');
+    if (!is_string &&
+        (type->count == 2 ? !convert_quick_has_loop(type->parts[1].type) : type->count < 2 || type->count > UINT8_MAX))
         return false;
-    return mesh_put_tuple(out, 2) == MESH_OK && mesh_put_atom(out, mesh_str(method->label)) == MESH_OK &&
-           convert_quick_text(type, false, json, &max, out);
+    if (mesh_put_tuple(out, 2) != MESH_OK || mesh_put_atom(out, mesh_str(method->label)) != MESH_OK)
+        return false;
+    return is_string ? convert_quick_lone_string(type->parts[1].type, json, out)
+                     : convert_quick_text(type, false, json, &max, out);
 }
 
 bool convert_quick_document(const struct catalog_type *type, mesh_bytes json, mesh_buf *out)

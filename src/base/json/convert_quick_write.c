@@ -94,12 +94,11 @@ static ON_PATH bool convert_quick_put_string(struct convert_quick_writer *w, str
         text = at + 5, len = load_be32(at + 1);
     else
         return false;
-    const size_t left = (size_t)(w->end - text);
-    uint8_t *to = len <= left ? convert_quick_make_room(w, p->to, len + 3) : NULL;
+    uint8_t *to = len <= (size_t)(w->end - text) ? convert_quick_make_room(w, p->to, len + 3) : NULL;
     if (to == NULL)
         return false;
     p->to = to;
-    if (cursor_copy_ascii(to + 1, text, len, left) < len)
+    if (cursor_copy_plain(to + 1, text, len, true) < len)
         return false;
     to[0] = to[len + 1] = '"';
     *p = (struct convert_position){text + len, to + len + 2};

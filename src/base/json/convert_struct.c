@@ -12,7 +12,9 @@
 #include "base/json/cursor.h"
 #include "base/term/fields/plan.h"
 #include "base/term/local_buf.h"
+#include "base/term/text/chunk.h"
 #include "base/term/text/number.h"
+#include "base/util/bytes.h"
 
 enum { CONVERT_STRUCT_ROOM = CHUNK_BYTES + NUMBER_FLOAT_MAX + 12 }; /* a short key, a number and punctuation */
 
@@ -71,25 +73,12 @@ static OFF_PATH uint8_t *convert_struct_put_escaped(struct convert_struct *w, co
                                               : convert_struct_put_other(w, row, at, out->data + out->len);
 }
 
-/* Copies a text, and returns whether it is ASCII that needs no escape. It reads no byte beyond the text. */
-static ON_PATH bool convert_struct_copy_plain(uint8_t *to, const uint8_t *from, size_t len)
-{
-    if (len >= CHUNK_BYTES) {
-        const size_t last = len - CHUNK_BYTES;
-        return cursor_copy_ascii(to, from, last, len) >= last &&
-               cursor_copy_chunk(to + last, from + last) == CHUNK_BYTES;
-    }
-    __builtin_memset(to, 0, CHUNK_BYTES);
-    copy_few(to, from, len);
-    return cursor_plain_len(chunk_load(to)) == len;
-}
-
 static ON_PATH uint8_t *convert_struct_put_string(struct convert_struct *w, const mesh_field *row, const char *at,
                                                   mesh_bytes text, uint8_t *to)
 {
     if (text.len > MESH_BUF_MAX_BYTES || (to = convert_struct_make_room(w, to, text.len)) == NULL)
         return NULL;
-    if (!convert_struct_copy_plain(to + 1, text.data, text.len))
+    if (text.len > 0 && cursor_copy_plain(to + 1, text.data, text.len, true) < text.len)
         return convert_struct_put_escaped(w, row, at, text, to);
     to[0] = to[text.len + 1] = '"';
     return to + text.len + 2;

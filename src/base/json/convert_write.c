@@ -42,17 +42,25 @@ static ON_PATH int convert_write_runs(mesh_buf *out, mesh_bytes *text)
 {
     static const uint8_t names[] = {
         ['"'] = '"', ['\\'] = '\\', ['\b'] = 'b', ['\f'] = 'f', ['\n'] = 'n', ['\r'] = 'r', ['\t'] = 't'};
-    for (const uint8_t *at = text->data, *end = at + text->len;; at++) {
-        bool is_ascii;
-        const mesh_bytes run = {at, cursor_unescaped_len(at, (size_t)(end - at), &is_ascii)};
-        int rc = is_ascii || convert_is_utf8(run) ? cursor_append(out, at, run.len) : MESH_EINVAL;
-        at += run.len;
-        if (rc != MESH_OK || at == end || names[*at] == 0 ||
-            (rc = cursor_append(out, (uint8_t[]){'\\', names[*at]}, 2)) != MESH_OK) {
-            *text = (mesh_bytes){at, (size_t)(end - at)};
+    const uint8_t *at = text->data, *const end = at + text->len;
+    for (bool is_valid;; at++) {
+        const int rc = cursor_reserve(out, (size_t)(end - at) + CHUNK_BYTES);
+        if (rc != MESH_OK)
             return rc;
-        }
+        uint8_t *to = out->data + out->len;
+        const size_t len = cursor_copy_utf8(to, at, (size_t)(end - at), &is_valid);
+        if (!is_valid)
+            return MESH_EINVAL;
+        at += len;
+        out->len += len;
+        if (at == end || names[*at] == 0)
+            break;
+        to[len] = '\\';
+        to[len + 1] = names[*at];
+        out->len += 2;
     }
+    *text = (mesh_bytes){at, (size_t)(end - at)};
+    return MESH_OK;
 }
 
 static OFF_PATH int convert_write_escaped(mesh_buf *out, enum quote_style style, const char *prefix, mesh_bytes text)
@@ -77,14 +85,13 @@ static OFF_PATH int convert_write_escaped(mesh_buf *out, enum quote_style style,
 /* Appends a JSON string. Has a fast path, because most strings are short names that need no escape. */
 static ON_PATH int convert_write_string(mesh_buf *out, enum quote_style style, const char *prefix, mesh_bytes text)
 {
-    bool is_ascii;
-    if (style != QUOTE_MINIMAL || prefix[0] != '\0' || text.len > COPY_FEW_MAX || text.len + 2 > out->cap - out->len ||
-        text.len == 0 || cursor_unescaped_len(text.data, text.len, &is_ascii) < text.len || !is_ascii)
+    if (style != QUOTE_MINIMAL || prefix[0] != '\0' || text.len > COPY_FEW_MAX || text.len == 0 ||
+        text.len + 1 + CHUNK_BYTES > out->cap - out->len ||
+        cursor_copy_plain(out->data + out->len + 1, text.data, text.len, true) < text.len)
         return convert_write_escaped(out, style, prefix, text);
     uint8_t *at = out->data + out->len;
     out->len += text.len + 2;
     at[0] = at[text.len + 1] = '"';
-    copy_few(at + 1, text.data, text.len);
     return MESH_OK;
 }
 

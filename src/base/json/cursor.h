@@ -8,6 +8,7 @@
 #include "base/term/text/chunk.h"
 #include "base/term/wire.h"
 #include "base/util/bytes.h"
+#include "base/util/utf8.h"
 
 /* Whether the next term has this tag, and at least len bytes are left. */
 static ON_PATH bool cursor_begins(const mesh_reader *r, enum tag tag, size_t len)
@@ -82,7 +83,7 @@ static ON_PATH int cursor_put_byte(mesh_buf *out, uint8_t byte)
     return rc;
 }
 
-/* Appends the header of a map, or of a list that is not empty. */
+/* Appends the header of a binary, a map, or a list that is not empty. */
 static ON_PATH int cursor_put_header(mesh_buf *out, enum tag tag, uint32_t count)
 {
     const int rc = cursor_reserve(out, 5);
@@ -142,58 +143,46 @@ static ON_PATH uint64_t cursor_hash_key(const uint8_t *key, size_t len)
 
 /* ---- The text of strings, which is tested in chunks ---- */
 
-/* Returns the length of the ASCII text before a chunk's first quote, backslash or control character. */
-static ON_PATH size_t cursor_plain_len(text_chunk chunk)
+/* Returns the length of a chunk's text before its first quote, backslash or control character. With `is_ascii`, which
+ * should be a constant, a byte beyond ASCII ends it too. */
+static ON_PATH size_t cursor_plain_len(text_chunk chunk, bool is_ascii)
 {
-    /* Flipping this bit moves the quote next to the control characters. Bytes beyond ASCII are negative. */
-    return chunk_first_clear((text_chunk)(((chunk ^ 2) > ' ') & ~(chunk == '\\')));
+    const text_chunk moved = chunk ^ 2; /* has the quote in the place of the space, next to the control characters */
+    const text_chunk is_high = is_ascii ? moved > ' ' : (moved ^ INT8_MIN) > INT8_MIN + ' ';
+    return chunk_first_clear(is_high & ~(chunk == '\\'));
 }
 
+/* Copies a chunk, and returns the length of its plain ASCII text. */
 static ON_PATH size_t cursor_copy_chunk(uint8_t *to, const uint8_t *from)
 {
-    return cursor_plain_len(chunk_copy(to, from));
+    return cursor_plain_len(chunk_copy(to, from), true);
 }
 
-/* Copies ASCII text up to its first quote, backslash or control character, and returns its length. It stops once that
- * is at least `len`. It may read all `readable` bytes, and overwrite CHUNK_BYTES more than it returns. */
-static ON_PATH size_t cursor_copy_ascii(uint8_t *to, const uint8_t *from, size_t len, size_t readable)
+/* Copies up to len bytes of text as far as cursor_plain_len allows, and returns that length. It may overwrite
+ * CHUNK_BYTES more than it returns. */
+static ON_PATH size_t cursor_copy_plain(uint8_t *to, const uint8_t *from, size_t len, bool is_ascii)
 {
     size_t n = 0;
-    while (readable - n >= CHUNK_BYTES) {
-        const size_t plain = cursor_copy_chunk(to + n, from + n);
+    for (const size_t whole = len - len % CHUNK_BYTES; n < whole; n += CHUNK_BYTES) {
+        const size_t plain = cursor_plain_len(chunk_copy(to + n, from + n), is_ascii);
         if (plain < CHUNK_BYTES)
             return n + plain;
-        if ((n += CHUNK_BYTES) >= len)
-            return n;
     }
-    for (; n < len && (int8_t)from[n] >= ' ' && from[n] != '"' && from[n] != '\\'; n++)
-        to[n] = from[n];
-    return n;
+    __builtin_memset(to + n, 0, CHUNK_BYTES); /* the rest is tested in its copy, which a NUL then ends */
+    copy_few(to + n, from + n, len % CHUNK_BYTES);
+    return n + cursor_plain_len(chunk_load(to + n), is_ascii);
 }
 
-/* Returns the length of the text at `at` before its first quote, backslash or control character. Sets *is_ascii to
- * whether that part is all ASCII. */
-static ON_PATH size_t cursor_unescaped_len(const uint8_t *at, size_t len, bool *is_ascii)
+/* Likewise for UTF-8. Sets *is_valid to whether the copy is that. */
+static ON_PATH size_t cursor_copy_utf8(uint8_t *to, const uint8_t *from, size_t len, bool *is_valid)
 {
-    const uint64_t ones = UINT64_MAX / 255, high_bits = ones * 0x80;
-    text_chunk chunk, skipped = {0};
-    size_t n = 0;
-    for (; len - n >= sizeof chunk; n += sizeof chunk, skipped |= chunk) {
-        __builtin_memcpy(&chunk, at + n, sizeof chunk);
-        if (chunk_first_set((text_chunk)((text_unsigned_chunk)chunk < ' ') |
-                            (text_chunk)((chunk == '"') | (chunk == '\\'))) < sizeof chunk)
-            break;
-    }
-    for (uint64_t before = chunk_first_set((text_chunk)(skipped < 0)) < sizeof chunk ? high_bits : 0;; n += 8) {
-        const uint64_t word = len - n >= 8 ? load_le64(at + n) : load_le_part(at + n, len - n); /* zero-padded */
-        const uint64_t borrows = (word - ones * ' ') | ((word ^ ones * '"') - ones) | ((word ^ ones * '\\') - ones);
-        const uint64_t stops = borrows & ~word & high_bits;
-        before |= word & (stops ^ (stops - 1));
-        if (stops != 0) {
-            *is_ascii = (before & high_bits) == 0;
-            return n + (size_t)__builtin_ctzll(stops) / 8;
-        }
-    }
+    const size_t ascii = cursor_copy_plain(to, from, len, true);
+    *is_valid = true;
+    if (ascii == len || from[ascii] < 0x80)
+        return ascii;
+    const size_t rest = cursor_copy_plain(to + ascii, from + ascii, len - ascii, false);
+    *is_valid = utf8_count(from + ascii, rest, &(size_t){0});
+    return ascii + rest;
 }
 
 #endif

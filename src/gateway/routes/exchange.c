@@ -287,6 +287,16 @@ static bool exchange_wants_body(void *exchange)
     return x->refusal.status == 0;
 }
 
+/* Once half of an announced body has arrived, the buffer grows for the last time. Until then it only doubles, so that a
+ * client's claim takes no more memory than its bytes could. */
+static int exchange_append(struct exchange *x, mesh_bytes piece)
+{
+    const size_t len = x->body.len + piece.len;
+    const uint64_t length = x->request->length;
+    const int rc = len < length && length <= 2 * len ? mesh_buf_reserve(&x->body, length - x->body.len) : MESH_OK;
+    return rc ? rc : mesh_buf_append(&x->body, piece.data, piece.len);
+}
+
 /* Keeps only the bodies of calls and casts, so that a client without a token cannot use up the total. */
 static void exchange_receive(void *exchange, mesh_bytes piece)
 {
@@ -299,7 +309,7 @@ static void exchange_receive(void *exchange, mesh_bytes piece)
         refusal_set(&x->refusal, MESH_ETOOBIG, exchange_long_body);
     else if (others + piece.len > HTTP_MAX_BODIES_BYTES)
         refusal_set(&x->refusal, MESH_ENOMEM, "too many large bodies are being received");
-    else if (mesh_buf_append(&x->body, piece.data, piece.len) != MESH_OK)
+    else if (exchange_append(x, piece) != MESH_OK)
         refusal_set(&x->refusal, MESH_ENOMEM, NULL);
     else
         return;

@@ -192,7 +192,8 @@ bool method_route_build_quickly(struct exchange *x, mesh_bytes json, mesh_buf *m
 {
     const struct catalog_module *m;
     const struct catalog_part *method = NULL;
-    if (x->error != MESH_OK || x->key.len > 0 || !(convert_starts(json, '{') || convert_starts(json, '[')))
+    if (x->error != MESH_OK || x->key.len > 0 ||
+        !(convert_starts(json, '{') || convert_starts(json, '[') || convert_starts(json, '"')))
         return false;
     const uint64_t age_ms = method_route_take_catalog(x);
     for (const struct catalog_offer *o = x->catalog != NULL ? x->catalog->offers : NULL; o != NULL && method == NULL;

@@ -12,7 +12,6 @@
 
 enum { CHUNK_BYTES = 16 };
 typedef int8_t text_chunk __attribute__((vector_size(CHUNK_BYTES)));
-typedef uint8_t text_unsigned_chunk __attribute__((vector_size(CHUNK_BYTES)));
 
 /* No address needs any alignment. */
 static ON_PATH text_chunk chunk_load(const void *from)

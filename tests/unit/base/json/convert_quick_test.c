@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <math.h>
 
+#include "base/json/cursor.h"
 #include "base/term/text/number.h"
 #include "support/random.h"
 #include "unit/base/json/agree_json.h"
@@ -255,6 +256,41 @@ TEST(a_label_that_needs_an_escape_matches_no_raw_text)
     assert_false(convert_quick_document(&quoted, mesh_str("{\"a\"b\":\"a padding of some length\"}"), &term));
 }
 
+TEST(a_body_that_is_one_string_becomes_its_message_at_once)
+{
+    struct catalog_type method = {.kind = MESH_SHAPE_METHOD_, PARTS(PART("", none), PART("", code))};
+    struct counts taken = {0}, ignored = {0};
+    for (uint64_t seed = 0; seed < 500; seed++) {
+        struct maker m = {.seed = seed, .rarity = 16};
+        mesh_buf_init(&m.out);
+        put_string(&m);
+        compare(&method, m.out.data, m.out.len, seed, &taken);
+        compare(&method, m.out.data, 1 + random_below(&m.seed, m.out.len), seed, &ignored);
+        put(&m, "1");
+        compare(&method, m.out.data, m.out.len, seed, &ignored);
+        mesh_buf_fini(&m.out);
+    }
+    assert_true(taken.typed > 250);
+}
+
+/* Each byte is put at each place of texts of all lengths around the chunks. */
+TEST(a_copy_of_plain_text_ends_at_the_first_byte_that_json_must_escape)
+{
+    uint8_t copy[4 * CHUNK_BYTES];
+    for (size_t len = 1; len <= 2 * CHUNK_BYTES + 2; len++) {
+        uint8_t *from = malloc(len);
+        for (size_t i = 0; i < len * 256; i++) {
+            const size_t at = i / 256, byte = i % 256;
+            const bool ends = byte < 0x20 || byte == '"' || byte == '\\';
+            ((uint8_t *)memset(from, 'a', len))[at] = (uint8_t)byte;
+            assert_int_equal(cursor_copy_plain(copy, from, len, true), ends || byte > 0x7F ? at : len);
+            assert_int_equal(cursor_copy_plain(copy, from, len, false), ends ? at : len);
+            assert_memory_equal(copy, from, ends ? at : len);
+        }
+        free(from);
+    }
+}
+
 TEST(terms_without_a_form_in_json_are_written_as_by_the_general_writer)
 {
     static const char *const terms[] = {"[1 | 2]",
@@ -294,6 +330,17 @@ TEST(integers_have_their_digits)
         const uint64_t power = i / 3;
         const uint64_t n =
             (power < 64 ? UINT64_C(1) << power : (uint64_t)powl(10, (long double)(power - 64))) + i % 3 - 1;
+        *decimal_append(got, n) = '\0';
+        snprintf(wanted, sizeof wanted, "%" PRIu64, n);
+        assert_string_equal(got, wanted);
+    }
+}
+
+TEST(long_integers_have_their_digits)
+{
+    char got[24], wanted[24];
+    for (uint64_t i = 0; i < 10000; i++) {
+        const uint64_t n = UINT64_C(100000000) * (1 + i * i) + 10000 * i + (9999 - i);
         *decimal_append(got, n) = '\0';
         snprintf(wanted, sizeof wanted, "%" PRIu64, n);
         assert_string_equal(got, wanted);
