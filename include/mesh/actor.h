@@ -540,7 +540,7 @@ MESH_SLOTS_(MESH_EMPTY_SLOT_, ~)
 
 /* mesh_textf changes no memory of the program, so a call of it need not prevent that proof. */
 #ifndef MESH_BUILDING
-__attribute__((pure)) const char *mesh_textf(const char *format, ...);
+__attribute__((pure)) const char *mesh_textf(const char *format, ...); // NOLINT(readability-redundant-declaration)
 #endif
 
 /* f(member) for the members of mesh_module that MESH_ACTOR passes on; a declaration of one; and its initializer. */

@@ -117,7 +117,7 @@ static bool native_end(struct native_compiler *c, struct native_sequence *s, uin
 static void native_add_array(struct native_compiler *c, struct native_sequence *s, const mesh_field *row, uint32_t at)
 {
     const uint8_t kind = fields_is_list(row) ? NATIVE_LIST : row->count_size != 0 ? NATIVE_COUNTED : NATIVE_FIXED;
-    const uint32_t covered = kind == NATIVE_LIST ? sizeof(struct fields_list) : row->capacity * row->size;
+    const uint32_t covered = kind == NATIVE_LIST ? (uint32_t)sizeof(struct fields_list) : row->capacity * row->size;
     const struct native_sequence before = *s;
     char opening[16] = "[";
     if (kind == NATIVE_FIXED)

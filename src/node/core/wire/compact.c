@@ -1,6 +1,7 @@
 /* Encoder and decoder of compact frames, the fixed-layout form of common requests and replies between C nodes. */
 #include "node/core/wire/compact.h"
 
+#include <assert.h>
 #include <string.h>
 
 #include "base/term/frame/frame.h"
@@ -195,8 +196,9 @@ int compact_read(mesh_bytes bytes, size_t max_bytes, struct envelope *e)
     const int rc = compact_read_head(bytes, e);
     if (rc != MESH_OK)
         return rc;
-    return compact_check(bytes, (mesh_bytes){e->init_arg.data, e->init_arg.len},
-                         e->op == ENVELOPE_REPLY ? e->value : e->payload, max_bytes);
+    const mesh_term rest = e->op == ENVELOPE_REPLY ? e->value : e->payload;
+    assert(rest.data != NULL || rest.len == 0);
+    return compact_check(bytes, (mesh_bytes){e->init_arg.data, e->init_arg.len}, rest, max_bytes);
 }
 
 ON_PATH uint64_t compact_reply_number(mesh_bytes bytes)
