@@ -9,6 +9,7 @@
  * is known (peer_types.h). Otherwise their term goes. */
 #include <assert.h>
 
+#include "actor/runtime/routing/absent.h"
 #include "actor/runtime/routing/route.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/worker.h"
@@ -206,8 +207,11 @@ static ON_PATH int relay_send_body(struct membership *m, struct worker *w, const
     }
     if (__builtin_expect(due_ns != UINT64_MAX, 0))
         runner_wake_at(m, due_ns);
-    if (!call && rc == MESH_OK)
+    if (!call && rc == MESH_OK) {
+        class_count(w, message->absent, -1); /* unlike message_put, this needs no atomic operation on a worker */
+        message->absent = NULL;
         message_finish(m->runtime, w, message);
+    }
     if (!call && w != NULL)
         w->turns++; /* makes w poll sooner; the cast is written only then, and the peer idles until it is */
     return rc;
