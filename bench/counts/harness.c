@@ -21,6 +21,7 @@
 enum {
     WARM_UP_ROUNDS = 2,
     MAX_CPU_S = 1, /* a workload that is far over its target makes fewer rounds */
+    SETTLE_S = 2,  /* the timers of a new cluster end within this time, and each empties the cache of routes */
 };
 
 const struct counts_workload *counts_loaded;
@@ -108,8 +109,12 @@ static void start_pair(void)
 {
     mesh_node *host = start_node("host@127.0.0.1");
     const uint16_t port = bench_free_port();
-    mesh_cluster_options options = {
-        .size = sizeof options, .cookie = "the benchmarks' cookie", .port = port, .no_epmd = true, .dial_port = port};
+    mesh_cluster_options options = {.size = sizeof options,
+                                    .cookie = "the benchmarks' cookie",
+                                    .port = port,
+                                    .no_epmd = true,
+                                    .dial_port = port,
+                                    .suspect_ms = COUNTS_TIMEOUT_MS}; /* callgrind pauses a node for over a second */
     COUNTS_NEED(mesh_cluster_join(host, &options, NULL) == MESH_OK);
     COUNTS_NEED(mesh_register_capability(host, "bench", NULL) == MESH_OK);
     counts_node = start_node("caller@127.0.0.1");
@@ -117,6 +122,7 @@ static void start_pair(void)
     COUNTS_NEED(mesh_cluster_join(counts_node, &options, NULL) == MESH_OK);
     COUNTS_NEED(mesh_connect(counts_node, mesh_node_name(host), COUNTS_TIMEOUT_MS) == MESH_OK);
     COUNTS_NEED(mesh_wait_for(counts_node, 2, COUNTS_TIMEOUT_MS) == MESH_OK);
+    sleep(SETTLE_S);
 }
 
 int main(int argc, char **argv)
