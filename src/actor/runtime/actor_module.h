@@ -6,6 +6,7 @@
 
 #include "actor/runtime/modules.h"
 #include "actor/runtime/reload/instance.h"
+#include "base/util/hot_path.h"
 
 /* Returns the module whose code a process runs, or would start with, whether or not it is reloadable. Owner only. */
 static inline const struct module *actor_module(const struct actor *a)
@@ -16,8 +17,20 @@ static inline const struct module *actor_module(const struct actor *a)
     return v != NULL ? &v->module : module_serving(a->class->module);
 }
 
+/* Like actor_module, for a started process of a reloadable class. */
+static ON_PATH const struct module *actor_version(const struct actor *a)
+{
+    return &instance_version(a)->module;
+}
+
+/* Whether a started process runs the newest code of its module, as one that is not reloadable always does. */
+static ON_PATH bool actor_runs_newest(const struct actor *a)
+{
+    return __builtin_expect(!a->class->reloadable || instance_version(a) == versions_newest(a->class->module), 1);
+}
+
 /* Returns the state that the process's callbacks get, whether or not it is reloadable. Owner only. */
-static inline void *actor_module_state(struct actor *a)
+static ON_PATH void *actor_module_state(struct actor *a)
 {
     return a->class->reloadable ? instance_of(a)->state : actor_state(a);
 }

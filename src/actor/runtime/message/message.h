@@ -400,7 +400,7 @@ static ON_PATH void payload_set_short(struct payload *p, uint8_t *space, mesh_by
 }
 
 /* Returns the payload as it is, a term or a frame, for code that passes it on or understands both. */
-static inline mesh_term payload_value(const struct payload *p)
+static ON_PATH mesh_term payload_value(const struct payload *p)
 {
     if (p->data == NULL)
         return term_nil();

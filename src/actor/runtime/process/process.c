@@ -24,8 +24,6 @@
 #include "actor/runtime/process/process_admit.h"
 #include "actor/runtime/process/relations.h"
 #include "actor/runtime/process/watch.h"
-#include "actor/runtime/reload/instance.h"
-#include "actor/runtime/reload/reload.h"
 #include "actor/runtime/routing/lease.h"
 #include "actor/runtime/routing/route.h"
 #include "actor/runtime/runtime.h"
@@ -46,7 +44,7 @@ static ON_PATH struct process_code process_code_of(struct actor *a)
 {
     return __builtin_expect(!a->class->reloadable, 1)
                ? (struct process_code){a->class->module, actor_state(a), NULL}
-               : (struct process_code){&instance_version(a)->module, instance_of(a)->state, NULL};
+               : (struct process_code){actor_version(a), actor_module_state(a), NULL};
 }
 
 /* Sets *body for a handler of a module: a frame stays one if the module takes frames. Returns false without memory. */
@@ -412,7 +410,7 @@ static ON_PATH enum fate process_take_one_way(struct worker *w, struct coroutine
 static ON_PATH bool process_is_plain_timer(const struct actor *a, const struct message *m)
 {
     return message_is_timer(m) && !m->traced && !m->is_of_batch && process_is_addressee(a, m) &&
-           !process_is_overloaded(a) && reload_timers_surely_admit(a, m);
+           !process_is_overloaded(a) && process_surely_admits_timer(a, m);
 }
 
 static OFF_PATH enum fate process_take_timer(struct worker *w, struct coroutine *c, struct actor *a, struct message *m)
@@ -430,7 +428,7 @@ static OFF_PATH enum fate process_take_timer(struct worker *w, struct coroutine 
 /* Handles one message. */
 static ON_PATH enum fate process_take(struct worker *w, struct coroutine *c, struct actor *a, struct message *m)
 {
-    if (process_is_usual(w, a) && reload_is_settled(w->runtime, a)) {
+    if (process_is_usual(w, a) && (actor_runs_newest(a) || !process_must_switch(w, a))) {
         const struct process_code code = process_code_of(a);
         if (process_is_plain_one_way(a, m))
             return process_take_one_way(w, c, a, m, code);

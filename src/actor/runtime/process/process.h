@@ -74,7 +74,7 @@ static inline bool process_has_messages(const struct actor *a)
 }
 
 /* Re-enters the runtime after user code, and frees the call results and scratch memory that the code has left. */
-static inline struct worker *process_after_user(struct coroutine *c)
+static ON_PATH struct worker *process_after_user(struct coroutine *c)
 {
     struct worker *w = user_end(c);
     if (((uintptr_t)c->results | (uintptr_t)c->scratch) != 0)

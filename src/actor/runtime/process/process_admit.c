@@ -35,6 +35,16 @@ __attribute__((noinline)) static enum fate process_reject_stale_pid(struct runti
     return process_keep_or_remove(rt, w, a);
 }
 
+OFF_PATH bool process_must_switch(struct worker *w, const struct actor *a)
+{
+    return reload_is_due(w->runtime, a);
+}
+
+bool process_surely_admits_timer(const struct actor *a, const struct message *m)
+{
+    return reload_timers_surely_admit(a, m);
+}
+
 static OFF_PATH int process_admit_timer(struct worker *w, struct coroutine *c, struct actor *a, struct message *m)
 {
     overtake_before_timer(w, a, m);

@@ -39,6 +39,12 @@ static ON_PATH bool process_is_overloaded(const struct actor *a)
  * handler of an unsupervised process. An unstarted process in another node's shard is exempt: it only forwards. */
 bool process_needs_lease(struct actor *a, const struct message *m);
 
+/* Whether a reloadable process must switch to other code before its next message. */
+bool process_must_switch(struct worker *w, const struct actor *a);
+
+/* Whether the message of a timer is plainly neither cancelled nor replaced. */
+bool process_surely_admits_timer(const struct actor *a, const struct message *m);
+
 /* Skips a call whose caller has already timed out. */
 enum fate process_reject_expired(struct runtime *rt, struct worker *w, struct actor *a, struct message *m);
 

@@ -16,11 +16,10 @@
 #include <mesh/process.h>
 
 #include "actor/runtime/message/timers.h"
-#include "actor/runtime/reload/instance.h"
 #include "actor/runtime/scheduler/coroutine.h"
-#include "base/util/hot_path.h"
 #include "base/util/threads/shortage.h"
 
+struct module_version;
 struct reload_timers;
 
 struct reload_speculation {
@@ -30,15 +29,8 @@ struct reload_speculation {
     struct reload_timers *cancelled;  /* the earlier ones that a typed handler has cancelled, or NULL */
 };
 
-/* Whether a process of a reloadable class should switch. Owner only, like the next function. */
+/* Whether a process of a reloadable class should switch. Owner only. */
 bool reload_is_due(struct runtime *rt, const struct actor *a);
-
-/* Whether a started process of any class may handle a message without reload_intercept. */
-static ON_PATH bool reload_is_settled(struct runtime *rt, const struct actor *a)
-{
-    return __builtin_expect(!a->class->reloadable, 1) ||
-           __builtin_expect(instance_version(a) == versions_newest(a->class->module), 1) || !reload_is_due(rt, a);
-}
 
 /* Runs first in the admission of a reloadable process's message m, outside a step. Returns false if m is to be handled
  * as usual. Otherwise it has consumed m or put it back, and *fate is the result for process_admit. */
