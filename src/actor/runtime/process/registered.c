@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "actor/runtime/routing/hints.h"
 #include "actor/runtime/routing/route_pid.h"
 #include "actor/runtime/runtime.h"
 #include "base/util/alloc.h"
@@ -38,6 +39,56 @@ void registered_fini(struct registered *names)
     pthread_mutex_destroy(&names->lock);
 }
 
+/* ---- Recent names ---- */
+
+struct registered_key {
+    uint64_t words[REGISTERED_RECENT_WORDS];
+};
+
+/* Returns the place of a name's copy, and sets *key. Returns NULL if the name is too long for one. */
+static struct registered_recent *registered_recent_of(struct registered *names, mesh_bytes name,
+                                                      struct registered_key *key)
+{
+    if (name.len >= sizeof *key)
+        return NULL;
+    *key = (struct registered_key){0};
+    copy_few(key, name.data, name.len);
+    ((uint8_t *)key)[sizeof *key - 1] = (uint8_t)name.len;
+    return &names->recent[(hint_hash_id(0, name) >> 32) % REGISTERED_RECENT];
+}
+
+/* Returns the number in the copy of a name, or 0. */
+static uint64_t registered_recall(struct registered *names, mesh_bytes name)
+{
+    struct registered_key key;
+    const struct registered_recent *r = registered_recent_of(names, name, &key);
+    if (r == NULL)
+        return 0;
+    const uint64_t version = atomic_load_explicit(&r->version, memory_order_acquire);
+    const uint64_t number = atomic_load_explicit(&r->number, memory_order_acquire);
+    uint64_t differences = version & 1;
+    for (size_t i = 0; i < REGISTERED_RECENT_WORDS; i++)
+        differences |= atomic_load_explicit(&r->words[i], memory_order_acquire) ^ key.words[i];
+    return differences == 0 && atomic_load_explicit(&r->version, memory_order_relaxed) == version ? number : 0;
+}
+
+/* Writes the copy of a name, or empties it if number is 0. The caller holds the lock. */
+static void registered_remember(struct registered *names, mesh_bytes name, uint64_t number)
+{
+    struct registered_key key;
+    struct registered_recent *r = registered_recent_of(names, name, &key);
+    if (r == NULL)
+        return;
+    const uint64_t version = atomic_load_explicit(&r->version, memory_order_relaxed);
+    atomic_store_explicit(&r->version, version + 1, memory_order_relaxed);
+    atomic_store_explicit(&r->number, number, memory_order_release);
+    for (size_t i = 0; i < REGISTERED_RECENT_WORDS; i++)
+        atomic_store_explicit(&r->words[i], key.words[i], memory_order_release);
+    atomic_store_explicit(&r->version, version + 2, memory_order_release);
+}
+
+/* ---- The table ---- */
+
 /* Returns the entry of a name, even if its process has ended, or NULL. The caller holds the lock. */
 static struct registered_name *registered_lookup(struct runtime *rt, mesh_bytes name)
 {
@@ -52,6 +103,7 @@ static struct registered_name *registered_lookup(struct runtime *rt, mesh_bytes 
 
 static void registered_delete(struct runtime *rt, struct registered_name *entry)
 {
+    registered_remember(&rt->registered, (mesh_bytes){entry->text, entry->len}, 0);
     pids_unhold(&rt->pids, entry->number);
     hash_table_remove(&rt->registered.table, &entry->hashed);
     free(entry);
@@ -120,9 +172,14 @@ int registered_remove(struct runtime *rt, mesh_bytes name)
 
 uint64_t registered_find(struct runtime *rt, mesh_bytes name)
 {
+    uint64_t number = registered_recall(&rt->registered, name);
+    if (number != 0 && route_is_alive(rt, number))
+        return number;
     pthread_mutex_lock(&rt->registered.lock);
     const struct registered_name *n = registered_lookup(rt, name);
-    uint64_t number = n != NULL && route_is_alive(rt, n->number) ? n->number : 0;
+    number = n != NULL && route_is_alive(rt, n->number) ? n->number : 0;
+    if (number != 0)
+        registered_remember(&rt->registered, name, number);
     pthread_mutex_unlock(&rt->registered.lock);
     return number;
 }
