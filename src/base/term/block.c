@@ -101,9 +101,9 @@ void block_release(struct block *block)
 
 int mesh_term_keep(mesh_term term, mesh_term *out)
 {
-    if (term.owner && term.owner != MESH_TERM_SOUND) {
-        block_hold(term.owner);
-        *out = term;
+    struct block *owner = block_of_term(term);
+    if (owner) {
+        *out = (mesh_term){term.data, term.len, block_hold(owner)};
         return MESH_OK;
     }
     struct block *block = block_copy(term.data, term.len);

@@ -43,6 +43,30 @@ static inline struct block *block_of_buf(const mesh_buf *buf)
  * that which fills less than half of its memory. Returns NULL if out of memory, and then leaves buf unchanged. */
 struct block *block_take_from(mesh_buf *buf);
 
+/* A *lent* frame is valid, as with MESH_TERM_SOUND, and begins the bytes of a block, which a message may share instead
+ * of copying them. Its owner is that block's address plus 1, so a copy of the frame with the same owner is not lent. */
+enum { BLOCK_LENT_MIN_BYTES = 4096 }; /* a shorter message is copied, and so keeps its fast path */
+
+/* Returns the frame in a buf that is never written again. It is lent if it is long, and fills half of its memory. */
+static inline mesh_term block_lend(const mesh_buf *buf)
+{
+    const bool is_lent = buf->len >= BLOCK_LENT_MIN_BYTES && buf->len >= buf->cap / 2;
+    return (mesh_term){buf->data, buf->len, is_lent ? (char *)block_of_buf(buf) + 1 : MESH_TERM_SOUND};
+}
+
+static inline bool block_is_lent(mesh_term term)
+{
+    return (uintptr_t)term.data - (uintptr_t)term.owner == offsetof(struct block, bytes) - 1;
+}
+
+/* Returns the block that the owner of a term or frame names, or NULL. */
+static inline struct block *block_of_term(mesh_term term)
+{
+    if (((uintptr_t)term.owner & 1) == 0)
+        return term.owner;
+    return block_is_lent(term) ? (void *)((char *)term.owner - 1) : NULL;
+}
+
 /* Whether the caller has the only reference. If so, that holds until it shares the block; `false` may be stale. */
 bool block_is_unique(struct block *block);
 

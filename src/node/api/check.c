@@ -9,6 +9,7 @@
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/supervisor/supervisor.h"
 #include "base/schema/unlisted.h"
+#include "base/term/block.h"
 #include "base/term/frame/native.h"
 #include "base/term/quick.h"
 #include "base/util/bytes.h"
@@ -70,7 +71,7 @@ void check_note_purposes(mesh_node *node, const mesh_module *module)
 
 int check_term_slow(mesh_term term, size_t max_bytes, size_t *offset)
 {
-    if (term.data != NULL && term.len <= max_bytes && quick_check(term.data, term.len))
+    if (term.data != NULL && term.len <= max_bytes && (block_is_lent(term) || quick_check(term.data, term.len)))
         return MESH_OK;
     const mesh_limits limits = {.bytes = max_bytes};
     return mesh_term_check(term.data, term.data != NULL ? term.len : 0, &limits, offset);
@@ -109,8 +110,11 @@ ON_PATH int check_build_message(const mesh_node *node, struct mesh_pattern *site
                                 const mesh_arg *args, size_t count, mesh_term *message)
 {
     if (count == 1 && args->type == MESH_ARG_MESSAGE && is_live(node) &&
-        native_write_message(args->as.from, node->runtime.options.max_message, space, message))
+        native_write_message(args->as.from, node->runtime.options.max_message, space, message)) {
+        if (message->data == space->data)
+            *message = block_lend(space);
         return MESH_OK;
+    }
     const int rc = mesh_build_compiled(site, NULL, space, pattern, args, count);
     *message = mesh_buf_term(space);
     return rc;

@@ -86,7 +86,7 @@ static inline const char *check_module_of(const mesh_request *to, const mesh_arg
 }
 
 /* Builds a message for a handler like mesh_build_compiled, and sets *message to it. That of mesh_message is a frame if
- * possible, which may lie in the argument instead of in `space`. */
+ * possible, which may lie in the argument instead of in `space`. Messages may share the memory of `space`. */
 int check_build_message(const mesh_node *node, struct mesh_pattern *site, mesh_buf *space, const char *pattern,
                         const mesh_arg *args, size_t count, mesh_term *message);
 

@@ -10,6 +10,7 @@
 #include "actor/runtime/hazards/losses.h"
 #include "actor/runtime/process/callback.h"
 #include "actor/runtime/scheduler/coroutine.h"
+#include "base/term/block.h"
 #include "base/term/nil.h"
 #include "net/groups/groups.h"
 #include "node/api/check.h"
@@ -56,7 +57,7 @@ int mesh_publish(mesh_node *node, mesh_bytes topic, mesh_term message)
     if (!is_live(node) || !api_groups_is_topic(topic))
         return diagnosis_send_result(__func__, check_error(node));
     const int rc = check_term_argument(&node->runtime, "mesh_publish", "message", message);
-    return rc == MESH_OK ? groups_publish(node->groups, topic, term_or_nil(message))
+    return rc == MESH_OK ? groups_publish(node->groups, topic, block_is_lent(message) ? message : term_or_nil(message))
                          : diagnosis_send_result(__func__, rc);
 }
 

@@ -7,6 +7,7 @@
 #include "actor/runtime/scheduler/thread_slot.h"
 #include "actor/runtime/scheduler/worker.h"
 #include "actor/state/state.h"
+#include "base/term/block.h"
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
@@ -309,7 +310,7 @@ static int link_map_error(int error)
 /* Returns the block that owns the message, or NULL. */
 static struct block *link_block_of(const struct control *message)
 {
-    return message->message.owner != MESH_TERM_SOUND ? message->message.owner : NULL;
+    return block_of_term(message->message);
 }
 
 /* Encodes and sends a control message, with net_send_packed on worker w, or with net_send if w is NULL. */

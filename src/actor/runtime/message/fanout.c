@@ -13,6 +13,7 @@
 #include "actor/runtime/routing/route_pid.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/worker.h"
+#include "base/term/block.h"
 #include "base/util/log/limits.h"
 
 enum { FANOUT_CHUNK = 15, FANOUT_BATCH_MAX = 4 * FANOUT_CHUNK /* receivers per worker_enter in fanout_send */ };
@@ -21,7 +22,7 @@ enum { FANOUT_CHUNK = 15, FANOUT_BATCH_MAX = 4 * FANOUT_CHUNK /* receivers per w
  * every read precedes the free. */
 struct fanout_body {
     _Atomic uint32_t refs; /* one for the sender, and one for each chunk */
-    struct block *block;   /* holds the encoded term */
+    struct payload term;   /* in a block */
 };
 
 struct fanout_chunk {
@@ -33,7 +34,7 @@ struct fanout_chunk {
 struct fanout_sender {
     struct runtime *rt;
     mesh_term message;
-    struct block *block;      /* a copy of the term; NULL if whole messages hold it inline */
+    struct payload shared;    /* the term in a block, or nil if whole messages hold it inline */
     struct fanout_body *body; /* the term that short messages share; NULL if whole messages are sent */
 };
 
@@ -41,8 +42,8 @@ static void fanout_release_body(struct runtime *rt, struct fanout_body *body)
 {
     if (atomic_fetch_sub_explicit(&body->refs, 1, memory_order_acq_rel) > 1)
         return;
-    backlog_refund(rt, body->block->len);
-    block_release(body->block);
+    backlog_refund(rt, body->term.len);
+    payload_drop(&body->term);
     free(body);
 }
 
@@ -55,15 +56,16 @@ static void fanout_release_chunk(struct runtime *rt, struct fanout_chunk *chunk)
     free(chunk);
 }
 
-/* Returns an info whose term is inline if it is small, and otherwise in block. NULL without memory. */
-static struct message *fanout_make_info(struct runtime *rt, struct worker *w, mesh_term term, struct block *block)
+/* Returns an info whose term is inline if it is small, and otherwise that of `shared`. NULL without memory. */
+static struct message *fanout_make_info(struct runtime *rt, struct worker *w, mesh_term term,
+                                        const struct payload *shared)
 {
     struct message *m = message_get(&rt->messages, worker_messages(w));
     if (m == NULL)
         return NULL;
     m->kind = MESSAGE_INFO;
-    if (block != NULL && block->len > MESSAGE_INLINE)
-        m->body = (struct payload){.data = block->bytes, .len = block->len, .block = block_hold(block)};
+    if (term.len > MESSAGE_INLINE)
+        m->body = (struct payload){shared->data, shared->len, block_hold(shared->block)};
     else
         (void)payload_set(&m->body, m->inline_body, term);
     return m;
@@ -78,15 +80,14 @@ static struct fanout_chunk *fanout_chunk_of(const struct message *entry)
 
 mesh_term fanout_term(const struct message *entry)
 {
-    const struct block *block = fanout_chunk_of(entry)->body->block;
-    return (mesh_term){block->bytes, block->len, MESH_TERM_SOUND};
+    return payload_value(&fanout_chunk_of(entry)->body->term);
 }
 
 struct message *fanout_expand(struct worker *w, struct message *entry)
 {
     struct runtime *rt = entry->runtime;
     struct fanout_chunk *chunk = fanout_chunk_of(entry);
-    struct message *m = fanout_make_info(rt, w, fanout_term(entry), chunk->body->block);
+    struct message *m = fanout_make_info(rt, w, fanout_term(entry), &chunk->body->term);
     if (m != NULL) {
         m->by_pid = true;
         m->pid = entry->pid;
@@ -115,7 +116,7 @@ static bool fanout_deliver(struct runtime *rt, struct worker *w, uint64_t to, st
 static int fanout_send_whole(const struct fanout_sender *s, struct worker *w, const uint64_t *to, uint32_t count)
 {
     for (uint32_t i = 0; i < count; i++) {
-        struct message *m = fanout_make_info(s->rt, w, s->message, s->block);
+        struct message *m = fanout_make_info(s->rt, w, s->message, &s->shared);
         if (m == NULL)
             return MESH_ENOMEM;
         if (!fanout_deliver(s->rt, w, to[i], m))
@@ -156,13 +157,12 @@ static int fanout_batch(const struct fanout_sender *s, struct worker *w, const u
     return rc;
 }
 
-/* Copies the term into a shared block, unless each message can hold it inline. Call fanout_end even after an error. */
+/* Puts the term into a shared block, unless each message can hold it inline. Call fanout_end even after an error. */
 static int fanout_begin(struct fanout_sender *s, uint32_t count)
 {
     if (count < FANOUT_CHUNK && s->message.len <= MESSAGE_INLINE)
         return MESH_OK;
-    s->block = block_copy(s->message.data, s->message.len);
-    if (s->block == NULL)
+    if (payload_set_slow(&s->shared, s->message) != MESH_OK)
         return MESH_ENOMEM;
     if (count < FANOUT_CHUNK)
         return MESH_OK;
@@ -170,8 +170,8 @@ static int fanout_begin(struct fanout_sender *s, uint32_t count)
     if (s->body == NULL)
         return MESH_ENOMEM;
     atomic_init(&s->body->refs, 1);
-    s->body->block = block_hold(s->block);
-    backlog_charge(s->rt, s->block->len);
+    s->body->term = (struct payload){s->shared.data, s->shared.len, block_hold(s->shared.block)};
+    backlog_charge(s->rt, s->shared.len);
     return MESH_OK;
 }
 
@@ -179,7 +179,7 @@ static void fanout_end(const struct fanout_sender *s)
 {
     if (s->body != NULL)
         fanout_release_body(s->rt, s->body);
-    block_release(s->block);
+    block_release(s->shared.block);
 }
 
 int fanout_push(struct runtime *rt, struct worker *w, const uint64_t *to, uint32_t count, mesh_term message)
@@ -195,7 +195,7 @@ int fanout_push(struct runtime *rt, struct worker *w, const uint64_t *to, uint32
 int fanout_send(struct runtime *rt, const uint64_t *to, uint32_t count, mesh_term message)
 {
     /* Where no copy could be shared, each message is a plain send, as long as that meets no limit. */
-    if (count == 1 || (count < FANOUT_CHUNK && message.len <= MESSAGE_INLINE))
+    if ((count == 1 && !block_is_lent(message)) || (count < FANOUT_CHUNK && message.len <= MESSAGE_INLINE))
         for (; count > 0 && cast_to_pid(rt, *to, MESSAGE_INFO, (mesh_bytes){message.data, message.len}); count--)
             to++;
     if (count == 0)

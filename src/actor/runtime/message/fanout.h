@@ -1,7 +1,7 @@
 /* Fan-out: sends one info (a plain message, for handle_info) to many local processes.
  *
- * The term is copied once. Each mailbox gets a *short message*: only the first cache line of a struct message, of the
- * kind MESSAGE_SHORT. It becomes a whole message when it leaves the mailbox (actor_next). */
+ * The term is copied at most once. Each mailbox gets a *short message*: only the first cache line of a struct message,
+ * of the kind MESSAGE_SHORT. It becomes a whole message when it leaves the mailbox (actor_next). */
 #ifndef ACTOR_RUNTIME_MESSAGE_FANOUT_H
 #define ACTOR_RUNTIME_MESSAGE_FANOUT_H
 

@@ -201,7 +201,9 @@ ON_PATH void message_unref(struct runtime *rt, struct worker *w, struct message 
  * handled. Returns NULL if no such block is known, or the term fills less than half of it. */
 static struct block *message_enclosing_block(mesh_term term)
 {
-    struct block *block = term.owner != MESH_TERM_SOUND ? term.owner : NULL;
+    struct block *block = block_of_term(term);
+    if (block_is_lent(term))
+        return block;
     if (term.len < SHARED_MIN_BYTES)
         return NULL;
     if (block == NULL) {
