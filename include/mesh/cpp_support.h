@@ -102,8 +102,17 @@ enum { MESH_CPP_SIGNATURE_MAX_BYTES = 4096, MESH_CPP_NO_FRAME = INT32_MAX };
  * types: its signature after the name, or NULL if it has none. */
 MESH_API uint32_t mesh_cpp_frame_type(const char *name, size_t arity, const char *types);
 
-/* Returns whether a frame may be sent on this node. Otherwise only its term tells whether it is too large. */
-MESH_API bool mesh_cpp_frame_fits(const mesh_node *node, const mesh_buf *frame);
+/* Returns a frame as the argument of a function that sends a message on this node. Messages may share the buf's memory,
+ * so it must not be written again. The result is empty if only the frame's term tells whether it is too large. */
+MESH_API mesh_term mesh_cpp_frame_to_send(const mesh_node *node, const mesh_buf *frame);
+
+/* Like mesh_cast or mesh_cast_wait, and mesh_call, for a request without a payload. They may change `message`, which is
+ * a term or a frame of any size. A short reply that begins with the four bytes plain_head, unless that is 0, may
+ * replace the message. mesh_cpp_call then returns MESH_CPP_PLAIN_REPLY, and the result is only fit to be released. */
+enum { MESH_CPP_PLAIN_REPLY = -1 };
+MESH_API int mesh_cpp_cast(mesh_node *node, const mesh_request *to, mesh_buf *message, bool waits);
+MESH_API int mesh_cpp_call(mesh_node *node, const mesh_request *to, mesh_buf *message, uint32_t plain_head,
+                           mesh_result *result);
 
 /* Appends the term of a frame. Errors: those of mesh_buf_reserve. */
 MESH_API int mesh_cpp_put_frame_term(mesh_buf *buf, mesh_term frame);
@@ -111,13 +120,15 @@ MESH_API int mesh_cpp_put_frame_term(mesh_buf *buf, mesh_term frame);
 /* Returns the term of the frame that self is handling, valid until the handler returns. Empty without memory. */
 MESH_API mesh_term mesh_cpp_message_term(const mesh_process *self);
 
-/* Like mesh_reply, for a call whose frame has the tag MESH_CPP_FRAME_CALL. */
+/* Like mesh_reply, for a call whose frame has the tag MESH_CPP_FRAME_CALL. The reply may share the memory of `result`.
+ */
 MESH_API int mesh_cpp_reply_with_frame(mesh_from call, const mesh_buf *result);
 
 /* ---- Callers ---- */
 
-/* Returns whether a text is known to be constant, and to last as long as the program. */
-MESH_API bool mesh_cpp_is_constant(const char *text);
+/* Returns an equal name that lasts as long as the program, and that calls recognize by its address; or NULL if there is
+ * no room for one. */
+MESH_API const char *mesh_cpp_keep_name(const char *name);
 
 /* In the place of an error: the result is void; it is any term or atom; it is a mesh_term of typed C, which unlike
  * those never holds {:error, reason}. */

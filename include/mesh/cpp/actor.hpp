@@ -20,7 +20,7 @@ namespace detail
 // A name under which a class was declared or added. References point to its text, so it is never freed.
 struct module_name {
     const module_name *older;
-    const char *text; // the program's constant, which the library recognizes by its address, or else the copy
+    const char *text; // a constant, which the library recognizes by its address, or else the copy
     char copy[MESH_NAME_SIZE];
 };
 
@@ -32,9 +32,9 @@ inline void record_module_name(const module_name *&newest, const char *name)
     const module_name *older = __atomic_load_n(&newest, __ATOMIC_ACQUIRE);
     if (name == nullptr || (older != nullptr && std::strcmp(older->text, name) == 0))
         return;
-    module_name *made = new module_name{older, name, {}};
+    module_name *made = new module_name{older, mesh_cpp_keep_name(name), {}};
     std::snprintf(made->copy, sizeof made->copy, "%s", name);
-    if (!mesh_cpp_is_constant(name))
+    if (made->text == nullptr)
         made->text = made->copy;
     while (!__atomic_compare_exchange_n(&newest, &made->older, made, true, __ATOMIC_RELEASE, __ATOMIC_RELAXED)) {
     }
@@ -67,39 +67,73 @@ class reference
     }
 
   protected:
-    // A call with a key is saved, and so is a term.
-    framing for_call() const noexcept
+    // A call with a key is saved, and so is a term. mesh_cpp_call and mesh_cpp_cast check the size of a frame
+    // themselves.
+    framing for_call(const mesh_node *limits = nullptr) const noexcept
     {
-        return {key_.empty() ? std::uint8_t{MESH_CPP_FRAME_CALL} : std::uint8_t{0}, node_.get()};
+        return {key_.empty() ? std::uint8_t{MESH_CPP_FRAME_CALL} : std::uint8_t{0}, limits};
     }
-    framing for_cast() const noexcept
+    static constexpr framing for_cast = {MESH_CPP_FRAME_MESSAGE, nullptr};
+
+    // Returns a request without a payload. For an initializer, gcc would clear it with a slow string instruction.
+    mesh_request request() const noexcept
     {
-        return {MESH_CPP_FRAME_MESSAGE, node_.get()};
+        mesh_request made;
+        made.module = module_;
+        made.id = bytes_of(id_);
+        made.payload = mesh_term{nullptr, 0, nullptr};
+        made.capability = capability_;
+        made.init_arg = init_arg_.view();
+        made.timeout_ms = timeout_ms_;
+        made.reserved = 0;
+        return made;
     }
     mesh_request request(const value &message) const noexcept
     {
-        return {module_, bytes_of(id_), message.view(), capability_, init_arg_.view(), timeout_ms_, 0};
+        mesh_request made = request();
+        made.payload = message.view();
+        return made;
     }
-    answer ask(const value &message, bool &needs_guard) const noexcept
+    // Makes a call, and consumes the message. plain_head: as for mesh_cpp_call.
+    [[gnu::always_inline]] answer ask(value &message, std::uint32_t plain_head, bool &needs_guard) const noexcept
     {
-        const mesh_request sent = request(message);
-        return {[&](mesh_result *result) { return call(node_.get(), sent, key_, result); }, needs_guard};
+        return {[&](mesh_result *result) {
+                    const mesh_request sent = key_.empty() ? request() : request(message);
+                    return key_.empty() ? mesh_cpp_call(node_.get(), &sent, &message, plain_head, result)
+                                        : mesh_call_once(node_.get(), &sent, bytes_of(key_), result);
+                },
+                needs_guard};
     }
-    // Makes a call, and decodes its reply into `out` with `read`. Throws as actor::call does.
-    [[gnu::noinline]] void ask(const value &message, reply_reader read, void *out) const
+    // Makes a call, and throws as actor::call does. Returns true if a plain reply has replaced the message. Any other
+    // is decoded into `out` with `read`.
+    [[gnu::noinline]] bool ask(value &message, std::uint32_t plain_head, reply_reader read, void *out) const
     {
         bool needs_guard;
-        answer got = ask(message, needs_guard);
-        reading how(source::reply);
-        if (const int misfit = read(got.check().raw().value, result_head(message.view()), out, how))
-            open_reply_or_throw(got.raw(), misfit, read, out, how);
+        answer got = ask(message, plain_head, needs_guard);
+        if (__builtin_expect(got.number() == MESH_CPP_PLAIN_REPLY, 1))
+            return true;
+        decode(got.check().raw(), plain_head, read, out);
         if (!needs_guard)
             mesh_result_release(&got.result_);
+        return false;
     }
-    template <class R> R ask_for(const value &message) const
+    [[gnu::noinline]] static void decode(const mesh_result &reply, std::uint32_t head, reply_reader read, void *out)
     {
-        reply_type<R> out{};
-        ask(message, &read_reply<reply_type<R>>, std::addressof(out));
+        reading how(source::reply);
+        if (const int misfit = read(reply.value, head, out, how))
+            open_reply_or_throw(reply, misfit, read, out, how);
+    }
+    [[gnu::cold, gnu::noinline]] static void decode_frame_as_term(const value &reply, reply_reader read, void *out)
+    {
+        decode({{reply.data, reply.len, MESH_TERM_SOUND}, {}, nullptr, 0, false}, 0, read, out);
+    }
+    template <class R> R ask_for(value &message) const
+    {
+        using type = reply_type<R>;
+        type out{};
+        if (ask(message, plain_reply_head<type>(message), &read_reply<type>, std::addressof(out)) &&
+            !read_plain_reply(message, out))
+            decode_frame_as_term(message, &read_reply<type>, std::addressof(out));
         if constexpr (!std::is_void_v<R>)
             return out;
     }
@@ -130,24 +164,25 @@ template <class T> class actor : public detail::reference
     template <class M, class... Args, class = typename detail::checked_call<T, M, Args...>::is_valid>
     detail::result_of<M> call(M method, Args &&...args) const MESH_IF_LISTED_(T)
     {
-        const value message = detail::message_as<T>(for_call(), method, std::forward<Args>(args)...);
+        value message = detail::message_as<T>(for_call(), method, std::forward<Args>(args)...);
         return ask_for<detail::result_of<M>>(message);
     }
     // Like call, but returns a refusal or an error in its result. It still throws for arguments that no term can hold.
     template <class M, class... Args, class = typename detail::checked_call<T, M, Args...>::is_valid>
     result<detail::result_of<M>> try_call(M method, Args &&...args) const MESH_IF_LISTED_(T)
     {
-        const value message = detail::message_as<T>(for_call(), method, std::forward<Args>(args)...);
+        value message = detail::message_as<T>(for_call(), method, std::forward<Args>(args)...);
+        const std::uint32_t head = detail::result_head(message.view());
         bool ignored;
-        const answer got = ask(message, ignored);
-        return {got.number(), got.raw(), detail::result_head(message.view())};
+        const answer got = ask(message, 0, ignored);
+        return {got.number(), got.raw(), head};
     }
     // Makes the call in a task, whose get() returns or throws what call would. Such calls may overtake each other.
     template <class M, class... Args, class = typename detail::checked_call<T, M, Args...>::is_valid>
     task<detail::result_of<M>> call_async(M method, Args &&...args) const MESH_IF_LISTED_(T)
     {
         return node_.spawn(
-            [to = *this, message = detail::message_as<T>(for_call(), method, std::forward<Args>(args)...)] {
+            [to = *this, message = detail::message_as<T>(for_call(), method, std::forward<Args>(args)...)]() mutable {
                 return to.template ask_for<detail::result_of<M>>(message);
             });
     }
@@ -156,7 +191,7 @@ template <class T> class actor : public detail::reference
     template <class F, class M, class... Args, class = typename detail::checked_call<T, M, Args...>::is_valid>
     void call_then(F done, M method, Args &&...args) const MESH_IF_LISTED_(T)
     {
-        const value message = detail::message_as<T>(for_call(), method, std::forward<Args>(args)...);
+        const value message = detail::message_as<T>(for_call(node_.get()), method, std::forward<Args>(args)...);
         const mesh_request sent = request(message);
         const mesh_bytes key = detail::bytes_of(key_);
         using waiting = std::pair<F, std::uint32_t>; // with the head of the result
@@ -177,18 +212,18 @@ template <class T> class actor : public detail::reference
     void cast(M method, Args &&...args) const MESH_IF_LISTED_(T)
     {
         check_no_key("casting with an idempotency key");
-        const value message = detail::message_as<T>(for_cast(), method, std::forward<Args>(args)...);
-        const mesh_request sent = request(message);
-        check(mesh_cast(node_.get(), &sent), "casting to a process");
+        value message = detail::message_as<T>(for_cast, method, std::forward<Args>(args)...);
+        const mesh_request sent = request();
+        check(mesh_cpp_cast(node_.get(), &sent, &message, false), "casting to a process");
     }
     // Like cast, but waits for room if the mailbox or link is full; see mesh_cast_wait.
     template <class M, class... Args, class = typename detail::checked_call<T, M, Args...>::is_valid>
     void cast_wait(M method, Args &&...args) const MESH_IF_LISTED_(T)
     {
         check_no_key("casting with an idempotency key");
-        const value message = detail::message_as<T>(for_cast(), method, std::forward<Args>(args)...);
-        const mesh_request sent = request(message);
-        check(detail::suspending(mesh_cast_wait, node_.get(), &sent), "casting to a process");
+        value message = detail::message_as<T>(for_cast, method, std::forward<Args>(args)...);
+        const mesh_request sent = request();
+        check(detail::suspending(mesh_cpp_cast, node_.get(), &sent, &message, true), "casting to a process");
     }
     // Invokes a method exactly once, from the running durable process; see mesh_post. Elsewhere: MESH_ECONTEXT.
     template <class M, class... Args, class = typename detail::checked_call<T, M, Args...>::is_valid>

@@ -51,7 +51,7 @@ template <class T, class... Seen> constexpr bool has_pointer() noexcept
         return arguments_have_pointer<T, Seen...>::value;
 }
 
-// ---- Invoking one method ----
+// ---- Invoking a method with a term ----
 
 // A message whose name has been read.
 struct invocation {
@@ -67,7 +67,6 @@ struct invocation {
     process &self;
     from &call; // empty unless the message is a call
     mesh_reader r;
-    std::uint32_t head = 0;  // of a frame, at whose beginning r then stands; 0 for a term
     std::uint32_t count = 0; // of arguments
     bool is_list = false;
     bool is_public = false;     // the caller is a live client: public.hpp
@@ -76,9 +75,13 @@ struct invocation {
     reading how;
 };
 
+// In the place of a handler's result: no method can take the frame, so its term must be handled.
+constexpr int unserved = INT32_MIN;
+
 struct method {
     std::string_view name;
     int (*serve)(void *object, invocation &in); // returns the error of reading the arguments
+    int (*take)(void *object, const std::uint8_t *frame, mesh_from *owed, mesh_process *raw); // see take_with
     std::size_t arity;
     const char *types; // see types_of
 };
@@ -139,15 +142,6 @@ template <std::size_t I, class A> int read_argument(invocation &in, argument<I, 
 }
 
 template <std::size_t... I, class... A>
-bool read_frame([[maybe_unused]] frame_cursor at, [[maybe_unused]] arguments<std::index_sequence<I...>, A...> &out)
-{
-    if constexpr (are_framed<A...>)
-        return (form_of<A>::get(at, out.argument<I, A>::value) && ...);
-    else
-        return false;
-}
-
-template <std::size_t... I, class... A>
 [[gnu::noinline]] int read_arguments(invocation &in, arguments<std::index_sequence<I...>, A...> &out)
 {
     if (in.count > sizeof...(A))
@@ -163,7 +157,7 @@ template <std::size_t... I, class... A>
 
 // Lends the call to a method that replies later, and takes it back unless the method has moved or answered it.
 template <class R> struct lent_call {
-    explicit lent_call(invocation &in) noexcept : owner(in.call), reply(std::move(in.call), in.is_public, in.head)
+    explicit lent_call(invocation &in) noexcept : owner(in.call), reply(std::move(in.call), in.is_public)
     {
     }
     ~lent_call()
@@ -182,14 +176,24 @@ template <auto Method, class T, class... Args> decltype(auto) invoke(T &object, 
         return (void)self, (object.*Method)(std::forward<Args>(args)...);
 }
 
-// Replies to a call with a term. Only `put` is instantiated for each type of result.
-[[gnu::noinline]] inline void reply_with(invocation &in, int (*put)(mesh_buf *, const void *), const void *result,
-                                         std::size_t max_sound_bytes)
+// The result of a method, for a reply that is a term. Only `put` is instantiated for each type of result.
+struct any_result {
+    int (*put)(mesh_buf *, const void *);
+    const void *value;
+    std::size_t max_sound_bytes;
+
+    void encode(mesh_process *raw, buffer &out) const
+    {
+        if (const int error = put(&out, value))
+            throw_error(mesh_cpp_crash(raw, "bad_result", nullptr, mesh_error_name(error)), nullptr);
+        mark_message(&out, max_sound_bytes);
+    }
+};
+
+[[gnu::noinline]] inline void reply_with(invocation &in, const any_result &result)
 {
     buffer encoded;
-    if (const int error = put(&encoded, result))
-        throw_error(mesh_cpp_crash(in.self.get(), "bad_result", nullptr, mesh_error_name(error)), nullptr);
-    mark_message(&encoded, max_sound_bytes);
+    result.encode(in.self.get(), encoded);
     if (in.is_public)
         reply_to_client(in.call, accepts, encoded.view());
     else
@@ -203,8 +207,8 @@ template <class R> int put_result(mesh_buf *buf, const void *result) noexcept
 
 template <class R> void reply_to(invocation &in, const R &result)
 {
-    if (in.call && !reply_with_frame(in.call, in.head, result))
-        reply_with(in, &put_result<R>, std::addressof(result), sound_bytes<R>);
+    if (in.call)
+        reply_with(in, {&put_result<R>, std::addressof(result), sound_bytes<R>});
 }
 
 // Replies to the call of a method that returns void.
@@ -227,12 +231,8 @@ int serve_with(T *object, invocation &in, parameters<P...>, std::index_sequence<
     using of = shape<decltype(Method)>;
     using returned = typename of::returned;
     arguments<std::index_sequence<I...>, std::decay_t<P>...> given;
-    if (in.head != 0) {
-        if (!read_frame(in.r.at + frame_head_bytes, given))
-            return MESH_ENOMATCH;
-    } else if (const int error = read_arguments(in, given); error != MESH_OK || in.is_trial) {
+    if (const int error = read_arguments(in, given); error != MESH_OK || in.is_trial)
         return error;
-    }
     if constexpr (ReadOnly)
         mesh_read_only(in.self.get());
     if constexpr (of::defers) {
@@ -274,6 +274,90 @@ template <class T, auto Method, bool Constant> int serve(void *object, invocatio
         return MESH_EINVAL;
 }
 
+// ---- Invoking a method with a frame. `owed` is null unless the message is a call ----
+
+// Like lent_call. Afterwards the handle is empty, unless an exception leaves the call to its catcher.
+template <class R> struct lent_handle {
+    lent_handle(mesh_from *owed_, std::uint32_t head) noexcept
+        : owed(owed_), reply(owed != nullptr ? from(*owed) : from(), false, is_framed_result<R>() ? head : 0)
+    {
+    }
+    ~lent_handle()
+    {
+        const bool is_open = static_cast<bool>(reply);
+        if (const mesh_from raw = reply.release().release(); owed != nullptr)
+            *owed = is_open ? raw : mesh_from{};
+    }
+    mesh_from *owed;
+    deferred<R> reply;
+};
+
+[[gnu::noinline]] inline int reply_with(mesh_process *raw, mesh_from owed, const any_result &result)
+{
+    buffer encoded;
+    result.encode(raw, encoded);
+    return mesh_reply(owed, encoded.view());
+}
+
+template <class R>
+[[gnu::always_inline]] inline void reply_to(mesh_process *raw, const mesh_from *owed, const std::uint8_t *frame,
+                                            const R &result)
+{
+    if (owed == nullptr)
+        return;
+    int error = reply_with_frame(*owed, wire::load<std::uint32_t>(frame), result);
+    if (error == needs_term)
+        error = reply_with(raw, *owed, {&put_result<R>, std::addressof(result), sound_bytes<R>});
+    check_reply(error);
+}
+
+// Returns MESH_OK or `unserved`, or throws what the method throws.
+template <class T, auto Method, bool ReadOnly, class... P, std::size_t... I>
+[[gnu::always_inline]] inline int take_with([[maybe_unused]] T &object, [[maybe_unused]] const std::uint8_t *frame,
+                                            [[maybe_unused]] mesh_from *owed, [[maybe_unused]] mesh_process *raw,
+                                            parameters<P...>, std::index_sequence<I...>)
+{
+    using of = shape<decltype(Method)>;
+    using returned = typename of::returned;
+    if constexpr (!are_framed<std::decay_t<P>...>) {
+        return unserved;
+    } else {
+        [[maybe_unused]] arguments<std::index_sequence<I...>, std::decay_t<P>...> given;
+        [[maybe_unused]] frame_cursor at = frame + frame_head_bytes;
+        process self(raw);
+        if (!(form_of<std::decay_t<P>>::get(at, given.argument<I, std::decay_t<P>>::value) && ...))
+            return unserved;
+        if constexpr (ReadOnly)
+            mesh_read_only(raw);
+        if constexpr (of::defers) {
+            lent_handle<returned> lent(owed, wire::load<std::uint32_t>(frame));
+            invoke<Method>(object, self, lent.reply, static_cast<P &&>(given.argument<I, std::decay_t<P>>::value)...);
+            lent.reply.release().drop();
+        } else if constexpr (std::is_void_v<returned>) {
+            invoke<Method>(object, self, static_cast<P &&>(given.argument<I, std::decay_t<P>>::value)...);
+            if (owed != nullptr)
+                check_reply(mesh_reply(*owed, mesh_term{wire::ok, sizeof wire::ok, MESH_TERM_SOUND}));
+        } else {
+            reply_to(raw, owed, frame,
+                     invoke<Method>(object, self, static_cast<P &&>(given.argument<I, std::decay_t<P>>::value)...));
+        }
+        return MESH_OK;
+    }
+}
+
+// `serve` has the assertions.
+template <class T, auto Method, bool Constant>
+int take(void *object, const std::uint8_t *frame, mesh_from *owed, mesh_process *raw)
+{
+    using of = shape<decltype(Method)>;
+    constexpr typename of::arguments list{};
+    if constexpr (are_parameters(list) && (std::is_void_v<typename of::returned> || is_writable<typename of::returned>))
+        return take_with<T, Method, (Constant && of::is_const)>(*static_cast<T *>(object), frame, owed, raw, list,
+                                                                indexes_of(list));
+    else
+        return unserved;
+}
+
 // ---- Finding the method ----
 
 // Refuses a message whose arguments have this problem, or that names no method if that is null.
@@ -286,16 +370,16 @@ template <class T, auto Method, bool Constant> int serve(void *object, invocatio
 struct dispatcher {
     const method *methods;
     std::size_t count;
-    std::uint32_t *numbers; // see frame_numbers
-    std::uint8_t *hints;    // for each number modulo hint_count, 1 + the place of a method that has it, or 0
+    std::uint32_t *numbers; // of the methods' types, for frame_number; one more than `count`
+    std::uint8_t *hints;    // for each number modulo hint_count, the place of a method that may have it
     static constexpr std::size_t hint_count = 256;
 
     // Returns the method whose frames have this number, or null. A hint is checked, so the accesses are relaxed.
     const method *method_of_type(std::uint32_t number) const noexcept
     {
         const std::size_t hint = __atomic_load_n(&hints[number % hint_count], __ATOMIC_RELAXED);
-        return hint != 0 && __atomic_load_n(&numbers[hint - 1], __ATOMIC_RELAXED) == number ? &methods[hint - 1]
-                                                                                            : search_type(number);
+        return __builtin_expect(__atomic_load_n(&numbers[hint], __ATOMIC_RELAXED) == number, 1) ? &methods[hint]
+                                                                                                : search_type(number);
     }
     // The same without a hint. It adds the types of the methods that it passes.
     [[gnu::noinline]] const method *search_type(std::uint32_t number) const noexcept
@@ -304,7 +388,7 @@ struct dispatcher {
             if (frame_number(numbers[at], methods[at].name.data(), methods[at].arity, methods[at].types) != number)
                 continue;
             if (std::uint8_t *hint = &hints[number % hint_count]; __atomic_load_n(hint, __ATOMIC_RELAXED) == 0)
-                __atomic_store_n(hint, static_cast<std::uint8_t>(at + 1), __ATOMIC_RELAXED);
+                __atomic_store_n(hint, static_cast<std::uint8_t>(at), __ATOMIC_RELAXED);
             return &methods[at];
         }
         return nullptr;
@@ -371,12 +455,14 @@ struct MESH_HIDDEN_ dispatch_table;
 template <class T, bool Constant, class... Members, std::size_t... I>
 struct MESH_HIDDEN_ dispatch_table<T, Constant, members<Members...>, std::index_sequence<I...>> {
     static constexpr method methods[] = {{saved_methods<T>::value[I], &serve<T, Members::value, Constant>,
+                                          &take<T, Members::value, Constant>,
                                           indexes_of(typename shape<decltype(Members::value)>::arguments()).size(),
                                           types_of<typename shape<decltype(Members::value)>::returned>(
                                               typename shape<decltype(Members::value)>::arguments())}...,
                                          {}};
     static inline std::uint8_t hints[dispatcher::hint_count];
-    static constexpr dispatcher value = {methods, sizeof...(I), frame_numbers<T>::value, hints};
+    static inline std::uint32_t numbers[sizeof...(I) + 1];
+    static constexpr dispatcher value = {methods, sizeof...(I), numbers, hints};
 };
 
 } // namespace detail

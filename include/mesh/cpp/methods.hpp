@@ -197,8 +197,14 @@ template <class T> struct MESH_HIDDEN_ saved_methods : saved_names<T, method_lab
                   "two methods have the same saved name");
 };
 
-// The numbers of the methods' frame types, each 0 until it is first needed.
-template <class T> struct MESH_HIDDEN_ frame_numbers {
+// The signature of a method after its name, whose parameters are framed. Files that see different codecs for the result
+// get different types, and so share neither a text nor a number.
+template <class R, class... P>
+using frame_signature = method_signature<std::conditional_t<is_framed_result<std::decay_t<R>>(), std::decay_t<R>, void>,
+                                         std::decay_t<P>...>;
+
+// For the senders: the numbers of the frame types of those methods that have this signature, each 0 until it is needed.
+template <class T, class Signature> struct MESH_HIDDEN_ frame_numbers {
     static inline std::uint32_t value[methods_of<T>::count + 1];
 };
 
@@ -215,7 +221,7 @@ inline std::uint32_t frame_number(std::uint32_t &known, const char *name, std::s
 template <class R, class... P> constexpr const char *types_of(parameters<P...>) noexcept
 {
     if constexpr (are_framed<std::decay_t<P>...>)
-        return method_signature<std::decay_t<R>, std::decay_t<P>...>::value.text;
+        return frame_signature<R, P...>::value.text;
     else
         return nullptr;
 }
@@ -312,15 +318,16 @@ struct framing {
 };
 
 template <class T, class R, class... P, class... A>
-void put_converted(value &out, framing as, std::size_t place, parameters<P...> list, const A &...args)
+[[gnu::always_inline]] inline void put_converted(value &out, framing as, std::size_t place, parameters<P...> list,
+                                                 const A &...args)
 {
     const char *name = saved_methods<T>::value[place];
     if constexpr (are_framed<std::decay_t<P>...>) {
-        const std::uint32_t number =
-            frame_number(frame_numbers<T>::value[place], name, sizeof...(P), types_of<R>(parameters<P...>()));
+        const std::uint32_t number = frame_number(frame_numbers<T, frame_signature<R, P...>>::value[place], name,
+                                                  sizeof...(P), types_of<R>(parameters<P...>()));
         if (__builtin_expect(as.tag != 0 && number != MESH_CPP_NO_FRAME && begin_frame(out, as.tag | number << 8) &&
                                  (put_frame_argument<std::decay_t<P>>(&out, args) && ...) &&
-                                 (as.node == nullptr || mesh_cpp_frame_fits(as.node, &out)),
+                                 (as.node == nullptr || mesh_cpp_frame_to_send(as.node, &out).len > 0),
                              1))
             return void(out.sound = out.len);
     }

@@ -55,25 +55,28 @@ template <class F, class... Args> void refuse_with(F refuser, mesh_process *self
     check(error, "replying");
 }
 
-// Replies to an open call with a result's frame, and throws like from::reply. head: that of the call's frame, or 0.
-// Returns false, and does nothing, if the reply must be a term.
+// In the place of an error: a reply must be a term, or only the term of a reply can tell the outcome.
+constexpr int needs_term = INT32_MAX;
+
+// Replies with a result's frame, like mesh_reply, or returns needs_term. head: that of the call's frame, or 0.
 template <class R>
-bool reply_with_frame([[maybe_unused]] from &call, [[maybe_unused]] std::uint32_t head,
-                      [[maybe_unused]] const R &result)
+[[gnu::always_inline]] inline int reply_with_frame([[maybe_unused]] mesh_from call, [[maybe_unused]] std::uint32_t head,
+                                                   [[maybe_unused]] const R &result) noexcept
 {
     if constexpr (is_framed_result<R>()) {
         buffer frame;
-        if (static_cast<std::uint8_t>(head) != MESH_CPP_FRAME_CALL ||
-            !begin_frame(frame, head - MESH_CPP_FRAME_CALL + MESH_CPP_FRAME_RESULT) || !form_of<R>::put(&frame, result))
-            return false;
-        const mesh_from raw = call.release();
-        const int error = mesh_cpp_reply_with_frame(raw, &frame);
-        if (error == MESH_OK || error == MESH_EREPLIED)
-            return true;
-        call = from(raw);
-        throw_error(error, "answering a call");
+        if (static_cast<std::uint8_t>(head) == MESH_CPP_FRAME_CALL &&
+            begin_frame(frame, head - MESH_CPP_FRAME_CALL + MESH_CPP_FRAME_RESULT) && form_of<R>::put(&frame, result))
+            return mesh_cpp_reply_with_frame(call, &frame);
     }
-    return false;
+    return needs_term;
+}
+
+// Throws after mesh_reply has failed, unless the caller has only stopped waiting.
+inline void check_reply(int error)
+{
+    if (error != MESH_EREPLIED)
+        check(error, "answering a call");
 }
 
 // Answers a live client with {:ok, value} if the status is `accepts`, and otherwise with a refusal.
@@ -152,7 +155,7 @@ template <class R> class deferred
     {
         if (is_public_)
             detail::reply_to_client(call_, detail::accepts, encoded(with).view());
-        else if (call_ && !detail::reply_with_frame(call_, head_, with))
+        else if (call_ && !reply_with_frame(with))
             call_.reply(with);
     }
     void reply()
@@ -178,6 +181,17 @@ template <class R> class deferred
     }
 
   private:
+    // Returns false, and does nothing, if the reply must be a term. The call stays open after an exception.
+    template <class T> bool reply_with_frame(const T &with)
+    {
+        const mesh_from raw = call_.release();
+        const int error = detail::reply_with_frame(raw, head_, with);
+        if (error != MESH_OK && error != MESH_EREPLIED)
+            call_ = from(raw);
+        if (error != detail::needs_term)
+            detail::check_reply(error);
+        return error != detail::needs_term;
+    }
     // Unlike the constructor of mesh::value, this also takes a mesh::value.
     template <class T> static value encoded(const T &what)
     {
@@ -206,8 +220,25 @@ template <class R> constexpr bool takes_any_atom<std::optional<R>> = takes_any_a
 
 using reply_reader = int (*)(const mesh_term &reply, std::uint32_t head, void *out, reading &how);
 
-// In the place of an error: the reply is a frame, but only its term can tell the outcome.
-constexpr int needs_term = INT32_MAX;
+// Returns the first four bytes of the replies to a message that read_plain_reply reads, or 0.
+template <class R> std::uint32_t plain_reply_head([[maybe_unused]] const mesh_buf &message) noexcept
+{
+    if constexpr (std::is_same_v<R, done>)
+        return wire::load<std::uint32_t>(wire::ok);
+    else
+        return is_framed_result<R>() ? result_head(mesh_buf_term(&message)) : 0;
+}
+
+// Returns false if the reply needs read_reply after all.
+template <class R> bool read_plain_reply([[maybe_unused]] const mesh_buf &reply, [[maybe_unused]] R &out)
+{
+    if constexpr (is_framed_result<R>()) {
+        frame_cursor at = reply.data + frame_head_bytes;
+        return form_of<R>::get(at, out);
+    } else {
+        return std::is_same_v<R, done>;
+    }
+}
 
 // Returns MESH_OK if a reply is simply the result, and otherwise the `misfit` for open_reply. head: see result_head; a
 // peer may have sent a frame of another type.

@@ -174,34 +174,29 @@ inline returned_post returned_post_of(term info)
     return {atom(reason), capability, module, id, message};
 }
 
-// In the place of a handler's result: no method can take the frame, so its term must be handled.
-constexpr int unserved = INT32_MIN;
-
-// The handler of a frame. owed.call is null unless the message is a call.
-[[gnu::noinline]] inline int serve_frame(mesh_process *raw, void *object, mesh_from owed, const std::uint8_t *frame,
-                                         const dispatcher &all) noexcept
+// Answers the call of a frame, if it is still open, after its method has refused. Returns the handler's result.
+[[gnu::cold, gnu::noinline]] inline int refuse_frame(mesh_process *raw, const mesh_from *owed,
+                                                     const refusing &e) noexcept
 {
-    const auto head = wire::load<std::uint32_t>(frame);
-    const method *m = all.method_of_type(head >> 8);
-    if (m == nullptr)
-        return unserved;
-    process self(raw);
-    from call = owed.call != nullptr ? from(owed) : from();
-    int error = MESH_OK;
+    const bool is_open = owed != nullptr && owed->call != nullptr;
+    return guarded(raw, [&](process &) {
+        check(mesh_cpp_refuse_with_status(raw, is_open ? owed : nullptr, e.status(), e.reason()), "replying");
+    });
+}
+
+// Invokes the method of a message that is a frame, or returns `unserved`. After any other error the call stays open,
+// for the crash and its reason.
+[[gnu::always_inline]] inline int take_frame(mesh_process *raw, void *object, mesh_from *owed, const mesh_term &message,
+                                             const dispatcher &all) noexcept
+{
+    const method *m = is_frame(message) ? all.method_of_type(wire::load<std::uint32_t>(message.data) >> 8) : nullptr;
     try {
-        invocation in(self, call, mesh_term{frame, frame_head_bytes, nullptr});
-        in.head = head;
-        try {
-            error = m->serve(object, in) == MESH_OK ? int{MESH_OK} : unserved;
-        } catch (const refusing &e) {
-            refuse_with(mesh_cpp_refuse_with_status, raw, call, e.status(), e.reason());
-        }
+        return m != nullptr ? m->take(object, message.data, owed, raw) : unserved;
+    } catch (const refusing &e) {
+        return refuse_frame(raw, owed, e);
     } catch (...) {
-        error = crash_with_exception(raw);
+        return crash_with_exception(raw);
     }
-    if (error != MESH_OK)
-        call.release(); // it stays open for the term, or for the crash and its reason
-    return error;
 }
 
 // Replaces the frame that a process is handling with its term. Returns false without memory.
@@ -305,17 +300,17 @@ template <class T> class host
     // The handlers of the module. They pass a term on to the members above.
     static int take_call(mesh_process *raw, void *state, mesh_from call, mesh_term message) noexcept
     {
-        const int error = take_frame(raw, state, call, message);
+        const int error = take_frame(raw, object_of(state), &call, message, methods());
         return error != unserved ? error : take_call_term(&entries<host>::handle_call, raw, state, call, message);
     }
     static int take_cast(mesh_process *raw, void *state, mesh_term message) noexcept
     {
-        const int error = take_frame(raw, state, mesh_from{}, message);
+        const int error = take_frame(raw, object_of(state), nullptr, message, methods());
         return error != unserved ? error : take_term(&entries<host>::handle_cast, raw, state, message);
     }
     static int take_info(mesh_process *raw, void *state, mesh_term message) noexcept
     {
-        const int error = take_frame(raw, state, mesh_from{}, message);
+        const int error = take_frame(raw, object_of(state), nullptr, message, methods());
         return error != unserved ? error : take_term(&entries<host>::handle_info, raw, state, message);
     }
 
@@ -388,11 +383,9 @@ template <class T> class host
         }
         return other;
     }
-    static int take_frame(mesh_process *raw, void *state, mesh_from call, const mesh_term &message) noexcept
+    static void *object_of(void *state) noexcept
     {
-        return is_frame(message) ? serve_frame(raw, std::addressof(entries<host>::object(state).object_), call,
-                                               message.data, methods())
-                                 : unserved;
+        return std::addressof(entries<host>::object(state).object_);
     }
     bool serve_public([[maybe_unused]] process &self, [[maybe_unused]] from &call,
                       [[maybe_unused]] const public_call &of)

@@ -5,8 +5,9 @@
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdint.h>
+#include <string.h>
 
-enum { LITERALS_MAX_RANGES = 4096 };
+enum { LITERALS_MAX_RANGES = 4096, LITERALS_COPY_BYTES = 65536 };
 
 /* The memory of permanent constants. The release store of `size` publishes `from` to the acquire load of a search. */
 static struct literals_range {
@@ -14,6 +15,11 @@ static struct literals_range {
     _Atomic size_t size;
 } literals_ranges[LITERALS_MAX_RANGES];
 static _Atomic size_t literals_range_count; /* relaxed, since it only divides the array; it may exceed its length */
+
+/* The texts of literals_keep, one after the other. */
+static char literals_copies[LITERALS_COPY_BYTES];
+static size_t literals_copied_bytes;
+static pthread_mutex_t literals_copy_lock = PTHREAD_MUTEX_INITIALIZER;
 
 static pthread_once_t literals_once = PTHREAD_ONCE_INIT;
 
@@ -58,7 +64,25 @@ bool literals_are_permanent(const void *address)
         if (size > 0 && (uintptr_t)address - literals_ranges[i].from < size)
             return true;
     }
-    return false;
+    return (uintptr_t)address - (uintptr_t)literals_copies < sizeof literals_copies;
+}
+
+const char *literals_keep(const char *text)
+{
+    if (literals_are_permanent(text))
+        return text;
+    const size_t size = strlen(text) + 1;
+    size_t at = 0;
+    pthread_mutex_lock(&literals_copy_lock);
+    while (at < literals_copied_bytes && strcmp(literals_copies + at, text) != 0)
+        at += strlen(literals_copies + at) + 1;
+    const bool fits = size <= sizeof literals_copies - at;
+    if (fits && at == literals_copied_bytes) {
+        memcpy(literals_copies + at, text, size);
+        literals_copied_bytes += size;
+    }
+    pthread_mutex_unlock(&literals_copy_lock);
+    return fits ? literals_copies + at : NULL;
 }
 
 void literals_add_object(const void *address)

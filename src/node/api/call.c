@@ -184,8 +184,7 @@ int mesh_cast(mesh_node *node, const mesh_request *request)
     return api_call_cast_request(node, request, false);
 }
 
-/* Whether mesh_cast_wait must fail. It does even if there is room, so that the first test shows the mistake. */
-static ON_PATH bool api_call_cannot_wait(void)
+ON_PATH bool api_call_cannot_wait(void)
 {
     const struct coroutine *c = coroutine_here();
     return __builtin_expect(c != NULL && c->must_not_suspend, 0);
@@ -444,13 +443,12 @@ static int api_call_resolve_name(mesh_node *node, const mesh_server *server, str
 {
     to->name = mesh_str(server->name);
     to->node = mesh_str(server->node);
-    const bool is_local = strcmp(server->node, node->runtime.name) == 0; /* the node's own name needs no check */
+    const bool is_local = strcmp(server->node, node->runtime.name) == 0; /* known names need no check */
+    if (is_local && (to->number = registered_find(&node->runtime, to->name)) != 0)
+        return MESH_OK;
     if (check_name(server->name) != MESH_OK || (!is_local && !names_valid_node(to->node)))
         return MESH_EBADNAME;
-    if (!is_local)
-        return MESH_OK;
-    to->number = registered_find(&node->runtime, to->name);
-    return to->number != 0 ? MESH_OK : MESH_ENOPROCESS;
+    return is_local ? MESH_ENOPROCESS : MESH_OK;
 }
 
 /* Validates server and resolves it into *to. pid is storage for the pid of a global name, to which *to then points. */

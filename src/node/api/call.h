@@ -18,4 +18,7 @@ int api_call_explain(const mesh_request *to, const char *module, int rc);
  * context that may suspend. */
 int api_call_cast_built(mesh_node *node, const mesh_request *to, const char *module, mesh_buf *buf, bool waits);
 
+/* Whether mesh_cast_wait must fail. It does even if there is room, so that the first test shows the mistake. */
+bool api_call_cannot_wait(void);
+
 #endif

@@ -5,12 +5,17 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "actor/runtime/call/call.h"
+#include "actor/runtime/call/ticket.h"
 #include "actor/runtime/message/message.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/scheduler/coroutine.h"
+#include "actor/runtime/scheduler/worker.h"
+#include "base/term/block.h"
 #include "base/term/frame/frame.h"
 #include "base/term/local_buf.h"
 #include "base/util/hot_path.h"
+#include "node/api/call.h"
 #include "node/api/check.h"
 #include "node/core/node.h"
 
@@ -42,9 +47,10 @@ static ON_PATH mesh_term cpp_frames_view(const mesh_buf *frame)
     return (mesh_term){frame->data, frame->len, MESH_TERM_SOUND};
 }
 
-bool mesh_cpp_frame_fits(const mesh_node *node, const mesh_buf *frame)
+mesh_term mesh_cpp_frame_to_send(const mesh_node *node, const mesh_buf *frame)
 {
-    return is_live(node) && frame_fits(cpp_frames_view(frame), node->runtime.options.max_message);
+    const bool fits = is_live(node) && frame_fits(cpp_frames_view(frame), node->runtime.options.max_message);
+    return fits ? block_lend(frame) : (mesh_term){0};
 }
 
 /* An element takes at least one byte, so a short term is within the limits of a message. */
@@ -65,17 +71,103 @@ mesh_term mesh_cpp_message_term(const mesh_process *self)
     return message_make_term(m) ? message_term(m) : (mesh_term){0};
 }
 
-static OFF_PATH int cpp_frames_reply_with_term(mesh_from call, const mesh_buf *result)
+/* ---- Casts, calls and replies. They join the paths of typed C ---- */
+
+/* Whether a buf holds a frame that fits, or a term that needs no validation. */
+static ON_PATH bool cpp_frames_is_ready(const struct runtime *rt, const mesh_buf *message)
 {
+    const mesh_term value = mesh_buf_term(message);
+    if (__builtin_expect(value.owner != MESH_TERM_SOUND, 0))
+        return false;
+    return frame_is(value) ? frame_fits(value, rt->options.max_message) : check_is_sound(rt, value);
+}
+
+/* Sets *request to `to` with the message, which is a term unless it is a frame that fits. Errors: MESH_ENOMEM. */
+static int cpp_frames_complete(const mesh_node *node, const mesh_request *to, const mesh_buf *message, mesh_buf *space,
+                               mesh_request *request)
+{
+    *request = *to;
+    request->payload = mesh_buf_term(message);
+    if (message->sound != message->len || !frame_is(request->payload))
+        return MESH_OK;
+    if ((request->payload = mesh_cpp_frame_to_send(node, message)).len > 0)
+        return MESH_OK;
+    const int rc = mesh_cpp_put_frame_term(space, cpp_frames_view(message));
+    request->payload = mesh_buf_term(space);
+    return rc;
+}
+
+static OFF_PATH int cpp_frames_cast_slow(mesh_node *node, const mesh_request *to, const mesh_buf *message, bool waits)
+{
+    mesh_request request;
     LOCAL_BUF(term);
-    const int rc = mesh_cpp_put_frame_term(&term, cpp_frames_view(result));
+    const int rc = cpp_frames_complete(node, to, message, &term, &request);
+    return rc ? rc : waits ? mesh_cast_wait(node, &request) : mesh_cast(node, &request);
+}
+
+int mesh_cpp_cast(mesh_node *node, const mesh_request *to, mesh_buf *message, bool waits)
+{
+    return __builtin_expect(
+               is_live(node) && !(waits && api_call_cannot_wait()) && cpp_frames_is_ready(&node->runtime, message), 1)
+               ? api_call_cast_built(node, to, to->module, message, waits)
+               : cpp_frames_cast_slow(node, to, message, waits);
+}
+
+static OFF_PATH int cpp_frames_call_slow(mesh_node *node, const mesh_request *to, const mesh_buf *message,
+                                         mesh_result *result)
+{
+    mesh_request request;
+    LOCAL_BUF(term);
+    const int rc = cpp_frames_complete(node, to, message, &term, &request);
+    return rc == MESH_OK ? mesh_call(node, &request, result) : check_reject_call(rc, result, 0, false);
+}
+
+static OFF_PATH int cpp_frames_end_call(struct call_outcome outcome, const mesh_request *to, mesh_result *result)
+{
+    result->fault_at = 0;
+    result->fault_in_init_arg = false;
+    const int rc = call_end_with_result(outcome, result);
+    return rc == MESH_OK ? rc : api_call_explain(to, to->module, rc);
+}
+
+/* The node of a running coroutine is live, as in mesh_invoke_frame. */
+PATH_ENTRY int mesh_cpp_call(mesh_node *node, const mesh_request *to, mesh_buf *message, uint32_t plain_head,
+                             mesh_result *result)
+{
+    _Static_assert(sizeof message->local >= MESSAGE_INLINE, "a buf has room for a reply that is inline");
+    struct coroutine *c = node != NULL ? call_find_caller(&node->runtime) : NULL;
+    if (__builtin_expect(c == NULL || to->module == NULL || !check_is_valid_address(to) || to->init_arg.data != NULL ||
+                             !cpp_frames_is_ready(&node->runtime, message) || worker_enter() == NULL,
+                         0))
+        return cpp_frames_call_slow(node, to, message, result);
+    const struct call_outcome outcome = call_exchange(c, to, to->module, cpp_frames_view(message), message);
+    const struct message *m = outcome.answer;
+    if (outcome.error != MESH_OK || m->reply.data != m->inline_reply || load_le32(m->inline_reply) != plain_head)
+        return cpp_frames_end_call(outcome, to, result);
+    __builtin_memcpy(message->data, m->inline_reply, MESSAGE_INLINE);
+    message->len = m->reply.len;
+    call_end_without_result(outcome);
+    result->held = NULL;
+    return MESH_CPP_PLAIN_REPLY;
+}
+
+static OFF_PATH int cpp_frames_reply_slow(mesh_from call, const mesh_buf *result)
+{
+    const mesh_term frame = cpp_frames_view(result);
+    if (frame_fits(frame, message_runtime(call.call)->options.max_message))
+        return mesh_reply(call, block_lend(result));
+    LOCAL_BUF(term);
+    const int rc = mesh_cpp_put_frame_term(&term, frame);
     return rc ? rc : mesh_reply(call, mesh_buf_term(&term));
 }
 
-int mesh_cpp_reply_with_frame(mesh_from call, const mesh_buf *result)
+PATH_ENTRY int mesh_cpp_reply_with_frame(mesh_from call, const mesh_buf *result)
 {
-    const mesh_term frame = cpp_frames_view(result);
-    return frame_fits(frame, message_runtime(call.call)->options.max_message)
-               ? mesh_reply(call, frame)
-               : cpp_frames_reply_with_term(call, result);
+    const bool is_short =
+        result->len <= MESSAGE_INLINE &&
+        frame_surely_fits(load_le32(result->data), result->len, message_runtime(call.call)->options.max_message);
+    PATH_ASSUME(result->len >= FRAME_HEAD_BYTES);
+    return __builtin_expect(is_short && ticket_answer_fast(call, result->data, result->len) == MESH_OK, 1)
+               ? MESH_OK
+               : cpp_frames_reply_slow(call, result);
 }

@@ -308,9 +308,10 @@ int mesh_cpp_read_time(mesh_reader *r, bool is_point, mesh_buf *out, mesh_reason
 
 /* ---- Callers ---- */
 
-bool mesh_cpp_is_constant(const char *text)
+/* The constants of a module file do not count as permanent while its constructors run. */
+const char *mesh_cpp_keep_name(const char *name)
 {
-    return literals_are_permanent(text);
+    return literals_keep(name);
 }
 
 /* ---- Handlers ---- */

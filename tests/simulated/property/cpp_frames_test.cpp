@@ -273,7 +273,9 @@ void other_types_get_the_errors_of_terms(mesh::node_ref node)
 // The timer and the last cast wait while their process moves.
 void every_way_delivers(mesh::node_ref leaving, mesh::node_ref staying)
 {
-    const order sent = any_order();
+    order sent = any_order();
+    if (next() % 2 != 0) // the messages then share the sender's memory, which it releases before they arrive
+        sent.samples.resize(1000 + next() % 5000, any_double());
     const mesh::actor<mirror> to = staying.get<mirror>("c", std::to_string(next()));
     const mesh::answer started = staying.call(to.address(), mesh::message_for(&mirror::prepare, sent));
     mesh_test_advance(1000);

@@ -75,6 +75,7 @@ mesh_test(unit cpp_sound api/cpp/sound_test.cpp api/cpp/sound_fields.c NOT_UNDER
 mesh_test(unit cpp_store api/cpp/store_test.cpp NOT_UNDER address SLOW_IN tsan)
 mesh_test(unit cpp_table_types api/cpp/table_types_test.cpp DETERMINISTIC COSTLY)
 mesh_test(unit cpp_terms api/cpp/terms_test.cpp DETERMINISTIC COSTLY)
+mesh_test(unit cpp_views api/cpp/views_test.cpp api/cpp/views_caller.cpp DETERMINISTIC COSTLY)
 mesh_test(unit cpp_typed api/cpp/typed_test.cpp api/cpp/c_user.c NOT_UNDER thread)
 mesh_module(typed_plugin EXCLUDE_FROM_ALL api/cpp/typed_plugin.cpp)
 mesh_compile_test(typed_plugin)

@@ -161,7 +161,7 @@ template <> class outgoing<method_message>
   public:
     outgoing(mesh_node *node, const method_message &from) noexcept : sent_(message_of<value>(from.current()).view())
     {
-        if (is_frame(sent_) && !mesh_cpp_frame_fits(node, &from.written_)) {
+        if (is_frame(sent_) && (sent_ = mesh_cpp_frame_to_send(node, &from.written_)).len == 0) {
             error_ = from.put(&term_);
             sent_ = term_.view();
         }
