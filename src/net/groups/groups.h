@@ -27,6 +27,7 @@
 struct groups;
 struct mesh_process;
 struct runtime;
+struct typed_signal;
 struct worker;
 
 enum {
@@ -43,8 +44,10 @@ void groups_destroy(struct groups *g);
 
 /* Transport callbacks. They may run under groups->lock, and must not call this module. */
 struct groups_transport {
-    /* As in struct remote_ops. */
+    /* These two are as in struct remote_ops. */
     int (*send)(void *context, mesh_bytes peer, const struct control *message, uint64_t sender);
+    bool (*send_typed)(void *context, mesh_bytes peer, uint32_t creation, const struct typed_signal *signal,
+                       uint64_t sender);
     /* Ends the link asynchronously. May be NULL. */
     void (*disconnect)(void *context, mesh_bytes peer);
     /* Returns the access of a connected peer. NULL on a node without access rules. */
@@ -67,6 +70,10 @@ void groups_peer_down(struct groups *g, mesh_bytes peer);
 /* Handles a peer's control message if it is for a scope or the topics, and returns whether it was. `number` is that of
  * the local target pid, or 0. */
 bool groups_deliver(struct groups *g, struct worker *w, mesh_bytes peer, uint64_t number, const struct control *c);
+
+/* Hands a peer's publication, a valid term or frame, to the topic's local subscribers. */
+void groups_deliver_publication(struct groups *g, struct worker *w, mesh_bytes peer, mesh_bytes topic,
+                                mesh_term message);
 
 /* ---- Groups. `scope` is an atom's text. Errors: MESH_ELIMIT (GROUPS_SCOPES_MAX), MESH_ENOMEM. ---- */
 

@@ -15,6 +15,7 @@
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
 #include "net/groups/groups_state.h"
+#include "net/remote/remote.h"
 
 #define PUBLISH_PREFIX "Elixir."
 
@@ -147,14 +148,53 @@ void publish_start(struct groups *g)
 
 /* ---- publishing ---- */
 
-static int publish_to_peer(const struct groups *g, const struct groups_peer *p, struct control *c, uint64_t sender)
+/* A message on its way to the peers. Its terms are made for the first peer that needs them. */
+struct publication {
+    uint64_t sender; /* the publishing process, or 0 */
+    mesh_bytes topic;
+    mesh_term message;
+    mesh_buf *from, *body;
+};
+
+static int publish_make_terms(const struct groups *g, const struct publication *pub)
+{
+    LOCAL_BUF(term);
+    mesh_term message = pub->message;
+    int rc = service_put_pid(&g->service, pub->from, pub->sender != 0 ? pub->sender : PIDS_ANONYMOUS);
+    rc = rc ? rc : frame_to_term(&message, &term);
+    return rc ? rc
+              : mesh_build(pub->body, "{:forward_to_local, ~b, ~t, ~a}", pub->topic, message,
+                           mesh_str(GROUPS_PUBSUB)); /* Phoenix's default dispatcher */
+}
+
+static bool publish_as_frame(const struct groups *g, const struct groups_peer *p, const struct publication *pub,
+                             uint64_t order)
+{
+    const struct typed_signal signal = {.number = PIDS_TOPICS, .name = pub->topic, .values = pub->message};
+    return frame_is(pub->message) && p->is_c_node && pub->topic.len <= UINT8_MAX && g->transport.send_typed != NULL &&
+           g->transport.send_typed(g->transport.context, mesh_str(p->topics.node), p->topics.creation, &signal, order);
+}
+
+static int publish_as_term(const struct groups *g, const struct groups_peer *p, const struct publication *pub,
+                           uint64_t order)
 {
     LOCAL_BUF(to);
-    const int rc = p->is_c_node ? mesh_put_pid(&to, &p->topics) : MESH_OK;
-    c->kind = p->is_c_node ? CONTROL_SEND : CONTROL_SEND_NAME;
-    c->to = p->is_c_node ? mesh_buf_term(&to) : mesh_buf_term(&g->adapter);
+    int rc = pub->body->len == 0 ? publish_make_terms(g, pub) : MESH_OK;
+    if (rc == MESH_OK && p->is_c_node)
+        rc = mesh_put_pid(&to, &p->topics);
+    const struct control c = {.kind = p->is_c_node ? CONTROL_SEND : CONTROL_SEND_NAME,
+                              .from = mesh_buf_term(pub->from),
+                              .to = mesh_buf_term(p->is_c_node ? &to : &g->adapter),
+                              .message = mesh_buf_term(pub->body)};
     if (rc == MESH_OK) /* a peer whose link has just ended is skipped */
-        (void)g->transport.send(g->transport.context, mesh_str(p->topics.node), c, sender);
+        (void)g->transport.send(g->transport.context, mesh_str(p->topics.node), &c, order);
+    return rc;
+}
+
+static int publish_to_peer(const struct groups *g, const struct groups_peer *p, const struct publication *pub)
+{
+    const uint64_t order = pub->sender != 0 ? pub->sender : PIDS_TOPICS;
+    const int rc = publish_as_frame(g, p, pub, order) ? MESH_OK : publish_as_term(g, p, pub, order);
     routing_note_sent(&g->rt->routing);
     return rc;
 }
@@ -182,21 +222,13 @@ static int publish_to_peers(struct groups *g, uint64_t sender, const char *capab
     int rc = MESH_OK;
     LOCAL_BUF(from);
     LOCAL_BUF(body);
-    if (a->count > 0) {
-        LOCAL_BUF(term);
-        rc = service_put_pid(&g->service, &from, sender != 0 ? sender : PIDS_ANONYMOUS);
-        rc = rc ? rc : frame_to_term(&message, &term);
-        rc = rc ? rc
-                : mesh_build(&body, "{:forward_to_local, ~b, ~t, ~a}", topic, message,
-                             mesh_str(GROUPS_PUBSUB)); /* Phoenix's default dispatcher */
-    }
-    struct control c = {.from = mesh_buf_term(&from), .message = mesh_buf_term(&body)};
+    const struct publication pub = {sender, topic, message, &from, &body};
     for (uint32_t i = 0; rc == MESH_OK && i < a->count; i++) {
         const struct groups_peer *p = &a->peers[i];
         const mesh_bytes peer = mesh_str(p->topics.node);
         if (access_admits(p->access, peer, capability, ACCESS_PUBLICATION_TO) &&
-            signal_link_admits(g->rt, peer, body.len, rank))
-            rc = publish_to_peer(g, p, &c, sender != 0 ? sender : PIDS_TOPICS);
+            signal_link_admits(g->rt, peer, topic.len + message.len, rank))
+            rc = publish_to_peer(g, p, &pub);
     }
     publish_release(a);
     return rc;
@@ -263,11 +295,17 @@ int groups_publish(struct groups *g, mesh_bytes topic, mesh_term message)
     return rc == MESH_OK ? topics_send(g->topics, NULL, topic, message) : rc;
 }
 
+void groups_deliver_publication(struct groups *g, struct worker *w, mesh_bytes peer, mesh_bytes topic,
+                                mesh_term message)
+{
+    const struct topics_origin origin = {groups_access_of(g, peer), peer};
+    topics_deliver(g->topics, w, origin.access != NULL ? &origin : NULL, topic, message);
+}
+
 void publish_deliver(struct groups *g, struct worker *w, mesh_bytes peer, mesh_term message)
 {
     mesh_bytes topic;
     mesh_term payload;
-    const struct topics_origin origin = {groups_access_of(g, peer), peer};
     if (mesh_match(message, "{:forward_to_local, ~b, ~t, _}", &topic, &payload) == MESH_OK)
-        topics_deliver(g->topics, w, origin.access != NULL ? &origin : NULL, topic, payload);
+        groups_deliver_publication(g, w, peer, topic, payload);
 }

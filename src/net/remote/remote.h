@@ -30,7 +30,7 @@
 struct typed_signal {
     bool is_cast;
     uint64_t number; /* of the receiver, or 0 if it is addressed by `name` */
-    mesh_bytes name; /* a registered name of 1 to 255 bytes; empty if there is a number */
+    mesh_bytes name; /* at most 255 bytes: a registered name, or the topic of an info to PIDS_TOPICS; else empty */
     mesh_term values;
 };
 

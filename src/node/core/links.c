@@ -9,6 +9,7 @@
 
 #include "actor/runtime/call/result.h"
 #include "actor/runtime/runtime.h"
+#include "base/containers/pids.h"
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
 #include "base/util/clock.h"
@@ -323,8 +324,13 @@ static PATH_ENTRY OFF_PATH int link_receive_signal(struct node_link *link, struc
     const int rc = remote != NULL ? compact_read_signal(frame, link->compact_max, &signal) : MESH_EBADTERM;
     if (rc != MESH_OK)
         return link_note_error(link, rc);
+    const mesh_bytes peer = mesh_str(link->self.node);
+    if (signal.number == PIDS_TOPICS) {
+        groups_deliver_publication(link->m->node->groups, w, peer, signal.name, signal.values);
+        return MESH_OK;
+    }
     link_lend_block(&signal.values, block);
-    remote_deliver_typed(remote, w, mesh_str(link->self.node), &signal);
+    remote_deliver_typed(remote, w, peer, &signal);
     return MESH_OK;
 }
 

@@ -595,7 +595,8 @@ bool wires_join(struct wires *wires, struct mesh_node *node)
     const struct membership_options options = {.discovery = false};
     node->remote = remote_create(&node->runtime, &wires_remote_ops, m, NULL);
     node_join_cluster(node, &options, &transport);
-    const struct groups_transport groups = {.send = wires_on_control, .access_of = wires_on_access_of, .context = m};
+    const struct groups_transport groups = {
+        .send = wires_on_control, .send_typed = wires_on_typed, .access_of = wires_on_access_of, .context = m};
     groups_connect(node->groups, &groups, NULL);
     wires->members = m;
     wires->relink = true;

@@ -4,6 +4,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "base/containers/pids.h"
 #include "base/term/frame/frame.h"
 #include "base/term/quick.h"
 #include "base/term/wire_header.h"
@@ -220,11 +221,13 @@ int compact_read_signal(mesh_bytes bytes, size_t max_bytes, struct typed_signal 
     mesh_bytes rest = bytes;
     const uint8_t *head = compact_is_signal(bytes) ? bytes_take(&rest, COMPACT_SIGNAL_BYTES) : NULL;
     const uint8_t *name = head != NULL ? bytes_take(&rest, head[1]) : NULL;
-    if (name == NULL || (load_be64(head + 2) == 0) == (head[1] == 0) || !frame_is(compact_term_of(rest)))
+    if (name == NULL || !frame_is(compact_term_of(rest)))
         return MESH_EBADTERM;
-    const int rc = compact_check(bytes, (mesh_bytes){0}, compact_term_of(rest), max_bytes);
+    const struct typed_signal read = {
+        head[0] == COMPACT_SIGNAL_CAST, load_be64(head + 2), {name, head[1]}, compact_term_of(rest)};
+    const bool is_addressed = read.number == PIDS_TOPICS ? !read.is_cast : (read.number == 0) != (read.name.len == 0);
+    const int rc = is_addressed ? compact_check(bytes, (mesh_bytes){0}, read.values, max_bytes) : MESH_EBADTERM;
     if (rc == MESH_OK)
-        *s = (struct typed_signal){
-            head[0] == COMPACT_SIGNAL_CAST, load_be64(head + 2), {name, head[1]}, compact_term_of(rest)};
+        *s = read;
     return rc;
 }

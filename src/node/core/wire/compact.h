@@ -10,8 +10,9 @@
  *    reply    u8 3, u64 number, u64 clock, u64 pid, the rest value
  *    signal   u8 4 (cast) or 5 (info), u8 n, u64 pid, n bytes name, the rest typed values
  *
- * A *signal* goes to a process by the number in its pid, or else by its registered name; the other is 0 or empty. It
- * stands for a control message, needs full compact frames, and has no envelope.
+ * A *signal* goes to a process by the number in its pid, or else by its registered name; the other is 0 or empty. An
+ * info to PIDS_TOPICS is a publication, and its name is the topic. A signal stands for a control message, needs full
+ * compact frames, and has no envelope.
  *
  * Integers are big-endian, and an empty term is nil. With full compact frames, a payload or a value may be typed
  * (base/term/frame/frame.h). It then bears the receiver's number for its type, and is decoded as it is. All functions

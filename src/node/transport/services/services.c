@@ -106,6 +106,7 @@ void services_begin_remote(struct junction *j)
 void services_become_visible(struct junction *j, const char *pubsub)
 {
     const struct groups_transport transport = {.send = services_on_remote_send,
+                                               .send_typed = services_on_send_typed,
                                                .disconnect = link_disconnect,
                                                .access_of = j->node->rights != NULL ? services_on_access_of : NULL,
                                                .context = j};

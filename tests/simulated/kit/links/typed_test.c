@@ -33,7 +33,8 @@ struct shelf {
 
 MESH_FIELDS(item, count, name);
 MESH_FIELDS(shelf, total);
-MESH_METHODS(shelf, "Shelf", (int64_t, add, (int64_t)), (struct item, echo, (struct item)));
+MESH_METHODS(shelf, "Shelf", (int64_t, add, (int64_t)), (struct item, echo, (struct item)),
+             (bool, listen, (mesh_bytes)));
 
 int shelf_add(struct shelf *shelf, int64_t amount, int64_t *total)
 {
@@ -45,6 +46,13 @@ int shelf_echo(struct shelf *shelf, struct item item, struct item *out)
 {
     (void)shelf;
     *out = item;
+    return MESH_OK;
+}
+
+int shelf_listen(struct shelf *shelf, mesh_bytes topic, bool *is_listening)
+{
+    (void)shelf;
+    *is_listening = mesh_subscribe(mesh_process_here(), topic) == MESH_OK;
     return MESH_OK;
 }
 
@@ -368,6 +376,23 @@ TEST(messages_to_a_pid_or_a_name_are_typed_unless_the_peer_is_old)
     }
 }
 
+TEST(publications_are_typed_unless_the_topic_is_long)
+{
+    static const char text[UINT8_MAX + 1];
+    begin_with(false, 0);
+    (void)add(&shelf_x, 0);
+    for (size_t len = UINT8_MAX; len <= sizeof text; len++) {
+        const mesh_bytes topic = {text, len};
+        bool is_listening = false;
+        assert_int_equal(mesh_invoke(client, &shelf_x, NULL, shelf_listen, topic, &is_listening), MESH_OK);
+        assert_true(is_listening);
+        assert_int_equal(mesh_publishf(client, topic, mesh_message(shelf_add, 3)), MESH_OK);
+        mesh_test_advance(10);
+        assert_int_equal(spy.signals, 1);
+    }
+    assert_int_equal(add(&shelf_x, 0), 6);
+}
+
 TEST(a_pid_of_an_earlier_run_reaches_no_process)
 {
     begin_with(false, 0);
@@ -427,6 +452,7 @@ TEST(invalid_signals_are_refused)
     const uint32_t head = frame_head(FRAME_TAG_MESSAGE, number_of_add());
     assert_int_equal(inject_signal(0, "", head, 8), MESH_EBADTERM);
     assert_int_equal(inject_signal(x, "shelf", head, 8), MESH_EBADTERM);
+    assert_int_equal(inject_signal(PIDS_TOPICS, "news", head, 8), MESH_EBADTERM); /* a cast */
     assert_int_equal(inject_signal(x, "", head, 7), MESH_EBADTERM);
     assert_int_equal(inject_signal(x, "", frame_head(FRAME_TAG_RESULT, number_of_add()), 8), MESH_EBADTERM);
     assert_int_equal(inject_signal(x, "", 'b', 1), MESH_EBADTERM); /* a term */
