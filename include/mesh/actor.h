@@ -46,7 +46,7 @@ typedef struct mesh_requester {
 } mesh_requester;
 
 /* Returns a formatted string, which lasts until the calling handler or task returns. Elsewhere it is never freed, which
- * is logged as a mistake. It aborts without memory, as does mesh_push. */
+ * is logged as a mistake. It aborts without memory, as does mesh_push. The format must not have %n. */
 MESH_API __attribute__((format(printf, 1, 2))) const char *mesh_textf(const char *format, ...);
 
 /* int mesh_refusef(int status, const char *pattern, …)
@@ -538,7 +538,7 @@ MESH_SLOTS_(MESH_EMPTY_SLOT_, ~)
         return mesh_error_;                                                                                            \
     }
 
-/* mesh_textf changes no memory of the program, so a call of it need not prevent that proof. */
+/* Without %n, mesh_textf changes no memory of the program, so a call of it need not prevent that proof. */
 #ifndef MESH_BUILDING
 __attribute__((pure)) const char *mesh_textf(const char *format, ...); // NOLINT(readability-redundant-declaration)
 #endif
