@@ -25,6 +25,7 @@ MESH_FIELDS(parcel, label, body, number, skipped, len);
 
 static uint64_t seed;
 static size_t sent, arrived, wrong, refused;
+static bool relay_waits, sink_fails;
 static const void *first_seen, *last_seen; /* the address of the latest parcel's body, at its first and last process */
 
 static uint8_t byte_of(int64_t number, int64_t at)
@@ -76,7 +77,7 @@ int sink_take(struct sink *s, struct parcel p)
     wrong += strcmp(p.label, "relayed") != 0 || ((const char *)p.body.data)[p.body.len] != '\0';
     arrived++;
     s->kept = p;
-    return MESH_OK;
+    return !sink_fails ? MESH_OK : p.number % 2 == 0 ? MESH_EINVAL : mesh_refusef(0, ":no");
 }
 
 int sink_hold(struct sink *s, mesh_process *self)
@@ -164,8 +165,9 @@ int relay_pass(struct relay *r, mesh_process *self, const char *sink, int hops, 
     mesh_node *node = mesh_process_node(self);
     first_seen = first_seen != NULL ? first_seen : p.body.data;
     r->parcels++;
-    const int rc = hops > 0 ? mesh_castf(node, &to, mesh_message(relay_pass, sink, hops - 1, cuts, next))
-                            : mesh_castf(node, &to, mesh_message(sink_take, next));
+    const int rc = hops > 0      ? mesh_castf(node, &to, mesh_message(relay_pass, sink, hops - 1, cuts, next))
+                   : relay_waits ? mesh_cast_waitf(node, &to, mesh_message(sink_take, next))
+                                 : mesh_castf(node, &to, mesh_message(sink_take, next));
     refused += rc == MESH_EBUSY;
     wrong += rc != MESH_OK && rc != MESH_EBUSY;
     if (cuts && random_below(&seed, 2) == 0) /* makes the term of this message, whose arguments must stay valid */
@@ -230,6 +232,7 @@ static int begin(void **state)
 {
     (void)state;
     sent = arrived = wrong = refused = 0;
+    relay_waits = sink_fails = false;
     mesh_test_begin(++seed);
     simulation_here()->is_unchecked = true;
     return 0;
@@ -262,6 +265,27 @@ TEST(every_kind_of_receiver_gets_the_bytes)
         OK(mesh_node_stop(node));
     }
     assert_true(refused > 0);
+}
+
+TEST(a_cast_that_waits_for_room_has_the_bytes)
+{
+    mesh_node *node = serve((mesh_node_options){0}, &sink_module);
+    relay_waits = true;
+    fill_mailbox(node, "s", 30);
+    assert_true(arrived < sent);
+    assert_all_arrived();
+    assert_int_equal(refused, 0);
+}
+
+TEST(the_bytes_outlast_a_method_that_fails_or_refuses)
+{
+    mesh_node *node = serve((mesh_node_options){0}, &sink_module);
+    const mesh_request to = address(NULL, "s");
+    sink_fails = true;
+    fill_mailbox(node, "s", 10);
+    assert_all_arrived();
+    OK(mesh_invoke(node, &to, NULL, sink_check));
+    assert_int_equal(wrong, 0);
 }
 
 TEST(a_mailbox_lists_the_bytes)
