@@ -447,7 +447,7 @@ int fields_plan_read(const struct fields_plan *plan, void *object, mesh_reader *
     return fields_take_structs(&run, r, rest, fault);
 }
 
-int fields_plan_read_structs(const struct fields_plan *plan, char *first, size_t count, mesh_reader *r,
+int fields_plan_read_structs(const struct fields_plan *plan, void *first, size_t count, mesh_reader *r,
                              struct fields_input *in, struct fields_fault *fault)
 {
     struct fields_run run = {.plan = plan, .in = in, .end = r->end, .left = count, .object = first};

@@ -55,7 +55,7 @@ int fields_plan_read(const struct fields_plan *plan, void *object, mesh_reader *
                      struct fields_input *in, struct fields_fault *fault);
 
 /* Reads `count` adjacent structs, which are the elements of an array. */
-int fields_plan_read_structs(const struct fields_plan *plan, char *first, size_t count, mesh_reader *r,
+int fields_plan_read_structs(const struct fields_plan *plan, void *first, size_t count, mesh_reader *r,
                              struct fields_input *in, struct fields_fault *fault);
 
 /* Reads pairs in any order, until one is unusual or *left, which it lowers, is 0. */
