@@ -204,8 +204,16 @@ static ON_PATH const uint8_t *fields_take_simple(enum fields_op op, const uint8_
         FIELDS_BOUNDED_OPS(FIELDS_TAKE_ONE)
     case FIELDS_OP_TEXT:
         return fields_take_short_text(p, end, at, in);
-    default:
+    case FIELDS_OP_BYTES:
+    case FIELDS_OP_CHARS:
+    case FIELDS_OP_ENUM:
+    case FIELDS_OP_OTHER:
+    case FIELDS_OP_STRUCT:
+    case FIELDS_OP_ARRAY:
+    case FIELDS_OP_END:
         return NULL;
+    default:
+        __builtin_unreachable();
     }
 }
 
