@@ -134,7 +134,7 @@ struct class
 
 /* Returns the index of a class's statistics, back-off and cached routes. Relaxed: it changes only while the class has
  * no processes, to or from CLASS_UNLISTED (classes.h). */
-static inline uint32_t class_index_of(const struct class *class)
+static ON_PATH uint32_t class_index_of(const struct class *class)
 {
     return atomic_load_explicit(&class->index, memory_order_relaxed);
 }
@@ -210,7 +210,7 @@ _Static_assert(sizeof(struct actor) == 72, "what an idle process takes: docs/ref
 #define INBOX_RUNNING ((struct message *)1)
 #define INBOX_IDLE ((struct message *)2)
 
-static inline bool inbox_is_empty(const struct message *inbox)
+static ON_PATH bool inbox_is_empty(const struct message *inbox)
 {
     return (uintptr_t)inbox <= (uintptr_t)INBOX_IDLE;
 }
@@ -219,7 +219,7 @@ static inline bool inbox_is_empty(const struct message *inbox)
  * faults at once instead of damaging the process. Such an address still identifies its process, and costs nothing. */
 #define ACTOR_NO_STATE ((uintptr_t)1 << 55)
 
-static inline void *actor_state(struct actor *a)
+static ON_PATH void *actor_state(struct actor *a)
 {
     return (void *)((uintptr_t)a + a->class->state_at);
 }
@@ -372,7 +372,7 @@ static ON_PATH void actor_count_taken(struct actor *a, int change)
 }
 
 /* Takes ownership of an idle actor. Acquire: pairs with actor_rest, to see the previous handler's writes. */
-static inline bool actor_acquire(struct actor *a)
+static ON_PATH bool actor_acquire(struct actor *a)
 {
     struct message *idle = INBOX_IDLE;
     return atomic_compare_exchange_strong_explicit(&a->inbox, &idle, INBOX_RUNNING, memory_order_acquire,
@@ -400,7 +400,7 @@ static ON_PATH bool actor_push(struct actor *a, struct message *m)
 }
 
 /* Empties the inbox into a list, oldest first, which the caller appends to `pending`. Owner only. */
-static inline struct message *actor_take(struct actor *a)
+static ON_PATH struct message *actor_take(struct actor *a)
 {
     if (atomic_load_explicit(&a->inbox, memory_order_relaxed) == INBOX_RUNNING)
         return NULL;
@@ -484,7 +484,7 @@ static ON_PATH void actor_put_first(struct actor *a, struct message *m)
 
 /* Gives up ownership of the actor; `pending` must be empty. Fails, keeping ownership, if a message has arrived. The
  * caller must then call lru_note_rest, which relies on the sequentially consistent order here. */
-static inline bool actor_rest(struct actor *a)
+static ON_PATH bool actor_rest(struct actor *a)
 {
     struct message *running = INBOX_RUNNING;
     perturb();

@@ -53,7 +53,8 @@ __attribute__((always_inline)) static inline void switch_stack(struct switch_poi
 
 /* Restores the floating-point control words of the resumed context, if those of the previous context differ. The low
  * bits of mxcsr only record exceptions, such as any rounded result, and the ABI does not preserve them. */
-static inline void switch_arrive(const struct switch_point *self, const struct switch_point *left)
+__attribute__((always_inline)) static inline void switch_arrive(const struct switch_point *self,
+                                                                const struct switch_point *left)
 {
     if (__builtin_expect(((self->mxcsr ^ left->mxcsr) & ~UINT32_C(0x3f)) != 0, 0))
         __asm__ volatile("ldmxcsr %0" : : "m"(self->mxcsr));

@@ -27,7 +27,7 @@ struct worker;
 enum { TICKET_OPEN = 1, TICKET_RETURNED = 2, TICKET_STEP = 4 };
 
 /* Opens the ticket of a message that no other thread can see yet. */
-static inline void ticket_open(struct message *m)
+static ON_PATH void ticket_open(struct message *m)
 {
     uint64_t ticket = atomic_load_explicit(&m->ticket, memory_order_relaxed);
     atomic_store_explicit(&m->ticket, (ticket & ~(uint64_t)3) + TICKET_STEP + TICKET_OPEN, memory_order_relaxed);
@@ -35,12 +35,12 @@ static inline void ticket_open(struct message *m)
 
 /* Returns the ticket's number, as stored in a mesh_from. It is odd while the call is open. The acquire pairs with
  * ticket_close and ticket_return. */
-static inline uint64_t ticket_value(struct message *m)
+static ON_PATH uint64_t ticket_value(struct message *m)
 {
     return atomic_load_explicit(&m->ticket, memory_order_acquire) & ~(uint64_t)TICKET_RETURNED;
 }
 
-static inline bool ticket_is_open(struct message *m)
+static ON_PATH bool ticket_is_open(struct message *m)
 {
     return (ticket_value(m) & TICKET_OPEN) != 0;
 }

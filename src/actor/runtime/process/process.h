@@ -68,7 +68,7 @@ void process_take_relations(struct runtime *rt, struct worker *w, struct actor *
 /* Answers a system message of OTP's sys module, such as get_state. Defined in sys.c. */
 void sys_handle(struct mesh_process *self, mesh_from from, mesh_term request);
 
-static inline bool process_has_messages(const struct actor *a)
+static ON_PATH bool process_has_messages(const struct actor *a)
 {
     return a->pending != NULL || atomic_load_explicit(&a->inbox, memory_order_relaxed) != INBOX_RUNNING;
 }
