@@ -273,30 +273,44 @@ static OFF_PATH PATH_ENTRY int api_call_cast_method(mesh_node *node, const mesh_
                : api_call_cast_pattern(NULL, node, to, "~m", message, 1, waits);
 }
 
-/* Every branch ends in a jump, so a flat frame is cast without a stack frame of this function. */
-static ON_PATH int api_call_castf(struct mesh_pattern *site, mesh_node *node, const mesh_request *to,
-                                  const char *pattern, const mesh_arg *args, size_t count, bool waits)
+static ON_PATH bool api_call_is_method(const mesh_request *to, const mesh_arg *args, size_t count)
 {
-    if (count != 1 || args->type != MESH_ARG_MESSAGE || to == NULL || !is_live(node) ||
-        (waits && api_call_cannot_wait()))
-        return api_call_cast_pattern(site, node, to, pattern, args, count, waits);
-    const mesh_frame_ *arguments = args->as.from;
-    const char *module = to->module != NULL ? to->module : arguments->method->module;
-    const mesh_term flat = native_find_message(arguments, node->runtime.options.max_message);
-    return flat.data != NULL ? api_call_cast_sound(node, to, module, (mesh_bytes){flat.data, flat.len}, waits)
-                             : api_call_cast_method(node, to, module, args, waits);
+    return __builtin_expect(count == 1 && args->type == MESH_ARG_MESSAGE && to != NULL, 1);
 }
 
+/* Casts a mesh_message on a live node. */
+static ON_PATH int api_call_cast_message(mesh_node *node, const mesh_request *to, const mesh_arg *message, bool waits)
+{
+    const mesh_frame_ *arguments = message->as.from;
+    const char *module = to->module != NULL ? to->module : arguments->method->module;
+    const mesh_term flat = native_find_message(arguments, node->runtime.options.max_message);
+    return flat.len > 0 ? api_call_cast_sound(node, to, module, (mesh_bytes){flat.data, flat.len}, waits)
+                        : api_call_cast_method(node, to, module, message, waits);
+}
+
+static OFF_PATH int api_call_castf(struct mesh_pattern *site, mesh_node *node, const mesh_request *to,
+                                   const char *pattern, const mesh_arg *args, size_t count)
+{
+    return api_call_is_method(to, args, count) && is_live(node)
+               ? api_call_cast_message(node, to, args, false)
+               : api_call_cast_pattern(site, node, to, pattern, args, count, false);
+}
+
+/* Every branch ends in a jump, so this function needs no stack frame. */
 int mesh_castf_args(struct mesh_pattern *site, mesh_node *node, const mesh_request *to, const char *pattern,
                     const mesh_arg *args, size_t count)
 {
-    return api_call_castf(site, node, to, pattern, args, count, false);
+    return api_call_is_method(to, args, count) && node != NULL && running_nodes_is_first(node)
+               ? api_call_cast_message(node, to, args, false)
+               : api_call_castf(site, node, to, pattern, args, count);
 }
 
 int mesh_cast_waitf_args(struct mesh_pattern *site, mesh_node *node, const mesh_request *to, const char *pattern,
                          const mesh_arg *args, size_t count)
 {
-    return api_call_castf(site, node, to, pattern, args, count, true);
+    return api_call_is_method(to, args, count) && is_live(node) && !api_call_cannot_wait()
+               ? api_call_cast_message(node, to, args, true)
+               : api_call_cast_pattern(site, node, to, pattern, args, count, true);
 }
 
 int mesh_call_async(mesh_node *node, const mesh_request *request, mesh_done_fn done, void *context)

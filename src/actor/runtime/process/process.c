@@ -61,13 +61,11 @@ static ON_PATH bool process_find_body(const struct module *module, struct messag
     return true;
 }
 
-/* Sets code->method if m is a frame that the module takes directly. Otherwise like process_find_body. */
-static ON_PATH bool process_find_method(struct process_code *code, struct message *m, mesh_term *body)
+/* Returns the method of m, if that is a frame which the module takes directly. Otherwise NULL. */
+static ON_PATH const struct method_entry *process_find_method(const struct module *module, const struct message *m)
 {
-    *body = (mesh_term){0};
-    if (__builtin_expect(code->module->takes_frames_directly && m->body.data != NULL, 1))
-        code->method = method_table_find(code->module->methods, m->body.data);
-    return __builtin_expect(code->method != NULL, 1) || process_find_body(code->module, m, body);
+    const bool may_be_frame = __builtin_expect(module->takes_frames_directly && m->body.data != NULL, 1);
+    return may_be_frame ? method_table_find(module->methods, m->body.data) : NULL;
 }
 
 static ON_PATH int process_run_call(struct worker *w, struct coroutine *c, struct actor *a, struct message *m,
@@ -380,8 +378,8 @@ static OFF_PATH enum fate process_take_unusual(struct worker *w, struct coroutin
 static ON_PATH enum fate process_take_call(struct worker *w, struct coroutine *c, struct actor *a, struct message *m,
                                            struct process_code code)
 {
-    mesh_term body;
-    if (!process_find_method(&code, m, &body))
+    mesh_term body = {0};
+    if (code.method == NULL && !process_find_body(code.module, m, &body))
         return process_take_unusual(w, c, a, m);
     c->self.requests = (struct process_requests){.access = ACCESS_UNDECLARED};
     process_accept_call(w, a, m);
@@ -392,8 +390,8 @@ static ON_PATH enum fate process_take_call(struct worker *w, struct coroutine *c
 static ON_PATH enum fate process_take_one_way(struct worker *w, struct coroutine *c, struct actor *a, struct message *m,
                                               struct process_code code)
 {
-    mesh_term body;
-    if (!process_find_method(&code, m, &body))
+    mesh_term body = {0};
+    if (code.method == NULL && !process_find_body(code.module, m, &body))
         return process_take_unusual(w, c, a, m);
     c->self.requests = (struct process_requests){.access = ACCESS_UNDECLARED};
     const int rc = process_run_one_way(w, c, a, m, code, body, false);
@@ -430,10 +428,14 @@ static ON_PATH enum fate process_take(struct worker *w, struct coroutine *c, str
 {
     if (process_is_usual(w, a) && (actor_runs_newest(a) || !process_must_switch(w, a))) {
         const struct process_code code = process_code_of(a);
+        struct process_code direct = code; /* each branch below is compiled for one way to dispatch */
         if (process_is_plain_one_way(a, m))
-            return process_take_one_way(w, c, a, m, code);
+            return (direct.method = process_find_method(code.module, m)) != NULL
+                       ? process_take_one_way(w, c, a, m, direct)
+                       : process_take_one_way(w, c, a, m, code);
         if (__builtin_expect(process_is_plain_call(w, a, m), 1))
-            return process_take_call(w, c, a, m, code);
+            return (direct.method = process_find_method(code.module, m)) != NULL ? process_take_call(w, c, a, m, direct)
+                                                                                 : process_take_call(w, c, a, m, code);
         if (process_is_plain_timer(a, m))
             return process_take_timer(w, c, a, m);
     }

@@ -485,10 +485,11 @@ static ON_PATH bool methods_read_frame(struct coroutine *c, const struct native_
     return native_read(part, (mesh_bytes){m->body.data, m->body.len}, arguments, &memory);
 }
 
-/* Runs the method of the current message. `from` is NULL unless that is a call. */
-static OFF_PATH PATH_ENTRY int methods_take_frame(mesh_process *self, void *state, const mesh_from *from,
+/* Runs the method of the current message. caller.call is NULL unless that is a call. */
+static OFF_PATH PATH_ENTRY int methods_take_frame(mesh_process *self, void *state, mesh_from caller,
                                                   const struct method_entry *entry)
 {
+    const mesh_from *from = caller.call != NULL ? &caller : NULL;
     const struct payload *body = &self->coroutine->current->body;
     const struct methods_call call = {self, state, from, {body->data, body->len, MESH_TERM_SOUND}, NULL};
     const struct native_part *part = &entry->plan.arguments;
@@ -520,7 +521,7 @@ static ON_PATH int methods_take_direct(mesh_process *self, void *state, const me
     struct methods_space space;
     if (!native_is_flat(&entry->plan.arguments)) {
         if (from == NULL && body->block != NULL && message_has_inset(self->coroutine->current))
-            return methods_take_frame(self, state, NULL, entry);
+            return methods_take_frame(self, state, (mesh_from){0}, entry);
         arguments = &space.arguments.head + 1;
         if (!native_read(&entry->plan.arguments, (mesh_bytes){body->data, body->len}, &space.arguments.head + 1, NULL))
             return methods_take_term(self, state, from);
@@ -534,11 +535,10 @@ static ON_PATH int methods_take_direct(mesh_process *self, void *state, const me
 }
 
 /* This and the next function are not inlined, so that the message loop has no memory on its stack to protect. */
-OFF_PATH PATH_ENTRY int methods_take_call(mesh_process *self, void *state, mesh_from from,
-                                          const struct method_entry *entry)
+static OFF_PATH PATH_ENTRY int methods_take_direct_call(mesh_process *self, void *state, mesh_from from,
+                                                        const struct method_entry *entry)
 {
-    return __builtin_expect(entry->is_direct, 1) ? methods_take_direct(self, state, &from, entry)
-                                                 : methods_take_frame(self, state, &from, entry);
+    return methods_take_direct(self, state, &from, entry);
 }
 
 static OFF_PATH PATH_ENTRY int methods_take_direct_one_way(mesh_process *self, void *state,
@@ -547,12 +547,18 @@ static OFF_PATH PATH_ENTRY int methods_take_direct_one_way(mesh_process *self, v
     return methods_take_direct(self, state, NULL, entry);
 }
 
+ON_PATH int methods_take_call(mesh_process *self, void *state, mesh_from from, const struct method_entry *entry)
+{
+    return __builtin_expect(entry->is_direct, 1) ? methods_take_direct_call(self, state, from, entry)
+                                                 : methods_take_frame(self, state, from, entry);
+}
+
 ON_PATH int methods_take_one_way(mesh_process *self, void *state, const struct method_entry *entry,
                                  const uint8_t *frame)
 {
     if (!entry->needs_no_memory)
         return entry->is_direct ? methods_take_direct_one_way(self, state, entry)
-                                : methods_take_frame(self, state, NULL, entry);
+                                : methods_take_frame(self, state, (mesh_from){0}, entry);
     const int rc = methods_serve_unchecked(self, state, entry, frame + FRAME_HEAD_BYTES, NULL);
     return __builtin_expect(rc == MESH_OK, 1) ? rc : methods_end_direct(self, NULL, entry, NULL, rc);
 }
