@@ -18,6 +18,7 @@
 #include "actor/runtime/typed/scratch.h"
 #include "base/containers/arena.h"
 #include "base/containers/buffers.h"
+#include "base/term/block.h"
 #include "base/term/fields/memory.h"
 #include "base/term/fields/method.h"
 #include "base/term/frame/native.h"
@@ -316,6 +317,8 @@ static OFF_PATH int api_actor_invoke(mesh_node *node, const mesh_request *to, me
         return check_reject_call(rc, reply, 0, false);
     if (request.payload.data == NULL)
         request.payload = mesh_buf_term(&message);
+    else if (request.payload.data == message.data)
+        request.payload = block_lend(&message);
     if (request.module == NULL)
         request.module = method->module;
     else if (request.module != method->module && !api_actor_may_address(node, request.module, method))
