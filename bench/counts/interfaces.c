@@ -19,16 +19,16 @@ void width_fail(const char *problem, const char *file, int line)
     counts_fail(problem, line);
 }
 
-static char text[WIDTH_MAX_BYTES];
+static char letters[WIDTH_MAX_BYTES];
 
 mesh_bytes width_bytes(enum width_payload payload)
 {
-    return (mesh_bytes){text, payload == WIDTH_1KB ? 1000 : sizeof text};
+    return (mesh_bytes){letters, payload == WIDTH_1KB ? 1000 : sizeof letters};
 }
 
-void width_check_text(mesh_bytes given)
+void width_check_text(mesh_bytes text)
 {
-    COUNTS_NEED(given.len > 0 && ((const char *)given.data)[given.len - 1] == WIDTH_LETTER);
+    COUNTS_NEED(text.len > 0 && ((const char *)text.data)[text.len - 1] == WIDTH_LETTER);
 }
 
 /* ---- The rows of width ---- */
@@ -147,7 +147,7 @@ const struct counts_workload counts_workloads[] = {
 
 void counts_register(mesh_node *node)
 {
-    memset(text, WIDTH_LETTER, sizeof text);
+    memset(letters, WIDTH_LETTER, sizeof letters);
     width_c.register_module(node);
     width_cpp.register_module(node);
     COUNTS_NEED(mesh_register_module(node, &ticker_module) == MESH_OK);

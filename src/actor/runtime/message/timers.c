@@ -154,7 +154,7 @@ static void timers_start(struct runtime *rt, struct worker *w, uint64_t number, 
     if (m->kind == MESSAGE_INFO)
         pids_hold(&rt->pids, number);
     spin_lock(&at->timers_lock);
-    const uint64_t before_ns = at != w ? timers_next_locked_ns(at) : 0;
+    const uint64_t before_ns = w == NULL ? timers_next_locked_ns(at) : 0;
     ticket_open(m);
     timers_insert(at, m, at_ns, now_ns);
     if (at_ns == now_ns)

@@ -8,7 +8,7 @@
 #include "support/fixtures/setup.h"
 #include "support/refuse.h"
 
-enum { DELAY_MS = 10, HOUR_MS = 3600000 };
+enum { DELAY_MS = 10, FIRED_MS = 20, HOUR_MS = 3600000 };
 
 MESH_LIST(flag_list, bool);
 
@@ -74,7 +74,7 @@ static void begin(void)
     serve_module(node, &panel_module, "c");
     refuses_after = -1;
     assert_int_equal(mesh_invoke(node, &the_panel, NULL, panel_arm), MESH_OK);
-    mesh_test_advance(2 * DELAY_MS);
+    mesh_test_advance(FIRED_MS);
 }
 
 TEST(an_own_timer_without_memory_is_refused)
@@ -85,7 +85,7 @@ TEST(an_own_timer_without_memory_is_refused)
         shown = 0;
         refuses_after++;
         (void)mesh_invoke(node, &the_panel, NULL, panel_arm);
-        mesh_test_advance(2 * DELAY_MS);
+        mesh_test_advance(FIRED_MS);
         assert_true(armed == MESH_OK || armed == MESH_ENOMEM);
         assert_int_equal(shown, armed == MESH_OK);
         refusals += armed == MESH_ENOMEM;
@@ -105,13 +105,13 @@ TEST(a_timer_that_cannot_be_compared_after_a_reload_is_counted)
     shown = 0;
     assert_int_equal(set_timer(), MESH_OK);
     refuse_after(0);
-    mesh_test_advance(2 * DELAY_MS);
+    mesh_test_advance(FIRED_MS);
     assert_false(refuse_end());
     assert_int_equal(shown, 0);
     assert_int_equal(stats_of(node).dropped - before, 1);
 
     assert_int_equal(set_timer(), MESH_OK);
-    mesh_test_advance(2 * DELAY_MS);
+    mesh_test_advance(FIRED_MS);
     assert_int_equal(shown, 1);
 }
 
