@@ -30,7 +30,7 @@ mesh_define_unit(path -O3
     "actor/runtime/typed/(methods|scratch|typed_state)" "base/term/fields/kept"
     "node/core/(links|calls/(peer_types|pending_calls|relay|reply_batch|request_routing|routes))"
     "node/core/wire/(compact|envelope$)"
-    "node/api/(actor|call|check|cpp_frames|messages|process)$")
+    "node/api/(actor|call|cast|check|cpp_frames|messages|process)$")
 
 # What some programs run for each message: typed values, JSON, topics, a durable step, a client's push, a link's I/O.
 mesh_define_unit(values -O2

@@ -2,6 +2,7 @@ mesh_sources(
     actor.c
     admin.c
     call.c
+    cast.c
     check.c
     clients.c
     cluster.c

@@ -1,10 +1,14 @@
-/* The bodies of mesh_call and mesh_cast, for the typed functions of C and C++. */
+/* The parts of mesh_call that casts and the typed functions of C and C++ share. */
 #ifndef NODE_API_CALL_H
 #define NODE_API_CALL_H
 
-#include <stdbool.h>
-
 #include <mesh/call.h>
+
+/* Validates a request for the public function with this name. After an error, sets *result unless it is NULL. */
+int api_call_check_request(mesh_node *node, const char *function, const mesh_request *r, mesh_result *result);
+
+/* Converts a runtime error to the public one, and records its explanation. r may be NULL. */
+int api_call_public_error(const char *function, const mesh_request *r, int rc);
 
 /* Like mesh_call; result is not NULL. If the payload is the content of `holder`, which may be NULL, the message may
  * take over that buf's memory. */
@@ -12,13 +16,5 @@ int api_call_run(mesh_node *node, const mesh_request *request, mesh_buf *holder,
 
 /* Returns the public error for one of call_exchange, and records its explanation. */
 int api_call_explain(const mesh_request *to, const char *module, int rc);
-
-/* Casts the content of buf, which is a valid term or a frame that fits, on a live node. `module` replaces that of the
- * request, and may be NULL. The message may take over the buf's memory. With `waits`, it is like mesh_cast_wait in a
- * context that may suspend. */
-int api_call_cast_built(mesh_node *node, const mesh_request *to, const char *module, mesh_buf *buf, bool waits);
-
-/* Whether mesh_cast_wait must fail. It does even if there is room, so that the first test shows the mistake. */
-bool api_call_cannot_wait(void);
 
 #endif

@@ -16,6 +16,7 @@
 #include "base/term/local_buf.h"
 #include "base/util/hot_path.h"
 #include "node/api/call.h"
+#include "node/api/cast.h"
 #include "node/api/check.h"
 #include "node/core/node.h"
 
@@ -108,8 +109,8 @@ static OFF_PATH int cpp_frames_cast_slow(mesh_node *node, const mesh_request *to
 int mesh_cpp_cast(mesh_node *node, const mesh_request *to, mesh_buf *message, bool waits)
 {
     return __builtin_expect(
-               is_live(node) && !(waits && api_call_cannot_wait()) && cpp_frames_is_ready(&node->runtime, message), 1)
-               ? api_call_cast_built(node, to, to->module, message, waits)
+               is_live(node) && !(waits && api_cast_cannot_wait()) && cpp_frames_is_ready(&node->runtime, message), 1)
+               ? api_cast_built(node, to, to->module, message, waits)
                : cpp_frames_cast_slow(node, to, message, waits);
 }
 
