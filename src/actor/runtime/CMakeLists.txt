@@ -4,6 +4,7 @@ mesh_sources(
     call/call.c
     call/call_async.c
     call/call_batch.c
+    call/call_cast.c
     call/call_thread.c
     call/cast.c
     classes.c

@@ -69,6 +69,8 @@ int call_edit(struct runtime *rt, const mesh_request *request, mesh_result *resu
 /* Like call_run, but calls a server by pid or name. timeout_ms has the same meaning as in a mesh_request. */
 int call_server_run(struct runtime *rt, const struct call_server *to, uint32_t timeout_ms, mesh_result *result);
 
+/* ---- call_cast.c: casts ---- */
+
 /* call_cast casts to an id, and call_server_cast to a pid or name. User code on any thread may call them, and they
  * never wait. After an error, *obstacle (may be NULL) tells whether something was full, and what. */
 int call_cast(struct runtime *rt, const mesh_request *request, struct route_obstacle *obstacle);
