@@ -88,6 +88,7 @@ mesh_sources(
     typed/leftovers.c
     typed/method_table.c
     typed/methods.c
+    typed/methods_terms.c
     typed/pointers.c
     typed/salvage.c
     typed/scanned_rows.c

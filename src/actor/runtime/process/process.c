@@ -30,7 +30,7 @@
 #include "actor/runtime/scheduler/worker.h"
 #include "actor/runtime/ties/ties.h"
 #include "actor/runtime/typed/method_table.h"
-#include "actor/runtime/typed/typed_state.h"
+#include "actor/runtime/typed/methods.h"
 #include "base/util/hot_path.h"
 
 /* The module whose handlers a started process runs, and the state that they get. */

@@ -2,14 +2,13 @@
  * its refusals (mesh/cpp_support.h). They run as user code.
  *
  * A message is a frame or a term. A frame of one of the module's types is copied to the method's arguments, and any
- * other is read as its term. The result is a frame if the caller has asked for one.
+ * other is read as its term (methods_terms.c). The result is a frame if the caller has asked for one.
  *
  * A method's result is encoded before the state is copied, since it may point into the block that the copy replaces.
  * The reply follows the copy, which may still fail the message. */
-#include "actor/runtime/typed/typed_state.h"
+#include "actor/runtime/typed/methods.h"
 
 #include <mesh/cpp_support.h>
-#include <mesh/http.h>
 #include <mesh/messages.h>
 
 #include "actor/runtime/actor_module.h"
@@ -21,6 +20,7 @@
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/typed/method_table.h"
 #include "actor/runtime/typed/scratch.h"
+#include "actor/runtime/typed/typed_state.h"
 #include "base/containers/arena.h"
 #include "base/json/convert_typed_read.h"
 #include "base/schema/type_graph.h"
@@ -30,20 +30,10 @@
 #include "base/term/wire.h"
 
 enum {
-    METHODS_NONE = INT32_MIN,  /* returned instead of an error: the message names no method. A method may return -1 */
-    METHODS_RESULT_BYTES = 96, /* a larger result is kept in the scratch */
+    METHODS_RESULT_BYTES = 96,                 /* a larger result is kept in the scratch */
     METHODS_HEAD_ROOM = _Alignof(max_align_t), /* before a result, so that a flat one can be sent where it lies */
     METHODS_UNSET = 0xa5, /* with guard_states, a result is first filled with this byte, to detect that it is not set */
     METHODS_NEAR = 2048   /* an int32 this close to the fill counts as unset (false positives: 1 in a million) */
-};
-
-/* A call, cast or info that is being dispatched to a method. */
-struct methods_call {
-    mesh_process *self;
-    void *state;
-    const mesh_from *from; /* NULL unless it is a call */
-    mesh_term message;
-    const mesh_cpp_client_call *client; /* NULL unless the message is a live client's call */
 };
 
 /* The memory of a method's arguments and result. It lies above the stack pointer of methods_run, so it is not dead. */
@@ -350,8 +340,7 @@ static int methods_read_payload(const struct methods_call *call, const mesh_meth
     return rc ? rc : methods_read(call, first, &given, frame, why);
 }
 
-/* Reads a method's arguments, then runs it or refuses the message. `arguments` is NULL for a live client's call. */
-static int methods_invoke(const struct methods_call *call, const mesh_method *method, struct method_message *arguments)
+int methods_invoke(const struct methods_call *call, const mesh_method *method, struct method_message *arguments)
 {
     const struct module *module = actor_module(call->self->actor);
     const struct method_entry *entry = &module->methods->entries[method - module->declared.methods];
@@ -364,97 +353,6 @@ static int methods_invoke(const struct methods_call *call, const mesh_method *me
         return rc == MESH_OK ? methods_run(call, entry, frame, frame + 1) : rc;
     return arguments != NULL ? mesh_cpp_reject(call->self, call->from, call->message, why.text)
                              : mesh_cpp_reject_client(call->self, call->from, why.text);
-}
-
-/* ---- Finding the method of a term. These return METHODS_NONE if there is none ---- */
-
-static const mesh_module *methods_module(const mesh_process *self)
-{
-    return &actor_module(self->actor)->declared;
-}
-
-static int methods_dispatch(const struct methods_call *call, bool takes_string)
-{
-    struct method_message opened;
-    const mesh_method *method = method_open_message(call->message, takes_string, &opened)
-                                    ? method_find(methods_module(call->self)->methods, opened.name)
-                                    : NULL;
-    return method != NULL ? methods_invoke(call, method, &opened) : METHODS_NONE;
-}
-
-/* Dispatches a live client's call. The method must take a client first; `join` and `left` cannot be called by name. */
-static int methods_dispatch_public(const struct methods_call *call)
-{
-    const mesh_cpp_client_call *client = call->client;
-    const mesh_method *method = method_find(methods_module(call->self)->methods, client->name);
-    const mesh_field *first = method != NULL ? method_type_of(method)->parameters : NULL;
-    const bool is_reserved = bytes_equal_text(client->name, "join") || bytes_equal_text(client->name, "left");
-    if (first == NULL || !method_is_client(first) || (is_reserved && client->kind != MESH_CPP_JOIN) ||
-        (client->kind == MESH_CPP_REQUEST && first->kind != MESH_FIELD_REQUESTER_))
-        return METHODS_NONE;
-    return methods_invoke(call, method, NULL);
-}
-
-/* Whether a message is a live client's call. Its first bytes rule out most other messages: a client's call is a tuple
- * of 3 or 4 elements that begins with an atom and a map. */
-static bool methods_is_of_client(mesh_term message, mesh_cpp_client_call *out)
-{
-    return message.len > 16 && (message.data[1] == 3 || message.data[1] == 4) && message.data[3] <= 7 &&
-           message.data[4 + message.data[3]] == TAG_MAP && mesh_cpp_read_client_call(message, out);
-}
-
-/* ---- Messages as terms. If a message is a frame, its term is that of the running message ---- */
-
-/* Returns false without memory. */
-static bool methods_make_term(const mesh_process *self, mesh_term *message)
-{
-    if (frame_is(*message))
-        *message = mesh_cpp_message_term(self);
-    return message->len > 0;
-}
-
-static OFF_PATH int methods_call_with_term(mesh_process *self, void *state, mesh_from from, mesh_term message)
-{
-    if (!methods_make_term(self, &message))
-        return MESH_ENOMEM;
-    mesh_cpp_client_call client;
-    const bool is_public = methods_is_of_client(message, &client);
-    const struct methods_call call = {self, state, &from, message, is_public ? &client : NULL};
-    const int rc = is_public ? methods_dispatch_public(&call) : methods_dispatch(&call, true);
-    if (rc != METHODS_NONE)
-        return rc;
-    if (methods_module(self)->handle_call != NULL)
-        return typed_state_handle_call(self, state, from, message);
-    return is_public || mesh_hook_read(message, &(mesh_hook_request){0}) == MESH_OK
-               ? mesh_cpp_reject_client(self, &from, NULL)
-               : mesh_cpp_reject(self, &from, message, NULL);
-}
-
-static OFF_PATH int methods_cast_with_term(mesh_process *self, void *state, mesh_term message)
-{
-    if (!methods_make_term(self, &message))
-        return MESH_ENOMEM;
-    const int rc = methods_dispatch(&(struct methods_call){.self = self, .state = state, .message = message}, true);
-    return rc != METHODS_NONE                          ? rc
-           : methods_module(self)->handle_cast != NULL ? typed_state_handle_cast(self, state, message)
-                                                       : mesh_cpp_reject(self, NULL, message, NULL);
-}
-
-/* If the module has its own handle_info, a string never names a method: it is data, which a user may have written. */
-static OFF_PATH int methods_info_with_term(mesh_process *self, void *state, mesh_term info)
-{
-    if (!methods_make_term(self, &info))
-        return MESH_ENOMEM;
-    const bool has_handler = methods_module(self)->handle_info != NULL;
-    struct methods_call call = {.self = self, .state = state, .message = info};
-    const bool is_saved = mesh_attempt(self) != 0;
-    const bool is_reminder = is_saved && mesh_match(info, "{:reminder, _, _, _, ~t}", &call.message) == MESH_OK;
-    const int rc = is_saved && !is_reminder ? METHODS_NONE : methods_dispatch(&call, !has_handler);
-    if (rc != METHODS_NONE)
-        return rc;
-    if (has_handler)
-        return typed_state_handle_info(self, state, info);
-    return mesh_cpp_is_left(info) ? MESH_OK : mesh_cpp_reject(self, NULL, call.message, NULL);
 }
 
 /* ---- Messages as frames ---- */

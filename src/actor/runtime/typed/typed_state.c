@@ -14,6 +14,7 @@
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/typed/const_methods.h"
 #include "actor/runtime/typed/method_table.h"
+#include "actor/runtime/typed/methods.h"
 #include "actor/runtime/typed/scratch.h"
 #include "base/term/fields/kept.h"
 #include "base/term/fields/memory.h"

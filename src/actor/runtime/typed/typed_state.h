@@ -49,16 +49,6 @@ void typed_state_report_text(mesh_process *self, int rc, const char *problem);
 /* Logs that a value of the running process would change when it is read back. False: no process runs here. */
 bool typed_state_warn(const char *problem);
 
-/* The handlers of a typed C actor (mesh/actor.h), which invoke the method that a message names. In methods.c. */
-int methods_handle_call(mesh_process *self, void *state, mesh_from from, mesh_term message);
-int methods_handle_cast(mesh_process *self, void *state, mesh_term message);
-int methods_handle_info(mesh_process *self, void *state, mesh_term info);
-
-/* The same for the process's current message, if it is a frame of this method. The message loop calls them directly,
- * unless the handlers have further wrappers (takes_frames_directly in struct module). */
-int methods_take_call(mesh_process *self, void *state, mesh_from from, const struct method_entry *entry);
-int methods_take_one_way(mesh_process *self, void *state, const struct method_entry *entry, const uint8_t *frame);
-
 /* ---- pointers.c: the checks of the pointers in a state or a result. User code, on the process's coroutine ---- */
 
 /* Returns the *dead* part of the stack, below `frame`: the frames of called functions that have since returned. */
