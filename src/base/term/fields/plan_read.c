@@ -374,6 +374,7 @@ struct fields_run {
     const struct fields_plan *plan;
     struct fields_input *in;
     const uint8_t *end;
+    size_t size; /* of each; a table that names no member does not know it */
     size_t left; /* structs, including the current one, to which the rest refers */
     char *object;
     const uint8_t *header;          /* of its map */
@@ -400,7 +401,7 @@ static OFF_PATH PATH_ENTRY struct fields_place fields_take_members(struct fields
                 return (struct fields_place){s, p};
         if (run->left == 1 || end - p < run->least || *p != TAG_MAP || load_le32(p + 1) != load_le32(run->header + 1))
             return (struct fields_place){s, p};
-        run->object = object += run->plan->size;
+        run->object = object += run->size;
         run->header = p;
         p += FIELDS_HEADER_BYTES;
         s = run->plan->steps;
@@ -455,11 +456,11 @@ int fields_plan_read(const struct fields_plan *plan, void *object, mesh_reader *
     return fields_take_structs(&run, r, rest, fault);
 }
 
-int fields_plan_read_structs(const struct fields_plan *plan, void *first, size_t count, mesh_reader *r,
+int fields_plan_read_structs(const struct fields_plan *plan, void *first, size_t size, size_t count, mesh_reader *r,
                              struct fields_input *in, struct fields_fault *fault)
 {
-    struct fields_run run = {.plan = plan, .in = in, .end = r->end, .left = count, .object = first};
-    for (; run.left > 0; run.left--, run.object += plan->size) {
+    struct fields_run run = {.plan = plan, .in = in, .end = r->end, .size = size, .left = count, .object = first};
+    for (; run.left > 0; run.left--, run.object += size) {
         const int error = fields_take_structs(&run, r, NULL, fault);
         if (error != MESH_OK)
             return fields_fail_at(fault, error, count - run.left);

@@ -467,7 +467,7 @@ int fields_read_array(const struct fields_step *step, const mesh_field *fields, 
     if (error != MESH_OK)
         return error;
     char *first = fields_values(row, object, &(uint64_t){0});
-    error = plan != NULL ? fields_plan_read_structs(plan, first, count, r, in, fault)
+    error = plan != NULL ? fields_plan_read_structs(plan, first, row->size, count, r, in, fault)
                          : fields_read_elements(step, row, first, count, r, in, fault);
     if (error != MESH_OK)
         return error;

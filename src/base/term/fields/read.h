@@ -54,8 +54,8 @@ int fields_read_array(const struct fields_step *step, const mesh_field *fields, 
 int fields_plan_read(const struct fields_plan *plan, void *object, mesh_reader *r, mesh_term *rest,
                      struct fields_input *in, struct fields_fault *fault);
 
-/* Reads `count` adjacent structs, which are the elements of an array. */
-int fields_plan_read_structs(const struct fields_plan *plan, void *first, size_t count, mesh_reader *r,
+/* Reads `count` adjacent structs of this size, which are the elements of an array. */
+int fields_plan_read_structs(const struct fields_plan *plan, void *first, size_t size, size_t count, mesh_reader *r,
                              struct fields_input *in, struct fields_fault *fault);
 
 /* Reads pairs in any order, until one is unusual or *left, which it lowers, is 0. */

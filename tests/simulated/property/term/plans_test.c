@@ -226,6 +226,32 @@ TEST(a_plan_reads_and_writes_what_the_general_code_does)
     assert_in_range(accepted, seeds / 4, seeds - seeds / 8);
 }
 
+static int convert_number(void *object, mesh_term value)
+{
+    return mesh_match(value, "~i", (int64_t *)object);
+}
+
+struct boxes {
+    struct box {
+        int64_t number;
+    } at[3];
+    size_t count;
+};
+
+/* Such a table does not know the size of its struct. */
+TEST(each_element_is_converted_in_its_place_if_its_table_names_no_member)
+{
+    static const mesh_field box_fields[] = {MESH_CONVERT("n", convert_number), MESH_CONVERT(NULL, convert_number), {0}};
+    static const mesh_field boxes_fields[] = {MESH_ARRAY(struct boxes, at, count, box_fields), {0}};
+    struct boxes read = {0};
+    LOCAL_BUF(term);
+    assert_int_equal(
+        mesh_struct_read(parsed(&term, "%{at: [%{n: 1}, 2, %{n: 3}]}"), mesh_struct(boxes_fields, &read), NULL),
+        MESH_OK);
+    for (int i = 0; i < 3; i++)
+        assert_int_equal(read.at[i].number, i + 1);
+}
+
 TEST(an_enum_has_the_json_of_its_atom)
 {
     static const char *const names[] = {"nil", "true", "false", "ok", "", "grün", "a \"b\"", "\xff", NULL};
