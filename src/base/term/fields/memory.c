@@ -44,7 +44,8 @@ static bool fields_release_value(struct fields_visitor *v, const mesh_field *row
         fields_release_list(row, at, v);
         return false;
     }
-    r->values[r->count++] = *(const void **)at;
+    r->values[r->count] = *(const void **)at;
+    r->count += r->values[r->count] != NULL; /* so that an empty struct takes no lock */
     if (r->count == FIELDS_RELEASE_BATCH) {
         r->count = 0;
         pieces_release(r->values, FIELDS_RELEASE_BATCH);
