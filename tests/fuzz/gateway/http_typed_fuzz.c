@@ -107,7 +107,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         mesh_build(&reply, "%{capabilities: [\"c\"], modules: [%{name: \"M\", durable: true, types: ~t}]}",
                    mesh_buf_term(&types)) == MESH_OK &&
         catalog_add(catalog, mesh_buf_term(&reply)) == MESH_OK)
-        check_catalog(catalog, (mesh_bytes){end, size - (size_t)(end - data)});
+        check_catalog(catalog, (mesh_bytes){end + 1, size - (size_t)(end + 1 - data)});
     mesh_buf_fini(&reply);
     mesh_buf_fini(&types);
     catalog_release(catalog);
