@@ -422,7 +422,7 @@ static int groups_send_to_part(struct groups *g, const struct pg_part *part, mes
 static int groups_admit_part(struct groups *g, const struct pg_part *part, mesh_term message)
 {
     return groups_is_local(g, part) ? fanout_admit(g->rt, part->numbers, part->count)
-                                    : signal_admit(g->rt, mesh_str(part->pid.node), message.len, SEND_ONE_WAY);
+                                    : signal_admit_message(g->rt, mesh_str(part->pid.node), message, 0, SEND_ONE_WAY);
 }
 
 int groups_send(struct groups *g, const char *scope, mesh_term group, mesh_term message)

@@ -206,7 +206,7 @@ static int publish_admit(struct groups *g, const char *capability, mesh_bytes to
     int rc = topics_admit(g->topics, topic);
     for (uint32_t i = 0; rc == MESH_OK && a != NULL && i < a->count; i++)
         if (access_allows(a->peers[i].access, capability))
-            rc = signal_admit(g->rt, mesh_str(a->peers[i].topics.node), topic.len + message.len, SEND_ONE_WAY);
+            rc = signal_admit_message(g->rt, mesh_str(a->peers[i].topics.node), message, topic.len, SEND_ONE_WAY);
     publish_release(a);
     return rc;
 }

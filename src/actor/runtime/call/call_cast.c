@@ -110,7 +110,7 @@ int call_server_cast(struct runtime *rt, const struct call_server *to)
     if (atomic_load_explicit(&rt->stopping, memory_order_relaxed) ||
         (place == CAST_FOLLOW_UP && !closing_is_in_handler(rt)))
         return MESH_ESTOPPING;
-    if (to->number == 0 && (signal_admit(rt, call_server_node(to), to->message.len, SEND_ONE_WAY) != MESH_OK ||
+    if (to->number == 0 && (signal_admit_message(rt, call_server_node(to), to->message, 0, SEND_ONE_WAY) != MESH_OK ||
                             routing_take_credit(&rt->routing, to) != MESH_OK))
         return MESH_EBUSY;
     struct worker *w = worker_enter();

@@ -20,6 +20,9 @@
 #include "base/term/local_buf.h"
 #include "base/util/bytes.h"
 #include "base/util/log/limits.h"
+#include "base/util/minmax.h"
+
+enum { SIGNAL_SMALL_BYTES = 32768 }; /* every link counts a message of up to this size as small */
 
 static bool signal_is_atom(mesh_term term, const char *name)
 {
@@ -107,6 +110,17 @@ int signal_admit(struct runtime *rt, mesh_bytes node, size_t bytes, enum send_ra
     return limit_refuse(rt->limits, LIMIT_SEND_QUEUE, MESH_EBUSY);
 }
 
+/* A link has one limit for small messages and one for large ones. A frame may go as its term, which can be much shorter
+ * or longer, so one that may be large needs room under both. */
+int signal_admit_message(struct runtime *rt, mesh_bytes node, mesh_term message, size_t extra, enum send_rank rank)
+{
+    if (!frame_is(message))
+        return signal_admit(rt, node, extra + message.len, rank);
+    const size_t most = extra + max_u64(message.len, frame_term_room(message));
+    const int rc = most > SIGNAL_SMALL_BYTES ? signal_admit(rt, node, 0, rank) : MESH_OK;
+    return rc == MESH_OK ? signal_admit(rt, node, most, rank) : rc;
+}
+
 int signal_push_to_pid(struct runtime *rt, struct worker *w, const mesh_pid *pid, const struct signal *signal)
 {
     if (!signal_is_remote(rt, pid))
@@ -143,7 +157,7 @@ int signal_info(struct runtime *rt, const mesh_pid *pid, mesh_term message, enum
 {
     struct signal signal = {.kind = MESSAGE_INFO, .term = message};
     const bool is_remote = signal_is_remote(rt, pid);
-    int rc = is_remote ? signal_admit(rt, mesh_str(pid->node), message.len, rank) : MESH_OK;
+    int rc = is_remote ? signal_admit_message(rt, mesh_str(pid->node), message, 0, rank) : MESH_OK;
     if (rc == MESH_OK && is_remote && rank == SEND_ONE_WAY)
         rc = routing_take_credit(&rt->routing, &(struct call_server){.pid = pid});
     return rc == MESH_OK ? signal_send_to_pid(rt, pid, &signal) : rc;

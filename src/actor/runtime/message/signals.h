@@ -42,8 +42,11 @@ bool signal_link_admits(struct runtime *rt, mesh_bytes node, size_t bytes, enum 
  * to SEND_OF_HANDLER. */
 int signal_admit(struct runtime *rt, mesh_bytes node, size_t bytes, enum send_rank rank);
 
+/* Like signal_admit, for a term or a frame that is sent together with `extra` bytes. */
+int signal_admit_message(struct runtime *rt, mesh_bytes node, mesh_term message, size_t extra, enum send_rank rank);
+
 /* Like signal_push, but to a pid on any node. Only for signals that need no monitor or link. Before sending an info,
- * call signal_admit. May also return the errors of remote_hooks.send. */
+ * call signal_admit_message. May also return the errors of remote_hooks.send. */
 int signal_push_to_pid(struct runtime *rt, struct worker *w, const mesh_pid *pid, const struct signal *signal);
 
 /* Like signal_push, for a signal that must arrive: without memory for the term, it sends nil instead. */

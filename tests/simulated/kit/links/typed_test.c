@@ -9,6 +9,7 @@
 #include "base/term/local_buf.h"
 #include "base/term/wire_header.h"
 #include "base/util/bytes.h"
+#include "net/distribution/codec/frame.h"
 #include "net/remote/remote_state.h"
 #include "node/core/calls/peer_types.h"
 #include "node/core/links.h"
@@ -31,10 +32,11 @@ struct shelf {
     int64_t total;
 };
 
+MESH_LIST(amounts, int64_t);
 MESH_FIELDS(item, count, name);
 MESH_FIELDS(shelf, total);
 MESH_METHODS(shelf, "Shelf", (int64_t, add, (int64_t)), (struct item, echo, (struct item)),
-             (bool, listen, (mesh_bytes)));
+             (bool, listen, (mesh_bytes)), (void, ignore, (struct amounts)));
 
 int shelf_add(struct shelf *shelf, int64_t amount, int64_t *total)
 {
@@ -53,6 +55,12 @@ int shelf_listen(struct shelf *shelf, mesh_bytes topic, bool *is_listening)
 {
     (void)shelf;
     *is_listening = mesh_subscribe(mesh_process_here(), topic) == MESH_OK;
+    return MESH_OK;
+}
+
+int shelf_ignore(struct shelf *shelf, struct amounts amounts)
+{
+    (void)shelf, (void)amounts;
     return MESH_OK;
 }
 
@@ -391,6 +399,34 @@ TEST(publications_are_typed_unless_the_topic_is_long)
         assert_int_equal(spy.signals, 1);
     }
     assert_int_equal(add(&shelf_x, 0), 6);
+}
+
+static bool large_queue_is_full; /* or else the queue for small messages is */
+
+static bool admit_to_one_queue(void *context, mesh_bytes peer, size_t bytes, enum send_rank rank)
+{
+    (void)context, (void)peer, (void)rank;
+    return (bytes > FRAME_PIECE_BYTES) != large_queue_is_full;
+}
+
+/* An amount takes 8 bytes as a typed value, and 2 or 11 as a term. So only one form of each message is large. */
+TEST(a_message_that_goes_as_a_term_needs_room_for_that_term)
+{
+    static int64_t items[9000];
+    begin_with(true, 0);
+    const mesh_pid pid = pid_of_x();
+    const mesh_server by_pid = mesh_server_pid(&pid);
+    client->remote->ops.admit = admit_to_one_queue;
+    for (int grows = 0; grows < 2; grows++) {
+        const struct amounts amounts = {.items = items, .count = grows ? 7000 : 9000};
+        for (size_t i = 0; i < amounts.count; i++)
+            items[i] = grows ? INT64_MAX : 0;
+        large_queue_is_full = grows;
+        assert_int_equal(mesh_sendf(client, &pid, mesh_message(shelf_ignore, amounts)), MESH_EBUSY);
+        assert_int_equal(mesh_gen_castf(client, &by_pid, mesh_message(shelf_ignore, amounts)), MESH_EBUSY);
+        assert_int_equal(mesh_publishf(client, mesh_str("news"), mesh_message(shelf_ignore, amounts)), MESH_EBUSY);
+    }
+    assert_int_equal(mesh_sendf(client, &pid, mesh_message(shelf_add, 1)), MESH_OK);
 }
 
 TEST(a_pid_of_an_earlier_run_reaches_no_process)
