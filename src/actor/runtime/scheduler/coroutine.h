@@ -264,7 +264,8 @@ void coroutine_resume_next(struct worker *w, struct coroutine *c);
 bool coroutine_resume_at_once(struct worker *w, struct coroutine *c);
 
 /* *Arms* the waits: puts all suspended coroutines into w->waiting, and their deadlines into the timer wheel. The worker
- * does this every ARM_NS, before a nearer deadline, and before it sleeps. Most waits end earlier and need no timer. */
+ * does this every ARM_NS, before a nearer deadline, and before it sleeps with few waits. Most waits end earlier and
+ * need no timer. */
 void coroutine_arm_waits(struct worker *w);
 
 /* The encoding of actor->waiting: the coroutine's index + 1 in the low WAITING_BITS, the worker's index above. Other

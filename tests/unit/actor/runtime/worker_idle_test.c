@@ -1,9 +1,10 @@
-/* Tests that nobody who waits for a worker also waits for the end of its pause (gathering.h). The pause is lengthened
- * to over four seconds, and the patience is three. */
+/* Tests that nobody who waits for a worker also waits for the end of its pause (gathering.h) or its sleep. The pause is
+ * lengthened to over four seconds, and the patience is three. */
 #include "support/agent.h"
 
 #include <sched.h>
 
+#include "actor/runtime/scheduler/task.h"
 #include "actor/runtime/scheduler/worker.h"
 #include "base/util/clock.h"
 
@@ -80,4 +81,42 @@ TEST(a_task_ends_a_pause)
     assert_int_equal(mesh_spawn(node, do_nothing, NULL, &task), MESH_OK);
     assert_int_equal(mesh_await(task, WAIT_MS, &result), MESH_OK);
     agent_stop(node);
+}
+
+/* Too many for their worker to set their timers before it sleeps, and longer than it may then sleep. */
+enum { SLEEPERS = 40, SLEEP_MS = 3 * ARM_NS / 1000000 };
+
+/* Sleeps, with nothing else to wake the worker. */
+static int sleep_undisturbed(mesh_node *node, void *arg)
+{
+    (void)node, (void)arg;
+    struct worker *w = worker_enter();
+    if (w != NULL)
+        w->sweep_ns = w->trim_stacks_ns = w->now_ns + PATIENCE_MS * UINT64_C(1000000);
+    worker_leave(w);
+    return task_sleep(SLEEP_MS);
+}
+
+static int await_sleepers(mesh_node *node, void *arg)
+{
+    mesh_task *tasks[SLEEPERS];
+    int count = 0, woken = 0, result;
+    (void)arg;
+    while (count < SLEEPERS && mesh_spawn(node, sleep_undisturbed, NULL, &tasks[count]) == MESH_OK)
+        count++;
+    for (int i = 0; i < count; i++)
+        woken += mesh_await(tasks[i], PATIENCE_MS, &result) == MESH_OK && result == MESH_OK;
+    return woken;
+}
+
+TEST(a_worker_wakes_for_many_waits_that_have_no_timers_yet)
+{
+    mesh_task *task;
+    int woken = 0;
+    mesh_node *node = agent_node(&(mesh_node_options){.workers = 1});
+    assert_int_equal(mesh_spawn(node, await_sleepers, NULL, &task), MESH_OK);
+    const int rc = mesh_await(task, WAIT_MS, &woken);
+    agent_stop(node);
+    assert_int_equal(rc, MESH_OK);
+    assert_int_equal(woken, SLEEPERS);
 }
