@@ -54,8 +54,8 @@ enum transport_trait { TRANSPORT_PLAIN, TRANSPORT_OLD_COOKIE };
 struct transport_ops {
     /* Sends a term, without its version byte, to the peer's name `mesh`. A large message may be overtaken by those with
      * another `order`. The transport keeps the message by taking a reference to `block`. If that is NULL, the message
-     * must be copied. Errors: MESH_EBUSY (backlog full), MESH_ETOOBIG, MESH_ENOMEM,
-     * MESH_ENOPROCESS (the link is down, and node_link_down was or will be called). */
+     * must be copied. Errors: MESH_EBUSY (backlog full), MESH_ETOOBIG, MESH_ENOMEM, MESH_ENOPROCESS (the link is down,
+     * and node_link_down was or will be called). */
     int (*send)(void *peer, mesh_bytes message, struct block *block, struct send_options opts);
     /* A faster `send` for a compact frame of len bytes; `batch` is as in send_options. Allocates nothing. Returns no
      * place, and holds no lock, if `send` must be used instead. May be NULL. */

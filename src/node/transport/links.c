@@ -307,12 +307,6 @@ static int link_map_error(int error)
     return error == MESH_ESTOPPED ? MESH_ENOPROCESS : error;
 }
 
-/* Returns the block that owns the message, or NULL. */
-static struct block *link_block_of(const struct control *message)
-{
-    return block_of_term(message->message);
-}
-
 /* Encodes and sends a control message, with net_send_packed on worker w, or with net_send if w is NULL. */
 static int link_send(struct net_link *link, struct worker *w, const struct control *message, struct outbox_message *m,
                      uint32_t wait_ms)
@@ -334,8 +328,10 @@ static int link_send(struct net_link *link, struct worker *w, const struct contr
 int link_send_control(struct net_link *link, const struct control *message, uint64_t sender, enum send_rank rank,
                       bool housekeeping, uint32_t wait_ms)
 {
-    struct outbox_message m = {
-        .block = link_block_of(message), .sender = sender, .rank = (uint8_t)rank, .housekeeping = housekeeping};
+    struct outbox_message m = {.block = block_of_term(message->message),
+                               .sender = sender,
+                               .rank = (uint8_t)rank,
+                               .housekeeping = housekeeping};
     return link_send(link, NULL, message, &m, wait_ms);
 }
 
@@ -415,7 +411,7 @@ static PATH_ENTRY struct frame_place link_transport_reserve(void *peer, size_t l
 
 static int link_transport_send_control(void *peer, const struct control *message, struct send_options opts)
 {
-    struct outbox_message m = {.block = link_block_of(message),
+    struct outbox_message m = {.block = block_of_term(message->message),
                                .sender = SENDER_REQUESTS | opts.order,
                                .rank = opts.rank,
                                .housekeeping = control_is_relation(message->kind)};
