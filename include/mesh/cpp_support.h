@@ -120,8 +120,8 @@ MESH_API int mesh_cpp_put_frame_term(mesh_buf *buf, mesh_term frame);
 /* Returns the term of the frame that self is handling, valid until the handler returns. Empty without memory. */
 MESH_API mesh_term mesh_cpp_message_term(const mesh_process *self);
 
-/* Like mesh_reply, for a call whose frame has the tag MESH_CPP_FRAME_CALL. The reply may share the memory of `result`.
- */
+/* Like mesh_reply, for a call whose frame has the tag MESH_CPP_FRAME_CALL. The reply may share the memory of the
+ * result. */
 MESH_API int mesh_cpp_reply_with_frame(mesh_from call, const mesh_buf *result);
 
 /* ---- Callers ---- */

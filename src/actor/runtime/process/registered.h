@@ -51,8 +51,8 @@ void registered_fini(struct registered *names);
 int registered_add(struct runtime *rt, mesh_bytes name, uint64_t number);
 /* Unregisters a name. MESH_ENOPROCESS: no live process has it. Any thread. */
 int registered_remove(struct runtime *rt, mesh_bytes name);
-/* Returns the number of the live process with this name, or 0. Any thread; may take `lock`, and takes an id table lock.
- */
+/* Returns the number of the live process with this name, or 0. Any thread. It takes a lock of the id table,
+ * and may take `lock`. */
 uint64_t registered_find(struct runtime *rt, mesh_bytes name);
 
 /* Calls visit, under the lock, for each name, including those of processes that have ended. Any thread. */

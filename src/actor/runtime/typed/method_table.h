@@ -49,8 +49,7 @@ struct method_table *method_table_create(const struct module *module, size_t max
 /* NULL is ignored. */
 void method_table_destroy(struct method_table *table);
 
-/* Returns the method of a message, which is not empty, if that is a frame of one of the table's types. Otherwise NULL.
- */
+/* Returns the method of a frame of one of the table's types, and NULL for any other non-empty message. */
 static ON_PATH const struct method_entry *method_table_find(const struct method_table *table, const uint8_t *message)
 {
     if (__builtin_expect(message[0] > FRAME_TAG_CALL, 0))

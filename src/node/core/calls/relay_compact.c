@@ -170,8 +170,7 @@ static OFF_PATH void relay_unlock_and_ask(struct pending_calls *calls, struct pe
     pending_release(&res);
 }
 
-/* Sends r's message, which is a call or a cast as `call` says, with this body. Results are those of relay_send_compact.
- */
+/* Sends r's message with this body, as a call or a cast. The results are those of relay_send_compact. */
 static ON_PATH int relay_send_body(struct membership *m, struct worker *w, const struct route *r, uint32_t hash,
                                    struct pending_calls *calls, uint64_t version, const struct payload *body, bool call)
 {
