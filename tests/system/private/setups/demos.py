@@ -19,15 +19,18 @@ DRIVERS = {"demo": ("routing", 3), "demo-cluster": ("mesh_demo_clust", 4), "demo
 
 
 def stop_driver(host: Host, program: str, nodes: int) -> int:
-    """Returns the driver's pid once it is stopped, or 0 while it has too few nodes."""
+    """Returns the driver's pid once it is stopped, or 0 while it has too few nodes.
+
+    The driver is stopped during the search for its nodes, which can outlast a whole demo on a busy machine."""
     pids = [int(file.parent.name) for file in Path("/proc").glob("[0-9]*/comm") if name_of(file) == program]
     if not pids:
         return 0
     driver = min(pids)
+    os.kill(driver, signal.SIGSTOP)
     others = {port.pid for port in open_ports(host) if port.pid != driver and is_node(port)}
     if len(others) < nodes or not (nodes or any(host.written.glob("home/**/*.db-wal"))):
+        os.kill(driver, signal.SIGCONT)
         return 0
-    os.kill(driver, signal.SIGSTOP)
     return driver
 
 
@@ -61,7 +64,7 @@ def play(target: str, world: World) -> None:
         driver = stop_driver(host, program, nodes)
         return driver
 
-    until(f"the nodes of make {target} run", stopped, 0.01)
+    until(f"the nodes of make {target} run", stopped, 0.05)
     routing = re.findall(r'\.name = "(\w+@([\d.]+))"', world.manual.read("examples/routing/main.c"))
     survey(world, ports=nodes, store=not nodes, include=lambda port: port.pid != driver,
            names={address: name for name, address in routing} if target == "demo" else None)
