@@ -15,8 +15,8 @@ extern "C" {
 /* ---- Identity ----
  *
  * self is the handle that was passed to the running handler, and must not be NULL. In a task, every function that
- * would act on the process fails with MESH_ECONTEXT. The id, pid, shard and epoch can be read there until the handler
- * returns, and are zero afterwards. Both mistakes are logged. */
+ * would act on the process fails with MESH_ECONTEXT. The id, capability, pid, shard and epoch can be read there until
+ * the handler returns, and are empty or zero afterwards. Both mistakes are logged. */
 
 /* Returns the node on which the calling process runs. */
 MESH_API mesh_node *mesh_process_node(const mesh_process *self);
@@ -31,6 +31,15 @@ MESH_API void mesh_self(const mesh_process *self, mesh_pid *pid);
 
 /* Returns the calling process's id. The bytes are valid until the handler returns. */
 MESH_API mesh_bytes mesh_id(const mesh_process *self);
+
+/* Returns the id as a C string, which is valid until the handler returns, and so may be assigned to a string of a typed
+ * state or result. An id that contains a NUL gives "", which a request refuses with MESH_EBADID, because the part
+ * before the NUL is the id of another process. */
+MESH_API const char *mesh_id_text(const mesh_process *self);
+
+/* Returns the name of the calling process's capability, which is valid until the node stops. A supervised process
+ * belongs to no capability, and gets "". */
+MESH_API const char *mesh_capability(const mesh_process *self);
 
 /* Returns the number of the calling process's shard within its capability. */
 MESH_API uint32_t mesh_shard(const mesh_process *self);

@@ -129,6 +129,15 @@ class process
     {
         return detail::view_of(mesh_id(self_));
     }
+    // Returns the id as a C string, or "" if it contains a NUL; see mesh_id_text.
+    const char *id_text() const noexcept
+    {
+        return mesh_id_text(self_);
+    }
+    const char *capability() const noexcept
+    {
+        return mesh_capability(self_);
+    }
     std::uint32_t shard() const noexcept
     {
         return mesh_shard(self_);

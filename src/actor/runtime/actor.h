@@ -226,9 +226,10 @@ static ON_PATH void *actor_state(struct actor *a)
 
 static inline size_t actor_bytes(const struct class *class, size_t id_len)
 {
-    return class->id_at + id_len;
+    return class->id_at + id_len + 1;
 }
 
+/* Returns the id, which has id_len bytes and is followed by a NUL. */
 static inline char *actor_id(struct actor *a)
 {
     return (char *)a + a->class->id_at;

@@ -71,6 +71,18 @@ mesh_bytes mesh_id(const mesh_process *self)
     return a != NULL ? (mesh_bytes){actor_id(a), a->id_len} : mesh_str("");
 }
 
+const char *mesh_id_text(const mesh_process *self)
+{
+    struct actor *a = api_process_identify(self, __func__);
+    return a != NULL && strlen(actor_id(a)) == a->id_len ? actor_id(a) : "";
+}
+
+const char *mesh_capability(const mesh_process *self)
+{
+    const struct actor *a = api_process_identify(self, __func__);
+    return a != NULL && !a->class->capability->supervised ? a->class->capability->name : "";
+}
+
 uint32_t mesh_shard(const mesh_process *self)
 {
     const struct actor *a = api_process_identify(self, __func__);

@@ -54,6 +54,7 @@ static struct actor *route_create(struct runtime *rt, struct worker *w, const st
     a->id_len = (uint16_t)id.len;
     atomic_store_explicit(&a->flags, PHASE_NEW, memory_order_relaxed);
     memcpy(actor_id(a), id.data, id.len);
+    actor_id(a)[id.len] = '\0';
     if (__builtin_expect(class->guard_bytes != 0, 0))
         guard_arm(a);
     return a;

@@ -62,6 +62,36 @@ TEST(test_self)
     assert_false(mesh_pid_equal(&b.pid, &again.pid)); /* another life, another pid */
 }
 
+static int name_self(struct scene *s)
+{
+    snprintf(s->arg, 64, "%s/%s", mesh_capability(s->self), mesh_id_text(s->self));
+    return act_ok(s);
+}
+
+/* The ids get shorter, so that each process may reuse the memory of a longer one. */
+TEST(test_names_as_text)
+{
+    char id[] = "abcdefghijklmnopqrstuvwxyz0123456789", names[64], expected[64];
+    for (size_t len = strlen(id); len > 0; id[--len] = '\0') {
+        snprintf(expected, sizeof expected, "test/%s", id);
+        assert_int_equal(act_call(node, id, name_self, names, NULL), MESH_OK);
+        assert_string_equal(names, expected);
+        assert_int_equal(act_call(node, id, act_stop, NULL, NULL), MESH_OK);
+    }
+}
+
+TEST(test_an_id_with_a_nul_has_no_text)
+{
+    char names[64];
+    mesh_buf message = {0};
+    act_message(&message, name_self, names);
+    mesh_request request = act_request("", &message);
+    request.id = (mesh_bytes){"ada\0x", 5};
+    assert_int_equal(mesh_call(node, &request, NULL), MESH_OK);
+    assert_string_equal(names, "test/");
+    mesh_buf_fini(&message);
+}
+
 /* ---- Ending ---- */
 
 static int stop_with_reason(struct scene *s)
