@@ -80,7 +80,7 @@ class Page:
         self.name = os.path.basename(path).replace(".", "-") + ".md"
         text = re.sub(r"#ifdef __cplusplus\n(#include <\w+>\n)*(extern \"C\" {|})\n#endif\n", "", text)
         text = re.sub(r"^#(include|ifndef|endif|undef).*\n|^#define \w+_HP?P?\n", "", text, flags=re.M)
-        text = re.sub(r"^/\* ---- The rest is internal.*?^// clang-format on\n\n.*?\n", "", text, flags=re.M | re.S)
+        text = re.sub(r"^/\* ---- The rest is internal.*?^// clang-format on\n", "", text, flags=re.M | re.S)
         text = re.sub(r"^(#pragma |// clang-format ).*\n", "", text, flags=re.M)
         text = re.sub(r"^#define MESH_ARG_MAKER.*\\\n(.*\\\n)*.*\n", "", text, flags=re.M)
         text = re.sub(r"^MESH_ARG_MAKER\((\w+), (.*?), .*\)$", r"mesh_arg mesh_arg_\1(\2 value);", text, flags=re.M)
@@ -261,7 +261,7 @@ def main(include, folder, *others):
             return file.read()
 
     order = re.findall(r"#include <(mesh/.*)>", read("mesh.h"))
-    order.insert(0, "mesh/actor.h")
+    order[:0] = ["mesh/actor.h", "mesh/invoke.h"]
     order.insert(order.index("mesh/term.h") + 1, "mesh/pattern.h")
     order += ["mesh_test.h", "mesh.hpp"] + re.findall(r"#include <(mesh/cpp/.*)>", read("mesh.hpp"))
     order += ["mesh_test.hpp"]
