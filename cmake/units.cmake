@@ -30,14 +30,14 @@ mesh_define_unit(path -O3
     "actor/runtime/typed/(methods|scratch|typed_state)" "base/term/fields/kept"
     "node/core/(links|calls/(peer_types|pending_calls|relay|reply_batch|request_routing|routes))"
     "node/core/wire/(compact|envelope$)"
-    "node/api/(actor|call|cast|check|cpp_frames|messages|process)$")
+    "node/api/(actor|call|cast|check|cpp_frames|invoke/invoke|messages|process)$")
 
 # What some programs run for each message: typed values, JSON, topics, a durable step, a client's push, a link's I/O.
 mesh_define_unit(values -O2
     "base/util/(array|tree)" "base/placement/" "base/containers/" "base/json/"
     "base/term/(canonical|digest|fields/|frame/|items|key|order|sort|text/(decimal|format|number))"
     "actor/runtime/(message/|typed/|process/(guard|lru|registered|sweep))" "net/groups/(publish|topics)"
-    "node/api/(clients|cpp_|durable|groups|table)")
+    "node/api/(clients|cpp_|durable|groups|invoke/|table)")
 mesh_define_unit(steps -O2
     "actor/state/(release|snapshots|state|stored/load_slots|stored/unsaved)"
     "actor/durable/(durable|gate|load|pending_output|rejections|rows|step$|undo)"

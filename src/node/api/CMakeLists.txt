@@ -15,6 +15,7 @@ mesh_sources(
     http/fetch.c
     http/http.c
     http/json.c
+    invoke/invoke.c
     log.c
     messages.c
     node.c
