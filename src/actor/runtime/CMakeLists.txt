@@ -83,6 +83,7 @@ mesh_sources(
     message/timers.c
     metrics/tracing.c
     scheduler/trim.c
+    scheduler/usage.c
     typed/const_methods.c
     typed/defaults.c
     typed/leftovers.c

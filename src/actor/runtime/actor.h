@@ -33,6 +33,7 @@ struct const_methods;
 struct layout;
 struct module_versions;
 struct shard_table;
+struct usage;
 
 /* A registered module: a copy of the user's definition. */
 struct module {
@@ -96,6 +97,7 @@ struct capability {
     _Atomic(struct shard_table *) table; /* the shards; NULL while the capability is removed (classes.h) */
     struct local_shard vacant;           /* stands in for every shard while `table` is NULL; never held */
     struct class *classes;               /* the capability's classes, linked by `sibling`; guarded by runtime->lock */
+    struct usage *usage;                 /* owned: what it holds of the node's resources (usage.h) */
     _Atomic(struct capability *) next;
 };
 

@@ -104,6 +104,7 @@ static struct capability *class_create_capability(struct runtime *rt, const char
     struct capability *cap = must_calloc(1, sizeof *cap);
     cap->name = must_strdup(name);
     cap->shards = shards;
+    cap->usage = must_align(_Alignof(struct usage), sizeof *cap->usage);
     cap->hashed.hash = siphash13(rt->key, name, strlen(name));
     hash_table_must_add(&rt->capabilities_by_name, &cap->hashed);
     return cap;
@@ -429,6 +430,7 @@ static void class_free_capability(struct hash_node *hashed)
         free(c);
     }
     free(cap->table);
+    free(cap->usage);
     free(cap->name);
     free(cap);
 }

@@ -32,6 +32,7 @@
 #include "actor/runtime/scheduler/helpers.h"
 #include "actor/runtime/scheduler/pressure.h"
 #include "actor/runtime/scheduler/sleepers.h"
+#include "actor/runtime/scheduler/usage.h"
 #include "actor/runtime/scheduler/watchdog.h"
 #include "actor/runtime/state_ops.h"
 #include "actor/runtime/ties/tie_record.h"
@@ -216,6 +217,7 @@ struct runtime {
     _Alignas(64) struct slab_pool arrays; /* the memory of the id table and the shard lists */
     _Alignas(64) struct message_pool messages;
     _Alignas(64) struct backlog backlog;
+    struct usages usages;
     struct trim *trim;
     struct stack_pool stacks;
     struct threads worker_threads; /* run the workers; includes spares that take over from overrunning handlers */

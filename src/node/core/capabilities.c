@@ -112,6 +112,7 @@ static int capabilities_add_one(struct capabilities *caps, const char *name, con
         return rc;
     e->options = *options;
     e->ring = ring_hold(ring);
+    usage_count_capability(&caps->runtime->usages, 1);
     return MESH_OK;
 }
 
@@ -227,6 +228,7 @@ int capabilities_remove(struct capabilities *caps, const char *name)
     runtime_count_leaving(caps->runtime, 1);
     capabilities_close(caps, capability);
     runtime_count_leaving(caps->runtime, -1);
+    usage_count_capability(&caps->runtime->usages, -1);
     pthread_mutex_lock(&caps->lock);
     capabilities_retire_removed(caps);
     pthread_mutex_unlock(&caps->lock);

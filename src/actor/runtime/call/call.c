@@ -155,7 +155,9 @@ static ON_PATH int call_reserve_coroutine(struct runtime *rt, struct worker *w)
 /* Counts a call to a durable process against the half of max_suspended that those may take, or frees its message. */
 static OFF_PATH int call_reserve_durable(struct runtime *rt, struct worker *w, const struct route *r)
 {
-    if (half_quota_acquire(&rt->on_durable, rt->options.max_suspended))
+    const uint32_t max = rt->options.max_suspended, total = atomic_load_explicit(&rt->on_durable, memory_order_relaxed);
+    const bool has_share = !usage_is_shared(&rt->usages) || usage_may_wait(w, coroutine_here(), total, max - max / 2);
+    if (has_share && half_quota_acquire(&rt->on_durable, max))
         return MESH_OK;
     message_put(&rt->messages, worker_messages(w), r->message);
     limit_reached(rt->limits, LIMIT_SUSPENDED);

@@ -19,7 +19,7 @@ enum { STATE_PINS_STRIPES = 64 };
 struct state_pin {
     struct hash_node hashed; /* must be first */
     void *state;
-    const char *capability; /* of the state's process */
+    struct capability *capability; /* of the state's process */
     uint64_t refs;
     uint64_t retired; /* how many of `refs` belong to older pins, of earlier states at this address */
 
@@ -87,12 +87,18 @@ const struct coroutine *state_pins_caller(void)
     return coroutine_here() != NULL ? coroutine_here() : state_pins_blocked;
 }
 
+struct capability *state_pins_capability_of(const struct coroutine *c)
+{
+    if (c->self.actor != NULL)
+        return c->self.actor->class->capability;
+    return c->pin != NULL ? c->pin->capability : NULL;
+}
+
 const char *state_pins_caller_capability(void)
 {
     const struct coroutine *c = state_pins_caller();
-    if (c != NULL && c->self.actor != NULL)
-        return c->self.actor->class->capability->name;
-    return c != NULL && c->pin != NULL ? c->pin->capability : NULL;
+    const struct capability *capability = c != NULL ? state_pins_capability_of(c) : NULL;
+    return capability != NULL ? capability->name : NULL;
 }
 
 bool state_pins_is_task_of(const struct coroutine *c, struct actor *a)
@@ -115,7 +121,7 @@ struct state_pin *state_pins_hold(struct runtime *rt)
         pin = must_calloc(1, sizeof *pin);
         pin->hashed.hash = hash_table_hash_address(state);
         pin->state = state;
-        pin->capability = c->self.actor->class->capability->name;
+        pin->capability = c->self.actor->class->capability;
         hash_table_must_add(&stripe->table, &pin->hashed);
         atomic_store_explicit(&stripe->is_used, true, memory_order_relaxed);
     }

@@ -14,6 +14,7 @@
 #include <mesh/fields.h>
 
 struct actor;
+struct capability;
 struct coroutine;
 struct runtime;
 struct state_pin;
@@ -34,8 +35,10 @@ const struct coroutine *state_pins_work_for(const struct coroutine *c);
 /* Returns the calling thread's coroutine, or else the one whose blocking function the thread runs, or NULL. */
 const struct coroutine *state_pins_caller(void);
 
-/* Returns the capability of the process on whose behalf the caller runs, even if that has ended, or NULL if there is
- * none. The name lasts as long as the node. Any thread. */
+/* Returns the capability of the process on whose behalf c runs, even if that has ended, or NULL if there is none. */
+struct capability *state_pins_capability_of(const struct coroutine *c);
+
+/* Returns the name of that capability for the caller, or NULL. The name lasts as long as the node. Any thread. */
 const char *state_pins_caller_capability(void);
 
 /* Whether c runs a task that the process `a` has started, directly or not. */

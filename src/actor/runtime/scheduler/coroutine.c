@@ -112,9 +112,26 @@ static bool coroutine_may_use_reserve(const struct coroutine *c)
            (c->self.callback == IN_START && c->self.actor != NULL && c->self.actor->class->capability->supervised);
 }
 
-static OFF_PATH bool coroutine_reserve_new(struct worker *w)
+/* Whether c's capability has room in its share of the coroutines. Once they are scarce, w asks before every wait. A
+ * capability could otherwise take over each coroutine that another has left in the cache. */
+static bool coroutine_has_share(struct worker *w, const struct coroutine *c)
+{
+    const struct runtime *rt = c->self.runtime;
+    const uint32_t live = atomic_load_explicit(&rt->coroutines_live, memory_order_relaxed);
+    const bool is_scarce = live >= rt->coroutine_max / 2 && usage_is_shared(&rt->usages);
+    if (w != NULL)
+        w->checked_up_to = is_scarce ? UINT32_MAX : 0;
+    return !is_scarce || coroutine_may_use_reserve(c) ||
+           usage_may_wait(w, c, live - (w != NULL ? w->cached : 0), rt->coroutine_max);
+}
+
+static OFF_PATH bool coroutine_reserve_slow(struct worker *w)
 {
     const struct coroutine *running = coroutine_here();
+    if (running != NULL && running->worker == w && !coroutine_has_share(w, running))
+        return false;
+    if (w->cache != NULL)
+        return true;
     struct coroutine *c = coroutine_create(w, running != NULL && coroutine_may_use_reserve(running));
     if (c == NULL)
         return false;
@@ -129,15 +146,16 @@ static OFF_PATH bool coroutine_may_wait(const struct coroutine *c)
     uint32_t suspended = 0;
     for (uint32_t i = 0; i < rt->worker_count; i++)
         suspended += atomic_load_explicit(&rt->workers[i].suspended, memory_order_relaxed);
-    return suspended < rt->options.max_suspended || coroutine_may_use_reserve(c) ||
-           atomic_load_explicit(&rt->coroutines_live, memory_order_relaxed) < rt->coroutine_max;
+    return coroutine_has_share(NULL, c) &&
+           (suspended < rt->options.max_suspended || coroutine_may_use_reserve(c) ||
+            atomic_load_explicit(&rt->coroutines_live, memory_order_relaxed) < rt->coroutine_max);
 }
 
 ON_PATH bool coroutine_reserve(struct worker *w)
 {
     if (w == NULL)
         return coroutine_may_wait(coroutine_here());
-    return w->cache != NULL || coroutine_reserve_new(w);
+    return w->cached > w->checked_up_to || coroutine_reserve_slow(w);
 }
 
 void coroutine_refill_reserve(struct worker *w)
@@ -290,6 +308,7 @@ static OFF_PATH void coroutine_disarm(struct coroutine *c)
 {
     list_unlink(&c->waiting);
     c->armed = false;
+    usage_end_wait(c);
 }
 
 /* Adds c to w->noted, the list that coroutine_arm_waits visits. c stays there even if this wait ends first. */
@@ -429,6 +448,7 @@ void coroutine_arm_waits(struct worker *w)
         }
         list_append(w->waiting.next, &c->waiting); /* newest first */
         c->armed = true;
+        usage_begin_wait(c);
         c->probes_sent = 0;
         const struct process_alarm *alarm = coroutine_alarm(c);
         if (!c->ready)

@@ -29,6 +29,7 @@ struct scratch;
 struct span;
 struct stack;
 struct state_pin;
+struct usage;
 
 enum { COROUTINES_RESERVED = 1024 };
 
@@ -158,6 +159,7 @@ struct coroutine {
     struct coroutine *noted_next;
     struct work turn;          /* the work that it last took from the run queue, which may have ended */
     struct list waiting;       /* the link in worker->waiting, while `armed` */
+    struct usage *usage;       /* the user for which the wait counts while `armed`, or NULL */
     struct mesh_task *on_task; /* for WAIT_TASK: the awaited task */
     struct stack *stack;
     const struct process_ending *ending;    /* how the process ends, while process_end runs; otherwise NULL */
@@ -211,8 +213,9 @@ static inline void coroutine_note_send(const struct coroutine *c)
 /* Returns an idle coroutine, cached or new. Returns NULL if even the reserve is used up, or there is no memory. */
 MUST_CHECK struct coroutine *coroutine_get(struct worker *w);
 
-/* Ensures that the next coroutine_get succeeds, or returns false if too many are suspended. Only service tasks and
- * supervised starts may exceed that limit. If w is NULL (the handler lost its worker), it only checks the limit. */
+/* Ensures that the next coroutine_get succeeds, or returns false if too many are suspended, on the node or for the
+ * caller's capability (usage.h). Only service tasks and supervised starts may exceed that limit. If w is NULL (the
+ * handler lost its worker), it only checks the limit. */
 MUST_CHECK bool coroutine_reserve(struct worker *w);
 
 /* Frees cached coroutines while the total exceeds user code's limit, to restore the reserve. Call it on a coroutine. */

@@ -2,7 +2,11 @@
  *
  * Each kind of work has its own share of threads and its own queue, so no kind can starve another. A job waits while
  * its share is in use, or while the system refuses a new thread. Each job belongs to a suspended coroutine or to one of
- * a few background activities, which bounds the queues. Unless noted, the functions are thread-safe. */
+ * a few background activities, which bounds the queues.
+ *
+ * On a shared node, each user (usage.h) has its own *line* of jobs within a kind, and gets only its share of that
+ * kind's threads. A free thread serves the line with the fewest running jobs, and equal lines take turns. Unless noted,
+ * the functions are thread-safe. */
 #ifndef ACTOR_RUNTIME_SCHEDULER_HELPERS_H
 #define ACTOR_RUNTIME_SCHEDULER_HELPERS_H
 
@@ -11,10 +15,12 @@
 
 #include "actor/runtime/scheduler/alarm.h"
 #include "base/containers/fair_queue.h"
+#include "base/util/hash_table.h"
 #include "base/util/threads/lock.h"
 #include "base/util/threads/threads.h"
 
 struct runtime;
+struct usage;
 
 enum helper_kind {
     HELPER_USER,       /* the functions that user code passes to mesh_blocking */
@@ -37,16 +43,29 @@ struct helper_job {
     void (*run)(void *arg);
     void (*refuse)(void *arg); /* called if the job gets no thread in time; must not block */
     void *arg;
-    struct fair_item item; /* the queue entry; its `tenant` identifies the client (task_tenant), or is 0 */
-    uint64_t since_ns;     /* when the job was submitted; set by helpers_submit */
+    const struct usage *user; /* selects the line; may be NULL */
+    struct fair_item item;    /* the queue entry; its `tenant` identifies the client (task_tenant), or is 0 */
+    uint64_t since_ns;        /* when the job was submitted; set by helpers_submit */
+    struct helper_job *next;  /* links the jobs that are being refused */
+};
+
+/* The jobs of one user. A line exists while it has a waiting or running job. */
+struct helper_line {
+    struct hash_node hashed; /* by the address of the user; must be first */
+    struct list turn;        /* the link in helper_share.waiting, while `queue` is not empty */
+    uint32_t running;
+    struct fair_queue queue;
 };
 
 struct helper_share {
     struct threads *pool; /* this field and `max` never change */
     uint32_t max;
-    struct spin lock; /* leaf lock for the fields below */
-    uint32_t active;  /* threads that serve the queue */
-    struct fair_queue queue;
+    struct spin lock;          /* leaf lock for the fields below, and for the lines */
+    uint32_t active;           /* threads that serve the lines, including those that are starting */
+    uint32_t running, queued;  /* the jobs of all lines */
+    struct list waiting;       /* the lines with waiting jobs; the one that was served last is at the end */
+    struct hash_table lines;   /* the lines of users */
+    struct helper_line common; /* the line of the jobs without a user, to which only `max` applies */
 };
 
 struct helpers {
@@ -62,9 +81,9 @@ void helpers_fini(struct runtime *rt);
 /* Runs a job as soon as a thread for its kind is free. Neither `run` nor `refuse` is called inside this function. */
 void helpers_submit(struct runtime *rt, enum helper_kind kind, struct helper_job *job);
 
-/* Whether a tenant (a gateway client) has so many waiting jobs that it must not add another. After a call times out,
+/* Whether the job's tenant (a gateway client) has so many waiting jobs that it must not add it. After a call times out,
  * the client may send more, but the old job keeps its coroutine. So one client could otherwise take them all. */
-bool helpers_is_crowded_by(struct runtime *rt, enum helper_kind kind, uint64_t tenant);
+bool helpers_is_crowded_by(struct runtime *rt, enum helper_kind kind, const struct helper_job *job);
 
 /* Returns how long the oldest job of a kind has been waiting; 0 if none waits. */
 uint64_t helpers_waited_ms(struct runtime *rt, enum helper_kind kind);

@@ -17,6 +17,7 @@
 #include "actor/runtime/scheduler/worker.h"
 #include "actor/runtime/typed/leftovers.h"
 #include "actor/runtime/typed/scratch.h"
+#include "base/containers/share.h"
 #include "base/util/alloc.h"
 #include "base/util/clock.h"
 #include "base/util/container_of.h"
@@ -29,6 +30,7 @@ struct mesh_task {
     mesh_task_fn fn;
     void *arg;
     struct runtime *runtime;
+    struct usage *usage; /* the user for which the task counts, or NULL */
     enum helper_kind helper;
     bool is_counted;        /* the task is counted in runtime->services */
     bool of_handler;        /* spawned by a handler, directly or indirectly, so a handler may await it */
@@ -54,15 +56,19 @@ void task_drop(struct mesh_task *task)
     free(task);
 }
 
-/* Counts a new task, unless its limit is reached. */
-static bool task_admit(struct runtime *rt, bool is_service)
+/* Counts a new task, unless its limit is reached, or the share of its user (may be NULL). */
+static bool task_admit(struct runtime *rt, bool is_service, struct usage *usage)
 {
     const uint32_t max = rt->options.max_suspended;
-    bool has_room = atomic_fetch_add_explicit(&rt->tasks, 1, memory_order_relaxed) < max;
+    const uint64_t total = atomic_fetch_add_explicit(&rt->tasks, 1, memory_order_relaxed);
+    const uint32_t held = usage != NULL ? atomic_fetch_add_explicit(&usage->tasks, 1, memory_order_relaxed) : 0;
+    bool has_room = share_has_room(held, total, max);
     if (is_service)
         has_room = atomic_fetch_add_explicit(&rt->services, 1, memory_order_relaxed) < max + TASK_SERVICES_MARGIN;
     if (has_room && !shortage_strikes(SHORTAGE_TASK))
         return true;
+    if (usage != NULL)
+        atomic_fetch_sub_explicit(&usage->tasks, 1, memory_order_relaxed);
     atomic_fetch_sub_explicit(&rt->services, is_service, memory_order_relaxed);
     atomic_fetch_sub_explicit(&rt->tasks, 1, memory_order_relaxed);
     return false;
@@ -97,12 +103,14 @@ static int task_spawn_as(struct runtime *rt, bool is_service, bool may_use_state
     const bool is_of_store = task != NULL && c != NULL && c->self.runtime == rt && c->helper == HELPER_STORE;
     if (atomic_load_explicit(&rt->stopping, memory_order_acquire) && !is_of_store)
         return MESH_ESTOPPING;
-    if (!task_admit(rt, is_service))
+    struct usage *usage = is_service || is_of_store ? NULL : usage_of(rt, state_pins_caller());
+    if (!task_admit(rt, is_service, usage))
         return limit_refuse(rt->limits, LIMIT_SUSPENDED, MESH_ESUSPENDED);
     scratch_check_leftovers(rt);
     struct mesh_task *t = must_calloc(1, sizeof *t);
     t->helper = is_of_store ? HELPER_STORE : is_service ? HELPER_SERVICE : HELPER_USER;
     t->is_counted = is_service;
+    t->usage = usage;
     t->fn = fn;
     t->arg = arg;
     t->runtime = rt;
@@ -220,6 +228,8 @@ void task_run(struct worker *w, struct coroutine *c, struct mesh_task *task)
         coroutine_refill_reserve(w);
     if (task->is_counted)
         atomic_fetch_sub_explicit(&rt->services, 1, memory_order_relaxed);
+    if (task->usage != NULL)
+        atomic_fetch_sub_explicit(&task->usage->tasks, 1, memory_order_relaxed);
     if (c->follows_step)
         task->mark.ops->release_gate(task->mark.gate);
     c->follows_step = false;
@@ -522,14 +532,16 @@ int task_block(struct worker *w, struct coroutine *c, enum helper_kind kind, voi
 {
     struct task_job job;
     const uint64_t tenant = task_tenant(c);
-    if (tenant != 0 && kind == HELPER_USER && !c->must_not_suspend && helpers_is_crowded_by(w->runtime, kind, tenant))
+    struct helper_job queued = {.run = task_job_run, .refuse = task_job_refuse, .arg = &job, .item.tenant = tenant};
+    if (kind == HELPER_USER || kind == HELPER_WAIT)
+        queued.user = usage_of(w->runtime, c);
+    if (tenant != 0 && kind == HELPER_USER && !c->must_not_suspend && helpers_is_crowded_by(w->runtime, kind, &queued))
         return limit_refuse(w->runtime->limits, LIMIT_SUSPENDED, MESH_ESUSPENDED);
     int rc = task_job_init(&job, w, c, kind != HELPER_STORE && kind != HELPER_BACKGROUND);
     if (rc != MESH_OK)
         return rc;
     job.fn = fn;
     job.arg = arg;
-    struct helper_job queued = {.run = task_job_run, .refuse = task_job_refuse, .arg = &job, .item.tenant = tenant};
     helpers_submit(w->runtime, kind, &queued);
     task_job_wait(w, c);
     return job.outcome;

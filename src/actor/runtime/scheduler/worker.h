@@ -115,6 +115,7 @@ struct worker {
     struct pids_cache slots;
     struct coroutine *cache; /* idle coroutines */
     uint32_t cached;
+    uint32_t checked_up_to; /* coroutine_reserve checks the limits while `cached` is at most this: 0 or UINT32_MAX */
     struct coroutine *ready, **ready_tail;           /* coroutines that can resume */
     struct message *completions, **completions_tail; /* asynchronous calls whose callback is due: call_async.c */
     uint32_t streak;                                 /* coroutine switches that have bypassed the run queue in a row */

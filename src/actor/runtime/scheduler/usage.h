@@ -1,0 +1,57 @@
+/* What each capability holds of the node's bounded resources, so that none takes all of one (base/containers/share.h).
+ *
+ * A node is *shared* while it has more than one registered capability. Only then is anything counted, so a single
+ * capability pays nothing and gets each resource in full. What was taken before the node became shared counts for
+ * nobody. Tasks count for the capability of the process that has started them, directly or not. The work that belongs
+ * to no process, such as the tasks of plain threads, is one more user. So are the supervised processes, but neither
+ * makes a node shared.
+ *
+ * The counts are relaxed, since they publish no data and a share is approximate. The limits themselves are enforced
+ * apart from them. Unless noted, the functions are thread-safe. */
+#ifndef ACTOR_RUNTIME_SCHEDULER_USAGE_H
+#define ACTOR_RUNTIME_SCHEDULER_USAGE_H
+
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+struct coroutine;
+struct runtime;
+struct worker;
+
+/* The counts of one user. They live as long as the runtime, and have a cache line to themselves. */
+struct usage {
+    _Alignas(64) _Atomic uint32_t waits; /* suspended coroutines, once they are armed (coroutine_arm_waits) */
+    _Atomic uint32_t tasks;
+};
+
+struct usages {
+    _Alignas(64) _Atomic uint32_t capabilities; /* the number of registered capabilities */
+    struct usage outside;                       /* of the work that belongs to no process */
+};
+
+static inline bool usage_is_shared(const struct usages *all)
+{
+    return atomic_load_explicit(&all->capabilities, memory_order_relaxed) > 1;
+}
+
+/* Counts the registration (1) or the removal (-1) of a capability. */
+static inline void usage_count_capability(struct usages *all, int change)
+{
+    atomic_fetch_add_explicit(&all->capabilities, (uint32_t)change, memory_order_relaxed);
+}
+
+/* Returns the user for which the code on c works. c is NULL for a plain thread, and otherwise is running or suspended
+ * on the calling thread's behalf. Returns NULL if the node is not shared, and for a service task. */
+struct usage *usage_of(struct runtime *rt, const struct coroutine *c);
+
+/* These count a wait when it is armed, and when it ends. Worker's thread only. */
+void usage_begin_wait(struct coroutine *c);
+void usage_end_wait(struct coroutine *c);
+
+/* Whether the running coroutine c may begin another wait, of a kind of which the node has `total` and allows `limit`.
+ * Only the share decides, and it counts all waits of c's user. A store's callback always may, because a state could
+ * otherwise be lost. w: c's worker, or NULL if c has lost it. */
+bool usage_may_wait(struct worker *w, const struct coroutine *c, uint32_t total, uint32_t limit);
+
+#endif
