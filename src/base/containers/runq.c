@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "base/util/alloc.h"
+#include "base/util/container_of.h"
 #include "base/util/hot_path.h"
 #include "base/util/os/os_clock.h"
 #include "base/util/threads/barrier.h"
@@ -180,42 +181,98 @@ void runq_push_all(struct runq *q, const struct work *work, uint32_t count)
     runq_unlock(q);
 }
 
+/* Appends work to a FIFO or, if it is a descendant, to the stack that belongs to that FIFO. */
+static ON_PATH void runq_append_by_depth(struct runq_ring *fifo, struct runq_ring *stack, struct work work)
+{
+    const bool is_descendant = work.actor != NULL && work.depth > 1;
+    if (is_descendant)
+        runq_append(stack, work);
+    runq_append(fifo, is_descendant ? (struct work){0} : work);
+}
+
 void runq_push_child(struct runq *q, struct actor *child, uintptr_t sender_depth)
 {
     const struct work work = {.actor = child, .depth = sender_depth % RUNQ_MAX_DEPTH + 1};
-    const bool is_private = runq_enter(q);
-    if (!is_private)
-        runq_lock_own(q);
-    if (work.depth > 1)
-        runq_append(&q->descendants, work);
-    runq_append(&q->fifo, work.depth > 1 ? (struct work){0} : work);
-    if (is_private)
-        runq_leave(q);
-    else
-        runq_unlock(q);
+    const bool is_private = runq_hold_own(q);
+    PATH_ASSUME(child != NULL);
+    runq_append_by_depth(&q->fifo, &q->descendants, work);
+    runq_release_own(q, is_private);
 }
 
 /* ---- Dequeuing ---- */
 
-/* Dequeues the first entry of a queue that is not empty. A place goes to the oldest descendant if `oldest` is set. */
-static ON_PATH struct work runq_dequeue(struct runq *q, bool oldest)
+static ON_PATH bool runq_is_place(struct work work)
 {
-    struct runq_ring *stack = &q->descendants;
-    const uint32_t head = q->fifo.head;
-    const struct work work = *runq_entry(&q->fifo, head);
-    __atomic_store_n(&q->fifo.head, head + 1, __ATOMIC_RELAXED);
-    if (__builtin_expect(work.actor != NULL, 1) || work.task != NULL)
+    return __builtin_expect(work.actor == NULL, 0) && work.task == NULL;
+}
+
+/* Dequeues the first entry of a FIFO that is not empty. A place goes to the oldest descendant if `turns` is NULL. */
+static ON_PATH struct work runq_dequeue(struct runq_ring *fifo, struct runq_ring *stack, uint32_t *turns)
+{
+    const uint32_t head = fifo->head;
+    const struct work work = *runq_entry(fifo, head);
+    __atomic_store_n(&fifo->head, head + 1, __ATOMIC_RELAXED);
+    if (!runq_is_place(work))
         return work;
     assert(runq_length(stack) > 0);
-    return *runq_entry(stack, oldest || ++q->turns % RUNQ_OLDEST_TURNS == 0 ? stack->head++ : --stack->tail);
+    return *runq_entry(stack, turns == NULL || ++*turns % RUNQ_OLDEST_TURNS == 0 ? stack->head++ : --stack->tail);
 }
 
 ON_PATH bool runq_take_held(struct runq *q, struct work *work)
 {
+    assert(!CHECKED_BUILD || q->sorted == 0);
     if (__builtin_expect(runq_length(&q->fifo) == 0, 0))
         return false;
-    *work = runq_dequeue(q, false);
+    *work = runq_dequeue(&q->fifo, &q->descendants, &q->turns);
     return true;
+}
+
+void runq_sort_held(struct runq *q, struct runq_lane *(*lane_of)(void *context, struct work work), void *context)
+{
+    if (q->sorted == 0)
+        list_init(&q->lanes);
+    for (uint32_t at = q->fifo.head + q->sorted; at != q->fifo.tail; at++) {
+        struct work *entry = runq_entry(&q->fifo, at);
+        const struct work work = runq_is_place(*entry) ? *runq_entry(&q->descendants, q->descendants.head++) : *entry;
+        struct runq_lane *lane = lane_of(context, work);
+        if (runq_length(&lane->fifo) == 0)
+            list_append(&q->lanes, &lane->link);
+        runq_append_by_depth(&lane->fifo, &lane->descendants, work);
+        *entry = (struct work){0};
+    }
+    assert(runq_length(&q->descendants) == 0);
+    __atomic_store_n(&q->sorted, runq_length(&q->fifo), __ATOMIC_RELAXED);
+}
+
+/* Dequeues from a lane that is not empty, and removes one place of sorted work. */
+static ON_PATH struct work runq_dequeue_sorted(struct runq *q, struct runq_lane *lane, uint32_t *turns)
+{
+    assert(q->sorted > 0);
+    const struct work work = runq_dequeue(&lane->fifo, &lane->descendants, turns);
+    if (runq_length(&lane->fifo) == 0)
+        list_unlink(&lane->link);
+    __atomic_store_n(&q->sorted, q->sorted - 1, __ATOMIC_RELAXED);
+    __atomic_store_n(&q->fifo.head, q->fifo.head + 1, __ATOMIC_RELAXED);
+    return work;
+}
+
+ON_PATH bool runq_take_from_lane(struct runq *q, struct runq_lane *lane, struct work *work)
+{
+    if (runq_length(&lane->fifo) == 0)
+        return false;
+    *work = runq_dequeue_sorted(q, lane, &lane->turns);
+    return true;
+}
+
+/* Dequeues the oldest entry of the first lane, which then goes last; or the oldest entry of all if none is sorted. */
+static struct work runq_dequeue_for_thief(struct runq *q)
+{
+    if (q->sorted == 0)
+        return runq_dequeue(&q->fifo, &q->descendants, NULL);
+    struct runq_lane *lane = container_of(q->lanes.next, struct runq_lane, link);
+    list_unlink(&lane->link);
+    list_append(&q->lanes, &lane->link);
+    return runq_dequeue_sorted(q, lane, NULL);
 }
 
 uint32_t runq_steal(struct runq *q, struct work *work, uint32_t max)
@@ -225,14 +282,42 @@ uint32_t runq_steal(struct runq *q, struct work *work, uint32_t max)
         return 0;
     runq_lock(q);
     while (count < max && runq_length(&q->fifo) > 0)
-        work[count++] = runq_dequeue(q, true);
+        work[count++] = runq_dequeue_for_thief(q);
     runq_unlock(q);
     return count;
+}
+
+/* Returns whether the position *at is in a ring, and then sets *actor. Otherwise makes *at relative to the next ring.
+ */
+static bool runq_inspect_ring(const struct runq_ring *ring, uint32_t *at, struct actor **actor)
+{
+    *actor = runq_actor_at(ring, *at);
+    if (*at < runq_length(ring))
+        return true;
+    *at -= runq_length(ring);
+    return false;
+}
+
+struct actor *runq_inspect(const struct runq *q, uint32_t at, bool *is_beyond)
+{
+    struct actor *actor;
+    at += q->sorted;
+    *is_beyond = false;
+    if (runq_inspect_ring(&q->fifo, &at, &actor) || runq_inspect_ring(&q->descendants, &at, &actor))
+        return actor;
+    if (q->sorted > 0) {
+        LIST_FOR_EACH (const struct runq_lane, lane, &q->lanes, link)
+            if (runq_inspect_ring(&lane->fifo, &at, &actor) || runq_inspect_ring(&lane->descendants, &at, &actor))
+                return actor;
+    }
+    *is_beyond = true;
+    return NULL;
 }
 
 void runq_choose_next(struct runq *q, uint64_t random)
 {
     runq_lock_shared(q);
+    assert(q->sorted == 0);
     const uint32_t count = runq_length(&q->fifo);
     if (count > 1) {
         struct work *first = runq_entry(&q->fifo, q->fifo.head);
@@ -289,6 +374,12 @@ void runq_trim(struct runq *q)
     }
     runq_unlock(q);
     runq_fini(&unused);
+}
+
+void runq_lane_fini(struct runq_lane *lane)
+{
+    free(lane->fifo.entries);
+    free(lane->descendants.entries);
 }
 
 void runq_fini(struct runq *q)

@@ -9,6 +9,9 @@
  * Two bounds keep the stack from growing or starving. The oldest descendant gets one place in RUNQ_OLDEST_TURNS. After
  * RUNQ_MAX_DEPTH the depth starts again at 1, which makes an endless chain of processes wait for its side branches.
  *
+ * The owner may *sort* the entries into *lanes*, and then choose the lane from which it takes work. A lane keeps the
+ * order described above. A sorted entry leaves a place behind, so the queue's length and positions stay the same.
+ *
  * A queue is *shared* or *private*. Every thread locks a shared queue. After RUNQ_SHARED_TURNS operations of its owner,
  * the worker, it becomes private, and the owner needs no locked instruction: it sets `entered` and reads `access`.
  * Another thread takes the lock and *asks* for the queue, which the owner's next operation shares. To push, that is
@@ -23,6 +26,7 @@
 #include <stdint.h>
 
 #include "base/util/hot_path.h"
+#include "base/util/list.h"
 #include "base/util/threads/lock.h"
 #include "base/util/threads/perturb.h"
 
@@ -46,11 +50,18 @@ struct runq_ring {
     uint32_t head, tail; /* these only count up, and are masked on use. Stored atomically, for runq_count */
 };
 
+/* A zeroed lane is empty. Its fields need the queue to be held. */
+struct runq_lane {
+    struct runq_ring fifo, descendants;
+    uint32_t turns;   /* counts the places that have been served */
+    struct list link; /* in runq.lanes, unless the lane is empty */
+};
+
 enum runq_access { RUNQ_SHARED, RUNQ_PRIVATE, RUNQ_ASKED };
 
 /* A zeroed struct is empty, and stays shared. To *hold* a queue is to have entered or locked it. */
 struct runq {
-    struct runq_ring fifo;     /* needs the queue to be held, like `descendants` and `turns` */
+    struct runq_ring fifo;     /* needs the queue to be held, like `descendants`, `turns`, `sorted` and `lanes` */
     struct runq_ring arrivals; /* under `lock`. Its head is 0, and it is empty unless `access` is RUNQ_ASKED */
     struct spin lock;
     _Atomic uint8_t access; /* an enum runq_access; written under `lock` */
@@ -60,6 +71,8 @@ struct runq {
     struct runq_ring descendants;
     uint32_t turns;     /* counts the places that have been served */
     uint32_t used_tail; /* the end of the FIFO at the last runq_share_if_unused; owner only */
+    uint32_t sorted;    /* this many of the FIFO's first entries are places for work in lanes. Stored atomically */
+    struct list lanes;  /* the lanes that have work; valid while `sorted` is not 0 */
 };
 
 /* ---- For the owner ---- */
@@ -89,14 +102,41 @@ static ON_PATH void runq_leave(struct runq *q)
 /* Holds the queue until runq_unlock. */
 void runq_lock_own(struct runq *q);
 
+/* Holds the queue, private or not, until runq_release_own, which takes the result. */
+static ON_PATH bool runq_hold_own(struct runq *q)
+{
+    const bool is_private = runq_enter(q);
+    if (!is_private)
+        runq_lock_own(q);
+    return is_private;
+}
+
+static ON_PATH void runq_release_own(struct runq *q, bool is_private)
+{
+    if (is_private)
+        runq_leave(q);
+    else
+        spin_unlock(&q->lock);
+}
+
 void runq_push_own(struct runq *q, struct work work);
 void runq_push_all(struct runq *q, const struct work *work, uint32_t count);
 
 /* Enqueues a process that a cast has started. sender_depth is the depth of the cast's sender. */
 void runq_push_child(struct runq *q, struct actor *child, uintptr_t sender_depth);
 
-/* Dequeues the next work to run, or returns false if the queue is empty. The caller holds the queue. */
+/* Dequeues the next work to run, or returns false if the queue is empty. The caller holds the queue, whose lanes are
+ * all empty. */
 bool runq_take_held(struct runq *q, struct work *work);
+
+/* Moves each entry that is in no lane yet to the lane that lane_of returns for it. The caller holds the queue. */
+void runq_sort_held(struct runq *q, struct runq_lane *(*lane_of)(void *context, struct work work), void *context);
+
+/* Dequeues the next work of a lane, or returns false if that is empty. The caller holds the queue. */
+bool runq_take_from_lane(struct runq *q, struct runq_lane *lane, struct work *work);
+
+/* Frees the memory of a lane that is empty, or whose queue is no longer used. */
+void runq_lane_fini(struct runq_lane *lane);
 
 /* Makes the queue shared. It also orders the caller with every concurrent runq_push: either a later runq_count includes
  * the push, or the pushing thread sees the caller's earlier writes. A worker calls it before it sleeps. */
@@ -116,7 +156,7 @@ void runq_fini(struct runq *q);
 
 void runq_push(struct runq *q, struct work work);
 
-/* Dequeues up to max of the oldest entries into work, and returns their number. */
+/* Dequeues up to max of the oldest entries into work, from each lane in turn, and returns their number. */
 uint32_t runq_steal(struct runq *q, struct work *work, uint32_t max);
 
 /* Holds the queue until runq_unlock. If the system refuses the barrier that a private queue needs, that takes 20 ms,
@@ -140,7 +180,11 @@ static inline struct actor *runq_actor_at(const struct runq_ring *ring, uint32_t
     return at < runq_length(ring) ? ring->entries[(ring->head + at) & (ring->capacity - 1)].actor : NULL;
 }
 
-/* runq_position returns the FIFO's current end. runq_has_passed tests whether all work before it has been dequeued. */
+/* Like runq_actor_at, for all rings of a held queue in sequence. Sets *is_beyond to whether `at` is past the last. */
+struct actor *runq_inspect(const struct runq *q, uint32_t at, bool *is_beyond);
+
+/* runq_position returns the FIFO's current end. runq_has_passed tests whether all work before it has been dequeued, or
+ * with lanes, as much work. */
 uint32_t runq_position(struct runq *q);
 bool runq_has_passed(struct runq *q, uint32_t position);
 
@@ -158,6 +202,18 @@ static ON_PATH bool runq_is_empty(const struct runq *q)
 {
     return __atomic_load_n(&q->fifo.head, __ATOMIC_RELAXED) == __atomic_load_n(&q->fifo.tail, __ATOMIC_RELAXED) &&
            __atomic_load_n(&q->arrivals.tail, __ATOMIC_RELAXED) == 0;
+}
+
+/* Whether some entries are in no lane. Either answer may be wrong while another thread changes the queue. */
+static ON_PATH bool runq_has_unsorted(const struct runq *q)
+{
+    return runq_count(q) != __atomic_load_n(&q->sorted, __ATOMIC_RELAXED);
+}
+
+/* For the owner, which need not hold the queue. Only the answer `true` is certain, because a thief may empty a lane. */
+static ON_PATH bool runq_lane_is_empty(const struct runq_lane *lane)
+{
+    return __atomic_load_n(&lane->fifo.head, __ATOMIC_RELAXED) == lane->fifo.tail;
 }
 
 /* Whether the queue is empty, shared and unlocked. If so, every later push sees the caller's earlier sequentially
