@@ -100,5 +100,6 @@ mesh_sources(
     scheduler/watchdog.c
     scheduler/worker.c
     scheduler/worker_idle.c
+    scheduler/worker_lanes.c
     scheduler/worker_queue.c
     scheduler/worker_steal.c)

@@ -132,7 +132,7 @@ int offer_submit(struct runtime *rt, struct worker *w, struct offer_waiter *wait
 {
     const uint64_t pid = waiter->obstacle.pid;
     if (waiter->yields) {
-        task_start_on(rt, w, offer_end_yield, offer);
+        task_start_behind(rt, w, runtime_capability(rt, waiter->request->capability), offer_end_yield, offer);
         return MESH_OK;
     }
     return pid != 0 ? lobby_enter(rt, w, pid, &waiter->place, offer) : offer_begin_sleep(rt, w, waiter, offer);

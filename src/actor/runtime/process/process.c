@@ -456,10 +456,11 @@ static OFF_PATH bool process_follow_callers(struct worker *w, struct actor *a)
 }
 
 /* Moves a process that has more messages to a run queue, if it has used up its turn (count messages since began_ns), a
- * poll is overdue, or its callers are on another worker. Returns true if it did; the caller has then lost ownership. */
+ * poll is overdue, another capability's turn has come, or its callers are on another worker. Returns true if it did;
+ * the caller has then lost ownership. */
 static ON_PATH bool process_yield(struct worker *w, struct actor *a, uint32_t count, uint64_t began_ns)
 {
-    if ((w->now_ns - began_ns >= w->batch_ns && count >= w->batch) || w->now_ns >= w->poll_ns) {
+    if ((w->now_ns - began_ns >= w->batch_ns && count >= w->batch) || w->now_ns >= w->poll_ns || lanes_are_due(w)) {
         worker_queue(w->runtime, w, (struct work){.actor = a});
         return true;
     }

@@ -87,11 +87,14 @@ const struct coroutine *state_pins_caller(void)
     return coroutine_here() != NULL ? coroutine_here() : state_pins_blocked;
 }
 
+struct capability *state_pins_capability(const struct state_pin *pin)
+{
+    return pin != NULL ? pin->capability : NULL;
+}
+
 struct capability *state_pins_capability_of(const struct coroutine *c)
 {
-    if (c->self.actor != NULL)
-        return c->self.actor->class->capability;
-    return c->pin != NULL ? c->pin->capability : NULL;
+    return c->self.actor != NULL ? c->self.actor->class->capability : state_pins_capability(c->pin);
 }
 
 const char *state_pins_caller_capability(void)

@@ -35,6 +35,9 @@ const struct coroutine *state_pins_work_for(const struct coroutine *c);
 /* Returns the calling thread's coroutine, or else the one whose blocking function the thread runs, or NULL. */
 const struct coroutine *state_pins_caller(void);
 
+/* Returns the capability of the process whose state is pinned, or NULL if pin is NULL. */
+struct capability *state_pins_capability(const struct state_pin *pin);
+
 /* Returns the capability of the process on whose behalf c runs, even if that has ended, or NULL if there is none. */
 struct capability *state_pins_capability_of(const struct coroutine *c);
 

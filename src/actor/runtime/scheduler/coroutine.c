@@ -272,6 +272,8 @@ static void coroutine_main(void *arg, void *data)
             continue;
         }
         if (__builtin_expect(w->turns < POLL_TURNS, 1)) {
+            if (worker_has_lanes(w) && !lanes_arrange(w))
+                continue;
             if (__builtin_expect(w->completions != NULL, 0)) {
                 call_async_complete(w, self);
                 continue;
@@ -342,7 +344,8 @@ ON_PATH struct coroutine *coroutine_suspend(struct worker *w, struct coroutine *
     coroutine_note_wait(w, c);
     coroutine_count_suspended(w, 1);
     struct coroutine *next = NULL;
-    if (w->ready != NULL && !call_batch_is_full(&w->call_batch) && w->turns < POLL_TURNS && !coroutine_others_wait(w)) {
+    if (w->ready != NULL && !call_batch_is_full(&w->call_batch) && w->turns < POLL_TURNS && !coroutine_others_wait(w) &&
+        !lanes_are_due(w)) {
         next = coroutine_take_ready(w);
         w->streak++;
     }
@@ -379,18 +382,26 @@ static ON_PATH bool coroutine_make_ready(struct worker *w, struct coroutine *c, 
     return true;
 }
 
-void coroutine_resume(struct worker *w, struct coroutine *c, int outcome)
+ON_PATH void coroutine_append_ready(struct worker *w, struct coroutine *c)
 {
-    if (!coroutine_make_ready(w, c, outcome))
-        return;
     c->queued = true;
     c->next = NULL;
+    if (worker_has_lanes(w) && lanes_keep_ready(w, c))
+        return;
     *w->ready_tail = c;
     w->ready_tail = &c->next;
 }
 
+void coroutine_resume(struct worker *w, struct coroutine *c, int outcome)
+{
+    if (coroutine_make_ready(w, c, outcome))
+        coroutine_append_ready(w, c);
+}
+
 static ON_PATH void coroutine_put_first(struct worker *w, struct coroutine *c)
 {
+    if (worker_has_lanes(w) && lanes_keep_ready(w, c))
+        return;
     c->queued = false;
     c->next = w->ready;
     if (w->ready == NULL)

@@ -256,6 +256,9 @@ void coroutine_set_deadline(struct worker *w, struct coroutine *c, uint64_t dead
 /* Dequeues the next ready coroutine, or returns NULL. */
 struct coroutine *coroutine_take_ready(struct worker *w);
 
+/* Appends a coroutine that can run to the ready list. */
+void coroutine_append_ready(struct worker *w, struct coroutine *c);
+
 /* Appends a suspended coroutine to the ready list with an outcome. Does nothing if it is ready. */
 void coroutine_resume(struct worker *w, struct coroutine *c, int outcome);
 

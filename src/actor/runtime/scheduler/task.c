@@ -30,7 +30,8 @@ struct mesh_task {
     mesh_task_fn fn;
     void *arg;
     struct runtime *runtime;
-    struct usage *usage; /* the user for which the task counts, or NULL */
+    struct usage *usage;                 /* the user for which the task counts, or NULL */
+    const struct capability *capability; /* in whose lane the task starts (worker_lanes.h), or NULL */
     enum helper_kind helper;
     bool is_counted;        /* the task is counted in runtime->services */
     bool of_handler;        /* spawned by a handler, directly or indirectly, so a handler may await it */
@@ -120,6 +121,7 @@ static int task_spawn_as(struct runtime *rt, bool is_service, bool may_use_state
         *task = t;
     struct worker *w = worker_enter();
     t->pin = may_use_state ? state_pins_hold(rt) : NULL;
+    t->capability = state_pins_capability(t->pin);
     t->of_handler = c != NULL && (c->self.actor != NULL || c->task != NULL);
     if (t->of_handler && t->helper == HELPER_USER && c->self.runtime == rt)
         task_set_mark(t, c, task != NULL);
@@ -162,7 +164,7 @@ int task_spawn_without_effect(struct runtime *rt, mesh_task_fn fn, void *arg, st
     return task_spawn_as(rt, task_helper_kind() == HELPER_SERVICE, false, fn, arg, task);
 }
 
-void task_start_as(struct runtime *rt, struct worker *w, enum helper_kind helper, mesh_task_fn fn, void *arg)
+static struct mesh_task *task_create_detached(struct runtime *rt, enum helper_kind helper, mesh_task_fn fn, void *arg)
 {
     struct mesh_task *t = must_calloc(1, sizeof *t);
     t->helper = helper;
@@ -171,6 +173,19 @@ void task_start_as(struct runtime *rt, struct worker *w, enum helper_kind helper
     t->arg = arg;
     t->runtime = rt;
     atomic_init(&t->refs, 1);
+    return t;
+}
+
+void task_start_as(struct runtime *rt, struct worker *w, enum helper_kind helper, mesh_task_fn fn, void *arg)
+{
+    worker_queue(rt, w, (struct work){.task = task_create_detached(rt, helper, fn, arg)});
+}
+
+void task_start_behind(struct runtime *rt, struct worker *w, const struct capability *capability, mesh_task_fn fn,
+                       void *arg)
+{
+    struct mesh_task *t = task_create_detached(rt, HELPER_SERVICE, fn, arg);
+    t->capability = capability;
     worker_queue(rt, w, (struct work){.task = t});
 }
 
@@ -194,6 +209,16 @@ bool task_start_unless_stopping(struct runtime *rt, struct worker *w, mesh_task_
 void task_start(struct runtime *rt, mesh_task_fn fn, void *arg)
 {
     task_start_on(rt, NULL, fn, arg);
+}
+
+const struct capability *task_capability(const struct mesh_task *task)
+{
+    return task->capability;
+}
+
+enum helper_kind task_kind(const struct mesh_task *task)
+{
+    return task->helper;
 }
 
 static void task_awaited(struct worker *w, struct deferred *p)

@@ -13,6 +13,7 @@
 #include "actor/runtime/scheduler/helpers.h"
 #include "base/util/threads/shortage.h"
 
+struct capability;
 struct coroutine;
 struct dispatch;
 struct mesh_task;
@@ -40,6 +41,14 @@ void task_start_on(struct runtime *rt, struct worker *w, mesh_task_fn fn, void *
 
 /* Like task_start_on, but `helper` selects the threads for its blocking functions: HELPER_USER for user code. */
 void task_start_as(struct runtime *rt, struct worker *w, enum helper_kind helper, mesh_task_fn fn, void *arg);
+
+/* Like task_start_on, but the task waits behind the queued processes of a capability, which may be NULL. */
+void task_start_behind(struct runtime *rt, struct worker *w, const struct capability *capability, mesh_task_fn fn,
+                       void *arg);
+
+/* These return the capability for which a task works, or NULL, and the threads for its blocking functions. */
+const struct capability *task_capability(const struct mesh_task *task);
+enum helper_kind task_kind(const struct mesh_task *task);
 
 /* Like task_start_on, unless the node is stopping or a test injects a shortage. Returns whether the task started. */
 MUST_CHECK bool task_start_unless_stopping(struct runtime *rt, struct worker *w, mesh_task_fn fn, void *arg);

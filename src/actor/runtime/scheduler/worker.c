@@ -32,7 +32,7 @@ enum {
 /* Whether there is work for a coroutine, as opposed to work for the poll. */
 static bool worker_has_runnable(struct worker *w)
 {
-    return w->ready != NULL || w->completions != NULL || runq_count(&w->queue) > 0;
+    return w->ready != NULL || w->completions != NULL || w->lanes.waiting.count > 0 || runq_count(&w->queue) > 0;
 }
 
 /* ---- Cached coroutines: they count against the limit of the whole node ---- */
@@ -55,6 +55,7 @@ void worker_trim(struct worker *w)
     message_cache_flush(&w->runtime->messages, &w->messages);
     slab_cache_flush(&w->runtime->cells, &w->cells);
     runq_trim(&w->queue);
+    lanes_trim(w);
     classes_clear_cache(w);
 }
 
@@ -81,11 +82,18 @@ static void worker_fire_deadlines(struct worker *w)
     }
 }
 
-/* Resets the budget of work until the next poll, and protects this worker's queue from stealing for STEAL_NS. */
+static uint64_t worker_turns_ns(const struct worker *w)
+{
+    return worker_has_lanes(w) ? LANE_TURNS_NS : TURNS_NS;
+}
+
+/* Resets the budget of work until the next poll, and protects this worker's queue from stealing for STEAL_NS. A worker
+ * with lanes polls more often than that, so it is late (worker_steal.c) if its last turns have run out of time. */
 static void worker_begin_turns(struct worker *w)
 {
-    atomic_store_explicit(&w->busy_ns, worker_clock(w) + STEAL_NS, memory_order_relaxed);
-    w->poll_ns = w->now_ns + TURNS_NS;
+    atomic_store_explicit(&w->busy_ns, worker_clock(w) + (w->is_late ? 0 : STEAL_NS), memory_order_relaxed);
+    w->is_late = false;
+    w->poll_ns = w->now_ns + worker_turns_ns(w);
     w->turns = 0;
 }
 
@@ -95,6 +103,7 @@ static void worker_poll_once(struct worker *w)
     atomic_store_explicit(&w->busy_ns, worker_clock(w) + POLL_NS, memory_order_relaxed);
     atomic_store_explicit(&w->handled_at_poll, w->handled, memory_order_relaxed);
     w->polls = true;
+    lanes_on_poll(w);
     if (atomic_load_explicit(&w->inbound, memory_order_relaxed) != NULL) {
         worker_expect_more(w);
         worker_deliver(w);
@@ -122,10 +131,7 @@ static void worker_poll_once(struct worker *w)
 
 static void worker_hand_back(struct worker *w, struct deferred *p)
 {
-    struct coroutine *c = container_of(p, struct coroutine, back);
-    c->next = NULL;
-    *w->ready_tail = c;
-    w->ready_tail = &c->next;
+    coroutine_append_ready(w, container_of(p, struct coroutine, back));
 }
 
 /* Records that the worker's work has to wait until a coroutine is free, and naps. */
@@ -143,7 +149,9 @@ static OFF_PATH void worker_await_stack(struct worker *w)
 static bool worker_run_coroutines(struct worker *w, struct thread_slot *thread)
 {
     const bool steals = !worker_has_own_work(w);
-    struct coroutine *c = w->min_streak != 0 ? coroutine_get(w) : NULL;
+    struct coroutine *c = w->min_streak != 0 || worker_has_lanes(w) ? coroutine_get(w) : NULL;
+    if (c == NULL && w->ready == NULL)
+        lanes_find_ready(w);
     if (c == NULL)
         c = coroutine_take_ready(w);
     if (c == NULL)
@@ -172,7 +180,8 @@ static bool worker_run_coroutines(struct worker *w, struct thread_slot *thread)
 static void worker_share_time(struct worker *w)
 {
     if (w->min_streak == 0 && w->now_ns >= w->poll_ns)
-        w->queue_first_ns = w->now_ns + TURNS_NS;
+        w->queue_first_ns = w->now_ns + worker_turns_ns(w);
+    w->is_late = worker_has_lanes(w) && w->now_ns >= w->poll_ns;
     w->min_streak = w->now_ns < w->queue_first_ns && runq_count(&w->queue) > 0 ? STREAK_MAX : 0;
     if (w->streak < w->min_streak)
         w->streak = w->min_streak;
@@ -345,6 +354,7 @@ void worker_fini(struct worker *w)
     message_cache_flush(&w->runtime->messages, &w->messages);
     slab_cache_flush(&w->runtime->cells, &w->cells);
     threads_call(worker_close_loop, w);
+    lanes_fini(w);
     runq_fini(&w->queue);
     handler_sampler_fini(&w->sampler);
     for (uint32_t i = 0; i < CLASS_INDEXES; i++)

@@ -7,7 +7,8 @@
  * coroutines, then the run queue. When nothing is left, after 64 to 256 handlers, or after TURNS_NS, the thread's own
  * stack polls deferred callbacks, timers and the loop.
  *
- * A process that a handler wakes joins the run queue of that handler's worker. worker_steal.c spreads the work. */
+ * A process that a handler wakes joins the run queue of that handler's worker. worker_steal.c spreads the work. If the
+ * node has several capabilities, all this applies to one of them at a time: worker_lanes.h. */
 #ifndef ACTOR_RUNTIME_SCHEDULER_WORKER_H
 #define ACTOR_RUNTIME_SCHEDULER_WORKER_H
 
@@ -27,6 +28,7 @@
 #include "actor/runtime/scheduler/spin_backoff.h"
 #include "actor/runtime/scheduler/steal_trial.h"
 #include "actor/runtime/scheduler/thread_slot.h"
+#include "actor/runtime/scheduler/worker_lanes.h"
 #include "base/containers/pids.h"
 #include "base/containers/runq.h"
 #include "base/containers/slab.h"
@@ -123,8 +125,9 @@ struct worker {
     uint64_t queue_first_ns;
     uint32_t burst;   /* how many resumed callers in a row were put first in the ready list */
     uint32_t turns;   /* the turns spent since the last poll; at POLL_TURNS, a poll is due */
-    uint64_t poll_ns; /* when the next poll is due, TURNS_NS after the last */
+    uint64_t poll_ns; /* when the next poll is due, TURNS_NS or LANE_TURNS_NS after the last */
     uint64_t handled; /* counts the handlers that have run */
+    struct lanes lanes;
     struct call_batch call_batch;
     const struct actor *fetched; /* the actor that route_prepare prefetched last */
     bool starts;                 /* the last lookup started a process, so the next one probably will too */
@@ -146,6 +149,7 @@ struct worker {
     struct reply_stream *streams;         /* the connections to read while spinning */
     _Atomic uint32_t stream_count;        /* the length of `streams`; other threads read it */
     bool polls;                           /* the worker is polling, and will run what it finds next */
+    bool is_late;                         /* with lanes: its turns have ended by their time, and not their number */
     bool expects_more;                    /* spin before the next sleep: worker_expect_more */
     bool naps;                            /* it sleeps for at most NAP_NS, so it need not be woken to steal */
     struct spin_backoff spins;
@@ -204,6 +208,11 @@ static inline void worker_leave(struct worker *w)
 static inline struct coroutine *worker_running(struct worker *w)
 {
     return atomic_load_explicit(&w->thread, memory_order_relaxed)->running;
+}
+
+static ON_PATH bool worker_has_lanes(const struct worker *w)
+{
+    return __builtin_expect(w->lanes.current != NULL, 0);
 }
 
 /* Initializes a worker in zeroed memory. Call worker_fini even after MESH_ESYSTEM. */
@@ -278,7 +287,7 @@ void worker_wake_one(struct runtime *rt);
 /* Ends the workers' pauses (gathering.h). Call it after enqueueing work that someone waits for. Any thread. */
 void worker_end_pauses(struct runtime *rt);
 
-/* Takes the next work from the worker's own queue. Worker's thread only. */
+/* Takes the next work from the worker's own queue, or from its current lane. Worker's thread only. */
 bool worker_take(struct worker *w, struct work *work);
 
 /* Runs all queued deferred callbacks, oldest first. Worker's thread only. */

@@ -268,6 +268,13 @@ static OFF_PATH void worker_prefetch_queue(const struct runq_ring *q)
         path_fetch_lines(first->relations->gate, 7);
 }
 
+/* Whether the rest of a private queue has left the cache. A waker does not touch a process's relations, and if the
+ * process just taken has some, the next ones probably do. */
+static ON_PATH bool worker_should_prefetch(const struct runq_ring *rest, const struct work *taken)
+{
+    return runq_length(rest) >= WORKER_CACHED_QUEUE || (taken->actor != NULL && taken->actor->relations != NULL);
+}
+
 /* Takes work from a queue that is not private. Other cores may have written its processes. */
 static OFF_PATH bool worker_take_shared(struct worker *w, struct work *work)
 {
@@ -283,19 +290,31 @@ static OFF_PATH bool worker_take_shared(struct worker *w, struct work *work)
     return is_taken;
 }
 
+static OFF_PATH bool worker_take_from_lane(struct worker *w, struct work *work)
+{
+    struct runq_lane *lane = &w->lanes.current->queued;
+    if (runq_lane_is_empty(lane))
+        return false;
+    const bool is_private = runq_hold_own(&w->queue);
+    const bool is_taken = runq_take_from_lane(&w->queue, lane, work);
+    if (is_taken && runq_length(&lane->fifo) > 0 && (!is_private || worker_should_prefetch(&lane->fifo, work)))
+        worker_prefetch_queue(&lane->fifo);
+    runq_release_own(&w->queue, is_private);
+    return is_taken;
+}
+
 ON_PATH bool worker_take(struct worker *w, struct work *work)
 {
     struct runq *q = &w->queue;
+    if (worker_has_lanes(w))
+        return worker_take_from_lane(w, work);
     if (!runq_enter(q))
         return worker_take_shared(w, work);
-    const uint32_t length = runq_length(&q->fifo);
     if (!runq_take_held(q, work)) {
         runq_leave(q);
         return false;
     }
-    /* A waker does not touch a process's relations. If this process has some, the next ones probably do. */
-    if (__builtin_expect(length > 1, 0) &&
-        (length > WORKER_CACHED_QUEUE || (work->actor != NULL && work->actor->relations != NULL)))
+    if (__builtin_expect(runq_length(&q->fifo) > 0, 0) && worker_should_prefetch(&q->fifo, work))
         worker_prefetch_queue(&q->fifo);
     runq_leave(q);
     return true;
@@ -311,13 +330,12 @@ uint32_t worker_inspect_queue(struct worker *w, uint32_t at, uint32_t step, stru
         return 0;
     }
     runq_lock(q);
-    const uint32_t in_fifo = runq_length(&q->fifo), count = in_fifo + runq_length(&q->descendants);
-    for (uint32_t looked = 0; looked < max && at < count; looked++, at += step) {
-        struct actor *a = at < in_fifo ? runq_actor_at(&q->fifo, at) : runq_actor_at(&q->descendants, at - in_fifo);
+    *end = false;
+    for (uint32_t looked = 0; looked < max && !*end; looked++, at += step) {
+        struct actor *a = runq_inspect(q, at, end);
         if (a != NULL)
             found[n++] = (struct queued_process){actor_number(a), actor_queued(a)};
     }
-    *end = at >= count;
     runq_unlock(q);
     return n;
 }
