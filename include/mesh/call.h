@@ -115,6 +115,8 @@ MESH_API int mesh_call_async(mesh_node *node, const mesh_request *request, mesh_
  *
  * - A repeat that arrives while the first call is being handled waits for its reply.
  * - An error that means "no effect" refers to this attempt only, not to earlier attempts with the same key.
+ * - A refusal with the status 429 or 503 is temporary, and is not saved: the next call with the key is treated as the
+ *   first. If the handler has called mesh_commit, the key stays used, and repeats get MESH_ENOREPLY.
  * - If the handler crashes, the call counts as not handled, and the next call with the key is treated as the first. */
 
 enum { MESH_KEY_MAX = 255 /* maximum length of an idempotency key, in bytes */ };

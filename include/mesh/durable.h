@@ -60,7 +60,8 @@ MESH_API int mesh_cancel_reminder(mesh_process *self, const char *name);
  * events. A later refusal or failure undoes only what follows. A process that is not durable has sent everything
  * already, and only gets MESH_OK.
  *
- * In a call with an idempotency key, it uses up the key: if the call then gets no reply, a repeat gets MESH_ENOREPLY.
+ * In a call with an idempotency key, it uses up the key, so that the saved part never runs twice. If the call then gets
+ * no reply, or a refusal with 429 or 503, a repeat gets MESH_ENOREPLY.
  * In init and restore it saves nothing, and only sends their casts, messages and publications.
  * Errors: MESH_EINVAL (NULL); MESH_ECONTEXT (the handler has a post, reminder or fetch, or has answered its call with a
  * key, and so must be saved as one step; or the caller is snapshot or another thread); those of the snapshot, such as
@@ -77,6 +78,7 @@ MESH_API int mesh_commit(mesh_process *self);
  * (docs/reference/durability.md#rolling-back). A process that is not durable cannot undo its changes, so its caller
  * gets MESH_ECRASHED with {:refused, reason}. A typed actor then keeps them, and any other crashes.
  * status: the HTTP status for a live client or a typed route, from 400 to 599, or 0. Other callers do not see it.
+ * With 429 or 503, the refusal is not saved under the call's idempotency key.
  * reason: nil if data is NULL. If it is malformed or oversized, the handler fails with MESH_ECRASHED.
  * Returns MESH_ECRASHED, which the handler must return in turn. */
 MESH_API int mesh_roll_back(mesh_process *self, int status, mesh_term reason);

@@ -90,7 +90,8 @@ inline void check_reply(int error)
 // Leaves the running method, and gives its caller {:error, reason}. A durable step is undone, back to its last
 // self.commit(), and any other process keeps its changes. For a post or a reminder it is a failed attempt, and for a
 // cast it is logged.
-// status: the HTTP status for a live client or a typed route, from 400 to 599. Other callers do not see it.
+// status: the HTTP status for a live client or a typed route, from 400 to 599. Other callers do not see it. With 429
+// or 503 the refusal is temporary: it is not saved under the call's idempotency key, so a retry is handled anew.
 template <class T> [[noreturn]] void refuse(int status, const T &reason)
 {
     const detail::message_of<T> encoded(reason);

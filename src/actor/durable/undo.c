@@ -324,8 +324,8 @@ static bool undo_is_final(mesh_term outcome)
 }
 
 /* A client's key is used up if its handler has had a lasting effect. But if a repeat may succeed, it must be able to
- * finish the work, as after a crash. Another caller's refusal is always stored, so that a late repeat cannot succeed.
- */
+ * finish the work, as after a crash. Another caller's refusal is stored, so that a late repeat cannot succeed.
+ * keys_store_reply leaves out a temporary one. */
 static bool undo_uses_key(const struct step *s, mesh_term outcome)
 {
     return !s->is_of_client || s->has_committed ||
@@ -365,6 +365,7 @@ bool undo_refuse(struct step *s, struct message *m, int rc, struct undo_refusal 
         payload_drop(&call->reply);
         const bool is_set = payload_set(&call->reply, call->inline_reply, outcome) == MESH_OK;
         call->error = is_set && reply.len > 0 ? MESH_OK : MESH_ECRASHED;
+        call->is_temporary = c->self.requests.roll_back && ticket_is_temporary(c->self.requests.status);
     }
     refusal->uses_key = undo_uses_key(s, outcome);
     s->has_refused = false;

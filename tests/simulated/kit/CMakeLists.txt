@@ -95,6 +95,7 @@ mesh_test(unit kit_credentials outside/credentials_test.c outside/fetcher.c DETE
 mesh_test(unit kit_live_limits live/live_limits_test.c DETERMINISTIC COSTLY)
 mesh_test(unit kit_schemas schemas_test.cpp schemas_store.c DETERMINISTIC COSTLY)
 mesh_test(unit kit_members refusals/members_test.c DETERMINISTIC)
+mesh_test(unit kit_temporary refusals/temporary_test.c DETERMINISTIC)
 mesh_test(unit kit_renames refusals/renames_test.c DETERMINISTIC)
 mesh_test(unit kit_arguments refusals/arguments_test.c DETERMINISTIC)
 mesh_test(unit kit_refusals_typed refusals/refusals_typed_test.cpp DETERMINISTIC COSTLY)

@@ -133,10 +133,10 @@ static bool keys_decode(const struct message *m, struct keys_call *call)
 
 /* ---- Refusals ----
  *
- * The keys of requests that a process refuses must not fill the store. A refusal without an effect needs no key, since
- * its handler can run again. Any other refusal is stored, even if the handler has only asked another process about the
- * client. So each subject has an allowance of those at each process, which an accepted request renews. Beyond it, a
- * request with a new key is refused before its handler runs. */
+ * The keys of requests that a process refuses must not fill the store. A refusal that is temporary or has no effect
+ * needs no key, since its handler can run again. Any other refusal is stored, even if the handler has only asked
+ * another process about the client. So each subject has an allowance of those at each process, which an accepted
+ * request renews. Beyond it, a request with a new key is refused before its handler runs. */
 
 enum { KEYS_REFUSALS_MAX = 100, KEYS_REFUSAL_S = 60 /* after which one more is allowed */ };
 
@@ -144,6 +144,15 @@ enum { KEYS_REFUSALS_MAX = 100, KEYS_REFUSAL_S = 60 /* after which one more is a
 static bool keys_is_refusal(const struct message *m)
 {
     return m->client && (m->error != MESH_OK || m->runtime->clients.is_refusal(payload_term(&m->reply)));
+}
+
+/* Whether m, which has its outcome, was refused with 429 or 503. A plain handler gives a client the status itself. */
+static bool keys_is_temporary(const struct message *m)
+{
+    int status = 0;
+    if (m->error != MESH_OK || m->is_temporary || !m->client)
+        return m->error == MESH_OK && m->is_temporary;
+    return mesh_match(payload_term(&m->reply), "{:error, ~i, _}", &status) == MESH_OK && ticket_is_temporary(status);
 }
 
 /* Whether the running step has done more than reply to m. May take a snapshot. */
@@ -261,7 +270,8 @@ static int keys_put_companion(struct gate *g, const struct keys_call *call, uint
 }
 
 /* Writes a key's rows. reply.data NULL: there is no reply yet. is_tentative: keys_drop_tentative may delete them. */
-static int keys_put(struct gate *g, const struct keys_call *call, mesh_term reply, bool is_tentative)
+static int keys_put_until(struct gate *g, const struct keys_call *call, mesh_term reply, uint64_t due_ms,
+                          bool is_tentative)
 {
     uint8_t hash[KEYS_HASH_BYTES];
     store_le64(hash, call->hash);
@@ -269,8 +279,7 @@ static int keys_put(struct gate *g, const struct keys_call *call, mesh_term repl
     int rc = mesh_buf_append(&value, hash, sizeof hash);
     if (rc == MESH_OK && reply.data != NULL)
         rc = mesh_buf_append(&value, reply.data, reply.len);
-    struct store_row row = {
-        .part = STORE_KEY, .name = call->key, .value = mesh_buf_bytes(&value), .due_ms = keys_expiry_ms(g)};
+    struct store_row row = {.part = STORE_KEY, .name = call->key, .value = mesh_buf_bytes(&value), .due_ms = due_ms};
     if (is_tentative)
         keys_note_tentative(g, call->key);
     if (rc == MESH_OK)
@@ -281,9 +290,31 @@ static int keys_put(struct gate *g, const struct keys_call *call, mesh_term repl
     if (rc == MESH_OK && call->bare.len != call->key.len)
         rc = rows_put(gate_rows(g), &row);
     struct keys_uncached *u = keys_of(g)->uncached;
-    if (u != NULL && row.due_ms <= u->cursor.due_ms) /* the clock has stepped back */
+    if (u != NULL && row.due_ms <= u->cursor.due_ms) /* the key is released, or the clock has stepped back */
         u->cursor = (struct store_cursor){.due_ms = row.due_ms};
     return rc;
+}
+
+static int keys_put(struct gate *g, const struct keys_call *call, mesh_term reply, bool is_tentative)
+{
+    return keys_put_until(g, call, reply, keys_expiry_ms(g), is_tentative);
+}
+
+/* Lets a repeat of m, which was refused temporarily, be handled anew, unless it would run a committed part again.
+ *
+ * Only a deferred call has rows. They expire instead of being deleted, and the sweep waits for their save: a key that
+ * is missing from memory is looked up in the store, which has the old rows until then. */
+static int keys_release(struct gate *g, const struct message *m, const struct keys_call *call)
+{
+    if (m->has_committed && m->client)
+        keys_count_outcome(g, call->payload, true);
+    if (m->has_committed || m->once != MESSAGE_ONCE_DEFERRED)
+        return MESH_OK;
+    const struct store_row *row = rows_find(g->rows, STORE_KEY, call->key);
+    if (row != NULL && row->value.len > KEYS_HASH_BYTES) /* the key has expired, and a later call has used it */
+        return MESH_OK;
+    keys_of(g)->batch_version = g->version.count + 1;
+    return keys_put_until(g, call, (mesh_term){0}, STORE_DUE_AT_ONCE, false);
 }
 
 /* ---- Calls ---- */
@@ -388,6 +419,7 @@ static bool keys_begin(struct coroutine *c, struct message *m, mesh_term *payloa
         return keys_fail_at_limit(c, m, LIMIT_KEY_WAITERS);
     if (m->client && !keys_has_allowance(c->step->gate, call.payload))
         return keys_fail_at_limit(c, m, LIMIT_REFUSED_KEYS);
+    m->is_temporary = m->has_committed = false;
     *payload = call.payload;
     return true;
 }
@@ -400,6 +432,8 @@ static int keys_end(struct coroutine *c, struct message *m)
     if (!keys_decode(m, &call))
         return MESH_EINVAL;
     const bool has_reply = gate_has_reply(g, m);
+    if (has_reply && keys_is_temporary(m))
+        return keys_release(g, m, &call);
     const bool is_refusal = has_reply && keys_is_refusal(m);
     if (is_refusal && !keys_step_has_effect(c, m))
         return MESH_OK;
@@ -411,11 +445,12 @@ static int keys_end(struct coroutine *c, struct message *m)
                     actor_is_tentative(c->self.actor));
 }
 
-int keys_use_early(struct coroutine *c, const struct message *m)
+int keys_use_early(struct coroutine *c, struct message *m)
 {
     struct keys_call call;
     if (c->step->has_committed)
         return MESH_OK;
+    m->has_committed = true;
     return keys_decode(m, &call) ? keys_put(c->step->gate, &call, (mesh_term){0}, actor_is_tentative(c->self.actor))
                                  : MESH_EINVAL;
 }
@@ -445,11 +480,12 @@ void keys_store_reply(struct gate *g, struct worker *w, struct message *m)
         m->once == MESSAGE_ONCE_KEY /* a failed step */ && actor_is_tentative(worker_running(w)->self.actor);
     if (!keys_decode(m, &call))
         return;
-    if (keys_put(g, &call, reply, is_tentative) != MESH_OK) {
+    const bool is_temporary = keys_is_temporary(m);
+    if ((is_temporary ? keys_release(g, m, &call) : keys_put(g, &call, reply, is_tentative)) != MESH_OK) {
         payload_drop(&m->reply);
         m->error = MESH_ENOREPLY; /* a reply that is not stored could not be repeated */
         reply = (mesh_term){0};
-    } else if (m->client) {
+    } else if (m->client && !is_temporary) {
         keys_count_outcome(g, call.payload, keys_is_refusal(m));
     }
     keys_waiters_reply(&g->keys->waiters, g->runtime, w, keys_hash(g, call.bare), reply);

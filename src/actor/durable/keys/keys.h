@@ -11,6 +11,9 @@
  * reply is written to the row in a later step, and sent when that is saved. If it never comes, the key is still used
  * up, and repeats get MESH_ENOREPLY.
  *
+ * A refusal with the status 429 or 503 is *temporary*, and is never stored. The repeats that wait for it get it too,
+ * and the next one is handled anew. Only a key that mesh_commit has used stays, without a reply.
+ *
  * A repeat needs an equal payload, which may be encoded otherwise: a BEAM orders a map's atoms as it has loaded them.
  * But the row has the hash of the payload's bytes. Unless those are canonical (base/term/canonical.c), it gets a
  * companion, which is stored like an unused key. That is read only if a repeat has other bytes:
@@ -79,9 +82,10 @@ enum fate keys_handle_reply(struct coroutine *c, struct message *m);
 
 /* Records the key of the running call m without a reply, before a part of its step is saved. So a repeat cannot run
  * that part again. Errors: MESH_ENOMEM. */
-int keys_use_early(struct coroutine *c, const struct message *m);
+int keys_use_early(struct coroutine *c, struct message *m);
 
-/* Stores the deferred reply in m with its key, as part of the running step, and answers the waiting repeats. */
+/* Stores the deferred reply in m with its key, as part of the running step, and answers the waiting repeats. After a
+ * temporary refusal it releases the key instead. */
 void keys_store_reply(struct gate *g, struct worker *w, struct message *m);
 
 /* Makes the process fail the repeats of m, a deferred call that has failed. That of a client counts as a stored

@@ -173,9 +173,12 @@ static void ticket_write_for_caller(struct runtime *rt, struct worker *w, struct
                                     bool deferred)
 {
     mesh_term reason;
-    int rc = MESH_OK;
+    int status = 0, rc = MESH_OK;
     LOCAL_BUF(plain);
-    if (annotation_is_set(term) && !ticket_wants_status(m) && mesh_match(term, "{:error, _, ~t}", &reason) == MESH_OK) {
+    const bool has_status =
+        annotation_is_set(term) && mesh_match(term, "{:error, ~i, ~t}", &status, &reason) == MESH_OK;
+    m->is_temporary = has_status && ticket_is_temporary(status);
+    if (has_status && !ticket_wants_status(m)) {
         rc = mesh_build(&plain, "{:error, ~t}", reason);
         term = rc == MESH_OK ? mesh_buf_term(&plain) : term_nil();
     }

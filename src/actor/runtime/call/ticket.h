@@ -78,6 +78,14 @@ int ticket_answer_from(mesh_from from, mesh_term term, mesh_buf *holder);
 /* Like ticket_answer, for an error reply with an HTTP status (base/json/annotation.h). Ignores an answered call. */
 void ticket_answer_with_status(mesh_from from, mesh_term refusal);
 bool ticket_wants_status(const struct message *m);
+
+/* Whether a refusal with this HTTP status asks its caller to try again later. The reply of most callers lacks the
+ * status, so ticket_answer_with_status and ticket_answer_on record this in message.is_temporary. */
+static inline bool ticket_is_temporary(int status)
+{
+    return status == 429 || status == 503;
+}
+
 int ticket_drop(mesh_from from);
 
 /* The fast path of ticket_answer, for a handler that answers its current call with 1 to MESSAGE_INLINE bytes. In any

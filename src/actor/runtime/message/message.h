@@ -273,7 +273,11 @@ struct message {
         bool finished;   /* WAITER_DONE, if timed_out: the callback has run, but the reply has not arrived yet */
         bool interrupts; /* MESSAGE_EXIT: the signal has interrupted the receiver by setting ACTOR_ENDING */
     };
-    bool is_far;          /* for a timer: it is in its worker's coarse wheel, far_timers */
+    union {
+        bool is_far;       /* for a timer: it is in its worker's coarse wheel, far_timers */
+        bool is_temporary; /* for a call with a key: its reply is a refusal with a temporary status (ticket.h) */
+    };
+    bool has_committed;   /* for a call with a key: mesh_commit has used the key up. The process's owner only */
     bool is_chained : 1;  /* for a timer: its handler may have to set the next timer (timers_note_chain) */
     bool is_of_start : 1; /* for a chained timer: init or restore has set the first timer of its chain */
     bool is_own : 1;      /* for a timer: its receiver has set it. This and the next three are for overtake.h */

@@ -152,6 +152,42 @@ MESH_FIELDS(hall, held, releases);
 MESH_UNSAVED(hall, timers);
 MESH_METHODS(hall, hold, pay, release, released);
 
+// Refuses in one of four ways until it is opened.
+struct turnstile {
+    bool is_open = false;
+    int passed = 0;
+    mesh::deferred<int> waiting;
+
+    void pass(mesh::process &self, mesh::deferred<int> &reply, int way, int status)
+    {
+        if (is_open)
+            return reply.reply(++passed);
+        if (way < 2)
+            way == 0 ? mesh::refuse(status, "closed") : mesh::roll_back(status, "closed");
+        if (way == 2) {
+            passed++;
+            return reply.refuse(status, "closed");
+        }
+        waiting = std::move(reply);
+        (void)self.send_after(std::chrono::milliseconds(1), &turnstile::dismiss, status);
+    }
+    void dismiss(int status)
+    {
+        waiting.refuse(status, "closed");
+    }
+    void open()
+    {
+        is_open = true;
+    }
+    std::string name(mesh::process &self) const
+    {
+        return std::string(self.capability()) + "/" + self.id_text();
+    }
+};
+MESH_FIELDS(turnstile, is_open, passed);
+MESH_UNSAVED(turnstile, waiting);
+MESH_METHODS(turnstile, pass, dismiss, open, name);
+
 struct bank : mesh::test {
     static mesh::test_options options()
     {
@@ -165,6 +201,7 @@ struct bank : mesh::test {
         add<vault>("Vault", mesh::durable);
         add<bench>("Bench");
         add<hall>("Hall");
+        add<turnstile>("Turnstile");
         add_capability("c");
     }
     bool has(int coins, int misses, std::size_t receipts, bool is_watched)
@@ -215,6 +252,23 @@ void a_commit_outlasts_a_refusal_and_precedes_a_call()
     CHECK(test.has(10, 2, 0, false));
     CHECK(error_of([&] { main.call(&vault::write_and_read, false); }) == MESH_ECRASHED);
     CHECK(main.call(&vault::write_and_read, true) == 1);
+}
+
+void a_temporary_refusal_is_not_remembered_under_its_key()
+{
+    bank test;
+    for (const int status : {402, 429, 503}) {
+        for (int way = 0; way < 4; way++) {
+            const std::string id = std::to_string(status + 1000 * way);
+            const auto main = test.get<turnstile>("c", id), keyed = main.with_key("key");
+            CHECK(main.call(&turnstile::name) == "c/" + id);
+            CHECK(keyed.try_call(&turnstile::pass, way, status).refused());
+            main.call(&turnstile::open);
+            for (int repeat = 0; repeat < 2; repeat++)
+                CHECK(status == 402 ? keyed.try_call(&turnstile::pass, way, status).refused()
+                                    : keyed.call(&turnstile::pass, way, status) == 1);
+        }
+    }
 }
 
 void a_refusal_without_a_change_keeps_deferred_replies()
@@ -287,6 +341,7 @@ int main()
     a_refusal_undoes_its_step_for_every_kind_of_caller();
     so_does_the_status_of_a_hook_or_a_deferred_refusal_of_the_running_call();
     a_commit_outlasts_a_refusal_and_precedes_a_call();
+    a_temporary_refusal_is_not_remembered_under_its_key();
     a_refusal_without_a_change_keeps_deferred_replies();
     an_undo_leaves_each_timer_with_its_handle_and_its_time();
     only_a_conversion_takes_a_handle();
