@@ -83,12 +83,14 @@ TEST(test_names_as_text)
 TEST(test_an_id_with_a_nul_has_no_text)
 {
     char names[64];
+    mesh_result result;
     mesh_buf message = {0};
     act_message(&message, name_self, names);
     mesh_request request = act_request("", &message);
     request.id = (mesh_bytes){"ada\0x", 5};
-    assert_int_equal(mesh_call(node, &request, NULL), MESH_OK);
+    assert_int_equal(mesh_call(node, &request, &result), MESH_OK);
     assert_string_equal(names, "test/");
+    mesh_result_release(&result);
     mesh_buf_fini(&message);
 }
 
