@@ -10,7 +10,11 @@ configure_file(cluster/beam.exs ${CMAKE_BINARY_DIR}/bench/beam.exs COPYONLY)
 configure_file(${PROJECT_SOURCE_DIR}/tests/system/beam/elixir/mesh_peer.exs ${CMAKE_BINARY_DIR}/bench/mesh_peer.exs COPYONLY)
 
 # Compiled once: the analyser mistakes a second reading of the same file in one run.
-add_library(mesh_bench_kit STATIC support/machine.c support/counters.c support/database.c ../tests/support/database.c)
+add_library(mesh_bench_machine OBJECT support/machine.c)
+target_include_directories(mesh_bench_machine PRIVATE ${PROJECT_SOURCE_DIR}/include)
+target_link_libraries(mesh_bench_machine PRIVATE mesh_flags)
+add_library(mesh_bench_kit STATIC $<TARGET_OBJECTS:mesh_bench_machine> support/counters.c support/database.c
+    ../tests/support/database.c)
 target_include_directories(mesh_bench_kit PRIVATE ${PROJECT_SOURCE_DIR}/src ${PROJECT_SOURCE_DIR}/tests)
 target_link_libraries(mesh_bench_kit PUBLIC mesh_static PRIVATE mesh_flags)
 
@@ -112,6 +116,21 @@ set_target_properties(bench_width PROPERTIES OUTPUT_NAME width)
 target_link_libraries(bench_width PRIVATE mesh_gateway mesh_flags Threads::Threads)
 if(MESH_TESTS AND MESH_SANITIZE STREQUAL "" AND NOT CMAKE_CROSSCOMPILING)
     mesh_add_test(system bench_width bench_width --quick --out ${CMAKE_CURRENT_BINARY_DIR})
+endif()
+
+# The program that neighbours/run.py runs, and also compiles against the previous release.
+add_executable(bench_neighbours neighbours/main.c neighbours/noise.c neighbours/quiet.c)
+set_target_properties(bench_neighbours PROPERTIES OUTPUT_NAME neighbours)
+target_link_libraries(bench_neighbours PRIVATE mesh_bench_machine mesh_shared mesh_flags Threads::Threads)
+add_executable(bench_with_database neighbours/with_database.c)
+set_target_properties(bench_with_database PROPERTIES OUTPUT_NAME with_database)
+target_include_directories(bench_with_database PRIVATE ${PROJECT_SOURCE_DIR}/tests)
+target_link_libraries(bench_with_database PRIVATE mesh_bench_kit mesh_static mesh_flags)
+add_dependencies(bench_neighbours bench_with_database)
+if(MESH_TESTS AND MESH_SANITIZE STREQUAL "" AND NOT CMAKE_CROSSCOMPILING)
+    # All rows but states_pg, since each server takes seconds to create.
+    mesh_add_test(system bench_neighbours ${CMAKE_CURRENT_SOURCE_DIR}/neighbours/run.py
+        --programs $<TARGET_FILE_DIR:bench_neighbours> --quick --no-previous --only "[!s]*,starts,states,steps*")
 endif()
 
 add_executable(mesh_benchmark runner/runner.c runner/plan.c runner/child.c runner/results.c runner/table.c runner/chart.c)

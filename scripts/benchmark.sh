@@ -13,7 +13,8 @@ usage: benchmark.sh [--suite SUITE] [--only BENCH[,BENCH]] [--runs N] [--quick]
                     durable: states that are saved; conditions: overload, distance and skew;
                     gateway: HTTP and WebSocket clients; savina: the Savina suite;
                     counts: instructions of typed operations, with --only and --keep FOLDER;
-                    width: every interface beside its floor, with --only and --quick
+                    width: every interface beside its floor, with --only and --quick;
+                    neighbours: a quiet capability beside a noisy one, in this release and the previous one
   --only BENCH,...  these benchmarks only; bench/README.md lists the rows of each suite
   --runs N          how often each program runs, 1 to 99 (default 5)
   --quick           once and shorter, to try things out: writes SUITE-quick.jsonl and SUITE-quick.svg
@@ -52,6 +53,7 @@ case " $* " in
 *" --suite savina "*) target=savina runner=bench/savina/run.py ;;
 *" --suite counts "*) target=counts runner=bench/counts/run.py ;;
 *" --suite width "*) target=bench_width runner=build/release/bench/width ;;
+*" --suite neighbours "*) target=bench_neighbours runner=bench/neighbours/run.py ;;
 *) target=benchmarks runner=build/release/bench/mesh_benchmark ;;
 esac
 TARGET=$target scripts/build.sh release >&2

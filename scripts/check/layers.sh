@@ -50,7 +50,8 @@ done | LC_ALL=C sort | awk '
 
         entries["tests"] = "unit/ simulated/ system/ stress/ chaos/ fuzz/ project/ support/"
         entries["scripts"] = "deps.sh build.sh test.sh benchmark.sh progress.sh check/ test/ docs/ package/ demo/"
-        entries["bench"] = "README.md runner/ support/ local/ cluster/ durable/ conditions/ gateway/ savina/ counts/ width/ baselines/"
+        entries["bench"] = "README.md runner/ support/ local/ cluster/ durable/ conditions/ gateway/ savina/ " \
+            "counts/ width/ neighbours/ baselines/"
         entries["examples"] = "README.md mesh.yml counter/ game/ registry/ plugin/ wordcount/ routing/ bank/ checkout/ chat/" \
             " agent/ billing/ support/"
         max_files = 42

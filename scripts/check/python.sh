@@ -28,6 +28,7 @@ types)
         tests/project/deploy/kubernetes/*.py
     mypy --strict --no-error-summary --cache-dir build/mypy bench/savina/*.py
     mypy --strict --no-error-summary --cache-dir build/mypy bench/counts/run.py
+    mypy --strict --no-error-summary --cache-dir build/mypy bench/neighbours/run.py
     ;;
 *)
     echo "usage: python.sh lint | types" >&2
