@@ -28,7 +28,7 @@ static ON_PATH int dispatch_open(struct runtime *rt, struct worker *w, struct cl
         return MESH_ENOMEM;
     }
     if (__builtin_expect(class->absent, 0))
-        m->absent = class;
+        m->class = class;
     m->kind = (uint8_t)kind;
     m->class_index = class_index_of(class);
     r->message = m;

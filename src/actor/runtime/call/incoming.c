@@ -71,7 +71,7 @@ static ON_PATH int incoming_fill(struct message *m, const struct incoming_reques
 {
     if (__builtin_expect(s->class->absent, 0)) {
         class_hold(s->class);
-        m->absent = s->class;
+        m->class = s->class;
     }
     m->class_index = class_index_of(s->class);
     m->deadline_ns = s->deadline_ns;

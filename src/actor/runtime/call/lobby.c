@@ -200,6 +200,7 @@ static int lobby_push_cast(struct worker *w, struct actor *a, struct message *of
         (void)payload_set(&cast->body, cast->inline_body, payload_value(&offer->body)); /* a short body cannot fail */
     offer->body = offer->init_arg = (struct payload){0};
     offer->charged_bytes = 0;
+    backlog_count(w->runtime, a->class, cast);
     *queue |= pack_push(w, a, cast);
     return MESH_OK;
 }

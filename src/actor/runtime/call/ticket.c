@@ -290,8 +290,7 @@ ON_PATH bool ticket_end_fast(struct runtime *rt, struct worker *w, struct messag
     m->kind = MESSAGE_ANSWERED;
     m->pid = number;
     m->local = true; /* the only other reference is the caller's, on this worker */
-    class_count(w, m->absent, -1);
-    m->absent = NULL;
+    class_release_from(w, m);
     if (m->coroutine != NULL)
         coroutine_resume(w, m->coroutine, MESH_OK);
     else /* the caller has given up */

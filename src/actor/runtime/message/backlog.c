@@ -5,9 +5,11 @@
 #include "actor/runtime/message/timers.h"
 #include "actor/runtime/runtime.h"
 #include "base/containers/buffers.h"
+#include "base/containers/share.h"
 #include "base/term/block.h"
 #include "base/util/hot_path.h"
 #include "base/util/log/limits.h"
+#include "base/util/minmax.h"
 
 void backlog_charge(struct runtime *rt, uint64_t bytes)
 {
@@ -47,9 +49,89 @@ static uint64_t backlog_bound_of(const struct runtime *rt, const struct class *c
     return own_bytes > rt->backlog.max_bytes ? own_bytes : rt->backlog.max_bytes;
 }
 
+/* ---- The shares of capabilities ---- */
+
+/* Returns the bytes that count against the bound. */
+static uint64_t backlog_used_bytes(struct runtime *rt)
+{
+    const uint64_t bytes = backlog_bytes(rt);
+    return bytes - min_u64(bytes, timers_count(rt) * sizeof(struct message));
+}
+
+OFF_PATH bool backlog_is_counting(struct runtime *rt)
+{
+    return usage_is_shared(&rt->usages) && backlog_exceeds(rt, rt->backlog.max_bytes / BACKLOG_UNCOUNTED);
+}
+
+static void backlog_add_count(struct runtime *rt, const struct class *class, uint64_t bytes, uint64_t timers)
+{
+    struct usage *usage = class->capability->usage;
+    if (timers != 0)
+        atomic_fetch_add_explicit(&usage->timers, timers, memory_order_relaxed);
+    if (bytes == 0)
+        return;
+    atomic_fetch_add_explicit(&usage->queued_bytes, bytes, memory_order_relaxed);
+    atomic_fetch_add_explicit(&rt->backlog.counted_bytes, bytes, memory_order_relaxed);
+}
+
+static void backlog_begin_count(struct runtime *rt, const struct class *class, struct message *m, bool is_timer)
+{
+    assert(m->class == NULL && !class->absent);
+    m->class = class;
+    m->is_counted_timer = is_timer;
+    m->counted_bytes = m->charged_bytes + (is_timer ? 0 : (uint32_t)sizeof *m);
+    backlog_add_count(rt, class, m->counted_bytes, is_timer);
+}
+
+void backlog_count(struct runtime *rt, const struct class *class, struct message *m)
+{
+    if (usage_is_shared(&rt->usages) && m->class == NULL && backlog_is_counting(rt))
+        backlog_begin_count(rt, class, m, false);
+}
+
+void backlog_count_timer(struct runtime *rt, const struct class *class, struct message *m)
+{
+    backlog_begin_count(rt, class, m, true);
+}
+
+void backlog_uncount(struct runtime *rt, const struct class *class, uint32_t bytes, bool is_timer)
+{
+    backlog_add_count(rt, class, -(uint64_t)bytes, -(uint64_t)is_timer);
+}
+
+static uint64_t backlog_held_bytes(const struct class *class)
+{
+    return atomic_load_explicit(&class->capability->usage->queued_bytes, memory_order_relaxed);
+}
+
+bool backlog_has_share(struct runtime *rt, const struct class *class)
+{
+    const uint64_t held_bytes = usage_is_shared(&rt->usages) ? backlog_held_bytes(class) : 0;
+    return held_bytes == 0 || share_has_room(held_bytes, backlog_used_bytes(rt), backlog_bound_of(rt, class));
+}
+
+/* Whether the capability of a class (may be NULL) holds less than is free, even if all uncounted bytes are its own. */
+static bool backlog_is_modest(struct runtime *rt, const struct class *class)
+{
+    if (class == NULL || !usage_is_shared(&rt->usages))
+        return false;
+    const uint64_t used = backlog_used_bytes(rt);
+    const uint64_t uncounted =
+        used - min_u64(used, atomic_load_explicit(&rt->backlog.counted_bytes, memory_order_relaxed));
+    return used + uncounted + backlog_held_bytes(class) < backlog_bound_of(rt, class);
+}
+
+/* ---- Admission ---- */
+
+/* Whether queued messages take over so many eighths of the bound, and the class's capability has its part in that. */
+static bool backlog_is_filled_by(struct runtime *rt, const struct class *class, uint64_t eighths)
+{
+    return backlog_exceeds(rt, backlog_bound_of(rt, class) / 8 * eighths) && !backlog_is_modest(rt, class);
+}
+
 bool backlog_is_nearly_full(struct runtime *rt, const struct class *class)
 {
-    return backlog_exceeds(rt, backlog_bound_of(rt, class) / 8 * 7);
+    return backlog_is_filled_by(rt, class, 7);
 }
 
 bool backlog_is_half_full(struct runtime *rt, const struct class *class)
@@ -92,18 +174,34 @@ static bool backlog_is_exempt(const struct message *m)
     return m->kind == MESSAGE_CAST && m->conflict;
 }
 
+static void backlog_note_admitted(struct runtime *rt, const struct actor *a, struct message *m)
+{
+    if (m->kind == MESSAGE_SHORT)
+        return;
+    backlog_charge_payload(rt, m);
+    backlog_count(rt, a->class, m);
+}
+
 static OFF_PATH int backlog_admit_slow(struct runtime *rt, const struct actor *a, struct message *m)
 {
-    if (backlog_exceeds(rt, backlog_bound_of(rt, a->class)) && !backlog_is_exempt(m))
+    if ((backlog_exceeds(rt, backlog_bound_of(rt, a->class)) || !backlog_has_share(rt, a->class)) &&
+        !backlog_is_exempt(m))
         return limit_refuse(rt->limits, LIMIT_QUEUED_BYTES, MESH_EBUSY);
-    if (m->kind != MESSAGE_SHORT)
-        backlog_charge_payload(rt, m);
+    backlog_note_admitted(rt, a, m);
     return MESH_OK;
+}
+
+/* Whether the node holds at most max_bytes, which is a large part of the bound, and counts no messages. */
+static ON_PATH bool backlog_is_calm(struct runtime *rt, uint64_t max_bytes)
+{
+    const uint64_t bytes = backlog_bytes(rt);
+    return __builtin_expect(bytes * BACKLOG_UNCOUNTED <= rt->backlog.max_bytes, 1) ||
+           (bytes <= max_bytes && !(usage_is_shared(&rt->usages) && backlog_is_counting(rt)));
 }
 
 ON_PATH bool backlog_has_room(struct runtime *rt)
 {
-    return backlog_bytes(rt) <= rt->backlog.max_bytes;
+    return backlog_is_calm(rt, rt->backlog.max_bytes);
 }
 
 ON_PATH int backlog_admit(struct runtime *rt, const struct actor *a, struct message *m)
@@ -119,12 +217,12 @@ bool backlog_may_accept(struct runtime *rt, const struct class *class)
 
 bool backlog_is_crowded(struct runtime *rt, const struct class *class)
 {
-    return backlog_exceeds(rt, backlog_bound_of(rt, class) / 4 * 3);
+    return backlog_is_filled_by(rt, class, 6);
 }
 
 ON_PATH bool backlog_fits_uncrowded(struct runtime *rt, const struct message *m)
 {
-    return (m->kind == MESSAGE_SHORT || m->body.block == NULL) && backlog_bytes(rt) <= rt->backlog.max_bytes / 2;
+    return (m->kind == MESSAGE_SHORT || m->body.block == NULL) && backlog_is_calm(rt, rt->backlog.max_bytes / 2);
 }
 
 uint32_t backlog_crowded_length(struct runtime *rt, const struct class *class)
@@ -150,8 +248,7 @@ int backlog_admit_accepted(struct runtime *rt, const struct actor *a, struct mes
         if (queued >= BACKLOG_SHORT && backlog_must_drop(rt, a->class, m, queued))
             return limit_refuse(rt->limits, LIMIT_QUEUED_BYTES, MESH_EBUSY);
     }
-    if (m->kind != MESSAGE_SHORT)
-        backlog_charge_payload(rt, m);
+    backlog_note_admitted(rt, a, m);
     return MESH_OK;
 }
 

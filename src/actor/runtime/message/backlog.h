@@ -9,7 +9,11 @@
  * therefore cannot take from it.
  *
  * The message pool counts whole messages, a batch at a time. Only other memory is charged here: the short messages of a
- * fan-out, and large payloads that wait in a long mailbox or a timer. A message to an idle process costs nothing. */
+ * fan-out, and large payloads that wait in a long mailbox or a timer. A message to an idle process costs nothing.
+ *
+ * On a shared node (usage.h), the mailboxes of a capability also accept only BACKLOG_SHORT new messages once it has its
+ * share of the bound. To that end, timers and the messages in long mailboxes are *counted* for their receiver's
+ * capability, from when a small part of the bound is in use. A share never drops an accepted message. */
 #ifndef ACTOR_RUNTIME_MESSAGE_BACKLOG_H
 #define ACTOR_RUNTIME_MESSAGE_BACKLOG_H
 
@@ -27,15 +31,17 @@ enum {
     BACKLOG_MAX_BYTES = 512 << 20,
     BACKLOG_SHORT = 16,         /* the length below which a mailbox is not subject to the bound */
     BACKLOG_LARGE_BYTES = 1024, /* smaller payloads are charged only beyond a sixteenth of the bound */
+    BACKLOG_UNCOUNTED = 32,     /* nothing is counted for capabilities until one part in so many of a bound is in use */
 };
 
 /* All fields are relaxed: the bound is approximate. */
 struct backlog {
     uint64_t max_bytes, max_timers; /* constant: at most BACKLOG_MAX_BYTES and TIMERS_MAX */
     _Atomic uint64_t bytes;
-    _Atomic uint64_t peak_bytes; /* the maximum of `bytes` since trim.c last reset it */
-    _Atomic uint32_t crowdings;  /* see backlog_count_crowdings */
-    struct block *late_timers;   /* constant: an empty block, whose references count for backlog_late_timers */
+    _Atomic uint64_t counted_bytes; /* the sum of queued_bytes over all capabilities */
+    _Atomic uint64_t peak_bytes;    /* the maximum of `bytes` since trim.c last reset it */
+    _Atomic uint32_t crowdings;     /* see backlog_count_crowdings */
+    struct block *late_timers;      /* constant: an empty block, whose references count for backlog_late_timers */
 };
 
 /* The functions below are thread-safe, and may be called under any lock. */
@@ -46,7 +52,7 @@ void backlog_refund(struct runtime *rt, uint64_t bytes);
 bool backlog_is_full(struct runtime *rt);
 
 /* Whether queued messages take over seven eighths of the bound for a class's mailboxes (NULL: the lowest bound). New
- * fan-outs are then refused, so that the accepted ones still fit. */
+ * fan-outs are then refused, so that the accepted ones still fit. Capabilities are spared as by backlog_is_crowded. */
 bool backlog_is_nearly_full(struct runtime *rt, const struct class *class);
 
 /* Likewise for half of the bound, from which new fan-outs to full mailboxes are refused. */
@@ -55,27 +61,45 @@ bool backlog_is_half_full(struct runtime *rt, const struct class *class);
 /* Counts a large payload against the bound, until its message is freed. */
 void backlog_charge_payload(struct runtime *rt, struct message *m);
 
+/* Counts a whole message and its charged payload for the capability of its receiver's class, until it is freed. Does
+ * nothing if the node is not shared, if it holds few messages, or if m is counted already. */
+void backlog_count(struct runtime *rt, const struct class *class, struct message *m);
+
+/* Counts a new timer and its charged payload in the same way, whatever the node holds. */
+void backlog_count_timer(struct runtime *rt, const struct class *class, struct message *m);
+
+/* Reverses one of those two, for a message that is being freed. */
+void backlog_uncount(struct runtime *rt, const struct class *class, uint32_t bytes, bool is_timer);
+
+/* Whether the node is shared, and holds enough messages to count them. */
+bool backlog_is_counting(struct runtime *rt);
+
+/* Whether the capability of a class has room in its share of the bound. */
+bool backlog_has_share(struct runtime *rt, const struct class *class);
+
 /* Keeps counting a fired timer that exceeds max_mailbox against the limit on timers, until its message is freed. */
 void backlog_charge_timer(struct runtime *rt, struct message *m);
 uint64_t backlog_late_timers(const struct runtime *rt);
 
-/* Whether backlog_admit is certain to accept a small message. */
+/* Whether backlog_admit is certain to accept a small message, and would not count it. */
 bool backlog_has_room(struct runtime *rt);
 
-/* Admits or refuses a message to a mailbox of at least BACKLOG_SHORT messages. MESH_EBUSY: the node is full. */
+/* Admits or refuses a message to a mailbox of at least BACKLOG_SHORT messages. MESH_EBUSY: the node is full, or
+ * the capability has its share. */
 int backlog_admit(struct runtime *rt, const struct actor *a, struct message *m);
 
 /* Whether another accepted message fits, for a class's mailboxes (NULL: by the lowest bound). */
 bool backlog_may_accept(struct runtime *rt, const struct class *class);
 
-/* Whether queued messages take over three quarters of the bound for a class's mailboxes (NULL: the lowest bound). */
+/* Whether queued messages take over three quarters of the bound for a class's mailboxes (NULL: the lowest bound). Not
+ * for a class whose capability holds less than is still free, so that it is not slowed down for the sake of others. */
 bool backlog_is_crowded(struct runtime *rt, const struct class *class);
 
 /* Returns the length from which a mailbox of this class is *crowded*, so that senders on other nodes should slow down.
  * That is max_mailbox, but at most BACKLOG_SHORT while backlog_is_crowded. */
 uint32_t backlog_crowded_length(struct runtime *rt, const struct class *class);
 
-/* Whether m is small and the node far from full, so that it fits in any mailbox below max_mailbox. */
+/* Whether m is small and the node far from full, so that it fits in any mailbox below max_mailbox, uncounted. */
 bool backlog_fits_uncrowded(struct runtime *rt, const struct message *m);
 
 /* Admits an accepted message to a mailbox of `queued` messages, which is full or has at least BACKLOG_SHORT.

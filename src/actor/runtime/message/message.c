@@ -147,12 +147,20 @@ ON_PATH void message_put_bare(struct message_pool *pool, struct message_cache *c
         message_push(pool, cache, m);
 }
 
+static void message_drop_class(struct message *m)
+{
+    if (m->class != NULL && !m->class->absent)
+        backlog_uncount(m->runtime, m->class, m->counted_bytes, m->is_counted_timer);
+    else
+        class_release(m->class);
+    m->class = NULL;
+}
+
 static OFF_PATH void message_put_slow(struct message_pool *pool, struct message_cache *cache, struct message *m)
 {
     if (message_has_references(m)) {
         message_drop_body(m);
-        class_release(m->absent);
-        m->absent = NULL;
+        message_drop_class(m);
         block_release(m->term);
         m->term = NULL;
         payload_drop(&m->init_arg);

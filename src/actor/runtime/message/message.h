@@ -145,9 +145,10 @@ struct payload {
 
 /* The header of a MESSAGE_PACK, which holds several short casts or infos (pack.h). */
 struct message_pack {
-    uint16_t filled, taken; /* bytes used by all entries, and by those that have been dequeued */
-    uint16_t count;         /* entries that are still queued */
-    uint8_t kind;           /* the message kind that all entries share */
+    uint16_t filled, taken;      /* bytes used by all entries, and by those that have been dequeued */
+    uint16_t count;              /* entries that are still queued */
+    uint8_t kind;                /* the message kind that all entries share */
+    const struct class *counted; /* the class for whose capability the pack counts (backlog_count), or NULL */
 };
 
 struct message {
@@ -223,9 +224,11 @@ struct message {
 
     /* Fields that only one side or few messages use. */
     struct payload init_arg;
-    const struct class *absent; /* holds a reference to the target's class if that is absent (absent.h), or NULL */
-    struct block *term;         /* the term of a body that is a frame, once message_term has made it, or NULL */
-    struct worker *home;        /* the worker on which the caller waits, or NULL */
+    /* The target's class in two cases, and otherwise NULL: it is absent, and the message holds a reference to it
+     * (absent.h); or the message counts for its capability (backlog_count). */
+    const struct class *class;
+    struct block *term;  /* the term of a body that is a frame, once message_term has made it, or NULL */
+    struct worker *home; /* the worker on which the caller waits, or NULL */
     union {
         struct coroutine *coroutine; /* WAITER_COROUTINE: the caller, or NULL once it has given up. Home worker only */
         struct state_pin *pin; /* WAITER_DONE: keeps the caller's state allocated until the callback has run, or NULL */
@@ -286,8 +289,12 @@ struct message {
     bool is_of_batch : 1; /* for a fired timer: it counts in its process's batch */
 
     /* The trace context of a call or a cast (tracing.h). Valid only if `traced` is set. */
-    mesh_trace trace;
     uint64_t traced_ns; /* when the message began to wait on this node */
+    mesh_trace trace;
+
+    /* What the message counts for the capability of `class`. Valid only if that is set and not absent. */
+    bool is_counted_timer;
+    uint32_t counted_bytes;
 };
 
 /* Whether m's kind has a trait. With a constant trait, this compiles to one test against a constant mask. */
@@ -317,10 +324,10 @@ static inline bool message_is_timer(const struct message *m)
     return m->kind == MESSAGE_INFO && m->from_timer;
 }
 
-/* Whether m holds a reference to a payload block or an absent class, which freeing m must release. */
+/* Whether m holds a reference to a payload block or a class, which freeing m must release. */
 static ON_PATH bool message_has_references(const struct message *m)
 {
-    return ((uintptr_t)m->body.block | (uintptr_t)m->init_arg.block | (uintptr_t)m->reply.block | (uintptr_t)m->absent |
+    return ((uintptr_t)m->body.block | (uintptr_t)m->init_arg.block | (uintptr_t)m->reply.block | (uintptr_t)m->class |
             (uintptr_t)m->term) != 0;
 }
 

@@ -14,6 +14,8 @@
 
 enum { PACK_AT = offsetof(struct message, inline_body), PACK_BYTES = sizeof(struct message) - PACK_AT };
 
+_Static_assert(sizeof(struct message_pack) <= offsetof(struct payload, block), "a pack's body has no block");
+
 static ON_PATH uint8_t *pack_bytes(const struct message *pack)
 {
     return (uint8_t *)pack + PACK_AT;
@@ -21,12 +23,19 @@ static ON_PATH uint8_t *pack_bytes(const struct message *pack)
 
 /* ---- Appending; under the stripe lock ---- */
 
+/* Whether m's only reference is to the class that it counts for. A pack takes over that count. */
+static OFF_PATH bool pack_has_only_count(const struct message *m)
+{
+    return m->class != NULL && !m->class->absent && !m->is_counted_timer && m->counted_bytes == sizeof *m &&
+           m->body.block == NULL && m->init_arg.block == NULL && m->reply.block == NULL && m->term == NULL;
+}
+
 /* Whether m can be an entry: it has only a short term, and the fields that a pack's entries share. */
 static ON_PATH bool pack_may_hold(const struct message *m)
 {
     return (m->kind == MESSAGE_CAST || m->kind == MESSAGE_INFO) && !m->traced && !m->conflict &&
            m->once == MESSAGE_ONCE_NONE && m->body.len <= MESSAGE_INLINE && m->ref == 0 && m->init_arg.data == NULL &&
-           !message_has_references(m);
+           (!message_has_references(m) || pack_has_only_count(m));
 }
 
 /* Returns the newest message if it is a pack with room for len bytes, or NULL. Relaxed: the stripe lock is held. */
@@ -52,7 +61,9 @@ OFF_PATH struct message *pack_begin(struct message *m)
     const mesh_term term = payload_value(&m->body);
     memmove(pack_bytes(m) + 1, term.data, term.len);
     pack_bytes(m)[0] = (uint8_t)term.len;
-    m->pack = (struct message_pack){.filled = (uint16_t)(1 + term.len), .count = 1, .kind = m->kind};
+    m->pack =
+        (struct message_pack){.filled = (uint16_t)(1 + term.len), .count = 1, .kind = m->kind, .counted = m->class};
+    m->class = NULL;
     m->kind = MESSAGE_PACK;
     return m;
 }
@@ -103,6 +114,8 @@ static OFF_PATH void pack_close(struct runtime *rt, const struct actor *a)
 static OFF_PATH void pack_free(struct worker *w, struct message *pack)
 {
     assert(pack->pack.taken == pack->pack.filled);
+    if (pack->pack.counted != NULL)
+        backlog_uncount(pack->runtime, pack->pack.counted, sizeof *pack, false);
     memset(pack_bytes(pack), 0, PACK_BYTES);
     pack->body = (struct payload){0};
     message_put(&pack->runtime->messages, worker_messages(w), pack);

@@ -26,6 +26,7 @@
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/worker.h"
+#include "base/containers/share.h"
 #include "base/containers/wheel.h"
 #include "base/util/alloc.h"
 #include "base/util/clock.h"
@@ -184,13 +185,51 @@ static bool timers_would_pile_up(struct runtime *rt, uint64_t number)
            route_inspect(rt, number, &info, NULL) && info.messages >= info.class->max_mailbox;
 }
 
-/* Checks the limits for a new timer. Each timer is a message, so timers are counted only if many messages exist. */
+/* Returns the number of messages in use or in a cache, which is cheap, and at least that of the timers. */
+static uint64_t timers_count_messages(struct runtime *rt)
+{
+    return atomic_load_explicit(&rt->messages.taken, memory_order_relaxed);
+}
+
+/* Returns the class for whose capability a new timer counts (backlog.h), or NULL if it counts for none. */
+static const struct class *timers_class_to_count(struct runtime *rt, uint64_t number)
+{
+    struct process_info info;
+    if (!usage_is_shared(&rt->usages) ||
+        (timers_count_messages(rt) < rt->backlog.max_timers / BACKLOG_UNCOUNTED && !backlog_is_counting(rt)))
+        return NULL;
+    if (number != 0 && number == signal_running(rt))
+        return coroutine_here()->self.actor->class;
+    return route_inspect(rt, number, &info, NULL) ? info.class : NULL;
+}
+
+/* Charges a new timer's payload, and counts the timer for its receiver. */
+static void timers_charge(struct runtime *rt, uint64_t number, struct message *m)
+{
+    const struct class *class = timers_class_to_count(rt, number);
+    backlog_charge_payload(rt, m);
+    if (class != NULL)
+        backlog_count_timer(rt, class, m);
+}
+
+/* Whether the limit on timers, and the share of a class's capability (may be NULL), leave room for another. Each timer
+ * is a message, so the timers are summed only if many messages exist. */
+static bool timers_have_room(struct runtime *rt, const struct class *class)
+{
+    if (timers_count_messages(rt) < rt->backlog.max_timers / 2)
+        return true;
+    const uint64_t held =
+        class != NULL ? atomic_load_explicit(&class->capability->usage->timers, memory_order_relaxed) : 0;
+    return share_has_room(held, timers_count(rt), rt->backlog.max_timers + TIMERS_PER_PROCESS * runtime_live(rt));
+}
+
+/* Checks the limits for a new timer. */
 static int timers_admit(struct runtime *rt, uint64_t number, mesh_term term)
 {
-    if (term.len >= BACKLOG_LARGE_BYTES && backlog_is_full(rt))
+    const struct class *class = timers_class_to_count(rt, number);
+    if (term.len >= BACKLOG_LARGE_BYTES && (backlog_is_full(rt) || (class != NULL && !backlog_has_share(rt, class))))
         return limit_refuse(rt->limits, LIMIT_QUEUED_BYTES, MESH_EBUSY);
-    if (atomic_load_explicit(&rt->messages.taken, memory_order_relaxed) >= rt->backlog.max_timers &&
-        timers_count(rt) >= rt->backlog.max_timers + TIMERS_PER_PROCESS * runtime_live(rt))
+    if (!timers_have_room(rt, class))
         return limit_refuse(rt->limits, LIMIT_TIMERS, MESH_ELIMIT);
     if (timers_would_pile_up(rt, number) || shortage_strikes(SHORTAGE_TIMER))
         return limit_refuse(rt->limits, LIMIT_TIMERS, MESH_ELIMIT);
@@ -238,7 +277,7 @@ int timers_send_unlimited(struct runtime *rt, struct timers_delay delay, uint64_
         m->delay_ms = delay.ms;
         m->is_own = number == signal_running(rt);
         timers_note_chain(rt, number, m);
-        backlog_charge_payload(rt, m);
+        timers_charge(rt, number, m);
         const uint64_t now_ns = clock_now_ns();
         timers_start(rt, own, number, m, now_ns + delay.ms * 1000000, now_ns, timer);
     } else if (m != NULL) {
@@ -266,7 +305,7 @@ bool timers_resend(struct worker *w, const struct timers_again *again, mesh_time
     m->is_of_start = again->is_of_start;
     m->is_own = again->is_own;
     m->yields = false;
-    backlog_charge_payload(rt, m);
+    timers_charge(rt, again->number, m);
     timers_start(rt, w, again->number, m, again->due_ns, clock_now_ns(), timer);
     return true;
 }

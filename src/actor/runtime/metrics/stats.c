@@ -61,7 +61,7 @@ OFF_PATH int stats_note_error(struct runtime *rt, struct worker *w, const struct
 
 OFF_PATH void stats_note_error_of(struct runtime *rt, struct worker *w, const struct message *m, int error)
 {
-    stats_note_error(rt, w, m->absent != NULL ? m->absent : runtime_class_at(rt, m->class_index), error);
+    stats_note_error(rt, w, m->class != NULL ? m->class : runtime_class_at(rt, m->class_index), error);
 }
 
 OFF_PATH uint32_t stats_begin_timed(struct worker *w, struct timing *t)

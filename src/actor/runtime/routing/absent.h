@@ -52,6 +52,16 @@ static inline void class_release(const struct class *class)
     class_count(NULL, class, -1);
 }
 
+/* Drops a message's reference to an absent class, if it has one. Unlike message_put, this needs no atomic operation on
+ * a worker. */
+static ON_PATH void class_release_from(const struct worker *w, struct message *m)
+{
+    if (__builtin_expect(m->class != NULL && m->class->absent, 0)) {
+        absent_count(w, m->class, -1);
+        m->class = NULL;
+    }
+}
+
 /* Gives w, the worker that caches an absent class, a stock of 2^62 references. class_count on w then uses the stock,
  * and needs no atomic operation. That worker calls this again with w NULL to drop the stock. class may be NULL. */
 void class_set_keeper(const struct class *class, const struct worker *w);

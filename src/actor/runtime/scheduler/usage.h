@@ -23,6 +23,7 @@ struct worker;
 struct usage {
     _Alignas(64) _Atomic uint32_t waits; /* suspended coroutines, once they are armed (coroutine_arm_waits) */
     _Atomic uint32_t tasks;
+    _Atomic uint64_t queued_bytes, timers; /* of the messages for its processes: backlog.h */
 };
 
 struct usages {

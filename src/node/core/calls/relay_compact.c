@@ -207,8 +207,7 @@ static ON_PATH int relay_send_body(struct membership *m, struct worker *w, const
     if (__builtin_expect(due_ns != UINT64_MAX, 0))
         runner_wake_at(m, due_ns);
     if (!call && rc == MESH_OK) {
-        class_count(w, message->absent, -1); /* unlike message_put, this needs no atomic operation on a worker */
-        message->absent = NULL;
+        class_release_from(w, message);
         message_finish(m->runtime, w, message);
     }
     if (!call && w != NULL)

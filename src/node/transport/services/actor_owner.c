@@ -95,7 +95,7 @@ static int owner_put_ok(mesh_buf *out, const mesh_pid *pid)
 
 static const char *owner_module_of(const struct message *m)
 {
-    const struct class *class = m->absent != NULL ? m->absent : runtime_class_at(m->runtime, m->class_index);
+    const struct class *class = m->class != NULL ? m->class : runtime_class_at(m->runtime, m->class_index);
     return class != NULL ? class->module->ops.name : ""; /* NULL: the capability was retired meanwhile */
 }
 
