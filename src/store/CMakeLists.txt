@@ -23,6 +23,7 @@ mesh_sources(
     file/rescue/image.c
     file/database/table_rows.c
     file/journal.c
+    lanes.c
     memory/memory.c
     memory/memory_list.c
     memory/memory_tables.c

@@ -169,6 +169,10 @@ struct store_engine {
      * that may have caused it gets the outcome MESH_ESYSTEM. No attempt may have committed such a save. */
     int (*commit)(void *context, struct store_save *batch, bool retry, store_reason *why);
 
+    /* Optional: returns the bytes that commits may add before `commit` delays them, or UINT64_MAX if nothing limits
+     * them at present. Called by the thread that commits. */
+    uint64_t (*room)(void *context);
+
     /* Optional, for a database. It replaces `load`, `find`, `read_table` and `count_table`. Serves the first one or
      * more of *count reads of one kind, and sets *count to their number. It sets their results except `error`, and
      * passes their rows to store_deliver_row or `table_row`. After an error it has delivered nothing. Thread-safe. */

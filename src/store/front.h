@@ -1,6 +1,7 @@
 /* Internal state of the stores' front end, shared by its sources:
  *
  *   store.c           the queue of saves, and commits
+ *   lanes.c           the turns of the capabilities
  *   store_queries.c   loads and listings
  *   store_reads.c     the queue of a database's reads
  *   store_health.c    counters, failures, stalls and the log
@@ -17,6 +18,7 @@
 #include "base/util/log/log.h"
 #include "base/util/threads/threads.h"
 #include "store/engine.h"
+#include "store/lanes.h"
 #include "store/subqueues.h"
 
 /* A query in progress. It lives on the stack of the thread that runs it. */
@@ -91,12 +93,16 @@ struct store {
     uint64_t logged_ns;  /* when a commit failure was last logged; store thread only */
     uint64_t allowed_ns; /* a large save may keep the engine busy until then, or 0; store thread only */
 
+    /* The store thread's. While has_batch is set, it leaves them to those who hold the lock. */
+    struct store_lanes lanes;
+    unsigned batch_saves; /* the limit of a batch for the saves in the lanes */
+
     pthread_mutex_t lock; /* guards the fields below; a leaf lock, except for subqueues and in store_check */
     pthread_cond_t work;  /* signaled on the first queued save, a new give_up_ns, or closing */
     pthread_cond_t idle;  /* signaled when health.waiting, `logging` or reads.completing reaches 0; on `closed` */
     struct store_save *first, **last;
     uint64_t in_flight;              /* saves taken from the queue and not yet completed */
-    struct store_save *batch, *rest; /* the saves of the running commit, and those that were taken with them */
+    struct store_save *batch, *rest; /* the saves of the running commit, and the others of its turn */
     bool has_batch;                  /* those two are valid, from a commit's first attempt to its end */
     bool committing;                 /* the store thread is in engine->commit */
     bool batch_released;             /* … and does not access the batch: store_release_batch */
@@ -104,6 +110,7 @@ struct store {
     uint64_t queued_ns, taken_ns;    /* when the oldest queued save, and the oldest taken one, was enqueued */
     uint64_t progress_ns;            /* the last successful commit, the first save since none waited, or allowed_ns */
     struct list watches;             /* of struct store_watched_save */
+    bool has_notified;               /* on_stall was called since the queue was last added to the lanes */
     struct list loads, listings;     /* of struct store_query, oldest first */
     uint64_t load_progress_ns;       /* like progress_ns, for loads */
     uint64_t load_failed_ns;         /* the end of the last load, if it failed; else 0 */
@@ -151,12 +158,6 @@ uint64_t store_close_subqueues(struct store *store);
 
 /* Calls each save's callback with its outcome, or with `error` if that is set. The saves must count as in flight. */
 void store_complete(struct store *store, struct store_save *batch, int error);
-
-typedef bool (*store_save_filter)(const struct store_save *save, const void *context);
-
-/* Moves the matching saves of a list to *taken, and returns the list's new tail. */
-struct store_save **store_extract_saves(struct store_save **list, store_save_filter matches, const void *context,
-                                        struct store_save **taken);
 
 /* Takes the matching saves out of the queue, and counts them as in flight. The lock must be held. */
 struct store_save *store_take_queued(struct store *store, store_save_filter matches, const void *context);

@@ -1,7 +1,7 @@
 /* Persistent storage for process (actor) state: a local file, or a PostgreSQL database that nodes share.
  *
- * store_put enqueues a save, and its callback reports when the save is durable. A dedicated thread commits all queued
- * saves together, and never waits for a handler.
+ * store_put enqueues a save, and its callback reports when the save is durable. A dedicated thread commits queued saves
+ * together, and never waits for a handler. A save may overtake those of other capabilities (lanes.h).
  *
  * Every save is a compare-and-swap on the version of its process, and clocks play no part. If two nodes both believe
  * that they own a process, the saves of one are rejected. */
@@ -138,6 +138,7 @@ struct store_save {
     uint16_t origin;
     const struct store_row *rows; /* with no rows and an unchanged version, the save is only a version check */
     uint32_t row_count;
+    uint32_t bytes;       /* private to the store: of its id and rows, at most UINT32_MAX */
     uint64_t generation;  /* of its tables and tags (store/tables.h); 0: unchanged, or none if the state is deleted */
     const void *prefetch; /* 256 bytes that `done` will write, to prefetch; or NULL */
     int outcome;          /* set by the store */

@@ -29,6 +29,7 @@ static struct store_save *store_give_up_taken(struct store *store, mesh_bytes ca
         pthread_cond_signal(&store->work);
     }
     (void)store_extract_saves(&store->rest, store_delays_capability, &capability, &taken);
+    store_lanes_extract(&store->lanes, store_delays_capability, &capability, &taken);
     return taken;
 }
 

@@ -143,6 +143,7 @@ static int store_create(const struct store_engine *engine, const char *where, bo
                             .save_errors = LOG_LIMIT(10),
                             .stop = {.give_up_ns = UINT64_MAX, .flush_ns = UINT64_MAX}};
     store->last = &store->first;
+    store_lanes_init(&store->lanes);
     list_init(&store->watches);
     list_init(&store->loads);
     list_init(&store->listings);
@@ -266,6 +267,7 @@ static void *store_finish_close(void *arg)
     pthread_cond_destroy(&store->idle);
     pthread_cond_destroy(&store->watch);
     pthread_cond_destroy(&store->reads.work);
+    store_lanes_fini(&store->lanes);
     free(store->name);
     free(store->created_path);
     free(store);

@@ -118,6 +118,7 @@ static void gate_start_save(struct gate *g)
     if (g->rows != NULL)
         rows_begin_save(g->rows);
     s->save.of = gate_id(g);
+    s->save.of.capability = g->class->capability_name; /* the store finds the lane of neighbouring saves by address */
     s->save.shard = g->shard;
     s->save.expected = g->saw_other_save ? (struct store_version){.count = INT64_MAX} : g->stored; /* never stored */
     if (g->changes)

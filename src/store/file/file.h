@@ -118,6 +118,7 @@ enum { FILE_MERGE_DELETIONS = 65536 };
 /* Operations of struct store_engine. */
 void file_bind(void *context, struct store *store);
 int file_commit(void *context, struct store_save *batch, bool retry, store_reason *why);
+uint64_t file_room_at_full_speed(void *context);
 int file_load(void *context, const struct store_id *of, uint32_t marks_max, struct store_version *version,
               store_row_fn row, void *row_context, store_reason *why);
 int file_find(void *context, const struct store_id *of, enum store_part part, mesh_bytes name,

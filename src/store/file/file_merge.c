@@ -35,6 +35,7 @@ enum {
     FILE_TRIM_BYTES = 8 << 20, /* the memory of a merge that is worth returning at once */
     FILE_IDLE_SHARE = 256,     /* a store is idle if it commits less than this share of its memory in file_idle_ms */
     FILE_JOURNAL_FACTOR = 4,   /* the journal takes this many times the memory limit during one merge */
+    FILE_SLOW_SHARE = 16,      /* commits are delayed when less than this share of the limit is left */
 };
 
 void store_limit_memory(struct store *store, uint64_t bytes)
@@ -298,10 +299,19 @@ static uint64_t file_delay_ns(const struct file *f)
 {
     const size_t room = file_room(f);
     const uint64_t longest_ns = FILE_WAIT_MS * NS_PER_MS;
-    if (room >= f->max_memory / 16)
+    if (room >= f->max_memory / FILE_SLOW_SHARE)
         return 0;
     const size_t allowed = file_is_ending(f) ? f->max_memory / 3 : room;
     return f->growth < allowed ? (uint64_t)((double)longest_ns * (double)f->growth / (double)allowed) : longest_ns;
+}
+
+uint64_t file_room_at_full_speed(void *context)
+{
+    struct file *f = context;
+    pthread_mutex_lock(&f->lock);
+    const uint64_t room = f->busy ? file_room(f) : UINT64_MAX, slow = f->max_memory / FILE_SLOW_SHARE;
+    pthread_mutex_unlock(&f->lock);
+    return room == UINT64_MAX ? room : room - min_u64(room, slow);
 }
 
 int file_throttle(struct file *f, store_reason *why)

@@ -5,6 +5,8 @@ set(common common.c common_keys.c common_lists.c common_rows.c common_tables.c c
 mesh_test(unit store_address address_test.c NOT_UNDER thread)
 mesh_test(unit store_edit edit_test.c DETERMINISTIC)
 mesh_test(unit store_check check_test.c)
+mesh_test(unit store_lanes lanes_test.c DETERMINISTIC)
+mesh_test(unit store_neighbours neighbours_test.c LIBRARIES faulty_disk)
 mesh_test(unit store_stall stall_test.c LIBRARIES faulty_disk)
 mesh_test(unit store store_test.c ${common})
 mesh_test(unit store_tables tables_test.c SLOW_IN tsan)
