@@ -1,7 +1,8 @@
-/* Tests of the run queue: FIFO order during growth, positions, and the turns of descendants. */
+/* Tests of the run queue: FIFO order during growth, positions, the turns of descendants, and lanes. */
 
 #include "base/containers/runq.h"
 #include "support/check.h"
+#include "support/random.h"
 
 enum { MANY = 1000 };
 
@@ -108,6 +109,89 @@ TEST(new_descendants_starve_nobody)
     }
     assert_int_equal(descendants, WAITING);
     runq_fini(&q);
+}
+
+enum { LANES = 3 };
+
+static struct runq_lane *lane_of(void *lanes, struct work work)
+{
+    const char *thing = work.actor != NULL ? (const char *)work.actor : (const char *)work.task;
+    return (struct runq_lane *)lanes + (thing - things) % LANES;
+}
+
+static void free_lanes(struct runq *q, struct runq_lane *lanes)
+{
+    for (int i = 0; i < LANES; i++)
+        runq_lane_fini(&lanes[i]);
+    runq_fini(q);
+}
+
+TEST(a_lane_keeps_the_turns_of_its_descendants)
+{
+    struct runq q = {0};
+    struct runq_lane lanes[LANES] = {0};
+    struct work work;
+    for (int i = 0; i < 3 * LANES; i++)
+        push_child(&q, i, i >= LANES);
+    runq_sort_held(&q, lane_of, lanes);
+    const int order[] = {1, 1 + 2 * LANES, 1 + LANES};
+    for (int i = 0; i < 3; i++) {
+        assert_true(runq_take_from_lane(&q, &lanes[1], &work));
+        assert_ptr_equal(work.actor, &things[order[i]]);
+    }
+    assert_false(runq_take_from_lane(&q, &lanes[1], &work));
+    assert_int_equal(runq_count(&q), 6);
+    free_lanes(&q, lanes);
+}
+
+/* Asserts that an inspection finds each queued actor once. */
+static void assert_inspected(const struct runq *q, const bool *is_queued)
+{
+    bool is_seen[MANY] = {false}, is_beyond = false;
+    for (uint32_t at = 0; !is_beyond; at++) {
+        const char *thing = (const char *)runq_inspect(q, at, &is_beyond);
+        assert_true(thing == NULL || !is_seen[thing - things]);
+        if (thing != NULL)
+            is_seen[thing - things] = true;
+    }
+    assert_memory_equal(is_seen, is_queued, sizeof is_seen);
+}
+
+TEST(sorted_work_is_counted_inspected_and_taken_once)
+{
+    for (uint64_t seed = 0; seed < random_seeds(20); seed++) {
+        struct runq q = {0};
+        struct runq_lane lanes[LANES] = {0};
+        bool is_queued[MANY] = {false};
+        uint64_t random = seed;
+        uint32_t count = 0;
+        for (int pushed = 0; pushed < MANY || count > 0;) {
+            struct work work[4];
+            uint32_t taken = 0;
+            const size_t choice = random_below(&random, 16);
+            if (choice < 9 && pushed < MANY) {
+                push_child(&q, pushed, random_below(&random, 3));
+                is_queued[pushed++] = true;
+                count++;
+            } else if (choice == 9) {
+                runq_sort_held(&q, lane_of, lanes);
+                assert_false(runq_has_unsorted(&q));
+            } else if (choice == 10) {
+                assert_inspected(&q, is_queued);
+                taken = runq_steal(&q, work, 4);
+                assert_int_equal(taken, count < 4 ? count : 4);
+            } else if ((taken = runq_take_from_lane(&q, &lanes[choice % LANES], work)) > 0) {
+                assert_ptr_equal(lane_of(lanes, work[0]), &lanes[choice % LANES]);
+            }
+            for (; taken > 0; count--) {
+                bool *mark = &is_queued[(char *)work[--taken].actor - things];
+                assert_true(*mark);
+                *mark = false;
+            }
+            assert_int_equal(runq_count(&q), count);
+        }
+        free_lanes(&q, lanes);
+    }
 }
 
 /* The owner uses the queue until it is private. Returns whether it has become so. */
