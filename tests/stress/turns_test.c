@@ -1,0 +1,383 @@
+/* Capabilities take turns on a worker. The tests count the work of a busy capability that runs while a quiet one has
+ * work too. A busy machine can only raise such a count, so each takes the least of several rounds. */
+#include "support/agent.h"
+
+#include <limits.h>
+#include <time.h>
+
+#include <mesh/actor.h>
+
+#include "actor/runtime/scheduler/trim.h"
+#include "base/util/threads/perturb.h"
+#include "node/core/node.h"
+#include "support/random.h"
+#include "support/workers.h"
+
+enum { CROWD = 100, WORK_US = 100, ROUNDS = 5, FEW = 4, DEPTH = 14 };
+
+enum noise { IN_MAILBOXES, AFTER_WAITS, IN_TASKS, IN_COMPLETIONS, IN_CHAINS, FOR_PROGRAM_TASKS, NOISES };
+enum quiet_step { AT_ONCE, AFTER_A_CALL, AFTER_BLOCKING, IN_A_TASK, IN_A_COMPLETION, STEPS };
+
+static mesh_node *node;
+static atomic_bool is_over;
+static atomic_long worked, worked_us[2], sources, errors;
+static atomic_long step_began, step_ended; /* the values of `worked` around the step of the quiet capability */
+static struct gate stepped = GATE_INIT;
+
+struct job {
+    int next; /* the number of the next message of job_count */
+};
+MESH_FIELDS(job, next);
+MESH_METHODS(job, "Job", (void, nothing, (void)), (void, work, (void)), (void, chain, (mesh_process *, int, int)),
+             (void, noise, (mesh_process *, int, int)), (void, step, (int)), (void, load, (mesh_process *, int, int)),
+             (void, count, (int, int)), (int, counted, (void)));
+
+struct address {
+    char id[24];
+    mesh_request request;
+};
+
+static const mesh_request *address_of(struct address *to, const char *capability, const char *kind, int number)
+{
+    snprintf(to->id, sizeof to->id, "%s%d", kind, number);
+    to->request =
+        (mesh_request){.capability = capability, .module = "Job", .id = mesh_str(to->id), .timeout_ms = PATIENCE_MS};
+    return &to->request;
+}
+#define AT(capability, kind, number) address_of(&(struct address){0}, capability, kind, number)
+
+static void expect_ok(int error)
+{
+    errors += error != MESH_OK;
+}
+
+static long cpu_us(void)
+{
+    struct timespec now;
+    clock_gettime(CLOCK_THREAD_CPUTIME_ID, &now);
+    return now.tv_sec * 1000000 + now.tv_nsec / 1000;
+}
+
+static void compute(long duration_us)
+{
+    for (const long until_us = cpu_us() + duration_us; !is_over && cpu_us() < until_us;)
+        continue;
+    worked++;
+}
+
+static void await_count(atomic_long *count, long least)
+{
+    for (const uint64_t until_ms = now_ms() + PATIENCE_MS; *count < least;)
+        assert_true(keep_polling(until_ms));
+}
+
+static void start(uint32_t workers, uint32_t max_suspended)
+{
+    is_over = false;
+    worked = sources = errors = 0;
+    node = agent_node(&(mesh_node_options){.workers = workers, .max_suspended = max_suspended});
+    assert_int_equal(mesh_register_module(node, &job_module), MESH_OK);
+}
+
+/* Stops the node once this many sources of work have ended. */
+static void stop(long source_count)
+{
+    is_over = true;
+    await_count(&sources, source_count);
+    assert_int_equal(errors, 0);
+    agent_stop(node);
+}
+
+int job_nothing(struct job *job)
+{
+    (void)job;
+    return MESH_OK;
+}
+
+int job_work(struct job *job)
+{
+    (void)job;
+    compute(WORK_US);
+    return MESH_OK;
+}
+
+/* ---- The busy capability. Each source keeps one piece of work pending until the test is over ---- */
+
+static void block_briefly(void *arg)
+{
+    (void)arg;
+}
+
+static int work_in_task(mesh_node *here, void *arg)
+{
+    compute(WORK_US);
+    if (is_over)
+        sources++;
+    else
+        expect_ok(mesh_spawn(here, work_in_task, arg, NULL));
+    return MESH_OK;
+}
+
+static void work_in_completion(void *context, int error, const mesh_result *result)
+{
+    (void)result;
+    expect_ok(error);
+    compute(WORK_US);
+    if (is_over)
+        sources++;
+    else
+        expect_ok(
+            mesh_call_asyncf(node, AT("test", "server", 0), work_in_completion, context, mesh_message(job_nothing)));
+}
+
+static int call_in_loop(mesh_node *here, void *arg)
+{
+    while (!is_over)
+        expect_ok(mesh_invoke(here, AT("test", "server", *(int *)arg), NULL, job_work));
+    sources++;
+    return MESH_OK;
+}
+
+int job_chain(struct job *job, mesh_process *self, int source, int depth)
+{
+    (void)job;
+    compute(WORK_US);
+    return depth == DEPTH ? MESH_OK
+                          : mesh_invoke(mesh_process_node(self), AT("test", "link", source * DEPTH + depth), NULL,
+                                        job_chain, source, depth + 1);
+}
+
+int job_noise(struct job *job, mesh_process *self, int noise, int source)
+{
+    if (noise == IN_TASKS)
+        return work_in_task(node, NULL);
+    if (noise == IN_COMPLETIONS) {
+        work_in_completion(NULL, MESH_OK, NULL);
+        return MESH_OK;
+    }
+    if (noise == AFTER_WAITS)
+        expect_ok(mesh_blocking(node, block_briefly, NULL));
+    expect_ok(job_chain(job, self, source, noise == IN_CHAINS ? 0 : DEPTH));
+    if (is_over)
+        sources++;
+    else
+        expect_ok(mesh_castf(node, AT("test", "source", source), mesh_message(job_noise, noise, source)));
+    return MESH_OK;
+}
+
+static void begin_noise(enum noise noise)
+{
+    static int numbers[CROWD];
+    for (int i = 0; i < CROWD; i++) {
+        numbers[i] = i;
+        expect_ok(noise == FOR_PROGRAM_TASKS
+                      ? mesh_spawn(node, call_in_loop, &numbers[i], NULL)
+                      : mesh_castf(node, AT("test", "source", i), mesh_message(job_noise, noise, i)));
+    }
+    await_count(&worked, 2L * CROWD);
+}
+
+/* ---- The quiet capability ---- */
+
+static void end_step(void)
+{
+    step_ended = worked;
+    gate_add(&stepped);
+}
+
+static void begin_step(void *arg)
+{
+    (void)arg;
+    step_began = worked;
+}
+
+static int end_step_in_task(mesh_node *here, void *arg)
+{
+    (void)here;
+    (void)arg;
+    end_step();
+    return MESH_OK;
+}
+
+static void end_step_in_completion(void *context, int error, const mesh_result *result)
+{
+    (void)context;
+    (void)result;
+    expect_ok(error);
+    end_step();
+}
+
+int job_step(struct job *job, int step)
+{
+    (void)job;
+    if (step != AT_ONCE)
+        begin_step(NULL);
+    if (step == IN_A_TASK)
+        return mesh_spawn(node, end_step_in_task, NULL, NULL);
+    if (step == IN_A_COMPLETION)
+        return mesh_call_asyncf(node, AT("quiet", "callee", 0), end_step_in_completion, NULL,
+                                mesh_message(job_nothing));
+    if (step == AFTER_A_CALL)
+        expect_ok(mesh_invoke(node, AT("quiet", "callee", 0), NULL, job_nothing));
+    if (step == AFTER_BLOCKING)
+        expect_ok(mesh_blocking(node, begin_step, NULL));
+    end_step();
+    return MESH_OK;
+}
+
+/* Returns the least work of the busy capability that has run during a step of the quiet one. */
+static long least_delay(enum quiet_step step)
+{
+    long least = LONG_MAX;
+    for (int round = 0; round < ROUNDS || (least > FEW && round < 4 * ROUNDS); round++) {
+        const int before = gate_count(&stepped);
+        await_count(&worked, worked + 2L * FEW);
+        assert_int_equal(mesh_castf(node, AT("quiet", "caller", 0), mesh_message(job_step, step)), MESH_OK);
+        const long sent = worked;
+        gate_await(&stepped, before + 1);
+        const long delay = step_ended - (step == AT_ONCE ? sent : step_began);
+        if (delay >= 0 && delay < least) /* a negative one means that this thread has read `worked` late */
+            least = delay;
+    }
+    return least;
+}
+
+TEST(a_quiet_capability_waits_for_few_handlers_of_a_busy_one)
+{
+    for (enum noise noise = 0; noise < NOISES; noise++) {
+        start(1, 0);
+        begin_noise(noise); /* first, so that work is pending when the turns begin */
+        assert_int_equal(mesh_register_capability(node, "quiet", NULL), MESH_OK);
+        long most = 0;
+        for (enum quiet_step step = 0; step < STEPS; step++) {
+            const long delay = least_delay(step);
+            if (delay > FEW)
+                print_error("noise %d delays step %d by %ld\n", noise, step, delay);
+            most = delay > most ? delay : most;
+        }
+        stop(CROWD);
+        assert_in_range(most, 0, FEW);
+    }
+}
+
+/* ---- Two busy capabilities ---- */
+
+int job_load(struct job *job, mesh_process *self, int side, int duration_us)
+{
+    (void)job;
+    compute(duration_us);
+    worked_us[side] += duration_us;
+    const mesh_request again = {.capability = mesh_capability(self), .id = mesh_id(self)};
+    if (is_over)
+        sources++;
+    return is_over ? MESH_OK : mesh_castf(node, &again, mesh_message(job_load, side, duration_us));
+}
+
+/* In the order of arrival, the crowd would get 50 times as much. By turns of one handler, it would get 20 times. */
+TEST(busy_capabilities_share_time_and_not_turns)
+{
+    enum { LONG_US = 1000, SHORT_US = 50, TOTAL_US = 100000, MOST_RATIO = 5 };
+    start(1, 0);
+    assert_int_equal(mesh_register_capability(node, "other", NULL), MESH_OK);
+    expect_ok(mesh_castf(node, AT("other", "lone", 0), mesh_message(job_load, 1, SHORT_US)));
+    for (int i = 0; i < CROWD; i++)
+        expect_ok(mesh_castf(node, AT("test", "crowd", i), mesh_message(job_load, 0, LONG_US)));
+    const long before_us[] = {worked_us[0], worked_us[1]};
+    await_count(&worked_us[0], before_us[0] + TOTAL_US);
+    const long crowd_us = worked_us[0] - before_us[0], lone_us = worked_us[1] - before_us[1];
+    stop(CROWD + 1);
+    assert_in_range(lone_us, crowd_us / MOST_RATIO, crowd_us * MOST_RATIO);
+}
+
+/* ---- No work is lost or reordered while the turns begin and end, workers steal, and memory is trimmed ---- */
+
+enum { COUNTERS = 24 };
+
+static int count_in_task(mesh_node *here, void *arg)
+{
+    (void)here;
+    (void)arg;
+    return MESH_OK;
+}
+
+static void count_in_completion(void *context, int error, const mesh_result *result)
+{
+    (void)context;
+    (void)result;
+    expect_ok(error);
+    sources++;
+}
+
+/* With few coroutines, a wait may be refused. */
+int job_count(struct job *job, int number, int step)
+{
+    mesh_task *task;
+    int error = MESH_OK;
+    errors += number != job->next++;
+    if (step == AFTER_A_CALL)
+        error = mesh_invoke(node, AT("test", "server", number % 3), NULL, job_nothing);
+    if (step == AFTER_BLOCKING)
+        error = mesh_blocking(node, block_briefly, NULL);
+    if (step == IN_A_TASK && (error = mesh_spawn(node, count_in_task, NULL, &task)) == MESH_OK)
+        error = mesh_await(task, 0, NULL);
+    expect_ok(error == MESH_ESUSPENDED ? MESH_OK : error);
+    if (step == IN_A_COMPLETION)
+        return mesh_call_asyncf(node, AT("test", "server", 0), count_in_completion, NULL, mesh_message(job_nothing));
+    compute(number % 16 == 0 ? WORK_US : 0);
+    sources++;
+    return MESH_OK;
+}
+
+int job_counted(struct job *job, int *count)
+{
+    *count = job->next;
+    return MESH_OK;
+}
+
+/* Sends random work to some capabilities, and returns its amount. `sent` has the count for each process. */
+static long send_counts(uint64_t *random, const char *const *capabilities, size_t count, int sent[][COUNTERS])
+{
+    const long amount = (long)random_below(random, 200);
+    for (long i = 0; i < amount; i++) {
+        const size_t capability = random_below(random, count), id = random_below(random, COUNTERS);
+        const int number = sent[capability][id]++, step = (int)random_below(random, STEPS);
+        expect_ok(
+            mesh_castf(node, AT(capabilities[capability], "counter", (int)id), mesh_message(job_count, number, step)));
+    }
+    return amount;
+}
+
+static void play(uint64_t seed)
+{
+    static const char *const capabilities[] = {"test", "second", "third"};
+    int sent[3][COUNTERS] = {{0}}, counted;
+    long total = 0;
+    uint64_t random = seed;
+    perturb_seed(seed + 1);
+    start(workers_or(1 + (uint32_t)(seed % 3)), seed % 2 == 0 ? 0 : 8);
+    for (int round = 0; round < 6; round++) {
+        const size_t others = 1 + random_below(&random, 2);
+        total += send_counts(&random, capabilities, 1, sent);
+        assert_int_equal(mesh_register_capabilities(node, capabilities + 1, others), MESH_OK);
+        total += send_counts(&random, capabilities, 1 + others, sent);
+        trim_request(&node->runtime);
+        for (size_t i = 0; i < others * COUNTERS; i++) {
+            const size_t capability = 1 + i / COUNTERS, id = i % COUNTERS;
+            expect_ok(mesh_invoke(node, AT(capabilities[capability], "counter", (int)id), NULL, job_counted, &counted));
+            assert_int_equal(counted, sent[capability][id]);
+        }
+        total += send_counts(&random, capabilities, 1, sent);
+        assert_int_equal(mesh_unregister_capabilities(node, capabilities + 1, others), MESH_OK);
+    }
+    await_count(&sources, total);
+    stop(total);
+    perturb_seed(0);
+}
+
+TEST(turns_lose_no_work)
+{
+    for (uint64_t seed = 0; seed < (uint64_t)rounds_of(6, 120); seed++)
+        play(seed);
+}
+
+MESH_ACTOR(job);
