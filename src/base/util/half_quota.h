@@ -7,11 +7,16 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+static inline uint32_t half_quota_of(uint32_t max)
+{
+    return max - max / 2;
+}
+
 /* Takes a slot if fewer than half of max are taken; release it with half_quota_release. The accesses are relaxed,
  * because the count publishes no other data. */
 static inline bool half_quota_acquire(_Atomic uint32_t *count, uint32_t max)
 {
-    if (atomic_fetch_add_explicit(count, 1, memory_order_relaxed) < max - max / 2)
+    if (atomic_fetch_add_explicit(count, 1, memory_order_relaxed) < half_quota_of(max))
         return true;
     atomic_fetch_sub_explicit(count, 1, memory_order_relaxed);
     return false;
@@ -24,7 +29,7 @@ static inline void half_quota_release(_Atomic uint32_t *count)
 
 static inline bool half_quota_has_room(const _Atomic uint32_t *count, uint32_t max)
 {
-    return atomic_load_explicit(count, memory_order_relaxed) < max - max / 2;
+    return atomic_load_explicit(count, memory_order_relaxed) < half_quota_of(max);
 }
 
 #endif

@@ -470,6 +470,12 @@ uint64_t cluster_peer_progress_ms(const struct cluster *c, uint16_t slot);
 /* Returns whether a peer is linked and has the capability, even if the peer has marked it as leaving. */
 bool cluster_peer_has(const struct cluster *c, mesh_bytes capability, uint16_t peer);
 
+/* Returns the number of a linked peer's capabilities. */
+uint32_t cluster_count_peer_capabilities(const struct cluster *c, uint16_t peer);
+
+/* Returns whether any node has a capability with another name. */
+bool cluster_has_other_capability(const struct cluster *c, mesh_bytes capability);
+
 /* Returns the peer on which a process is still busy although its shard has moved, or an empty name. */
 mesh_bytes cluster_busy_node(const struct cluster *c, const struct cluster_key *key);
 

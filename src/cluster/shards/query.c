@@ -1,6 +1,7 @@
 /* Read-only queries of the cluster state machine, for routing and inspection. See cluster.h. */
 #include <stdlib.h>
 
+#include "base/util/bytes.h"
 #include "cluster/shards/busy.h"
 #include "cluster/shards/state.h"
 
@@ -32,6 +33,19 @@ bool cluster_peer_has(const struct cluster *c, mesh_bytes capability, uint16_t p
 {
     const struct cluster_cap *cap = capability_find(c, capability);
     return cap != NULL && linked(c, peer) && views_listed(c, cap, peer);
+}
+
+uint32_t cluster_count_peer_capabilities(const struct cluster *c, uint16_t peer)
+{
+    return c->members[peer].entry_count;
+}
+
+bool cluster_has_other_capability(const struct cluster *c, mesh_bytes capability)
+{
+    for (uint32_t i = 0; i < c->capability_count; i++)
+        if (c->capabilities[i]->any && !bytes_equal(capability_name(c->capabilities[i]), capability))
+            return true;
+    return false;
 }
 
 mesh_bytes cluster_busy_node(const struct cluster *c, const struct cluster_key *key)

@@ -25,6 +25,7 @@
 
 #include <mesh/bytes.h>
 
+#include "base/containers/share_tally.h"
 #include "base/util/hash_table.h"
 #include "base/util/threads/lock.h"
 #include "net/otp/service.h"
@@ -52,8 +53,8 @@ struct spawn_requester {
     /* Returns whether the call is a cast, or its caller may still be waiting. It takes only leaf locks. The callback is
      * NULL if the requester cannot tell. */
     bool (*is_awaited)(struct spawn_requester *requester, uint64_t token);
-    uint32_t max_calls;       /* the most calls that may be pending */
-    _Atomic uint32_t durable; /* pending calls to durable processes, which have a separate quota */
+    uint32_t max_calls;         /* the most calls that may be pending */
+    struct share_quota durable; /* pending calls to durable processes, which have a separate quota */
 };
 
 struct worker;

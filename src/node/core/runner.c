@@ -105,6 +105,18 @@ static bool runner_defers_run(const struct membership *m)
            m->updated_ns < m->runner.ran_ns + RUNNER_BATCH_NS;
 }
 
+/* Tells each pending-call table whether its peer has several capabilities, which then share it. */
+static void runner_note_shared_peers(struct membership *m)
+{
+    uint16_t slot = 0;
+    for (struct pending_calls *calls; (calls = pending_tables_next(&m->pending, &slot)) != NULL;) {
+        const bool is_shared =
+            m->links[calls->slot] != NULL && cluster_count_peer_capabilities(m->cluster, calls->slot) > 1;
+        if (is_shared != atomic_load_explicit(&calls->is_shared, memory_order_relaxed))
+            atomic_store_explicit(&calls->is_shared, is_shared, memory_order_relaxed);
+    }
+}
+
 static void runner_run_cluster(struct membership *m)
 {
     runner_check_cluster(m);
@@ -119,6 +131,7 @@ static void runner_run_cluster(struct membership *m)
         m->runner.runs++;
         m->actions.cluster_ran = true;
         cluster_run(m->cluster);
+        runner_note_shared_peers(m);
     }
     store_proof_after_run(m);
     if (m->requests.awaits_discovery && !cluster_is_discovering(m->cluster)) {

@@ -17,6 +17,8 @@
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/worker.h"
 #include "base/containers/buffers.h"
+#include "base/containers/share_tally.h"
+#include "base/placement/phash2.h"
 #include "base/util/clock.h"
 
 /* ---- Replies ---- */
@@ -203,4 +205,9 @@ void incoming_returned(mesh_from from, int error)
     if (error != MESH_OK || !ticket_return(m, from.ticket))
         message_unref(rt, w, m);
     worker_leave(entered);
+}
+
+uint16_t incoming_cell_of(const struct runtime *rt, const struct class *class)
+{
+    return usage_is_shared(&rt->usages) ? share_cell_of(phash2_binary(class->capability_name)) : SHARE_NO_CELL;
 }

@@ -68,4 +68,8 @@ void incoming_returned(mesh_from from, int error);
 /* Runs the callback of an incoming call whose reply has been written. w: the running worker or NULL. */
 void incoming_on_reply(struct runtime *rt, struct worker *w, struct message *m);
 
+/* Returns the cell of a local class's capability in a peer's quota of calls (base/containers/share_tally.h), or
+ * SHARE_NO_CELL if the node is not shared. */
+uint16_t incoming_cell_of(const struct runtime *rt, const struct class *class);
+
 #endif

@@ -30,6 +30,7 @@ struct pending_calls *pending_create(uint16_t slot, uint32_t workers)
     for (uint32_t i = 0; i < count; i++) {
         calls->parts[i].origin = (uint64_t)slot << PENDING_SLOT_SHIFT | i << PENDING_INDEX_BITS;
         calls->parts[i].due_ns = UINT64_MAX;
+        calls->parts[i].by_capability = &calls->by_capability;
     }
     return calls;
 }
@@ -107,8 +108,16 @@ static ON_PATH void pending_add_calls(struct pending_part *t, uint32_t by)
     atomic_store_explicit(&t->count, count + by, memory_order_relaxed);
 }
 
+static OFF_PATH void pending_uncount(struct pending_part *t, struct pending_entry *entry)
+{
+    share_tally_add(t->by_capability, entry->cell, -1);
+    entry->cell = SHARE_NO_CELL;
+}
+
 static void pending_free_entry(struct pending_part *t, struct pending_entry *entry)
 {
+    if (__builtin_expect(entry->cell != SHARE_NO_CELL, 0))
+        pending_uncount(t, entry);
     entry->number = 0;
     entry->request = NULL;
     entry->message = NULL;
@@ -204,27 +213,37 @@ uint64_t pending_count(const struct pending_calls *calls)
     return count;
 }
 
-/* Whether at least `max` calls are pending. To save time, the parts are summed only if part t alone has at least max /
- * part_count calls. Requires t->lock. */
-static ON_PATH bool pending_is_full(const struct pending_calls *calls, const struct pending_part *t, uint32_t max)
-{
-    const uint64_t count = atomic_load_explicit(&t->count, memory_order_relaxed);
-    return count * calls->part_count >= max && pending_count(calls) >= max;
-}
-
 static OFF_PATH int pending_refuse(const struct pending_part *t)
 {
     return limit_refuse(t->link->m->runtime->limits, LIMIT_PEER_CALLS, MESH_EBUSY);
 }
 
-/* Returns the error with which a new call is refused, or MESH_OK. May grow the table. Requires t->lock, and a link. */
-static ON_PATH int pending_check_room(const struct pending_calls *calls, struct pending_part *t, uint32_t max)
+/* Checks `max` and the share of a capability, and counts the call in the entry that it will get. To save time, a peer
+ * with one capability has its parts summed only if t alone has at least max / part_count calls. */
+static OFF_PATH int pending_check_limit(struct pending_calls *calls, struct pending_part *t,
+                                        const mesh_bytes *capability, uint32_t max)
 {
-    if (__builtin_expect(pending_is_full(calls, t, max), 0))
+    const bool is_shared = capability != NULL && atomic_load_explicit(&calls->is_shared, memory_order_relaxed);
+    if (!is_shared && (uint64_t)atomic_load_explicit(&t->count, memory_order_relaxed) * calls->part_count < max)
+        return MESH_OK;
+    const uint16_t cell = is_shared ? request_cell_of(*capability) : SHARE_NO_CELL;
+    if (!share_tally_has_room(&calls->by_capability, cell, pending_count(calls), max))
         return pending_refuse(t);
+    t->entries[t->free].cell = cell;
+    share_tally_add(&calls->by_capability, cell, 1);
+    return MESH_OK;
+}
+
+/* Returns the error with which a new call is refused, or MESH_OK, which pending_grant must follow. May grow the table.
+ * capability: NULL if no share applies. Requires t->lock, and a link. */
+static ON_PATH int pending_check_room(struct pending_calls *calls, struct pending_part *t, const mesh_bytes *capability,
+                                      uint32_t max)
+{
     if (__builtin_expect(t->free == t->entry_count, 0) && !pending_grow(t))
         return t->entry_count == PENDING_CALLS_MAX ? pending_refuse(t) : MESH_ENOMEM;
-    return MESH_OK;
+    const uint64_t count = atomic_load_explicit(&t->count, memory_order_relaxed);
+    return __builtin_expect(2 * count * calls->part_count < max, 1) ? MESH_OK
+                                                                    : pending_check_limit(calls, t, capability, max);
 }
 
 static ON_PATH struct pending_part *pending_part_for(struct pending_calls *calls, const struct worker *w)
@@ -276,12 +295,13 @@ static ON_PATH struct pending_entry *pending_grant(struct pending_part *t)
     return entry;
 }
 
-ON_PATH int pending_reserve(struct pending_calls *calls, const struct worker *w, bool call, uint32_t max,
-                            struct reservation *res)
+ON_PATH int pending_reserve(struct pending_calls *calls, const struct worker *w, bool call, mesh_bytes capability,
+                            uint32_t max, struct reservation *res)
 {
+    const mesh_bytes *user = call ? &capability : NULL; /* a share must not drop a cast that was accepted */
     struct pending_part *t = pending_lock(calls, w);
     call = call || atomic_load_explicit(&calls->beam, memory_order_relaxed);
-    const int rc = t->link == NULL ? MESH_EMOVED : call ? pending_check_room(calls, t, max) : MESH_OK;
+    const int rc = t->link == NULL ? MESH_EMOVED : call ? pending_check_room(calls, t, user, max) : MESH_OK;
     if (rc == MESH_OK) {
         *res = pending_hold(calls, t, call ? pending_grant(t)->number : pending_put_cast(t));
         res->call = call;
@@ -331,7 +351,7 @@ bool pending_insert(const struct reservation *res, struct request *q, uint64_t *
 ON_PATH int pending_put(struct pending_calls *calls, struct pending_part *t, const struct route *r,
                         const struct coroutine *caller, uint32_t max, uint64_t *number, uint64_t *due_ns)
 {
-    const int rc = t->link != NULL ? pending_check_room(calls, t, max) : MESH_EMOVED;
+    const int rc = t->link != NULL ? pending_check_room(calls, t, &r->class->capability_name, max) : MESH_EMOVED;
     if (__builtin_expect(rc != MESH_OK, 0))
         return rc;
     struct pending_entry *entry = pending_grant(t);
@@ -339,7 +359,7 @@ ON_PATH int pending_put(struct pending_calls *calls, struct pending_part *t, con
     entry->message = r->message;
     entry->caller = caller != NULL ? &caller->ready : (const void *)entry;
     entry->class = r->class;
-    entry->id_len = (uint32_t)r->id.len;
+    entry->id_len = (uint16_t)r->id.len;
     pending_track_deadline(calls, t, r->message->deadline_ns, due_ns);
     copy_bytes(entry->id, r->id.data, r->id.len);
     return MESH_OK;

@@ -10,6 +10,9 @@
  * Each worker has its own *part* of the table, with separate numbers, entries and lock, and handles the replies to its
  * own calls (reply_batch.h), so workers share nothing. Part 0 serves all other threads.
  *
+ * If the peer has several capabilities, the calls to each get only a share of the table (base/containers/share.h). A
+ * call is counted for that only if its part is busy enough to fill half of the table, were all parts as busy.
+ *
  * Deadlines are not sorted, because nearly all calls complete long before, and callers have their own timers. A part
  * keeps a lower bound of its deadlines, and scans all entries when that time is reached. */
 #ifndef NODE_CORE_CALLS_PENDING_CALLS_H
@@ -19,6 +22,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include <mesh/bytes.h>
+
+#include "base/containers/share_tally.h"
 #include "base/util/list.h"
 #include "base/util/threads/lock.h"
 #include "cluster/shards/cluster.h"
@@ -50,7 +56,8 @@ struct pending_entry {
     struct class *class;
     const void *caller; /* the caller's memory that the reply will touch; used only for prefetching */
     uint32_t next_free;
-    uint32_t id_len;
+    uint16_t id_len;
+    uint16_t cell; /* where the call counts in by_capability; SHARE_NO_CELL in a free entry */
     uint8_t id[PENDING_ID_MAX];
 };
 
@@ -65,14 +72,17 @@ struct pending_part {
     uint64_t due_ns; /* no call in this part expires before this time; UINT64_MAX if none has a deadline */
     uint64_t sent;   /* the total number of requests sent, and so the serial of the latest */
     uint64_t casts;  /* those of them that were casts */
+    struct share_tally *by_capability; /* that of the table; immutable */
 };
 
 struct pending_calls {
     uint16_t slot; /* the peer's number in the cluster; immutable, as is part_count */
     uint16_t part_count;
     _Atomic bool beam;                 /* the peer is a BEAM node, so casts get entries too */
+    _Atomic bool is_shared;            /* the peer has several capabilities. The runner sets it; relaxed */
     _Atomic uint64_t due_ns;           /* the earliest due_ns of all parts */
     _Atomic uint64_t received, served; /* counts of the peer's requests; only the link's thread writes them */
+    _Alignas(64) struct share_tally by_capability;
     struct pending_part parts[];
 };
 
@@ -123,8 +133,8 @@ static inline uint32_t pending_worker(uint64_t number)
 
 /* Reserves a request number, and for a call a table entry, in worker w's part (part 0 if w is NULL). After success,
  * call pending_insert or pending_cancel if an entry was reserved, and always pending_release. Errors: MESH_EMOVED (no
- * link), MESH_EBUSY (`max` calls are pending), MESH_ENOMEM. */
-int pending_reserve(struct pending_calls *calls, const struct worker *w, bool call, uint32_t max,
+ * link), MESH_EBUSY (`max` calls are pending, or a call's capability has its share of them), MESH_ENOMEM. */
+int pending_reserve(struct pending_calls *calls, const struct worker *w, bool call, mesh_bytes capability, uint32_t max,
                     struct reservation *res);
 
 /* Locks and returns worker w's part, or part 0 if w is NULL. While it is locked, its link stays alive, and none of its

@@ -160,7 +160,8 @@ static OFF_PATH int relay_send_as_term(struct membership *m, struct worker *w, c
 {
     struct reservation res;
     const bool call = r->message->kind == MESSAGE_CALL;
-    int rc = pending_reserve(calls, call ? r->message->home : w, call, m->max_requests, &res);
+    int rc =
+        pending_reserve(calls, call ? r->message->home : w, call, r->class->capability_name, m->max_requests, &res);
     if (rc != MESH_OK)
         return rc;
     const bool is_stale = routes_have_changed(&m->routes, version);

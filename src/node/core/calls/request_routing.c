@@ -148,7 +148,8 @@ static void request_decide_send(struct membership *m, struct request *q, uint16_
         request_enlist(m, q, REQUEST_PARKED);
         return;
     }
-    int rc = pending_reserve(pending_tables_find(&m->pending, peer), NULL, !q->cast, m->max_requests, &d->res);
+    int rc = pending_reserve(pending_tables_find(&m->pending, peer), NULL, !q->cast, q->capability, m->max_requests,
+                             &d->res);
     if (rc == MESH_EMOVED) { /* the link is down, but the runner has not handled that event yet */
         request_requeue(m, q);
     } else {
@@ -222,15 +223,23 @@ void request_submit(struct membership *m, struct request *q, struct request_deci
     }
 }
 
+/* Whether max_requests, and the share of q's capability, leave room for q to wait. */
+static bool request_has_room(const struct membership *m, const struct request *q)
+{
+    const uint32_t total = m->requests.count - m->requests.foreign;
+    if (total < m->max_requests / 2 ||
+        share_tally_has_room(&m->requests.by_capability, request_cell_of(q->capability), total, m->max_requests))
+        return true;
+    return total < m->max_requests && !cluster_has_other_capability(m->cluster, q->capability);
+}
+
 /* Checks whether q may join the waiting requests. Casts from peers take no room from the others, so that a flood for
  * one process cannot make this node refuse calls. */
 static int request_check_waiting(struct membership *m, const struct request *q)
 {
     struct runtime *rt = m->runtime;
-    if (!request_is_accepted_cast(q)) {
-        const bool has_room = m->requests.count - m->requests.foreign < m->max_requests;
-        return has_room ? MESH_OK : limit_refuse(rt->limits, LIMIT_WAITING_REQUESTS, MESH_EBUSY);
-    }
+    if (!request_is_accepted_cast(q))
+        return request_has_room(m, q) ? MESH_OK : limit_refuse(rt->limits, LIMIT_WAITING_REQUESTS, MESH_EBUSY);
     const bool fits = m->requests.count < BACKLOG_SHORT || backlog_may_accept(rt, NULL);
     return fits ? MESH_OK : limit_refuse(rt->limits, LIMIT_QUEUED_BYTES, MESH_EBUSY);
 }

@@ -293,6 +293,11 @@ void request_make_local(struct request *q)
     q->direct = q->followed = false;
 }
 
+uint16_t request_cell_of(mesh_bytes capability)
+{
+    return share_cell_of(phash2_binary(capability));
+}
+
 struct list *request_bucket(struct membership *m, mesh_bytes capability, uint32_t shard)
 {
     uint32_t hash = phash2_binary(capability) + shard;
@@ -341,6 +346,8 @@ void request_enlist(struct membership *m, struct request *q, enum request_state 
     m->requests.deferred += q->is_deferred;
     if (request_is_foreign_cast(q))
         request_count_foreign(m, q);
+    else
+        share_tally_add(&m->requests.by_capability, request_cell_of(q->capability), 1);
     m->requests.parked_count += state == REQUEST_PARKED;
     m->requests.parked_by_hash[q->hash % REQUEST_CELLS] += state == REQUEST_PARKED;
     /* A peer's queued request needs no count: the fast path for peers is off while the runner has a queue. */
@@ -364,6 +371,8 @@ void request_delist(struct membership *m, struct request *q)
     q->is_deferred = false;
     if (request_is_foreign_cast(q))
         request_uncount_foreign(m, q);
+    else
+        share_tally_add(&m->requests.by_capability, request_cell_of(q->capability), -1);
     assert(q->state != REQUEST_PARKED || m->requests.parked_by_hash[q->hash % REQUEST_CELLS] > 0);
     m->requests.parked_count -= q->state == REQUEST_PARKED;
     m->requests.parked_by_hash[q->hash % REQUEST_CELLS] -= q->state == REQUEST_PARKED;

@@ -19,6 +19,7 @@
 
 #include "actor/runtime/message/message.h"
 #include "actor/runtime/process/discard.h"
+#include "base/containers/share_tally.h"
 #include "base/containers/wheel.h"
 #include "base/util/list.h"
 #include "node/core/runner.h"
@@ -107,6 +108,7 @@ struct requests {
     uint32_t foreign;        /* the casts that came over a link. queued_bytes bounds them, and not max_requests */
     _Atomic uint32_t spread; /* the foreign casts, up to request_places_max for each id. Also read without the lock */
     bool awaits_discovery;   /* some requests may be parked until discovery has found their capability */
+    struct share_tally by_capability; /* the queued and parked requests, without the foreign casts */
     struct wheel deadlines;
     uint32_t parked_by_hash[REQUEST_CELLS];
     uint64_t reopenings; /* how often a process has reopened its mailbox (request_on_reopened) */
@@ -121,6 +123,9 @@ struct requests {
 };
 
 void requests_init(struct requests *requests);
+
+/* Returns the cell of a capability in the tallies of waiting requests and of pending calls. */
+uint16_t request_cell_of(mesh_bytes capability);
 
 /* Whether q has waited before. Being queued counts only for a local request. */
 static inline bool request_has_waited(const struct request *q)

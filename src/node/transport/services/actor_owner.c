@@ -41,8 +41,10 @@
 
 enum { CALL_MS = 5000 };
 
-/* A flag beside the shard in a call's second tag. It says that the target is durable. */
+/* A flag beside the shard in a call's second tag. It says that the target is durable. The bits above it hold the
+ * call's cell in the requester's quota. */
 #define OWNER_DURABLE (UINT64_C(1) << 32)
+enum { OWNER_CELL_SHIFT = 33 };
 
 /* ---- replies ----------------------------------------------------------------------------------------------------- */
 
@@ -105,7 +107,7 @@ static void owner_on_done(void *context, const uint64_t tags[2], int error, cons
     const struct message *m = result->held;
     enum spawn_outcome outcome = error == MESH_ECRASHED ? SPAWN_EXIT : SPAWN_RETURN;
     if ((tags[1] & OWNER_DURABLE) != 0)
-        half_quota_release(&requester->durable);
+        share_quota_release(&requester->durable, (uint16_t)(tags[1] >> OWNER_CELL_SHIFT));
     if (error != MESH_OK)
         stats_note_error_of(m->runtime, NULL, m, error);
     int rc;
@@ -165,7 +167,8 @@ static int owner_serve(struct mesh_node *node, const struct spawn_call *call, co
     if (rc != MESH_OK)
         return rc;
     const bool durable = !cast && s.class->durable;
-    if (durable && !half_quota_acquire(&call->requester->durable, call->requester->max_calls)) {
+    const uint16_t cell = durable ? incoming_cell_of(&node->runtime, s.class) : SHARE_NO_CELL;
+    if (durable && !share_quota_acquire(&call->requester->durable, cell, half_quota_of(call->requester->max_calls))) {
         limit_reached(node->runtime.limits, LIMIT_INCOMING_CALLS);
         return stats_note_error(&node->runtime, w, s.class, stats_note_refused(&node->runtime, w, s.class, MESH_EBUSY));
     }
@@ -174,7 +177,7 @@ static int owner_serve(struct mesh_node *node, const struct spawn_call *call, co
         s.done = owner_on_done;
         s.context = call->requester;
         s.tags[0] = call->token;
-        s.tags[1] = mesh_shard_for(a->id) | (durable ? OWNER_DURABLE : 0);
+        s.tags[1] = mesh_shard_for(a->id) | (durable ? OWNER_DURABLE : 0) | (uint64_t)cell << OWNER_CELL_SHIFT;
         if (call->requester->limit != NULL)
             call->requester->limit(call->requester, call->token, s.deadline_ns);
     }
@@ -183,7 +186,7 @@ static int owner_serve(struct mesh_node *node, const struct spawn_call *call, co
         stats_note_error(&node->runtime, w, s.class, rc);
     class_release(s.class);
     if (rc != MESH_OK && durable)
-        half_quota_release(&call->requester->durable);
+        share_quota_release(&call->requester->durable, cell);
     return rc;
 }
 

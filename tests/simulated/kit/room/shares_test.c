@@ -12,6 +12,7 @@
 #include "base/util/durations.h"
 #include "base/util/threads/simulation.h"
 #include "base/util/threads/wait.h"
+#include "node/core/membership.h"
 #include "node/core/node.h"
 #include "support/fixtures/setup.h"
 #include "support/kit/fibers.h"
@@ -20,10 +21,12 @@
 
 #define OK(call) assert_int_equal(call, MESH_OK)
 
+enum { REQUESTS = 180 };
 enum { THREADS = 18, SUSPENDED = 180, BOUND_BYTES = 1 << 20, TIMERS = 900, MAILBOX = 1000, HOLD_MS = 4000 };
 
 static struct lab {
     mesh_node *node;
+    mesh_store *store;
     int blocking, blocking_peak; /* functions on helper threads */
     int waiting, tasks, timers;  /* how many have begun, and were not refused */
     int heard;
@@ -176,7 +179,7 @@ static int ledger_restore(mesh_process *self, void *state, mesh_term saved)
     return MESH_OK;
 }
 
-static mesh_node *start(const char *name, uint32_t max_threads)
+static mesh_node *start(const char *name, bool joins)
 {
     mesh_module module = {.size = sizeof module,
                           .name = "Tenant",
@@ -186,9 +189,11 @@ static mesh_node *start(const char *name, uint32_t max_threads)
                           .handle_info = tenant_cast};
     mesh_node *node = new_node((mesh_node_options){.name = name,
                                                    .log_level = MESH_LOG_ERROR,
-                                                   .store = mesh_test_store(),
-                                                   .max_threads = max_threads,
+                                                   .store = lab.store,
+                                                   .max_threads = THREADS,
                                                    .max_suspended = SUSPENDED});
+    if (joins)
+        mesh_test_join(node);
     OK(mesh_register_module(node, &module));
     module.name = "Ledger";
     module.durable = true;
@@ -200,15 +205,21 @@ static mesh_node *start(const char *name, uint32_t max_threads)
     return node;
 }
 
-static void begin(uint64_t seed, bool is_shared)
+static void begin_with(uint64_t seed, bool is_shared, bool joins)
 {
     mesh_test_begin(seed);
     fibers_model_threads();
-    lab = (struct lab){.node = start("a@test", THREADS)};
+    lab = (struct lab){.store = mesh_test_store()};
+    lab.node = start("a@test", joins);
     serve_shards(lab.node, "noisy", 4);
     if (is_shared)
         serve_shards(lab.node, "quiet", 4);
     mesh_test_settle();
+}
+
+static void begin(uint64_t seed, bool is_shared)
+{
+    begin_with(seed, is_shared, false);
 }
 
 /* Lets all work end, after which nothing may be counted any more. */
@@ -385,6 +396,86 @@ TEST(payloads_of_timers_leave_bytes_to_others)
     assert_int_equal(times_reached(lab.node, "queued_bytes"), 1);
     expect_served("{:timer, 4000}");
     assert_int_equal(flood(lab.node, "quiet", 1, 100, 4 * BACKLOG_SHORT), 4 * BACKLOG_SHORT);
+}
+
+/* ---- The cluster ---- */
+
+static void count_end(void *ended, int error, const mesh_result *result)
+{
+    (void)result;
+    *(int *)ended += error == MESH_EBUSY;
+}
+
+/* Makes calls that get no answer, and returns how many of them were not refused. */
+static int pile_up(mesh_node *from, const char *module)
+{
+    static int refused;
+    refused = 0;
+    for (int i = 0; i < 2 * REQUESTS; i++) {
+        mesh_request to = at("noisy", module, 0);
+        to.payload = mesh_constant(":ignore");
+        refused += mesh_call_async(from, &to, count_end, &refused) == MESH_EBUSY;
+    }
+    mesh_test_settle();
+    return 2 * REQUESTS - refused;
+}
+
+/* Returns a node without capabilities, which is linked to lab.node. */
+static mesh_node *begin_cluster(bool is_shared)
+{
+    begin_with(0, is_shared, true);
+    mesh_node *client = start("b@test", true);
+    mesh_test_advance(10000);
+    return client;
+}
+
+static void expect_served_from(mesh_node *from, const char *module)
+{
+    assert_string_equal(mesh_test_call(from, "quiet", module, "0", ":ok"), "0");
+}
+
+TEST(calls_to_one_capability_of_a_peer_leave_room_to_its_others)
+{
+    mesh_node *client = begin_cluster(true);
+    client->membership->max_requests = REQUESTS;
+    assert_in_range(pile_up(client, "Tenant"), REQUESTS * 7 / 8, REQUESTS - 1);
+    assert_true(times_reached(client, "peer_calls") > 0);
+    expect_served_from(client, "Tenant");
+    mesh_test_advance(2 * HOLD_MS);
+    assert_in_range(pile_up(client, "Tenant"), REQUESTS * 7 / 8, REQUESTS - 1);
+}
+
+/* Returns a node whose requests to "noisy" must wait, because the holder of its shards does not answer a claim. */
+static mesh_node *begin_waiting(bool is_shared)
+{
+    mesh_node *other = begin_cluster(false);
+    other->membership->max_requests = REQUESTS;
+    if (is_shared)
+        serve_shards(other, "quiet", 4);
+    mesh_test_advance(10000);
+    mesh_test_delay(other, lab.node, HOLD_MS / 4);
+    OK(mesh_unregister_capabilities(lab.node, (const char *[]){"noisy"}, 1));
+    serve_shards(other, "noisy", 4);
+    mesh_test_settle();
+    return other;
+}
+
+TEST(requests_that_wait_for_a_shard_leave_room_to_others)
+{
+    mesh_node *other = begin_waiting(true);
+    assert_int_equal(pile_up(other, "Tenant"), REQUESTS * 8 / 9);
+    assert_true(times_reached(other, "waiting_requests") > 0);
+    expect_served_from(other, "Tenant");
+}
+
+TEST(the_only_capability_of_a_cluster_gets_all_requests)
+{
+    assert_int_equal(pile_up(begin_waiting(false), "Tenant"), REQUESTS);
+    end(NULL);
+    mesh_node *client = begin_cluster(false);
+    client->membership->max_requests = lab.node->membership->max_requests = REQUESTS;
+    assert_int_equal(pile_up(client, "Ledger"), REQUESTS / 2);
+    assert_int_equal(pile_up(client, "Tenant"), REQUESTS / 2);
 }
 
 /* ---- One capability, and all resources together ---- */

@@ -67,7 +67,7 @@ static void end(struct fixture *f)
 static struct reservation enter(struct fixture *f, bool call)
 {
     struct reservation res;
-    assert_int_equal(pending_reserve(f->table, NULL, call, MOST, &res), MESH_OK);
+    assert_int_equal(pending_reserve(f->table, NULL, call, mesh_str("test"), MOST, &res), MESH_OK);
     assert_ptr_equal(res.link, f->link);
     pending_release(&res);
     return res;
@@ -137,7 +137,7 @@ TEST(test_the_limit)
     struct reservation more;
     for (int i = 0; i < MOST; i++)
         passes[i] = enter(&f, true);
-    assert_int_equal(pending_reserve(f.table, NULL, true, MOST, &more), MESH_EBUSY);
+    assert_int_equal(pending_reserve(f.table, NULL, true, mesh_str("test"), MOST, &more), MESH_EBUSY);
     assert_int_equal(times_reached_in(f.m->runtime->limits, "peer_calls"), 1);
     (void)enter(&f, false); /* casts do not wait */
     for (int i = 0; i < MOST; i++)
@@ -147,10 +147,10 @@ TEST(test_the_limit)
     /* And that of the numbers. */
     static struct reservation all[PENDING_CALLS_MAX];
     for (int i = 0; i < PENDING_CALLS_MAX; i++) {
-        assert_int_equal(pending_reserve(f.table, NULL, true, UINT32_MAX, &all[i]), MESH_OK);
+        assert_int_equal(pending_reserve(f.table, NULL, true, mesh_str("test"), UINT32_MAX, &all[i]), MESH_OK);
         pending_release(&all[i]);
     }
-    assert_int_equal(pending_reserve(f.table, NULL, true, UINT32_MAX, &more), MESH_EBUSY);
+    assert_int_equal(pending_reserve(f.table, NULL, true, mesh_str("test"), UINT32_MAX, &more), MESH_EBUSY);
     for (int i = 0; i < PENDING_CALLS_MAX; i++)
         pending_cancel(&all[i]);
     end(&f);
@@ -171,8 +171,8 @@ TEST(test_a_link_that_ends)
     assert_null(pending_take(f.table, kept.number));
     assert_false(pending_insert(&written, q, &due_ns));
     pending_cancel(&written);
-    assert_int_equal(pending_reserve(f.table, NULL, true, MOST, &more), MESH_EMOVED);
-    assert_int_equal(pending_reserve(f.table, NULL, false, MOST, &more), MESH_EMOVED);
+    assert_int_equal(pending_reserve(f.table, NULL, true, mesh_str("test"), MOST, &more), MESH_EMOVED);
+    assert_int_equal(pending_reserve(f.table, NULL, false, mesh_str("test"), MOST, &more), MESH_EMOVED);
     pending_close(f.table, &lost);
     assert_true(pending_due_ns(f.table) == UINT64_MAX);
     /* The peer comes back. */
@@ -315,7 +315,7 @@ TEST(test_reservations_are_awaited)
     struct fixture f = begin();
     struct reservation res;
     assert_true(link_await_reservations(f.link));
-    assert_int_equal(pending_reserve(f.table, NULL, false, MOST, &res), MESH_OK);
+    assert_int_equal(pending_reserve(f.table, NULL, false, mesh_str("test"), MOST, &res), MESH_OK);
     assert_false(link_await_reservations(f.link));
     pending_release(&res);
     assert_true(link_await_reservations(f.link));

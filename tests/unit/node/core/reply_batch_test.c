@@ -72,7 +72,7 @@ static uint64_t call(struct fixture *f, const struct worker *w)
     uint64_t due_ns = UINT64_MAX;
     struct request *q = must_calloc(1, sizeof *q);
     q->from = link_hold(f->link);
-    assert_int_equal(pending_reserve(f->table, w, true, MOST, &res), MESH_OK);
+    assert_int_equal(pending_reserve(f->table, w, true, mesh_str("test"), MOST, &res), MESH_OK);
     assert_true(pending_insert(&res, q, &due_ns));
     pending_release(&res);
     return res.number;
