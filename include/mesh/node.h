@@ -46,7 +46,8 @@ typedef struct mesh_node_options {
     /* Minimum stack size of each handler or task, 16 KiB to 64 MiB; default 1 MiB. Only touched pages take memory. No
      * stack is smaller than 1 MiB, so that the deepest state loads, or than 4 MiB under AddressSanitizer. */
     uint32_t stack_bytes;
-    /* Maximum number of suspended handlers and tasks; more get MESH_ESUSPENDED. Default 16,384; at most 524,288. */
+    /* Maximum number of suspended handlers and tasks; more get MESH_ESUSPENDED. Default 16,384; at most 524,288.
+     * Of this and of max_threads, each of several capabilities gets only a share (docs/reference/limits.md). */
     uint32_t max_suspended;
     uint32_t max_mailbox; /* maximum queued messages per process, then MESH_EBUSY; default 4,096 */
     /* Maximum number of running processes; default: as many as fit into memory (docs/lifecycle.md). At the limit,

@@ -215,7 +215,7 @@ typedef int (*mesh_task_fn)(mesh_node *node, void *arg);
  * task: receives a handle, which must be passed to mesh_await until that succeeds, or to mesh_detach. Pass NULL for a
  * detached task.
  * Errors: MESH_EINVAL, MESH_ESUSPENDED (max_suspended tasks already exist, or a handler or task asks for a handle
- * while max_suspended of them wait), MESH_ESTOPPING. */
+ * while max_suspended of them wait; or the caller's capability has its share of either), MESH_ESTOPPING. */
 MESH_API int mesh_spawn(mesh_node *node, mesh_task_fn fn, void *arg, mesh_task **task);
 
 /* Like mesh_spawn, for a tool that must work while the application overloads the node, such as an admin endpoint. The
@@ -248,10 +248,11 @@ MESH_API int mesh_release_all(void);
  * handler is suspended meanwhile: its process handles no other message, but other processes are not delayed. In a plain
  * thread, fn is called directly. fn must not use a mesh_process. The helper thread blocks signals, so give a program
  * that fn starts an empty signal mask (docs/reference/threads.md).
- * While max_threads functions run, further ones wait for at most 30 s: in order of arrival, except that the subjects
- * of live clients take turns.
- * Errors, after which fn has not run: MESH_EINVAL (NULL); in a handler or task, MESH_ESUSPENDED (max_suspended is
- * reached) and MESH_ESYSTEM (no thread became free); in snapshot or a completion callback, MESH_ECONTEXT. */
+ * While max_threads functions run, or the capability's share of them, further ones wait for at most 30 s: in order of
+ * arrival, except that capabilities take turns, as do the subjects of live clients.
+ * Errors, after which fn has not run: MESH_EINVAL (NULL); in a handler or task, MESH_ESUSPENDED (max_suspended or a
+ * share of it is reached) and MESH_ESYSTEM (no thread became free); in snapshot or a completion callback,
+ * MESH_ECONTEXT. */
 MESH_API int mesh_blocking(mesh_node *node, void (*fn)(void *arg), void *arg);
 
 #ifdef __cplusplus
