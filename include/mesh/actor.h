@@ -111,6 +111,12 @@ MESH_API __attribute__((format(printf, 1, 2))) const char *mesh_textf(const char
  * that is listed as (result, name, (parameter…), const) gets a const state, which is not saved after it. The compiler
  * lets it change the elements of a list, and Mesh keeps that change: see docs/reference/types.md#const-methods.
  *
+ * A method that is listed as (result, name, (parameter…), later) replies later. In place of `out`, even if the result
+ * is void, it gets a handle: a struct tag_name_reply, which has a field table, and whose member `from` is the call's
+ * mesh_from. It may copy the handle, also into the state, where the outermost list or array that has it must be
+ * MESH_UNSAVED. Between handlers, Mesh removes an element from a MESH_LIST of the state once it has handles of which
+ * none waits (mesh_is_waiting); a zeroed one does not count. See also mesh_allow_repeat and handle_leaving.
+ *
  * A method returns MESH_OK, or the result of mesh_refusef or mesh_roll_backf. Any other value fails its message: the
  * caller gets MESH_ECRASHED, a durable step is undone, and the process continues, unless it has called mesh_crash or is
  * supervised. A post, reminder, table write, broadcast or commit that has failed in a method fails it too, unless it
@@ -127,6 +133,24 @@ MESH_API __attribute__((format(printf, 1, 2))) const char *mesh_textf(const char
         MESH_MAP_(MESH_SELECT_, tag, __VA_ARGS__) return NULL;                                                         \
     }                                                                                                                  \
     extern MESH_HIDDEN_ mesh_module tag##_module
+
+/* int mesh_answer(handle, result value) answers the call of a method that replies later. There is no value if the
+ * result is void. The value is copied at once. Any handler, task or thread may answer, and the reply of a durable
+ * process waits for its save. If the call no longer waits, or the method was not invoked by a call, this does nothing.
+ * Errors: MESH_EINVAL (no term can represent the value), MESH_ETOOBIG, MESH_ENOMEM. The call then still waits, and the
+ * first two fail the running method. */
+#define mesh_answer(handle, ...)                                                                                       \
+    __extension__({                                                                                                    \
+        __auto_type mesh_to_ = (handle);                                                                               \
+        MESH_STRICT_ const int mesh_answered_ =                                                                        \
+            mesh_is_waiting(mesh_to_.from) ? mesh_to_.answer_(mesh_to_.head_, ##__VA_ARGS__) : MESH_OK; MESH_LAX_      \
+        mesh_answered_;                                                                                                \
+    })
+
+/* int mesh_refuse_callf(handle, int status, const char *pattern, …) is like mesh_answer, but refuses the call as
+ * mesh_refusef does. The running method goes on, and is undone only if it refuses its own call. */
+#define mesh_refuse_callf(handle, status, ...)                                                                         \
+    MESH_FORMAT_(mesh_refuse_callf_args, 2, (mesh_handle_, int), void *, ((handle).head_, status), __VA_ARGS__)
 
 /* MESH_ACTOR(tag, setting…) defines tag_module, for mesh_register_module. A plugin exports it. It is filled before main
  * or other constructors run. Write it once, after MESH_FIELDS, MESH_METHODS and the functions that it names.

@@ -149,6 +149,19 @@ MESH_API int mesh_reply(mesh_from from, mesh_term value);
  * Errors: MESH_EREPLIED (the call was already answered or dropped), MESH_EINVAL (from is zeroed). */
 MESH_API int mesh_from_drop(mesh_from from);
 
+/* Whether a call still waits for its reply; false if from is zeroed. A call stops waiting when it is answered or
+ * repeated, or when its process has noticed that the caller is gone. Thread-safe. */
+MESH_API bool mesh_is_waiting(mesh_from from);
+
+/* Allows Mesh to handle the running call again, as long as its reply is deferred. Call it if waiting has no effect that
+ * must not happen twice. The call then delays neither a move nor a reload: it goes to the process's next state, and
+ * keeps its deadline. It does so too if another step is undone. Its present mesh_from then no longer waits.
+ * If there is no next state, or the call is to the pid of a process that moves, the caller gets the error of a call
+ * that was not handled. An idempotency key is used only by the reply, unless the handler calls mesh_commit, which
+ * withdraws this consent from a keyed call. Has no effect outside the handler of a call.
+ * Errors: MESH_EINVAL (self is NULL), MESH_ENOMEM. */
+MESH_API int mesh_allow_repeat(mesh_process *self);
+
 /* ---- Servers: processes by pid or name ---- */
 
 /* The target of mesh_gen_call or mesh_gen_cast: a C process or BEAM GenServer on any node, addressed by pid, by

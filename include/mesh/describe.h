@@ -13,6 +13,7 @@
 #include <stdint.h>
 
 #include <mesh/fields.h>
+#include <mesh/module.h>
 
 #ifdef __cplusplus
 extern "C" {
@@ -51,8 +52,15 @@ typedef struct mesh_typed_method_ {
     mesh_field result;            /* zeroed for void */
     mesh_method_slot_ *slot;
     uint32_t frame_size;
-    bool is_const;
+    bool is_const, is_later;
 } mesh_typed_method_;
+
+/* The beginning of the handle of a method that replies later. Internal. */
+enum { MESH_CALLER_UNSET_, MESH_CALLER_OTHER_, MESH_CALLER_CLIENT_ };
+typedef struct mesh_handle_ {
+    mesh_from from; /* zeroed unless the message is a call */
+    uint64_t caller;
+} mesh_handle_;
 
 /* The beginning of a frame: the struct that holds the arguments of a method. Internal. */
 typedef struct mesh_frame_ {

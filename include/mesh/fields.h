@@ -75,7 +75,8 @@ enum mesh_field_kind {
     MESH_FIELD_VIEW_, /* a mesh_term. Also the count_kind of a MESH_REST or MESH_UNSAVED that is copied */
     MESH_FIELD_CLIENT_,
     MESH_FIELD_REQUESTER_,
-    MESH_FIELD_LIST_, /* only a count_kind: the row is the only one of a MESH_LIST */
+    MESH_FIELD_LIST_,   /* only a count_kind: the row is the only one of a MESH_LIST */
+    MESH_FIELD_HANDLE_, /* likewise: the unsaved row is the only one of the handle of a method that replies later */
 };
 
 /* The last row of MESH_FIELDS has the struct's tag as its name, a probe as its `convert`, and one of these as its

@@ -154,6 +154,15 @@ typedef struct mesh_module {
      * excuse a warning in a strict test. Optional, and not copied. */
     const char *on_purpose;
     uint32_t traits; /* private: of a C++ class or a typed actor */
+
+    /* Runs as a handler when calls with deferred replies leave the process, once for all that leave together. reason:
+     *
+     *     :timeout       the deadlines of some have passed. mesh_is_waiting is now false for those
+     *     :caller_down   the same, for callers that were interrupted, have removed their monitor or have lost their
+     *                    link. It runs within a second. Of any other caller that ends, only the deadline tells
+     *     :move, :reload, :stop   the process is about to do that. It can still answer or refuse its calls. The others
+     *                    are repeated (mesh_allow_repeat), or delay it (docs/reference/stopping.md#busy-processes) */
+    int (*handle_leaving)(mesh_process *self, void *state, mesh_term reason);
 } mesh_module;
 
 /* The traits of a mesh_module. The numbers are part of the ABI. Internal. */

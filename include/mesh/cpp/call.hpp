@@ -225,6 +225,11 @@ class from
     {
         return owed_;
     }
+    // Returns whether that call still waits, and its caller has not gone; see mesh_is_waiting.
+    bool is_waiting() const noexcept
+    {
+        return owed_ && mesh_is_waiting(from_);
+    }
 
     // Sends the reply, and returns an error instead of throwing. The call stays open after any error except
     // MESH_EREPLIED, which means that the process has ended or the caller has timed out.

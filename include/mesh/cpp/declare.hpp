@@ -59,6 +59,7 @@ struct every_name {
     void conflict();
     void after_restore();
     void handle_returned();
+    void handle_leaving();
     void upgrade_fields();
 };
 template <class T> struct with_every_name : T, every_name {

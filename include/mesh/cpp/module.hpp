@@ -5,6 +5,7 @@
 //     void          handle_call(mesh::process &self, mesh::from &from, mesh::term message); // replies through from
 //     void          handle_cast(mesh::process &self, mesh::term message);
 //     void          handle_info(mesh::process &self, mesh::term message);
+//     void          handle_leaving(mesh::process &self, mesh::term reason);
 //     void          terminate(mesh::process &self, mesh::term reason);
 //     mesh::value   snapshot(mesh::process &self) const;
 //     void          restore(mesh::process &self, mesh::term snapshot);
@@ -62,6 +63,8 @@ template <class T>
 using call_with_from_of =
     decltype(std::declval<T &>().handle_call(std::declval<process &>(), std::declval<from &>(), std::declval<term>()));
 template <class T>
+using leaving_of = decltype(std::declval<T &>().handle_leaving(std::declval<process &>(), std::declval<term>()));
+template <class T>
 using terminate_of = decltype(std::declval<T &>().terminate(std::declval<process &>(), std::declval<term>()));
 template <class T>
 using restore_of = decltype(std::declval<T &>().restore(std::declval<process &>(), std::declval<term>()));
@@ -72,6 +75,7 @@ template <class T> using init_name = decltype(&T::init);
 template <class T> using call_name = decltype(&T::handle_call);
 template <class T> using cast_name = decltype(&T::handle_cast);
 template <class T> using info_name = decltype(&T::handle_info);
+template <class T> using leaving_name = decltype(&T::handle_leaving);
 template <class T> using terminate_name = decltype(&T::terminate);
 template <class T> using snapshot_name = decltype(&T::snapshot);
 template <class T> using restore_name = decltype(&T::restore);
@@ -198,6 +202,11 @@ template <class T> struct entries {
         return guarded(raw, [&](process &self) { object(state).handle_info(self, message); });
     }
 
+    static int handle_leaving(mesh_process *raw, void *state, mesh_term reason) noexcept
+    {
+        return guarded(raw, [&](process &self) { object(state).handle_leaving(self, reason); });
+    }
+
     static int conflict(mesh_process *raw, void *state, mesh_term snapshot) noexcept
     {
         return guarded(raw, [&](process &self) { object(state).conflict(self, snapshot); });
@@ -243,6 +252,8 @@ template <class T, bool OtherInit = false, bool OtherConflict = false> constexpr
                   "handle_cast takes (mesh::process &, mesh::term)");
     static_assert(is_detected<info_of, T> || !has_name<T, info_name>(),
                   "handle_info takes (mesh::process &, mesh::term)");
+    static_assert(is_detected<leaving_of, T> || !has_name<T, leaving_name>(),
+                  "handle_leaving takes (mesh::process &, mesh::term)");
     static_assert(is_detected<terminate_of, T> || !has_name<T, terminate_name>(),
                   "terminate takes (mesh::process &, mesh::term)");
     static_assert(is_detected<snapshot_of, T> || !has_name<T, snapshot_name>(),
@@ -279,6 +290,8 @@ template <class T> struct module : mesh_module {
             handle_cast = &e::handle_cast;
         if constexpr (detail::is_detected<detail::info_of, T>)
             handle_info = &e::handle_info;
+        if constexpr (detail::is_detected<detail::leaving_of, T>)
+            handle_leaving = &e::handle_leaving;
         if constexpr (detail::is_detected<detail::terminate_of, T> || !std::is_trivially_destructible_v<T>)
             terminate = &e::terminate;
         if constexpr (detail::is_detected<detail::snapshot_of, T>)

@@ -189,6 +189,12 @@ class process
         check(mesh_read_only(self_), "declaring a step read-only");
     }
 
+    // Lets the running call follow the process while its reply is deferred, and run again; see mesh_allow_repeat.
+    void allow_repeat()
+    {
+        check(mesh_allow_repeat(self_), "allowing a repeat");
+    }
+
     // Sends a cast that the receiving durable process handles exactly once; see mesh_post.
     template <class M> void post(const address &to, const M &message)
     {

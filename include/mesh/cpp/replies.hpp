@@ -146,10 +146,15 @@ template <class R> class deferred
         : call_(std::move(call)), is_public_(is_public), head_(head)
     {
     }
-    // Returns whether a caller is waiting for a reply through this handle.
+    // Returns whether this handle has a call that it has not answered.
     explicit operator bool() const noexcept
     {
         return static_cast<bool>(call_);
+    }
+    // Returns whether that call still waits, and its caller has not gone; see mesh_is_waiting.
+    bool is_waiting() const noexcept
+    {
+        return call_.is_waiting();
     }
     // These do nothing if no reply is owed. They throw the errors of from::reply.
     void reply(const std::conditional_t<std::is_void_v<R>, atom, R> &with)

@@ -357,6 +357,12 @@ template <class T> class host
         return guarded(raw, [&](process &self) { object.handle_returned(self, returned_post_of(post)); });
     }
 
+    static int take_leaving(mesh_process *raw, void *state, mesh_term reason) noexcept
+    {
+        T &object = entries<host>::object(state).object_;
+        return guarded(raw, [&](process &self) { object.handle_leaving(self, reason); });
+    }
+
     static void end(mesh_process *raw, void *state, mesh_term reason) noexcept
     {
         host &of = entries<host>::object(state);
@@ -460,6 +466,8 @@ template <class T, class... Settings> mesh_module typed_module(const char *name,
         made.conflict = &host::merge;
     if constexpr (detail::is_detected<detail::returned_of, T>)
         made.handle_returned = &host::take_back;
+    if constexpr (detail::is_detected<detail::leaving_of, T>)
+        made.handle_leaving = &host::take_leaving;
     if constexpr (detail::is_detected<detail::terminate_of, T>)
         made.terminate = &host::end;
     using state = std::conditional_t<host::saves_fields, detail::state_of<T>, void>;

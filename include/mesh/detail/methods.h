@@ -67,19 +67,54 @@
 #define MESH_UNPACK_SELF_(T, m, slot) , mesh_self_
 #define MESH_UNPACK_RESULT_(T, m, slot) , mesh_result_
 
-/* f(tag, tag_name, name, result, parameters, const or nothing) for an argument of MESH_METHODS. */
+/* f(tag, tag_name, name, result, parameters, const or later or nothing) for an argument of MESH_METHODS. */
 #define MESH_METHOD_(f, tag, m)                                                                                        \
     MESH_BY_FORM_(m, MESH_METHOD_IN_, MESH_NOTHING_, MESH_METHOD_IN_)(f, tag, MESH_LIST_ m,,)
 #define MESH_METHOD_IN_(...) MESH_METHOD_OF_(__VA_ARGS__)
-#define MESH_METHOD_OF_(f, tag, R, name, list, is_const, ...) f(tag, tag##_##name, #name, R, list, is_const)
+#define MESH_METHOD_OF_(f, tag, R, name, list, manner, ...) f(tag, tag##_##name, #name, R, list, manner)
+
+/* The first of two macros for a method that replies later, and otherwise the second; and the qualifier of its state. */
+#define MESH_IF_LATER_(yes, no) no
+#define MESH_IF_LATER_const(yes, no) no
+#define MESH_IF_LATER_later(yes, no) yes
+#define MESH_QUALIFIER_
+#define MESH_QUALIFIER_const const
+#define MESH_QUALIFIER_later
+
+/* The type of a method's handle and its table; and the function behind mesh_answer, to which a handle points. */
+#define MESH_HANDLE_(m, R)                                                                                             \
+    struct m##_reply {                                                                                                 \
+        __extension__ union { mesh_handle_ head_; mesh_from from; };                                                   \
+        int (*answer_)(mesh_handle_ MESH_RESULT_(MESH_OF_CALLER_, m, R));                                              \
+    };                                                                                                                 \
+    static const mesh_field m##_reply_fields[] MESH_UNUSED_ = {                                                        \
+        {MESH_ROW_(struct m##_reply, from, struct m##_reply), .kind = MESH_FIELD_UNSAVED_,                             \
+         .count_kind = MESH_FIELD_HANDLE_},                                                                            \
+        {0}};                                                                                                          \
+    MESH_FILL_SLOT_(m##_reply, __COUNTER__);
+#define MESH_ANSWERER_(m, R)                                                                                           \
+    static inline MESH_UNUSED_ int m##_answer_(mesh_handle_ mesh_to_ MESH_RESULT_(MESH_OF_CALLER_, m, R))              \
+    {                                                                                                                  \
+        return mesh_answer_frame(mesh_to_, &(mesh_frame_){MESH_RESULT_(MESH_PACK_ANSWER_, m, R)                        \
+            .method = &m##_method_, .is_unfit = 0 MESH_RESULT_(MESH_IS_UNFIT_, m, R)});                                \
+    }
+#define MESH_PACK_ANSWER_(T, m, slot) .result = (m##_result_[]){__extension__(m##_result_)slot},
+
+/* The last parameter of a method, and its argument: a handle, or else a pointer to the result. */
+#define MESH_HANDLE_PARAMETER_(m, R) , struct m##_reply
+#define MESH_OUT_PARAMETER_(m, R) MESH_RESULT_(MESH_OUT_OF_PROTOTYPE_, m, R)
+#define MESH_HANDLE_ARGUMENT_(m, R) , (struct m##_reply){{*(const mesh_handle_ *)mesh_result_}, m##_answer_}
+#define MESH_OUT_ARGUMENT_(m, R) MESH_RESULT_(MESH_UNPACK_RESULT_, m, R)
 
 /* For one method: its types, its prototype, the frame that holds its arguments, its description, the function of
  * mesh_message, which returns a frame, and that of mesh_invoke. */
 #define MESH_DECLARE_(tag, m) MESH_METHOD_(MESH_DECLARE_ONE_, tag, m)
 #define MESH_DECLARE_ONE_(tag, m, text, R, list, C)                                                                    \
     MESH_VALUES_(MESH_TYPES_, m, list) MESH_RESULT_(MESH_TYPES_, m, R)                                                 \
-    MESH_HIDDEN_ int m(C struct tag * MESH_PARAMETERS_(MESH_IN_PROTOTYPE_, MESH_IN_PROTOTYPE_, m, list)                \
-                       MESH_RESULT_(MESH_OUT_OF_PROTOTYPE_, m, R));                                                    \
+    MESH_IF_LATER_##C(MESH_HANDLE_, MESH_NOTHING_)(m, R)                                                               \
+    MESH_HIDDEN_ int m(MESH_QUALIFIER_##C struct tag *                                                                 \
+                       MESH_PARAMETERS_(MESH_IN_PROTOTYPE_, MESH_IN_PROTOTYPE_, m, list)                               \
+                       MESH_IF_LATER_##C(MESH_HANDLE_PARAMETER_, MESH_OUT_PARAMETER_)(m, R));                          \
     struct m##_frame_ { mesh_frame_ head; MESH_VALUES_(MESH_IN_FRAME_, m, list) };                                     \
     static const mesh_field m##_rows_[] MESH_UNUSED_ = {MESH_VALUES_(MESH_IN_ROWS_, m, list) {0}};                     \
     _Static_assert(sizeof text <= sizeof(((mesh_typed_method_ *)0)->name), text " is too long for a method's name");   \
@@ -87,7 +122,9 @@
     static const mesh_typed_method_ m##_method_ MESH_UNUSED_ = {MESH_RESULT_(MESH_RESULT_ROW_, m, R)                   \
         .prefix = {104, sizeof m##_rows_ / sizeof(mesh_field), 119, sizeof text - 1}, .name = text,                    \
         .module = tag##_name_, .parameters = m##_rows_, .frame_size = sizeof(struct m##_frame_), .slot = &m##_slot_,   \
-        .is_const = _Generic((C int *)0, int *: false, const int *: true)};                                            \
+        .is_const = _Generic((MESH_QUALIFIER_##C int *)0, int *: false, const int *: true),                            \
+        .is_later = MESH_IF_LATER_##C(true, false)};                                                                   \
+    MESH_IF_LATER_##C(MESH_ANSWERER_, MESH_NOTHING_)(m, R)                                                             \
     struct m##_packed_ { struct m##_frame_ frame[1]; };                                                                \
     MESH_CALLER_(struct m##_packed_, m##_message_, #m " takes " #list ", except for a mesh_process *")                 \
         (mesh_node *mesh_method_ MESH_UNUSED_ MESH_VALUES_(MESH_OF_CALLER_, m, list))                                  \
@@ -114,10 +151,12 @@
     {.name = text, .typed = &m##_method_, .dispatcher = &tag##_dispatcher_},
 #define MESH_SERVE_(tag, m) MESH_METHOD_(MESH_SERVE_ONE_, tag, m)
 #define MESH_SERVE_ONE_(tag, m, text, R, list, C) MESH_SERVE_AS_##C(m, m(mesh_state_                                   \
-    MESH_PARAMETERS_(MESH_UNPACK_, MESH_UNPACK_SELF_, m, list) MESH_RESULT_(MESH_UNPACK_RESULT_, m, R)))
+    MESH_PARAMETERS_(MESH_UNPACK_, MESH_UNPACK_SELF_, m, list)                                                         \
+    MESH_IF_LATER_##C(MESH_HANDLE_ARGUMENT_, MESH_OUT_ARGUMENT_)(m, R)))
 #define MESH_SERVER_(m) static inline MESH_UNUSED_ int m##_serve_(mesh_process *mesh_self_ MESH_UNUSED_,               \
     void *mesh_state_, const char *mesh_arguments_ MESH_UNUSED_, void *__restrict mesh_result_ MESH_UNUSED_)
 #define MESH_SERVE_AS_(m, ...) MESH_SERVER_(m) { return __VA_ARGS__; }
+#define MESH_SERVE_AS_later MESH_SERVE_AS_
 #define MESH_SELECT_(tag, m) MESH_METHOD_(MESH_SELECT_ONE_, tag, m)
 #define MESH_SELECT_ONE_(tag, m, ...) if (mesh_method_ == &m##_method_) return m##_serve_;
 
@@ -139,13 +178,18 @@
 #define MESH_SETTINGS_(f)                                                                                              \
     f(handle_call) f(handle_cast) f(handle_info) f(terminate) f(conflict) f(idle_timeout_ms) f(max_mailbox) f(durable) \
     f(awake) f(key_ms) f(post_attempts) f(post_retry_ms) f(reminder_attempts) f(reminder_retry_ms) f(short_lived)      \
-    f(presence) f(on_purpose) f(handle_returned)
+    f(presence) f(on_purpose) f(handle_returned) f(handle_leaving)
 #define MESH_SETTING_(m) __typeof__(MESH_OF_(mesh_module, m)) m;
 #define MESH_COPY_(m) .m = mesh_given_->m,
 
 // clang-format on
 
 __extension__ typedef __int128 mesh_integer_;
+
+/* The functions behind mesh_answer and mesh_refuse_callf. The frame's `result` points to the value. */
+MESH_API int mesh_answer_frame(mesh_handle_ handle, const mesh_frame_ *frame);
+MESH_API int mesh_refuse_callf_args(struct mesh_pattern *site, mesh_handle_ handle, int status, const char *pattern,
+                                    const mesh_arg *args, size_t count);
 
 #endif
 

@@ -311,6 +311,7 @@ static const struct state_ops durable_ops = {
     .cast_to_server = output_server_cast,
     .signal = output_signal,
     .reply = gate_reply,
+    .withdraw_call = keys_withdraw_call,
     .hold_gate = gate_hold,
     .release_gate = gate_release,
 };

@@ -32,6 +32,7 @@ mesh_sources(
     scheduler/background.c
     scheduler/helpers.c
     call/incoming.c
+    call/leaving.c
     reload/instance.c
     routing/lease.c
     process/lru.c

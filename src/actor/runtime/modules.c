@@ -74,13 +74,13 @@ static bool module_equals(const mesh_module *a, const mesh_module *b)
 {
     return a->state_size == b->state_size && a->init == b->init && a->handle_call == b->handle_call &&
            a->handle_cast == b->handle_cast && a->handle_info == b->handle_info && a->terminate == b->terminate &&
-           a->handle_returned == b->handle_returned && a->snapshot == b->snapshot && a->restore == b->restore &&
-           a->conflict == b->conflict && a->idle_timeout_ms == b->idle_timeout_ms && a->max_mailbox == b->max_mailbox &&
-           a->durable == b->durable && a->awake == b->awake && a->key_ms == b->key_ms &&
-           a->post_attempts == b->post_attempts && a->post_retry_ms == b->post_retry_ms &&
-           a->reminder_attempts == b->reminder_attempts && a->reminder_retry_ms == b->reminder_retry_ms &&
-           a->short_lived == b->short_lived && a->fields == b->fields && a->methods == b->methods &&
-           a->presence == b->presence && a->ignores_init_arg == b->ignores_init_arg &&
+           a->handle_returned == b->handle_returned && a->handle_leaving == b->handle_leaving &&
+           a->snapshot == b->snapshot && a->restore == b->restore && a->conflict == b->conflict &&
+           a->idle_timeout_ms == b->idle_timeout_ms && a->max_mailbox == b->max_mailbox && a->durable == b->durable &&
+           a->awake == b->awake && a->key_ms == b->key_ms && a->post_attempts == b->post_attempts &&
+           a->post_retry_ms == b->post_retry_ms && a->reminder_attempts == b->reminder_attempts &&
+           a->reminder_retry_ms == b->reminder_retry_ms && a->short_lived == b->short_lived && a->fields == b->fields &&
+           a->methods == b->methods && a->presence == b->presence && a->ignores_init_arg == b->ignores_init_arg &&
            bytes_equal(mesh_str(a->on_purpose), mesh_str(b->on_purpose));
 }
 
@@ -106,11 +106,16 @@ static uintptr_t module_code_of(const mesh_module *ops)
     return 0;
 }
 
-/* A returned post arrives as an info. Only a saved message can be one, whatever another info looks like. */
-static int module_handle_info_or_return(mesh_process *self, void *state, mesh_term info)
+/* A returned post arrives as an info, and so does the reason for handle_leaving. Only a saved message can be the
+ * former, whatever another info looks like. */
+static int module_sort_info(mesh_process *self, void *state, mesh_term info)
 {
     const struct module *m = actor_module(self->actor);
-    if (mesh_attempt(self) == 0 || mesh_match(info, "{:returned, _, _, _}") != MESH_OK)
+    if (self->coroutine->current->kind == MESSAGE_LEAVING)
+        return m->declared.fields != NULL ? typed_state_handle_leaving(self, state, info)
+                                          : m->declared.handle_leaving(self, state, info);
+    if (m->declared.handle_returned == NULL || mesh_attempt(self) == 0 ||
+        mesh_match(info, "{:returned, _, _, _}") != MESH_OK)
         return m->handle_other_info != NULL ? m->handle_other_info(self, state, info)
                                             : callback_drop_message(self, info);
     return m->declared.fields != NULL ? typed_state_handle_returned(self, state, info)
@@ -143,8 +148,8 @@ void module_init(struct module *m, struct runtime *rt, const mesh_module *defini
     m->methods = method_table_create(m, rt->options.max_message);
     m->takes_frames_directly = m->methods != NULL && !rt->options.guard_states;
     m->handle_other_info = m->ops.handle_info;
-    if (m->ops.handle_returned != NULL)
-        m->ops.handle_info = module_handle_info_or_return;
+    if (m->ops.handle_returned != NULL || m->ops.handle_leaving != NULL)
+        m->ops.handle_info = module_sort_info;
     if (rt->kinds.wrap != NULL)
         rt->kinds.wrap(rt, m);
     m->given = m->ops;

@@ -80,6 +80,10 @@ struct routing_hooks {
     int (*forward)(void *context, struct worker *w, const struct route *r);
     /* Gets the outcome of a peer's call (incoming.h), as a peer_done_fn does, but straight from its message. */
     void (*reply)(struct message *call, int error);
+    /* In place of `reply`, tells the peer to route its call again. */
+    void (*return_call)(struct message *call);
+    /* Whether the link of a peer's call is down. May be called with a spin lock, and only before the outcome. */
+    bool (*is_caller_down)(const struct message *call);
     /* Sends a copy of a deadlock probe to the node that has the process of an id, if there is one. May be NULL. */
     void (*send_probe)(void *context, const struct class *class, mesh_bytes id, const struct deadlock_probe *q);
     /* Sends a copy of a deadlock probe to the node of the server that r calls. */
@@ -242,6 +246,7 @@ struct runtime {
     struct offer_queue offers;
     struct lobby **lobbies; /* a list for each stripe of `table`, under its lock */
     struct spin deferred_replies[DEFERRED_REPLY_LOCKS];
+    _Atomic uint32_t departures; /* changes when callers may have left: deferred_reply_note_departure */
 
     /* The registry of classes.h. Written under `lock`. Nothing is freed, so the atomic links are read without it. */
     pthread_mutex_t lock;

@@ -142,6 +142,8 @@ struct state_ops {
     int (*cast_to_server)(struct coroutine *c, const struct call_server *to);
     int (*signal)(struct coroutine *c, const mesh_pid *pid, const struct signal *signal);
     void (*reply)(struct runtime *rt, struct worker *w, struct message *m);
+    /* Detaches a deferred call from its gate and its key, so that it can be delivered again. Owner only. */
+    void (*withdraw_call)(struct message *m);
     /* Add and drop a reference to a gate, for a process or a task. */
     void (*hold_gate)(struct gate *g);
     void (*release_gate)(struct gate *g);

@@ -6,6 +6,7 @@ mesh_sources(
     digest.c
     elixir_values.c
     fields/fields.c
+    fields/handles.c
     fields/kept.c
     fields/layout.c
     fields/memory.c

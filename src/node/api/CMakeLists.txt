@@ -36,4 +36,5 @@ mesh_sources(
     ties.c
     trace.c
     type_check/trial.c
-    type_check/type_check.c)
+    type_check/type_check.c
+    waiting.c)

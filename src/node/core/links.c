@@ -150,6 +150,7 @@ void node_link_down(struct node_link *link, struct worker *w)
     pthread_mutex_lock(&m->lock);
     assert(!link->is_down);
     link->is_down = true;
+    deferred_reply_note_departure(m->runtime);
     struct pending_calls *calls = link_pending(link);
     if (calls != NULL)
         pending_close(calls, &lost);

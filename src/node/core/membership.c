@@ -129,6 +129,8 @@ struct membership *membership_create(struct mesh_node *node, const struct member
     rt->routing = (struct routing_hooks){.context = m,
                                          .take = request_route_message,
                                          .reply = relay_on_reply,
+                                         .return_call = relay_return_served,
+                                         .is_caller_down = relay_is_caller_down,
                                          .admit_cast = request_admit_cast,
                                          .send_probe = probes_send,
                                          .send_server_probe = probes_send_to_server,

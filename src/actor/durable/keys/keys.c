@@ -8,6 +8,7 @@
 #include "actor/durable/keys/keys_state.h"
 #include "actor/durable/rows.h"
 #include "actor/runtime/actor.h"
+#include "actor/runtime/call/deferred_reply.h"
 #include "actor/runtime/call/ticket.h"
 #include "actor/runtime/message/message.h"
 #include "actor/runtime/message/signals.h"
@@ -335,6 +336,29 @@ static bool keys_fail_at_limit(struct coroutine *c, struct message *m, enum limi
     return keys_fail(c, m, MESH_EBUSY, process_atom_term(limit_name(limit), space));
 }
 
+/* Lets m wait for the reply to the first call with its key. Returns false if it has failed m instead. */
+static bool keys_wait_with_first(struct coroutine *c, struct message *m, const struct keys_call *call)
+{
+    struct gate *g = c->step->gate;
+    const int rc = keys_waiters_add_repeat(&g->keys->waiters, c->worker, keys_hash(g, call->bare), m);
+    if (rc == MESH_EBUSY)
+        return keys_fail_at_limit(c, m, LIMIT_KEY_WAITERS);
+    return rc == MESH_OK || keys_fail(c, m, rc, (mesh_term){0});
+}
+
+/* Handles m, a repeat of a call that is repeatable, and whose payload has this canonical hash. */
+static void keys_handle_early_repeat(struct coroutine *c, struct message *m, const struct keys_call *call,
+                                     uint64_t payload)
+{
+    uint64_t own;
+    const int rc = keys_hash_canonical(call, &own);
+    tracing_note_repeat(c);
+    if (rc != MESH_OK || own != payload)
+        keys_fail(c, m, rc != MESH_OK ? rc : MESH_EINVAL, (mesh_term){0});
+    else if (keys_wait_with_first(c, m, call))
+        deferred_reply_allow_repeat(c->self.actor, m);
+}
+
 /* Handles m, a repeat of the call that `row` records. */
 static void keys_handle_repeat(struct coroutine *c, struct message *m, const struct keys_call *call,
                                const struct store_row *row)
@@ -342,18 +366,13 @@ static void keys_handle_repeat(struct coroutine *c, struct message *m, const str
     struct gate *g = c->step->gate;
     const uint8_t *value = row->value.data;
     const mesh_term reply = {.data = value + KEYS_HASH_BYTES, .len = row->value.len - KEYS_HASH_BYTES};
-    int rc = MESH_OK;
     tracing_note_repeat(c);
     if (load_le64(value) != call->hash)
-        rc = MESH_EINVAL;
+        keys_fail(c, m, MESH_EINVAL, (mesh_term){0});
     else if (reply.len > 0)
         ticket_answer_on(g->runtime, c->worker, (mesh_from){m, ticket_value(m)}, reply);
     else
-        rc = keys_waiters_add_repeat(&g->keys->waiters, c->worker, keys_hash(g, call->bare), m);
-    if (rc == MESH_EBUSY)
-        keys_fail_at_limit(c, m, LIMIT_KEY_WAITERS);
-    else if (rc != MESH_OK)
-        keys_fail(c, m, rc, (mesh_term){0});
+        (void)keys_wait_with_first(c, m, call);
 }
 
 static bool keys_is_live(const struct store_row *row)
@@ -415,6 +434,13 @@ static bool keys_begin(struct coroutine *c, struct message *m, mesh_term *payloa
     }
     if (rc != MESH_OK)
         return keys_fail(c, m, rc, (mesh_term){0});
+    const uint64_t *first = keys->waiters.keys.count > 0
+                                ? keys_waiters_payload_of(&keys->waiters, keys_hash(c->step->gate, call.bare))
+                                : NULL;
+    if (first != NULL) {
+        keys_handle_early_repeat(c, m, &call, *first);
+        return false;
+    }
     if (!keys_waiters_have_room(&keys->waiters, c->worker))
         return keys_fail_at_limit(c, m, LIMIT_KEY_WAITERS);
     if (m->client && !keys_has_allowance(c->step->gate, call.payload))
@@ -422,6 +448,20 @@ static bool keys_begin(struct coroutine *c, struct message *m, mesh_term *payloa
     m->is_temporary = m->has_committed = false;
     *payload = call.payload;
     return true;
+}
+
+/* Notes that the reply to m is deferred. Returns true if m stays repeatable, and so needs no row yet. */
+static bool keys_await(struct coroutine *c, struct message *m, const struct keys_call *call)
+{
+    struct gate *g = c->step->gate;
+    uint64_t payload;
+    const bool is_allowed = deferred_reply_may_repeat(c->self.actor, m);
+    const bool is_repeatable = is_allowed && !m->has_committed && keys_hash_canonical(call, &payload) == MESH_OK;
+    if (is_allowed && !is_repeatable)
+        deferred_reply_allow_repeat(c->self.actor, NULL);
+    keys_waiters_add_first(&g->keys->waiters, c->worker, keys_hash(g, call->bare), keys_expiry_ms(g),
+                           is_repeatable ? &payload : NULL);
+    return is_repeatable;
 }
 
 /* Records the key of m after its handler has returned, with the reply unless that is deferred. */
@@ -439,8 +479,8 @@ static int keys_end(struct coroutine *c, struct message *m)
         return MESH_OK;
     if (has_reply && m->client)
         keys_count_outcome(g, call.payload, is_refusal);
-    if (!has_reply)
-        keys_waiters_add_first(&g->keys->waiters, c->worker, keys_hash(g, call.bare), keys_expiry_ms(g));
+    if (!has_reply && keys_await(c, m, &call))
+        return MESH_OK;
     return keys_put(g, &call, has_reply && m->error == MESH_OK ? payload_term(&m->reply) : (mesh_term){0},
                     actor_is_tentative(c->self.actor));
 }
@@ -509,11 +549,26 @@ enum fate keys_handle_reply(struct coroutine *c, struct message *m)
     if (call != NULL) {
         gate_add_reply(g, call);
         keys_store_reply(g, c->worker, call);
+    } else if (keys_waiters_payload_of(&g->keys->waiters, m->subject) != NULL) {
+        keys_waiters_give_back(&g->keys->waiters, c->worker, c->self.actor, m->subject);
     } else {
         keys_waiters_reply(&g->keys->waiters, g->runtime, c->worker, m->subject, (mesh_term){0});
     }
     message_unref(g->runtime, c->worker, m);
     return ACTOR_KEPT;
+}
+
+/* The repeats of a first call are given back with it. */
+void keys_withdraw_call(struct message *m)
+{
+    struct gate *g = m->gate;
+    struct keys_call call;
+    if (m->once == MESSAGE_ONCE_DEFERRED && keys_decode_body(m, &call)) {
+        keys_waiters_remove(&g->keys->waiters, keys_hash(g, call.bare));
+        m->once = MESSAGE_ONCE_KEY;
+    }
+    m->gated = false;
+    gate_release(g);
 }
 
 void keys_forward_reply(struct runtime *rt, struct worker *w, struct message *m)

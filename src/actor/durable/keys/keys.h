@@ -11,6 +11,9 @@
  * reply is written to the row in a later step, and sent when that is saved. If it never comes, the key is still used
  * up, and repeats get MESH_ENOREPLY.
  *
+ * A deferred call that may be repeated (deferred_reply.h) gets no row before its reply, and only memory knows its key.
+ * If it ends without a reply, its oldest repeat is handled in its place.
+ *
  * A refusal with the status 429 or 503 is *temporary*, and is never stored. The repeats that wait for it get it too,
  * and the next one is handled anew. Only a key that mesh_commit has used stays, without a reply.
  *
@@ -91,6 +94,9 @@ void keys_store_reply(struct gate *g, struct worker *w, struct message *m);
 /* Makes the process fail the repeats of m, a deferred call that has failed. That of a client counts as a stored
  * refusal, since its key stays. Any thread. */
 void keys_forward_failure(struct gate *g, struct worker *w, const struct message *m);
+
+/* Implements state_ops.withdraw_call. Needs ownership of the process, but no step. */
+void keys_withdraw_call(struct message *m);
 
 /* Passes a deferred reply from outside the process to the process, which stores it. w: the running worker or NULL. */
 void keys_forward_reply(struct runtime *rt, struct worker *w, struct message *m);

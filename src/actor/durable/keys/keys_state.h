@@ -14,6 +14,7 @@
 #include "base/util/hash_table.h"
 #include "store/store.h"
 
+struct actor;
 struct message;
 struct runtime;
 struct worker;
@@ -38,8 +39,20 @@ void keys_waiters_fini(struct keys_waiters *waiters);
 /* Whether another first call may be added. w: the running worker, as below. */
 bool keys_waiters_have_room(struct keys_waiters *waiters, struct worker *w);
 
-/* Adds a key whose first call has a deferred reply. due_ms: when it expires. */
-void keys_waiters_add_first(struct keys_waiters *waiters, struct worker *w, uint64_t key, uint64_t due_ms);
+/* Adds a key whose first call has a deferred reply. due_ms: when it expires.
+ * payload: NULL if the key has a row. Otherwise the call is repeatable, and this is the canonical hash of its payload.
+ */
+void keys_waiters_add_first(struct keys_waiters *waiters, struct worker *w, uint64_t key, uint64_t due_ms,
+                            const uint64_t *payload);
+
+/* Returns that hash, valid until the table changes; or NULL unless the key's first call is repeatable. */
+const uint64_t *keys_waiters_payload_of(const struct keys_waiters *waiters, uint64_t key);
+
+/* Removes the key of a repeatable call that has no reply, and gives its repeats back to the process a. */
+void keys_waiters_give_back(struct keys_waiters *waiters, struct worker *w, struct actor *a, uint64_t key);
+
+/* Removes a key, and leaves its repeats as they are. */
+void keys_waiters_remove(struct keys_waiters *waiters, uint64_t key);
 
 /* Adds m, a repeat. MESH_ENOREPLY: the first call can get no reply. MESH_EBUSY: the limit is reached. MESH_ENOMEM. */
 int keys_waiters_add_repeat(struct keys_waiters *waiters, struct worker *w, uint64_t key, struct message *m);

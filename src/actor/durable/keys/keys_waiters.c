@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "actor/runtime/call/deferred_reply.h"
 #include "actor/runtime/call/ticket.h"
 #include "actor/runtime/message/message.h"
 #include "actor/runtime/scheduler/worker.h"
@@ -26,13 +27,10 @@ struct keys_repeat {
 struct keys_awaited {
     struct hash_node hashed;
     uint64_t due_ms;
-    struct keys_repeat *repeats;
+    struct keys_repeat *repeats; /* newest first */
+    bool is_repeatable;
+    uint64_t payload; /* if so */
 };
-
-static bool keys_is_open(mesh_from from)
-{
-    return ticket_value(from.call) == from.ticket;
-}
 
 static struct keys_awaited *keys_find_awaited(const struct keys_waiters *waiters, uint64_t key)
 {
@@ -72,9 +70,9 @@ static void keys_prune_repeats(struct keys_waiters *waiters, struct worker *w, s
                                uint64_t now_ns)
 {
     for (struct keys_repeat **at = &key->repeats, *repeat; (repeat = *at) != NULL;) {
-        if (keys_is_open(repeat->from) && repeat->deadline_ns != 0 && repeat->deadline_ns <= now_ns)
+        if (ticket_is_waiting(repeat->from) && repeat->deadline_ns != 0 && repeat->deadline_ns <= now_ns)
             ticket_fail(w->runtime, w, repeat->from.call, MESH_ETIMEOUT, (mesh_term){0});
-        if (keys_is_open(repeat->from))
+        if (ticket_is_waiting(repeat->from))
             at = &repeat->next;
         else
             keys_remove_repeat(waiters, at);
@@ -109,7 +107,8 @@ bool keys_waiters_have_room(struct keys_waiters *waiters, struct worker *w)
     return waiters->keys.count < keys_waiters_max;
 }
 
-void keys_waiters_add_first(struct keys_waiters *waiters, struct worker *w, uint64_t key, uint64_t due_ms)
+void keys_waiters_add_first(struct keys_waiters *waiters, struct worker *w, uint64_t key, uint64_t due_ms,
+                            const uint64_t *payload)
 {
     keys_prune(waiters, w, false);
     struct keys_awaited *awaited = keys_find_awaited(waiters, key); /* if the key has expired, and is used again */
@@ -119,6 +118,30 @@ void keys_waiters_add_first(struct keys_waiters *waiters, struct worker *w, uint
         hash_table_must_add(&waiters->keys, &awaited->hashed);
     }
     awaited->due_ms = due_ms;
+    awaited->is_repeatable = payload != NULL;
+    awaited->payload = payload != NULL ? *payload : 0;
+}
+
+const uint64_t *keys_waiters_payload_of(const struct keys_waiters *waiters, uint64_t key)
+{
+    const struct keys_awaited *awaited = keys_find_awaited(waiters, key);
+    return awaited != NULL && awaited->is_repeatable ? &awaited->payload : NULL;
+}
+
+void keys_waiters_remove(struct keys_waiters *waiters, uint64_t key)
+{
+    struct keys_awaited *awaited = keys_find_awaited(waiters, key);
+    if (awaited != NULL)
+        keys_remove_awaited(waiters, awaited);
+    hash_table_shrink(&waiters->keys);
+}
+
+void keys_waiters_give_back(struct keys_waiters *waiters, struct worker *w, struct actor *a, uint64_t key)
+{
+    const struct keys_awaited *awaited = keys_find_awaited(waiters, key);
+    for (const struct keys_repeat *repeat = awaited->repeats; repeat != NULL; repeat = repeat->next)
+        deferred_reply_give_back_one(w->runtime, w, a, repeat->from);
+    keys_waiters_remove(waiters, key);
 }
 
 int keys_waiters_add_repeat(struct keys_waiters *waiters, struct worker *w, uint64_t key, struct message *m)
@@ -147,7 +170,7 @@ void keys_waiters_reply(struct keys_waiters *waiters, struct runtime *rt, struct
     for (const struct keys_repeat *repeat = awaited->repeats; repeat != NULL; repeat = repeat->next) {
         if (reply.data != NULL)
             ticket_answer_on(rt, w, repeat->from, reply);
-        else if (keys_is_open(repeat->from))
+        else if (ticket_is_waiting(repeat->from))
             ticket_fail(rt, w, repeat->from.call, MESH_ENOREPLY, reply);
     }
     keys_remove_awaited(waiters, awaited);

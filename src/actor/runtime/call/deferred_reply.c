@@ -3,7 +3,8 @@
  * The thread that answers a call removes it from the list. If the reply races with the handler's return, the handler's
  * thread adds the call, finds that it is already answered, and removes it again.
  *
- * Expired calls are removed DEFERRED_CHECK_NS after their deadline, so that the caller's own timeout fires first. */
+ * Expired calls are removed DEFERRED_CHECK_NS after their deadline, so that the caller's own timeout fires first. An
+ * attentive process (leaving.h) removes them at their deadline. */
 #include "actor/runtime/call/deferred_reply.h"
 
 #include <assert.h>
@@ -11,6 +12,7 @@
 
 #include "actor/runtime/actor.h"
 #include "actor/runtime/actor_module.h"
+#include "actor/runtime/call/leaving.h"
 #include "actor/runtime/call/ticket.h"
 #include "actor/runtime/hazards/losses.h"
 #include "actor/runtime/message/message.h"
@@ -19,11 +21,14 @@
 #include "actor/runtime/process/lru.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/relations.h"
+#include "actor/runtime/process/state_pins.h"
 #include "actor/runtime/routing/closing.h"
 #include "actor/runtime/routing/route.h"
 #include "actor/runtime/routing/route_pid.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/worker.h"
+#include "actor/runtime/typed/method_table.h"
+#include "base/util/alloc.h"
 #include "base/util/clock.h"
 #include "base/util/durations.h"
 #include "base/util/hot_path.h"
@@ -31,20 +36,42 @@
 
 #define DEFERRED_CHECK_NS UINT64_C(100000000)       /* the minimum time between two checks for expired calls */
 #define DEFERRED_KEY_NS UINT64_C(10000000000)       /* the least extra time for a call with an idempotency key */
-#define DEFERRED_CHECK_MAX_NS UINT64_C(10000000000) /* the most time between checks, as a new call may expire first */
+#define DEFERRED_CHECK_MAX_NS UINT64_C(10000000000) /* the most time for which a check is scheduled ahead */
 #define DEFERRED_OPEN_NS UINT64_C(1000000000)       /* how long a process that must move still accepts requests */
+#define DEFERRED_POLL_NS UINT64_C(1000000000)       /* the most time between checks for a module with handle_leaving */
+#define DEFERRED_PEER_NS UINT64_C(2000000)          /* by how much a peer's deadline may be late, since it is rounded */
 
 enum { DEFERRED_SCAN_MAX = 64 }; /* a removed monitor triggers an immediate search only of lists up to this length */
 
 uint32_t deferred_reply_key_ms = 15 * 60 * 1000;
+
+/* Only the process's owner uses these, except for `binding`, which is under the lock of the list. */
+struct deferred_notes {
+    mesh_from repeatable; /* the running call, if its handler has allowed a repeat */
+    uint64_t check_ns;    /* the time and the subject of the MESSAGE_EXPIRE_REPLIES that counts; 0: there is none */
+    uint64_t due_ns;      /* no call expires before this */
+    uint32_t binding;     /* the number of binding calls */
+    uint32_t departures;  /* runtime->departures at the last search for callers that have left */
+    bool has_departure;   /* a caller may have left since, without a change of that count */
+};
+
+static struct deferred_notes *deferred_notes_of(struct actor *a)
+{
+    struct relations *relations = relations_of(a);
+    if (relations->notes == NULL) {
+        relations->notes = must_calloc(1, sizeof *relations->notes);
+        relations->notes->due_ns = UINT64_MAX;
+    }
+    return relations->notes;
+}
 
 static struct spin *deferred_reply_lock(struct runtime *rt, const struct actor *a)
 {
     return &rt->deferred_replies[(uintptr_t)a / 64 % DEFERRED_REPLY_LOCKS];
 }
 
-/* Removes m from the list, under the caller's lock. If the list is now empty, returns the move and reload requests that
- * were waiting for that. The caller passes them to deferred_resend_releases after unlocking. */
+/* Removes m from the list, under the caller's lock. If no binding call is left, returns the move and reload requests
+ * that were waiting for that. The caller passes them to deferred_resend_releases after unlocking. */
 static struct message *deferred_reply_unlink(struct actor *a, struct message *m)
 {
     assert(m->replier == a && (m->reply_prev != NULL || a->relations->deferred_replies == m));
@@ -58,7 +85,9 @@ static struct message *deferred_reply_unlink(struct actor *a, struct message *m)
     /* Sequentially consistent, so that an eviction and this thread cannot miss each other's change: see lru.h. */
     if (a->relations->deferred_replies == NULL)
         atomic_fetch_and_explicit(&a->facts, (uint16_t)~ACTOR_HAS_DEFERRED, memory_order_seq_cst);
-    struct message *releases = a->relations->deferred_replies == NULL ? a->relations->releases : NULL;
+    assert(m->may_repeat || a->relations->notes->binding > 0);
+    a->relations->notes->binding -= !m->may_repeat;
+    struct message *releases = a->relations->notes->binding == 0 ? a->relations->releases : NULL;
     if (releases != NULL)
         a->relations->releases = NULL;
     return releases;
@@ -79,18 +108,41 @@ static void deferred_resend_releases(struct runtime *rt, struct worker *w, const
 /* Returns when a deferred call expires. This must be before its idempotency key does, or a retry would run it twice. */
 static uint64_t deferred_expiry_ns(const struct message *m)
 {
-    if (m->once != MESSAGE_ONCE_DEFERRED)
+    const bool awaits_retry = m->once == MESSAGE_ONCE_DEFERRED && !m->may_repeat;
+    if (!awaits_retry && leaving_is_attentive(m->replier))
+        return m->deadline_ns - (m->waiter == WAITER_PEER ? DEFERRED_PEER_NS : 0);
+    if (!awaits_retry)
         return m->deadline_ns + DEFERRED_CHECK_NS;
     const uint64_t key_ms = actor_module(m->replier)->ops.key_ms;
     const uint64_t extra_ms = min_u64(deferred_reply_key_ms, key_ms != 0 ? key_ms / 2 : UINT64_MAX);
     return m->deadline_ns + DEFERRED_CHECK_NS + max_u64(extra_ms * NS_PER_MS, DEFERRED_KEY_NS);
 }
 
+/* Schedules a check, unless one comes first or soon afterwards. at_ns UINT64_MAX: no call has a deadline. */
 static void deferred_schedule_check(struct worker *w, struct actor *a, uint64_t at_ns)
 {
+    struct deferred_notes *notes = a->relations->notes;
+    if (actor_module(a)->declared.handle_leaving != NULL && actor_has_deferred(a))
+        at_ns = min_u64(at_ns, w->now_ns + DEFERRED_POLL_NS); /* nothing wakes a process whose caller has left */
+    if (at_ns == UINT64_MAX)
+        return;
     at_ns = min_u64(at_ns, w->now_ns + DEFERRED_CHECK_MAX_NS);
-    a->relations->check_pending = true;
-    timers_signal_at(w, at_ns, actor_number(a), MESSAGE_EXPIRE_REPLIES, 0);
+    if (notes->check_ns != 0 && notes->check_ns <= at_ns + DEFERRED_CHECK_NS)
+        return;
+    notes->check_ns = at_ns;
+    timers_signal_at(w, at_ns, actor_number(a), MESSAGE_EXPIRE_REPLIES, at_ns);
+}
+
+/* Whether the caller of a listed call was interrupted, or has lost its link. The caller of a keyed call may be back
+ * with a repeat. Any other call holds its link until it has left the list. Relaxed: runtime->departures orders the
+ * load. */
+static bool deferred_caller_is_down(const struct message *m)
+{
+    if (m->once == MESSAGE_ONCE_DEFERRED)
+        return false;
+    if (m->waiter == WAITER_PEER)
+        return m->peer_done == NULL && m->runtime->routing.is_caller_down(m);
+    return m->waiter == WAITER_COROUTINE && atomic_load_explicit(&m->is_abandoned, memory_order_relaxed) != 0;
 }
 
 /* ---- Deferring and replying ---- */
@@ -99,11 +151,16 @@ static void deferred_schedule_check(struct worker *w, struct actor *a, uint64_t 
 static void deferred_reply_add(struct runtime *rt, struct worker *w, struct actor *a, struct message *m)
 {
     struct relations *relations = relations_of(a);
+    struct deferred_notes *notes = deferred_notes_of(a);
     struct spin *lock = deferred_reply_lock(rt, a);
+    if (actor_has_started(a) && actor_module(a)->declared.handle_leaving != NULL)
+        leaving_attend(a);
+    m->may_repeat = deferred_reply_may_repeat(a, m);
     m->reply_lock = (uint8_t)(lock - rt->deferred_replies);
     if (m->local) /* any thread may reply from now on, so the reference count must be atomic */
         m->local = false;
-    relations->replies_overlap = true;
+    relations->replies_overlap = relations->replies_overlap || !m->may_repeat;
+    relations->told = LEAVING_NONE;
     m->replier = a;
     m->reply_prev = NULL;
     uint64_t ticket = ticket_value(m);
@@ -112,14 +169,17 @@ static void deferred_reply_add(struct runtime *rt, struct worker *w, struct acto
     if (relations->deferred_replies != NULL)
         relations->deferred_replies->reply_prev = m;
     relations->deferred_replies = m;
+    notes->binding += !m->may_repeat;
     actor_set_fact(a, ACTOR_HAS_DEFERRED, true);
     bool deferred = ticket_return(m, ticket);
     struct message *releases = NULL;
     if (!deferred) /* another thread has answered the call meanwhile */
         releases = deferred_reply_unlink(a, m);
-    uint64_t late_ns = deferred && m->deadline_ns != 0 ? deferred_expiry_ns(m) : 0;
+    const uint64_t late_ns = deferred && m->deadline_ns != 0 ? deferred_expiry_ns(m) : UINT64_MAX;
+    notes->has_departure = notes->has_departure || (deferred && deferred_caller_is_down(m));
     spin_unlock(lock);
-    if (late_ns != 0 && !relations->check_pending)
+    notes->due_ns = min_u64(notes->due_ns, late_ns);
+    if (deferred)
         deferred_schedule_check(w, a, late_ns);
     deferred_resend_releases(rt, w, a->class, actor_number(a), releases);
     if (!deferred)
@@ -150,6 +210,29 @@ void deferred_reply_on_sent(struct runtime *rt, struct worker *w, struct message
     if (class != NULL)
         lru_note_rest(&rt->lru, (uint32_t)number);
     deferred_resend_releases(rt, w, class, number, releases);
+}
+
+void deferred_reply_allow_repeat(struct actor *a, struct message *m)
+{
+    deferred_notes_of(a)->repeatable = (mesh_from){m, m != NULL ? ticket_value(m) : 0};
+    leaving_attend(a);
+}
+
+bool deferred_reply_may_repeat(const struct actor *a, struct message *m)
+{
+    const struct deferred_notes *notes = a->relations != NULL ? a->relations->notes : NULL;
+    return notes != NULL && notes->repeatable.call == m && notes->repeatable.ticket == ticket_value(m);
+}
+
+bool deferred_reply_is_owed(struct runtime *rt, const struct actor *a)
+{
+    if (!actor_has_deferred(a))
+        return false;
+    struct spin *lock = deferred_reply_lock(rt, a);
+    spin_lock(lock);
+    const bool is_owed = actor_has_deferred(a) && a->relations->notes->binding > 0;
+    spin_unlock(lock);
+    return is_owed;
 }
 
 /* ---- Failing ---- */
@@ -226,17 +309,21 @@ bool deferred_reply_is_any_in(struct runtime *rt, struct actor *a, mesh_term ter
     return m != NULL;
 }
 
-/* Selects the calls whose callers have given up. */
+/* Selects calls. */
 struct deferred_filter {
     uint64_t now_ns;  /* select the calls that have expired by this time */
     uint64_t next_ns; /* output: the earliest expiry among the remaining calls */
     bool unmonitored; /* select calls by pid whose caller has removed its monitor */
-    bool all;         /* select every call, because the process cannot wait for them */
+    bool down;        /* with `unmonitored`, also those for which deferred_caller_is_down */
+    bool binding;     /* select every binding call, because the process cannot wait for them */
+    bool repeatable;  /* select every repeatable call */
 };
 
 static bool deferred_is_abandoned(const struct message *m, struct deferred_filter *search)
 {
-    if (search->all)
+    if (m->may_repeat ? search->repeatable : search->binding)
+        return true;
+    if (search->down && deferred_caller_is_down(m))
         return true;
     if (m->waiter == WAITER_PID_CALL)
         return search->unmonitored && m->from != 0 && !relation_has(&m->replier->relations->watchers, m->from, m->ref);
@@ -248,8 +335,9 @@ static bool deferred_is_abandoned(const struct message *m, struct deferred_filte
     return late_ns <= search->now_ns;
 }
 
-static void deferred_fail_abandoned(struct runtime *rt, struct worker *w, struct actor *a,
-                                    struct deferred_filter *search)
+/* Closes the tickets of the selected calls, and returns them as a list, oldest first. */
+static struct message *deferred_take(struct runtime *rt, struct worker *w, struct actor *a,
+                                     struct deferred_filter *search)
 {
     struct message *ended = NULL, *releases = NULL;
     struct spin *lock = deferred_reply_lock(rt, a);
@@ -260,26 +348,73 @@ static void deferred_fail_abandoned(struct runtime *rt, struct worker *w, struct
         if (!deferred_is_abandoned(m, search) ||
             !ticket_close(m, ticket_value(m), &deferred)) /* fails if another thread is replying */
             continue;
-        releases = deferred_reply_unlink(a, m);
+        struct message *released = deferred_reply_unlink(a, m);
+        releases = released != NULL ? released : releases;
         m->reply_next = ended;
         ended = m;
     }
     spin_unlock(lock);
     deferred_resend_releases(rt, w, a->class, actor_number(a), releases);
-    if (ended != NULL && !search->all && !search->unmonitored)
-        losses_check_expired(worker_running(w), ended);
-    deferred_reply_refuse(rt, w, ended, search->all ? MESH_ENOREPLY : MESH_ETIMEOUT);
+    return ended;
 }
 
-void deferred_reply_expire(struct runtime *rt, struct worker *w, struct actor *a)
+/* Returns whether it has failed a call. */
+static bool deferred_fail_abandoned(struct runtime *rt, struct worker *w, struct actor *a,
+                                    struct deferred_filter *search)
+{
+    struct message *ended = deferred_take(rt, w, a, search);
+    if (ended != NULL && search->now_ns != 0 && !leaving_is_attentive(a))
+        losses_check_expired(worker_running(w), ended);
+    deferred_reply_refuse(rt, w, ended, search->binding ? MESH_ENOREPLY : MESH_ETIMEOUT);
+    return ended != NULL;
+}
+
+static bool deferred_fail_expired(struct runtime *rt, struct worker *w, struct actor *a)
 {
     struct deferred_filter late = {.now_ns = w->now_ns, .next_ns = UINT64_MAX};
-    late.all = actor_has_flag(a, ACTOR_SUPERSEDED);
-    deferred_fail_abandoned(rt, w, a, &late);
-    deferred_fail_abandoned(rt, w, a, &(struct deferred_filter){.unmonitored = true});
-    a->relations->check_pending = false;
-    if (late.next_ns != UINT64_MAX)
-        deferred_schedule_check(w, a, max_u64(late.next_ns, late.now_ns + DEFERRED_CHECK_NS));
+    const bool has_failed = deferred_fail_abandoned(rt, w, a, &late);
+    a->relations->notes->due_ns = late.next_ns;
+    return has_failed;
+}
+
+/* The acquire pairs with deferred_reply_note_departure. */
+enum leaving_reason deferred_reply_end_departed(struct runtime *rt, struct worker *w, struct actor *a)
+{
+    struct deferred_notes *notes = a->relations->notes;
+    if (!actor_has_deferred(a))
+        return LEAVING_NONE;
+    if (w->now_ns >= notes->due_ns && deferred_fail_expired(rt, w, a))
+        return LEAVING_TIMEOUT;
+    const uint32_t departures = atomic_load_explicit(&rt->departures, memory_order_acquire);
+    const bool may_have_left = notes->has_departure || notes->departures != departures;
+    notes->has_departure = false;
+    notes->departures = departures;
+    return may_have_left &&
+                   deferred_fail_abandoned(rt, w, a, &(struct deferred_filter){.unmonitored = true, .down = true})
+               ? LEAVING_CALLER_DOWN
+               : LEAVING_NONE;
+}
+
+void deferred_reply_note_departure(struct runtime *rt)
+{
+    atomic_fetch_add_explicit(&rt->departures, 1, memory_order_release);
+}
+
+void deferred_reply_expire(struct runtime *rt, struct worker *w, struct actor *a, const struct message *m)
+{
+    struct deferred_notes *notes = deferred_notes_of(a);
+    if (m->subject != 0 && m->subject != notes->check_ns)
+        return; /* an earlier check has replaced this one */
+    if (m->subject != 0)
+        notes->check_ns = 0;
+    if (actor_has_flag(a, ACTOR_SUPERSEDED))
+        (void)deferred_fail_abandoned(rt, w, a, &(struct deferred_filter){.binding = true});
+    if (!leaving_is_attentive(a)) { /* otherwise leaving_intercept has done this */
+        (void)deferred_fail_expired(rt, w, a);
+        (void)deferred_fail_abandoned(rt, w, a, &(struct deferred_filter){.unmonitored = true});
+    }
+    if (actor_has_deferred(a))
+        deferred_schedule_check(w, a, max_u64(notes->due_ns, w->now_ns + DEFERRED_CHECK_NS));
 }
 
 static bool deferred_are_few(struct runtime *rt, const struct actor *a)
@@ -297,10 +432,61 @@ void deferred_reply_on_demonitor(struct runtime *rt, struct worker *w, struct ac
 {
     if (!actor_has_deferred(a))
         return;
-    if (deferred_are_few(rt, a))
-        deferred_fail_abandoned(rt, w, a, &(struct deferred_filter){.unmonitored = true});
-    else if (!a->relations->check_pending)
+    a->relations->notes->has_departure = true;
+    if (!leaving_is_attentive(a) && deferred_are_few(rt, a))
+        (void)deferred_fail_abandoned(rt, w, a, &(struct deferred_filter){.unmonitored = true});
+    else
         deferred_schedule_check(w, a, w->now_ns + DEFERRED_CHECK_NS);
+}
+
+/* ---- Giving back ---- */
+
+/* Delivers a call again, whose ticket is closed. A live client's call that may yet confirm the process or end a join
+ * belongs to this state, and fails instead. */
+static void deferred_deliver_again(struct runtime *rt, struct worker *w, struct actor *a, struct message *m, bool ends)
+{
+    if (m->gated && !m->watched)
+        a->class->state_ops->withdraw_call(m);
+    if (m->watched || (ends && m->by_pid)) {
+        ticket_refuse(rt, w, m, m->watched ? MESH_ENOREPLY : MESH_ENOPROCESS);
+        message_unref(rt, w, m);
+        return;
+    }
+    if (ends && m->waiter == WAITER_PEER && m->peer_done == NULL) {
+        rt->routing.return_call(m);
+        message_unref(rt, w, m); /* the peer's reference */
+        message_unref(rt, w, m);
+        return;
+    }
+    ticket_open(m);
+    actor_put_first(a, m);
+}
+
+void deferred_reply_give_back(struct runtime *rt, struct worker *w, struct actor *a, bool ends)
+{
+    if (!leaving_is_attentive(a) || !actor_has_deferred(a))
+        return;
+    struct message *newest = NULL, *next;
+    for (struct message *m = deferred_take(rt, w, a, &(struct deferred_filter){.repeatable = true}); m != NULL;
+         m = next) {
+        next = m->reply_next;
+        m->reply_next = newest;
+        newest = m;
+    }
+    for (struct message *m = newest; m != NULL; m = next) {
+        next = m->reply_next;
+        deferred_deliver_again(rt, w, a, m, ends);
+    }
+}
+
+void deferred_reply_give_back_one(struct runtime *rt, struct worker *w, struct actor *a, mesh_from call)
+{
+    bool deferred = false;
+    if (!ticket_close(call.call, call.ticket, &deferred))
+        return;
+    assert(deferred);
+    deferred_reply_on_sent(rt, w, call.call);
+    deferred_deliver_again(rt, w, a, call.call, false);
 }
 
 /* ---- Releases and reloads that wait: their since_ns is the start of the wait, and deadline_ns the next retry ---- */
@@ -313,16 +499,26 @@ struct deferred_phase {
     bool overdue; /* the deferred calls fail */
 };
 
-static struct deferred_phase deferred_phase_at(const struct runtime *rt, const struct actor *a, const struct message *m,
+/* Whether the process has a method that replies later, and no work in progress that could lead to a reply. */
+static bool deferred_waits_briefly(struct runtime *rt, struct actor *a)
+{
+    const struct method_table *methods = actor_has_started(a) ? actor_module(a)->methods : NULL;
+    return methods != NULL && methods->has_later && !actor_has_transfers(a) &&
+           !state_pins_has(rt, actor_module_state(a));
+}
+
+static struct deferred_phase deferred_phase_at(struct runtime *rt, struct actor *a, const struct message *m,
                                                uint64_t now_ns)
 {
     const uint64_t drain_ns = rt->options.drain_ms * UINT64_C(1000000);
-    const uint64_t open_ns = m->kind == MESSAGE_RELEASE ? min_u64(drain_ns / 5, DEFERRED_OPEN_NS) : 0;
+    const uint64_t brief_ns = min_u64(drain_ns / 5, DEFERRED_OPEN_NS);
+    const uint64_t open_ns = m->kind == MESSAGE_RELEASE ? brief_ns : 0;
     const uint64_t closes_ns = m->since_ns + open_ns, reopens_ns = closes_ns + 2 * open_ns;
-    const uint64_t overdue_ns = m->since_ns + OVERDUE_REPLY_DRAINS * drain_ns;
+    const uint64_t overdue_ns =
+        m->since_ns + (deferred_waits_briefly(rt, a) ? brief_ns : OVERDUE_REPLY_DRAINS * drain_ns);
     if (now_ns < closes_ns)
         return (struct deferred_phase){.until_ns = closes_ns};
-    if (now_ns < reopens_ns && a->relations->replies_overlap)
+    if (now_ns < min_u64(reopens_ns, overdue_ns) && a->relations->replies_overlap)
         return (struct deferred_phase){.until_ns = reopens_ns, .closed = true};
     if (now_ns < overdue_ns)
         return (struct deferred_phase){.until_ns = overdue_ns};
@@ -334,7 +530,7 @@ static bool deferred_keep_release(struct runtime *rt, struct actor *a, struct me
 {
     struct spin *lock = deferred_reply_lock(rt, a);
     spin_lock(lock);
-    const bool has_deferred = a->relations->deferred_replies != NULL;
+    const bool has_deferred = a->relations->notes->binding > 0;
     assert(has_deferred || a->relations->releases == NULL);
     if (has_deferred) { /* several may wait, if the shard left this node, came back and left again */
         m->reply_next = a->relations->releases;
@@ -347,7 +543,7 @@ static bool deferred_keep_release(struct runtime *rt, struct actor *a, struct me
 bool deferred_reply_delay_release(struct runtime *rt, struct worker *w, struct actor *a, struct message *m)
 {
     assert(m->kind == MESSAGE_RELEASE || m->kind == MESSAGE_RELOAD);
-    if (!actor_has_deferred(a))
+    if (!deferred_reply_is_owed(rt, a))
         return false;
     const uint64_t now_ns = clock_now_ns();
     if (m->deadline_ns == 0) {
@@ -364,7 +560,7 @@ bool deferred_reply_delay_release(struct runtime *rt, struct worker *w, struct a
         actor_confirm(a); /* keep the state: these calls fail by a deadline, not by the handler's refusal */
         if (m->kind == MESSAGE_RELEASE && a->relations->links.count > 0)
             return false; /* process_end fails the calls, after it has signalled the linked processes */
-        deferred_fail_abandoned(rt, w, a, &(struct deferred_filter){.all = true});
+        (void)deferred_fail_abandoned(rt, w, a, &(struct deferred_filter){.binding = true});
     }
     const bool waits = deferred_keep_release(rt, a, m);
     if (waits && reopens)
@@ -372,7 +568,7 @@ bool deferred_reply_delay_release(struct runtime *rt, struct worker *w, struct a
     return waits;
 }
 
-uint64_t deferred_reply_end_wait(const struct runtime *rt, const struct actor *a, struct message *m)
+uint64_t deferred_reply_end_wait(struct runtime *rt, struct actor *a, struct message *m)
 {
     const struct deferred_phase phase = deferred_phase_at(rt, a, m, clock_now_ns());
     const bool is_closed = m->deadline_ns != 0 && phase.closed;

@@ -8,6 +8,10 @@
  * list from ever emptying. So if one is deferred in the wait's first second, the mailbox closes for the next two
  * seconds.
  *
+ * A call is *repeatable* if its handler has allowed that (mesh_allow_repeat), and otherwise *binding*. Only binding
+ * calls delay a move or a reload. A repeatable one is *given back* when the state that has its mesh_from is discarded:
+ * it gets a new ticket and returns to the front of the mailbox, from where it goes the way of any queued call.
+ *
  * A caller that times out does not notify the process, so the process checks shortly after each deadline. Callers on
  * BEAM nodes have no deadline here; they remove the monitor under which they called.
  *
@@ -20,6 +24,7 @@
 #include <stdint.h>
 
 #include <mesh/bytes.h>
+#include <mesh/module.h>
 #include <mesh/term.h>
 
 struct actor;
@@ -30,6 +35,9 @@ struct worker;
 
 enum { DEFERRED_REPLY_LOCKS = 64 };
 
+/* Why deferred calls leave their process: see leaving.h. */
+enum leaving_reason { LEAVING_NONE, LEAVING_TIMEOUT, LEAVING_CALLER_DOWN, LEAVING_MOVE, LEAVING_RELOAD, LEAVING_STOP };
+
 /* How long a deferred call with an idempotency key stays open past its deadline, for retries. Tests lower it. */
 extern uint32_t deferred_reply_key_ms;
 
@@ -39,6 +47,29 @@ void deferred_reply_on_return(struct runtime *rt, struct worker *w, struct actor
 /* Removes the call m from its process's list when its deferred reply is sent. w is the running worker or NULL. */
 void deferred_reply_on_sent(struct runtime *rt, struct worker *w, struct message *m);
 
+/* Makes the running call m repeatable, should its reply be deferred; NULL undoes that. The second function tells
+ * whether it is. Owner only. */
+void deferred_reply_allow_repeat(struct actor *a, struct message *m);
+bool deferred_reply_may_repeat(const struct actor *a, struct message *m);
+
+/* Whether the process has a binding call. Its owner may ask, or a thread that has locked its shard. */
+bool deferred_reply_is_owed(struct runtime *rt, const struct actor *a);
+
+/* Gives back all repeatable calls, oldest first. If the activation `ends`, a call by pid fails, and a peer's call
+ * returns to that peer, so that it does not depend on this node while it waits. Owner only. */
+void deferred_reply_give_back(struct runtime *rt, struct worker *w, struct actor *a, bool ends);
+
+/* Gives back one deferred call of the process, unless it has ended. Owner only. */
+void deferred_reply_give_back_one(struct runtime *rt, struct worker *w, struct actor *a, mesh_from call);
+
+/* Fails the calls of an attentive process (leaving.h) whose callers have gone for one reason, and returns that. Call it
+ * until it returns LEAVING_NONE. It searches the list only if a deadline has passed or a caller has left. Owner only.
+ */
+enum leaving_reason deferred_reply_end_departed(struct runtime *rt, struct worker *w, struct actor *a);
+
+/* Notes that a caller has been interrupted, or a link is down, after that has become visible. Thread-safe. */
+void deferred_reply_note_departure(struct runtime *rt);
+
 /* Delays a move or a reload (m is a MESSAGE_RELEASE or MESSAGE_RELOAD). m is kept, and resent when all deferred replies
  * are sent or the mailbox must open or close. Returns false, leaving m with the caller, if there is nothing to wait
  * for. Owner only. */
@@ -46,7 +77,7 @@ bool deferred_reply_delay_release(struct runtime *rt, struct worker *w, struct a
 
 /* Stops the move or reload request m from waiting for deferred replies, because it must wait for something else first.
  * Its next wait starts afresh. Returns until when the mailbox should stay closed, or 0. Owner only. */
-uint64_t deferred_reply_end_wait(const struct runtime *rt, const struct actor *a, struct message *m);
+uint64_t deferred_reply_end_wait(struct runtime *rt, struct actor *a, struct message *m);
 
 /* Resends the messages that deferred_reply_delay_release kept. m is a MESSAGE_RETRY_RELEASE or NULL. Owner only. */
 void deferred_reply_retry_releases(struct runtime *rt, struct worker *w, struct actor *a, const struct message *m);
@@ -66,9 +97,10 @@ bool deferred_reply_is_in(const struct message *m, mesh_term term);
 bool deferred_reply_is_any_in(struct runtime *rt, struct actor *a, mesh_term term);
 
 /* These fail the deferred calls whose callers have given up, with MESH_ETIMEOUT. deferred_reply_expire checks deadlines
- * and monitors. If the process may run no more handlers (ACTOR_SUPERSEDED), it fails all calls with MESH_ENOREPLY.
- * deferred_reply_on_demonitor checks only monitors, and leaves a long list to the next timed check. Owner only. */
-void deferred_reply_expire(struct runtime *rt, struct worker *w, struct actor *a);
+ * and monitors. If the process may run no more handlers (ACTOR_SUPERSEDED), it fails all binding calls with
+ * MESH_ENOREPLY. m is its MESSAGE_EXPIRE_REPLIES. deferred_reply_on_demonitor checks only monitors, and leaves a long
+ * list to the next timed check. Owner only. */
+void deferred_reply_expire(struct runtime *rt, struct worker *w, struct actor *a, const struct message *m);
 void deferred_reply_on_demonitor(struct runtime *rt, struct worker *w, struct actor *a);
 
 #endif

@@ -45,6 +45,12 @@ static ON_PATH bool ticket_is_open(struct message *m)
     return (ticket_value(m) & TICKET_OPEN) != 0;
 }
 
+/* Whether the call of a mesh_from, which may be stale or zeroed, is open. */
+static inline bool ticket_is_waiting(mesh_from from)
+{
+    return from.call != NULL && ticket_value(from.call) == from.ticket;
+}
+
 /* Closes the ticket if it is open and has this number; the caller must then write the reply. Sets *deferred if the
  * handler has returned. The acquire pairs with ticket_return, so the call's list entry is then visible. */
 static ON_PATH bool ticket_close(struct message *m, uint64_t ticket, bool *deferred)

@@ -192,8 +192,11 @@ struct message {
 
     _Atomic uint64_t ticket; /* odd while the call is open; a mesh_from carries the odd value */
     _Atomic uint32_t refs;
-    _Atomic uint32_t thread; /* WAITER_THREAD: the futex word on which the caller waits (call_thread.c) */
-    uint64_t pid;            /* the pid, as an integer, of the target or of the process that took the call; 0: none */
+    union {
+        _Atomic uint32_t thread;       /* WAITER_THREAD: the futex word on which the caller waits (call_thread.c) */
+        _Atomic uint32_t is_abandoned; /* WAITER_COROUTINE: the caller was interrupted (deferred_reply.c) */
+    };
+    uint64_t pid; /* the pid, as an integer, of the target or of the process that took the call; 0: none */
 
     /* Line 2. The thread that closes the ticket writes reply and error, and the caller reads them. */
     union {
@@ -281,6 +284,7 @@ struct message {
         bool is_temporary; /* for a call with a key: its reply is a refusal with a temporary status (ticket.h) */
     };
     bool has_committed;   /* for a call with a key: mesh_commit has used the key up. The process's owner only */
+    bool may_repeat : 1;  /* for a call in a list of deferred replies: it is repeatable (deferred_reply.h) */
     bool is_chained : 1;  /* for a timer: its handler may have to set the next timer (timers_note_chain) */
     bool is_of_start : 1; /* for a chained timer: init or restore has set the first timer of its chain */
     bool is_own : 1;      /* for a timer: its receiver has set it. This and the next three are for overtake.h */

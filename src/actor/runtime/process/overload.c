@@ -216,6 +216,6 @@ void overload_after_message(struct worker *w, struct actor *a)
     const bool has_shed = p->overload.until_ns != 0;
     free(p);
     a->relations->overload = NULL;
-    if (has_shed && !a->class->durable)
+    if (has_shed && !a->class->durable && !a->relations->is_attentive)
         atomic_fetch_and_explicit(&a->flags, (uint16_t)~ACTOR_SLOW, memory_order_relaxed);
 }

@@ -367,6 +367,8 @@ __attribute__((noinline)) enum fate process_end(struct coroutine *c, const struc
         losses_check_end(c, e);
         ending_account_state(c, e->cause);
     }
+    if (rule->state != ENDING_DROPS && rule->error != MESH_ECRASHED && e->cause != ENDING_TYPED_CRASH)
+        deferred_reply_give_back(rt, c->worker, a, true); /* before terminate can drop them */
     const bool is_saved = kind->flush == NULL || kind->flush(c, a);
     if (rule->state == ENDING_SAVES && kind->save != NULL)
         (void)kind->save(c, a, true);

@@ -3,6 +3,7 @@
 #include "actor/runtime/process/process_admit.h"
 
 #include "actor/runtime/call/deferred_reply.h"
+#include "actor/runtime/call/leaving.h"
 #include "actor/runtime/call/lobby.h"
 #include "actor/runtime/call/ticket.h"
 #include "actor/runtime/hazards/losses.h"
@@ -173,8 +174,7 @@ static OFF_PATH enum fate process_handle_unleased(struct worker *w, struct corou
     return process_keep_or_remove(rt, w, a);
 }
 
-/* Copies the caller's init_arg into a call that bypassed the mailbox, in case the call has to restart the process. */
-static int process_copy_init_arg(const struct worker *w, struct message *m)
+int process_copy_init_arg(const struct worker *w, struct message *m)
 {
     if (m->home != w || m->coroutine == NULL || m->init_arg.data != NULL)
         return MESH_OK; /* there is nothing to copy, or an earlier pass has copied it */
@@ -206,6 +206,8 @@ enum fate process_admit(struct worker *w, struct coroutine *c, struct actor *a, 
         a->class->reloadable) {
         enum fate fate;
         ending_note_cast(rt, a, m);
+        if (leaving_is_attentive(a) && leaving_intercept(c, a, m))
+            return ACTOR_KEPT;
         if (a->class->reloadable && reload_intercept(c, a, m, &fate))
             return fate;
         if ((flags & ACTOR_PAUSED) != 0 && process_divert_paused(rt, w, a, m))

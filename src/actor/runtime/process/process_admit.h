@@ -45,6 +45,9 @@ bool process_must_switch(struct worker *w, const struct actor *a);
 /* Whether the message of a timer is plainly neither cancelled nor replaced. */
 bool process_surely_admits_timer(const struct actor *a, const struct message *m);
 
+/* Copies the caller's init_arg into a call that bypassed the mailbox, in case the call has to restart the process. */
+int process_copy_init_arg(const struct worker *w, struct message *m);
+
 /* Skips a call whose caller has already timed out. */
 enum fate process_reject_expired(struct runtime *rt, struct worker *w, struct actor *a, struct message *m);
 

@@ -50,6 +50,7 @@ static int process_replace_beside(struct coroutine *c, mesh_term snapshot, struc
     const struct process_side fresh = process_exchange(a, old);
     if (rc != MESH_OK)
         return rc;
+    deferred_reply_give_back(c->self.runtime, c->worker, a, false);
     callback_terminate(c, IN_REPLACED_TERMINATE, reason);
     (void)process_exchange(a, fresh);
     state_pins_free_state(c->self.runtime, old.state);
@@ -82,6 +83,8 @@ int process_replace_state(struct coroutine *c, mesh_term snapshot, enum replacem
     assert(c->self.callback == IN_RUNTIME && (v != NULL) == (why == REPLACE_RELOAD));
     /* A timer may have served only a deferred reply, or the state that has lost a merge. */
     const bool expects_renewal = why != REPLACE_MERGE && !actor_has_deferred(a);
+    if (why != REPLACE_RELOAD) /* after a reload, the old state may stay */
+        deferred_reply_give_back(c->self.runtime, c->worker, a, false);
     if (why == REPLACE_UNDO)
         process_drop_deferred(c);
     struct reload_timers *held = reload_timers_detach_held(a);

@@ -379,8 +379,10 @@ __attribute__((noinline)) enum fate process_handle_signal(struct runtime *rt, st
     case MESSAGE_PASSIVATE:
         return process_passivate(rt, w, c, a, m);
     case MESSAGE_EXPIRE_REPLIES:
-        deferred_reply_expire(rt, w, a);
+        deferred_reply_expire(rt, w, a, m);
         break;
+    case MESSAGE_LEAVING:
+        return process_after_handler(rt, c, a, m, process_run_handler(w, c, a, m, payload_term(&m->body)));
     case MESSAGE_RETRY_RELEASE:
         deferred_reply_retry_releases(rt, w, a, m);
         break;

@@ -46,6 +46,7 @@ void relations_free(struct relations *relations)
     free(relations->links.relation);
     block_release(relations->parent);
     relations_drop_unknown_fields(relations);
+    free(relations->notes);
     free(relations->overload);
     if (relations->timers != NULL) {
         free(relations->timers->replacing);

@@ -191,7 +191,7 @@ static bool reload_postpones(struct coroutine *c, struct actor *a, struct messag
     if (m->code != 0)
         instance->is_parked = false;
     const bool is_due = reload_is_due(rt, a);
-    if (is_due && !actor_has_deferred(a))
+    if (is_due && !deferred_reply_is_owed(rt, a))
         return false;
     if (!is_due || instance->is_parked) {
         message_unref(rt, c->worker, m);
@@ -208,7 +208,7 @@ bool reload_intercept(struct coroutine *c, struct actor *a, struct message *m, e
     *fate = ACTOR_KEPT;
     if (m->kind == MESSAGE_RELOAD)
         return reload_postpones(c, a, m);
-    if (!reload_is_due(rt, a) || !message_has_trait(m, FOLLOWS_RELOAD) || actor_has_deferred(a) ||
+    if (!reload_is_due(rt, a) || !message_has_trait(m, FOLLOWS_RELOAD) || deferred_reply_is_owed(rt, a) ||
         lease_has_expired(&rt->lease, c->worker->now_ns))
         return false;
     struct message *reload = message_get(&rt->messages, &c->worker->messages);

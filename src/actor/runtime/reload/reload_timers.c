@@ -347,8 +347,8 @@ int reload_timers_admit(struct coroutine *c, struct message *m)
 
 /* ---- Held timers ---- */
 
-/* Whether the process owes a reply, or the running handler can defer its own. In C, only handle_call can. In C++, the
- * library knows only whether some method of the class can. */
+/* Whether the process owes a reply, or the running handler can defer its own. In C, only handle_call and a method that
+ * replies later can. In C++, the library knows only whether some method of the class can. */
 static bool reload_timers_may_defer(const struct coroutine *c)
 {
     const mesh_module *module = &actor_module(c->self.actor)->declared;
@@ -360,7 +360,8 @@ static bool reload_timers_may_defer(const struct coroutine *c)
         return (module->traits & MESH_MODULE_DEFERS_) != 0;
     mesh_bytes name = mesh_str("");
     diagnosis_find_method(payload_value(&c->current->body), true, &name);
-    return module->handle_call != NULL && method_find(module->methods, name) == NULL;
+    const mesh_method *method = method_find(module->methods, name);
+    return method != NULL ? method_type_of(method)->is_later : module->handle_call != NULL;
 }
 
 /* Removes the timers that have ended from a full list, apart from those that an undo may resume. If that frees little,

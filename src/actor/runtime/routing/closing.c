@@ -47,16 +47,19 @@ bool closing_delays_wakeup(struct runtime *rt, const struct class *class, mesh_b
            !(route_inspect(rt, route_number(rt, class, id), &info, NULL) && info.has_deferred);
 }
 
-/* Signals an idle process that has fetches, so that it notices that they must end (actor/fetch/owned.c). */
-static void closing_tick_fetches(void *rt, const struct shard_member *p)
+/* Signals an idle process that has fetches or deferred calls, so that it notices that they must end
+ * (actor/fetch/owned.c, leaving.h). */
+static void closing_tick(void *rt, const struct shard_member *p)
 {
+    if (p->has_deferred && !p->busy)
+        (void)signal_send(rt, p->number, &(struct signal){.kind = MESSAGE_EXPIRE_REPLIES});
     if (p->has_transfers && !p->busy)
         (void)signal_send(rt, p->number, &(struct signal){.kind = MESSAGE_FETCH});
 }
 
 static void closing_scan_shard(struct runtime *rt, struct capability *cap, uint32_t shard, struct closing_work *work)
 {
-    bool fetches = false;
+    bool fetches = false, deferred = false;
     struct local_shard *local = shard_lock(cap, shard);
     for (uint32_t i = 0; i < local->count; i++) {
         const struct actor *a = local->actors[i];
@@ -72,13 +75,13 @@ static void closing_scan_shard(struct runtime *rt, struct capability *cap, uint3
             work->running = true;
         else
             fetches |= actor_has_transfers(a);
-        if (actor_has_deferred(a))
-            work->deferred = true;
+        deferred = deferred || deferred_reply_is_owed(rt, a);
     }
     spin_unlock(&local->lock);
     work->running = work->running || fetches;
-    if (fetches)
-        shard_each_member(cap, shard, closing_tick_fetches, rt);
+    work->deferred = work->deferred || deferred;
+    if (fetches || deferred)
+        shard_each_member(cap, shard, closing_tick, rt);
 }
 
 static uint64_t closing_count_handled(struct runtime *rt)

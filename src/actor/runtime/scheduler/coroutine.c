@@ -478,6 +478,10 @@ static void coroutine_give_up(struct worker *w, struct coroutine *c, int error)
     }
     if (c->call != NULL)
         c->call->coroutine = NULL;
+    if (c->call != NULL && error != MESH_ETIMEOUT) { /* the callee knows the deadline */
+        atomic_store_explicit(&c->call->is_abandoned, true, memory_order_relaxed);
+        deferred_reply_note_departure(w->runtime);
+    }
     coroutine_resume(w, c, error);
 }
 

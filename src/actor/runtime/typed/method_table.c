@@ -45,7 +45,8 @@ static void method_table_fill(struct method_entry *e, const struct module *modul
         e->reply_head = frame_head(FRAME_TAG_RESULT, plan->number);
     }
     e->is_direct =
-        !module->watches_pointers && e->reply_bytes != 0 && e->defaults == NULL && !e->result_has_pointers &&
+        !type->is_later && !module->watches_pointers && e->reply_bytes != 0 && e->defaults == NULL &&
+        !e->result_has_pointers &&
         (native_is_flat(arguments) || (arguments->size <= METHOD_TABLE_ARGUMENT_BYTES && !arguments->has_lists));
     e->needs_no_memory =
         e->is_direct && e->is_plain && native_is_flat(arguments) && type->result.kind == MESH_FIELD_END_;
@@ -64,6 +65,7 @@ struct method_table *method_table_create(const struct module *module, size_t max
     for (size_t i = 0; i < count; i++) {
         struct method_entry *entry = &table->entries[i];
         method_table_fill(entry, module, &methods[i], max_message);
+        table->has_later = table->has_later || entry->type->is_later;
         const struct method_entry **bucket = &table->buckets[entry->plan.number % METHOD_TABLE_BUCKETS];
         entry->next = *bucket;
         *bucket = entry;

@@ -39,6 +39,7 @@ struct method_entry {
 struct method_table {
     const struct method_entry *buckets[METHOD_TABLE_BUCKETS];
     size_t count;
+    bool has_later;                /* a method replies later */
     struct method_entry entries[]; /* in the order of the module's methods */
 };
 

@@ -12,6 +12,7 @@
 #include <mesh/messages.h>
 
 #include "actor/runtime/actor_module.h"
+#include "actor/runtime/call/leaving.h"
 #include "actor/runtime/call/ticket.h"
 #include "actor/runtime/hazards/diagnosis.h"
 #include "actor/runtime/hazards/hazards.h"
@@ -276,10 +277,26 @@ static ON_PATH int methods_serve_checked(const struct methods_call *call, const 
     return typed_state_end_method(self, call->state, entry, dead, rc);
 }
 
+/* Runs a method that replies later. It gets the beginning of its handle in place of a result. */
+static OFF_PATH int methods_run_later(const struct methods_call *call, const struct method_entry *entry,
+                                      const void *arguments)
+{
+    mesh_handle_ handle = {call->from != NULL ? *call->from : (mesh_from){0},
+                           call->client != NULL ? MESH_CALLER_CLIENT_ : MESH_CALLER_OTHER_};
+    mesh_bytes dead;
+    leaving_attend(call->self->actor);
+    typed_state_begin_method(call->self, call->state, entry, &call->message);
+    int rc = methods_serve(call->self, call->state, entry, arguments, &handle, &dead);
+    rc = typed_state_end_method(call->self, call->state, entry, dead, rc);
+    return rc == MESH_EREFUSED ? methods_answer(call, rc, (mesh_term){0}) : rc;
+}
+
 /* The arguments follow the frame, unless they are flat. */
 static ON_PATH int methods_run(const struct methods_call *call, const struct method_entry *entry, mesh_frame_ *frame,
                                const void *arguments)
 {
+    if (__builtin_expect(entry->type->is_later, 0))
+        return methods_run_later(call, entry, arguments);
     const mesh_from *from = call->from;
     const bool is_checked = !entry->is_plain || entry->result_has_pointers;
     const bool is_short = from != NULL && call->client == NULL && methods_has_short_reply(entry, call->message.data[0]);

@@ -16,6 +16,7 @@
 #include "actor/runtime/typed/method_table.h"
 #include "actor/runtime/typed/methods.h"
 #include "actor/runtime/typed/scratch.h"
+#include "base/term/fields/handles.h"
 #include "base/term/fields/kept.h"
 #include "base/term/fields/memory.h"
 #include "base/term/fields/method.h"
@@ -151,6 +152,11 @@ int typed_state_handle_returned(mesh_process *self, void *state, mesh_term messa
     return typed_state_run(self, state, message, typed_state_module(self)->handle_returned);
 }
 
+int typed_state_handle_leaving(mesh_process *self, void *state, mesh_term reason)
+{
+    return typed_state_run(self, state, reason, typed_state_module(self)->handle_leaving);
+}
+
 static int typed_state_conflict(mesh_process *self, void *state, mesh_term snapshot)
 {
     return typed_state_run(self, state, snapshot, typed_state_module(self)->conflict);
@@ -272,6 +278,8 @@ int typed_state_check(const mesh_module *module, mesh_reason *why)
     const size_t size = module->state_size != 0 ? module->state_size : fields_size(module->fields);
     int rc = module->snapshot != NULL ? fields_fail(&fault, MESH_EINVAL, "it has both fields and snapshot")
                                       : fields_check(module->fields, size, true, &fault);
+    if (rc == MESH_OK && !fields_is_list(module->fields))
+        rc = handles_check_state(module->fields, &fault);
     if (fields_explain(&fault, rc, why) == MESH_OK && fields_is_list(module->fields))
         return reason_set(why, MESH_EINVAL, "the state is a list: make that a member of a struct");
     for (const mesh_method *m = module->methods; rc == MESH_OK && module_is_typed_c(module) && m->name != NULL; m++)

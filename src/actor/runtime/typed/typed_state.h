@@ -42,6 +42,7 @@ int typed_state_handle_call(mesh_process *self, void *state, mesh_from from, mes
 int typed_state_handle_cast(mesh_process *self, void *state, mesh_term message);
 int typed_state_handle_info(mesh_process *self, void *state, mesh_term message);
 int typed_state_handle_returned(mesh_process *self, void *state, mesh_term message);
+int typed_state_handle_leaving(mesh_process *self, void *state, mesh_term reason);
 
 /* Reports a snapshot that has failed with rc because of an invalid field. */
 void typed_state_report_text(mesh_process *self, int rc, const char *problem);

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/term/fields/handles.h"
 #include "base/util/bytes.h"
 #include "base/util/hot_path.h"
 #include "base/util/reason.h"
@@ -16,16 +17,24 @@ static OFF_PATH int method_fail_in(struct fields_fault *fault, int error, size_t
     return fields_fail_in(fault, error, step);
 }
 
+static int method_check_value(const mesh_field *row, struct fields_fault *fault)
+{
+    const int error = fields_check_value(row, fault);
+    return error == MESH_OK && handles_are_in(row)
+               ? fields_fail(fault, MESH_EINVAL, "the handle of a waiting call cannot be an argument or a result")
+               : error;
+}
+
 int method_check(const mesh_typed_method_ *type, struct fields_fault *fault)
 {
     const mesh_field *first = type->parameters;
     int error = method_is_client(&type->result) ? fields_fail(fault, MESH_EINVAL, "a client cannot be the result")
-                                                : fields_check_value(&type->result, fault);
+                                                : method_check_value(&type->result, fault);
     for (const mesh_field *row = first; row->kind != MESH_FIELD_END_ && error == MESH_OK; row++) {
         error =
             method_is_client(row) && row != first
                 ? fields_fail(fault, MESH_EINVAL, "a client must be the first argument, and makes its method public")
-                : fields_check_value(row, fault);
+                : method_check_value(row, fault);
         if (error != MESH_OK)
             (void)method_fail_in(fault, error, (size_t)(row - first));
     }

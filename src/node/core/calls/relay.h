@@ -83,6 +83,10 @@ int relay_serve_message(struct membership *m, struct worker *w, struct incoming_
 /* The hook routing.reply, which sends the outcome of a call that relay_serve_message has delivered. */
 void relay_on_reply(struct message *call, int error);
 
+/* The hooks routing.return_call and routing.is_caller_down, for such a call. */
+void relay_return_served(struct message *call);
+bool relay_is_caller_down(const struct message *call);
+
 /* These two answer a peer's call: relay_reject with an error, relay_send_moved with the node to try instead. */
 void relay_reject(struct membership *m, struct node_link *to, uint64_t number, int error);
 void relay_send_moved(struct membership *m, struct node_link *to, uint64_t number, mesh_bytes node);

@@ -135,6 +135,22 @@ PATH_ENTRY void relay_on_reply(struct message *call, int error)
     link_drop(to);
 }
 
+/* The reply names the peer itself, as in relay_reject. */
+void relay_return_served(struct message *call)
+{
+    struct node_link *to = call->done_context;
+    if (call->tags[RELAY_TAG_DURABLE] != 0)
+        half_quota_release(&to->durable);
+    relay_send_moved(to->m, to, call->tags[RELAY_TAG_NUMBER], mesh_str(to->self.node));
+    link_drop(to);
+}
+
+bool relay_is_caller_down(const struct message *call)
+{
+    const struct node_link *from = call->done_context;
+    return atomic_load_explicit(&from->is_down, memory_order_relaxed);
+}
+
 ON_PATH int relay_serve_message(struct membership *m, struct worker *w, struct incoming_request *s,
                                 struct node_link *from, uint64_t number)
 {
