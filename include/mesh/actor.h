@@ -70,6 +70,8 @@ MESH_API __attribute__((format(printf, 1, 2))) const char *mesh_textf(const char
  *     (struct other, name)      a struct with MESH_FIELDS, an array of them, or a list
  *     (MESH_DEFAULT, name, 1)   any row of mesh/fields.h, without its type. Also (MESH_RENAMED, "old name")
  *
+ * An array has up to three dimensions, as in int grid[8][8]. That of a char[N] does not count.
+ *
  * List every member, if only as (MESH_UNSAVED, name): a module that uses an incomplete list cannot be registered. */
 #define MESH_FIELDS(tag, ...)                                                                                          \
     MESH_MAP_(MESH_MEMBER_CHECK_, tag, __VA_ARGS__)                                                                    \

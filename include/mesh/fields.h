@@ -23,6 +23,7 @@
  *                               written by hand, the struct owns it: mesh_term_keep and mesh_term_release
  *     an enum (MESH_ENUM)       an atom; a binary is read too
  *     a fixed array             a list of its length; a saved list may be shorter
+ *     an array of arrays        a list of such lists; char[N][M] is a list of binaries
  *     an array with a count     a list. Elements from the count on are ignored, and own nothing
  *     a MESH_LIST               a list
  *
@@ -77,6 +78,7 @@ enum mesh_field_kind {
     MESH_FIELD_REQUESTER_,
     MESH_FIELD_LIST_,   /* only a count_kind: the row is the only one of a MESH_LIST */
     MESH_FIELD_HANDLE_, /* likewise: the unsaved row is the only one of the handle of a method that replies later */
+    MESH_FIELD_INNER_,  /* likewise: the row is the only one of an array that is the element of another */
 };
 
 /* The last row of MESH_FIELDS has the struct's tag as its name, a probe as its `convert`, and one of these as its
@@ -146,7 +148,8 @@ MESH_API void mesh_struct_free(mesh_arg value);
 
 /* ---- Rows for members. T is the struct's type. A member of an unsuitable type does not compile ---- */
 
-/* A number, bool, const char * or mesh_bytes, or a fixed array of one; a char[N], char * or mesh_term. */
+/* A number, bool, char[N], const char * or mesh_bytes, or a fixed array of one, with up to two dimensions; a char * or
+ * mesh_term. */
 #define MESH_FIELD(T, member) {MESH_FIELD_ROW_(T, member, __typeof__(MESH_OF_(T, member)))}
 
 /* An enum, as an atom. names is an array of strings, indexed by value; NULL marks a gap. Only the strings are
@@ -157,8 +160,8 @@ MESH_API void mesh_struct_free(mesh_arg value);
 #define MESH_STRUCT(T, member, fields)                                                                                 \
     {MESH_ROW_(T, member, MESH_OF_(T, member)), MESH_TABLE_(MESH_OF_(T, member), fields)}
 
-/* MESH_ARRAY(T, member, count): an array of a type that MESH_FIELD takes alone; the integer member `count`, which has
- * no row of its own, has its length.
+/* MESH_ARRAY(T, member, count): an array of a type that MESH_FIELD takes, with at most one dimension; the integer
+ * member `count`, which has no row of its own, has its length.
  * MESH_ARRAY(T, member, count, fields): an array of structs.
  * MESH_ENUM_ARRAY(T, member, count, names): an array of enums. */
 #define MESH_ARRAY(T, member, ...)                                                                                     \
@@ -173,7 +176,7 @@ MESH_API void mesh_struct_free(mesh_arg value);
 /* A member of any type that is left out on purpose, such as a cache or a timer. In a state, it is zero after each
  * restore, and its strings and lists are copied unless the program has allocated them (mesh/actor.h). A module whose
  * struct has a member without a row cannot be registered. In a table that is written by hand, a member that fits into
- * the struct's padding is not found. */
+ * the struct's padding is not found. Nothing is copied from an array of structs with more than two dimensions. */
 #define MESH_UNSAVED(T, member)                                                                                        \
     {MESH_ROW_(T, member, __typeof__(MESH_OF_(T, member))), MESH_UNSAVED_AS_(__typeof__(MESH_OF_(T, member)))}
 
@@ -243,25 +246,48 @@ static inline mesh_arg mesh_arg_struct_(const mesh_field *fields, const void *da
     _Generic(&(value), MESH_PLAIN_TYPES_(MESH_IF_POINTER_) char *: MESH_CHAR_KIND_,                                    \
         char(*)[sizeof(value)]: MESH_FIELD_CHARS_, char **: MESH_FIELD_STRING_, mesh_term *: MESH_FIELD_TERM_)
 
-/* The code of a member's type is its kind, plus 256 times the size of an element if it is a fixed array. It is 0 for an
- * unsuitable type. The further arguments give the codes of further types. */
-#define MESH_CODES_(T, kind) T *: kind, T (*)[]: kind + 256 * sizeof(T),
-#define MESH_CODE_(type, ...)                                                                                          \
-    _Generic((type *)0, MESH_PLAIN_TYPES_(MESH_CODES_) __VA_ARGS__ char *: MESH_CHAR_KIND_,                            \
+/* The *leaf* of a type is what remains without its dimensions, of which that of a char[N] is none. MESH_ELEMENT_OF_
+ * removes one dimension, if there is one. MESH_LEAF_KIND_ is 0 for an unsuitable type; its further arguments give the
+ * kinds of further types. */
+#define MESH_SAME_(A, B) __builtin_types_compatible_p(A, B)
+#define MESH_ELEMENT_OF_(type) __typeof__(**__builtin_choose_expr(MESH_SAME_(type, char[]) ||                          \
+    MESH_SAME_(type, MESH_DECAYED_(type)) || MESH_SAME_(type, _Atomic MESH_DECAYED_(type)), (type **)0, (type *)0))
+#define MESH_DECAYED_(type) __typeof__((void)0, *(type *)0)
+#define MESH_LEAF_KIND_(leaf, ...)                                                                                     \
+    _Generic((leaf *)0, MESH_PLAIN_TYPES_(MESH_IF_POINTER_) __VA_ARGS__ char *: MESH_CHAR_KIND_,                       \
         char (*)[]: MESH_FIELD_CHARS_, default: 0)
-#define MESH_CODED_ROW_(T, member, at, alignment, type, code)                                                          \
-    MESH_PLACE_(T, member, at, alignment), .kind = (code) % 256,                                                       \
-    .size = MESH_ELEMENT_SIZE_(type, code), .capacity = (code) < 256 ? 0 : sizeof(type) / MESH_ELEMENT_SIZE_(type, code)
-#define MESH_ELEMENT_SIZE_(type, code) ((code) < 256 ? sizeof(type) : (code) / 256)
-#define MESH_FIELD_ROW_(T, member, type)                                                                               \
-    MESH_CODED_ROW_(T, member, offsetof(T, member), __alignof__(MESH_OF_(T, member)), type, MESH_OWNED_CODE_(type)),   \
-    .count_kind = MESH_REQUIRE_(MESH_OWNED_CODE_(type), "MESH_FIELD cannot take the type of " #member)
-#define MESH_OWNED_CODE_(type) MESH_CODE_(type, char **: MESH_FIELD_STRING_, mesh_term *: MESH_FIELD_TERM_,)
 
-/* The type in an unsaved member's row. A struct's table is found only if mesh/actor.h defines MESH_SLOTS_EXIST_. */
+/* Parts of a row. MESH_EXTENT_ is for a type and its element, which are the same unless it is an array. An element that
+ * is no leaf is described like a struct, by the table `inner`, which MESH_INNER_ makes from the parts of its row. */
+#define MESH_EXTENT_(type, element)                                                                                    \
+    .size = sizeof(element), .capacity = MESH_SAME_(type, element) ? 0 : sizeof(type) / sizeof(element)
+#define MESH_ELEMENTS_(is_leaf, leaf_kind, leaf_table, inner)                                                          \
+    .kind = is_leaf ? leaf_kind : MESH_FIELD_STRUCT_, .details = __builtin_choose_expr(is_leaf, leaf_table, inner)
+#define MESH_INNER_(member, type, ...)                                                                                 \
+    ((const mesh_field[]){{.name = #member, .owner_size = sizeof(type), .count_kind = MESH_FIELD_INNER_, __VA_ARGS__}, \
+                          {0}})
+/* MESH_ELEMENTS_ for an element with at most one dimension. */
+#define MESH_FLAT_ELEMENTS_(member, element, leaf, leaf_kind, leaf_table)                                              \
+    MESH_ELEMENTS_(MESH_SAME_(element, leaf), leaf_kind, leaf_table,                                                   \
+                   MESH_INNER_(member, element, MESH_EXTENT_(element, leaf), .kind = leaf_kind, .details = leaf_table))
+
+#define MESH_FIELD_ROW_(T, member, type)                                                                               \
+    MESH_FIELD_PARTS_(T, member, type, MESH_ELEMENT_OF_(type), MESH_ELEMENT_OF_(MESH_ELEMENT_OF_(type)))
+#define MESH_FIELD_PARTS_(T, member, type, element, leaf)                                                              \
+    MESH_PLACE_(T, member, offsetof(T, member), __alignof__(MESH_OF_(T, member))), MESH_EXTENT_(type, element),        \
+    MESH_FLAT_ELEMENTS_(member, element, leaf, MESH_OWNED_KIND_(type, leaf), NULL),                                    \
+    .count_kind = MESH_REQUIRE_(MESH_OWNED_KIND_(type, leaf), "MESH_FIELD cannot take the type of " #member)
+#define MESH_OWNED_KIND_(type, leaf)                                                                                   \
+    _Generic((type *)0, char **: MESH_FIELD_STRING_, mesh_term *: MESH_FIELD_TERM_, default: MESH_LEAF_KIND_(leaf, ))
+
+/* The type in an unsaved member's row. A struct's table is found only if mesh/actor.h defines MESH_SLOTS_EXIST_. The
+ * code of a leaf that is copied is its kind plus 256 times its size, and that of any other is 0. */
 #define MESH_UNSAVED_AS_(type)                                                                                         \
-    .kind = MESH_FIELD_UNSAVED_, .name_count = MESH_COPIED_CODE_(type), .details = MESH_SLOT_OF_(type),                \
-    .count_kind = MESH_COPIED_CODE_(type) != 0 || MESH_HAS_SLOT_(type) ? MESH_FIELD_VIEW_ : 0
+    MESH_UNSAVED_WITH_(MESH_ELEMENT_OF_(type), MESH_COPIED_CODE_(MESH_ELEMENT_OF_(MESH_ELEMENT_OF_(type))))
+#define MESH_UNSAVED_WITH_(type, code)                                                                                 \
+    .kind = MESH_FIELD_UNSAVED_, .name_count = code, .details = MESH_SLOT_OF_(type),                                   \
+    .count_kind = code != 0 || MESH_HAS_SLOT_(type) ? MESH_FIELD_VIEW_ : 0
+#define MESH_CODES_(T, kind) T *: kind + 256 * sizeof(T), T (*)[]: kind + 256 * sizeof(T),
 #define MESH_COPIED_CODE_(type)                                                                                        \
     _Generic((type *)0, MESH_CODES_(const char *, MESH_FIELD_TEXT_) MESH_CODES_(mesh_bytes, MESH_FIELD_BYTES_)         \
         MESH_CODES_(mesh_term, MESH_FIELD_VIEW_) default: 0)
@@ -288,7 +314,9 @@ static inline mesh_arg mesh_arg_struct_(const mesh_field *fields, const void *da
         .count_offset = offsetof(T, count), .count_size = sizeof MESH_OF_(T, count),                                   \
         .count_kind = MESH_INTEGER_KIND_(MESH_OF_(T, count))
 #define MESH_SCALAR_ARRAY_(T, member, count)                                                                           \
-    {MESH_ARRAY_ROW_(T, member, count), .kind = MESH_KIND_(MESH_OF_(T, member)[0])}
+    {MESH_ARRAY_ROW_(T, member, count), MESH_COUNTED_(member, __typeof__(MESH_OF_(T, member)[0]))}
+#define MESH_COUNTED_(member, element)                                                                                 \
+    MESH_FLAT_ELEMENTS_(member, element, MESH_ELEMENT_OF_(element), MESH_KIND_(*(MESH_ELEMENT_OF_(element) *)0), NULL)
 #define MESH_STRUCT_ARRAY_(T, member, count, fields)                                                                   \
     {MESH_ARRAY_ROW_(T, member, count), MESH_TABLE_(MESH_OF_(T, member)[0], fields)}
 

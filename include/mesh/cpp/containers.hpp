@@ -4,7 +4,8 @@
 //     std::optional, std::unique_ptr, std::shared_ptr nil, or the value
 //     std::pair, std::tuple                           a tuple; a list of the same length is read too
 //     std::vector, std::deque, std::list              a list
-//     std::array                                      a list of its length; saved data may have fewer elements
+//     std::array, a member T[N]                       a list of its length; saved data may have fewer elements
+//     a member char[N]                                a binary of fewer than N bytes, none of them NUL
 //     std::set, std::unordered_set                    a list without duplicates
 //     std::map, std::unordered_map                    a map; atom keys are read as strings and integers too
 //
@@ -267,9 +268,32 @@ template <class Map, class... Compare> struct map_codec {
 
 template <class T> constexpr bool is_number = (is_integer<T> || std::is_floating_point_v<T>)&&is_sound<T>;
 
+// The elements of a std::array or a built-in one.
+template <class T, std::size_t N> struct array_view {
+    using value_type = T;
+    const T *first;
+
+    static constexpr std::size_t size() noexcept
+    {
+        return N;
+    }
+    const T *data() const noexcept
+    {
+        return first;
+    }
+    const T *begin() const noexcept
+    {
+        return first;
+    }
+    const T *end() const noexcept
+    {
+        return first + N;
+    }
+};
+
 template <class List> constexpr bool is_number_array = false;
 template <class T, class A> constexpr bool is_number_array<std::vector<T, A>> = is_number<T>;
-template <class T, std::size_t N> constexpr bool is_number_array<std::array<T, N>> = is_number<T>;
+template <class T, std::size_t N> constexpr bool is_number_array<array_view<T, N>> = is_number<T>;
 
 template <class T> int put_numbers(mesh_buf *buf, const T *at, std::size_t count) noexcept
 {
@@ -416,26 +440,73 @@ struct default_codec<Set<T, A, B, More...>,
                                       is_writable<T>>> : list_codec<Set<T, A, B, More...>, T> {
 };
 
-template <class T, std::size_t N> struct default_codec<std::array<T, N>, std::enable_if_t<is_writable<T>>> {
-    using parts = made_of<std::array<T, N>, T>;
+// ---- Arrays of a fixed length ----
+
+template <class Array, class T, std::size_t N> struct array_codec {
+    using parts = made_of<Array, T>;
     static constexpr bool owns = detail::owns<T>;
     static constexpr const char *term_kind = "list";
-    static int put(mesh_buf *buf, const std::array<T, N> &list) noexcept
+    static int put(mesh_buf *buf, const Array &list) noexcept
     {
-        return put_list(buf, list);
+        return put_list(buf, array_view<T, N>{std::data(list)});
     }
-    static int get(mesh_reader *r, std::array<T, N> &out, reading *how = nullptr)
+    static int get(mesh_reader *r, Array &out, reading *how = nullptr)
     {
         std::uint32_t count = 0;
         int error = mesh_read_list(r, &count);
         if (error == MESH_OK && count != N && (count > N || !is_saved(how)))
             return wrong_length(how, N, count);
         if constexpr (is_number<T>)
-            error = error != MESH_OK ? error : read_numbers(r, out.data(), count, how);
+            error = error != MESH_OK ? error : read_numbers(r, std::data(out), count, how);
         else
             for (std::uint32_t i = 0; error == MESH_OK && i < count; i++)
                 error = read_element(r, out[i], i, how);
         return error != MESH_OK ? error : mesh_read_empty(r);
+    }
+};
+
+// is_writable would take an element that is an array for a pointer.
+template <class T> using if_element = std::enable_if_t<std::is_array_v<T> ? is_detected<put_of, T> : is_writable<T>>;
+template <class T, std::size_t N>
+struct default_codec<std::array<T, N>, if_element<T>> : array_codec<std::array<T, N>, T, N> {
+};
+template <class T, std::size_t N> struct default_codec<T[N], if_element<T>> : array_codec<T[N], T, N> {
+};
+
+// Copies a string into an array, whose remainder it zeroes. Returns false if the string is too long or has a NUL.
+template <std::size_t N> bool store_chars(char (&out)[N], std::string_view text) noexcept
+{
+    if (text.size() >= N || text.find('\0') != text.npos)
+        return false;
+    std::fill(std::copy(text.begin(), text.end(), out), out + N, '\0');
+    return true;
+}
+
+// Returns the string in an array, or all its bytes if it lacks a NUL.
+template <std::size_t N> std::string_view chars_of(const char (&text)[N]) noexcept
+{
+    return {text, static_cast<std::size_t>(std::find(text, text + N, '\0') - text)};
+}
+
+template <std::size_t N> struct default_codec<char[N]> {
+    using parts = made_of<char[N]>;
+    static constexpr bool owns = true;
+    static constexpr const char *term_kind = "string";
+    static int put(mesh_buf *buf, const char (&value)[N]) noexcept
+    {
+        const std::string_view text = chars_of(value);
+        return text.size() < N ? codec<std::string_view>::put(buf, text) : MESH_EINVAL;
+    }
+    static int get(mesh_reader *r, char (&out)[N], reading *how = nullptr) noexcept
+    {
+        std::string_view text;
+        const int error = codec<std::string_view>::get(r, text);
+        if (error != MESH_OK || store_chars(out, text))
+            return error;
+        return text.size() < N
+                   ? mesh_cpp_describe(why_of(how), MESH_ENOMATCH, ": the string contains a NUL")
+                   : mesh_cpp_describe(why_of(how), MESH_ENOMATCH, ": the string has %zu bytes, and at most %zu fit",
+                                       text.size(), N - 1);
     }
 };
 

@@ -88,10 +88,14 @@ template <class List, class T> constexpr detailed_shape shape_of_codec(const lis
     return shape_with(is_detected<key_type_of, List> ? MESH_SHAPE_SET_ : MESH_SHAPE_LIST_, 1, shapes<T>::value)
         .flag(MESH_SHAPE_REPEATS_, is_detected<key_type_of, List> && !is_detected<inserted_of, List>);
 }
-template <class T, std::size_t N>
-constexpr detailed_shape shape_of_codec(const default_codec<std::array<T, N>> *) noexcept
+template <class Array, class T, std::size_t N>
+constexpr detailed_shape shape_of_codec(const array_codec<Array, T, N> *) noexcept
 {
     return shape_with(MESH_SHAPE_LIST_, 1, shapes<T>::value, N, N);
+}
+template <std::size_t N> constexpr detailed_shape shape_of_codec(const default_codec<char[N]> *) noexcept
+{
+    return shape_with(MESH_SHAPE_STRING_, 0, nullptr, 0, N - 1);
 }
 template <class Tuple, class... T> constexpr detailed_shape shape_of_codec(const tuple_codec<Tuple, T...> *) noexcept
 {

@@ -45,6 +45,8 @@ template <class T, class... Seen> constexpr bool has_pointer() noexcept
         return false;
     else if constexpr (std::is_pointer_v<T> || is_detected<element_type_of, T>)
         return true;
+    else if constexpr (std::is_array_v<T>)
+        return has_pointer<std::remove_all_extents_t<T>, Seen...>();
     else if constexpr (is_detected<fields_of, T>)
         return fields_have_pointer<T, Seen...>(fields_of<T>{});
     else

@@ -380,7 +380,7 @@ template <class T> struct MESH_HIDDEN_ field_labels {
 
 // True if a member of this type can be saved and restored.
 template <class F>
-constexpr bool is_savable = is_writable<F> &&is_readable<F> &&owns<F> && !std::is_const_v<F> && !std::is_array_v<F>;
+constexpr bool is_savable = is_detected<put_of, F> &&is_detected<get_of, F> &&owns<F> && !std::is_const_v<F>;
 
 // This is instantiated at the end of the file, so the codec of a field may follow MESH_FIELDS.
 template <auto Field, class Type> void check_field() noexcept

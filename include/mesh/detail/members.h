@@ -94,31 +94,34 @@ MESH_SLOTS_(MESH_EMPTY_SLOT_, ~)
 #define MESH_SLOT_ELSE_(T, n) MESH_FITS_SLOT_(T, n) ? &mesh_slot_table_##n##_ :
 #define MESH_SLOTS_EXIST_ ~, ~, MESH_SLOTS_
 
-/* The checks of one argument of MESH_FIELDS. They define its type and its code (mesh/fields.h). */
+/* The checks of one argument of MESH_FIELDS. They define its type, that type without one and two of its dimensions, its
+ * leaf (mesh/fields.h), and the leaf's kind. */
 #define MESH_MEMBER_CHECK_(tag, m) MESH_BY_FORM_(m, MESH_LISTED_CHECK_, MESH_NOTHING_, MESH_NAMED_CHECK_)(tag, m)
 #define MESH_MEMBER_TYPE_(tag, m)                                                                                      \
     enum { tag##_##m##_end_ = __builtin_offsetof(struct tag, m) + 1 };                                                 \
     MESH_CHECK_(tag##_has_##m##_, tag##_##m##_end_, "struct " #tag " must be defined, with a member " #m)              \
-    typedef __typeof__(((struct tag *)0)->m) tag##_##m##_member_;
+    typedef __typeof__(((struct tag *)0)->m) tag##_##m##_member_;                                                      \
+    typedef MESH_ELEMENT_OF_(tag##_##m##_member_) tag##_##m##_outer_;                                                  \
+    typedef MESH_ELEMENT_OF_(tag##_##m##_outer_) tag##_##m##_inner_;                                                   \
+    typedef MESH_ELEMENT_OF_(tag##_##m##_inner_) tag##_##m##_leaf_;
 #define MESH_NAMED_CHECK_(tag, m)                                                                                      \
     MESH_MEMBER_TYPE_(tag, m)                                                                                          \
-    enum { tag##_##m##_code_ = MESH_CODE_(tag##_##m##_member_, MESH_CODES_(mesh_term, MESH_FIELD_VIEW_)) };            \
-    MESH_CHECK_(tag##_##m##_is_, tag##_##m##_code_, #tag "." #m ": use a number, bool, char[N], const char *, "        \
-        "mesh_bytes, mesh_term or an array of one; write (struct its_tag, " #m ") for a struct, and "                  \
-        "(MESH_UNSAVED, " #m ") to leave it out")
+    enum { tag##_##m##_kind_ = MESH_LEAF_KIND_(tag##_##m##_leaf_, mesh_term *: MESH_FIELD_VIEW_,) };                   \
+    MESH_CHECK_(tag##_##m##_is_, tag##_##m##_kind_, #tag "." #m ": use a number, bool, char[N], const char *, "        \
+        "mesh_bytes, mesh_term or an array of one, with up to 3 dimensions; write (struct its_tag, " #m ") for a "     \
+        "struct, and (MESH_UNSAVED, " #m ") to leave it out")
 #define MESH_LISTED_CHECK_(tag, m) MESH_APPLY_(MESH_OTHER_CHECK_, (tag, MESH_LIST_ m))
 #define MESH_OTHER_CHECK_(tag, T, ...)                                                                                 \
     MESH_BY_TYPE_(T, MESH_STRUCT_CHECK_, MESH_NOTHING_, MESH_NOTHING_, MESH_NOTHING_)(tag, T, __VA_ARGS__)
 #define MESH_STRUCT_CHECK_(tag, T, m)                                                                                  \
     MESH_MEMBER_TYPE_(tag, m)                                                                                          \
-    MESH_CHECK_(tag##_##m##_is_, __builtin_types_compatible_p(tag##_##m##_member_, T) ||                               \
-        __builtin_types_compatible_p(tag##_##m##_member_, T[]), #tag "." #m " is no " #T ", nor an array of them")
+    MESH_CHECK_(tag##_##m##_is_, MESH_SAME_(tag##_##m##_leaf_, T),                                                     \
+        #tag "." #m " is no " #T ", nor an array of them with up to 3 dimensions")
 
 /* The row of one argument of MESH_FIELDS, and a comma. Some rows of mesh/fields.h have no type, and MESH_REST is copied
  * here. Those macros are selected like types. */
 #define MESH_MEMBER_(tag, m) MESH_BY_FORM_(m, MESH_LISTED_MEMBER_, MESH_NOTHING_, MESH_NAMED_MEMBER_)(tag, m)
-#define MESH_NAMED_MEMBER_(tag, m)                                                                                     \
-    {MESH_CODED_ROW_(struct tag, m, tag##_##m##_end_ - 1, 0, tag##_##m##_member_, tag##_##m##_code_)},
+#define MESH_NAMED_MEMBER_(tag, m) MESH_MEMBER_ROW_(tag, m, tag##_##m, tag##_##m##_kind_, NULL),
 #define MESH_LISTED_MEMBER_(tag, m) MESH_APPLY_(MESH_OTHER_MEMBER_, (tag, MESH_LIST_ m))
 #define MESH_OTHER_MEMBER_(tag, T, ...)                                                                                \
     MESH_BY_TYPE_(T, MESH_STRUCT_MEMBER_, MESH_VERSION_ROW_, MESH_REST_ROW_, MESH_TYPED_ROW_)(tag, T, __VA_ARGS__),
@@ -130,9 +133,12 @@ MESH_SLOTS_(MESH_EMPTY_SLOT_, ~)
 #define MESH_TYPED_ROW_(tag, row, ...) row(struct tag, __VA_ARGS__)
 #define MESH_REST_ROW_(tag, row, m) {MESH_ROW_(struct tag, m, mesh_term), .count_kind = MESH_FIELD_VIEW_,              \
     .kind = _Generic(MESH_OF_(struct tag, m), mesh_term: MESH_FIELD_REST_)}
-#define MESH_STRUCT_MEMBER_(tag, T, m) {MESH_PLACE_(struct tag, m, tag##_##m##_end_ - 1, 0),                           \
-    .kind = MESH_FIELD_STRUCT_, .size = sizeof(T), .details = MESH_TABLE_OF_(T),                                       \
-    .capacity = __builtin_types_compatible_p(tag##_##m##_member_, T) ? 0 : sizeof(tag##_##m##_member_) / sizeof(T)}
+#define MESH_STRUCT_MEMBER_(tag, T, m) MESH_MEMBER_ROW_(tag, m, tag##_##m, MESH_FIELD_STRUCT_, MESH_TABLE_OF_(T))
+#define MESH_MEMBER_ROW_(tag, m, its, leaf_kind, leaf_table)                                                           \
+    {MESH_PLACE_(struct tag, m, its##_end_ - 1, 0), MESH_EXTENT_(its##_member_, its##_outer_),                         \
+     MESH_ELEMENTS_(MESH_SAME_(its##_outer_, its##_leaf_), leaf_kind, leaf_table,                                      \
+         MESH_INNER_(m, its##_outer_, MESH_EXTENT_(its##_outer_, its##_inner_),                                        \
+                     MESH_FLAT_ELEMENTS_(m, its##_inner_, its##_leaf_, leaf_kind, leaf_table)))}
 
 // clang-format on
 

@@ -183,7 +183,7 @@ static ON_PATH uint8_t *convert_struct_put_key(struct convert_struct *w, const s
 static PATH_ENTRY uint8_t *convert_struct_put(struct convert_struct *w, const struct fields_plan *plan,
                                               const char *object, uint8_t *to)
 {
-    if (plan->is_list)
+    if (plan->is_bare)
         return convert_struct_put_array(w, plan->steps, object, to);
     *to++ = '{';
     for (const struct fields_step *s = plan->steps; s->op != FIELDS_OP_END; s++) {

@@ -177,7 +177,7 @@ static void type_graph_version_row(struct type_graph *g, const mesh_field *row)
 static mesh_shape type_graph_table(struct type_graph *g, const mesh_field *fields, const char *name)
 {
     bool is_open = false;
-    if (fields_is_list(fields))
+    if (fields_is_bare(fields))
         return type_graph_array(g, fields);
     for (const mesh_field *row = fields; row->kind != MESH_FIELD_END_; row++) {
         if (!fields_is_member(row)) {

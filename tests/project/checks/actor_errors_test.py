@@ -66,7 +66,9 @@ MISTAKES = [
     ("cart_read", "cart_read(const struct", "cart_read(struct"),
     ("", "    *total = c->total;", "    *total = c->total++;"),  # clang names only the variable
     ("owner", "const char *owner", "char *owner"),
-    ("board", "int board[9]", "int board[3][3]"),
+    ("board", "int board[9]", "int board[3][3][3][3]"),
+    ("board", "int board[9]", "int *board[3][3]"),
+    ("board", "int board[9]", "int (*board)[3]"),
     ("board", "int board[9]", "int *board"),
     ("onwer", "1), owner,", "1), onwer,"),
     ("goods", "(struct items, goods)", "goods"),

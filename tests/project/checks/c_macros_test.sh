@@ -46,7 +46,8 @@ END
 cat >"$dir/refused.c" <<'END'
 #include <mesh.h>
 struct in { int x; };
-struct s { int n, list[2], grid[2][2], *pointer; const void *view; long double wide; struct in in, ins[2]; double real; };
+struct s { int n, list[2], grid[2][2][2], *pointer; const void *view; long double wide;
+           struct in in, ins[2]; double real; };
 static const mesh_field in[] = {MESH_FIELD(struct in, x), {0}};
 static const char *const names[] = {"a"};
 const mesh_field t0[] = {MESH_FIELD(struct s, missing), {0}};         // wrong

@@ -65,10 +65,11 @@ def draw_member(rng: random.Random, name: str, earlier: list[tuple[str, int]], i
         row, size, is_saved, aligned = name if in_cpp else f"(MESH_UNSAVED, {name})", 16, False, ""
     if in_cpp and kind == "char":
         kind = "int8_t"
-    if count and in_cpp and is_saved:
-        kind = f"std::array<{kind}, {count}>"
-    declaration = f"{aligned}{kind} {name}" + (f"[{count}]" if count and not (in_cpp and is_saved) else "")
-    return Member(name, declaration, row, is_saved, size * max(count, 1) + 16)
+    rows = 2 if count and rng.random() < 0.3 else 1
+    extents = ("[2]" if rows > 1 else "") + (f"[{count}]" if count else "")
+    if count and in_cpp and is_saved and rng.random() < 0.5:
+        kind, extents = f"std::array<{kind}, {count * rows}>", ""
+    return Member(name, f"{aligned}{kind} {name}{extents}", row, is_saved, size * max(count, 1) * rows + 16)
 
 
 def define(tag: str, members: list[Member], listed: list[Member], in_cpp: bool, head: str = "") -> str:
@@ -84,7 +85,7 @@ def must_find(compiler: str, members: list[Member], omitted: Member) -> bool:
     """The exceptions are those of the manual."""
     before = members[:members.index(omitted)]
     if "++" in compiler:
-        return not any("[" in m.declaration for m in members)
+        return not any("[300]" in m.declaration for m in members)
     if "clang" in compiler:
         return not any("_Atomic" in m.declaration for m in members) and (not before or any(m.is_saved for m in before))
     return sum(m.bytes_at_most for m in members) <= 4096

@@ -6,6 +6,7 @@ mesh_test(unit kit_durability typed/durability_test.c DETERMINISTIC)
 mesh_test(unit kit_durability_cpp typed/durability_cpp_test.cpp DETERMINISTIC)
 mesh_test(unit kit_fields fields_test.c DETERMINISTIC)
 mesh_test(unit kit_actor typed/actor_test.c RELEASE_TOO)
+mesh_test(unit kit_arrays typed/arrays_test.cpp typed/arrays.c DETERMINISTIC COSTLY)
 mesh_test(unit kit_replies typed/replies_test.c ../../system/modules/inquirer.c ../../system/modules/inquirer.cpp
     DETERMINISTIC COSTLY)
 mesh_test(unit kit_const typed/const_test.c DETERMINISTIC)

@@ -17,8 +17,13 @@ struct order {
     uint8_t rank;
     struct item_list items;
     struct sample_list samples;
+    int32_t grid[2][3];
+    int16_t cube[2][1][2];
+    char names[2][6];
+    char codes[2][3];
 };
-MESH_FIELDS(order, id, is_paid, weight_in_kilograms, rank, (struct item_list, items), (struct sample_list, samples));
+MESH_FIELDS(order, id, is_paid, weight_in_kilograms, rank, (struct item_list, items), (struct sample_list, samples),
+            grid, cube, names, codes);
 
 struct relay {
     int calls;

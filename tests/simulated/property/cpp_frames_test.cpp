@@ -30,8 +30,12 @@ struct order {
     std::uint8_t rank = 0;
     std::vector<item> items;
     std::vector<double> samples{1, 2};
+    std::int32_t grid[2][3] = {};
+    std::array<std::array<std::int16_t[2], 1>, 2> cube = {};
+    char names[2][6] = {"first", "other"};
+    std::array<char[3], 2> codes = {};
 };
-MESH_FIELDS(order, id, is_paid, weight_in_kilograms, rank, items, samples);
+MESH_FIELDS(order, id, is_paid, weight_in_kilograms, rank, items, samples, grid, cube, names, codes);
 
 enum class colour { red, nil, blue = 7 };
 MESH_VALUES(colour, red, nil, blue);
@@ -97,6 +101,12 @@ order any_order()
                std::vector<item>(next() % 4),    std::vector<double>(next() % 20)};
     std::generate(made.items.begin(), made.items.end(), any_item);
     std::generate(made.samples.begin(), made.samples.end(), any_double);
+    for (std::size_t i = 0; i < 2; i++) {
+        std::generate_n(made.grid[i], 3, any_integer<std::int32_t>);
+        std::generate_n(made.cube[i][0], 2, any_integer<std::int16_t>);
+        made.names[i][next() % 6] = '\0';
+        std::fill_n(made.codes[i], next() % 3, 'c');
+    }
     return made;
 }
 

@@ -137,6 +137,19 @@ struct binary_form {
     }
 };
 
+template <std::size_t N> struct chars_form : binary_form {
+    static bool put(mesh_buf *buf, const char (&value)[N]) noexcept
+    {
+        const std::string_view text = chars_of(value);
+        return text.size() < N && binary_form::put(buf, text);
+    }
+    static bool get(frame_cursor &at, char (&out)[N]) noexcept
+    {
+        std::string_view text;
+        return binary_form::get(at, text) && store_chars(out, text);
+    }
+};
+
 template <class T> struct enum_form {
     static constexpr void sign(signer &out) noexcept
     {
@@ -358,21 +371,21 @@ template <class List, class T> struct list_form {
     }
 };
 
-template <class T, std::size_t N> struct array_form {
+template <class Array, class T, std::size_t N> struct array_form {
     static constexpr void sign(signer &out) noexcept
     {
         out.add('*');
         out.add_number(N);
         form_of<T>::sign(out);
     }
-    static bool put(mesh_buf *buf, const std::array<T, N> &list) noexcept
+    static bool put(mesh_buf *buf, const Array &list) noexcept
     {
-        return put_elements(buf, list);
+        return put_elements(buf, array_view<T, N>{std::data(list)});
     }
-    static bool get(frame_cursor &at, std::array<T, N> &out)
+    static bool get(frame_cursor &at, Array &out)
     {
         if constexpr (is_number<T>) {
-            return take_numbers(at, out.data(), N);
+            return take_numbers(at, std::data(out), N);
         } else {
             for (T &element : out)
                 if (!form_of<T>::get(at, element))
@@ -409,7 +422,8 @@ template <class T, class... Elements> tuple_form<T, Elements...> form_by_codec(c
 template <class T, class Element, class = std::enable_if_t<!is_detected<key_type_of, T>>>
 list_form<T, Element> form_by_codec(const list_codec<T, Element> *);
 template <class T, class Element, std::size_t N, class = std::enable_if_t<(N > 0)>>
-array_form<Element, N> form_by_codec(const default_codec<std::array<Element, N>> *);
+array_form<T, Element, N> form_by_codec(const array_codec<T, Element, N> *);
+template <class T, std::size_t N> chars_form<N> form_by_codec(const default_codec<char[N]> *);
 template <class T, class Rep, class Period,
           class = std::enable_if_t<is_number<Rep> && * duration_form<Rep, Period>::unit() != '\0'>>
 duration_form<Rep, Period> form_by_codec(const default_codec<std::chrono::duration<Rep, Period>> *);

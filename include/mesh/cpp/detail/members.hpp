@@ -47,8 +47,14 @@ template <class T, class Indexes, class = void> constexpr bool takes_initializer
 template <class T, std::size_t... I>
 constexpr bool takes_initializers<T, std::index_sequence<I...>, void_of<decltype(T{any_member<T, I>()...})>> = true;
 
-// Whether a member of T takes an initializer for each of its elements.
-template <class T, class Type> constexpr bool takes_several = std::is_array_v<Type> || std::is_base_of_v<Type, T>;
+// The number of initializers that a member of T takes, which is one for each element of an array. More than
+// initializers_max cost too much to count, and that number also stands for an unknown one.
+constexpr std::size_t initializers_max = 1024;
+template <class T, class Type, class Leaf = std::remove_all_extents_t<Type>>
+constexpr std::size_t initializers_of = std::is_base_of_v<Leaf, T> ? initializers_max : 1;
+template <class T, class Type, class Leaf> constexpr std::size_t initializers_of<T, Type[], Leaf> = initializers_max;
+template <class T, class Type, std::size_t N, class Leaf>
+constexpr std::size_t initializers_of<T, Type[N], Leaf> = initializers_of<T, Type> *N;
 
 template <class T, class... Others> constexpr bool is_one_of = (std::is_same_v<T, Others> || ...);
 
@@ -155,14 +161,13 @@ bool write_members(const char *type_name, [[maybe_unused]] mesh_field *rows,
         if constexpr (has_virtual_table<T>())
             all.skip_bases(!is_plain);
     }
-    if constexpr (std::is_aggregate_v<T> && !(takes_several<T, type_of<Fields>> || ...) &&
-                  !(takes_several<T, type_of<Unsaved>> || ...)) {
-        constexpr std::size_t others = sizeof...(Tables) + sizeof...(Unsaved);
-        constexpr std::size_t listed = (others + ... + std::size_t{!is_one_of<Fields, Tables..., Unsaved...>});
+    constexpr std::size_t others = (sizeof...(Tables) + ... + initializers_of<T, type_of<Unsaved>>);
+    constexpr std::size_t listed =
+        (others + ... + (is_one_of<Fields, Tables..., Unsaved...> ? 0 : initializers_of<T, type_of<Fields>>));
+    if constexpr (std::is_aggregate_v<T> && listed < initializers_max)
         return takes_initializers<T, std::make_index_sequence<listed + 1>>;
-    } else {
+    else
         return false;
-    }
 }
 
 template <class T> [[gnu::cold]] MESH_HIDDEN_ bool list_members(mesh_field *rows) noexcept

@@ -71,7 +71,7 @@ const char *fields_tag(const mesh_field *fields)
 mesh_field fields_unsaved_value(const mesh_field *row)
 {
     const mesh_field *table = row->details != NULL ? *(const mesh_field *const *)row->details : NULL;
-    const uint32_t code = row->name_count; /* see MESH_CODE_ */
+    const uint32_t code = row->name_count; /* see MESH_COPIED_CODE_ */
     if (table != NULL)
         return (mesh_field){.kind = MESH_FIELD_STRUCT_, .size = (uint32_t)fields_size(table), .details = table};
     return (mesh_field){.kind = (uint8_t)(code % 256), .size = code < 256 ? row->size : code / 256};

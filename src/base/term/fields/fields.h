@@ -39,6 +39,12 @@ static inline bool fields_is_list(const mesh_field *row)
     return row->count_kind == MESH_FIELD_LIST_;
 }
 
+/* Whether a table is *bare*: that of a MESH_LIST, or of an inner array. Its term is the list of its only row. */
+static inline bool fields_is_bare(const mesh_field *fields)
+{
+    return fields_is_list(fields) || fields->count_kind == MESH_FIELD_INNER_;
+}
+
 /* Whether the row describes several elements: a MESH_LIST, a fixed array, or an array with a count member. */
 static inline bool fields_is_array(const mesh_field *row)
 {

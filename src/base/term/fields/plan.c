@@ -224,7 +224,7 @@ static const struct fields_plan *fields_compile(const mesh_field *fields)
     *plan = (struct fields_plan){.table = fields,
                                  .size = (uint32_t)fields_size(fields),
                                  .pointers = (uint8_t)fields_pointers(fields),
-                                 .is_list = fields_is_list(fields),
+                                 .is_bare = fields_is_bare(fields),
                                  .is_sound = true,
                                  .is_constant = e.is_permanent};
     fields_add_steps(plan, &text);

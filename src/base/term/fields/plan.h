@@ -66,7 +66,7 @@ struct fields_plan {
     uint32_t room;                    /* the space for the map's header and all steps */
     uint32_t count;                   /* of the steps, which an unreadable FIELDS_OP_END follows */
     uint8_t pointers;                 /* the result of fields_pointers */
-    bool is_list;                     /* the table is a MESH_LIST, whose only step has no key */
+    bool is_bare;                     /* see fields_is_bare; the only step's key is not written */
     bool is_sound;                    /* the term is valid whatever the struct holds */
     bool is_constant;                 /* the tables and all their names are permanent */
     bool converts;                    /* this table or a nested one has a MESH_CONVERT */

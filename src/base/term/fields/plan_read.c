@@ -442,7 +442,7 @@ static ON_PATH int fields_take_structs(struct fields_run *run, mesh_reader *r, m
 {
     const struct fields_plan *plan = run->plan;
     const ptrdiff_t left = r->end - r->at - FIELDS_HEADER_BYTES;
-    if (plan->is_list)
+    if (plan->is_bare)
         return fields_read_array(plan->steps, plan->table, plan->table, run->object, r, run->in, fault);
     if (r->chars > 0 || left < 0 || *r->at != TAG_MAP || 2 * (ptrdiff_t)load_be32(r->at + 1) > left)
         return fields_read_struct(plan, plan->table, run->object, r, rest, run->in, fault);

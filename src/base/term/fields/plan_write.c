@@ -215,7 +215,7 @@ static ON_PATH uint8_t *fields_put_members(const struct fields_step *s, const ch
 static PATH_ENTRY uint8_t *fields_put_structs(const struct fields_plan *plan, const char *object, size_t count,
                                               uint8_t *to, mesh_buf *out)
 {
-    for (; plan->is_list && count > 0; count--, object += plan->size)
+    for (; plan->is_bare && count > 0; count--, object += plan->size)
         if ((to = fields_put_array(plan->steps, object, to, out)) == NULL)
             return NULL;
     for (; count > 0; count--, object += plan->size) {
@@ -237,7 +237,7 @@ bool fields_plan_write(const struct fields_plan *plan, const void *object, mesh_
     if (out->data == NULL) /* the buffer was zeroed instead of initialized */
         mesh_buf_init(out);
     const uint8_t *end = fields_put_structs(plan, object, 1, out->data + begin, out);
-    if (rest.len > 0 && end != NULL && plan->rest == NULL && !plan->is_list)
+    if (rest.len > 0 && end != NULL && plan->rest == NULL && !plan->is_bare)
         end = fields_put_rest(rest, begin, end, out);
     out->len = end != NULL ? (size_t)(end - out->data) : begin;
     return end != NULL;

@@ -768,7 +768,7 @@ OFF_PATH int fields_read_struct(const struct fields_plan *plan, const mesh_field
 {
     struct fields_map map = {.fields = fields, .plan = plan, .object = object, .rest = rest, .in = in, .next = fields};
     uint32_t pairs;
-    if (fields_is_list(fields))
+    if (fields_is_bare(fields))
         return fields_read_array(NULL, fields, fields, object, r, in, fault);
     const mesh_field *whole = fields_open_map(&map);
     if (mesh_read_map(r, &pairs) != MESH_OK)

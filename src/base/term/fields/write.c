@@ -150,7 +150,7 @@ int fields_write_rest(mesh_term rest, uint32_t *pairs, mesh_buf *out, struct fie
 static OFF_PATH int fields_write_struct(const mesh_field *fields, const void *object, mesh_term rest, mesh_buf *out,
                                         struct fields_fault *fault)
 {
-    if (fields_is_list(fields))
+    if (fields_is_bare(fields))
         return fields_write_array(fields, object, out, fault);
     const size_t header = out->len;
     uint32_t pairs = 0;

@@ -194,7 +194,7 @@ static void native_add_value(struct native_compiler *c, struct native_sequence *
         [MESH_FIELD_TEXT_] = {NATIVE_TEXT, "b"},         [MESH_FIELD_BYTES_] = {NATIVE_BYTES, "b"},
         [MESH_FIELD_VIEW_] = {NATIVE_TERM, "t"}};
     if (row->kind == MESH_FIELD_STRUCT_) {
-        (fields_is_list(row->details) ? native_add_array : native_add_struct)(c, s, row->details, at);
+        (fields_is_bare(row->details) ? native_add_array : native_add_struct)(c, s, row->details, at);
         return;
     }
     const uint8_t op = kinds[row->kind].op;

@@ -31,6 +31,18 @@ static const char *random_text(uint64_t *random, char *text, size_t size)
     return text;
 }
 
+static void make_matrices(uint64_t *random, struct sample *v)
+{
+    for (size_t i = 0; i < 3; i++)
+        random_text(random, v->names[i], sizeof v->names[i]);
+    for (size_t i = 0; i < 4; i++) {
+        v->marks[i / 2][0][i % 2] = random_below(random, 2);
+        v->labels[i / 2][i % 2] = (const char *[]){NULL, "", "label", v->text}[random_below(random, 4)];
+        v->board[i / 2][i % 2].weight = random_double(random);
+    }
+    v->row_count = (uint8_t)random_below(random, 4);
+}
+
 void sample_make(uint64_t *random, struct specimen *s)
 {
     const mesh_term terms[] = {{0}, mesh_constant("1"), mesh_constant("{:error, [1, \"two\", %{a: {}}]}")};
@@ -62,6 +74,7 @@ void sample_make(uint64_t *random, struct specimen *s)
                      : (struct numbers){.items = s->numbers, .count = random_below(random, SAMPLE_NUMBERS + 1)};
     for (size_t i = 0; i < SAMPLE_NUMBERS; i++)
         s->numbers[i] = random_double(random);
+    make_matrices(random, v);
 }
 
 void sample_spoil(struct sample *value, enum flaw flaw)
@@ -70,6 +83,8 @@ void sample_spoil(struct sample *value, enum flaw flaw)
     static const uint8_t like_a_frame[] = {1, 1, 0, 0};
     if (flaw == NO_NUL)
         memset(value->name, 'x', sizeof value->name);
+    else if (flaw == NO_NUL_IN_NAMES)
+        memset(value->names[1], 'x', sizeof value->names[1]);
     else if (flaw == NO_NUL_IN_ITEM || flaw == NO_ITEMS)
         value->items = (struct items){.items = flaw == NO_ITEMS ? NULL : &unended, .count = 1};
     else if (flaw == UNNAMED_COLOUR)
@@ -123,9 +138,41 @@ static void put_lists(mesh_buf *out, const struct sample *v)
     OK(mesh_put_empty(out));
 }
 
+static void put_matrices(mesh_buf *out, const struct sample *v)
+{
+    mesh_buf part = {0};
+    OK(mesh_build(&part, "[[~i, ~i, ~i], [~i, ~i, ~i]]", v->grid[0][0], v->grid[0][1], v->grid[0][2], v->grid[1][0],
+                  v->grid[1][1], v->grid[1][2]));
+    OK(mesh_put_term(key(out, "grid"), mesh_buf_term(&part)));
+    const char *const bools[] = {"false", "true"};
+    OK(mesh_build(&part, "[[[~a, ~a]], [[~a, ~a]]]", bools[v->marks[0][0][0]], bools[v->marks[0][0][1]],
+                  bools[v->marks[1][0][0]], bools[v->marks[1][0][1]]));
+    OK(mesh_put_term(key(out, "marks"), mesh_buf_term(&part)));
+    OK(mesh_build(&part, "[~b, ~b, ~b]", mesh_str(v->names[0]), mesh_str(v->names[1]), mesh_str(v->names[2])));
+    OK(mesh_put_term(key(out, "names"), mesh_buf_term(&part)));
+    OK(mesh_build(&part, "[[~b, ~b], [~b, ~b]]", mesh_str(v->labels[0][0]), mesh_str(v->labels[0][1]),
+                  mesh_str(v->labels[1][0]), mesh_str(v->labels[1][1])));
+    OK(mesh_put_term(key(out, "labels"), mesh_buf_term(&part)));
+    OK(mesh_put_list(key(out, "board"), 2));
+    for (size_t i = 0; i < 2; i++) {
+        OK(mesh_put_list(out, 2));
+        sample_put_point(out, v->board[i][0]);
+        sample_put_point(out, v->board[i][1]);
+        OK(mesh_put_empty(out));
+    }
+    OK(mesh_put_empty(out));
+    OK(mesh_put_list(key(out, "rows"), v->row_count));
+    for (size_t i = 0; i < v->row_count; i++) {
+        OK(mesh_build(&part, "[~u, ~u]", v->rows[i][0], v->rows[i][1]));
+        OK(mesh_put_term(out, mesh_buf_term(&part)));
+    }
+    OK(mesh_put_empty(out));
+    mesh_buf_fini(&part);
+}
+
 void sample_put(mesh_buf *out, const struct sample *v)
 {
-    OK(mesh_put_map(out, 17));
+    OK(mesh_put_map(out, 23));
     OK(mesh_put_int(key(out, "tiny"), v->tiny));
     OK(mesh_put_uint(key(out, "huge"), v->huge));
     OK(mesh_put_int(key(out, "small"), v->small));
@@ -139,6 +186,7 @@ void sample_put(mesh_buf *out, const struct sample *v)
     OK(mesh_put_binary(key(out, "bytes"), v->bytes));
     OK(mesh_put_term(key(out, "term"), v->term.len > 0 ? v->term : mesh_constant("nil")));
     put_lists(out, v);
+    put_matrices(out, v);
 }
 
 static bool has_zero_tail(const char *text, size_t size)
@@ -154,6 +202,11 @@ bool sample_is_clean(const struct sample *v)
                     (uintptr_t)v->numbers.items % _Alignof(double) == 0;
     for (int i = v->level_count; i < 4; i++)
         is_clean = is_clean && v->levels[i] == 0;
+    for (size_t i = 0; i < 3; i++)
+        is_clean = is_clean && has_zero_tail(v->names[i], sizeof v->names[i]) &&
+                   (i < v->row_count || (v->rows[i][0] == 0 && v->rows[i][1] == 0));
+    for (size_t i = 0; i < 4; i++)
+        is_clean = is_clean && v->labels[i / 2][i % 2] != NULL;
     for (size_t i = 0; i < v->items.count; i++) {
         const struct item *item = &v->items.items[i];
         is_clean = is_clean && has_zero_tail(item->code, sizeof item->code) && item->label != NULL && item->cache == 0;

@@ -44,10 +44,18 @@ struct sample {
     int level_count;
     struct items items;
     struct numbers numbers;
+    int16_t grid[2][3];
+    bool marks[2][1][2];
+    char names[3][5];
+    const char *labels[2][2];
+    struct point board[2][2];
+    uint8_t rows[3][2];
+    uint8_t row_count;
 };
 MESH_FIELDS(sample, tiny, huge, small, flag, large, wide, single, (MESH_ENUM, colour, colour_names), name, text, bytes,
             term, (struct point, corners), flags, (MESH_ARRAY, levels, level_count), (struct items, items),
-            (struct numbers, numbers), (MESH_DEFAULT, small, 7));
+            (struct numbers, numbers), grid, marks, names, labels, (struct point, board), (MESH_ARRAY, rows, row_count),
+            (MESH_DEFAULT, small, 7));
 
 /* A sample with the memory that it points to. */
 struct specimen {
@@ -58,7 +66,17 @@ struct specimen {
 };
 
 /* The ways in which a sample has no term. Only the last is found by the validation of the message. */
-enum flaw { NO_NUL, NO_NUL_IN_ITEM, UNNAMED_COLOUR, HIGH_COUNT, NEGATIVE_COUNT, NO_ITEMS, BAD_TERM, FLAWS };
+enum flaw {
+    NO_NUL,
+    NO_NUL_IN_ITEM,
+    NO_NUL_IN_NAMES,
+    UNNAMED_COLOUR,
+    HIGH_COUNT,
+    NEGATIVE_COUNT,
+    NO_ITEMS,
+    BAD_TERM,
+    FLAWS
+};
 
 /* Fills a specimen. All bytes that are no part of its value are random too. */
 void sample_make(uint64_t *random, struct specimen *s);

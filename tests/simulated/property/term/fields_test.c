@@ -118,6 +118,10 @@ static void random_sample(uint64_t *seed, struct sample *s)
         random_chars(seed, s->names[s->name_count++], sizeof s->names[0]);
         s->colors[s->color_count++] = colors[random_below(seed, 3)];
     }
+    for (size_t i = 0; i < 6; i++)
+        s->grid[i / 3][i % 3] = (int32_t)random_bits(seed);
+    for (size_t i = 0; i < 2; i++)
+        random_chars(seed, s->codes[i], sizeof s->codes[i]);
     assert_int_equal(mesh_build(&buf, "%{later: [~u, :x]}", random_bits(seed)), MESH_OK);
     assert_int_equal(mesh_term_keep(mesh_buf_term(&buf), &s->any), MESH_OK);
     assert_int_equal(mesh_term_keep(s->any, &s->extra.rest), MESH_OK);

@@ -37,10 +37,15 @@ struct order {
     struct tiny tiny;
     struct hashes hashes;
     struct matrix matrix;
+    int8_t grid[2][3];
+    char names[2][1][4];
+    struct line shelves[2][1];
+    struct tiny heaps[1][1][2];
 };
 MESH_FIELDS(order, a, min_temperature, max_temperature, one_long_name_of_a_member, one_lung_name_of_a_member, blob,
             code, flags, singles, counts, (struct line, first), (struct line, pair), (struct lines, lines),
-            (struct words, words), (struct tiny, tiny), (struct hashes, hashes), (struct matrix, matrix));
+            (struct words, words), (struct tiny, tiny), (struct hashes, hashes), (struct matrix, matrix), grid, names,
+            (struct line, shelves), (struct tiny, heaps));
 
 /* ---- Terms in all encodings, which mostly fit a table ---- */
 
@@ -169,7 +174,7 @@ static void put_struct(struct maker *m, const mesh_field *fields)
     static const mesh_field others[] = {MESH_DROPPED("__struct__"), MESH_DROPPED("other"), MESH_DROPPED(""), {0}};
     const mesh_field *rows[2 * MESH_FIELDS_MAX_ROWS];
     uint32_t count = 0;
-    if (fields_is_list(fields)) {
+    if (fields_is_bare(fields)) {
         put_array(m, fields);
         return;
     }

@@ -65,6 +65,8 @@ struct sample {
     char *texts[2];
     char names[2][4];
     enum color colors[2];
+    int32_t grid[2][3];
+    char codes[2][4];
     size_t part_count;
     int byte_count;
     uint8_t text_count, name_count, color_count;
@@ -85,6 +87,7 @@ static const mesh_field sample_fields[] = {
     MESH_ARRAY(struct sample, parts, part_count, part_fields), MESH_ARRAY(struct sample, bytes, byte_count),
     MESH_ARRAY(struct sample, texts, text_count), MESH_ARRAY(struct sample, names, name_count),
     MESH_ENUM_ARRAY(struct sample, colors, color_count, color_names),
+    MESH_FIELD(struct sample, grid), MESH_FIELD(struct sample, codes),
     MESH_DROPPED("obsolete"), {0}};
 // clang-format on
 
