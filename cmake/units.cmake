@@ -43,7 +43,7 @@ mesh_define_unit(steps -O2
     "actor/durable/(durable|gate|load|pending_output|rejections|rows|step$|undo)"
     "actor/durable/tables/(overlay|tables$)" "actor/live/")
 mesh_define_unit(io -O2
-    "store/(edit|store$|store_reads|file/(file_commit|file_list|journal$|record|unmerged|sqlite/vfs))"
+    "store/(edit|lanes|store$|store_reads|file/(file_commit|file_list|journal$|record|unmerged|sqlite/vfs))"
     "store/file/(database/database_(load|merge|write)|sqlite/query)" "store/postgres/(params|postgres_commit)"
     "cluster/shards/(route|query|capabilities/table)"
     "net/distribution/(codec/(atom|control|frame)|net_(read|send|write)_io|outbox)"

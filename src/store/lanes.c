@@ -149,6 +149,19 @@ void store_lanes_add(struct store_lanes *lanes, struct store_save *saves, uint64
     store_lanes_remove_idle(lanes, now_ns);
 }
 
+bool store_lanes_pass(struct store_lanes *lanes, struct store_save *saves, uint64_t queued_ns)
+{
+    if (saves == NULL || saves->next != NULL || lanes->count > 0 || lanes->by_name.count != 1)
+        return false;
+    struct store_lane *lane = container_of(lanes->recent.next, struct store_lane, in_recent);
+    if (!bytes_equal(lane->capability, saves->of.capability))
+        return false;
+    saves->bytes = store_measure_save(saves);
+    lane->demand = store_save_weight(saves);
+    lane->active_ns = queued_ns;
+    return true;
+}
+
 /* Counts saves that have been unlinked from a lane. */
 static void store_lanes_deduct(struct store_lanes *lanes, struct store_lane *lane, uint64_t count, uint64_t bytes)
 {

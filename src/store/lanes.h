@@ -76,6 +76,10 @@ void store_lanes_fini(struct store_lanes *lanes);
 /* Adds a list of saves, which may be NULL, and sets their `bytes`. None was enqueued before queued_ns. */
 void store_lanes_add(struct store_lanes *lanes, struct store_save *saves, uint64_t queued_ns, uint64_t now_ns);
 
+/* A shortcut for a list with a single save of the only lane, while nothing else waits. True: that save is the next turn
+ * as it is, and needs none of the other calls. */
+bool store_lanes_pass(struct store_lanes *lanes, struct store_save *saves, uint64_t queued_ns);
+
 /* Whether several capabilities had saves recently, as of the last store_lanes_add. */
 static inline bool store_lanes_compete(const struct store_lanes *lanes)
 {
