@@ -43,18 +43,20 @@ struct store_stop {
 };
 
 enum { STORE_READERS = 6 }; /* threads; fewer than the connections of a database, which listings need too */
+enum { STORE_READ_QUEUES = 2 * STORE_READ_KINDS }; /* by kind; the second half is for minor reads */
 
 /* Guarded by the store's lock, except `threads`. */
 struct store_reads {
     struct store_read_queue {
         struct fair_queue waiting;
-        unsigned readers; /* that have a batch of this kind */
+        unsigned readers; /* that have a batch from it */
         uint32_t limit;   /* of its next batch; 0: the initial one */
-    } queues[STORE_READ_KINDS];
-    unsigned turn;       /* selects the queue that is tried first */
-    unsigned completing; /* readers that are calling `done` */
-    unsigned jobs;       /* simulation: readers that are running or scheduled */
-    pthread_cond_t work; /* signaled when a queue needs a reader, and on closing */
+    } queues[STORE_READ_QUEUES];
+    uint64_t minor_until_ns; /* until then, the other reads leave one reader to the minor ones */
+    unsigned turn;           /* selects the queue that is tried first */
+    unsigned completing;     /* readers that are calling `done` */
+    unsigned jobs;           /* simulation: readers that are running or scheduled */
+    pthread_cond_t work;     /* signaled when a queue needs a reader, and on closing */
     struct threads threads;
 };
 

@@ -46,6 +46,7 @@ struct store_read {
     void (*done)(void *done_context);
     void *done_context;
     struct fair_item item; /* set its tenant: tenants take turns */
+    bool is_minor;         /* its capability has few reads beside those of others, and does not queue behind them */
 
     uint64_t queued_ns; /* private, like the next field */
     bool is_importing;

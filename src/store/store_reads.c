@@ -3,6 +3,9 @@
  * Each kind of read has a queue. A reader takes a batch from one, and reads that arrive while all its readers are busy
  * form the next. No kind gets all readers, so a lock on the rows of tables does not stop loads.
  *
+ * Minor reads (reads.h) have a second set of queues, so they share no batch with the reads of a busy capability. For a
+ * while after each, the first set leaves them one reader.
+ *
  * Batches double while their queries succeed. The engine ends one early at its limit on bytes, and one that fails is
  * split to find the read that causes it. A running batch counts as one load for stalls and stops (store_stop.c).
  *
@@ -25,6 +28,7 @@ enum {
 };
 
 struct store_batch {
+    struct store_read_queue *queue;
     enum store_read_kind kind;
     uint32_t limit; /* of reads in its next query */
     uint32_t count;
@@ -40,21 +44,29 @@ bool store_queues_reads(const struct store *store)
     return store->engine->read != NULL;
 }
 
-static bool store_needs_reader(const struct store_read_queue *q)
+static bool store_needs_reader(const struct store_reads *reads, const struct store_read_queue *q)
 {
-    return q->waiting.count > 0 && q->readers < STORE_READERS_PER_KIND;
+    const struct store_read_queue *minor = reads->queues + STORE_READ_KINDS;
+    if (q->waiting.count == 0 || q->readers >= STORE_READERS_PER_KIND)
+        return false;
+    unsigned readers = 0;
+    for (const struct store_read_queue *other = reads->queues; q < minor && other < minor; other++)
+        readers += other->readers;
+    return readers < STORE_READERS - 1 || clock_now_ns() >= reads->minor_until_ns;
 }
 
 void store_queue_read(struct store *store, struct store_read *read)
 {
-    struct store_read_queue *q = &store->reads.queues[read->kind];
+    struct store_read_queue *q = &store->reads.queues[read->kind + (read->is_minor ? STORE_READ_KINDS : 0)];
     pthread_mutex_lock(&store->lock);
     assert(!store->closing);
     read->queued_ns = clock_now_ns();
+    if (read->is_minor)
+        store->reads.minor_until_ns = read->queued_ns + STORE_LANE_IDLE_MS * NS_PER_MS;
     fair_queue_push(&q->waiting, &read->item);
-    const bool starts = store->simulated && store_needs_reader(q) && store->reads.jobs < STORE_READERS;
+    const bool starts = store->simulated && store_needs_reader(&store->reads, q) && store->reads.jobs < STORE_READERS;
     store->reads.jobs += starts;
-    if (q->waiting.count == 1 && store_needs_reader(q))
+    if (q->waiting.count == 1 && store_needs_reader(&store->reads, q))
         pthread_cond_signal(&store->reads.work);
     pthread_mutex_unlock(&store->lock);
     if (starts) /* the job stands for a permanent thread, so no pool can refuse it */
@@ -64,10 +76,11 @@ void store_queue_read(struct store *store, struct store_read *read)
 /* Takes a batch from the queues in rotation. False: none needs a reader. The lock must be held. */
 static bool store_take_batch(struct store_reads *reads, struct store_batch *batch)
 {
-    for (int i = 0; i < STORE_READ_KINDS; i++) {
-        batch->kind = (enum store_read_kind)(reads->turn++ % STORE_READ_KINDS);
-        struct store_read_queue *q = &reads->queues[batch->kind];
-        if (!store_needs_reader(q))
+    for (int i = 0; i < STORE_READ_QUEUES; i++) {
+        const unsigned index = reads->turn++ % STORE_READ_QUEUES;
+        struct store_read_queue *q = batch->queue = &reads->queues[index];
+        batch->kind = (enum store_read_kind)(index % STORE_READ_KINDS);
+        if (!store_needs_reader(reads, q))
             continue;
         q->readers++;
         batch->limit = batch->kind == STORE_READ_LARGE ? 1 : q->limit != 0 ? q->limit : STORE_FIRST_READS;
@@ -106,9 +119,9 @@ static void store_complete_reads(struct store *store, enum store_read_kind kind,
 
 /* Gives the failure of a query to the reads that have waited through a stall, or each batch of them would wait for the
  * engine's deadline in turn. */
-static void store_expire_reads(struct store *store, enum store_read_kind kind, const struct store_query *failed)
+static void store_expire_reads(struct store *store, const struct store_batch *batch, const struct store_query *failed)
 {
-    struct fair_queue *waiting = &store->reads.queues[kind].waiting;
+    struct fair_queue *waiting = &batch->queue->waiting;
     for (;;) {
         pthread_mutex_lock(&store->lock);
         struct fair_item *oldest = fair_queue_oldest(waiting);
@@ -119,7 +132,7 @@ static void store_expire_reads(struct store *store, enum store_read_kind kind, c
         pthread_mutex_unlock(&store->lock);
         if (!expires)
             return;
-        store_complete_reads(store, kind, &read, 1, failed);
+        store_complete_reads(store, batch->kind, &read, 1, failed);
     }
 }
 
@@ -149,7 +162,7 @@ static void store_serve_batch(struct store *store, struct store_batch *batch)
             batch->limit = (uint32_t)min_u64(UINT64_C(2) * asked, STORE_BATCH_READS);
         store_complete_reads(store, batch->kind, batch->reads + at, served, &query);
         if (is_general)
-            store_expire_reads(store, batch->kind, &query);
+            store_expire_reads(store, batch, &query);
         at += served;
     }
 }
@@ -169,7 +182,7 @@ static void store_run_reader(void *arg)
         pthread_mutex_unlock(&store->lock);
         store_serve_batch(store, &batch);
         pthread_mutex_lock(&store->lock);
-        struct store_read_queue *q = &store->reads.queues[batch.kind];
+        struct store_read_queue *q = batch.queue;
         q->readers--;
         q->limit = q->readers > 0 || q->waiting.count > 0 ? batch.limit : 0;
     }
@@ -188,7 +201,7 @@ int store_start_readers(struct store *store)
 const char *store_check_reads(const struct store *store)
 {
     unsigned readers = 0, waiting = 0;
-    for (const struct store_read_queue *q = store->reads.queues; q < store->reads.queues + STORE_READ_KINDS; q++) {
+    for (const struct store_read_queue *q = store->reads.queues; q < store->reads.queues + STORE_READ_QUEUES; q++) {
         if (q->readers > STORE_READERS_PER_KIND || q->limit > STORE_BATCH_READS)
             return "store: the readers and batches of a kind stay within their limits";
         readers += q->readers;

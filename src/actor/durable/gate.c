@@ -283,6 +283,23 @@ int64_t durable_unsaved_bytes(const struct durable *durable)
     return bytes;
 }
 
+/* Compares the usage of a gate's capability with the sum over all gates. Only the test kit's thread changes either. */
+static const char *gate_check_usage(const struct durable *durable, const struct gate *of)
+{
+    const struct usage *usage = of->class->capability->usage;
+    int64_t bytes = 0;
+    uint32_t saves = 0;
+    LIST_FOR_EACH (const struct gate, g, &durable->gates, in_node) {
+        if (g->class->capability->usage != usage)
+            continue;
+        bytes += g->shared_bytes;
+        saves += g->active_save != NULL && g->active_save->is_shared;
+    }
+    const bool agrees = (uint64_t)bytes == atomic_load_explicit(&usage->unsaved_bytes, memory_order_relaxed) &&
+                        saves == atomic_load_explicit(&usage->saves, memory_order_relaxed);
+    return agrees ? NULL : "gate: a capability's unsaved bytes or saves differ from those of its gates";
+}
+
 const char *durable_check(struct durable *durable)
 {
     const char *violated = NULL;
@@ -295,12 +312,17 @@ const char *durable_check(struct durable *durable)
         list_append(&durable->gates, &g->in_node);
         spin_lock(&g->lock);
         violated = gate_check_one(g, store_is_shared(durable->store));
+        const int64_t before = unsaved;
         unsaved += (int64_t)(g->queued.bytes + g->in_flight.bytes + g->ready.bytes + g->failed.bytes);
         if (violated == NULL && g->overlay != NULL)
             violated = gate_check_overlay(g, &unsaved, &cached);
+        if (violated == NULL && (g->shared_bytes < 0 || g->shared_bytes > unsaved - before))
+            violated = "gate: more bytes count for the capability than are unsaved";
         spin_unlock(&g->lock);
         if (violated == NULL)
             violated = agenda_check(g);
+        if (violated == NULL && i == 0 && durable->gate_count <= GATE_CHECKS_MAX)
+            violated = gate_check_usage(durable, g);
     }
     const int64_t counted = durable_unsaved_bytes(durable);
     if (violated == NULL && (durable->gate_count <= GATE_CHECKS_MAX ? counted != unsaved : counted < unsaved))

@@ -75,6 +75,7 @@ struct gate_save_request {
     struct defer_chain chain;  /* the callbacks of the saves that have completed just before this one */
     struct store_row row;      /* the state; value.data NULL: unchanged or deleted */
     bool has_rows, has_tables; /* whether it includes changes of g->rows, and of g->overlay */
+    bool is_shared;            /* it counts in its capability's usage */
     struct gate_steps steps;   /* once it is in flight */
     void *table_rows;          /* from overlay_add_to_save, or NULL */
     struct block *block;       /* owned: has a large state; NULL if that is in `bytes` */
@@ -120,6 +121,7 @@ struct gate {
     struct store_version version;          /* of the newest state, saved or not */
     uint64_t hash;                         /* of that state; 0: none */
     struct store_version stored;           /* in the store, once the save in flight commits */
+    int64_t shared_bytes;                  /* the unsaved bytes that also count in its capability's usage */
     struct gate_steps queued_steps;        /* of queued_save */
     struct gate_save_request *active_save; /* in flight, or NULL */
     struct gate_save_request *queued_save; /* follows active_save, or NULL */
@@ -265,8 +267,9 @@ void gate_add_output(struct gate *g, struct pending_output *out, size_t bytes);
 /* Adds output behind that of the finished steps. False: none is pending. */
 bool gate_add_behind(struct gate *g, struct pending_output *out);
 
-/* Whether the node's unsaved output has reached its limit. New calls and casts are then refused. */
-bool gate_is_full(const struct runtime *rt);
+/* Whether the unsaved output has reached the node's limit, or the share of the class's capability. New calls and casts
+ * to the class are then refused. */
+bool gate_is_full(const struct runtime *rt, const struct class *class);
 
 /* Suspends the running coroutine until all output of finished steps is emitted or discarded. */
 void gate_wait(struct gate *g, struct worker *w, struct coroutine *c);

@@ -25,17 +25,33 @@
  *
  * Output counts from the end of its step until it is emitted, and a change to a table until it is saved. The reply to a
  * read of a saved state never counts. Each worker collects small amounts in its own share, so the shared counter is off
- * by less than 1/256 of the limit. Relaxed: the counters order no other data. */
+ * by less than 1/256 of the limit. Relaxed: the counters order no other data.
+ *
+ * On a shared node, each capability has a share of the limit (usage.h). */
 
-bool gate_is_full(const struct runtime *rt)
+bool gate_is_full(const struct runtime *rt, const struct class *class)
 {
-    return atomic_load_explicit(&rt->durable->unsaved, memory_order_relaxed) >= rt->durable->unsaved_max;
+    const int64_t total = atomic_load_explicit(&rt->durable->unsaved, memory_order_relaxed);
+    if (total < rt->durable->unsaved_max / 2) /* no share ends before that */
+        return false;
+    const uint64_t held = atomic_load_explicit(&class->capability->usage->unsaved_bytes, memory_order_relaxed);
+    return usage_is_exhausted(&rt->usages, held, (uint64_t)total, (uint64_t)rt->durable->unsaved_max);
+}
+
+/* The gate may have bytes from before the node became shared, which count for no capability. Lock held. */
+static OFF_PATH void gate_count_for_capability(struct gate *g, int64_t bytes)
+{
+    const int64_t counted = bytes < -g->shared_bytes ? -g->shared_bytes : bytes;
+    g->shared_bytes += counted;
+    atomic_fetch_add_explicit(&g->class->capability->usage->unsaved_bytes, (uint64_t)counted, memory_order_relaxed);
 }
 
 void gate_count_unsaved(struct gate *g, int64_t bytes)
 {
     if (bytes == 0)
         return;
+    if (bytes > 0 ? usage_is_shared(&g->runtime->usages) : g->shared_bytes > 0)
+        gate_count_for_capability(g, bytes);
     struct durable *durable = g->runtime->durable;
     _Atomic int64_t *share = &durable->shares[g->worker % DURABLE_SHARES].bytes;
     const int64_t collected = atomic_fetch_add_explicit(share, bytes, memory_order_relaxed) + bytes;

@@ -133,6 +133,10 @@ static void gate_start_save(struct gate *g)
     s->steps = g->queued_steps;
     g->queued_steps = (struct gate_steps){0};
     g->changes = false;
+    if (usage_is_shared(&g->runtime->usages)) {
+        s->is_shared = true;
+        atomic_fetch_add_explicit(&g->class->capability->usage->saves, 1, memory_order_relaxed);
+    }
     gate_hold(g);
 }
 
@@ -200,6 +204,8 @@ static void gate_end_save(struct gate_save_request *s, int outcome, struct defer
     spin_lock(&g->lock);
     assert(g->active_save == s);
     g->active_save = NULL;
+    if (s->is_shared)
+        atomic_fetch_sub_explicit(&g->class->capability->usage->saves, 1, memory_order_relaxed);
     struct overlay *overlay = g->overlay;
     if (overlay != NULL)
         gate_count_unsaved(g, -(int64_t)overlay_end_save(overlay, outcome != MESH_OK));

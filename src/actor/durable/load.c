@@ -64,10 +64,11 @@ static void durable_on_row(void *context, const struct store_row *row)
 void durable_read(struct coroutine *c, void (*query)(void *arg), void *arg)
 {
     struct runtime *rt = c->self.runtime;
+    struct load_slot slot = load_slots_prepare(rt, c, rt->durable->store, false);
     step_begin_load(c);
-    if (!load_slots_try(rt, rt->durable->store, false)) { /* under overload, this is where a step waits */
+    if (!load_slots_try(&slot)) { /* under overload, this is where a step waits */
         user_begin(c->worker);
-        load_slots_await(rt, rt->durable->store, false);
+        load_slots_await(&slot);
         (void)user_end(c);
     }
     struct worker *w = c->worker;
@@ -79,7 +80,7 @@ void durable_read(struct coroutine *c, void (*query)(void *arg), void *arg)
         query(arg);
         (void)user_end(c);
     }
-    load_slots_release(rt, false);
+    load_slots_release(&slot);
     step_end_load(c);
 }
 

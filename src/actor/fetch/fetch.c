@@ -203,7 +203,8 @@ __attribute__((noinline)) static enum fate fetch_end(struct coroutine *c, struct
 static enum fate fetch_handle_news(struct coroutine *c, struct message *m, struct transfer *t)
 {
     struct web_event event;
-    if (c->step != NULL && gate_is_full(c->self.runtime)) /* events cannot be refused, as calls are */
+    /* Events cannot be refused, as calls are. */
+    if (c->step != NULL && gate_is_full(c->self.runtime, c->step->gate->class))
         gate_wait(c->step->gate, c->worker, c);
     transfer_hold(t);
     atomic_fetch_add_explicit(&m->refs, 1, memory_order_relaxed);

@@ -45,7 +45,7 @@ struct state_ops {
     bool (*is_full)(const struct runtime *rt);
     bool (*has_id)(struct runtime *rt, const struct class *class, mesh_bytes id);
     /* Whether there is capacity to start a process for a call. Only the durable kind sets this member. */
-    bool (*may_start)(struct runtime *rt);
+    bool (*may_start)(struct runtime *rt, const struct class *class);
     /* Whether the start of the process must wait for capacity. If so, m is put back into the mailbox. If *fate is then
      * ACTOR_GONE, the caller no longer owns the actor, and this layer schedules it later. */
     bool (*defer_start)(struct coroutine *c, struct actor *a, struct message *m, enum fate *fate);

@@ -162,10 +162,11 @@ static int find_read_here(struct find_job *job)
     int rc = runtime_class_here(rt, job->query.module, job->query.capability, &class);
     if (rc != MESH_OK || !class->durable)
         return rc != MESH_OK ? rc : MESH_ENOTDURABLE;
-    if (!load_slots_try(rt, node->durable.store, false))
-        load_slots_await(rt, node->durable.store, false);
+    struct load_slot slot = load_slots_prepare(rt, coroutine_here(), node->durable.store, false);
+    if (!load_slots_try(&slot))
+        load_slots_await(&slot);
     rc = find_remaining_ms(job) > 0 ? task_blocking_as(HELPER_STORE, find_read_on_thread, job) : MESH_ETIMEOUT;
-    load_slots_release(rt, false);
+    load_slots_release(&slot);
     return rc ? rc : job->rc;
 }
 

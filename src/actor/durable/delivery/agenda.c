@@ -161,7 +161,7 @@ static bool agenda_may_run_ahead(const struct step *s, const struct store_row *n
     const struct delivery *d = s->delivery;
     if (d == NULL) /* no handler has run, unless another message has brought one */
         return s->woken_ms != 0 || !s->ran_user_code;
-    if (!d->active || d->attempt.history.started || gate_is_full(s->gate->runtime))
+    if (!d->active || d->attempt.history.started || gate_is_full(s->gate->runtime, s->gate->class))
         return false;
     if (d->only_starts)
         return true;

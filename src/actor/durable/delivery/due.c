@@ -40,6 +40,7 @@ enum {
 };
 
 enum { DUE_SAVES_PER_LOAD = 4, DUE_CREDIT_DIVISOR = 4, DUE_REPORT_AFTER_MS = 2000 };
+enum { DUE_MINOR_DIVISOR = 32 }; /* of the window */
 
 uint32_t due_items_max = 1 << 20;
 uint32_t due_window_max = 2048;
@@ -81,7 +82,8 @@ struct due_scheduler {
     struct spin lock; /* guards all fields below */
     struct wheel wheel;
     struct fair_queue ready;
-    struct hash_table items;  /* those of both */
+    struct fair_queue minor;  /* ready items that pass the window, by capability: due_is_minor */
+    struct hash_table items;  /* those of all three */
     _Atomic uint64_t poll_ns; /* UINT64_MAX: never. Also read without the lock; sequentially consistent */
 };
 
@@ -98,19 +100,41 @@ static struct due_item *due_find(const struct due_scheduler *s, const struct cla
     return NULL;
 }
 
-/* Moves the items that are due to `ready`, and returns its length. The items of one class and moment form a line, and
- * so do all that are long overdue. */
+/* Whether a capability on a shared node has so little work for the store that it need not wait for the window, which
+ * others may keep closed. */
+static bool due_is_minor(struct due_scheduler *s, const struct usage *user)
+{
+    if (!usage_is_shared(&s->runtime->usages))
+        return false;
+    const uint32_t max = due_window_max / DUE_MINOR_DIVISOR;
+    const uint32_t held = fair_queue_held(&s->minor, hash_table_hash_address(user)) +
+                          atomic_load_explicit(&user->saves, memory_order_relaxed) +
+                          atomic_load_explicit(&user->loads, memory_order_relaxed) +
+                          atomic_load_explicit(&user->load_waiters, memory_order_relaxed);
+    return held < max;
+}
+
+static uint32_t due_count_ready(const struct due_scheduler *s)
+{
+    return s->ready.count + s->minor.count;
+}
+
+/* Moves the items that are due to `ready` or `minor`, and returns the length of both. In the former, the items of one
+ * class and moment form a line, and so do all that are long overdue. */
 static uint32_t due_collect(struct due_scheduler *s, uint64_t now_ns)
 {
     wheel_advance_exactly(&s->wheel, now_ns);
     for (struct due_item *item; (item = (struct due_item *)wheel_pop(&s->wheel)) != NULL;) {
         const uint64_t at_ms = item->timer.deadline_ns / NS_PER_MS;
         const uint64_t moment = at_ms + DUE_RECENT_MS > now_ns / NS_PER_MS ? at_ms / DUE_LINE_MS : 0;
-        item->ready = (struct fair_item){.tenant = (uint64_t)class_index_of(item->class) << 48 | moment};
+        const struct usage *user = item->class->capability->usage;
+        const bool is_minor = due_is_minor(s, user);
+        item->ready = (struct fair_item){.tenant = is_minor ? hash_table_hash_address(user)
+                                                            : (uint64_t)class_index_of(item->class) << 48 | moment};
         item->is_ready = true;
-        fair_queue_push(&s->ready, &item->ready);
+        fair_queue_push(is_minor ? &s->minor : &s->ready, &item->ready);
     }
-    return s->ready.count;
+    return due_count_ready(s);
 }
 
 static bool due_wants_items(const struct due_scheduler *s)
@@ -261,7 +285,7 @@ bool due_find_wakeup(struct runtime *rt, struct class *class, mesh_bytes id, uin
     spin_lock(&s->lock);
     const struct due_item *item = due_find(s, class, id, siphash13(rt->key, id.data, id.len));
     const uint64_t at_ns = min_u64(s->poll_ns, item != NULL ? due_time_of(item) : UINT64_MAX);
-    const bool is_busy = s->ready.count > 0 || s->polls.is_paused || s->polls.job.is_running ||
+    const bool is_busy = due_count_ready(s) > 0 || s->polls.is_paused || s->polls.job.is_running ||
                          s->polls.job.wanted_ns != UINT64_MAX || s->alarm.at_ns <= clock_now_ns();
     spin_unlock(&s->lock);
     *now_ms = clock_now_ns() / NS_PER_MS + (uint64_t)s->offset_ms;
@@ -295,8 +319,9 @@ void due_ring(struct runtime *rt)
 
 /* ---- The window: how many processes may be woken now ----
  *
- * Loads and saves are served in their order of arrival. If a backlog entered those queues at once, every call would
- * wait behind it. So processes are woken only while both queues are short, and the rest of the work stays in the store.
+ * A capability's loads and saves are served in their order of arrival. If a backlog entered those queues at once, each
+ * of its calls would wait behind it. So processes are woken only while both queues are short, and the rest of the work
+ * stays in the store.
  *
  * The window reads the lengths of the queues, and keeps no record of the processes. So no end of a process can leak a
  * place, a handler that hangs takes none, and the loads and saves that a woken process causes elsewhere count too.
@@ -388,11 +413,11 @@ void due_note_saved(struct runtime *rt)
         due_ring(rt);
 }
 
-/* Wakes the next process in `ready`, which only worker 0 shortens. */
-static void due_wake_next(struct due_scheduler *s)
+/* Wakes the next process in `ready` or `minor`, which only worker 0 shortens. */
+static void due_wake_next(struct due_scheduler *s, struct fair_queue *queue)
 {
     spin_lock(&s->lock);
-    struct due_item *item = (struct due_item *)fair_queue_pop(&s->ready);
+    struct due_item *item = (struct due_item *)fair_queue_pop(queue);
     hash_table_remove(&s->items, &item->hashed);
     spin_unlock(&s->lock);
     due_wake(s->runtime, item->class, (mesh_bytes){item->id, item->id_len});
@@ -411,15 +436,15 @@ static bool due_wake_batch(struct runtime *rt, struct worker *w, struct sweep_jo
     struct due_scheduler *s = container_of(job, struct due_scheduler, job);
     (void)w;
     spin_lock(&s->lock);
-    const uint32_t ready = s->ready.count;
+    const uint32_t ready = s->ready.count, minor = (uint32_t)min_u64(s->minor.count, DUE_BATCH);
     spin_unlock(&s->lock);
-    const uint32_t admitted = due_window_admit(&s->window, rt, ready < DUE_BATCH ? ready : DUE_BATCH);
-    for (uint32_t i = 0; i < admitted; i++)
-        due_wake_next(s);
+    const uint32_t admitted = ready > 0 ? due_window_admit(&s->window, rt, ready < DUE_BATCH ? ready : DUE_BATCH) : 0;
+    for (uint32_t i = 0; i < minor + admitted; i++)
+        due_wake_next(s, i < minor ? &s->minor : &s->ready);
     if (admitted == ready)
         due_resize(s);
     s->has_job = false;
-    due_set_alarm(s, admitted > 0 ? clock_now_ns() : due_next_test_ns(s, clock_now_ns()));
+    due_set_alarm(s, minor + admitted > 0 ? clock_now_ns() : due_next_test_ns(s, clock_now_ns()));
     return true;
 }
 

@@ -10,7 +10,8 @@
  *
  * Processes are woken in small batches, as fast as the workers (sweep.h) and the store (the *window*) take them, so
  * that calls are served in between. In a backlog, the oldest work alternates with that of the other classes and
- * moments, so a reminder does not wait for all that were due before it. */
+ * moments, so a reminder does not wait for all that were due before it. A capability that has little work for the store
+ * passes the window. */
 #ifndef ACTOR_DURABLE_DELIVERY_DUE_H
 #define ACTOR_DURABLE_DELIVERY_DUE_H
 

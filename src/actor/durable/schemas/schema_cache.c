@@ -11,6 +11,7 @@
 #include "actor/durable/delivery/letters.h"
 #include "actor/durable/durable.h"
 #include "actor/runtime/runtime.h"
+#include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/task.h"
 #include "actor/state/stored/load_slots.h"
 #include "base/term/items.h"
@@ -552,9 +553,10 @@ int schema_cache_admit(struct schema_build *b, const struct schema_access *acces
     spin_unlock(&cache->lock);
     if (is_known || access->never_waits)
         return is_known ? rc : schema_cache_settle(b, access, why);
-    if (!load_slots_try(b->runtime, store, false)) /* the slots bound the waiters */
-        load_slots_await(b->runtime, store, false);
+    struct load_slot slot = load_slots_prepare(b->runtime, coroutine_here(), store, false);
+    if (!load_slots_try(&slot)) /* the slots bound the waiters */
+        load_slots_await(&slot);
     rc = schema_cache_settle(b, access, why);
-    load_slots_release(b->runtime, false);
+    load_slots_release(&slot);
     return rc;
 }

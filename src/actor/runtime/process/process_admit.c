@@ -102,7 +102,7 @@ static OFF_PATH bool process_delay_start(struct worker *w, struct coroutine *c, 
     const struct state_ops *kind = a->class->state_ops;
     if (pressure_delay_start(c, a, m, fate))
         return true;
-    if (m->kind != MESSAGE_CALL || kind->may_start == NULL || kind->may_start(rt))
+    if (m->kind != MESSAGE_CALL || kind->may_start == NULL || kind->may_start(rt, a->class))
         return kind->defer_start != NULL && kind->defer_start(c, a, m, fate);
     tracing_fail(c, MESH_EBUSY, (mesh_term){0});
     process_refuse(rt, w, a->class, m, stats_note_refused(rt, w, a->class, MESH_EBUSY), (mesh_term){0});

@@ -15,6 +15,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/containers/share.h"
+
 struct coroutine;
 struct runtime;
 struct worker;
@@ -24,6 +26,10 @@ struct usage {
     _Alignas(64) _Atomic uint32_t waits; /* suspended coroutines, once they are armed (coroutine_arm_waits) */
     _Atomic uint32_t tasks;
     _Atomic uint64_t queued_bytes, timers; /* of the messages for its processes: backlog.h */
+    _Atomic uint64_t unsaved_bytes;        /* of its durable processes: gate_output.c */
+    _Atomic uint64_t snapshot_bytes;       /* kept until the store can save them (unsaved.h); counted on any node */
+    _Atomic uint32_t saves;                /* of its durable processes, in flight: gate_save.c */
+    _Atomic uint32_t loads, load_waiters;  /* written under the lock of the load slots (load_slots.h) */
 };
 
 struct usages {
@@ -40,6 +46,16 @@ static inline bool usage_is_shared(const struct usages *all)
 static inline void usage_count_capability(struct usages *all, int change)
 {
     atomic_fetch_add_explicit(&all->capabilities, (uint32_t)change, memory_order_relaxed);
+}
+
+/* Whether a user with `held` of a limit's `total` units may add no more, where others cannot always be refused, and so
+ * may exceed their shares. On a shared node, each user therefore has a fixed part of a further eighth of the limit. */
+static inline bool usage_is_exhausted(const struct usages *all, uint64_t held, uint64_t total, uint64_t limit)
+{
+    const uint32_t capabilities = atomic_load_explicit(&all->capabilities, memory_order_relaxed);
+    if (capabilities <= 1)
+        return total >= limit;
+    return held > limit / SHARE_FACTOR / capabilities && !share_has_room(held, total, limit);
 }
 
 /* Returns the user for which the code on c works. c is NULL for a plain thread, and otherwise is running or suspended

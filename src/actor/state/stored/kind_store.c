@@ -289,7 +289,7 @@ static int kind_put(struct runtime *rt, struct actor *a, struct saved_state *sta
 static bool kind_is_full(struct runtime *rt, const struct actor *a, bool has_timed_out)
 {
     (void)has_timed_out;
-    const bool full = a->class->module->ops.snapshot != NULL && unsaved_is_full(&rt->state->unsaved);
+    const bool full = a->class->module->ops.snapshot != NULL && unsaved_is_full(rt, a->class->capability->usage);
     if (full)
         limit_reached(rt->limits, LIMIT_UNSAVED_SNAPSHOTS);
     return full;

@@ -83,15 +83,16 @@ int store_adapter_read(struct store *store, struct store_read *read)
     struct runtime *rt = w->runtime;
     const bool is_queued = store_queues_reads(store);
     user_begin(w);
-    if (!load_slots_try(rt, store, is_queued))
-        load_slots_await(rt, store, is_queued);
-    if (is_queued)
-        read->item.tenant = task_tenant(coroutine_here());
+    struct load_slot slot = load_slots_prepare(rt, coroutine_here(), store, is_queued);
+    if (!load_slots_try(&slot))
+        load_slots_await(&slot);
+    read->item.tenant = is_queued ? load_slots_tenant(&slot) : 0;
+    read->is_minor = slot.is_minor;
     const int rc = is_queued ? task_suspend(adapter_queue_read, &reading)
                              : task_blocking_as(HELPER_STORE, load_slots_read_now, &reading);
     if (rc != MESH_OK) /* the caller cannot suspend */
         load_slots_read_now(&reading);
-    load_slots_release(rt, is_queued);
+    load_slots_release(&slot);
     return read->error;
 }
 

@@ -43,6 +43,7 @@ struct unsaved_entry {
     struct id_table_entry entry; /* must be first */
     struct list queued, aged;    /* in `queue`, unless it is being written; in `by_age` */
     uint64_t hash, since_ns;
+    struct usage *user;         /* constant: that of its capability */
     struct unsaved_write write; /* owns its snapshot, which its ties follow in the same allocation */
     bool rewritten;             /* `write` was replaced while it was being written */
     bool moved;                 /* the entry was removed during its write, and only keeps later writes in order */
@@ -79,6 +80,20 @@ static size_t unsaved_entry_bytes(const mesh_store_key *key)
     return sizeof(struct unsaved_entry) + strlen(key->capability) + 1 + strlen(key->module) + 1 + key->id.len;
 }
 
+/* bytes wraps around for a decrease. */
+static void unsaved_count_bytes(struct unsaved *u, const struct unsaved_entry *e, uint64_t bytes)
+{
+    atomic_fetch_add_explicit(&u->bytes, bytes, memory_order_relaxed);
+    atomic_fetch_add_explicit(&e->user->snapshot_bytes, bytes, memory_order_relaxed);
+}
+
+bool unsaved_is_full(const struct runtime *rt, const struct usage *user)
+{
+    const struct unsaved *u = &rt->state->unsaved;
+    return usage_is_exhausted(&rt->usages, atomic_load_explicit(&user->snapshot_bytes, memory_order_relaxed),
+                              atomic_load_explicit(&u->bytes, memory_order_relaxed), u->max_bytes);
+}
+
 /* Returns an entry that has only its key. */
 static struct unsaved_entry *unsaved_create_entry(const mesh_store_key *key)
 {
@@ -90,7 +105,7 @@ static struct unsaved_entry *unsaved_create_entry(const mesh_store_key *key)
     return e;
 }
 
-static int unsaved_insert(struct runtime *rt, const mesh_store_key *key, uint64_t since_ns,
+static int unsaved_insert(struct runtime *rt, const mesh_store_key *key, struct usage *user, uint64_t since_ns,
                           struct unsaved_entry **added)
 {
     struct unsaved *u = &rt->state->unsaved;
@@ -107,6 +122,7 @@ static int unsaved_insert(struct runtime *rt, const mesh_store_key *key, uint64_
     struct unsaved_entry *e = unsaved_create_entry(key);
     e->hash = unsaved_hash(rt, key);
     e->since_ns = since_ns;
+    e->user = user;
     const int rc = id_table_insert(&u->index->table, id_table_stripe_of(&u->index->table, e->hash), e->hash, &e->entry);
     if (rc != MESH_OK) {
         free(e);
@@ -115,7 +131,7 @@ static int unsaved_insert(struct runtime *rt, const mesh_store_key *key, uint64_
     list_append(&u->queue, &e->queued);
     list_append(&u->by_age, &e->aged);
     atomic_fetch_add_explicit(&u->count, 1, memory_order_relaxed);
-    atomic_fetch_add_explicit(&u->bytes, unsaved_entry_bytes(key), memory_order_relaxed);
+    unsaved_count_bytes(u, e, unsaved_entry_bytes(key));
     *added = e;
     return MESH_OK;
 }
@@ -128,8 +144,7 @@ static void unsaved_unlink(struct unsaved *u, struct unsaved_entry *e)
     list_remove(&e->queued);
     list_unlink(&e->aged);
     atomic_fetch_sub_explicit(&u->count, 1, memory_order_relaxed);
-    atomic_fetch_sub_explicit(&u->bytes, unsaved_entry_bytes(&e->key) + e->write.snapshot.len + e->write.ties.len,
-                              memory_order_relaxed);
+    unsaved_count_bytes(u, e, -(uint64_t)(unsaved_entry_bytes(&e->key) + e->write.snapshot.len + e->write.ties.len));
 }
 
 /* Frees an entry and its snapshot. e may be NULL. */
@@ -377,8 +392,8 @@ void unsaved_fini(struct unsaved *u)
     pthread_mutex_destroy(&u->lock);
 }
 
-/* Stores a copy of `write` in the entry e, or in a new one if e is NULL. The lock must be held. */
-static int unsaved_set(struct runtime *rt, struct unsaved_entry *e, const mesh_store_key *key,
+/* Stores a copy of `write` in the entry e, or in a new one of `user` if e is NULL. The lock must be held. */
+static int unsaved_set(struct runtime *rt, struct unsaved_entry *e, const mesh_store_key *key, struct usage *user,
                        const struct unsaved_write *write, uint64_t since_ns)
 {
     struct unsaved *u = &rt->state->unsaved;
@@ -386,13 +401,13 @@ static int unsaved_set(struct runtime *rt, struct unsaved_entry *e, const mesh_s
     const mesh_bytes ties = snapshot.data != NULL ? write->ties : (mesh_bytes){0};
     if (e != NULL && !e->moved && e->write.epoch > write->epoch)
         return MESH_EMOVED;
-    if (e == NULL && snapshot.data == NULL && unsaved_is_full(u))
+    if (e == NULL && snapshot.data == NULL && unsaved_is_full(rt, user))
         return limit_refuse(rt->limits, LIMIT_UNSAVED_SNAPSHOTS, MESH_ELIMIT);
     uint8_t *copy = snapshot.data != NULL ? malloc(snapshot.len + ties.len) : NULL;
     if (snapshot.data != NULL && copy == NULL)
         return MESH_ENOMEM;
     const uint64_t ancestor_hash = e == NULL || e->moved ? write->ancestor_hash : e->write.ancestor_hash;
-    const int rc = e == NULL ? unsaved_insert(rt, key, since_ns, &e) : MESH_OK;
+    const int rc = e == NULL ? unsaved_insert(rt, key, user, since_ns, &e) : MESH_OK;
     if (rc != MESH_OK) {
         free(copy);
         return rc;
@@ -401,8 +416,7 @@ static int unsaved_set(struct runtime *rt, struct unsaved_entry *e, const mesh_s
         memcpy(copy, snapshot.data, snapshot.len);
         bytes_put(copy + snapshot.len, ties.data, ties.len);
     }
-    atomic_fetch_add_explicit(&u->bytes, snapshot.len + ties.len, memory_order_relaxed);
-    atomic_fetch_sub_explicit(&u->bytes, e->write.snapshot.len + e->write.ties.len, memory_order_relaxed);
+    unsaved_count_bytes(u, e, (uint64_t)snapshot.len + ties.len - e->write.snapshot.len - e->write.ties.len);
     free((void *)(uintptr_t)e->write.snapshot.data);
     e->write = (struct unsaved_write){write->epoch,
                                       ancestor_hash,
@@ -419,8 +433,10 @@ int unsaved_keep(struct runtime *rt, const mesh_store_key *key, const struct uns
 {
     struct unsaved *u = &rt->state->unsaved;
     assert(error != MESH_OK && error != MESH_EMOVED);
+    const struct capability *capability = runtime_capability(rt, key->capability);
+    struct usage *user = capability != NULL ? capability->usage : &rt->usages.outside;
     pthread_mutex_lock(&u->lock);
-    const int rc = unsaved_set(rt, unsaved_find(rt, key), key, write, began_ns);
+    const int rc = unsaved_set(rt, unsaved_find(rt, key), key, user, write, began_ns);
     const bool activates = rc == MESH_OK && !u->active;
     u->error = error;
     u->failing = true;
@@ -446,7 +462,7 @@ int unsaved_replace(struct runtime *rt, const mesh_store_key *key, const struct 
         return MESH_ENOPROCESS;
     pthread_mutex_lock(&u->lock);
     struct unsaved_entry *e = unsaved_find(rt, key);
-    const int rc = e != NULL ? unsaved_set(rt, e, key, write, 0) : MESH_ENOPROCESS;
+    const int rc = e != NULL ? unsaved_set(rt, e, key, e->user, write, 0) : MESH_ENOPROCESS;
     pthread_mutex_unlock(&u->lock);
     return rc;
 }

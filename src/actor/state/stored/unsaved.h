@@ -22,6 +22,7 @@
 
 struct runtime;
 struct unsaved_index;
+struct usage;
 
 #define UNSAVED_MAX_BYTES (UINT64_C(256) << 20)
 
@@ -58,10 +59,8 @@ struct unsaved {
 void unsaved_init(struct unsaved *u);
 void unsaved_fini(struct unsaved *u);
 
-static inline bool unsaved_is_full(const struct unsaved *u)
-{
-    return atomic_load_explicit(&u->bytes, memory_order_relaxed) >= u->max_bytes;
-}
+/* Whether the table has reached its limit, or the user's share of it (usage.h). */
+bool unsaved_is_full(const struct runtime *rt, const struct usage *user);
 
 /* Keeps a write that began at began_ns and failed with `error`. MESH_EMOVED: the key's entry has a higher epoch.
  * MESH_ELIMIT, MESH_ENOMEM. */

@@ -338,7 +338,7 @@ static void await_load_waiters(struct fixture *d, bool deferred)
     for (bool queued = false; !queued; wait_ns(100000)) {
         assert_true(clock_now_ns() < until_ns);
         spin_lock(&d->node->state.loads.lock);
-        queued = deferred ? d->node->state.loads.first_deferred != NULL : d->node->state.loads.waiters.count > 0;
+        queued = deferred ? d->node->state.loads.deferred.count > 0 : d->node->state.loads.waiters.count > 0;
         spin_unlock(&d->node->state.loads.lock);
     }
 }

@@ -346,6 +346,22 @@ TEST(at_the_limit_processes_keep_running)
     expect_shelves(1);
 }
 
+TEST(a_capability_that_fills_the_table_keeps_no_other_from_passivating)
+{
+    mesh_node *node = start(NULL, &own);
+    serve_shards(node, "other", SHARDS);
+    node->state.unsaved.max_bytes = 1;
+    expect_all(node, "1", "1");
+    assert_string_equal(mesh_test_call(node, "other", "Counter", "0", "1"), "1");
+    set_down(true);
+    passivate(node);
+    assert_int_equal(stats_of(node).processes, IDS);
+    assert_int_equal(mesh_passivate(node, "other", 0, NULL), MESH_OK);
+    assert_int_equal(stats_of(node).processes, IDS - 1);
+    set_down(false);
+    assert_int_equal(stop(node), 0);
+}
+
 TEST(passivation_resumes_when_the_kept_snapshots_are_saved)
 {
     mesh_node *node = start(NULL, &own);
