@@ -30,7 +30,7 @@ struct job {
 MESH_FIELDS(job, next);
 MESH_METHODS(job, "Job", (void, nothing, (void)), (void, work, (void)), (void, chain, (mesh_process *, int, int)),
              (void, noise, (mesh_process *, int, int)), (void, step, (int)), (void, load, (mesh_process *, int, int)),
-             (void, count, (int, int)), (int, counted, (void)));
+             (void, count, (int, int)), (int, counted, (void)), (void, descend, (mesh_process *)));
 
 struct address {
     char id[24];
@@ -258,6 +258,30 @@ TEST(a_quiet_capability_waits_for_few_handlers_of_a_busy_one)
         stop(CROWD);
         assert_in_range(most, 0, FEW);
     }
+}
+
+int job_descend(struct job *job, mesh_process *self)
+{
+    begin_step(NULL);
+    expect_ok(mesh_castf(node, AT("quiet", "caller", 0), mesh_message(job_step, AT_ONCE)));
+    return job_chain(job, self, 0, 0);
+}
+
+/* A call to an idle process passes no queue. The first round starts the processes. */
+TEST(a_chain_of_direct_calls_gives_way)
+{
+    long least = LONG_MAX;
+    start(1, 0);
+    assert_int_equal(mesh_register_capability(node, "quiet", NULL), MESH_OK);
+    for (int round = 0; round < ROUNDS; round++) {
+        const int before = gate_count(&stepped);
+        expect_ok(mesh_invoke(node, AT("test", "source", 0), NULL, job_descend));
+        gate_await(&stepped, before + 1);
+        if (round > 0 && step_ended - step_began < least)
+            least = step_ended - step_began;
+    }
+    stop(0);
+    assert_in_range(least, 0, FEW);
 }
 
 /* ---- Two busy capabilities ---- */
