@@ -382,7 +382,8 @@ __attribute__((noinline)) enum fate process_end(struct coroutine *c, const struc
         instance_end(rt, a);
     atomic_fetch_or_explicit(&a->flags, ACTOR_ENDED, memory_order_relaxed);
     const enum discard_cause cause = ending_mailbox_cause(c, e->cause, error);
-    const bool refuses_queue = error != MESH_OK && !e->keeps_queue;
+    const bool is_back = e->cause == ENDING_SHUTDOWN && !ending_has_begun(rt, a); /* its capability was added again */
+    const bool refuses_queue = error != MESH_OK && !e->keeps_queue && !is_back;
     process_take_relations(rt, w, a, refuses_queue);
     struct message *refused = refuses_queue ? process_take_mailbox(a) : NULL;
     if (kind->on_dropped != NULL)

@@ -107,6 +107,31 @@ TEST(test_unregister_in_a_handler)
     check_all("");
 }
 
+static void await_release(void *gates)
+{
+    gate_add(gates);
+    gate_await((struct gate *)gates + 1, 1);
+}
+
+static int block_until_released(struct scene *s)
+{
+    return mesh_blocking(s->node, await_release, s->arg);
+}
+
+THREADED_TEST(test_a_process_that_is_still_ending_passes_on_new_casts)
+{
+    static const char *const own[] = {"test"};
+    static struct gate gates[] = {GATE_INIT, GATE_INIT};
+    assert_int_equal(act_cast(node, "x", block_until_released, gates), MESH_OK);
+    gate_await(&gates[0], 1);
+    assert_int_equal(mesh_unregister_capabilities(node, own, 1), MESH_OK);
+    assert_int_equal(mesh_register_capability(node, "test", NULL), MESH_OK);
+    assert_int_equal(act_cast(node, "x", act_add, NULL), MESH_OK);
+    gate_add(&gates[1]);
+    script_await(&script.terminates, 1);
+    assert_int_equal(act_number(node, "x", act_add, NULL), 2);
+}
+
 TEST(test_set)
 {
     static const char *const first[] = {"a", "b"}, *const second[] = {"b", "c"};
