@@ -445,6 +445,18 @@ TEST(calls_to_one_capability_of_a_peer_leave_room_to_its_others)
     assert_in_range(pile_up(client, "Tenant"), REQUESTS * 7 / 8, REQUESTS - 1);
 }
 
+TEST(full_mailboxes_do_not_slow_down_remote_casts_to_others)
+{
+    mesh_node *client = begin_cluster(true);
+    tell("noisy", 20, ":hold");
+    tell("quiet", 1, ":hold");
+    (void)flood(lab.node, "noisy", 20, 4000, 20 * MAILBOX);
+    for (int i = 0; i < MAILBOX / 2; i++) {
+        assert_int_equal(flood(client, "quiet", 1, 1, 1), 1);
+        mesh_test_advance(1);
+    }
+}
+
 /* Returns a node whose requests to "noisy" must wait, because the holder of its shards does not answer a claim. */
 static mesh_node *begin_waiting(bool is_shared)
 {
