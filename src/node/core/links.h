@@ -10,6 +10,7 @@
 
 #include <mesh/term.h>
 
+#include "base/containers/share_tally.h"
 #include "cluster/shards/cluster.h"
 #include "node/core/calls/barrier.h"
 #include "node/core/calls/pending_calls.h"
@@ -47,7 +48,7 @@ struct node_link {
 
     /* Each call from the peer writes these two counters, so they are kept off the cache line that senders read. */
     _Alignas(64) _Atomic uint32_t refs;
-    _Atomic uint32_t durable; /* the peer's calls in flight to durable processes here */
+    struct share_quota durable; /* the peer's calls in flight to durable processes here */
 
     /* Guarded by membership->lock. */
     uint16_t slot;          /* the peer's number in the cluster; 0 while the cluster does not have the link */

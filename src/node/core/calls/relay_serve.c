@@ -98,8 +98,13 @@ void relay_send_recall_op(struct node_link *to, enum envelope_op op, mesh_bytes 
 
 /* ---- serving ---- */
 
-/* The tags of a peer's call: its number, and whether it counts in link->durable. */
+/* The tags of a peer's call: its number, and 1 + its cell in link->durable, or 0 if it does not count there. */
 enum { RELAY_TAG_NUMBER, RELAY_TAG_DURABLE };
+
+static OFF_PATH void relay_uncount_durable(struct node_link *from, const struct message *call)
+{
+    share_quota_release(&from->durable, (uint16_t)(call->tags[RELAY_TAG_DURABLE] - 1));
+}
 
 static OFF_PATH void relay_reply_as_term(struct node_link *to, struct message *call, int error)
 {
@@ -128,7 +133,7 @@ PATH_ENTRY void relay_on_reply(struct message *call, int error)
 {
     struct node_link *to = call->done_context;
     if (__builtin_expect(call->tags[RELAY_TAG_DURABLE] != 0, 0))
-        half_quota_release(&to->durable);
+        relay_uncount_durable(to, call);
     if (__builtin_expect(error != MESH_OK || call->kind == MESSAGE_ANSWERED, 0) ||
         !relay_reply_compact(to, call->tags[RELAY_TAG_NUMBER], call->pid, &call->reply))
         relay_reply_as_term(to, call, error);
@@ -140,7 +145,7 @@ void relay_return_served(struct message *call)
 {
     struct node_link *to = call->done_context;
     if (call->tags[RELAY_TAG_DURABLE] != 0)
-        half_quota_release(&to->durable);
+        relay_uncount_durable(to, call);
     relay_send_moved(to->m, to, call->tags[RELAY_TAG_NUMBER], mesh_str(to->self.node));
     link_drop(to);
 }
@@ -155,7 +160,8 @@ ON_PATH int relay_serve_message(struct membership *m, struct worker *w, struct i
                                 struct node_link *from, uint64_t number)
 {
     const bool durable = s->class->durable && number != 0;
-    if (durable && !half_quota_acquire(&from->durable, m->max_requests)) {
+    const uint16_t cell = durable ? incoming_cell_of(m->runtime, s->class) : SHARE_NO_CELL;
+    if (durable && !share_quota_acquire(&from->durable, cell, half_quota_of(m->max_requests))) {
         limit_reached(m->runtime->limits, LIMIT_INCOMING_CALLS);
         return stats_note_refused(m->runtime, w, s->class, MESH_EBUSY);
     }
@@ -164,11 +170,11 @@ ON_PATH int relay_serve_message(struct membership *m, struct worker *w, struct i
         s->is_peer_call = true;
         s->context = link_hold(from);
         s->tags[RELAY_TAG_NUMBER] = number;
-        s->tags[RELAY_TAG_DURABLE] = durable;
+        s->tags[RELAY_TAG_DURABLE] = durable ? cell + 1U : 0;
     }
     int rc = incoming_send_inline(m->runtime, w, s);
     if (rc != MESH_OK && durable)
-        half_quota_release(&from->durable);
+        share_quota_release(&from->durable, cell);
     if (rc != MESH_OK && number != 0)
         link_drop(from);
     return rc;

@@ -445,12 +445,23 @@ TEST(calls_to_one_capability_of_a_peer_leave_room_to_its_others)
     assert_in_range(pile_up(client, "Tenant"), REQUESTS * 7 / 8, REQUESTS - 1);
 }
 
+TEST(incoming_calls_to_durable_processes_leave_room_to_others)
+{
+    mesh_node *client = begin_cluster(true);
+    lab.node->membership->max_requests = REQUESTS;
+    assert_int_equal(pile_up(client, "Ledger"), REQUESTS / 2 * 8 / 9);
+    assert_true(times_reached(lab.node, "incoming_calls") > 0);
+    expect_served_from(client, "Ledger");
+}
+
 TEST(full_mailboxes_do_not_slow_down_remote_casts_to_others)
 {
     mesh_node *client = begin_cluster(true);
+    lab.node->runtime.backlog.max_bytes = UINT64_C(16) * BOUND_BYTES; /* dwarfs the cached messages, which count too */
     tell("noisy", 20, ":hold");
     tell("quiet", 1, ":hold");
     (void)flood(lab.node, "noisy", 20, 4000, 20 * MAILBOX);
+    assert_int_equal(times_reached(lab.node, "queued_bytes"), 1);
     for (int i = 0; i < MAILBOX / 2; i++) {
         assert_int_equal(flood(client, "quiet", 1, 1, 1), 1);
         mesh_test_advance(1);

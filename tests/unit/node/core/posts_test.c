@@ -96,7 +96,7 @@ static void count_answer(void *context, int error, const mesh_result *result)
 
 TEST(test_durable_calls_leave_capacity)
 {
-    enum { MOST = 8 };
+    enum { MOST = 8, SHARE = MOST / 2 - 1 /* the last place is left to the node's other capability */ };
     struct fake fake;
     struct answers answers = {GATE_INIT, GATE_INIT, GATE_INIT};
     char id[16];
@@ -120,15 +120,15 @@ TEST(test_durable_calls_leave_capacity)
         const mesh_request r = {.module = "Payer", .capability = "bank", .id = mesh_str(id), .timeout_ms = PATIENCE_MS};
         assert_int_equal(mesh_call_async(a, &r, count_answer, &answers), MESH_OK);
     }
-    gate_await(&answers.busy, MOST / 2);
+    gate_await(&answers.busy, MOST - SHARE);
     for (int i = 1; i <= 2 * MOST; i++)
         assert_int_equal(act_number(a, "x", act_add, NULL), i);
     assert_int_equal(gate_count(&answers.ok), 0);
     fake_hold(&fake, false);
-    gate_await(&answers.ok, MOST / 2);
+    gate_await(&answers.ok, SHARE);
     for (int i = 0; i < MOST; i++)
         ask(a, "nil");
-    assert_int_equal(gate_count(&answers.busy), MOST / 2);
+    assert_int_equal(gate_count(&answers.busy), MOST - SHARE);
     assert_int_equal(gate_count(&answers.other), 0);
     assert_int_equal(mesh_node_stop(a), MESH_OK);
     assert_int_equal(mesh_node_stop(b), MESH_OK);
