@@ -2,6 +2,7 @@ mesh_sources(
     routing/absent.c
     message/backlog.c
     call/call.c
+    call/call_all.c
     call/call_async.c
     call/call_batch.c
     call/call_cast.c

@@ -13,6 +13,7 @@
 #include "actor/runtime/actor.h"
 #include "actor/runtime/call/call_batch.h"
 #include "actor/runtime/call/deadlock.h"
+#include "actor/runtime/call/deferred_reply.h"
 #include "actor/runtime/call/dispatch.h"
 #include "actor/runtime/call/result.h"
 #include "actor/runtime/call/ticket.h"
@@ -64,13 +65,9 @@ static ON_PATH int call_set_chain(struct coroutine *c, struct message *m, uint64
 }
 
 /* Marks the process as waiting, before the call is sent. Returns MESH_ESTOPPING if the process must end. */
-static ON_PATH int call_announce(struct worker *w, struct coroutine *c, struct message *m)
+static ON_PATH int call_publish_wait(struct worker *w, struct coroutine *c, uint64_t number)
 {
     struct actor *a = c->self.actor;
-    uint64_t number = coroutine_next_number(w);
-    int rc = call_set_chain(c, m, number);
-    if (rc != MESH_OK)
-        return rc;
     atomic_store_explicit(&c->call_number, number, memory_order_release);
     /* Sequentially consistent: either route_interrupt_if_ending sees this wait, or this thread sees ACTOR_ENDING. */
     atomic_store_explicit(&a->waiting, waiting_at(w, c), memory_order_seq_cst);
@@ -79,10 +76,15 @@ static ON_PATH int call_announce(struct worker *w, struct coroutine *c, struct m
     return is_ending && !coroutine_grant_grace(c) ? MESH_ESTOPPING : MESH_OK;
 }
 
-/* Gives a task's call a unique number, by which deadlock probes identify it. A handler may be awaiting the task. */
-static ON_PATH void call_announce_task(struct worker *w, struct coroutine *c, struct message *m)
+static ON_PATH int call_announce(struct worker *w, struct coroutine *c, struct message *m, uint64_t number)
 {
-    uint64_t number = coroutine_next_number(w);
+    const int rc = call_set_chain(c, m, number);
+    return rc == MESH_OK ? call_publish_wait(w, c, number) : rc;
+}
+
+/* Gives a task's call the number by which deadlock probes identify it. A handler may be awaiting the task. */
+static ON_PATH void call_announce_task(struct coroutine *c, struct message *m, uint64_t number)
+{
     m->first = (struct chain_entry){.pid = DEADLOCK_TASK, .call = number};
     m->chain = &m->first;
     m->chain_count = 1;
@@ -253,14 +255,26 @@ static ON_PATH void call_end_answered(struct coroutine *c, const struct route *r
     class_count(w, r->class, -1);
 }
 
-/* Makes the wait visible to deadlock probes and exit signals. Returns MESH_ESTOPPING if the process must end. */
-static ON_PATH int call_begin_wait(struct worker *w, struct coroutine *c, struct message *m)
+/* Makes the wait visible to deadlock probes and exit signals, under this number, or a new one if that is 0. Returns
+ * MESH_ESTOPPING if the process must end. */
+static ON_PATH int call_begin_wait(struct worker *w, struct coroutine *c, struct message *m, uint64_t number)
 {
     if (c->self.actor != NULL)
-        return call_announce(w, c, m);
+        return call_announce(w, c, m, number != 0 ? number : coroutine_next_number(w));
     if (c->task != NULL)
-        call_announce_task(w, c, m);
+        call_announce_task(c, m, number != 0 ? number : coroutine_next_number(w));
     return MESH_OK;
+}
+
+/* Ends a call whose wait has ended with rc. */
+static ON_PATH struct call_outcome call_end_wait(struct coroutine *c, const struct route *r, int rc)
+{
+    if (__builtin_expect(rc != MESH_OK, 0)) {
+        call_end_unanswered(c, r, rc);
+        return (struct call_outcome){c, NULL, rc};
+    }
+    call_end_answered(c, r);
+    return (struct call_outcome){c, r->message, r->message->error};
 }
 
 /* Submits an admitted call, and suspends c until the outcome. */
@@ -268,18 +282,13 @@ static ON_PATH struct call_outcome call_await(struct worker *w, struct coroutine
                                               struct route *r)
 {
     call_open(w, c, timeout_ms, r);
-    int rc = call_begin_wait(w, c, r->message);
+    int rc = call_begin_wait(w, c, r->message, 0);
     if (__builtin_expect(rc == MESH_OK, 1)) {
         call_batch_add(w, c);
         c = coroutine_suspend(w, c, WAIT_CALL);
         rc = c->outcome;
     }
-    if (__builtin_expect(rc != MESH_OK, 0)) {
-        call_end_unanswered(c, r, rc);
-        return (struct call_outcome){c, NULL, rc};
-    }
-    call_end_answered(c, r);
-    return (struct call_outcome){c, r->message, r->message->error};
+    return call_end_wait(c, r, rc);
 }
 
 ON_PATH int call_end_with_result(struct call_outcome outcome, mesh_result *result)
@@ -313,6 +322,72 @@ static int call_in_coroutine(struct runtime *rt, struct worker *w, struct corout
         rc == MESH_OK ? call_await(w, c, d->timeout_ms, &r) : (struct call_outcome){c, NULL, rc}, result);
 }
 
+/* ---- Calls that are sent ahead ---- */
+
+/* Sends an admitted call at once. It counts against the quota of durable calls only while c waits for it. */
+static int call_send_admitted(struct worker *w, struct coroutine *c, uint64_t deadline_ns, uint64_t number,
+                              struct route *r)
+{
+    struct message *m = r->message;
+    call_open(w, c, 0, r);
+    r->direct = false;
+    m->coroutine = NULL;
+    m->is_ahead = true;
+    m->since_ns = worker_clock(w);
+    m->deadline_ns = deadline_ns;
+    int rc = call_begin_wait(w, c, m, number);
+    if (rc != MESH_OK || (rc = dispatch_send(w->runtime, w, c->self.actor, r)) != MESH_OK)
+        return call_end_wait(c, r, rc).error;
+    c->call = NULL;
+    c->route = NULL;
+    if (call_is_durable(r))
+        half_quota_release(&w->runtime->on_durable);
+    return MESH_OK;
+}
+
+OFF_PATH int call_send_ahead(struct coroutine *c, const struct dispatch *d, uint64_t deadline_ns, uint64_t *number,
+                             struct route *r)
+{
+    struct worker *w = user_end(c);
+    if (*number == 0)
+        *number = coroutine_next_number(w);
+    int rc = call_admit(w->runtime, w, c, d, r);
+    if (rc == MESH_OK)
+        rc = call_send_admitted(w, c, deadline_ns, *number, r);
+    user_begin(w);
+    return rc;
+}
+
+/* Suspends c until the reply to m, which has not arrived. The limit on suspended callers was checked when m was sent.
+ * A refusal now would claim that the call has had no effect, so the wait may use the reserve. */
+static int call_suspend_for_sent(struct worker *w, struct coroutine *c, struct message *m, uint64_t number)
+{
+    m->is_ahead = false; /* without a coroutine, the caller has now given up */
+    if (call_must_stop(w->runtime, c) || (c->self.actor != NULL && call_publish_wait(w, c, number) != MESH_OK)) {
+        deferred_reply_abandon(w->runtime, m);
+        return MESH_ESTOPPING;
+    }
+    if (m->deadline_ns != 0 && worker_clock(w) >= m->deadline_ns)
+        return MESH_ETIMEOUT;
+    m->coroutine = c;
+    coroutine_arm_by(w, m->deadline_ns);
+    coroutine_suspend(w, c, WAIT_CALL);
+    coroutine_refill_reserve(w);
+    return c->outcome;
+}
+
+OFF_PATH int call_await_sent(struct coroutine *c, uint64_t number, const struct route *r, mesh_result *result)
+{
+    struct worker *w = user_end(c);
+    struct message *m = c->call = r->message;
+    c->on_route = r;
+    c->route = NULL;
+    if (call_is_durable(r)) /* call_leave releases it */
+        atomic_fetch_add_explicit(&w->runtime->on_durable, 1, memory_order_relaxed);
+    return call_end_with_result(call_end_wait(c, r, m->is_ahead ? call_suspend_for_sent(w, c, m, number) : MESH_OK),
+                                result);
+}
+
 /* ---- Calls from a handler to another node of the same program ---- */
 
 struct call_helper_job {
@@ -329,13 +404,18 @@ static void call_on_helper(void *arg)
     call->rc = call_in_thread(call->rt, call->dispatch, call->deadline_ns, call->result);
 }
 
+OFF_PATH int call_block_for_other_node(struct worker *w, struct coroutine *c, void (*fn)(void *arg), void *arg)
+{
+    return call_must_stop(w->runtime, c)
+               ? MESH_ESTOPPING
+               : task_block(w, c, c->helper == HELPER_STORE ? HELPER_STORE : HELPER_WAIT, fn, arg);
+}
+
 __attribute__((noinline)) static int call_other_node(struct runtime *rt, struct worker *w, struct coroutine *c,
                                                      const struct dispatch *d, mesh_result *result)
 {
-    if (call_must_stop(w->runtime, c))
-        return MESH_ESTOPPING;
     struct call_helper_job call = {.rt = rt, .dispatch = d, .result = result, .deadline_ns = c->deadline_ns};
-    int rc = task_block(w, c, c->helper == HELPER_STORE ? HELPER_STORE : HELPER_WAIT, call_on_helper, &call);
+    const int rc = call_block_for_other_node(w, c, call_on_helper, &call);
     if (result->held != NULL)
         result_track(c, result->held);
     return rc == MESH_OK ? call.rc : rc;

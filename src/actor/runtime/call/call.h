@@ -11,6 +11,7 @@ struct coroutine;
 struct dispatch;
 struct message;
 struct offer_waiter;
+struct route;
 struct route_obstacle;
 struct runtime;
 struct worker;
@@ -69,6 +70,18 @@ int call_edit(struct runtime *rt, const mesh_request *request, mesh_result *resu
 /* Like call_run, but calls a server by pid or name. timeout_ms has the same meaning as in a mesh_request. */
 int call_server_run(struct runtime *rt, const struct call_server *to, uint32_t timeout_ms, mesh_result *result);
 
+/* The two halves of a call of the handler or task on c, for call_all.h. Both are called in its user code.
+ *
+ * call_send_ahead sends a call with this deadline (0: none), and sets *r. Unless it fails, call_await_sent must follow,
+ * which ends like call_run. *number is 0 at first, and then shared by all calls that c has sent ahead. */
+int call_send_ahead(struct coroutine *c, const struct dispatch *d, uint64_t deadline_ns, uint64_t *number,
+                    struct route *r);
+int call_await_sent(struct coroutine *c, uint64_t number, const struct route *r, mesh_result *result);
+
+/* Runs fn(arg), which calls another node of the program, on a helper thread. Call it inside the runtime. Fails like
+ * task_block, or with MESH_ESTOPPING. */
+int call_block_for_other_node(struct worker *w, struct coroutine *c, void (*fn)(void *arg), void *arg);
+
 /* ---- call_cast.c: casts ---- */
 
 /* call_cast casts to an id, and call_server_cast to a pid or name. User code on any thread may call them, and they
@@ -108,6 +121,10 @@ void call_async_complete(struct worker *w, struct coroutine *c);
 /* Makes a blocking call from a thread that runs no worker of rt. latest_ns, unless 0, is the latest deadline. Fails
  * like mesh_call. The result is set after MESH_OK, and after errors that have a reason. */
 int call_in_thread(struct runtime *rt, const struct dispatch *d, uint64_t latest_ns, mesh_result *result);
+
+/* The two halves of call_in_thread. If the first succeeds, the second must follow. */
+int call_thread_send_ahead(struct runtime *rt, const struct dispatch *d, uint64_t latest_ns, struct route *r);
+int call_thread_await_sent(struct runtime *rt, const struct route *r, mesh_result *result);
 
 /* Keeps a call of the blocking function for which `blocked` waits behind the messages of a durable step. It may wait
  * for them. Errors: MESH_ECONTEXT, MESH_ETIMEOUT. */

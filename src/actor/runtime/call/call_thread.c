@@ -116,43 +116,65 @@ static int call_thread_finish(struct runtime *rt, const struct route *r, bool wa
     return rc;
 }
 
-static int call_thread_run(struct runtime *rt, const struct dispatch *d, uint64_t latest_ns, mesh_result *result)
+static int call_thread_end(struct runtime *rt, const struct route *r, int rc)
 {
-    struct route r;
-    int rc = dispatch_make(rt, NULL, d, false, &r);
+    if (rc != MESH_OK && r->permit == 0)
+        stats_note_error(rt, NULL, r->class, rc);
+    class_release(r->class);
+    return rc;
+}
+
+static int call_thread_send(struct runtime *rt, const struct dispatch *d, uint64_t latest_ns, struct route *r)
+{
+    int rc = dispatch_make(rt, NULL, d, false, r);
     if (rc != MESH_OK)
         return rc;
-    struct message *m = r.message;
+    struct message *m = r->message;
     tracing_attach(m, tracing_here());
     m->waiter = WAITER_THREAD;
     m->since_ns = clock_now_ns();
     m->deadline_ns = dispatch_deadline_ns(m->since_ns, d->timeout_ms, latest_ns);
     atomic_store_explicit(&m->refs, 2, memory_order_relaxed);
     ticket_open(m);
-    /* Do not spin if all workers sleep: the one that is woken may need this core. */
-    const bool wants_spin =
-        rt->options.spin_us > 0 && atomic_load_explicit(&rt->sleepers, memory_order_relaxed) < rt->worker_count;
-    class_hold(r.class); /* keep the class alive, since the route may outlive the message */
-    rc = dispatch_send(rt, NULL, NULL, &r);
-    if (rc == MESH_OK) {
-        rc = call_thread_finish(rt, &r, wants_spin, result);
-    } else {
-        stats_note_refused(rt, NULL, r.class, rc);
-        message_put(&rt->messages, NULL, m);
-    }
-    if (rc != MESH_OK && d->permit == 0)
-        stats_note_error(rt, NULL, r.class, rc);
-    class_release(r.class);
-    return rc;
+    class_hold(r->class); /* keep the class alive, since the route may outlive the message */
+    rc = dispatch_send(rt, NULL, NULL, r);
+    if (rc == MESH_OK)
+        return rc;
+    stats_note_refused(rt, NULL, r->class, rc);
+    message_put(&rt->messages, NULL, m);
+    return call_thread_end(rt, r, rc);
 }
 
-/* rt->callers keeps the node alive during the call, because the reply is written to the node's memory. */
-int call_in_thread(struct runtime *rt, const struct dispatch *d, uint64_t latest_ns, mesh_result *result)
+/* rt->callers keeps the node alive during a call, because the reply is written to the node's memory. */
+int call_thread_send_ahead(struct runtime *rt, const struct dispatch *d, uint64_t latest_ns, struct route *r)
 {
     /* Sequentially consistent: either runtime_stop sees this caller, or this caller sees `stopping`. */
     atomic_fetch_add_explicit(&rt->callers, 1, memory_order_seq_cst);
-    int rc = atomic_load_explicit(&rt->stopping, memory_order_seq_cst) ? MESH_ESTOPPING
-                                                                       : call_thread_run(rt, d, latest_ns, result);
+    const int rc = atomic_load_explicit(&rt->stopping, memory_order_seq_cst) ? MESH_ESTOPPING
+                                                                             : call_thread_send(rt, d, latest_ns, r);
+    if (rc != MESH_OK)
+        atomic_fetch_sub_explicit(&rt->callers, 1, memory_order_release);
+    return rc;
+}
+
+static int call_thread_await(struct runtime *rt, const struct route *r, bool wants_spin, mesh_result *result)
+{
+    const int rc = call_thread_end(rt, r, call_thread_finish(rt, r, wants_spin, result));
     atomic_fetch_sub_explicit(&rt->callers, 1, memory_order_release);
     return rc;
+}
+
+int call_thread_await_sent(struct runtime *rt, const struct route *r, mesh_result *result)
+{
+    return call_thread_await(rt, r, false, result);
+}
+
+int call_in_thread(struct runtime *rt, const struct dispatch *d, uint64_t latest_ns, mesh_result *result)
+{
+    struct route r;
+    /* Do not spin if all workers sleep: the one that is woken may need this core. */
+    const bool wants_spin =
+        rt->options.spin_us > 0 && atomic_load_explicit(&rt->sleepers, memory_order_relaxed) < rt->worker_count;
+    const int rc = call_thread_send_ahead(rt, d, latest_ns, &r);
+    return rc == MESH_OK ? call_thread_await(rt, &r, wants_spin, result) : rc;
 }

@@ -400,6 +400,12 @@ void deferred_reply_note_departure(struct runtime *rt)
     atomic_fetch_add_explicit(&rt->departures, 1, memory_order_release);
 }
 
+void deferred_reply_abandon(struct runtime *rt, struct message *m)
+{
+    atomic_store_explicit(&m->is_abandoned, true, memory_order_relaxed);
+    deferred_reply_note_departure(rt);
+}
+
 void deferred_reply_expire(struct runtime *rt, struct worker *w, struct actor *a, const struct message *m)
 {
     struct deferred_notes *notes = deferred_notes_of(a);

@@ -70,6 +70,9 @@ enum leaving_reason deferred_reply_end_departed(struct runtime *rt, struct worke
 /* Notes that a caller has been interrupted, or a link is down, after that has become visible. Thread-safe. */
 void deferred_reply_note_departure(struct runtime *rt);
 
+/* Notes that the handler or task which made the call m was interrupted, and no longer waits. Runs on its worker. */
+void deferred_reply_abandon(struct runtime *rt, struct message *m);
+
 /* Delays a move or a reload (m is a MESSAGE_RELEASE or MESSAGE_RELOAD). m is kept, and resent when all deferred replies
  * are sent or the mailbox must open or close. Returns false, leaving m with the caller, if there is nothing to wait
  * for. Owner only. */

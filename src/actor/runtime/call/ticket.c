@@ -23,13 +23,22 @@
 
 /* ---- Delivering ---- */
 
+/* Handles a reply for which its coroutine does not wait: the caller has given up, or takes it later. */
+static OFF_PATH void ticket_deliver_unawaited(struct worker *w, struct message *m)
+{
+    if (m->is_ahead)
+        m->is_ahead = false;
+    else
+        message_unref(w->runtime, w, m);
+}
+
 /* Hands a reply to its coroutine or asynchronous callback. Runs on the caller's worker. */
 static ON_PATH void ticket_deliver_home(struct worker *w, struct message *m)
 {
     if (m->waiter == WAITER_DONE)
         call_async_answered(w, m);
-    else if (m->coroutine == NULL) /* the caller has given up */
-        message_unref(w->runtime, w, m);
+    else if (m->coroutine == NULL)
+        ticket_deliver_unawaited(w, m);
     else if (m->handed)
         coroutine_resume_next(w, m->coroutine);
     else
@@ -293,8 +302,8 @@ ON_PATH bool ticket_end_fast(struct runtime *rt, struct worker *w, struct messag
     class_release_from(w, m);
     if (m->coroutine != NULL)
         coroutine_resume(w, m->coroutine, MESH_OK);
-    else /* the caller has given up */
-        message_unref(rt, w, m);
+    else
+        ticket_deliver_unawaited(w, m);
     message_unref(rt, w, m);
     return true;
 }

@@ -30,6 +30,7 @@ struct class;
 struct coroutine;
 struct gate;
 struct mesh_queue;
+struct mesh_typed_method_;
 struct message;
 struct runtime;
 struct state_pin;
@@ -186,6 +187,7 @@ struct message {
     };
     union {
         bool answered;  /* WAITER_DONE, if timed_out: the reply has arrived before the callback ran */
+        bool is_ahead;  /* WAITER_COROUTINE: no reply has come, and the caller waits for it later (call_all.h) */
         bool is_fanout; /* MESSAGE_INFO, MESSAGE_SHORT: the message is one of many copies (fanout.h) */
     };
     bool traced; /* `trace` is valid */
@@ -233,16 +235,17 @@ struct message {
     struct block *term;  /* the term of a body that is a frame, once message_term has made it, or NULL */
     struct worker *home; /* the worker on which the caller waits, or NULL */
     union {
-        struct coroutine *coroutine; /* WAITER_COROUTINE: the caller, or NULL once it has given up. Home worker only */
+        struct coroutine *coroutine; /* WAITER_COROUTINE: the caller while it waits, or NULL. Home worker only */
         struct state_pin *pin; /* WAITER_DONE: keeps the caller's state allocated until the callback has run, or NULL */
         struct mesh_queue *queue; /* for a completion of queue.h: the queue that gets it */
     };
     uint64_t since_ns; /* when the call was made, or when a queued timer began to wait (overtake.c) */
     union {
-        mesh_done_fn done;      /* WAITER_DONE, WAITER_PID_CALL */
-        peer_done_fn peer_done; /* WAITER_PEER, WAITER_OPEN */
-        uint64_t delay_ms;      /* a timer or its tick: the delay or interval */
-        size_t inset_at;        /* a cast with an inset (inset.h): its offset in the body. `reply` has the content */
+        mesh_done_fn done;                       /* WAITER_DONE, WAITER_PID_CALL */
+        peer_done_fn peer_done;                  /* WAITER_PEER, WAITER_OPEN */
+        const struct mesh_typed_method_ *method; /* for a completion of queue.h: see queue_call */
+        uint64_t delay_ms;                       /* a timer or its tick: the delay or interval */
+        size_t inset_at; /* a cast with an inset (inset.h): its offset in the body. `reply` has the content */
     };
     void *done_context;
     union {

@@ -478,10 +478,8 @@ static void coroutine_give_up(struct worker *w, struct coroutine *c, int error)
     }
     if (c->call != NULL)
         c->call->coroutine = NULL;
-    if (c->call != NULL && error != MESH_ETIMEOUT) { /* the callee knows the deadline */
-        atomic_store_explicit(&c->call->is_abandoned, true, memory_order_relaxed);
-        deferred_reply_note_departure(w->runtime);
-    }
+    if (c->call != NULL && error != MESH_ETIMEOUT) /* the callee knows the deadline */
+        deferred_reply_abandon(w->runtime, c->call);
     coroutine_resume(w, c, error);
 }
 
