@@ -114,6 +114,12 @@ MESH_API int mesh_cpp_cast(mesh_node *node, const mesh_request *to, mesh_buf *me
 MESH_API int mesh_cpp_call(mesh_node *node, const mesh_request *to, mesh_buf *message, uint32_t plain_head,
                            mesh_result *result);
 
+/* Makes the calls concurrently, like mesh_invoke_all, and passes their outcomes to `take` in order. It must not
+ * suspend, and borrows the result. Errors, after which `take` is not called: MESH_EBUSY (the count is too large). */
+typedef void (*mesh_cpp_take_fn)(void *context, int error, const mesh_result *result);
+MESH_API int mesh_cpp_call_all(mesh_node *node, const mesh_request *requests, size_t count, mesh_cpp_take_fn take,
+                               void *context);
+
 /* Appends the term of a frame. Errors: those of mesh_buf_reserve. */
 MESH_API int mesh_cpp_put_frame_term(mesh_buf *buf, mesh_term frame);
 

@@ -9,13 +9,116 @@
 #ifndef MESH_CPP_ACTOR_HPP
 #define MESH_CPP_ACTOR_HPP
 
+#include <pthread.h>
+
 #include <mesh/cpp/process.hpp>
 
 namespace mesh
 {
 
+// Brings the results of actor::call_queued to an event loop, whose thread then runs their callbacks; see mesh_queue.
+// Destroy it before its node stops. That destroys the callbacks which have not run.
+class queue
+{
+  public:
+    explicit queue(node_ref node)
+    {
+        check(mesh_queue_create(node.get(), &raw_), "creating a queue");
+    }
+    queue(const queue &) = delete;
+    queue &operator=(const queue &) = delete;
+    ~queue()
+    {
+        mesh_queue_destroy(raw_);
+        while (newest_ != nullptr)
+            remove(newest_);
+        pthread_mutex_destroy(&lock_);
+    }
+
+    // Returns a descriptor that is readable while a callback is due. Poll it, but never read from it.
+    int fd() const noexcept
+    {
+        return mesh_queue_fd(raw_);
+    }
+    // Returns the number of calls whose callback has not run.
+    std::size_t waiting() const noexcept
+    {
+        return mesh_queue_waiting(raw_);
+    }
+    // Runs the callbacks that are due, without waiting, and returns their number. That is at most waiting(), so
+    // callbacks that call again cannot keep it running. If one throws, the others stay in the queue.
+    std::size_t run()
+    {
+        std::size_t count = 0;
+        for (const std::size_t most = waiting(); count < most; count++) {
+            taken done;
+            if (!mesh_queue_take(raw_, &done))
+                break;
+            remove(static_cast<callback *>(done.tag))->complete(done.error, done.result);
+        }
+        return count;
+    }
+
+  private:
+    template <class> friend class actor;
+
+    struct taken : mesh_completion {
+        taken() noexcept : mesh_completion{}
+        {
+        }
+        ~taken()
+        {
+            detail::suspending(mesh_result_release, &result);
+        }
+    };
+    struct callback {
+        virtual ~callback() = default;
+        virtual void complete(int number, const mesh_result &outcome) = 0;
+        callback *older = nullptr, *newer = nullptr;
+    };
+    template <class R, class F> struct callback_of final : callback {
+        callback_of(F &&given, std::uint32_t of_result) : done(std::move(given)), head(of_result)
+        {
+        }
+        void complete(int number, const mesh_result &outcome) override
+        {
+            done(result<R>(number, outcome, head));
+        }
+        F done;
+        std::uint32_t head;
+    };
+
+    // Consumes the callback.
+    void call(mesh_node *node, const mesh_request &request, callback *made)
+    {
+        pthread_mutex_lock(&lock_);
+        if ((made->older = std::exchange(newest_, made)) != nullptr)
+            made->older->newer = made;
+        pthread_mutex_unlock(&lock_);
+        const int number = detail::suspending(mesh_call_queued, node, &request, raw_, static_cast<void *>(made));
+        if (number != MESH_OK)
+            remove(made);
+        check(number, "calling a process");
+    }
+    std::unique_ptr<callback> remove(callback *listed) noexcept
+    {
+        pthread_mutex_lock(&lock_);
+        (listed->newer != nullptr ? listed->newer->older : newest_) = listed->older;
+        if (listed->older != nullptr)
+            listed->older->newer = listed->newer;
+        pthread_mutex_unlock(&lock_);
+        return std::unique_ptr<callback>(listed);
+    }
+
+    mesh_queue *raw_ = nullptr;
+    pthread_mutex_t lock_ = PTHREAD_MUTEX_INITIALIZER; // guards the list of the callbacks that have not run
+    callback *newest_ = nullptr;
+};
+
 namespace detail
 {
+
+template <class R> class gathering;
 
 // A name under which a class was declared or added. References point to its text, so it is never freed.
 struct module_name {
@@ -67,6 +170,8 @@ class reference
     }
 
   protected:
+    template <class> friend class gathering;
+
     // A call with a key is saved, and so is a term. mesh_cpp_call and mesh_cpp_cast check the size of a frame
     // themselves.
     framing for_call(const mesh_node *limits = nullptr) const noexcept
@@ -152,6 +257,49 @@ class reference
     std::string id_;
 };
 
+// Collects the results of call_all. An exception must not pass through the library, so it waits until all have come.
+template <class R> class gathering
+{
+  public:
+    // make(framing) returns the message.
+    template <class T, class F> static std::vector<result<R>> run(const std::vector<actor<T>> &to, F make)
+    {
+        if (to.empty())
+            return {};
+        mesh_node *const node = to.front().node_.get();
+        const value message = make(framing{MESH_CPP_FRAME_CALL, node});
+        std::vector<mesh_request> requests;
+        requests.reserve(to.size());
+        for (const reference &each : to) {
+            each.check_no_key("calling many processes with an idempotency key");
+            check(each.node_.get() == node ? MESH_OK : MESH_EINVAL, "calling through several nodes at once");
+            requests.push_back(each.request(message));
+        }
+        gathering all;
+        all.head_ = result_head(message.view());
+        all.results_.reserve(to.size());
+        check(suspending(mesh_cpp_call_all, node, requests.data(), to.size(), &take, &all), "calling many processes");
+        if (all.failed_)
+            std::rethrow_exception(all.failed_);
+        return std::move(all.results_);
+    }
+
+  private:
+    static void take(void *context, int number, const mesh_result *outcome) noexcept
+    {
+        gathering *all = static_cast<gathering *>(context);
+        try {
+            all->results_.emplace_back(number, *outcome, all->head_);
+        } catch (...) {
+            all->failed_ = std::current_exception();
+        }
+    }
+
+    std::vector<result<R>> results_;
+    std::exception_ptr failed_;
+    std::uint32_t head_ = 0;
+};
+
 } // namespace detail
 
 // A copyable reference to a process of the class T. It copies the id, but not the names of the capability and module.
@@ -206,6 +354,16 @@ template <class T> class actor : public detail::reference
             delete callback;
         check(number, "calling a process");
     }
+    // Like call_then, but done runs in replies.run(), where it may block, call and throw. It takes no key.
+    template <class F, class M, class... Args, class = typename detail::checked_call<T, M, Args...>::is_valid>
+    void call_queued(queue &replies, F done, M method, Args &&...args) const MESH_IF_LISTED_(T)
+    {
+        check_no_key("calling through a queue with an idempotency key");
+        const value message = detail::message_as<T>(for_call(node_.get()), method, std::forward<Args>(args)...);
+        const mesh_request sent = request(message);
+        using callback = queue::callback_of<detail::result_of<M>, F>;
+        replies.call(node_.get(), sent, new callback(std::move(done), detail::result_head(sent.payload)));
+    }
 
     // Invokes a method without waiting, at most once, and discards its result.
     template <class M, class... Args, class = typename detail::checked_call<T, M, Args...>::is_valid>
@@ -257,6 +415,16 @@ template <class T> class actor : public detail::reference
         return changed;
     }
 };
+
+// Calls a method with the same arguments on many processes concurrently, and returns for each what try_call would; see
+// mesh_invoke_all. The references must be of one node, and have no key.
+template <class T, class M, class... Args, class = typename detail::checked_call<T, M, Args...>::is_valid>
+std::vector<result<detail::result_of<M>>> call_all(const std::vector<actor<T>> &to, M method, Args &&...args)
+    MESH_IF_LISTED_(T)
+{
+    return detail::gathering<detail::result_of<M>>::run(
+        to, [&](detail::framing as) { return detail::message_as<T>(as, method, std::forward<Args>(args)...); });
+}
 
 template <class T> actor<T> node_ref::get(const char *capability, std::string_view id) const
 {

@@ -57,6 +57,9 @@
 #define MESH_RESULT_ROW_(T, m, slot) .result = {.size = sizeof(m##_result_), MESH_KIND_OF_(T, m##_result_)},
 #define MESH_OF_CALLER_(T, m, slot) , const m##_argument##slot slot
 #define MESH_OUT_OF_CALLER_(T, m, slot) , m##_result_ *_result
+#define MESH_OF_CALLBACK_(T, m, slot) , m##_result_
+#define MESH_TO_CALLBACK_(T, m, slot)                                                                                  \
+    , ((const struct __attribute__((packed, may_alias)) { m##_result_ value; } *)mesh_result_)->value
 #define MESH_PACK_(T, m, slot) , __extension__(m##slot##_)slot
 #define MESH_IS_UNFIT_(T, m, slot) |                                                                                   \
     (_Generic(slot, mesh_integer_: slot, default: 0) !=                                                                \
@@ -107,7 +110,7 @@
 #define MESH_OUT_ARGUMENT_(m, R) MESH_RESULT_(MESH_UNPACK_RESULT_, m, R)
 
 /* For one method: its types, its prototype, the frame that holds its arguments, its description, the function of
- * mesh_message, which returns a frame, and that of mesh_invoke. */
+ * mesh_message, which returns a frame, that of the calls that wait, and those that take and call a callback. */
 #define MESH_DECLARE_(tag, m) MESH_METHOD_(MESH_DECLARE_ONE_, tag, m)
 #define MESH_DECLARE_ONE_(tag, m, text, R, list, C)                                                                    \
     MESH_VALUES_(MESH_TYPES_, m, list) MESH_RESULT_(MESH_TYPES_, m, R)                                                 \
@@ -136,14 +139,30 @@
     MESH_CALLER_(int, m##_call_, #m " takes " #list ", except for a mesh_process *, and then a pointer to its "        \
                  "result, unless that is void; it is " #R)                                                             \
         (mesh_node *mesh_node_, const mesh_request *mesh_to_, mesh_result *mesh_reply_,                                \
-        int mesh_method_ MESH_UNUSED_ MESH_VALUES_(MESH_OF_CALLER_, m, list) MESH_RESULT_(MESH_OUT_OF_CALLER_, m, R))  \
+        const mesh_form_ *mesh_how_ MESH_VALUES_(MESH_OF_CALLER_, m, list) MESH_RESULT_(MESH_OUT_OF_CALLER_, m, R))    \
     {                                                                                                                  \
         struct m##_frame_ mesh_packed_ = {{&m##_method_, NULL, 0 MESH_VALUES_(MESH_IS_UNFIT_, m, list), 0}             \
             MESH_VALUES_(MESH_PACK_, m, list)};                                                                        \
         MESH_RESULT_(MESH_PACK_RESULT_, m, R)                                                                          \
-        return mesh_invoke_frame(mesh_node_, mesh_to_, mesh_reply_, &mesh_packed_.head);                               \
+        return mesh_how_ == NULL ? mesh_invoke_frame(mesh_node_, mesh_to_, mesh_reply_, &mesh_packed_.head)            \
+            : mesh_invoke_form(mesh_node_, mesh_to_, mesh_reply_, &mesh_packed_.head, mesh_how_);                      \
     }                                                                                                                  \
-    MESH_CALLED_AS_(m##_call_) MESH_USED_AS_(m##_error_)
+    MESH_CALLED_AS_(m##_call_) MESH_USED_AS_(m##_error_)                                                               \
+    typedef void (*m##_done_)(void *, int, const mesh_result * MESH_RESULT_(MESH_OF_CALLBACK_, m, R));                 \
+    static inline MESH_UNUSED_ void m##_deliver_(void (*mesh_done_)(void), void *mesh_context_, int mesh_error_,       \
+        const mesh_result *mesh_reply_, const void *mesh_result_ MESH_UNUSED_)                                         \
+    {                                                                                                                  \
+        ((m##_done_)mesh_done_)(mesh_context_, mesh_error_, mesh_reply_ MESH_RESULT_(MESH_TO_CALLBACK_, m, R));        \
+    }                                                                                                                  \
+    MESH_CALLER_(int, m##_async_, "the callback of " #m " returns void, and takes (void *, int, "                      \
+                 "const mesh_result *) and then its result, unless that is void; it is " #R)                           \
+        (mesh_node *mesh_node_, const mesh_request *mesh_to_, m##_done_ mesh_done_, void *mesh_context_,               \
+        const mesh_form_ *mesh_how_, void *mesh_sent_)                                                                 \
+    {                                                                                                                  \
+        return mesh_invoke_async_(mesh_node_, mesh_to_, (void (*)(void))mesh_done_, mesh_context_, mesh_how_,          \
+                                  mesh_sent_, m##_deliver_);                                                           \
+    }                                                                                                                  \
+    MESH_CALLED_AS_(m##_async_)
 
 /* Its row in the module's methods, the function that calls it, and the statement that returns that. */
 #define MESH_DESCRIBE_(tag, m) MESH_METHOD_(MESH_DESCRIBE_ONE_, tag, m)

@@ -15,6 +15,8 @@ mesh_sources(
     http/fetch.c
     http/http.c
     http/json.c
+    invoke/all.c
+    invoke/forms.c
     invoke/invoke.c
     log.c
     messages.c

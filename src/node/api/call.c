@@ -24,6 +24,7 @@
 #include "net/distribution/codec/names.h"
 #include "node/api/call.h"
 #include "node/api/check.h"
+#include "node/api/invoke/invoke.h"
 #include "node/core/node.h"
 #include "node/transport/services/services.h"
 
@@ -205,15 +206,24 @@ size_t mesh_queue_waiting(mesh_queue *queue)
 
 bool mesh_queue_take(mesh_queue *queue, mesh_completion *completion)
 {
-    return queue != NULL && completion != NULL && queue_take(queue, completion);
+    if (queue == NULL || completion == NULL || !queue_take(queue, completion))
+        return false;
+    invoke_open_completion(completion);
+    return true;
+}
+
+int api_call_queue(mesh_node *node, const mesh_request *request, mesh_queue *queue, void *tag,
+                   const struct mesh_typed_method_ *method)
+{
+    int rc = queue == NULL ? MESH_EINVAL : api_call_check_request(node, "mesh_call_queued", request, NULL);
+    if (rc == MESH_OK)
+        rc = queue_call(&node->runtime, request, queue, tag, method);
+    return rc == MESH_OK ? rc : api_call_public_error("mesh_call_queued", request, rc);
 }
 
 int mesh_call_queued(mesh_node *node, const mesh_request *request, mesh_queue *queue, void *tag)
 {
-    int rc = queue == NULL ? MESH_EINVAL : api_call_check_request(node, "mesh_call_queued", request, NULL);
-    if (rc == MESH_OK)
-        rc = queue_call(&node->runtime, request, queue, tag);
-    return rc == MESH_OK ? rc : api_call_public_error(__func__, request, rc);
+    return api_call_queue(node, request, queue, tag, NULL);
 }
 
 /* ---- Servers: processes by pid or name ---- */

@@ -3,6 +3,7 @@
 
     actor_errors_test.py INCLUDE COMPILER…
 """
+import re
 import subprocess
 import sys
 import tempfile
@@ -49,6 +50,31 @@ int use(mesh_node *node, const mesh_request *to, int64_t *total, int *small)
                         mesh_message(cart_put, (struct item){"jam", 1}, "note", true));
     (void)mesh_invoke(node, &to[1], NULL, cart_read, NULL);
     return mesh_invoke(node, to, NULL, cart_add, 1, total);
+}
+
+static void added(void *context, int error, const mesh_result *reply, int64_t sum)
+{
+    *(int64_t *)context = error == MESH_OK && reply != NULL ? sum : 0;
+}
+
+static void dropped(void *context, int error, const mesh_result *reply)
+{
+    *(int *)context = error == MESH_OK && reply != NULL;
+}
+
+int vary(mesh_node *n, const mesh_request *at, mesh_queue *q, mesh_completion *done, int64_t sums[4], int *ints);
+int vary(mesh_node *n, const mesh_request *at, mesh_queue *q, mesh_completion *done, int64_t sums[4], int *ints)
+{
+    mesh_invoke_outcome outcomes[4];
+    int rc = mesh_invoke_once(n, at, mesh_str("once"), NULL, cart_add, 11, sums);
+    rc |= mesh_invoke_all(n, at, 4, outcomes, NULL, cart_add, 12, sums);
+    rc |= mesh_invoke_all(n, at, 4, NULL, NULL, cart_put, (struct item){"tea", 1}, "", false);
+    rc |= mesh_invoke_async(n, at, added, sums, cart_add, 13);
+    rc |= mesh_invoke_async(n, at, dropped, ints, cart_put, (struct item){"tea", 3}, "", false);
+    rc |= mesh_invoke_once_async(n, at, mesh_str("later"), added, NULL, cart_add, 14);
+    rc |= mesh_invoke_queued(n, at, q, NULL, cart_add, 15);
+    rc |= mesh_invoke_result(done, cart_add, sums);
+    return rc;
 }
 
 #define max(a, b) ((a) > (b) ? (a) : (b))
@@ -102,6 +128,30 @@ MISTAKES = [
     ("cart_put", '"note", true', 'mesh_str("note"), true'),
     ("cart_put", '"note", true', "small, true"),
     ("cart_put", '"note", true', '"note", "yes"'),
+    ("cart_add", "cart_add, 11, sums", "cart_add, 11"),
+    ("cart_add", "cart_add, 11, sums", "cart_add, 11, ints"),
+    ("cart_add", "cart_add, 11, sums", 'cart_add, "eleven", sums'),
+    ("", 'mesh_str("once")', '"once"'),
+    ("parentheses", 'mesh_str("once")', '(mesh_bytes){"once", 4}'),
+    ("cart_ad", "cart_add, 12, sums", "cart_ad, 12, sums"),
+    ("cart_add", "cart_add, 12, sums", "cart_add, sums"),
+    ("cart_add", "cart_add, 12, sums", "cart_add, 12, ints"),
+    ("cart_add", "cart_add, 12, sums", "cart_add, 12, &sums"),
+    ("mesh_invoke_outcome", "4, outcomes,", "4, ints,"),
+    ("cart_ad", "cart_add, 13)", "cart_ad, 13)"),
+    ("cart_add", "cart_add, 13)", "cart_add)"),
+    ("cart_add", "cart_add, 13)", "cart_add, 13, sums)"),
+    ("cart_add", "cart_add, 13)", 'cart_add, "thirteen")'),
+    ("cart_add", "added, sums,", "dropped, sums,"),
+    ("cart_put", "dropped, ints,", "added, ints,"),
+    ("parentheses", "(n, at, added", '(n, &(mesh_request){.capability = "shop", .id = at->id}, added'),
+    ("cart_add", "added, NULL, cart_add, 14", "dropped, NULL, cart_add, 14"),
+    ("cart_add", "cart_add, 14)", "cart_add, sums)"),
+    ("cart_add", "cart_add, 15)", "cart_add, 15, sums)"),
+    ("queue", "at, q, NULL", "at, &q, NULL"),
+    ("cart_add", "done, cart_add, sums", "done, cart_add, ints"),
+    ("cart_add", "done, cart_add, sums", "done, cart_add, *sums"),
+    ("cart_put", "done, cart_add, sums", "done, cart_put, sums"),
     ("items", '(struct item){"tea", 2}', '"tea"'),
     ("items", "mesh_push(&c->goods", "mesh_push(c->goods"),
 ]
@@ -109,6 +159,10 @@ MISTAKES = [
 # What clang cannot do. It lists six steps of the macros below an unknown member, and converts a fraction without a word
 # in a macro of a system header.
 CLANG_LINES = {"1), onwer,": 32}
+# Further errors follow the right one: for a compound literal that splits the arguments, and for each of the two
+# functions that an asynchronous call takes from its method.
+MORE_LINES = {'(mesh_bytes){"once", 4}': 24, '(n, &(mesh_request){.capability = "shop", .id = at->id}, added': 18,
+              "cart_ad, 13)": 26}
 CLANG_ACCEPTS = ["cart_add, 1.5, total"]
 
 
@@ -132,7 +186,7 @@ def problem_of(compiler, include, name, old, new):
         return "it compiles\n" + output
     if name not in errors[0]:
         return f"its first error does not name {name}\n{output}"
-    most = CLANG_LINES.get(new, MAX_LINES) if "clang" in compiler else MAX_LINES
+    most = {**MORE_LINES, **(CLANG_LINES if "clang" in compiler else {})}.get(new, MAX_LINES)
     return f"it gives {len(lines)} lines\n{output}" if len(lines) > most else None
 
 
@@ -143,9 +197,10 @@ def main(include, *compilers):
                                         "-Wshadow", "-Wmissing-prototypes", "-Werror")
         if status != 0:
             sys.exit(f"{compiler} refuses the correct file:\n{output}")
-        if "unused-result" not in compile_source(compiler, include, CORRECT.replace("(void)mesh_invoke", "mesh_invoke"),
-                                                 "-isystem", include)[1]:
-            sys.exit(f"{compiler} does not warn of an ignored mesh_invoke")
+        ignoring, count = re.subn(r"(\(void\)|rc \|= )mesh_invoke", "mesh_invoke", CORRECT)
+        ignoring = ignoring.replace("int rc = mesh_invoke_once", "int rc = 0; mesh_invoke_once")
+        if compile_source(compiler, include, ignoring, "-isystem", include)[1].count("unused-result") != count + 1:
+            sys.exit(f"{compiler} does not warn of each ignored typed call")
         for name, old, new in MISTAKES:
             problem = problem_of(compiler, include, name, old, new)
             if problem is not None:

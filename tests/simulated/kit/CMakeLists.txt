@@ -15,6 +15,8 @@ mesh_test(unit kit_const_optimized typed/const_test.c DETERMINISTIC RELEASE_TOO)
 target_compile_options(unit_kit_const_optimized PRIVATE -O2 -fno-sanitize=all
     "$<$<C_COMPILER_ID:Clang>:-fno-profile-instr-generate;-fno-coverage-mapping>")
 mesh_test(unit kit_errors typed/errors_test.c DETERMINISTIC)
+mesh_test(unit kit_invoke typed/invoke_test.c DETERMINISTIC)
+mesh_test(unit kit_invoke_cpp typed/invoke_cpp_test.cpp DETERMINISTIC)
 mesh_test(unit kit_timers typed/timers_test.c DETERMINISTIC)
 mesh_test(unit kit_timers_memory typed/timers_memory_test.c DETERMINISTIC REFUSES)
 mesh_test(unit kit_ties typed/ties_test.c DETERMINISTIC)

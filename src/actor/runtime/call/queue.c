@@ -98,7 +98,7 @@ bool queue_take(struct mesh_queue *q, mesh_completion *completion)
     completion->tag = m->done_context;
     result_hold(q->runtime, m, NULL);
     completion->error = m->error;
-    completion->result.value = payload_term(&m->reply);
+    completion->result.value = payload_value(&m->reply);
     completion->result.held = m;
     completion->result.fault_at = 0;
     completion->result.fault_in_init_arg = false;
@@ -162,7 +162,8 @@ static bool queue_add_call(struct mesh_queue *q)
     return has_room;
 }
 
-static int queue_start_call(struct runtime *rt, const mesh_request *request, struct mesh_queue *q, void *tag)
+static int queue_start_call(struct runtime *rt, const mesh_request *request, struct mesh_queue *q, void *tag,
+                            const struct mesh_typed_method_ *method)
 {
     struct message *m = message_get(&rt->messages, NULL);
     if (m == NULL)
@@ -170,19 +171,21 @@ static int queue_start_call(struct runtime *rt, const mesh_request *request, str
     m->waiter = WAITER_THREAD; /* makes mesh_result_release treat the result as a plain thread's */
     m->queue = q;
     m->done_context = tag;
+    m->method = method;
     const int rc = call_async(rt, request, queue_arrived, m);
     if (rc != MESH_OK)
         message_put(&rt->messages, NULL, m);
     return rc;
 }
 
-int queue_call(struct runtime *rt, const mesh_request *request, struct mesh_queue *q, void *tag)
+int queue_call(struct runtime *rt, const mesh_request *request, struct mesh_queue *q, void *tag,
+               const struct mesh_typed_method_ *method)
 {
     if (q->runtime != rt)
         return MESH_EINVAL;
     if (!queue_add_call(q))
         return limit_refuse(rt->limits, LIMIT_ASYNC_CALLS, MESH_EBUSY);
-    const int rc = queue_start_call(rt, request, q, tag);
+    const int rc = queue_start_call(rt, request, q, tag, method);
     if (rc != MESH_OK) {
         pthread_mutex_lock(&q->lock);
         q->waiting--;

@@ -8,6 +8,7 @@
 
 #include <mesh/call.h>
 
+struct mesh_typed_method_;
 struct runtime;
 
 /* The most calls per queue whose completions have not been taken (see queue_waiting). Tests lower it. */
@@ -29,7 +30,8 @@ bool queue_take(struct mesh_queue *queue, mesh_completion *completion);
 
 /* Makes a call that completes on the queue. Fails like call_async, with MESH_EBUSY at queue_waiting_max, or with
  * MESH_EINVAL for another node's queue. If there is no memory for a reply of more than 64 bytes, the call completes
- * with MESH_ENOREPLY. */
-int queue_call(struct runtime *rt, const mesh_request *request, struct mesh_queue *queue, void *tag);
+ * with MESH_ENOREPLY. method: that of mesh_invoke_queued, or NULL; the completion's message keeps it. */
+int queue_call(struct runtime *rt, const mesh_request *request, struct mesh_queue *queue, void *tag,
+               const struct mesh_typed_method_ *method);
 
 #endif
