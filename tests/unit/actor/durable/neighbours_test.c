@@ -58,7 +58,7 @@ static bool stall(struct fake *f)
     return true;
 }
 
-static int begin(void **state)
+static void begin(uint32_t max_suspended)
 {
     static mesh_store store;
     static const mesh_module member = {.size = sizeof member,
@@ -69,7 +69,6 @@ static int begin(void **state)
                                        .snapshot = snapshot_int64,
                                        .restore = restore_int64,
                                        .durable = true};
-    (void)state;
     noisy = (struct tenant){.name = "noisy"};
     quiet = (struct tenant){.name = "quiet"};
     stalls = false;
@@ -80,13 +79,12 @@ static int begin(void **state)
     fake.reach = stall;
     front = fake_open(&fake, true);
     store = store_adapter_of(front);
-    node = new_node(
-        (mesh_node_options){.store = &store, .log = ignore_log, .workers = 2, .max_threads = 8, .max_suspended = 128});
+    node = new_node((mesh_node_options){
+        .store = &store, .log = ignore_log, .workers = 2, .max_threads = 8, .max_suspended = max_suspended});
     node->durable.unsaved_max = UNSAVED_MAX;
     serve_module(node, &member, noisy.name);
     serve_module(node, &member, quiet.name);
     mesh_test_advance(1000);
-    return 0;
 }
 
 static int end(void **state)
@@ -99,7 +97,7 @@ static int end(void **state)
     return 0;
 }
 
-FIXTURE(begin, end)
+FIXTURE(NULL, end)
 
 static void note_outcome(void *context, int error, const mesh_result *result)
 {
@@ -126,6 +124,7 @@ static void call(struct tenant *t, uint32_t number, uint64_t reply_bytes, uint64
 static void expect_room_beside_replies_of(uint64_t bytes)
 {
     enum { QUIET_CALLS = 10 };
+    begin(0);
     call(&noisy, 0, 0, 0);
     call(&quiet, 0, 0, 0);
     mesh_test_advance(10);
@@ -154,22 +153,21 @@ TEST(a_step_that_exceeds_the_unsaved_bytes_refuses_no_other_capability)
     expect_room_beside_replies_of(2 * (uint64_t)UNSAVED_MAX);
 }
 
-/* The storm has all slots and all readers of its kind, and its further processes are deferred or refused. */
-TEST(a_cold_call_passes_a_storm_of_slow_loads)
+/* The storm has all readers of its kind. Returns its refused calls. */
+static uint32_t expect_cold_calls_to_pass(uint32_t storm)
 {
-    enum { STORM = 300, QUIET_CALLS = 4 };
-    call(&noisy, STORM + 1, 0, 0);
+    enum { QUIET_CALLS = 4 };
+    call(&noisy, storm + 1, 0, 0);
     call(&quiet, QUIET_CALLS, 0, 0);
     mesh_test_advance(10);
     stalls = true;
-    for (uint32_t i = 0; i < STORM; i++) {
+    for (uint32_t i = 0; i < storm; i++) {
         call(&noisy, i, 0, 0);
         mesh_test_advance(i < 10);
     }
     mesh_test_advance(500);
-    call(&noisy, STORM, 0, 0);
+    call(&noisy, storm, 0, 0);
     mesh_test_advance(1);
-    assert_int_equal(noisy.refused, 1);
     stalls = false;
     for (uint32_t i = 0; i < QUIET_CALLS; i++)
         call(&quiet, i, 0, 0);
@@ -177,12 +175,26 @@ TEST(a_cold_call_passes_a_storm_of_slow_loads)
     assert_int_equal(quiet.answered, 1 + QUIET_CALLS);
     assert_int_equal(noisy.answered, 1);
     mesh_test_advance(STALL_MS);
-    assert_int_equal(noisy.answered, 1 + STORM);
+    assert_int_equal(noisy.answered + noisy.refused, 2 + storm);
+    return noisy.refused;
+}
+
+TEST(cold_calls_pass_a_storm_of_slow_loads_that_has_used_up_its_stacks)
+{
+    begin(128);
+    assert_int_equal(expect_cold_calls_to_pass(300), 1);
+}
+
+TEST(cold_calls_pass_a_storm_of_slow_loads_that_has_all_regular_slots)
+{
+    begin(1 << 14);
+    assert_int_equal(expect_cold_calls_to_pass(2200), 0);
 }
 
 TEST(a_reminder_passes_a_window_that_another_capability_keeps_closed)
 {
     enum { HERD = 200 };
+    begin(0);
     for (uint32_t i = 0; i < HERD; i++)
         call(&noisy, i, 0, 100);
     call(&quiet, 0, 0, 500);
