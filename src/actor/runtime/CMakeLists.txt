@@ -1,6 +1,7 @@
 mesh_sources(
     routing/absent.c
     message/backlog.c
+    call/attention.c
     call/call.c
     call/call_all.c
     call/call_async.c
@@ -15,6 +16,7 @@ mesh_sources(
     crash/crash_groups.c
     call/deadlock.c
     call/deferred_reply.c
+    call/deferred_wait.c
     call/dispatch.c
     routing/closing.c
     routing/epochs.c
@@ -33,7 +35,6 @@ mesh_sources(
     scheduler/background.c
     scheduler/helpers.c
     call/incoming.c
-    call/leaving.c
     reload/instance.c
     routing/lease.c
     process/lru.c

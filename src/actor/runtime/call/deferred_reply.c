@@ -4,7 +4,7 @@
  * thread adds the call, finds that it is already answered, and removes it again.
  *
  * Expired calls are removed DEFERRED_CHECK_NS after their deadline, so that the caller's own timeout fires first. An
- * attentive process (leaving.h) removes them at their deadline. */
+ * attentive process (attention.h) removes them at their deadline. */
 #include "actor/runtime/call/deferred_reply.h"
 
 #include <assert.h>
@@ -12,7 +12,7 @@
 
 #include "actor/runtime/actor.h"
 #include "actor/runtime/actor_module.h"
-#include "actor/runtime/call/leaving.h"
+#include "actor/runtime/call/attention.h"
 #include "actor/runtime/call/ticket.h"
 #include "actor/runtime/hazards/losses.h"
 #include "actor/runtime/message/message.h"
@@ -21,23 +21,18 @@
 #include "actor/runtime/process/lru.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/relations.h"
-#include "actor/runtime/process/state_pins.h"
-#include "actor/runtime/routing/closing.h"
 #include "actor/runtime/routing/route.h"
 #include "actor/runtime/routing/route_pid.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/worker.h"
-#include "actor/runtime/typed/method_table.h"
 #include "base/util/alloc.h"
 #include "base/util/clock.h"
 #include "base/util/durations.h"
 #include "base/util/hot_path.h"
 #include "base/util/minmax.h"
 
-#define DEFERRED_CHECK_NS UINT64_C(100000000)       /* the minimum time between two checks for expired calls */
 #define DEFERRED_KEY_NS UINT64_C(10000000000)       /* the least extra time for a call with an idempotency key */
 #define DEFERRED_CHECK_MAX_NS UINT64_C(10000000000) /* the most time for which a check is scheduled ahead */
-#define DEFERRED_OPEN_NS UINT64_C(1000000000)       /* how long a process that must move still accepts requests */
 #define DEFERRED_POLL_NS UINT64_C(1000000000)       /* the most time between checks for a module with handle_leaving */
 #define DEFERRED_PEER_NS UINT64_C(2000000)          /* by how much a peer's deadline may be late, since it is rounded */
 
@@ -109,7 +104,7 @@ static void deferred_resend_releases(struct runtime *rt, struct worker *w, const
 static uint64_t deferred_expiry_ns(const struct message *m)
 {
     const bool awaits_retry = m->once == MESSAGE_ONCE_DEFERRED && !m->may_repeat;
-    if (!awaits_retry && leaving_is_attentive(m->replier))
+    if (!awaits_retry && attention_has_begun(m->replier))
         return m->deadline_ns - (m->waiter == WAITER_PEER ? DEFERRED_PEER_NS : 0);
     if (!awaits_retry)
         return m->deadline_ns + DEFERRED_CHECK_NS;
@@ -154,7 +149,7 @@ static void deferred_reply_add(struct runtime *rt, struct worker *w, struct acto
     struct deferred_notes *notes = deferred_notes_of(a);
     struct spin *lock = deferred_reply_lock(rt, a);
     if (actor_has_started(a) && actor_module(a)->declared.handle_leaving != NULL)
-        leaving_attend(a);
+        attention_begin(a);
     m->may_repeat = deferred_reply_may_repeat(a, m);
     m->reply_lock = (uint8_t)(lock - rt->deferred_replies);
     if (m->local) /* any thread may reply from now on, so the reference count must be atomic */
@@ -215,7 +210,7 @@ void deferred_reply_on_sent(struct runtime *rt, struct worker *w, struct message
 void deferred_reply_allow_repeat(struct actor *a, struct message *m)
 {
     deferred_notes_of(a)->repeatable = (mesh_from){m, m != NULL ? ticket_value(m) : 0};
-    leaving_attend(a);
+    attention_begin(a);
 }
 
 bool deferred_reply_may_repeat(const struct actor *a, struct message *m)
@@ -284,7 +279,7 @@ void deferred_reply_count_given_up(struct runtime *rt, struct actor *a)
     struct spin *lock = deferred_reply_lock(rt, a);
     spin_lock(lock);
     for (const struct message *m = a->relations->deferred_replies; m != NULL; m = m->reply_next)
-        if ((m->waiter == WAITER_PEER || m->waiter == WAITER_PID_CALL) &&
+        if ((m->waiter == WAITER_PEER || m->waiter == WAITER_PID_CALL) && (!m->may_repeat || m->watched) &&
             (m->deadline_ns == 0 || m->deadline_ns > now_ns))
             discard(rt, NULL, DISCARD_REPLY, stops ? DISCARD_INTERRUPTED : DISCARD_OVERDUE);
     spin_unlock(lock);
@@ -363,7 +358,7 @@ static bool deferred_fail_abandoned(struct runtime *rt, struct worker *w, struct
                                     struct deferred_filter *search)
 {
     struct message *ended = deferred_take(rt, w, a, search);
-    if (ended != NULL && search->now_ns != 0 && !leaving_is_attentive(a))
+    if (ended != NULL && search->now_ns != 0 && !attention_has_begun(a))
         losses_check_expired(worker_running(w), ended);
     deferred_reply_refuse(rt, w, ended, search->binding ? MESH_ENOREPLY : MESH_ETIMEOUT);
     return ended != NULL;
@@ -414,8 +409,8 @@ void deferred_reply_expire(struct runtime *rt, struct worker *w, struct actor *a
     if (m->subject != 0)
         notes->check_ns = 0;
     if (actor_has_flag(a, ACTOR_SUPERSEDED))
-        (void)deferred_fail_abandoned(rt, w, a, &(struct deferred_filter){.binding = true});
-    if (!leaving_is_attentive(a)) { /* otherwise leaving_intercept has done this */
+        deferred_reply_fail_binding(rt, w, a);
+    if (!attention_has_begun(a)) { /* otherwise attention_intercept has done this */
         (void)deferred_fail_expired(rt, w, a);
         (void)deferred_fail_abandoned(rt, w, a, &(struct deferred_filter){.unmonitored = true});
     }
@@ -439,7 +434,7 @@ void deferred_reply_on_demonitor(struct runtime *rt, struct worker *w, struct ac
     if (!actor_has_deferred(a))
         return;
     a->relations->notes->has_departure = true;
-    if (!leaving_is_attentive(a) && deferred_are_few(rt, a))
+    if (!attention_has_begun(a) && deferred_are_few(rt, a))
         (void)deferred_fail_abandoned(rt, w, a, &(struct deferred_filter){.unmonitored = true});
     else
         deferred_schedule_check(w, a, w->now_ns + DEFERRED_CHECK_NS);
@@ -470,7 +465,7 @@ static void deferred_deliver_again(struct runtime *rt, struct worker *w, struct 
 
 void deferred_reply_give_back(struct runtime *rt, struct worker *w, struct actor *a, bool ends)
 {
-    if (!leaving_is_attentive(a) || !actor_has_deferred(a))
+    if (!attention_has_begun(a) || !actor_has_deferred(a))
         return;
     struct message *newest = NULL, *next;
     for (struct message *m = deferred_take(rt, w, a, &(struct deferred_filter){.repeatable = true}); m != NULL;
@@ -495,44 +490,16 @@ void deferred_reply_give_back_one(struct runtime *rt, struct worker *w, struct a
     deferred_deliver_again(rt, w, a, call.call, false);
 }
 
-/* ---- Releases and reloads that wait: their since_ns is the start of the wait, and deadline_ns the next retry ---- */
+/* ---- Releases and reloads that wait (deferred_wait.c) ---- */
 
 enum { DEFERRED_RETRY_CROWDED = 1 }; /* marks a MESSAGE_RETRY_RELEASE that asks to reopen the mailbox */
 
-struct deferred_phase {
-    uint64_t until_ns;
-    bool closed;  /* the mailbox stays closed */
-    bool overdue; /* the deferred calls fail */
-};
-
-/* Whether the process has a method that replies later, and no work in progress that could lead to a reply. */
-static bool deferred_waits_briefly(struct runtime *rt, struct actor *a)
+void deferred_reply_fail_binding(struct runtime *rt, struct worker *w, struct actor *a)
 {
-    const struct method_table *methods = actor_has_started(a) ? actor_module(a)->methods : NULL;
-    return methods != NULL && methods->has_later && !actor_has_transfers(a) &&
-           !state_pins_has(rt, actor_module_state(a));
+    (void)deferred_fail_abandoned(rt, w, a, &(struct deferred_filter){.binding = true});
 }
 
-static struct deferred_phase deferred_phase_at(struct runtime *rt, struct actor *a, const struct message *m,
-                                               uint64_t now_ns)
-{
-    const uint64_t drain_ns = rt->options.drain_ms * UINT64_C(1000000);
-    const uint64_t brief_ns = min_u64(drain_ns / 5, DEFERRED_OPEN_NS);
-    const uint64_t open_ns = m->kind == MESSAGE_RELEASE ? brief_ns : 0;
-    const uint64_t closes_ns = m->since_ns + open_ns, reopens_ns = closes_ns + 2 * open_ns;
-    const uint64_t overdue_ns =
-        m->since_ns + (deferred_waits_briefly(rt, a) ? brief_ns : OVERDUE_REPLY_DRAINS * drain_ns);
-    if (now_ns < closes_ns)
-        return (struct deferred_phase){.until_ns = closes_ns};
-    if (now_ns < min_u64(reopens_ns, overdue_ns) && a->relations->replies_overlap)
-        return (struct deferred_phase){.until_ns = reopens_ns, .closed = true};
-    if (now_ns < overdue_ns)
-        return (struct deferred_phase){.until_ns = overdue_ns};
-    /* The deferred calls now fail, so the wait continues only for replies that other threads are sending. */
-    return (struct deferred_phase){.until_ns = now_ns + DEFERRED_CHECK_NS, .closed = true, .overdue = true};
-}
-
-static bool deferred_keep_release(struct runtime *rt, struct actor *a, struct message *m)
+bool deferred_reply_keep_release(struct runtime *rt, struct actor *a, struct message *m)
 {
     struct spin *lock = deferred_reply_lock(rt, a);
     spin_lock(lock);
@@ -544,42 +511,6 @@ static bool deferred_keep_release(struct runtime *rt, struct actor *a, struct me
     }
     spin_unlock(lock);
     return has_deferred;
-}
-
-bool deferred_reply_delay_release(struct runtime *rt, struct worker *w, struct actor *a, struct message *m)
-{
-    assert(m->kind == MESSAGE_RELEASE || m->kind == MESSAGE_RELOAD);
-    if (!deferred_reply_is_owed(rt, a))
-        return false;
-    const uint64_t now_ns = clock_now_ns();
-    if (m->deadline_ns == 0) {
-        m->since_ns = now_ns;
-        a->relations->replies_overlap = false;
-    }
-    const struct deferred_phase phase = deferred_phase_at(rt, a, m, now_ns);
-    const bool reopens = m->kind == MESSAGE_RELEASE && !phase.closed;
-    if (phase.until_ns != m->deadline_ns)
-        timers_signal_at(w, phase.until_ns, actor_number(a), MESSAGE_RETRY_RELEASE, 0);
-    m->deadline_ns = phase.until_ns;
-    if (phase.overdue) {
-        overdue_log(rt, a->class, (mesh_bytes){actor_id(a), a->id_len}, m->kind == MESSAGE_RELEASE ? "move" : "reload");
-        actor_confirm(a); /* keep the state: these calls fail by a deadline, not by the handler's refusal */
-        if (m->kind == MESSAGE_RELEASE && a->relations->links.count > 0)
-            return false; /* process_end fails the calls, after it has signalled the linked processes */
-        (void)deferred_fail_abandoned(rt, w, a, &(struct deferred_filter){.binding = true});
-    }
-    const bool waits = deferred_keep_release(rt, a, m);
-    if (waits && reopens)
-        route_reopen(rt, a);
-    return waits;
-}
-
-uint64_t deferred_reply_end_wait(struct runtime *rt, struct actor *a, struct message *m)
-{
-    const struct deferred_phase phase = deferred_phase_at(rt, a, m, clock_now_ns());
-    const bool is_closed = m->deadline_ns != 0 && phase.closed;
-    m->deadline_ns = 0;
-    return is_closed ? phase.until_ns : 0;
 }
 
 void deferred_reply_retry_releases(struct runtime *rt, struct worker *w, struct actor *a, const struct message *m)

@@ -2,7 +2,7 @@
  *
  * A handler may keep a call's mesh_from and reply later. Until then the call is on its process's list. A process with
  * such calls is not passivated, and if it ends they fail with MESH_ENOREPLY. A move or a reload waits for them up to a
- * deadline (overdue.c).
+ * deadline (deferred_wait.c, overdue.c).
  *
  * A reply may depend on a later request, so the mailbox is open while a move waits. But then new calls could keep the
  * list from ever emptying. So if one is deferred in the wait's first second, the mailbox closes for the next two
@@ -35,7 +35,9 @@ struct worker;
 
 enum { DEFERRED_REPLY_LOCKS = 64 };
 
-/* Why deferred calls leave their process: see leaving.h. */
+#define DEFERRED_CHECK_NS UINT64_C(100000000) /* the minimum time between two checks for expired calls */
+
+/* Why deferred calls leave their process: see attention.h. */
 enum leaving_reason { LEAVING_NONE, LEAVING_TIMEOUT, LEAVING_CALLER_DOWN, LEAVING_MOVE, LEAVING_RELOAD, LEAVING_STOP };
 
 /* How long a deferred call with an idempotency key stays open past its deadline, for retries. Tests lower it. */
@@ -62,8 +64,9 @@ void deferred_reply_give_back(struct runtime *rt, struct worker *w, struct actor
 /* Gives back one deferred call of the process, unless it has ended. Owner only. */
 void deferred_reply_give_back_one(struct runtime *rt, struct worker *w, struct actor *a, mesh_from call);
 
-/* Fails the calls of an attentive process (leaving.h) whose callers have gone for one reason, and returns that. Call it
- * until it returns LEAVING_NONE. It searches the list only if a deadline has passed or a caller has left. Owner only.
+/* Fails the calls of an attentive process (attention.h) whose callers have gone for one reason, and returns that. Call
+ * it until it returns LEAVING_NONE. It searches the list only if a deadline has passed or a caller has left. Owner
+ * only.
  */
 enum leaving_reason deferred_reply_end_departed(struct runtime *rt, struct worker *w, struct actor *a);
 
@@ -73,8 +76,8 @@ void deferred_reply_note_departure(struct runtime *rt);
 /* Notes that the handler or task which made the call m was interrupted, and no longer waits. Runs on its worker. */
 void deferred_reply_abandon(struct runtime *rt, struct message *m);
 
-/* Delays a move or a reload (m is a MESSAGE_RELEASE or MESSAGE_RELOAD). m is kept, and resent when all deferred replies
- * are sent or the mailbox must open or close. Returns false, leaving m with the caller, if there is nothing to wait
+/* Delays a move or a reload (m is a MESSAGE_RELEASE or MESSAGE_RELOAD). m is kept, and resent when all binding calls
+ * have ended or the mailbox must open or close. Returns false, leaving m with the caller, if there is nothing to wait
  * for. Owner only. */
 bool deferred_reply_delay_release(struct runtime *rt, struct worker *w, struct actor *a, struct message *m);
 
@@ -92,7 +95,8 @@ void deferred_reply_reopen(struct runtime *rt, const struct class *class, mesh_b
 /* Fails all deferred calls of a process with MESH_ENOREPLY. w: the running worker or NULL. Owner only. */
 void deferred_reply_fail_all(struct runtime *rt, struct worker *w, struct actor *a);
 
-/* Counts a discarded reply for each deferred call that a remote caller still waits for. Owner only. */
+/* Counts a discarded reply for each call that a remote caller still waits for, unless it can be given back. Owner
+ * only. */
 void deferred_reply_count_given_up(struct runtime *rt, struct actor *a);
 
 /* Whether the bytes of a term contain the mesh_from of the call m; or that of any deferred call of a. Owner only. */
@@ -105,5 +109,13 @@ bool deferred_reply_is_any_in(struct runtime *rt, struct actor *a, mesh_term ter
  * list to the next timed check. Owner only. */
 void deferred_reply_expire(struct runtime *rt, struct worker *w, struct actor *a, const struct message *m);
 void deferred_reply_on_demonitor(struct runtime *rt, struct worker *w, struct actor *a);
+
+/* ---- For deferred_wait.c. Owner only ---- */
+
+/* Keeps the move or reload request m until no binding call is left. Returns false if there is none now. */
+bool deferred_reply_keep_release(struct runtime *rt, struct actor *a, struct message *m);
+
+/* Fails the binding calls with MESH_ENOREPLY. */
+void deferred_reply_fail_binding(struct runtime *rt, struct worker *w, struct actor *a);
 
 #endif

@@ -124,9 +124,10 @@ bool process_reason_is_normal(mesh_term reason)
 
 static OFF_PATH int process_note_failure(struct coroutine *c, const struct message *m, const mesh_term *term, int rc)
 {
-    const char *handler = m->kind == MESSAGE_CALL   ? "handle_call"
-                          : m->kind == MESSAGE_CAST ? "handle_cast"
-                                                    : "handle_info";
+    const char *handler = m->kind == MESSAGE_CALL      ? "handle_call"
+                          : m->kind == MESSAGE_CAST    ? "handle_cast"
+                          : m->kind == MESSAGE_LEAVING ? "handle_leaving"
+                                                       : "handle_info";
     if (rc == MESH_EREPLIED)
         return rc;
     if (c->self.requests.stop && (c->self.requests.notes & NOTED_CRASH) == 0 &&

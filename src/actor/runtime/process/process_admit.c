@@ -2,8 +2,8 @@
  * coroutine that owns the actor. */
 #include "actor/runtime/process/process_admit.h"
 
+#include "actor/runtime/call/attention.h"
 #include "actor/runtime/call/deferred_reply.h"
-#include "actor/runtime/call/leaving.h"
 #include "actor/runtime/call/lobby.h"
 #include "actor/runtime/call/ticket.h"
 #include "actor/runtime/hazards/losses.h"
@@ -206,7 +206,7 @@ enum fate process_admit(struct worker *w, struct coroutine *c, struct actor *a, 
         a->class->reloadable) {
         enum fate fate;
         ending_note_cast(rt, a, m);
-        if (leaving_is_attentive(a) && leaving_intercept(c, a, m))
+        if (attention_has_begun(a) && attention_intercept(c, a, m))
             return ACTOR_KEPT;
         if (a->class->reloadable && reload_intercept(c, a, m, &fate))
             return fate;

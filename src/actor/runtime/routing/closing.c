@@ -48,7 +48,7 @@ bool closing_delays_wakeup(struct runtime *rt, const struct class *class, mesh_b
 }
 
 /* Signals an idle process that has fetches or deferred calls, so that it notices that they must end
- * (actor/fetch/owned.c, leaving.h). */
+ * (actor/fetch/owned.c, attention.h). */
 static void closing_tick(void *rt, const struct shard_member *p)
 {
     if (p->has_deferred && !p->busy)

@@ -170,6 +170,7 @@ static mesh_module module;
 static void start_node(int i, bool serves)
 {
     const char *const names[NODES] = {"a@test", "b@test", "c@test", "d@test"};
+    const mesh_capability_options few_shards = {.size = sizeof few_shards, .shards = 32};
     const mesh_node_options options = {
         .size = sizeof options, .name = names[i], .store = store, .log = logged_sink, .reloadable = true};
     assert_int_equal(mesh_node_start(&options, &nodes[i]), MESH_OK);
@@ -177,17 +178,20 @@ static void start_node(int i, bool serves)
     assert_int_equal(mesh_register_module(nodes[i], &gate), MESH_OK);
     mesh_test_join(nodes[i]);
     if (serves)
-        assert_int_equal(mesh_register_capability(nodes[i], "c", NULL), MESH_OK);
+        assert_int_equal(mesh_register_capability(nodes[i], "c", &few_shards), MESH_OK);
 }
 
 static void begin(uint64_t seed, bool is_durable)
 {
     mesh_test_begin(seed);
+    if (seed % 3 == 1)
+        mesh_test_strict();
     store = is_durable ? mesh_test_store() : NULL;
     module = hall_module;
     call_count = 0;
     stays = 0;
     told[0] = '\0';
+    logged_clear();
     start_node(0, false);
     start_node(1, true);
     mesh_test_advance(3000);
@@ -442,6 +446,7 @@ TEST_BOTH(a_waiting_call_outlasts_each_node_that_it_has_waited_on)
     }
     assert_outcome(find(0, "a", "bob", 1), MATCH("ada", 1));
     assert_outcome(ada, MATCH("bob", 1));
+    assert_int_equal(logged_count("WARN*") + logged_count("ERROR*"), 0);
 }
 
 TEST_BOTH(a_call_without_consent_runs_once_and_delays_a_move_for_a_second)

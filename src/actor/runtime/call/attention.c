@@ -1,12 +1,12 @@
-/* Waiting calls that leave a process: see leaving.h. */
-#include "actor/runtime/call/leaving.h"
+/* Waiting calls that leave a process: see attention.h. */
+#include "actor/runtime/call/attention.h"
 
 #include "actor/runtime/actor_module.h"
 #include "actor/runtime/call/deferred_reply.h"
 #include "actor/runtime/call/ticket.h"
 #include "actor/runtime/process/process.h"
 #include "actor/runtime/process/process_activation.h"
-#include "actor/runtime/reload/reload.h"
+#include "actor/runtime/process/process_admit.h"
 #include "actor/runtime/routing/closing.h"
 #include "actor/runtime/routing/lease.h"
 #include "actor/runtime/runtime.h"
@@ -14,22 +14,22 @@
 #include "actor/runtime/scheduler/worker.h"
 #include "base/term/fields/handles.h"
 
-void leaving_attend(struct actor *a)
+void attention_begin(struct actor *a)
 {
-    if (leaving_is_attentive(a))
+    if (attention_has_begun(a))
         return;
     relations_of(a)->is_attentive = true;
     atomic_fetch_or_explicit(&a->flags, ACTOR_SLOW, memory_order_relaxed);
 }
 
-static void leaving_prune(struct actor *a)
+static void attention_prune(struct actor *a)
 {
     const mesh_field *fields = actor_module(a)->declared.fields;
     if (fields != NULL)
         handles_prune(fields, actor_module_state(a), ticket_is_waiting);
 }
 
-static mesh_term leaving_term_of(enum leaving_reason reason)
+static mesh_term attention_term_of(enum leaving_reason reason)
 {
     static const char *const atoms[] = {/* the tag of a short atom, its length and its name */
                                         [LEAVING_TIMEOUT] = "w\007timeout",
@@ -42,41 +42,41 @@ static mesh_term leaving_term_of(enum leaving_reason reason)
 
 /* Puts m back behind a MESSAGE_LEAVING, and returns true. It does neither if the module has no callback, or the process
  * may run no handler: a move or a stop must not wait for the lease. */
-static bool leaving_tell(struct coroutine *c, struct actor *a, struct message *m, enum leaving_reason reason)
+static bool attention_tell(struct coroutine *c, struct actor *a, struct message *m, enum leaving_reason reason)
 {
     if (actor_module(a)->declared.handle_leaving == NULL || actor_has_flag(a, ACTOR_SUPERSEDED) ||
         lease_has_expired(&c->self.runtime->lease, c->worker->now_ns) || crash_has_happened(c->self.runtime))
         return false;
     process_put_back(c, a, m);
-    (void)process_wake_next(c, MESSAGE_LEAVING, leaving_term_of(reason)); /* without memory, it is not told */
+    (void)process_wake_next(c, MESSAGE_LEAVING, attention_term_of(reason)); /* without memory, it is not told */
     return true;
 }
 
 /* Returns why all waiting calls are about to leave, if m or the node's state says so. */
-static enum leaving_reason leaving_reason_of(struct runtime *rt, struct actor *a, const struct message *m)
+static enum leaving_reason attention_reason_of(struct worker *w, struct actor *a, const struct message *m)
 {
     if (m->kind == MESSAGE_SHUTDOWN || capability_is_closing(a->class->capability))
         return LEAVING_STOP;
     if (m->kind == MESSAGE_RELEASE)
         return LEAVING_MOVE;
-    return m->kind == MESSAGE_RELOAD && reload_is_due(rt, a) ? LEAVING_RELOAD : LEAVING_NONE;
+    return m->kind == MESSAGE_RELOAD && process_must_switch(w, a) ? LEAVING_RELOAD : LEAVING_NONE;
 }
 
-bool leaving_intercept(struct coroutine *c, struct actor *a, struct message *m)
+bool attention_intercept(struct coroutine *c, struct actor *a, struct message *m)
 {
     struct runtime *rt = c->self.runtime;
     enum leaving_reason reason;
     if (m->kind == MESSAGE_LEAVING || !actor_has_started(a))
         return false;
-    leaving_prune(a); /* first, so that the callback finds only the calls that it is told about */
+    attention_prune(a); /* first, so that the callback finds only the calls that it is told about */
     while ((reason = deferred_reply_end_departed(rt, c->worker, a)) != LEAVING_NONE) {
-        if (leaving_tell(c, a, m, reason))
+        if (attention_tell(c, a, m, reason))
             return true;
-        leaving_prune(a);
+        attention_prune(a);
     }
-    reason = actor_has_deferred(a) ? leaving_reason_of(rt, a, m) : LEAVING_NONE;
+    reason = actor_has_deferred(a) ? attention_reason_of(c->worker, a, m) : LEAVING_NONE;
     if (reason == LEAVING_NONE || a->relations->told == reason)
         return false;
     a->relations->told = (uint8_t)reason;
-    return leaving_tell(c, a, m, reason);
+    return attention_tell(c, a, m, reason);
 }

@@ -9,8 +9,8 @@
  * once for all the calls that leave together, so its search of the state is not repeated for each of them.
  *
  * These functions run on the process's coroutine. */
-#ifndef ACTOR_RUNTIME_CALL_LEAVING_H
-#define ACTOR_RUNTIME_CALL_LEAVING_H
+#ifndef ACTOR_RUNTIME_CALL_ATTENTION_H
+#define ACTOR_RUNTIME_CALL_ATTENTION_H
 
 #include <stdbool.h>
 
@@ -19,15 +19,15 @@
 
 struct coroutine;
 
-static inline bool leaving_is_attentive(const struct actor *a)
+static inline bool attention_has_begun(const struct actor *a)
 {
     return a->relations != NULL && a->relations->is_attentive;
 }
 
 /* Makes a process attentive for the rest of its activation. */
-void leaving_attend(struct actor *a);
+void attention_begin(struct actor *a);
 
 /* Prepares an attentive process for m. Returns true if it has put m back, behind a MESSAGE_LEAVING. */
-bool leaving_intercept(struct coroutine *c, struct actor *a, struct message *m);
+bool attention_intercept(struct coroutine *c, struct actor *a, struct message *m);
 
 #endif
