@@ -30,7 +30,8 @@ struct job {
 MESH_FIELDS(job, next);
 MESH_METHODS(job, "Job", (void, nothing, (void)), (void, work, (void)), (void, chain, (mesh_process *, int, int)),
              (void, noise, (mesh_process *, int, int)), (void, step, (int)), (void, load, (mesh_process *, int, int)),
-             (void, count, (int, int)), (int, counted, (void)), (void, descend, (mesh_process *)));
+             (void, count, (int, int)), (int, counted, (void)), (void, descend, (mesh_process *)),
+             (void, overrun, (bool)));
 
 struct address {
     char id[24];
@@ -311,6 +312,71 @@ TEST(busy_capabilities_share_time_and_not_turns)
     const long crowd_us = worked_us[0] - before_us[0], lone_us = worked_us[1] - before_us[1];
     stop(CROWD + 1);
     assert_in_range(lone_us, crowd_us / MOST_RATIO, crowd_us * MOST_RATIO);
+}
+
+/* ---- Handlers that lose their worker ---- */
+
+static struct gate unblocked = GATE_INIT;
+
+int job_overrun(struct job *job, bool blocks)
+{
+    (void)job;
+    sources++;
+    if (blocks)
+        gate_await(&unblocked, 1);
+    else
+        compute(PATIENCE_MS * 1000L);
+    return MESH_OK;
+}
+
+/* Starts a node with two capabilities, and returns the time until which "test" is held. */
+static _Atomic uint64_t *start_shared(void)
+{
+    start(1, 0);
+    assert_int_equal(mesh_register_capability(node, "quiet", NULL), MESH_OK);
+    return &runtime_capability(&node->runtime, "test")->usage->held_until_ns;
+}
+
+static void await_hold(const _Atomic uint64_t *held_until_ns, bool is_held)
+{
+    for (const uint64_t until_ms = now_ms() + PATIENCE_MS; (*held_until_ns != 0) != is_held;)
+        assert_true(keep_polling(until_ms));
+}
+
+TEST(a_held_capability_starts_nothing_and_delays_no_other)
+{
+    _Atomic uint64_t *held_until_ns = start_shared();
+    *held_until_ns = UINT64_MAX;
+    for (int i = 0; i < CROWD; i++) {
+        expect_ok(mesh_castf(node, AT("test", "server", i), mesh_message(job_work)));
+        expect_ok(mesh_invoke(node, AT("quiet", "callee", 0), NULL, job_nothing));
+    }
+    assert_int_equal(worked, 0);
+    *held_until_ns = 0;
+    await_count(&worked, CROWD);
+    stop(0);
+}
+
+TEST(more_long_computations_than_cpus_hold_their_capability_for_a_time)
+{
+    const _Atomic uint64_t *held_until_ns = start_shared();
+    const int count = (int)node->runtime.watchdog.cpus + 2;
+    if (node->runtime.watchdog.only_reports) {
+        stop(0);
+        skip();
+    }
+    for (int i = 0; i < count; i++)
+        expect_ok(mesh_castf(node, AT("test", "blocking", i), mesh_message(job_overrun, true)));
+    expect_ok(mesh_invoke(node, AT("test", "server", 0), NULL, job_nothing));
+    assert_int_equal(*held_until_ns, 0);
+    gate_add(&unblocked);
+    for (int i = 0; i < count; i++)
+        expect_ok(mesh_castf(node, AT("test", "computing", i), mesh_message(job_overrun, false)));
+    await_hold(held_until_ns, true);
+    expect_ok(mesh_invoke(node, AT("test", "server", 0), NULL, job_nothing)); /* although none of them returns */
+    is_over = true;
+    await_hold(held_until_ns, false);
+    stop(2L * count);
 }
 
 /* ---- No work is lost or reordered while the turns begin and end, workers steal, and memory is trimmed ---- */

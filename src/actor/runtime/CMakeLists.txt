@@ -73,6 +73,7 @@ mesh_sources(
     metrics/stats.c
     process/sweep.c
     process/sys.c
+    scheduler/overruns.c
     scheduler/pressure.c
     scheduler/relief.c
     scheduler/task.c

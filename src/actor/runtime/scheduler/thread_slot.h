@@ -17,6 +17,7 @@
 #include <time.h>
 
 #include "actor/runtime/crash/crash.h"
+#include "actor/runtime/scheduler/overruns.h"
 #include "base/containers/context.h"
 #include "base/util/hot_path.h"
 #include "base/util/threads/perturb.h"
@@ -52,13 +53,14 @@ struct thread_slot {
     _Atomic uint32_t priority;   /* SLOT_NORMAL etc. Relaxed, like has_entered: neither publishes other data */
     _Atomic bool has_entered;    /* the thread has entered the runtime without its worker; the watchdog clears it */
 
-    /* Only the watchdog accesses the next six fields. */
+    /* Only the watchdog accesses the next seven fields. */
     uint32_t watched_turn; /* the value of `turn` that the watchdog saw last */
     uint64_t watched_since_ns;
     bool watched_reported;
     uint64_t sampled_ns;     /* sampled time that is not yet attributed to a process */
     uint64_t cpu_ns;         /* the last reading of cpu_clock during an overrun, or 0 */
     uint64_t entered_cpu_ns; /* cpu_clock when has_entered was last cleared */
+    struct overrun overrun;
 
     /* These describe the overrunning handler. The watchdog writes them before it stores SLOT_TAKEN. */
     _Atomic uint64_t late_number, late_since_ns; /* its process's number (0 for a task), and when it began */

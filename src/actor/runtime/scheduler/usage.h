@@ -30,6 +30,8 @@ struct usage {
     _Atomic uint64_t snapshot_bytes;       /* kept until the store can save them (unsaved.h); counted on any node */
     _Atomic uint32_t saves;                /* of its durable processes, in flight: gate_save.c */
     _Atomic uint32_t loads, load_waiters;  /* written under the lock of the load slots (load_slots.h) */
+    uint32_t overruns;                     /* its overrunning threads that compute (overruns.h); watchdog only */
+    _Atomic uint64_t held_until_ns;
 };
 
 struct usages {

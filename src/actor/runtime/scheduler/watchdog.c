@@ -80,11 +80,14 @@ static void watchdog_take(struct runtime *rt, struct thread_slot *thread)
     if (sure)
         watchdog_note_handler(thread);
     const bool taken = sure && threads_run(&rt->worker_threads, worker_run, thread->worker) == MESH_OK;
+    if (taken)
+        overruns_begin(thread);
     if (taken && thread->stuck_module != NULL) { /* only handlers get a lower priority: a task may hold a node's lock */
         atomic_store_explicit(&thread->has_entered, true, memory_order_relaxed);
         atomic_store_explicit(&thread->priority, SLOT_LOWERABLE, memory_order_relaxed);
     }
     atomic_store_explicit(&thread->taken, taken ? SLOT_TAKEN : SLOT_OWNED, memory_order_release);
+    overruns_update(&rt->watchdog, thread);
 }
 
 static void watchdog_report_if_due(struct runtime *rt, struct thread_slot *thread, uint64_t now_ns)
@@ -138,6 +141,7 @@ static bool watchdog_watch(struct runtime *rt, struct thread_slot *thread, uint6
         thread->watched_turn = turn;
         thread->watched_since_ns = now_ns;
         thread->watched_reported = false;
+        overruns_note_handler(&rt->watchdog, thread);
     }
     if (watchdog_is_takeover_due(&rt->watchdog, thread, now_ns)) {
         if (!rt->watchdog.only_reports)
@@ -169,6 +173,7 @@ static bool watchdog_watch_all(struct runtime *rt)
     spin_unlock(&rt->thread_slots_lock);
     for (; thread != NULL; thread = thread->next) {
         watchdog_discount_pause(thread, passed_ns);
+        overruns_update(&rt->watchdog, thread);
         const bool runs = watchdog_watch(rt, thread, now_ns, &blocked_ns);
         busy = busy || runs;
         stuck += runs && thread->watched_reported;

@@ -14,7 +14,9 @@
  * Under a CPU quota, that is not enough. So while threads are surplus, a worker that has not polled for
  * WATCHDOG_PACE_NS is taken over at once, and its new thread only polls for a while before it starts the next handler.
  * This *pacing* keeps the links' heartbeats going, and slows the growth of the surplus, the more so the longer the
- * worker has waited. It ends after WATCHDOG_STARVED_FOR_NS without a wait of WATCHDOG_STILL_STARVED_NS. */
+ * worker has waited. It ends after WATCHDOG_STARVED_FOR_NS without a wait of WATCHDOG_STILL_STARVED_NS.
+ *
+ * On a node with several capabilities, overruns.h acts much sooner, against the capability that causes the overruns. */
 #ifndef ACTOR_RUNTIME_SCHEDULER_WATCHDOG_H
 #define ACTOR_RUNTIME_SCHEDULER_WATCHDOG_H
 

@@ -23,8 +23,8 @@
 #include "base/util/threads/wait.h"
 
 enum {
-    WORKER_STACKLESS_NAP_NS = 100000, /* the sleep while no coroutine is free; short, as nothing can interrupt it */
-    WORKER_THEFT_TURNS = 2048,        /* runq_allow_private's argument for each worker, as a barrier interrupts all */
+    WORKER_STALLED_NAP_NS = 100000, /* the sleep while its work cannot run; short, as nothing can interrupt it */
+    WORKER_THEFT_TURNS = 2048,      /* runq_allow_private's argument for each worker, as a barrier interrupts all */
 };
 
 #define WORKER_TRIM_STACKS_NS UINT64_C(1000000000)
@@ -32,7 +32,7 @@ enum {
 /* Whether there is work for a coroutine, as opposed to work for the poll. */
 static bool worker_has_runnable(struct worker *w)
 {
-    return w->ready != NULL || w->completions != NULL || w->lanes.waiting.count > 0 || runq_count(&w->queue) > 0;
+    return w->ready != NULL || w->completions != NULL || lanes_have_more(&w->lanes) || runq_count(&w->queue) > 0;
 }
 
 /* ---- Cached coroutines: they count against the limit of the whole node ---- */
@@ -142,7 +142,7 @@ static OFF_PATH void worker_await_stack(struct worker *w)
         limit_reached(w->runtime->limits, LIMIT_SUSPENDED);
     }
     if (w->runtime->simulation == NULL)
-        wait_ns(WORKER_STACKLESS_NAP_NS);
+        wait_ns(WORKER_STALLED_NAP_NS);
 }
 
 /* Runs coroutines until they are idle or a poll is due. Returns false if another thread has taken the worker. */
@@ -219,6 +219,10 @@ void worker_run(void *arg)
             if (!worker_has_runnable(w))
                 continue;
             worker_begin_turns(w); /* the worker has just polled while idle, so skip another poll */
+        }
+        if (lanes_are_all_held(w)) {
+            wait_ns(WORKER_STALLED_NAP_NS);
+            continue;
         }
         worker_expect_more(w);
         if (w->trim_stacks_ns == UINT64_MAX)

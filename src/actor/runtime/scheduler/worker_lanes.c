@@ -16,6 +16,7 @@
 #include "actor/runtime/routing/route.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
+#include "actor/runtime/scheduler/overruns.h"
 #include "actor/runtime/scheduler/task.h"
 #include "actor/runtime/scheduler/worker.h"
 #include "base/util/alloc.h"
@@ -27,9 +28,11 @@
 
 static OFF_PATH struct lane *lanes_create(struct lanes *l, const void *owner)
 {
+    const bool is_capability = owner != NULL && owner != container_of(l, struct worker, lanes)->runtime;
     struct lane *lane = must_calloc(1, sizeof *lane);
     lane->hashed.hash = hash_table_hash_address(owner);
     lane->owner = owner;
+    lane->usage = is_capability ? ((const struct capability *)owner)->usage : NULL;
     lane->ready_tail = &lane->ready;
     lane->completions_tail = &lane->completions;
     hash_table_must_add(&l->by_owner, &lane->hashed);
@@ -97,16 +100,38 @@ static void lanes_limit_credit(const struct lanes *l, struct lane *lane)
     lane->used_ns = max_u64(lane->used_ns, l->floor_ns - LANE_CREDIT_NS);
 }
 
+static void lanes_let_wait(struct lanes *l, struct lane *lane)
+{
+    lanes_limit_credit(l, lane);
+    lane->waits = true;
+    tree_insert(&l->waiting, &lane->place, lane, lanes_compare);
+}
+
+static bool lanes_is_held(const struct worker *w, const struct lane *lane)
+{
+    return lane->usage != NULL && overruns_is_held(lane->usage, w->now_ns);
+}
+
+/* Lets the lanes wait again whose hold has ended. */
+static void lanes_end_holds(struct worker *w)
+{
+    for (struct lane *lane, **at = &w->lanes.held; (lane = *at) != NULL;) {
+        if (lanes_is_held(w, lane)) {
+            at = &lane->next_held;
+        } else {
+            *at = lane->next_held;
+            lanes_let_wait(&w->lanes, lane);
+        }
+    }
+}
+
 /* Returns the lane of an owner that is not the current one, and lets it wait, because it is about to get work. */
 static OFF_PATH struct lane *lanes_open_waiting(struct lanes *l, const void *owner)
 {
     struct lane *lane = lanes_open(l, owner);
     assert(lane != l->current);
-    if (!lane->waits) {
-        lanes_limit_credit(l, lane);
-        lane->waits = true;
-        tree_insert(&l->waiting, &lane->place, lane, lanes_compare);
-    }
+    if (!lane->waits)
+        lanes_let_wait(l, lane);
     return lane;
 }
 
@@ -171,8 +196,12 @@ static void lanes_leave(struct worker *w)
 {
     struct lane *lane = w->lanes.current;
     lane->waits = lanes_current_has_work(w);
-    if (lane->waits)
-        tree_insert(&w->lanes.waiting, &lane->place, lane, lanes_compare);
+    if (lane->waits && lanes_is_held(w, lane)) {
+        lane->next_held = w->lanes.held;
+        w->lanes.held = lane;
+    } else if (lane->waits) {
+        lanes_let_wait(&w->lanes, lane);
+    }
     lane->ready = w->ready;
     lane->ready_tail = w->ready != NULL ? w->ready_tail : &lane->ready;
     lane->completions = w->completions;
@@ -232,7 +261,7 @@ ON_PATH bool lanes_are_due(struct worker *w)
     return worker_has_lanes(w) && lanes_check(w);
 }
 
-/* Changes the lane if the current one has used up its turn, or has no work. */
+/* Changes the lane if the current one has used up its turn, has no work or is held. The program's lane never is. */
 static OFF_PATH void lanes_choose(struct worker *w)
 {
     struct lanes *l = &w->lanes;
@@ -241,8 +270,10 @@ static OFF_PATH void lanes_choose(struct worker *w)
         worker_deliver(w);
     }
     lanes_sort(w);
-    while (l->waiting.count > 0 && (lanes_charge(w) || !lanes_current_has_work(w)))
+    while (l->waiting.count > 0 && (lanes_charge(w) || !lanes_current_has_work(w) || lanes_is_held(w, l->current)))
         lanes_change_to(w, lanes_next(l));
+    if (lanes_is_held(w, l->current))
+        lanes_change_to(w, lanes_open(l, NULL));
     l->since_ns = l->since_ns != 0 ? l->since_ns : w->now_ns;
     l->is_due = false;
 }
@@ -276,6 +307,12 @@ void lanes_find_ready(struct worker *w)
     }
 }
 
+bool lanes_are_all_held(const struct worker *w)
+{
+    return w->lanes.held != NULL && w->lanes.waiting.count == 0 && !lanes_current_has_work(w) &&
+           !runq_has_unsorted(&w->queue) && w->call_batch.count == 0;
+}
+
 /* ---- Direct calls ---- */
 
 /* Whether the callee is running, and its handlers take about as long as it would take to queue them. */
@@ -294,7 +331,7 @@ static OFF_PATH bool lanes_prepare_direct(struct worker *w, const struct route *
     if (r->class->capability == l->current->owner || lanes_callee_is_quick(w, r))
         return true;
     lanes_sort(w);
-    if (l->waiting.count > 0 || lanes_current_has_work(w))
+    if (lanes_have_more(l) || lanes_current_has_work(w) || overruns_is_held(r->class->capability->usage, w->now_ns))
         return false;
     (void)lanes_charge(w);
     lanes_change_to(w, lanes_open(l, r->class->capability));
@@ -339,7 +376,7 @@ static OFF_PATH void lanes_try_to_end(struct worker *w)
     const bool is_private = runq_hold_own(&w->queue); /* a thief may still be using an empty lane */
     const bool has_sorted = w->queue.sorted > 0;
     runq_release_own(&w->queue, is_private);
-    if (!has_sorted && w->lanes.waiting.count == 0)
+    if (!has_sorted && !lanes_have_more(&w->lanes))
         lanes_fini(w);
 }
 
@@ -353,6 +390,7 @@ void lanes_on_poll(struct worker *w)
     if (!worker_has_lanes(w))
         return;
     (void)lanes_charge(w);
+    lanes_end_holds(w);
     w->lanes.since_ns = 0;
     w->lanes.is_due = true;
 }

@@ -8,6 +8,8 @@
  * current one is LANE_SLICE_NS ahead of it. A lane saves up at most LANE_CREDIT_NS while it has no work. So a quiet
  * capability runs as soon as the running handler returns or suspends, and busy ones get equal time.
  *
+ * A lane whose capability is held (overruns.h) is set aside with its work, and each poll checks whether it may return.
+ *
  * A node with one capability uses no lanes, and pays one test wherever they would be consulted. Nor does a simulation
  * use them, because its clock stands still while handlers run.
  *
@@ -25,6 +27,7 @@
 struct coroutine;
 struct message;
 struct route;
+struct usage;
 struct worker;
 
 enum {
@@ -35,14 +38,16 @@ enum {
 };
 
 struct lane {
-    struct hash_node hashed; /* in lanes.by_owner; must be first */
-    const void *owner;       /* the capability, the runtime for its services, or NULL for the program */
+    struct hash_node hashed;   /* in lanes.by_owner; must be first */
+    const void *owner;         /* the capability, the runtime for its services, or NULL for the program */
+    const struct usage *usage; /* that of the capability, or NULL */
     uint64_t used_ns;
     struct runq_lane queued;
 
     /* The remaining fields are unused while the lane is current. */
-    bool waits;
-    struct tree_node place; /* in lanes.waiting, if it waits */
+    bool waits;             /* the lane is in lanes.waiting or lanes.held */
+    struct tree_node place; /* in lanes.waiting */
+    struct lane *next_held;
     struct coroutine *ready, **ready_tail;
     struct message *completions, **completions_tail;
     uint32_t streak;         /* keeps worker.streak */
@@ -58,8 +63,15 @@ struct lanes {
     uint64_t since_ns;    /* the time up to which the current lane has been charged; 0 during a poll */
     uint64_t floor_ns;    /* the least used_ns of the lanes that have work. It never decreases */
     struct tree waiting;  /* by used_ns. A thief may have emptied some of them */
+    struct lane *held;
     struct hash_table by_owner;
 };
+
+/* Whether a lane other than the current one may have work. */
+static inline bool lanes_have_more(const struct lanes *l)
+{
+    return l->waiting.count > 0 || l->held != NULL;
+}
 
 /* Stops charging the current lane, and begins or ends the use of lanes. Call it at the start of each poll. */
 void lanes_on_poll(struct worker *w);
@@ -76,6 +88,9 @@ bool lanes_arrange(struct worker *w);
 
 /* Makes a waiting lane current if it has a ready coroutine. For a worker that has no other coroutine to run on. */
 void lanes_find_ready(struct worker *w);
+
+/* Whether the worker has work, but only that of held capabilities. It then naps, since it must not sleep or spin. */
+bool lanes_are_all_held(const struct worker *w);
 
 /* Whether a call may run its callee at once, instead of queueing it in the callee's lane. */
 bool lanes_allow_direct(struct worker *w, const struct route *r);
