@@ -86,7 +86,7 @@ static void store_lanes_touch(struct store_lanes *lanes, struct store_lane *lane
 static void store_lanes_remove_idle(struct store_lanes *lanes, uint64_t now_ns)
 {
     LIST_FOR_EACH_SAFE (struct store_lane, lane, &lanes->recent, in_recent) {
-        if (now_ns < lane->active_ns + STORE_LANE_IDLE_MS * NS_PER_MS)
+        if (now_ns < lane->active_ns + STORE_LANE_KEPT_MS * NS_PER_MS)
             return;
         if (lane->count > 0)
             continue;
@@ -221,13 +221,24 @@ struct store_choice {
     uint64_t count, bytes;
 };
 
-static uint64_t store_lanes_quantum(const struct store_lanes *lanes)
+static const struct store_lane *store_lane_if_active(const struct list *link, uint64_t now_ns)
 {
-    uint64_t least = UINT64_MAX;
+    const struct store_lane *lane = container_of(link, const struct store_lane, in_recent);
+    return now_ns < lane->active_ns + STORE_LANE_IDLE_MS * NS_PER_MS ? lane : NULL;
+}
+
+static uint64_t store_lanes_quantum(const struct store_lanes *lanes, uint64_t now_ns)
+{
     if (!store_lanes_compete(lanes))
-        return least;
-    for (const struct list *at = lanes->recent.prev; at != &lanes->recent && least > lanes->budget; at = at->prev)
-        least = min_u64(least, container_of(at, const struct store_lane, in_recent)->demand);
+        return UINT64_MAX;
+    const bool has_idle = store_lane_if_active(lanes->recent.next, now_ns) == NULL;
+    uint64_t least = has_idle ? STORE_IDLE_BUDGETS * lanes->budget : UINT64_MAX;
+    for (const struct list *at = lanes->recent.prev; at != &lanes->recent && least > lanes->budget; at = at->prev) {
+        const struct store_lane *lane = store_lane_if_active(at, now_ns);
+        if (lane == NULL)
+            break;
+        least = min_u64(least, lane->demand);
+    }
     return max_u64(least, lanes->budget);
 }
 
@@ -343,7 +354,7 @@ static bool store_has_writes(const struct store_save *save)
 struct store_save *store_lanes_begin_turn(struct store_lanes *lanes, const struct store_turn_limits *limits,
                                           uint64_t now_ns)
 {
-    struct store_choice choice = {*limits, store_lanes_quantum(lanes), now_ns, .last = &choice.first};
+    struct store_choice choice = {*limits, store_lanes_quantum(lanes, now_ns), now_ns, .last = &choice.first};
     if (limits->room > lanes->room || limits->room == UINT64_MAX) {
         lanes->period++;
         lanes->used = 0;
@@ -355,7 +366,8 @@ struct store_save *store_lanes_begin_turn(struct store_lanes *lanes, const struc
     if (choice.first == NULL && lanes->owes_heavy_turn)
         store_lanes_choose_light(lanes, &choice);
     lanes->owes_heavy_turn = !is_heavy && lanes->count > 0;
-    const bool is_timed = choice.first != NULL && store_lanes_compete(lanes);
+    const bool is_timed =
+        choice.first != NULL && store_lanes_compete(lanes) && choice.quantum < STORE_IDLE_BUDGETS * lanes->budget;
     lanes->turn = (struct store_turn){.began_ns = is_timed ? now_ns : 0,
                                       .weight = choice.bytes + choice.count * STORE_SAVE_WEIGHT,
                                       .is_heavy = is_heavy,
@@ -364,23 +376,23 @@ struct store_save *store_lanes_begin_turn(struct store_lanes *lanes, const struc
 }
 
 /* Both estimates move in steps of a sixteenth, so each settles where half of the turns are slower, and a single slow
- * commit changes little. Only turns far below the budget raise the first estimate, or each would raise the other. */
+ * commit changes little. Only turns far below the budget count as small, or each estimate would raise the other. */
 void store_lanes_end_turn(struct store_lanes *lanes, uint64_t now_ns)
 {
     const struct store_turn *turn = &lanes->turn;
     if (turn->began_ns == 0 || now_ns <= turn->began_ns)
         return;
     const uint64_t took_ns = now_ns - turn->began_ns, budget = lanes->budget;
-    uint64_t *small_ns = &lanes->small_ns[turn->writes];
-    *small_ns = *small_ns == 0 ? took_ns : min_u64(*small_ns, 2 * took_ns);
-    if (!turn->is_heavy) {
-        if (took_ns < *small_ns)
-            *small_ns -= *small_ns / 16;
-        else if (turn->weight <= budget / 4 || budget == STORE_BUDGET_MIN)
-            *small_ns += *small_ns / 16;
+    struct store_small *small = &lanes->small[turn->writes];
+    const bool is_small = !turn->is_heavy && turn->weight <= max_u64(budget / 4, STORE_BUDGET_MIN);
+    if (!small->is_median)
+        small->ns = small->ns == 0 ? took_ns : min_u64(small->ns, 2 * took_ns);
+    if (is_small)
+        *small =
+            (struct store_small){took_ns < small->ns ? small->ns - small->ns / 16 : small->ns + small->ns / 16, true};
+    if (!turn->is_heavy)
         return;
-    }
-    const uint64_t aim_ns = *small_ns + *small_ns / 2;
+    const uint64_t aim_ns = small->ns + small->ns / 2;
     if (took_ns > aim_ns)
         lanes->budget = max_u64(budget - budget / (took_ns > 2 * aim_ns ? 4 : 16), STORE_BUDGET_MIN);
     else if (budget < 2 * turn->weight)

@@ -7,6 +7,7 @@
  * - A lane may put at most the *quantum* into a turn, but always one save. The quantum is the *budget*, which adapts
  *   so that such a turn takes half as long again as a small commit. It is never less than the smallest recent demand
  *   of a lane, since capabilities that are all busy would gain nothing from smaller commits.
+ * - A lane that is *idle* may come back. It limits the quantum too, but only so far that the others lose little.
  * - The lanes that fit into the quantum are *light*, and share one turn. The others are *heavy*, and get a turn each,
  *   by deficit round robin. The light ones go first, but never twice in a row.
  * - If the engine has limited room, a lane that has used up its share is *held* (base/containers/share.h).
@@ -24,8 +25,10 @@
 enum { STORE_SAVE_WEIGHT = 256, STORE_BUDGET_MIN = 4 << 10, STORE_BUDGET_FIRST = 16 << 10 };
 
 enum {
-    STORE_LANES_MAX = 4096,    /* further capabilities share the lane of Mesh's own rows */
-    STORE_LANE_IDLE_MS = 2000, /* a lane without saves is removed after this time */
+    STORE_LANES_MAX = 4096,     /* further capabilities share the lane of Mesh's own rows */
+    STORE_LANE_IDLE_MS = 2000,  /* a lane is idle after this time without saves */
+    STORE_LANE_KEPT_MS = 30000, /* and is removed after this one */
+    STORE_IDLE_BUDGETS = 16,    /* the largest quantum beside an idle lane */
     STORE_LANE_HOLD_MS = 1000, /* a held lane still commits a save at this interval, so that the store does not stall */
 };
 
@@ -54,8 +57,10 @@ struct store_lanes {
     bool owes_heavy_turn;      /* the last turn has passed over the heavy lanes */
     uint64_t additions;        /* calls of store_lanes_add */
     uint64_t budget;
-    uint64_t
-        small_ns[2]; /* the median time of a small turn that only checks versions, and one that writes; 0: unknown */
+    struct store_small {
+        uint64_t ns;             /* the time of a small turn; 0: unknown */
+        bool is_median;          /* of small turns; otherwise it is estimated from larger ones */
+    } small[2];                  /* for turns that only check versions, and for those that write */
     uint64_t room, period, used; /* a *period* lasts while the engine's room shrinks; the weight of its turns */
     struct store_turn {
         uint64_t began_ns; /* 0: it is not timed */

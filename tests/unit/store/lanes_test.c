@@ -28,6 +28,7 @@ static struct model {
     struct store_lanes lanes;
     struct store_turn_limits limits;
     uint64_t now_ns, commit_ns, save_ns, byte_ns;
+    uint64_t jitter_ns, random; /* a commit takes up to jitter_ns longer */
     struct tenant tenants[TENANTS];
     struct caller callers[CALLERS_MAX];
     size_t count;
@@ -92,7 +93,7 @@ static uint64_t play_turn(void)
     add_due_saves();
     struct store_save *turn = store_lanes_begin_turn(&m.lanes, &m.limits, m.now_ns);
     assert_null(store_lanes_check(&m.lanes));
-    m.now_ns += m.commit_ns;
+    m.now_ns += m.commit_ns + random_below(&m.random, m.jitter_ns + 1);
     for (const struct store_save *save = turn; save != NULL; save = save->next, count++)
         m.now_ns += m.save_ns + save->rows->value.len * m.byte_ns;
     for (struct store_save *save = turn; save != NULL; save = save->next) {
@@ -132,6 +133,8 @@ TEST(full_batches_return_once_the_other_capability_is_idle)
     assert_int_equal(play_turn(), 1);
     assert_in_range(play_turn(), 1, BATCH / 16);
     m.now_ns += STORE_LANE_IDLE_MS * NS_PER_MS;
+    assert_in_range(play_turn(), BATCH / 8, BATCH / 2);
+    m.now_ns += STORE_LANE_KEPT_MS * NS_PER_MS;
     assert_int_equal(play_turn(), BATCH);
     end();
 }
@@ -165,6 +168,17 @@ TEST(a_quiet_save_takes_at_most_three_times_as_long_as_alone)
         assert_true((noisy->saved - saved) * (m.save_ns + bytes) >= (m.now_ns - began_ns) / 8);
         end();
     }
+}
+
+TEST(commits_whose_time_varies_do_not_shrink_the_budget)
+{
+    begin(100000, 1000, 1);
+    m.jitter_ns = 4 * NS_PER_MS;
+    const struct tenant *noisy = add_tenant(0, 2000, 16, 0);
+    add_tenant(1, 1, 16, 10 * NS_PER_MS);
+    play(600);
+    assert_true(noisy->saved > UINT64_C(600) * 100);
+    end();
 }
 
 TEST(heavy_lanes_get_equal_weight_whatever_the_size_of_their_saves)
@@ -216,7 +230,7 @@ TEST(capabilities_beyond_the_limit_share_a_lane_and_keep_their_order)
     assert_ptr_equal(store_lanes_begin_turn(&m.lanes, &m.limits, m.now_ns), &saves[0]);
     play(2);
     assert_int_equal(m.lanes.by_name.count, STORE_LANES_MAX);
-    m.now_ns += STORE_LANE_IDLE_MS * NS_PER_MS;
+    m.now_ns += STORE_LANE_KEPT_MS * NS_PER_MS;
     play(4);
     assert_int_equal(m.lanes.by_name.count, 1);
     assert_true(late->saved > 2000);
