@@ -144,15 +144,19 @@ MESH_API __attribute__((format(printf, 1, 2))) const char *mesh_textf(const char
 #define mesh_answer(handle, ...)                                                                                       \
     __extension__({                                                                                                    \
         __auto_type mesh_to_ = (handle);                                                                               \
-        MESH_STRICT_ const int mesh_answered_ =                                                                        \
-            mesh_is_waiting(mesh_to_.from) ? mesh_to_.answer_(mesh_to_.head_, ##__VA_ARGS__) : MESH_OK; MESH_LAX_      \
+        const mesh_handle_ mesh_whom_ = mesh_to_.head_;                                                                \
+        MESH_STRICT_ const int mesh_answered_ = mesh_is_waiting(mesh_whom_.from)                                       \
+            ? mesh_to_.answer_(mesh_whom_, ##__VA_ARGS__) : ((void)((void)0, ##__VA_ARGS__), MESH_OK); MESH_LAX_       \
         mesh_answered_;                                                                                                \
     })
 
 /* int mesh_refuse_callf(handle, int status, const char *pattern, …) is like mesh_answer, but refuses the call as
  * mesh_refusef does. The running method goes on, and is undone only if it refuses its own call. */
 #define mesh_refuse_callf(handle, status, ...)                                                                         \
-    MESH_FORMAT_(mesh_refuse_callf_args, 2, (mesh_handle_, int), void *, ((handle).head_, status), __VA_ARGS__)
+    __extension__({                                                                                                    \
+        const mesh_handle_ mesh_whom_ = (handle).head_;                                                                \
+        MESH_FORMAT_(mesh_refuse_callf_args, 2, (mesh_handle_, int), void *, (mesh_whom_, status), __VA_ARGS__);       \
+    })
 
 /* MESH_ACTOR(tag, setting…) defines tag_module, for mesh_register_module. A plugin exports it. It is filled before main
  * or other constructors run. Write it once, after MESH_FIELDS, MESH_METHODS and the functions that it names.

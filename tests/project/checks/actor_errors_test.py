@@ -82,6 +82,30 @@ struct gauge { int max; };
 MESH_FIELDS(gauge, max);
 MESH_METHODS(gauge, "Gauge", (int, max, (void)));
 MESH_ACTOR(gauge);
+
+MESH_METHODS(desk, "Desk", (struct item, serve, (int), later), (void, pause, (void), later),
+             (bool, vote, (void), later));
+struct guest { int rank; struct desk_serve_reply reply; };
+MESH_FIELDS(guest, rank, (struct desk_serve_reply, reply));
+MESH_LIST(guests, struct guest);
+struct desk { struct guests queue; struct desk_pause_reply paused; struct desk_vote_reply voter; };
+MESH_FIELDS(desk, (MESH_UNSAVED, queue), (MESH_UNSAVED, paused), (MESH_UNSAVED, voter));
+
+int desk_serve(struct desk *d, int rank, struct desk_serve_reply reply)
+{
+    mesh_push(&d->queue, (struct guest){rank, reply});
+    mesh_answer(d->paused);
+    mesh_answer(d->voter, rank > 1);
+    mesh_refuse_callf(d->voter, 429, "{:late, ~i}", rank);
+    return mesh_answer(d->queue.items[0].reply, (struct item){"ham", 3});
+}
+
+int desk_pause(struct desk *d, struct desk_pause_reply reply)
+{
+    return d != NULL ? mesh_from_drop(reply.from) : MESH_OK;
+}
+
+MESH_ACTOR(desk);
 """
 
 # The name that the first error must have, a text of the correct file, and its replacement.
@@ -154,6 +178,14 @@ MISTAKES = [
     ("cart_put", "done, cart_add, sums", "done, cart_put, sums"),
     ("items", '(struct item){"tea", 2}', '"tea"'),
     ("items", "mesh_push(&c->goods", "mesh_push(c->goods"),
+    ("desk_pause", "struct desk_pause_reply reply)", "struct desk_vote_reply reply)"),
+    ("", '(struct item){"ham", 3}', '"ham"'),
+    ("", '(struct item){"ham", 3}', '&(struct item){"ham", 3}'),
+    ("", '.reply, (struct item){"ham", 3})', ".reply)"),
+    ("", "mesh_answer(d->paused)", "mesh_answer(d->paused, 1)"),
+    ("", "d->voter, rank > 1", 'd->voter, "yes"'),
+    ("", "mesh_answer(d->paused)", "mesh_answer(d->paused.from)"),
+    ("", "mesh_refuse_callf(d->voter,", "mesh_refuse_callf(d->queue,"),
 ]
 
 # What clang cannot do. It lists six steps of the macros below an unknown member, and converts a fraction without a word

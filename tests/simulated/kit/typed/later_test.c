@@ -354,6 +354,15 @@ TEST_BOTH(a_cast_leaves_no_waiter)
     assert_outcome(find(0, "a", "bob", 1), "waits");
 }
 
+TEST(an_answer_evaluates_its_value_even_if_nobody_waits)
+{
+    const struct hall_ask_reply zeroed = {0};
+    int value = 0;
+    assert_int_equal(mesh_answer(zeroed, ++value), MESH_OK);
+    assert_int_equal(mesh_refuse_callf(zeroed, 0, "~i", ++value), MESH_OK);
+    assert_int_equal(value, 2);
+}
+
 struct saver {
     struct waiters waiting;
 };
