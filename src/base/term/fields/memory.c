@@ -270,17 +270,24 @@ static struct fields_mover fields_mover_to(uint8_t *memory, size_t size)
                                  .empty = ""};
 }
 
+/* No kind before MESH_FIELD_STRUCT_ is copied. */
+static void fields_move_any(const mesh_field *row, void *at, struct fields_mover *m)
+{
+    if (row->kind >= MESH_FIELD_STRUCT_)
+        fields_visit_value(row, at, &m->visitor);
+}
+
 size_t fields_measure(const mesh_field *row, void *at)
 {
     struct fields_mover m = fields_mover_to(NULL, 0);
-    fields_visit_value(row, at, &m.visitor);
+    fields_move_any(row, at, &m);
     return m.missing;
 }
 
 void fields_relocate(const mesh_field *row, void *at, uint8_t *memory, size_t size)
 {
     struct fields_mover m = fields_mover_to(memory, size);
-    fields_visit_value(row, at, &m.visitor);
+    fields_move_any(row, at, &m);
     assert(m.missing == 0);
 }
 

@@ -46,7 +46,8 @@ size_t fields_size_with_tail(size_t size);
 size_t fields_tail_offset(const mesh_field *fields);
 void *fields_tail(const mesh_field *fields, void *object);
 
-/* fields_measure returns the size of all data that a value points to. fields_relocate copies it to aligned memory. */
+/* fields_measure returns the size of all data that a value points to, which is 0 for a number. fields_relocate copies
+ * that data to aligned memory. */
 size_t fields_measure(const mesh_field *row, void *at);
 void fields_relocate(const mesh_field *row, void *at, uint8_t *memory, size_t size);
 

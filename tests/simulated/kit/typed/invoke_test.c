@@ -26,7 +26,7 @@ struct shop {
 MESH_FIELDS(shop, sold, (struct names, rivals));
 MESH_METHODS(shop, "Shop", (int, sell, (int)), (const char *, name, (mesh_process *, const char *)),
              (struct card, card, (mesh_process *)), (void, open, (mesh_process *)), (int, run, (mesh_process *)),
-             (struct names, rivals, (void), const), (int8_t, tiny, (int8_t)));
+             (struct names, rivals, (void), const), (int8_t, tiny, (int8_t)), (int, count, (mesh_process *)));
 
 static mesh_node *node;
 static mesh_request shops[SHOPS];
@@ -98,6 +98,12 @@ int shop_tiny(struct shop *s, int8_t value, int8_t *same)
     (void)s;
     *same = value;
     return MESH_OK;
+}
+
+int shop_count(struct shop *s, mesh_process *self, int *letters)
+{
+    *letters = (int)mesh_id(self).len;
+    return shop_open(s, self);
 }
 
 MESH_ACTOR(shop);
@@ -439,6 +445,28 @@ TEST(a_completion_has_the_error_of_a_typed_call)
     assert_int_equal(sold, 7);
     assert_string_equal(name, "old");
     mesh_queue_destroy(queue);
+}
+
+/* A number is no pointer, whose data would have to be copied. */
+TEST(a_reply_keeps_numbers_as_they_are)
+{
+    mesh_queue *queue;
+    mesh_result reply;
+    int8_t same = 0;
+    int sold[2] = {0};
+    assert_int_equal(mesh_queue_create(node, &queue), MESH_OK);
+    assert_int_equal(mesh_invoke_queued(node, shops, queue, NULL, shop_tiny, -7), MESH_OK);
+    mesh_completion done = take(queue);
+    assert_int_equal(mesh_invoke_result(&done, shop_tiny, &same), MESH_OK);
+    assert_int_equal(same, -7);
+    mesh_result_release(&done.result);
+    mesh_queue_destroy(queue);
+
+    shops[1].id = mesh_str("closed");
+    assert_int_equal(mesh_invoke_all(node, shops, 2, NULL, &reply, shop_count, sold), MESH_EREFUSED);
+    assert_true(sold[0] == 5 && sold[1] == 0);
+    assert_string_equal(text_of(reply.value), ":closed");
+    mesh_result_release(&reply);
 }
 
 /* ---- To many ids ---- */
