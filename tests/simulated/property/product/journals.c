@@ -93,13 +93,23 @@ void journals_check(const struct journal *j)
 
 /* ---- Calls ---- */
 
+static int make_call(mesh_node *node, const mesh_request *to, const struct op *op, mesh_result *result,
+                     struct journal *answer)
+{
+    const mesh_bytes key = mesh_str(op->name);
+    if (op->via == VIA_KEY)
+        return op->is_typed ? mesh_invoke_once(node, to, key, result, journal_run, op->number, op->name, answer)
+                            : mesh_call_oncef(node, to, key, result, "~u", op->number);
+    return op->is_typed ? mesh_invoke(node, to, result, journal_run, op->number, op->name, answer)
+                        : mesh_callf(node, to, result, "~u", op->number);
+}
+
 int journals_call(mesh_node *node, const mesh_request *to, struct op *op, mesh_result *result)
 {
     struct journal answer;
     LOCAL_BUF(refusal);
     op->calls++;
-    int rc = op->is_typed ? mesh_invoke(node, to, result, journal_run, op->number, op->name, &answer)
-                          : mesh_callf(node, to, result, "~u", op->number);
+    int rc = make_call(node, to, op, result, &answer);
     mesh_result reply = *result;
     EXPECT(!op->is_typed || rc != MESH_ENOMATCH, "%c answers op%u with another type", letter_of(op->process),
            op->number);

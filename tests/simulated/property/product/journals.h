@@ -56,7 +56,7 @@ void journals_add(struct journal *j, const struct version *v);
 /* Checks that a state or a result is that of its version. */
 void journals_check(const struct journal *j);
 
-/* Makes the call of an op, with mesh_invoke if it is typed, and checks its outcome. A refusal is MESH_OK. */
+/* Makes the call of an op, with its key if it has one, and checks its outcome. A refusal is MESH_OK. */
 int journals_call(mesh_node *node, const mesh_request *to, struct op *op, mesh_result *result);
 
 #endif

@@ -133,9 +133,7 @@ int load_repeat_key(struct op *op)
 {
     const mesh_request to = request_to(op->process);
     mesh_result result;
-    op->calls++;
-    const int rc = SEND_OP(op, mesh_call_oncef, nodes_pick(NODE_SERVING)->handle, &to, mesh_str(op->name), &result);
-    history_on_outcome(op, rc, &result);
+    const int rc = journals_call(nodes_pick(NODE_SERVING)->handle, &to, op, &result);
     mesh_result_release(&result);
     return rc;
 }

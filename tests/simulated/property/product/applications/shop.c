@@ -48,7 +48,6 @@ static int ask_stock(mesh_node *node, void *arg)
     return mesh_invoke(node, &q->stock, NULL, stock_take, q->number, false, &q->answer);
 }
 
-/* The fan-out of docs/c.md. */
 static int fan_out(mesh_node *node, struct line *line)
 {
     struct question questions[STOCKS];
@@ -69,6 +68,20 @@ static int fan_out(mesh_node *node, struct line *line)
     if (error == MESH_OK) {
         line->label = questions[0].answer;
         line->note = questions[1].answer;
+    }
+    return error;
+}
+
+static int ask_all(mesh_node *node, struct line *line)
+{
+    mesh_request stocks[STOCKS];
+    const char *answers[STOCKS];
+    for (uint32_t i = 0; i < STOCKS; i++)
+        stocks[i] = shop_request_to(CARTS + i);
+    const int error = mesh_invoke_all(node, stocks, STOCKS, NULL, NULL, stock_take, line->number, false, answers);
+    if (error == MESH_OK) {
+        line->label = answers[0];
+        line->note = answers[1];
     }
     return error;
 }
@@ -103,6 +116,8 @@ static int finish_line(struct cart *c, mesh_process *self, struct line *line, en
     case WAY_ASKS:
     case WAY_PASSES_ON:
         return mesh_invoke(node, &stock, NULL, stock_take, line->number, way == WAY_PASSES_ON, &line->label);
+    case WAY_ASKS_ALL:
+        return ask_all(node, line);
     case WAY_FANS_OUT:
         return fan_out(node, line);
     case WAY_LINKS:

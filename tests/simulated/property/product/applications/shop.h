@@ -14,6 +14,7 @@ enum { CARTS = 3, STOCKS = 2 };
 enum way {
     WAY_PLAIN,
     WAY_ASKS,       /* takes the label from a call */
+    WAY_ASKS_ALL,   /* takes the label and the note from one mesh_invoke_all */
     WAY_FANS_OUT,   /* takes the label and the note from two tasks */
     WAY_LINKS,      /* links to the stock */
     WAY_LINKS_LATE, /* links to a stock that has ended */
