@@ -9,7 +9,6 @@ endfunction()
 
 mesh_example(counter counter/counter.c)
 mesh_example(counter_cpp counter/counter.cpp)
-mesh_example(game game/game.c)
 mesh_example(wordcount
     wordcount/main.c
     wordcount/demo.c
@@ -34,6 +33,13 @@ set_target_properties(plugin PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_
 mesh_example(bank bank/main.c bank/account.c)
 mesh_module(account bank/account.c AS examples/account)
 
+# The game with regions: a program, and its modules for `mesh run`.
+mesh_example(game game/main.c game/arena.c)
+mesh_module(arena game/arena.c AS examples/arena)
+
+# The job service with tenants: modules for `mesh run`.
+mesh_module(jobs jobs/jobs.c AS examples/jobs)
+
 # The device registry: modules for `mesh run`.
 mesh_module(registry registry/registry.c AS examples/registry)
 
@@ -48,11 +54,11 @@ mesh_module(agent agent/agent.cpp AS examples/agent)
 mesh_module(billing billing/billing.c AS examples/billing)
 
 set_target_properties(checkout chat agent PROPERTIES CXX_VISIBILITY_PRESET hidden)
-add_dependencies(programs greeter plugin account registry checkout chat agent billing)
+add_dependencies(programs greeter plugin account arena jobs registry checkout chat agent billing)
 
 # The examples' tests. Like users' tests, they need only mesh_test.h, and the macro of support/check.h.
 if(MESH_TESTS AND NOT MESH_FUZZ)
-    foreach(name counter game registry billing)
+    foreach(name counter jobs registry billing)
         add_executable(${name}_test ${name}/${name}_test.c)
         target_link_libraries(${name}_test PRIVATE mesh_static mesh_flags)
         mesh_add_test(unit example_${name} ${name}_test)
@@ -60,6 +66,7 @@ if(MESH_TESTS AND NOT MESH_FUZZ)
     mesh_add_test(unit example_bank ${CMAKE_CURRENT_SOURCE_DIR}/bank/test.sh ${CMAKE_CROSSCOMPILING_EMULATOR}
         $<TARGET_FILE:bank> SLOW_IN tsan)
     mesh_test(unit example_account bank/account_test.c DETERMINISTIC)
+    mesh_test(unit example_arena game/arena_test.c DETERMINISTIC)
     mesh_test(unit example_checkout checkout/checkout_test.cpp DETERMINISTIC)
     mesh_test(unit example_chat chat/chat_test.cpp DETERMINISTIC COSTLY)
     mesh_test(unit example_agent agent/agent_test.cpp DETERMINISTIC COSTLY)
@@ -67,6 +74,6 @@ if(MESH_TESTS AND NOT MESH_FUZZ)
     target_link_libraries(greeter_test PRIVATE mesh_shared mesh_flags)
     add_dependencies(greeter_test greeter)
     mesh_add_test(unit example_greeter greeter_test $<TARGET_FILE:greeter>)
-    set_target_properties(counter_test game_test registry_test billing_test greeter_test PROPERTIES
+    set_target_properties(counter_test jobs_test registry_test billing_test greeter_test PROPERTIES
         RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/examples)
 endif()

@@ -73,8 +73,9 @@ for compiler in $cxx_compilers; do
     [ "$(LD_LIBRARY_PATH="$libdir" "./$compiler-asan" 2>log)" = 190 ] || fail "ASan: $(cat log)"
 done
 # shellcheck disable=SC2086 # a list of words
-gcc -std=c11 -g "$root/examples/game/game.c" $flags -o game || fail "game.c"
-LD_LIBRARY_PATH="$libdir" valgrind --quiet --error-exitcode=9 ./game >/dev/null 2>log || fail "valgrind: $(head -n 30 log)"
+gcc -std=c11 -g "$root/examples/game/main.c" "$root/examples/game/arena.c" $flags -o game || fail "the game"
+LD_LIBRARY_PATH="$libdir" valgrind --quiet --error-exitcode=9 ./game game.db >/dev/null 2>log ||
+    fail "valgrind: $(head -n 30 log)"
 
 static=$(pkg-config --libs mesh-static)
 # shellcheck disable=SC2086 # lists of words

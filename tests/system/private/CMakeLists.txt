@@ -1,6 +1,6 @@
 # Starts every set-up that the project teaches, and tries to reach its data without a secret. census.py has the groups.
-add_custom_target(private_programs DEPENDS mesh mesh_shared mesh_gateway account agent bank billing chat checkout
-    greeter registry routing wordcount chaos_account mesh_demo_beam mesh_demo_cluster)
+add_custom_target(private_programs DEPENDS mesh mesh_shared mesh_gateway account agent arena bank billing chat checkout
+    greeter jobs registry routing wordcount chaos_account mesh_demo_beam mesh_demo_cluster)
 add_dependencies(slow_tests private_programs)
 foreach(group guides commands deploy projects)
     set(labels)
