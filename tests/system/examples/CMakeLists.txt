@@ -6,6 +6,15 @@ mesh_script_test(wordcount_counts wordcount_counts_test.sh wordcount SLOW_IN tsa
 mesh_script_test(wordcount_demo wordcount_demo_test.sh wordcount SLOW_IN asan tsan)
 mesh_script_test(wordcount_usage wordcount_usage_test.sh wordcount)
 mesh_script_test(routing routing_test.sh routing SLOW_IN asan tsan)
+
+# Second builds for the reload, which differ from the first in their build ids.
+mesh_module(arena_next ${PROJECT_SOURCE_DIR}/examples/game/arena.c)
+mesh_module(jobs_next ${PROJECT_SOURCE_DIR}/examples/jobs/jobs.c)
+set_target_properties(arena_next jobs_next PROPERTIES LINK_OPTIONS LINKER:--build-id=md5)
+add_executable(regions_users regions_users.c)
+target_link_libraries(regions_users PRIVATE mesh_shared mesh_flags)
+mesh_script_test(regions regions_test.sh mesh regions_users arena jobs arena_next jobs_next SLOW_IN tsan)
+
 mesh_script_test(agent_writes agent_writes_test.py mesh agent LABELS long SLOW_IN asan tsan)
 if(MESH_PRESET MATCHES "^(release|coverage)$")
     mesh_script_test(demo_chat demo_chat_test.sh mesh chat)
