@@ -30,7 +30,7 @@ static void call_async_queue(struct worker *w, struct message *m)
 {
     m->completing = true;
     m->list_next = NULL;
-    if (worker_has_lanes(w) && lanes_keep_completion(w, m))
+    if (worker_has_lanes(w) && worker_lanes_keep_completion(w, m))
         return;
     *w->completions_tail = m;
     w->completions_tail = &m->list_next;

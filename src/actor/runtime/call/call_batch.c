@@ -147,7 +147,7 @@ ON_PATH void call_batch_send_next(struct worker *w, struct coroutine *self)
     call_batch_drop_oldest(s);
     if (c->ready) /* the caller has timed out or was interrupted, and cancels the call itself */
         return;
-    r->direct = call_batch_is_direct(w, r) && lanes_allow_direct(w, r);
+    r->direct = call_batch_is_direct(w, r) && worker_lanes_allow_direct(w, r);
     const int rc = dispatch_send(w->runtime, w, c->self.actor, r);
     w->streak++;
     if (__builtin_expect(rc != MESH_OK, 0)) {
@@ -172,7 +172,7 @@ ON_PATH struct message *call_batch_take_for(struct worker *w, struct actor *a)
     const struct route *r = c->route;
     if (__builtin_expect(r->known != a, 1) || c->ready || routing_has_waiting(&w->runtime->routing) ||
         !actor_has_started(a) || /* a call that starts the process needs its init_arg */
-        !route_has_key(a, r->class, r->id) || lanes_are_due(w))
+        !route_has_key(a, r->class, r->id) || worker_lanes_are_due(w))
         return NULL;
     call_batch_stamp(w);
     call_batch_drop_oldest(s);

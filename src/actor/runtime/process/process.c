@@ -461,7 +461,8 @@ static OFF_PATH bool process_follow_callers(struct worker *w, struct actor *a)
  * the caller has then lost ownership. */
 static ON_PATH bool process_yield(struct worker *w, struct actor *a, uint32_t count, uint64_t began_ns)
 {
-    if ((w->now_ns - began_ns >= w->batch_ns && count >= w->batch) || w->now_ns >= w->poll_ns || lanes_are_due(w)) {
+    if ((w->now_ns - began_ns >= w->batch_ns && count >= w->batch) || w->now_ns >= w->poll_ns ||
+        worker_lanes_are_due(w)) {
         worker_queue(w->runtime, w, (struct work){.actor = a});
         return true;
     }

@@ -272,7 +272,7 @@ static void coroutine_main(void *arg, void *data)
             continue;
         }
         if (__builtin_expect(w->turns < POLL_TURNS, 1)) {
-            if (worker_has_lanes(w) && !lanes_arrange(w))
+            if (worker_has_lanes(w) && !worker_lanes_arrange(w))
                 continue;
             if (__builtin_expect(w->completions != NULL, 0)) {
                 call_async_complete(w, self);
@@ -345,7 +345,7 @@ ON_PATH struct coroutine *coroutine_suspend(struct worker *w, struct coroutine *
     coroutine_count_suspended(w, 1);
     struct coroutine *next = NULL;
     if (w->ready != NULL && !call_batch_is_full(&w->call_batch) && w->turns < POLL_TURNS && !coroutine_others_wait(w) &&
-        !lanes_are_due(w)) {
+        !worker_lanes_are_due(w)) {
         next = coroutine_take_ready(w);
         w->streak++;
     }
@@ -386,7 +386,7 @@ ON_PATH void coroutine_append_ready(struct worker *w, struct coroutine *c)
 {
     c->queued = true;
     c->next = NULL;
-    if (worker_has_lanes(w) && lanes_keep_ready(w, c))
+    if (worker_has_lanes(w) && worker_lanes_keep_ready(w, c))
         return;
     *w->ready_tail = c;
     w->ready_tail = &c->next;
@@ -400,7 +400,7 @@ void coroutine_resume(struct worker *w, struct coroutine *c, int outcome)
 
 static ON_PATH void coroutine_put_first(struct worker *w, struct coroutine *c)
 {
-    if (worker_has_lanes(w) && lanes_keep_ready(w, c))
+    if (worker_has_lanes(w) && worker_lanes_keep_ready(w, c))
         return;
     c->queued = false;
     c->next = w->ready;

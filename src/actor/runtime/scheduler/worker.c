@@ -32,7 +32,7 @@ enum {
 /* Whether there is work for a coroutine, as opposed to work for the poll. */
 static bool worker_has_runnable(struct worker *w)
 {
-    return w->ready != NULL || w->completions != NULL || lanes_have_more(&w->lanes) || runq_count(&w->queue) > 0;
+    return w->ready != NULL || w->completions != NULL || worker_lanes_have_more(&w->lanes) || runq_count(&w->queue) > 0;
 }
 
 /* ---- Cached coroutines: they count against the limit of the whole node ---- */
@@ -55,7 +55,7 @@ void worker_trim(struct worker *w)
     message_cache_flush(&w->runtime->messages, &w->messages);
     slab_cache_flush(&w->runtime->cells, &w->cells);
     runq_trim(&w->queue);
-    lanes_trim(w);
+    worker_lanes_trim(w);
     classes_clear_cache(w);
 }
 
@@ -84,7 +84,7 @@ static void worker_fire_deadlines(struct worker *w)
 
 static uint64_t worker_turns_ns(const struct worker *w)
 {
-    return worker_has_lanes(w) ? LANE_TURNS_NS : TURNS_NS;
+    return worker_has_lanes(w) ? WORKER_LANE_TURNS_NS : TURNS_NS;
 }
 
 /* Resets the budget of work until the next poll, and protects this worker's queue from stealing for STEAL_NS. A worker
@@ -103,7 +103,7 @@ static void worker_poll_once(struct worker *w)
     atomic_store_explicit(&w->busy_ns, worker_clock(w) + POLL_NS, memory_order_relaxed);
     atomic_store_explicit(&w->handled_at_poll, w->handled, memory_order_relaxed);
     w->polls = true;
-    lanes_on_poll(w);
+    worker_lanes_on_poll(w);
     if (atomic_load_explicit(&w->inbound, memory_order_relaxed) != NULL) {
         worker_expect_more(w);
         worker_deliver(w);
@@ -151,7 +151,7 @@ static bool worker_run_coroutines(struct worker *w, struct thread_slot *thread)
     const bool steals = !worker_has_own_work(w);
     struct coroutine *c = w->min_streak != 0 || worker_has_lanes(w) ? coroutine_get(w) : NULL;
     if (c == NULL && w->ready == NULL)
-        lanes_find_ready(w);
+        worker_lanes_find_ready(w);
     if (c == NULL)
         c = coroutine_take_ready(w);
     if (c == NULL)
@@ -220,7 +220,7 @@ void worker_run(void *arg)
                 continue;
             worker_begin_turns(w); /* the worker has just polled while idle, so skip another poll */
         }
-        if (lanes_are_all_held(w)) {
+        if (worker_lanes_are_all_held(w)) {
             wait_ns(WORKER_STALLED_NAP_NS);
             continue;
         }
@@ -358,7 +358,7 @@ void worker_fini(struct worker *w)
     message_cache_flush(&w->runtime->messages, &w->messages);
     slab_cache_flush(&w->runtime->cells, &w->cells);
     threads_call(worker_close_loop, w);
-    lanes_fini(w);
+    worker_lanes_fini(w);
     runq_fini(&w->queue);
     handler_sampler_fini(&w->sampler);
     for (uint32_t i = 0; i < CLASS_INDEXES; i++)

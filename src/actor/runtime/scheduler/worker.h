@@ -125,9 +125,9 @@ struct worker {
     uint64_t queue_first_ns;
     uint32_t burst;   /* how many resumed callers in a row were put first in the ready list */
     uint32_t turns;   /* the turns spent since the last poll; at POLL_TURNS, a poll is due */
-    uint64_t poll_ns; /* when the next poll is due, TURNS_NS or LANE_TURNS_NS after the last */
+    uint64_t poll_ns; /* when the next poll is due, TURNS_NS or WORKER_LANE_TURNS_NS after the last */
     uint64_t handled; /* counts the handlers that have run */
-    struct lanes lanes;
+    struct worker_lanes lanes;
     struct call_batch call_batch;
     const struct actor *fetched; /* the actor that route_prepare prefetched last */
     bool starts;                 /* the last lookup started a process, so the next one probably will too */

@@ -25,7 +25,7 @@ enum { WORKER_RETRY_NS = 10000000 }; /* the delay before a retry, after a lack o
 static inline bool worker_has_events(const struct worker *w)
 {
     return w->ready != NULL || w->call_batch.count > 0 || w->completions != NULL || w->poll_callbacks != NULL ||
-           lanes_have_more(&w->lanes) || atomic_load_explicit(&w->inbound, memory_order_seq_cst) != NULL ||
+           worker_lanes_have_more(&w->lanes) || atomic_load_explicit(&w->inbound, memory_order_seq_cst) != NULL ||
            atomic_load_explicit(&w->runtime->ending, memory_order_seq_cst);
 }
 
