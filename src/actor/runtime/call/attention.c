@@ -75,8 +75,5 @@ bool attention_intercept(struct coroutine *c, struct actor *a, struct message *m
         attention_prune(a);
     }
     reason = actor_has_deferred(a) ? attention_reason_of(c->worker, a, m) : LEAVING_NONE;
-    if (reason == LEAVING_NONE || a->relations->told == reason)
-        return false;
-    a->relations->told = (uint8_t)reason;
-    return attention_tell(c, a, m, reason);
+    return reason != LEAVING_NONE && deferred_reply_is_news(a, reason) && attention_tell(c, a, m, reason);
 }

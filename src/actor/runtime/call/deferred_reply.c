@@ -40,14 +40,16 @@ enum { DEFERRED_SCAN_MAX = 64 }; /* a removed monitor triggers an immediate sear
 
 uint32_t deferred_reply_key_ms = 15 * 60 * 1000;
 
-/* Only the process's owner uses these, except for `binding`, which is under the lock of the list. */
+/* Only the process's owner uses these, except for `releases` and `binding`, which are under the lock of the list. */
 struct deferred_notes {
-    mesh_from repeatable; /* the running call, if its handler has allowed a repeat */
-    uint64_t check_ns;    /* the time and the subject of the MESSAGE_EXPIRE_REPLIES that counts; 0: there is none */
-    uint64_t due_ns;      /* no call expires before this */
-    uint32_t binding;     /* the number of binding calls */
-    uint32_t departures;  /* runtime->departures at the last search for callers that have left */
-    bool has_departure;   /* a caller may have left since, without a change of that count */
+    struct message *releases; /* the move and reload requests that wait for the binding calls */
+    mesh_from repeatable;     /* the running call, if its handler has allowed a repeat */
+    uint64_t check_ns;        /* the time and the subject of the MESSAGE_EXPIRE_REPLIES that counts; 0: there is none */
+    uint64_t due_ns;          /* no call expires before this */
+    uint32_t binding;         /* the number of binding calls */
+    uint32_t departures;      /* runtime->departures at the last search for callers that have left */
+    bool has_departure;       /* a caller may have left since, without a change of that count */
+    enum leaving_reason told; /* what the process has been told since it last deferred a reply */
 };
 
 static struct deferred_notes *deferred_notes_of(struct actor *a)
@@ -82,9 +84,9 @@ static struct message *deferred_reply_unlink(struct actor *a, struct message *m)
         atomic_fetch_and_explicit(&a->facts, (uint16_t)~ACTOR_HAS_DEFERRED, memory_order_seq_cst);
     assert(m->may_repeat || a->relations->notes->binding > 0);
     a->relations->notes->binding -= !m->may_repeat;
-    struct message *releases = a->relations->notes->binding == 0 ? a->relations->releases : NULL;
+    struct message *releases = a->relations->notes->binding == 0 ? a->relations->notes->releases : NULL;
     if (releases != NULL)
-        a->relations->releases = NULL;
+        a->relations->notes->releases = NULL;
     return releases;
 }
 
@@ -155,7 +157,7 @@ static void deferred_reply_add(struct runtime *rt, struct worker *w, struct acto
     if (m->local) /* any thread may reply from now on, so the reference count must be atomic */
         m->local = false;
     relations->replies_overlap = relations->replies_overlap || !m->may_repeat;
-    relations->told = LEAVING_NONE;
+    notes->told = LEAVING_NONE;
     m->replier = a;
     m->reply_prev = NULL;
     uint64_t ticket = ticket_value(m);
@@ -245,13 +247,13 @@ static void deferred_reply_refuse(struct runtime *rt, struct worker *w, struct m
 
 void deferred_reply_fail_all(struct runtime *rt, struct worker *w, struct actor *a)
 {
-    if (a->relations == NULL)
+    if (a->relations == NULL || a->relations->notes == NULL)
         return;
     struct message *ended = NULL;
     struct spin *lock = deferred_reply_lock(rt, a);
     spin_lock(lock);
-    struct message *releases = a->relations->releases;
-    a->relations->releases = NULL;
+    struct message *releases = a->relations->notes->releases;
+    a->relations->notes->releases = NULL;
     while (a->relations->deferred_replies != NULL) {
         struct message *m = a->relations->deferred_replies;
         bool deferred;
@@ -390,6 +392,13 @@ enum leaving_reason deferred_reply_end_departed(struct runtime *rt, struct worke
                : LEAVING_NONE;
 }
 
+bool deferred_reply_is_news(struct actor *a, enum leaving_reason reason)
+{
+    const bool is_news = a->relations->notes->told != reason;
+    a->relations->notes->told = reason;
+    return is_news;
+}
+
 void deferred_reply_note_departure(struct runtime *rt)
 {
     atomic_fetch_add_explicit(&rt->departures, 1, memory_order_release);
@@ -504,10 +513,10 @@ bool deferred_reply_keep_release(struct runtime *rt, struct actor *a, struct mes
     struct spin *lock = deferred_reply_lock(rt, a);
     spin_lock(lock);
     const bool has_deferred = a->relations->notes->binding > 0;
-    assert(has_deferred || a->relations->releases == NULL);
+    assert(has_deferred || a->relations->notes->releases == NULL);
     if (has_deferred) { /* several may wait, if the shard left this node, came back and left again */
-        m->reply_next = a->relations->releases;
-        a->relations->releases = m;
+        m->reply_next = a->relations->notes->releases;
+        a->relations->notes->releases = m;
     }
     spin_unlock(lock);
     return has_deferred;
@@ -516,12 +525,12 @@ bool deferred_reply_keep_release(struct runtime *rt, struct actor *a, struct mes
 void deferred_reply_retry_releases(struct runtime *rt, struct worker *w, struct actor *a, const struct message *m)
 {
     struct spin *lock = deferred_reply_lock(rt, a);
-    assert(a->relations != NULL); /* the activation has had a deferred reply */
+    assert(a->relations != NULL && a->relations->notes != NULL); /* the activation has had a deferred reply */
     if (m != NULL && m->code == DEFERRED_RETRY_CROWDED)
         a->relations->replies_overlap = false;
     spin_lock(lock);
-    struct message *releases = a->relations->releases;
-    a->relations->releases = NULL;
+    struct message *releases = a->relations->notes->releases;
+    a->relations->notes->releases = NULL;
     spin_unlock(lock);
     deferred_resend_releases(rt, w, a->class, actor_number(a), releases);
 }

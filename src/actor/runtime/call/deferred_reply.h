@@ -70,6 +70,10 @@ void deferred_reply_give_back_one(struct runtime *rt, struct worker *w, struct a
  */
 enum leaving_reason deferred_reply_end_departed(struct runtime *rt, struct worker *w, struct actor *a);
 
+/* Notes why all deferred calls are about to leave. Returns false if it has done so since the last was added. Owner
+ * only. */
+bool deferred_reply_is_news(struct actor *a, enum leaving_reason reason);
+
 /* Notes that a caller has been interrupted, or a link is down, after that has become visible. Thread-safe. */
 void deferred_reply_note_departure(struct runtime *rt);
 

@@ -40,7 +40,7 @@ void relations_free(struct relations *relations)
 {
     if (relations == NULL)
         return;
-    assert(relations->deferred_replies == NULL && relations->releases == NULL);
+    assert(relations->deferred_replies == NULL);
     free(relations->watchers.relation);
     free(relations->watching.relation);
     free(relations->links.relation);

@@ -52,10 +52,8 @@ struct relations {
         struct audience *audience; /* the live clients, if actor_has_clients: actor/live/audience.h */
     };
     struct message *deferred_replies; /* the list of calls whose replies are deferred: deferred_reply.h */
-    struct message *releases;         /* move and reload requests that wait for those replies; under their lock */
     struct deferred_notes *notes;     /* about those replies; owned, or NULL before the first */
     bool is_attentive;                /* its waiting calls are checked before each message: attention.h */
-    uint8_t told;                     /* the enum leaving_reason of which it has been told since its last deferral */
     bool replies_overlap;             /* a reply was deferred since a move or reload began to wait */
     uint8_t awake_start;              /* for an `.awake` process: an enum awake_beacon_start (awake_beacon.c) */
     bool is_large;                    /* a snapshot above half of max_state has already been logged */
