@@ -20,19 +20,20 @@ start() {
     eval "$name=$node"
 }
 
-# stop PID: the node must report no loss.
+# stop PID: the node must report no loss, and no node a mistake of the examples.
 stop() {
     kill "$1"
-    wait "$1" || fail "a node has stopped with a loss: $(grep -E 'WARN|ERROR' "$dir"/?.err; cat "$dir/users.err")"
+    wait "$1" || fail "a node has stopped with a loss: $(grep -E 'WARN|ERROR' "$dir"/?.err)"
+    ! grep -E 'hazard=|is overdue|message failed|process crashed' "$dir"/?.err || fail "an example has made a mistake"
 }
 
 # users COMMAND: see regions_users.c.
 users() {
     echo "$*" >&3
-    read -r _ <&4 || fail "at '$*': $(cat "$dir/users.err")"
+    read -r _ <&4 || fail "the users have ended at '$*'"
 }
 
-# has_shards CAPABILITY NODE…: exactly these nodes hold its shards, and none is on the move.
+# has_shards CAPABILITY NODE…: its ring has exactly these nodes.
 has_shards() {
     capability=$1
     shift
@@ -43,7 +44,7 @@ start a eu acme bakery library
 start b us acme bakery library
 start c eu us
 mkfifo "$dir/commands" "$dir/answers"
-"$2" <"$dir/commands" >"$dir/answers" 2>"$dir/users.err" &
+"$2" <"$dir/commands" >"$dir/answers" &
 load=$!
 exec 3>"$dir/commands" 4<"$dir/answers"
 
@@ -74,7 +75,6 @@ stop "$b"
 start b us bakery library
 await has_shards acme c
 users match eu
-! grep -E ' (WARN|ERROR) ' "$dir"/?.err | grep -v 'cannot connect to node' || fail "a planned change has caused a warning"
 
 users wait eu
 users expect_losses
@@ -93,5 +93,4 @@ start c eu us acme
 users wait eu
 users match eu
 users end
-wait "$load" || fail "$(cat "$dir/users.err")"
-cat "$dir/users.err"
+wait "$load" || fail "the users have failed"
