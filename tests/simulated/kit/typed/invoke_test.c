@@ -26,7 +26,8 @@ struct shop {
 MESH_FIELDS(shop, sold, (struct names, rivals));
 MESH_METHODS(shop, "Shop", (int, sell, (int)), (const char *, name, (mesh_process *, const char *)),
              (struct card, card, (mesh_process *)), (void, open, (mesh_process *)), (int, run, (mesh_process *)),
-             (struct names, rivals, (void), const), (int8_t, tiny, (int8_t)), (int, count, (mesh_process *)));
+             (struct names, rivals, (void), const), (int8_t, tiny, (int8_t)), (int, count, (mesh_process *)),
+             (int, bid, (void), later));
 
 static mesh_node *node;
 static mesh_request shops[SHOPS];
@@ -104,6 +105,16 @@ int shop_count(struct shop *s, mesh_process *self, int *letters)
 {
     *letters = (int)mesh_id(self).len;
     return shop_open(s, self);
+}
+
+static struct shop_bid_reply bids[3];
+static int bid_count;
+
+int shop_bid(struct shop *s, struct shop_bid_reply reply)
+{
+    (void)s;
+    bids[bid_count++] = reply;
+    return MESH_OK;
 }
 
 MESH_ACTOR(shop);
@@ -626,6 +637,33 @@ TEST(an_exit_signal_ends_the_wait)
     assert_int_equal(mesh_exitf(node, &waiter, ":kill"), MESH_OK);
     mesh_test_settle();
     assert_int_equal(last_error, MESH_ESTOPPING);
+}
+
+static int ask_for_bids(struct shop *s, mesh_process *self)
+{
+    (void)s;
+    int prices[3];
+    mesh_self(self, &waiter);
+    last_error = mesh_invoke_all(node, shops, 3, NULL, NULL, shop_bid, prices);
+    assert_int_equal(prices[0] + prices[1] + prices[2], 30);
+    return MESH_OK;
+}
+
+/* The reply to the last call arrives while the caller waits for the first. */
+TEST(every_callee_learns_that_the_caller_has_gone)
+{
+    script = ask_for_bids;
+    assert_int_equal(mesh_castf(node, &boss, mesh_message(shop_run)), MESH_OK);
+    mesh_test_settle();
+    assert_int_equal(bid_count, 3);
+    assert_int_equal(mesh_answer(bids[2], 30), MESH_OK);
+    mesh_test_settle();
+    assert_true(mesh_is_waiting(bids[0].from) && mesh_is_waiting(bids[1].from));
+    assert_int_equal(mesh_exitf(node, &waiter, ":kill"), MESH_OK);
+    mesh_test_settle();
+    assert_int_equal(last_error, MESH_ESTOPPING);
+    assert_int_equal(mesh_invoke_all(node, shops, 2, NULL, NULL, shop_open), MESH_OK); /* a message makes them look */
+    assert_false(mesh_is_waiting(bids[0].from) || mesh_is_waiting(bids[1].from));
 }
 
 /* The boss asks itself, and a shop that asks the boss in turn. */
