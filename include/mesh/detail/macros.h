@@ -28,7 +28,8 @@ __attribute__((deprecated("expected the name of a method"))) int mesh_no_method_
  * so MESH_USED_AS_ defines one for each method.
  *
  * Both compilers get the form with the shortest errors. Clang lists every step of the macros below most errors, but not
- * below the use of a deprecated or unavailable function. gcc adds a declaration to each, but not that of a pointer. */
+ * below the use of a deprecated or unavailable function. gcc adds a declaration to each, but not that of a pointer.
+ * Without optimization, that pointer makes gcc compile its function, so MESH_RARE_CALLER_ has none. */
 #define MESH_STRICT_ _Pragma("GCC diagnostic push") MESH_FORBID_("-Wincompatible-pointer-types")                       \
     MESH_FORBID_("-Wint-conversion") MESH_FORBID_("-Wpointer-sign") MESH_FORBID_("-Wfloat-conversion")
 #define MESH_LAX_ _Pragma("GCC diagnostic pop")
@@ -42,6 +43,7 @@ __attribute__((deprecated("expected the name of a method"))) int mesh_no_method_
 #define MESH_CALLER_(T, name, text) __attribute__((overloadable, unavailable(text))) T name(const void *, ...);        \
     __attribute__((overloadable)) static inline MESH_UNUSED_ T name
 #define MESH_CALLED_AS_(name)
+#define MESH_RARE_CALLER_ MESH_CALLER_
 #define MESH_YIELD_ __auto_type mesh_value_ =
 #define MESH_YIELDED_ mesh_value_;
 #define MESH_USED_(method) mesh_invoke_error_
@@ -52,6 +54,7 @@ static inline __attribute__((warn_unused_result)) int mesh_invoke_error_(int err
 #define MESH_CHECK_(name, condition, text) _Static_assert(condition, text);
 #define MESH_CALLER_(T, name, text) static inline T name##is_
 #define MESH_CALLED_AS_(name) static __typeof__(name##is_) *const name MESH_UNUSED_ = name##is_;
+#define MESH_RARE_CALLER_(T, name, text) static inline T name
 #define MESH_YIELD_
 #define MESH_YIELDED_
 #define MESH_USED_(method) MESH_BY_FORM_(method, MESH_NOTHING_, MESH_NOTHING_, MESH_USED_NAME_)(method)

@@ -154,15 +154,14 @@
     {                                                                                                                  \
         ((m##_done_)mesh_done_)(mesh_context_, mesh_error_, mesh_reply_ MESH_RESULT_(MESH_TO_CALLBACK_, m, R));        \
     }                                                                                                                  \
-    MESH_CALLER_(int, m##_async_, "the callback of " #m " returns void, and takes (void *, int, "                      \
+    MESH_RARE_CALLER_(int, m##_async_, "the callback of " #m " returns void, and takes (void *, int, "                 \
                  "const mesh_result *) and then its result, unless that is void; it is " #R)                           \
         (mesh_node *mesh_node_, const mesh_request *mesh_to_, m##_done_ mesh_done_, void *mesh_context_,               \
         const mesh_form_ *mesh_how_, void *mesh_sent_)                                                                 \
     {                                                                                                                  \
         return mesh_invoke_async_(mesh_node_, mesh_to_, (void (*)(void))mesh_done_, mesh_context_, mesh_how_,          \
                                   mesh_sent_, m##_deliver_);                                                           \
-    }                                                                                                                  \
-    MESH_CALLED_AS_(m##_async_)
+    }
 
 /* Its row in the module's methods, the function that calls it, and the statement that returns that. */
 #define MESH_DESCRIBE_(tag, m) MESH_METHOD_(MESH_DESCRIBE_ONE_, tag, m)
