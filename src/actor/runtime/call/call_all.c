@@ -64,12 +64,13 @@ static void call_all_exchange(void *arg)
 {
     struct call_all_job *job = arg;
     struct call_all *calls = job->calls;
-    for (size_t i = 0; i < calls->count; i++) {
+    const size_t count = calls->count;
+    for (size_t i = 0; i < count; i++) {
         mesh_request request;
         const int rc = calls->describe(calls, i, &request);
         job->parts[i].error = rc == MESH_OK ? call_all_send(job, &request, &job->parts[i].route) : rc;
     }
-    for (size_t i = 0; i < calls->count; i++)
+    for (size_t i = 0; i < count; i++)
         call_all_take(job, i);
 }
 

@@ -672,13 +672,13 @@ static int ask_in_a_circle(struct shop *s, mesh_process *self)
     (void)s;
     if (strcmp(mesh_id_text(self), "boss") != 0)
         return strcmp(mesh_id_text(self), "shop1") == 0 ? mesh_invoke(node, &boss, NULL, shop_open) : MESH_OK;
-    const mesh_request to[] = {shops[0], boss, shops[1]};
+    const mesh_request to[] = {shops[1], boss, shops[0]};
     mesh_invoke_outcome outcomes[3];
     int inner[3];
     const int rc = mesh_invoke_all(node, to, 3, outcomes, NULL, shop_run, inner);
     assert_int_equal(outcomes[0].error, MESH_OK);
     assert_int_equal(outcomes[1].error, MESH_ECYCLE);
-    assert_int_equal(inner[2], MESH_ECYCLE);
+    assert_int_equal(inner[0], MESH_ECYCLE);
     return rc;
 }
 
