@@ -134,7 +134,7 @@ static void expect_room_beside_replies_of(uint64_t bytes)
         mesh_test_advance(1);
     }
     assert_int_equal(noisy.refused, 1);
-    assert_true(durable_unsaved_bytes(&node->durable) > UNSAVED_MAX / 4 * 3);
+    assert_true(durable_unsaved_bytes(&node->durable) > (int64_t)UNSAVED_MAX / 4 * 3);
     for (int i = 0; i < QUIET_CALLS; i++)
         call(&quiet, 0, 1000, 0);
     stalls = false;
