@@ -23,6 +23,7 @@ enum {
     HELPERS_STALE_MS = 5000, /* the wait after which a client's call has usually timed out */
     HELPERS_NODE_MAX = 256,  /* the most threads for service tasks, and likewise for background jobs */
     HELPERS_KEPT = 2,        /* idle threads that the node keeps, in case the system refuses new ones */
+    HELPERS_SCARCE = 16,     /* a kind's threads are scarce once only one in so many is free */
 };
 
 /* ---- The lines; under the share's lock ---- */
@@ -54,11 +55,18 @@ static void helpers_close_line_if_idle(struct helper_share *share, struct helper
     free(line);
 }
 
-/* Whether a line that has `held` threads may have another, while all lines together have `total`. */
+/* Whether a line that has `held` threads may have another, while all lines together have `total`. A running job cannot
+ * be taken back, so by shares alone, four users that arrive one after another would leave no thread. Scarce threads
+ * therefore go only to lines that hold a small part of what is free. */
 static bool helpers_has_room(const struct helper_share *share, const struct helper_line *line, uint32_t held,
                              uint32_t total)
 {
-    return share_has_room(line != &share->common ? held : 0, total, share->max);
+    if (line == &share->common)
+        return total < share->max;
+    if (!share_has_room(held, total, share->max))
+        return false;
+    const uint32_t free_threads = share->max - total;
+    return free_threads > share->max / HELPERS_SCARCE || (uint64_t)held * SHARE_FACTOR < free_threads;
 }
 
 /* Returns the line whose job starts next, or NULL if none may start. */

@@ -27,6 +27,7 @@ enum { THREADS = 18, SUSPENDED = 180, BOUND_BYTES = 1 << 20, TIMERS = 900, MAILB
 static struct lab {
     mesh_node *node;
     mesh_store *store;
+    uint32_t max_threads;
     int blocking, blocking_peak; /* functions on helper threads */
     int waiting, tasks, timers;  /* how many have begun, and were not refused */
     int heard;
@@ -190,7 +191,7 @@ static mesh_node *start(const char *name, bool joins)
     mesh_node *node = new_node((mesh_node_options){.name = name,
                                                    .log_level = MESH_LOG_ERROR,
                                                    .store = lab.store,
-                                                   .max_threads = THREADS,
+                                                   .max_threads = lab.max_threads,
                                                    .max_suspended = SUSPENDED});
     if (joins)
         mesh_test_join(node);
@@ -205,11 +206,11 @@ static mesh_node *start(const char *name, bool joins)
     return node;
 }
 
-static void begin_with(uint64_t seed, bool is_shared, bool joins)
+static void begin_with(uint64_t seed, bool is_shared, bool joins, uint32_t max_threads)
 {
     mesh_test_begin(seed);
     fibers_model_threads();
-    lab = (struct lab){.store = mesh_test_store()};
+    lab = (struct lab){.store = mesh_test_store(), .max_threads = max_threads};
     lab.node = start("a@test", joins);
     serve_shards(lab.node, "noisy", 4);
     if (is_shared)
@@ -219,7 +220,7 @@ static void begin_with(uint64_t seed, bool is_shared, bool joins)
 
 static void begin(uint64_t seed, bool is_shared)
 {
-    begin_with(seed, is_shared, false);
+    begin_with(seed, is_shared, false, THREADS);
 }
 
 /* Lets all work end, after which nothing may be counted any more. */
@@ -230,7 +231,7 @@ static int end(void **state)
     for (const struct capability *cap = lab.node->runtime.capabilities; cap != NULL; cap = cap->next)
         assert_int_equal(cap->usage->waits | cap->usage->tasks | cap->usage->queued_bytes | cap->usage->timers, 0);
     assert_int_equal(lab.node->runtime.backlog.counted_bytes, 0);
-    assert_in_range(lab.blocking_peak, 0, THREADS);
+    assert_in_range(lab.blocking_peak, 0, lab.max_threads);
     mesh_test_end();
     return 0;
 }
@@ -267,6 +268,19 @@ TEST(capabilities_that_wait_for_threads_get_equal_parts)
     tell("quiet", THREADS / 2 - 1, "{:block, 1000}");
     OK(ask(at("quiet", "Tenant", THREADS / 2 - 2), ":ok"));
     assert_in_range(mesh_test_now_ms() - began_ms, 1000, 1100);
+}
+
+TEST(capabilities_that_block_one_after_another_leave_threads_to_others)
+{
+    enum { MANY_THREADS = 128 };
+    static const char *const noisy[] = {"a", "b", "c", "d", "e"};
+    begin_with(0, true, false, MANY_THREADS);
+    for (size_t i = 0; i < sizeof noisy / sizeof *noisy; i++) {
+        serve_shards(lab.node, noisy[i], 4);
+        tell(noisy[i], i == 0 ? MANY_THREADS : MANY_THREADS / 8, "{:block, 1000}");
+        expect_served("{:block, 0}");
+    }
+    assert_in_range(lab.blocking, MANY_THREADS * 15 / 16, MANY_THREADS - 1);
 }
 
 TEST(a_share_of_threads_follows_registrations)
@@ -423,7 +437,7 @@ static int pile_up(mesh_node *from, const char *module)
 /* Returns a node without capabilities, which is linked to lab.node. */
 static mesh_node *begin_cluster(bool is_shared)
 {
-    begin_with(0, is_shared, true);
+    begin_with(0, is_shared, true, THREADS);
     mesh_node *client = start("b@test", true);
     mesh_test_advance(10000);
     return client;
