@@ -64,10 +64,15 @@ static uint64_t load_slots_borrowed_max(const struct runtime *rt)
     return min_u64(LOAD_SLOTS_BORROWED_MAX, pressure_stacks_max(rt));
 }
 
-/* Whether a user may add a load to the stacks that wait for the store or for a durable process. Lock held. */
+/* Whether a user may add a load to the stacks that wait for the store or for a durable process. A load is never refused
+ * a stack, so the user's share of all stacks applies here. Lock held. */
 static bool load_slots_has_quota(const struct runtime *rt, const struct usage *user)
 {
     const uint32_t max = rt->options.max_suspended;
+    if (user != NULL &&
+        !share_has_room(atomic_load_explicit(&user->waits, memory_order_relaxed),
+                        atomic_load_explicit(&rt->coroutines_live, memory_order_relaxed), rt->coroutine_max))
+        return false;
     return share_has_room(user != NULL ? user->loads + user->load_waiters : 0,
                           atomic_load_explicit(&rt->on_durable, memory_order_relaxed), max - max / 2);
 }

@@ -5,8 +5,10 @@
 #include <mesh.h>
 #include <mesh_test.h>
 
+#include "actor/durable/durable.h"
 #include "actor/runtime/actor.h"
 #include "actor/runtime/message/timers.h"
+#include "actor/state/stored/load_slots.h"
 #include "actor/supervisor/supervisor.h"
 #include "base/term/local_buf.h"
 #include "base/util/durations.h"
@@ -340,6 +342,31 @@ TEST(calls_to_durable_processes_leave_room_to_others)
     tell("noisy", SUSPENDED, ":hold_durable");
     assert_in_range(lab.waiting, SUSPENDED / 2 * 7 / 8, SUSPENDED / 2 - 1);
     expect_served(":call_durable");
+}
+
+TEST(waits_for_a_stalled_store_count_in_the_share_of_stacks)
+{
+    static struct usage users[2 * THREADS];
+    struct load_slot slots[2 * THREADS];
+    int taken = 0;
+    begin(0, true);
+    OK(ask(at("noisy", "Ledger", 4000), ":ok"));
+    tell("noisy", 2 * SUSPENDED, ":hold");
+    for (;; taken++) { /* like loads that do not end */
+        slots[taken] = (struct load_slot){&lab.node->runtime, lab.node->runtime.durable->store, .user = &users[taken]};
+        if (!load_slots_try(&slots[taken]))
+            break;
+    }
+    for (int i = 0; i < SUSPENDED; i++)
+        OK(cast(at("noisy", "Ledger", i), "{:data, 0}"));
+    mesh_test_settle();
+    const int heard = lab.heard, rc = ask(at("quiet", "Tenant", 0), ":call");
+    while (taken > 0)
+        load_slots_release(&slots[--taken]);
+    mesh_test_advance(100);
+    assert_int_equal(heard, 0);
+    OK(rc);
+    assert_int_equal(lab.heard, SUSPENDED);
 }
 
 TEST(descendants_of_tasks_leave_tasks_to_others)
