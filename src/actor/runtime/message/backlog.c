@@ -5,7 +5,6 @@
 #include "actor/runtime/message/timers.h"
 #include "actor/runtime/runtime.h"
 #include "base/containers/buffers.h"
-#include "base/containers/share.h"
 #include "base/term/block.h"
 #include "base/util/hot_path.h"
 #include "base/util/log/limits.h"
@@ -35,11 +34,6 @@ static bool backlog_exceeds(struct runtime *rt, uint64_t max_bytes)
 {
     const uint64_t bytes = backlog_bytes(rt);
     return bytes > max_bytes && bytes > max_bytes + timers_count(rt) * sizeof(struct message);
-}
-
-bool backlog_is_full(struct runtime *rt)
-{
-    return backlog_exceeds(rt, rt->backlog.max_bytes);
 }
 
 /* Returns the bound for a class's mailboxes (NULL: the node's bound). A very large max_mailbox raises the bound. */
@@ -104,10 +98,12 @@ static uint64_t backlog_held_bytes(const struct class *class)
     return atomic_load_explicit(&class->capability->usage->queued_bytes, memory_order_relaxed);
 }
 
-bool backlog_has_share(struct runtime *rt, const struct class *class)
+bool backlog_is_exhausted(struct runtime *rt, const struct class *class)
 {
-    const uint64_t held_bytes = usage_is_shared(&rt->usages) ? backlog_held_bytes(class) : 0;
-    return held_bytes == 0 || share_has_room(held_bytes, backlog_used_bytes(rt), backlog_bound_of(rt, class));
+    const uint64_t bound = backlog_bound_of(rt, class);
+    if (class == NULL || !usage_is_shared(&rt->usages))
+        return backlog_exceeds(rt, bound);
+    return usage_is_exhausted(&rt->usages, backlog_held_bytes(class), backlog_used_bytes(rt), bound);
 }
 
 /* Whether the capability of a class (may be NULL) holds less than is free, even if all uncounted bytes are its own. */
@@ -184,8 +180,7 @@ static void backlog_note_admitted(struct runtime *rt, const struct actor *a, str
 
 static OFF_PATH int backlog_admit_slow(struct runtime *rt, const struct actor *a, struct message *m)
 {
-    if ((backlog_exceeds(rt, backlog_bound_of(rt, a->class)) || !backlog_has_share(rt, a->class)) &&
-        !backlog_is_exempt(m))
+    if (backlog_is_exhausted(rt, a->class) && !backlog_is_exempt(m))
         return limit_refuse(rt->limits, LIMIT_QUEUED_BYTES, MESH_EBUSY);
     backlog_note_admitted(rt, a, m);
     return MESH_OK;
@@ -237,7 +232,8 @@ static bool backlog_must_drop(struct runtime *rt, const struct class *class, con
 {
     if (m->is_fanout && queued >= atomic_load_explicit(&class->max_mailbox, memory_order_relaxed))
         return backlog_exceeds(rt, backlog_bound_of(rt, class) / 8 * 5);
-    return !backlog_may_accept(rt, class);
+    /* The short messages of a fan-out count for no capability, so they could never exhaust its part. */
+    return !backlog_may_accept(rt, class) && (m->kind == MESSAGE_SHORT || backlog_is_exhausted(rt, class));
 }
 
 int backlog_admit_accepted(struct runtime *rt, const struct actor *a, struct message *m, uint32_t queued)

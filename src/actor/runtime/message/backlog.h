@@ -13,7 +13,9 @@
  *
  * On a shared node (usage.h), the mailboxes of a capability also accept only BACKLOG_SHORT new messages once it has its
  * share of the bound. To that end, timers and the messages in long mailboxes are *counted* for their receiver's
- * capability, from when a small part of the bound is in use. A share never drops an accepted message. */
+ * capability, from when a small part of the bound is in use. A share never drops an accepted message. Short mailboxes
+ * can fill the node without being counted, so each capability also has a fixed part of a further eighth of the bound,
+ * which comes out of the quarter for accepted messages. */
 #ifndef ACTOR_RUNTIME_MESSAGE_BACKLOG_H
 #define ACTOR_RUNTIME_MESSAGE_BACKLOG_H
 
@@ -49,8 +51,6 @@ struct backlog {
 void backlog_charge(struct runtime *rt, uint64_t bytes);
 void backlog_refund(struct runtime *rt, uint64_t bytes);
 
-bool backlog_is_full(struct runtime *rt);
-
 /* Whether queued messages take over seven eighths of the bound for a class's mailboxes (NULL: the lowest bound). New
  * fan-outs are then refused, so that the accepted ones still fit. Capabilities are spared as by backlog_is_crowded. */
 bool backlog_is_nearly_full(struct runtime *rt, const struct class *class);
@@ -74,8 +74,9 @@ void backlog_uncount(struct runtime *rt, const struct class *class, uint32_t byt
 /* Whether the node is shared, and holds enough messages to count them. */
 bool backlog_is_counting(struct runtime *rt);
 
-/* Whether the capability of a class has room in its share of the bound. */
-bool backlog_has_share(struct runtime *rt, const struct class *class);
+/* Whether a class may add no more: the node is full or, if it is shared, the class's capability has used up both its
+ * share and its fixed part (usage_is_exhausted). With NULL, only the node's lowest bound decides. */
+bool backlog_is_exhausted(struct runtime *rt, const struct class *class);
 
 /* Keeps counting a fired timer that exceeds max_mailbox against the limit on timers, until its message is freed. */
 void backlog_charge_timer(struct runtime *rt, struct message *m);
@@ -84,8 +85,8 @@ uint64_t backlog_late_timers(const struct runtime *rt);
 /* Whether backlog_admit is certain to accept a small message, and would not count it. */
 bool backlog_has_room(struct runtime *rt);
 
-/* Admits or refuses a message to a mailbox of at least BACKLOG_SHORT messages. MESH_EBUSY: the node is full, or
- * the capability has its share. */
+/* Admits or refuses a message to a mailbox of at least BACKLOG_SHORT messages. MESH_EBUSY: see
+ * backlog_is_exhausted. */
 int backlog_admit(struct runtime *rt, const struct actor *a, struct message *m);
 
 /* Whether another accepted message fits, for a class's mailboxes (NULL: by the lowest bound). */

@@ -227,7 +227,7 @@ static bool timers_have_room(struct runtime *rt, const struct class *class)
 static int timers_admit(struct runtime *rt, uint64_t number, mesh_term term)
 {
     const struct class *class = timers_class_to_count(rt, number);
-    if (term.len >= BACKLOG_LARGE_BYTES && (backlog_is_full(rt) || (class != NULL && !backlog_has_share(rt, class))))
+    if (term.len >= BACKLOG_LARGE_BYTES && backlog_is_exhausted(rt, class))
         return limit_refuse(rt->limits, LIMIT_QUEUED_BYTES, MESH_EBUSY);
     if (!timers_have_room(rt, class))
         return limit_refuse(rt->limits, LIMIT_TIMERS, MESH_ELIMIT);

@@ -420,6 +420,26 @@ TEST(full_mailboxes_leave_bytes_to_others)
     }
 }
 
+/* Exceeds the bound by over a quarter, with mailboxes that are too short to be refused. Returns the number of casts. */
+static int fill_short_mailboxes(void)
+{
+    enum { PROCESSES = SUSPENDED - 10, CASTS = PROCESSES * BACKLOG_SHORT };
+    tell("noisy", PROCESSES, ":hold");
+    assert_int_equal(flood(lab.node, "noisy", PROCESSES, 100, CASTS), CASTS);
+    assert_false(backlog_may_accept(&lab.node->runtime, NULL));
+    return CASTS;
+}
+
+TEST(many_short_mailboxes_leave_bytes_to_others)
+{
+    begin(0, true);
+    (void)fill_short_mailboxes();
+    assert_in_range(flood(lab.node, "quiet", 1, 100, MAILBOX), 4 * BACKLOG_SHORT, MAILBOX / 4);
+    assert_int_equal(times_reached(lab.node, "queued_bytes"), 1);
+    mesh_test_settle();
+    expect_served("{:timer, 4000}");
+}
+
 TEST(timers_leave_room_to_others)
 {
     begin(0, true);
@@ -509,6 +529,16 @@ TEST(full_mailboxes_do_not_slow_down_remote_casts_to_others)
     }
 }
 
+TEST(many_short_mailboxes_lose_no_remote_casts_to_others)
+{
+    mesh_node *client = begin_cluster(true);
+    tell("quiet", 1, ":hold");
+    const int noise = fill_short_mailboxes();
+    assert_int_equal(flood(client, "quiet", 1, 100, 4 * BACKLOG_SHORT), 4 * BACKLOG_SHORT);
+    mesh_test_advance(2 * HOLD_MS);
+    assert_int_equal(lab.heard, noise + 4 * BACKLOG_SHORT);
+}
+
 /* Returns a node whose requests to "noisy" must wait, because the holder of its shards does not answer a claim. */
 static mesh_node *begin_waiting(bool is_shared)
 {
@@ -557,7 +587,7 @@ TEST(one_capability_gets_everything_even_beside_supervised_processes)
     tell("noisy", 2 * SUSPENDED, ":hold");
     assert_true(lab.waiting >= SUSPENDED + THREADS);
     (void)flood(lab.node, "noisy", 20, 100, 20 * MAILBOX);
-    assert_true(backlog_is_full(&lab.node->runtime));
+    assert_true(backlog_is_exhausted(&lab.node->runtime, NULL));
 }
 
 TEST(a_quiet_capability_is_served_under_any_mix_of_noise)

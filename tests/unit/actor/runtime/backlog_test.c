@@ -325,7 +325,7 @@ TEST(timers_are_limited_and_go_with_their_process)
         assert_int_equal(mesh_send_after(node, HOUR_MS + (uint64_t)i, &pids[0], numbered(i, 0), &orphan), MESH_OK);
     assert_int_equal(mesh_send_after(node, HOUR_MS, &pids[0], numbered(0, 0), NULL), MESH_ELIMIT);
     assert_int_equal(times_reached(node, "timers"), 1);
-    assert_false(backlog_is_full(&node->runtime));
+    assert_false(backlog_is_exhausted(&node->runtime, NULL));
 
     mesh_test_call(node, "test", "Receiver", "0", ":stop");
     timers_drop_orphans(&node->runtime);
