@@ -590,6 +590,27 @@ TEST(one_capability_gets_everything_even_beside_supervised_processes)
     assert_true(backlog_is_exhausted(&lab.node->runtime, NULL));
 }
 
+TEST(a_capability_that_moves_under_load_leaves_no_counts)
+{
+    for (size_t i = 0; i < sizeof flood_bytes / sizeof *flood_bytes; i++) {
+        if (i > 0)
+            end(NULL);
+        mesh_node *other = begin_cluster(true);
+        tell("noisy", 2 * THREADS, "{:block, 100}");
+        tell("noisy", 1, ":breed");
+        tell("noisy", 20, ":hold");
+        mesh_test_advance(500);
+        const int sent = flood(lab.node, "noisy", 20, flood_bytes[i], 10 * MAILBOX);
+        assert_true(lab.node->runtime.backlog.counted_bytes > 0);
+        OK(ask(at("noisy", "Tenant", 30), "{:timers, 1}"));
+        serve_shards(other, "noisy", 4);
+        OK(mesh_unregister_capabilities(lab.node, (const char *[]){"noisy"}, 1));
+        mesh_test_advance(4 * HOLD_MS);
+        assert_int_equal(lab.heard, sent);
+        serve_shards(lab.node, "noisy", 4);
+    }
+}
+
 TEST(a_quiet_capability_is_served_under_any_mix_of_noise)
 {
     static const char *const noise[] = {":hold", ":hold_durable", "{:block, 50}", ":breed", "{:timers, 1}"};
