@@ -310,7 +310,8 @@ static OFF_PATH void coroutine_disarm(struct coroutine *c)
 {
     list_unlink(&c->waiting);
     c->armed = false;
-    usage_end_wait(c);
+    if (c->usage != NULL)
+        usage_end_wait(c);
 }
 
 /* Adds c to w->noted, the list that coroutine_arm_waits visits. c stays there even if this wait ends first. */
@@ -459,7 +460,8 @@ void coroutine_arm_waits(struct worker *w)
         }
         list_append(w->waiting.next, &c->waiting); /* newest first */
         c->armed = true;
-        usage_begin_wait(c);
+        if (usage_is_shared(&w->runtime->usages))
+            usage_begin_wait(c);
         c->probes_sent = 0;
         const struct process_alarm *alarm = coroutine_alarm(c);
         if (!c->ready)

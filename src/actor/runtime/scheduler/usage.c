@@ -27,8 +27,7 @@ void usage_begin_wait(struct coroutine *c)
 
 void usage_end_wait(struct coroutine *c)
 {
-    if (c->usage != NULL)
-        atomic_fetch_sub_explicit(&c->usage->waits, 1, memory_order_relaxed);
+    atomic_fetch_sub_explicit(&c->usage->waits, 1, memory_order_relaxed);
     c->usage = NULL;
 }
 

@@ -64,7 +64,7 @@ static inline bool usage_is_exhausted(const struct usages *all, uint64_t held, u
  * on the calling thread's behalf. Returns NULL if the node is not shared, and for a service task. */
 struct usage *usage_of(struct runtime *rt, const struct coroutine *c);
 
-/* These count a wait when it is armed, and when it ends. Worker's thread only. */
+/* These count a wait when it is armed, and when it ends, if it has got a c->usage. Worker's thread only. */
 void usage_begin_wait(struct coroutine *c);
 void usage_end_wait(struct coroutine *c);
 
