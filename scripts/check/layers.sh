@@ -53,7 +53,7 @@ done | LC_ALL=C sort | awk '
         entries["bench"] = "README.md runner/ support/ local/ cluster/ durable/ conditions/ gateway/ savina/ " \
             "counts/ width/ neighbours/ baselines/"
         entries["examples"] = "README.md mesh.yml counter/ game/ registry/ plugin/ wordcount/ routing/ bank/ checkout/ chat/" \
-            " agent/ billing/ support/"
+            " agent/ billing/ jobs/ support/"
         max_files = 42
     }
     # Declares a part. Among its folders, "." is the top one.
