@@ -285,6 +285,85 @@ TEST(a_chain_of_direct_calls_gives_way)
     assert_in_range(least, 0, FEW);
 }
 
+/* ---- Callbacks other than handlers ---- */
+
+enum { BURST = 8 * FEW };
+
+static atomic_long burst_began; /* the value of `worked` before the callbacks of this round */
+
+/* The first callback of a round gives the quiet capability work. */
+static int work_in_callback(struct scene *s)
+{
+    (void)s;
+    if (worked == burst_began) {
+        begin_step(NULL);
+        expect_ok(mesh_castf(node, AT("quiet", "caller", 0), mesh_message(job_step, AT_ONCE)));
+    }
+    compute(WORK_US / 2);
+    return MESH_OK;
+}
+
+static int work_and_fail(struct scene *s)
+{
+    (void)work_in_callback(s);
+    return MESH_EINVAL;
+}
+
+static int start_agents(struct scene *s)
+{
+    for (int i = 0; i < BURST; i++) {
+        char id[24];
+        snprintf(id, sizeof id, "%ld", burst_began + i);
+        expect_ok(act_cast(s->node, id, act_ok, NULL));
+    }
+    return act_ok(s);
+}
+
+static int end_agents(struct scene *s)
+{
+    const mesh_pid *pids = s->arg;
+    for (int i = 0; i < BURST; i++)
+        expect_ok(mesh_exit(s->node, &pids[i], s->term));
+    return act_ok(s);
+}
+
+/* Returns the least number of callbacks that delay the quiet capability: of terminate, or of an init that fails. */
+static long least_delay_by_callbacks(bool in_terminate)
+{
+    long least = LONG_MAX;
+    mesh_pid pids[BURST];
+    start(1, 0);
+    assert_int_equal(mesh_register_capability(node, "quiet", NULL), MESH_OK);
+    assert_int_equal(act_call(node, "driver", act_ok, NULL, NULL), MESH_OK);
+    script.on_init = in_terminate ? NULL : work_and_fail;
+    script.on_terminate = in_terminate ? work_in_callback : NULL;
+    for (int round = 0; round < ROUNDS; round++) {
+        const int before = gate_count(&stepped);
+        burst_began = worked;
+        for (int i = 0; in_terminate && i < BURST; i++) {
+            char id[24];
+            snprintf(id, sizeof id, "%ld", burst_began + i);
+            assert_int_equal(act_call(node, id, act_self, &pids[i], NULL), MESH_OK);
+        }
+        assert_int_equal(act_call(node, "driver", in_terminate ? end_agents : start_agents, pids, NULL), MESH_OK);
+        gate_await(&stepped, before + 1);
+        await_count(&worked, burst_began + BURST);
+        least = step_ended - step_began < least ? step_ended - step_began : least;
+    }
+    stop(0);
+    return least;
+}
+
+TEST(starts_that_fail_give_way)
+{
+    assert_in_range(least_delay_by_callbacks(false), 0, FEW);
+}
+
+TEST(processes_that_end_give_way)
+{
+    assert_in_range(least_delay_by_callbacks(true), 0, FEW);
+}
+
 /* ---- Two busy capabilities ---- */
 
 int job_load(struct job *job, mesh_process *self, int side, int duration_us)

@@ -372,6 +372,7 @@ static OFF_PATH enum fate process_take_unusual(struct worker *w, struct coroutin
     fate = process_apply_requests(c, a, fate);
     if (fate == ACTOR_KEPT && process_is_overloaded(a))
         overload_after_message(c->worker, a);
+    worker_note_callbacks(c->worker);
     assert(!c->self.requests.forget); /* it has ended the process, or was withdrawn */
     return process_end_message(c, fate);
 }

@@ -378,6 +378,7 @@ __attribute__((noinline)) enum fate process_end(struct coroutine *c, const struc
     if (a->relations != NULL)
         ties_stop(c, rule->state != ENDING_DROPS && (rule->state != ENDING_LOSES || class->durable));
     struct worker *w = c->worker;
+    worker_note_callbacks(w);
     if (class->reloadable)
         instance_end(rt, a);
     atomic_fetch_or_explicit(&a->flags, ACTOR_ENDED, memory_order_relaxed);

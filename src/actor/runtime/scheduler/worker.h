@@ -326,6 +326,13 @@ static ON_PATH uint64_t worker_fresh_clock(struct worker *w)
     return w->clock_is_stale ? worker_clock(w) : w->now_ns;
 }
 
+/* Follows callbacks that cost no turns, such as init and terminate, so that the lanes learn of their time. */
+static inline void worker_note_callbacks(struct worker *w)
+{
+    if (worker_has_lanes(w))
+        (void)worker_clock(w);
+}
+
 /* Makes the worker spin before it next sleeps, after an event that is often followed by another, such as a reply.
  * Timers and peers' heartbeats do not qualify. Worker's thread only. */
 static inline void worker_expect_more(struct worker *w)

@@ -4,7 +4,7 @@
  *
  * The clock is read after each handler that costs TURNS_MAX turns, and once for as many turns of shorter ones. The time
  * between two readings goes to the lane that is current at the second. That is exact for long handlers, and right on
- * average for short ones. */
+ * average for short ones. Other callbacks cost no turns, so worker_note_callbacks reads the clock after them. */
 #include "actor/runtime/scheduler/worker_lanes.h"
 
 #include <assert.h>
