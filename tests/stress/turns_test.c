@@ -401,10 +401,9 @@ int job_overrun(struct job *job, bool blocks)
 {
     (void)job;
     sources++;
-    if (blocks)
-        gate_await(&unblocked, 1);
-    else
+    if (!blocks)
         compute(PATIENCE_MS * 1000L);
+    gate_await(&unblocked, blocks ? 1 : 2);
     return MESH_OK;
 }
 
@@ -414,12 +413,6 @@ static _Atomic uint64_t *start_shared(void)
     start(1, 0);
     assert_int_equal(mesh_register_capability(node, "quiet", NULL), MESH_OK);
     return &runtime_capability(&node->runtime, "test")->usage->held_until_ns;
-}
-
-static void await_hold(const _Atomic uint64_t *held_until_ns, bool is_held)
-{
-    for (const uint64_t until_ms = now_ms() + PATIENCE_MS; (*held_until_ns != 0) != is_held;)
-        assert_true(keep_polling(until_ms));
 }
 
 TEST(a_held_capability_starts_nothing_and_delays_no_other)
@@ -449,13 +442,19 @@ TEST(more_long_computations_than_cpus_hold_their_capability_for_a_time)
     expect_ok(mesh_invoke(node, AT("test", "server", 0), NULL, job_nothing));
     assert_int_equal(*held_until_ns, 0);
     gate_add(&unblocked);
-    for (int i = 0; i < count; i++)
-        expect_ok(mesh_castf(node, AT("test", "computing", i), mesh_message(job_overrun, false)));
-    await_hold(held_until_ns, true);
+    int computing = 0;
+    while (*held_until_ns == 0) { /* on a busy machine, some of the threads get too little time to count */
+        assert_in_range(computing, 0, count + CROWD);
+        expect_ok(mesh_castf(node, AT("test", "computing", computing++), mesh_message(job_overrun, false)));
+        await_count(&sources, count + computing);
+    }
+    assert_true(computing > (int)node->runtime.watchdog.cpus);
     expect_ok(mesh_invoke(node, AT("test", "server", 0), NULL, job_nothing)); /* although none of them returns */
-    is_over = true;
-    await_hold(held_until_ns, false);
-    stop(2L * count);
+    is_over = true; /* they now block, which ends the hold although they have computed before */
+    for (const uint64_t until_ms = now_ms() + PATIENCE_MS; *held_until_ns != 0;)
+        assert_true(keep_polling(until_ms));
+    gate_add(&unblocked);
+    stop(count + computing);
 }
 
 /* ---- No work is lost or reordered while the turns begin and end, workers steal, and memory is trimmed ---- */

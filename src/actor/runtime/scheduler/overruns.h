@@ -6,8 +6,8 @@
  * capability: workers skip its lane (worker_lanes.h), until enough of those handlers have returned.
  *
  * A handler may never return, or wait for another process of its capability. So a hold also ends after OVERRUN_HOLD_NS
- * for each thread too many, and only the next overrun begins another. Handlers that block take no CPU, and do not
- * count.
+ * for each thread too many, and only the next overrun begins another. A handler counts only while it uses a CPU, and
+ * not while it blocks, even if it has computed before.
  *
  * Only the watchdog calls these functions, except for overruns_is_held. */
 #ifndef ACTOR_RUNTIME_SCHEDULER_OVERRUNS_H
@@ -23,16 +23,19 @@ struct thread_slot;
 struct watchdog;
 
 enum {
-    OVERRUN_COMPUTED_NS = 500000, /* a handler that has used this much CPU time since it was first seen computes */
+    OVERRUN_COMPUTED_NS = 500000, /* a handler computes while it uses this much CPU time ... */
+    OVERRUN_CHECKS = 8,           /* ... within this many checks, which is long enough to wait for a busy CPU */
     OVERRUN_HOLD_NS = 25000000,
     OVERRUN_HOLD_MAX_NS = 250000000,
 };
 
 /* What the watchdog knows about the handler that a thread runs. */
 struct overrun {
-    uint64_t seen_cpu_ns; /* the thread's CPU time when the handler was first seen; 0 if the node was not shared */
+    uint64_t seen_cpu_ns; /* the thread's CPU time when the measurement began; 0 if the node was not shared */
     struct usage *usage;  /* that of its capability while it overruns, or NULL */
+    uint32_t checks;      /* since the measurement began */
     bool is_counted;
+    bool was_counted; /* at any time during this overrun */
 };
 
 /* Notes that a thread runs a handler that the watchdog has not seen before. */
@@ -41,7 +44,7 @@ void overruns_note_handler(const struct watchdog *dog, struct thread_slot *threa
 /* Notes that this handler has lost its worker. The slot is still SLOT_CONTENDED, so the handler cannot end. */
 void overruns_begin(struct thread_slot *thread);
 
-/* Counts the thread if it overruns and computes, and stops counting it once it no longer overruns. */
+/* Counts the thread while it overruns and computes. Call it at each check. */
 void overruns_update(const struct watchdog *dog, struct thread_slot *thread);
 
 /* Any thread. Relaxed, since a hold only delays work. */
