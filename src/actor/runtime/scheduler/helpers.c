@@ -246,9 +246,9 @@ bool helpers_is_crowded_by(struct runtime *rt, enum helper_kind kind, const stru
 {
     struct helper_share *share = &rt->helpers.shares[kind];
     spin_lock(&share->lock);
+    const uint32_t used = share->active + share->queued;
     struct helper_line *line = helpers_find_line(share, job->user);
     const uint32_t held = line != NULL ? fair_queue_held(&line->queue, job->item.tenant) : 0;
-    const uint32_t used = share->active + share->queued;
     spin_unlock(&share->lock);
     return held > 0 && used + held >= rt->options.max_suspended && helpers_waited_ms(rt, kind) >= HELPERS_STALE_MS;
 }

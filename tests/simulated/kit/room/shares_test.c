@@ -103,7 +103,7 @@ static int hold(const char *capability, const char *module)
 static int breed(mesh_node *node, void *generation)
 {
     lab.tasks++;
-    if ((uintptr_t)generation < 2 * SUSPENDED)
+    if ((uintptr_t)generation < (uintptr_t)2 * SUSPENDED)
         (void)mesh_spawn(node, breed, (void *)((uintptr_t)generation + 1), NULL);
     return block(HOLD_MS / 100);
 }
@@ -229,7 +229,7 @@ static void begin(uint64_t seed, bool is_shared)
 static int end(void **state)
 {
     (void)state;
-    mesh_test_advance(20 * HOLD_MS);
+    mesh_test_advance(UINT64_C(20) * HOLD_MS);
     for (const struct capability *cap = lab.node->runtime.capabilities; cap != NULL; cap = cap->next)
         assert_int_equal(cap->usage->waits | cap->usage->tasks | cap->usage->queued_bytes | cap->usage->timers, 0);
     assert_int_equal(lab.node->runtime.backlog.counted_bytes, 0);
@@ -502,7 +502,7 @@ TEST(calls_to_one_capability_of_a_peer_leave_room_to_its_others)
     assert_in_range(pile_up(client, "Tenant"), REQUESTS * 7 / 8, REQUESTS - 1);
     assert_true(times_reached(client, "peer_calls") > 0);
     expect_served_from(client, "Tenant");
-    mesh_test_advance(2 * HOLD_MS);
+    mesh_test_advance(UINT64_C(2) * HOLD_MS);
     assert_in_range(pile_up(client, "Tenant"), REQUESTS * 7 / 8, REQUESTS - 1);
 }
 
@@ -535,7 +535,7 @@ TEST(many_short_mailboxes_lose_no_remote_casts_to_others)
     tell("quiet", 1, ":hold");
     const int noise = fill_short_mailboxes();
     assert_int_equal(flood(client, "quiet", 1, 100, 4 * BACKLOG_SHORT), 4 * BACKLOG_SHORT);
-    mesh_test_advance(2 * HOLD_MS);
+    mesh_test_advance(UINT64_C(2) * HOLD_MS);
     assert_int_equal(lab.heard, noise + 4 * BACKLOG_SHORT);
 }
 
@@ -605,7 +605,7 @@ TEST(a_capability_that_moves_under_load_leaves_no_counts)
         OK(ask(at("noisy", "Tenant", 30), "{:timers, 1}"));
         serve_shards(other, "noisy", 4);
         OK(mesh_unregister_capabilities(lab.node, (const char *[]){"noisy"}, 1));
-        mesh_test_advance(4 * HOLD_MS);
+        mesh_test_advance(UINT64_C(4) * HOLD_MS);
         assert_int_equal(lab.heard, sent);
         serve_shards(lab.node, "noisy", 4);
     }
