@@ -130,12 +130,12 @@ static void deferred_schedule_check(struct worker *w, struct actor *a, uint64_t 
     timers_signal_at(w, at_ns, actor_number(a), MESSAGE_EXPIRE_REPLIES, at_ns);
 }
 
-/* Whether the caller of a listed call was interrupted, or has lost its link. The caller of a keyed call may be back
- * with a repeat. Any other call holds its link until it has left the list. Relaxed: runtime->departures orders the
- * load. */
-static bool deferred_caller_is_down(const struct message *m)
+/* Whether the caller of a listed call was interrupted, or has lost its link. A call that has used its key stays, since
+ * its caller may be back with a repeat. An open call holds its link until it has left the list, or its process has
+ * stored its reply (ticket_write). Relaxed: runtime->departures orders the load. */
+static bool deferred_caller_is_down(struct message *m)
 {
-    if (m->once == MESSAGE_ONCE_DEFERRED)
+    if ((m->once == MESSAGE_ONCE_DEFERRED && !m->may_repeat) || !ticket_is_open(m))
         return false;
     if (m->waiter == WAITER_PEER)
         return m->peer_done == NULL && m->runtime->routing.is_caller_down(m);
@@ -316,7 +316,7 @@ struct deferred_filter {
     bool repeatable;  /* select every repeatable call */
 };
 
-static bool deferred_is_abandoned(const struct message *m, struct deferred_filter *search)
+static bool deferred_is_abandoned(struct message *m, struct deferred_filter *search)
 {
     if (m->may_repeat ? search->repeatable : search->binding)
         return true;

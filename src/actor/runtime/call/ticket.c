@@ -72,8 +72,8 @@ static ON_PATH void ticket_write(struct runtime *rt, struct worker *w, struct me
 {
     perturb();
     /* Removing the call from the deferred list may resend a waiting move request. With an idempotency key, the reply
-     * must reach the process before that request, so the call is removed last. */
-    const bool unlists_late = deferred && __builtin_expect(m->once == MESSAGE_ONCE_DEFERRED, 0);
+     * must reach the process before that request, so the call is removed last. An error is not stored. */
+    const bool unlists_late = deferred && __builtin_expect(m->once == MESSAGE_ONCE_DEFERRED, 0) && error == MESH_OK;
     if (deferred && !unlists_late)
         deferred_reply_on_sent(rt, w, m);
     m->error = (int16_t)error;

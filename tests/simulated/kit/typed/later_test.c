@@ -588,6 +588,18 @@ TEST_DURABLE(a_repeat_takes_the_place_of_a_call_that_times_out)
     assert_outcome(third, MATCH("bob", 1));
 }
 
+TEST_DURABLE(a_keyed_waiter_whose_node_is_killed_is_not_matched)
+{
+    start_node(2, false);
+    (void)find_with(2, to_hall("a", PATIENCE_MS), "key", "ada", 1);
+    mesh_test_crash(nodes[2]);
+    mesh_test_advance(1100);
+    assert_string_equal(told, ":caller_down ada");
+    const struct call *repeat = find_once("ada", PATIENCE_MS);
+    assert_outcome(find(0, "a", "bob", 1), MATCH("ada", 1));
+    assert_outcome(repeat, MATCH("bob", 1));
+}
+
 TEST_DURABLE(only_a_final_refusal_uses_the_key)
 {
     const struct call *first = find_once("ada", PATIENCE_MS);
