@@ -22,11 +22,16 @@ void attention_begin(struct actor *a)
     atomic_fetch_or_explicit(&a->flags, ACTOR_SLOW, memory_order_relaxed);
 }
 
-static void attention_prune(struct actor *a)
+/* Searches the state only if it may have a handle that no longer waits. Otherwise each arrival would pay for all the
+ * calls that wait. A handle that a search leaves behind may yet be put into a list. And a keyed reply from another
+ * thread may reach the process, as a MESSAGE_ANSWER, before its call counts as ended. */
+static void attention_prune(struct runtime *rt, struct actor *a, const struct message *m)
 {
     const mesh_field *fields = actor_module(a)->declared.fields;
-    if (fields != NULL)
-        handles_prune(fields, actor_module_state(a), ticket_is_waiting);
+    if (fields == NULL || !(deferred_reply_take_ended(rt, a) || m->kind == MESSAGE_ANSWER))
+        return;
+    if (handles_prune(fields, actor_module_state(a), ticket_is_waiting))
+        deferred_reply_keep_ended(rt, a);
 }
 
 static mesh_term attention_term_of(enum leaving_reason reason)
@@ -68,11 +73,11 @@ bool attention_intercept(struct coroutine *c, struct actor *a, struct message *m
     enum leaving_reason reason;
     if (m->kind == MESSAGE_LEAVING || !actor_has_started(a))
         return false;
-    attention_prune(a); /* first, so that the callback finds only the calls that it is told about */
+    attention_prune(rt, a, m); /* first, so that the callback finds only the calls that it is told about */
     while ((reason = deferred_reply_end_departed(rt, c->worker, a)) != LEAVING_NONE) {
         if (attention_tell(c, a, m, reason))
             return true;
-        attention_prune(a);
+        attention_prune(rt, a, m);
     }
     reason = actor_has_deferred(a) ? attention_reason_of(c->worker, a, m) : LEAVING_NONE;
     return reason != LEAVING_NONE && deferred_reply_is_news(a, reason) && attention_tell(c, a, m, reason);

@@ -40,7 +40,8 @@ enum { DEFERRED_SCAN_MAX = 64 }; /* a removed monitor triggers an immediate sear
 
 uint32_t deferred_reply_key_ms = 15 * 60 * 1000;
 
-/* Only the process's owner uses these, except for `releases` and `binding`, which are under the lock of the list. */
+/* Only the process's owner uses these, except for `releases`, `binding` and `has_ended`, which are under the lock of
+ * the list. */
 struct deferred_notes {
     struct message *releases; /* the move and reload requests that wait for the binding calls */
     mesh_from repeatable;     /* the running call, if its handler has allowed a repeat */
@@ -49,6 +50,8 @@ struct deferred_notes {
     uint32_t binding;         /* the number of binding calls */
     uint32_t departures;      /* runtime->departures at the last search for callers that have left */
     bool has_departure;       /* a caller may have left since, without a change of that count */
+    bool has_ended;           /* a call has left the list since deferred_reply_take_ended */
+    bool has_loose_handle;    /* a method has got a handle since, and has deferred no reply */
     enum leaving_reason told; /* what the process has been told since it last deferred a reply */
 };
 
@@ -79,6 +82,7 @@ static struct message *deferred_reply_unlink(struct actor *a, struct message *m)
     if (m->reply_next != NULL)
         m->reply_next->reply_prev = m->reply_prev;
     m->replier = NULL;
+    a->relations->notes->has_ended = true;
     /* Sequentially consistent, so that an eviction and this thread cannot miss each other's change: see lru.h. */
     if (a->relations->deferred_replies == NULL)
         atomic_fetch_and_explicit(&a->facts, (uint16_t)~ACTOR_HAS_DEFERRED, memory_order_seq_cst);
@@ -158,6 +162,7 @@ static void deferred_reply_add(struct runtime *rt, struct worker *w, struct acto
         m->local = false;
     relations->replies_overlap = relations->replies_overlap || !m->may_repeat;
     notes->told = LEAVING_NONE;
+    notes->has_loose_handle = false;
     m->replier = a;
     m->reply_prev = NULL;
     uint64_t ticket = ticket_value(m);
@@ -219,6 +224,31 @@ bool deferred_reply_may_repeat(const struct actor *a, struct message *m)
 {
     const struct deferred_notes *notes = a->relations != NULL ? a->relations->notes : NULL;
     return notes != NULL && notes->repeatable.call == m && notes->repeatable.ticket == ticket_value(m);
+}
+
+void deferred_reply_note_handle(struct actor *a)
+{
+    deferred_notes_of(a)->has_loose_handle = true;
+    attention_begin(a);
+}
+
+bool deferred_reply_take_ended(struct runtime *rt, struct actor *a)
+{
+    struct deferred_notes *notes = a->relations->notes;
+    struct spin *lock = deferred_reply_lock(rt, a);
+    spin_lock(lock);
+    const bool has_ended = notes->has_ended || notes->has_loose_handle;
+    notes->has_ended = notes->has_loose_handle = false;
+    spin_unlock(lock);
+    return has_ended;
+}
+
+void deferred_reply_keep_ended(struct runtime *rt, struct actor *a)
+{
+    struct spin *lock = deferred_reply_lock(rt, a);
+    spin_lock(lock);
+    a->relations->notes->has_ended = true;
+    spin_unlock(lock);
 }
 
 bool deferred_reply_is_owed(struct runtime *rt, const struct actor *a)

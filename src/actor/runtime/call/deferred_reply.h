@@ -54,6 +54,15 @@ void deferred_reply_on_sent(struct runtime *rt, struct worker *w, struct message
 void deferred_reply_allow_repeat(struct actor *a, struct message *m);
 bool deferred_reply_may_repeat(const struct actor *a, struct message *m);
 
+/* Notes that the running method gets a handle, and makes the process attentive (attention.h). Owner only. */
+void deferred_reply_note_handle(struct actor *a);
+
+/* Whether a handle of an attentive process may have stopped waiting since this was last asked: a deferred call has
+ * ended, or a method has got a handle and has deferred no reply. The second function makes the next answer true. Owner
+ * only. */
+bool deferred_reply_take_ended(struct runtime *rt, struct actor *a);
+void deferred_reply_keep_ended(struct runtime *rt, struct actor *a);
+
 /* Whether the process has a binding call. Its owner may ask, or a thread that has locked its shard. */
 bool deferred_reply_is_owed(struct runtime *rt, const struct actor *a);
 

@@ -12,7 +12,7 @@
 #include <mesh/messages.h>
 
 #include "actor/runtime/actor_module.h"
-#include "actor/runtime/call/attention.h"
+#include "actor/runtime/call/deferred_reply.h"
 #include "actor/runtime/call/ticket.h"
 #include "actor/runtime/hazards/diagnosis.h"
 #include "actor/runtime/hazards/hazards.h"
@@ -284,7 +284,7 @@ static OFF_PATH int methods_run_later(const struct methods_call *call, const str
     mesh_handle_ handle = {call->from != NULL ? *call->from : (mesh_from){0},
                            call->client != NULL ? MESH_CALLER_CLIENT_ : MESH_CALLER_OTHER_};
     mesh_bytes dead;
-    attention_begin(call->self->actor);
+    deferred_reply_note_handle(call->self->actor);
     typed_state_begin_method(call->self, call->state, entry, &call->message);
     int rc = methods_serve(call->self, call->state, entry, arguments, &handle, &dead);
     rc = typed_state_end_method(call->self, call->state, entry, dead, rc);

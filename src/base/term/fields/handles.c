@@ -46,26 +46,32 @@ int handles_check_state(const mesh_field *fields, struct fields_fault *fault)
 
 /* ---- Pruning ---- */
 
-enum { HANDLES_WAIT = 1, HANDLES_ENDED = 2 }; /* what was found of the calls in a struct */
+/* What was found of the calls in a struct. The first two are about the handles outside its lists. */
+enum { HANDLES_WAIT = 1, HANDLES_ENDED = 2, HANDLES_ENDED_IN_LIST = 4 };
 
 static unsigned handles_visit(const mesh_field *fields, char *object, bool (*is_waiting)(mesh_from from));
 
-static void handles_prune_list(const mesh_field *row, struct fields_list *list, bool (*is_waiting)(mesh_from from))
+/* Returns HANDLES_ENDED_IN_LIST or 0. */
+static unsigned handles_prune_list(const mesh_field *row, struct fields_list *list, bool (*is_waiting)(mesh_from from))
 {
     char *items = list->items;
     size_t kept = 0;
+    unsigned left = 0;
     for (size_t i = 0; items != NULL && i < list->count; i++) {
-        if (handles_visit(row->details, items + i * row->size, is_waiting) == HANDLES_ENDED)
+        const unsigned found = handles_visit(row->details, items + i * row->size, is_waiting);
+        if ((found & (HANDLES_WAIT | HANDLES_ENDED)) == HANDLES_ENDED)
             continue;
+        left |= found;
         if (kept != i)
             memcpy(items + kept * row->size, items + i * row->size, row->size);
         kept++;
     }
     if (items != NULL && kept != list->count)
         list->count = kept;
+    return (left & (HANDLES_ENDED | HANDLES_ENDED_IN_LIST)) != 0 ? HANDLES_ENDED_IN_LIST : 0;
 }
 
-/* Prunes the lists in a struct, and returns what it has found outside them. */
+/* Prunes the lists in a struct, and returns what is left. */
 static unsigned handles_visit(const mesh_field *fields, char *object, bool (*is_waiting)(mesh_from from))
 {
     unsigned found = 0;
@@ -78,7 +84,7 @@ static unsigned handles_visit(const mesh_field *fields, char *object, bool (*is_
         if (!handles_are_in(row))
             continue;
         if (fields_is_list(row)) {
-            handles_prune_list(row, (struct fields_list *)(void *)object, is_waiting);
+            found |= handles_prune_list(row, (struct fields_list *)(void *)object, is_waiting);
             continue;
         }
         const mesh_field *table = handles_table_of(row);
@@ -95,7 +101,7 @@ static unsigned handles_visit(const mesh_field *fields, char *object, bool (*is_
     return found;
 }
 
-void handles_prune(const mesh_field *fields, void *object, bool (*is_waiting)(mesh_from from))
+bool handles_prune(const mesh_field *fields, void *object, bool (*is_waiting)(mesh_from from))
 {
-    (void)handles_visit(fields, object, is_waiting);
+    return (handles_visit(fields, object, is_waiting) & (HANDLES_ENDED | HANDLES_ENDED_IN_LIST)) != 0;
 }

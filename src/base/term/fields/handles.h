@@ -17,7 +17,8 @@ bool handles_are_in(const mesh_field *row);
 int handles_check_state(const mesh_field *fields, struct fields_fault *fault);
 
 /* Removes each element from a struct's lists that has got handles, of whose calls none waits. A handle in a list within
- * the element does not count, and nor does one that is zeroed. The other elements keep their order. */
-void handles_prune(const mesh_field *fields, void *object, bool (*is_waiting)(mesh_from from));
+ * the element does not count, and nor does one that is zeroed. The other elements keep their order.
+ * Returns whether a handle that does not wait is left anywhere in the struct. */
+bool handles_prune(const mesh_field *fields, void *object, bool (*is_waiting)(mesh_from from));
 
 #endif

@@ -17,7 +17,8 @@ MESH_FIELDS(match, opponent, number);
 MESH_METHODS(hall, "Hall", (struct match, find, (mesh_process *, const char *, int), later),
              (struct match, stay, (const char *), later), (void, nap, (mesh_process *, int), later),
              (int8_t, ask, (mesh_requester, int), later), (void, wake, (void)), (void, close, (int)),
-             (void, spoil, (void)), (int, count, (void), const), (int, relay, (mesh_process *)));
+             (void, spoil, (void)), (int, count, (void), const), (int, relay, (mesh_process *)), (void, enlist, (void)),
+             (void, undo, (void)));
 
 struct waiter {
     const char *name;
@@ -33,8 +34,10 @@ struct hall {
     struct waiters waiting;
     struct stayers staying;
     struct hall_nap_reply napping;
+    struct hall_stay_reply last;
 };
-MESH_FIELDS(hall, matches, (MESH_UNSAVED, waiting), (MESH_UNSAVED, staying), (MESH_UNSAVED, napping));
+MESH_FIELDS(hall, matches, (MESH_UNSAVED, waiting), (MESH_UNSAVED, staying), (MESH_UNSAVED, napping),
+            (MESH_UNSAVED, last));
 
 static int stays;      /* how often hall_stay has run */
 static char told[256]; /* each reason of handle_leaving, and the names of the waiters that had gone */
@@ -57,7 +60,14 @@ int hall_stay(struct hall *l, const char *name, struct hall_stay_reply reply)
 {
     (void)name;
     stays++;
+    l->last = reply;
     mesh_push(&l->staying, reply);
+    return MESH_OK;
+}
+
+int hall_enlist(struct hall *l)
+{
+    mesh_push(&l->staying, l->last);
     return MESH_OK;
 }
 
@@ -91,6 +101,12 @@ int hall_spoil(struct hall *l)
 {
     l->matches += 1000;
     return mesh_refusef(0, ":spoilt");
+}
+
+int hall_undo(struct hall *l)
+{
+    mesh_answer(l->waiting.items[0].reply, (struct match){"nobody", ++l->matches});
+    return mesh_refusef(0, ":undone");
 }
 
 int hall_count(const struct hall *l, int *count)
@@ -354,6 +370,36 @@ TEST_BOTH(a_cast_leaves_no_waiter)
     assert_outcome(find(0, "a", "bob", 1), "waits");
 }
 
+TEST_BOTH(a_handle_that_joins_a_list_after_its_call_has_ended_is_removed)
+{
+    const mesh_request to = to_hall("a", 50);
+    assert_int_equal(mesh_invoke(nodes[0], &to, NULL, hall_stay, "ada", NULL), MESH_ETIMEOUT);
+    mesh_test_advance(200);
+    assert_string_equal(ask("a", ":count"), "0");
+    assert_outcome(find(0, "a", "bob", 1), "waits");
+    assert_string_equal(ask("a", ":enlist"), ":ok");
+    assert_string_equal(ask("a", ":count"), "1");
+}
+
+static void on_ignored(void *context, int error, const mesh_result *result)
+{
+    (void)context, (void)error, (void)result;
+}
+
+/* This would take minutes if each arrival searched the list. */
+TEST(an_arrival_does_not_pay_for_the_calls_that_wait)
+{
+    const mesh_request to = to_hall("a", PATIENCE_MS);
+    begin(0, false);
+    for (int i = 0; i < 100000; i++) {
+        assert_int_equal(mesh_call_asyncf(nodes[1], &to, on_ignored, NULL, mesh_message(hall_stay, "ada")), MESH_OK);
+        if (i % 500 == 0)
+            mesh_test_settle();
+    }
+    assert_string_equal(ask("a", ":count"), "100000");
+    mesh_test_end();
+}
+
 TEST(an_answer_evaluates_its_value_even_if_nobody_waits)
 {
     const struct hall_ask_reply zeroed = {0};
@@ -490,6 +536,15 @@ TEST_DURABLE(an_undone_step_loses_no_waiter)
     assert_string_equal(ask("a", ":spoil"), "{:error, :spoilt}");
     assert_outcome(find(0, "a", "bob", 1), MATCH("ada", 1));
     assert_outcome(ada, MATCH("bob", 1));
+}
+
+TEST_DURABLE(an_answer_of_an_undone_step_is_never_sent)
+{
+    const struct call *ada = find(0, "a", "ada", 1), *bob = find(0, "a", "bob", 2);
+    assert_string_equal(ask("a", ":undo"), "{:error, :undone}");
+    assert_outcome(ada, "MESH_ECRASHED");
+    assert_outcome(find(0, "a", "cyd", 2), MATCH("bob", 1));
+    assert_outcome(bob, MATCH("cyd", 1));
 }
 
 TEST_DURABLE(a_kill_leaves_no_waiter)
