@@ -103,6 +103,13 @@ bool op_may_have_expired(const struct op *op)
     return (op->via == VIA_KEY || op->is_keyed_request) && mesh_test_now_ms() >= op->made_ms + history.key_ms;
 }
 
+int op_roll_back_status(const struct op *op)
+{
+    static const int statuses[] = {ROLL_BACK_STATUS, 429, ROLL_BACK_STATUS, 503};
+    const bool has_key = op != NULL && (op->via == VIA_KEY || op->is_keyed_request);
+    return has_key && run.has[USES_TEMPORARY_REFUSALS] ? statuses[op->number % 4] : ROLL_BACK_STATUS;
+}
+
 uint32_t op_repeats_after_failures(const struct op *op)
 {
     return op->via == VIA_TIMER && journals_is_typed(op->process) && op->cause == NULL ? op->failures : 0;
@@ -158,6 +165,7 @@ void history_on_roll_back(uint32_t version, struct op *op)
     if (op == NULL)
         return;
     op->failures++;
+    op->roll_backs++;
     op->undone_run = op->runs;
     history_on_discarded_step(op);
 }
@@ -346,9 +354,14 @@ static bool check_roll_back(struct op *op, mesh_term reply)
     if (refused == 0)
         return false;
     EXPECT(refused <= op->undone_run, "%c refuses op%u without a roll-back", id, op->number);
-    EXPECT(status == (op->via >= VIA_REQUEST ? ROLL_BACK_STATUS : 0), "%c refuses op%u with the status %u", id,
-           op->number, status);
-    if (op->via == VIA_KEY && !op_may_have_expired(op)) {
+    EXPECT((int)status == (op->via >= VIA_REQUEST ? op_roll_back_status(op) : 0), "%c refuses op%u with the status %u",
+           id, op->number, status);
+    if (op_roll_back_status(op) != ROLL_BACK_STATUS) {
+        const uint64_t bit = refused < 64 ? UINT64_C(1) << refused : 0;
+        EXPECT((op->temporary_refusals & bit) == 0, "%c has repeated a temporary refusal of op%u", id, op->number);
+        op->temporary_refusals |= bit;
+        run_note(USES_TEMPORARY_REFUSALS);
+    } else if (op->via == VIA_KEY && !op_may_have_expired(op)) {
         EXPECT(op->saves == 0, "%c has both saved and refused op%u", id, op->number);
         op->refused_run = refused;
     }

@@ -102,6 +102,8 @@ struct op {
     uint32_t calls, refusals;       /* a refusal is an error that means "no effect" */
     uint32_t answer;                /* a version */
     uint32_t undone_run;            /* the latest one that has rolled back, or 0 */
+    uint32_t roll_backs;            /* of its handler */
+    uint64_t temporary_refusals;    /* the runs whose temporary refusal a caller has got, as bits */
     uint32_t refused_run;           /* the one whose refusal a keyed call has got, or 0 */
     uint32_t stamp;                 /* of its latest run, or of the first if it may be a saved cast; or 0 */
     uint32_t runs, failures, kills; /* of its handler */
@@ -217,6 +219,9 @@ bool op_is_pending(const struct op *op);
 
 /* Whether the op has a key that is so old that a repeat may run as a new call. */
 bool op_may_have_expired(const struct op *op);
+
+/* Returns the status with which the handler of op rolls back. op may be NULL. */
+int op_roll_back_status(const struct op *op);
 
 /* Returns how often the timer op may be repeated: once for each failure, if a typed start has set it. */
 uint32_t op_repeats_after_failures(const struct op *op);

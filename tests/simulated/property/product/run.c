@@ -168,6 +168,7 @@ static void draw_traits(void)
     has[FAULT_POISON] &= has[USES_DATABASE]; /* the fake file store does not record that it was left open */
     draw_team();
     has[USES_SHOP] = has[USES_TYPED_ACTORS] && !has[TINY_PROCESSES] && !has[TINY_SHARD];
+    has[USES_TEMPORARY_REFUSALS] = has[USES_ROLL_BACKS] && (has[USES_KEYS] || has[USES_PUBLIC_KEYS]);
 }
 
 /* ---- Simulated threads ---- */

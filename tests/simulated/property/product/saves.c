@@ -223,6 +223,8 @@ static void on_key(mesh_bytes key)
     run.occurred[USES_SHORT_KEYS] = run.has[USES_SHORT_KEYS];
     EXPECT(!op->is_keyed_request || !op->script.only_reads || op->has_started || op->has_busy_snapshot,
            "%c has stored the key of op%u, a refusal without an effect", letter_of(op->process), number);
+    EXPECT(op_roll_back_status(op) == ROLL_BACK_STATUS || op->roll_backs < op->runs,
+           "%c has stored the key of op%u, which it has only refused temporarily", letter_of(op->process), number);
 }
 
 void saves_on_refusal(int node, const struct store_save *save)

@@ -91,6 +91,7 @@ void step_note_roll_back(const struct script_step *s)
 int step_roll_back(const struct script_step *s)
 {
     step_note_roll_back(s);
+    const int status = op_roll_back_status(s->op);
     const bool asks_to_end = !s->script->only_reads && run_one_in(8);
     const bool ends = asks_to_end || version_at(*s->state)->request != END_RETURN;
     if (asks_to_end)
@@ -98,7 +99,7 @@ int step_roll_back(const struct script_step *s)
     /* A refusal undoes as much. But right after a commit it has nothing to undo, and a stop takes effect. */
     if (s->op != NULL && s->op->is_typed && !s->script->only_reads && run_one_in(2) &&
         !(ends && version_at(*s->state)->is_boundary))
-        return mesh_refusef(ROLL_BACK_STATUS, "%{run: ~u}", s->op->runs);
-    const int rc = mesh_roll_backf(s->self, ROLL_BACK_STATUS, "%{run: ~u}", s->op != NULL ? s->op->runs : 0);
+        return mesh_refusef(status, "%{run: ~u}", s->op->runs);
+    const int rc = mesh_roll_backf(s->self, status, "%{run: ~u}", s->op != NULL ? s->op->runs : 0);
     return run_one_in(4) ? MESH_OK : rc;
 }
