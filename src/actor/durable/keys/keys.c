@@ -303,13 +303,14 @@ static int keys_put(struct gate *g, const struct keys_call *call, mesh_term repl
 
 /* Lets a repeat of m, which was refused temporarily, be handled anew, unless it would run a committed part again.
  *
- * Only a deferred call has rows. They expire instead of being deleted, and the sweep waits for their save: a key that
- * is missing from memory is looked up in the store, which has the old rows until then. */
+ * Only a deferred call that is not repeatable has rows. They expire instead of being deleted, and the sweep waits for
+ * their save: a key that is missing from memory is looked up in the store, which has the old rows until then. */
 static int keys_release(struct gate *g, const struct message *m, const struct keys_call *call)
 {
     if (m->has_committed && m->client)
         keys_count_outcome(g, call->payload, true);
-    if (m->has_committed || m->once != MESSAGE_ONCE_DEFERRED)
+    if (m->has_committed || m->once != MESSAGE_ONCE_DEFERRED ||
+        keys_waiters_payload_of(&keys_of(g)->waiters, keys_hash(g, call->bare)) != NULL)
         return MESH_OK;
     const struct store_row *row = rows_find(g->rows, STORE_KEY, call->key);
     if (row != NULL && row->value.len > KEYS_HASH_BYTES) /* the key has expired, and a later call has used it */

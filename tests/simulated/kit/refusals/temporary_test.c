@@ -25,7 +25,7 @@ enum ending { AT_ONCE, AFTER_CHANGE, ROLLS_BACK, DEFERS_TO_HANDLER, DEFERS_TO_TH
 /* What the next handler does. */
 static struct conduct {
     enum ending ending;
-    bool commits;
+    bool commits, allows_repeat;
     int status; /* 0: it accepts */
 } conduct;
 
@@ -89,6 +89,8 @@ static int plain_call(mesh_process *self, void *state, mesh_from from, mesh_term
     if (mesh_match(message, ":open") == MESH_OK)
         return mesh_replyf(from, ":ok");
     begin_conduct(state, self);
+    if (conduct.allows_repeat)
+        OK(mesh_allow_repeat(self));
     owed = from;
     owes_client = mesh_match(message, "{:request, _, _, _}") == MESH_OK;
     if (conduct.ending == ROLLS_BACK && conduct.status != 0)
@@ -207,6 +209,7 @@ static struct conduct draw_conduct(uint64_t *seed, bool is_typed, enum caller ca
     struct conduct c = {.ending = (enum ending)random_below(seed, is_typed ? DEFERS_TO_HANDLER : ENDINGS),
                         .status = statuses[random_below(seed, sizeof statuses / sizeof *statuses)]};
     c.commits = random_below(seed, 10) == 0 || (caller == BY_CLIENT && (c.status == 402 || c.status == 500));
+    c.allows_repeat = c.ending >= DEFERS_TO_HANDLER && caller != BY_CLIENT && random_below(seed, 2) == 0;
     return c;
 }
 
@@ -235,7 +238,8 @@ static void attempt(uint64_t *seed, const char *module, int number, struct outco
     }
     assert_outcome(first, expected);
     (void)load_keys(module, &now);
-    if (is_temporary && !conduct.commits && (conduct.ending == AT_ONCE || conduct.ending == ROLLS_BACK))
+    const bool needs_no_save = conduct.ending == AT_ONCE || conduct.ending == ROLLS_BACK || conduct.allows_repeat;
+    if (is_temporary && !conduct.commits && needs_no_save)
         assert_int_equal(now.count, old.count);
     if (!is_temporary)
         *stored = expected;
