@@ -176,7 +176,7 @@ MESH_API void mesh_struct_free(mesh_arg value);
 /* A member of any type that is left out on purpose, such as a cache or a timer. In a state, it is zero after each
  * restore, and its strings and lists are copied unless the program has allocated them (mesh/actor.h). A module whose
  * struct has a member without a row cannot be registered. In a table that is written by hand, a member that fits into
- * the struct's padding is not found. Nothing is copied from an array of structs with more than two dimensions. */
+ * the struct's padding is not found. An array with over four dimensions counts as an unknown type. */
 #define MESH_UNSAVED(T, member)                                                                                        \
     {MESH_ROW_(T, member, __typeof__(MESH_OF_(T, member))), MESH_UNSAVED_AS_(__typeof__(MESH_OF_(T, member)))}
 
@@ -282,17 +282,15 @@ static inline mesh_arg mesh_arg_struct_(const mesh_field *fields, const void *da
 
 /* The type in an unsaved member's row. A struct's table is found only if mesh/actor.h defines MESH_SLOTS_EXIST_. The
  * code of a leaf that is copied is its kind plus 256 times its size, and that of any other is 0. */
-#define MESH_UNSAVED_AS_(type)                                                                                         \
-    MESH_UNSAVED_WITH_(MESH_ELEMENT_OF_(type), MESH_COPIED_CODE_(MESH_ELEMENT_OF_(MESH_ELEMENT_OF_(type))))
-#define MESH_UNSAVED_WITH_(type, code)                                                                                 \
-    .kind = MESH_FIELD_UNSAVED_, .name_count = code, .details = MESH_SLOT_OF_(type),                                   \
-    .count_kind = code != 0 || MESH_HAS_SLOT_(type) ? MESH_FIELD_VIEW_ : 0
+#define MESH_UNSAVED_AS_(type) MESH_UNSAVED_WITH_(MESH_ELEMENT_OF_(MESH_ELEMENT_OF_(MESH_ELEMENT_OF_(type))))
+#define MESH_UNSAVED_WITH_(type)                                                                                       \
+    .kind = MESH_FIELD_UNSAVED_, .name_count = MESH_COPIED_CODE_(type), .details = MESH_SLOT_OF_(type),                \
+    .count_kind = _Generic(MESH_SLOT_OF_(type), void *: MESH_COPIED_CODE_(type), default: 1) ? MESH_FIELD_VIEW_ : 0
 #define MESH_CODES_(T, kind) T *: kind + 256 * sizeof(T), T (*)[]: kind + 256 * sizeof(T),
 #define MESH_COPIED_CODE_(type)                                                                                        \
     _Generic((type *)0, MESH_CODES_(const char *, MESH_FIELD_TEXT_) MESH_CODES_(mesh_bytes, MESH_FIELD_BYTES_)         \
         MESH_CODES_(mesh_term, MESH_FIELD_VIEW_) default: 0)
-#define MESH_HAS_SLOT_(type) (MESH_WITH_SLOTS_(MESH_SLOT_OR_, type) 0)
-#define MESH_SLOT_OF_(type) (MESH_WITH_SLOTS_(MESH_SLOT_ELSE_, type) NULL)
+#define MESH_SLOT_OF_(type) _Generic((type *)0, MESH_WITH_SLOTS_(MESH_IF_SLOT_, ~) default: (void *)0)
 #define MESH_WITH_SLOTS_(f, type) MESH_THIRD_OF_(MESH_SLOTS_EXIST_, MESH_NO_SLOTS_, MESH_NO_SLOTS_, ~)(f, type)
 #define MESH_THIRD_OF_(...) MESH_THIRD_(__VA_ARGS__)
 #define MESH_NO_SLOTS_(f, type)

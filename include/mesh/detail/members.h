@@ -83,15 +83,15 @@
 #define MESH_SLOTS_(f, x) MESH_SLOTS_5_(f, x,, 1, 2, 3, 4) MESH_SLOTS_5_(f, x, 5, 6, 7, 8, 9)                          \
     MESH_SLOTS_5_(f, x, 10, 11, 12, 13, 14) MESH_SLOTS_5_(f, x, 15, 16, 17, 18, 19)
 #define MESH_EMPTY_SLOT_(unused, n) struct mesh_slot_##n##_; extern char mesh_slot_mark_##n##_[];                      \
+    struct mesh_no_slot_##n##_ { struct mesh_no_slot_##n##_ *type; };                                                  \
     static const mesh_field *const mesh_slot_table_##n##_ MESH_UNUSED_;
-struct mesh_no_slot_ { struct mesh_no_slot_ *type; };
 MESH_SLOTS_(MESH_EMPTY_SLOT_, ~)
 
-#define MESH_SLOT_TYPE_(n) __typeof__(*_Generic(&mesh_slot_mark_##n##_, char (*)[1]: (struct mesh_no_slot_ *)0,        \
+/* The types of all slots differ, also of the empty ones, so one _Generic selects among them. */
+#define MESH_SLOT_TYPE_(n) __typeof__(*_Generic(&mesh_slot_mark_##n##_, char (*)[1]: (struct mesh_no_slot_##n##_ *)0,  \
     default: (struct mesh_slot_##n##_ *)0)->type)
-#define MESH_FITS_SLOT_(T, n) _Generic((T *)0, MESH_SLOT_TYPE_(n) *: 1, MESH_SLOT_TYPE_(n) (*)[]: 1, default: 0)
-#define MESH_SLOT_OR_(T, n) MESH_FITS_SLOT_(T, n) |
-#define MESH_SLOT_ELSE_(T, n) MESH_FITS_SLOT_(T, n) ? &mesh_slot_table_##n##_ :
+#define MESH_IF_SLOT_(unused, n)                                                                                       \
+    MESH_SLOT_TYPE_(n) *: &mesh_slot_table_##n##_, MESH_SLOT_TYPE_(n) (*)[]: &mesh_slot_table_##n##_,
 #define MESH_SLOTS_EXIST_ ~, ~, MESH_SLOTS_
 
 /* The checks of one argument of MESH_FIELDS. They define its type, that type without one and two of its dimensions, its

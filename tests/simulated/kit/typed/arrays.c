@@ -22,7 +22,7 @@ struct game {
     struct positions earlier;
     struct cell cells[2][1][2];
     const char *notes[2][2];
-    struct cell drafts[2][2];
+    struct cell drafts[2][2][2];
 };
 MESH_FIELDS(game, (struct position, now), (struct positions, earlier), (struct cell, cells), (MESH_UNSAVED, notes),
             (MESH_UNSAVED, drafts));
@@ -36,19 +36,22 @@ int game_play(struct game *g, struct position next, struct position *before)
     return MESH_OK;
 }
 
+static const char *argument; /* of the latest claim, with which it has ended */
+
 int game_claim(struct game *g, mesh_process *self, const char *who)
 {
     g->cells[0][0][0].owner = mesh_capability(self);
     g->cells[0][0][1].owner = mesh_id_text(self);
     g->cells[1][0][1].owner = who;
     g->notes[1][1] = mesh_textf("%s", "by");
-    g->drafts[1][1].owner = who;
+    g->drafts[1][1][1].owner = argument = who;
     return MESH_OK;
 }
 
 int game_note(const struct game *g, const char **note)
 {
-    *note = mesh_textf("%s %s", g->notes[1][1], g->drafts[1][1].owner);
+    const char *owner = g->drafts[1][1][1].owner;
+    *note = mesh_textf("%s %s", g->notes[1][1], owner != argument ? owner : "a string that was not copied");
     return MESH_OK;
 }
 
