@@ -57,8 +57,8 @@ MESH_API __attribute__((format(printf, 1, 2))) const char *mesh_textf(const char
  * Returns MESH_EREFUSED, which the method must return in turn. Its caller then gets {:error, reason}, where the pattern
  * gives the reason. A durable step is undone, back to its last mesh_commit, and any other process keeps its changes.
  * For a post or a reminder it is a failed attempt, and for a cast it is logged.
- * status: the HTTP status for a live client or a typed route, from 400 to 599, or 0. With 429 or 503 the refusal is
- * temporary for every caller: it is not saved under the call's idempotency key, so a retry is handled anew. */
+ * status: the HTTP status for a live client or a typed route, from 400 to 599, or 0. With 429 or 503 the refusal of any
+ * call is temporary: it is not saved under its idempotency key, so a retry is handled anew. No cast is retried. */
 #define mesh_refusef(status, ...) mesh_must_return_(MESH_FORMAT_SHORT_(mesh_refusef_args, int, status, __VA_ARGS__))
 
 #pragma GCC system_header /* keeps the steps of the macros out of gcc's messages */
