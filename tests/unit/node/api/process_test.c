@@ -82,7 +82,7 @@ TEST(test_names_as_text)
 
 TEST(test_an_id_with_a_nul_has_no_text)
 {
-    char names[64];
+    char names[64] = "";
     mesh_result result;
     mesh_buf message = {0};
     act_message(&message, name_self, names);
