@@ -3,6 +3,7 @@ mesh_sources(
     message/backlog.c
     call/attention.c
     call/call.c
+    call/call_ahead.c
     call/call_all.c
     call/call_async.c
     call/call_batch.c

@@ -12,8 +12,8 @@
 
 #include "actor/runtime/actor.h"
 #include "actor/runtime/call/call_batch.h"
+#include "actor/runtime/call/call_steps.h"
 #include "actor/runtime/call/deadlock.h"
-#include "actor/runtime/call/deferred_reply.h"
 #include "actor/runtime/call/dispatch.h"
 #include "actor/runtime/call/result.h"
 #include "actor/runtime/call/ticket.h"
@@ -64,8 +64,7 @@ static ON_PATH int call_set_chain(struct coroutine *c, struct message *m, uint64
     return waits && current->chain_count > 0 ? call_extend_chain(m, current) : MESH_OK;
 }
 
-/* Marks the process as waiting, before the call is sent. Returns MESH_ESTOPPING if the process must end. */
-static ON_PATH int call_publish_wait(struct worker *w, struct coroutine *c, uint64_t number)
+ON_PATH int call_publish_wait(struct worker *w, struct coroutine *c, uint64_t number)
 {
     struct actor *a = c->self.actor;
     atomic_store_explicit(&c->call_number, number, memory_order_release);
@@ -93,12 +92,12 @@ static ON_PATH void call_announce_task(struct coroutine *c, struct message *m, u
 
 /* ---- Calls of handlers and tasks ---- */
 
-static ON_PATH bool call_is_durable(const struct route *r)
+ON_PATH bool call_is_durable(const struct route *r)
 {
     return r->class != NULL && r->class->durable;
 }
 
-static ON_PATH bool call_must_stop(struct runtime *rt, struct coroutine *c)
+ON_PATH bool call_must_stop(struct runtime *rt, struct coroutine *c)
 {
     struct actor *a = c->self.actor;
     return (atomic_load_explicit(&rt->stopping, memory_order_relaxed) ||
@@ -166,9 +165,7 @@ static OFF_PATH int call_reserve_durable(struct runtime *rt, struct worker *w, c
     return stats_note_error(rt, w, r->class, stats_note_refused(rt, w, r->class, MESH_ESUSPENDED));
 }
 
-/* Checks that c may make a call now, and creates its message and route. w is NULL in an overrunning handler. */
-static int call_admit(struct runtime *rt, struct worker *w, struct coroutine *c, const struct dispatch *d,
-                      struct route *r)
+int call_admit(struct runtime *rt, struct worker *w, struct coroutine *c, const struct dispatch *d, struct route *r)
 {
     int refusal;
     if (call_is_restricted(c) && (refusal = call_admit_restricted(w, c, d)) != MESH_OK)
@@ -198,8 +195,7 @@ static OFF_PATH int call_check_overrunning(struct runtime *rt, struct coroutine 
     return MESH_OK;
 }
 
-/* Opens the ticket of an admitted call, and records c as the coroutine that waits for its reply. */
-static ON_PATH void call_open(struct worker *w, struct coroutine *c, uint32_t timeout_ms, struct route *r)
+ON_PATH void call_open(struct worker *w, struct coroutine *c, uint32_t timeout_ms, struct route *r)
 {
     struct message *m = r->message;
     class_count(w, r->class, 1); /* hold the class: after a timeout, the route may outlive the message */
@@ -255,9 +251,7 @@ static ON_PATH void call_end_answered(struct coroutine *c, const struct route *r
     class_count(w, r->class, -1);
 }
 
-/* Makes the wait visible to deadlock probes and exit signals, under this number, or a new one if that is 0. Returns
- * MESH_ESTOPPING if the process must end. */
-static ON_PATH int call_begin_wait(struct worker *w, struct coroutine *c, struct message *m, uint64_t number)
+ON_PATH int call_begin_wait(struct worker *w, struct coroutine *c, struct message *m, uint64_t number)
 {
     if (c->self.actor != NULL)
         return call_announce(w, c, m, number != 0 ? number : coroutine_next_number(w));
@@ -266,8 +260,7 @@ static ON_PATH int call_begin_wait(struct worker *w, struct coroutine *c, struct
     return MESH_OK;
 }
 
-/* Ends a call whose wait has ended with rc. */
-static ON_PATH struct call_outcome call_end_wait(struct coroutine *c, const struct route *r, int rc)
+ON_PATH struct call_outcome call_end_wait(struct coroutine *c, const struct route *r, int rc)
 {
     if (__builtin_expect(rc != MESH_OK, 0)) {
         call_end_unanswered(c, r, rc);
@@ -320,72 +313,6 @@ static int call_in_coroutine(struct runtime *rt, struct worker *w, struct corout
     const int rc = call_admit(rt, w, c, d, &r);
     return call_end_with_result(
         rc == MESH_OK ? call_await(w, c, d->timeout_ms, &r) : (struct call_outcome){c, NULL, rc}, result);
-}
-
-/* ---- Calls that are sent ahead ---- */
-
-/* Sends an admitted call at once. It counts against the quota of durable calls only while c waits for it. */
-static int call_send_admitted(struct worker *w, struct coroutine *c, uint64_t deadline_ns, uint64_t number,
-                              struct route *r)
-{
-    struct message *m = r->message;
-    call_open(w, c, 0, r);
-    r->direct = false;
-    m->coroutine = NULL;
-    m->is_ahead = true;
-    m->since_ns = worker_clock(w);
-    m->deadline_ns = deadline_ns;
-    int rc = call_begin_wait(w, c, m, number);
-    if (rc != MESH_OK || (rc = dispatch_send(w->runtime, w, c->self.actor, r)) != MESH_OK)
-        return call_end_wait(c, r, rc).error;
-    c->call = NULL;
-    c->route = NULL;
-    if (call_is_durable(r))
-        half_quota_release(&w->runtime->on_durable);
-    return MESH_OK;
-}
-
-OFF_PATH int call_send_ahead(struct coroutine *c, const struct dispatch *d, uint64_t deadline_ns, uint64_t *number,
-                             struct route *r)
-{
-    struct worker *w = user_end(c);
-    if (*number == 0)
-        *number = coroutine_next_number(w);
-    int rc = call_admit(w->runtime, w, c, d, r);
-    if (rc == MESH_OK)
-        rc = call_send_admitted(w, c, deadline_ns, *number, r);
-    user_begin(w);
-    return rc;
-}
-
-/* Suspends c until the reply to m, which has not arrived. The limit on suspended callers was checked when m was sent.
- * A refusal now would claim that the call has had no effect, so the wait may use the reserve. */
-static int call_suspend_for_sent(struct worker *w, struct coroutine *c, struct message *m, uint64_t number)
-{
-    m->is_ahead = false; /* without a coroutine, the caller has now given up */
-    if (call_must_stop(w->runtime, c) || (c->self.actor != NULL && call_publish_wait(w, c, number) != MESH_OK)) {
-        deferred_reply_abandon(w->runtime, m);
-        return MESH_ESTOPPING;
-    }
-    if (m->deadline_ns != 0 && worker_clock(w) >= m->deadline_ns)
-        return MESH_ETIMEOUT;
-    m->coroutine = c;
-    coroutine_arm_by(w, m->deadline_ns);
-    coroutine_suspend(w, c, WAIT_CALL);
-    coroutine_refill_reserve(w);
-    return c->outcome;
-}
-
-OFF_PATH int call_await_sent(struct coroutine *c, uint64_t number, const struct route *r, mesh_result *result)
-{
-    struct worker *w = user_end(c);
-    struct message *m = c->call = r->message;
-    c->on_route = r;
-    c->route = NULL;
-    if (call_is_durable(r)) /* call_leave releases it */
-        atomic_fetch_add_explicit(&w->runtime->on_durable, 1, memory_order_relaxed);
-    return call_end_with_result(call_end_wait(c, r, m->is_ahead ? call_suspend_for_sent(w, c, m, number) : MESH_OK),
-                                result);
 }
 
 /* ---- Calls from a handler to another node of the same program ---- */

@@ -70,6 +70,12 @@ int call_edit(struct runtime *rt, const mesh_request *request, mesh_result *resu
 /* Like call_run, but calls a server by pid or name. timeout_ms has the same meaning as in a mesh_request. */
 int call_server_run(struct runtime *rt, const struct call_server *to, uint32_t timeout_ms, mesh_result *result);
 
+/* Runs fn(arg), which calls another node of the program, on a helper thread. Call it inside the runtime. Fails like
+ * task_block, or with MESH_ESTOPPING. */
+int call_block_for_other_node(struct worker *w, struct coroutine *c, void (*fn)(void *arg), void *arg);
+
+/* ---- call_ahead.c: calls that are sent ahead ---- */
+
 /* The two halves of a call of the handler or task on c, for call_all.h. Both are called in its user code.
  *
  * call_send_ahead sends a call with this deadline (0: none), and sets *r. Unless it fails, call_await_sent must follow,
@@ -77,10 +83,6 @@ int call_server_run(struct runtime *rt, const struct call_server *to, uint32_t t
 int call_send_ahead(struct coroutine *c, const struct dispatch *d, uint64_t deadline_ns, uint64_t *number,
                     struct route *r);
 int call_await_sent(struct coroutine *c, uint64_t number, const struct route *r, mesh_result *result);
-
-/* Runs fn(arg), which calls another node of the program, on a helper thread. Call it inside the runtime. Fails like
- * task_block, or with MESH_ESTOPPING. */
-int call_block_for_other_node(struct worker *w, struct coroutine *c, void (*fn)(void *arg), void *arg);
 
 /* ---- call_cast.c: casts ---- */
 
