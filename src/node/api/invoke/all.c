@@ -4,7 +4,6 @@
  * or copied into the one reply that a plain thread keeps. So no result ends before another. */
 #include "node/api/invoke/invoke.h"
 
-#include <assert.h>
 #include <string.h>
 
 #include <mesh/cpp_support.h>
@@ -12,6 +11,7 @@
 #include "actor/runtime/call/call_all.h"
 #include "actor/runtime/call/result.h"
 #include "actor/runtime/process/state_pins.h"
+#include "actor/runtime/scheduler/coroutine.h"
 #include "base/containers/arena.h"
 #include "base/term/fields/memory.h"
 #include "base/term/local_buf.h"
@@ -141,6 +141,13 @@ static void invoke_keep_all(struct invoke_many *many, mesh_result *reply)
     arena_free(many->memory);
 }
 
+/* Whether anything will keep and read the reasons. A task's memory would otherwise grow with each failed fan-out. */
+static bool invoke_needs_reasons(const mesh_result *reply, const mesh_invoke_outcome *outcomes)
+{
+    const struct coroutine *c = state_pins_caller(); /* a handler may pass a refusal on: invoke_note_refusal */
+    return reply != NULL || (c != NULL && (outcomes != NULL || c->self.actor != NULL));
+}
+
 int invoke_all(mesh_node *node, const mesh_request *to, mesh_result *reply, mesh_frame_ *frame, const mesh_form_ *form)
 {
     struct invoke_many many = {.calls = {form->count_, invoke_describe, invoke_take, reply},
@@ -149,7 +156,7 @@ int invoke_all(mesh_node *node, const mesh_request *to, mesh_result *reply, mesh
                                .method = frame->method,
                                .results = frame->result,
                                .outcomes = form->outcomes_,
-                               .keeps_reasons = reply != NULL || state_pins_caller() != NULL,
+                               .keeps_reasons = invoke_needs_reasons(reply, form->outcomes_),
                                .first.reason = term_nil()};
     LOCAL_BUF(message);
     int rc = check_reject_call(invoke_check_count(node, form->count_), reply, 0, false); /* also empties the reply */

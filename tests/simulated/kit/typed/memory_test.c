@@ -37,7 +37,8 @@ MESH_METHODS(depot, "Depot", (const char *, text, (int), const), (void, cache, (
              (const char *, cached, (void)), (void, allocate, (const char *)), (void, fill, (mesh_process *, int, int)),
              (struct keys, scan, (mesh_process *, bool)), (void, pick, (mesh_process *, int, int)),
              (mesh_bytes, label, (void)), (mesh_bytes, relabel, (mesh_process *)), (int, release_all, (void)),
-             (void, refill, (void)), (struct range, swap, (mesh_process *, double, float)));
+             (void, refill, (void)), (void, decline, (int), const),
+             (struct range, swap, (mesh_process *, double, float)));
 
 static const mesh_request ada = {.capability = "c", .id = {"ada", 3}}, bob = {.capability = "c", .id = {"bob", 3}};
 static mesh_node *node;
@@ -47,6 +48,12 @@ int depot_text(const struct depot *d, int len, const char **text)
     (void)d;
     *text = mesh_textf("%0*d", len, len);
     return MESH_OK;
+}
+
+int depot_decline(const struct depot *d, int len)
+{
+    (void)d;
+    return mesh_refusef(409, "~s", mesh_textf("%0*d", len, len));
 }
 
 int depot_cache(struct depot *d, const char *name, mesh_term term)
@@ -218,7 +225,18 @@ TEST(a_handler_keeps_the_first_results_that_it_releases)
 
 /* ---- Tasks and threads that run for long ---- */
 
-enum round { RELEASES_ALL, RELEASES_REPLY, RELEASES_BATCH, BLOCKS, FREES_STRUCT, FANS_OUT, SPAWNS, KEEPS_ALL };
+enum round {
+    RELEASES_ALL,
+    RELEASES_REPLY,
+    RELEASES_BATCH,
+    RELEASES_MANY,
+    IS_REFUSED,
+    BLOCKS,
+    FREES_STRUCT,
+    FANS_OUT,
+    SPAWNS,
+    KEEPS_ALL
+};
 enum { ROUND_BYTES = 256 * KIB };
 
 static size_t heap_bytes(void)
@@ -290,6 +308,17 @@ static int release_batch(mesh_node *here)
     return MESH_OK;
 }
 
+static int release_many(mesh_node *here)
+{
+    const mesh_request both[] = {ada, bob};
+    const char *texts[2];
+    mesh_result reply;
+    const int error = mesh_invoke_all(here, both, 2, NULL, &reply, depot_text, ROUND_BYTES / 2, texts);
+    mesh_result_release(&reply);
+    assert_string_equal(texts[0], texts[1]);
+    return error;
+}
+
 static int play_one(mesh_node *here, void *arg)
 {
     const enum round round = *(enum round *)arg;
@@ -303,6 +332,10 @@ static int play_one(mesh_node *here, void *arg)
         return fan_out() || mesh_release_all();
     if (round == RELEASES_BATCH)
         return release_batch(here);
+    if (round == RELEASES_MANY)
+        return release_many(here);
+    if (round == IS_REFUSED) /* the task asks for no reason, so none may be kept */
+        return mesh_invoke_all(here, &ada, 1, NULL, NULL, depot_decline, ROUND_BYTES) != MESH_EREFUSED;
     if (round == BLOCKS)
         return mesh_blocking(here, ask_and_release, NULL);
     if (round == FREES_STRUCT) {
