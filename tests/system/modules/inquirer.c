@@ -1,7 +1,9 @@
 /* A typed C caller for the cases of tests/support/vectors/replies.txt. Its twin is inquirer.cpp.
  *
  * {:inquire, Type, Id, Reply} calls {:echo, Reply} on that process of the module Echo, as a method with the named
- * result type, and returns the outcome as text. */
+ * result type, and returns the outcome as text. The other forms of the call must have the same outcome. */
+#include <stdatomic.h>
+#include <stdio.h>
 #include <string.h>
 
 #include <mesh/actor.h>
@@ -51,19 +53,71 @@ static const char *failure_of(int error, const mesh_result *reply)
                                     : mesh_error_name(error);
 }
 
+/* The outcome of a call with a callback. */
+struct heard {
+    char outcome[160];
+    atomic_bool is_done;
+};
+
+static void hear(struct heard *heard, const char *outcome)
+{
+    snprintf(heard->outcome, sizeof heard->outcome, "%s", outcome);
+    heard->is_done = true;
+}
+
+/* Waits for the calls that do not suspend their caller, by making further calls behind them. Their timeouts end it. */
+static void await_both(mesh_node *node, mesh_request to, struct heard *heard, mesh_queue *queue, mesh_completion *done)
+{
+    mesh_result ignored;
+    to.module = "Echo";
+    while (!heard->is_done || !mesh_queue_take(queue, done))
+        (void)mesh_callf(node, &to, &ignored, "{:echo, nil}");
+    mesh_queue_destroy(queue);
+}
+
+static const char *compare(const char *called, const char *form, const char *outcome)
+{
+    return strcmp(called, outcome) == 0 ? called : mesh_textf("%s, but from %s %s", called, form, outcome);
+}
+
 /* Defines the function inquire_NAME. The further arguments are the pattern that writes its `result` into a term. */
 #define INQUIRY(name, T, ...)                                                                                          \
     MESH_METHODS(as_##name, "Echo", (T, echo, (mesh_term)));                                                           \
-    static const char *inquire_##name(mesh_node *node, const mesh_request *to, mesh_term wanted)                       \
+    static const char *outcome_of_##name(int error, const mesh_result *reply, T result)                                \
     {                                                                                                                  \
-        T result;                                                                                                      \
-        mesh_result reply;                                                                                             \
         mesh_buf written = {0};                                                                                        \
-        int error = mesh_invoke(node, to, &reply, as_##name##_echo, wanted, &result);                                  \
         error = error ? error : mesh_build(&written, __VA_ARGS__);                                                     \
-        const char *outcome = error ? failure_of(error, &reply) : text_of("", mesh_buf_term(&written));                \
+        const char *outcome = error ? failure_of(error, reply) : text_of("", mesh_buf_term(&written));                 \
         mesh_buf_fini(&written);                                                                                       \
         return outcome;                                                                                                \
+    }                                                                                                                  \
+    static void on_##name(void *heard, int error, const mesh_result *reply, T result)                                  \
+    {                                                                                                                  \
+        hear(heard, outcome_of_##name(error, reply, result));                                                          \
+    }                                                                                                                  \
+    static const char *inquire_##name(mesh_node *node, const mesh_request *to, mesh_term wanted)                       \
+    {                                                                                                                  \
+        T result = {0};                                                                                                \
+        mesh_result reply;                                                                                             \
+        mesh_queue *queue;                                                                                             \
+        mesh_completion done;                                                                                          \
+        struct heard heard = {0};                                                                                      \
+        int error = mesh_invoke(node, to, &reply, as_##name##_echo, wanted, &result);                                  \
+        const char *outcome = outcome_of_##name(error, &reply, result);                                                \
+        error = mesh_invoke_all(node, to, 1, NULL, &reply, as_##name##_echo, wanted, &result);                         \
+        outcome = compare(outcome, "a fan-out", outcome_of_##name(error, &reply, result));                             \
+        if ((error = mesh_queue_create(node, &queue)) != MESH_OK)                                                      \
+            return mesh_error_name(error);                                                                             \
+        if ((error = mesh_invoke_queued(node, to, queue, NULL, as_##name##_echo, wanted)) != MESH_OK ||                \
+            (error = mesh_invoke_async(node, to, on_##name, &heard, as_##name##_echo, wanted)) != MESH_OK) {           \
+            mesh_queue_destroy(queue);                                                                                 \
+            return mesh_error_name(error);                                                                             \
+        }                                                                                                              \
+        await_both(node, *to, &heard, queue, &done);                                                                   \
+        error = mesh_invoke_result(&done, as_##name##_echo, &result);                                                  \
+        outcome = compare(outcome, "a queue", outcome_of_##name(error, &done.result, result));                         \
+        mesh_result_release(&done.result);                                                                             \
+        return compare(outcome, "a callback", heard.outcome);                                                          \
     }
 
 INQUIRY(int, int, "~i", result)
@@ -80,8 +134,10 @@ MESH_METHODS(as_void, "Echo", (void, echo, (mesh_term)));
 static const char *inquire_void(mesh_node *node, const mesh_request *to, mesh_term wanted)
 {
     mesh_result reply;
-    const int error = mesh_invoke(node, to, &reply, as_void_echo, wanted);
-    return error ? failure_of(error, &reply) : "done";
+    int error = mesh_invoke(node, to, &reply, as_void_echo, wanted);
+    const char *outcome = error ? failure_of(error, &reply) : "done";
+    error = mesh_invoke_all(node, to, 1, NULL, &reply, as_void_echo, wanted);
+    return compare(outcome, "a fan-out", error ? failure_of(error, &reply) : "done");
 }
 
 static const struct {

@@ -124,6 +124,17 @@ template <class R> std::string outcome_of_queue(mesh::node_ref node, const mesh:
     return outcome_in(result);
 }
 
+template <class R>
+std::string outcome_of_call_queued(mesh::node_ref node, const mesh::actor<echo_of<R>> &to, mesh::term wanted)
+{
+    std::string outcome;
+    mesh::queue replies(node);
+    const auto done = [&](const mesh::result<R> &result) { outcome = outcome_in(result); };
+    to.call_queued(replies, done, &echo_of<R>::echo, wanted);
+    wait_until(node, to.address(), [&] { return replies.run() > 0; });
+    return outcome;
+}
+
 template <class R> std::string inquire_as(mesh::node_ref node, std::string_view id, mesh::term wanted)
 {
     const auto to = node.get<echo_of<R>>("echo", "Echo", id);
@@ -132,6 +143,8 @@ template <class R> std::string inquire_as(mesh::node_ref node, std::string_view 
         {"try_call", outcome_in(to.try_call(&echo_of<R>::echo, wanted))},
         {"call_async", outcome_of<R>([&] { return to.call_async(&echo_of<R>::echo, wanted).get(); })},
         {"call_then", outcome_of_callback(node, to, wanted)},
+        {"call_all", outcome_in(mesh::call_all(std::vector{to}, &echo_of<R>::echo, wanted)[0])},
+        {"call_queued", outcome_of_call_queued(node, to, wanted)},
         {"a queue", outcome_of_queue<R>(node, to.address(), wanted)}};
     for (const auto &[way, outcome] : others)
         if (outcome != called)
