@@ -45,13 +45,17 @@ static mesh_term attention_term_of(enum leaving_reason reason)
     return (mesh_term){.data = (const uint8_t *)atoms[reason], .len = 2 + (size_t)atoms[reason][1]};
 }
 
-/* Puts m back behind a MESSAGE_LEAVING, and returns true. It does neither if the module has no callback, or the process
- * may run no handler: a move or a stop must not wait for the lease. */
+/* Whether the module has the callback, and the process may run a handler: a move or a stop must not wait for the
+ * lease. */
+static bool attention_may_tell(const struct coroutine *c, struct actor *a)
+{
+    return actor_module(a)->declared.handle_leaving != NULL && !actor_has_flag(a, ACTOR_SUPERSEDED) &&
+           !lease_has_expired(&c->self.runtime->lease, c->worker->now_ns) && !crash_has_happened(c->self.runtime);
+}
+
+/* Puts m back behind a MESSAGE_LEAVING, and returns true. */
 static bool attention_tell(struct coroutine *c, struct actor *a, struct message *m, enum leaving_reason reason)
 {
-    if (actor_module(a)->declared.handle_leaving == NULL || actor_has_flag(a, ACTOR_SUPERSEDED) ||
-        lease_has_expired(&c->self.runtime->lease, c->worker->now_ns) || crash_has_happened(c->self.runtime))
-        return false;
     process_put_back(c, a, m);
     (void)process_wake_next(c, MESSAGE_LEAVING, attention_term_of(reason)); /* without memory, it is not told */
     return true;
@@ -75,10 +79,10 @@ bool attention_intercept(struct coroutine *c, struct actor *a, struct message *m
         return false;
     attention_prune(rt, a, m); /* first, so that the callback finds only the calls that it is told about */
     while ((reason = deferred_reply_end_departed(rt, c->worker, a)) != LEAVING_NONE) {
-        if (attention_tell(c, a, m, reason))
-            return true;
+        if (attention_may_tell(c, a))
+            return attention_tell(c, a, m, reason);
         attention_prune(rt, a, m);
     }
-    reason = actor_has_deferred(a) ? attention_reason_of(c->worker, a, m) : LEAVING_NONE;
-    return reason != LEAVING_NONE && deferred_reply_is_news(a, reason) && attention_tell(c, a, m, reason);
+    reason = actor_has_deferred(a) && attention_may_tell(c, a) ? attention_reason_of(c->worker, a, m) : LEAVING_NONE;
+    return deferred_reply_is_news(a, m, reason) && attention_tell(c, a, m, reason);
 }

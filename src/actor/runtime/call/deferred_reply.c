@@ -52,7 +52,8 @@ struct deferred_notes {
     bool has_departure;       /* a caller may have left since, without a change of that count */
     bool has_ended;           /* a call has left the list since deferred_reply_take_ended */
     bool has_loose_handle;    /* a method has got a handle since, and has deferred no reply */
-    enum leaving_reason told; /* what the process has been told since it last deferred a reply */
+    const struct message *occasion; /* the message before which it is being told, until that is handled; or NULL */
+    enum leaving_reason told;       /* what the process has been told since it last deferred a reply */
 };
 
 static struct deferred_notes *deferred_notes_of(struct actor *a)
@@ -161,7 +162,8 @@ static void deferred_reply_add(struct runtime *rt, struct worker *w, struct acto
     if (m->local) /* any thread may reply from now on, so the reference count must be atomic */
         m->local = false;
     relations->replies_overlap = relations->replies_overlap || !m->may_repeat;
-    notes->told = LEAVING_NONE;
+    if (!m->may_repeat || notes->occasion == NULL) /* otherwise an undo of handle_leaving has given m back */
+        notes->told = LEAVING_NONE;
     notes->has_loose_handle = false;
     m->replier = a;
     m->reply_prev = NULL;
@@ -422,11 +424,18 @@ enum leaving_reason deferred_reply_end_departed(struct runtime *rt, struct worke
                : LEAVING_NONE;
 }
 
-bool deferred_reply_is_news(struct actor *a, enum leaving_reason reason)
+bool deferred_reply_is_news(struct actor *a, const struct message *m, enum leaving_reason reason)
 {
-    const bool is_news = a->relations->notes->told != reason;
-    a->relations->notes->told = reason;
-    return is_news;
+    struct deferred_notes *notes = a->relations->notes;
+    if (notes->occasion == m) {
+        notes->occasion = NULL;
+        notes->told = reason == notes->told ? reason : LEAVING_NONE; /* a reload may have happened meanwhile */
+    }
+    if (reason == LEAVING_NONE || reason == notes->told)
+        return false;
+    notes->told = reason;
+    notes->occasion = m;
+    return true;
 }
 
 void deferred_reply_note_departure(struct runtime *rt)

@@ -547,6 +547,30 @@ TEST_DURABLE(an_answer_of_an_undone_step_is_never_sent)
     assert_outcome(bob, MATCH("cyd", 1));
 }
 
+static int fail_on_leaving(mesh_process *self, void *state, mesh_term reason)
+{
+    ((struct hall *)state)->matches++;
+    (void)hall_on_leaving(self, state, reason);
+    return strlen(told) < 100 ? mesh_refusef(0, ":no") : MESH_OK;
+}
+
+TEST_DURABLE(a_callback_whose_step_is_undone_is_not_told_again)
+{
+    module.handle_leaving = fail_on_leaving;
+    reload(1);
+    const struct call *ada = find(0, "a", "ada", 1), *bob = find(0, "a", "bob", 2), *cyd = find(0, "a", "cyd", 3);
+    reload(1);
+    reload(1);
+    start_node(2, true);
+    stop(1);
+    assert_string_equal(ask("a", ":count"), "3");
+    stop(2);
+    assert_string_equal(told, ":reload:reload:move:stop");
+    assert_outcome(ada, "MESH_ENOCAPABILITY");
+    assert_outcome(bob, "MESH_ENOCAPABILITY");
+    assert_outcome(cyd, "MESH_ENOCAPABILITY");
+}
+
 TEST_DURABLE(a_kill_leaves_no_waiter)
 {
     const struct call *ada = find(0, "a", "ada", 1);
