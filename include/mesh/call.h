@@ -156,10 +156,13 @@ MESH_API bool mesh_is_waiting(mesh_from from);
 /* Allows Mesh to handle the running call again, as long as its reply is deferred. Call it if waiting has no effect that
  * must not happen twice. The call then delays neither a move nor a reload: it goes to the process's next state, and
  * keeps its deadline. It does so too if another step is undone. Its present mesh_from then no longer waits.
- * If there is no next state, or the call is to the pid of a process that moves, the caller gets the error of a call
- * that was not handled. A live client's join, and its request to a process that has yet to accept a client, get
- * MESH_ENOREPLY. An idempotency key is used only by the reply, unless the handler calls mesh_commit, which withdraws
- * this consent from a keyed call. Has no effect outside the handler of a call.
+ * An idempotency key is used only by the reply, unless the handler calls mesh_commit, which withdraws this consent from
+ * a keyed call. Has no effect outside the handler of a call. The call can still fail:
+ * - as one that was not handled, if no node is left, or it is to the pid of a process that moves. In a move it queues
+ *   like a new call, so those beyond max_mailbox may get MESH_EBUSY;
+ * - with MESH_ECRASHED, if the undone step has answered it;
+ * - with MESH_ENOREPLY, if the process stops itself or crashes. So do a live client's join, and its request to a
+ *   process that has yet to accept a client, when they would be repeated.
  * Errors: MESH_EINVAL (self is NULL), MESH_ENOMEM. */
 MESH_API int mesh_allow_repeat(mesh_process *self);
 

@@ -159,9 +159,12 @@ typedef struct mesh_module {
      *
      *     :timeout       the deadlines of some have passed. mesh_is_waiting is now false for those
      *     :caller_down   the same, for callers that were interrupted, have removed their monitor or have lost their
-     *                    link. It runs within a second. Of any other caller that ends, only the deadline tells
-     *     :move, :reload, :stop   the process is about to do that. It can still answer or refuse its calls. The others
-     *                    are repeated (mesh_allow_repeat), or delay it (docs/reference/stopping.md#busy-processes) */
+     *                    link. It runs within a second. Of any other caller that ends, such as a client of HTTP or
+     *                    of Elixir's Mesh.call, only the deadline tells. A call that has used its idempotency key stays
+     *                    open for a repeat (docs/reference/processes.md#unanswered-calls)
+     *     :move, :reload the process is about to do that. It can still answer or refuse its calls. The others are
+     *                    repeated (mesh_allow_repeat), or delay it (docs/reference/stopping.md#busy-processes)
+     *     :stop          the same, when its node or capability stops and no other node takes it; not for mesh_stop */
     int (*handle_leaving)(mesh_process *self, void *state, mesh_term reason);
 } mesh_module;
 
