@@ -196,6 +196,11 @@ MESH_API void *mesh_list_append(void *list, size_t element_size);
 MESH_API int mesh_refusef_args(struct mesh_pattern *site, int status, const char *pattern, const mesh_arg *args,
                                size_t count);
 
+/* The functions behind mesh_answer and mesh_refuse_callf. The frame's `result` points to the value. */
+MESH_API int mesh_answer_frame(mesh_handle_ handle, const mesh_frame_ *frame);
+MESH_API int mesh_refuse_callf_args(struct mesh_pattern *site, mesh_handle_ handle, int status, const char *pattern,
+                                    const mesh_arg *args, size_t count);
+
 /* The test shows a compiler that a refusal is never MESH_OK, so that it does not warn of a result that is unset. */
 static inline __attribute__((warn_unused_result)) int mesh_must_return_(int error)
 {

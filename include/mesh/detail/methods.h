@@ -204,11 +204,6 @@
 
 __extension__ typedef __int128 mesh_integer_;
 
-/* The functions behind mesh_answer and mesh_refuse_callf. The frame's `result` points to the value. */
-MESH_API int mesh_answer_frame(mesh_handle_ handle, const mesh_frame_ *frame);
-MESH_API int mesh_refuse_callf_args(struct mesh_pattern *site, mesh_handle_ handle, int status, const char *pattern,
-                                    const mesh_arg *args, size_t count);
-
 #endif
 
 #endif
