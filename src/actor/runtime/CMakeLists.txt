@@ -17,6 +17,7 @@ mesh_sources(
     crash/crash_groups.c
     call/deadlock.c
     call/deferred_reply.c
+    call/deferred_search.c
     call/deferred_wait.c
     call/dispatch.c
     routing/closing.c
