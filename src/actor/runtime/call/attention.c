@@ -1,6 +1,8 @@
 /* Waiting calls that leave a process: see attention.h. */
 #include "actor/runtime/call/attention.h"
 
+#include <assert.h>
+
 #include "actor/runtime/actor_module.h"
 #include "actor/runtime/call/deferred_reply.h"
 #include "actor/runtime/call/ticket.h"
@@ -42,6 +44,7 @@ static mesh_term attention_term_of(enum leaving_reason reason)
                                         [LEAVING_MOVE] = "w\004move",
                                         [LEAVING_RELOAD] = "w\006reload",
                                         [LEAVING_STOP] = "w\004stop"};
+    assert(reason != LEAVING_NONE);
     return (mesh_term){.data = (const uint8_t *)atoms[reason], .len = 2 + (size_t)atoms[reason][1]};
 }
 
