@@ -67,6 +67,7 @@ mesh_sources(
     file/database/database_merge.c
     file/database/database_write.c
     store.c
+    store_commit.c
     store_give_up.c
     store_health.c
     store_open.c

@@ -1,4 +1,4 @@
-/* Interface between the store's front end (store.c: queue, store thread, retries) and its storage engines, the file
+/* Interface between the store's front end (front.h: queue, store thread, retries) and its storage engines, the file
  * store and PostgreSQL. */
 #ifndef STORE_ENGINE_H
 #define STORE_ENGINE_H

@@ -1,6 +1,7 @@
 /* Internal state of the stores' front end, shared by its sources:
  *
- *   store.c           the queue of saves, and commits
+ *   store.c           the queue of saves
+ *   store_commit.c    the store thread and its commits
  *   lanes.c           the turns of the capabilities
  *   store_queries.c   loads and listings
  *   store_reads.c     the queue of a database's reads
@@ -152,20 +153,28 @@ struct store {
 
 /* ---- store.c ---- */
 
-/* The store thread. It closes the engine when it ends. */
-void store_run(void *arg);
-
 /* Moves the saves of all subqueues to the queue, and returns the exact health.waiting. The lock must be held. */
 uint64_t store_close_subqueues(struct store *store);
 
-/* Calls each save's callback with its outcome, or with `error` if that is set. The saves must count as in flight. */
-void store_complete(struct store *store, struct store_save *batch, int error);
+/* Takes all saves out of the queue without visiting them, and counts them as in flight. The lock must be held. */
+struct store_save *store_take_queue(struct store *store);
 
-/* Takes the matching saves out of the queue, and counts them as in flight. The lock must be held. */
+/* The same for the matching saves. */
 struct store_save *store_take_queued(struct store *store, store_save_filter matches, const void *context);
 
 /* Fails the watched saves that are queued, and notifies the others. */
 void store_expire_watches(struct store *store);
+
+/* ---- store_commit.c ---- */
+
+/* The store thread. It closes the engine when it ends. */
+void store_run(void *arg);
+
+/* In a simulation, schedules a job that commits the queued saves. */
+void store_schedule_simulated(struct store *store);
+
+/* Calls each save's callback with its outcome, or with `error` if that is set. The saves must count as in flight. */
+void store_complete(struct store *store, struct store_save *batch, int error);
 
 /* After the deadline of a stop, fails the saves that wait for a commit that cannot be interrupted. */
 void store_abandon_commit(struct store *store);
