@@ -227,6 +227,38 @@ static const struct store_lane *store_lane_if_active(const struct list *link, ui
     return now_ns < lane->active_ns + STORE_LANE_IDLE_MS * NS_PER_MS ? lane : NULL;
 }
 
+static uint64_t store_lane_load(const struct store_lanes *lanes, const struct store_lane *lane)
+{
+    return lane->load >> min_u64(lanes->halvings - lane->halvings, 63);
+}
+
+static void store_lanes_add_load(struct store_lanes *lanes, struct store_lane *lane, uint64_t count, uint64_t weight)
+{
+    if (lane == &lanes->own)
+        return;
+    lane->load = store_lane_load(lanes, lane) + weight;
+    lane->halvings = lanes->halvings;
+    lanes->top_load = max_u64(lanes->top_load, lane->load);
+    lanes->load_saves += count;
+}
+
+static void store_lanes_age_loads(struct store_lanes *lanes)
+{
+    if (lanes->load_saves < STORE_LOAD_SAVES * (uint64_t)lanes->by_name.count)
+        return;
+    lanes->load_saves = 0;
+    lanes->halvings++;
+    lanes->top_load /= 2;
+}
+
+/* Returns the largest turn of another lane that this one can afford to wait for. With twice its demand, both turns
+ * together take at most three times as long as its own. */
+static uint64_t store_lane_tolerance(const struct store_lanes *lanes, const struct store_lane *lane)
+{
+    const uint64_t load = store_lane_load(lanes, lane);
+    return max_u64(2 * lane->demand, 2 * load >= lanes->top_load ? load : 0);
+}
+
 static uint64_t store_lanes_quantum(const struct store_lanes *lanes, uint64_t now_ns)
 {
     if (!store_lanes_compete(lanes))
@@ -237,7 +269,7 @@ static uint64_t store_lanes_quantum(const struct store_lanes *lanes, uint64_t no
         const struct store_lane *lane = store_lane_if_active(at, now_ns);
         if (lane == NULL)
             break;
-        least = min_u64(least, lane->demand);
+        least = min_u64(least, store_lane_tolerance(lanes, lane));
     }
     return max_u64(least, lanes->budget);
 }
@@ -289,6 +321,7 @@ static uint64_t store_lanes_serve(struct store_lanes *lanes, struct store_lane *
     lane->period = lanes->period;
     lanes->used += weight;
     lane->served_ns = choice->now_ns;
+    store_lanes_add_load(lanes, lane, count, weight);
     store_lanes_touch(lanes, lane, choice->now_ns);
     return weight;
 }
@@ -360,6 +393,7 @@ struct store_save *store_lanes_begin_turn(struct store_lanes *lanes, const struc
         lanes->used = 0;
     }
     lanes->room = limits->room;
+    store_lanes_age_loads(lanes);
     if (!lanes->owes_heavy_turn)
         store_lanes_choose_light(lanes, &choice);
     const bool is_heavy = choice.first == NULL && store_lanes_choose_heavy(lanes, &choice);
@@ -370,13 +404,15 @@ struct store_save *store_lanes_begin_turn(struct store_lanes *lanes, const struc
         choice.first != NULL && store_lanes_compete(lanes) && choice.quantum < STORE_IDLE_BUDGETS * lanes->budget;
     lanes->turn = (struct store_turn){.began_ns = is_timed ? now_ns : 0,
                                       .weight = choice.bytes + choice.count * STORE_SAVE_WEIGHT,
+                                      .quantum = choice.quantum,
                                       .is_heavy = is_heavy,
                                       .writes = is_timed && store_has_writes(choice.first)};
     return choice.first;
 }
 
 /* Both estimates move in steps of a sixteenth, so each settles where half of the turns are slower, and a single slow
- * commit changes little. Only turns far below the budget count as small, or each estimate would raise the other. */
+ * commit changes little. Only a series of very slow turns cuts the budget faster, since a busy machine has many such
+ * turns of any size. Only turns far below the budget count as small, or each estimate would raise the other. */
 void store_lanes_end_turn(struct store_lanes *lanes, uint64_t now_ns)
 {
     const struct store_turn *turn = &lanes->turn;
@@ -393,8 +429,9 @@ void store_lanes_end_turn(struct store_lanes *lanes, uint64_t now_ns)
     if (!turn->is_heavy)
         return;
     const uint64_t aim_ns = small->ns + small->ns / 2;
+    lanes->slow_turns = took_ns > 2 * aim_ns ? lanes->slow_turns + 1 : 0;
     if (took_ns > aim_ns)
-        lanes->budget = max_u64(budget - budget / (took_ns > 2 * aim_ns ? 4 : 16), STORE_BUDGET_MIN);
+        lanes->budget = max_u64(budget - budget / (lanes->slow_turns > 3 ? 4 : 16), STORE_BUDGET_MIN);
     else if (budget < 2 * turn->weight)
         lanes->budget = min_u64(budget + budget / 16, STORE_BATCH_BYTES);
 }

@@ -5,8 +5,11 @@
  * then for its own, so both must be short:
  *
  * - A lane may put at most the *quantum* into a turn, but always one save. The quantum is the *budget*, which adapts
- *   so that such a turn takes half as long again as a small commit. It is never less than the smallest recent demand
- *   of a lane, since capabilities that are all busy would gain nothing from smaller commits.
+ *   so that such a turn takes half as long again as a small commit. It is never less than twice the smallest recent
+ *   demand of a lane, since capabilities that are all busy would gain nothing from smaller commits.
+ * - A lane's *load* is the weight of its recent turns. One with at least half of the highest load is busy too, however
+ *   short its queue, and allows a quantum of its load. If capabilities have the same callers, these would otherwise
+ *   collect in the lanes that have fallen behind, and make the rest look quiet for good.
  * - A lane that is *idle* may come back. It limits the quantum too, but only so far that the others lose little.
  * - The lanes that fit into the quantum are *light*, and share one turn. The others are *heavy*, and get a turn each,
  *   by deficit round robin. The light ones go first, but never twice in a row.
@@ -28,6 +31,7 @@ enum {
     STORE_LANES_MAX = 4096,     /* further capabilities share the lane of Mesh's own rows */
     STORE_LANE_IDLE_MS = 2000,  /* a lane is idle after this time without saves */
     STORE_LANE_KEPT_MS = 30000, /* and is removed after this one */
+    STORE_LOAD_SAVES = 128,     /* loads are halved after this many saves for each lane */
     STORE_IDLE_BUDGETS = 16,    /* the largest quantum beside an idle lane */
     STORE_LANE_HOLD_MS = 1000, /* a held lane still commits a save at this interval, so that the store does not stall */
 };
@@ -37,26 +41,30 @@ struct store_lane {
     struct list in_recent, in_waiting;
     mesh_bytes capability;
     struct store_save *first, **last;
-    uint64_t count, bytes; /* of those saves */
-    uint64_t demand;       /* the weight that has waited here recently */
-    int64_t debt;          /* the weight of its heavy turns, less a quantum for each round; positive: it waits */
-    uint64_t addition;     /* the last one that had saves for it */
-    uint64_t period, used; /* the weight of its turns in that period */
+    uint64_t count, bytes;   /* of those saves */
+    uint64_t demand;         /* the weight that has waited here recently */
+    int64_t debt;            /* the weight of its heavy turns, less a quantum for each round; positive: it waits */
+    uint64_t addition;       /* the last one that had saves for it */
+    uint64_t load, halvings; /* the load as of that number of halvings */
+    uint64_t period, used;   /* the weight of its turns in that period */
     uint64_t active_ns, served_ns; /* its last addition or turn; its last turn */
     uint64_t since_ns;             /* none of its saves is older */
     uint64_t marked, mark_ns;      /* nor is any older than mark_ns, after the first `marked` */
 };
 
 struct store_lanes {
-    uint64_t count;            /* of saves */
-    struct hash_table by_name; /* all lanes except `own` */
-    struct list recent;        /* the same lanes, least recently active first */
-    struct list waiting;       /* the lanes that have saves, in the order of their turns */
-    struct store_lane own;     /* for reserved capabilities */
-    bool overflows;            /* `own` has saves of other capabilities, so no lane is added until it is empty */
-    bool owes_heavy_turn;      /* the last turn has passed over the heavy lanes */
-    uint64_t additions;        /* calls of store_lanes_add */
+    uint64_t count;              /* of saves */
+    struct hash_table by_name;   /* all lanes except `own` */
+    struct list recent;          /* the same lanes, least recently active first */
+    struct list waiting;         /* the lanes that have saves, in the order of their turns */
+    struct store_lane own;       /* for reserved capabilities */
+    bool overflows;              /* `own` has saves of other capabilities, so no lane is added until it is empty */
+    bool owes_heavy_turn;        /* the last turn has passed over the heavy lanes */
+    uint64_t additions;          /* calls of store_lanes_add */
+    uint64_t top_load, halvings; /* the highest load of a lane; how often all loads were halved */
+    uint64_t load_saves;         /* served since the last halving */
     uint64_t budget;
+    uint64_t slow_turns; /* heavy ones in a row that took over twice as long as they should */
     struct store_small {
         uint64_t ns;             /* the time of a small turn; 0: unknown */
         bool is_median;          /* of small turns; otherwise it is estimated from larger ones */
@@ -64,7 +72,7 @@ struct store_lanes {
     uint64_t room, period, used; /* a *period* lasts while the engine's room shrinks; the weight of its turns */
     struct store_turn {
         uint64_t began_ns; /* 0: it is not timed */
-        uint64_t weight;
+        uint64_t weight, quantum;
         bool is_heavy, writes;
     } turn; /* the latest */
 };

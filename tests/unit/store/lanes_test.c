@@ -6,7 +6,7 @@
 #include "support/check.h"
 #include "support/random.h"
 
-enum { CALLERS_MAX = 6000, TENANTS = 4, BATCH = 4096 };
+enum { CALLERS_MAX = 6000, TENANTS = 9, BATCH = 4096 };
 
 /* It saves again pause_ns after each commit of its save. */
 struct caller {
@@ -29,6 +29,7 @@ static struct model {
     struct store_turn_limits limits;
     uint64_t now_ns, commit_ns, save_ns, byte_ns;
     uint64_t jitter_ns, random; /* a commit takes up to jitter_ns longer */
+    uint64_t hiccups;           /* the percentage of commits that take ten times as long, as on a busy machine */
     struct tenant tenants[TENANTS];
     struct caller callers[CALLERS_MAX];
     size_t count;
@@ -56,7 +57,7 @@ static void end(void)
 /* Tenant 3 stands for Mesh's own rows. The lanes never read the bytes of a value. */
 static struct tenant *add_tenant(int index, size_t callers, size_t bytes, uint64_t pause_ns)
 {
-    static const char *const names[TENANTS] = {"aa", "bb", "cc", "\0m"};
+    static const char *const names[TENANTS] = {"aa", "bb", "cc", "\0m", "dd", "ee", "ff", "gg", "hh"};
     struct tenant *t = &m.tenants[index];
     *t = (struct tenant){.name = names[index], .row.value = {"", bytes}, .pause_ns = pause_ns};
     for (size_t i = 0; i < callers; i++)
@@ -94,6 +95,8 @@ static uint64_t play_turn(void)
     struct store_save *turn = store_lanes_begin_turn(&m.lanes, &m.limits, m.now_ns);
     assert_null(store_lanes_check(&m.lanes));
     m.now_ns += m.commit_ns + random_below(&m.random, m.jitter_ns + 1);
+    if (m.hiccups > 0 && random_below(&m.random, 100) < m.hiccups)
+        m.now_ns += 9 * m.commit_ns;
     for (const struct store_save *save = turn; save != NULL; save = save->next, count++)
         m.now_ns += m.save_ns + save->rows->value.len * m.byte_ns;
     for (struct store_save *save = turn; save != NULL; save = save->next) {
@@ -149,6 +152,42 @@ TEST(capabilities_that_are_equally_busy_share_full_commits)
     end();
 }
 
+/* Returns the saves per second of callers that choose one of `tenants` at random for each save. They begin in the
+ * first four, as if those had fallen behind. */
+static uint64_t rate_with_wandering_callers(uint64_t tenants)
+{
+    static const int indexes[] = {0, 1, 2, 4, 5, 6, 7, 8};
+    uint64_t saved = 0, began_ns = 0;
+    begin(NS_PER_MS, 1000, 3);
+    m.hiccups = 30;
+    for (int i = 0; i < (int)tenants; i++)
+        add_tenant(indexes[i], i < 4 ? 400 / min_u64(tenants, 4) : 1, 10000, 0);
+    for (int i = 0; i < 600; i++) {
+        if (i == 300) { /* the lanes have had time to catch up */
+            saved = 0;
+            began_ns = m.now_ns;
+        }
+        saved += play_turn();
+        for (struct caller *c = m.callers; c < m.callers + m.count; c++) {
+            if (c->waits || c->due_ns != m.now_ns) /* it was not in this turn */
+                continue;
+            c->tenant = &m.tenants[indexes[random_below(&m.random, tenants)]];
+            c->save.of.capability.data = c->tenant->name;
+            c->due_ns = m.now_ns + random_below(&m.random, 2 * m.commit_ns);
+        }
+    }
+    end();
+    return saved * NS_PER_S / (m.now_ns - began_ns);
+}
+
+/* A lane that falls behind by chance must catch up. Otherwise it collects all callers, and the others look quiet. */
+TEST(capabilities_that_share_their_callers_are_as_fast_as_one)
+{
+    const uint64_t alone = rate_with_wandering_callers(1);
+    assert_in_range(rate_with_wandering_callers(2), alone * 9 / 10, 2 * alone);
+    assert_in_range(rate_with_wandering_callers(8), alone * 9 / 10, 2 * alone);
+}
+
 /* The engines range from a fast disk to a distant database. The noisy tenant must keep a part of its speed too. */
 TEST(a_quiet_save_takes_at_most_three_times_as_long_as_alone)
 {
@@ -178,6 +217,19 @@ TEST(commits_whose_time_varies_do_not_shrink_the_budget)
     add_tenant(1, 1, 16, 10 * NS_PER_MS);
     play(600);
     assert_true(noisy->saved > UINT64_C(600) * 100);
+    end();
+}
+
+TEST(hiccups_of_a_busy_machine_do_not_shrink_the_budget)
+{
+    begin(NS_PER_MS, 1000, 1);
+    add_tenant(0, 2000, 16, 0);
+    add_tenant(1, 1, 16, 0);
+    play(200);
+    const uint64_t budget = m.lanes.budget;
+    m.hiccups = 25;
+    play(400);
+    assert_in_range(m.lanes.budget, budget / 2, 2 * budget);
     end();
 }
 
