@@ -251,6 +251,10 @@ enum { STORE_GIVE_UP_POLL_MS = 100 };
 void store_release_batch(struct store *store);
 bool store_reclaim_batch(struct store *store);
 
+/* In `commit`: returns about the bytes to which commits like this one are limited, so that other capabilities wait
+ * little, or UINT64_MAX. Work that the engine saves up over many commits should then be done in small pieces too. */
+uint64_t store_quantum_bytes(const struct store *store);
+
 /* Whether a node is stopping or the store is closing, so that a save that fails now is lost. */
 bool store_is_ending(const struct store *store);
 

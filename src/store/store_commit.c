@@ -282,6 +282,11 @@ static struct store_save *store_choose_turn(struct store *store, struct store_sa
     return store_lanes_begin_turn(&store->lanes, &limits, now_ns);
 }
 
+uint64_t store_quantum_bytes(const struct store *store)
+{
+    return store_lanes_compete(&store->lanes) && store->lanes.turn.is_heavy ? store->lanes.turn.quantum : UINT64_MAX;
+}
+
 /* Takes the queue and commits a turn. False: all lanes are held or empty. The lock must be held, and is released
  * meanwhile. */
 static bool store_take_turn(struct store *store)

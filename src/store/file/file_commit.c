@@ -299,10 +299,11 @@ static int file_append(struct file *f, mesh_bytes commit, store_reason *why)
     pthread_mutex_lock(&f->lock);
     const uint64_t merged = f->merged;
     pthread_mutex_unlock(&f->lock);
+    const uint64_t quantum = front != NULL ? store_quantum_bytes(front) : UINT64_MAX;
     f->was_appended = true;
     if (front != NULL)
         store_release_batch(front);
-    int error = journal_put(&f->journal, f->next, commit, merged, why);
+    int error = journal_put(&f->journal, f->next, commit, merged, quantum, why);
     if (error == MESH_OK)
         error = file_verify_paths(f, why);
     if (front != NULL && !store_reclaim_batch(front))

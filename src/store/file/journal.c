@@ -20,6 +20,8 @@
 enum {
     JOURNAL_TRIM_MAX = 4,      /* maximum rows trimmed per commit: the journal shrinks, and no commit is slow */
     JOURNAL_WAL_FRAMES = 1000, /* as SQLite's own checkpoint threshold */
+    JOURNAL_FEW_FRAMES = 64,   /* the least that are worth the syncs of a checkpoint */
+    JOURNAL_WAL_QUANTA = 8,    /* the size of an early checkpoint, so that a disk with slow syncs has fewer */
 };
 
 /* Debian's SQLite defaults to secure_delete, which would zero each trimmed commit just before its space is reused. */
@@ -59,10 +61,13 @@ static int journal_checkpoint(struct journal *j)
  * it. */
 static int journal_after_commit(void *context, sqlite3 *db, const char *name, int frames)
 {
+    struct journal *j = context;
     (void)db;
     (void)name;
-    if (frames >= journal_checkpoint_frames)
-        journal_checkpoint(context);
+    const bool is_early =
+        frames >= JOURNAL_FEW_FRAMES && (uint64_t)frames * VFS_PAGE_BYTES / JOURNAL_WAL_QUANTA >= j->quantum;
+    if (frames >= journal_checkpoint_frames || is_early)
+        journal_checkpoint(j);
     return SQLITE_OK;
 }
 
@@ -121,7 +126,7 @@ static int journal_prepare(struct journal *j, store_reason *why)
 
 int journal_open(struct journal *j, const char *path, uint64_t *store, store_reason *why)
 {
-    *j = (struct journal){0};
+    *j = (struct journal){.quantum = UINT64_MAX};
     snprintf(j->path, sizeof j->path, "%s" JOURNAL_SUFFIX, path);
     int error = sqlite_open(j->path, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE, &j->db, why);
     if (error)
@@ -301,10 +306,12 @@ static int journal_write(struct journal *j, uint64_t number, mesh_bytes commit, 
 
 /* After a failed commit the -wal file's content on disk is unknown, because Linux marks pages clean when a sync fails.
  * So it is checkpointed and truncated before the next commit. */
-int journal_put(struct journal *j, uint64_t number, mesh_bytes commit, uint64_t merged, store_reason *why)
+int journal_put(struct journal *j, uint64_t number, mesh_bytes commit, uint64_t merged, uint64_t quantum,
+                store_reason *why)
 {
     const uint64_t some = j->first + JOURNAL_TRIM_MAX, drop_below = merged < some ? merged : some;
     const bool begins_wal = j->failed || j->is_checkpointed;
+    j->quantum = quantum;
     int error = j->failed    ? journal_empty_wal(j, why)
                 : begins_wal ? journal_require_wal(j, false, false, why)
                              : MESH_OK;
@@ -314,6 +321,7 @@ int journal_put(struct journal *j, uint64_t number, mesh_bytes commit, uint64_t 
     }
     if (error == MESH_OK && begins_wal)
         error = journal_require_wal(j, true, j->failed, why);
+    j->quantum = UINT64_MAX;
     j->failed = error != MESH_OK;
     if (error)
         return error;

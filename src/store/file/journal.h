@@ -28,6 +28,7 @@ struct journal {
     struct sqlite3_stmt *put, *drop, *stamp;
     uint64_t run, next_run; /* for the `store` row */
     uint64_t first;         /* number of the oldest row; 0 if there is none */
+    uint64_t quantum;       /* of the running commit: see journal_put */
     bool failed;            /* the last write has failed */
     bool is_new_run;        /* the `store` row lacks `run` */
     bool is_checkpointed;   /* the main file has all commits, so the next one begins the -wal file anew */
@@ -77,7 +78,9 @@ int journal_read(struct journal *j, uint64_t after, journal_commit_fn commit, vo
 size_t journal_max_bytes(const struct journal *j);
 
 /* Appends and syncs a commit, and trims a few that are numbered below `merged`. The last merged commit stays, to detect
- * a table that was rolled back. After MESH_ESYSTEM the commit may or may not exist, and may be retried. */
-int journal_put(struct journal *j, uint64_t number, mesh_bytes commit, uint64_t merged, store_reason *why);
+ * a table that was rolled back. After MESH_ESYSTEM the commit may or may not exist, and may be retried.
+ * `quantum` is from store_quantum_bytes: a small one makes checkpoints frequent, and therefore short. */
+int journal_put(struct journal *j, uint64_t number, mesh_bytes commit, uint64_t merged, uint64_t quantum,
+                store_reason *why);
 
 #endif

@@ -209,6 +209,44 @@ TEST_WITH(a_noisy_capability_leaves_memory_to_others_during_a_merge, folder_make
     assert_int_equal(noisy_saved, SAVES);
 }
 
+static _Atomic uint32_t checkpoints;
+
+/* It runs on the store thread, which owns the journal. */
+static void count_checkpoint(struct store_save *save, int outcome)
+{
+    const struct file *f = store->context;
+    checkpoints += outcome == MESH_OK && f->journal.is_checkpointed;
+    (void)save;
+}
+
+/* Returns the journal's checkpoints during 12 saves of 1 MB, each of which follows a save of `neighbour`. */
+static uint32_t checkpoints_beside(const char *neighbour, const char *path)
+{
+    static char large[1000000];
+    const struct store_row row = {.part = STORE_STATE, .value = {large, sizeof large}};
+    checkpoints = 0;
+    store = step_open_store(folder_path(path));
+    for (uint32_t i = 0; i < 24; i++) {
+        const bool is_large = i % 2 == 1;
+        struct store_save save = {.of = {mesh_str(is_large ? "noisy" : neighbour), mesh_str("Mod"), {&i, sizeof i}},
+                                  .version = step_version(1),
+                                  .rows = is_large ? &row : &small_row,
+                                  .row_count = 1,
+                                  .done = count_checkpoint};
+        store_put(store, &save);
+        store_flush(store, LONG_MS);
+    }
+    store_close(store, LONG_MS);
+    return checkpoints;
+}
+
+/* A checkpoint blocks the store thread for as long as all the commits that it copies. */
+TEST_WITH(checkpoints_do_not_pile_up_beside_a_quiet_capability, folder_make, folder_remove)
+{
+    assert_in_range(checkpoints_beside("noisy", "one.db"), 2, 3);
+    assert_int_equal(checkpoints_beside("quiet", "two.db"), 12);
+}
+
 int main(void)
 {
     disk_install();
