@@ -331,18 +331,20 @@ static void call_on_helper(void *arg)
     call->rc = call_in_thread(call->rt, call->dispatch, call->deadline_ns, call->result);
 }
 
-OFF_PATH int call_block_for_other_node(struct worker *w, struct coroutine *c, void (*fn)(void *arg), void *arg)
+OFF_PATH int call_block_for_other_node(struct worker *w, struct coroutine *c, void (*fn)(void *arg), void *arg,
+                                       uint64_t *deadline_ns)
 {
-    return call_must_stop(w->runtime, c)
-               ? MESH_ESTOPPING
-               : task_block(w, c, c->helper == HELPER_STORE ? HELPER_STORE : HELPER_WAIT, fn, arg);
+    if (call_must_stop(w->runtime, c))
+        return MESH_ESTOPPING;
+    *deadline_ns = c->deadline_ns; /* call_must_stop may have set it */
+    return task_block(w, c, c->helper == HELPER_STORE ? HELPER_STORE : HELPER_WAIT, fn, arg);
 }
 
 __attribute__((noinline)) static int call_other_node(struct runtime *rt, struct worker *w, struct coroutine *c,
                                                      const struct dispatch *d, mesh_result *result)
 {
-    struct call_helper_job call = {.rt = rt, .dispatch = d, .result = result, .deadline_ns = c->deadline_ns};
-    const int rc = call_block_for_other_node(w, c, call_on_helper, &call);
+    struct call_helper_job call = {.rt = rt, .dispatch = d, .result = result};
+    const int rc = call_block_for_other_node(w, c, call_on_helper, &call, &call.deadline_ns);
     if (result->held != NULL)
         result_track(c, result->held);
     return rc == MESH_OK ? call.rc : rc;

@@ -70,9 +70,10 @@ int call_edit(struct runtime *rt, const mesh_request *request, mesh_result *resu
 /* Like call_run, but calls a server by pid or name. timeout_ms has the same meaning as in a mesh_request. */
 int call_server_run(struct runtime *rt, const struct call_server *to, uint32_t timeout_ms, mesh_result *result);
 
-/* Runs fn(arg), which calls another node of the program, on a helper thread. Call it inside the runtime. Fails like
- * task_block, or with MESH_ESTOPPING. */
-int call_block_for_other_node(struct worker *w, struct coroutine *c, void (*fn)(void *arg), void *arg);
+/* Runs fn(arg), which calls another node of the program, on a helper thread. Before that, sets *deadline_ns to the
+ * deadline that the calls inherit, or 0. Call it inside the runtime. Fails like task_block, or with MESH_ESTOPPING. */
+int call_block_for_other_node(struct worker *w, struct coroutine *c, void (*fn)(void *arg), void *arg,
+                              uint64_t *deadline_ns);
 
 /* ---- call_ahead.c: calls that are sent ahead ---- */
 

@@ -79,7 +79,7 @@ static int call_all_on_helper(struct coroutine *c, struct call_all_job *job)
 {
     const mesh_result *holder = job->calls->holder;
     struct worker *w = user_end(c);
-    const int rc = call_block_for_other_node(w, c, call_all_exchange, job);
+    const int rc = call_block_for_other_node(w, c, call_all_exchange, job, &job->latest_ns);
     if (holder != NULL && holder->held != NULL)
         result_track(c, holder->held);
     user_begin(w);
