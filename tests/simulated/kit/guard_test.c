@@ -35,7 +35,7 @@ static int handle_call(mesh_process *self, void *state, mesh_from from, mesh_ter
     if (strcmp(culprit, "checked") == 0)
         ((volatile char *)state)[STATE_BYTES] = 0;
     if (strcmp(culprit, "slack") == 0)
-        ((volatile char *)mesh_id(self).data)[mesh_id(self).len] = 0;
+        ((volatile char *)mesh_id(self).data)[mesh_id(self).len + 1] = 0; /* just behind the id's NUL */
     scribble("handle_call", state);
     return mesh_reply(from, message);
 }
