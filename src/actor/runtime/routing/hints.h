@@ -1,7 +1,7 @@
 /* Hints: a worker's set-associative cache of actors, by class and id or by pid.
  *
- * Threads that run no worker use the first worker's hints. All accesses are relaxed atomics, so a race can only lose or
- * repeat a hint.
+ * Threads that run no worker use the first worker's hints. All accesses are atomic, so a race can only lose or repeat a
+ * hint. Stores release and loads acquire, so that a thread which finds a hint also sees that its memory is mapped.
  *
  * A hint may be stale, and its memory may hold another actor. So a sender first acquires the actor, which succeeds only
  * for a live, idle one (slab.h), or locks the process that has its pid slot. It then compares the id or the pid. The
@@ -88,8 +88,8 @@ static ON_PATH uint64_t hint_tag(uint64_t hash)
  * branch: XOR clears a matching tag, so the matching way gives the smaller result. */
 static ON_PATH uint64_t hint_of_pair(const uint64_t *ways, uint64_t tag)
 {
-    return min_u64(__atomic_load_n(&ways[0], __ATOMIC_RELAXED) ^ tag,
-                   __atomic_load_n(&ways[1], __ATOMIC_RELAXED) ^ tag);
+    return min_u64(__atomic_load_n(&ways[0], __ATOMIC_ACQUIRE) ^ tag,
+                   __atomic_load_n(&ways[1], __ATOMIC_ACQUIRE) ^ tag);
 }
 
 /* Returns the actor that was last noted under a hash like this one, or NULL. */
@@ -114,8 +114,8 @@ static inline void hints_note(struct hints *hints, uint64_t hash, const struct a
     while (way < HINT_WAYS - 1 && (__atomic_load_n(&set[way], __ATOMIC_RELAXED) ^ hint) >> HINT_POINTER_BITS != 0)
         way++;
     for (; way > 0; way--)
-        __atomic_store_n(&set[way], __atomic_load_n(&set[way - 1], __ATOMIC_RELAXED), __ATOMIC_RELAXED);
-    __atomic_store_n(&set[0], hint, __ATOMIC_RELAXED);
+        __atomic_store_n(&set[way], __atomic_load_n(&set[way - 1], __ATOMIC_ACQUIRE), __ATOMIC_RELEASE);
+    __atomic_store_n(&set[0], hint, __ATOMIC_RELEASE);
 }
 
 #endif
