@@ -12,6 +12,7 @@
 #include "node/core/node.h"
 #include "support/random.h"
 #include "support/workers.h"
+#include "unit/actor/runtime/hold.h"
 
 enum { CROWD = 100, WORK_US = 100, ROUNDS = 5, FEW = 4, DEPTH = 14 };
 
@@ -412,6 +413,11 @@ static _Atomic uint64_t *start_shared(void)
 {
     start(1, 0);
     assert_int_equal(mesh_register_capability(node, "quiet", NULL), MESH_OK);
+    static struct hold poll = HOLD_INIT;
+    for (int i = 0; i < 2; i++) { /* the turns begin with the first poll that starts after the registration */
+        hold_begin(&poll, &node->runtime.workers[0]);
+        hold_end(&poll);
+    }
     return &runtime_capability(&node->runtime, "test")->usage->held_until_ns;
 }
 
