@@ -12,7 +12,7 @@
 #include "base/util/clock.h"
 #include "base/util/durations.h"
 #include "net/remote/remote.h"
-#include "node/core/handover.h"
+#include "node/core/drain.h"
 #include "node/core/leaving.h"
 #include "node/core/links.h"
 #include "node/core/membership.h"
@@ -85,7 +85,7 @@ static void emergency_save(void *arg)
 
 static void emergency_report(void *node)
 {
-    (void)handover_report(node);
+    (void)drain_report(node);
 }
 
 static void emergency_flush_program(void *arg)

@@ -21,7 +21,7 @@
 #include "net/groups/groups.h"
 #include "net/remote/remote.h"
 #include "node/assembly/vitals.h"
-#include "node/core/handover.h"
+#include "node/core/drain.h"
 #include "node/core/leaving.h"
 #include "node/core/membership.h"
 #include "node/services/callables.h"
@@ -176,7 +176,7 @@ int node_destroy(struct mesh_node *node, uint64_t *unsaved)
         callables_close(node->callables);
         quarantine_store_stop(node->quarantine_store);
     }
-    *unsaved = state_end_stop(&node->runtime, rc == MESH_OK, handover_report(node));
+    *unsaved = state_end_stop(&node->runtime, rc == MESH_OK, drain_report(node));
     if (rc != MESH_OK)
         return rc;
     /* The last handlers have sent their replies, and the workers, which the transport needs, still run. */

@@ -18,8 +18,8 @@ mesh_sources(
     calls/straggler_set.c
     calls/stragglers.c
     capabilities.c
+    drain.c
     events.c
-    handover.c
     leaving.c
     links.c
     membership.c

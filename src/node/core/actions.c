@@ -416,7 +416,7 @@ void action_perform(struct membership *m, const struct cluster_action *a, struct
             vitals_note_partition(m->node->vitals, a->note == CLUSTER_NOTE_PARTIAL);
         break;
     case CLUSTER_DRAINED:
-        handover_on_drained(m);
+        drain_on_drained(m);
         break;
     case CLUSTER_WAKE:
         break; /* nothing to do: runner_take_action has already woken the parked requests */

@@ -1,4 +1,4 @@
-/* Makes a draining or stopping node wait until its states, replies and casts are delivered (moved by handover.c). */
+/* Makes a draining or stopping node wait until its states, replies and casts are delivered (moved by drain.c). */
 #include "node/core/leaving.h"
 
 #include <assert.h>
@@ -12,7 +12,7 @@
 #include "base/util/reason.h"
 #include "base/util/threads/wait.h"
 #include "net/remote/remote.h"
-#include "node/core/handover.h"
+#include "node/core/drain.h"
 #include "node/core/membership.h"
 #include "node/core/membership_view.h"
 #include "node/core/node.h"
@@ -97,7 +97,7 @@ static uint64_t leaving_count_saves(struct runtime *rt)
  * refuses new ones. Forwarded calls count for at most OVERDUE_REPLY_DRAINS times drain_ms. Requires the lock. */
 static uint64_t leaving_count_replies(struct membership *m)
 {
-    const uint64_t since_ns = max_u64(m->handover.progress_ns, state_stop_began_ns(m->runtime));
+    const uint64_t since_ns = max_u64(m->drain.progress_ns, state_stop_began_ns(m->runtime));
     const uint64_t overdue_ns = since_ns + leaving_drain_ns(m->node) * OVERDUE_REPLY_DRAINS;
     uint64_t count = leaving_count_rpc(m->node);
     uint16_t slot = 0;
@@ -113,7 +113,7 @@ static bool leaving_awaits_elixir(struct membership *m, char peer[MESH_NAME_SIZE
     if (m->transport.ops->has_dependent == NULL || !m->transport.ops->has_dependent(m->transport.context, peer))
         return false;
     pthread_mutex_lock(&m->lock);
-    const bool waits = clock_now_ns() < m->handover.progress_ns + leaving_drain_ns(m->node) / 5 * 3;
+    const bool waits = clock_now_ns() < m->drain.progress_ns + leaving_drain_ns(m->node) / 5 * 3;
     pthread_mutex_unlock(&m->lock);
     if (!waits)
         log_write(&m->runtime->log, MESH_LOG_WARN, "Elixir Mesh node has not confirmed the drain",
@@ -129,18 +129,18 @@ static uint64_t leaving_count(struct membership *m, enum owed_kind kind, char pe
     if (kind == OWED_ELIXIR)
         return leaving_awaits_elixir(m, peer);
     if (kind == OWED_BYTES)
-        return handover_count_untaken(m, peer);
+        return drain_count_untaken(m, peer);
     pthread_mutex_lock(&m->lock);
     if (kind == OWED_ALL_STATES)
-        count = max_u64(handover_count_states(m), handover_count_stranded(m, peer));
+        count = max_u64(drain_count_states(m), drain_count_stranded(m, peer));
     else if (kind == OWED_STATES)
-        count = handover_count_states(m);
+        count = drain_count_states(m);
     else if (kind == OWED_REPLIES)
         count = leaving_count_replies(m);
     else if (kind == OWED_CASTS)
         count = request_count_unsettled(m);
     else
-        count = m->handover.confirmed ? 0 : max_u64(membership_count_unconfirmed(m, UINT64_MAX, peer), 1);
+        count = m->drain.confirmed ? 0 : max_u64(membership_count_unconfirmed(m, UINT64_MAX, peer), 1);
     pthread_mutex_unlock(&m->lock);
     return count;
 }
@@ -169,7 +169,7 @@ static bool leaving_await_lost_peer(struct membership *m, uint64_t until_ns)
 {
     char peer[MESH_NAME_SIZE];
     pthread_mutex_lock(&m->lock);
-    const bool waits = handover_count_stranded(m, peer) > 0;
+    const bool waits = drain_count_stranded(m, peer) > 0;
     pthread_mutex_unlock(&m->lock);
     if (waits)
         (void)leaving_await(m, OWED_ALL_STATES, OWED_ALL_STATES,
@@ -181,18 +181,18 @@ int leaving_drain(struct mesh_node *node, uint32_t timeout_ms, bool is_forced, m
 {
     static const char continues[] = "the handover is not complete; the drain continues, waiting for";
     struct membership *m = node->membership;
-    char busy[HANDOVER_BUSY_SIZE];
+    char busy[DRAIN_BUSY_SIZE];
     membership_drain(m);
     const uint64_t until_ns = clock_now_ns() + timeout_ms * NS_PER_MS;
     struct owed rest = leaving_await(m, OWED_STATES, OWED_KINDS - 1, until_ns);
     if (rest.count == 0 && !is_forced && leaving_await_lost_peer(m, until_ns))
         rest = leaving_await(m, OWED_STATES, OWED_KINDS - 1, until_ns);
-    if (rest.count > 0 && why != NULL && handover_name_busy(&node->runtime, busy)[0] != '\0')
+    if (rest.count > 0 && why != NULL && drain_name_busy(&node->runtime, busy)[0] != '\0')
         return reason_set(why, MESH_ETIMEOUT, "%s %s", continues, busy);
     if (rest.count > 0)
         return reason_set(why, MESH_ETIMEOUT, "%s %s: %" PRIu64 "%s%s", continues, leaving_kind_names[rest.kind],
                           rest.count, rest.peer[0] != '\0' ? ", of " : "", rest.peer);
-    return handover_check(m, is_forced, why);
+    return drain_check(m, is_forced, why);
 }
 
 /* ---- Stops ---- */
@@ -223,7 +223,7 @@ static void leaving_sleep_until(uint64_t until_ns)
 
 static void leaving_await_poll(uint64_t since_ns)
 {
-    leaving_sleep_until(clock_now_ns() + handover_poll_interval_ns(since_ns));
+    leaving_sleep_until(clock_now_ns() + drain_poll_interval_ns(since_ns));
 }
 
 /* Waits for the processes that a drain does not move: supervised ones, or all of them on a standalone node. Handlers
@@ -231,9 +231,9 @@ static void leaving_await_poll(uint64_t since_ns)
 static void leaving_finish_mailboxes(struct mesh_node *node)
 {
     struct runtime *rt = &node->runtime;
-    uint64_t fewest = UINT64_MAX, handled = 0, progress_ns = 0, until_ns = handover_is_end_of_test() ? 0 : UINT64_MAX;
+    uint64_t fewest = UINT64_MAX, handled = 0, progress_ns = 0, until_ns = drain_is_end_of_test() ? 0 : UINT64_MAX;
     for (uint64_t ran_ns = clock_now_ns(); clock_now_ns() < until_ns; leaving_await_poll(progress_ns)) {
-        const struct closing_work work = handover_find_work(node);
+        const struct closing_work work = drain_find_work(node);
         const uint64_t now_ns = clock_now_ns();
         if (work.running || work.handled != handled || atomic_load_explicit(&rt->blocking, memory_order_relaxed) > 0)
             ran_ns = now_ns;
@@ -260,7 +260,7 @@ static bool leaving_is_unconfirmed(struct membership *m)
     struct cluster_stats stats;
     pthread_mutex_lock(&m->lock);
     cluster_read_stats(m->cluster, &stats);
-    const bool needs_confirmation = m->stats.links > 0 && !m->handover.confirmed && !handover_is_last(m);
+    const bool needs_confirmation = m->stats.links > 0 && !m->drain.confirmed && !drain_is_last(m);
     const bool may_ask = !m->drained && stats.held + stats.releasing + stats.handoffs_queued == 0;
     pthread_mutex_unlock(&m->lock);
     return needs_confirmation && !(may_ask && membership_confirm(m, leaving_allow_step(m->node)));
@@ -287,7 +287,7 @@ static void leaving_await_claims(struct mesh_node *node)
         cluster_read_stats(m->cluster, &stats);
         const bool may_gain = !m->draining && stats.held > 0 && (!stats.synced || stats.claiming > 0);
         pthread_mutex_unlock(&m->lock);
-        if (!may_gain || handover_is_end_of_test() || !leaving_is_alone(node))
+        if (!may_gain || drain_is_end_of_test() || !leaving_is_alone(node))
             return;
     }
 }
@@ -300,9 +300,9 @@ static struct owed leaving_await_handover(struct mesh_node *node, enum owed_kind
     do {
         rest = leaving_await(m, first, OWED_KINDS - 1, node->stop_deadline_ns);
         pthread_mutex_lock(&m->lock);
-        m->handover.has_backlog |= rest.kind == OWED_CONFIRMATION; /* large casts may be delaying the confirmation */
+        m->drain.has_backlog |= rest.kind == OWED_CONFIRMATION; /* large casts may be delaying the confirmation */
         pthread_mutex_unlock(&m->lock);
-        node->stop_deadline_ns = max_u64(node->stop_deadline_ns, handover_extension_ns(m));
+        node->stop_deadline_ns = max_u64(node->stop_deadline_ns, drain_extension_ns(m));
     } while (rest.count > 0 && clock_now_ns() < node->stop_deadline_ns && !crash_has_happened(&node->runtime));
     return rest;
 }
@@ -325,7 +325,7 @@ static struct owed leaving_finish_handover(struct mesh_node *node)
 static void leaving_hand_over(struct mesh_node *node)
 {
     struct membership *m = node->membership;
-    char busy[HANDOVER_BUSY_SIZE];
+    char busy[DRAIN_BUSY_SIZE];
     leaving_await_claims(node);
     membership_drain(m);
     pthread_mutex_lock(&m->lock);
@@ -335,7 +335,7 @@ static void leaving_hand_over(struct mesh_node *node)
     if (rest.count > 0)
         log_write(&node->runtime.log, MESH_LOG_WARN, "stopping before handover is complete",
                   log_number("drain_ms", node->runtime.options.drain_ms),
-                  log_bytes("busy", mesh_str(handover_name_busy(&node->runtime, busy))),
+                  log_bytes("busy", mesh_str(drain_name_busy(&node->runtime, busy))),
                   log_bytes("awaits", mesh_str(leaving_kind_names[rest.kind])),
                   log_number("count", (int64_t)rest.count), log_name("peer", mesh_str(rest.peer)));
     node->is_unconfirmed = leaving_is_unconfirmed(m);
@@ -410,7 +410,7 @@ uint64_t leaving_finish_output(struct mesh_node *node)
     const uint64_t casts = discard_losses(rt, &rt->discards.stop, DISCARD_CAST);
     const uint64_t replies = discard_losses(rt, &rt->discards.stop, DISCARD_REPLY);
     const uint64_t messages = casts + replies + (bytes > 0);
-    if (messages > 0 && !handover_is_end_of_test())
+    if (messages > 0 && !drain_is_end_of_test())
         log_write(&rt->log, MESH_LOG_ERROR, "stopping with undelivered messages", log_number("casts", (int64_t)casts),
                   log_number("replies", (int64_t)replies), log_number("bytes", (int64_t)bytes),
                   log_name("peer", mesh_str(peer)), log_number("drain_ms", rt->options.drain_ms));

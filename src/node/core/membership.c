@@ -308,8 +308,8 @@ void membership_drain(struct membership *m)
     membership_refresh(m);
     cluster_drain(m->cluster);
     if (!m->draining)
-        handover_begin(m);
-    if (handover_is_end_of_test())
+        drain_begin(m);
+    if (drain_is_end_of_test())
         cluster_keep_unclaimed(m->cluster, false);
     m->draining = true;
     runner_wake_for_cluster(m);
@@ -323,7 +323,7 @@ int membership_undrain(struct membership *m)
     if (m->draining && !is_ending) {
         membership_refresh(m);
         cluster_undrain(m->cluster);
-        handover_cancel(m);
+        drain_cancel(m);
         m->draining = false;
         m->drained = false;
         runner_wake_for_cluster(m);

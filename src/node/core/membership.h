@@ -14,7 +14,7 @@
  *    membership, membership_view   shared state, joining, draining and closing; read-only queries
  *    links, events                 links to peers, and the cluster's inputs
  *    runner, actions               the queue, and the cluster's outputs
- *    handover, leaving             the progress and losses of a drain, and the account that drains and stops wait for
+ *    drain, leaving                the progress and losses of a drain, and the account that drains and stops wait for
  *    requests, request_routing     calls and casts without a local process, and their routing
  *    routes, recalls               the lock-free route cache, and message order when a route changes
  *    barrier, stragglers           message order when a sender moves
@@ -44,7 +44,7 @@
 #include "node/core/calls/requests.h"
 #include "node/core/calls/routes.h"
 #include "node/core/calls/stragglers.h"
-#include "node/core/handover.h"
+#include "node/core/drain.h"
 #include "node/core/runner.h"
 #include "node/core/transport.h"
 #include "node/storage/store_proof.h"
@@ -122,7 +122,7 @@ struct membership {
     _Atomic bool drained;   /* all shards and states have left; also read without the lock */
     uint64_t updated_ns;    /* when the cluster's clock was last updated */
     uint64_t last_number;   /* the last number given to a sync or a recall */
-    struct handover handover;
+    struct drain_progress drain;
     struct runner runner;
     struct requests requests;
     struct recalls recalls;

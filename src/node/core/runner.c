@@ -198,7 +198,7 @@ static void runner_set_tick(struct membership *m)
     runner_wake_at(m, m->recalls.due_ns);
     runner_wake_at(m, m->stragglers.due_ns);
     runner_wake_at(m, barrier_due_ns(m));
-    runner_wake_at(m, handover_due_ns(m));
+    runner_wake_at(m, drain_due_ns(m));
     for (struct pending_calls *calls; (calls = pending_tables_next(&m->pending, &slot)) != NULL;)
         runner_wake_at(m, pending_due_ns(calls));
     if (wake_ms != UINT64_MAX)
@@ -267,13 +267,13 @@ static int runner_work(mesh_node *node, void *arg)
             yields_collect(m, false, &yields);
             unanswered = recalls_run(m, clock_now_ns());
         }
-        const bool polls = m->draining && !step.acting && handover_due_ns(m) <= clock_now_ns();
+        const bool polls = m->draining && !step.acting && drain_due_ns(m) <= clock_now_ns();
         pthread_mutex_unlock(&m->lock);
         if (more)
             runner_execute(m, &step);
         barrier_log(m);
         if (polls)
-            handover_poll(m);
+            drain_poll(m);
     } while (more);
     request_end_all(m, &expired, MESH_ETIMEOUT);
     yields_end(m, &yields);

@@ -119,7 +119,7 @@ static void mixed_check_unlisted(struct sim *sim, const struct node *leaver)
         check_broken(sim, &sim->result.unserved, "%s exits while %s routes to it", leaver->name, lists->name);
 }
 
-/* A drained node exits once no Elixir node depends on it, as in node/core/handover.c. */
+/* A drained node exits once no Elixir node depends on it, as in node/core/drain.c. */
 static void mixed_leave(struct sim *sim, struct node *n)
 {
     if (exchange_has_dependent(n) && sim->now_ms - n->drain_ms < MIXED_LEAVE_MS) {

@@ -581,7 +581,7 @@ static OFF_PATH void request_route_received(struct node_link *from, struct worke
     pthread_mutex_lock(&m->lock);
     membership_observe_clock(m, e->clock);
     m->stats.received++;
-    m->handover.has_backlog |= q->cast && bytes.len > RECALL_LARGE_BYTES;
+    m->drain.has_backlog |= q->cast && bytes.len > RECALL_LARGE_BYTES;
     request_submit_new(m, q, &d);
     pthread_mutex_unlock(&m->lock);
     int rc = request_execute(m, w, q, &d);

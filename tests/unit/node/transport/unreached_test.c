@@ -31,7 +31,7 @@ static void serve_alone(void)
 static bool is_last(void)
 {
     pthread_mutex_lock(&node->membership->lock);
-    const bool is = handover_is_last(node->membership);
+    const bool is = drain_is_last(node->membership);
     pthread_mutex_unlock(&node->membership->lock);
     return is;
 }

@@ -5,8 +5,8 @@
  * drain. Deadlines count from the last progress, so a handover may take as long as its states need.
  *
  * Call these functions without the membership's lock, unless noted. */
-#ifndef NODE_CORE_HANDOVER_H
-#define NODE_CORE_HANDOVER_H
+#ifndef NODE_CORE_DRAIN_H
+#define NODE_CORE_DRAIN_H
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -20,7 +20,7 @@ struct mesh_node;
 struct runtime;
 
 /* The progress of a drain. Valid while the membership is draining, and guarded by its lock. */
-struct handover {
+struct drain_progress {
     /* Recorded when the drain begins. */
     uint64_t lost_ms; /* when a peer was last lost (cluster_lost_ms) */
     uint32_t shared;  /* how many of the node's capabilities another node also served */
@@ -40,54 +40,54 @@ struct handover {
 };
 
 /* Whether mesh_test_end is stopping the node. Its work is then neither finished nor reported as lost. */
-bool handover_is_end_of_test(void);
+bool drain_is_end_of_test(void);
 
 /* Start and cancel the handover. Call them after cluster_drain and cluster_undrain, with the lock. */
-void handover_begin(struct membership *m);
-void handover_cancel(struct membership *m);
+void drain_begin(struct membership *m);
+void drain_cancel(struct membership *m);
 
-/* Returns when handover_poll has to run, or UINT64_MAX. Requires the lock. */
-uint64_t handover_due_ns(const struct membership *m);
+/* Returns when drain_poll has to run, or UINT64_MAX. Requires the lock. */
+uint64_t drain_due_ns(const struct membership *m);
 
-/* Runner only: call handover_poll after the cluster's actions, and handover_on_drained for CLUSTER_DRAINED. */
-void handover_poll(struct membership *m);
-void handover_on_drained(struct membership *m);
+/* Runner only: call drain_poll after the cluster's actions, and drain_on_drained for CLUSTER_DRAINED. */
+void drain_poll(struct membership *m);
+void drain_on_drained(struct membership *m);
 
 /* Returns the pause before the next poll of a wait that began at since_ns. The pause grows as the wait goes on. */
-uint64_t handover_poll_interval_ns(uint64_t since_ns);
+uint64_t drain_poll_interval_ns(uint64_t since_ns);
 
 /* Returns the work that the node's processes have left. A durable step that is not saved yet counts as running. */
-struct closing_work handover_find_work(struct mesh_node *node);
+struct closing_work drain_find_work(struct mesh_node *node);
 
 /* Estimates how many states have yet to leave. Returns 0 only if no state or shard remains. Requires the lock. */
-uint64_t handover_count_states(struct membership *m);
+uint64_t drain_count_states(struct membership *m);
 
 /* Returns the number of states in memory if some of them wait for a lost peer, and names that peer. Otherwise returns
  * 0. Requires the lock. */
-uint64_t handover_count_stranded(struct membership *m, char peer[MESH_NAME_SIZE]);
+uint64_t drain_count_stranded(struct membership *m, char peer[MESH_NAME_SIZE]);
 
 /* Whether this node is the last one of each of its capabilities (cluster_takers_of). Requires the lock. */
-bool handover_is_last(struct membership *m);
+bool drain_is_last(struct membership *m);
 
 /* Returns the bytes of output that peers have yet to take, and names one such peer. A fall counts as progress. */
-uint64_t handover_count_untaken(struct membership *m, char peer[MESH_NAME_SIZE]);
+uint64_t drain_count_untaken(struct membership *m, char peer[MESH_NAME_SIZE]);
 
 /* Returns the time to which the deadline of a stop is extended, because the handover is making progress. */
-uint64_t handover_extension_ns(struct membership *m);
+uint64_t drain_extension_ns(struct membership *m);
 
 /* Returns MESH_ENOTSAVED if a finished drain has left states behind or dropped messages. States left on a node that
  * was the last one from the start are no error. With is_forced, peers lost before the drain are ignored. `why` may be
  * NULL. */
-int handover_check(struct membership *m, bool is_forced, mesh_reason *why);
+int drain_check(struct membership *m, bool is_forced, mesh_reason *why);
 
-enum { HANDOVER_BUSY_SIZE = 192 }; /* commands show 256 bytes of an error's text */
+enum { DRAIN_BUSY_SIZE = 192 }; /* commands show 256 bytes of an error's text */
 
 /* Names the first few processes that have yet to move, and are busy or owe a reply, as in `rooms Room "a", and 2 more`.
  * Returns `text`, which is empty if there are none. */
-const char *handover_name_busy(struct runtime *rt, char text[HANDOVER_BUSY_SIZE]);
+const char *drain_name_busy(struct runtime *rt, char text[DRAIN_BUSY_SIZE]);
 
 /* Logs the states that will be lost with the node, although a peer or the store should have received them. Returns how
  * many of them are running or moving, and may still be saved; one that moves meanwhile can count twice. */
-uint64_t handover_report(struct mesh_node *node);
+uint64_t drain_report(struct mesh_node *node);
 
 #endif
