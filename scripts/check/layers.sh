@@ -25,11 +25,11 @@ done | LC_ALL=C sort | awk '
         part("actor", "base store", "loader trace runtime state durable fetch supervisor live inspect")
         part("net", "base actor", "distribution otp discovery remote groups")
         part("node", "base store cluster actor net",
-             "core/wire services core storage beam assembly dump admin beam_tools transport testkit api")
+             "core/wire core storage beam assembly dump admin beam_tools transport testkit api")
         part("gateway", "", "dashboard http routes websocket ports")
         part("cli", "gateway", "shell text config client dev templates commands .")
         mark("core", "base cluster/shards actor/runtime actor/state net/distribution net/otp net/discovery net/remote" \
-             " node/services node/core node/transport")
+             " node/core node/transport")
         mark("extension", "store cluster/elixir actor/loader actor/trace actor/runtime/reload actor/state/stored" \
              " actor/durable actor/fetch actor/supervisor actor/live actor/inspect net/remote/live net/groups" \
              " node/storage node/beam node/dump node/admin node/beam_tools node/transport/services node/testkit" \

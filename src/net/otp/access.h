@@ -1,4 +1,4 @@
-/* A restricted peer's right to call, for the layers below the node. node/services/rights.c makes every decision.
+/* A restricted peer's right to call, for the layers below the node. node/core/rights.c makes every decision.
  *
  * A struct access is immutable and lasts as long as the node. So a publisher can use it without a lock, and a queued
  * message keeps the rights of its sender after the link has ended. NULL stands for a peer that may call everything.

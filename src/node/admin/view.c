@@ -7,7 +7,7 @@
 #include "base/util/threads/wait.h"
 #include "node/admin/live_process.h"
 #include "node/core/membership.h"
-#include "node/services/name_list.h"
+#include "node/core/name_list.h"
 
 int view_names(struct mesh_node *node, mesh_names **names)
 {

@@ -15,7 +15,7 @@
 #include "net/distribution/codec/names.h"
 #include "net/distribution/epmd/epmd_query_io.h"
 #include "net/distribution/epmd/epmd_server_io.h"
-#include "node/services/name_list.h"
+#include "node/core/name_list.h"
 
 struct api_epmd_runner {
     uv_loop_t loop;

@@ -8,7 +8,7 @@
 #include <mesh/describe.h>
 
 #include "base/term/nil.h"
-#include "node/services/running_nodes.h"
+#include "node/core/running_nodes.h"
 
 struct runtime;
 

@@ -18,10 +18,10 @@
 #include "node/api/check.h"
 #include "node/api/epmd_daemon.h"
 #include "node/assembly/node.h"
+#include "node/core/calls/callables.h"
 #include "node/core/leaving.h"
 #include "node/core/membership_view.h"
-#include "node/services/callables.h"
-#include "node/services/name_list.h"
+#include "node/core/name_list.h"
 #include "node/transport/services/services.h"
 
 enum { API_CLUSTER_TICKTIME_MIN_MS = 1000 };

@@ -24,7 +24,7 @@
 #include "node/core/capabilities.h"
 #include "node/core/leaving.h"
 #include "node/core/membership_view.h"
-#include "node/services/name_list.h"
+#include "node/core/name_list.h"
 #include "node/testkit/world.h"
 
 enum { STATE_MAX = 16 << 20, API_NODE_SHARDS_MAX = 65536, API_NODE_WEIGHT_MAX = 100 };

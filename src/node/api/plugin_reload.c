@@ -19,7 +19,7 @@
 #include "node/api/check.h"
 #include "node/api/plugin_table.h"
 #include "node/core/node.h"
-#include "node/services/running_nodes.h"
+#include "node/core/running_nodes.h"
 
 enum { PLUGIN_RELOAD_CANARY_MS = 10000 };
 

@@ -12,12 +12,12 @@
 #include "base/util/clock.h"
 #include "base/util/durations.h"
 #include "net/remote/remote.h"
+#include "node/core/calls/callables.h"
 #include "node/core/drain.h"
 #include "node/core/leaving.h"
 #include "node/core/links.h"
 #include "node/core/membership.h"
 #include "node/core/node.h"
-#include "node/services/callables.h"
 #include "node/storage/quarantine_store.h"
 
 /* Returns false if the step has not ended by its deadline. */

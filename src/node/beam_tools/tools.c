@@ -14,7 +14,7 @@
 #include "base/util/clock.h"
 #include "base/util/threads/wait.h"
 #include "net/distribution/codec/names.h"
-#include "node/services/callables.h"
+#include "node/core/calls/callables.h"
 
 struct tools_entry {
     struct tools *tools;

@@ -14,7 +14,7 @@
  *      tools_dashboard.c   Phoenix LiveDashboard
  *      tools_observer.c    observer and etop
  *
- * All functions are read-only. A peer sees only the processes that it may call (node/services/rights.h). An
+ * All functions are read-only. A peer sees only the processes that it may call (node/core/rights.h). An
  * application's export with the same name takes precedence. Ids are never turned into atoms. Process scans run on a
  * helper thread and return at most TOOLS_PROCESSES_MAX entries. */
 #ifndef NODE_BEAM_TOOLS_TOOLS_H

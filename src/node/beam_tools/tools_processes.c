@@ -18,7 +18,7 @@
 #include "net/remote/remote.h"
 #include "node/admin/live_process.h"
 #include "node/beam_tools/tools_internal.h"
-#include "node/services/rights.h"
+#include "node/core/rights.h"
 
 /* ---- identity ---------------------------------------------------------------------------------------------------- */
 

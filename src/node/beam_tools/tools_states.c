@@ -16,7 +16,7 @@
 #include "node/admin/live_process.h"
 #include "node/beam_tools/tools_internal.h"
 #include "node/core/capabilities.h"
-#include "node/services/rights.h"
+#include "node/core/rights.h"
 
 enum { STATES_TIMEOUT_MS = 5000 };
 

@@ -2,6 +2,7 @@ mesh_sources(
     actions.c
     adoption.c
     calls/barrier.c
+    calls/callables.c
     calls/credits.c
     calls/crowds.c
     calls/peer_types.c
@@ -25,7 +26,10 @@ mesh_sources(
     membership.c
     membership_view.c
     missing_modules.c
+    name_list.c
+    rights.c
     runner.c
+    running_nodes.c
     wire/compact.c
     wire/credit_message.c
     wire/envelope.c

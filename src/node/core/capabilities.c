@@ -17,9 +17,9 @@
 #include "base/util/log/log.h"
 #include "node/core/membership.h"
 #include "node/core/membership_view.h"
+#include "node/core/name_list.h"
 #include "node/core/node.h"
-#include "node/services/name_list.h"
-#include "node/services/rights.h"
+#include "node/core/rights.h"
 #include "node/storage/quarantine_store.h"
 
 struct capability_entry {

@@ -12,11 +12,11 @@
 #include "base/util/reason.h"
 #include "base/util/threads/wait.h"
 #include "net/remote/remote.h"
+#include "node/core/calls/callables.h"
 #include "node/core/drain.h"
 #include "node/core/membership.h"
 #include "node/core/membership_view.h"
 #include "node/core/node.h"
-#include "node/services/callables.h"
 
 enum {
     LEAVING_POLL_MS = 10,

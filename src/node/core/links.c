@@ -26,9 +26,9 @@
 #include "node/core/events.h"
 #include "node/core/membership.h"
 #include "node/core/node.h"
+#include "node/core/rights.h"
 #include "node/core/wire/compact.h"
 #include "node/core/wire/envelope.h"
-#include "node/services/rights.h"
 #include "node/storage/quarantine_store.h"
 
 struct node_link *link_hold(struct node_link *link)

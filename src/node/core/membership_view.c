@@ -15,7 +15,7 @@
 #include "node/core/calls/pending_calls.h"
 #include "node/core/links.h"
 #include "node/core/membership.h"
-#include "node/services/name_list.h"
+#include "node/core/name_list.h"
 
 bool membership_has_changed(struct membership *m, uint64_t *seen)
 {

@@ -20,7 +20,7 @@
 #include "node/core/links.h"
 #include "node/core/membership.h"
 #include "node/core/node.h"
-#include "node/services/rights.h"
+#include "node/core/rights.h"
 #include "node/storage/quarantine_rows.h"
 
 /* The time that one attempt waits for its commit, the delay after a failure, and the interval of polls. */

@@ -17,7 +17,7 @@
 #include "node/assembly/node.h"
 #include "node/core/calls/relay.h"
 #include "node/core/membership.h"
-#include "node/services/rights.h"
+#include "node/core/rights.h"
 #include "node/storage/find.h"
 
 #define SILENCE_NS (UINT64_C(1000000) * WIRES_SILENCE_MS)

@@ -14,7 +14,7 @@
 #include "base/util/container_of.h"
 #include "base/util/log/limits.h"
 #include "net/distribution/codec/frame.h"
-#include "node/services/callables.h"
+#include "node/core/calls/callables.h"
 #include "node/transport/junction.h"
 
 enum { INCOMING_CAP_MIN = 64, SLOT_BITS = 16 };

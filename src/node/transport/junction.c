@@ -17,7 +17,7 @@
 #include "node/assembly/node.h"
 #include "node/core/membership.h"
 #include "node/core/membership_view.h"
-#include "node/services/rights.h"
+#include "node/core/rights.h"
 #include "node/transport/services/services.h"
 
 enum {

@@ -14,8 +14,8 @@
 #include "base/util/clock.h"
 #include "net/remote/remote.h"
 #include "node/core/links.h"
-#include "node/services/name_list.h"
-#include "node/services/rights.h"
+#include "node/core/name_list.h"
+#include "node/core/rights.h"
 #include "node/transport/services/services.h"
 
 /* A thread that is blocked in junction_connect. It is listed in junction->waiters, under junction->lock. */

@@ -3,7 +3,7 @@
  * Processes of protected and open capabilities, and supervised ones, subscribe to one topic and join one group. They
  * publish and send from each kind of code that runs on their behalf, while they move and links break. A model, which
  * uses bit masks instead of the rules, says who must hear each message exactly once, and who must not hear it. */
-#include "node/services/rights.h"
+#include "node/core/rights.h"
 
 #include <stdio.h>
 

@@ -20,7 +20,7 @@
 #include "base/util/quote.h"
 #include "base/util/reason.h"
 #include "node/api/plugin_table.h"
-#include "node/services/running_nodes.h"
+#include "node/core/running_nodes.h"
 
 /* A child returns after its slice, so only a single value can exceed the timeout. */
 enum { TRIAL_BATCH_BYTES = 4 << 20, TRIAL_SLICE_NS = 500000000, TRIAL_TIMEOUT_MS = 10000, TRIAL_BYTES_PER_MS = 4096 };

@@ -14,8 +14,8 @@
 #include "node/core/links.h"
 #include "node/core/membership.h"
 #include "node/core/node.h"
+#include "node/core/rights.h"
 #include "node/core/wire/credit_message.h"
-#include "node/services/rights.h"
 
 /* The credit that one peer has given for one receiver. */
 struct credit_account {

@@ -20,8 +20,8 @@
 #include "node/core/links.h"
 #include "node/core/membership.h"
 #include "node/core/node.h"
+#include "node/core/rights.h"
 #include "node/core/wire/compact.h"
-#include "node/services/rights.h"
 
 /* What each waiting request adds to the delay before a retry, because a retry reroutes all of a shard's requests. */
 #define REQUEST_RETRY_NS UINT64_C(2000)

@@ -8,7 +8,7 @@
 #include "node/core/links.h"
 #include "node/core/membership.h"
 #include "node/core/node.h"
-#include "node/services/rights.h"
+#include "node/core/rights.h"
 
 /* Returns the next link after *slot that has a list, or NULL. */
 static struct node_link *stragglers_next_link(const struct membership *m, uint16_t *slot)

@@ -32,11 +32,11 @@
 #include "base/util/log/limits.h"
 #include "net/otp/spawn.h"
 #include "node/admin/arguments.h"
+#include "node/core/calls/callables.h"
 #include "node/core/calls/request_routing.h"
 #include "node/core/membership_view.h"
 #include "node/core/node.h"
-#include "node/services/callables.h"
-#include "node/services/rights.h"
+#include "node/core/rights.h"
 #include "node/transport/services/services.h"
 
 enum { CALL_MS = 5000 };

@@ -15,7 +15,7 @@
 #include "base/term/local_buf.h"
 #include "node/admin/arguments.h"
 #include "node/admin/jobs.h"
-#include "node/services/rights.h"
+#include "node/core/rights.h"
 #include "node/transport/services/services.h"
 
 /* Returns whether the requested name is taken, and stores the incumbent's pid. */

@@ -23,7 +23,7 @@
 #include "node/core/links.h"
 #include "node/core/membership.h"
 #include "node/core/membership_view.h"
-#include "node/services/rights.h"
+#include "node/core/rights.h"
 #include "node/transport/services/services.h"
 
 enum { STOP_TIMEOUT_MS = 9500 /* the caller times out after 10 s */ };

@@ -14,11 +14,11 @@
 #include "node/admin/functions.h"
 #include "node/admin/jobs.h"
 #include "node/beam_tools/tools.h"
+#include "node/core/calls/callables.h"
 #include "node/core/calls/relay.h"
 #include "node/core/leaving.h"
 #include "node/core/links.h"
-#include "node/services/callables.h"
-#include "node/services/rights.h"
+#include "node/core/rights.h"
 #include "node/storage/find.h"
 #include "node/transport/services/services.h"
 

@@ -7,7 +7,7 @@
 #include "base/term/local_buf.h"
 #include "node/assembly/node.h"
 #include "node/core/membership.h"
-#include "node/services/rights.h"
+#include "node/core/rights.h"
 #include "support/fixtures/callbacks.h"
 #include "support/fixtures/setup.h"
 #include "support/logged.h"

@@ -4,7 +4,7 @@
 #include "base/term/local_buf.h"
 #include "gateway/routes/admin_client.h"
 #include "gateway/routes/gather.h"
-#include "node/services/name_list.h"
+#include "node/core/name_list.h"
 #include "support/check.h"
 #include "support/fixtures/terms.h"
 

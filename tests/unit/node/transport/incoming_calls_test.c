@@ -6,8 +6,8 @@
 
 #include "base/util/clock.h"
 #include "net/distribution/codec/flags.h"
+#include "node/core/calls/callables.h"
 #include "node/core/node.h"
-#include "node/services/callables.h"
 #include "node/transport/junction.h"
 #include "support/fixtures/callbacks.h"
 #include "support/fixtures/setup.h"

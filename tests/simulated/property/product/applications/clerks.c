@@ -4,8 +4,8 @@
 #include <mesh_test.h>
 
 #include "net/otp/spawn.h"
+#include "node/core/calls/callables.h"
 #include "node/core/node.h"
-#include "node/services/callables.h"
 #include "simulated/property/product/plan.h"
 
 enum { CLERKS = 2, RESTART_MS = 300000, EXPORT_MAX_MS = 1000 };

@@ -1,5 +1,5 @@
 /* Lock-free updates of the process-wide set of running nodes, which lets the API reject a stopped node's pointer. */
-#include "node/services/running_nodes.h"
+#include "node/core/running_nodes.h"
 
 #include <pthread.h>
 #include <string.h>

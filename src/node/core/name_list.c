@@ -1,5 +1,5 @@
 /* Builder of mesh_names lists. The struct, the pointers and the strings share one allocation. */
-#include "node/services/name_list.h"
+#include "node/core/name_list.h"
 
 #include <stdlib.h>
 #include <string.h>

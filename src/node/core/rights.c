@@ -1,5 +1,5 @@
 /* Access rules for capabilities (may_call, may_serve), and for each restricted peer the rules that it matches. */
-#include "node/services/rights.h"
+#include "node/core/rights.h"
 
 #include <pthread.h>
 #include <stdatomic.h>

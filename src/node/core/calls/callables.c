@@ -1,5 +1,5 @@
 /* Table of the C functions that a program exports to other nodes' rpc, and the calls to them that are in flight. */
-#include "node/services/callables.h"
+#include "node/core/calls/callables.h"
 
 #include <sched.h>
 #include <stdlib.h>
@@ -18,7 +18,7 @@
 #include "base/util/log/limits.h"
 #include "base/util/threads/wait.h"
 #include "net/otp/spawn.h"
-#include "node/services/rights.h"
+#include "node/core/rights.h"
 
 /* A name that is or was exported. */
 struct callables_entry {

@@ -3,8 +3,8 @@
  * Each call runs in its own task, so the function may call and wait like a handler. It replies through a mesh_from,
  * before or after it returns. An entry lasts until the node stops, so calls in flight never lose it. Callers of an
  * unexported name get undef. Its entry is reused once the table has CALLABLES_MAX entries. Thread-safe. */
-#ifndef NODE_SERVICES_CALLABLES_H
-#define NODE_SERVICES_CALLABLES_H
+#ifndef NODE_CORE_CALLS_CALLABLES_H
+#define NODE_CORE_CALLS_CALLABLES_H
 
 #include <mesh/cluster.h>
 

@@ -1,6 +1,6 @@
 /* Builder of the mesh_names lists that public functions return. */
-#ifndef NODE_SERVICES_NAME_LIST_H
-#define NODE_SERVICES_NAME_LIST_H
+#ifndef NODE_CORE_NAME_LIST_H
+#define NODE_CORE_NAME_LIST_H
 
 #include <stddef.h>
 

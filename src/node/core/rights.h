@@ -14,8 +14,8 @@
  *      services.c          limits mesh_admin to nodes that may call everything, and decides clashes of global names
  *
  * Only restricted peers are recorded, so the others cost nothing. Thread-safe. A NULL `r` allows everything. */
-#ifndef NODE_SERVICES_RIGHTS_H
-#define NODE_SERVICES_RIGHTS_H
+#ifndef NODE_CORE_RIGHTS_H
+#define NODE_CORE_RIGHTS_H
 
 #include <stdbool.h>
 

@@ -1,5 +1,5 @@
 /* Tests of the set of running nodes that the API checks pointers against, including its overflow. */
-#include "node/services/running_nodes.h"
+#include "node/core/running_nodes.h"
 #include "support/check.h"
 
 enum { COUNT = 20 };

@@ -6,8 +6,8 @@
  *
  * A lookup takes no lock and reads one cache line of a set-associative table. If a set is full, further nodes are only
  * counted. While that count is not 0, every address that maps to the set is taken to be running. */
-#ifndef NODE_SERVICES_RUNNING_NODES_H
-#define NODE_SERVICES_RUNNING_NODES_H
+#ifndef NODE_CORE_RUNNING_NODES_H
+#define NODE_CORE_RUNNING_NODES_H
 
 #include <stdatomic.h>
 #include <stdbool.h>

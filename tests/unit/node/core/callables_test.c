@@ -1,5 +1,5 @@
 /* Tests of functions exported for rpc: names, limits, every outcome of a call, and node shutdown. */
-#include "node/services/callables.h"
+#include "node/core/calls/callables.h"
 
 #include <sched.h>
 #include <stdio.h>

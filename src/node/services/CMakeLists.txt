@@ -1,1 +1,0 @@
-mesh_sources(callables.c name_list.c rights.c running_nodes.c)
