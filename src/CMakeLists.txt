@@ -85,6 +85,7 @@ add_subdirectory(node/dump)
 add_subdirectory(node/admin)
 add_subdirectory(node/beam_tools)
 add_subdirectory(node/transport)
+add_subdirectory(node/otp)
 add_subdirectory(node/testkit)
 add_subdirectory(node/api)
 

@@ -25,14 +25,14 @@ done | LC_ALL=C sort | awk '
         part("actor", "base store", "loader trace runtime state durable fetch supervisor live inspect")
         part("net", "base actor", "distribution otp discovery remote groups")
         part("node", "base store cluster actor net",
-             "core/wire core storage beam assembly dump admin beam_tools transport testkit api")
+             "core/wire core storage beam assembly dump admin beam_tools transport otp testkit api")
         part("gateway", "", "dashboard http routes websocket ports")
         part("cli", "gateway", "shell text config client dev templates commands .")
         mark("core", "base cluster/shards actor/runtime actor/state net/distribution net/otp net/discovery net/remote" \
              " node/core node/transport")
         mark("extension", "store cluster/elixir actor/loader actor/trace actor/runtime/reload actor/state/stored" \
              " actor/durable actor/fetch actor/supervisor actor/live actor/inspect net/remote/live net/groups" \
-             " node/storage node/beam node/dump node/admin node/beam_tools node/transport/services node/testkit" \
+             " node/storage node/beam node/dump node/admin node/beam_tools node/otp node/testkit" \
              " gateway cli")
         mark("wiring", "node/assembly node/api") # joins the two, so the core may not include it either
         read_exceptions("scripts/check/core_includes.txt", 47) # lower the number with the list

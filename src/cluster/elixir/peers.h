@@ -1,5 +1,5 @@
 /* Capability exchange with nodes that run Elixir Mesh 0.1.4. A state machine without I/O: events and the time go in,
- * and rpcs come out. node/transport/services/elixir.c drives it under one lock.
+ * and rpcs come out. node/otp/elixir.c drives it under one lock.
  *
  * Each Elixir Mesh node keeps a table of all nodes' capabilities, set by update_capabilities_from_remote(Node,
  * Capabilities), where the last update wins. It sends a new node its whole table, if that node has the process

@@ -26,7 +26,7 @@
 #include "node/api/check.h"
 #include "node/api/invoke/invoke.h"
 #include "node/core/node.h"
-#include "node/transport/services/services.h"
+#include "node/otp/services.h"
 
 static OFF_PATH int api_call_check_fully(mesh_node *node, const char *function, const mesh_request *r,
                                          mesh_result *result)

@@ -22,7 +22,7 @@
 #include "node/core/leaving.h"
 #include "node/core/membership_view.h"
 #include "node/core/name_list.h"
-#include "node/transport/services/services.h"
+#include "node/otp/services.h"
 
 enum { API_CLUSTER_TICKTIME_MIN_MS = 1000 };
 

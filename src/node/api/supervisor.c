@@ -11,7 +11,7 @@
 #include "base/util/bytes.h"
 #include "node/api/check.h"
 #include "node/api/ties.h"
-#include "node/transport/services/services.h"
+#include "node/otp/services.h"
 
 /* Returns the node's junction if it can use global names (it is a visible cluster member), or NULL. */
 static struct junction *api_supervisor_junction(const mesh_node *node)

@@ -7,10 +7,4 @@ mesh_sources(
     links.c
     oversized.c
     rotation.c
-    separation.c
-    services/actor_owner.c
-    services/children.c
-    services/elixir.c
-    services/names.c
-    services/rpc.c
-    services/services.c)
+    separation.c)

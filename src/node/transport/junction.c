@@ -18,7 +18,7 @@
 #include "node/core/membership.h"
 #include "node/core/membership_view.h"
 #include "node/core/rights.h"
-#include "node/transport/services/services.h"
+#include "node/otp/services.h"
 
 enum {
     DIAL_LOGS_PER_SECOND = 2,

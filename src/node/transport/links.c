@@ -16,7 +16,7 @@
 #include "node/core/links.h"
 #include "node/core/name_list.h"
 #include "node/core/rights.h"
-#include "node/transport/services/services.h"
+#include "node/otp/services.h"
 
 /* A thread that is blocked in junction_connect. It is listed in junction->waiters, under junction->lock. */
 struct waiter {

@@ -1,5 +1,5 @@
 /* The C node's side of the exchange with simulated Elixir Mesh nodes: drives src/cluster/elixir/ as
- * node/transport/services/elixir.c and node/beam/yields.c do. */
+ * node/otp/elixir.c and node/beam/yields.c do. */
 #include <stdlib.h>
 #include <string.h>
 

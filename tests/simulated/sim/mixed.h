@@ -2,7 +2,7 @@
  *
  *    mixed.c      membership changes, and the checks after them
  *    beam.c       the model of an Elixir Mesh node
- *    exchange.c   the C node's side: src/cluster/elixir/, driven as by node/transport/services/elixir.c
+ *    exchange.c   the C node's side: src/cluster/elixir/, driven as by node/otp/elixir.c
  *
  * An rpc is a message here. It is answered on the same link, or never. */
 #ifndef TESTS_SIM_MIXED_H

@@ -11,7 +11,7 @@
 #include "base/term/local_buf.h"
 #include "base/util/bytes.h"
 #include "base/util/clock.h"
-#include "node/transport/services/services.h"
+#include "node/otp/services.h"
 
 /* A pending call on the waiting thread's stack. In junction->calls, under junction->lock. */
 struct rpc_call {

@@ -16,7 +16,7 @@
 #include "node/admin/arguments.h"
 #include "node/admin/jobs.h"
 #include "node/core/rights.h"
-#include "node/transport/services/services.h"
+#include "node/otp/services.h"
 
 /* Returns whether the requested name is taken, and stores the incumbent's pid. */
 static bool children_is_taken(struct mesh_node *node, const struct child_arguments *a, mesh_pid *pid)

@@ -7,7 +7,7 @@
 #include "actor/runtime/scheduler/task.h"
 #include "base/term/local_buf.h"
 #include "base/util/clock.h"
-#include "node/transport/services/services.h"
+#include "node/otp/services.h"
 
 /* A thread that waits for a name change. The struct lives on that thread's stack. */
 struct junction_name_waiter {

@@ -19,8 +19,8 @@
 #include "node/core/leaving.h"
 #include "node/core/links.h"
 #include "node/core/rights.h"
+#include "node/otp/services.h"
 #include "node/storage/find.h"
-#include "node/transport/services/services.h"
 
 /* ---- remote processes (net/remote/remote.h) ----
  *

@@ -37,7 +37,7 @@
 #include "node/core/membership_view.h"
 #include "node/core/node.h"
 #include "node/core/rights.h"
-#include "node/transport/services/services.h"
+#include "node/otp/services.h"
 
 enum { CALL_MS = 5000 };
 

@@ -24,7 +24,7 @@
 #include "node/core/membership.h"
 #include "node/core/membership_view.h"
 #include "node/core/rights.h"
-#include "node/transport/services/services.h"
+#include "node/otp/services.h"
 
 enum { STOP_TIMEOUT_MS = 9500 /* the caller times out after 10 s */ };
 
@@ -36,7 +36,7 @@ enum { STOP_TIMEOUT_MS = 9500 /* the caller times out after 10 s */ };
 
 /* Implements Process.whereis/1. The names that Mesh 0.1.4 registers have no process here, so they resolve to the pid of
  * rex, which lives as long as the node. Other names are looked up normally. */
-static enum spawn_outcome junction_elixir_whereis(void *context, const struct spawn_call *call, mesh_buf *result)
+static enum spawn_outcome otp_elixir_whereis(void *context, const struct spawn_call *call, mesh_buf *result)
 {
     struct junction *j = context;
     static const char *const registered[] = {ELIXIR_CAPABILITIES, ELIXIR_REBALANCING, ELIXIR_OWNERS};
@@ -54,7 +54,7 @@ static enum spawn_outcome junction_elixir_whereis(void *context, const struct sp
 
 /* ---- capabilities ------------------------------------------------------------------------------------------------ */
 
-static enum spawn_outcome junction_elixir_update(void *context, const struct spawn_call *call, mesh_buf *result)
+static enum spawn_outcome otp_elixir_update(void *context, const struct spawn_call *call, mesh_buf *result)
 {
     struct junction *j = context;
     struct elixir_names names;
@@ -66,7 +66,7 @@ static enum spawn_outcome junction_elixir_update(void *context, const struct spa
 }
 
 /* Encodes the names as a list of atoms, and frees them. */
-static int junction_elixir_put_atoms(mesh_buf *out, mesh_names *names)
+static int otp_elixir_put_atoms(mesh_buf *out, mesh_names *names)
 {
     int rc = mesh_put_list(out, (uint32_t)names->count);
     for (size_t i = 0; i < names->count && rc == MESH_OK; i++)
@@ -75,7 +75,7 @@ static int junction_elixir_put_atoms(mesh_buf *out, mesh_names *names)
     return rc == MESH_OK ? mesh_put_empty(out) : rc;
 }
 
-static enum spawn_outcome junction_elixir_nodes_for(void *context, const struct spawn_call *call, mesh_buf *result)
+static enum spawn_outcome otp_elixir_nodes_for(void *context, const struct spawn_call *call, mesh_buf *result)
 {
     const struct junction *j = context;
     char capability[MESH_NAME_SIZE];
@@ -85,19 +85,19 @@ static enum spawn_outcome junction_elixir_nodes_for(void *context, const struct 
         return outcome_badarg(result);
     bytes_to_text(capability, name);
     int rc = membership_nodes_for(j->node->membership, capability, &names);
-    return outcome_of(rc ? rc : junction_elixir_put_atoms(result, names), result);
+    return outcome_of(rc ? rc : otp_elixir_put_atoms(result, names), result);
 }
 
-static enum spawn_outcome junction_all_capabilities(void *context, const struct spawn_call *call, mesh_buf *result)
+static enum spawn_outcome otp_elixir_all_capabilities(void *context, const struct spawn_call *call, mesh_buf *result)
 {
     const struct junction *j = context;
     mesh_names *names;
     (void)call;
     int rc = membership_names(j->node->membership, &names);
-    return outcome_of(rc ? rc : junction_elixir_put_atoms(result, names), result);
+    return outcome_of(rc ? rc : otp_elixir_put_atoms(result, names), result);
 }
 
-static enum spawn_outcome junction_elixir_owner_node(void *context, const struct spawn_call *call, mesh_buf *result)
+static enum spawn_outcome otp_elixir_owner_node(void *context, const struct spawn_call *call, mesh_buf *result)
 {
     const struct junction *j = context;
     char capability[MESH_NAME_SIZE], owner[MESH_NAME_SIZE];
@@ -113,7 +113,7 @@ static enum spawn_outcome junction_elixir_owner_node(void *context, const struct
                          : OUTCOME_BUILD(result, "{:error, :no_nodes}");
 }
 
-static enum spawn_outcome junction_elixir_shard_for(void *context, const struct spawn_call *call, mesh_buf *result)
+static enum spawn_outcome otp_elixir_shard_for(void *context, const struct spawn_call *call, mesh_buf *result)
 {
     const struct junction *j = context;
     mesh_bytes id;
@@ -125,15 +125,15 @@ static enum spawn_outcome junction_elixir_shard_for(void *context, const struct 
 /* ---- rebalancing ------------------------------------------------------------------------------------------------- */
 
 /* A capability whose processes are about to move. */
-struct junction_elixir_moving {
+struct otp_elixir_moving {
     struct membership *m;
     size_t len;
     char name[];
 };
 
-static int junction_elixir_invalidate(mesh_node *node, void *arg)
+static int otp_elixir_invalidate(mesh_node *node, void *arg)
 {
-    struct junction_elixir_moving *moving = arg;
+    struct otp_elixir_moving *moving = arg;
     (void)node;
     beam_forget(moving->m, (mesh_bytes){moving->name, moving->len});
     free(moving);
@@ -142,38 +142,38 @@ static int junction_elixir_invalidate(mesh_node *node, void *arg)
 
 /* Invalidates the cached pids of remote processes that may move. This runs in a task because it can complete calls,
  * whose application callbacks must not run under the services' lock. */
-static void junction_elixir_forget(void *context, const struct elixir_names *names)
+static void otp_elixir_forget(void *context, const struct elixir_names *names)
 {
     struct junction *j = context;
     for (size_t i = 0; i < names->count; i++) {
-        struct junction_elixir_moving *moving = must_calloc(1, sizeof *moving + names->at[i].len + 1);
+        struct otp_elixir_moving *moving = must_calloc(1, sizeof *moving + names->at[i].len + 1);
         moving->m = j->node->membership;
         moving->len = names->at[i].len;
         memcpy(moving->name, names->at[i].data, names->at[i].len);
-        if (!task_start_unless_stopping(&j->node->runtime, NULL, junction_elixir_invalidate, moving))
+        if (!task_start_unless_stopping(&j->node->runtime, NULL, otp_elixir_invalidate, moving))
             free(moving);
     }
 }
 
-static enum spawn_outcome junction_elixir_enter(void *context, const struct spawn_call *call, mesh_buf *result)
+static enum spawn_outcome otp_elixir_enter(void *context, const struct spawn_call *call, mesh_buf *result)
 {
     struct junction *j = context;
     struct elixir_names names;
     if (!elixir_read_mode(call->args, &names))
         return outcome_badarg(result);
     elixir_handle_registration(j->elixir, call->peer, clock_now_ms());
-    junction_elixir_forget(j, &names);
+    otp_elixir_forget(j, &names);
     return OUTCOME_BUILD(result, ":ok");
 }
 
-static enum spawn_outcome junction_elixir_leave(void *context, const struct spawn_call *call, mesh_buf *result)
+static enum spawn_outcome otp_elixir_leave(void *context, const struct spawn_call *call, mesh_buf *result)
 {
     struct elixir_names names;
     (void)context;
     return elixir_read_mode(call->args, &names) ? OUTCOME_BUILD(result, ":ok") : outcome_badarg(result);
 }
 
-static enum spawn_outcome junction_elixir_sync_shards(void *context, const struct spawn_call *call, mesh_buf *result)
+static enum spawn_outcome otp_elixir_sync_shards(void *context, const struct spawn_call *call, mesh_buf *result)
 {
     (void)context;
     (void)call;
@@ -181,14 +181,14 @@ static enum spawn_outcome junction_elixir_sync_shards(void *context, const struc
 }
 
 /* A pending request to stop actors. */
-struct junction_elixir_stopping {
+struct otp_elixir_stopping {
     struct junction *junction;
     uint64_t token;
 };
 
-static void junction_elixir_stopped(void *context, bool vacant)
+static void otp_elixir_stopped(void *context, bool vacant)
 {
-    struct junction_elixir_stopping *s = context;
+    struct otp_elixir_stopping *s = context;
     LOCAL_BUF(result);
     const enum spawn_outcome outcome =
         vacant ? OUTCOME_BUILD(&result, ":ok") : OUTCOME_BUILD(&result, "{:error, :timeout}");
@@ -198,7 +198,7 @@ static void junction_elixir_stopped(void *context, bool vacant)
 
 /* Yields shards, and replies with an error if handlers still run after STOP_TIMEOUT_MS. The shards stay yielded for
  * YIELD_MS afterwards, unless the caller announces itself or is lost. */
-static enum spawn_outcome junction_elixir_stop_actors(void *context, const struct spawn_call *call, mesh_buf *result)
+static enum spawn_outcome otp_elixir_stop_actors(void *context, const struct spawn_call *call, mesh_buf *result)
 {
     struct junction *j = context;
     struct elixir_shards *sets = NULL;
@@ -211,12 +211,12 @@ static enum spawn_outcome junction_elixir_stop_actors(void *context, const struc
             return OUTCOME_BUILD(result, "{:error, :denied}");
         }
     }
-    struct junction_elixir_stopping *s = must_calloc(1, sizeof *s);
+    struct otp_elixir_stopping *s = must_calloc(1, sizeof *s);
     struct yield_shards *shards = must_calloc(count + 1, sizeof *shards);
-    *s = (struct junction_elixir_stopping){.junction = j, .token = call->token};
+    *s = (struct otp_elixir_stopping){.junction = j, .token = call->token};
     for (size_t i = 0; i < count; i++)
         shards[i] = (struct yield_shards){sets[i].capability, sets[i].bits, elixir_shards_of(j->elixir, call->peer)};
-    int rc = yields_begin(j->node->membership, shards, count, STOP_TIMEOUT_MS, junction_elixir_stopped, s);
+    int rc = yields_begin(j->node->membership, shards, count, STOP_TIMEOUT_MS, otp_elixir_stopped, s);
     free(shards);
     free(sets);
     if (rc == MESH_OK)
@@ -227,35 +227,35 @@ static enum spawn_outcome junction_elixir_stop_actors(void *context, const struc
 
 /* ---- the table --------------------------------------------------------------------------------------------------- */
 
-static const struct spawn_function junction_elixir_all[] = {
-    {"Elixir.Process", "whereis", 1, junction_elixir_whereis, NULL},
-    {ELIXIR_CAPABILITIES, "update_capabilities_from_remote", 2, junction_elixir_update, NULL},
-    {ELIXIR_CAPABILITIES, "nodes_for", 1, junction_elixir_nodes_for, NULL},
-    {ELIXIR_CAPABILITIES, "all_capabilities", 0, junction_all_capabilities, NULL},
-    {ELIXIR_REBALANCING, "enter_rebalancing_mode_local", 1, junction_elixir_enter, NULL},
-    {ELIXIR_REBALANCING, "stop_actors_for_shards_local", 1, junction_elixir_stop_actors, NULL},
-    {ELIXIR_REBALANCING, "stop_actors_for_shards_local", 2, junction_elixir_stop_actors, NULL},
-    {ELIXIR_REBALANCING, "exit_rebalancing_mode_local", 1, junction_elixir_leave, NULL},
-    {ELIXIR_OWNERS, "sync_shards", 0, junction_elixir_sync_shards, NULL},
-    {"Elixir.Mesh", "nodes_for", 1, junction_elixir_nodes_for, NULL},
-    {"Elixir.Mesh", "all_capabilities", 0, junction_all_capabilities, NULL},
-    {"Elixir.Mesh", "owner_node", 2, junction_elixir_owner_node, NULL},
-    {"Elixir.Mesh", "shard_for", 1, junction_elixir_shard_for, NULL},
+static const struct spawn_function otp_elixir_all[] = {
+    {"Elixir.Process", "whereis", 1, otp_elixir_whereis, NULL},
+    {ELIXIR_CAPABILITIES, "update_capabilities_from_remote", 2, otp_elixir_update, NULL},
+    {ELIXIR_CAPABILITIES, "nodes_for", 1, otp_elixir_nodes_for, NULL},
+    {ELIXIR_CAPABILITIES, "all_capabilities", 0, otp_elixir_all_capabilities, NULL},
+    {ELIXIR_REBALANCING, "enter_rebalancing_mode_local", 1, otp_elixir_enter, NULL},
+    {ELIXIR_REBALANCING, "stop_actors_for_shards_local", 1, otp_elixir_stop_actors, NULL},
+    {ELIXIR_REBALANCING, "stop_actors_for_shards_local", 2, otp_elixir_stop_actors, NULL},
+    {ELIXIR_REBALANCING, "exit_rebalancing_mode_local", 1, otp_elixir_leave, NULL},
+    {ELIXIR_OWNERS, "sync_shards", 0, otp_elixir_sync_shards, NULL},
+    {"Elixir.Mesh", "nodes_for", 1, otp_elixir_nodes_for, NULL},
+    {"Elixir.Mesh", "all_capabilities", 0, otp_elixir_all_capabilities, NULL},
+    {"Elixir.Mesh", "owner_node", 2, otp_elixir_owner_node, NULL},
+    {"Elixir.Mesh", "shard_for", 1, otp_elixir_shard_for, NULL},
 };
 
-_Static_assert(sizeof junction_elixir_all / sizeof *junction_elixir_all == ELIXIR_FUNCTIONS, "the count must match");
+_Static_assert(sizeof otp_elixir_all / sizeof *otp_elixir_all == ELIXIR_FUNCTIONS, "the count must match");
 
 void elixir_functions(struct junction *j, struct spawn_function table[ELIXIR_FUNCTIONS])
 {
     for (size_t i = 0; i < ELIXIR_FUNCTIONS; i++) {
-        table[i] = junction_elixir_all[i];
+        table[i] = otp_elixir_all[i];
         table[i].context = j;
     }
 }
 
 /* ---- outgoing calls ---------------------------------------------------------------------------------------------- */
 
-static void junction_elixir_on_call(void *context, const struct elixir_call *call)
+static void otp_elixir_on_call(void *context, const struct elixir_call *call)
 {
     struct junction *j = context;
     const uint64_t pid = (uint64_t)call->number << 32 | PIDS_ELIXIR;
@@ -264,8 +264,8 @@ static void junction_elixir_on_call(void *context, const struct elixir_call *cal
     service_send_name(&j->system.service, call->peer, pid, "rex", built, &message);
 }
 
-static void junction_elixir_on_capabilities(void *context, mesh_bytes peer, const struct elixir_names *names,
-                                            uint32_t shards)
+static void otp_elixir_on_capabilities(void *context, mesh_bytes peer, const struct elixir_names *names,
+                                       uint32_t shards)
 {
     struct junction *j = context;
     struct node_link *member = link_member(j, peer);
@@ -278,8 +278,8 @@ static void junction_elixir_on_capabilities(void *context, mesh_bytes peer, cons
 
 /* Fills in the view of a local capability and returns 1. Returns 0 if this node does not serve it, for example because
  * its shard count differs or the node is leaving. */
-static size_t junction_get_view(struct junction *j, const char *capability, struct elixir_view *view,
-                                mesh_names **nodes)
+static size_t otp_elixir_get_view(struct junction *j, const char *capability, struct elixir_view *view,
+                                  mesh_names **nodes)
 {
     if (membership_nodes_for(j->node->membership, capability, nodes) != MESH_OK)
         return 0;
@@ -290,7 +290,7 @@ static size_t junction_get_view(struct junction *j, const char *capability, stru
     return 0;
 }
 
-static void junction_elixir_refresh(struct junction *j)
+static void otp_elixir_refresh(struct junction *j)
 {
     mesh_names *names;
     size_t count = 0;
@@ -300,7 +300,7 @@ static void junction_elixir_refresh(struct junction *j)
     struct elixir_view *views = must_calloc(names->count + 1, sizeof *views);
     mesh_names **nodes = must_calloc(names->count + 1, sizeof(mesh_names *));
     for (size_t i = 0; i < names->count; i++)
-        count += junction_get_view(j, names->name[i], &views[count], &nodes[count]);
+        count += otp_elixir_get_view(j, names->name[i], &views[count], &nodes[count]);
     struct membership_stats stats;
     membership_read_stats(j->node->membership, &stats);
     elixir_set_own(j->elixir, views, count, stats.cluster.capabilities > 0, stats.cluster.linked, clock_now_ms());
@@ -315,7 +315,7 @@ static void junction_elixir_refresh(struct junction *j)
 
 void elixir_begin(struct junction *j)
 {
-    const struct elixir_ops ops = {junction_elixir_on_call, junction_elixir_on_capabilities, junction_elixir_forget};
+    const struct elixir_ops ops = {otp_elixir_on_call, otp_elixir_on_capabilities, otp_elixir_forget};
     j->elixir = elixir_create(j->node->runtime.name, &ops, j);
 }
 
@@ -329,7 +329,7 @@ void elixir_up(struct junction_peer *p)
     struct junction *j = p->junction;
     if (j->elixir == NULL || j->node->membership == NULL)
         return;
-    junction_elixir_refresh(j);
+    otp_elixir_refresh(j);
     elixir_peer_up(j->elixir, mesh_str(net_link_peer(p->link)), clock_now_ms());
 }
 
@@ -345,7 +345,7 @@ void elixir_message(struct junction *j, uint64_t pid, mesh_term message)
     bool ok;
     if (j->elixir == NULL || !rpc_read(pid, message, &ok, &value))
         return;
-    junction_elixir_refresh(j); /* the answer is compared with the current views */
+    otp_elixir_refresh(j); /* the answer is compared with the current views */
     elixir_handle_reply(j->elixir, (uint32_t)(pid >> 32), ok, value, clock_now_ms());
 }
 
@@ -353,11 +353,11 @@ void elixir_poll(struct junction *j)
 {
     if (j->elixir == NULL || !elixir_has_peers(j->elixir))
         return;
-    junction_elixir_refresh(j);
+    otp_elixir_refresh(j);
     elixir_tick(j->elixir, clock_now_ms());
 }
 
-static void junction_elixir_log_note(struct junction *j, const struct elixir_note *note)
+static void otp_elixir_log_note(struct junction *j, const struct elixir_note *note)
 {
     struct logger *log = &j->node->runtime.log;
     const mesh_bytes peer = mesh_str(note->peer), text = mesh_str(note->text);
@@ -391,7 +391,7 @@ void elixir_log(struct junction *j)
         any = elixir_take_note(j->elixir, &note);
         pthread_mutex_unlock(&j->services_lock);
         if (any)
-            junction_elixir_log_note(j, &note);
+            otp_elixir_log_note(j, &note);
     }
 }
 

@@ -1,7 +1,7 @@
 /* What the links of a node carry besides the membership: remote pids, rpc, global names and the calls of Elixir Mesh.
  */
-#ifndef NODE_TRANSPORT_SERVICES_SERVICES_H
-#define NODE_TRANSPORT_SERVICES_SERVICES_H
+#ifndef NODE_OTP_SERVICES_H
+#define NODE_OTP_SERVICES_H
 
 #include "node/transport/junction.h"
 
