@@ -28,7 +28,7 @@ mesh_define_unit(path -O3
     "actor/runtime/routing/(absent|closing|route|shard)"
     "actor/runtime/scheduler/(coroutine|task|thread_slot|worker)"
     "actor/runtime/typed/(methods|scratch|typed_state)" "base/term/fields/kept"
-    "node/core/(links|calls/(peer_types|pending_calls|relay|reply_batch|request_routing|routes))"
+    "node/core/(links|calls/(peer_types|pending_calls|relay|reply_batch|request_routing|route_cache))"
     "node/core/wire/(compact|envelope$)"
     "node/api/(actor|call|cast|check|cpp_frames|invoke/invoke|messages|process)$")
 

@@ -15,7 +15,7 @@ mesh_sources(
     calls/reply_batch.c
     calls/request_routing.c
     calls/requests.c
-    calls/routes.c
+    calls/route_cache.c
     calls/straggler_set.c
     calls/stragglers.c
     capabilities.c

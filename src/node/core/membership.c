@@ -357,7 +357,7 @@ void membership_close(struct membership *m)
         lease_renew(m->runtime, LEASE_FOREVER); /* lets processes finish their mailboxes while the node stops */
     m->closed = true;
     pthread_cond_broadcast(&m->changed);
-    routes_close(&m->routes);
+    route_cache_close(&m->route_cache);
     recalls_close(m);
     request_collect_all(m, &waiting, &sent);
     assert(m->requests.count == 0 && m->requests.parked_count == 0);

@@ -16,7 +16,7 @@
  *    runner, actions               the queue, and the cluster's outputs
  *    drain, leaving                the progress and losses of a drain, and the account that drains and stops wait for
  *    requests, request_routing     calls and casts without a local process, and their routing
- *    routes, recalls               the lock-free route cache, and message order when a route changes
+ *    route_cache, recalls          the lock-free route cache, and message order when a route changes
  *    barrier, stragglers           message order when a sender moves
  *    pending_calls, reply_batch    calls that await a peer, and their replies' path to the calling worker
  *    relay, relay_serve            requests and replies exchanged with C nodes; node/beam/ has those of Elixir Mesh
@@ -42,7 +42,7 @@
 #include "node/core/calls/recalls.h"
 #include "node/core/calls/reply_batch.h"
 #include "node/core/calls/requests.h"
-#include "node/core/calls/routes.h"
+#include "node/core/calls/route_cache.h"
 #include "node/core/calls/stragglers.h"
 #include "node/core/drain.h"
 #include "node/core/runner.h"
@@ -102,7 +102,7 @@ struct membership {
     uint64_t suspect_ns; /* after a longer pause, the node stops serving until it has probed its peers */
 
     /* Read without the lock. */
-    struct routes routes;
+    struct route_cache route_cache;
     _Atomic uint64_t clock;          /* the hybrid logical clock that requests and replies carry */
     _Atomic uint64_t fresh_until_ns; /* requests may bypass the cluster until this time of clock_now_ns */
     struct pending_tables pending;

@@ -231,7 +231,7 @@ static void runner_end(struct membership *m, uint64_t next_ns)
     struct runner *runner = &m->runner;
     pthread_mutex_lock(&m->lock);
     assert(runner->running);
-    assert(routes_state(&m->routes) == 0);
+    assert(route_cache_state(&m->route_cache) == 0);
     runner->running = false;
     runner->router = NULL;
     if (runner->needs_run || m->barrier.has_news || !list_is_empty(&runner->queue)) {
@@ -241,7 +241,8 @@ static void runner_end(struct membership *m, uint64_t next_ns)
         runner_set_tick(m);
         runner_wake_at(m, next_ns);
         if (!m->closed)
-            routes_open(&m->routes, runner->changed, cluster_is_serving(m->cluster) && !m->actions.has_paused);
+            route_cache_open(&m->route_cache, runner->changed,
+                             cluster_is_serving(m->cluster) && !m->actions.has_paused);
         runner->changed = false;
     }
     pthread_cond_broadcast(&m->changed);
@@ -295,7 +296,7 @@ static bool runner_begin(struct membership *m)
     if (!runner_may_begin(m))
         return false;
     m->runner.running = true;
-    routes_close(&m->routes);
+    route_cache_close(&m->route_cache);
     return true;
 }
 

@@ -15,7 +15,7 @@ static inline void hold_runner(mesh_node *node, bool held)
         pthread_cond_wait(&m->changed, &m->lock);
     m->runner.running = held;
     if (held)
-        routes_close(&m->routes);
+        route_cache_close(&m->route_cache);
     else
         runner_wake(m);
     pthread_mutex_unlock(&m->lock);

@@ -164,7 +164,7 @@ static OFF_PATH int relay_send_as_term(struct membership *m, struct worker *w, c
         pending_reserve(calls, call ? r->message->home : w, call, r->class->capability_name, m->max_requests, &res);
     if (rc != MESH_OK)
         return rc;
-    const bool is_stale = routes_have_changed(&m->routes, version);
+    const bool is_stale = route_cache_has_changed(&m->route_cache, version);
     if (!is_stale && !res.call) {
         rc = relay_cast_as_term(m, r, hash, &res);
         if (rc == MESH_OK)

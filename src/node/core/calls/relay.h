@@ -40,9 +40,9 @@ struct node_link *relay_find_node(struct membership *m, mesh_bytes name);
 /* Gives up a reservation for which nothing was sent. */
 void relay_cancel(const struct reservation *res);
 
-/* Sends a local message along a cached route (routes.h). `hash` is the id's phash2, and `version` the routes_state from
- * before the lookup. MESH_OK takes ownership of the message. MESH_EMOVED: the link is down or the route is stale, and
- * nothing was sent. */
+/* Sends a local message along a cached route (route_cache.h). `hash` is the id's phash2, and `version` the
+ * route_cache_state from before the lookup. MESH_OK takes ownership of the message. MESH_EMOVED: the link is down or
+ * the route is stale, and nothing was sent. */
 int relay_send(struct membership *m, struct worker *w, const struct route *r, uint32_t hash,
                struct pending_calls *calls, uint64_t version);
 

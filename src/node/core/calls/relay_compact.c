@@ -180,7 +180,7 @@ static ON_PATH int relay_send_body(struct membership *m, struct worker *w, const
     const size_t head_len = relay_head_bytes(r);
     struct relay_value value;
     uint64_t number, due_ns = UINT64_MAX;
-    int rc = t->link == NULL || routes_have_changed(&m->routes, version) ? MESH_EMOVED : MESH_OK;
+    int rc = t->link == NULL || route_cache_has_changed(&m->route_cache, version) ? MESH_EMOVED : MESH_OK;
     if (rc == MESH_OK && __builtin_expect(!relay_take_value(t->link, head_len, body, &value), 0)) {
         relay_unlock_and_ask(calls, t, body);
         return MESH_ENOMATCH;

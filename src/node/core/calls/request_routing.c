@@ -137,7 +137,7 @@ static enum cluster_decision request_route_local(struct membership *m, struct re
     where = recalls_route(m, q, where, peer, &cacheable);
     if (where == CLUSTER_TO && cacheable && q->class != NULL &&
         cluster_routes_uniformly(m->cluster, q->capability, q->shard))
-        routes_store(&m->routes, q->class, shards, q->shard, *peer);
+        route_cache_store(&m->route_cache, q->class, shards, q->shard, *peer);
     return where;
 }
 
@@ -455,10 +455,10 @@ static ON_PATH int request_route_new(struct membership *m, struct worker *w, con
     const uint32_t hash = r->local != NULL ? r->phash : phash2_binary(r->id);
     if (routing_has_accounts(&m->runtime->routing) && request_needs_credit(r) && credits_take(m, r) != MESH_OK)
         return MESH_EBUSY;
-    const uint64_t version = routes_state(&m->routes);
+    const uint64_t version = route_cache_state(&m->route_cache);
     /* The cache has routes for whole shards, but a request to one id may have to wait for stragglers. */
     const bool may_wait = routing_has_waiting(&m->runtime->routing) && request_count_ahead(m, hash) > 0;
-    const uint16_t peer = r->permit == 0 && !may_wait ? routes_find(&m->routes, r->class, hash) : 0;
+    const uint16_t peer = r->permit == 0 && !may_wait ? route_cache_find(&m->route_cache, r->class, hash) : 0;
     if (__builtin_expect(peer == 0, 0))
         return request_route_uncached(m, w, r, hash);
     const int rc = relay_send(m, w, r, hash, pending_tables_find(&m->pending, peer), version);
@@ -493,7 +493,8 @@ bool request_admit_cast(void *context, struct class *class, mesh_bytes id, size_
 
 ON_PATH bool request_needs_cluster(struct membership *m, uint64_t now_ns)
 {
-    return !routes_serve(&m->routes) || now_ns >= atomic_load_explicit(&m->fresh_until_ns, memory_order_relaxed);
+    return !route_cache_serves(&m->route_cache) ||
+           now_ns >= atomic_load_explicit(&m->fresh_until_ns, memory_order_relaxed);
 }
 
 /* Answers a peer's call with an error, or reports its cast as dropped. */
@@ -508,10 +509,10 @@ static void request_reject_envelope(struct node_link *from, const struct envelop
 /* Shows the cluster the time, which starts the runner if this node has been paused. Returns request_needs_cluster. */
 static OFF_PATH bool request_needs_cluster_after_refresh(struct membership *m, uint64_t now_ns)
 {
-    if (!routes_serve(&m->routes))
+    if (!route_cache_serves(&m->route_cache))
         return true;
     pthread_mutex_lock(&m->lock);
-    if (routes_serve(&m->routes) && !m->closed) {
+    if (route_cache_serves(&m->route_cache) && !m->closed) {
         membership_refresh(m);
         request_wake_runner_if_due(m);
     }

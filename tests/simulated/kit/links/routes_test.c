@@ -48,10 +48,10 @@ static int count_steady_answers(mesh_node *client, const char *name)
     const int count = count_answers(client, name);
     mesh_test_advance(SETTLE_MS); /* the recalls of those calls end */
     assert_int_equal(count_answers(client, name), count);
-    const uint64_t generation = m->routes.generation, runs = m->runner.runs;
+    const uint64_t generation = m->route_cache.generation, runs = m->runner.runs;
     mesh_test_advance(IDLE_MS);
     assert_true(m->runner.runs > runs);
-    assert_int_equal(m->routes.generation, generation);
+    assert_int_equal(m->route_cache.generation, generation);
     assert_int_equal(count_answers(client, name), count);
     return count;
 }
@@ -89,9 +89,9 @@ TEST(routes_stay_in_use_while_a_tick_waits_for_its_turn)
     mesh_node *client = start("client@test", false);
     struct membership *m = client->membership;
     assert_int_equal(count_steady_answers(client, "a@test"), IDS);
-    const uint64_t before = routes_state(&m->routes);
+    const uint64_t before = route_cache_state(&m->route_cache);
     m->runner.tick.ring(NULL, &m->runner.tick);
-    assert_true(before != 0 && routes_state(&m->routes) == before);
+    assert_true(before != 0 && route_cache_state(&m->route_cache) == before);
     assert_int_equal(count_answers(client, "a@test"), IDS);
     assert_false(m->runner.is_due);
     mesh_test_end();

@@ -1098,7 +1098,7 @@ static struct pending_calls *old_calls;
 static int take_late(void *context, struct worker *w, const struct route *r)
 {
     struct membership *m = context;
-    return relay_send(m, w, r, phash2_binary(r->id), old_calls, routes_state(&m->routes));
+    return relay_send(m, w, r, phash2_binary(r->id), old_calls, route_cache_state(&m->route_cache));
 }
 
 TEST(test_call_after_drain_is_rerouted)

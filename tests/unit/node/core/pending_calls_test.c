@@ -324,30 +324,30 @@ TEST(test_reservations_are_awaited)
 
 TEST(test_routes)
 {
-    struct routes *routes = must_calloc(1, sizeof *routes);
+    struct route_cache *routes = must_calloc(1, sizeof *routes);
     struct class a = {.index = 0}, b = {.index = 3}, last = {.index = CLASS_INDEXES - 1};
-    routes_store(routes, &a, 10, 4, 1); /* no view is open */
-    routes_open(routes, false, true);
-    assert_int_equal(routes_find(routes, &a, 4), 0);
-    routes_store(routes, &a, 10, 4, 1);
-    routes_store(routes, &b, 65536, 65535, 1023);
-    routes_store(routes, &last, 65536, 20000, 512);
-    assert_int_equal(routes_find(routes, &a, 4), 1);
-    assert_int_equal(routes_find(routes, &a, 1234567894), 1);
-    assert_int_equal(routes_find(routes, &a, 5), 0);
-    assert_int_equal(routes_find(routes, &b, 65535), 1023);
-    assert_int_equal(routes_find(routes, &b, 4), 0);
-    assert_int_equal(routes_find(routes, &last, 20000), 512);
-    assert_int_equal(routes_find(routes, &last, 20000 - (1 << ROUTES_CELL_BITS)), 0); /* the same cell */
+    route_cache_store(routes, &a, 10, 4, 1); /* no view is open */
+    route_cache_open(routes, false, true);
+    assert_int_equal(route_cache_find(routes, &a, 4), 0);
+    route_cache_store(routes, &a, 10, 4, 1);
+    route_cache_store(routes, &b, 65536, 65535, 1023);
+    route_cache_store(routes, &last, 65536, 20000, 512);
+    assert_int_equal(route_cache_find(routes, &a, 4), 1);
+    assert_int_equal(route_cache_find(routes, &a, 1234567894), 1);
+    assert_int_equal(route_cache_find(routes, &a, 5), 0);
+    assert_int_equal(route_cache_find(routes, &b, 65535), 1023);
+    assert_int_equal(route_cache_find(routes, &b, 4), 0);
+    assert_int_equal(route_cache_find(routes, &last, 20000), 512);
+    assert_int_equal(route_cache_find(routes, &last, 20000 - (1 << ROUTE_CACHE_CELL_BITS)), 0); /* the same cell */
 
-    routes_close(routes);
-    assert_int_equal(routes_find(routes, &a, 4), 0);
-    routes_open(routes, false, false); /* nothing has changed */
-    assert_int_equal(routes_find(routes, &a, 4), 1);
-    routes_close(routes);
-    routes_open(routes, true, true);
-    assert_int_equal(routes_find(routes, &a, 4), 0);
-    routes_store(routes, &a, 11, 4, 2);
-    assert_int_equal(routes_find(routes, &a, 15), 2);
+    route_cache_close(routes);
+    assert_int_equal(route_cache_find(routes, &a, 4), 0);
+    route_cache_open(routes, false, false); /* nothing has changed */
+    assert_int_equal(route_cache_find(routes, &a, 4), 1);
+    route_cache_close(routes);
+    route_cache_open(routes, true, true);
+    assert_int_equal(route_cache_find(routes, &a, 4), 0);
+    route_cache_store(routes, &a, 11, 4, 2);
+    assert_int_equal(route_cache_find(routes, &a, 15), 2);
     free(routes);
 }
