@@ -27,7 +27,7 @@ done | LC_ALL=C sort | awk '
         part("node", "base store cluster actor net",
              "core/wire core storage beam assembly dump admin beam_tools transport otp testkit api")
         part("gateway", "", "dashboard http routes websocket ports")
-        part("cli", "gateway", "shell text config client dev templates commands .")
+        part("cli", "gateway", "shell os text config client dev templates commands .")
         mark("core", "base cluster/shards actor/runtime actor/state net/distribution net/otp net/discovery net/remote" \
              " node/core node/transport")
         mark("extension", "store cluster/elixir actor/loader actor/trace actor/runtime/reload actor/state/stored" \

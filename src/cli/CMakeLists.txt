@@ -72,6 +72,7 @@ add_library(mesh_cli STATIC
     dev/libraries.c
     dev/node.c
     dev/watch.c
+    os/shutdown.c
     text/args.c
     text/columns.c
     text/editor.c
@@ -80,7 +81,6 @@ add_library(mesh_cli STATIC
     text/scalar.c
     text/screen.c
     text/secrets.c
-    text/shutdown.c
     text/syntax.c
     text/text.c
     ${CMAKE_CURRENT_BINARY_DIR}/embedded_templates.c)

@@ -9,7 +9,7 @@
 
 #include "base/util/os/loopback.h"
 #include "cli/commands/invocation.h"
-#include "cli/text/shutdown.h"
+#include "cli/os/shutdown.h"
 #include "cli/text/text.h"
 #include "gateway/routes/server.h"
 

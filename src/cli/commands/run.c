@@ -25,9 +25,9 @@
 #include "cli/config/options.h"
 #include "cli/config/resolve.h"
 #include "cli/config/settings.h"
+#include "cli/os/shutdown.h"
 #include "cli/text/notice.h"
 #include "cli/text/secrets.h"
-#include "cli/text/shutdown.h"
 #include "gateway/routes/server.h"
 
 enum { CLI_RUN_POLL_MS = 100, FOREVER_MS = 60000 };
@@ -95,8 +95,8 @@ static _Noreturn void cli_run_wait_exit(const struct cli_run_wait *w, int code)
     if (w->is_trying)
         pthread_detach(w->thread);
     cli_run_notify("STOPPING=1");
-    shutdown_log_begin();
-    shutdown_log_end(code);
+    shutdown_log_begin(&notice_log);
+    shutdown_log_end(&notice_log, code);
     (void)shutdown_flush();
     _exit(code);
 }
@@ -395,7 +395,7 @@ static size_t cli_run_close_gateway(mesh_node *node, const struct resolved *r, m
 static int cli_run_stop(mesh_node *node, const struct resolved *r, mesh_gateway *gateway, int code)
 {
     cli_run_notify("STOPPING=1");
-    shutdown_log_begin();
+    shutdown_log_begin(&notice_log);
     (void)mesh_node_begin_stop(node);
     const size_t unanswered = gateway != NULL ? cli_run_close_gateway(node, r, gateway, code) : 0;
     uint64_t unsaved = 0;
@@ -444,7 +444,7 @@ static int cli_run_node(struct invocation *in)
                                  start_fail(&command_run, "cannot start the node", mesh_strerror(rc)));
     code = cli_run_serve(node, r, &gateway);
     code = start_close_store(store, &command_run, cli_run_stop(node, r, gateway, code));
-    shutdown_log_end(code);
+    shutdown_log_end(&notice_log, code);
     if (!shutdown_flush())
         _exit(code);
     return code;

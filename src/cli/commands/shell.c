@@ -18,12 +18,12 @@
 #include "cli/commands/shell.h"
 #include "cli/commands/start.h"
 #include "cli/config/options.h"
+#include "cli/os/shutdown.h"
 #include "cli/shell/eval.h"
 #include "cli/text/editor.h"
 #include "cli/text/history.h"
 #include "cli/text/notice.h"
 #include "cli/text/screen.h"
-#include "cli/text/shutdown.h"
 #include "cli/text/terminal.h"
 #include "cli/text/text.h"
 

@@ -11,7 +11,7 @@
 #include <mesh.h>
 
 #include "base/util/alloc.h"
-#include "cli/text/shutdown.h"
+#include "cli/os/shutdown.h"
 
 struct interrupt_call {
     const struct shell_function *function;

@@ -13,9 +13,9 @@
 #include "base/web/web_client.h"
 #include "cli/config/options.h"
 #include "cli/config/outside.h"
+#include "cli/os/shutdown.h"
 #include "cli/shell/functions.h"
 #include "cli/text/notice.h"
-#include "cli/text/shutdown.h"
 #include "node/api/epmd_daemon.h"
 
 int start_fail(const struct command *command, const char *what, const char *why)
@@ -53,7 +53,7 @@ int start_report_stop(const struct command *command, int rc, uint64_t unsaved)
     char text[96];
     if (rc != MESH_OK) {
         /* exit would run the destructors of libraries under the code that is stuck, and might wait for it. */
-        shutdown_log_end(start_fail(command, "cannot stop the node", mesh_strerror(rc)));
+        shutdown_log_end(&notice_log, start_fail(command, "cannot stop the node", mesh_strerror(rc)));
         (void)shutdown_flush();
         _exit(EXIT_FAILED);
     }

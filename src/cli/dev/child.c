@@ -15,7 +15,7 @@
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
 #include "base/util/os/os_clock.h"
-#include "cli/text/shutdown.h"
+#include "cli/os/shutdown.h"
 #include "cli/text/text.h"
 
 enum { DEV_CHILD_POLL_MS = 100, DEV_CHILD_GRACE_MS = 2000 };

@@ -12,8 +12,8 @@
 #include <unistd.h>
 
 #include "base/util/alloc.h"
+#include "cli/os/shutdown.h"
 #include "cli/text/screen.h"
-#include "cli/text/shutdown.h"
 #include "cli/text/terminal.h"
 #include "cli/text/text.h"
 

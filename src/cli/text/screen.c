@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "base/util/os/os_clock.h"
-#include "cli/text/shutdown.h"
+#include "cli/os/shutdown.h"
 
 #define SCREEN_TEXT_ENTER "\033[?1049h\033[?25l"        /* alternate screen, cursor hidden */
 #define SCREEN_TEXT_LEAVE "\033[0m\033[?25h\033[?1049l" /* main screen, cursor shown */

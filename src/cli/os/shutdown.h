@@ -2,12 +2,14 @@
  *
  * The first signal starts a graceful shutdown. Another one kills the program if it arrives at least a second later;
  * `timeout` and terminals can deliver the first one twice. The state is global to the OS process. */
-#ifndef CLI_TEXT_SHUTDOWN_H
-#define CLI_TEXT_SHUTDOWN_H
+#ifndef CLI_OS_SHUTDOWN_H
+#define CLI_OS_SHUTDOWN_H
 
 #include <signal.h>
 #include <stdbool.h>
 #include <stdint.h>
+
+struct logger;
 
 void shutdown_signal_set(sigset_t *set);
 
@@ -19,8 +21,8 @@ bool shutdown_watch_signals(void);
 bool shutdown_await(uint32_t timeout_ms);
 
 /* Log the beginning and the end of a node's stop, if a signal has caused it. A failed start ends with its error. */
-void shutdown_log_begin(void);
-void shutdown_log_end(int exit_code);
+void shutdown_log_begin(struct logger *log);
+void shutdown_log_end(struct logger *log, int exit_code);
 
 /* Flushes the log and stdout, each for at most a second. Returns false if stdout is blocked: exit would wait for it.
  * Call it once, as the program ends. */

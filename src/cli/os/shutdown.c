@@ -1,6 +1,6 @@
 /* Shutdown signals, received by a handler or on a thread of their own. That thread takes them while the main thread is
  * stuck, as in the constructor of a module, and a handler that a module installs cannot intercept them. */
-#include "cli/text/shutdown.h"
+#include "cli/os/shutdown.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -11,11 +11,11 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/util/log/log.h"
 #include "base/util/log/log_queue.h"
 #include "base/util/os/offload.h"
 #include "base/util/os/os_clock.h"
 #include "base/util/os/os_thread.h"
-#include "cli/text/notice.h"
 
 enum { SHUTDOWN_DUPLICATE_MS = 1000 };
 
@@ -80,17 +80,17 @@ bool shutdown_await(uint32_t timeout_ms)
     return shutdown_first != 0 || sem_clockwait(&shutdown_arrived, CLOCK_MONOTONIC, &until) == 0;
 }
 
-void shutdown_log_begin(void)
+void shutdown_log_begin(struct logger *log)
 {
     const char *name = shutdown_first == SIGTERM ? "SIGTERM" : shutdown_first == SIGINT ? "SIGINT" : "SIGHUP";
     if (shutdown_first != 0)
-        log_write(&notice_log, MESH_LOG_INFO, "node stopping", log_name("signal", mesh_str(name)));
+        log_write(log, MESH_LOG_INFO, "node stopping", log_name("signal", mesh_str(name)));
 }
 
-void shutdown_log_end(int exit_code)
+void shutdown_log_end(struct logger *log, int exit_code)
 {
     if (shutdown_first != 0)
-        log_write(&notice_log, MESH_LOG_INFO, "node stopped",
+        log_write(log, MESH_LOG_INFO, "node stopped",
                   log_number("after_ms", (int64_t)(os_now_ms() - shutdown_first_ms)),
                   log_number("exit_code", exit_code));
 }
