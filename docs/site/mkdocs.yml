@@ -27,6 +27,7 @@ extra:
     architecture.md: internals/architecture.md
     discovery.md: reference/discovery.md
     errors.md: reference/errors.md
+    failures.md: lifecycle.md#what-a-failure-leaves
     internals.md: internals/architecture.md
     languages.md: http.md
     log.md: reference/log-messages.md

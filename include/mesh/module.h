@@ -50,7 +50,7 @@ typedef struct mesh_from {
  * its state, with a half-made change, unless it is durable or has called mesh_crash: see
  * docs/reference/plain-modules.md.
  *
- * In a typed actor, an error fails only its message: see docs/failures.md. */
+ * In a typed actor, an error fails only its message: see docs/lifecycle.md. */
 typedef struct mesh_module {
     size_t size;
     /* The module's name: 1 to 248 characters of UTF-8, at most 255 bytes. Examples: "Counter", or "MyApp.Counter" to

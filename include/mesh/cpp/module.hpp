@@ -19,7 +19,7 @@
 // call is dropped when handle_call returns.
 //
 // An exception that escapes from a member crashes only that process. In a typed class, any but mesh::crash fails only
-// its message (docs/failures.md). The reason is:
+// its message (docs/lifecycle.md). The reason is:
 //
 //     mesh::crash        the reason that it carries
 //     mesh::refusal      {:refused, reason}, from a typed call; the same for mesh::refuse outside a typed call or cast

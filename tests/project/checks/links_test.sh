@@ -51,7 +51,9 @@ if git cat-file -e "$commit" 2>/dev/null; then
     git archive "$commit" README.md docs ':!docs/internals' | tar -x -C "$dir/$release"
     (cd "$dir/$release" && awk -v anchors=1 -f "$OLDPWD/$links" README.md docs/*.md docs/*/*.md) >"$dir/links"
     [ -s "$dir/links" ] || fail "release $release has no headings"
-    grep -vE "$ended" "$dir/links" | awk -f "$links" - "$@"
+    # The headings of a page with a redirect must be on the page that it leads to.
+    sed -nE 's|^    ([a-z-]+)\.md: ([a-z/-]+\.md).*|s,(docs/\1\\.md#,(docs/\2#,|p' docs/site/mkdocs.yml >"$dir/moved"
+    grep -vE "$ended" "$dir/links" | sed -f "$dir/moved" | awk -f "$links" - "$@"
 else
     echo "skipped: the links of release $release, which the history lacks"
 fi
