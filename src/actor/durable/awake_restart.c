@@ -190,7 +190,7 @@ void awake_drop_stale_beacon(struct step *s)
 uint64_t awake_next_ms(const struct gate *g, uint64_t now_ms, const struct store_row **row)
 {
     (void)row;
-    if (!awake_is_wanted(g) || g->dormant_state == NULL || awake_find_row(g) == NULL ||
+    if (!awake_is_wanted(g) || g->process.dormant_state == NULL || awake_find_row(g) == NULL ||
         quarantine_look_up(g->runtime, g->class, gate_id(g).id, 0).remaining_ms > 0)
         return UINT64_MAX;
     const struct awake_beacon beacon = awake_beacon_read(awake_find_row(g)->value);

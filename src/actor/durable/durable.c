@@ -53,7 +53,7 @@ static int durable_begin(struct runtime *rt, struct actor *a)
     if (rc != MESH_OK)
         return rc;
     relations->gate->class = a->class;
-    relations->gate->saves_alone = rejections_are_recent(&rt->durable->rejections, relations->gate->shard);
+    relations->gate->process.saves_alone = rejections_are_recent(&rt->durable->rejections, relations->gate->shard);
     relations->since_ms = clock_wall_ms();
     return MESH_OK;
 }
@@ -65,12 +65,12 @@ void durable_inherit(struct actor *a, struct gate *old, uint64_t generation)
     if (durable_begin(old->runtime, a) != MESH_OK)
         return;
     struct gate *g = a->relations->gate;
-    g->copies_state = true;
-    if (!old->copies_state || gate_is_stale(old) || old->saw_other_save || old->may_be_stray ||
+    g->process.copies_state = true;
+    if (!old->process.copies_state || gate_is_stale(old) || old->saw_other_save || old->process.may_be_stray ||
         rows_count(old->rows, STORE_FETCH) > 0)
         return;
-    gate_set_loaded(g, old->stored, old->state_copy);
-    g->has_ties_note = old->has_ties_note;
+    gate_set_loaded(g, old->stored, old->process.state_copy);
+    g->process.has_ties_note = old->process.has_ties_note;
     if (generation != 0)
         (void)gate_overlay(g, generation);
     g->rows = old->rows;
@@ -83,7 +83,7 @@ void durable_inherit(struct actor *a, struct gate *old, uint64_t generation)
 static void durable_pace(struct coroutine *c, const struct actor *a)
 {
     struct gate *g = a->relations != NULL ? a->relations->gate : NULL;
-    if (g != NULL && g->saves_alone && rejections_are_recent(&g->runtime->durable->rejections, g->shard))
+    if (g != NULL && g->process.saves_alone && rejections_are_recent(&g->runtime->durable->rejections, g->shard))
         gate_wait(g, c->worker, c);
     if (g == NULL || g->overlay == NULL || gate_unsaved_table_bytes(g) < DURABLE_TABLE_QUEUE_BYTES)
         return;
@@ -118,8 +118,8 @@ static int durable_admit(struct runtime *rt, struct actor *a, const struct messa
 static enum fate durable_keep_or_end(struct coroutine *c, struct actor *a)
 {
     const struct gate *g = actor_is_dormant(a) ? a->relations->gate : NULL;
-    if (g == NULL || process_has_messages(a) || posts_are_pending(g->posts) || keys_are_expiring(g) ||
-        actor_has_transfers(a) || (g->copies_state && rows_are_many(g->rows)) ||
+    if (g == NULL || process_has_messages(a) || posts_are_pending(g->process.posts) || keys_are_expiring(g) ||
+        actor_has_transfers(a) || (g->process.copies_state && rows_are_many(g->rows)) ||
         cast_outbox_has_streams(g->outbox, true))
         return ACTOR_KEPT;
     return process_end_passivated(c);
@@ -142,13 +142,13 @@ static enum fate durable_run_step(struct coroutine *c, struct actor *a, struct m
     struct undo undo;
     if (!step_open(&step, &begun, &undo, c, m))
         return step_fail(&step, STEP_STALE, m, MESH_ENOTSAVED);
-    if (step.gate->shares_state && step.gate->has_snapshot)
+    if (step.gate->process.shares_state && step.gate->process.has_snapshot)
         step_save_task_writes(&step);
     if (actor_is_dormant(a) && durable_needs_module(m) && durable_start(c, m) != MESH_OK)
         return step_fail(&step, STEP_FAILED_START, m, MESH_EINIT);
     const bool has_fetches = step.gate->rows != NULL && rows_count(step.gate->rows, STORE_FETCH) > 0;
     if ((m->client || actor_has_clients(a) || has_fetches) && message_has_trait(m, RUNS_HANDLER) &&
-        m->once != MESSAGE_ONCE_POST && step.gate->has_snapshot && !actor_is_typed(a)) /* see step_on_handler */
+        m->once != MESSAGE_ONCE_POST && step.gate->process.has_snapshot && !actor_is_typed(a)) /* see step_on_handler */
         undo_begin(&step);
     enum fate fate = process_dispatch(c, a, m);
     while (step.phase != STEP_CLOSED) { /* a step is undone in place at most once */
@@ -217,8 +217,9 @@ static bool durable_is_busy(struct runtime *rt, const struct actor *a, bool has_
     struct gate *g = a->relations != NULL ? a->relations->gate : NULL;
     const bool may_stay =
         has_timed_out && __atomic_load_n(&actor_shard(a)->count, __ATOMIC_RELAXED) < rt->options.max_shard;
-    return g != NULL && (gate_is_busy(g) || posts_are_in_flight(g->posts) || cast_outbox_is_in_flight(g->outbox) ||
-                         (may_stay && (posts_are_waiting(g->posts) || cast_outbox_has_streams(g->outbox, false))));
+    return g != NULL &&
+           (gate_is_busy(g) || posts_are_in_flight(g->process.posts) || cast_outbox_is_in_flight(g->outbox) ||
+            (may_stay && (posts_are_waiting(g->process.posts) || cast_outbox_has_streams(g->outbox, false))));
 }
 
 static bool durable_flush(struct coroutine *c, struct actor *a)

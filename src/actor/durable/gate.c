@@ -139,14 +139,14 @@ void gate_release(struct gate *g)
     assert(g->active_save == NULL && g->current.first == NULL && g->ready.first == NULL && g->failed.first == NULL);
     if (g->runtime->simulation != NULL)
         gate_set_listed(g, false);
-    free(g->dormant_state);
-    free((void *)g->state_copy.data);
+    free(g->process.dormant_state);
+    free((void *)g->process.state_copy.data);
     free(g->permanent_error);
     rows_free(g->rows);
     overlay_free(g->overlay);
-    posts_free(g->posts);
+    posts_free(g->process.posts);
     cast_outbox_release(g->outbox);
-    keys_free(g->keys);
+    keys_free(g->process.keys);
     free(g);
 }
 
@@ -181,7 +181,8 @@ size_t gate_unsaved_table_bytes(struct gate *g)
 
 void gate_note_lookup(struct gate *g, struct store_version version)
 {
-    if (version.count == 0 || version.activation == g->version.activation || store_version_same(version, g->loaded))
+    if (version.count == 0 || version.activation == g->version.activation ||
+        store_version_same(version, g->process.loaded))
         return;
     spin_lock(&g->lock);
     g->saw_other_save = true;

@@ -28,6 +28,7 @@
 
 #include <mesh/module.h>
 
+#include "actor/durable/durable_process.h"
 #include "actor/runtime/message/message.h"
 #include "actor/runtime/scheduler/defer_chain.h"
 #include "base/util/list.h"
@@ -38,9 +39,7 @@ struct block;
 struct cast_outbox;
 struct class;
 struct coroutine;
-struct keys;
 struct overlay;
-struct posts;
 struct rows;
 struct runtime;
 struct worker;
@@ -83,65 +82,48 @@ struct gate_save_request {
 };
 
 struct gate {
-    _Atomic uint32_t refs;              /* the process, each call that it handles, and the save in flight */
-    struct spin lock;                   /* guards the fields up to queued_save, except as noted */
-    struct runtime *runtime;            /* constant */
-    struct class *class;                /* constant */
-    struct gate_list current;           /* output of the running step */
-    struct gate_list queued;            /* output that waits for queued_save */
-    struct gate_list in_flight;         /* output that waits for active_save */
-    struct gate_list ready;             /* output that is saved, but not yet emitted */
-    struct gate_list failed;            /* output to discard after a refused save */
-    uint64_t step;                      /* the handler's number, from 1; partial saves do not advance it */
-    uint64_t effect_step;               /* the last step with an effect that cannot be undone */
-    int refused;                        /* the error that made this activation stale, or MESH_OK */
-    uint16_t worker;                    /* where the process last ran */
-    bool running;                       /* a step is in progress */
-    bool is_aborted;                    /* a step has failed, and only step_open_last follows */
-    bool emit_scheduled;                /* the `callback` of a save is pending on a worker */
-    bool deletes, deletes_state;        /* the queued save deletes the whole process; only its state */
-    bool changes;                       /* the queued save is a new version, not a version check */
-    bool saw_other_save;                /* a lookup has seen another activation's save */
-    bool has_failed_work;               /* an attempt of one of its own rows has failed. Owner only */
-    bool copies_state;                  /* a step has failed among many rows, so state_copy is kept. Owner only */
-    bool has_ended;                     /* its activation. Owner only */
-    bool has_parked;                    /* its outbox is left to the next activation. Owner only */
-    bool has_snapshot;                  /* the newest state is a snapshot of this activation. Owner only */
-    bool shares_state;                  /* a task may have written to the state since its last save. Owner only */
-    bool saves_alone;                   /* it has begun soon after a permanent error. Owner only */
-    bool has_ties_note;                 /* the newest state has STORE_TIES_NOTE. Owner only */
-    bool may_be_stray;                  /* of the loaded state: actor/state/stored/awake_beacon.h. Owner only */
-    bool has_effect;                    /* it has sent, called or scheduled something: serve.c. Owner only */
-    _Atomic bool has_replied;           /* `current` has a reply. Relaxed: it orders no other data */
-    _Atomic bool is_woken;              /* it has a MESSAGE_DUE of its own: agenda.c. Sequentially consistent */
-    uint8_t capability_len, module_len; /* constant, like `names` */
-    uint16_t id_len, shard;
-    uint32_t state_bytes;                  /* of the newest state. Owner only */
-    uint32_t dormant_bytes;                /* of dormant_state. Owner only */
-    struct store_version version;          /* of the newest state, saved or not */
-    uint64_t hash;                         /* of that state; 0: none */
-    struct store_version stored;           /* in the store, once the save in flight commits */
-    int64_t shared_bytes;                  /* the unsaved bytes that also count in its capability's usage */
-    struct gate_steps queued_steps;        /* of queued_save */
-    struct gate_save_request *active_save; /* in flight, or NULL */
-    struct gate_save_request *queued_save; /* follows active_save, or NULL */
-    struct rows *rows;                     /* NULL: none. rows.h has their locking rules */
-    struct overlay *overlay;               /* tables and tags, or NULL. overlay.h has its locking rules */
-    struct posts *posts;                   /* outgoing posts, or NULL. Owner only */
-    struct cast_outbox *_Atomic outbox;    /* saved casts, or NULL. The owner sets it once; tasks read it */
+    _Atomic uint32_t refs;      /* held by the process, by each call that it handles, and by the save in flight */
+    struct spin lock;           /* guards the members up to queued_save, except the constant and atomic ones */
+    struct runtime *runtime;    /* constant */
+    struct class *class;        /* constant */
+    struct gate_list current;   /* the output of the running step */
+    struct gate_list queued;    /* the output that waits for queued_save */
+    struct gate_list in_flight; /* the output that waits for active_save */
+    struct gate_list ready;     /* the output that is saved, but not yet emitted */
+    struct gate_list failed;    /* the output to discard after a refused save */
+    uint64_t step;              /* the number of the last step begun, from 1; partial saves do not advance it */
+    uint64_t effect_step;       /* the number of the last step with an effect that cannot be undone */
+    int refused;                /* the error that made this activation stale, or MESH_OK */
+    uint16_t worker;            /* the index of the worker on which the process last ran */
+    bool running;               /* a step is in progress */
+    bool is_aborted;            /* a step has failed, and only step_open_last follows */
+    bool emit_scheduled;        /* the `callback` of a save is pending on a worker */
+    bool deletes;               /* the queued save deletes the whole process */
+    bool deletes_state;         /* the queued save deletes only the state of the process */
+    bool changes;               /* the queued save writes a new version, and is not just a version check */
+    bool saw_other_save;        /* a lookup has seen a save of another activation */
+    _Atomic bool has_replied;   /* `current` has a reply. Relaxed: it orders no other data */
+    /* The process has a MESSAGE_DUE of its own in its mailbox (delivery/agenda.c). Sequentially consistent. */
+    _Atomic bool is_woken;
+    uint8_t capability_len, module_len;    /* the lengths of the first two parts of `names`; constant */
+    uint16_t id_len;                       /* the length of the last part of `names`; constant */
+    uint16_t shard;                        /* the store's shard of the id; constant */
+    struct store_version version;          /* the version of the newest state, saved or not */
+    uint64_t hash;                         /* the gate_hash of the newest state, or 0 if there is no state */
+    struct store_version stored;           /* the version that the store has once the save in flight commits */
+    int64_t shared_bytes;                  /* the unsaved bytes that also count in the capability's usage */
+    struct gate_steps queued_steps;        /* the steps whose changes are in queued_save */
+    struct gate_save_request *active_save; /* the save in flight, or NULL */
+    struct gate_save_request *queued_save; /* the save that follows active_save, or NULL */
+    struct rows *rows;                     /* the process's rows, or NULL. rows.h has their locking rules */
+    struct overlay *overlay;               /* its tables and tags, or NULL. overlay.h has their locking rules */
+    struct cast_outbox *_Atomic outbox;    /* its saved casts, or NULL. The owner sets it once; tasks read it */
     struct step *_Atomic lent_step;        /* the running step while it awaits a task, or NULL: see step_lend */
-    struct keys *keys;                     /* idempotency keys, or NULL. Owner only */
-    void *dormant_state;                   /* owned: the loaded state, until the module starts. Owner only */
-    mesh_bytes state_copy;                 /* owned: the newest state, if copies_state; data NULL: none. Owner only */
-    const void *defaults;          /* the newest state, while the store needs no row for it; or NULL. Owner only */
-    struct store_version loaded;   /* when the activation began. Owner only */
-    uint64_t receivers;            /* of the output of finished steps: pending_output.c. Owner only */
-    uint64_t current_receivers;    /* the same for the running step */
-    uint64_t round_ns;             /* when the round of posts began: posts_receive.c. Owner only */
-    uint64_t round_posts_ns;       /* the time of the posts in that round. Owner only */
-    char *_Atomic permanent_error; /* owned: why a save has failed, or NULL. Set once, before `refused` */
-    struct list in_node;           /* in durable->gates, in the test kit */
-    char names[];                  /* capability, module and id */
+    struct durable_process process;        /* used only by the owner of the process, without the lock */
+    /* The reason why a save has failed for good, or NULL. Owned. It is set once, before `refused`. */
+    char *_Atomic permanent_error;
+    struct list in_node; /* the link in durable->gates, which only the test kit keeps */
+    char names[];        /* the capability, the module and the id, without terminators; constant */
 };
 
 struct gate_step {
@@ -170,7 +152,7 @@ void gate_set_loaded(struct gate *g, struct store_version version, mesh_bytes st
  * as saved, but are written only with the first change of the state or of a row. */
 void gate_set_defaults(struct gate *g, mesh_bytes defaults);
 
-/* Replaces state_copy, if the gate keeps one. */
+/* Replaces process.state_copy, if the process keeps one. */
 void gate_copy_state(struct gate *g, mesh_bytes state);
 
 /* Records the stored version at the time of a lookup, or {0, 0}. If another activation has written it, all further

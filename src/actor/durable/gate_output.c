@@ -290,7 +290,7 @@ bool gate_add_behind(struct gate *g, struct pending_output *out)
 void gate_note_effect(const struct coroutine *c)
 {
     struct gate *g = c->step->gate;
-    g->has_effect = true;
+    g->process.has_effect = true;
     spin_lock(&g->lock);
     g->effect_step = g->step;
     spin_unlock(&g->lock);

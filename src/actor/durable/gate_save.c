@@ -35,28 +35,28 @@ bool gate_has_state(const struct gate *g, mesh_bytes state)
 
 void gate_copy_state(struct gate *g, mesh_bytes state)
 {
-    if (!g->copies_state)
+    if (!g->process.copies_state)
         return;
-    free((void *)g->state_copy.data);
-    g->state_copy = (mesh_bytes){state.data != NULL ? must_copy(state.data, state.len) : NULL, state.len};
+    free((void *)g->process.state_copy.data);
+    g->process.state_copy = (mesh_bytes){state.data != NULL ? must_copy(state.data, state.len) : NULL, state.len};
 }
 
 void gate_set_loaded(struct gate *g, struct store_version version, mesh_bytes state)
 {
     assert(g->active_save == NULL);
-    g->stored = g->loaded = version;
+    g->stored = g->process.loaded = version;
     g->version.count = version.count;
     g->hash = state.data != NULL ? gate_hash(g, state) : 0;
-    g->state_bytes = (uint32_t)state.len;
+    g->process.state_bytes = (uint32_t)state.len;
     gate_copy_state(g, state);
 }
 
 void gate_set_defaults(struct gate *g, mesh_bytes defaults)
 {
     assert(g->hash == 0 && defaults.len > 0);
-    g->defaults = defaults.data;
+    g->process.defaults = defaults.data;
     g->hash = gate_hash(g, defaults);
-    g->state_bytes = (uint32_t)defaults.len;
+    g->process.state_bytes = (uint32_t)defaults.len;
 }
 
 /* ---- Saving ---- */
@@ -282,7 +282,7 @@ static struct gate_save_request *gate_queue_changes(struct gate *g, struct gate_
     const bool newer = s->row.value.data != NULL || deletes;
     if (newer) {
         g->hash = hash;
-        g->state_bytes = (uint32_t)s->row.value.len;
+        g->process.state_bytes = (uint32_t)s->row.value.len;
         g->deletes = deletes && rows_are_empty(g->rows);
         g->deletes_state = deletes && !g->deletes;
     }
@@ -316,12 +316,14 @@ int gate_save(struct gate *g, struct worker *w, const struct gate_step *step)
     gate_list_init(&now);
     const size_t row_bytes = rows_changed_bytes(g->rows);
     const bool changes_rows = row_bytes > 0 || gate_has_table_changes(g);
-    const bool owes_state = changes_rows && g->defaults != NULL; /* a process without a state counts as forgotten */
-    const mesh_bytes state =
-        owes_state && step->state.data == NULL ? (mesh_bytes){g->defaults, g->state_bytes} : step->state;
+    const bool owes_state =
+        changes_rows && g->process.defaults != NULL; /* a process without a state counts as forgotten */
+    const mesh_bytes state = owes_state && step->state.data == NULL
+                                 ? (mesh_bytes){g->process.defaults, g->process.state_bytes}
+                                 : step->state;
     const uint64_t hash = state.data != NULL && !step->deletes ? gate_hash(g, state) : 0;
     const bool has_ties = rows_count(g->rows, STORE_TIE) > 0;
-    const bool differs = hash != 0 && (hash != g->hash || owes_state || (has_ties && !g->has_ties_note));
+    const bool differs = hash != 0 && (hash != g->hash || owes_state || (has_ties && !g->process.has_ties_note));
     const bool changes = differs || step->deletes || changes_rows;
     struct gate_save_request *s = NULL; /* allocated before locking, although it may be unused */
     if (changes || store_is_shared(g->runtime->durable->store)) {
@@ -348,8 +350,8 @@ int gate_save(struct gate *g, struct worker *w, const struct gate_step *step)
     const bool start = g->queued_save != NULL && g->active_save == NULL;
     if (start)
         gate_start_save(g);
-    g->receivers = (start && !g->emit_scheduled ? 0 : g->receivers) | g->current_receivers;
-    g->current_receivers = 0;
+    g->process.receivers = (start && !g->emit_scheduled ? 0 : g->process.receivers) | g->process.current_receivers;
+    g->process.current_receivers = 0;
     g->running = step->partial;
     atomic_store_explicit(&g->has_replied, false, memory_order_relaxed);
     spin_unlock(&g->lock);
@@ -359,8 +361,8 @@ int gate_save(struct gate *g, struct worker *w, const struct gate_step *step)
     if (start)
         gate_submit(g, w);
     if (differs || step->deletes) {
-        g->defaults = NULL;
-        g->has_ties_note = differs && has_ties;
+        g->process.defaults = NULL;
+        g->process.has_ties_note = differs && has_ties;
     }
     if (refused != MESH_OK && changes && g->permanent_error != NULL)
         gate_count_discards(g, step->steps);

@@ -167,8 +167,8 @@ static int durable_load_stored(struct coroutine *c, mesh_buf *state)
     if (rc != MESH_OK)
         return rc;
     (void)delivery_drop_stale_rows(g->rows); /* without memory: at the next load */
-    g->has_ties_note = (q.saved_ms & STORE_TIES_NOTE) != 0;
-    g->may_be_stray = q.saved_ms == 0 && stray_beacon_is_possible(mesh_buf_term(state), version.count);
+    g->process.has_ties_note = (q.saved_ms & STORE_TIES_NOTE) != 0;
+    g->process.may_be_stray = q.saved_ms == 0 && stray_beacon_is_possible(mesh_buf_term(state), version.count);
     gate_set_loaded(g, version, version.count > 0 && state->len > 0 ? mesh_buf_bytes(state) : (mesh_bytes){0});
     return MESH_OK;
 }
@@ -177,9 +177,9 @@ static int durable_load_stored(struct coroutine *c, mesh_buf *state)
 static int durable_load(struct coroutine *c, mesh_buf *state)
 {
     struct gate *g = c->step->gate;
-    const bool has_inherited = g->loaded.count > 0;
-    const int rc =
-        has_inherited ? mesh_buf_append(state, g->state_copy.data, g->state_copy.len) : durable_load_stored(c, state);
+    const bool has_inherited = g->process.loaded.count > 0;
+    const int rc = has_inherited ? mesh_buf_append(state, g->process.state_copy.data, g->process.state_copy.len)
+                                 : durable_load_stored(c, state);
     c->load_failed = rc != MESH_OK;
     if (rc != MESH_OK)
         return rc;
@@ -199,14 +199,14 @@ bool durable_read_state(struct coroutine *c, mesh_buf *state)
     struct gate *g = c->step->gate;
     struct durable_query q = {.gate = g, .state = state, .only_state = true};
     gate_wait(g, c->worker, c);
-    if (g->defaults != NULL)
-        return !gate_is_stale(g) && mesh_buf_append(state, g->defaults, g->state_bytes) == MESH_OK;
-    if (g->copies_state)
+    if (g->process.defaults != NULL)
+        return !gate_is_stale(g) && mesh_buf_append(state, g->process.defaults, g->process.state_bytes) == MESH_OK;
+    if (g->process.copies_state)
         return !gate_is_stale(g) && g->hash != 0 &&
-               mesh_buf_append(state, g->state_copy.data, g->state_copy.len) == MESH_OK;
+               mesh_buf_append(state, g->process.state_copy.data, g->process.state_copy.len) == MESH_OK;
     if (durable_read_process(c, &q, &(struct store_version){0}) != MESH_OK || !gate_has_state(g, mesh_buf_bytes(state)))
         return false;
-    g->copies_state = rows_are_many(g->rows);
+    g->process.copies_state = rows_are_many(g->rows);
     gate_copy_state(g, mesh_buf_bytes(state));
     return true;
 }
@@ -221,8 +221,8 @@ bool durable_is_housekeeping(const struct message *m)
 static void durable_make_dormant(struct coroutine *c, struct actor *a, const mesh_buf *state)
 {
     struct gate *g = c->step->gate;
-    g->dormant_state = state != NULL ? must_copy(state->data, state->len) : NULL;
-    g->dormant_bytes = state != NULL ? (uint32_t)state->len : 0;
+    g->process.dormant_state = state != NULL ? must_copy(state->data, state->len) : NULL;
+    g->process.dormant_bytes = state != NULL ? (uint32_t)state->len : 0;
     atomic_store_explicit(&a->last_use, (uint32_t)(c->worker->now_ns >> TICK_SHIFT), memory_order_relaxed);
     actor_set_phase(a, PHASE_DORMANT);
 }
@@ -239,7 +239,7 @@ int durable_restore(struct coroutine *c, struct actor *a, bool discard)
         durable_make_dormant(c, a, rc == MESH_OK ? &saved : NULL);
         rc = MESH_OK;
     } else if (rc == MESH_OK && !discard) {
-        rc = stray_beacon_start(c, mesh_buf_term(&saved), c->step->gate->may_be_stray);
+        rc = stray_beacon_start(c, mesh_buf_term(&saved), c->step->gate->process.may_be_stray);
     } else if (rc != MESH_ENOPROCESS && !discard) {
         process_blame(&c->self, "load", rc, NULL);
     }
@@ -251,7 +251,7 @@ int durable_start(struct coroutine *c, struct message *m)
     struct actor *a = c->self.actor;
     if (!actor_is_dormant(a))
         return MESH_OK;
-    const mesh_bytes state = {c->step->gate->dormant_state, c->step->gate->dormant_bytes};
+    const mesh_bytes state = {c->step->gate->process.dormant_state, c->step->gate->process.dormant_bytes};
     actor_set_phase(a, PHASE_RUNNING);
     c->load_failed = false;
     if (ties_if_any(a) != NULL)
@@ -259,18 +259,19 @@ int durable_start(struct coroutine *c, struct message *m)
     c->current = m;
     c->deadline_ns = message_inherited_deadline_ns(m);
     const mesh_term snapshot = {.data = state.data, .len = state.len};
-    const int rc = state.data != NULL ? stray_beacon_start(c, snapshot, c->step->gate->may_be_stray) : MESH_ENOPROCESS;
+    const int rc =
+        state.data != NULL ? stray_beacon_start(c, snapshot, c->step->gate->process.may_be_stray) : MESH_ENOPROCESS;
     c->refused = rc == MESH_ENOPROCESS ? process_run_init(c, a, m) : rc;
     shard_note_start(a);
     c->current = NULL;
-    c->step->gate->dormant_state = NULL;
+    c->step->gate->process.dormant_state = NULL;
     free((void *)state.data);
     return c->refused == MESH_OK && c->step->void_error == MESH_OK ? MESH_OK : MESH_EINIT;
 }
 
 bool durable_is_forgotten(const struct actor *a)
 {
-    return actor_is_dormant(a) && a->relations->gate->dormant_state == NULL;
+    return actor_is_dormant(a) && a->relations->gate->process.dormant_state == NULL;
 }
 
 uint32_t durable_start_delay_ms(struct runtime *rt, struct actor *a)

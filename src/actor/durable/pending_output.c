@@ -94,9 +94,9 @@ static bool output_filter_has(uint64_t filter, uint64_t address)
 
 bool output_may_precede(const struct gate *g, const struct dispatch *call)
 {
-    return g->receivers != 0 &&
-           output_filter_has(g->receivers, call->request != NULL ? output_address_of_request(call->request)
-                                                                 : output_address_of_server(call->server));
+    return g->process.receivers != 0 &&
+           output_filter_has(g->process.receivers, call->request != NULL ? output_address_of_request(call->request)
+                                                                         : output_address_of_server(call->server));
 }
 
 /* The process that a call is for, by each address that this node knows for it. */
@@ -168,11 +168,11 @@ static void output_hold(struct step *s, struct pending_message *m, uint64_t addr
         s->unsent.unindexed = &m->address;
     else
         s->unsent.of_start++;
-    s->gate->has_effect = true;
+    s->gate->process.has_effect = true;
     if (m->reaches == NULL)
-        s->gate->current_receivers |= output_filter_bits(address);
+        s->gate->process.current_receivers |= output_filter_bits(address);
     else if (!m->is_of_handler) /* a task must send it early, if its callee subscribes */
-        s->gate->current_receivers = UINT64_MAX;
+        s->gate->process.current_receivers = UINT64_MAX;
     gate_add_output(s->gate, &m->output, bytes);
 }
 
@@ -305,7 +305,7 @@ void output_mark(const struct step *s, struct step_mark *mark)
 {
     struct gate *g = s->gate;
     const bool follows_start = s->unsent.of_start > 0;
-    const uint64_t receivers = g->receivers | (s->has_sent || follows_start ? g->current_receivers : 0);
+    const uint64_t receivers = g->process.receivers | (s->has_sent || follows_start ? g->process.current_receivers : 0);
     if ((receivers != 0 || cast_outbox_has_streams(g->outbox, false)) && actor_is_typed(s->coroutine->self.actor))
         *mark = (struct step_mark){g->class->state_ops, g, g->step, receivers, s->held_count, follows_start, true};
 }
@@ -420,10 +420,10 @@ static void output_emit_call(struct worker *w, struct pending_output *out, int o
 bool output_hold_call(struct coroutine *c, const struct route *r)
 {
     struct gate *g = c->step->gate;
-    if ((g->receivers == 0 && g->outbox == NULL) || !actor_is_typed(c->self.actor))
+    if ((g->process.receivers == 0 && g->outbox == NULL) || !actor_is_typed(c->self.actor))
         return false;
     const uint64_t address = output_address_of_id(r->class->capability_name, r->class->module_name, r->id);
-    if (!output_filter_has(g->receivers, address) && !cast_outbox_is_busy_for(g->outbox, address))
+    if (!output_filter_has(g->process.receivers, address) && !cast_outbox_is_busy_for(g->outbox, address))
         return false;
     struct output_call_copy *held = must_calloc(1, sizeof *held + r->id.len);
     *held = (struct output_call_copy){

@@ -209,7 +209,8 @@ static int step_save_deletion(struct step *s)
  * from the stored one. So is every one while a task may write, because a reply may show what it has written. */
 bool step_is_read_only(const struct step *s)
 {
-    return s->coroutine->self.requests.access == ACCESS_READS && s->gate->has_snapshot && !s->gate->shares_state;
+    return s->coroutine->self.requests.access == ACCESS_READS && s->gate->process.has_snapshot &&
+           !s->gate->process.shares_state;
 }
 
 /* A state that is over the limit already may stay as large, so that the limit can be lowered. */
@@ -221,7 +222,7 @@ static int step_check_snapshot(struct step *s, const mesh_buf *snapshot)
         s->reason = process_atom_term("not_read_only", s->reason_space);
         return MESH_EINVAL;
     }
-    if (state.len > s->gate->state_bytes && !state_check_size(rt, s->coroutine->self.actor, state.len)) {
+    if (state.len > s->gate->process.state_bytes && !state_check_size(rt, s->coroutine->self.actor, state.len)) {
         s->reason = state_size_reason(state.len, rt->options.max_state, s->reason_space);
         return MESH_ETOOBIG;
     }
@@ -253,11 +254,12 @@ static int step_save_state(struct step *s, bool partial)
     int rc = MESH_OK;
     LOCAL_BUF(state);
     if (!partial && actor_is_typed(a) && state_pins_has(c->self.runtime, actor_module_state(a)))
-        s->gate->shares_state = true;
-    const bool lacks_note = !s->gate->has_ties_note && ties_exist(a);
+        s->gate->process.shares_state = true;
+    const bool lacks_note = !s->gate->process.has_ties_note && ties_exist(a);
     if (!step_is_read_only(s) || c->self.runtime->options.check_read_only || lacks_note) {
-        if (s->gate->state_bytes > state.cap) /* so that it is not copied while it grows; the snapshot may fail too */
-            (void)mesh_buf_reserve(&state, s->gate->state_bytes + s->gate->state_bytes / 16);
+        if (s->gate->process.state_bytes >
+            state.cap) /* so that it is not copied while it grows; the snapshot may fail too */
+            (void)mesh_buf_reserve(&state, s->gate->process.state_bytes + s->gate->process.state_bytes / 16);
         rc = callback_snapshot(c, &state);
         result.state = mesh_buf_bytes(&state);
         result.buffer = &state;
@@ -269,17 +271,17 @@ static int step_save_state(struct step *s, bool partial)
         rc = step_save_ties(s, result.state);
     if (rc == MESH_OK)
         rc = step_save(s, result);
-    s->gate->has_snapshot = s->gate->has_snapshot || rc == MESH_OK;
+    s->gate->process.has_snapshot = s->gate->process.has_snapshot || rc == MESH_OK;
     return rc;
 }
 
 void step_save_task_writes(struct step *s)
 {
     struct gate *g = s->gate;
-    assert(!s->ran_user_code && g->shares_state);
+    assert(!s->ran_user_code && g->process.shares_state);
     const bool has_tasks = state_pins_has(g->runtime, actor_module_state(s->coroutine->self.actor));
     if (step_hash_state(s) == g->hash || step_save_state(s, true) == MESH_OK)
-        g->shares_state = has_tasks;
+        g->process.shares_state = has_tasks;
     s->reason = (mesh_term){0}; /* only the snapshot at the handler's end can fail the step */
 }
 
@@ -292,8 +294,8 @@ int step_end(struct step *s)
         rc = step_save_deletion(s);
     else if (s->ran_user_code || (c->ending != NULL && !actor_is_dormant(c->self.actor)))
         rc = step_save_state(s, false);
-    else if (rows_are_changed(g->rows) || s->handles_call || posts_are_fresh(g->posts) || agenda_is_unsettled(s) ||
-             gate_has_output(g))
+    else if (rows_are_changed(g->rows) || s->handles_call || posts_are_fresh(g->process.posts) ||
+             agenda_is_unsettled(s) || gate_has_output(g))
         rc = step_save(s, (struct gate_step){0});
     if (rc != MESH_OK)
         return rc;
@@ -328,7 +330,7 @@ void step_on_handler(struct step *s, mesh_term message)
 {
     s->ran_user_code = true;
     s->message = message;
-    if (s->undo == NULL && (!delivery_is_repeatable(s) || s->gate->has_snapshot) &&
+    if (s->undo == NULL && (!delivery_is_repeatable(s) || s->gate->process.has_snapshot) &&
         actor_is_typed(s->coroutine->self.actor))
         undo_begin(s);
 }
@@ -384,7 +386,7 @@ static int step_commit_handler(struct step *s)
     s->has_committed = true;
     s->must_forget = c->self.requests.forget;
     gate_wait(s->gate, c->worker, c);
-    s->gate->receivers = 0;
+    s->gate->process.receivers = 0;
     rc = gate_refusal(s->gate);
     if (rc != MESH_OK && s->void_error == MESH_OK)
         s->void_error = MESH_ENOTSAVED;
@@ -488,7 +490,7 @@ int step_on_suspend(struct worker *w, struct coroutine *c, const struct dispatch
     s->is_split = s->is_split || s->gate->version.count != version;
     if (call != NULL && (splits || output_may_precede(s->gate, call))) {
         gate_wait(s->gate, w, c);
-        s->gate->receivers = 0;
+        s->gate->process.receivers = 0;
     } else if (s->delivery != NULL && s->delivery->kind == LETTER_REMINDER) {
         gate_wait(s->gate, w, c); /* it may now act outside Mesh on what earlier reminders have left unsaved */
     }
@@ -584,8 +586,8 @@ struct step_digest step_digest_rows(const struct gate *g)
 struct step_digest step_take_digest(struct step *s)
 {
     struct step_digest digest = step_digest_rows(s->gate);
-    digest.is_saved = s->gate->has_snapshot && digest.rows == NULL && digest.table_bytes == 0;
-    if (s->gate->has_snapshot)
+    digest.is_saved = s->gate->process.has_snapshot && digest.rows == NULL && digest.table_bytes == 0;
+    if (s->gate->process.has_snapshot)
         digest.state_hash = s->gate->hash;
     else if (s->undo != NULL)
         digest.state_hash = s->undo->before.state_hash;

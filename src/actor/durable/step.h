@@ -93,7 +93,7 @@ int step_commit(struct step *s);
 int step_commit_cast(struct step *s, const mesh_request *cast, const struct class *class, bool *is_saved);
 
 /* Saves what tasks have written to the state since the last step, so that a failure of this one cannot undo it. Call it
- * before any user code if the gate's shares_state is set. If it fails, those changes remain part of the step. */
+ * before any user code if the process has shares_state set. If it fails, those changes remain part of the step. */
 void step_save_task_writes(struct step *s);
 
 /* Passes the step's changes to the store, and closes it. After an error, step_fail must follow. */

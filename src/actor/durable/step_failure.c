@@ -74,7 +74,7 @@ static void step_describe_failed_start(struct step *s, struct step_failure *f)
  * stream begin again, and so delivers that event again. */
 static bool step_survives_attempt(const struct step *s, const struct step_failure *f)
 {
-    return s->gate->has_snapshot && f->message != NULL && s->delivery != NULL && !s->delivery->precedes_send &&
+    return s->gate->process.has_snapshot && f->message != NULL && s->delivery != NULL && !s->delivery->precedes_send &&
            !actor_is_overdue(s->coroutine->self.actor);
 }
 
@@ -300,7 +300,7 @@ static bool step_plan_restart(struct step *s, enum step_cause cause, struct step
         return false;
     /* If a refusal ends a process that was running, or should be, restore sets the timers and subscriptions again. */
     if ((cause == STEP_BAD_VALUE || f->rolls_back) && g->hash != 0 &&
-        (g->has_snapshot || g->class->module->ops.awake || ties_are_inherited(c->self.actor))) {
+        (g->process.has_snapshot || g->class->module->ops.awake || ties_are_inherited(c->self.actor))) {
         f->ending.cause = ENDING_ROLL_BACK;
         (void)process_wake_next(c, MESSAGE_WAKE, (mesh_term){0});
     }

@@ -14,7 +14,8 @@ void tie_rows_load(struct actor *a, const struct gate *g)
     for (const struct store_row *row = NULL; (row = rows_next(g->rows, STORE_TIE, row)) != NULL;) {
         const uint64_t number = row->name.len == TIE_ROW_NAME_BYTES ? load_be64(row->name.data) : 0;
         if (number != 0 && number <= INT64_MAX)
-            ties_load_row(g->runtime, a, number, g->hash != 0 ? row->value : (mesh_bytes){0}, !g->has_ties_note);
+            ties_load_row(g->runtime, a, number, g->hash != 0 ? row->value : (mesh_bytes){0},
+                          !g->process.has_ties_note);
     }
 }
 
@@ -46,6 +47,6 @@ int tie_rows_end_step(struct step *s, mesh_bytes state)
 /* The timers of the failed handler are withdrawn. Those of a start that is not saved must not be saved either. */
 void tie_rows_end_failed_step(struct step *s)
 {
-    if (s->gate->has_snapshot && s->gate->has_ties_note)
+    if (s->gate->process.has_snapshot && s->gate->process.has_ties_note)
         (void)ties_save_rows(s->coroutine->self.actor, TIES_TIMERS, tie_rows_write, s->gate);
 }

@@ -29,7 +29,7 @@
 struct savepoint savepoint_of(const struct gate *g)
 {
     return (struct savepoint){.rows = rows_position_of(g->rows),
-                              .posts = g->posts != NULL ? g->posts->steps_last : NULL,
+                              .posts = g->process.posts != NULL ? g->process.posts->steps_last : NULL,
                               .generation = g->overlay != NULL ? g->overlay->generation : 0};
 }
 
@@ -59,8 +59,8 @@ static bool undo_roll_back(struct step *s, const struct savepoint *point)
     if (s->checks != NULL && g->overlay != NULL)
         tables_forget_types(g);
     schemas_drop_checks(s);
-    if (g->posts != NULL)
-        posts_truncate(g->posts, point->posts != NULL ? point->posts : &g->posts->steps);
+    if (g->process.posts != NULL)
+        posts_truncate(g->process.posts, point->posts != NULL ? point->posts : &g->process.posts->steps);
     rows_roll_back(g->rows, point->rows);
     if (g->overlay == NULL || s->void_error != MESH_OK)
         return s->void_error == MESH_OK;
@@ -141,9 +141,11 @@ void undo_begin(struct step *s)
     u->forgets = s->coroutine->self.requests.forget;
     u->ends = s->coroutine->self.requests.stop;
     undo_take_image(s, &u->image);
-    u->before.state_hash = g->has_snapshot ? g->hash : step_hash_state(s);
-    u->follows_work = !g->has_snapshot && (u->before.rows != NULL || u->before.table_bytes != 0 || gate_has_output(g));
-    if (!g->has_snapshot && !u->follows_work) /* the step's savepoint precedes the load, and so lacks the tables */
+    u->before.state_hash = g->process.has_snapshot ? g->hash : step_hash_state(s);
+    u->follows_work =
+        !g->process.has_snapshot && (u->before.rows != NULL || u->before.table_bytes != 0 || gate_has_output(g));
+    if (!g->process.has_snapshot &&
+        !u->follows_work) /* the step's savepoint precedes the load, and so lacks the tables */
         *s->begun = savepoint_of(g);
     undo_attach(s);
 }
@@ -188,7 +190,8 @@ static bool undo_finds_change(struct step *s)
     const struct coroutine *c = s->coroutine;
     if (s->void_error != MESH_OK || (c->self.requests.notes & NOTED_CRASH) != 0)
         return false;
-    const bool is_stored = s->gate->hash != 0 && s->gate->defaults == NULL && !actor_is_tentative(c->self.actor);
+    const bool is_stored =
+        s->gate->hash != 0 && s->gate->process.defaults == NULL && !actor_is_tentative(c->self.actor);
     const bool deletes = c->self.requests.forget && !s->undo->forgets && is_stored;
     const bool has_changed = s->has_sent || deletes || ties_have_changed(c->self.actor) || undo_changes_data(s);
     if (has_changed)
@@ -279,7 +282,7 @@ bool undo_in_place(struct step *s, const struct undo_refusal *refusal)
     struct undo *u = s->undo;
     const bool restores = refusal->ends_chain || undo_must_restore(s);
     LOCAL_BUF(saved);
-    if (!s->gate->has_snapshot && !undo_spares_start(s, restores))
+    if (!s->gate->process.has_snapshot && !undo_spares_start(s, restores))
         return false;
     /* The undo withdraws all requests. It repeats an earlier one to forget, but only a start can repeat one to stop. */
     const bool forgets = u->forgets && (s->delivery == NULL || s->must_forget); /* a failed attempt requests nothing */
@@ -371,7 +374,7 @@ bool undo_refuse(struct step *s, struct message *m, int rc, struct undo_refusal 
     s->has_refused = false;
     payload_drop(&c->self.reason);
     const bool may_owe_reply = m == NULL && s->handles_call && call == NULL; /* it would report undone work as done */
-    const bool is_known = s->gate->has_snapshot || (s->undo != NULL && !actor_is_tentative(c->self.actor));
+    const bool is_known = s->gate->process.has_snapshot || (s->undo != NULL && !actor_is_tentative(c->self.actor));
     refusal->may_continue = is_known && !s->is_undone && !may_owe_reply && !is_overdue;
     uint64_t next_ms;
     const bool has_next = m != NULL && m->kind == MESSAGE_INFO && reload_timers_find_next(c, m, &next_ms);

@@ -126,7 +126,7 @@ int fetch_saved_start(struct coroutine *c, mesh_bytes name, const struct fetch_r
     int rc = fetch_supersede(c, name);
     if (rc != MESH_OK)
         return rc;
-    c->step->gate->has_effect = true;
+    c->step->gate->process.has_effect = true;
     /* A start within the attempt of another fetch must leave the offered place to that one. */
     const struct delivery *d = c->step->delivery;
     const bool starts_for_fetch = callback_is_start(&c->self) && d != NULL && d->precedes_send && !d->only_starts;

@@ -134,7 +134,7 @@ static void serve_on_tick(struct coroutine *c, struct actor *a)
 static void serve_watch(struct coroutine *c, struct actor *a, struct message *m)
 {
     if (audience_of(a)->watched++ == 0 && c->step != NULL) {
-        c->step->gate->has_effect = false;
+        c->step->gate->process.has_effect = false;
         audience_of(a)->init_reminders = rows_count(c->step->gate->rows, STORE_REMINDER);
         audience_of(a)->init_fetches = rows_count(c->step->gate->rows, STORE_FETCH);
     }
@@ -213,9 +213,9 @@ static bool serve_confirms(const struct coroutine *c, uint64_t outcome)
     assert((c->step != NULL) == c->self.actor->class->durable);
     const struct gate *g = c->step != NULL ? c->step->gate : NULL;
     const struct audience *r = audience_of(c->self.actor);
-    return g != NULL &&
-           (g->posts != NULL || rows_count(g->rows, STORE_REMINDER) > r->init_reminders ||
-            rows_count(g->rows, STORE_FETCH) > r->init_fetches || (outcome == CLIENTS_EXPIRED && g->has_effect));
+    return g != NULL && (g->process.posts != NULL || rows_count(g->rows, STORE_REMINDER) > r->init_reminders ||
+                         rows_count(g->rows, STORE_FETCH) > r->init_fetches ||
+                         (outcome == CLIENTS_EXPIRED && g->process.has_effect));
 }
 
 /* Acts on the outcome of a watched call. outcome->from: its join's id, or 0. is_late: it comes as a signal. */

@@ -199,11 +199,11 @@ void agenda_settle(struct step *s)
 /* Whether an ending activation leaves work that no source shows, or has rows that the store has refused. */
 static bool agenda_is_interrupted(struct gate *g)
 {
-    const bool is_refused = rows_are_changed(g->rows) || (g->has_failed_work && gate_is_stale(g));
+    const bool is_refused = rows_are_changed(g->rows) || (g->process.has_failed_work && gate_is_stale(g));
     const bool has_claims =
         g->rows->reminders.count < rows_count(g->rows, STORE_REMINDER) + rows_count(g->rows, STORE_FETCH);
     const bool has_withheld = g->rows->waiting > 0 && state_stop_began_ns(g->runtime) != 0; /* no lane offers those */
-    return has_claims || has_withheld || rows_count(g->rows, STORE_POST) > 0 || g->has_parked || is_refused;
+    return has_claims || has_withheld || rows_count(g->rows, STORE_POST) > 0 || g->process.has_parked || is_refused;
 }
 
 void agenda_on_exit(struct actor *a, struct gate *g, bool is_passivated)
@@ -211,18 +211,18 @@ void agenda_on_exit(struct actor *a, struct gate *g, bool is_passivated)
     const bool must_restart = rows_count(g->rows, STORE_AWAKE) > 0 && !actor_is_dormant(a) && !is_passivated;
     const uint64_t now_ms = clock_wall_ms();
     uint64_t at_ms = agenda_next(g, now_ms).at_ms;
-    if (must_restart && !g->has_snapshot) /* all its work waits for the start that has just failed */
+    if (must_restart && !g->process.has_snapshot) /* all its work waits for the start that has just failed */
         at_ms = now_ms + AGENDA_RETRY_MS;
     else if (at_ms <= now_ms)
         at_ms = now_ms + durable_start_delay_ms(g->runtime, a);
     if (must_restart ||
         (g->rows != NULL && agenda_is_interrupted(g))) /* a failed attempt delays only its own message */
-        at_ms = min_u64(at_ms, now_ms + (g->has_failed_work ? 0 : AGENDA_RETRY_MS));
+        at_ms = min_u64(at_ms, now_ms + (g->process.has_failed_work ? 0 : AGENDA_RETRY_MS));
     at_ms = max_u64(at_ms, agenda_earliest_ms(g));
     if (fetch_hooks_have_waiters(&g->runtime->fetches))
         g->runtime->fetches.on_agenda(g, at_ms, true);
     agenda_schedule(g->runtime, g->class, gate_id(g).id, at_ms);
-    g->has_ended = true;
+    g->process.has_ended = true;
 }
 
 void agenda_on_dropped(struct runtime *rt, struct actor *a, const struct message *failed, const struct message *refused)
@@ -253,12 +253,12 @@ const char *agenda_check(struct gate *g)
     struct runtime *rt = g->runtime;
     struct process_info info;
     uint64_t now_ms, wake_ms;
-    if (g->rows == NULL || g->has_ended || gate_is_busy(g) || gate_is_stale(g) ||
+    if (g->rows == NULL || g->process.has_ended || gate_is_busy(g) || gate_is_stale(g) ||
         closing_delays_wakeup(rt, g->class, gate_id(g).id) ||
         !due_find_wakeup(rt, g->class, gate_id(g).id, &now_ms, &wake_ms))
         return NULL;
     const struct store_id id = gate_id(g);
-    const bool may_be_stale = g->loaded.count > 0 || quarantine_since_unclean_ms(rt) != UINT64_MAX ||
+    const bool may_be_stale = g->process.loaded.count > 0 || quarantine_since_unclean_ms(rt) != UINT64_MAX ||
                               store_has_other_version(rt->durable->store, &id, g->stored);
     const uint64_t poll_ms = may_be_stale && store_is_shared(rt->durable->store) ? DUE_POLL_MS : 0;
     wake_ms -= DURABLE_QUARANTINE_POLL_MS + poll_ms;

@@ -301,7 +301,7 @@ void delivery_free(struct step *s)
     if (s->delivery != NULL && s->delivery->turn_ns != 0)
         delivery_end_turn(s->gate->runtime->durable, s->delivery->turn_ns);
     if (delivery_is_repeatable(s) && s->delivery->kind == LETTER_INCOMING)
-        s->gate->round_posts_ns += clock_now_ns() - s->delivery->began_ns;
+        s->gate->process.round_posts_ns += clock_now_ns() - s->delivery->began_ns;
     free(s->delivery);
     s->delivery = NULL;
 }
@@ -531,7 +531,7 @@ void delivery_record_failure(struct step *s, mesh_term reason, bool started)
     if (d == NULL || !d->active)
         return;
     d->active = false;
-    s->gate->has_failed_work = d->kind != LETTER_INCOMING;
+    s->gate->process.has_failed_work = d->kind != LETTER_INCOMING;
     actor_set_fact(a, ACTOR_FAILED_POST, d->kind == LETTER_INCOMING && !d->is_cast);
     if (d->is_final && delivery_consume_cast(s) == MESH_OK) {
         d->wait_ms = 0; /* its next copy is acknowledged as a duplicate */

@@ -75,7 +75,7 @@ static int reminders_advance(mesh_term every, uint64_t due_ms, uint64_t now_ms, 
 static int reminders_replace(struct step *s, mesh_bytes name, uint64_t at_ms, mesh_term every, mesh_term message)
 {
     const struct store_row *old = rows_find(s->gate->rows, STORE_REMINDER, name);
-    s->gate->has_effect = true;
+    s->gate->process.has_effect = true;
     int rc = reminders_put(s->gate, name, at_ms, every, message);
     if (rc == MESH_OK && old != NULL && rows_has_turn(old) && at_ms <= clock_wall_ms())
         rows_set_turn(rows_find(s->gate->rows, STORE_REMINDER, name), true);

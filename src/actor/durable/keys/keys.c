@@ -32,9 +32,9 @@ enum { KEYS_HASH_BYTES = 8, KEYS_COMPANION_BYTES = 2 + KEYS_HASH_BYTES };
 
 struct keys *keys_of(struct gate *g)
 {
-    if (g->keys == NULL)
-        g->keys = must_calloc(1, sizeof *g->keys);
-    return g->keys;
+    if (g->process.keys == NULL)
+        g->process.keys = must_calloc(1, sizeof *g->process.keys);
+    return g->process.keys;
 }
 
 void keys_free(struct keys *keys)
@@ -219,15 +219,16 @@ static void keys_count_outcome(const struct gate *g, mesh_term request, bool is_
 /* Records a key for keys_drop_tentative. */
 static void keys_note_tentative(struct gate *g, mesh_bytes key)
 {
-    if (g->keys->tentative == NULL)
-        g->keys->tentative = rows_create(g->runtime->key);
+    if (g->process.keys->tentative == NULL)
+        g->process.keys->tentative = rows_create(g->runtime->key);
     /* Without memory, here or below, the key stays until it expires. */
-    (void)rows_add_loaded(g->keys->tentative, &(struct store_row){.part = STORE_KEY, .name = key, .value = {"", 0}});
+    (void)rows_add_loaded(g->process.keys->tentative,
+                          &(struct store_row){.part = STORE_KEY, .name = key, .value = {"", 0}});
 }
 
 void keys_drop_tentative(struct gate *g)
 {
-    const struct rows *names = g->keys != NULL && g->posts == NULL ? g->keys->tentative : NULL;
+    const struct rows *names = g->process.keys != NULL && g->process.posts == NULL ? g->process.keys->tentative : NULL;
     for (const struct store_row *key = NULL; (key = rows_next(names, STORE_KEY, key)) != NULL;) {
         if (rows_find(g->rows, STORE_KEY, key->name) != NULL)
             (void)rows_drop(g->rows, STORE_KEY, key->name);
@@ -341,7 +342,7 @@ static bool keys_fail_at_limit(struct coroutine *c, struct message *m, enum limi
 static bool keys_wait_with_first(struct coroutine *c, struct message *m, const struct keys_call *call)
 {
     struct gate *g = c->step->gate;
-    const int rc = keys_waiters_add_repeat(&g->keys->waiters, c->worker, keys_hash(g, call->bare), m);
+    const int rc = keys_waiters_add_repeat(&g->process.keys->waiters, c->worker, keys_hash(g, call->bare), m);
     if (rc == MESH_EBUSY)
         return keys_fail_at_limit(c, m, LIMIT_KEY_WAITERS);
     return rc == MESH_OK || keys_fail(c, m, rc, (mesh_term){0});
@@ -460,7 +461,7 @@ static bool keys_await(struct coroutine *c, struct message *m, const struct keys
     const bool is_repeatable = is_allowed && !m->has_committed && keys_hash_canonical(call, &payload) == MESH_OK;
     if (is_allowed && !is_repeatable)
         deferred_reply_allow_repeat(c->self.actor, NULL);
-    keys_waiters_add_first(&g->keys->waiters, c->worker, keys_hash(g, call->bare), keys_expiry_ms(g),
+    keys_waiters_add_first(&g->process.keys->waiters, c->worker, keys_hash(g, call->bare), keys_expiry_ms(g),
                            is_repeatable ? &payload : NULL);
     return is_repeatable;
 }
@@ -529,7 +530,7 @@ void keys_store_reply(struct gate *g, struct worker *w, struct message *m)
     } else if (m->client && !is_temporary) {
         keys_count_outcome(g, call.payload, keys_is_refusal(m));
     }
-    keys_waiters_reply(&g->keys->waiters, g->runtime, w, keys_hash(g, call.bare), reply);
+    keys_waiters_reply(&g->process.keys->waiters, g->runtime, w, keys_hash(g, call.bare), reply);
 }
 
 void keys_forward_failure(struct gate *g, struct worker *w, const struct message *m)
@@ -550,10 +551,10 @@ enum fate keys_handle_reply(struct coroutine *c, struct message *m)
     if (call != NULL) {
         gate_add_reply(g, call);
         keys_store_reply(g, c->worker, call);
-    } else if (keys_waiters_payload_of(&g->keys->waiters, m->subject) != NULL) {
-        keys_waiters_give_back(&g->keys->waiters, c->worker, c->self.actor, m->subject);
+    } else if (keys_waiters_payload_of(&g->process.keys->waiters, m->subject) != NULL) {
+        keys_waiters_give_back(&g->process.keys->waiters, c->worker, c->self.actor, m->subject);
     } else {
-        keys_waiters_reply(&g->keys->waiters, g->runtime, c->worker, m->subject, (mesh_term){0});
+        keys_waiters_reply(&g->process.keys->waiters, g->runtime, c->worker, m->subject, (mesh_term){0});
     }
     message_unref(g->runtime, c->worker, m);
     return ACTOR_KEPT;
@@ -565,7 +566,7 @@ void keys_withdraw_call(struct message *m)
     struct gate *g = m->gate;
     struct keys_call call;
     if (m->once == MESSAGE_ONCE_DEFERRED && keys_decode_body(m, &call)) {
-        keys_waiters_remove(&g->keys->waiters, keys_hash(g, call.bare));
+        keys_waiters_remove(&g->process.keys->waiters, keys_hash(g, call.bare));
         m->once = MESSAGE_ONCE_KEY;
     }
     m->gated = false;

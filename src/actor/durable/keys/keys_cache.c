@@ -148,7 +148,7 @@ static void keys_adopt_scan(struct keys_uncached *u)
 static void keys_on_evicted(void *context, const struct store_row *row)
 {
     struct gate *g = context;
-    struct keys_uncached *u = g->keys->uncached;
+    struct keys_uncached *u = g->process.keys->uncached;
     if (!u->filtering || keys_filter_add(&u->filter, keys_filter_hash(g, row->name), row->due_ms))
         return;
     limit_reached(g->runtime->limits, LIMIT_KEY_FILTER);
@@ -161,15 +161,15 @@ static void keys_evict(struct gate *g)
     if (!g->rows->keys_incomplete)
         u->filtering = true;
     rows_evict(g->rows, STORE_KEY, keys_on_evicted, g);
-    g->keys->kept_count = rows_count(g->rows, STORE_KEY);
-    g->keys->kept_bytes = g->rows->key_bytes;
+    g->process.keys->kept_count = rows_count(g->rows, STORE_KEY);
+    g->process.keys->kept_bytes = g->rows->key_bytes;
 }
 
 /* The thresholds grow with the unsaved keys, so that a slow store does not cause an eviction per call. */
 static bool keys_should_evict(const struct gate *g)
 {
-    return (rows_count(g->rows, STORE_KEY) >= keys_cached + 2 * g->keys->kept_count ||
-            g->rows->key_bytes >= KEYS_CACHED_BYTES + 2 * g->keys->kept_bytes) &&
+    return (rows_count(g->rows, STORE_KEY) >= keys_cached + 2 * g->process.keys->kept_count ||
+            g->rows->key_bytes >= KEYS_CACHED_BYTES + 2 * g->process.keys->kept_bytes) &&
            store_can_find(g->runtime->durable->store);
 }
 
@@ -180,7 +180,7 @@ static bool keys_have_filter(const struct keys_uncached *u)
 
 void keys_add_name(struct gate *g, mesh_bytes key, struct durable_names *names)
 {
-    const struct keys_uncached *u = g->keys->uncached;
+    const struct keys_uncached *u = g->process.keys->uncached;
     if (!keys_have_filter(u) || keys_filter_may_have(&u->filter, keys_filter_hash(g, key)))
         durable_add_name(names, key);
 }
@@ -259,7 +259,7 @@ void keys_on_forget(struct gate *g)
 
 bool keys_are_expiring(const struct gate *g)
 {
-    return g->keys != NULL && g->keys->batch_version != 0;
+    return g->process.keys != NULL && g->process.keys->batch_version != 0;
 }
 
 /* ---- Sweeps ---- */
@@ -301,13 +301,13 @@ static void keys_query_expired(void *arg)
     struct keys_batch *batch = arg;
     struct gate *g = batch->gate;
     const struct store_id of = gate_id(g);
-    struct store_cursor cursor = g->keys->uncached->cursor;
+    struct store_cursor cursor = g->process.keys->uncached->cursor;
     const int rc = store_list_expired(g->runtime->durable->store, &of, batch->now_ms, batch->room, &cursor,
                                       keys_on_expired, batch);
     if (rc != MESH_OK)
         batch->rc = rc;
     if (batch->rc == MESH_OK)
-        g->keys->uncached->cursor = cursor;
+        g->process.keys->uncached->cursor = cursor;
 }
 
 struct keys_measurement {
@@ -335,14 +335,14 @@ static bool keys_store_has_none(struct coroutine *c)
 static void keys_end_sweep(struct coroutine *c, uint64_t now_ms, bool has_deleted)
 {
     struct gate *g = c->step->gate;
-    struct keys_uncached *u = g->keys->uncached;
+    struct keys_uncached *u = g->process.keys->uncached;
     const uint64_t step_ms = keys_lifetime_ms(g) / KEYS_EXPIRY_STEPS;
     u->query_ms = now_ms + (step_ms < KEYS_QUERY_MS ? step_ms : KEYS_QUERY_MS);
     u->cursor = (struct store_cursor){.due_ms = now_ms + 1};
     keys_filter_expire(&u->filter, now_ms);
     if ((!has_deleted && g->hash != 0) || u->scan != NULL || !keys_store_has_none(c))
         return;
-    keys_free_uncached(g->keys);
+    keys_free_uncached(g->process.keys);
     g->rows->keys_incomplete = false;
 }
 
@@ -371,8 +371,9 @@ static void keys_sweep(struct coroutine *c, uint64_t now_ms)
 static bool keys_may_sweep(struct gate *g, uint64_t now_ms)
 {
     if (keys_are_expiring(g))
-        return !gate_is_busy(g) || gate_read_history(g).confirmed.count >= g->keys->batch_version;
-    const bool has_asked = g->keys != NULL && g->keys->uncached != NULL && now_ms < g->keys->uncached->query_ms;
+        return !gate_is_busy(g) || gate_read_history(g).confirmed.count >= g->process.keys->batch_version;
+    const bool has_asked =
+        g->process.keys != NULL && g->process.keys->uncached != NULL && now_ms < g->process.keys->uncached->query_ms;
     return g->rows->expiry_ms <= now_ms || (g->rows->keys_incomplete && (!has_asked || g->hash == 0));
 }
 

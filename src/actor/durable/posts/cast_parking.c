@@ -53,9 +53,9 @@ void cast_parking_on_exit(struct gate *g, struct worker *w)
     if (gate_is_stale(g) || g->saw_other_save)
         return;
     o->version = g->stored;
-    if (g->has_parked || !cast_outbox_has_streams(o, false))
+    if (g->process.has_parked || !cast_outbox_has_streams(o, false))
         return;
-    g->has_parked = true;
+    g->process.has_parked = true;
     o->parked.hash = cast_parking_hash_of(g);
     o->parked_ns = clock_now_ns();
     cast_outbox_hold(o);
@@ -100,7 +100,7 @@ bool cast_parking_adopt(struct gate *g, uint64_t process, uint32_t count)
     if (o == NULL)
         return false;
     spin_lock(&o->lock);
-    const bool is_current = store_id_matches(&o->of, &of) && store_version_same(o->version, g->loaded) &&
+    const bool is_current = store_id_matches(&o->of, &of) && store_version_same(o->version, g->process.loaded) &&
                             !o->has_stray_rows && !o->is_sealed && cast_parking_count_items(o) >= count;
     if (is_current) {
         o->process = process;

@@ -79,9 +79,9 @@ static int posts_drop(struct rows *rows, uint64_t number)
 static struct posts *posts_of(const struct coroutine *c)
 {
     struct gate *g = c->step->gate;
-    if (g->posts == NULL)
-        g->posts = posts_create(&g->runtime->durable->throttles, actor_number(c->self.actor));
-    return g->posts;
+    if (g->process.posts == NULL)
+        g->process.posts = posts_create(&g->runtime->durable->throttles, actor_number(c->self.actor));
+    return g->process.posts;
 }
 
 static struct posts_queue *posts_queue_of(struct runtime *rt, struct posts *p, const struct posts_view *v)
@@ -158,7 +158,7 @@ static void posts_back_off(struct coroutine *c, struct posts_queue *queue, int c
 /* Whether the throttle holds a head back. The queue then backs off as if it had sent a copy. */
 static bool posts_is_throttled(struct coroutine *c, struct posts_queue *queue, const struct posts_view *v)
 {
-    struct posts *p = c->step->gate->posts;
+    struct posts *p = c->step->gate->process.posts;
     if (queue->is_released) {
         queue->is_released = false;
         if (queue->has_waited)
@@ -200,7 +200,7 @@ static struct posts_copy posts_copy_of(const struct posts_item *item, uint64_t p
 /* Fills the window. Reserved posts are never followers. */
 static void posts_send_followers(struct coroutine *c, struct posts_queue *queue)
 {
-    struct posts *p = c->step->gate->posts;
+    struct posts *p = c->step->gate->process.posts;
     for (struct posts_item *item; (item = posts_window_next(p, queue)) != NULL; queue->newest_sent = item) {
         const struct store_row *row = posts_row(c->step->gate->rows, item->number);
         struct posts_view v;
@@ -226,7 +226,7 @@ static void posts_send(struct coroutine *c, struct posts_queue *queue)
     if (rc == MESH_OK && !is_returned && posts_is_throttled(c, queue, &v))
         return;
     queue->state = POSTS_QUEUE_IN_FLIGHT;
-    c->step->gate->posts->in_flight++;
+    c->step->gate->process.posts->in_flight++;
     if (is_returned) {
         posts_notify(w->runtime, w, actor_number(a), POSTS_REFUSED, number);
         return;
@@ -243,7 +243,7 @@ static void posts_send(struct coroutine *c, struct posts_queue *queue)
 
 static void posts_send_ready(struct coroutine *c)
 {
-    struct posts *p = c->step->gate->posts;
+    struct posts *p = c->step->gate->process.posts;
     while (p->ready != NULL && p->in_flight < POSTS_IN_FLIGHT_MAX) {
         struct posts_queue *queue = p->ready;
         p->ready = queue->next;
@@ -257,7 +257,7 @@ static void posts_send_ready(struct coroutine *c)
  * for their turn, a window is not refilled, so that its queue becomes idle. */
 static void posts_advance(struct coroutine *c, struct posts_queue *queue)
 {
-    struct posts *p = c->step->gate->posts;
+    struct posts *p = c->step->gate->process.posts;
     if (queue->first == NULL) {
         posts_drop_queue(p, queue);
     } else if (queue->state == POSTS_QUEUE_IN_FLIGHT || queue->first->weight > 0) {
@@ -279,7 +279,7 @@ static void posts_advance(struct coroutine *c, struct posts_queue *queue)
 static void posts_end_pause(struct coroutine *c, uint64_t hash, bool is_released)
 {
     const uint64_t now_ns = worker_clock(c->worker);
-    struct hash_node *next = hash_table_find(&c->step->gate->posts->queues, hash);
+    struct hash_node *next = hash_table_find(&c->step->gate->process.posts->queues, hash);
     while (next != NULL) {
         struct posts_queue *queue = container_of(next, struct posts_queue, hashed);
         next = hash_table_find_next(next);
@@ -308,7 +308,7 @@ static void posts_on_step_done(struct worker *w, struct pending_output *out, int
 
 void posts_end_step(struct coroutine *c)
 {
-    struct posts *p = c->step->gate->posts;
+    struct posts *p = c->step->gate->process.posts;
     if (!posts_are_fresh(p))
         return;
     struct posts_step *step = must_calloc(1, sizeof *step);
@@ -319,7 +319,7 @@ void posts_end_step(struct coroutine *c)
 
 static void posts_handle_saved(struct coroutine *c, uint64_t step)
 {
-    struct posts *p = c->step->gate->posts;
+    struct posts *p = c->step->gate->process.posts;
     p->saved = step;
     while (p->steps != NULL && p->steps->step <= step) {
         struct posts_item *item = p->steps;
@@ -341,7 +341,7 @@ static bool posts_is_reserved(struct coroutine *c, const struct posts_queue *que
     if (g->class->module->ops.short_lived)
         return true;
     if (!actor_is_typed(c->self.actor))
-        return g->posts->reserved != 0;
+        return g->process.posts->reserved != 0;
     const uint32_t backlog = posts_mark_of(g->rows, (mesh_bytes){0}).number == 0 ? POSTS_BACKLOG : POSTS_BACKLOG_AGAIN;
     uint32_t ahead = 0;
     const struct posts_item *item = queue->first;
@@ -356,7 +356,7 @@ static bool posts_is_reserved(struct coroutine *c, const struct posts_queue *que
 static int posts_assign_number(struct coroutine *c, bool is_reserved, struct posts_view *v, uint64_t *number)
 {
     struct gate *g = c->step->gate;
-    struct posts *p = g->posts;
+    struct posts *p = g->process.posts;
     *number = posts_mark_of(g->rows, (mesh_bytes){0}).number + 1;
     if (is_reserved || p->reserved != 0 || *number > POSTS_RESERVED)
         *number = p->reserved = max_u64(*number, max_u64(p->reserved, posts_reserved_number_at(clock_wall_ms())) + 1);
@@ -437,10 +437,10 @@ void posts_resume(struct coroutine *c)
  * good as that of the new one, if it is of the same phase. */
 void posts_reload(struct coroutine *c)
 {
-    struct posts *old = c->step->gate->posts;
+    struct posts *old = c->step->gate->process.posts;
     if (old == NULL)
         return;
-    struct posts *p = c->step->gate->posts = posts_create(old->throttles, old->process);
+    struct posts *p = c->step->gate->process.posts = posts_create(old->throttles, old->process);
     p->step = old->step;
     p->saved = old->saved;
     p->reserved = old->reserved;
@@ -478,7 +478,7 @@ static int posts_end_return(struct step *s, void *letter)
     const int rc = posts_drop(s->gate->rows, item->number);
     item->returned = rc == MESH_OK;
     if (item->returned)
-        posts_await_step(s->gate->posts, item);
+        posts_await_step(s->gate->process.posts, item);
     return rc;
 }
 
@@ -556,7 +556,7 @@ static void posts_fail(struct coroutine *c, const struct message *m, struct post
 /* Passes the outcome of a head to the receiver's throttle. A head that is sent again at once keeps its turn. */
 static void posts_update_throttle(struct coroutine *c, struct posts_queue *queue, uint64_t event)
 {
-    struct posts *p = c->step->gate->posts;
+    struct posts *p = c->step->gate->process.posts;
     queue->is_released = event == POSTS_NONCE || event == POSTS_SKIPPED;
     if (posts_is_not_taken(event)) {
         p->has_waited = queue->has_waited = true;
@@ -586,7 +586,7 @@ static int posts_end_phase(struct coroutine *c, const struct message *m, struct 
         rc = posts_write(c->step->gate->rows, number, &v);
     if (rc == MESH_OK) {
         queue->failures = 0;
-        posts_await_step(c->step->gate->posts, queue->first);
+        posts_await_step(c->step->gate->process.posts, queue->first);
     }
     return rc;
 }
@@ -600,7 +600,7 @@ static int posts_end_delivery(struct coroutine *c, const struct message *m, stru
         else
             queue->window = 0;
         queue->failures = 0;
-        posts_pop(c->step->gate->posts, queue);
+        posts_pop(c->step->gate->process.posts, queue);
         posts_advance(c, queue);
     }
     return rc;
@@ -613,7 +613,7 @@ static enum fate posts_complete_head(struct coroutine *c, struct message *m, str
     const bool is_final = posts_is_final(m->from);
     const bool must_release = is_final && v->tag != 0 && posts_phase_of(v) == POSTS_DELIVERING;
     bool advanced = false;
-    c->step->gate->posts->in_flight--;
+    c->step->gate->process.posts->in_flight--;
     queue->state = POSTS_QUEUE_IDLE;
     posts_update_throttle(c, queue, m->from);
     if (m->from != POSTS_COMPLETED)
@@ -639,7 +639,7 @@ static enum fate posts_complete_head(struct coroutine *c, struct message *m, str
 
 static enum fate posts_handle_completion(struct runtime *rt, struct coroutine *c, struct message *m)
 {
-    struct posts *p = c->step->gate->posts;
+    struct posts *p = c->step->gate->process.posts;
     const struct store_row *row = posts_row(c->step->gate->rows, m->subject);
     struct posts_view v;
     struct posts_queue *queue = row != NULL && posts_read(row, &v) == MESH_OK ? posts_queue_of(rt, p, &v) : NULL;
@@ -667,11 +667,11 @@ enum fate posts_handle_event(struct runtime *rt, struct coroutine *c, struct mes
 {
     if (m->from == POSTS_RETRY && m->subject == 0)
         saved_casts_settle(c->step);
-    if (c->step->gate->posts != NULL && m->from >= POSTS_REFUSED)
+    if (c->step->gate->process.posts != NULL && m->from >= POSTS_REFUSED)
         return posts_handle_completion(rt, c, m);
-    if (c->step->gate->posts != NULL && m->from == POSTS_SAVED)
+    if (c->step->gate->process.posts != NULL && m->from == POSTS_SAVED)
         posts_handle_saved(c, m->subject);
-    else if (c->step->gate->posts != NULL)
+    else if (c->step->gate->process.posts != NULL)
         posts_end_pause(c, m->subject, m->from == POSTS_RELEASED);
     message_unref(rt, c->worker, m);
     return ACTOR_KEPT;

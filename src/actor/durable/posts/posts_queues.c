@@ -168,7 +168,7 @@ struct posts_item *posts_window_next(const struct posts *p, const struct posts_q
 /* The node's weight is relaxed: it orders no other data, and may pass its limit by a post for each worker. */
 bool posts_window_enter(const struct gate *g, struct posts_item *item, size_t bytes)
 {
-    struct posts *p = g->posts;
+    struct posts *p = g->process.posts;
     const uint32_t weight = posts_weight_of(bytes);
     assert(item->weight == 0);
     p->node_weight = &g->runtime->durable->posts_weight;

@@ -224,8 +224,8 @@ static bool posts_may_be_exposed(struct gate *g, const struct posts_incoming *po
 /* Failed attempts end their activations, whose time for posts is then lost. So the whole wait of m counts. */
 void posts_inherit_round(struct gate *g, const struct message *m, uint64_t now_ns)
 {
-    g->round_ns = now_ns;
-    g->round_posts_ns = now_ns - min_u64(m->since_ns, now_ns);
+    g->process.round_ns = now_ns;
+    g->process.round_posts_ns = now_ns - min_u64(m->since_ns, now_ns);
 }
 
 /* Whether the round of the post m has time left. A post that has arrived during a round begins the next. */
@@ -233,12 +233,12 @@ static bool posts_round_has_time(struct coroutine *c, const struct message *m)
 {
     struct gate *g = c->step->gate;
     const uint64_t now_ns = worker_clock(c->worker);
-    if (m->since_ns > g->round_ns) {
-        g->round_ns = now_ns;
-        g->round_posts_ns = 0;
+    if (m->since_ns > g->process.round_ns) {
+        g->process.round_ns = now_ns;
+        g->process.round_posts_ns = 0;
     }
-    const uint64_t others_ns = now_ns - min_u64(g->round_ns + g->round_posts_ns, now_ns);
-    return g->round_posts_ns < POSTS_ROUND_NS + others_ns;
+    const uint64_t others_ns = now_ns - min_u64(g->process.round_ns + g->process.round_posts_ns, now_ns);
+    return g->process.round_posts_ns < POSTS_ROUND_NS + others_ns;
 }
 
 /* Consumes a post that its sender must send again. A head fails instead, so that its sender backs off. */

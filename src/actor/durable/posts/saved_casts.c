@@ -497,7 +497,8 @@ void saved_casts_leave(struct gate *g, struct coroutine *c)
     struct savepoint begun;
     if (!cast_outbox_has_streams(g->outbox, false))
         return;
-    if (cause == ENDING_STOP && g->has_parked && !atomic_load_explicit(&g->runtime->stopping, memory_order_relaxed)) {
+    if (cause == ENDING_STOP && g->process.has_parked &&
+        !atomic_load_explicit(&g->runtime->stopping, memory_order_relaxed)) {
         (void)process_wake_next(c, MESSAGE_POSTS, (mesh_term){0}); /* without memory, the agenda does it */
     } else if ((cause == ENDING_STOP || cause == ENDING_MOVE || cause == ENDING_SHUTDOWN) && saved_casts_may_seal(g) &&
                step_open_last(&step, &begun, c)) {

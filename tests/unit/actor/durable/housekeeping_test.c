@@ -359,7 +359,7 @@ static void post_too_often(mesh_process *self)
 {
     const mesh_request request = {.capability = capability, .module = till.name, .id = mesh_str("b")};
     assert_int_equal(mesh_post(self, &request), MESH_OK);
-    struct posts *posts = self->coroutine->step->gate->posts;
+    struct posts *posts = self->coroutine->step->gate->process.posts;
     posts->count += POSTS_MAX - 2;
     assert_int_equal(mesh_post(self, &request), MESH_OK);
     assert_int_equal(mesh_post(self, &request), MESH_ELIMIT);
@@ -369,7 +369,7 @@ static void post_too_often(mesh_process *self)
 /* The earlier posts are acknowledged, so their room is free. */
 static void post_too_often_again(mesh_process *self)
 {
-    assert_int_equal(self->coroutine->step->gate->posts->count, 0);
+    assert_int_equal(self->coroutine->step->gate->process.posts->count, 0);
     post_too_often(self);
 }
 

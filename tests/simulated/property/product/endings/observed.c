@@ -25,7 +25,7 @@ bool observed_undo(const mesh_process *self)
 
 bool observed_first_step(const mesh_process *self)
 {
-    return !self->coroutine->step->gate->has_snapshot;
+    return !self->coroutine->step->gate->process.has_snapshot;
 }
 
 bool observed_ending(const mesh_process *self)
