@@ -448,10 +448,11 @@ static void roster_update_refusal(const struct roster *r, struct roster_peer *pe
     struct roster_refusal *refusal = &peer->refusal;
     const enum dial_verdict verdict = peer->failure.verdict;
     /* Ignore a first refusal from a node that its own peers refuse. It must not keep a correct node from starting. */
-    if (verdict == DIAL_REFUSED && (refusal->why != NULL || reason->standing != HANDSHAKE_OUTCAST)) {
-        const bool overrules = refusal->overrules || (!peer->has_answered && reason->standing == HANDSHAKE_ESTABLISHED);
+    if (verdict == DIAL_REFUSED && (refusal->why != NULL || reason->serving_state != HANDSHAKE_OUTCAST)) {
+        const bool overrules =
+            refusal->overrules || (!peer->has_answered && reason->serving_state == HANDSHAKE_ESTABLISHED);
         const bool is_binding = reason->refusal == REFUSAL_OWN_NAME_IN_USE || reason->needs_plain;
-        *refusal = (struct roster_refusal){peer->failure.why, reason->standing, is_binding, overrules, 0};
+        *refusal = (struct roster_refusal){peer->failure.why, reason->serving_state, is_binding, overrules, 0};
     } else if (refusal->why != NULL && verdict_is_down(verdict)) {
         refusal->down_ms = refusal->down_ms != 0 ? refusal->down_ms : now_ms;
         if (now_ms - refusal->down_ms >= r->options.refusal_ms)
@@ -487,7 +488,7 @@ bool roster_dial_failed(struct roster *r, const char *name, const struct net_rea
     peer->failure = (struct roster_failure){verdict, net_reason_text(reason),
                                             peer->failure.verdict != DIAL_NO_FAILURE ? peer->failure.since_ms : now_ms};
     roster_update_refusal(r, peer, reason, now_ms);
-    const bool has_moved = peer->is_parted && reason->wrong_cookie && reason->standing == HANDSHAKE_ESTABLISHED;
+    const bool has_moved = peer->is_parted && reason->wrong_cookie && reason->serving_state == HANDSHAKE_ESTABLISHED;
     if (has_moved || (reason->why == NET_CREATION && !reason->is_joining)) { /* the parted run, or another cluster */
         roster_set_memory(r, peer, peer->creation, ROSTER_END_INTENDED, now_ms);
         peer->until_ms[ROSTER_MEMORY] = 0;

@@ -107,7 +107,7 @@ struct roster_failure {
 /* Another node's refusal of this one. It lasts until that node is linked, or is down for roster_options.refusal_ms. */
 struct roster_refusal {
     const char *why; /* the reason for the refusal, a static text; NULL if the node does not refuse this one */
-    enum handshake_standing standing;
+    enum serving_state serving_state;
     /* The refusal counts whichever source lists the node, because that may well belong to this cluster: it is linked
      * to another node with this node's name, or the two could not even compare their cookies. */
     bool is_binding;

@@ -80,7 +80,7 @@ enum fallback_verdict fallback_next(struct fallback *plan, struct fallback_optio
 {
     if (plan->is_probe)
         return plan->rejected || failure.refusal == REFUSAL_NO_TLS ? FALLBACK_MISMATCH : FALLBACK_FAILED;
-    if (options.needs_standing && fallback_is_certificate(failure.refusal))
+    if (options.needs_serving_state && fallback_is_certificate(failure.refusal))
         return fallback_retry(plan, (struct fallback){.is_probe = true, .rejected = true});
     if (fallback_is_wrong_cookie(plan, failure))
         return options.has_old_cookie && !plan->old_cookie

@@ -14,7 +14,7 @@
  * - A plain BEAM node takes a TLS hello for the start of a message, and never answers it. It thus looks like a frozen
  *   peer, or a proxy without a backend. The dialler then sends its name in a plain *probe*, which ends at the first
  *   answer and never becomes a link.
- * - A rejected certificate ends a connection before either node has stated its standing. A starting node needs the
+ * - A rejected certificate ends a connection before either node has stated its serving state. A starting node needs the
  *   peer's, and gets it with a probe too. */
 #ifndef NET_DISTRIBUTION_FALLBACK_H
 #define NET_DISTRIBUTION_FALLBACK_H
@@ -35,9 +35,9 @@ struct fallback {
 /* The node's settings, and the place of the peer on one connection. */
 struct fallback_options {
     bool has_certificate, allow_plain, has_old_cookie;
-    bool has_short_cookie; /* the cookie or the old cookie is short (base/util/defs/cookie.h) */
-    bool needs_standing;   /* the node must learn whether a peer that refuses it serves and has had peers */
-    bool is_local;         /* the connection stays within this machine */
+    bool has_short_cookie;    /* the cookie or the old cookie is short (base/util/defs/cookie.h) */
+    bool needs_serving_state; /* the node must learn whether a peer that refuses it serves and has had peers */
+    bool is_local;            /* the connection stays within this machine */
 };
 
 /* Returns the least protection that the node accepts on the connection. */

@@ -85,7 +85,7 @@ struct net_reason {
     bool wrong_cookie; /* the mismatch is that of the cookies */
     bool is_joining;   /* with NET_CREATION: the node that answered has yet to find out whether it is alone */
     bool needs_plain;  /* the peer cannot use the cookie key, so the mismatch says nothing about its cookie */
-    enum handshake_standing standing; /* whether the peer serves and has had peers; valid with `mismatch` */
+    enum serving_state serving_state; /* whether the peer serves and has had peers; valid with `mismatch` */
 
     /* The next fields describe an ended link. `intended` means that either node has called net_disconnect or is
      * stopping. A BEAM peer never reports this. A hidden C node does not either, but is assumed to intend the end
@@ -193,17 +193,17 @@ uint16_t net_listen_port(const struct net *net);
 /* Whether this node's certificate is valid for the host `name`. Call on worker 0. */
 bool net_certificate_matches(const struct net *net, mesh_bytes name);
 
-/* Sets this node's *standing*: whether it serves requests and has ever had peers. Handshakes report it to the peer. It
- * begins as HANDSHAKE_NEWCOMER. Call on worker 0. */
-void net_set_standing(struct net *net, enum handshake_standing standing);
+/* Sets this node's *serving state*: whether it serves requests and has ever had peers. Handshakes report it to the
+ * peer. It begins as HANDSHAKE_NEWCOMER. Call on worker 0. */
+void net_set_serving_state(struct net *net, enum serving_state serving_state);
 
 /* Sets whether this node may be about to join a cluster that it has found itself. Meanwhile, no dial takes it for the
  * successor of an earlier node with its name (net_dial_options). Initially it is not. Call on worker 0. */
 void net_set_joining(struct net *net, bool is_joining);
 
 /* Sets whether a dial that fails on a certificate connects again, to learn whether the peer serves and has had peers
- * (enum handshake_standing). Initially it does not. Call on worker 0. */
-void net_ask_for_standing(struct net *net, bool ask);
+ * (enum serving_state). Initially it does not. Call on worker 0. */
+void net_ask_for_serving_state(struct net *net, bool ask);
 
 /* Requests a link to a node. After MESH_OK, the link is already up, or `up` or `dial_failed` follows within 15 s
  * of the lookup of its host, which may take 30 s. Returns MESH_ESTOPPED after net_stop. Thread-safe. */
@@ -252,7 +252,7 @@ struct net_link_origin {
     bool plain;                 /* only allow_plain admits the link */
     bool old_cookie;
     bool hidden;                      /* the peer is a hidden node; the link's flags do not say which side is */
-    enum handshake_standing standing; /* whether the peer was serving and had ever had peers, when the link was made */
+    enum serving_state serving_state; /* whether the peer was serving and had ever had peers, when the link was made */
 };
 
 struct net_link_origin net_link_origin_of(const struct net_link *link);

@@ -84,7 +84,7 @@ bool dial_fall_back(struct attempt *s, struct net_reason *reason)
         *reason = request->before_probe;
     reason->mismatch = verdict == FALLBACK_MISMATCH;
     reason->wrong_cookie = reason->mismatch && !s->plan.is_probe && fallback_is_wrong_cookie(&s->plan, failure);
-    reason->standing = tls != NULL && !s->heard ? tls->standing : s->handshake.peer_standing;
+    reason->serving_state = tls != NULL && !s->heard ? tls->serving_state : s->handshake.peer_serving_state;
     return verdict == FALLBACK_RETRY;
 }
 
@@ -143,7 +143,7 @@ bool dial_accepts_creation(const struct attempt *s)
     const struct dial_request *request = s->resumed_first == 0 ? dial_find(s->net, s->name) : NULL;
     const struct net_dial_options *o = request != NULL ? &request->options : &s->dial_options;
     const struct handshake *h = &s->handshake;
-    const bool is_lone = h->peer_standing == HANDSHAKE_NEWCOMER && !(h->peer_flags & DIST_IS_JOINING);
+    const bool is_lone = h->peer_serving_state == HANDSHAKE_NEWCOMER && !(h->peer_flags & DIST_IS_JOINING);
     const bool is_successor = o->predecessor != 0 && o->predecessor != h->peer_creation && is_lone;
     return !dial_is_restricted(o) || (o->creation != 0 && o->creation == h->peer_creation) || is_successor;
 }

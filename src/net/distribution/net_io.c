@@ -341,7 +341,7 @@ static struct net *net_make(struct runtime *rt, const struct net_options *o, con
                                             .flags = (o->hidden ? DIST_OFFERED & ~DIST_PUBLISHED : DIST_OFFERED) |
                                                      DIST_NEWER | DIST_HDR_ATOM_CACHE | DIST_MESH | DIST_RESUME |
                                                      DIST_COMPACT | DIST_COMPACT_FULL,
-                                            .standing = HANDSHAKE_NEWCOMER,
+                                            .serving_state = HANDSHAKE_NEWCOMER,
                                             .outstanding = net_is_outstanding,
                                             .context = net};
     pthread_mutex_init(&net->lock, NULL);
@@ -462,9 +462,9 @@ uint16_t net_listen_port(const struct net *net)
     return net->port;
 }
 
-void net_set_standing(struct net *net, enum handshake_standing standing)
+void net_set_serving_state(struct net *net, enum serving_state serving_state)
 {
-    net->config.standing = standing;
+    net->config.serving_state = serving_state;
 }
 
 void net_set_joining(struct net *net, bool is_joining)
@@ -472,9 +472,9 @@ void net_set_joining(struct net *net, bool is_joining)
     net->config.is_joining = is_joining;
 }
 
-void net_ask_for_standing(struct net *net, bool ask)
+void net_ask_for_serving_state(struct net *net, bool ask)
 {
-    net->needs_standing = ask;
+    net->needs_serving_state = ask;
 }
 
 /* A call of net_dial, deferred to worker 0. */

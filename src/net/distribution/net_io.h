@@ -140,8 +140,8 @@ struct net {
     struct net_worker *parts; /* the per-worker state, indexed by worker */
     uint32_t part_count;
     uint16_t port;
-    struct handshake_config config; /* the handshakes' settings; only `standing` changes, on worker 0 */
-    bool needs_standing;            /* the setting of net_ask_for_standing; only worker 0 uses it */
+    struct handshake_config config; /* the handshakes' settings; only `serving_state` changes, on worker 0 */
+    bool needs_serving_state;       /* the setting of net_ask_for_serving_state; only worker 0 uses it */
     mesh_limits terms;
 
     pthread_mutex_t lock; /* a leaf lock; guards the next ten fields */

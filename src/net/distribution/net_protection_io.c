@@ -11,7 +11,7 @@ struct fallback_options protection_options_of(const struct attempt *s)
                                      .allow_plain = o->allow_plain,
                                      .has_old_cookie = o->old_cookie.len > 0,
                                      .has_short_cookie = cookie_is_short(o->cookie) || cookie_is_short(o->old_cookie),
-                                     .needs_standing = s->net->needs_standing,
+                                     .needs_serving_state = s->net->needs_serving_state,
                                      .is_local = s->is_local};
 }
 
@@ -59,7 +59,7 @@ bool protection_accept(struct attempt *s, uint8_t first_byte)
 {
     const struct fallback_options options = protection_options_of(s);
     const struct net_options *o = &s->net->options;
-    struct tls_options tls = {.standing = s->config.standing};
+    struct tls_options tls = {.serving_state = s->config.serving_state};
     if (first_byte != HANDSHAKE_TLS_HELLO && first_byte != HANDSHAKE_TLS_ALERT) {
         protection_omit_tls(s, fallback_minimum(options) == PROTECTION_NONE ? HANDSHAKE_PLAIN : HANDSHAKE_NOT_PLAIN);
         return true;
@@ -84,7 +84,7 @@ struct net_link_origin protection_origin_of(const struct attempt *s)
                                     .plain = protection_of(s) < fallback_minimum(strict),
                                     .old_cookie = s->handshake.old_cookie,
                                     .hidden = !(s->handshake.peer_flags & DIST_PUBLISHED),
-                                    .standing = s->handshake.peer_standing};
+                                    .serving_state = s->handshake.peer_serving_state};
 }
 
 bool protection_suits_link(const struct attempt *s, const struct net_link *link)

@@ -42,8 +42,8 @@ enum peers_verdict twin_judge(struct attempt *s)
     if (s->claimed_ms == 0)
         s->claimed_ms = now_ms;
     const struct peers_claim claim = {.waited_ms = now_ms - s->claimed_ms,
-                                      .standing = s->handshake.peer_standing,
-                                      .holder = link->origin.standing,
+                                      .serving_state = s->handshake.peer_serving_state,
+                                      .holder = link->origin.serving_state,
                                       .silence_limit_ms = net_worker_silence_ms(link),
                                       .silent_ms = now_ms > heard_ms ? now_ms - heard_ms : 0,
                                       .broken = link_is_broken(link),

@@ -122,7 +122,7 @@ enum peers_verdict peers_judge_claim(const struct peers_claim *claim)
 {
     /* An established node replaces a linked node that its own peers refuse. The linked one is then the duplicate: it
      * took the name while the original was away, or it dialled first. */
-    if (claim->holder == HANDSHAKE_OUTCAST && claim->standing == HANDSHAKE_ESTABLISHED)
+    if (claim->holder == HANDSHAKE_OUTCAST && claim->serving_state == HANDSHAKE_ESTABLISHED)
         return PEERS_REPLACE;
     /* A broken link is replaced after a short wait. Waiting for a refused redial could take for ever, since a killed
      * peer's address may be gone or unreachable. */

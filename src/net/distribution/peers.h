@@ -93,9 +93,9 @@ enum handshake_status peers_accept(struct peers *peers, mesh_bytes name, uint64_
 /* A dial under the name of a linked C node, by another incarnation. That node has restarted, or two share the name. */
 struct peers_claim {
     uint64_t waited_ms;               /* how long the dial has waited since its name arrived */
-    enum handshake_standing standing; /* whether the dialling node says that it serves and has had peers */
+    enum serving_state serving_state; /* whether the dialling node says that it serves and has had peers */
     /* The next fields describe the existing link with that name. */
-    enum handshake_standing holder; /* whether the link's peer was serving and had ever had peers, when it connected */
+    enum serving_state holder; /* whether the link's peer was serving and had ever had peers, when it connected */
     uint32_t silence_limit_ms;
     uint64_t silent_ms;
     bool broken;        /* the link has no connection */

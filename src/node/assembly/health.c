@@ -54,7 +54,7 @@ static enum mesh_health_state health_check_refusal(struct mesh_node *node, mesh_
     return refusal.peers > 0 ? health_explain(MESH_HEALTH_REFUSED, why, refusal.why.text) : MESH_HEALTH_SERVING;
 }
 
-/* Checks the node's standing in its cluster. The caller holds the membership's lock. */
+/* Checks whether the cluster lets the node serve. The caller holds the membership's lock. */
 static enum mesh_health_state health_judge_cluster(const struct membership *m, const struct cluster_health *c,
                                                    mesh_reason *why)
 {

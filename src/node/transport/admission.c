@@ -21,7 +21,7 @@ void admission_begin(struct junction *j)
     const struct roster *r = &j->discovery.roster;
     for (size_t source = 0; source < r->source_count; source++)
         if (r->sources[source].policy.is_configured && !j->admission.ignores_refusals)
-            net_ask_for_standing(j->net, true);
+            net_ask_for_serving_state(j->net, true);
     net_set_joining(j->net, j->discovery.strategy_count > 0 && !j->hidden);
 }
 
@@ -44,7 +44,7 @@ static struct admission_summary admission_summarize(const struct junction *j)
             continue;
         s.count++;
         s.overrules |= peer->refusal.overrules;
-        if (s.worst == NULL || peer->refusal.standing == HANDSHAKE_ESTABLISHED)
+        if (s.worst == NULL || peer->refusal.serving_state == HANDSHAKE_ESTABLISHED)
             s.worst = peer;
     }
     return s;
@@ -52,7 +52,7 @@ static struct admission_summary admission_summarize(const struct junction *j)
 
 static bool admission_is_established(const struct junction_peer *p)
 {
-    return p->visible && net_link_origin_of(p->link).standing == HANDSHAKE_ESTABLISHED;
+    return p->visible && net_link_origin_of(p->link).serving_state == HANDSHAKE_ESTABLISHED;
 }
 
 static enum cluster_refusal admission_refusal_of(struct junction *j, struct admission_summary s)
@@ -61,7 +61,8 @@ static enum cluster_refusal admission_refusal_of(struct junction *j, struct admi
         return CLUSTER_REFUSED_BY_CLUSTER;
     if (s.worst == NULL)
         return CLUSTER_NOT_REFUSED;
-    return s.worst->refusal.standing == HANDSHAKE_ESTABLISHED && junction_count_peers(j, admission_is_established) == 0
+    return s.worst->refusal.serving_state == HANDSHAKE_ESTABLISHED &&
+                   junction_count_peers(j, admission_is_established) == 0
                ? CLUSTER_REFUSED_BY_CLUSTER
                : CLUSTER_REFUSED_BY_NODE;
 }
@@ -82,7 +83,7 @@ static void admission_on_barred(struct junction *j, struct admission_summary s, 
     }
 }
 
-static enum handshake_standing admission_standing_of(const struct admission *a, uint64_t now_ms)
+static enum serving_state admission_serving_state_of(const struct admission *a, uint64_t now_ms)
 {
     if (a->state == CLUSTER_BARRED && now_ms - a->barred_ms >= a->boot_ms)
         return HANDSHAKE_OUTCAST;
@@ -115,17 +116,17 @@ void admission_tick(struct junction *j)
     else if (a->state == CLUSTER_BARRED)
         log_text(&j->node->runtime.log, MESH_LOG_INFO, "refusal ended; starting to serve");
     a->state = state;
-    net_set_standing(j->net, admission_standing_of(a, now_ms));
+    net_set_serving_state(j->net, admission_serving_state_of(a, now_ms));
     net_set_joining(j->net, admission_is_joining(j));
     if (state == CLUSTER_ESTABLISHED)
-        net_ask_for_standing(j->net, false);
+        net_ask_for_serving_state(j->net, false);
 }
 
 void admission_on_link_up(struct junction *j, const struct net_link *link)
 {
-    if (net_link_origin_of(link).standing == HANDSHAKE_ESTABLISHED)
+    if (net_link_origin_of(link).serving_state == HANDSHAKE_ESTABLISHED)
         membership_note_established(j->node->membership);
-    if (j->admission.ignores_refusals || net_link_origin_of(link).standing != HANDSHAKE_OUTCAST)
+    if (j->admission.ignores_refusals || net_link_origin_of(link).serving_state != HANDSHAKE_OUTCAST)
         return;
     atomic_store_explicit(&j->admission.met_outcast, true, memory_order_relaxed);
     /* Keep the node from booting until the next admission_tick recomputes the refusal. */

@@ -5,7 +5,7 @@
  * Only the connections that this node dials count. The roster (the list of known nodes) records the refusals, and the
  * cluster state machine applies the result until the node first serves (cluster/shards/boot.c).
  *
- * Two nodes with different cookies refuse each other, so each reports its *standing* (status) in the handshake:
+ * Two nodes with different cookies refuse each other, so each reports its *serving state* in the handshake:
  *
  *    the peer that refuses                     this node waits
  *    serves, and has had peers                 until it is linked to a node that serves

@@ -86,7 +86,7 @@ static bool separation_may_serve(const struct junction *j, const struct roster_p
         return false;
     return roster_is_expected(&j->discovery.roster, peer, now_ms) && verdict != DIAL_NO_FAILURE &&
            (is_running || !verdict_is_down(verdict)) && now_ms - peer->failure.since_ms >= SEPARATION_ALONE_MS &&
-           (verdict != DIAL_REFUSED || (peer->refusal.why != NULL && peer->refusal.standing != HANDSHAKE_OUTCAST));
+           (verdict != DIAL_REFUSED || (peer->refusal.why != NULL && peer->refusal.serving_state != HANDSHAKE_OUTCAST));
 }
 
 static bool separation_serves_alone(struct junction *j)

@@ -32,14 +32,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         return 0;
     static const enum handshake_transport transports[] = {HANDSHAKE_PLAIN, HANDSHAKE_TLS, HANDSHAKE_PLAIN,
                                                           HANDSHAKE_NOT_PLAIN};
-    (void)handshake_read_standing((mesh_bytes){data, size});
+    (void)handshake_read_serving_state((mesh_bytes){data, size});
     const struct handshake_config config = {.name = {"n@127.0.0.1", 11},
                                             .cookie = {"mesh", 4},
                                             .flags = DIST_OFFERED,
                                             .creation = 1795550583,
                                             .outstanding = outstanding,
                                             .old_cookie = {"old", 3},
-                                            .standing = HANDSHAKE_NEWCOMER,
+                                            .serving_state = HANDSHAKE_NEWCOMER,
                                             .tls_flags = data[0] & 64 ? DIST_HAS_TLS | DIST_HAS_KEY : DIST_HAS_KEY,
                                             .transport = transports[data[0] >> 5 & 3]};
     uint8_t choice = data[0];

@@ -62,8 +62,8 @@
 #define DIST_HAS_KEY (UINT64_C(1) << 56)   /* it can use the cookie key */
 #define DIST_IS_REMOTE (UINT64_C(1) << 55) /* it has dialled another machine, which a proxy may hide from the peer */
 
-/* The position of two flag bits in which the sender states its enum handshake_standing. They are not negotiated. */
-#define DIST_STANDING_SHIFT 57
+/* The position of two flag bits in which the sender states its enum serving_state. They are not negotiated. */
+#define DIST_SERVING_STATE_SHIFT 57
 
 /* The sender may be about to join a cluster that it has found itself. Not negotiated. */
 #define DIST_IS_JOINING (UINT64_C(1) << 54)

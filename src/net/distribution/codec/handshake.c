@@ -24,8 +24,8 @@ static const char *const handshake_statuses[] = {
     [HANDSHAKE_NAME_IN_USE] = "not_allowed",
 };
 
-/* The header of the message that a C node appends to a rejection. The node's enum handshake_standing follows it. */
-static const uint8_t handshake_standing_head[] = {0, 2, 'm'};
+/* The header of the message that a C node appends to a rejection. The node's enum serving_state follows it. */
+static const uint8_t handshake_serving_state_head[] = {0, 2, 'm'};
 
 static enum handshake_event handshake_fail(struct handshake *h, enum refusal why)
 {
@@ -108,7 +108,7 @@ static void handshake_put_assigned_name(struct handshake *h)
 /* Returns the flags to offer. A peer that requests a name accepts it only from a node that also sets DIST_NAME_ME. */
 static uint64_t handshake_offer(const struct handshake *h)
 {
-    const uint64_t flags = h->config->flags | (uint64_t)h->config->standing << DIST_STANDING_SHIFT |
+    const uint64_t flags = h->config->flags | (uint64_t)h->config->serving_state << DIST_SERVING_STATE_SHIFT |
                            (h->config->is_joining ? DIST_IS_JOINING : 0) | (h->dialling ? h->config->tls_flags : 0);
     return h->assigns_name ? (flags & ~DIST_PUBLISHED) | DIST_NAME_ME : flags;
 }
@@ -130,19 +130,19 @@ static void handshake_put_name(struct handshake *h)
     memcpy(p + 15 + extra, name.data, name.len);
 }
 
-void handshake_write_standing(uint8_t out[HANDSHAKE_STANDING_BYTES], enum handshake_standing standing)
+void handshake_write_serving_state(uint8_t out[HANDSHAKE_SERVING_STATE_BYTES], enum serving_state serving_state)
 {
-    memcpy(out, handshake_standing_head, sizeof handshake_standing_head);
-    out[sizeof handshake_standing_head] = (uint8_t)standing;
+    memcpy(out, handshake_serving_state_head, sizeof handshake_serving_state_head);
+    out[sizeof handshake_serving_state_head] = (uint8_t)serving_state;
 }
 
-static void handshake_put_standing(struct handshake *h)
+static void handshake_put_serving_state(struct handshake *h)
 {
-    if (h->config->standing == HANDSHAKE_UNSTATED)
+    if (h->config->serving_state == HANDSHAKE_UNSTATED)
         return;
-    assert(h->out_len + HANDSHAKE_STANDING_BYTES <= sizeof h->out);
-    handshake_write_standing(h->out + h->out_len, h->config->standing);
-    h->out_len += HANDSHAKE_STANDING_BYTES;
+    assert(h->out_len + HANDSHAKE_SERVING_STATE_BYTES <= sizeof h->out);
+    handshake_write_serving_state(h->out + h->out_len, h->config->serving_state);
+    h->out_len += HANDSHAKE_SERVING_STATE_BYTES;
 }
 
 mesh_bytes handshake_output(struct handshake *h)
@@ -161,25 +161,25 @@ static void handshake_start(struct handshake *h, const struct handshake_config *
     *h = (struct handshake){.config = config, .challenge = challenge, .deadline_ms = now_ms + HANDSHAKE_TIMEOUT_MS};
 }
 
-static enum handshake_standing handshake_standing_of(uint64_t flags)
+static enum serving_state handshake_serving_state_of(uint64_t flags)
 {
-    return flags & DIST_MESH ? (enum handshake_standing)(flags >> DIST_STANDING_SHIFT & 3) : HANDSHAKE_UNSTATED;
+    return flags & DIST_MESH ? (enum serving_state)(flags >> DIST_SERVING_STATE_SHIFT & 3) : HANDSHAKE_UNSTATED;
 }
 
-enum handshake_standing handshake_read_standing(mesh_bytes rejection)
+enum serving_state handshake_read_serving_state(mesh_bytes rejection)
 {
-    const size_t head = sizeof handshake_standing_head;
+    const size_t head = sizeof handshake_serving_state_head;
     if (rejection.len <= head)
         return HANDSHAKE_UNSTATED;
     const uint8_t *last = (const uint8_t *)rejection.data + rejection.len - 1;
-    return memcmp(last - head, handshake_standing_head, head) == 0 && *last <= HANDSHAKE_ESTABLISHED
-               ? (enum handshake_standing)last[0]
+    return memcmp(last - head, handshake_serving_state_head, head) == 0 && *last <= HANDSHAKE_ESTABLISHED
+               ? (enum serving_state)last[0]
                : HANDSHAKE_UNSTATED;
 }
 
 static void handshake_set_flags(struct handshake *h, uint64_t flags)
 {
-    h->peer_standing = handshake_standing_of(flags);
+    h->peer_serving_state = handshake_serving_state_of(flags);
     h->peer_flags = flags;
     h->flags = flags_negotiate(h->config->flags, flags);
 }
@@ -245,7 +245,7 @@ static enum handshake_event handshake_demand_tls(struct handshake *h, const char
 {
     handshake_put_status(h, handshake_statuses[HANDSHAKE_NOT_ALLOWED]);
     handshake_put_status(h, demand);
-    handshake_put_standing(h);
+    handshake_put_serving_state(h);
     return handshake_fail(h, REFUSAL_NO_TLS);
 }
 
@@ -325,7 +325,7 @@ enum handshake_event handshake_answer(struct handshake *h, enum handshake_status
         return handshake_fail(h, REFUSAL_SUPERSEDED);
     case HANDSHAKE_NAME_IN_USE:
         handshake_put_status(h, "in_use");
-        handshake_put_standing(h);
+        handshake_put_serving_state(h);
         return handshake_fail(h, REFUSAL_NAME_IN_USE);
     default:
         return handshake_fail(h, REFUSAL_FORBIDDEN);
@@ -536,7 +536,7 @@ static bool handshake_detect_tls(const struct handshake *h)
            (h->in[0] == HANDSHAKE_TLS_HELLO || h->in[0] == HANDSHAKE_TLS_ALERT) && h->in[1] == HANDSHAKE_TLS_VERSION;
 }
 
-/* Reads what a C node may add after the status not_allowed: the reason, and its enum handshake_standing. */
+/* Reads what a C node may add after the status not_allowed: the reason, and its enum serving_state. */
 static void handshake_read_reason(struct handshake *h, mesh_bytes rest)
 {
     struct cursor c = cursor_of(rest);
@@ -550,7 +550,7 @@ static void handshake_read_reason(struct handshake *h, mesh_bytes rest)
         h->why = REFUSAL_KEY_REQUIRED;
     else if (bytes_equal_text(reason, "sin_use"))
         h->why = REFUSAL_OWN_NAME_IN_USE;
-    h->peer_standing = handshake_read_standing(rest);
+    h->peer_serving_state = handshake_read_serving_state(rest);
 }
 
 enum handshake_event handshake_feed(struct handshake *h, mesh_bytes *in, uint64_t now_ms)

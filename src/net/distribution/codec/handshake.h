@@ -18,7 +18,7 @@
  * B accepts a digest of either cookie and answers with the same one. A can offer only one per connection.
  *
  * B rejects an A that should use TLS with not_allowed, and then the status "tls" for a certificate or "key" for the
- * cookie key. The message 'm' u8 standing follows. It also follows a TLS alert that answers A's hello.
+ * cookie key. The message 'm' u8 serving_state follows. It also follows a TLS alert that answers A's hello.
  *
  * A node whose name is in use gets not_allowed, the status "in_use" and that message.
  *
@@ -45,14 +45,14 @@
 #define HANDSHAKE_OUTPUT_MAX_BYTES 640
 #define HANDSHAKE_DIGEST_BYTES 16
 
-#define HANDSHAKE_STANDING_BYTES 4
+#define HANDSHAKE_SERVING_STATE_BYTES 4
 
 /* The values by which the first two bytes of a TLS record are recognized. */
 enum { HANDSHAKE_TLS_ALERT = 21, HANDSHAKE_TLS_HELLO = 22, HANDSHAKE_TLS_VERSION = 3 };
 
-/* A node's *standing*: whether it serves requests and has ever had peers. A node states it before authentication. When
- * it refuses a peer, that peer can thus tell which of them is misconfigured (node/transport/admission.c). */
-enum handshake_standing {
+/* A node's *serving state*: whether it serves requests and has ever had peers. A node states it before authentication.
+ * When it refuses a peer, that peer can thus tell which of them is misconfigured (node/transport/admission.c). */
+enum serving_state {
     HANDSHAKE_UNSTATED,    /* as by a BEAM node */
     HANDSHAKE_NEWCOMER,    /* the node is starting, or has never had a peer */
     HANDSHAKE_OUTCAST,     /* the node does not serve, because its own peers refuse it */
@@ -80,7 +80,7 @@ struct handshake_config {
 
     enum handshake_transport transport;
     uint64_t tls_flags; /* without TLS: this node's DIST_HAS_TLS, DIST_HAS_KEY and DIST_IS_REMOTE */
-    enum handshake_standing standing;
+    enum serving_state serving_state;
     bool is_joining; /* for DIST_IS_JOINING */
 };
 
@@ -134,7 +134,7 @@ struct handshake {
     uint64_t peer_flags;           /* the flags as the peer sent them */
     uint64_t flags;                /* the negotiated flags */
     uint32_t peer_creation;
-    enum handshake_standing peer_standing; /* whether the peer says that it serves; also set after a refusal */
+    enum serving_state peer_serving_state; /* whether the peer says that it serves; also set after a refusal */
 
     uint8_t ack[HANDSHAKE_DIGEST_BYTES]; /* the digest with which the accepting side answers the challenge */
     size_t in_len;
@@ -167,11 +167,11 @@ enum handshake_event handshake_finish(struct handshake *h);
 enum handshake_event handshake_tick(struct handshake *h, uint64_t now_ms);
 
 /* Writes the message that a C node appends to a rejection. */
-void handshake_write_standing(uint8_t out[HANDSHAKE_STANDING_BYTES], enum handshake_standing standing);
+void handshake_write_serving_state(uint8_t out[HANDSHAKE_SERVING_STATE_BYTES], enum serving_state serving_state);
 
-/* Returns the enum handshake_standing that a C node has appended to its rejection, or HANDSHAKE_UNSTATED if there is
+/* Returns the enum serving_state that a C node has appended to its rejection, or HANDSHAKE_UNSTATED if there is
  * none. `rejection` may contain arbitrary bytes. */
-enum handshake_standing handshake_read_standing(mesh_bytes rejection);
+enum serving_state handshake_read_serving_state(mesh_bytes rejection);
 
 /* Takes the pending output. The view is valid until the next call on this handshake. */
 mesh_bytes handshake_output(struct handshake *h);

@@ -145,13 +145,13 @@ static enum refusal tls_classify_error(const struct tls *t)
     return reason > SSL_AD_REASON_OFFSET ? tls_classify_alert(reason - SSL_AD_REASON_OFFSET) : REFUSAL_TLS;
 }
 
-/* Replaces OpenSSL's alert for a rejected hello with one that names the cause, and appends this node's standing. */
+/* Replaces OpenSSL's alert for a rejected hello with one that names the cause, and appends our serving state. */
 static void tls_reject_hello(struct tls *t, uint8_t alert, enum refusal refusal)
 {
     enum { ALERT_BYTES = 7 };
-    uint8_t out[ALERT_BYTES + HANDSHAKE_STANDING_BYTES] = {
+    uint8_t out[ALERT_BYTES + HANDSHAKE_SERVING_STATE_BYTES] = {
         HANDSHAKE_TLS_ALERT, HANDSHAKE_TLS_VERSION, 3, 0, 2, SSL3_AL_FATAL, alert};
-    handshake_write_standing(out + ALERT_BYTES, t->standing);
+    handshake_write_serving_state(out + ALERT_BYTES, t->serving_state);
     mesh_buf_clear(&t->out);
     t->refusal = mesh_buf_append(&t->out, out, sizeof out) == MESH_OK ? refusal : REFUSAL_MEMORY;
 }
@@ -217,7 +217,7 @@ struct tls *tls_create(const struct tls_options *options)
     struct tls *t = must_calloc(1, sizeof *t);
     assert(options->host.len <= NAME_MAX_BYTES);
     t->key = options->key;
-    t->standing = options->standing;
+    t->serving_state = options->serving_state;
     mesh_buf_init(&t->out);
     t->ssl = SSL_new(options->context);
     if (tls_begin(t, options->host))
@@ -339,7 +339,7 @@ static bool tls_check_first_bytes(struct tls *t, mesh_bytes in)
     const uint8_t first = *(const uint8_t *)in.data;
     t->got_bytes = true;
     if (first == HANDSHAKE_TLS_ALERT && !SSL_is_server(t->ssl))
-        t->standing = handshake_read_standing(in);
+        t->serving_state = handshake_read_serving_state(in);
     if (first == HANDSHAKE_TLS_HELLO || first == HANDSHAKE_TLS_ALERT)
         return true;
     t->ended = true;

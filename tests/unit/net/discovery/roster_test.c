@@ -266,7 +266,7 @@ TEST(a_stopped_node_is_dialled_for_its_next_run_only)
     struct net_reason other_cookie = {.why = NET_HANDSHAKE, .mismatch = true, .wrong_cookie = true};
     (void)fail_next(other_cookie); /* it may be corrected and restarted */
     assert_in_range(pass(MINUTE_MS), 55, 82);
-    other_cookie.standing = HANDSHAKE_ESTABLISHED;
+    other_cookie.serving_state = HANDSHAKE_ESTABLISHED;
     (void)fail_next(other_cookie);
     assert_int_equal(pass(MINUTE_MS), 0);
 }
@@ -443,7 +443,8 @@ TEST(a_table_of_configured_names_takes_others_only_in_their_place)
 
 static const struct net_reason silence = {.why = NET_HOST, .error = -ETIMEDOUT};
 static const struct net_reason down = {.why = NET_UNKNOWN};
-static const struct net_reason refusal = {.why = NET_HANDSHAKE, .mismatch = true, .standing = HANDSHAKE_ESTABLISHED};
+static const struct net_reason refusal = {
+    .why = NET_HANDSHAKE, .mismatch = true, .serving_state = HANDSHAKE_ESTABLISHED};
 
 TEST(each_failure_has_one_verdict)
 {

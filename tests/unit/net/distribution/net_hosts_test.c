@@ -113,7 +113,7 @@ static void assert_mismatch(enum refusal refusal)
     const struct net_reason reason = party_reason(&b);
     assert_string_equal(refusal_text(reason.refusal), refusal_text(refusal));
     assert_true(reason.mismatch);
-    assert_int_equal(reason.standing, HANDSHAKE_NEWCOMER);
+    assert_int_equal(reason.serving_state, HANDSHAKE_NEWCOMER);
     assert_false(reason.needs_plain);
     assert_int_equal(party_count(&a, &a.ups), 0);
 }

@@ -66,7 +66,7 @@ static void assert_mismatch(void)
 {
     const struct net_reason reason = party_reason(&b);
     assert_true(reason.mismatch);
-    assert_int_equal(reason.standing, HANDSHAKE_NEWCOMER);
+    assert_int_equal(reason.serving_state, HANDSHAKE_NEWCOMER);
     assert_int_equal(party_count(&a, &a.ups), 0);
 }
 

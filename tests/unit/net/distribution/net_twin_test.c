@@ -43,7 +43,7 @@ static void refuse_a_twin(struct net_options options, const char *cookie)
         const struct net_reason reason = party_reason(&second);
         assert_int_equal(reason.refusal, REFUSAL_OWN_NAME_IN_USE);
         assert_true(reason.mismatch);
-        assert_int_equal(reason.standing, HANDSHAKE_NEWCOMER);
+        assert_int_equal(reason.serving_state, HANDSHAKE_NEWCOMER);
     }
     /* The node counts a refusal after it has sent it. */
     for (const uint64_t until_ms = party_now_ms() + PARTY_TIMEOUT_MS; stats.refusals[REFUSAL_NAME_IN_USE] < 2;) {
@@ -199,8 +199,8 @@ TEST(the_original_takes_its_name_back)
 {
     static struct link back;
     struct handshake_config twin = config_of(DIST_MESH, 7), established = config_of(DIST_MESH, 8);
-    twin.standing = HANDSHAKE_OUTCAST;
-    established.standing = HANDSHAKE_ESTABLISHED;
+    twin.serving_state = HANDSHAKE_OUTCAST;
+    established.serving_state = HANDSHAKE_ESTABLISHED;
     start(&node, NODE, (struct net_options){.probe_ms = NEVER_MS});
     dial_raw(&raw, &twin, 0);
     dial_raw(&back, &established, 0);

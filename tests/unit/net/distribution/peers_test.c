@@ -168,9 +168,9 @@ TEST(a_name_belongs_to_the_link_that_answers)
         {{.waited_ms = 2000, .broken = true, .broken_ms = 249}, PEERS_WAIT},
         {{.broken = true, .broken_ms = 250}, PEERS_REPLACE},
         {{.waited_ms = 2000, .broken = true, .broken_ms = 2000, .behind_relay = true}, PEERS_WAIT},
-        {{.holder = HANDSHAKE_OUTCAST, .standing = HANDSHAKE_ESTABLISHED}, PEERS_REPLACE},
-        {{.holder = HANDSHAKE_OUTCAST, .standing = HANDSHAKE_OUTCAST, .waited_ms = 1500}, PEERS_TWIN},
-        {{.holder = HANDSHAKE_NEWCOMER, .standing = HANDSHAKE_ESTABLISHED, .waited_ms = 1500}, PEERS_TWIN},
+        {{.holder = HANDSHAKE_OUTCAST, .serving_state = HANDSHAKE_ESTABLISHED}, PEERS_REPLACE},
+        {{.holder = HANDSHAKE_OUTCAST, .serving_state = HANDSHAKE_OUTCAST, .waited_ms = 1500}, PEERS_TWIN},
+        {{.holder = HANDSHAKE_NEWCOMER, .serving_state = HANDSHAKE_ESTABLISHED, .waited_ms = 1500}, PEERS_TWIN},
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         struct peers_claim claim = cases[i].claim;
@@ -502,7 +502,7 @@ TEST(only_a_running_peer_keeps_its_name)
             const uint64_t last_ms = runs ? now_ms : died_ms, heard_ms = last_ms - (last_ms - phase_ms) % TICK_MS;
             const bool broken = runs && now_ms >= reset_ms && now_ms < reset_ms + repair_ms;
             verdict = peers_judge_claim(&(struct peers_claim){.waited_ms = now_ms - DIAL_MS,
-                                                              .standing = (enum handshake_standing)(seed / 2 % 4),
+                                                              .serving_state = (enum serving_state)(seed / 2 % 4),
                                                               .holder = HANDSHAKE_NEWCOMER,
                                                               .silence_limit_ms = LIMIT_MS,
                                                               .silent_ms = now_ms - heard_ms,

@@ -182,7 +182,7 @@ TEST(refused_nodes_do_not_form_a_second_cluster)
     check_changed_nodes_wait(with_tls(A), with_tls(B), with_tls(C));
 }
 
-/* TLS fails before the handshake in which nodes state their standing. */
+/* TLS fails before the handshake in which nodes report their serving state. */
 TEST(nodes_with_rejected_certificates_do_not_form_a_second_cluster)
 {
     const mesh_epmd_list_options only_a = {.hosts = &names[A], .count = 1};
@@ -234,7 +234,7 @@ TEST(a_later_cluster_does_not_stop_the_first_node)
     assert_int_equal(add(a), 1);
     mesh_node *b = start(B, wrong), *c = start(C, wrong);
     assert_int_equal(mesh_wait_for(b, 2, PATIENCE_MS), MESH_OK);
-    const uint64_t until_ms = now_ms() + 250; /* two ticks, after which b states its standing */
+    const uint64_t until_ms = now_ms() + 250; /* two ticks, after which b reports its serving state */
     for (int64_t sum = 2, last = 0; !last; sum++) {
         last = now_ms() > until_ms;
         assert_int_equal(mesh_connect(a, names[B], PATIENCE_MS), MESH_ELOST);

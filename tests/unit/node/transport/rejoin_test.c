@@ -116,7 +116,7 @@ TEST(a_name_that_passes_to_another_cluster_stays_there)
 {
     mesh_node *others[] = {nodes_start("x@127.0.0.1", NULL, NULL), nodes_start("y@127.0.0.1", NULL, NULL)};
     nodes_connect(others[0], others[1]);
-    assert_int_equal(mesh_wait_for(others[0], 3, 3 * JUNCTION_TICK_MS), MESH_ETIMEOUT); /* x states its new standing */
+    assert_int_equal(mesh_wait_for(others[0], 3, 3 * JUNCTION_TICK_MS), MESH_ETIMEOUT); /* x reports its new state */
     restart_c("x@127.0.0.1");
     nodes_await(others[0], 2);
     assert_int_equal(mesh_wait_for(others[0], 4, 2000), MESH_ETIMEOUT); /* a and b dial c in that time */
