@@ -22,12 +22,8 @@
 #include "base/util/bytes.h"
 #include "base/util/clock.h"
 #include "base/util/container_of.h"
-#include "base/util/durations.h"
+#include "base/util/defs/drain_times.h"
 #include "base/util/minmax.h"
-
-#define OWNED_CLOSED_WAIT_NS UINT64_C(2000000000)
-
-enum { OWNED_MOVE_DRAINS = 5, OWNED_TICKS_PER_DRAIN = 20 };
 
 /* ---- Spans ---- */
 
@@ -199,8 +195,10 @@ void owned_tick_at(struct worker *w, struct actor *a, uint64_t at_ns)
 /* After a fatal signal, the node has no time to wait. */
 static uint64_t owned_wait_ns(struct runtime *rt, const struct actor *a)
 {
-    const uint64_t wait_ns = crash_has_happened(rt) ? 0 : rt->options.drain_ms * UINT64_C(500000);
-    return a->class->durable ? wait_ns : min_u64(wait_ns, OWNED_CLOSED_WAIT_NS);
+    const uint32_t drain_ms = rt->options.drain_ms;
+    if (crash_has_happened(rt))
+        return 0;
+    return a->class->durable ? drain_time_fetch_ns(drain_ms) : drain_time_plain_fetch_ns(drain_ms);
 }
 
 static bool owned_owes_reply(const struct actor *a)
@@ -220,7 +218,7 @@ static uint64_t owned_last_ns(struct runtime *rt, const struct actor *a)
 /* Returns when a transfer that holds the release of a moving process is interrupted. */
 static uint64_t owned_move_end_ns(const struct runtime *rt, const struct actor *a)
 {
-    return owned_of(a)->held_ns + rt->options.drain_ms * NS_PER_MS * OWNED_MOVE_DRAINS;
+    return owned_of(a)->held_ns + drain_time_moving_fetch_ns(rt->options.drain_ms);
 }
 
 /* On the last node the wait begins with the stop, because the handlers of the outcomes have to run while they can still
@@ -265,7 +263,7 @@ static uint64_t owned_continue_leaving(struct worker *w, struct actor *a, uint64
     struct runtime *rt = w->runtime;
     const struct owned_transfers *owned = owned_of(a);
     const bool is_held = owned_interrupt_late(w, a, now_ns);
-    const uint64_t next_ns = now_ns + max_u64(rt->options.drain_ms / OWNED_TICKS_PER_DRAIN, 1) * NS_PER_MS;
+    const uint64_t next_ns = now_ns + drain_time_fetch_tick_ns(rt->options.drain_ms);
     if (!owned->is_moving)
         return now_ns < owned->leave_ns ? min_u64(next_ns, owned->leave_ns) : UINT64_MAX;
     if (!is_held)

@@ -16,6 +16,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/util/defs/drain_times.h"
 #include "base/util/os/os_clock.h"
 #include "cli/config/dev_folder.h"
 #include "cli/config/sources.h"
@@ -34,7 +35,6 @@ enum {
     DEV_NODE_POLL_MS = 10,
     DEV_NODE_START_MS = 10 * 60 * 1000, /* it may wait for peers */
     DEV_NODE_TRIAL_MS = 60000,
-    DEV_NODE_STOP_MS = 5000, /* in addition to --drain-ms */
 };
 
 void dev_node_init(struct dev_node *n, struct resolved *resolved, const char *const *flags)
@@ -372,7 +372,7 @@ bool dev_node_check(struct dev_node *n)
 
 void dev_node_stop(struct dev_node *n)
 {
-    const uint32_t grace_ms = settings_u32(&n->resolved->settings, SETTING_DRAIN_MS) + DEV_NODE_STOP_MS;
+    const uint32_t grace_ms = drain_time_dev_kill_ms(settings_u32(&n->resolved->settings, SETTING_DRAIN_MS));
     if (n->pid != 0 && !dev_child_stop(n->pid, grace_ms)) {
         n->was_killed = true;
         dev_say("killed the node after %u s, so its queued messages and unsaved states are lost; raise --drain-ms",

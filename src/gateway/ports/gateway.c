@@ -15,6 +15,7 @@
 
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"
+#include "base/util/defs/drain_times.h"
 #include "base/util/os/os_clock.h"
 #include "base/util/os/os_thread.h"
 #include "base/util/reason.h"
@@ -27,7 +28,6 @@ enum {
     GATEWAY_QUIET_MS = 60000, /* between two notices of the same kind */
     GATEWAY_FLUSH_MS = 1000,
     GATEWAY_CLOSE_MS = 5000,
-    GATEWAY_SOCKETS_MS = 5000, /* the longest time over which a drain spreads the closing of sockets */
     GATEWAY_STOP_MS = 2000,
 };
 
@@ -479,7 +479,7 @@ size_t mesh_gateway_close(mesh_gateway *gateway, uint32_t timeout_ms)
         oidc_provider_close(gateway->public_port->provider);
     if (gateway->had_peers)
         gateway_each(gateway, http_retire);
-    ws_drain(gateway->sockets, timeout_ms < GATEWAY_SOCKETS_MS ? timeout_ms : GATEWAY_SOCKETS_MS);
+    ws_drain(gateway->sockets, drain_time_sockets_ms(timeout_ms));
     ws_close(gateway->sockets);
     gateway_each(gateway, http_close);
     gateway->closed = true;

@@ -10,6 +10,7 @@
 #include "actor/runtime/runtime.h"
 #include "actor/state/release.h"
 #include "base/util/clock.h"
+#include "base/util/defs/drain_times.h"
 #include "base/util/durations.h"
 #include "net/remote/remote.h"
 #include "node/core/calls/callables.h"
@@ -33,7 +34,7 @@ static void emergency_hand_over(void *arg)
     links_announce_crash(node->membership);
     /* A lone node would only pass the states to its own store, which takes one commit for each. */
     const bool is_pointless = !node->runtime.kinds.snapshots->in_memory && leaving_is_alone(node);
-    if (!is_pointless && leaving_drain(node, CRASH_DRAIN_MS, true, NULL) != MESH_ETIMEOUT)
+    if (!is_pointless && leaving_drain(node, DRAIN_TIME_CRASH_MAX_MS, true, NULL) != MESH_ETIMEOUT)
         return;
     spares_save(&node->runtime); /* a normal stop may be releasing shards */
     runtime_end_processes(&node->runtime, 0);

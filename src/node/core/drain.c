@@ -11,6 +11,7 @@
 #include "actor/runtime/routing/shard.h"
 #include "base/util/bytes.h"
 #include "base/util/clock.h"
+#include "base/util/defs/drain_times.h"
 #include "base/util/durations.h"
 #include "base/util/minmax.h"
 #include "base/util/quote.h"
@@ -168,12 +169,11 @@ static void drain_note_progress(struct membership *m, struct drain_survey survey
     h->shards = min_u64(h->shards, survey.shared_shards);
 }
 
-/* Without a store a state has no other copy, so a stop then waits twice drain_ms for uninterruptible handlers,
- * and for the end of an outage. */
 uint64_t drain_extension_ns(struct membership *m)
 {
     struct runtime *rt = m->runtime;
-    const uint64_t wait_ns = state_stop_wait_ms(rt) * NS_PER_MS;
+    const uint32_t wait_ms = state_stop_wait_ms(rt);
+    const uint64_t wait_ns = wait_ms * NS_PER_MS;
     pthread_mutex_lock(&m->lock);
     if (m->draining)
         drain_note_progress(m, drain_take_survey(m));
@@ -183,22 +183,22 @@ uint64_t drain_extension_ns(struct membership *m)
         until_ns = max_u64(until_ns,
                            min_u64(m->drain.taken_ns + wait_ns, m->drain.progress_ns + RECALL_BACKLOG_MS * NS_PER_MS));
     if (m->drain.has_backlog)
-        until_ns = max_u64(until_ns, recalls_backlog_deadline_ns(m, m->drain.progress_ns, wait_ns / NS_PER_MS));
+        until_ns = max_u64(until_ns, recalls_backlog_deadline_ns(m, m->drain.progress_ns, wait_ms));
     pthread_mutex_unlock(&m->lock);
-    return has_only_copy ? max_u64(until_ns, state_stop_began_ns(rt) + 2 * wait_ns) : until_ns;
+    return has_only_copy ? max_u64(until_ns, state_stop_began_ns(rt) + drain_time_only_copy_ns(wait_ms)) : until_ns;
 }
 
-/* Whether the handover has stalled for 4/5 of drain_ms. The last fifth is kept for the states. Requires the lock. */
+/* Whether the handover has stalled for drain_time_late_ns. Requires the lock. */
 static bool drain_is_late(const struct membership *m)
 {
     const uint64_t since_ns = max_u64(state_stop_began_ns(m->runtime), m->drain.progress_ns);
-    return clock_now_ns() >= since_ns + m->runtime->options.drain_ms * NS_PER_MS / 5 * 4;
+    return clock_now_ns() >= since_ns + drain_time_late_ns(m->runtime->options.drain_ms);
 }
 
 static void drain_interrupt_overdue(struct membership *m)
 {
     struct runtime *rt = m->runtime;
-    const uint64_t patience_ns = rt->options.drain_ms * NS_PER_MS * OVERDUE_HANDLER_DRAINS, now_ns = clock_now_ns();
+    const uint64_t patience_ns = drain_time_handler_ns(rt->options.drain_ms), now_ns = clock_now_ns();
     pthread_mutex_lock(&m->lock);
     if ((state_stop_began_ns(rt) != 0 && drain_is_late(m)) ||
         (crash_has_happened(rt) && now_ns >= crash_deadline_ns(rt, CRASH_HANDED_OVER)))

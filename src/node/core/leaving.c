@@ -7,6 +7,7 @@
 
 #include "actor/runtime/routing/closing.h"
 #include "base/util/clock.h"
+#include "base/util/defs/drain_times.h"
 #include "base/util/durations.h"
 #include "base/util/minmax.h"
 #include "base/util/reason.h"
@@ -21,8 +22,7 @@
 enum {
     LEAVING_POLL_MS = 10,
     LEAVING_CLAIMS_MS = 250,
-    LEAVING_LAST_STEP_MS = 1000, /* time allowed for each of a stop's last steps, even past the deadline */
-    LEAVING_SUSPENDED_MS = 250,  /* how long suspended handlers delay a stop (leaving_finish_mailboxes) */
+    LEAVING_SUSPENDED_MS = 250, /* how long suspended handlers delay a stop (leaving_finish_mailboxes) */
 };
 
 /* ---- What the node owes ---- */
@@ -76,11 +76,6 @@ static const char *const leaving_kind_names[OWED_KINDS] = {[OWED_ALL_STATES] = "
                                                            [OWED_CONFIRMATION] = "confirmations",
                                                            [OWED_ELIXIR] = "Elixir Mesh nodes"};
 
-static uint64_t leaving_drain_ns(const struct mesh_node *node)
-{
-    return node->runtime.options.drain_ms * NS_PER_MS;
-}
-
 /* Counts the states that have yet to be saved here. Returns 0 during a stop with a built-in store, which has its own
  * deadline and needs no peer. Arriving snapshots are read first, because a failed one moves to the unsaved count. */
 static uint64_t leaving_count_saves(struct runtime *rt)
@@ -94,11 +89,11 @@ static uint64_t leaving_count_saves(struct runtime *rt)
 }
 
 /* Counts the replies that the node owes. A drained node still serves remote clients, so their calls count only once it
- * refuses new ones. Forwarded calls count for at most OVERDUE_REPLY_DRAINS times drain_ms. Requires the lock. */
+ * refuses new ones. Forwarded calls count for at most drain_time_replies_ns. Requires the lock. */
 static uint64_t leaving_count_replies(struct membership *m)
 {
     const uint64_t since_ns = max_u64(m->drain.progress_ns, state_stop_began_ns(m->runtime));
-    const uint64_t overdue_ns = since_ns + leaving_drain_ns(m->node) * OVERDUE_REPLY_DRAINS;
+    const uint64_t overdue_ns = since_ns + drain_time_replies_ns(m->runtime->options.drain_ms);
     uint64_t count = leaving_count_rpc(m->node);
     uint16_t slot = 0;
     if (clock_now_ns() < overdue_ns)
@@ -107,13 +102,13 @@ static uint64_t leaving_count_replies(struct membership *m)
     return count;
 }
 
-/* Whether to keep waiting for an Elixir Mesh node. The limit is 3/5 of drain_ms, leaving time to finish a stop. */
+/* Whether to keep waiting for an Elixir Mesh node. Logs a warning when the time is up. */
 static bool leaving_awaits_elixir(struct membership *m, char peer[MESH_NAME_SIZE])
 {
     if (m->transport.ops->has_dependent == NULL || !m->transport.ops->has_dependent(m->transport.context, peer))
         return false;
     pthread_mutex_lock(&m->lock);
-    const bool waits = clock_now_ns() < m->drain.progress_ns + leaving_drain_ns(m->node) / 5 * 3;
+    const bool waits = clock_now_ns() < m->drain.progress_ns + drain_time_elixir_ns(m->runtime->options.drain_ms);
     pthread_mutex_unlock(&m->lock);
     if (!waits)
         log_write(&m->runtime->log, MESH_LOG_WARN, "Elixir Mesh node has not confirmed the drain",
@@ -173,7 +168,7 @@ static bool leaving_await_lost_peer(struct membership *m, uint64_t until_ns)
     pthread_mutex_unlock(&m->lock);
     if (waits)
         (void)leaving_await(m, OWED_ALL_STATES, OWED_ALL_STATES,
-                            min_u64(until_ns, clock_now_ns() + leaving_drain_ns(m->node)));
+                            min_u64(until_ns, clock_now_ns() + m->runtime->options.drain_ms * NS_PER_MS));
     return waits;
 }
 
@@ -243,14 +238,14 @@ static void leaving_finish_mailboxes(struct mesh_node *node)
         if (work.queued < fewest) {
             fewest = work.queued;
             progress_ns = now_ns;
-            until_ns = now_ns + state_stop_wait_ms(rt) * NS_PER_MS / 5 * 4;
+            until_ns = now_ns + drain_time_late_ns(state_stop_wait_ms(rt));
         }
     }
 }
 
 static uint64_t leaving_allow_step(struct mesh_node *node)
 {
-    return leaving_allow(node, min_u64(state_stop_wait_ms(&node->runtime), LEAVING_LAST_STEP_MS));
+    return leaving_allow(node, drain_time_last_step_ms(state_stop_wait_ms(&node->runtime)));
 }
 
 /* Whether casts from peers may still be in flight at the stop's deadline. If all shards and states have left, but the
@@ -329,7 +324,7 @@ static void leaving_hand_over(struct mesh_node *node)
     leaving_await_claims(node);
     membership_drain(m);
     pthread_mutex_lock(&m->lock);
-    stragglers_end_by(m, clock_now_ns() + state_stop_wait_ms(&node->runtime) * NS_PER_MS / 2);
+    stragglers_end_by(m, clock_now_ns() + drain_time_stragglers_ns(state_stop_wait_ms(&node->runtime)));
     pthread_mutex_unlock(&m->lock);
     const struct owed rest = leaving_finish_handover(node);
     if (rest.count > 0)
@@ -403,7 +398,7 @@ uint64_t leaving_finish_output(struct mesh_node *node)
     const struct transport *transport = &node->transport;
     char peer[MESH_NAME_SIZE] = "";
     assert(node->left);
-    const uint64_t until_ns = leaving_allow(node, LEAVING_LAST_STEP_MS);
+    const uint64_t until_ns = leaving_allow(node, DRAIN_TIME_LAST_STEP_MAX_MS);
     if (node->membership != NULL)
         membership_end(node->membership);
     const uint64_t bytes = transport->ops != NULL ? transport->ops->stop(transport->context, until_ns, peer) : 0;

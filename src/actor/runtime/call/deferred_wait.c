@@ -14,9 +14,8 @@
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/typed/method_table.h"
 #include "base/util/clock.h"
+#include "base/util/defs/drain_times.h"
 #include "base/util/minmax.h"
-
-#define DEFERRED_OPEN_NS UINT64_C(1000000000) /* how long a process that must move still accepts requests */
 
 struct deferred_phase {
     uint64_t until_ns;
@@ -35,12 +34,12 @@ static bool deferred_waits_briefly(struct runtime *rt, struct actor *a)
 static struct deferred_phase deferred_phase_at(struct runtime *rt, struct actor *a, const struct message *m,
                                                uint64_t now_ns)
 {
-    const uint64_t drain_ns = rt->options.drain_ms * UINT64_C(1000000);
-    const uint64_t brief_ns = min_u64(drain_ns / 5, DEFERRED_OPEN_NS);
-    const uint64_t open_ns = m->kind == MESSAGE_RELEASE ? brief_ns : 0;
-    const uint64_t closes_ns = m->since_ns + open_ns, reopens_ns = closes_ns + 2 * open_ns;
-    const uint64_t overdue_ns =
-        m->since_ns + (deferred_waits_briefly(rt, a) ? brief_ns : OVERDUE_REPLY_DRAINS * drain_ns);
+    const uint32_t drain_ms = rt->options.drain_ms;
+    const bool is_move = m->kind == MESSAGE_RELEASE;
+    const uint64_t closes_ns = m->since_ns + (is_move ? drain_time_open_mailbox_ns(drain_ms) : 0);
+    const uint64_t reopens_ns = closes_ns + (is_move ? drain_time_closed_mailbox_ns(drain_ms) : 0);
+    const uint64_t overdue_ns = m->since_ns + (deferred_waits_briefly(rt, a) ? drain_time_idle_replies_ns(drain_ms)
+                                                                             : drain_time_replies_ns(drain_ms));
     if (now_ns < closes_ns)
         return (struct deferred_phase){.until_ns = closes_ns};
     if (now_ns < min_u64(reopens_ns, overdue_ns) && a->relations->replies_overlap)

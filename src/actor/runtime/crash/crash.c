@@ -27,6 +27,7 @@
 #include "base/util/alloc.h"
 #include "base/util/clock.h"
 #include "base/util/container_of.h"
+#include "base/util/defs/drain_times.h"
 #include "base/util/log/log_queue.h"
 #include "base/util/os/journal.h"
 #include "base/util/os/offload.h"
@@ -277,7 +278,7 @@ static struct coroutine *crash_culprit(const struct thread_slot *thread, int num
 /* The first crashed thread waits for the drain, then ends the program. Later ones wait, so as not to end it early. */
 static void crash_await_turn(const struct coroutine *culprit, bool first)
 {
-    const uint64_t until_ns = clock_now_ns() + (uint64_t)(CRASH_DRAIN_MS + 2 * CRASH_GRACE_MS) * 1000000;
+    const uint64_t until_ns = clock_now_ns() + (uint64_t)(DRAIN_TIME_CRASH_MAX_MS + 2 * CRASH_GRACE_MS) * 1000000;
     if (first) {
         if (culprit != NULL)
             crash_await_drain(culprit->self.runtime);

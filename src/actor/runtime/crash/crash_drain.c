@@ -25,6 +25,7 @@
 #include "actor/runtime/scheduler/worker.h"
 #include "base/util/alloc.h"
 #include "base/util/clock.h"
+#include "base/util/defs/drain_times.h"
 #include "base/util/threads/wait.h"
 
 void crash_state_init(struct runtime *rt)
@@ -47,7 +48,7 @@ void crash_state_fini(struct runtime *rt)
 
 uint64_t crash_deadline_ns(struct runtime *rt, enum crash_deadline which)
 {
-    const uint64_t drain_ms = rt->options.drain_ms < CRASH_DRAIN_MS ? rt->options.drain_ms : CRASH_DRAIN_MS;
+    const uint64_t drain_ms = drain_time_crash_ms(rt->options.drain_ms);
     return atomic_load_explicit(&rt->crash.since_ns, memory_order_relaxed) + drain_ms * (uint64_t)which * 10000;
 }
 

@@ -16,12 +16,11 @@ struct runtime;
 struct thread_slot;
 
 enum {
-    CRASH_DRAIN_MS = 5000, /* the longest that the drain takes, unless drain_ms is less */
-    CRASH_GRACE_MS = 250,  /* extra time after the drain's deadline, for noticing the crash and finishing */
-    CRASH_MAX = 512,       /* the most fatal signals that one drain handles; later crashed workers are not replaced */
+    CRASH_GRACE_MS = 250, /* extra time after the drain's deadline, for noticing the crash and finishing */
+    CRASH_MAX = 512,      /* the most fatal signals that one drain handles; later crashed workers are not replaced */
 };
 
-/* The deadlines of the drain's steps, in percent of its duration. Each step may hang, so each has its own. */
+/* The deadlines of the drain's steps, in percent of drain_time_crash_ms. Each step may hang, so each has its own. */
 enum crash_deadline {
     CRASH_BLAMED = 10,      /* by then, the peers and the store know that the crashed id is quarantined */
     CRASH_HANDED_OVER = 62, /* processes are handed over; allows 3 s for a silent peer to be replaced */

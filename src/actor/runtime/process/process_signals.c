@@ -22,8 +22,7 @@
 #include "actor/runtime/ties/ties.h"
 #include "base/term/local_buf.h"
 #include "base/util/clock.h"
-#include "base/util/durations.h"
-#include "base/util/minmax.h"
+#include "base/util/defs/drain_times.h"
 
 /* ---- Signals that become infos ---- */
 
@@ -55,7 +54,6 @@ static int process_run_info(struct worker *w, struct coroutine *c, struct actor 
 
 /* ---- Requests to end ---- */
 
-enum { PROCESS_CATCH_UP_MS = 2000 }; /* the longest that messages to its pid delay the move of a process */
 enum { PROCESS_RESAVE_TICKS = 448 }; /* about a minute: the delay before a failed save is repeated */
 
 /* Saves an idle process for its passivation. Returns false if the process must stay, for one of three reasons:
@@ -151,7 +149,7 @@ static enum catch_up process_catch_up(struct coroutine *c, struct actor *a, stru
     }
     const uint64_t now_ns = clock_now_ns();
     if (m->last_pass_ns == 0)
-        m->last_pass_ns = now_ns + min_u64(rt->options.drain_ms / 5 * UINT64_C(2), PROCESS_CATCH_UP_MS) * NS_PER_MS;
+        m->last_pass_ns = now_ns + drain_time_catch_up_ns(rt->options.drain_ms);
     if (now_ns >= m->last_pass_ns || actor_has_flag(a, ACTOR_SUPERSEDED) || crash_has_happened(rt))
         return CATCH_UP_FAILED;
     rt->kinds.report_busy(a->class, m);

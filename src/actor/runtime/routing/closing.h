@@ -57,12 +57,6 @@ struct closing_work closing_find_work(struct runtime *rt);
 
 /* ---- overdue.c: the deadlines for a process that delays its move or its reload ---- */
 
-/* The deadlines, in multiples of the option drain_ms. */
-enum {
-    OVERDUE_REPLY_DRAINS = 2,   /* how long a move or a reload waits for deferred replies */
-    OVERDUE_HANDLER_DRAINS = 6, /* how long a drain waits for one handler */
-};
-
 /* Interrupts the busy processes whose shard has left for another node, unless they have finished a handler within
  * patience_ns. Call it repeatedly, to catch waits that begin later. Any thread, without a lock. */
 void overdue_interrupt(struct runtime *rt, uint64_t patience_ns);

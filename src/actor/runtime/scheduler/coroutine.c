@@ -19,6 +19,7 @@
 #include "base/containers/wheel.h"
 #include "base/util/alloc.h"
 #include "base/util/container_of.h"
+#include "base/util/defs/drain_times.h"
 #include "base/util/minmax.h"
 
 /* The stack bytes that mesh.hpp's codecs need for each nesting level of a term, unoptimized and with a margin. */
@@ -507,7 +508,8 @@ OFF_PATH bool coroutine_grant_grace(struct coroutine *c)
     if (c->helper != HELPER_STORE)
         return false;
     const uint64_t now_ns = clock_now_ns();
-    c->deadline_ns = dispatch_deadline_ns(now_ns, c->self.runtime->options.drain_ms / 2 + 1, c->deadline_ns);
+    const uint32_t grace_ms = drain_time_store_callback_ms(c->self.runtime->options.drain_ms);
+    c->deadline_ns = dispatch_deadline_ns(now_ns, grace_ms, c->deadline_ns);
     return now_ns < c->deadline_ns;
 }
 

@@ -13,6 +13,7 @@
 #include "base/util/alloc.h"
 #include "base/util/clock.h"
 #include "base/util/container_of.h"
+#include "base/util/defs/drain_times.h"
 #include "base/util/durations.h"
 #include "base/util/log/limits.h"
 #include "base/util/minmax.h"
@@ -190,7 +191,7 @@ static uint64_t helpers_max_wait_ns(const struct runtime *rt, enum helper_kind k
 {
     const uint64_t ms = has_threads ? HELPERS_WAIT_MS : HELPERS_WAIT_THREADLESS_MS;
     if (atomic_load_explicit(&rt->stopping, memory_order_relaxed))
-        return min_u64(ms, rt->options.drain_ms / 2) * NS_PER_MS;
+        return min_u64(ms, drain_time_helper_ms(rt->options.drain_ms)) * NS_PER_MS;
     return kind == HELPER_BACKGROUND ? UINT64_MAX : ms * NS_PER_MS;
 }
 

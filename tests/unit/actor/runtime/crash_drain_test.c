@@ -9,6 +9,7 @@
 
 #include "actor/runtime/crash/crash_drain.h"
 #include "base/util/clock.h"
+#include "base/util/defs/drain_times.h"
 #include "node/core/node.h"
 #include "support/fixtures/callbacks.h"
 #include "support/fixtures/setup.h"
@@ -291,8 +292,8 @@ static void run(void (*fn)(const char *), const char *text, int signal)
         in_child(fn, text, &end);
         assert_killed(&end, signal);
         took_ns = clock_now_ns() - before_ns;
-    } while (took_ns >= CRASH_DRAIN_MS * UINT64_C(1000000) && clock_now_ns() < until_ns);
-    assert_true(took_ns < CRASH_DRAIN_MS * UINT64_C(1000000));
+    } while (took_ns >= DRAIN_TIME_CRASH_MAX_MS * UINT64_C(1000000) && clock_now_ns() < until_ns);
+    assert_true(took_ns < DRAIN_TIME_CRASH_MAX_MS * UINT64_C(1000000));
 }
 
 static void assert_error_logged(const char *message, const char *fields)
