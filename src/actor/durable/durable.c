@@ -101,7 +101,8 @@ static bool durable_needs_module(const struct message *m)
 /* Returns the error with which m is refused before its step, and sets *signal for a quarantine; or returns MESH_OK. */
 static int durable_admit(struct runtime *rt, struct actor *a, const struct message *m, const char **signal)
 {
-    if (message_has_trait(m, IS_REQUEST) && m->once != MESSAGE_ONCE_POST && gate_is_full(rt, a->class))
+    const bool is_limited = message_has_trait(m, IS_REQUEST) || m->kind == MESSAGE_CONFLICT;
+    if (is_limited && m->once != MESSAGE_ONCE_POST && gate_is_full(rt, a->class))
         return limit_refuse(rt->limits, LIMIT_UNSAVED_BYTES, MESH_EBUSY);
     if (m->kind == MESSAGE_SYSTEM && actor_is_dormant(a))
         return MESH_ENOPROCESS; /* an inspection must not start the module */

@@ -83,7 +83,7 @@ bool step_open(struct step *s, struct savepoint *begun, struct undo *undo, struc
                        .gate = c->self.actor->relations->gate,
                        .may_split = !durable_is_housekeeping(m) && m->kind != MESSAGE_RELOAD,
                        .is_of_client = m->client,
-                       .is_of_cast = m->kind == MESSAGE_CAST,
+                       .is_of_cast = m->kind == MESSAGE_CAST || m->kind == MESSAGE_CONFLICT,
                        .begun = begun,
                        .undo_space = undo};
     c->step = s;

@@ -130,8 +130,8 @@ static void step_describe_stale(struct step *s, struct step_failure *f)
 /* Whether m is a cast that the next activation may handle again. Its sender cannot, since it gets no error. */
 static bool step_may_repeat(const struct step *s, const struct message *m)
 {
-    return m->kind == MESSAGE_CAST && m->once == MESSAGE_ONCE_NONE && !m->by_pid && !m->conflict &&
-           s->void_error != MESH_ENOSTORE && s->gate->effect_step < s->gate->step;
+    return m->kind == MESSAGE_CAST && m->once == MESSAGE_ONCE_NONE && !m->by_pid && s->void_error != MESH_ENOSTORE &&
+           s->gate->effect_step < s->gate->step;
 }
 
 static void step_log_void(const struct gate *g)

@@ -64,7 +64,7 @@ struct step {
     bool ran_user_code;     /* user code has run, so the state may have changed */
     bool may_split;         /* the changes so far may be saved when the handler suspends */
     bool is_of_client;      /* the message is a live client's call. Constant */
-    bool is_of_cast;        /* the message is a cast. Constant */
+    bool is_of_cast;        /* the message is a cast or a conflict, whose lost step counts as a cast. Constant */
     bool is_polled;         /* the MESSAGE_DUE is from the node's scheduler, not from the process itself */
     bool handles_call;      /* the message is a call, whose reply may reveal what the step has read */
     bool checks_write;      /* a write to a table is being checked, and must not suspend */

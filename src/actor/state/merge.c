@@ -99,7 +99,7 @@ void merge_outdate(struct runtime *rt, struct capability *cap, uint32_t shard)
     snapshots_set_changed(&rt->state->snapshots, cap->name, shard, cap->shards, STATE_LONG_AGO);
 }
 
-/* ---- Conflict messages: casts with the payload {Peer, Epoch, Changed, Exact, HasCheckpoint, Snapshot, Ties} ---- */
+/* ---- MESSAGE_CONFLICT, whose body is {Peer, Epoch, Changed, Exact, HasCheckpoint, Snapshot, Ties} ---- */
 
 bool merge_needs_process(struct runtime *rt, const struct class *class, const mesh_store_key *key,
                          const struct saved_state *state)
@@ -142,7 +142,7 @@ static uint64_t merge_permit(const struct class *class, mesh_bytes id)
 int merge_send(struct runtime *rt, const mesh_store_key *key, const struct saved_state *state, mesh_bytes peer)
 {
     const struct state_version *v = &state->version;
-    struct incoming_request s = {.id = key->id, .conflict = true};
+    struct incoming_request s = {.id = key->id, .signal = MESSAGE_CONFLICT};
     int rc = runtime_class_here(rt, key->module, key->capability, &s.class);
     if (rc != MESH_OK)
         return rc;
@@ -172,7 +172,8 @@ static int merge_decode(const struct message *m, struct merge *merge)
 bool merge_message_has(const struct message *m, const struct saved_state *state)
 {
     struct merge merge;
-    return m->conflict && merge_decode(m, &merge) == MESH_OK && saved_snapshots_equal(&merge.incoming, state);
+    return m->kind == MESSAGE_CONFLICT && merge_decode(m, &merge) == MESH_OK &&
+           saved_snapshots_equal(&merge.incoming, state);
 }
 
 void merge_requeue(struct runtime *rt, const struct class *class, mesh_bytes id, const struct message *m)
@@ -250,7 +251,7 @@ int merge_apply(struct coroutine *c, struct actor *a, struct message *m, const s
 {
     const struct state_ops *kind = a->class->state_ops;
     const mesh_store_key key = state_key_of(a);
-    assert(m->conflict && c->self.actor == a);
+    assert(m->kind == MESSAGE_CONFLICT && c->self.actor == a);
     assert(!merge->incoming_wins || a->class->module->ops.restore != NULL);
     /* Live clients have missed the events of the partition's other side, so reset them before any new event. */
     if (actor_has_clients(a) && (merge->incoming_wins || merge->is_conflict))

@@ -77,7 +77,6 @@ static ON_PATH int incoming_fill(struct message *m, const struct incoming_reques
     }
     m->class_index = class_index_of(s->class);
     m->deadline_ns = s->deadline_ns;
-    m->conflict = s->conflict;
     m->is_accepted = s->is_accepted;
     m->allowed = s->permit != 0;
     message_set_once(m, s->once);

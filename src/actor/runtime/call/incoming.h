@@ -30,9 +30,8 @@ struct incoming_request {
     uint32_t chain_count; /* at most MESSAGE_CHAIN_MAX */
     peer_done_fn done;    /* gets the outcome of a call; NULL for a cast */
     bool is_peer_call;    /* it is a call without `done`, whose outcome routing_hooks.reply gets instead */
-    bool conflict;        /* the cast carries another copy of the process's state, to be merged */
     bool is_accepted;     /* the sender of this cast can no longer be told of a refusal (backlog.h) */
-    uint8_t signal;       /* if not 0, the MESSAGE_WAKE or MESSAGE_DUE to send instead of a cast */
+    uint8_t signal;       /* if not 0, the MESSAGE_WAKE, MESSAGE_DUE or MESSAGE_CONFLICT to send instead of a cast */
     uint8_t once;         /* the call's delivery guarantee: an enum message_once */
     bool via_routing;     /* route it through the cluster even if the process runs here; permit must be 0 */
     void *context;

@@ -167,7 +167,7 @@ uint64_t backlog_late_timers(const struct runtime *rt)
 /* Whether m is exempt from the bound. A peer's state is in memory already, and would be lost. */
 static bool backlog_is_exempt(const struct message *m)
 {
-    return m->kind == MESSAGE_CAST && m->conflict;
+    return m->kind == MESSAGE_CONFLICT;
 }
 
 static void backlog_note_admitted(struct runtime *rt, const struct actor *a, struct message *m)

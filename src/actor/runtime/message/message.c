@@ -66,7 +66,7 @@ static ON_PATH void message_reset(struct message *m)
     m->body.data = m->init_arg.data = m->reply.data = NULL;
     m->deadline_ns = m->from = m->ref = 0;
     m->error = 0;
-    m->client = m->watched = m->conflict = m->allowed = m->gated = false;
+    m->client = m->watched = m->spare = m->allowed = m->gated = false;
     m->once = MESSAGE_ONCE_NONE;
     m->home = NULL;
     m->coroutine = NULL;
@@ -118,7 +118,7 @@ ON_PATH struct message *message_get_bare(struct message_pool *pool, struct messa
 static bool message_is_really_bare(const struct message *m)
 {
     const bool has_flags = m->local || m->handed || m->completing || m->timed_out || m->answered || m->traced ||
-                           m->client || m->watched || m->conflict || m->allowed || m->gated;
+                           m->client || m->watched || m->allowed || m->gated;
     const bool has_pointers = m->init_arg.data != NULL || m->reply.data != NULL || m->home != NULL ||
                               m->coroutine != NULL || m->done_context != NULL || m->list_next != NULL;
     return !has_flags && !has_pointers && !message_has_references(m) && m->once == MESSAGE_ONCE_NONE &&

@@ -212,7 +212,7 @@ struct message {
         bool watched; /* for a client's call: client_hooks.on_reply must see the outcome */
         bool is_owed; /* the cast or info was accepted, so freeing it unhandled is a bug (message_set_owed) */
     };
-    bool conflict;        /* MESSAGE_CAST: the body is a conflicting state from another node, for state_ops.merge */
+    bool spare;           /* unused. With it, one store of eight bytes clears the fields from `error` to `once` */
     bool allowed;         /* the cluster layer has routed the message here, so even a paused process handles it */
     bool gated;           /* a durable process has handled the call, so the reply waits in `gate` for the save */
     uint8_t once;         /* enum message_once */
@@ -375,7 +375,7 @@ void message_unref(struct runtime *rt, struct worker *w, struct message *m);
 static inline void message_set_owed(struct message *m, bool is_owed)
 {
     if (CHECKED_BUILD && (m->kind == MESSAGE_CAST || m->kind == MESSAGE_INFO) && m->once != MESSAGE_ONCE_POST)
-        m->is_owed = is_owed && !m->conflict;
+        m->is_owed = is_owed;
 }
 
 /* Drops a reference to a message that was forwarded or discarded, and first clears the mark of message_set_owed. */

@@ -33,8 +33,8 @@ static OFF_PATH bool pack_has_only_count(const struct message *m)
 /* Whether m can be an entry: it has only a short term, and the fields that a pack's entries share. */
 static ON_PATH bool pack_may_hold(const struct message *m)
 {
-    return (m->kind == MESSAGE_CAST || m->kind == MESSAGE_INFO) && !m->traced && !m->conflict &&
-           m->once == MESSAGE_ONCE_NONE && m->body.len <= MESSAGE_INLINE && m->ref == 0 && m->init_arg.data == NULL &&
+    return (m->kind == MESSAGE_CAST || m->kind == MESSAGE_INFO) && !m->traced && m->once == MESSAGE_ONCE_NONE &&
+           m->body.len <= MESSAGE_INLINE && m->ref == 0 && m->init_arg.data == NULL &&
            (!message_has_references(m) || pack_has_only_count(m));
 }
 

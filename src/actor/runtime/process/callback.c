@@ -62,14 +62,14 @@ int callback_start(struct coroutine *c, enum callback callback, const mesh_term 
     return rc;
 }
 
-/* Discards a message that has no handler, and reports that as a hazard (a likely mistake). Conflicts, exits, :left and
- * :fetched are not reported, since a module may ignore them. */
+/* Discards a message that has no handler, and reports that as a hazard (a likely mistake). Exits, :left and :fetched
+ * are not reported, since a module may ignore them. */
 OFF_PATH int callback_drop_message(mesh_process *self, mesh_term message)
 {
     const struct message *m = self->coroutine->current;
     const char *handler = m->kind == MESSAGE_CAST ? "handle_cast" : "handle_info";
     const enum discard_kind kind = m->kind == MESSAGE_CAST ? DISCARD_CAST : DISCARD_INFO;
-    const bool is_optional = m->conflict || m->kind == MESSAGE_EXIT || mesh_match(message, "{:left, _}") == MESH_OK ||
+    const bool is_optional = m->kind == MESSAGE_EXIT || mesh_match(message, "{:left, _}") == MESH_OK ||
                              mesh_match(message, "{:fetched, _, _, _}") == MESH_OK;
     const bool is_wanted = is_optional || hazard_is_on_purpose(&actor_module(self->actor)->ops, HAZARD_NO_HANDLER);
     discard(self->runtime, NULL, kind, is_wanted ? DISCARD_ON_PURPOSE : DISCARD_NO_HANDLER);

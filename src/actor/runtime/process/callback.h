@@ -20,7 +20,7 @@ int callback_start(struct coroutine *c, enum callback callback, const mesh_term 
 int callback_snapshot(struct coroutine *c, mesh_buf *out);
 void callback_terminate(struct coroutine *c, enum callback callback, mesh_term reason);
 
-/* These run, as user code, in place of a handler or conflict callback that the module does not define. */
+/* These run, as user code, in place of a handler that the module does not define. */
 int callback_drop_message(mesh_process *self, mesh_term message);
 int callback_drop_call(const struct coroutine *c, mesh_from from);
 

@@ -39,7 +39,7 @@ static bool failure_ends_chain(const struct message *m)
  * - One of a timer that a start has set without a delay. The undo would run restore, and so repeat it without end. */
 static bool failure_needs_new_activation(const struct coroutine *c, const struct message *m)
 {
-    return c->self.requests.access == ACCESS_NONE || (m != NULL && m->conflict) ||
+    return c->self.requests.access == ACCESS_NONE || (m != NULL && m->kind == MESSAGE_CONFLICT) ||
            (failure_ends_chain(m) && m->is_of_start && m->delay_ms == 0);
 }
 
@@ -130,7 +130,7 @@ static bool failure_fail_message(struct coroutine *c, struct message *m, int rc)
         return false;
     failure_cancel_stop(c);
     c->self.requests.checkpoint = c->self.requests.start_checkpoints;
-    if (m->conflict) /* the state that has lost is not merged */
+    if (m->kind == MESSAGE_CONFLICT) /* the state that has lost is not merged */
         process_discard(c->worker, c->self.actor->class, m, DISCARD_CONFLICT, MESH_OK);
     else if (m->kind == MESSAGE_CALL && refusal.len > 0)
         ticket_answer_on(c->self.runtime, c->worker, (mesh_from){m, ticket_value(m)}, mesh_buf_term(&refusal));

@@ -148,7 +148,7 @@ static bool overtake_may_pass(struct actor *a)
         a->pending = actor_take(a);
     const struct message *m = a->pending;
     return !actor_has_flag(a, ACTOR_FRESH | ACTOR_ENDING | ACTOR_SUPERSEDED) && message_has_trait(m, MAY_BE_PASSED) &&
-           !(m->kind == MESSAGE_CAST && m->conflict) && !overtake_is_own(a, m);
+           m->kind != MESSAGE_CONFLICT && !overtake_is_own(a, m);
 }
 
 /* Whether the other messages have had their time. It starts with the first of them, however late that gets a worker. */

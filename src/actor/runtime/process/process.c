@@ -124,17 +124,18 @@ bool process_reason_is_normal(mesh_term reason)
 
 static OFF_PATH int process_note_failure(struct coroutine *c, const struct message *m, const mesh_term *term, int rc)
 {
-    const char *handler = m->kind == MESSAGE_CALL      ? "handle_call"
-                          : m->kind == MESSAGE_CAST    ? "handle_cast"
-                          : m->kind == MESSAGE_LEAVING ? "handle_leaving"
-                                                       : "handle_info";
+    const char *handler = m->kind == MESSAGE_CALL       ? "handle_call"
+                          : m->kind == MESSAGE_CONFLICT ? "conflict"
+                          : m->kind == MESSAGE_CAST     ? "handle_cast"
+                          : m->kind == MESSAGE_LEAVING  ? "handle_leaving"
+                                                        : "handle_info";
     if (rc == MESH_EREPLIED)
         return rc;
     if (c->self.requests.stop && (c->self.requests.notes & NOTED_CRASH) == 0 &&
         process_reason_is_normal(payload_term(&c->self.reason)))
         payload_drop(&c->self.reason); /* drop mesh_stop's normal reason, which would hide the crash */
     if ((c->self.requests.notes & NOTED_FAILURE) == 0)
-        diagnosis_note_failure(c, m->conflict ? "conflict" : handler, m->conflict ? (mesh_term){0} : *term, rc);
+        diagnosis_note_failure(c, handler, m->kind == MESSAGE_CONFLICT ? (mesh_term){0} : *term, rc);
     return rc;
 }
 
@@ -173,13 +174,14 @@ static ON_PATH bool process_needs_baseline(const struct worker *w, struct actor 
 
 int process_run_handler(struct worker *w, struct coroutine *c, struct actor *a, struct message *m, mesh_term term)
 {
-    if (__builtin_expect(process_needs_baseline(w, a), 0) && !m->conflict && a->class->state_ops->baseline != NULL) {
+    const bool is_conflict = m->kind == MESSAGE_CONFLICT;
+    if (__builtin_expect(process_needs_baseline(w, a), 0) && !is_conflict && a->class->state_ops->baseline != NULL) {
         a->class->state_ops->baseline(c, a);
         w = c->worker;
     }
     const bool only_read = c->self.requests.access == ACCESS_NONE || c->self.requests.access == ACCESS_READS;
     /* A merge always counts as a write, because it may replace the state. */
-    c->self.requests.access = only_read && !m->conflict ? ACCESS_UNDECLARED : ACCESS_WRITES;
+    c->self.requests.access = only_read && !is_conflict ? ACCESS_UNDECLARED : ACCESS_WRITES;
     if (__builtin_expect(c->step != NULL, 0))
         coroutine_step_ops(c)->on_handler(c->step, term);
     if (m->kind == MESSAGE_CALL)
@@ -190,7 +192,7 @@ int process_run_handler(struct worker *w, struct coroutine *c, struct actor *a, 
         ties_note_fired(c, m);
         w = c->worker;
     }
-    return process_result_of(c, m, &term, process_run_one_way(w, c, a, m, process_code_of(a), term, m->conflict));
+    return process_result_of(c, m, &term, process_run_one_way(w, c, a, m, process_code_of(a), term, is_conflict));
 }
 
 /* Carries out the handler's request for a snapshot or a stop, or for a crash whose error it has not returned. */
@@ -304,7 +306,7 @@ ON_PATH enum fate process_dispatch(struct coroutine *c, struct actor *a, struct 
         return process_reject_for_memory(rt, w, a, m);
     if (m->kind == MESSAGE_CALL)
         process_accept_call(w, a, m);
-    else if (__builtin_expect(m->conflict, 0))
+    else if (__builtin_expect(m->kind == MESSAGE_CONFLICT, 0))
         return a->class->state_ops->merge(c, a, m);
     const int rc = process_run_handler(w, c, a, m, body);
     return process_after_handler(rt, c, a, m, rc);
@@ -346,8 +348,7 @@ static ON_PATH bool process_is_plain_call(struct worker *w, const struct actor *
 static ON_PATH bool process_is_plain_one_way(const struct actor *a, const struct message *m)
 {
     return (m->kind == MESSAGE_CAST || m->kind == MESSAGE_INFO) &&
-           (__builtin_expect(m->is_bare, 1) || (!m->traced && !m->conflict && !message_is_timer(m))) &&
-           process_is_addressee(a, m);
+           (__builtin_expect(m->is_bare, 1) || (!m->traced && !message_is_timer(m))) && process_is_addressee(a, m);
 }
 
 /* Clears c's per-message fields, because c goes on to run other processes. */

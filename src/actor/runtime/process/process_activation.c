@@ -143,7 +143,7 @@ __attribute__((noinline)) int process_start(struct coroutine *c, struct actor *a
 void process_discard(struct worker *w, const struct class *class, const struct message *m, enum discard_cause cause,
                      int error)
 {
-    if (m->conflict) {
+    if (m->kind == MESSAGE_CONFLICT) {
         discard(m->runtime, w, DISCARD_STATE, DISCARD_CONFLICT);
     } else if (m->kind != MESSAGE_CAST) {
         discard(m->runtime, w, m->kind == MESSAGE_CALL ? DISCARD_REPLY : DISCARD_INFO, cause);
@@ -183,6 +183,7 @@ OFF_PATH void process_refuse_for(enum discard_cause cause, struct worker *w, con
         break;
     case MESSAGE_CAST:
     case MESSAGE_INFO:
+    case MESSAGE_CONFLICT:
         stats_note(rt, w, class_index_of(class), COUNT_DROPPED);
         process_discard(w, class, m, process_ends_timer(m, cause) ? DISCARD_NO_PROCESS : cause, error);
         break;
@@ -227,7 +228,7 @@ static OFF_PATH void process_refuse_or_pass_on(struct worker *w, struct message 
 {
     struct runtime *rt = w->runtime;
     const bool wanted = m->kind == MESSAGE_CAST || (m->kind == MESSAGE_CALL && ticket_is_open(m));
-    if (how.id.data != NULL && m->conflict && how.error != MESH_ESTOPPING) {
+    if (how.id.data != NULL && m->kind == MESSAGE_CONFLICT && how.error != MESH_ESTOPPING) {
         how.class->state_ops->requeue(rt, how.class, how.id, m);
         message_unref(rt, w, m);
         return;
@@ -495,7 +496,8 @@ void process_report_crash(struct coroutine *c, const struct process_ending *e)
         backoff_note_unloaded(&rt->backoff, class_index_of(a->class), id, now_ns);
         return;
     }
-    if (e->failed != NULL && e->failed->conflict) /* a failed merge, which the node retries: back off briefly */
+    /* The node retries a failed merge, so that backs off only briefly. */
+    if (e->failed != NULL && e->failed->kind == MESSAGE_CONFLICT)
         backoff_note_unloaded(&rt->backoff, class_index_of(a->class), id, now_ns);
     else if (ending_rules[e->cause].error != MESH_OK || (e->cause == ENDING_TYPED_CRASH && !process_has_messages(a)))
         backoff_note(&rt->backoff, class_index_of(a->class), id, now_ns);
@@ -541,7 +543,7 @@ struct process_ending process_note_crash(struct coroutine *c, struct message *m,
      * loss of its state is counted instead. */
     if ((e.cause == ENDING_INTERRUPTED_STEP || e.cause == ENDING_LINK_ENDED) && message_has_trait(m, IS_ORDINARY))
         process_discard(c->worker, class, m, DISCARD_INTERRUPTED, MESH_ESTOPPING);
-    else if (m->conflict || (class->state_ops->put == NULL && m->kind == MESSAGE_CAST))
+    else if (m->kind == MESSAGE_CONFLICT || (class->state_ops->put == NULL && m->kind == MESSAGE_CAST))
         process_discard(c->worker, class, m, ending_crash_cause(c), MESH_OK);
     message_finish(c->self.runtime, c->worker, m);
     return e;

@@ -89,7 +89,7 @@ static OFF_PATH enum fate process_shed(struct worker *w, struct actor *a, struct
 
 static bool process_is_routable(const struct message *m)
 {
-    return message_has_trait(m, IS_REQUEST) && !m->by_pid && !m->conflict;
+    return message_has_trait(m, IS_REQUEST) && !m->by_pid;
 }
 
 /* Refuses or delays a request that would start the process while there is no memory for it, or no capacity to load
@@ -149,7 +149,7 @@ OFF_PATH bool process_needs_lease(struct actor *a, const struct message *m)
 {
     const bool runs_handler =
         message_has_trait(m, NEEDS_LEASE) && !(m->kind == MESSAGE_FETCH && actor_has_flag(a, ACTOR_SUPERSEDED));
-    if (!runs_handler || m->conflict || a->class->capability->supervised)
+    if (!runs_handler || a->class->capability->supervised)
         return false;
     return !actor_is_fresh(a) || shard_is_held(a->class->capability, a->shard);
 }
@@ -217,7 +217,8 @@ enum fate process_admit(struct worker *w, struct coroutine *c, struct actor *a, 
         if (((flags & ACTOR_FRESH) != 0 || process_is_overloaded(a)) && m->kind == MESSAGE_CALL &&
             overload_refuses(w, a, m))
             return process_shed(w, a, m);
-        if ((message_has_trait(m, IS_REQUEST) && !m->client) || (flags & ACTOR_COMPARES) != 0)
+        if ((message_has_trait(m, IS_REQUEST) && !m->client) || m->kind == MESSAGE_CONFLICT ||
+            (flags & ACTOR_COMPARES) != 0)
             actor_confirm(a);
         if ((flags & ACTOR_COMPARES) != 0 && m->kind != MESSAGE_RELOAD)
             return a->class->state_ops->compare(c, a, m);

@@ -40,7 +40,7 @@ static void lease_put_conflicts_first(struct actor *a)
     struct message *conflicts = NULL, **last_conflict = &conflicts, *others = NULL, **last_other = &others;
     actor_take_all(a);
     for (struct message *m = a->pending; m != NULL; m = message_of_item(m->item.next)) {
-        struct message ***last = m->kind == MESSAGE_CAST && m->conflict ? &last_conflict : &last_other;
+        struct message ***last = m->kind == MESSAGE_CONFLICT ? &last_conflict : &last_other;
         **last = m;
         *last = (struct message **)&m->item.next;
     }

@@ -79,7 +79,7 @@ ON_PATH bool route_is_cycle(struct runtime *rt, struct actor *a, const struct me
  * nothing more before the reply, and deadlock detection sees only calls that are in mailboxes (deadlock.h). */
 static bool route_is_ordered(const struct message *m)
 {
-    return message_has_trait(m, IS_REQUEST) && !m->by_pid && !m->conflict && m->chain_count == 0;
+    return message_has_trait(m, IS_REQUEST) && !m->by_pid && m->chain_count == 0;
 }
 
 /* Whether a closed mailbox refuses m. One atomic operation sets ACTOR_AWAITED and reads ACTOR_CLOSED, so that
@@ -154,13 +154,13 @@ static bool route_admits_call_to_crowd(struct runtime *rt, struct actor *a, stru
            route_admit_late(rt, a, m, max / 4 + (max % 4 != 0)) == MESH_OK;
 }
 
-/* A full mailbox admits what a refusal would lose: an accepted message, or a cast that carries a peer's state. A
- * gateway's endpoint takes no more, since its clients are told of a gap. A crowded one also admits a few calls. */
+/* A full mailbox admits what a refusal would lose: an accepted message, or a peer's conflicting state. A gateway's
+ * endpoint takes no more, since its clients are told of a gap. A crowded one also admits a few calls. */
 static OFF_PATH int route_admit_to_full(struct runtime *rt, struct actor *a, struct message *m, uint32_t queued)
 {
     if (message_is_accepted(m) && !(a->class->capability->supervised && rt->clients.is_endpoint(a->class)))
         return backlog_admit_accepted(rt, a, m, queued);
-    if (m->kind == MESSAGE_CAST && m->conflict)
+    if (m->kind == MESSAGE_CONFLICT)
         return backlog_admit(rt, a, m);
     return route_admits_call_to_crowd(rt, a, m) ? MESH_OK : limit_refuse(rt->limits, LIMIT_MAILBOX, MESH_EBUSY);
 }

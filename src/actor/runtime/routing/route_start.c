@@ -242,7 +242,7 @@ static OFF_PATH int route_refuse_quarantined(struct runtime *rt, struct worker *
 {
     struct message *m = r->message;
     uint8_t space[MESSAGE_INLINE];
-    if (!message_has_trait(m, IS_REQUEST) || m->conflict)
+    if (!message_has_trait(m, IS_REQUEST))
         return MESH_EBACKOFF;
     if (m->kind == MESSAGE_CALL)
         stats_note(rt, w, class_index_of(r->class), COUNT_REFUSED);
@@ -253,8 +253,8 @@ static OFF_PATH int route_refuse_quarantined(struct runtime *rt, struct worker *
 OFF_PATH bool route_must_start(struct runtime *rt, const struct class *class, mesh_bytes id, const struct message *m)
 {
     const struct state_ops *kind = class->state_ops;
-    return m->conflict || m->kind == MESSAGE_WAKE || m->kind == MESSAGE_FORGET || class->capability->supervised ||
-           (kind->has_id != NULL && kind->has_id(rt, class, id));
+    return m->kind == MESSAGE_CONFLICT || m->kind == MESSAGE_WAKE || m->kind == MESSAGE_FORGET ||
+           class->capability->supervised || (kind->has_id != NULL && kind->has_id(rt, class, id));
 }
 
 static int route_check_memory(struct runtime *rt, const struct route *r, uint64_t now_ns)

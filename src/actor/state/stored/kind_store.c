@@ -490,8 +490,7 @@ static int kind_merge_stored(struct coroutine *c, struct actor *a, struct messag
     }
     struct message *conflict = rc == MESH_OK ? message_get(&rt->messages, worker_messages(c->worker)) : NULL;
     if (conflict != NULL) {
-        conflict->kind = MESSAGE_CAST;
-        conflict->conflict = true;
+        conflict->kind = MESSAGE_CONFLICT;
         process_put_back(c, a, m);
         *fate = process_after_handler(rt, c, a, conflict, merge_apply(c, a, conflict, &merge));
     }
@@ -523,7 +522,7 @@ static enum fate kind_compare(struct coroutine *c, struct actor *a, struct messa
         return process_admit(c->worker, c, a, m);
     }
     atomic_fetch_or_explicit(&a->flags, ACTOR_COMPARES, memory_order_relaxed);
-    if (!message_has_trait(m, IS_ORDINARY) || m->conflict)
+    if (!message_has_trait(m, IS_ORDINARY) || m->kind == MESSAGE_CONFLICT)
         return process_dispatch(c, a, m);
     if (kind_postpone_timer(c, m))
         return ACTOR_KEPT;

@@ -64,7 +64,7 @@ static size_t api_test_count_messages(const struct message *m)
 {
     if (m->kind == MESSAGE_PACK)
         return m->pack.count;
-    return message_has_trait(m, RUNS_HANDLER) && !(m->kind == MESSAGE_CAST && m->conflict);
+    return message_has_trait(m, RUNS_HANDLER) && m->kind != MESSAGE_CONFLICT;
 }
 
 /* The term of a frame in a mailbox. It lasts until the test ends. */
