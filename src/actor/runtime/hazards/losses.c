@@ -164,7 +164,7 @@ OFF_PATH bool losses_provoke(struct coroutine *c, struct message *m, enum fate *
     struct runtime *rt = c->self.runtime;
     struct actor *a = c->self.actor;
     const struct state_ops *kind = a->class->state_ops;
-    const bool starts_process = (message_has_trait(m, IS_REQUEST) || m->kind == MESSAGE_DUE) && !m->by_pid;
+    const bool starts_process = message_is_routable(m) || (m->kind == MESSAGE_DUE && !m->by_pid);
     if (!rt->simulation->is_strict || !starts_process || actor_phase_of(a) != PHASE_RUNNING ||
         !losses_has_snapshots(a) || !process_is_idle(rt, a, false) || losses_has_dependants(c) ||
         runtime_is_leaving(rt) || !shard_is_held(a->class->capability, a->shard))

@@ -313,6 +313,12 @@ static ON_PATH bool message_has_trait(const struct message *m, enum message_trai
     return (kinds >> m->kind & 1) != 0;
 }
 
+/* Whether m is a request to an id, which the cluster layer can route to whichever node has the process. */
+static inline bool message_is_routable(const struct message *m)
+{
+    return message_has_trait(m, IS_REQUEST) && !m->by_pid;
+}
+
 /* Whether m is a post. The kind is tested first, because a short message (fanout.h) has no field `once`. */
 static inline bool message_is_post(const struct message *m)
 {

@@ -87,11 +87,6 @@ static OFF_PATH enum fate process_shed(struct worker *w, struct actor *a, struct
     return process_keep_or_remove(rt, w, a);
 }
 
-static bool process_is_routable(const struct message *m)
-{
-    return message_has_trait(m, IS_REQUEST) && !m->by_pid;
-}
-
 /* Refuses or delays a request that would start the process while there is no memory for it, or no capacity to load
  * it. For the latter a cast is never refused, since its sender could not be told. Returns false if the process may
  * start now. */
@@ -125,14 +120,14 @@ static void process_reroute(struct runtime *rt, struct worker *w, struct actor *
 __attribute__((noinline, cold)) static bool process_divert_paused(struct runtime *rt, struct worker *w, struct actor *a,
                                                                   struct message *m)
 {
-    if (!process_is_routable(m) || m->allowed || rt->routing.take == NULL)
+    if (!message_is_routable(m) || m->allowed || rt->routing.take == NULL)
         return false;
     struct message *behind = process_take_mailbox(a), **last_kept = &a->pending;
     process_reroute(rt, w, a, m);
     while ((m = behind) != NULL) {
         behind = (struct message *)m->item.next;
         m->item.next = NULL;
-        if (process_is_routable(m)) {
+        if (message_is_routable(m)) {
             process_reroute(rt, w, a, m);
         } else {
             *last_kept = m;
@@ -163,7 +158,7 @@ static OFF_PATH enum fate process_handle_unleased(struct worker *w, struct corou
         process_put_back(c, a, m);
         return lease_stall(rt, a, w->now_ns) ? ACTOR_GONE : ACTOR_KEPT;
     }
-    if (!process_is_routable(m))
+    if (!message_is_routable(m))
         return process_reject_stale_pid(rt, w, a, m);
     /* The cluster routes m back here until the move closes the mailbox, so end its wait for deferred replies. */
     if (actor_has_deferred(a))

@@ -79,7 +79,7 @@ ON_PATH bool route_is_cycle(struct runtime *rt, struct actor *a, const struct me
  * nothing more before the reply, and deadlock detection sees only calls that are in mailboxes (deadlock.h). */
 static bool route_is_ordered(const struct message *m)
 {
-    return message_has_trait(m, IS_REQUEST) && !m->by_pid && m->chain_count == 0;
+    return message_is_routable(m) && m->chain_count == 0;
 }
 
 /* Whether a closed mailbox refuses m. One atomic operation sets ACTOR_AWAITED and reads ACTOR_CLOSED, so that

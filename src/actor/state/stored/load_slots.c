@@ -284,7 +284,7 @@ bool load_slots_defer_start(struct coroutine *c, struct actor *a, struct message
     struct runtime *rt = c->self.runtime;
     struct load_slots *loads = &rt->state->loads;
     const struct usage *user = load_slots_user_of(rt, a->class);
-    const bool can_wait = (message_has_trait(m, IS_REQUEST) || m->kind == MESSAGE_DUE) && !m->by_pid;
+    const bool can_wait = message_is_routable(m) || (m->kind == MESSAGE_DUE && !m->by_pid);
     if (!can_wait || a->class->module->ops.restore == NULL || !load_slots_lacks_stacks(rt, user))
         return false;
     process_put_back(c, a, m);
