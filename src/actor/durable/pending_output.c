@@ -402,7 +402,7 @@ static void output_send_call(struct worker *w, struct cast_outbox_call *call, in
     struct message *m = held->message;
     struct runtime *rt = m->runtime;
     struct route r;
-    route_init(&r, held->class, held->id, (mesh_term){0}, 0);
+    route_init(&r, held->class, held->id, (mesh_term){0});
     r.message = m;
     route_prepare(rt, w, &r);
     if (error != MESH_OK || (error = route_to_id(rt, w, &r)) != MESH_OK)

@@ -72,7 +72,7 @@ static inline bool module_is_durable_by_default(const struct module *m)
 struct local_shard {
     struct spin lock;  /* guards all fields; nests inside a stripe lock */
     _Atomic bool held; /* this node holds the shard, so processes may start. Also read without the lock */
-    bool guarded;      /* the previous holder may still run some processes, so each start needs routing.take's permit */
+    bool guarded;      /* the previous holder may still run some processes, so each start needs route.start_epoch */
     bool paused;       /* some processes have ACTOR_PAUSED */
     bool stalls;       /* some processes may have ACTOR_STALLED */
     uint32_t count;    /* the number of live processes. Stored atomically, like `actors`, for route_fetch's prefetch */

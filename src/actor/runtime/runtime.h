@@ -72,7 +72,7 @@ struct worker;
  *
  * `take` is called without a lock; w is the running worker, after worker_enter, or NULL. On success the hook owns
  * r->message, and later passes it to route_to_id, ticket_end or message_unref. It must not keep r, or anything else
- * that r points to. r->permit is nonzero if a mailbox had already accepted the message. */
+ * that r points to. r->origin is ROUTE_FROM_SENDER or ROUTE_FROM_MAILBOX. */
 struct routing_hooks {
     void *context;
     int (*take)(void *context, struct worker *w, const struct route *r);

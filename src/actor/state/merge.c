@@ -129,20 +129,20 @@ bool merge_is_required(struct runtime *rt, const mesh_store_key *key, const stru
            snapshots_has_other(&rt->state->snapshots, key, state);
 }
 
-/* Returns a permit (route.h) that lets a conflict message start its process without asking the cluster. The cluster may
- * be holding the shard back until this very state has arrived. */
-static uint64_t merge_permit(const struct class *class, mesh_bytes id)
+/* Returns the epoch (route.h) that lets a conflict start its process without asking the cluster. The cluster may be
+ * holding the shard back until this very state has arrived. */
+static uint64_t merge_start_epoch(const struct class *class, mesh_bytes id)
 {
     struct local_shard *local = shard_lock(class->capability, phash2_range(id, class->capability->shards));
     const uint64_t epoch = local->held ? local->epoch : 0;
     spin_unlock(&local->lock);
-    return epoch != 0 ? epoch : 1;
+    return epoch;
 }
 
 int merge_send(struct runtime *rt, const mesh_store_key *key, const struct saved_state *state, mesh_bytes peer)
 {
     const struct state_version *v = &state->version;
-    struct incoming_request s = {.id = key->id, .signal = MESSAGE_CONFLICT};
+    struct incoming_request s = {.id = key->id, .signal = MESSAGE_CONFLICT, .origin = ROUTE_FROM_NODE};
     int rc = runtime_class_here(rt, key->module, key->capability, &s.class);
     if (rc != MESH_OK)
         return rc;
@@ -151,7 +151,7 @@ int merge_send(struct runtime *rt, const mesh_store_key *key, const struct saved
                     state->has_checkpoint, state->snapshot, state->ties);
     if (rc == MESH_OK) {
         s.payload = mesh_buf_term(&payload);
-        s.permit = merge_permit(s.class, key->id);
+        s.start_epoch = merge_start_epoch(s.class, key->id);
         rc = incoming_send_to_id(rt, NULL, &s);
     }
     return rc;

@@ -86,7 +86,7 @@ int state_read(struct runtime *rt, const mesh_store_key *key, mesh_buf *out);
 int state_adopt(struct runtime *rt, const mesh_store_key *key, const struct saved_state *state, bool *conflict);
 
 /* Starts, in small batches, the awake processes that were running when their shard moved here. Does nothing if the
- * shard is not held, or starts still need the cluster's permit; call it again later. Call without a lock. */
+ * shard is not held, or is still guarded; call it again later. Call without a lock. */
 void awake_start(struct runtime *rt, struct capability *cap, uint32_t shard);
 
 /* Leaves a beacon for the ending process, which starts it again at wake_ns. With 0, the caller sees to that start. */

@@ -431,7 +431,7 @@ static const mesh_module supervisor_module = {
     .max_mailbox = UINT32_MAX, /* its messages to itself must never be refused */
 };
 
-/* The shards require a start permit, which only supervisor_start_process has. */
+/* The shards are guarded, and only supervisor_start_process passes their epoch to a start. */
 int supervisor_ensure_capability(struct runtime *rt)
 {
     struct capability *cap = NULL;

@@ -148,7 +148,7 @@ static int process_control_start(struct mesh_node *node, const struct process_ar
         if (class == NULL || !class->durable)
             return class == NULL ? MESH_ENOMODULE : MESH_ENOTDURABLE;
         request.timeout_ms = (uint32_t)((until_ns - now_ns) / NS_PER_MS) + 1;
-        rc = call_start(&node->runtime, &request, 1, 0, started);
+        rc = call_start(&node->runtime, &request, 0, 0, started);
         if (rc != MESH_EMOVED && rc != MESH_ENOTSAVED)
             return rc;
         result_release(started);

@@ -118,7 +118,7 @@ static void call_note_timeout(struct worker *w, struct actor *a)
 __attribute__((noinline, cold)) static void call_note_error(struct runtime *rt, struct worker *w, struct actor *a,
                                                             const struct route *r, int error)
 {
-    if (r->permit == 0) /* starts, forgets and edits have a permit, and are not counted as calls */
+    if (r->origin != ROUTE_FROM_NODE) /* starts, forgets and edits are not counted as calls */
         stats_note_error(rt, w, r->class, error);
     if (a != NULL && error == MESH_ETIMEOUT)
         call_note_timeout(w, a);
@@ -427,12 +427,13 @@ ON_PATH struct call_outcome call_exchange(struct coroutine *c, const mesh_reques
     return call_await(w, c, to->timeout_ms, &r);
 }
 
-int call_start(struct runtime *rt, const mesh_request *request, uint64_t permit, uint64_t parent, mesh_result *result)
+int call_start(struct runtime *rt, const mesh_request *request, uint64_t start_epoch, uint64_t parent,
+               mesh_result *result)
 {
     const struct dispatch d = {.request = request,
                                .timeout_ms = request->timeout_ms,
-                               .permit = permit,
                                .kind = MESSAGE_START,
+                               .start_epoch = start_epoch,
                                .parent = parent};
     return call_wait(rt, &d, result);
 }
@@ -440,7 +441,7 @@ int call_start(struct runtime *rt, const mesh_request *request, uint64_t permit,
 /* Sends a MESSAGE_FORGET or MESSAGE_EDIT. It lifts the restart back-off, as the message may fix the crash's cause. */
 static int call_repair(struct runtime *rt, const mesh_request *request, enum message_kind kind, mesh_result *result)
 {
-    const struct dispatch d = {.request = request, .timeout_ms = request->timeout_ms, .permit = 1, .kind = kind};
+    const struct dispatch d = {.request = request, .timeout_ms = request->timeout_ms, .kind = kind};
     struct class *class;
     const int rc = runtime_class_here(rt, request->module, request->capability, &class);
     if (rc != MESH_OK)

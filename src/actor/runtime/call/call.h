@@ -53,9 +53,10 @@ struct call_outcome call_exchange(struct coroutine *c, const mesh_request *to, c
 int call_end_with_result(struct call_outcome outcome, mesh_result *result); /* returns outcome.error */
 void call_end_without_result(struct call_outcome outcome);                  /* needs an answer, which it frees */
 
-/* Starts a process without calling it, and links it to the local process `parent` unless that is 0. permit is the
- * cluster's permission to start it (see struct route). The result has the new pid. Otherwise like call_run. */
-int call_start(struct runtime *rt, const mesh_request *request, uint64_t permit, uint64_t parent, mesh_result *result);
+/* Starts a process without calling it, and links it to the local process `parent` unless that is 0. start_epoch is
+ * as in struct route. The result has the new pid. Otherwise like call_run. */
+int call_start(struct runtime *rt, const mesh_request *request, uint64_t start_epoch, uint64_t parent,
+               mesh_result *result);
 
 /* Ends the process of an id and deletes its saved state, even an unreadable one, so that the next message runs init. A
  * passivated process is not started, and a durable one keeps what mesh_forget keeps. Besides call_run's errors, it

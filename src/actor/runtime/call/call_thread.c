@@ -118,7 +118,7 @@ static int call_thread_finish(struct runtime *rt, const struct route *r, bool wa
 
 static int call_thread_end(struct runtime *rt, const struct route *r, int rc)
 {
-    if (rc != MESH_OK && r->permit == 0)
+    if (rc != MESH_OK && r->origin != ROUTE_FROM_NODE)
         stats_note_error(rt, NULL, r->class, rc);
     class_release(r->class);
     return rc;

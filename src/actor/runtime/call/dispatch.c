@@ -20,7 +20,7 @@
 static ON_PATH int dispatch_open(struct runtime *rt, struct worker *w, struct class *class, const mesh_request *to,
                                  enum message_kind kind, mesh_term body, mesh_buf *holder, struct route *r)
 {
-    route_init(r, class, to->id, to->init_arg, 0);
+    route_init(r, class, to->id, to->init_arg);
     route_prepare(rt, w, r);
     struct message *m = message_get(&rt->messages, worker_messages(w));
     if (__builtin_expect(m == NULL, 0)) {
@@ -87,11 +87,12 @@ ON_PATH int dispatch_make(struct runtime *rt, struct worker *w, const struct dis
 {
     if (d->request == NULL)
         return dispatch_make_to_server(rt, w, d->server, r);
-    if (__builtin_expect(d->permit == 0, 1))
+    if (__builtin_expect(d->kind == MESSAGE_CALL, 1))
         return dispatch_make_request(rt, w, d->request, MESSAGE_CALL, direct, r);
     int rc = dispatch_make_request(rt, w, d->request, d->kind, direct, r);
     if (rc == MESH_OK) {
-        r->permit = d->permit;
+        r->origin = ROUTE_FROM_NODE;
+        r->start_epoch = d->start_epoch;
         r->message->from = d->parent;
     }
     return rc;

@@ -22,10 +22,13 @@ struct dispatch {
     const mesh_request *request; /* the target by id, or NULL to call `server` */
     const struct call_server *server;
     uint32_t timeout_ms;
-    uint64_t permit;        /* if not 0, the cluster's permission to start; `kind` is sent instead of a call */
-    enum message_kind kind; /* with a permit: MESSAGE_START, MESSAGE_FORGET or MESSAGE_EDIT */
-    uint64_t parent;        /* for MESSAGE_START: the process to link to; 0: none */
+    /* MESSAGE_CALL, the default; or MESSAGE_START, MESSAGE_FORGET or MESSAGE_EDIT, which stay on this node. */
+    enum message_kind kind;
+    uint64_t start_epoch; /* for MESSAGE_START: as in struct route */
+    uint64_t parent;      /* for MESSAGE_START: the process to link to; 0: none */
 };
+
+_Static_assert(MESSAGE_CALL == 0, "a dispatch without a kind is a call");
 
 /* Creates the message and its route. w is the running worker or NULL. `direct` lets the caller acquire an idle callee
  * instead of queuing. Fails like runtime_class, or with MESH_ENOMEM, and then leaves no message. */

@@ -78,7 +78,7 @@ static ON_PATH int incoming_fill(struct message *m, const struct incoming_reques
     m->class_index = class_index_of(s->class);
     m->deadline_ns = s->deadline_ns;
     m->is_accepted = s->is_accepted;
-    m->allowed = s->permit != 0;
+    m->allowed = s->origin != ROUTE_FROM_SENDER;
     message_set_once(m, s->once);
     tracing_attach(m, s->trace);
     int rc = s->payload.data != NULL ? payload_set(&m->body, m->inline_body, s->payload) : MESH_OK;
@@ -113,7 +113,9 @@ ON_PATH int incoming_send_inline(struct runtime *rt, struct worker *w, const str
     if (message_needs_durable(s->once) && !s->class->durable && !s->class->absent)
         return message_not_durable(s->once);
     struct route r;
-    route_init(&r, s->class, s->id, s->init_arg, s->permit);
+    route_init(&r, s->class, s->id, s->init_arg);
+    r.origin = s->origin;
+    r.start_epoch = s->start_epoch;
     route_prepare(rt, w, &r);
     struct message *m = r.message = message_get(&rt->messages, worker_messages(w));
     if (m == NULL)

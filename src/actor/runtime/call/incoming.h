@@ -11,6 +11,7 @@
 #include <mesh/call.h>
 
 #include "actor/runtime/message/message.h"
+#include "actor/runtime/routing/route.h"
 
 struct class;
 struct runtime;
@@ -23,7 +24,7 @@ struct incoming_request {
     mesh_bytes id;
     mesh_term payload, init_arg; /* already validated; NULL data means nil */
     uint64_t deadline_ns;        /* 0 means no deadline */
-    uint64_t permit;             /* if not 0, the cluster has already allowed a start: see struct route */
+    uint64_t start_epoch;        /* as in struct route */
     const mesh_trace *trace;     /* the caller's trace context, or NULL */
     const struct chain_entry *chain;
     uint64_t chain_hash;  /* a node's hash, which is XORed into each call number in `chain` on delivery */
@@ -33,7 +34,8 @@ struct incoming_request {
     bool is_accepted;     /* the sender of this cast can no longer be told of a refusal (backlog.h) */
     uint8_t signal;       /* if not 0, the MESSAGE_WAKE, MESSAGE_DUE or MESSAGE_CONFLICT to send instead of a cast */
     uint8_t once;         /* the call's delivery guarantee: an enum message_once */
-    bool via_routing;     /* route it through the cluster even if the process runs here; permit must be 0 */
+    uint8_t origin;       /* enum route_origin */
+    bool via_routing;     /* for ROUTE_FROM_SENDER: route it through the cluster even if the process runs here */
     void *context;
     uint64_t tags[2];
 };

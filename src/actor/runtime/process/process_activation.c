@@ -239,7 +239,8 @@ static OFF_PATH void process_refuse_or_pass_on(struct worker *w, struct message 
         m->pid = 0;
     }
     if (how.id.data != NULL && how.moves && wanted && !m->by_pid) {
-        const struct route r = {.class = (struct class *)how.class, .id = how.id, .message = m, .permit = 1};
+        const struct route r = {
+            .class = (struct class *)how.class, .id = how.id, .message = m, .origin = ROUTE_FROM_MAILBOX};
         if (m->gated) /* m still references the output queue of the durable step that could not start */
             how.class->state_ops->release_gate(m->gate);
         m->gated = false;

@@ -108,7 +108,8 @@ static OFF_PATH bool process_delay_start(struct worker *w, struct coroutine *c, 
 /* Hands a request back to the cluster layer, which routes it again. */
 static void process_reroute(struct runtime *rt, struct worker *w, struct actor *a, struct message *m)
 {
-    const struct route r = {.class = a->class, .id = {actor_id(a), a->id_len}, .message = m, .permit = 1};
+    const struct route r = {
+        .class = a->class, .id = {actor_id(a), a->id_len}, .message = m, .origin = ROUTE_FROM_MAILBOX};
     tracing_postpone(worker_running(w));
     int error = rt->routing.take(rt->routing.context, w, &r);
     if (error != MESH_OK)

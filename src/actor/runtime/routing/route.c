@@ -226,7 +226,8 @@ static void route_prepare_lookup(struct runtime *rt, struct route *r)
  * that has reached a process of the shard sees its count, and for any other the cluster layer decides. */
 static ON_PATH bool route_is_away(const struct route *r)
 {
-    return r->local != NULL && r->permit == 0 && !atomic_load_explicit(&r->local->held, memory_order_relaxed) &&
+    return r->local != NULL && r->origin == ROUTE_FROM_SENDER &&
+           !atomic_load_explicit(&r->local->held, memory_order_relaxed) &&
            __atomic_load_n(&r->local->count, __ATOMIC_RELAXED) == 0;
 }
 
@@ -280,7 +281,7 @@ int route_to_cluster(struct runtime *rt, struct worker *w, struct route *r)
 {
     int rc = MESH_OK;
     const bool forwards = rt->routing.forward != NULL && r->class->absent;
-    if ((rt->routing.take == NULL && !forwards) || r->permit != 0)
+    if ((rt->routing.take == NULL && !forwards) || r->origin != ROUTE_FROM_SENDER)
         return MESH_EMOVED;
     if (r->init_arg.data != NULL && r->message->init_arg.data == NULL)
         rc = payload_set_slow(&r->message->init_arg, r->init_arg);
@@ -335,7 +336,7 @@ __attribute__((noinline)) static int route_by_table(struct runtime *rt, struct w
 /* Whether a new request would overtake earlier ones if it went straight to its process. */
 static OFF_PATH bool route_would_overtake(struct runtime *rt, const struct route *r)
 {
-    return r->permit == 0 && message_has_trait(r->message, IS_REQUEST) && !r->class->absent &&
+    return r->origin == ROUTE_FROM_SENDER && message_has_trait(r->message, IS_REQUEST) && !r->class->absent &&
            !r->class->capability->supervised && rt->routing.has_waiting(rt->routing.context, r->class, r->id);
 }
 

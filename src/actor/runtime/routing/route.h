@@ -28,16 +28,25 @@ struct route_obstacle {
     uint8_t code;      /* message.code of the refused cast */
 };
 
+/* Says where a message comes from. route_to_id passes only a sender's message to the cluster layer. Any other fails
+ * with MESH_EMOVED if its process is not here and may not start. */
+enum route_origin {
+    ROUTE_FROM_SENDER,  /* a request that has not been routed yet; the default */
+    ROUTE_FROM_CLUSTER, /* the cluster layer, of this node or of a peer, has routed the request to this node */
+    ROUTE_FROM_NODE,    /* the node's own work for a local process, such as a start or a merge. It is not a call */
+    ROUTE_FROM_MAILBOX, /* a mailbox had accepted the request, and gives it back to routing.take */
+};
+
 /* A message and its destination. */
 struct route {
     struct class *class;
     mesh_bytes id;
     mesh_term init_arg;
     struct message *message;
-    bool direct; /* in: if the actor is idle, acquire it instead of pushing the message. Needs a worker */
-    /* If not 0, the cluster layer has allowed the process to start under this epoch (1 if the shard has no epoch), so
-     * routing.take is not called again. */
-    uint64_t permit;
+    bool direct;    /* in: if the actor is idle, acquire it instead of pushing the message. Needs a worker */
+    uint8_t origin; /* enum route_origin */
+    /* In a guarded shard (struct local_shard), the process starts only if this is the shard's epoch. 0: none. */
+    uint64_t start_epoch;
     uint32_t timeout_ms;             /* the call's timeout, from which call_batch.c computes the deadline */
     struct actor *actor;             /* out: the actor, if `direct` has acquired it; the message was then not pushed */
     struct route_obstacle *obstacle; /* for a sender that can wait for room; otherwise NULL */
@@ -52,15 +61,17 @@ struct route {
     uint64_t remote_call;             /* identifies a call to a remote server (set by remote_hooks.call), or 0 */
 };
 
-/* Initializes a route that is not `direct`, for route_prepare. On the hot path, so it sets only what it must. */
-static inline void route_init(struct route *r, struct class *class, mesh_bytes id, mesh_term init_arg, uint64_t permit)
+/* Initializes a sender's route that is not `direct`, for route_prepare. On the hot path, so it sets only what it
+ * must. */
+static inline void route_init(struct route *r, struct class *class, mesh_bytes id, mesh_term init_arg)
 {
     r->class = class;
     r->id.data = id.data; /* copied by field, to avoid a store-forwarding stall: see cmake/flags.cmake */
     r->id.len = id.len;
     r->init_arg = init_arg;
     r->direct = false;
-    r->permit = permit;
+    r->origin = ROUTE_FROM_SENDER;
+    r->start_epoch = 0;
     r->obstacle = NULL;
     r->server = NULL;
     r->remote_call = 0;
@@ -76,7 +87,8 @@ void route_fetch(struct runtime *rt, struct route *r);
 /* Finds or starts the process, and pushes the message or takes ownership. Consumes the message unless it fails. */
 int route_to_id(struct runtime *rt, struct worker *w, struct route *r);
 
-/* Passes the message to routing.take or .forward without a local lookup. MESH_EMOVED: the node is in no cluster. */
+/* Passes the message to routing.take or .forward without a local lookup. MESH_EMOVED: the node is in no cluster, or the
+ * route's origin is not ROUTE_FROM_SENDER. */
 int route_to_cluster(struct runtime *rt, struct worker *w, struct route *r);
 
 /* Returns the number of the local process of an id, or 0. Thread-safe. */

@@ -101,7 +101,7 @@ static int route_shard_add(struct runtime *rt, struct actor *a, const struct rou
     const uint32_t max = rt->options.max_shard;
     struct local_shard *local = shard_lock(a->class->capability, a->shard);
     int rc = MESH_OK;
-    if (!local->held || (local->guarded && local->epoch != r->permit))
+    if (!local->held || (local->guarded && local->epoch != r->start_epoch))
         rc = MESH_EMOVED;
     else if (local->count >= max && local->count - max >= route_excess(rt, r->message))
         rc = route_refuse(rt, r, LIMIT_SHARD, MESH_ELIMIT);
@@ -228,10 +228,11 @@ static bool route_may_start_here(struct runtime *rt, struct route *r)
 {
     if (rt->routing.take == NULL)
         return true;
-    if (r->permit == 0 && atomic_load_explicit(&rt->lease.until_ns, memory_order_relaxed) == LEASE_REVOKED)
+    if (r->origin == ROUTE_FROM_SENDER &&
+        atomic_load_explicit(&rt->lease.until_ns, memory_order_relaxed) == LEASE_REVOKED)
         return false;
     struct local_shard *local = shard_lock(r->class->capability, route_shard(r));
-    bool may = local->held && (!local->guarded || local->epoch == r->permit);
+    bool may = local->held && (!local->guarded || local->epoch == r->start_epoch);
     spin_unlock(&local->lock);
     return may;
 }

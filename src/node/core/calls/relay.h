@@ -66,9 +66,9 @@ int relay_forward(struct membership *m, struct worker *w, struct request *q, con
 /* Calls runtime_class_here with names from a message, which are shorter than MESH_NAME_SIZE. */
 int relay_find_class(struct membership *m, mesh_bytes module, mesh_bytes capability, struct class **class);
 
-/* Delivers a peer's request to its local process, which may be started under the shard epoch `permit`. The caller still
+/* Delivers a peer's request to its local process, which may be started under start_epoch (route.h). The caller still
  * frees q. MESH_EMOVED: this node does not hold the shard. */
-int relay_serve(struct membership *m, struct worker *w, struct request *q, uint64_t permit);
+int relay_serve(struct membership *m, struct worker *w, struct request *q, uint64_t start_epoch);
 
 /* These return the class of a peer's request: the first only from the link's cache, and for any bytes; the second also
  * from the runtime, and for valid names. They return NULL otherwise. The link's thread only. */
@@ -76,7 +76,7 @@ struct class *relay_cached_class(struct node_link *from, mesh_bytes module, mesh
 struct class *relay_find_cached_class(struct node_link *from, mesh_bytes module, mesh_bytes capability);
 
 /* Delivers a peer's request to its process, and completes *s for that. number: the peer's call number; 0 for a cast.
- * MESH_EMOVED: the process is not active here, and s->permit does not allow its start. */
+ * MESH_EMOVED: the process is not active here, and may not start under s->start_epoch. */
 int relay_serve_message(struct membership *m, struct worker *w, struct incoming_request *s, struct node_link *from,
                         uint64_t number);
 

@@ -188,13 +188,14 @@ OFF_PATH int relay_find_class(struct membership *m, mesh_bytes module, mesh_byte
     return runtime_class_here(m->runtime, module_name, capability_name, class);
 }
 
-int relay_serve(struct membership *m, struct worker *w, struct request *q, uint64_t permit)
+int relay_serve(struct membership *m, struct worker *w, struct request *q, uint64_t start_epoch)
 {
     struct incoming_request s = {.id = q->id,
                                  .payload = q->payload,
                                  .init_arg = q->init_arg,
                                  .deadline_ns = q->cast ? 0 : q->deadline_ns,
-                                 .permit = permit,
+                                 .start_epoch = start_epoch,
+                                 .origin = ROUTE_FROM_CLUSTER,
                                  .is_accepted = q->cast,
                                  .once = q->once,
                                  .trace = q->traceparent,

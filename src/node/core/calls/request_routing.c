@@ -172,7 +172,6 @@ void request_decide(struct membership *m, struct request *q, struct request_deci
 {
     uint16_t peer = 0;
     uint32_t shards;
-    uint64_t epoch;
     enum cluster_decision where = request_query_cluster(m, q, &shards, &peer, &d->error);
     d->by_runner = false;
     d->reopenings = m->requests.reopenings;
@@ -187,10 +186,10 @@ void request_decide(struct membership *m, struct request *q, struct request_deci
     }
     switch (where) {
     case CLUSTER_SERVE:
-        epoch = cluster_start_epoch(m->cluster, &(struct cluster_key){q->capability, q->module, q->id, q->shard});
+        d->start_epoch =
+            cluster_start_epoch(m->cluster, &(struct cluster_key){q->capability, q->module, q->id, q->shard});
         m->stats.served += q->from != NULL;
         d->kind = DECISION_SERVE;
-        d->permit = epoch != 0 ? epoch : 1;
         break;
     case CLUSTER_TO:
     case CLUSTER_FOLLOW:
@@ -278,9 +277,14 @@ static void request_submit_new(struct membership *m, struct request *q, struct r
 
 /* ---- executing; without the lock ---- */
 
-static int request_serve_local(struct membership *m, struct worker *w, struct request *q, uint64_t permit)
+static int request_serve_local(struct membership *m, struct worker *w, struct request *q, uint64_t start_epoch)
 {
-    struct route r = {.class = q->class, .id = q->id, .init_arg = q->init_arg, .message = q->message, .permit = permit};
+    struct route r = {.class = q->class,
+                      .id = q->id,
+                      .init_arg = q->init_arg,
+                      .message = q->message,
+                      .origin = ROUTE_FROM_CLUSTER,
+                      .start_epoch = start_epoch};
     if (r.class->absent) { /* the module or capability may have been registered since the message was built */
         int rc = runtime_class_here(m->runtime, r.class->module->ops.name, r.class->capability->name, &r.class);
         if (rc != MESH_OK)
@@ -348,7 +352,7 @@ static int request_keep_place(struct membership *m, struct request *q, const str
     } else if (refusal == MESH_ELIMIT && request_is_surplus(m, q)) {
         rc = refusal;
     } else {
-        rc = request_park(m, q, retries || d->permit == 1);
+        rc = request_park(m, q, retries || d->start_epoch == 0);
         if (retries) {
             wheel_add(&m->requests.deadlines, &q->timer, clock_now_ns() + request_retry_delay_ns(m, q));
             runner_wake(m); /* the runner must set its timer for the retry */
@@ -390,7 +394,7 @@ int request_execute(struct membership *m, struct worker *w, struct request *q, c
         request_free(q);
         return MESH_OK;
     case DECISION_SERVE:
-        rc = q->message != NULL ? request_serve_local(m, w, q, d->permit) : relay_serve(m, w, q, d->permit);
+        rc = q->message != NULL ? request_serve_local(m, w, q, d->start_epoch) : relay_serve(m, w, q, d->start_epoch);
         if (rc == MESH_OK) {
             if (q->cast && q->parked_ns != 0)
                 request_note_delivered(m, q->hash);
@@ -421,7 +425,8 @@ static OFF_PATH int request_route_uncached(struct membership *m, struct worker *
     struct request *q = request_from_message(r, hash);
     if (q == NULL)
         return MESH_ENOMEM;
-    q->from_mailbox = r->permit != 0;
+    assert(r->origin == ROUTE_FROM_SENDER || r->origin == ROUTE_FROM_MAILBOX);
+    q->from_mailbox = r->origin == ROUTE_FROM_MAILBOX;
     q->parked_ns = q->cast && q->from_mailbox ? clock_now_ns() : 0;
     pthread_mutex_lock(&m->lock);
     q->stamp = q->from_mailbox ? 0 : membership_clock(m);
@@ -436,7 +441,7 @@ static OFF_PATH int request_route_uncached(struct membership *m, struct worker *
 /* Whether r has a new cast, whose sender can still be told of a refusal. */
 static bool request_needs_credit(const struct route *r)
 {
-    return r->message->kind == MESSAGE_CAST && !r->message->is_accepted && r->permit == 0;
+    return r->message->kind == MESSAGE_CAST && !r->message->is_accepted && r->origin == ROUTE_FROM_SENDER;
 }
 
 /* Acts on the refusal of a message by the peer of its cached route. */
@@ -458,7 +463,8 @@ static ON_PATH int request_route_new(struct membership *m, struct worker *w, con
     const uint64_t version = route_cache_state(&m->route_cache);
     /* The cache has routes for whole shards, but a request to one id may have to wait for stragglers. */
     const bool may_wait = routing_has_waiting(&m->runtime->routing) && request_count_ahead(m, hash) > 0;
-    const uint16_t peer = r->permit == 0 && !may_wait ? route_cache_find(&m->route_cache, r->class, hash) : 0;
+    const uint16_t peer =
+        r->origin == ROUTE_FROM_SENDER && !may_wait ? route_cache_find(&m->route_cache, r->class, hash) : 0;
     if (__builtin_expect(peer == 0, 0))
         return request_route_uncached(m, w, r, hash);
     const int rc = relay_send(m, w, r, hash, pending_tables_find(&m->pending, peer), version);
@@ -534,7 +540,7 @@ static ON_PATH int request_serve_at_once(struct node_link *from, struct worker *
         (__builtin_expect(request_needs_cluster(m, now_ns), 0) && request_needs_cluster_after_refresh(m, now_ns)) ||
         (routing_has_waiting(&m->runtime->routing) && request_count_ahead(m, phash2_binary(s->id)) > 0))
         return MESH_EMOVED;
-    s->permit = 1;
+    s->origin = ROUTE_FROM_CLUSTER;
     s->is_accepted = number == 0;
     s->deadline_ns = number != 0 ? request_deadline_in(left_ms, now_ns) : 0;
     const int rc = relay_serve_message(m, w, s, from, number);

@@ -27,7 +27,7 @@ struct worker;
 
 enum decision_kind {
     DECISION_QUEUED,  /* the request was queued or parked, and may have ended since */
-    DECISION_SERVE,   /* deliver to the local process; `permit` is the epoch in which it may start */
+    DECISION_SERVE,   /* deliver to the local process; it may start under `start_epoch` */
     DECISION_SEND,    /* send to a peer, with the reservation `res` */
     DECISION_MOVED,   /* redirect the calling peer to the node `name` */
     DECISION_REFUSED, /* fail with `error` */
@@ -40,7 +40,7 @@ struct request_decision {
     bool by_runner;      /* the runner decided, so later requests for the id may be in its queue */
     uint64_t reopenings; /* the value of requests->reopenings at the decision */
     union {
-        uint64_t permit; /* the epoch under which the process may start, or 1 if the shard has none */
+        uint64_t start_epoch; /* from cluster_start_epoch; 0 while the process is still busy in a move */
         struct reservation res;
         char name[MESH_NAME_SIZE];
     };

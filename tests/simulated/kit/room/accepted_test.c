@@ -228,7 +228,7 @@ TEST(a_burst_follows_a_busy_process_that_moves)
     }
 }
 
-/* While "c2" is busy at its old node, "c1" restarts only with a permit, so its mailbox gives back what follows a stop.
+/* While "c2" is busy at its old node, "c1" restarts only via the cluster, so its mailbox returns what follows a stop.
  * That must often wait, because b keeps recalling its casts to "c2" over a slow link. */
 TEST(casts_stay_behind_those_that_a_mailbox_gives_back)
 {

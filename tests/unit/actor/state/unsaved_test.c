@@ -320,7 +320,7 @@ TEST(a_retry_saves_a_change_that_only_restore_has_made)
     mesh_node *node = start(NULL, &own);
     assert_int_equal(mesh_register_module(node, &module), MESH_OK);
     shelves[0] = (struct shelf){epochs_next(&node->runtime), 1, false};
-    assert_int_equal(call_start(&node->runtime, &to, 1, 0, &result), MESH_OK);
+    assert_int_equal(call_start(&node->runtime, &to, 0, 0, &result), MESH_OK);
     mesh_result_release(&result);
     set_down(true);
     passivate(node);
