@@ -115,12 +115,12 @@ int clients_make_request(const struct runtime *rt, const mesh_request *to, const
         rc = mesh_build(body, "{:request, ~t, ~b, ~t}", mesh_buf_term(&client), name, term_or_nil(to->payload));
     made->request = *to;
     made->request.payload = mesh_buf_term(body);
-    made->request.reserved = 0;
+    message_set_guarantee(&made->request, MESSAGE_ONCE_NONE);
     if (rc == MESH_OK)
         rc = clients_check_size(rt, made->request.payload);
     if (rc == MESH_OK && key.len > 0)
         rc = clients_add_key(made->request, who->subject, key, made);
-    made->request.reserved |= MESSAGE_FROM_CLIENT;
+    message_mark_from_client(&made->request);
     return rc;
 }
 

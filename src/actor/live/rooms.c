@@ -88,12 +88,13 @@ struct endpoint_room *rooms_of_stream(mesh_endpoint *e, uint64_t stream)
 
 mesh_request rooms_request_to(const struct endpoint_room *room, mesh_term body, uint32_t timeout_ms)
 {
-    return (mesh_request){.capability = room->names,
-                          .module = room->names + room->module_at,
-                          .id = {room->names + room->id_at, (size_t)(room->len - room->id_at)},
-                          .payload = body,
-                          .timeout_ms = timeout_ms,
-                          .reserved = MESSAGE_FROM_CLIENT};
+    mesh_request request = {.capability = room->names,
+                            .module = room->names + room->module_at,
+                            .id = {room->names + room->id_at, (size_t)(room->len - room->id_at)},
+                            .payload = body,
+                            .timeout_ms = timeout_ms};
+    message_mark_from_client(&request);
+    return request;
 }
 
 int rooms_call_async(struct runtime *rt, const mesh_request *request, mesh_done_fn done, void *context)

@@ -218,7 +218,7 @@ static int jobs_call(struct functions *f, const mesh_request *request, mesh_resu
 static int jobs_call_as_client(struct functions *f, const mesh_request *request, mesh_result *answer)
 {
     mesh_request of_client = *request;
-    of_client.reserved |= MESSAGE_FROM_CLIENT;
+    message_mark_from_client(&of_client);
     const int rc = jobs_call(f, &of_client, answer);
     if (rc != MESH_ENOCLIENTS)
         return rc;

@@ -69,7 +69,7 @@ static int keys_wrap(const mesh_request *request, mesh_bytes key, bool has_alias
     rc = rc ? rc : mesh_put_term(&keyed->body, request->payload.data != NULL ? request->payload : term_nil());
     keyed->request = *request;
     keyed->request.payload = mesh_buf_term(&keyed->body);
-    keyed->request.reserved = MESSAGE_ONCE_KEY;
+    message_set_guarantee(&keyed->request, MESSAGE_ONCE_KEY);
     return rc;
 }
 

@@ -45,15 +45,15 @@ ON_PATH int dispatch_make_request(struct runtime *rt, struct worker *w, const me
     int rc = kind == MESSAGE_CALL && runtime_is_leaving(rt) ? closing_refusal(rt, request->capability) : MESH_OK;
     if (rc == MESH_OK)
         rc = runtime_class(rt, w, request->module, request->capability, &class);
-    if (__builtin_expect(message_needs_durable(request->reserved), 0) && rc == MESH_OK && !class->absent &&
+    if (__builtin_expect(message_needs_durable(message_guarantee_of(request)), 0) && rc == MESH_OK && !class->absent &&
         !class->durable)
-        rc = message_not_durable(request->reserved);
+        rc = message_not_durable(message_guarantee_of(request));
     if (rc == MESH_OK)
         rc = dispatch_open(rt, w, class, request, kind, request->payload, NULL, r);
     if (rc != MESH_OK)
         return rc;
-    if (__builtin_expect(request->reserved != 0, 0))
-        message_set_once(r->message, request->reserved);
+    if (__builtin_expect(message_guarantee_of(request) != 0, 0))
+        message_set_once(r->message, message_guarantee_of(request));
     r->direct = direct;
     if (!direct) /* for a direct call, call_batch.c prefetches later */
         route_fetch(rt, r);

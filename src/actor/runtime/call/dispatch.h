@@ -35,8 +35,8 @@ _Static_assert(MESSAGE_CALL == 0, "a dispatch without a kind is a call");
 int dispatch_make(struct runtime *rt, struct worker *w, const struct dispatch *d, bool direct, struct route *r);
 
 /* Like dispatch_make, for a request by id. kind is MESSAGE_CALL, MESSAGE_CAST, or one that struct dispatch lists.
- * request->reserved holds the delivery guarantee (enum message_once). If that needs a durable module and the target is
- * not durable, it fails with MESH_ENOTDURABLE (MESH_EINVAL for a post). */
+ * If the request's guarantee (message_guarantee_of) needs a durable module and the target is not durable, it
+ * fails with MESH_ENOTDURABLE (MESH_EINVAL for a post). */
 int dispatch_make_request(struct runtime *rt, struct worker *w, const mesh_request *request, enum message_kind kind,
                           bool direct, struct route *r);
 

@@ -80,6 +80,24 @@ enum message_once {
 /* A flag that requests and envelopes add to their enum message_once if the call is from a live client. */
 enum { MESSAGE_FROM_CLIENT = 0x80 };
 
+/* Returns the delivery guarantee of a request: an enum message_once, possibly with MESSAGE_FROM_CLIENT. It travels in
+ * the field `reserved`, which the public functions require to be 0, so only the library can set it. */
+static ON_PATH uint32_t message_guarantee_of(const mesh_request *request)
+{
+    return request->reserved;
+}
+
+static inline void message_set_guarantee(mesh_request *request, uint32_t once)
+{
+    request->reserved = once;
+}
+
+/* Marks a request as a live client's, and keeps the rest of its guarantee. */
+static inline void message_mark_from_client(mesh_request *request)
+{
+    request->reserved |= MESSAGE_FROM_CLIENT;
+}
+
 /* Whether a request is a post or a call with a key, according to its `once`, and so needs a durable process. */
 static inline bool message_needs_durable(uint32_t once)
 {

@@ -64,7 +64,7 @@ int mesh_hook_call(mesh_node *node, const mesh_request *to, const mesh_hook_requ
     rc = rc ? rc : check_module_name(to->module);
     rc = rc ? rc : hook_terms_put_request(&message, request);
     call.payload = mesh_buf_term(&message);
-    call.reserved = MESSAGE_FROM_CLIENT;
+    message_set_guarantee(&call, MESSAGE_FROM_CLIENT);
     rc = rc ? rc : clients_check_size(&node->runtime, call.payload);
     rc = rc ? rc : call_async(&node->runtime, &call, done, context);
     return rc == MESH_EMOVED ? MESH_ENOCAPABILITY : rc;
