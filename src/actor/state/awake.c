@@ -104,8 +104,7 @@ static bool awake_may_start(struct capability *cap, uint32_t shard)
  * needs no action, because the process's `awake` flag has moved on with the shard. */
 static void awake_start_one(struct runtime *rt, const mesh_store_key *key)
 {
-    struct incoming_request s = {
-        .id = key->id, .payload = term_nil(), .signal = MESSAGE_WAKE, .origin = ROUTE_FROM_NODE};
+    struct incoming_request s = {.id = key->id, .payload = term_nil(), .kind = MESSAGE_WAKE, .origin = ROUTE_FROM_NODE};
     int rc = runtime_class_here(rt, key->module, key->capability, &s.class);
     const bool is_typed = rc == MESH_OK && module_has_typed_methods(s.class->module);
     if (is_typed) /* a limit or a back-off may refuse the start, now or when the message is handled */

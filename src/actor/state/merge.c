@@ -142,7 +142,7 @@ static uint64_t merge_start_epoch(const struct class *class, mesh_bytes id)
 int merge_send(struct runtime *rt, const mesh_store_key *key, const struct saved_state *state, mesh_bytes peer)
 {
     const struct state_version *v = &state->version;
-    struct incoming_request s = {.id = key->id, .signal = MESSAGE_CONFLICT, .origin = ROUTE_FROM_NODE};
+    struct incoming_request s = {.id = key->id, .kind = MESSAGE_CONFLICT, .origin = ROUTE_FROM_NODE};
     int rc = runtime_class_here(rt, key->module, key->capability, &s.class);
     if (rc != MESH_OK)
         return rc;

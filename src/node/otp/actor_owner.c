@@ -160,6 +160,7 @@ static int owner_serve(struct mesh_node *node, const struct spawn_call *call, co
     struct incoming_request s = {.id = a->id,
                                  .payload = a->payload,
                                  .init_arg = a->init_arg,
+                                 .kind = cast ? MESSAGE_CAST : MESSAGE_CALL,
                                  .via_routing = request_needs_cluster(node->membership, now_ns)};
     if (owner_is_nil(s.init_arg))
         s.init_arg = (mesh_term){NULL, 0, NULL};

@@ -177,9 +177,9 @@ TEST(every_kind_of_caller_is_refused_and_the_state_is_kept)
     assert_int_equal(mesh_await(task, 1000, NULL), MESH_OK);
     assert_int_equal(mesh_call_async(node, &request, on_refusal, &refusals), MESH_OK);
     assert_int_equal(mesh_cast(node, &request), MESH_OK);
-    const struct incoming_request wake = {.class = class_at(node), .id = request.id, .signal = MESSAGE_WAKE};
+    const struct incoming_request wake = {.class = class_at(node), .id = request.id, .kind = MESSAGE_WAKE};
     assert_int_equal(incoming_send_to_id(&node->runtime, NULL, &wake), MESH_EBACKOFF);
-    const struct incoming_request conflict = {.class = class_at(node), .id = request.id, .signal = MESSAGE_CONFLICT};
+    const struct incoming_request conflict = {.class = class_at(node), .id = request.id, .kind = MESSAGE_CONFLICT};
     assert_int_equal(incoming_send_to_id(&node->runtime, NULL, &conflict), MESH_EBACKOFF);
     mesh_test_advance(FIRST_MS - 1);
     expect_refused(node, "bad");

@@ -390,7 +390,7 @@ uint64_t due_jitter_ms(const struct runtime *rt, int error, mesh_bytes name, uin
 void due_wake(struct runtime *rt, struct class *class, mesh_bytes id)
 {
     const struct incoming_request s = {
-        .class = class, .id = id, .signal = class->durable ? MESSAGE_DUE : MESSAGE_WAKE, .origin = ROUTE_FROM_NODE};
+        .class = class, .id = id, .kind = class->durable ? MESSAGE_DUE : MESSAGE_WAKE, .origin = ROUTE_FROM_NODE};
     const int rc = closing_delays_wakeup(rt, class, id) ? MESH_EBUSY : incoming_send_to_id(rt, NULL, &s);
     if (rc != MESH_OK && rc != MESH_EMOVED && rc != MESH_ESTOPPING)
         due_add(rt, class, id, clock_wall_ms() + due_jitter_ms(rt, rc, id, DUE_LATER_MS));

@@ -28,8 +28,6 @@ struct dispatch {
     uint64_t parent;      /* for MESSAGE_START: the process to link to; 0: none */
 };
 
-_Static_assert(MESSAGE_CALL == 0, "a dispatch without a kind is a call");
-
 /* Creates the message and its route. w is the running worker or NULL. `direct` lets the caller acquire an idle callee
  * instead of queuing. Fails like runtime_class, or with MESH_ENOMEM, and then leaves no message. */
 int dispatch_make(struct runtime *rt, struct worker *w, const struct dispatch *d, bool direct, struct route *r);

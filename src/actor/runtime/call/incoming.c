@@ -120,8 +120,8 @@ ON_PATH int incoming_send_inline(struct runtime *rt, struct worker *w, const str
     struct message *m = r.message = message_get(&rt->messages, worker_messages(w));
     if (m == NULL)
         return MESH_ENOMEM;
-    const bool is_call = s->done != NULL || s->is_peer_call;
-    m->kind = is_call ? MESSAGE_CALL : s->signal != 0 ? s->signal : MESSAGE_CAST;
+    const bool is_call = s->kind == MESSAGE_CALL;
+    m->kind = s->kind;
     int rc = incoming_fill(m, s);
     if (rc == MESH_OK && is_call) {
         m->peer_done = s->done;
@@ -135,7 +135,7 @@ ON_PATH int incoming_send_inline(struct runtime *rt, struct worker *w, const str
         return MESH_OK;
     /* Count the refusal, unless the message will be retried: after a move, as a post, MESSAGE_DUE or waiting cast. */
     const bool waits = s->is_accepted && rc == MESH_ELIMIT;
-    if (rc != MESH_EMOVED && !waits && s->once != MESSAGE_ONCE_POST && s->signal != MESSAGE_DUE)
+    if (rc != MESH_EMOVED && !waits && s->once != MESSAGE_ONCE_POST && s->kind != MESSAGE_DUE)
         stats_note_refused(rt, w, s->class, rc);
     message_put(&rt->messages, worker_messages(w), m);
     return rc;

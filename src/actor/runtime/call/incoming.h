@@ -29,13 +29,12 @@ struct incoming_request {
     const struct chain_entry *chain;
     uint64_t chain_hash;  /* a node's hash, which is XORed into each call number in `chain` on delivery */
     uint32_t chain_count; /* at most MESSAGE_CHAIN_MAX */
-    peer_done_fn done;    /* gets the outcome of a call; NULL for a cast */
-    bool is_peer_call;    /* it is a call without `done`, whose outcome routing_hooks.reply gets instead */
-    bool is_accepted;     /* the sender of this cast can no longer be told of a refusal (backlog.h) */
-    uint8_t signal;       /* if not 0, the MESSAGE_WAKE, MESSAGE_DUE or MESSAGE_CONFLICT to send instead of a cast */
-    uint8_t once;         /* the call's delivery guarantee: an enum message_once */
-    uint8_t origin;       /* enum route_origin */
-    bool via_routing;     /* for ROUTE_FROM_SENDER: route it through the cluster even if the process runs here */
+    peer_done_fn done;    /* gets the outcome of a call; if NULL, routing_hooks.reply gets it */
+    uint8_t kind;     /* MESSAGE_CALL, the default; or MESSAGE_CAST, MESSAGE_WAKE, MESSAGE_DUE or MESSAGE_CONFLICT */
+    bool is_accepted; /* the sender of this cast can no longer be told of a refusal (backlog.h) */
+    uint8_t once;     /* the call's delivery guarantee: an enum message_once */
+    uint8_t origin;   /* enum route_origin */
+    bool via_routing; /* for ROUTE_FROM_SENDER: route it through the cluster even if the process runs here */
     void *context;
     uint64_t tags[2];
 };

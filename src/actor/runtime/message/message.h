@@ -53,6 +53,8 @@ enum message_kind {
 #include "actor/runtime/message/kinds.def"
 };
 
+_Static_assert(MESSAGE_CALL == 0, "a dispatch or an incoming request without a kind is a call");
+
 /* The properties that a kind of message may have, for message_has_trait. kinds.def assigns them to the kinds. */
 enum message_trait {
     IS_REQUEST = 1,        /* the message can be sent to an id, and then follows its process to another node */

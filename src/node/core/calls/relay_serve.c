@@ -166,8 +166,8 @@ ON_PATH int relay_serve_message(struct membership *m, struct worker *w, struct i
         return stats_note_refused(m->runtime, w, s->class, MESH_EBUSY);
     }
     s->chain_hash = m->self_hash;
+    s->kind = number != 0 ? MESSAGE_CALL : MESSAGE_CAST;
     if (number != 0) {
-        s->is_peer_call = true;
         s->context = link_hold(from);
         s->tags[RELAY_TAG_NUMBER] = number;
         s->tags[RELAY_TAG_DURABLE] = durable ? cell + 1U : 0;
