@@ -26,12 +26,12 @@ enum {
 static void offer_leave_queue(struct offer_queue *q, struct offer_waiter *waiter)
 {
     mesh_from sleeper = {0};
-    if (waiter->peer == 0)
+    if (waiter->line == 0)
         return;
     spin_lock(&q->lock);
     for (struct list *at = waiter->link.next; !waiter->is_behind && at != &q->waiters; at = at->next) {
         struct offer_waiter *next = container_of(at, struct offer_waiter, link);
-        if (next->peer == waiter->peer) {
+        if (next->line == waiter->line) {
             next->is_behind = false;
             sleeper = next->sleep;
             break;
@@ -39,27 +39,27 @@ static void offer_leave_queue(struct offer_queue *q, struct offer_waiter *waiter
     }
     list_remove(&waiter->link);
     spin_unlock(&q->lock);
-    waiter->peer = 0;
+    waiter->line = 0;
     if (sleeper.call != NULL)
         (void)ticket_drop(sleeper); /* fails harmlessly if that sender has already woken */
 }
 
-/* Queues a sender for the link to a peer that refused its last attempt, and returns whether another sender is ahead of
+/* Queues a sender in the line of whatever has refused its last attempt, and returns whether another sender is ahead of
  * it. If that attempt did not report what was full, the sender keeps its place. */
 static bool offer_join_queue(struct offer_queue *q, struct offer_waiter *waiter)
 {
-    const uint16_t peer =
-        waiter->obstacle.peer != 0 || waiter->obstacle.pid != 0 ? waiter->obstacle.peer : waiter->peer;
-    if (waiter->peer != peer)
+    const uint16_t line =
+        waiter->obstacle.line != 0 || waiter->obstacle.pid != 0 ? waiter->obstacle.line : waiter->line;
+    if (waiter->line != line)
         offer_leave_queue(q, waiter);
-    if (peer == 0)
+    if (line == 0)
         return false;
     spin_lock(&q->lock);
-    if (waiter->peer == 0) {
-        waiter->peer = peer;
+    if (waiter->line == 0) {
+        waiter->line = line;
         waiter->is_behind = false;
         for (const struct list *at = q->waiters.prev; !waiter->is_behind && at != &q->waiters; at = at->prev)
-            waiter->is_behind = container_of(at, struct offer_waiter, link)->peer == waiter->peer;
+            waiter->is_behind = container_of(at, struct offer_waiter, link)->line == waiter->line;
         list_append(&q->waiters, &waiter->link);
     }
     const bool is_behind = waiter->is_behind;
@@ -67,13 +67,13 @@ static bool offer_join_queue(struct offer_queue *q, struct offer_waiter *waiter)
     return is_behind;
 }
 
-void offer_wake(struct runtime *rt, uint16_t peer)
+void offer_wake(struct runtime *rt, uint16_t line)
 {
     mesh_from sleeper = {0};
     bool deferred;
     spin_lock(&rt->offers.lock);
     LIST_FOR_EACH (struct offer_waiter, waiter, &rt->offers.waiters, link)
-        if (waiter->peer == peer && !waiter->is_behind)
+        if (waiter->line == line && !waiter->is_behind)
             sleeper = waiter->sleep;
     spin_unlock(&rt->offers.lock);
     if (sleeper.call != NULL && ticket_close(sleeper.call, sleeper.ticket, &deferred))

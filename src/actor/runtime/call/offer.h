@@ -26,7 +26,8 @@
 #include "base/util/list.h"
 #include "base/util/threads/lock.h"
 
-/* The senders on this node that wait for room on a link to a peer, oldest first. */
+/* The senders on this node that wait for room on a link to a peer, or for credit, oldest first. Those that wait for
+ * the same thing form a *line*. */
 struct offer_queue {
     struct spin lock; /* a leaf lock; also guards the last three fields of the waiters */
     struct list waiters;
@@ -41,17 +42,17 @@ struct offer_waiter {
     uint8_t sleeps;                 /* counts its sleeps for credit */
     bool yields;                    /* the cast is sent, and the sender waits for the run queue */
     bool sleeps_long;               /* the sender sleeps until the waiter ahead of it leaves, instead of polling */
-    uint16_t peer;                  /* the index of the peer whose link the sender waits for, or 0 */
+    uint16_t line;                  /* the route_obstacle.line in which the sender waits, or 0 */
     struct list link;
-    bool is_behind;  /* another waiter for the same peer is ahead of it */
+    bool is_behind;  /* another waiter in the same line is ahead of it */
     mesh_from sleep; /* the call in which the sender sleeps; ticket_drop on it wakes the sender */
 };
 
 /* Implements mesh_cast_wait for validated arguments, in user code on any thread. */
 int offer_cast_wait(struct runtime *rt, const mesh_request *request);
 
-/* Makes the first sender that has got this route_obstacle.peer try again now. Call it inside the runtime. */
-void offer_wake(struct runtime *rt, uint16_t peer);
+/* Makes the first sender in a line (route_obstacle.line) try again now. Call it inside the runtime. */
+void offer_wake(struct runtime *rt, uint16_t line);
 
 /* ---- For dispatch.c ---- */
 

@@ -24,8 +24,10 @@ struct route_obstacle {
     bool may_pass;     /* a limit has refused the cast, and may have room later */
     bool needs_credit; /* the mailbox of a process on another node is full */
     uint64_t pid;      /* the number of the process whose mailbox is full, or 0 */
-    uint16_t peer;     /* the slot of the peer whose link is full, a higher number for a lack of credit, or 0 */
     uint8_t code;      /* message.code of the refused cast */
+    /* The line in which the sender waits (offer.h), or 0. For a full link, it is the peer's slot. For a lack of credit,
+     * it is a higher number that stands for the receiver. */
+    uint16_t line;
 };
 
 /* Says where a message comes from. route_to_id passes only a sender's message to the cluster layer. Any other fails

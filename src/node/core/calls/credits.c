@@ -32,8 +32,8 @@ static uint64_t credits_hash(mesh_bytes scope, bool is_capability, uint64_t key)
     return siphash13((struct siphash_key){key, is_capability}, scope.data, scope.len);
 }
 
-/* Returns the number of the queue in which the senders to a receiver wait (offer.h). It is no peer's slot. */
-static uint16_t credits_queue_of(uint64_t hash)
+/* Returns the number of the line in which the senders to a receiver wait (offer.h). It is no peer's slot. */
+static uint16_t credits_line_of(uint64_t hash)
 {
     return (uint16_t)(CLUSTER_MEMBERS_MAX + hash % (UINT16_MAX - CLUSTER_MEMBERS_MAX));
 }
@@ -105,7 +105,7 @@ int credits_receive(struct node_link *from, mesh_bytes bytes)
     rc = credits_apply(from, hash, &message);
     spin_unlock(&m->credits.lock);
     if (message.more > 0 || message.max == 0)
-        offer_wake(m->runtime, credits_queue_of(hash));
+        offer_wake(m->runtime, credits_line_of(hash));
     return rc;
 }
 
@@ -148,7 +148,7 @@ static int credits_spend(struct membership *m, uint64_t hash, enum limit limit, 
         return MESH_OK;
     if (obstacle == NULL || !obstacle->will_wait)
         return limit_refuse(m->runtime->limits, limit, MESH_EBUSY);
-    obstacle->peer = credits_queue_of(hash);
+    obstacle->line = credits_line_of(hash);
     obstacle->needs_credit = limit == LIMIT_MAILBOX;
     return MESH_EBUSY;
 }

@@ -451,7 +451,7 @@ static OFF_PATH int request_follow_refusal(struct membership *m, struct worker *
     if (rc == MESH_EMOVED || (rc == MESH_EBUSY && message_is_accepted(r->message))) /* it has more room: relay_rank */
         return request_route_uncached(m, w, r, hash);
     if (rc == MESH_EBUSY && r->obstacle != NULL)
-        r->obstacle->peer = peer;
+        r->obstacle->line = peer;
     return rc;
 }
 
