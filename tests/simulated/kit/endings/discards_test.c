@@ -11,7 +11,7 @@ FIXTURE(NULL, subject_end)
 
 TEST(the_manual_lists_every_cause)
 {
-    static char page[16384];
+    static char page[65536];
     FILE *file = fopen(MESH_TESTS "/../docs/reference/stopping.md", "r");
     mesh_discard d;
     size_t i = 0;
