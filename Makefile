@@ -140,6 +140,10 @@ docs: ## Build the documentation site and the API reference in build/docs/
 	@scripts/deps.sh docs
 	@scripts/docs/site.sh
 
+.PHONY: docs-tables
+docs-tables: ## Regenerate the tables of errors, hazards, findings, limits and log messages in docs/reference/
+	@scripts/docs/tables.py write
+
 clean: ## Remove everything that was built
 	@rm -rf build/deploy 2>/dev/null || sudo rm -rf --one-file-system build/deploy build/fresh/packages
 	rm -rf build

@@ -5,7 +5,7 @@
 set -eu
 cd "$(dirname "$0")/../.."
 case "$*" in
-lint) find bench docs examples tests -name '*.py' -exec pyflakes3 {} + ;;
+lint) find bench docs examples scripts tests -name '*.py' -exec pyflakes3 {} + ;;
 types)
     scripts/check/tested.sh mypy || exit 0
     mypy --strict --no-error-summary --cache-dir build/mypy docs/site/hooks.py examples/chat/demo.py \
@@ -26,6 +26,7 @@ types)
         --explicit-package-bases tests/system/private
     mypy --strict --no-error-summary --cache-dir build/mypy tests/project/deploy/counter.py \
         tests/project/deploy/kubernetes/*.py
+    mypy --strict --no-error-summary --cache-dir build/mypy scripts/docs/*.py
     mypy --strict --no-error-summary --cache-dir build/mypy bench/savina/*.py
     mypy --strict --no-error-summary --cache-dir build/mypy bench/counts/run.py
     mypy --strict --no-error-summary --cache-dir build/mypy bench/neighbours/run.py

@@ -12,6 +12,9 @@ foreach(page errors limits log-messages)
     file(READ ${path} text)
     string(APPEND explained "${text}\n")
 endforeach()
+# The dashboard shows neither the pages' comments nor the targets of their links, so the library leaves them out.
+string(REGEX REPLACE "<!--[^\n]*-->\n\n" "" explained "${explained}")
+string(REGEX REPLACE "\\[([^]\n]+)\\]\\([^)]+\\)" "\\1" explained "${explained}")
 file(CONFIGURE OUTPUT errors.md CONTENT "@explained@" @ONLY)
 mesh_embed(embedded_dashboard dashboard/*.html dashboard/*.css dashboard/*.svg dashboard/*.js
     ${CMAKE_CURRENT_BINARY_DIR}/errors.md)

@@ -36,19 +36,50 @@ struct ws_identity {
 
 enum { WS_RECHECK_MS = 30000 };
 
-/* X(enumerator, name in settings, refusals and metrics, default, maximum). The minimum is 1. */
+/* X(enumerator, name in settings, refusals and metrics, default, maximum). The minimum is 1.
+ * `make docs-tables` writes the rows and their comments into docs/reference/limits.md. */
 #define WS_LIMITS(X)                                                                                                   \
+    /* [Limits of sockets] Value: 100,000 per node, or the limit on open files minus 4,096 if that is less (a quarter  \
+     * of it below 8,192)                                                                                              \
+     * At the limit: A further socket is refused with 503 and `HTTP_SOCKETS`, unless a [heavier                        \
+     * user](docs/reference/sockets.md#shares-of-sockets) loses a socket instead. */                                   \
     X(WS_LIMIT_SOCKETS, "max_sockets", 100000, 10000000) /* the default also leaves descriptors for other uses */      \
+    /* [Limits of sockets] Value: 32 per subject and node                                                              \
+     * At the limit: A further socket is refused with 429 and `HTTP_SOCKETS`. */                                       \
     X(WS_LIMIT_SUBJECT, "max_subject_sockets", 32, 10000000)                                                           \
+    /* [Limits that shape a design] Value: 64 KiB per incoming WebSocket message; at most 1 MiB                        \
+     * At the limit: The socket is closed. */                                                                          \
     X(WS_LIMIT_MESSAGE, "socket_message_bytes", 65536, 1048576)                                                        \
+    /* [Limits of sockets] Value: 1 MiB unsent per socket, besides the current message                                 \
+     * At the limit: The socket is not read, and is closed if [events outrun                                           \
+     * it](docs/reference/sockets.md#slow-links). */                                                                   \
     X(WS_LIMIT_QUEUE, "socket_queue_bytes", 1048576, 1073741824)                                                       \
+    /* [Limits of sockets] Value: 256 MiB of memory for the unsent messages of all sockets; a broadcast counts once    \
+     * per thread                                                                                                      \
+     * At the limit: Sockets of the users with the most memory are closed, and their unsent messages discarded. */     \
     X(WS_LIMIT_ALL_QUEUES, "socket_total_queue_bytes", 268435456, 4294967295U)                                         \
-    X(WS_LIMIT_BACKLOG, "socket_backlog_bytes", 67108864, 1073741824) /* of events that wait for one loop */           \
+    /* [Limits of sockets] Value: 64 MiB of events that wait for one thread of the gateway, of which an eighth is a    \
+     * [reserve](docs/reference/sockets.md#shares-of-sockets)                                                          \
+     * At the limit: The joins that miss an event get `phx_error`. */                                                  \
+    X(WS_LIMIT_BACKLOG, "socket_backlog_bytes", 67108864, 1073741824)                                                  \
+    /* [Limits of sockets] Value: 128 joins per socket                                                                 \
+     * At the limit: The join is refused. */                                                                           \
     X(WS_LIMIT_TOPICS, "socket_topics", 128, 4096)                                                                     \
+    /* [Limits of sockets] Value: 8 unanswered joins and pushes per socket                                             \
+     * At the limit: The socket is not read until one is answered. */                                                  \
     X(WS_LIMIT_CALLS, "socket_calls", 8, 4096)                                                                         \
+    /* [Limits of sockets] Value: 100 messages and control frames a second. A burst may have two seconds' worth, plus  \
+     * `socket_topics`.                                                                                                \
+     * At the limit: Excess joins and pushes are refused. A flood at over five times the rate closes the socket. */    \
     X(WS_LIMIT_RATE, "socket_rate", 100, 10000000)                                                                     \
+    /* [Limits of sockets] Value: 10 s to begin a request to the public port, and as long to finish it                 \
+     * At the limit: The connection is closed. */                                                                      \
     X(WS_LIMIT_HANDSHAKE, "socket_handshake_ms", 10000, 3600000) /* enforced by the public listener */                 \
+    /* [Limits of sockets] Value: 30 s until the socket's first accepted join                                          \
+     * At the limit: The socket is closed. */                                                                          \
     X(WS_LIMIT_JOIN, "socket_join_ms", 30000, 86400000)                                                                \
+    /* [Limits of sockets] Value: 60 s without input or [progress](docs/reference/sockets.md#slow-links)               \
+     * At the limit: The socket is closed. It is pinged after two thirds of the time. */                               \
     X(WS_LIMIT_HEARTBEAT, "socket_heartbeat_ms", 60000, 86400000)
 
 #define WS_LIMITS_ENUMERATOR(limit, name, standard, max) limit,

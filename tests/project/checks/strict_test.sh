@@ -1,6 +1,6 @@
 #!/bin/sh
 # Checks that each test of the examples, the templates and the manual is strict, so that a mistake fails it; and that
-# src/node/testkit/strict.def agrees with the log messages and with the manual.
+# src/node/testkit/strict.def agrees with the log messages.
 set -eu
 cd "$(dirname "$0")/../../.."
 awk '
@@ -37,7 +37,6 @@ tr '\n' ' ' <src/node/testkit/strict.def | awk -F '|' '
         next
     }
     /^## / { section = $0 }
-    FILENAME ~ /hazards/ && section ~ /Strict/ && $3 ~ /`/ { gsub(/[ `]/, "", $3); documented[$3] = 1 }
     FILENAME ~ /log-messages/ && $3 ~ /^ (warn|error) $/ {
         message = substr($2, 3, length($2) - 4)
         kinds = (message in mistakes)
@@ -52,14 +51,9 @@ tr '\n' ' ' <src/node/testkit/strict.def | awk -F '|' '
         for (start in faults)
             if (!(start in used))
                 fail("strict.def: no warning or error begins with: " start)
-        for (message in mistakes) {
-            named[mistakes[message]] = 1
-            if (!(message in logged) || !(mistakes[message] in documented))
-                fail("strict.def: the manual lacks this message or its name: " message)
-        }
-        for (name in documented)
-            if (!(name in named))
-                fail("docs/reference/hazards.md: strict.def lacks the name " name)
+        for (message in mistakes)
+            if (!(message in logged))
+                fail("strict.def: this is no warning or error: " message)
         exit failed
     }
-' - docs/reference/log-messages.md docs/reference/hazards.md
+' - docs/reference/log-messages.md

@@ -6,30 +6,25 @@
 . "$(dirname "$0")/../../support/lib.sh"
 root="$(cd "$(dirname "$0")/../../.." && pwd)"
 kinds=src/gateway/routes/findings/kinds.def alerts=deploy/prometheus/alerts.yml
-runbook=docs/runbook.md reference=docs/reference/findings.md
+runbook=docs/runbook.md
 cd "$root" || exit
 
-# check EXIT-CODE FILE SED-SCRIPT: checks the four files, after that edit of one.
+# check EXIT-CODE FILE SED-SCRIPT: checks the three files, after that edit of one.
 check() {
     sed "$3" "$2" >"$dir/edited"
-    # shellcheck disable=SC2046 # four paths
+    # shellcheck disable=SC2046 # three paths
     run "$1" python3 -B tests/system/monitoring/check_findings.py \
-        $(echo "$kinds $alerts $runbook $reference" | sed "s|$2|$dir/edited|")
+        $(echo "$kinds $alerts $runbook" | sed "s|$2|$dir/edited|")
 }
 
 check 0 "$kinds" ''
 check 1 "$kinds" '/^KIND(MEMORY,/d'
 has_line 'MeshMemoryRunningOut: no finding corresponds to this alert'
-has '^memory: the reference has .*, and the source None$'
-check 1 "$kinds" '/^KIND(STUCK,/s/ERROR/WARN/'
-has '^stuck: the reference has'
 check 1 "$alerts" 's/alert: MeshNodeStalled/alert: MeshFrozen/'
 has_line 'stalled: there is no alert MeshNodeStalled'
 has_line 'MeshNodeStalled: the runbook describes an alert that does not exist'
 check 1 "$runbook" '/^### When settings differ/d'
 has_line 'settings differ: the runbook has no entry When settings differ'
-check 1 "$reference" '/^| `hot id`/d'
-has '^hot id: the reference has None'
 
 sed -n 's/^ *"mesh \([^"]*\)",.*/\1/p' "$kinds" >"$dir/all"
 [ "$(wc -l <"$dir/all")" = "$(grep -c '^KIND(' "$kinds")" ] || fail "a kind has no command"

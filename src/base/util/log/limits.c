@@ -49,9 +49,10 @@ uint64_t limit_count(const struct limits *limits, enum limit limit)
 
 const char *limit_name(enum limit limit)
 {
-#define LIMITS_NAME(limit, name) name,
-    static const char *const names[] = {LIMITS(LIMITS_NAME)};
-#undef LIMITS_NAME
+    static const char *const names[] = {
+#define LIMIT(enumerator, name) name,
+#include "base/util/log/limits.def"
+    };
     return names[limit];
 }
 
