@@ -6,5 +6,4 @@ mesh_sources(
     otlp_response.c
     pairs.c
     redact.c
-    spans.c
-    traceparent.c)
+    spans.c)

@@ -1,5 +1,6 @@
 mesh_helper_sources(web_client.c web_curl.c)
 mesh_sources(
+    traceparent.c
     web_address.c
     web_engine.c
     web_job.c

@@ -73,4 +73,3 @@ if(NOT CMAKE_CROSSCOMPILING) # it loads libcurl, which the root for qemu lacks
     mesh_test(unit trace_exporter trace/exporter_test.c ${support}/courier.c)
 endif()
 mesh_test(unit trace_response trace/response_test.c DETERMINISTIC)
-mesh_test(unit trace_traceparent trace/traceparent_test.c DETERMINISTIC)

@@ -69,6 +69,7 @@ mesh_test(unit base_threads util/threads_test.c)
 mesh_test(unit base_tree util/tree_test.c DETERMINISTIC)
 mesh_test(unit base_wait util/wait_test.c)
 
+mesh_test(unit trace_traceparent web/traceparent_test.c DETERMINISTIC)
 mesh_test(unit web_address web/web_address_test.c DETERMINISTIC)
 if(NOT CMAKE_CROSSCOMPILING) # it loads libcurl, which the root for qemu lacks
     mesh_test(unit web_engine web/web_engine_test.c STATIC WRAP epoll_wait)
