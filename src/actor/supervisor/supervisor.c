@@ -10,6 +10,7 @@
 
 #include "actor/runtime/actor.h"
 #include "actor/runtime/call/call.h"
+#include "actor/runtime/call/result.h"
 #include "actor/runtime/call/ticket.h"
 #include "actor/runtime/classes.h"
 #include "actor/runtime/message/message.h"
@@ -188,7 +189,7 @@ static void supervisor_start_child(struct mesh_process *self, struct supervisor 
         supervisor_set_failure_reason(s, entry->id, rc, result.value);
         supervise_start_failed(&s->core, child);
     }
-    mesh_result_release(&result);
+    result_release(&result);
     task_set_helper_kind(before);
     struct worker *w = coroutine_enter();
     coroutine_refill_reserve(w);
@@ -467,7 +468,7 @@ int supervisor_start(struct runtime *rt, const mesh_supervisor *options, const s
     rc = supervisor_spawn(rt, "supervisor", spec, signal_running(rt), &result);
     if (rc == MESH_OK)
         *pid = result.pid;
-    mesh_result_release(&result);
+    result_release(&result);
     spec_release(spec);
     return rc;
 }
@@ -491,6 +492,6 @@ int supervisor_stop(struct runtime *rt, const mesh_pid *pid, uint32_t timeout_ms
     int rc = call_server_run(rt, &to, timeout_ms != 0 ? timeout_ms : MESH_NEVER, &result);
     if (rc == MESH_ETIMEOUT) /* a call that has expired in the mailbox is skipped */
         signal_send(rt, to.number, &(struct signal){.kind = MESSAGE_INFO, .term = mesh_constant(":mesh_stop")});
-    mesh_result_release(&result);
+    result_release(&result);
     return rc;
 }

@@ -11,6 +11,7 @@
 
 #include "actor/runtime/actor.h"
 #include "actor/runtime/call/call.h"
+#include "actor/runtime/call/result.h"
 #include "actor/runtime/classes.h"
 #include "actor/runtime/message/message.h"
 #include "actor/runtime/message/signals.h"
@@ -139,7 +140,7 @@ static int supervisor_begin(struct runtime *rt, mesh_result *result)
     mesh_pid pid = result->pid;
     const struct call_server to = {
         .number = runtime_number(rt, &pid), .pid = &pid, .message = {.data = message, .len = sizeof message}};
-    mesh_result_release(result);
+    result_release(result);
     int rc = call_server_run(rt, &to, MESH_NEVER, result);
     if ((rc == MESH_OK && mesh_match(result->value, ":ok") != MESH_OK) || rc == MESH_ECRASHED || rc == MESH_ENOPROCESS)
         rc = MESH_EINIT;

@@ -36,7 +36,7 @@ static enum spawn_outcome reloading_reply(struct mesh_node *node, size_t changed
     LOCAL_ITEMS(files);
     LOCAL_BUF(refusal);
     mesh_plugin_info info = {.size = sizeof info};
-    for (size_t i = 0; i < FUNCTIONS_MODULES_MAX && mesh_plugin_read(node, i, &info) == MESH_OK; i++)
+    for (size_t i = 0; i < FUNCTIONS_MODULES_MAX && node->files.read(node, i, &info) == MESH_OK; i++)
         ITEMS_ADD(&files, "%{file: ~s, build: ~s, shared_symbol: ~s}", info.path, info.build, info.shared_symbol);
     int rc = items_list(&files, &list);
     rc = rc ? rc : reloading_build_refusal(report, &refusal);
@@ -54,7 +54,7 @@ enum spawn_outcome admin_reload_status(struct functions *f, mesh_term args, mesh
 {
     mesh_reload_report report = {.size = sizeof report};
     (void)args;
-    (void)mesh_await_reload(f->node, MESH_NO_WAIT, &report); /* stays empty if the node is not reloadable */
+    (void)f->node->files.await_reload(f->node, MESH_NO_WAIT, &report); /* stays empty if the node is not reloadable */
     return reloading_reply(f->node, 0, &report, mesh_constant("[]"), result);
 }
 
@@ -95,18 +95,18 @@ enum spawn_outcome admin_reload(struct functions *f, mesh_term args, mesh_buf *r
                                     &o.strict, &o.dry_run, &o.quiet) == MESH_OK;
     if (!matches || !arguments_is_timeout(canary_ms) || !arguments_is_timeout(wait_ms))
         return outcome_badarg(result);
-    (void)mesh_await_reload(f->node, MESH_NO_WAIT, &report);
+    (void)f->node->files.await_reload(f->node, MESH_NO_WAIT, &report);
     const uint64_t reloads_before = report.reloads;
-    int rc = mesh_reload_files_with(f->node, canary_ms, &o, &changed, &why);
+    int rc = f->node->files.reload(f->node, canary_ms, &o, &changed, &why);
     if (items_list(&differences, &list) != MESH_OK)
         return outcome_of(MESH_ENOMEM, result);
     if (rc != MESH_OK)
         return outcome_with_reason(rc, why.text, differences.count > 0 ? list : (mesh_term){0}, result);
-    rc = mesh_await_reload(f->node, wait_ms, &report);
+    rc = f->node->files.await_reload(f->node, wait_ms, &report);
     if (rc == MESH_ETIMEOUT && reloading_is_stuck(&f->node->runtime, &why))
         return outcome_failed(rc, why.text, result);
     if (rc == MESH_ETIMEOUT)
-        rc = mesh_await_reload(f->node, MESH_NO_WAIT, &report);
+        rc = f->node->files.await_reload(f->node, MESH_NO_WAIT, &report);
     if (rc != MESH_OK && rc != MESH_ETIMEOUT && rc != MESH_ECRASHED)
         return outcome_failed(rc, NULL, result);
     if (report.reloads == reloads_before)

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "actor/runtime/classes.h"
+#include "base/placement/phash2.h"
 #include "base/util/threads/wait.h"
 #include "node/admin/live_process.h"
 #include "node/core/membership.h"
@@ -47,7 +48,7 @@ int view_owner(struct mesh_node *node, const char *capability, mesh_bytes id, ch
         return capabilities_owner(&node->capabilities, capability, 0, owner, MESH_NAME_SIZE);
     uint32_t shards;
     const int rc = membership_shards(m, capability, &shards);
-    const uint32_t shard = rc == MESH_OK && id.len > 0 ? mesh_phash2(id, shards) : 0;
+    const uint32_t shard = rc == MESH_OK && id.len > 0 ? phash2_range(id, shards) : 0;
     return rc == MESH_OK ? membership_owner(m, capability, shard, owner, MESH_NAME_SIZE) : rc;
 }
 

@@ -82,6 +82,7 @@ int mesh_node_start(const mesh_node_options *options, mesh_node **node)
     if (rc != MESH_OK)
         return rc;
     (*node)->runtime.ties = api_ties_hooks;
+    (*node)->files = (struct module_file_hooks){mesh_plugin_read, mesh_reload_files_with, mesh_await_reload};
     background_init(&(*node)->letter_count, &(*node)->runtime, &letters_census);
     background_init(&(*node)->table_count, &(*node)->runtime, &saved_tables_census);
     return MESH_OK;
@@ -313,11 +314,6 @@ int mesh_passivate(mesh_node *node, const char *capability, uint32_t idle_ms, ui
 }
 
 /* ---- Queries ---- */
-
-void mesh_names_free(mesh_names *names)
-{
-    free(names);
-}
 
 int mesh_nodes_for(mesh_node *node, const char *capability, mesh_names **names)
 {

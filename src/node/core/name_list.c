@@ -34,3 +34,8 @@ int name_list_take_sorted(char **names, size_t count, mesh_names **out)
     free((void *)names);
     return rc;
 }
+
+void mesh_names_free(mesh_names *names)
+{
+    free(names);
+}

@@ -5,6 +5,8 @@
 #include <stdbool.h>
 
 #include <mesh/node.h>
+#include <mesh/plugin.h>
+#include <mesh/reload.h>
 
 #include "actor/durable/durable.h"
 #include "actor/live/clients.h"
@@ -25,6 +27,15 @@ struct plugin_set;
 struct quarantine_store;
 struct stats_history;
 struct vitals;
+
+/* The reloading of module files, for mesh_admin. It validates modules as their registration does, so node/api/
+ * implements it: the members are mesh_plugin_read, mesh_reload_files_with and mesh_await_reload. */
+struct module_file_hooks {
+    int (*read)(mesh_node *node, size_t index, mesh_plugin_info *info);
+    int (*reload)(mesh_node *node, uint32_t timeout_ms, const mesh_reload_options *options, size_t *changed,
+                  mesh_reason *reason);
+    int (*await_reload)(mesh_node *node, uint32_t timeout_ms, mesh_reload_report *report);
+};
 
 struct mesh_node {
     struct runtime runtime;
@@ -52,6 +63,7 @@ struct mesh_node {
     struct quarantine_store *quarantine_store;
     struct node_table_access *node_table; /* for discovery; NULL unless the store is a database */
     struct plugin_set *plugins;           /* the files of mesh_load_modules */
+    struct module_file_hooks files;       /* set by mesh_node_start */
     _Atomic(struct exporter *) exporter;  /* exports trace spans, or NULL; set once */
     _Atomic uint32_t rpc_calls;           /* calls in progress for remote clients (leaving_begin_rpc) */
     _Atomic bool refuses_rpc;             /* set when a stop begins to wait for rpc_calls; new ones are refused */

@@ -25,6 +25,7 @@
 #include "actor/runtime/metrics/stats.h"
 #include "actor/runtime/routing/absent.h"
 #include "actor/runtime/scheduler/worker.h"
+#include "base/placement/phash2.h"
 #include "base/term/items.h"
 #include "base/term/local_buf.h"
 #include "base/util/clock.h"
@@ -178,7 +179,8 @@ static int owner_serve(struct mesh_node *node, const struct spawn_call *call, co
         s.done = owner_on_done;
         s.context = call->requester;
         s.tags[0] = call->token;
-        s.tags[1] = mesh_shard_for(a->id) | (durable ? OWNER_DURABLE : 0) | (uint64_t)cell << OWNER_CELL_SHIFT;
+        s.tags[1] = phash2_range(a->id, MESH_DEFAULT_SHARDS) | (durable ? OWNER_DURABLE : 0) |
+                    (uint64_t)cell << OWNER_CELL_SHIFT;
         if (call->requester->limit != NULL)
             call->requester->limit(call->requester, call->token, s.deadline_ns);
     }
