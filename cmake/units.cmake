@@ -21,6 +21,7 @@ mesh_define_unit(path -O3
     "base/term/(block|build|check|hash|head|match|pattern|quick|read|structure|write)$" "base/term/frame/(native_copy|signature|values)"
     "actor/runtime/(classes|runtime|crash/crash_drain|crash/quarantine|hazards/losses)$"
     "actor/runtime/call/(call|cast|deferred_reply|dispatch|incoming|lobby|offer|queue|result|ticket)"
+    "actor/runtime/handler/(check_arguments|reply|self)"
     "actor/runtime/message/(backlog|fanout|inset|message|pack|signals|timers)"
     "actor/runtime/metrics/(handler_samples|stats|tracing)"
     "actor/runtime/process/(callback|discard|ending|overload|overtake|process|state_pins|wait_group)"
@@ -36,7 +37,7 @@ mesh_define_unit(path -O3
 mesh_define_unit(values -O2
     "base/util/(array|tree)" "base/placement/" "base/containers/" "base/json/"
     "base/term/(canonical|digest|fields/|frame/|items|key|order|sort|text/(decimal|format|number))"
-    "actor/runtime/(message/|typed/|process/(guard|lru|registered|sweep))" "net/groups/(publish|topics)"
+    "actor/runtime/(handler/|message/|typed/|process/(guard|lru|registered|sweep))" "net/groups/(publish|topics)"
     "node/api/(clients|cpp_|durable|groups|invoke/|table)")
 mesh_define_unit(steps -O2
     "actor/state/(release|snapshots|state|stored/load_slots|stored/unsaved)"

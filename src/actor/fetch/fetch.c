@@ -115,7 +115,8 @@ int fetch_set_header(struct coroutine *c, mesh_bytes name, mesh_bytes value, mes
 
 /* ---- News ---- */
 
-void fetch_note_refusal(struct coroutine *c, const struct message *m)
+/* The handler has refused m, which may be NULL. If that is an event of a stream, the stream is incomplete. */
+static void fetch_note_refusal(struct coroutine *c, const struct message *m)
 {
     const bool is_news = m != NULL && m->kind == MESSAGE_FETCH && actor_has_transfers(c->self.actor);
     struct transfer *t = is_news ? owned_find_subject(c->self.actor, m) : NULL;
@@ -304,6 +305,7 @@ void fetch_init(struct runtime *rt, struct services *services)
 {
     rt->fetches = (struct fetch_hooks){.handle = fetch_handle,
                                        .fire = fetch_saved_fire,
+                                       .on_refusal = fetch_note_refusal,
                                        .resume = fetch_saved_resume,
                                        .on_agenda = waiters_on_agenda,
                                        .next_ms = waiters_next_ms,

@@ -27,7 +27,4 @@ bool fetch_is_pending(const struct coroutine *c, mesh_bytes name);
 /* Implements mesh_attempt_header. MESH_EBADHEADER fills why. */
 int fetch_set_header(struct coroutine *c, mesh_bytes name, mesh_bytes value, mesh_reason *why);
 
-/* The handler has refused m, which may be NULL. If that is an event of a stream, the stream is incomplete. */
-void fetch_note_refusal(struct coroutine *c, const struct message *m);
-
 #endif

@@ -1,6 +1,7 @@
 mesh_sources(
     audience.c
     clients.c
+    clients_typed.c
     endpoint.c
     hook_terms.c
     join_data.c

@@ -42,6 +42,9 @@ void clients_init(struct clients *clients, struct runtime *rt)
                                         .tenant = turns_tenant,
                                         .handle = clients_handle,
                                         .on_reload = clients_on_reload,
+                                        .read_call = mesh_cpp_read_client_call,
+                                        .is_left = mesh_cpp_is_left,
+                                        .read_hook_request = hook_terms_read_request,
                                         .on_exit = audience_destroy,
                                         .context = clients};
     serve_install_hooks(rt);

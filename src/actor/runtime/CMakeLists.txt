@@ -1,6 +1,4 @@
 mesh_sources(
-    routing/absent.c
-    message/backlog.c
     call/attention.c
     call/call.c
     call/call_ahead.c
@@ -10,86 +8,101 @@ mesh_sources(
     call/call_cast.c
     call/call_thread.c
     call/cast.c
-    classes.c
-    scheduler/coroutine.c
-    crash/crash.c
-    crash/crash_drain.c
-    crash/crash_groups.c
     call/deadlock.c
     call/deferred_reply.c
     call/deferred_search.c
     call/deferred_wait.c
     call/dispatch.c
-    routing/closing.c
-    routing/epochs.c
-    message/fanout.c
+    call/incoming.c
+    call/lobby.c
+    call/offer.c
+    call/probe.c
+    call/queue.c
+    call/result.c
+    call/ticket.c
+    classes.c
+    crash/crash.c
+    crash/crash_drain.c
+    crash/crash_groups.c
+    crash/quarantine.c
+    crash/quarantine_table.c
+    handler/check_arguments.c
+    handler/reply.c
+    handler/self.c
+    handler/step_calls.c
     hazards/diagnosis.c
     hazards/hazards.c
     hazards/losses.c
+    message/backlog.c
+    message/fanout.c
+    message/inset.c
+    message/message.c
+    message/message_pool.c
+    message/pack.c
+    message/signals.c
+    message/timers.c
+    metrics/handler_samples.c
+    metrics/samples.c
+    metrics/stats.c
+    metrics/tracing.c
+    modules.c
     process/bad_value.c
     process/callback.c
     process/discard.c
     process/ending.c
     process/failure.c
     process/guard.c
-    metrics/handler_samples.c
-    scheduler/alarm.c
-    scheduler/background.c
-    scheduler/helpers.c
-    call/incoming.c
-    reload/instance.c
-    routing/lease.c
     process/lru.c
-    message/inset.c
-    message/message.c
-    message/message_pool.c
-    message/pack.c
-    modules.c
-    routing/overdue.c
     process/overload.c
     process/overtake.c
-    call/probe.c
     process/process.c
     process/process_activation.c
     process/process_admit.c
     process/process_replace.c
     process/process_signals.c
-    crash/quarantine.c
-    crash/quarantine_table.c
-    call/queue.c
     process/registered.c
     process/relations.c
+    process/state_pins.c
+    process/sweep.c
+    process/sys.c
+    process/wait_group.c
+    reload/instance.c
     reload/reload.c
     reload/reload_timers.c
-    call/result.c
-    call/lobby.c call/offer.c
+    reload/versions.c
+    routing/absent.c
+    routing/closing.c
+    routing/epochs.c
+    routing/lease.c
+    routing/overdue.c
     routing/route.c
     routing/route_pid.c
     routing/route_start.c
-    runtime.c
-    metrics/samples.c
     routing/shard.c
     routing/shard_table.c
-    message/signals.c
-    process/state_pins.c
-    metrics/stats.c
-    process/sweep.c
-    process/sys.c
+    runtime.c
+    scheduler/alarm.c
+    scheduler/background.c
+    scheduler/coroutine.c
+    scheduler/helpers.c
     scheduler/overruns.c
     scheduler/pressure.c
     scheduler/relief.c
     scheduler/task.c
     scheduler/thread_slot.c
-    call/ticket.c
+    scheduler/trim.c
+    scheduler/usage.c
+    scheduler/watchdog.c
+    scheduler/worker.c
+    scheduler/worker_idle.c
+    scheduler/worker_lanes.c
+    scheduler/worker_queue.c
+    scheduler/worker_steal.c
     ties/tie_record.c
     ties/ties.c
     ties/ties_chains.c
     ties/ties_renew.c
     ties/ties_save.c
-    message/timers.c
-    metrics/tracing.c
-    scheduler/trim.c
-    scheduler/usage.c
     typed/const_methods.c
     typed/defaults.c
     typed/leftovers.c
@@ -97,15 +110,8 @@ mesh_sources(
     typed/methods.c
     typed/methods_terms.c
     typed/pointers.c
+    typed/refusals.c
     typed/salvage.c
     typed/scanned_rows.c
     typed/scratch.c
-    typed/typed_state.c
-    reload/versions.c
-    process/wait_group.c
-    scheduler/watchdog.c
-    scheduler/worker.c
-    scheduler/worker_idle.c
-    scheduler/worker_lanes.c
-    scheduler/worker_queue.c
-    scheduler/worker_steal.c)
+    typed/typed_state.c)

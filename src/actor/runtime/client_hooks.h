@@ -9,6 +9,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include <mesh/cpp_support.h>
+#include <mesh/http.h>
 #include <mesh/term.h>
 
 #include "actor/runtime/process/fate.h"
@@ -61,6 +63,11 @@ struct client_hooks {
     void (*on_undo)(struct coroutine *c, bool restores);
     /* Whether the running handler is handling {:left, Client}. */
     bool (*handles_leave)(struct actor *a);
+    /* These recognise the terms that a typed actor gets from clients: a call, which is then read into *out;
+     * {:left, Client}; and the request of a hook, which is read into *request. Any thread. */
+    bool (*read_call)(mesh_term message, mesh_cpp_client_call *out);
+    bool (*is_left)(mesh_term message);
+    bool (*read_hook_request)(mesh_term message, mesh_hook_request *request);
     /* Whether this reply refuses a request. Any thread. */
     bool (*is_refusal)(mesh_term reply);
     /* Whether the call m is the request of a hook, and its reply refuses it. */

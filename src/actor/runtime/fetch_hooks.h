@@ -26,6 +26,8 @@ struct worker;
 struct fetch_hooks {
     /* Handles and consumes a MESSAGE_DUE, for the saved row of a fetch that is due. */
     enum fate (*fire)(struct coroutine *c, struct message *m, const struct store_row *row);
+    /* Called when a typed handler has refused m, which is no call and may be NULL. */
+    void (*on_refusal)(struct coroutine *c, const struct message *m);
 
     /* Handles and consumes a MESSAGE_FETCH. This hook and the next three need relations->transfers. */
     enum fate (*handle)(struct coroutine *c, struct message *m);

@@ -112,6 +112,12 @@ struct state_ops {
     void (*on_handler)(struct step *s, mesh_term message);
     /* Called when a handler has returned with its step's has_refused set. It may request a roll-back. */
     void (*on_refusal)(struct step *s);
+    /* Records that user code on c answers the call m with a refusal, and goes on. It may set the step's has_refused. */
+    void (*note_refusal)(const struct coroutine *c, const struct message *m);
+    /* Whether the refusal of the running method must roll its step back. Runs as user code. */
+    bool (*refusal_needs_undo)(struct step *s);
+    /* Returns the number of the attempt to deliver the saved message that the running handler has, or else 0. */
+    uint32_t (*attempt)(const struct coroutine *c);
     /* Called before the handler suspends. call: the handler's call, if any, which must not overtake its output. Only
      * such a call can fail, as with `admit_call`, or in its wait for saved casts. */
     int (*on_suspend)(struct worker *w, struct coroutine *c, const struct dispatch *call);

@@ -149,33 +149,6 @@ int mesh_http_call_once(mesh_node *node, const mesh_request *request, mesh_bytes
     return api_call_once_async(node, request, key, true, done, context);
 }
 
-static OFF_PATH int api_call_reply(mesh_from from, const uint8_t *data, size_t len, void *owner)
-{
-    const mesh_term value = {data, len, owner};
-    const struct message *m = from.call;
-    int rc = m == NULL ? MESH_EINVAL : check_term_argument(message_runtime(m), "mesh_reply", "value", value);
-    if (rc != MESH_OK)
-        return diagnosis_result("mesh_reply", rc);
-    rc = ticket_answer(from, value);
-    struct coroutine *c = coroutine_here();
-    if (c == NULL || c->current != m || m->kind != MESSAGE_CALL ||
-        ticket_value(c->current) != from.ticket - TICKET_OPEN)
-        return rc; /* not the running call, for which a late reply would look like a second one */
-    if (rc == MESH_EREPLIED && c->has_replied)
-        hazard_report(c, HAZARD_SECOND_REPLY, NULL);
-    c->has_replied = c->has_replied || rc == MESH_OK;
-    return rc;
-}
-
-int mesh_reply(mesh_from from, mesh_term value)
-{
-    const struct message *m = from.call;
-    const bool is_short = m != NULL && check_is_short(message_runtime(m), value);
-    if (__builtin_expect(is_short && ticket_answer_fast(from, value.data, value.len) == MESH_OK, 1))
-        return MESH_OK;
-    return api_call_reply(from, value.data, value.len, value.owner);
-}
-
 int mesh_from_drop(mesh_from from)
 {
     return from.call == NULL ? MESH_EINVAL : ticket_drop(from);

@@ -7,10 +7,9 @@
 #include <mesh/call.h>
 #include <mesh/describe.h>
 
+#include "actor/runtime/handler/check_arguments.h"
 #include "base/term/nil.h"
 #include "node/core/running_nodes.h"
-
-struct runtime;
 
 /* Returns whether node points to a node that has been stopped (MESH_ESTOPPED). False for NULL. */
 static inline bool is_stopped(const mesh_node *node)
@@ -42,30 +41,9 @@ int check_not_reserved(const char *name);
  * MESH_EEXISTS, MESH_ENOSTORE. */
 int check_module(const mesh_node *node, const mesh_module *module, mesh_reason *why);
 
-/* Whether a task or another process has passed self to `function`, which must then fail with MESH_ECONTEXT. Logs a
- * warning if so, since a task's errors often go unread. False for NULL. self is not dereferenced. */
-bool check_is_foreign(const mesh_process *self, const char *function);
-
 /* Logs a notice for each name in a valid module's on_purpose that has no effect. That is no reason to refuse the
  * module, since the name may be that of a hazard which an earlier release had. */
 void check_note_purposes(mesh_node *node, const mesh_module *module);
-
-/* Returns whether a term can skip validation: it is nil, or the library built it and it is within max_bytes. */
-static inline bool check_is_trusted(mesh_term term, size_t max_bytes)
-{
-    return (term.owner == MESH_TERM_SOUND && term.len <= max_bytes) || (term.data == NULL && term.len == 0);
-}
-
-/* Validates a term argument; an empty one means nil. The errors and *offset are those of mesh_term_check. */
-int check_term_slow(mesh_term term, size_t max_bytes, size_t *offset);
-
-static inline int check_term(mesh_term term, size_t max_bytes, size_t *offset)
-{
-    return check_is_trusted(term, max_bytes) ? MESH_OK : check_term_slow(term, max_bytes, offset);
-}
-
-/* Logs at debug level that function rejected the named term argument with rc, at this byte offset. */
-void log_rejected_term(struct runtime *rt, const char *function, const char *argument, int rc, size_t offset);
 
 /* The location of the fault in a request's rejected term. */
 struct term_fault {
@@ -101,13 +79,7 @@ static inline int check_reject_call(int rc, mesh_result *result, size_t fault_at
 /* Fast path: returns true if check_request would succeed without having to parse a term. */
 bool check_is_trusted_request(const mesh_node *node, const mesh_request *r);
 
-/* The parts of that fast path. The first checks all but a request's module and terms. The others accept a term or frame
- * that the library has built: any that is not empty, or only one that a message holds inline. */
+/* The part of that fast path that checks all but a request's module and terms. */
 bool check_is_valid_address(const mesh_request *r);
-bool check_is_sound(const struct runtime *rt, mesh_term term);
-bool check_is_short(const struct runtime *rt, mesh_term term);
-
-/* Validates a term argument and logs a rejection. For functions that cannot return the offset. */
-int check_term_argument(struct runtime *rt, const char *function, const char *argument, mesh_term term);
 
 #endif

@@ -66,12 +66,6 @@ int mesh_cpp_put_frame_term(mesh_buf *buf, mesh_term frame)
     return MESH_OK;
 }
 
-mesh_term mesh_cpp_message_term(const mesh_process *self)
-{
-    struct message *m = self->coroutine->current;
-    return message_make_term(m) ? message_term(m) : (mesh_term){0};
-}
-
 /* ---- Casts, calls and replies. They join the paths of typed C ---- */
 
 /* Whether a buf holds a frame that fits, or a term that needs no validation. */

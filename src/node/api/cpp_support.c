@@ -1,32 +1,23 @@
-/* The functions of mesh/cpp_support.h. Only mesh.hpp calls them, so they do not check their arguments. */
+/* The functions of mesh/cpp_support.h. Only mesh.hpp calls them, so they do not check their arguments.
+ * Those that typed C actors share are in actor/runtime/typed/refusals.c and actor/live/clients_typed.c. */
 #include <mesh/cpp_support.h>
 
 #include <stdio.h>
 #include <string.h>
 
-#include <mesh/clients.h>
-#include <mesh/durable.h>
-#include <mesh/messages.h>
 #include <mesh/pattern.h>
 #include <mesh/process.h>
 
-#include "actor/durable/undo.h"
-#include "actor/fetch/fetch.h"
-#include "actor/live/clients.h"
-#include "actor/runtime/call/ticket.h"
 #include "actor/runtime/hazards/diagnosis.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/typed/typed_state.h"
 #include "base/containers/stack.h"
-#include "base/json/annotation.h"
 #include "base/term/elixir_values.h"
 #include "base/term/fields/fields.h"
-#include "base/term/head.h"
 #include "base/term/items.h"
 #include "base/term/local_buf.h"
-#include "base/term/nil.h"
 #include "base/term/text/outline.h"
 #include "base/util/bytes.h"
 #include "base/util/clock.h"
@@ -37,7 +28,7 @@
 #include "node/api/check.h"
 #include "node/core/node.h"
 
-enum { CPP_EXCERPT_BYTES = 64, CPP_CRASH_TEXT_BYTES = 1024 };
+enum { CPP_EXCERPT_BYTES = 64 };
 
 /* ---- Descriptions of mismatches ---- */
 
@@ -316,131 +307,6 @@ const char *mesh_cpp_keep_name(const char *name)
 
 /* ---- Handlers ---- */
 
-/* Replaces the content of buf with {tag, detail}. An empty detail is nil. */
-static int cpp_build_tagged(mesh_buf *buf, const char *tag, mesh_term detail)
-{
-    return detail.len > 0 ? mesh_build(buf, "{~a, ~t}", tag, detail) : mesh_build(buf, "{~a, nil}", tag);
-}
-
-static int cpp_crash(mesh_process *self, const char *tag, const mesh_term *detail, const char *text)
-{
-    if (self == NULL || (self->requests.notes & NOTED_CRASH) != 0) /* the reason of mesh_crash stays */
-        return MESH_ECRASHED;
-    LOCAL_BUF(reason);
-    const mesh_bytes cut = {text, detail == NULL ? strnlen(text, CPP_CRASH_TEXT_BYTES) : 0};
-    const int rc = detail == NULL ? mesh_build(&reason, "{~a, ~b}", tag, cut)
-                   : tag == NULL  ? mesh_put_term(&reason, *detail)
-                                  : cpp_build_tagged(&reason, tag, *detail);
-    return rc ? rc : process_fail_with(self, mesh_buf_term(&reason));
-}
-
-/* Maps the result of a reply: it is no error that the caller has timed out. */
-static int cpp_replied(int rc)
-{
-    return rc == MESH_EREPLIED ? MESH_OK : rc;
-}
-
-static int cpp_refuse(mesh_process *self, const mesh_from *call, mesh_term reason)
-{
-    if (call == NULL && mesh_attempt(self) != 0)
-        return cpp_crash(self, "refused", &reason, NULL);
-    if (call == NULL) {
-        diagnosis_log(self->coroutine, &self->runtime->log_refusals, "typed actor refused a message", reason);
-        self->requests.notes |= NOTED_REFUSAL;
-        fetch_note_refusal(self->coroutine, self->coroutine->current);
-        return MESH_OK;
-    }
-    LOCAL_BUF(reply);
-    const int rc = cpp_build_tagged(&reply, "error", reason);
-    return rc ? rc : cpp_replied(mesh_reply(*call, mesh_buf_term(&reply)));
-}
-
-/* Whether the refusal of the method that self runs must undo its step now. Without self, the refusal is that of a
- * mesh::deferred, whose method goes on, and may be undone when it returns. */
-static bool cpp_refusal_rolls_back(const mesh_process *self, const mesh_from *call)
-{
-    if (self == NULL && call != NULL && call->ticket == ticket_value(call->call))
-        undo_note_refusal(coroutine_here(), call->call);
-    return self != NULL && self->coroutine->step != NULL && undo_is_needed(self->coroutine->step);
-}
-
-int mesh_cpp_refuse_with_status(mesh_process *self, const mesh_from *call, int status, mesh_term reason)
-{
-    if (cpp_refusal_rolls_back(self, call))
-        return mesh_roll_back(self, status, reason);
-    if (call == NULL || status == 0)
-        return cpp_refuse(self, call, reason);
-    const mesh_limits limits = {.bytes = message_runtime(call->call)->options.max_message,
-                                .depth = MESH_TERM_MAX_DEPTH,
-                                .elements = MESH_TERM_MAX_ELEMENTS};
-    LOCAL_BUF(reply);
-    int rc = mesh_build(&reply, "{:error, ~i, ~t}", status, reason.len > 0 ? reason : term_nil());
-    rc = rc ? rc : annotation_set(&reply);
-    rc = rc ? rc : mesh_term_check(reply.data, reply.len, &limits, NULL);
-    if (rc != MESH_OK)
-        return cpp_refuse(self, call, reason); /* that function reports an invalid reason */
-    ticket_answer_with_status(*call, mesh_buf_term(&reply));
-    return MESH_OK;
-}
-
-/* Returns the part of a message that should name a method: the first element of a tuple or list, or else all of it. */
-static mesh_term cpp_method_of(mesh_term message)
-{
-    mesh_reader r = mesh_reader_of(message);
-    uint32_t count = 0;
-    if ((mesh_read_tuple(&r, &count) == MESH_OK || mesh_read_list(&r, &count) == MESH_OK) && count > 0)
-        (void)mesh_read_term(&r, &message);
-    return message;
-}
-
-static int cpp_build_rejection(mesh_buf *reason, mesh_term method, const char *problem, bool has_caller)
-{
-    mesh_reader r = mesh_reader_of(method);
-    mesh_bytes name;
-    char text[CPP_EXCERPT_BYTES];
-    if (problem != NULL && (mesh_read_atom(&r, &name) == MESH_OK || mesh_read_binary(&r, &name) == MESH_OK))
-        return mesh_build(reason, "{:bad_argument, ~a, ~s}", name, problem);
-    if (!has_caller && mesh_read_type(&r) != MESH_TYPE_ATOM) /* the reason is logged, and the term may be data */
-        return mesh_build(reason, "{:unknown_method, ~s}", outline_type(r));
-    if (method.len > sizeof(mesh_reason)) /* the reason must be within the limits of a reply */
-        return mesh_build(reason, "{:unknown_method, ~s}", mesh_inspect_text(method, text, sizeof text));
-    return cpp_build_tagged(reason, "unknown_method", method);
-}
-
-int mesh_cpp_reject(mesh_process *self, const mesh_from *call, mesh_term message, const char *problem)
-{
-    LOCAL_BUF(reason);
-    (void)mesh_read_only(self);
-    int rc = cpp_build_rejection(&reason, cpp_method_of(message), problem, call != NULL);
-    if (rc == MESH_OK && call != NULL && problem == NULL)
-        diagnosis_log_unknown_method(self->coroutine);
-    if (call == NULL && mesh_attempt(self) == 0) /* a saved message is tried again, and then kept as a dead letter */
-        discard(self->runtime, NULL, self->coroutine->current->kind == MESSAGE_CAST ? DISCARD_CAST : DISCARD_INFO,
-                DISCARD_NO_HANDLER);
-    return rc ? rc : cpp_refuse(self, call, mesh_buf_term(&reason));
-}
-
-/* A callee's complaint about an argument quotes the value, which is for this process alone. A crash reason reaches the
- * log and other callers, so it keeps only the argument's place, which ends before the problem or a map's key. Of a
- * message for an unknown method, it keeps only the method's name. */
-int mesh_cpp_crash(mesh_process *self, const char *tag, const mesh_term *detail, const char *text)
-{
-    mesh_bytes method, problem;
-    if (tag != NULL && detail != NULL && strcmp(tag, "unknown_method") == 0) {
-        const mesh_term name = cpp_method_of(*detail);
-        return cpp_crash(self, tag, &name, text);
-    }
-    if (detail == NULL || mesh_match(*detail, "{:bad_argument, ~a, ~b}", &method, &problem) != MESH_OK)
-        return cpp_crash(self, tag, detail, text);
-    mesh_bytes place = {problem.data, 0};
-    while (place.len < problem.len && strchr(":[", ((const char *)problem.data)[place.len]) == NULL)
-        place.len++;
-    LOCAL_BUF(shortened);
-    const int rc = mesh_build(&shortened, "{:bad_argument, ~a, ~b}", method, place);
-    const mesh_term refusal = mesh_buf_term(&shortened);
-    return rc ? rc : cpp_crash(self, tag, &refusal, text);
-}
-
 int mesh_cpp_explain(mesh_process *self, int error, const char *text)
 {
     if (self == NULL || self->reason.data != NULL)
@@ -489,67 +355,4 @@ int mesh_cpp_restore_failed(mesh_process *self, int error, const mesh_reason *wh
     }
     process_blame(self, "restore", error, told.text + (told.text[0] == ':' ? 2 : 0));
     return error;
-}
-
-/* ---- Live clients ---- */
-
-bool mesh_cpp_read_client_call(mesh_term message, mesh_cpp_client_call *out)
-{
-    mesh_client ignored;
-    mesh_reader r;
-    const bool is_event = clients_open_tuple(message, "event", 4, &r);
-    if ((is_event || clients_open_tuple(message, "request", 4, &r)) && mesh_read_term(&r, &out->who) == MESH_OK &&
-        mesh_read_binary(&r, &out->name) == MESH_OK) {
-        out->kind = is_event ? MESH_CPP_EVENT : MESH_CPP_REQUEST;
-        out->payload = clients_last_element(&r);
-    } else if (mesh_match(message, "{:join, ~t, ~t}", &out->who, &out->payload) == MESH_OK) {
-        out->kind = MESH_CPP_JOIN;
-        out->name = mesh_str("join");
-    } else {
-        return false;
-    }
-    return mesh_client_read(out->who, &ignored) == MESH_OK;
-}
-
-bool mesh_cpp_is_left(mesh_term message)
-{
-    mesh_term who;
-    mesh_client ignored;
-    return mesh_match(message, "{:left, ~t}", &who) == MESH_OK && mesh_client_read(who, &ignored) == MESH_OK;
-}
-
-/* Replies {:ok, Value}. If the value is known to be valid, the reply is not validated again. */
-static int cpp_accept(mesh_from call, mesh_term value)
-{
-    LOCAL_BUF(reply);
-    const int rc = mesh_build(&reply, "{:ok, ~t}", value);
-    if (value.owner == MESH_TERM_SOUND && head_is_shallow(value))
-        reply.sound = reply.len;
-    return rc ? rc : mesh_reply(call, mesh_buf_term(&reply));
-}
-
-int mesh_cpp_reply_to_client(mesh_process *self, const mesh_from *call, int status, mesh_term value)
-{
-    if (status != MESH_CPP_ACCEPTS && cpp_refusal_rolls_back(self, call))
-        return mesh_roll_back(self, status, value);
-    if (call == NULL)
-        return MESH_OK;
-    if (value.len == 0)
-        value = mesh_constant("nil");
-    if (status == MESH_CPP_ACCEPTS)
-        return cpp_replied(cpp_accept(*call, value));
-    if (status == 0)
-        return cpp_replied(mesh_replyf(*call, "{:error, ~t}", value));
-    return cpp_replied(mesh_replyf(*call, "{:error, ~i, ~t}", status, value));
-}
-
-int mesh_cpp_reject_client(mesh_process *self, const mesh_from *call, const char *problem)
-{
-    (void)mesh_read_only(self);
-    if (call == NULL)
-        return MESH_OK;
-    if (problem != NULL)
-        return cpp_replied(mesh_replyf(*call, "{:error, 400, %{reason: \"bad_argument\", detail: ~s}}", problem));
-    diagnosis_log_unknown_method(self->coroutine);
-    return cpp_replied(mesh_replyf(*call, "{:error, 404, %{reason: \"unknown_method\"}}"));
 }

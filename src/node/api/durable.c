@@ -31,23 +31,12 @@
 #define API_DURABLE_DELAY_MIN_MS UINT64_C(10)
 #define API_DURABLE_DELAY_MAX_MS UINT64_C(100000000000)
 
-/* Succeeds if self is a durable process that is inside a step. */
-static int api_durable_check(const mesh_process *self)
-{
-    if (self == NULL || self->actor == NULL || !self->actor->class->durable)
-        return MESH_EINVAL;
-    return self->coroutine == state_pins_caller() && self->coroutine->step != NULL &&
-                   callback_rule_for(self->callback, OPERATION_SAVE_MESSAGE) != REFUSE
-               ? MESH_OK
-               : MESH_ECONTEXT;
-}
-
 int mesh_post(mesh_process *self, const mesh_request *request)
 {
     if (check_is_foreign(self, __func__))
         return MESH_ECONTEXT;
     struct term_fault fault;
-    int rc = api_durable_check(self);
+    int rc = check_in_step(self);
     if (rc == MESH_OK)
         rc = check_request(self->runtime->owner, "mesh_post", request, &fault);
     if (rc == MESH_OK)
@@ -81,7 +70,7 @@ static bool api_durable_may_remind(mesh_process *self, const char *name, mesh_te
 static int api_durable_check_reminder(mesh_process *self, const char *function, const char *name, bool has_schedule,
                                       mesh_term message)
 {
-    int rc = api_durable_check(self);
+    int rc = check_in_step(self);
     if (rc == MESH_OK)
         rc = has_schedule ? check_name(name) : MESH_EINVAL;
     return rc ? rc : check_term_argument(self->runtime, function, "message", message);
@@ -148,7 +137,7 @@ int mesh_cancel_reminder(mesh_process *self, const char *name)
 {
     if (check_is_foreign(self, __func__))
         return MESH_ECONTEXT;
-    int rc = api_durable_check(self);
+    int rc = check_in_step(self);
     if (rc == MESH_OK)
         rc = check_name(name);
     if (rc == MESH_OK && callback_may(self, OPERATION_SAVE_MESSAGE))
@@ -172,32 +161,11 @@ int mesh_commit(mesh_process *self)
     return scratch_note_effect(diagnosis_result(__func__, rc));
 }
 
-int mesh_roll_back(mesh_process *self, int status, mesh_term reason)
-{
-    LOCAL_BUF(refused);
-    if (check_is_foreign(self, __func__))
-        return MESH_ECONTEXT;
-    if (self == NULL || self->actor == NULL || !callback_may(self, OPERATION_REQUEST))
-        return MESH_ECRASHED;
-    payload_drop(&self->reason);
-    if (check_term_argument(self->runtime, __func__, "reason", reason) == MESH_OK &&
-        mesh_build(&refused, "{:refused, ~t}", term_or_nil(reason)) == MESH_OK)
-        (void)process_fail_with(self, mesh_buf_term(&refused));
-    self->requests.roll_back = self->callback == IN_HANDLER;
-    self->requests.status = status >= 400 && status <= 599 ? (uint16_t)status : 0;
-    return self->actor->class->durable ? MESH_ECRASHED : diagnosis_durable_result(__func__, MESH_ECRASHED);
-}
-
-uint32_t mesh_attempt(const mesh_process *self)
-{
-    return api_durable_check(self) == MESH_OK ? delivery_attempt(self->coroutine) : 0;
-}
-
 int mesh_attempt_key(mesh_process *self, char key[MESH_ATTEMPT_KEY_SIZE])
 {
     uint8_t bytes[LETTER_KEY_BYTES];
     _Static_assert(MESH_ATTEMPT_KEY_SIZE == 2 * sizeof bytes + 1, "two digits for each byte, and a NUL");
-    int rc = key != NULL ? api_durable_check(self) : MESH_EINVAL;
+    int rc = key != NULL ? check_in_step(self) : MESH_EINVAL;
     if (rc == MESH_OK)
         rc = delivery_read_key(self->coroutine, bytes);
     if (rc == MESH_OK)
@@ -207,6 +175,6 @@ int mesh_attempt_key(mesh_process *self, char key[MESH_ATTEMPT_KEY_SIZE])
 
 int mesh_retry_after(mesh_process *self, uint32_t delay_ms)
 {
-    const int rc = api_durable_check(self);
+    const int rc = check_in_step(self);
     return diagnosis_durable_result(__func__, rc == MESH_OK ? delivery_request_retry(self->coroutine, delay_ms) : rc);
 }

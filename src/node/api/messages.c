@@ -20,27 +20,12 @@ static const mesh_request *api_messages_request(const mesh_request *to, mesh_ter
     return copy;
 }
 
-int mesh_replyf_args(struct mesh_pattern *site, mesh_from from, const char *pattern, const mesh_arg *args, size_t count)
-{
-    LOCAL_BUF(buf);
-    const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
-    return rc == MESH_OK ? mesh_reply(from, mesh_buf_term(&buf)) : rc;
-}
-
 int mesh_stopf_args(struct mesh_pattern *site, mesh_process *self, const char *pattern, const mesh_arg *args,
                     size_t count)
 {
     LOCAL_BUF(buf);
     const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
     return rc == MESH_OK ? mesh_stop(self, mesh_buf_term(&buf)) : rc;
-}
-
-int mesh_crashf_args(struct mesh_pattern *site, mesh_process *self, const char *pattern, const mesh_arg *args,
-                     size_t count)
-{
-    LOCAL_BUF(buf);
-    const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
-    return rc == MESH_OK ? mesh_crash(self, mesh_buf_term(&buf)) : MESH_ECRASHED;
 }
 
 int mesh_roll_backf_args(struct mesh_pattern *site, mesh_process *self, int status, const char *pattern,

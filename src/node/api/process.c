@@ -155,25 +155,6 @@ int mesh_forget(mesh_process *self)
     return MESH_OK;
 }
 
-/* A handler that does not return the error crashes too. A typed method's scratch keeps it from replying, and the
- * request to stop takes a process that is not durable off the fast path. */
-int mesh_crash(mesh_process *self, mesh_term reason)
-{
-    if (check_is_foreign(self, __func__))
-        return MESH_ECONTEXT;
-    if (self == NULL)
-        return MESH_ECRASHED;
-    if (check_term_argument(self->runtime, "mesh_crash", "reason", reason) == MESH_OK)
-        (void)process_fail_with(self, reason);
-    if (self->callback == IN_HANDLER) {
-        self->requests.notes |= NOTED_CRASH;
-        self->requests.stop = self->requests.stop || self->coroutine->step == NULL;
-        if (actor_is_typed(self->actor))
-            (void)scratch_of(self->coroutine);
-    }
-    return MESH_ECRASHED;
-}
-
 int mesh_checkpoint(mesh_process *self)
 {
     if (check_is_foreign(self, __func__))
@@ -184,15 +165,6 @@ int mesh_checkpoint(mesh_process *self)
         self->requests.checkpoint = true;
     else
         (void)diagnosis_result(__func__, MESH_ECONTEXT);
-    return MESH_OK;
-}
-
-int mesh_read_only(mesh_process *self)
-{
-    if (self == NULL || self->actor == NULL)
-        return MESH_EINVAL;
-    if (self->requests.access == ACCESS_UNDECLARED && self->callback == IN_HANDLER)
-        self->requests.access = ACCESS_READS;
     return MESH_OK;
 }
 
@@ -263,16 +235,6 @@ int mesh_unlink(mesh_process *self, const mesh_pid *pid)
     if (self == NULL || pid == NULL)
         return MESH_EINVAL;
     return callback_may(self, OPERATION_RELATE) ? signal_unlink(self, pid) : MESH_OK;
-}
-
-void mesh_trap_exits(mesh_process *self, bool trap)
-{
-    if (check_is_foreign(self, __func__))
-        return;
-    if (!callback_may(self, OPERATION_RELATE))
-        return;
-    actor_trap_exits(self->actor, trap);
-    route_end_interruption(self->runtime, self->actor);
 }
 
 static const char *api_process_timer_function(bool repeats)

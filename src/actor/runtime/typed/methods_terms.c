@@ -6,6 +6,7 @@
 #include <mesh/messages.h>
 
 #include "actor/runtime/actor_module.h"
+#include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/typed/typed_state.h"
 #include "base/term/fields/method.h"
@@ -48,10 +49,10 @@ static int methods_dispatch_public(const struct methods_call *call)
 
 /* Whether a message is a live client's call. Its first bytes rule out most other messages: a client's call is a tuple
  * of 3 or 4 elements that begins with an atom and a map. */
-static bool methods_is_of_client(mesh_term message, mesh_cpp_client_call *out)
+static bool methods_is_of_client(const mesh_process *self, mesh_term message, mesh_cpp_client_call *out)
 {
     return message.len > 16 && (message.data[1] == 3 || message.data[1] == 4) && message.data[3] <= 7 &&
-           message.data[4 + message.data[3]] == TAG_MAP && mesh_cpp_read_client_call(message, out);
+           message.data[4 + message.data[3]] == TAG_MAP && self->runtime->clients.read_call(message, out);
 }
 
 /* ---- The handlers ---- */
@@ -69,14 +70,14 @@ OFF_PATH int methods_call_with_term(mesh_process *self, void *state, mesh_from f
     if (!methods_make_term(self, &message))
         return MESH_ENOMEM;
     mesh_cpp_client_call client;
-    const bool is_public = methods_is_of_client(message, &client);
+    const bool is_public = methods_is_of_client(self, message, &client);
     const struct methods_call call = {self, state, &from, message, is_public ? &client : NULL};
     const int rc = is_public ? methods_dispatch_public(&call) : methods_dispatch(&call, true);
     if (rc != METHODS_NONE)
         return rc;
     if (methods_module(self)->handle_call != NULL)
         return typed_state_handle_call(self, state, from, message);
-    return is_public || mesh_hook_read(message, &(mesh_hook_request){0}) == MESH_OK
+    return is_public || self->runtime->clients.read_hook_request(message, &(mesh_hook_request){0})
                ? mesh_cpp_reject_client(self, &from, NULL)
                : mesh_cpp_reject(self, &from, message, NULL);
 }
@@ -105,5 +106,5 @@ OFF_PATH int methods_info_with_term(mesh_process *self, void *state, mesh_term i
         return rc;
     if (has_handler)
         return typed_state_handle_info(self, state, info);
-    return mesh_cpp_is_left(info) ? MESH_OK : mesh_cpp_reject(self, NULL, call.message, NULL);
+    return self->runtime->clients.is_left(info) ? MESH_OK : mesh_cpp_reject(self, NULL, call.message, NULL);
 }
