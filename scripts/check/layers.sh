@@ -1,10 +1,12 @@
 #!/bin/sh
-# Checks the layout of the tree and the includes of the sources, against the table of parts below.
+# Checks the layout of the tree, and the includes and calls of the sources, against the table of parts below.
 # - A part includes only itself and the parts that its row names. Within a part, a folder includes only itself and the
 #   folders before it. A subfolder that the row does not list counts as its parent.
 # - Each folder belongs to the core or is an extension, and a subfolder without a mark counts as its parent. The core
 #   includes no extension, apart from the includes in scripts/check/core_includes.txt. That list may only shrink.
 # - gateway/ and cli/ reach a node through the public headers. Of the library they include only stateless helpers.
+# - Any file may include a public header, so the same order applies to the public functions that a file names, whether
+#   directly or through an inline function or macro of include/. The check reads the text, and needs no build.
 # - Only the files that choose a store's engine include its headers.
 # - include/ includes nothing of src/.
 # - The folders without I/O include no header that brings a socket, a thread or the clock; in net/discovery/ and
@@ -134,8 +136,76 @@ done | LC_ALL=C sort | awk '
         else if (mark_of(path) == "core" && mark_of(name) != "core")
             blame("the core may not include " name ", which is outside it")
     }
+    # Returns a line without its comments, strings and characters. in_comment carries a comment over to the next line.
+    function code_of(text,    code) {
+        if (in_comment)
+            text = "/*" text
+        for (code = ""; match(text, /\/[*\/]|["\047]/); code = code " ") {
+            code = code substr(text, 1, RSTART - 1)
+            text = substr(text, RSTART)
+            if (text ~ /^\/\*/)
+                text = (in_comment = !match(text, /\*\//)) ? "" : substr(text, RSTART + 2)
+            else if (!sub(/^("([^"\\]|\\.)*"|\047([^\047\\]|\\.)*\047)/, "", text))
+                text = ""
+        }
+        return code text
+    }
+    # Records the public functions that a line defines or names. As the sources are formatted, a definition begins in
+    # the first column, and so does the brace that opens its body.
+    function note_calls(code,    name, is_macro) {
+        if (code ~ /^[A-Za-z_#]/) {
+            name = match(" " code, /[ *](mesh|MESH)_[A-Za-z0-9_]+\(/) ? substr(code, RSTART, RLENGTH - 2) : ""
+            is_macro = code ~ /^# *define/
+            if (code !~ /^#/ || is_macro)
+                current = name
+            if (is_macro && name == "" && match(code, /(mesh|MESH)_[A-Za-z0-9_]+/))
+                current = substr(code, RSTART, RLENGTH)
+        } else if (code ~ /^[{]/ && current != "" && file ~ /^src\/.*\.c$/) {
+            definer[current] = substr(file, 5)
+        }
+        for (; match(code, /[A-Za-z0-9_]*(mesh|MESH)_[A-Za-z0-9_]+/); code = substr(code, RSTART + RLENGTH)) {
+            name = substr(code, RSTART, RLENGTH)
+            if (file ~ /^include/ && current != "" && name != current)
+                expands[current] = expands[current] " " name
+            else if (file ~ /^src/ && !((file, name) in first_use))
+                first_use[file, name] = line
+        }
+    }
+    function may_call(path, callee,    from, to) {
+        from = folder_of(path)
+        to = folder_of(callee)
+        if (mark_of(path) == "core" && mark_of(callee) != "core")
+            return 0
+        if (first(from) == first(to))
+            return level[to] <= level[from]
+        return has(may_include[first(from)], first(to)) || (from ~ /^(gateway|cli)/ && to !~ /^(gateway|cli)/)
+    }
+    # Returns a function that `path` may not call although `name` is or expands to it, or "".
+    function forbidden_by(path, name, visited,    names, i, found) {
+        if (name in definer)
+            return may_call(path, definer[name]) ? "" : name
+        if (name in visited || !(name in expands))
+            return ""
+        visited[name] = 1
+        for (i = split(expands[name], names, " "); i > 0 && found == ""; i--)
+            found = forbidden_by(path, names[i], visited)
+        return found
+    }
+    function check_calls(    use, pair, visited, name) {
+        for (use in first_use) {
+            split(use, pair, SUBSEP)
+            split("", visited)
+            file = pair[1]
+            line = first_use[use]
+            if ((name = forbidden_by(substr(file, 5), pair[2], visited)) != "")
+                blame(folder_of(substr(file, 5)) " may not call " name ", which " definer[name] " defines")
+        }
+    }
     function check_source(path,    text, quoted) {
+        current = ""
         for (line = 1; (getline text <file) > 0; line++) {
+            if (file ~ /\.[ch]$/ && (in_comment || text ~ /mesh_|MESH_|\/\*|^[^ ]/))
+                note_calls(code_of(text))
             if (text !~ /^[ \t]*#[ \t]*include[ \t]*[<"]/)
                 continue
             quoted = text ~ /include[ \t]*"/
@@ -163,6 +233,7 @@ done | LC_ALL=C sort | awk '
             check_source(path)
     }
     END {
+        check_calls()
         file = exceptions_file
         for (entry in exceptions) {
             line = exceptions[entry]

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Tests that layers.sh reports each kind of forbidden include and misplaced file with its location, and nothing else.
+# Tests that layers.sh reports each forbidden include, call and misplaced file with its location, and nothing else.
 set -eu
 check="$(cd "$(dirname "$0")/../../.." && pwd)/scripts/check/layers.sh"
 tree=$(mktemp -d)
@@ -73,6 +73,40 @@ for file in src/a.c src/misc/a.c src/cli/misc/a.c src/actor/a.c tests/unit/term/
     bench/a.c examples/a.c; do
     refuses $file
 done
+
+# write_code FILE CODE [FUNCTION]: the code is on line 3, in a function.
+write_code() {
+    mkdir -p "$(dirname "$tree/$1")"
+    printf 'int %s(void)\n{\n    %s\n}\n' "${3:-caller}" "$2" >"$tree/$1"
+}
+
+# refuses_call FILE CODE
+refuses_call() {
+    write_code "$@"
+    if found=$("$check" "$tree") || [ "$(echo "$found" | cut -d : -f 1,2)" != "$1:3" ]; then
+        echo "expected $1:3 for $2, got: $found"
+        exit 1
+    fi
+    rm "$tree/$1"
+}
+
+# Public headers declare the functions of every layer, so calls are checked apart from includes.
+write_code src/base/term/low.c 'return 0;' mesh_low
+write_code src/actor/durable/extension.c 'return mesh_low();' mesh_extension
+write_code src/node/api/high.c 'return mesh_extension();' mesh_high
+write_code src/gateway/ports/port.c 'return mesh_high();' mesh_port
+write_code src/node/api/suffix.c 'return 0;' on_mesh_low
+write_code src/base/term/text.c 'puts("\" mesh_high()"); /* mesh_high() */ return on_mesh_high(mesh_low());'
+write_code include/mesh/inline.h 'return mesh_high();' mesh_inline
+printf '#define MESH_MACRO \\\n    mesh_inline()\n' >"$tree/include/mesh/macro.h"
+"$check" "$tree"
+refuses_call src/actor/supervisor/a.c 'return mesh_high();'
+refuses_call src/node/admin/a.c "putchar('\"'); /* a comment */ return mesh_high();"
+refuses_call src/node/admin/a.h 'return run(mesh_high);'
+refuses_call src/node/admin/a.c 'return mesh_inline();'
+refuses_call src/node/admin/a.c 'return MESH_MACRO;'
+refuses_call src/node/core/a.c 'return mesh_extension();'
+refuses_call src/node/api/a.c 'return mesh_port();'
 
 # An exception allows one include in one file. The list has no unused lines, and cannot grow.
 list=scripts/check/core_includes.txt
