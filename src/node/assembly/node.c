@@ -167,9 +167,7 @@ int node_destroy(struct mesh_node *node, uint64_t *unsaved)
     struct transport transport = node->transport;
     crash_await_end(&node->runtime);
     leaving_begin_stop(node);
-    if (!node->left)
-        leaving_finish_work(node);
-    node->left = true;
+    leaving_finish_work(node);
     remote_close(node->remote);
     int rc = runtime_stop(&node->runtime);
     if (rc == MESH_OK) {

@@ -25,13 +25,44 @@ enum {
     LEAVING_SUSPENDED_MS = 250, /* how long suspended handlers delay a stop (leaving_finish_mailboxes) */
 };
 
+/* ---- Phases ---- */
+
+/* Whether a stop may ask for `next` in `phase`. A thread may begin a stop at any time, and a step may be repeated. */
+static bool leaving_may_enter(const struct mesh_node *node, enum node_phase phase, enum node_phase next)
+{
+    const bool may_skip = node->membership == NULL && (next == NODE_REPLYING || next == NODE_ENDING_PROCESSES);
+    return next == NODE_STOP_BEGUN || next == phase || next == phase + 1 || (may_skip && next == phase + 2);
+}
+
+/* Whether the lower layers have set the flags that a stop needs when it enters `next`. */
+static bool leaving_has_flags_for(const struct runtime *rt, enum node_phase next)
+{
+    const bool needs_stopping = next == NODE_SENDING_CASTS || next == NODE_SENDING_OUTPUT;
+    return atomic_load_explicit(&rt->discards.has_stop, memory_order_relaxed) &&
+           (next == NODE_STOP_BEGUN || state_stop_began_ns(rt) != 0) &&
+           (!needs_stopping || atomic_load_explicit(&rt->stopping, memory_order_relaxed));
+}
+
+/* Advances the phase to `next`, unless the node has reached it already. Several threads may do so at once: the one that
+ * stops the node, those in mesh_node_begin_stop, and those of the emergency drain, which keeps to no order. */
+static void leaving_set_phase(struct mesh_node *node, enum node_phase next)
+{
+    struct runtime *rt = &node->runtime;
+    enum node_phase phase = atomic_load_explicit(&node->phase, memory_order_seq_cst);
+    assert(crash_has_happened(rt) || leaving_may_enter(node, phase, next));
+    assert(crash_has_happened(rt) || leaving_has_flags_for(rt, next));
+    while (phase < next && !atomic_compare_exchange_weak_explicit(&node->phase, &phase, next, memory_order_seq_cst,
+                                                                  memory_order_seq_cst))
+        ;
+}
+
 /* ---- What the node owes ---- */
 
 bool leaving_begin_rpc(struct mesh_node *node)
 {
-    /* Sequentially consistent: either leaving_count_rpc sees this call, or this thread sees refuses_rpc. */
+    /* Sequentially consistent: either leaving_count_rpc sees this call, or this thread sees NODE_REPLYING. */
     atomic_fetch_add_explicit(&node->rpc_calls, 1, memory_order_seq_cst);
-    if (!atomic_load_explicit(&node->refuses_rpc, memory_order_seq_cst))
+    if (!node_has_reached(node, NODE_REPLYING))
         return true;
     leaving_end_rpc(node);
     return false;
@@ -44,8 +75,7 @@ void leaving_end_rpc(struct mesh_node *node)
 
 static uint32_t leaving_count_rpc(struct mesh_node *node)
 {
-    const bool refuses = atomic_load_explicit(&node->refuses_rpc, memory_order_seq_cst);
-    return refuses ? atomic_load_explicit(&node->rpc_calls, memory_order_seq_cst) : 0;
+    return node_has_reached(node, NODE_REPLYING) ? atomic_load_explicit(&node->rpc_calls, memory_order_seq_cst) : 0;
 }
 
 /* The kinds of work that a leaving node waits for, in order. Work of one kind can cause work of the later kinds. */
@@ -200,6 +230,7 @@ void leaving_begin_stop(struct mesh_node *node)
         runtime_count_leaving(rt, 1);
     }
     state_begin_stop(rt);
+    leaving_set_phase(node, NODE_STOP_BEGUN);
 }
 
 /* Moves the stop's deadline to at least ms from now, and returns it. */
@@ -338,7 +369,7 @@ static void leaving_hand_over(struct mesh_node *node)
 
 void leaving_finish_replies(struct mesh_node *node, uint64_t until_ns)
 {
-    atomic_store_explicit(&node->refuses_rpc, true, memory_order_seq_cst);
+    leaving_set_phase(node, NODE_REPLYING);
     for (const uint64_t began_ns = clock_now_ns();
          callables_finish(node->callables) + leaving_count_rpc(node) > 0 && clock_now_ns() < until_ns;)
         leaving_await_poll(began_ns);
@@ -359,25 +390,26 @@ uint64_t leaving_finish_casts(struct mesh_node *node, uint64_t until_ns)
     struct membership *m = node->membership;
     atomic_store_explicit(&node->runtime.stopping, true, memory_order_seq_cst);
     pthread_mutex_lock(&m->lock);
-    m->recalls.leaving = true;
+    leaving_set_phase(node, NODE_SENDING_CASTS);
     stragglers_end_by(m, 0);
     pthread_mutex_unlock(&m->lock);
     return leaving_await(m, OWED_CASTS, OWED_CASTS, until_ns).count; /* membership_close counts these as lost */
 }
 
-void leaving_finish_work(struct mesh_node *node)
+static void leaving_finish_standalone(struct mesh_node *node)
 {
-    if (node->membership == NULL) {
-        for (struct capability *cap = node->runtime.capabilities; cap != NULL; cap = cap->next)
-            closing_set(cap, true);
-        leaving_finish_mailboxes(node);
-        leaving_finish_replies(node,
-                               /* A hidden node has no membership, but it may owe replies. */
-                               leaving_allow(node, state_stop_wait_ms(&node->runtime)));
-        return;
-    }
+    for (struct capability *cap = node->runtime.capabilities; cap != NULL; cap = cap->next)
+        closing_set(cap, true);
+    leaving_finish_mailboxes(node);
+    /* A hidden node has no membership, but it may owe replies. */
+    leaving_finish_replies(node, leaving_allow(node, state_stop_wait_ms(&node->runtime)));
+}
+
+static void leaving_finish_in_cluster(struct mesh_node *node)
+{
     leaving_hand_over(node);
     /* Only now tell remote clients to use another node. Earlier, their new casts could overtake those waiting here. */
+    leaving_set_phase(node, NODE_ENDING_LEASES);
     if (node->remote != NULL)
         leaving_sleep_until(remote_end_leases(node->remote));
     leaving_finish_replies(node, leaving_allow_step(node));
@@ -392,15 +424,39 @@ void leaving_finish_work(struct mesh_node *node)
     membership_close(node->membership);
 }
 
+void leaving_finish_work(struct mesh_node *node)
+{
+    if (node_has_reached(node, NODE_ENDING_PROCESSES))
+        return;
+    leaving_set_phase(node, NODE_FINISHING_WORK);
+    if (node->membership != NULL)
+        leaving_finish_in_cluster(node);
+    else
+        leaving_finish_standalone(node);
+    leaving_set_phase(node, NODE_ENDING_PROCESSES);
+}
+
+/* Enters the last phase, in which the runner gets no more events, and waits until the runner has ended. */
+static void leaving_enter_last_phase(struct mesh_node *node)
+{
+    struct membership *m = node->membership;
+    if (m == NULL) {
+        leaving_set_phase(node, NODE_SENDING_OUTPUT);
+        return;
+    }
+    pthread_mutex_lock(&m->lock);
+    leaving_set_phase(node, NODE_SENDING_OUTPUT);
+    pthread_mutex_unlock(&m->lock);
+    membership_end(m);
+}
+
 uint64_t leaving_finish_output(struct mesh_node *node)
 {
     struct runtime *rt = &node->runtime;
     const struct transport *transport = &node->transport;
     char peer[MESH_NAME_SIZE] = "";
-    assert(node->left);
     const uint64_t until_ns = leaving_allow(node, DRAIN_TIME_LAST_STEP_MAX_MS);
-    if (node->membership != NULL)
-        membership_end(node->membership);
+    leaving_enter_last_phase(node);
     const uint64_t bytes = transport->ops != NULL ? transport->ops->stop(transport->context, until_ns, peer) : 0;
     const uint64_t casts = discard_losses(rt, &rt->discards.stop, DISCARD_CAST);
     const uint64_t replies = discard_losses(rt, &rt->discards.stop, DISCARD_REPLY);

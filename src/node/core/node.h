@@ -13,6 +13,7 @@
 #include "actor/runtime/runtime.h"
 #include "actor/state/state.h"
 #include "node/core/capabilities.h"
+#include "node/core/leaving.h"
 #include "node/core/missing_modules.h"
 #include "node/core/transport.h"
 
@@ -66,11 +67,18 @@ struct mesh_node {
     struct module_file_hooks files;       /* set by mesh_node_start */
     _Atomic(struct exporter *) exporter;  /* exports trace spans, or NULL; set once */
     _Atomic uint32_t rpc_calls;           /* calls in progress for remote clients (leaving_begin_rpc) */
-    _Atomic bool refuses_rpc;             /* set when a stop begins to wait for rpc_calls; new ones are refused */
+    _Atomic(enum node_phase) phase;       /* how far the node's stop has come; it only advances */
     uint64_t stop_deadline_ns;            /* the current deadline of the node's stop; only its thread uses it */
     bool is_unconfirmed;                  /* at the stop's deadline, casts from peers may have been in flight */
-    bool left;                            /* node_destroy has called leaving_finish_work */
 };
+
+/* Whether the node is in this phase or a later one. Any thread. NODE_SENDING_CASTS and NODE_SENDING_OUTPUT begin under
+ * the membership's lock, so the answer for them does not change while that is held. Sequentially consistent: pairs with
+ * leaving_set_phase, as leaving_begin_rpc requires. */
+static inline bool node_has_reached(const struct mesh_node *node, enum node_phase phase)
+{
+    return atomic_load_explicit(&node->phase, memory_order_seq_cst) >= phase;
+}
 
 /* Returns the exporter of trace spans, or NULL. Any thread. Acquire: pairs with the release in node_export. */
 static inline struct exporter *node_exporter(struct mesh_node *of)

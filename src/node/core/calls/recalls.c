@@ -20,6 +20,7 @@
 #include "node/core/events.h"
 #include "node/core/links.h"
 #include "node/core/membership.h"
+#include "node/core/node.h"
 
 /* While nodes disagree about a shard's holder, recalls keep returning the same requests. After RECALL_QUICK_ROUNDS such
  * recalls in a row, each further one is followed by a pause. */
@@ -367,7 +368,7 @@ void recalls_on_redirect(struct node_link *link, const struct envelope *e)
 {
     struct membership *m = link->m;
     const struct recall_capability *cap = *recall_find_capability(m, e->capability);
-    if (cap != NULL && e->shard < cap->count && link->slot != 0 && !m->recalls.leaving)
+    if (cap != NULL && e->shard < cap->count && link->slot != 0 && !node_has_reached(m->node, NODE_SENDING_CASTS))
         recall_begin(m, recall_get_shard(m, e->capability, e->shard), link->slot);
 }
 
@@ -484,7 +485,7 @@ uint32_t recalls_run(struct membership *m, uint64_t now_ns)
                                 recalls_backlog_deadline_ns(m, s->began_ns, RECALL_WAIT_MS));
         if (s->due_ns <= now_ns && s->suspended)
             missing += recall_expire(m, s);
-        const bool ends_overrides = s->due_ns <= now_ns && !recalls->leaving;
+        const bool ends_overrides = s->due_ns <= now_ns && !node_has_reached(m->node, NODE_SENDING_CASTS);
         while (ends_overrides && s->overrides != NULL)
             recall_begin(m, s, s->overrides->peer);
         due_ns = min_u64(due_ns, s->due_ns);

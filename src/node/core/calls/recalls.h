@@ -51,7 +51,6 @@ struct recalls {
     uint32_t overrides;
     uint64_t due_ns;   /* when recalls_run next has work, or UINT64_MAX */
     uint64_t prune_ns; /* when to free the entries of capabilities that no node has any more, or UINT64_MAX */
-    bool leaving;      /* the node is stopping, so redirects and expired overrides start no recall */
     struct log_limit log_limit;
 };
 

@@ -24,6 +24,7 @@
 #include "node/core/calls/relay.h"
 #include "node/core/links.h"
 #include "node/core/membership.h"
+#include "node/core/node.h"
 
 /* The most consecutive reroutes of a request. After that, it waits until its shard changes. */
 enum { REQUEST_TRIES_MAX = 4 };
@@ -455,7 +456,8 @@ void request_visit_waiting(struct membership *m, request_visitor *visit, void *c
 
 uint64_t request_count_unsettled(struct membership *m)
 {
-    uint64_t count = m->recalls.suspended + beam_count_casts(m) + (m->recalls.leaving && m->runner.running);
+    const bool awaits_runner = node_has_reached(m->node, NODE_SENDING_CASTS) && m->runner.running;
+    uint64_t count = m->recalls.suspended + beam_count_casts(m) + awaits_runner;
     for (const struct list *bucket = m->requests.parked; bucket < m->requests.parked + REQUEST_BUCKETS; bucket++)
         LIST_FOR_EACH (struct request, q, bucket, item.in)
             /* A redirected request counts only while its origin is still linked, and so can recall it. */

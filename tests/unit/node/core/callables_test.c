@@ -318,7 +318,7 @@ TEST(test_a_stop_waits_for_running_and_deferred_calls)
     gate_await(&running.entered, 1);
     gate_await(&kept.entered, 1);
     assert_int_equal(pthread_create(&thread, NULL, stop_without_loss, node), 0);
-    for (const uint64_t until_ms = now_ms() + PATIENCE_MS; !atomic_load(&node->refuses_rpc); sched_yield())
+    for (const uint64_t until_ms = now_ms() + PATIENCE_MS; !node_has_reached(node, NODE_REPLYING); sched_yield())
         assert_true(now_ms() < until_ms);
     gate_add(&running.leave);
     answered(&a, 1, 1, SPAWN_EXIT, ":noreply");
