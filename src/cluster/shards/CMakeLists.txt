@@ -12,8 +12,8 @@ mesh_sources(
     cluster.c
     conflicts.c
     database/outage.c
+    database/proof_state.c
     database/stamps.c
-    database/standings.c
     duplicates.c
     fencing.c
     grants.c

@@ -109,7 +109,7 @@ void cluster_run(struct cluster *c)
         heal_check_rejoin(c);
         fencing_run(c);
         partial_run(c);
-        standings_run(c);
+        proof_state_run(c);
         outage_run(c);
         capabilities_run(c); /* a changed table is sent before the claims that it causes */
         stamps_run(c);

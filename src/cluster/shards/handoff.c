@@ -694,7 +694,7 @@ static void handoff_demote_foreign(const struct cluster_cap *cap, const struct c
                                    struct cluster_state *state)
 {
     if (state->snapshot.len == 0 || sender == NULL || sender->store == 0 || cap->own.store == 0 ||
-        sender->store == cap->own.store || sender->standing.state == STANDING_REFUTED)
+        sender->store == cap->own.store || sender->proof_state.status == PROOF_REFUTED)
         return;
     state->epoch = 1;
     state->exact = true;

@@ -157,7 +157,7 @@ void cluster_read_health(const struct cluster *c, struct cluster_health *health)
                                       .hold_ms = c->outage.hold_ms};
     for (uint32_t i = 0; i < c->capability_count && health->excluded.len == 0; i++) {
         const struct cluster_cap *cap = c->capabilities[i];
-        const bool is_refuted = cap->standing.state == STANDING_REFUTED;
+        const bool is_refuted = cap->proof_state.status == PROOF_REFUTED;
         if (cap->registration == REGISTRATION_ACTIVE && cap->is_ceded)
             health->ceded = capability_name(cap);
         if (cap->registration != REGISTRATION_ACTIVE || !(cap->excluded || is_refuted))

@@ -32,17 +32,17 @@ enum member_link {
     LINK_READY,
 };
 
-enum standing_state {
-    STANDING_PROVEN,
-    STANDING_UNPROVEN, /* the database awaits a proof: the node keeps its shards, but trusts no save */
-    STANDING_REFUTED,  /* the node uses another database, and may not serve the capability */
+enum proof_status {
+    PROOF_PROVEN,
+    PROOF_UNPROVEN, /* the database awaits a proof: the node keeps its shards, but trusts no save */
+    PROOF_REFUTED,  /* the node uses another database, and may not serve the capability */
 };
 
-/* How far a node has proven that it uses the same database as a capability's other nodes (standings.c). */
-struct standing {
+/* How far a node has proven that it uses the same database as a capability's other nodes (proof_state.c). */
+struct proof_state {
     uint64_t group; /* identifies the nodes that have proven to share a database; 0: the node does no proofs */
     uint32_t term;  /* the number of elections that the group has held */
-    uint8_t state;  /* enum standing_state */
+    uint8_t status; /* enum proof_status */
 };
 
 /* One entry of a node's table of capabilities. A new field must also be compared in capabilities_same_entry. */
@@ -52,7 +52,7 @@ struct cluster_entry {
     uint8_t strategy, weight;
     bool leaving;
     uint64_t store, since_ms; /* the store's identity (0: none), and the Unix time of its first use */
-    struct standing standing;
+    struct proof_state proof_state;
     bool durable;       /* the capability is known to have durable processes */
     uint64_t seniority; /* when this strategy and shard count were first used; the lowest value decides */
 };
@@ -140,7 +140,7 @@ struct proofs {
     uint64_t stall_ms;    /* the deadline for the database's answer, after which this node is stalled; 0: none */
     uint64_t troubled_ms; /* stamps_check_access does nothing before this time */
     bool stamps_changed;  /* stamps_run has messages to send or an access to start */
-    uint64_t review_ms;   /* when standings_run must next review the capabilities */
+    uint64_t review_ms;   /* when proof_state_run must next review the capabilities */
     bool notifies;        /* CLUSTER_TRUST must be emitted, even if no capability's `trust` has changed */
     bool doubts;          /* some capability's store is not proven to be shared (not CLUSTER_TRUSTED) */
 };
@@ -307,7 +307,7 @@ struct cluster_cap {
     bool was_durable;            /* the capability has turned out to have durable processes */
     bool was_durable_by_default; /* likewise, for cluster_capability.durable_by_default */
     bool refuses; /* for that reason, this node leaves it to BEAM nodes, and announces itself as `leaving` */
-    struct standing standing;
+    struct proof_state proof_state;
     bool outside;             /* this node has not joined the chosen `group`, and announces itself as `proving` */
     enum cluster_trust trust; /* whether saves can be relied on, as last reported by CLUSTER_TRUST */
     uint64_t pending_ms;      /* when `trust` ceased to be CLUSTER_TRUSTED */
@@ -684,13 +684,13 @@ int stamps_receive_prove(struct cluster *c, uint16_t slot, const struct cluster_
 int stamps_receive_proof(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 void stamps_run(struct cluster *c); /* call after capabilities_run, so that peers know the session before a proof */
 
-/* database/standings.c: whether this node uses the same database as a capability's other nodes */
-bool standings_is_witness(const struct cluster *c, const struct cluster_cap *cap, uint16_t slot);
-void standings_reconnected(struct cluster *c);
-void standings_run(struct cluster *c); /* call before capabilities_run */
+/* database/proof_state.c: whether this node uses the same database as a capability's other nodes */
+bool proof_state_is_witness(const struct cluster *c, const struct cluster_cap *cap, uint16_t slot);
+void proof_state_reconnected(struct cluster *c);
+void proof_state_run(struct cluster *c); /* call before capabilities_run */
 
-/* Schedules standings_run, after a change of a table or of a proof's result. */
-static inline void standings_touch(struct cluster *c)
+/* Schedules proof_state_run, after a change of a table or of a proof's result. */
+static inline void proof_state_touch(struct cluster *c)
 {
     c->proofs.review_ms = 0;
     c->dirty = true;
@@ -699,7 +699,7 @@ static inline void standings_touch(struct cluster *c)
 /* database/outage.c: ceding capabilities while only this node's database fails (rule 13) */
 void outage_note_write(struct cluster *c);                /* call when this node has written a stamp */
 void outage_note_proof(struct cluster *c, uint16_t slot); /* call for each `proof` of a peer */
-void outage_run(struct cluster *c);                       /* call between standings_run and capabilities_run */
+void outage_run(struct cluster *c);                       /* call between proof_state_run and capabilities_run */
 
 /* plan.c: which shards to claim, and when */
 void plan_run(struct cluster *c, struct cluster_cap *cap);

@@ -8,7 +8,7 @@
  * Saved states need a shared store, so of nodes with different stores only those with the earliest one are active; a
  * store without processes counts as later than all others. A node that saves nothing takes part, and one with snapshots
  * in memory excludes itself. A copy of a database has the same identity, so of the nodes with that store only the
- * earliest group is active; standings.c lets the others join it.
+ * earliest group is active; proof_state.c lets the others join it.
  *
  * A BEAM node would start durable processes from nothing, so it is excluded from a capability that has any.
  *
@@ -187,7 +187,7 @@ static bool views_fits(const struct cluster_cap *cap, const struct member *m, co
 
 static bool views_in_group(const struct cluster_cap *cap, const struct cluster_entry *e)
 {
-    return e->standing.group == 0 || e->standing.group == cap->group;
+    return e->proof_state.group == 0 || e->proof_state.group == cap->group;
 }
 
 /* Chooses the active group: of the groups of nodes proven to share the chosen store, the one that used it first. */
@@ -197,11 +197,12 @@ static void views_choose_group(const struct cluster *c, struct cluster_cap *cap)
     cap->group = 0;
     for (uint16_t slot = 0; cap->store != 0 && slot < c->member_count; slot++) {
         const struct cluster_entry *e = views_visible(c, cap, slot);
-        if (e == NULL || e->standing.group == 0 || !views_fits(cap, &c->members[slot], e))
+        if (e == NULL || e->proof_state.group == 0 || !views_fits(cap, &c->members[slot], e))
             continue;
-        if (cap->group == 0 || e->since_ms < first_ms || (e->since_ms == first_ms && e->standing.group < cap->group)) {
+        if (cap->group == 0 || e->since_ms < first_ms ||
+            (e->since_ms == first_ms && e->proof_state.group < cap->group)) {
             first_ms = e->since_ms;
-            cap->group = e->standing.group;
+            cap->group = e->proof_state.group;
         }
     }
 }
@@ -283,7 +284,7 @@ static void views_describe_store(const struct cluster *c, const struct cluster_c
                  cap->own.elsewhere);
     else if (first == NO_MEMBER)
         snprintf(text + n, size - (size_t)n, "the store of a node that is not linked");
-    else if (e->standing.state == STANDING_REFUTED)
+    else if (e->proof_state.status == PROOF_REFUTED)
         snprintf(text + n, size - (size_t)n,
                  "%s, and those of %.*s, which was there first, in %s; one is a copy of the other, because neither "
                  "shows the other's writes: give all nodes the same database",

@@ -1,4 +1,4 @@
-/* Connects the proof that nodes share a database (shards/database/standings.c) with the store and the durable layer.
+/* Connects the proof that nodes share a database (shards/database/proof_state.c) with the store and the durable layer.
  *
  * It reports reconnects and failures to the cluster, and performs its accesses to the stamps in a job. A reconnect
  * happens inside a commit, so that commit cannot be prevented. But every output of a durable process waits for a save

@@ -1,4 +1,4 @@
-/* A model of nodes and their databases, for tests of the proof that they share one (shards/database/standings.c).
+/* A model of nodes and their databases, for tests of the proof that they share one (shards/database/proof_state.c).
  *
  * Each node is a cluster state machine with the capability "bank". Messages and accesses to a database take random
  * times. All databases have one identity, as copies do. A node notices a broken connection only when it uses it. */

@@ -24,9 +24,9 @@ static void capabilities_put_entry(struct writer *w, const struct cluster_entry 
     writer_must(mesh_put_atom(&w->buf, mesh_str(state)));
     writer_must(mesh_put_uint(&w->buf, e->store));
     writer_must(mesh_put_uint(&w->buf, e->since_ms));
-    writer_must(mesh_put_uint(&w->buf, e->standing.group));
-    writer_must(mesh_put_uint(&w->buf, e->standing.term));
-    writer_must(mesh_put_uint(&w->buf, e->standing.state));
+    writer_must(mesh_put_uint(&w->buf, e->proof_state.group));
+    writer_must(mesh_put_uint(&w->buf, e->proof_state.term));
+    writer_must(mesh_put_uint(&w->buf, e->proof_state.status));
     writer_must(mesh_put_uint(&w->buf, e->durable && e->store != 0));
     writer_must(mesh_put_uint(&w->buf, cap->seniority));
     capabilities_put_placement(w, cap->own.strategy, e->shards);
@@ -78,9 +78,9 @@ static int capabilities_read_entry(struct cluster *c, struct items *it, uint32_t
     const mesh_bytes state = items_atom(it, &error);
     entry->store = items_number(it, UINT64_MAX, &error);
     entry->since_ms = items_number(it, UINT64_MAX, &error);
-    entry->standing.group = items_number(it, UINT64_MAX, &error);
-    entry->standing.term = (uint32_t)items_number(it, UINT32_MAX, &error);
-    entry->standing.state = (uint8_t)items_number(it, STANDING_REFUTED, &error);
+    entry->proof_state.group = items_number(it, UINT64_MAX, &error);
+    entry->proof_state.term = (uint32_t)items_number(it, UINT32_MAX, &error);
+    entry->proof_state.status = (uint8_t)items_number(it, PROOF_REFUTED, &error);
     entry->durable = items_number(it, 1, &error) == 1;
     entry->seniority = items_number(it, SENIORITY_NONE, &error);
     capabilities_read_placement(it, entry, &error);

@@ -141,8 +141,8 @@ static bool capabilities_same_entry(const struct cluster_entry *a, const struct 
 {
     return a->capability == b->capability && a->shards == b->shards && a->strategy == b->strategy &&
            a->weight == b->weight && a->leaving == b->leaving && a->store == b->store && a->since_ms == b->since_ms &&
-           a->standing.group == b->standing.group && a->standing.term == b->standing.term &&
-           a->standing.state == b->standing.state && a->durable == b->durable && a->seniority == b->seniority;
+           a->proof_state.group == b->proof_state.group && a->proof_state.term == b->proof_state.term &&
+           a->proof_state.status == b->proof_state.status && a->durable == b->durable && a->seniority == b->seniority;
 }
 
 /* Replaces a member's table. Only the views of changed entries are marked stale, because refreshing a view visits all
@@ -160,7 +160,7 @@ void capabilities_set_entries(struct cluster *c, struct member *m, struct cluste
     capabilities_drop_entries(m->entries, m->entry_count);
     m->entries = entries;
     m->entry_count = count;
-    standings_touch(c);
+    proof_state_touch(c);
 }
 
 void capabilities_set_store(struct member *m, mesh_bytes name)
@@ -229,7 +229,7 @@ static void capabilities_set_drain(struct cluster *c, enum drain_phase next)
  * the entry gets an altered store identity, so that every view excludes this node. */
 static struct cluster_entry capabilities_own_entry(struct cluster_cap *cap)
 {
-    const bool refuted = cap->standing.state == STANDING_REFUTED;
+    const bool refuted = cap->proof_state.status == PROOF_REFUTED;
     const uint64_t store =
         cap->own.in_memory && cap->store_since_ms == STORE_REFUSED ? STORE_OF_MEMORY : cap->own.store;
     return (struct cluster_entry){.capability = cap,
@@ -239,7 +239,7 @@ static struct cluster_entry capabilities_own_entry(struct cluster_cap *cap)
                                   .leaving = capability_is_withdrawn(cap) || cap->refuses || cap->is_ceded,
                                   .store = refuted ? ~store | 1 : store,
                                   .since_ms = refuted ? STORE_REFUSED : cap->store_since_ms,
-                                  .standing = cap->standing,
+                                  .proof_state = cap->proof_state,
                                   .durable = cap->own.durable || cap->was_durable,
                                   .seniority = cap->seniority};
 }
@@ -289,7 +289,7 @@ int cluster_register(struct cluster *c, mesh_bytes name, const struct cluster_ca
     if (cap->own.store != own->store) {
         cap->store_since_ms =
             own->elsewhere != NULL ? STORE_REFUSED : c->wall_ms + (own->is_store_unused ? STORE_UNUSED : 0);
-        cap->standing = (struct standing){.group = own->store != 0 ? c->members[SELF].proof.session : 0};
+        cap->proof_state = (struct proof_state){.group = own->store != 0 ? c->members[SELF].proof.session : 0};
     }
     cap->own = *own;
     cap->stale = true;
@@ -409,7 +409,7 @@ static bool capabilities_is_refused(const struct cluster_cap *cap)
     if (cap->own.in_memory)
         return cap->store != 0;
     return cap->excluded && cap->own.store != 0 && cap->store != cap->own.store &&
-           cap->standing.state != STANDING_REFUTED;
+           cap->proof_state.status != PROOF_REFUTED;
 }
 
 /* Checks this node's strategies, shard counts and stores against those of its peers, before it claims any shard. */

@@ -1,9 +1,9 @@
 /* Decides when a node whose database fails *cedes* a capability to its peers, and when it takes part again (rule 13).
  *
  * Moving shards helps only if a peer can write, and a peer that has not reported a failure may just not have noticed
- * it. So the node asks for evidence: it polls some witnesses (standings.c) with `prove`, which they answer only after a
- * write. It cedes once a witness has answered every poll promptly for OUTAGE_ALONE_MS. A witness that has been failing
- * too must do so for longer, because nodes reconnect at different times after a common outage.
+ * it. So the node asks for evidence: it polls some witnesses (proof_state.c) with `prove`, which they answer only after
+ * a write. It cedes once a witness has answered every poll promptly for OUTAGE_ALONE_MS. A witness that has been
+ * failing too must do so for longer, because nodes reconnect at different times after a common outage.
  *
  * A ceded capability is announced as `leaving`, so the peers claim its shards as in a drain. Processes that wait for
  * the database could not end, so the node gives their saves and loads up until the last of them has left.
@@ -65,7 +65,7 @@ bool cluster_has_ceded(const struct cluster *c, mesh_bytes capability)
 
 static bool outage_is_able(const struct cluster *c, const struct cluster_cap *cap, uint16_t slot)
 {
-    return standings_is_witness(c, cap, slot) && !stamps_is_stalled(c, slot);
+    return proof_state_is_witness(c, cap, slot) && !stamps_is_stalled(c, slot);
 }
 
 /* Sets for each peer from when on its writes show that this node is alone with its failure. */

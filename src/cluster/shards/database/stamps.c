@@ -12,7 +12,7 @@
  *
  * A peer that cannot write does not answer, so a database that is down or read-only refutes nothing. A result lasts
  * until either node has a new session or their link ends. One access to the database is in progress at a time, and
- * serves all peers that wait for one. standings.c decides which proofs are needed. */
+ * serves all peers that wait for one. proof_state.c decides which proofs are needed. */
 #include <assert.h>
 
 #include "cluster/shards/state.h"
@@ -71,7 +71,7 @@ static void stamps_begin_session(struct cluster *c)
         p->reply = p->reply != REPLY_NONE ? REPLY_WANTED : REPLY_NONE;
     }
     stamps_touch(c);
-    standings_reconnected(c);
+    proof_state_reconnected(c);
 }
 
 void cluster_store_connected(struct cluster *c, uint64_t session, enum cluster_database database)
@@ -190,7 +190,7 @@ int stamps_receive_proof(struct cluster *c, uint16_t slot, const struct cluster_
     const bool answers = p->ask == ASK_SENT && message_number(m, F_NONCE) == p->asked;
     outage_note_proof(c, slot);
     if (stamps_is_stalled(c, slot))
-        standings_touch(c);
+        proof_state_touch(c);
     p->overdue_ms = p->ask == ASK_SENT && !answers ? c->now_ms + STAMPS_OVERDUE_MS : 0;
     if (!answers)
         return MESH_OK;
@@ -283,7 +283,7 @@ void cluster_stamps_read(struct cluster *c, const struct cluster_stamp *stamps, 
         own->stall_ms = 0;
         stamps_set_stalled(c, false);
     }
-    standings_touch(c);
+    proof_state_touch(c);
 }
 
 void cluster_stamps_failed(struct cluster *c)

@@ -20,48 +20,51 @@
 #include "cluster/shards/state.h"
 
 enum {
-    STANDINGS_STEP_MS = 500, /* each step asks more peers for a proof, and lets one more node run for election */
-    STANDINGS_FANOUT = 4,    /* each interval multiplies the number of peers asked for a proof by this */
-    STANDINGS_LOG_MS = 5000, /* a wait for a proof is logged after this time */
-    STANDINGS_VOTE = CLUSTER_MEMBERS_MAX, /* a vote's weight; nodes that lost commits get 1, to break ties */
+    PROOF_STATE_STEP_MS = 500, /* each step asks more peers for a proof, and lets one more node run for election */
+    PROOF_STATE_FANOUT = 4,    /* each interval multiplies the number of peers asked for a proof by this */
+    PROOF_STATE_LOG_MS = 5000, /* a wait for a proof is logged after this time */
+    PROOF_STATE_VOTE = CLUSTER_MEMBERS_MAX, /* a vote's weight; nodes that lost commits get 1, to break ties */
 };
 
 /* Returns a peer's entry if it belongs to the group that shares the capability's database, or NULL. A peer whose proof
  * has failed announces another store, and so gives NULL. */
-static const struct cluster_entry *standings_peer(const struct cluster *c, const struct cluster_cap *cap, uint16_t slot)
+static const struct cluster_entry *proof_state_peer(const struct cluster *c, const struct cluster_cap *cap,
+                                                    uint16_t slot)
 {
     const struct cluster_entry *e = is_ready(c, slot) ? views_visible(c, cap, slot) : NULL;
-    return e != NULL && e->store == cap->store && e->standing.group != 0 && e->standing.group == cap->group ? e : NULL;
+    return e != NULL && e->store == cap->store && e->proof_state.group != 0 && e->proof_state.group == cap->group
+               ? e
+               : NULL;
 }
 
-static bool standings_is_outside(const struct cluster_cap *cap)
+static bool proof_state_is_outside(const struct cluster_cap *cap)
 {
-    return cap->store == cap->own.store && cap->standing.group != cap->group;
+    return cap->store == cap->own.store && cap->proof_state.group != cap->group;
 }
 
 /* ---- witnesses ---- */
 
-bool standings_is_witness(const struct cluster *c, const struct cluster_cap *cap, uint16_t slot)
+bool proof_state_is_witness(const struct cluster *c, const struct cluster_cap *cap, uint16_t slot)
 {
-    const struct cluster_entry *e = standings_peer(c, cap, slot);
-    return e != NULL && e->standing.state == STANDING_PROVEN;
+    const struct cluster_entry *e = proof_state_peer(c, cap, slot);
+    return e != NULL && e->proof_state.status == PROOF_PROVEN;
 }
 
-struct standings_witness {
+struct proof_state_witness {
     uint16_t slot; /* NO_MEMBER: there is none */
     uint32_t term;
     bool stalled;
 };
 
 /* Picks a witness (a peer proven to use the database): prefers one that can write, then lowest term, then name. */
-static struct standings_witness standings_first_witness(const struct cluster *c, const struct cluster_cap *cap)
+static struct proof_state_witness proof_state_first_witness(const struct cluster *c, const struct cluster_cap *cap)
 {
-    struct standings_witness first = {.slot = NO_MEMBER, .stalled = true};
+    struct proof_state_witness first = {.slot = NO_MEMBER, .stalled = true};
     for (uint16_t slot = 1; slot < c->member_count; slot++) {
-        if (!standings_is_witness(c, cap, slot))
+        if (!proof_state_is_witness(c, cap, slot))
             continue;
-        const struct standings_witness w = {slot, standings_peer(c, cap, slot)->standing.term,
-                                            stamps_is_stalled(c, slot)};
+        const struct proof_state_witness w = {slot, proof_state_peer(c, cap, slot)->proof_state.term,
+                                              stamps_is_stalled(c, slot)};
         if (first.slot == NO_MEMBER || (w.stalled != first.stalled ? first.stalled
                                         : w.term != first.term     ? w.term < first.term
                                                                    : member_name_precedes(c, slot, first.slot)))
@@ -71,36 +74,37 @@ static struct standings_witness standings_first_witness(const struct cluster *c,
 }
 
 /* Returns whether this node, although already proven, must prove its database again with the preferred peer `first`. */
-static bool standings_must_defer(const struct cluster *c, const struct cluster_cap *cap, struct standings_witness first)
+static bool proof_state_must_defer(const struct cluster *c, const struct cluster_cap *cap,
+                                   struct proof_state_witness first)
 {
     if (first.stalled)
         return false;
-    if (first.term != cap->standing.term)
-        return first.term < cap->standing.term || stamps_is_stalled(c, SELF);
+    if (first.term != cap->proof_state.term)
+        return first.term < cap->proof_state.term || stamps_is_stalled(c, SELF);
     return c->members[first.slot].proof.met && member_name_precedes(c, first.slot, SELF);
 }
 
 /* Applies the results of the proofs with the proven peers of first's election term, and requests more proofs. After a
  * successful proof, this node inherits the group's since_ms, so that the group's age survives a rolling restart. */
-static void standings_consult(struct cluster *c, struct cluster_cap *cap, struct standings_witness first)
+static void proof_state_consult(struct cluster *c, struct cluster_cap *cap, struct proof_state_witness first)
 {
     uint32_t more = 0;
-    for (uint64_t ms = cap->pending_ms + STANDINGS_STEP_MS; ms <= c->now_ms && more < c->member_count;
-         ms += STANDINGS_STEP_MS)
-        more = (more + 1) * STANDINGS_FANOUT - 1;
+    for (uint64_t ms = cap->pending_ms + PROOF_STATE_STEP_MS; ms <= c->now_ms && more < c->member_count;
+         ms += PROOF_STATE_STEP_MS)
+        more = (more + 1) * PROOF_STATE_FANOUT - 1;
     for (uint16_t slot = 1; slot < c->member_count; slot++) {
-        const struct cluster_entry *e = standings_peer(c, cap, slot);
-        if (e == NULL || e->standing.state != STANDING_PROVEN || e->standing.term != first.term)
+        const struct cluster_entry *e = proof_state_peer(c, cap, slot);
+        if (e == NULL || e->proof_state.status != PROOF_PROVEN || e->proof_state.term != first.term)
             continue;
         const enum stamps_result result = stamps_result_of(c, slot);
         if (result == STAMPS_SAME) {
-            cap->standing = e->standing;
+            cap->proof_state = e->proof_state;
             cap->store_since_ms = e->since_ms < cap->store_since_ms ? e->since_ms : cap->store_since_ms;
             return;
         }
         if (result == STAMPS_DIFFERENT && !stamps_is_stalled(c, slot))
-            cap->standing.state = STANDING_REFUTED;
-        if (slot != first.slot && more > 0 && cap->standing.state != STANDING_REFUTED) {
+            cap->proof_state.status = PROOF_REFUTED;
+        if (slot != first.slot && more > 0 && cap->proof_state.status != PROOF_REFUTED) {
             more--;
             stamps_request(c, slot);
         }
@@ -110,59 +114,59 @@ static void standings_consult(struct cluster *c, struct cluster_cap *cap, struct
 
 /* ---- elections ---- */
 
-static int64_t standings_votes(const struct cluster *c, uint16_t slot)
+static int64_t proof_state_votes(const struct cluster *c, uint16_t slot)
 {
-    return c->members[slot].proof.trouble & TROUBLE_WENT_BACK ? 1 : STANDINGS_VOTE;
+    return c->members[slot].proof.trouble & TROUBLE_WENT_BACK ? 1 : PROOF_STATE_VOTE;
 }
 
 /* Returns how many nodes run for election before this one. They take turns, to avoid a quadratic number of proofs. */
-static uint32_t standings_rank(const struct cluster *c, const struct cluster_cap *cap)
+static uint32_t proof_state_rank(const struct cluster *c, const struct cluster_cap *cap)
 {
     uint32_t rank = 0;
     for (uint16_t slot = 1; slot < c->member_count; slot++)
-        rank +=
-            standings_peer(c, cap, slot) != NULL && !stamps_is_stalled(c, slot) && member_name_precedes(c, slot, SELF);
+        rank += proof_state_peer(c, cap, slot) != NULL && !stamps_is_stalled(c, slot) &&
+                member_name_precedes(c, slot, SELF);
     return rank;
 }
 
 /* Returns whether an election may ignore a stalled peer. One of a later term has outvoted this node, and counts. */
-static bool standings_may_skip(const struct cluster *c, const struct cluster_cap *cap, uint16_t slot)
+static bool proof_state_may_skip(const struct cluster *c, const struct cluster_cap *cap, uint16_t slot)
 {
     return !c->proofs.is_replaced && c->proofs.has_written && !stamps_is_stalled(c, SELF) &&
            stamps_is_stalled(c, slot) && stamps_result_of(c, slot) == STAMPS_UNKNOWN &&
-           standings_peer(c, cap, slot)->standing.term <= cap->standing.term;
+           proof_state_peer(c, cap, slot)->proof_state.term <= cap->proof_state.term;
 }
 
 /* Counts this node as proven if a majority of the group shares its database. To outvote a peer, the node must have
  * written to the database, because only a write reveals lost commits. */
-static void standings_elect(struct cluster *c, struct cluster_cap *cap)
+static void proof_state_elect(struct cluster *c, struct cluster_cap *cap)
 {
-    const bool stands = c->now_ms >= cap->election_ms + (uint64_t)STANDINGS_STEP_MS * standings_rank(c, cap);
-    int64_t own = standings_votes(c, SELF), others = 0;
+    const bool stands = c->now_ms >= cap->election_ms + (uint64_t)PROOF_STATE_STEP_MS * proof_state_rank(c, cap);
+    int64_t own = proof_state_votes(c, SELF), others = 0;
     for (uint16_t slot = 1; slot < c->member_count; slot++) {
-        if (standings_peer(c, cap, slot) == NULL)
+        if (proof_state_peer(c, cap, slot) == NULL)
             continue;
         if (stamps_result_of(c, slot) == STAMPS_SAME)
-            own += standings_votes(c, slot);
-        else if (!standings_may_skip(c, cap, slot))
-            others += standings_votes(c, slot);
+            own += proof_state_votes(c, slot);
+        else if (!proof_state_may_skip(c, cap, slot))
+            others += proof_state_votes(c, slot);
         if (stands)
             stamps_request(c, slot);
     }
     if (others == 0 || (own > others && c->proofs.has_written)) {
-        cap->standing.state = STANDING_PROVEN;
-        cap->standing.term += cap->standing.term < UINT32_MAX;
+        cap->proof_state.status = PROOF_PROVEN;
+        cap->proof_state.term += cap->proof_state.term < UINT32_MAX;
     }
 }
 
 /* ---- trust ---- */
 
-static enum cluster_trust standings_trust(const struct cluster_cap *cap)
+static enum cluster_trust proof_state_trust(const struct cluster_cap *cap)
 {
-    if (cap->standing.group == 0 || (cap->standing.state == STANDING_PROVEN && !standings_is_outside(cap)))
+    if (cap->proof_state.group == 0 || (cap->proof_state.status == PROOF_PROVEN && !proof_state_is_outside(cap)))
         return CLUSTER_TRUSTED;
     const bool may_prove =
-        capability_is_registered(cap) && cap->store == cap->own.store && cap->standing.state != STANDING_REFUTED;
+        capability_is_registered(cap) && cap->store == cap->own.store && cap->proof_state.status != PROOF_REFUTED;
     return may_prove ? CLUSTER_PENDING : CLUSTER_REFUTED;
 }
 
@@ -171,7 +175,7 @@ enum cluster_trust cluster_trust_of(struct cluster *c, mesh_bytes capability)
     const struct cluster_cap *cap = views_find(c, capability);
     if (cap == NULL)
         return CLUSTER_TRUSTED;
-    const enum cluster_trust trust = standings_trust(cap);
+    const enum cluster_trust trust = proof_state_trust(cap);
     c->proofs.notifies |= trust != cap->trust; /* notify even if the trust changes back before the next run */
     return trust;
 }
@@ -181,12 +185,12 @@ bool cluster_trusts_all(const struct cluster *c)
     return !c->proofs.doubts;
 }
 
-void standings_reconnected(struct cluster *c)
+void proof_state_reconnected(struct cluster *c)
 {
     for (uint32_t i = 0; i < c->capability_count; i++) {
         struct cluster_cap *cap = c->capabilities[i];
-        if (cap->standing.group != 0 && cap->standing.state == STANDING_PROVEN)
-            cap->standing.state = STANDING_UNPROVEN;
+        if (cap->proof_state.group != 0 && cap->proof_state.status == PROOF_PROVEN)
+            cap->proof_state.status = PROOF_UNPROVEN;
     }
     c->proofs.doubts = true;
     c->proofs.notifies = true;
@@ -195,16 +199,16 @@ void standings_reconnected(struct cluster *c)
 /* ---- the run ---- */
 
 /* Logs a long wait for the proof that the database is shared, naming a peer that delays it. Also logs the end. */
-static void standings_log_wait(struct cluster *c, struct cluster_cap *cap, enum cluster_trust trust)
+static void proof_state_log_wait(struct cluster *c, struct cluster_cap *cap, enum cluster_trust trust)
 {
     if (trust == CLUSTER_TRUSTED && (cap->pending_logged || cap->trust == CLUSTER_REFUTED))
         action_note(c, CLUSTER_NOTE_PROVEN, SELF, cap, c->now_ms - cap->pending_ms, "");
     cap->pending_logged = cap->pending_logged && trust == CLUSTER_PENDING;
-    if (trust != CLUSTER_PENDING || cap->pending_logged || c->now_ms < cap->pending_ms + STANDINGS_LOG_MS)
+    if (trust != CLUSTER_PENDING || cap->pending_logged || c->now_ms < cap->pending_ms + PROOF_STATE_LOG_MS)
         return;
     uint16_t peer = SELF;
     for (uint16_t slot = 1; slot < c->member_count; slot++)
-        if (standings_peer(c, cap, slot) != NULL && stamps_result_of(c, slot) != STAMPS_SAME &&
+        if (proof_state_peer(c, cap, slot) != NULL && stamps_result_of(c, slot) != STAMPS_SAME &&
             (peer == SELF || stamps_result_of(c, slot) == STAMPS_DIFFERENT))
             peer = slot;
     const char *text = "the peer cannot write to its database, or is not proven itself: restore its access, or stop it";
@@ -217,54 +221,54 @@ static void standings_log_wait(struct cluster *c, struct cluster_cap *cap, enum 
     action_note(c, CLUSTER_NOTE_PROVING, peer, cap, c->now_ms - cap->pending_ms, text);
 }
 
-static void standings_decide(struct cluster *c, struct cluster_cap *cap)
+static void proof_state_decide(struct cluster *c, struct cluster_cap *cap)
 {
     if (cap->store != cap->own.store)
         return;
-    const struct standings_witness first = standings_first_witness(c, cap);
-    if (standings_trust(cap) == CLUSTER_TRUSTED && standings_must_defer(c, cap, first))
-        cap->standing.state = STANDING_UNPROVEN;
-    if (standings_trust(cap) != CLUSTER_TRUSTED && first.slot != NO_MEMBER)
-        standings_consult(c, cap, first);
-    const bool elects = first.stalled && cap->standing.state == STANDING_UNPROVEN && !standings_is_outside(cap);
+    const struct proof_state_witness first = proof_state_first_witness(c, cap);
+    if (proof_state_trust(cap) == CLUSTER_TRUSTED && proof_state_must_defer(c, cap, first))
+        cap->proof_state.status = PROOF_UNPROVEN;
+    if (proof_state_trust(cap) != CLUSTER_TRUSTED && first.slot != NO_MEMBER)
+        proof_state_consult(c, cap, first);
+    const bool elects = first.stalled && cap->proof_state.status == PROOF_UNPROVEN && !proof_state_is_outside(cap);
     cap->election_ms = !elects ? 0 : cap->election_ms != 0 ? cap->election_ms : c->now_ms;
     if (elects)
-        standings_elect(c, cap);
+        proof_state_elect(c, cap);
 }
 
 /* Re-evaluates whether this node shares the capability's database. Returns whether its table entry has changed. */
-static bool standings_review(struct cluster *c, struct cluster_cap *cap)
+static bool proof_state_review(struct cluster *c, struct cluster_cap *cap)
 {
-    const struct standing before = cap->standing;
+    const struct proof_state before = cap->proof_state;
     const bool was_outside = cap->outside;
     views_refresh(c, cap);
     if (cap->trust == CLUSTER_TRUSTED)
         cap->pending_ms = c->now_ms;
-    standings_decide(c, cap);
-    cap->outside = standings_is_outside(cap) && cap->standing.state != STANDING_REFUTED;
-    return cap->outside != was_outside || cap->standing.group != before.group || cap->standing.term != before.term ||
-           cap->standing.state != before.state;
+    proof_state_decide(c, cap);
+    cap->outside = proof_state_is_outside(cap) && cap->proof_state.status != PROOF_REFUTED;
+    return cap->outside != was_outside || cap->proof_state.group != before.group ||
+           cap->proof_state.term != before.term || cap->proof_state.status != before.status;
 }
 
 /* Clears each peer's new-link flag `met`. A stalled peer keeps it, so that its database is compared on recovery. */
-static void standings_end_meetings(struct cluster *c)
+static void proof_state_end_meetings(struct cluster *c)
 {
     for (uint16_t slot = 1; slot < c->member_count; slot++)
         c->members[slot].proof.met = c->members[slot].proof.met && stamps_is_stalled(c, slot);
 }
 
-static void standings_review_all(struct cluster *c)
+static void proof_state_review_all(struct cluster *c)
 {
     struct member_proof *own = &c->members[SELF].proof;
     bool announces = false, changed = c->proofs.notifies, pending = false;
     c->proofs.doubts = c->proofs.notifies = false;
     for (uint32_t i = 0; i < c->capability_count; i++) {
         struct cluster_cap *cap = c->capabilities[i];
-        if (cap->standing.group == 0 || !capability_is_registered(cap))
+        if (cap->proof_state.group == 0 || !capability_is_registered(cap))
             continue;
-        announces |= standings_review(c, cap);
-        const enum cluster_trust trust = standings_trust(cap);
-        standings_log_wait(c, cap, trust);
+        announces |= proof_state_review(c, cap);
+        const enum cluster_trust trust = proof_state_trust(cap);
+        proof_state_log_wait(c, cap, trust);
         changed |= trust != cap->trust;
         cap->trust = trust;
         pending |= trust == CLUSTER_PENDING;
@@ -275,20 +279,20 @@ static void standings_review_all(struct cluster *c)
         own->trouble ^= TROUBLE_WENT_BACK;
         announces = true;
     }
-    standings_end_meetings(c);
-    c->proofs.review_ms = c->proofs.doubts ? c->now_ms + STANDINGS_STEP_MS : UINT64_MAX;
+    proof_state_end_meetings(c);
+    c->proofs.review_ms = c->proofs.doubts ? c->now_ms + PROOF_STATE_STEP_MS : UINT64_MAX;
     if (changed)
         action_add(c, (struct cluster_action){.kind = CLUSTER_TRUST});
     if (announces)
         capabilities_announce_own(c);
 }
 
-void standings_run(struct cluster *c)
+void proof_state_run(struct cluster *c)
 {
     if (c->members[SELF].proof.session == 0)
         return;
     if (c->now_ms >= c->proofs.review_ms)
-        standings_review_all(c);
+        proof_state_review_all(c);
     if (c->proofs.review_ms > c->now_ms)
         wake_by(c, c->proofs.review_ms);
 }
