@@ -27,21 +27,21 @@ static struct block *action_block_of(size_t len)
 
 static void action_append(struct cluster *c, const struct cluster_action *is)
 {
-    struct action_queued *a = c->spare;
-    assert((a != NULL) == (c->spare_count > 0) && (c->first == NULL) == (c->last == NULL));
+    struct action_queued *a = c->actions.spare;
+    assert((a != NULL) == (c->actions.spare_count > 0) && (c->actions.first == NULL) == (c->actions.last == NULL));
     if (a != NULL) {
-        c->spare = a->next;
-        c->spare_count--;
+        c->actions.spare = a->next;
+        c->actions.spare_count--;
     } else {
         a = must_calloc(1, sizeof *a);
     }
     a->next = NULL;
     a->is = *is;
-    if (c->last == NULL)
-        c->first = a;
+    if (c->actions.last == NULL)
+        c->actions.first = a;
     else
-        c->last->next = a;
-    c->last = a;
+        c->actions.last->next = a;
+    c->actions.last = a;
 }
 
 void action_add(struct cluster *c, struct cluster_action a)
@@ -90,7 +90,7 @@ void action_send(struct cluster *c, uint16_t peer, struct writer *w)
 void action_send_ack(struct cluster *c, uint16_t peer, struct writer *w)
 {
     action_send(c, peer, w);
-    c->last->is.acknowledges = true;
+    c->actions.last->is.acknowledges = true;
 }
 
 void action_send_set(struct cluster *c, uint16_t peer, enum op op, const struct cluster_cap *cap,
@@ -114,7 +114,7 @@ void action_shard(struct cluster *c, enum cluster_action_kind kind, const struct
     assert(shard == CLUSTER_ALL || shard < cap->record_count);
     struct cluster_action a = {.kind = kind, .capability = capability_name(cap), .shard = shard, .epoch = epoch};
     a.number = cap->record_count;
-    a.follows_loss = (kind == CLUSTER_HOLD && cap->follows_loss) || (kind == CLUSTER_RENEW && c->replaced);
+    a.follows_loss = (kind == CLUSTER_HOLD && cap->follows_loss) || (kind == CLUSTER_RENEW && c->fencing.replaced);
     action_add(c, a);
 }
 
@@ -144,25 +144,25 @@ static void action_drop(struct cluster *c, struct action_queued *a)
     if (a == NULL)
         return;
     block_release(a->is.block);
-    if (c->spare_count == SPARE_MAX) {
+    if (c->actions.spare_count == SPARE_MAX) {
         free(a);
         return;
     }
-    a->next = c->spare;
-    c->spare = a;
-    c->spare_count++;
+    a->next = c->actions.spare;
+    c->actions.spare = a;
+    c->actions.spare_count++;
 }
 
 bool cluster_next(struct cluster *c, struct cluster_action *action)
 {
-    action_drop(c, c->current);
-    c->current = c->first;
-    if (c->current == NULL)
+    action_drop(c, c->actions.current);
+    c->actions.current = c->actions.first;
+    if (c->actions.current == NULL)
         return false;
-    c->first = c->current->next;
-    if (c->first == NULL)
-        c->last = NULL;
-    *action = c->current->is;
+    c->actions.first = c->actions.current->next;
+    if (c->actions.first == NULL)
+        c->actions.last = NULL;
+    *action = c->actions.current->is;
     return true;
 }
 
@@ -178,8 +178,9 @@ void cluster_list_pending_states(const struct cluster *c, struct item_list *keys
         for (const struct migration *p = c->members[slot].out.first; p != NULL; p = p->next)
             if (!p->is_grant)
                 action_list_state(keys, migration_key(p), migration_state(c, p));
-    const struct action_queued *a = c->current != NULL ? c->current : c->first; /* `current` may be unfinished */
-    for (; a != NULL; a = a == c->current ? c->first : a->next)
+    const struct action_queued *a =
+        c->actions.current != NULL ? c->actions.current : c->actions.first; /* `current` may be unfinished */
+    for (; a != NULL; a = a == c->actions.current ? c->actions.first : a->next)
         if (a->is.kind == CLUSTER_ADOPT && a->is.peer == SELF)
             action_list_state(keys, a->is.key, a->is.state);
 }
@@ -189,11 +190,11 @@ void actions_fini(struct cluster *c)
     struct cluster_action ignored;
     while (cluster_next(c, &ignored))
         ;
-    while (c->spare != NULL) {
-        struct action_queued *next = c->spare->next;
-        free(c->spare);
-        c->spare = next;
-        c->spare_count--;
+    while (c->actions.spare != NULL) {
+        struct action_queued *next = c->actions.spare->next;
+        free(c->actions.spare);
+        c->actions.spare = next;
+        c->actions.spare_count--;
     }
-    assert(c->spare_count == 0);
+    assert(c->actions.spare_count == 0);
 }

@@ -37,12 +37,12 @@ static const unsigned boot_transitions[] = {
 
 static void boot_set_phase(struct cluster *c, enum boot_phase next)
 {
-    assert(boot_transitions[c->boot] & 1U << next);
+    assert(boot_transitions[c->boot.phase] & 1U << next);
     assert(next == BOOT_DONE || c->config.discovery);
-    assert(next != BOOT_REVOKED || !c->ever_linked);
+    assert(next != BOOT_REVOKED || !c->peers.ever_linked);
     if (boot_is_revoked(c) || next == BOOT_REVOKED)
         plan_review_all(c);
-    c->boot = next;
+    c->boot.phase = next;
 }
 
 static bool boot_is_in_doubt(const struct cluster *c)
@@ -50,20 +50,22 @@ static bool boot_is_in_doubt(const struct cluster *c)
     for (uint16_t slot = 1; slot < c->member_count; slot++)
         if (is_ready(c, slot) && c->members[slot].in_doubt)
             return true;
-    return c->in_doubt;
+    return c->boot.in_doubt;
 }
 
 /* Returns when the first claim is allowed, as far as is known now, or UINT64_MAX. */
 static uint64_t boot_deadline(const struct cluster *c)
 {
-    const uint64_t settled_ms = min_u64(c->last_link_ms + BOOT_SETTLE_MS, c->first_link_ms + c->config.boot_ms);
-    const uint64_t alone_ms = c->discovered_ms + c->config.boot_ms;
-    if (c->peer_claims || c->peer_holds)
+    const uint64_t settled_ms =
+        min_u64(c->peers.last_link_ms + BOOT_SETTLE_MS, c->peers.first_link_ms + c->config.boot_ms);
+    const uint64_t alone_ms = c->boot.discovered_ms + c->config.boot_ms;
+    if (c->boot.peer_claims || c->boot.peer_holds)
         return settled_ms;
-    if (!c->discovered || boot_is_in_doubt(c))
+    if (!c->boot.discovered || boot_is_in_doubt(c))
         return UINT64_MAX;
-    const uint64_t redialled_ms = c->met_established ? 0 : min_u64(c->first_link_ms + BOOT_REDIAL_MS, alone_ms);
-    return c->ever_linked ? max_u64(settled_ms, redialled_ms) : alone_ms;
+    const uint64_t redialled_ms =
+        c->boot.met_established ? 0 : min_u64(c->peers.first_link_ms + BOOT_REDIAL_MS, alone_ms);
+    return c->peers.ever_linked ? max_u64(settled_ms, redialled_ms) : alone_ms;
 }
 
 static bool boot_has_link(const struct cluster *c)
@@ -76,7 +78,7 @@ static bool boot_has_link(const struct cluster *c)
 
 void boot_refuse_peer(struct cluster *c, uint16_t slot, const char *remedy)
 {
-    struct incompatible *last = &c->incompatible;
+    struct incompatible *last = &c->boot.incompatible;
     if (c->now_ms >= last->log_ms) {
         last->log_ms = c->now_ms + BOOT_INCOMPATIBLE_LOG_MS;
         action_note(c, CLUSTER_NOTE_VERSION, slot, NULL, 0, remedy);
@@ -89,16 +91,17 @@ void boot_refuse_peer(struct cluster *c, uint16_t slot, const char *remedy)
 
 mesh_bytes cluster_incompatible_peer(const struct cluster *c)
 {
-    return c->now_ms < c->incompatible.until_ms ? member_name(c, c->incompatible.slot) : (mesh_bytes){NULL, 0};
+    return c->now_ms < c->boot.incompatible.until_ms ? member_name(c, c->boot.incompatible.slot)
+                                                     : (mesh_bytes){NULL, 0};
 }
 
 static bool boot_is_refused(const struct cluster *c)
 {
-    if (c->now_ms < c->incompatible.until_ms)
+    if (c->now_ms < c->boot.incompatible.until_ms)
         return true;
-    if (c->refusal == CLUSTER_NOT_REFUSED)
+    if (c->boot.refusal == CLUSTER_NOT_REFUSED)
         return false;
-    return !boot_has_link(c) || (c->refusal == CLUSTER_REFUSED_BY_CLUSTER && !c->peer_claims);
+    return !boot_has_link(c) || (c->boot.refusal == CLUSTER_REFUSED_BY_CLUSTER && !c->boot.peer_claims);
 }
 
 /* Makes requests fail once peers have refused this node for BOOT_BAR_MS (plus boot_ms during the first dials). */
@@ -106,11 +109,11 @@ static void boot_bar(struct cluster *c)
 {
     if (boot_is_barred(c))
         return;
-    if (c->boot == BOOT_WAITING) {
+    if (c->boot.phase == BOOT_WAITING) {
         boot_set_phase(c, BOOT_REFUSED);
-        c->barred_ms = c->now_ms + BOOT_BAR_MS;
+        c->boot.barred_ms = c->now_ms + BOOT_BAR_MS;
     }
-    const uint64_t due_ms = c->barred_ms + (c->discovered ? 0 : c->config.boot_ms);
+    const uint64_t due_ms = c->boot.barred_ms + (c->boot.discovered ? 0 : c->config.boot_ms);
     if (c->now_ms < due_ms) {
         wake_by(c, due_ms);
         return;
@@ -122,9 +125,9 @@ static void boot_bar(struct cluster *c)
 
 void cluster_revoke_boot(struct cluster *c)
 {
-    if (!c->config.discovery || c->boot != BOOT_DONE || c->ever_linked || boot_has_link(c))
+    if (!c->config.discovery || c->boot.phase != BOOT_DONE || c->peers.ever_linked || boot_has_link(c))
         return;
-    c->refusal = CLUSTER_REFUSED_BY_CLUSTER;
+    c->boot.refusal = CLUSTER_REFUSED_BY_CLUSTER;
     c->dirty = true;
     boot_set_phase(c, BOOT_REVOKED);
     for (uint32_t i = 0; i < c->capability_count; i++)
@@ -135,29 +138,29 @@ void boot_run(struct cluster *c)
 {
     if (!c->config.discovery)
         return;
-    if (c->boot != BOOT_DONE && boot_is_refused(c)) {
+    if (c->boot.phase != BOOT_DONE && boot_is_refused(c)) {
         boot_bar(c);
-        if (c->now_ms < c->incompatible.until_ms)
-            wake_by(c, c->incompatible.until_ms);
+        if (c->now_ms < c->boot.incompatible.until_ms)
+            wake_by(c, c->boot.incompatible.until_ms);
         return;
     }
-    if (c->boot == BOOT_REFUSED || boot_is_barred(c))
+    if (c->boot.phase == BOOT_REFUSED || boot_is_barred(c))
         boot_set_phase(c, BOOT_WAITING);
-    if (c->boot == BOOT_WAITING && c->now_ms >= boot_deadline(c))
+    if (c->boot.phase == BOOT_WAITING && c->now_ms >= boot_deadline(c))
         boot_set_phase(c, BOOT_DONE);
-    if (c->boot == BOOT_WAITING)
+    if (c->boot.phase == BOOT_WAITING)
         wake_by(c, boot_deadline(c));
-    c->knows_cluster |= c->boot == BOOT_DONE && c->discovered && c->synced;
+    c->boot.knows_cluster |= c->boot.phase == BOOT_DONE && c->boot.discovered && c->links.synced;
 }
 
 bool cluster_is_discovering(const struct cluster *c)
 {
-    return c->open > 0 || (c->config.discovery && !c->knows_cluster && !boot_is_barred(c));
+    return c->peers.open > 0 || (c->config.discovery && !c->boot.knows_cluster && !boot_is_barred(c));
 }
 
 bool boot_is_done(const struct cluster *c)
 {
-    return !c->config.discovery || c->boot == BOOT_DONE;
+    return !c->config.discovery || c->boot.phase == BOOT_DONE;
 }
 
 bool boot_delays_service(const struct cluster *c)
@@ -168,45 +171,45 @@ bool boot_delays_service(const struct cluster *c)
 void cluster_all_linked(struct cluster *c)
 {
     c->dirty = true;
-    if (c->boot != BOOT_DONE && !c->ever_linked && !boot_is_refused(c))
+    if (c->boot.phase != BOOT_DONE && !c->peers.ever_linked && !boot_is_refused(c))
         boot_set_phase(c, BOOT_DONE);
 }
 
 void cluster_discovered(struct cluster *c)
 {
-    c->discovered_ms = c->discovered ? c->discovered_ms : c->now_ms;
-    c->dirty |= !c->discovered;
-    c->discovered = true;
+    c->boot.discovered_ms = c->boot.discovered ? c->boot.discovered_ms : c->now_ms;
+    c->dirty |= !c->boot.discovered;
+    c->boot.discovered = true;
 }
 
 void cluster_met_established(struct cluster *c)
 {
-    c->dirty |= c->boot != BOOT_DONE;
-    c->met_established = true;
+    c->dirty |= c->boot.phase != BOOT_DONE;
+    c->boot.met_established = true;
 }
 
 void cluster_set_doubt(struct cluster *c, bool is_in_doubt)
 {
-    if (is_in_doubt != c->in_doubt)
+    if (is_in_doubt != c->boot.in_doubt)
         members_announce(c);
-    c->in_doubt = is_in_doubt;
+    c->boot.in_doubt = is_in_doubt;
 }
 
 void boot_receive_doubt(struct cluster *c, uint16_t slot, bool is_in_doubt)
 {
-    c->dirty |= c->boot != BOOT_DONE && is_in_doubt != c->members[slot].in_doubt;
+    c->dirty |= c->boot.phase != BOOT_DONE && is_in_doubt != c->members[slot].in_doubt;
     c->members[slot].in_doubt = is_in_doubt;
 }
 
 void cluster_set_refusal(struct cluster *c, enum cluster_refusal refusal)
 {
-    c->dirty |= refusal != c->refusal;
-    c->refusal = refusal;
+    c->dirty |= refusal != c->boot.refusal;
+    c->boot.refusal = refusal;
 }
 
 enum cluster_admission cluster_admission_of(const struct cluster *c)
 {
     if (!boot_is_done(c))
         return boot_is_barred(c) ? CLUSTER_BARRED : CLUSTER_BOOTING;
-    return c->ever_linked ? CLUSTER_ESTABLISHED : CLUSTER_FOUNDER;
+    return c->peers.ever_linked ? CLUSTER_ESTABLISHED : CLUSTER_FOUNDER;
 }

@@ -250,7 +250,7 @@ void busy_supersede(struct cluster *c, struct cluster_cap *cap, uint16_t peer)
 void busy_link_down(struct cluster *c, struct cluster_cap *cap, uint16_t peer)
 {
     bool any = false;
-    if (c->suspect || c->config.majority_of != 0)
+    if (c->pause.suspect || c->config.majority_of != 0)
         busy_supersede(c, cap, peer);
     for (size_t i = 0; cap->busy != NULL && i < BUSY_BUCKETS; i++)
         for (struct busy **at = &cap->busy[i]; *at != NULL;) {

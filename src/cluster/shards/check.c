@@ -45,25 +45,28 @@ static const char *check_members(const struct cluster *c)
     for (uint16_t slot = 1; violated == NULL && slot < c->member_count; slot++) {
         const struct member *m = &c->members[slot];
         INVARIANT(linked(c, slot) || (m->entry_count == 0 && !m->probed), "a lost peer has no table and no probe");
-        INVARIANT(linked(c, slot) || m->missing == NULL, "a lost peer has no list of links");
-        INVARIANT(linked(c, slot) || (!m->overdue && !m->has_lost), "only a linked peer is overdue or reports a loss");
+        INVARIANT(linked(c, slot) || m->links.missing == NULL, "a lost peer has no list of links");
+        INVARIANT(linked(c, slot) || (!m->partition.overdue && !m->partition.has_lost),
+                  "only a linked peer is overdue or reports a loss");
         INVARIANT(is_ready(c, slot) || m->out.first == NULL, "snapshots are queued only for ready peers");
         for (uint32_t i = 0; m->kind == CLUSTER_C && i < m->entry_count; i++)
             INVARIANT(!bit_get(m->entries[i].capability->absent, slot), "a peer with a capability is not absent");
         links[m->link] += m->kind == CLUSTER_C;
         digest += linked(c, slot) && m->kind == CLUSTER_C ? m->identity : 0;
-        differing += is_ready(c, slot) && m->digest != c->digest;
-        lost += m->lost;
-        causes += (uint32_t)m->overdue + m->has_lost;
+        differing += is_ready(c, slot) && m->links.digest != c->links.digest;
+        lost += m->partition.lost;
+        causes += (uint32_t)m->partition.overdue + m->partition.has_lost;
         probes += m->probed;
         violated = check_queue(&m->out);
     }
     INVARIANT(violated == NULL, violated);
-    INVARIANT(links[LINK_OPEN] == c->open && links[LINK_READY] == c->ready, "open and ready links are counted");
-    INVARIANT(digest == c->digest, "the digest is the sum of the linked C nodes");
-    INVARIANT(c->recount || differing == c->differing, "peers with another digest are counted");
-    INVARIANT(lost == c->lost && causes == c->partition_causes, "partitioned peers are counted");
-    INVARIANT(probes == c->probes && (probes == 0 || c->suspect), "open probes are counted, and make the node suspect");
+    INVARIANT(links[LINK_OPEN] == c->peers.open && links[LINK_READY] == c->peers.ready,
+              "open and ready links are counted");
+    INVARIANT(digest == c->links.digest, "the digest is the sum of the linked C nodes");
+    INVARIANT(c->links.recount || differing == c->links.differing, "peers with another digest are counted");
+    INVARIANT(lost == c->partition.lost && causes == c->partition.causes, "partitioned peers are counted");
+    INVARIANT(probes == c->pause.probes && (probes == 0 || c->pause.suspect),
+              "open probes are counted, and make the node suspect");
     return NULL;
 }
 
@@ -78,11 +81,11 @@ static const char *check_references(const struct cluster *c, const struct cluste
         }
         for (const struct migration *p = c->members[slot].out.first; p != NULL; p = p->next)
             queued += p->cap == cap;
-        active += bit_get(cap->active, slot);
+        active += bit_get(cap->view.active, slot);
     }
     INVARIANT(entries == cap->entries, "a capability counts its table entries");
     INVARIANT(queued == cap->queued, "a capability counts its queued snapshots");
-    INVARIANT(active == cap->node_count, "a view counts its active nodes");
+    INVARIANT(active == cap->view.node_count, "a view counts its active nodes");
     INVARIANT(c->drain == DRAIN_NONE ? !capability_rejoins(cap) : cap->registration != REGISTRATION_ACTIVE,
               "a capability's phase agrees with the drain");
     return NULL;
@@ -127,7 +130,8 @@ static const char *check_claims(const struct cluster *c, const struct cluster_ca
         uint32_t open = 0, peers = 0;
         for (uint32_t j = 0; j < claim->count; j++)
             peers += linked(c, claim->requests[j].peer);
-        INVARIANT(peers == claim->count && peers == c->open + c->ready, "a claim goes to every linked C node");
+        INVARIANT(peers == claim->count && peers == c->peers.open + c->peers.ready,
+                  "a claim goes to every linked C node");
         for (uint32_t i = 0; i < claim->set.count; i++) {
             uint32_t missing = 0;
             if (claim->status[i] == CLAIM_ENDED)

@@ -103,7 +103,7 @@ void claims_open(struct cluster *c, struct cluster_cap *cap, struct shards *set)
         cap->records[claim->set.at[i]].state = SHARD_CLAIMING;
     }
     cap->claiming += claim->set.count;
-    c->claims += claim->set.count;
+    c->totals.claims += claim->set.count;
     for (uint16_t slot = 1; slot < c->member_count; slot++)
         if (linked(c, slot) && c->members[slot].kind == CLUSTER_C)
             claims_add_request(c, claim, slot);
@@ -460,7 +460,7 @@ static void claims_hold(struct cluster *c, struct cluster_cap *cap, uint32_t sha
 {
     struct shard_record *record = &cap->records[shard];
     assert(record->state == SHARD_CLAIMING && !(record->flags & SHARD_DEFERRED));
-    assert(c->synced && !c->suspect);
+    assert(c->links.synced && !c->pause.suspect);
     record->state = SHARD_HELD;
     record->flags &= SHARD_MIXED;
     record_promise(cap, record, SELF);
@@ -509,7 +509,7 @@ static void claims_finish(struct cluster *c, struct cluster_cap *cap, struct cla
     uint64_t *leaving = handoff_queued_shards(c, cap);
     claim->changed = false;
     for (uint32_t i = 0; i < claim->set.count; i++) {
-        const bool ready = c->synced && !c->suspect && !bit_get(leaving, claim->set.at[i]);
+        const bool ready = c->links.synced && !c->pause.suspect && !bit_get(leaving, claim->set.at[i]);
         if (claim->status[i] == CLAIM_WANTED && claim->missing[i] == 0)
             claims_verify_grants(c, cap, claim, i);
         if (claim->status[i] == CLAIM_WANTED && claim->missing[i] == 0 && !ready) {
@@ -549,7 +549,7 @@ static void claims_time_out(struct cluster *c, struct cluster_cap *cap, struct c
             claims_grant(cap, claim, request, i);
         }
     handoff_take_back(c, cap, &taken, request->peer);
-    c->claims_forced += forced;
+    c->totals.claims_forced += forced;
     partition_note_overdue(c, request->peer);
     action_note(c, CLUSTER_NOTE_FORCED, request->peer, cap, forced, "");
 }
@@ -644,7 +644,7 @@ static uint16_t claims_best_relay(const struct cluster *c, const struct claim *c
         if (request->answers[i] == ANSWER_QUEUED)
             return request->peer;
         if (request->peer == holder && request->answers[i] == ANSWER_REFUSED &&
-            (c->partitioned || partial_differs(c, holder)))
+            (c->partial.in_effect || partial_differs(c, holder)))
             return holder;
         if (claims_is_blocked(request, i) && partial_is_bridge(c, request->peer))
             *(request->answers[i] == ANSWER_PROMISED ? &promiser : &refuser) = request->peer;

@@ -27,7 +27,7 @@ struct cluster *cluster_create(const struct cluster_config *config, uint64_t now
     c->now_ms = now_ms;
     c->wall_ms = wall_ms;
     c->rings = config->rings != NULL ? config->rings : &c->own_rings;
-    c->quorum = config->majority_of < 2;
+    c->peers.quorum = config->majority_of < 2;
     c->dirty = true;
     members_init(c, config->name, config->creation);
     return c;
@@ -134,7 +134,7 @@ uint64_t cluster_wake_ms(const struct cluster *c)
 /* While a peer's links differ from ours, routes can change as time passes (partial.c), so the state is not steady. */
 bool cluster_is_steady(const struct cluster *c)
 {
-    return !c->dirty && c->now_ms < c->wake_ms && c->differing == 0 && c->unlinked_count == 0;
+    return !c->dirty && c->now_ms < c->wake_ms && c->links.differing == 0 && c->links.unlinked_count == 0;
 }
 
 /* Handles a message that carries one set of shards. It is ignored if the sender has another shard count. */
@@ -209,15 +209,15 @@ int cluster_receive(struct cluster *c, uint16_t peer, mesh_bytes bytes)
     /* Only a probe may precede the hello. A version below the agreed one is valid: the peer may not have our hello. */
     if (m.op != OP_HELLO && m.op != OP_PROBE && (!is_ready(c, peer) || m.version > c->members[peer].version))
         return MESH_EBADTERM;
-    if (!c->peer_claims && (m.op == OP_CLAIM || m.op == OP_HOLD))
-        c->peer_claims = c->dirty = true;
+    if (!c->boot.peer_claims && (m.op == OP_CLAIM || m.op == OP_HOLD))
+        c->boot.peer_claims = c->dirty = true;
     partition_receive(c, peer, &m);
     return c->closed && (m.op == OP_PARCEL || m.op == OP_PIECE) ? MESH_OK : cluster_handlers[m.op](c, peer, &m);
 }
 
 bool cluster_is_serving(const struct cluster *c)
 {
-    return !c->suspect && c->quorum && !boot_is_revoked(c);
+    return !c->pause.suspect && c->peers.quorum && !boot_is_revoked(c);
 }
 
 uint64_t cluster_epoch(const struct cluster *c, mesh_bytes capability, uint32_t shard)
@@ -257,17 +257,17 @@ mesh_bytes cluster_name(const struct cluster *c, uint16_t peer)
 
 void cluster_read_stats(const struct cluster *c, struct cluster_stats *stats)
 {
-    *stats = (struct cluster_stats){.linked = c->ready,
-                                    .synced = c->synced,
+    *stats = (struct cluster_stats){.linked = c->peers.ready,
+                                    .synced = c->links.synced,
                                     .joins = origin_is_joining(c),
                                     .boots = boot_delays_service(c),
-                                    .claims = c->claims,
-                                    .claims_forced = c->claims_forced,
-                                    .conflicts = c->conflicts,
-                                    .delivered = c->delivered};
+                                    .claims = c->totals.claims,
+                                    .claims_forced = c->totals.claims_forced,
+                                    .conflicts = c->totals.conflicts,
+                                    .delivered = c->totals.delivered};
     for (uint32_t i = 0; i < c->capability_count; i++) {
         const struct cluster_cap *cap = c->capabilities[i];
-        stats->capabilities += cap->any;
+        stats->capabilities += cap->view.any;
         stats->held += cap->held;
         stats->claiming += cap->claiming;
         stats->releasing += cap->releasing;

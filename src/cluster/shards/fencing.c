@@ -17,15 +17,15 @@
 
 void fencing_link_up(struct cluster *c)
 {
-    c->renewal = cluster_clock(c);
-    c->most_peers = (uint32_t)max_u64(c->most_peers, c->open + c->ready + 1);
+    c->fencing.renewal = cluster_clock(c);
+    c->fencing.most_peers = (uint32_t)max_u64(c->fencing.most_peers, c->peers.open + c->peers.ready + 1);
 }
 
 void fencing_peer_serves(struct cluster *c)
 {
-    if (c->vacancies > 0) {
-        c->vacancies--;
-        c->replaced = true;
+    if (c->fencing.vacancies > 0) {
+        c->fencing.vacancies--;
+        c->fencing.replaced = true;
     }
 }
 
@@ -34,31 +34,32 @@ void fencing_peer_serves(struct cluster *c)
 static uint32_t fencing_count_rivals(const struct cluster *c)
 {
     uint32_t count = 0;
-    for (uint16_t slot = 1; c->lost > 0 && slot < c->member_count; slot++)
-        count += c->members[slot].lost && c->members[slot].down_ms >= c->outnumbered_ms;
-    return (uint32_t)min_u64(count, c->most_peers);
+    for (uint16_t slot = 1; c->partition.lost > 0 && slot < c->member_count; slot++)
+        count += c->members[slot].partition.lost && c->members[slot].down_ms >= c->fencing.outnumbered_ms;
+    return (uint32_t)min_u64(count, c->fencing.most_peers);
 }
 
 static bool fencing_may_renew(const struct cluster *c)
 {
-    return members_may_claim(c) && c->differing == 0 && c->ready + 1 > fencing_count_rivals(c);
+    return members_may_claim(c) && c->links.differing == 0 && c->peers.ready + 1 > fencing_count_rivals(c);
 }
 
 void fencing_run(struct cluster *c)
 {
-    const uint64_t quiet_ms = c->topology_ms + c->config.quiet_ms;
-    const bool is_due = c->renewal != 0 || c->replaced, has_new_loss = c->lost > 0 && c->lost_ms >= c->outnumbered_ms;
+    const uint64_t quiet_ms = c->links.topology_ms + c->config.quiet_ms;
+    const bool is_due = c->fencing.renewal != 0 || c->fencing.replaced,
+               has_new_loss = c->partition.lost > 0 && c->partition.lost_ms >= c->fencing.outnumbered_ms;
     if ((!is_due && !has_new_loss) || !fencing_may_renew(c))
         return;
     if (c->now_ms < quiet_ms) {
         wake_by(c, quiet_ms);
         return;
     }
-    c->outnumbered_ms = c->now_ms;
-    c->most_peers = c->open + c->ready;
+    c->fencing.outnumbered_ms = c->now_ms;
+    c->fencing.most_peers = c->peers.open + c->peers.ready;
     for (uint32_t i = 0; is_due && i < c->capability_count; i++)
         if (c->capabilities[i]->held > 0)
-            action_shard(c, CLUSTER_RENEW, c->capabilities[i], CLUSTER_ALL, c->renewal);
-    c->renewal = 0;
-    c->replaced = false;
+            action_shard(c, CLUSTER_RENEW, c->capabilities[i], CLUSTER_ALL, c->fencing.renewal);
+    c->fencing.renewal = 0;
+    c->fencing.replaced = false;
 }

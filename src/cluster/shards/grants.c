@@ -73,7 +73,7 @@ static bool grants_view_names(struct cluster *c, struct cluster_cap *cap, uint32
 {
     uint16_t owner = views_owner(c, cap, shard);
     if (owner == NO_MEMBER) /* without the custom strategy there is no ring, so any active claimer is accepted */
-        return cap->strategy == MESH_CUSTOM && bit_get(cap->active, slot);
+        return cap->view.strategy == MESH_CUSTOM && bit_get(cap->view.active, slot);
     return owner == slot;
 }
 
@@ -246,7 +246,7 @@ static void grants_answer(struct cluster *c, struct cluster_cap *cap, uint16_t s
         backing_report(c, cap, slot); /* the claimer can use the grant only after this report of promises */
     writer_begin(&w, MESSAGE_VERSION, OP_GRANT);
     writer_number(&w, F_CLOCK, cluster_clock(c));
-    writer_number(&w, F_DIGEST, c->digest);
+    writer_number(&w, F_DIGEST, c->links.digest);
     writer_bytes(&w, F_CAP, name);
     writer_number(&w, F_SHARDS, total);
     writer_number(&w, F_SEQ, seq);
@@ -277,7 +277,7 @@ void grants_answer_queued(struct cluster *c, struct cluster_cap *cap, struct que
         const uint16_t shard = claim->set.at[i];
         const struct shard_record *record = &cap->records[shard];
         if (record->state != SHARD_HELD || record->flags & SHARD_PAUSED ||
-            (claim->view != cap->view && !grants_view_names(c, cap, shard, claim->peer))) {
+            (claim->view != cap->view.hash && !grants_view_names(c, cap, shard, claim->peer))) {
             shards_push(refused, shard);
             cap->notify = c->dirty = true; /* send `again`, since a new request may succeed */
         } else if (moving->count < batch || (urgent != NULL && shards_find(urgent, shard) >= 0)) {
@@ -291,7 +291,7 @@ void grants_answer_queued(struct cluster *c, struct cluster_cap *cap, struct que
         grants_answer(c, cap, claim->peer, capability_name(cap), cap->record_count, claim->seq, verdicts);
     cap->pacing.shards -= claim->set.count - kept;
     claim->set.count = kept;
-    claim->view = cap->view;
+    claim->view = cap->view.hash;
     shards_fini(moving);
     shards_fini(refused);
 }
@@ -306,7 +306,7 @@ int grants_receive_claim(struct cluster *c, uint16_t slot, const struct cluster_
         shards_read(message_bytes(m, F_SET), (uint32_t)total, &requested) != MESH_OK)
         return MESH_EBADTERM;
     struct cluster_cap *cap = views_find(c, message_bytes(m, F_CAP));
-    if (cap == NULL || cap->shards != total) {
+    if (cap == NULL || cap->view.shards != total) {
         verdicts[VERDICT_REFUSED] = requested; /* borrowed */
         grants_answer(c, NULL, slot, message_bytes(m, F_CAP), (uint32_t)total, (uint32_t)seq, verdicts);
         return MESH_OK;
@@ -377,7 +377,7 @@ static void grants_end_promises(struct cluster *c, struct cluster_cap *cap, uint
     for (uint32_t s = 0; s < cap->record_count; s++) {
         if (cap->records[s].promise != slot)
             continue;
-        cap->follows_loss = cap->follows_loss || c->members[slot].lost;
+        cap->follows_loss = cap->follows_loss || c->members[slot].partition.lost;
         grants_end_promise(cap, s, &given);
     }
     action_send_set(c, NO_MEMBER, OP_YIELD, cap, &given);

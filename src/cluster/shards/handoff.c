@@ -216,7 +216,7 @@ static void handoff_send_items(struct cluster *c, uint16_t to, struct handoff *o
     writer_number(&w, F_SHARDS, cap->record_count);
     writer_number(&w, F_SEQ, ++out->last_parcel);
     writer_number(&w, F_NOW, c->now_ms);
-    origin_put(c, &w, &c->oldest);
+    origin_put(c, &w, &c->origins.oldest);
     for (struct migration *p = out->unsent; handoff_may_send(c, p) && !p->is_grant && p->cap == cap;
          p = out->unsent = p->next) {
         if (w.items == CHUNK_ITEMS || (w.items > 0 && bytes + migration_cost(p) > room))
@@ -248,7 +248,7 @@ static void handoff_send_grant(struct cluster *c, uint16_t to, const struct migr
     busy_offer(c, cap, set, to);
     writer_begin(&w, MESSAGE_VERSION, OP_GRANT);
     writer_number(&w, F_CLOCK, cluster_clock(c));
-    writer_number(&w, F_DIGEST, c->digest);
+    writer_number(&w, F_DIGEST, c->links.digest);
     writer_bytes(&w, F_CAP, capability_name(cap));
     writer_number(&w, F_SHARDS, cap->record_count);
     writer_number(&w, F_SEQ, first->seq);
@@ -335,7 +335,7 @@ int handoff_receive_ack(struct cluster *c, uint16_t slot, const struct cluster_m
     }
     if (out->pieces > 0 && message_number(m, F_SEQ) == 0) {
         out->pieces--;
-        c->delivered++;
+        c->totals.delivered++;
     }
     while (out->first != NULL && out->first != out->unsent && out->first->parcel <= message_number(m, F_SEQ)) {
         struct cluster_cap *cap = out->first->cap;
@@ -344,7 +344,7 @@ int handoff_receive_ack(struct cluster *c, uint16_t slot, const struct cluster_m
         if (out->in_flight_bytes == 0)
             out->idle_ms = c->now_ms;
         handoff_remove(out, NULL);
-        c->delivered++;
+        c->totals.delivered++;
         cap->reports = 0;
         cap->notify = cap->notify || cap->queued == 0; /* claims refused during the transfer may now succeed */
     }
@@ -360,7 +360,7 @@ void handoff_flag_orphans(struct cluster_cap *cap, uint32_t shard)
         cap->records[shard].flags |= SHARD_ORPHANS;
         cap->has_orphans = true;
         cap->announce_orphans = true;
-        cap->replan = cap->replan || cap->beam; /* yield.c may have to wipe them */
+        cap->replan = cap->replan || cap->view.beam; /* yield.c may have to wipe them */
     }
 }
 
@@ -704,7 +704,7 @@ static void handoff_demote_foreign(const struct cluster_cap *cap, const struct c
 int handoff_receive(struct cluster *c, uint16_t slot, const struct cluster_message *m)
 {
     struct items it = message_items(m, F_ITEMS);
-    const uint64_t late_ms = message_has(m, F_NOW) ? c->members[slot].late_ms : 0;
+    const uint64_t late_ms = message_has(m, F_NOW) ? c->members[slot].delay.late_ms : 0;
     uint32_t arity;
     int error = MESH_OK;
     origin_receive(c, slot, m);
@@ -786,7 +786,7 @@ void handoff_offer(struct cluster *c, struct cluster_cap *cap, uint16_t slot)
 /* Returns whether the node that the ring names for a shard accepts snapshots, which an Elixir Mesh node does not. */
 static bool handoff_takes_snapshots(struct cluster *c, struct cluster_cap *cap, uint32_t shard)
 {
-    const uint16_t owner = cap->beam ? views_owner(c, cap, shard) : NO_MEMBER;
+    const uint16_t owner = cap->view.beam ? views_owner(c, cap, shard) : NO_MEMBER;
     return owner == NO_MEMBER || c->members[owner].kind == CLUSTER_C;
 }
 
@@ -794,9 +794,9 @@ static bool handoff_takes_snapshots(struct cluster *c, struct cluster_cap *cap, 
 bool handoff_has_orphans(struct cluster *c, struct cluster_cap *cap)
 {
     views_refresh(c, cap);
-    if (cap->unmapped_orphans && cap->node_count > 0)
+    if (cap->unmapped_orphans && cap->view.node_count > 0)
         views_records(cap);
-    for (uint32_t s = 0; cap->has_orphans && cap->node_count > 0 && s < cap->record_count; s++)
+    for (uint32_t s = 0; cap->has_orphans && cap->view.node_count > 0 && s < cap->record_count; s++)
         if (cap->records[s].state == SHARD_FREE && cap->records[s].flags & SHARD_ORPHANS &&
             handoff_takes_snapshots(c, cap, s))
             return true;

@@ -36,22 +36,22 @@ bool heal_await(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint
 static bool heal_was_cut_off(const struct cluster *c, uint64_t since_ms)
 {
     for (uint16_t slot = 1; slot < c->member_count; slot++)
-        if (c->members[slot].lost && c->members[slot].down_ms + c->config.join_ms >= since_ms)
+        if (c->members[slot].partition.lost && c->members[slot].down_ms + c->config.join_ms >= since_ms)
             return true;
-    return c->ready == 1;
+    return c->peers.ready == 1;
 }
 
 void heal_begin_rejoin(struct cluster *c, uint16_t peer)
 {
     const struct member *m = &c->members[peer];
-    const bool knows_its_peers = m->digest == c->digest && c->open == 0;
-    if (c->rejoin_ms != 0 || c->config.majority_of != 0 || rule_off(c, RULE_HEAL) || knows_its_peers ||
+    const bool knows_its_peers = m->links.digest == c->links.digest && c->peers.open == 0;
+    if (c->rejoin.until_ms != 0 || c->config.majority_of != 0 || rule_off(c, RULE_HEAL) || knows_its_peers ||
         !heal_was_cut_off(c, m->down_ms))
         return;
     for (uint32_t i = 0; i < c->capability_count; i++) {
         const struct cluster_cap *cap = c->capabilities[i];
         if (cap->held > 0) /* a node without shards, such as a starting one, has no stale state */
-            c->rejoin_ms = c->now_ms + c->config.claim_ms;
+            c->rejoin.until_ms = c->now_ms + c->config.claim_ms;
         for (uint32_t s = 0; s < cap->record_count; s++)
             if (cap->records[s].state == SHARD_HELD)
                 action_shard(c, CLUSTER_PAUSE, cap, s, cap->records[s].epoch);
@@ -60,14 +60,14 @@ void heal_begin_rejoin(struct cluster *c, uint16_t peer)
 
 void heal_check_rejoin(struct cluster *c)
 {
-    if (c->rejoin_ms == 0)
+    if (c->rejoin.until_ms == 0)
         return;
-    if (!c->synced && c->now_ms < c->rejoin_ms) {
-        wake_by(c, c->rejoin_ms);
+    if (!c->links.synced && c->now_ms < c->rejoin.until_ms) {
+        wake_by(c, c->rejoin.until_ms);
         return;
     }
-    c->rejoin_ms = 0;
-    c->rejoined_ms = c->now_ms;
+    c->rejoin.until_ms = 0;
+    c->rejoin.ended_ms = c->now_ms;
     for (uint32_t i = 0; i < c->capability_count; i++)
         action_shard(c, CLUSTER_WAKE, c->capabilities[i], CLUSTER_ALL, 0);
 }

@@ -50,9 +50,9 @@ static uint64_t members_identity_of(uint64_t name_hash, uint32_t creation)
 static uint16_t *members_index_cell(const struct cluster *c, mesh_bytes name, uint64_t hash)
 {
     for (uint32_t i = (uint32_t)hash % INDEX_SIZE;; i = (i + 1) % INDEX_SIZE) {
-        uint16_t slot = c->index[i];
+        uint16_t slot = c->peers.index[i];
         if (slot == NO_MEMBER || (c->members[slot].name_hash == hash && bytes_compare(member_name(c, slot), name) == 0))
-            return &c->index[i];
+            return &c->peers.index[i];
     }
 }
 
@@ -64,7 +64,7 @@ uint16_t member_find(const struct cluster *c, mesh_bytes name)
 /* Rebuilds the hash table of member names, after a slot was reused for another node. */
 static void members_reindex(struct cluster *c)
 {
-    memset(c->index, 0xff, INDEX_SIZE * sizeof *c->index);
+    memset(c->peers.index, 0xff, INDEX_SIZE * sizeof *c->peers.index);
     for (uint16_t slot = 0; slot < c->member_count; slot++)
         *members_index_cell(c, member_name(c, slot), c->members[slot].name_hash) = slot;
 }
@@ -78,7 +78,7 @@ static uint16_t members_reuse_slot(struct cluster *c)
             (oldest == NO_MEMBER || c->members[slot].down_ms < c->members[oldest].down_ms))
             oldest = slot;
     if (oldest != NO_MEMBER) {
-        c->lost -= c->members[oldest].lost;
+        c->partition.lost -= c->members[oldest].partition.lost;
         takers_forget(c, oldest);
         free(c->members[oldest].name);
         c->members[oldest] = (struct member){.name = NULL};
@@ -108,15 +108,15 @@ static uint16_t members_add_slot(struct cluster *c, mesh_bytes name)
 void members_init(struct cluster *c, mesh_bytes name, uint32_t creation)
 {
     c->members = must_calloc(CLUSTER_MEMBERS_MAX, sizeof *c->members);
-    c->index = must_calloc(INDEX_SIZE, sizeof *c->index);
-    memset(c->index, 0xff, INDEX_SIZE * sizeof *c->index);
+    c->peers.index = must_calloc(INDEX_SIZE, sizeof *c->peers.index);
+    memset(c->peers.index, 0xff, INDEX_SIZE * sizeof *c->peers.index);
     members_add_slot(c, name);
     struct member *self = &c->members[SELF];
     self->creation = creation;
     self->identity = members_identity_of(self->name_hash, creation);
-    c->digest = c->announced = self->identity;
-    c->announce_ms = c->check_ms = UINT64_MAX;
-    c->synced = true;
+    c->links.digest = c->links.announced = self->identity;
+    c->links.announce_ms = c->links.check_ms = UINT64_MAX;
+    c->links.synced = true;
     origin_init(c);
 }
 
@@ -126,14 +126,14 @@ void members_fini(struct cluster *c)
         free(c->members[slot].name);
         free(c->members[slot].entries);
         free(c->members[slot].store);
-        free(c->members[slot].missing);
+        free(c->members[slot].links.missing);
     }
-    for (uint32_t i = 0; i < c->unlinked_count; i++)
-        free(c->unlinked[i].name);
-    free(c->unlinked);
-    block_release(c->links);
+    for (uint32_t i = 0; i < c->links.unlinked_count; i++)
+        free(c->links.unlinked[i].name);
+    free(c->links.unlinked);
+    block_release(c->links.list);
     free(c->members);
-    free(c->index);
+    free(c->peers.index);
 }
 
 /* ---- digests ---- */
@@ -141,38 +141,39 @@ void members_fini(struct cluster *c)
 /* Schedules a recount of the peers whose links differ from ours, after this node's links or peers have changed. */
 static void members_recount(struct cluster *c)
 {
-    c->recount = true;
-    c->check_ms = c->now_ms;
+    c->links.recount = true;
+    c->links.check_ms = c->now_ms;
     c->dirty = true;
 }
 
 static void members_count_differing(struct cluster *c)
 {
-    c->recount = false;
-    c->differing = 0;
+    c->links.recount = false;
+    c->links.differing = 0;
     for (uint16_t slot = 1; slot < c->member_count; slot++) {
         struct member *m = &c->members[slot];
         if (!is_ready(c, slot))
             continue;
-        bool differs = m->digest != c->digest;
+        bool differs = m->links.digest != c->links.digest;
         if (!differs)
-            m->differs_ms = 0;
-        else if (m->differs_ms == 0)
-            m->differs_ms = c->now_ms;
-        c->differing += differs;
+            m->links.differs_ms = 0;
+        else if (m->links.differs_ms == 0)
+            m->links.differs_ms = c->now_ms;
+        c->links.differing += differs;
     }
 }
 
 static uint64_t members_longest_batch_ms(const struct cluster *c)
 {
-    return max_u64(ANNOUNCE_MS, min_u64((uint64_t)ANNOUNCE_PEER_MS * (c->open + c->ready), ANNOUNCE_MAX_MS));
+    return max_u64(ANNOUNCE_MS,
+                   min_u64((uint64_t)ANNOUNCE_PEER_MS * (c->peers.open + c->peers.ready), ANNOUNCE_MAX_MS));
 }
 
 /* Returns the delay of the last announcement of link changes if it was recent, otherwise 0. "Recent" means within twice
  * the longest delay, since a large cluster is slow to process one announcement per node. */
 static uint64_t members_churn_ms(const struct cluster *c)
 {
-    return c->now_ms < c->announced_ms + 2 * members_longest_batch_ms(c) ? c->batch_ms : 0;
+    return c->now_ms < c->links.announced_ms + 2 * members_longest_batch_ms(c) ? c->links.batch_ms : 0;
 }
 
 /* Returns how long to collect link changes before announcing them. The delay quadruples while links keep changing,
@@ -184,23 +185,23 @@ static uint32_t members_batch_ms(const struct cluster *c)
 
 static void members_schedule_announce(struct cluster *c)
 {
-    if (c->announce_ms != UINT64_MAX)
+    if (c->links.announce_ms != UINT64_MAX)
         return;
-    c->batch_ms = members_batch_ms(c);
-    c->announce_ms = c->now_ms + c->batch_ms;
+    c->links.batch_ms = members_batch_ms(c);
+    c->links.announce_ms = c->now_ms + c->links.batch_ms;
 }
 
 void members_announce(struct cluster *c)
 {
-    c->announced = 0;
+    c->links.announced = 0;
     members_schedule_announce(c);
     c->dirty = true;
 }
 
 static void members_links_changed(struct cluster *c, uint64_t by)
 {
-    c->digest += by;
-    c->links_ms = c->topology_ms = c->now_ms;
+    c->links.digest += by;
+    c->links.changed_ms = c->links.topology_ms = c->now_ms;
     members_schedule_announce(c);
     members_recount(c);
 }
@@ -209,18 +210,18 @@ void members_set_digest(struct cluster *c, uint16_t slot, uint64_t digest)
 {
     struct member *m = &c->members[slot];
     assert(is_ready(c, slot));
-    bool differed = m->digest != c->digest, differs = digest != c->digest;
-    if (digest != m->digest)
-        m->digest_ms = c->topology_ms = c->now_ms;
-    m->digest = digest;
-    if (c->recount)
+    bool differed = m->links.digest != c->links.digest, differs = digest != c->links.digest;
+    if (digest != m->links.digest)
+        m->links.digest_ms = c->links.topology_ms = c->now_ms;
+    m->links.digest = digest;
+    if (c->links.recount)
         return;
-    c->differing += (uint32_t)differs - (uint32_t)differed;
-    m->differs_ms = differs ? c->now_ms : 0;
+    c->links.differing += (uint32_t)differs - (uint32_t)differed;
+    m->links.differs_ms = differs ? c->now_ms : 0;
     if (differed != differs) {
-        if (c->differing == 0 || (differs && c->check_ms == UINT64_MAX))
-            c->check_ms = c->now_ms;
-        c->dirty = c->dirty || c->check_ms <= c->now_ms;
+        if (c->links.differing == 0 || (differs && c->links.check_ms == UINT64_MAX))
+            c->links.check_ms = c->now_ms;
+        c->dirty = c->dirty || c->links.check_ms <= c->now_ms;
     }
 }
 
@@ -228,14 +229,14 @@ static void members_send_digest(struct cluster *c, uint16_t slot, bool ask)
 {
     struct writer w;
     writer_begin(&w, MESSAGE_VERSION, OP_LINKS);
-    writer_number(&w, F_DIGEST, c->digest);
+    writer_number(&w, F_DIGEST, c->links.digest);
     writer_number(&w, F_CLOCK, cluster_clock(c));
-    origin_put(c, &w, &c->origin);
-    if (c->lost > 0)
-        writer_number(&w, F_LOST, c->lost);
+    origin_put(c, &w, &c->origins.own);
+    if (c->partition.lost > 0)
+        writer_number(&w, F_LOST, c->partition.lost);
     if (ask)
         writer_number(&w, F_ASK, 1);
-    if (c->in_doubt)
+    if (c->boot.in_doubt)
         writer_number(&w, F_DOUBT, 1);
     action_send(c, slot, &w);
 }
@@ -245,7 +246,7 @@ static struct block *members_encode_list(const struct cluster *c)
 {
     struct writer w;
     writer_begin(&w, MESSAGE_VERSION, OP_LIST);
-    writer_number(&w, F_DIGEST, c->digest);
+    writer_number(&w, F_DIGEST, c->links.digest);
     for (uint16_t slot = 1; slot < c->member_count; slot++) {
         if (!linked(c, slot) || c->members[slot].kind != CLUSTER_C)
             continue;
@@ -259,12 +260,12 @@ static struct block *members_encode_list(const struct cluster *c)
 
 static void members_send_list(struct cluster *c, uint16_t to)
 {
-    if (c->links == NULL || c->links_digest != c->digest) {
-        block_release(c->links);
-        c->links = members_encode_list(c);
-        c->links_digest = c->digest;
+    if (c->links.list == NULL || c->links.list_digest != c->links.digest) {
+        block_release(c->links.list);
+        c->links.list = members_encode_list(c);
+        c->links.list_digest = c->links.digest;
     }
-    action_send_block(c, to, block_hold(c->links));
+    action_send_block(c, to, block_hold(c->links.list));
 }
 
 int members_receive_links(struct cluster *c, uint16_t slot, const struct cluster_message *m)
@@ -282,8 +283,8 @@ int members_receive_links(struct cluster *c, uint16_t slot, const struct cluster
 /* Returns whether a node is linked. Uses the hash table: scanning all slots for each listed node would be quadratic. */
 static bool members_is_linked(const struct cluster *c, uint64_t hash, uint64_t identity)
 {
-    for (uint32_t i = (uint32_t)hash % INDEX_SIZE; c->index[i] != NO_MEMBER; i = (i + 1) % INDEX_SIZE) {
-        const uint16_t slot = c->index[i];
+    for (uint32_t i = (uint32_t)hash % INDEX_SIZE; c->peers.index[i] != NO_MEMBER; i = (i + 1) % INDEX_SIZE) {
+        const uint16_t slot = c->peers.index[i];
         if (c->members[slot].identity == identity)
             return slot == SELF || c->members[slot].link != LINK_DOWN;
     }
@@ -292,41 +293,42 @@ static bool members_is_linked(const struct cluster *c, uint64_t hash, uint64_t i
 
 const struct unlinked_node *members_find_unlinked(const struct cluster *c, uint64_t identity)
 {
-    for (uint32_t i = 0; i < c->unlinked_count; i++)
-        if (c->unlinked[i].identity == identity)
-            return &c->unlinked[i];
+    for (uint32_t i = 0; i < c->links.unlinked_count; i++)
+        if (c->links.unlinked[i].identity == identity)
+            return &c->links.unlinked[i];
     return NULL;
 }
 
 static void members_add_unlinked(struct cluster *c, uint64_t hash, uint64_t identity, mesh_bytes name,
                                  uint32_t creation)
 {
-    if (members_find_unlinked(c, identity) != NULL || c->unlinked_count == CLUSTER_MEMBERS_MAX)
+    if (members_find_unlinked(c, identity) != NULL || c->links.unlinked_count == CLUSTER_MEMBERS_MAX)
         return;
-    if (c->unlinked == NULL)
-        c->unlinked = must_calloc(CLUSTER_MEMBERS_MAX, sizeof *c->unlinked);
-    c->unlinked[c->unlinked_count++] = (struct unlinked_node){
+    if (c->links.unlinked == NULL)
+        c->links.unlinked = must_calloc(CLUSTER_MEMBERS_MAX, sizeof *c->links.unlinked);
+    c->links.unlinked[c->links.unlinked_count++] = (struct unlinked_node){
         hash, identity, must_copy(name.data, name.len), creation, c->now_ms, c->now_ms + DIAL_DELAY_MS, false};
 }
 
-/* Removes from c->unlinked the nodes that are linked by now, or that no peer lists any more. An outdated list counts
+/* Forgets the unlinked nodes that are linked by now, or that no peer lists any more. An outdated list counts
  * until the next one arrives; otherwise every change of a peer's links would restart the waits for these nodes. */
 static void members_prune_unlinked(struct cluster *c)
 {
     uint32_t kept = 0;
-    for (uint32_t i = 0; i < c->unlinked_count; i++) {
+    for (uint32_t i = 0; i < c->links.unlinked_count; i++) {
         bool named = false;
         for (uint16_t slot = 1; slot < c->member_count && !named; slot++) {
             const struct member *m = &c->members[slot];
-            for (uint32_t j = 0; is_ready(c, slot) && m->digest != c->digest && j < m->missing_count; j++)
-                named = named || m->missing[j] == c->unlinked[i].identity;
+            for (uint32_t j = 0; is_ready(c, slot) && m->links.digest != c->links.digest && j < m->links.missing_count;
+                 j++)
+                named = named || m->links.missing[j] == c->links.unlinked[i].identity;
         }
-        if (named && !members_is_linked(c, c->unlinked[i].name_hash, c->unlinked[i].identity))
-            c->unlinked[kept++] = c->unlinked[i];
+        if (named && !members_is_linked(c, c->links.unlinked[i].name_hash, c->links.unlinked[i].identity))
+            c->links.unlinked[kept++] = c->links.unlinked[i];
         else
-            free(c->unlinked[i].name);
+            free(c->links.unlinked[i].name);
     }
-    c->unlinked_count = kept;
+    c->links.unlinked_count = kept;
 }
 
 int members_receive_list(struct cluster *c, uint16_t slot, const struct cluster_message *msg)
@@ -353,13 +355,13 @@ int members_receive_list(struct cluster *c, uint16_t slot, const struct cluster_
             members_add_unlinked(c, hash, identity, name, creation);
         }
     }
-    free(m->missing);
-    m->missing = missing;
-    m->missing_count = count;
-    m->listed = message_number(msg, F_DIGEST);
-    m->relist = false;
-    members_set_digest(c, slot, m->listed);
-    c->check_ms = c->now_ms;
+    free(m->links.missing);
+    m->links.missing = missing;
+    m->links.missing_count = count;
+    m->links.listed = message_number(msg, F_DIGEST);
+    m->links.relist = false;
+    members_set_digest(c, slot, m->links.listed);
+    c->links.check_ms = c->now_ms;
     c->dirty = true;
     return error;
 }
@@ -371,14 +373,15 @@ static bool members_copy_list(struct cluster *c, struct member *m)
 {
     for (uint16_t slot = 1; slot < c->member_count; slot++) {
         const struct member *other = &c->members[slot];
-        if (other == m || !is_ready(c, slot) || other->listed != m->digest || other->digest != m->digest)
+        if (other == m || !is_ready(c, slot) || other->links.listed != m->links.digest ||
+            other->links.digest != m->links.digest)
             continue;
-        free(m->missing);
-        m->missing = must_calloc(other->missing_count + 1, sizeof *m->missing);
-        memcpy(m->missing, other->missing, other->missing_count * sizeof *m->missing);
-        m->missing_count = other->missing_count;
-        m->listed = m->digest;
-        m->relist = other->relist;
+        free(m->links.missing);
+        m->links.missing = must_calloc(other->links.missing_count + 1, sizeof *m->links.missing);
+        memcpy(m->links.missing, other->links.missing, other->links.missing_count * sizeof *m->links.missing);
+        m->links.missing_count = other->links.missing_count;
+        m->links.listed = m->links.digest;
+        m->links.relist = other->links.relist;
         return true;
     }
     return false;
@@ -395,14 +398,14 @@ struct member_requests {
 static void members_request_list(struct cluster *c, uint16_t slot, struct member_requests *requested)
 {
     struct member *m = &c->members[slot];
-    if (m->requested_ms != 0 && c->now_ms < m->requested_ms + LIST_RETRY_MS)
+    if (m->links.requested_ms != 0 && c->now_ms < m->links.requested_ms + LIST_RETRY_MS)
         return;
-    if (requested->digest != m->digest)
-        *requested = (struct member_requests){m->digest, 0};
+    if (requested->digest != m->links.digest)
+        *requested = (struct member_requests){m->links.digest, 0};
     if (requested->count == LIST_REQUESTS_MAX)
         return;
     requested->count++;
-    m->requested_ms = c->now_ms;
+    m->links.requested_ms = c->now_ms;
     members_send_digest(c, slot, true);
 }
 
@@ -410,21 +413,22 @@ static void members_request_list(struct cluster *c, uint16_t slot, struct member
 static bool members_is_synced_with(struct cluster *c, uint16_t slot, struct member_requests *requested)
 {
     struct member *m = &c->members[slot];
-    if (m->digest == c->digest)
+    if (m->links.digest == c->links.digest)
         return true;
     /* Most differences are brief, and while this node gains links, nearly all peers differ from it and from each other.
      * N starting nodes would otherwise keep sending N^2 lists of N names. New links add at most join_ms. */
-    const uint64_t since_ms = max_u64(m->differs_ms, min_u64(c->last_link_ms, m->differs_ms + c->config.join_ms));
-    if (m->listed != m->digest && c->now_ms < since_ms + LIST_DELAY_MS + 2 * members_churn_ms(c))
+    const uint64_t since_ms =
+        max_u64(m->links.differs_ms, min_u64(c->peers.last_link_ms, m->links.differs_ms + c->config.join_ms));
+    if (m->links.listed != m->links.digest && c->now_ms < since_ms + LIST_DELAY_MS + 2 * members_churn_ms(c))
         return false;
-    if (m->listed != m->digest && !members_copy_list(c, m)) {
+    if (m->links.listed != m->links.digest && !members_copy_list(c, m)) {
         members_request_list(c, slot, requested);
         return false;
     }
-    if (m->relist)
+    if (m->links.relist)
         members_request_list(c, slot, requested);
-    for (uint32_t i = 0; i < m->missing_count; i++) {
-        const struct unlinked_node *s = members_find_unlinked(c, m->missing[i]);
+    for (uint32_t i = 0; i < m->links.missing_count; i++) {
+        const struct unlinked_node *s = members_find_unlinked(c, m->links.missing[i]);
         if (s != NULL && c->now_ms < s->since_ms + c->config.join_ms &&
             !members_is_linked(c, s->name_hash, s->identity))
             return false;
@@ -434,8 +438,8 @@ static bool members_is_synced_with(struct cluster *c, uint16_t slot, struct memb
 
 static void members_report_unlinked(struct cluster *c)
 {
-    for (uint32_t i = 0; i < c->unlinked_count; i++) {
-        struct unlinked_node *s = &c->unlinked[i];
+    for (uint32_t i = 0; i < c->links.unlinked_count; i++) {
+        struct unlinked_node *s = &c->links.unlinked[i];
         if (c->now_ms >= s->dial_ms) {
             s->dial_ms = c->now_ms + DIAL_EVERY_MS;
             action_add(c,
@@ -453,29 +457,29 @@ static void members_report_unlinked(struct cluster *c)
 static void members_check_synced(struct cluster *c)
 {
     struct member_requests requested = {0, 0};
-    bool synced = c->open == 0;
-    if (c->recount)
+    bool synced = c->peers.open == 0;
+    if (c->links.recount)
         members_count_differing(c);
-    if (c->differing > 0 || c->unlinked_count > 0)
+    if (c->links.differing > 0 || c->links.unlinked_count > 0)
         members_prune_unlinked(c);
-    for (uint16_t slot = 1; c->differing > 0 && slot < c->member_count; slot++)
+    for (uint16_t slot = 1; c->links.differing > 0 && slot < c->member_count; slot++)
         if (is_ready(c, slot) && !members_is_synced_with(c, slot, &requested))
             synced = false;
     members_report_unlinked(c);
     synced = synced || rule_off(c, RULE_SYNCED);
-    if (synced && !c->synced)
+    if (synced && !c->links.synced)
         plan_review_all(c);
-    c->dirty = c->dirty || synced != c->synced;
-    c->synced = synced;
-    c->check_ms = c->differing > 0 ? c->now_ms + CHECK_MS : UINT64_MAX;
+    c->dirty = c->dirty || synced != c->links.synced;
+    c->links.synced = synced;
+    c->links.check_ms = c->links.differing > 0 ? c->now_ms + CHECK_MS : UINT64_MAX;
 }
 
 /* Estimates from the two wall clocks how long a message waited unread during this node's pause. */
 static int64_t members_unread_ms(const struct cluster *c, uint64_t clock)
 {
     const int64_t ms = (int64_t)(c->wall_ms - (clock >> 16));
-    const int64_t pause_ms = (int64_t)c->pause_ms;
-    if (clock == 0 || c->now_ms >= c->resumed_ms + c->pause_ms || ms <= 0 || ms > 2 * pause_ms)
+    const int64_t pause_ms = (int64_t)c->pause.length_ms;
+    if (clock == 0 || c->now_ms >= c->pause.resumed_ms + c->pause.length_ms || ms <= 0 || ms > 2 * pause_ms)
         return 0; /* the pause is long past, or the clocks are unknown or differ too much */
     return ms < pause_ms ? ms : pause_ms;
 }
@@ -486,14 +490,14 @@ void members_update_delay(struct cluster *c, uint16_t slot, uint64_t sent_ms, ui
     struct member *m = &c->members[slot];
     const int64_t shift_ms = (int64_t)(c->now_ms - sent_ms);
     const int64_t unread_ms = members_unread_ms(c, clock);
-    const bool fresh = clock != 0 && (uint64_t)unread_ms <= c->now_ms - c->resumed_ms; /* sent after we resumed */
+    const bool fresh = clock != 0 && (uint64_t)unread_ms <= c->now_ms - c->pause.resumed_ms; /* sent after we resumed */
     /* An offset guessed from the wall clocks includes their skew, so a message sent after our pause replaces it. */
-    if (m->shift_ms == INT64_MAX || (m->shift_guessed && fresh)) {
-        m->shift_guessed = !fresh && unread_ms > 0;
-        m->shift_ms = shift_ms - (m->shift_guessed ? unread_ms : 0);
+    if (m->delay.shift_ms == INT64_MAX || (m->delay.shift_guessed && fresh)) {
+        m->delay.shift_guessed = !fresh && unread_ms > 0;
+        m->delay.shift_ms = shift_ms - (m->delay.shift_guessed ? unread_ms : 0);
     }
-    m->shift_ms = shift_ms < m->shift_ms ? shift_ms : m->shift_ms;
-    m->late_ms = (uint64_t)(shift_ms - m->shift_ms);
+    m->delay.shift_ms = shift_ms < m->delay.shift_ms ? shift_ms : m->delay.shift_ms;
+    m->delay.late_ms = (uint64_t)(shift_ms - m->delay.shift_ms);
 }
 
 /* ---- links ---- */
@@ -523,9 +527,9 @@ uint32_t members_count_voters(const struct cluster *c)
 static void members_check_quorum(struct cluster *c)
 {
     bool quorum = c->config.majority_of == 0 || 2 * members_count_voters(c) > c->config.majority_of;
-    if (quorum == c->quorum)
+    if (quorum == c->peers.quorum)
         return;
-    c->quorum = quorum;
+    c->peers.quorum = quorum;
     action_note(c, quorum ? CLUSTER_NOTE_QUORUM : CLUSTER_NOTE_QUORUM_LOST, 0, NULL, c->config.majority_of, "");
     plan_review_all(c);
     for (uint32_t i = 0; !quorum && i < c->capability_count; i++)
@@ -541,8 +545,8 @@ static void members_reset(struct member *m)
                          .name_hash = m->name_hash,
                          .downs = m->downs,
                          .down_ms = m->down_ms,
-                         .lost = m->lost,
-                         .shift_ms = INT64_MAX};
+                         .partition.lost = m->partition.lost,
+                         .delay.shift_ms = INT64_MAX};
 }
 
 int cluster_link_up(struct cluster *c, mesh_bytes name, uint32_t creation, enum cluster_kind kind, uint16_t *peer)
@@ -569,11 +573,11 @@ int cluster_link_up(struct cluster *c, mesh_bytes name, uint32_t creation, enum 
     m->link = kind == CLUSTER_C ? LINK_OPEN : LINK_READY;
     m->damped_ms = c->now_ms - m->down_ms < FLAP_MS ? members_damped_until(c, m->downs) : 0;
     if (kind == CLUSTER_C) {
-        c->first_link_ms = c->ever_linked ? c->first_link_ms : c->now_ms;
-        c->last_link_ms = c->now_ms;
-        c->ever_linked = true;
+        c->peers.first_link_ms = c->peers.ever_linked ? c->peers.first_link_ms : c->now_ms;
+        c->peers.last_link_ms = c->now_ms;
+        c->peers.ever_linked = true;
         fencing_link_up(c);
-        c->open++;
+        c->peers.open++;
         members_links_changed(c, m->identity);
         capabilities_send_hello(c, slot);
         claims_link_up(c, slot);
@@ -602,26 +606,26 @@ void cluster_link_down(struct cluster *c, uint16_t peer)
     struct member *m = &c->members[peer];
     if (!linked(c, peer))
         return;
-    assert(m->kind != CLUSTER_C || (m->link == LINK_OPEN ? c->open : c->ready) > 0);
+    assert(m->kind != CLUSTER_C || (m->link == LINK_OPEN ? c->peers.open : c->peers.ready) > 0);
     partition_link_down(c, peer);
     takers_link_down(c, peer);
     if (m->kind == CLUSTER_C)
-        *(m->link == LINK_OPEN ? &c->open : &c->ready) -= 1;
+        *(m->link == LINK_OPEN ? &c->peers.open : &c->peers.ready) -= 1;
     m->link = LINK_DOWN;
     m->downs = c->now_ms - m->down_ms < FLAP_MS && m->downs > 0 ? m->downs + 1 : 1;
     m->down_ms = c->now_ms;
-    free(m->missing);
-    m->missing = NULL;
-    m->missing_count = 0;
+    free(m->links.missing);
+    m->links.missing = NULL;
+    m->links.missing_count = 0;
     if (m->probed) {
-        assert(c->suspect && c->probes > 0);
+        assert(c->pause.suspect && c->pause.probes > 0);
         m->probed = false;
-        c->probes--;
+        c->pause.probes--;
     }
     capabilities_forget(c, peer);
     if (m->kind == CLUSTER_C) {
         for (uint16_t slot = 1; slot < c->member_count; slot++)
-            c->members[slot].relist = true;
+            c->members[slot].links.relist = true;
         backing_link_changed(c, peer);
         handoff_link_down(c, peer);
         grants_link_down(c, peer);
@@ -640,16 +644,16 @@ void cluster_link_down(struct cluster *c, uint16_t peer)
 void members_set_ready(struct cluster *c, uint16_t slot, uint32_t version, uint64_t digest, uint64_t downs)
 {
     struct member *m = &c->members[slot];
-    assert(m->link == LINK_OPEN && m->kind == CLUSTER_C && c->open > 0);
+    assert(m->link == LINK_OPEN && m->kind == CLUSTER_C && c->peers.open > 0);
     m->link = LINK_READY;
     m->version = version;
-    c->open--;
-    c->ready++;
+    c->peers.open--;
+    c->peers.ready++;
     partition_peer_ready(c, slot);
     if (m->returned)
         takers_forget(c, slot);
-    m->digest = digest;
-    m->digest_ms = c->now_ms;
+    m->links.digest = digest;
+    m->links.digest_ms = c->now_ms;
     backing_link_changed(c, slot);
     members_recount(c);
     struct member *self = &c->members[SELF];
@@ -672,29 +676,29 @@ static void members_send_probe(struct cluster *c, uint16_t slot, uint64_t ask, u
 
 void members_suspect(struct cluster *c, uint64_t gap_ms)
 {
-    const bool was_suspect = c->suspect;
-    c->suspect = true;
-    c->pause_ms = gap_ms;
-    c->resumed_ms = c->now_ms;
-    c->nonce++;
-    c->probes = 0;
-    c->alone_ms = c->now_ms + c->config.boot_ms;
+    const bool was_suspect = c->pause.suspect;
+    c->pause.suspect = true;
+    c->pause.length_ms = gap_ms;
+    c->pause.resumed_ms = c->now_ms;
+    c->pause.nonce++;
+    c->pause.probes = 0;
+    c->pause.alone_ms = c->now_ms + c->config.boot_ms;
     for (uint16_t slot = 1; slot < c->member_count; slot++) {
         struct member *m = &c->members[slot];
         m->progress_ms += gap_ms;
         m->probed = linked(c, slot) && m->kind == CLUSTER_C;
-        c->probes += m->probed;
+        c->pause.probes += m->probed;
         if (m->probed)
-            members_send_probe(c, slot, 1, c->nonce);
+            members_send_probe(c, slot, 1, c->pause.nonce);
     }
-    for (uint32_t i = 0; i < c->unlinked_count; i++)
-        c->unlinked[i].since_ms += gap_ms;
+    for (uint32_t i = 0; i < c->links.unlinked_count; i++)
+        c->links.unlinked[i].since_ms += gap_ms;
     claims_extend_timeouts(c, gap_ms);
     heal_extend_timeouts(c, gap_ms);
     c->dirty = true;
-    c->expected_peers = (uint32_t)max_u64(max_u64(c->probes, c->config.discovery && c->ever_linked),
-                                          was_suspect ? c->expected_peers : 0);
-    if (c->probes > 0 || c->config.discovery)
+    c->pause.expected_peers = (uint32_t)max_u64(max_u64(c->pause.probes, c->config.discovery && c->peers.ever_linked),
+                                                was_suspect ? c->pause.expected_peers : 0);
+    if (c->pause.probes > 0 || c->config.discovery)
         action_note(c, CLUSTER_NOTE_SUSPECT, 0, NULL, gap_ms, "");
 }
 
@@ -703,10 +707,10 @@ int members_receive_probe(struct cluster *c, uint16_t slot, const struct cluster
     struct member *m = &c->members[slot];
     if (message_number(msg, F_ASK) == 1) {
         members_send_probe(c, slot, 0, message_number(msg, F_NONCE));
-    } else if (m->probed && message_number(msg, F_NONCE) == c->nonce) {
-        assert(c->suspect && c->probes > 0);
+    } else if (m->probed && message_number(msg, F_NONCE) == c->pause.nonce) {
+        assert(c->pause.suspect && c->pause.probes > 0);
         m->probed = false;
-        c->probes--;
+        c->pause.probes--;
         c->dirty = true;
     }
     return MESH_OK;
@@ -725,15 +729,16 @@ static bool members_awaits_states(const struct cluster *c)
  * their peers. It then waits for any snapshots that they have of its shards. */
 static void members_check_suspect(struct cluster *c)
 {
-    if (!c->suspect || c->probes > 0)
+    if (!c->pause.suspect || c->pause.probes > 0)
         return;
-    if ((c->ready < c->expected_peers || c->open > 0 || !c->synced) && c->now_ms < c->alone_ms) {
-        wake_by(c, c->alone_ms);
+    if ((c->peers.ready < c->pause.expected_peers || c->peers.open > 0 || !c->links.synced) &&
+        c->now_ms < c->pause.alone_ms) {
+        wake_by(c, c->pause.alone_ms);
         return;
     }
     if (members_awaits_states(c))
         return;
-    c->suspect = false;
+    c->pause.suspect = false;
     action_note(c, CLUSTER_NOTE_SERVING, 0, NULL, 0, "");
     plan_review_all(c);
     for (uint32_t i = 0; i < c->capability_count; i++)
@@ -744,25 +749,25 @@ static void members_check_suspect(struct cluster *c)
 
 bool members_may_claim(const struct cluster *c)
 {
-    return c->synced && boot_is_done(c) && c->quorum && !c->suspect && c->drain == DRAIN_NONE;
+    return c->links.synced && boot_is_done(c) && c->peers.quorum && !c->pause.suspect && c->drain == DRAIN_NONE;
 }
 
 void members_run(struct cluster *c)
 {
     boot_run(c);
     members_check_quorum(c); /* a peer's new table may have changed the number of voters */
-    if (c->announce_ms <= c->now_ms) {
-        c->announce_ms = UINT64_MAX;
-        c->announced_ms = c->now_ms;
-        if (c->announced != c->digest) {
-            c->announced = c->digest;
+    if (c->links.announce_ms <= c->now_ms) {
+        c->links.announce_ms = UINT64_MAX;
+        c->links.announced_ms = c->now_ms;
+        if (c->links.announced != c->links.digest) {
+            c->links.announced = c->links.digest;
             members_send_digest(c, NO_MEMBER, false);
         }
     }
-    if (c->check_ms <= c->now_ms)
+    if (c->links.check_ms <= c->now_ms)
         members_check_synced(c);
     members_check_suspect(c);
     origin_run(c);
-    wake_by(c, c->announce_ms);
-    wake_by(c, c->check_ms);
+    wake_by(c, c->links.announce_ms);
+    wake_by(c, c->links.check_ms);
 }

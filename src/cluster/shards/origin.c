@@ -13,7 +13,7 @@
 
 void origin_init(struct cluster *c)
 {
-    c->origin = c->oldest = (struct origin){c->members[SELF].identity, (int64_t)c->now_ms};
+    c->origins.own = c->origins.oldest = (struct origin){c->members[SELF].identity, (int64_t)c->now_ms};
 }
 
 void origin_put(const struct cluster *c, struct writer *w, const struct origin *f)
@@ -60,7 +60,7 @@ static bool origin_has_any_state(const struct cluster *c)
 
 bool origin_is_joining(const struct cluster *c)
 {
-    return c->origin.founder != c->oldest.founder;
+    return c->origins.own.founder != c->origins.oldest.founder;
 }
 
 /* Clears SHARD_MIXED in all shards. From now on, the flag marks those that may have snapshots of the older cluster. */
@@ -74,7 +74,7 @@ static void origin_begin(struct cluster *c)
 /* Reads the sender's cluster origin (first node and start time, by our clock). Returns false if absent or invalid. */
 static bool origin_read(const struct cluster *c, uint16_t slot, const struct cluster_message *m, struct origin *theirs)
 {
-    const uint64_t late_ms = message_has(m, F_NOW) ? c->members[slot].late_ms : 0;
+    const uint64_t late_ms = message_has(m, F_NOW) ? c->members[slot].delay.late_ms : 0;
     const uint64_t age_ms = message_number(m, F_AGE);
     if (!message_has(m, F_FOUNDER) || age_ms > CLUSTER_ANCIENT || rule_off(c, RULE_ORIGIN))
         return false;
@@ -99,7 +99,7 @@ static void origin_backdate(struct cluster *c, struct origin *ours, struct origi
 /* Joins the oldest known cluster by adopting its origin. Tells the peers, which may have adopted our previous one. */
 static void origin_join(struct cluster *c)
 {
-    c->origin = c->oldest;
+    c->origins.own = c->origins.oldest;
     members_announce(c);
 }
 
@@ -123,28 +123,28 @@ void origin_receive(struct cluster *c, uint16_t slot, const struct cluster_messa
     struct origin theirs;
     if (!origin_read(c, slot, m, &theirs))
         return;
-    origin_backdate(c, &c->origin, &theirs);
-    origin_backdate(c, &c->oldest, &theirs);
-    if (theirs.founder == c->origin.founder || !origin_precedes(c, &theirs, &c->origin))
+    origin_backdate(c, &c->origins.own, &theirs);
+    origin_backdate(c, &c->origins.oldest, &theirs);
+    if (theirs.founder == c->origins.own.founder || !origin_precedes(c, &theirs, &c->origins.own))
         return;
-    if (c->members[slot].older && theirs.founder == c->oldest.founder)
+    if (c->members[slot].older && theirs.founder == c->origins.oldest.founder)
         return; /* already handled: every `links` message repeats the origin */
-    if (!origin_is_joining(c) || origin_is_clearly_older(c, &theirs, &c->oldest))
+    if (!origin_is_joining(c) || origin_is_clearly_older(c, &theirs, &c->origins.oldest))
         origin_begin(c);
-    if (origin_precedes(c, &theirs, &c->oldest))
-        c->oldest = theirs;
+    if (origin_precedes(c, &theirs, &c->origins.oldest))
+        c->origins.oldest = theirs;
     c->members[slot].older = true;
-    c->oldest_seen_ms = c->now_ms;
+    c->origins.oldest_seen_ms = c->now_ms;
     if (!origin_has_any_state(c))
         origin_join(c);
-    else if (!origin_is_same_age(c, &theirs, &c->origin))
+    else if (!origin_is_same_age(c, &theirs, &c->origins.own))
         origin_outdate(c);
 }
 
 bool origin_is_outdated(const struct cluster *c, uint16_t slot, const struct cluster_message *parcel)
 {
     struct origin theirs;
-    return origin_read(c, slot, parcel, &theirs) && origin_is_clearly_older(c, &c->oldest, &theirs);
+    return origin_read(c, slot, parcel, &theirs) && origin_is_clearly_older(c, &c->origins.oldest, &theirs);
 }
 
 static bool origin_has_older_peer(const struct cluster *c)
@@ -167,13 +167,13 @@ static bool origin_is_mixed(const struct cluster *c)
 /* Joins the older cluster once the links are stable. Forgets that cluster if it has left without sending a snapshot. */
 void origin_run(struct cluster *c)
 {
-    const uint64_t due_ms = c->oldest_seen_ms + c->config.quiet_ms;
-    if (!origin_is_joining(c) || !c->synced)
+    const uint64_t due_ms = c->origins.oldest_seen_ms + c->config.quiet_ms;
+    if (!origin_is_joining(c) || !c->links.synced)
         return;
     if (c->now_ms < due_ms)
         wake_by(c, due_ms);
     else if (origin_has_older_peer(c) || origin_is_mixed(c))
         origin_join(c);
     else
-        c->oldest = c->origin;
+        c->origins.oldest = c->origins.own;
 }

@@ -41,7 +41,7 @@ void pacing_add(struct cluster *c, struct cluster_cap *cap, uint16_t peer, uint3
     if (p->claims == NULL && c->now_ms >= p->began_ms + PACING_SPREAD_MS)
         *p = (struct pacing){.credit_ms = PACING_CREDIT_MS}; /* the last batch is old, so forget its measurements */
     struct queued_claim *claim = must_calloc(1, sizeof *claim);
-    *claim = (struct queued_claim){.peer = peer, .seq = seq, .view = cap->view, .set = *set};
+    *claim = (struct queued_claim){.peer = peer, .seq = seq, .view = cap->view.hash, .set = *set};
     *set = (struct shards){NULL, 0, 0};
     p->shards += claim->set.count;
     pacing_append(p, claim);
@@ -146,7 +146,7 @@ void pacing_run(struct cluster *c, struct cluster_cap *cap)
     else
         wake_by(c, due_ms);
     for (struct queued_claim **at = &cap->pacing.claims; *at != NULL;) {
-        if ((*at)->view != cap->view) /* the ring has changed: refuse at once, as the claimer may be leaving too */
+        if ((*at)->view != cap->view.hash) /* the ring has changed: refuse at once, as the claimer may be leaving too */
             grants_answer_queued(c, cap, *at, 0, NULL);
         if ((*at)->set.count == 0)
             pacing_remove(&cap->pacing, at);

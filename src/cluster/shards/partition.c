@@ -21,13 +21,13 @@ enum { PARTITION_LINGER_TIMEOUTS = 30 };
 
 static void partition_linger(struct cluster *c)
 {
-    c->healed_ms = c->now_ms + (uint64_t)PARTITION_LINGER_TIMEOUTS * c->config.claim_ms;
+    c->partition.healed_ms = c->now_ms + (uint64_t)PARTITION_LINGER_TIMEOUTS * c->config.claim_ms;
 }
 
 void partition_assume(struct cluster *c)
 {
     if (cluster_partitioned_ms(c) == 0)
-        c->partitioned_ms = c->now_ms;
+        c->partition.began_ms = c->now_ms;
     partition_linger(c);
 }
 
@@ -36,32 +36,34 @@ static void partition_set_cause(struct cluster *c, bool *cause, bool holds)
 {
     if (*cause == holds)
         return;
-    assert(holds || c->partition_causes > 0);
+    assert(holds || c->partition.causes > 0);
     *cause = holds;
-    c->partition_causes += holds ? 1 : -1U;
+    c->partition.causes += holds ? 1 : -1U;
     partition_linger(c);
 }
 
 uint64_t cluster_partitioned_ms(const struct cluster *c)
 {
-    return c->lost > 0 || c->partition_causes > 0 || c->now_ms < c->healed_ms ? c->partitioned_ms : 0;
+    return c->partition.lost > 0 || c->partition.causes > 0 || c->now_ms < c->partition.healed_ms
+               ? c->partition.began_ms
+               : 0;
 }
 
 uint64_t cluster_lost_ms(const struct cluster *c)
 {
-    return c->lost_ms;
+    return c->partition.lost_ms;
 }
 
 void partition_note_overdue(struct cluster *c, uint16_t slot)
 {
-    if (!c->members[slot].overdue)
-        c->partitioned_ms = c->now_ms;
-    partition_set_cause(c, &c->members[slot].overdue, true);
+    if (!c->members[slot].partition.overdue)
+        c->partition.began_ms = c->now_ms;
+    partition_set_cause(c, &c->members[slot].partition.overdue, true);
 }
 
 void partition_prolong(struct cluster *c)
 {
-    if (c->now_ms < c->healed_ms)
+    if (c->now_ms < c->partition.healed_ms)
         partition_linger(c);
 }
 
@@ -69,40 +71,40 @@ void partition_receive(struct cluster *c, uint16_t slot, const struct cluster_me
 {
     struct member *m = &c->members[slot];
     const bool has_lost = message_number(msg, F_LOST) > 0;
-    m->heard_ms = c->now_ms;
-    partition_set_cause(c, &m->overdue, false);
+    m->partition.heard_ms = c->now_ms;
+    partition_set_cause(c, &m->partition.overdue, false);
     if (has_lost || message_number(msg, F_SPLIT) == 1)
         partition_assume(c);
     if (msg->op == OP_LINKS)
-        partition_set_cause(c, &m->has_lost, has_lost);
+        partition_set_cause(c, &m->partition.has_lost, has_lost);
 }
 
 void partition_link_down(struct cluster *c, uint16_t slot)
 {
     struct member *m = &c->members[slot];
     assert(linked(c, slot));
-    partition_set_cause(c, &m->overdue, false);
-    partition_set_cause(c, &m->has_lost, false);
-    if (m->link == LINK_OPEN || (partial_differs(c, slot) && m->missing_count > 0))
+    partition_set_cause(c, &m->partition.overdue, false);
+    partition_set_cause(c, &m->partition.has_lost, false);
+    if (m->link == LINK_OPEN || (partial_differs(c, slot) && m->links.missing_count > 0))
         partition_assume(c); /* the peer may have run processes, or was the route to nodes that do */
     if (!cluster_peer_serves(c, slot))
         return;
-    c->lost += !m->lost;
-    c->vacancies++;
-    m->lost = true;
-    c->partitioned_ms = c->lost_ms = c->now_ms;
+    c->partition.lost += !m->partition.lost;
+    c->fencing.vacancies++;
+    m->partition.lost = true;
+    c->partition.began_ms = c->partition.lost_ms = c->now_ms;
     for (uint32_t i = 0; i < m->entry_count; i++)
         m->entries[i].capability->follows_loss |= !capability_is_registered(m->entries[i].capability);
 }
 
 void partition_peer_ready(struct cluster *c, uint16_t slot)
 {
-    if (!c->members[slot].lost)
+    if (!c->members[slot].partition.lost)
         return;
-    assert(c->lost > 0);
-    c->members[slot].lost = false;
-    c->replaced = true;
+    assert(c->partition.lost > 0);
+    c->members[slot].partition.lost = false;
+    c->fencing.replaced = true;
     partition_linger(c);
-    if (--c->lost == 0)
+    if (--c->partition.lost == 0)
         members_announce(c);
 }

@@ -17,15 +17,15 @@ enum {
 
 static bool plan_may_hold(const struct cluster *c, const struct cluster_cap *cap)
 {
-    return cap->registration == REGISTRATION_ACTIVE && !cap->excluded && c->quorum && !boot_is_revoked(c);
+    return cap->registration == REGISTRATION_ACTIVE && !cap->view.excluded && c->peers.quorum && !boot_is_revoked(c);
 }
 
 /* Returns the earliest time at which this node may claim shards that a live peer still holds. */
 static uint64_t plan_move_time(const struct cluster *c, const struct cluster_cap *cap)
 {
-    uint64_t quiet = cap->changed_ms + c->config.quiet_ms;
-    uint64_t latest = cap->unsettled_ms + QUIET_TIMES * (uint64_t)c->config.quiet_ms;
-    return max_u64(min_u64(quiet, latest), cap->damped_ms);
+    uint64_t quiet = cap->view.changed_ms + c->config.quiet_ms;
+    uint64_t latest = cap->view.unsettled_ms + QUIET_TIMES * (uint64_t)c->config.quiet_ms;
+    return max_u64(min_u64(quiet, latest), cap->view.damped_ms);
 }
 
 static void plan_collect_wanted(struct cluster *c, struct cluster_cap *cap, struct shards *set)
@@ -35,14 +35,14 @@ static void plan_collect_wanted(struct cluster *c, struct cluster_cap *cap, stru
     bool waits = false;
     cap->move_ms = UINT64_MAX;
     cap->moves_pending = false;
-    if (ring == NULL || cap->my_index == UINT32_MAX)
+    if (ring == NULL || cap->view.my_index == UINT32_MAX)
         return;
     views_records(cap);
     for (uint32_t s = 0; s < cap->record_count; s++) {
         const struct shard_record *record = &cap->records[s];
-        if (ring_owner(ring, s) != cap->my_index || record->state != SHARD_FREE || record->flags & SHARD_YIELDED)
+        if (ring_owner(ring, s) != cap->view.my_index || record->state != SHARD_FREE || record->flags & SHARD_YIELDED)
             continue;
-        const bool settled = linked(c, record->promise) && bit_get(cap->active, record->promise);
+        const bool settled = linked(c, record->promise) && bit_get(cap->view.active, record->promise);
         if (settled && c->now_ms < move_ms)
             waits = true;
         else if (settled && cap->claiming + set->count >= MOVES_MAX)
@@ -58,9 +58,9 @@ static void plan_collect_wanted(struct cluster *c, struct cluster_cap *cap, stru
 static void plan_release_unclaimed(struct cluster *c, struct cluster_cap *cap)
 {
     LOCAL_SHARDS(given);
-    const bool is_gone = cap->node_count == 0 && !(capability_rejoins(cap) && c->keeps_unclaimed);
-    bool end = is_gone || !c->quorum || boot_is_revoked(c) || views_is_closed(cap);
-    for (uint32_t s = 0; (end || cap->beam) && cap->held > 0 && s < cap->record_count; s++) {
+    const bool is_gone = cap->view.node_count == 0 && !(capability_rejoins(cap) && c->keeps_unclaimed);
+    bool end = is_gone || !c->peers.quorum || boot_is_revoked(c) || views_is_closed(cap);
+    for (uint32_t s = 0; (end || cap->view.beam) && cap->held > 0 && s < cap->record_count; s++) {
         if (cap->records[s].state != SHARD_HELD)
             continue;
         uint16_t owner = end ? NO_MEMBER : views_owner(c, cap, s);
@@ -93,7 +93,7 @@ void plan_run(struct cluster *c, struct cluster_cap *cap)
         wake_by(c, cap->move_ms);
         return;
     }
-    if (!cap->any) {
+    if (!cap->view.any) {
         cap->replan = false;
         return;
     }

@@ -115,7 +115,7 @@ static void progress_report(struct cluster *c, const struct cluster_cap *cap, co
         writer_list(&w, F_ITEMS, 0);
         action_send(c, slot, &w);
         c->progress_ms = c->now_ms;
-        if (c->now_ms >= c->members[slot].heard_ms + c->config.claim_ms / 2 + c->backlog_ms)
+        if (c->now_ms >= c->members[slot].partition.heard_ms + c->config.claim_ms / 2 + c->backlog_ms)
             partition_note_overdue(c, slot); /* the peer answers no report, so its wait is about to time out */
     }
 }

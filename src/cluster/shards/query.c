@@ -8,7 +8,8 @@
 mesh_bytes cluster_capability_name(const struct cluster *c, uint32_t index, bool *exists)
 {
     *exists = index < c->capability_count;
-    return *exists && c->capabilities[index]->any ? capability_name(c->capabilities[index]) : (mesh_bytes){NULL, 0};
+    return *exists && c->capabilities[index]->view.any ? capability_name(c->capabilities[index])
+                                                       : (mesh_bytes){NULL, 0};
 }
 
 bool cluster_is_ready(const struct cluster *c, uint16_t peer)
@@ -20,7 +21,7 @@ bool cluster_needs_routing(const struct cluster *c, mesh_bytes capability, uint3
 {
     const struct cluster_cap *cap = capability_find(c, capability);
     return (cap != NULL && shard < cap->record_count && cap->records[shard].flags & SHARD_PAUSED) ||
-           c->rejoin_ms != 0 || !cluster_routes_uniformly(c, capability, shard);
+           c->rejoin.until_ms != 0 || !cluster_routes_uniformly(c, capability, shard);
 }
 
 bool cluster_is_releasing(const struct cluster *c, mesh_bytes capability, uint32_t shard)
@@ -43,7 +44,7 @@ uint32_t cluster_count_peer_capabilities(const struct cluster *c, uint16_t peer)
 bool cluster_has_other_capability(const struct cluster *c, mesh_bytes capability)
 {
     for (uint32_t i = 0; i < c->capability_count; i++)
-        if (c->capabilities[i]->any && !bytes_equal(capability_name(c->capabilities[i]), capability))
+        if (c->capabilities[i]->view.any && !bytes_equal(capability_name(c->capabilities[i]), capability))
             return true;
     return false;
 }
@@ -79,17 +80,17 @@ bool cluster_routes_uniformly(const struct cluster *c, mesh_bytes capability, ui
 bool cluster_get_view(struct cluster *c, mesh_bytes capability, struct cluster_view *view)
 {
     const struct cluster_cap *cap = views_find(c, capability);
-    if (cap == NULL || !cap->any)
+    if (cap == NULL || !cap->view.any)
         return false;
-    bool own = capability_is_registered(cap) && !cap->excluded;
-    *view = (struct cluster_view){.strategy = cap->strategy,
+    bool own = capability_is_registered(cap) && !cap->view.excluded;
+    *view = (struct cluster_view){.strategy = cap->view.strategy,
                                   .place = own ? cap->own.place : NULL,
                                   .context = own ? cap->own.context : NULL,
-                                  .shards = cap->shards,
-                                  .nodes = cap->node_count,
+                                  .shards = cap->view.shards,
+                                  .nodes = cap->view.node_count,
                                   .held = cap->held,
-                                  .disagree = cap->disagree,
-                                  .digest = cap->view};
+                                  .disagree = cap->view.disagree,
+                                  .digest = cap->view.hash};
     return true;
 }
 
@@ -98,11 +99,11 @@ uint32_t cluster_nodes(struct cluster *c, mesh_bytes capability, mesh_bytes *nam
     const struct cluster_cap *cap = views_find(c, capability);
     if (cap == NULL)
         return 0;
-    for (uint32_t i = 0; i < cap->node_count; i++)
-        names[i] = member_name(c, cap->nodes[i]);
-    if (cap->node_count > 0)
-        qsort(names, cap->node_count, sizeof *names, bytes_compare_items);
-    return cap->node_count;
+    for (uint32_t i = 0; i < cap->view.node_count; i++)
+        names[i] = member_name(c, cap->view.nodes[i]);
+    if (cap->view.node_count > 0)
+        qsort(names, cap->view.node_count, sizeof *names, bytes_compare_items);
+    return cap->view.node_count;
 }
 
 /* Counts of moving shards, indexed by the other node's slot; the last element counts unknown nodes. */
@@ -151,16 +152,16 @@ uint32_t cluster_moves(const struct cluster *c, struct cluster_move *moves, uint
 void cluster_read_health(const struct cluster *c, struct cluster_health *health)
 {
     *health = (struct cluster_health){.boots = boot_delays_service(c),
-                                      .quorum = c->quorum,
+                                      .quorum = c->peers.quorum,
                                       .nodes = members_count_voters(c),
                                       .majority_of = c->config.majority_of,
                                       .hold_ms = c->outage.hold_ms};
     for (uint32_t i = 0; i < c->capability_count && health->excluded.len == 0; i++) {
         const struct cluster_cap *cap = c->capabilities[i];
-        const bool is_refuted = cap->proof_state.status == PROOF_REFUTED;
-        if (cap->registration == REGISTRATION_ACTIVE && cap->is_ceded)
+        const bool is_refuted = cap->proof.state.status == PROOF_REFUTED;
+        if (cap->registration == REGISTRATION_ACTIVE && cap->outage.is_ceded)
             health->ceded = capability_name(cap);
-        if (cap->registration != REGISTRATION_ACTIVE || !(cap->excluded || is_refuted))
+        if (cap->registration != REGISTRATION_ACTIVE || !(cap->view.excluded || is_refuted))
             continue;
         health->excluded = capability_name(cap);
         health->for_beam = cap->refuses;

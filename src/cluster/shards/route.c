@@ -26,8 +26,9 @@ static uint16_t cluster_route_target_of(struct cluster *c, struct cluster_cap *c
         views_listed(c, cap, record->promise))
         return record->promise;
     uint16_t owner = views_owner(c, cap, shard);
-    if (owner == NO_MEMBER && cap->node_count > 0) /* no ring without the custom strategy: use a node that has it */
-        owner = cap->nodes[0];
+    if (owner == NO_MEMBER &&
+        cap->view.node_count > 0) /* no ring without the custom strategy: use a node that has it */
+        owner = cap->view.nodes[0];
     return owner;
 }
 
@@ -46,8 +47,8 @@ static enum cluster_decision cluster_route_forward(struct cluster *c, const stru
     const bool relays = partial_differs(c, r->from), redirects = r->from != SELF && r->moved && !relays;
     bool exhausted = !redirects && r->hops >= (relays ? CLUSTER_RELAY_HOPS_MAX : CLUSTER_HOPS_MAX);
     bool back = r->from != SELF && target == r->from;
-    if (exhausted && !r->followed && !c->reroutes) /* retry soon: the shard's CLUSTER_WAKE may have passed */
-        c->reroutes = c->dirty = true;
+    if (exhausted && !r->followed && !c->partial.reroutes) /* retry soon: the shard's CLUSTER_WAKE may have passed */
+        c->partial.reroutes = c->dirty = true;
     if ((exhausted || back) && !r->followed)
         return CLUSTER_WAIT;
     *peer = target;
@@ -75,24 +76,24 @@ static enum cluster_decision cluster_route_follow_busy(struct cluster *c, const 
 static enum cluster_decision cluster_route_decide(struct cluster *c, const struct cluster_request *r, uint16_t *peer,
                                                   int *error)
 {
-    if (!c->quorum || boot_is_barred(c))
+    if (!c->peers.quorum || boot_is_barred(c))
         return cluster_route_refuse(MESH_ENOQUORUM, error);
     struct cluster_cap *cap = views_find(c, r->key.capability);
-    if (cap != NULL && cap->any && cap->node_count == 0 && cap->held == 0 && cap->awaits_proof)
+    if (cap != NULL && cap->view.any && cap->view.node_count == 0 && cap->held == 0 && cap->view.awaits_proof)
         return CLUSTER_WAIT;
-    if (cap == NULL || !cap->any || (cap->node_count == 0 && cap->held == 0)) {
+    if (cap == NULL || !cap->view.any || (cap->view.node_count == 0 && cap->held == 0)) {
         /* Another node's registration may follow the last withdrawal. cluster_drain ends this wait. */
         if (cap != NULL && r->is_under_way && c->drain == DRAIN_NONE)
             return CLUSTER_WAIT;
         *error = MESH_ENOCAPABILITY;
-        const bool may_appear = r->is_cast ? c->open > 0 : cluster_is_discovering(c);
+        const bool may_appear = r->is_cast ? c->peers.open > 0 : cluster_is_discovering(c);
         return r->from == SELF && may_appear ? CLUSTER_WAIT : CLUSTER_REFUSED;
     }
-    if (views_is_closed(cap) && cap->node_count > 1) /* only the BEAM nodes know the owner */
+    if (views_is_closed(cap) && cap->view.node_count > 1) /* only the BEAM nodes know the owner */
         return cluster_route_refuse(MESH_ENOCAPABILITY, error);
-    if (r->key.shard >= cap->shards)
+    if (r->key.shard >= cap->view.shards)
         return cluster_route_refuse(MESH_EINVAL, error);
-    if (c->suspect || (c->rejoin_ms != 0 && capability_is_registered(cap)))
+    if (c->pause.suspect || (c->rejoin.until_ms != 0 && capability_is_registered(cap)))
         return CLUSTER_WAIT;
     const struct shard_record *record = cap->records != NULL ? &cap->records[r->key.shard] : NULL;
     uint16_t source = busy_source(cap, &r->key);
@@ -109,11 +110,11 @@ static enum cluster_decision cluster_route_decide(struct cluster *c, const struc
     /* Follow a MOVED redirect only after that peer's hello, which may show that it cannot be a member. */
     if (r->from == SELF && linked(c, r->hint) && c->members[r->hint].link == LINK_READY && !expected_here)
         target = r->hint;
-    if (target == NO_MEMBER && cap->node_count == 0 && c->drain != DRAIN_NONE)
+    if (target == NO_MEMBER && cap->view.node_count == 0 && c->drain != DRAIN_NONE)
         return cluster_route_refuse(MESH_ENOCAPABILITY, error);
     if (target == SELF || target == NO_MEMBER)
         return CLUSTER_WAIT;
-    if (cap->excludes_beam && c->members[target].kind == CLUSTER_BEAM)
+    if (cap->view.excludes_beam && c->members[target].kind == CLUSTER_BEAM)
         return cluster_route_refuse(MESH_ENOCAPABILITY, error);
     return cluster_route_forward(c, r, target, peer);
 }

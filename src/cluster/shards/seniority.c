@@ -52,9 +52,9 @@ const struct cluster_entry *seniority_choose(const struct cluster *c, const stru
 
 static uint64_t seniority_next(struct cluster *c, const struct cluster_cap *cap)
 {
-    if (!cap->beam && (cap->own.shards != cap->shards || cap->own.strategy != cap->strategy))
+    if (!cap->view.beam && (cap->own.shards != cap->view.shards || cap->own.strategy != cap->view.strategy))
         return SENIORITY_NONE;
-    const struct cluster_entry *chosen = cap->beam ? NULL : seniority_choose(c, cap);
+    const struct cluster_entry *chosen = cap->view.beam ? NULL : seniority_choose(c, cap);
     const uint64_t earliest = chosen != NULL ? min_u64(cap->seniority, chosen->seniority) : cap->seniority;
     return earliest != SENIORITY_NONE ? earliest : cluster_clock(c);
 }
@@ -67,5 +67,5 @@ bool seniority_update(struct cluster *c, struct cluster_cap *cap)
     const struct cluster_entry *announced = views_visible(c, cap, SELF);
     cap->reviews_seniority = false;
     cap->seniority = seniority_next(c, cap);
-    return cap->seniority != announced->seniority && (cap->disagree || announced->seniority == SENIORITY_NONE);
+    return cap->seniority != announced->seniority && (cap->view.disagree || announced->seniority == SENIORITY_NONE);
 }

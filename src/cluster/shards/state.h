@@ -145,6 +145,23 @@ struct proofs {
     bool doubts;          /* some capability's store is not proven to be shared (not CLUSTER_TRUSTED) */
 };
 
+/* Whether this node uses the same database as the other nodes of one capability (proof_state.c). */
+struct capability_proof {
+    struct proof_state state; /* the group, term and status that this node announces */
+    bool outside;             /* this node has not joined the view's group, and announces itself as `proving` */
+    enum cluster_trust trust; /* whether saves can be relied on, as last reported by CLUSTER_TRUST */
+    uint64_t pending_ms;      /* when `trust` ceased to be CLUSTER_TRUSTED */
+    bool pending_logged;      /* the current wait for a proof has been logged */
+    uint64_t election_ms;     /* when the nodes began to vote on which database is the right one; 0: no vote */
+};
+
+/* Whether this node has ceded one capability to its peers, because its database has failed (outage.c). */
+struct capability_outage {
+    bool is_ceded;       /* this node has ceded the capability, and announces itself as `leaving` */
+    uint64_t ceded_ms;   /* when it last ceded the capability */
+    uint64_t give_up_ms; /* when the next CLUSTER_GIVE_UP is due */
+};
+
 /* The failures of this node's database (outage.c). */
 struct outage {
     bool fails;           /* as last reported by cluster_set_store_failing */
@@ -155,63 +172,126 @@ struct outage {
     uint64_t returned_ms; /* when it last did so; 0: never, or it has ceded since */
 };
 
-struct member {
-    char *name; /* NULL: an empty slot */
-    uint32_t len;
-    uint32_t creation;
-    enum member_link link;
-    enum cluster_kind kind;
-    uint32_t version;   /* the agreed protocol version */
-    uint64_t name_hash; /* SipHash-2-4 of the name */
-    uint64_t identity;  /* a hash of the name and the creation, which differs for each start of a node */
+/* How a peer's set of links compares with this node's (members.c). A *digest* is the hash of such a set. */
+struct member_links {
+    uint64_t digest;        /* the digest that the peer has last announced */
+    uint64_t digest_ms;     /* when `digest` last changed */
+    uint64_t differs_ms;    /* when `digest` began to differ from this node's; 0: they are equal */
+    uint64_t requested_ms;  /* when this node last requested the peer's list of links; 0: never */
+    uint64_t listed;        /* the digest of the `list` from which `missing` was computed; 0: there was none */
+    uint64_t *missing;      /* the identities of the nodes that the peer is linked to and this node was not */
+    uint32_t missing_count; /* the length of `missing` */
+    bool relist;            /* this node has lost a link since that `list` came, so `missing` may be incomplete */
+};
 
-    uint64_t counter;              /* the version of the member's capability table */
-    struct cluster_entry *entries; /* the member's capabilities, sorted by cluster_cap.place */
-    uint32_t entry_count;
-    uint64_t announces_ms; /* a BEAM node that has not listed its capabilities yet may do so until then; else 0 */
-    char *store;           /* the name of the member's store, for error messages, or NULL */
-    struct member_proof proof;
-
-    uint64_t digest;    /* the hash of the member's set of links, as last announced */
-    uint64_t digest_ms; /* when the member's `digest` last changed */
-    bool relist;        /* we have lost a link since the peer's `list` came, so `missing` may be incomplete */
-    uint64_t listed;    /* the digest of the `list` from which `missing` was computed; 0: none */
-    uint64_t *missing;  /* the identities of the nodes that the peer is linked to and this node was not */
-    uint32_t missing_count;
-    uint64_t differs_ms;   /* when the peer's digest began to differ from ours */
-    uint64_t requested_ms; /* when this node last requested the peer's list of links */
-
-    uint32_t downs;                /* the number of recent failures of the link */
-    uint64_t up_ms, down_ms;       /* when the link last came up, and when it last ended */
-    uint64_t damped_ms;            /* flap damping: the member causes no rebalancing until this time */
-    bool probed;                   /* the peer has not answered the probe that this node sent after a pause */
-    bool in_doubt;                 /* the peer is starting, and a node that it has not reached may be running */
-    bool backs;                    /* the peer has the policy `majority` */
-    bool is_refused;               /* its hello was refused, so the link is closing, and its messages are ignored */
-    uint64_t room;                 /* the most snapshot bytes that the peer takes per message */
-    struct handoff_pieces *pieces; /* the start of a large snapshot, received in `piece` messages; or NULL */
-    bool lost;                     /* the link is down, and the peer may still be serving */
-    bool returned;                 /* this creation of the peer was linked before, so it has not just started */
-    bool overdue;       /* a wait between this node and the peer timed out, and the peer has been silent since */
-    bool has_lost;      /* the peer reports that it has lost peers */
-    uint64_t heard_ms;  /* when the peer's last message arrived */
-    bool older;         /* the peer has announced an older cluster than ours */
-    int64_t shift_ms;   /* our clock minus the peer's, measured with the link's fastest message */
+/* How long a peer's messages take to arrive, as estimated from the times that they carry (members.c). */
+struct member_delay {
+    int64_t shift_ms;   /* our clock minus the peer's, measured with the link's fastest message; INT64_MAX: unknown */
     bool shift_guessed; /* shift_ms is an estimate, from a message that waited while this node was paused */
     uint64_t late_ms;   /* how much longer the peer's last message took than its fastest one */
+};
 
-    struct handoff out;
-    uint64_t progress_ms; /* when a hand-off to or from this peer last made progress */
+/* The ways in which a peer can be the cause of a partition (partition.c). */
+struct member_partition {
+    bool lost;         /* the link is down, and the peer may still be serving */
+    bool overdue;      /* a wait between this node and the peer timed out, and the peer has been silent since */
+    bool has_lost;     /* the peer reports that it has lost peers */
+    uint64_t heard_ms; /* when the peer's last message arrived */
+};
+
+/* This node or a peer. The members are grouped by the file that writes them. */
+struct member {
+    /* The node and its link (members.c). */
+    char *name;              /* the node's name; NULL: the slot is empty */
+    uint32_t len;            /* the length of `name` */
+    uint32_t creation;       /* the number that distinguishes the starts of a node with this name */
+    enum member_link link;   /* whether the link is up, and whether the hello has arrived */
+    enum cluster_kind kind;  /* whether the peer is a C node, a BEAM node or a hidden one */
+    uint32_t version;        /* the agreed protocol version */
+    uint64_t name_hash;      /* the SipHash-2-4 of the name */
+    uint64_t identity;       /* a hash of the name and the creation, which differs for each start of a node */
+    uint32_t downs;          /* the number of recent failures of the link */
+    uint64_t up_ms, down_ms; /* when the link last came up, and when it last ended */
+    uint64_t damped_ms;      /* flap damping: the member causes no rebalancing until this time */
+    bool returned;           /* this creation of the peer was linked before, so it has not just started */
+
+    /* The announcements of its hello and its table (capabilities/). */
+    uint64_t counter;              /* the version of the member's capability table */
+    struct cluster_entry *entries; /* the member's capabilities, sorted by cluster_cap.place */
+    uint32_t entry_count;          /* the length of `entries` */
+    uint64_t announces_ms; /* a BEAM node that has not listed its capabilities yet may do so until then; else 0 */
+    char *store;           /* the name of the member's store, for error messages, or NULL */
+    bool backs;            /* the peer has the policy `majority` */
+    uint64_t room;         /* the most snapshot bytes that the peer takes per message */
+
+    /* Its part in this node's boot (boot.c). */
+    bool in_doubt;   /* the peer is starting, and a node that it has not reached may be running */
+    bool is_refused; /* its hello was refused, so the link is closing, and its messages are ignored */
+
+    /* The hand-offs to and from it (handoff.c, progress.c). */
+    struct handoff out;            /* the snapshots and grants that are queued for the peer */
+    struct handoff_pieces *pieces; /* the start of a large snapshot, received in `piece` messages; or NULL */
+    uint64_t progress_ms;          /* when a hand-off to or from this peer last made progress */
+
+    bool probed; /* the peer has not answered the probe that this node sent after a pause (members.c) */
+    bool older;  /* the peer has announced an older cluster than ours (origin.c) */
+    struct member_links links;
+    struct member_delay delay;
+    struct member_partition partition;
+    struct member_proof proof;
+};
+
+/* The index and the counts of the table of members (members.c). */
+struct cluster_peers {
+    uint16_t *index;        /* a hash table of slots by name; NO_MEMBER marks an empty cell */
+    uint32_t open;          /* the number of linked C peers whose hello has not arrived */
+    uint32_t ready;         /* the number of linked C peers whose hello has arrived */
+    bool ever_linked;       /* this node has had a link to a C node */
+    uint64_t first_link_ms; /* when the first such link came up */
+    uint64_t last_link_ms;  /* when the latest such link came up */
+    bool quorum;            /* this node and its peers are a majority, or the policy needs none */
 };
 
 /* A node that peers are linked to and this node is not. */
 struct unlinked_node {
-    uint64_t name_hash, identity;
-    char *name;
-    uint32_t creation;
-    uint64_t since_ms;
-    uint64_t dial_ms; /* when CLUSTER_DIAL is next due */
-    bool reported;
+    uint64_t name_hash, identity; /* as in struct member */
+    char *name;                   /* the node's name; owned */
+    uint32_t creation;            /* the node's creation, from the peer's list */
+    uint64_t since_ms;            /* when a peer first listed the node, plus the pauses of this node since then */
+    uint64_t dial_ms;             /* when CLUSTER_DIAL is next due */
+    bool reported;                /* the node has been logged as unreachable */
+};
+
+/* This node's set of links, and how it compares with those of the peers (rule 3; members.c). */
+struct cluster_links {
+    uint64_t digest;      /* the sum of the identities of this node and its linked C peers */
+    uint64_t changed_ms;  /* when `digest` last changed */
+    uint64_t topology_ms; /* when the digest of this node or of a peer last changed */
+
+    uint64_t announced;    /* the digest that was last sent to the peers; 0: the next one is sent even if it is equal */
+    uint64_t announce_ms;  /* when the next announcement is due; UINT64_MAX: none is */
+    uint64_t announced_ms; /* when the last announcement was due */
+    uint32_t batch_ms;     /* for how long link changes were collected before the latest announcement */
+    struct block *list;    /* the encoded `list` message, kept because many peers may request it; or NULL */
+    uint64_t list_digest;  /* the value of `digest` when `list` was encoded */
+
+    bool synced;                    /* this node is linked to all its peers' peers, or has waited join_ms for them */
+    uint64_t check_ms;              /* when to recompute `synced`; UINT64_MAX: never */
+    uint32_t differing;             /* the number of ready peers whose digest differs from this node's */
+    bool recount;                   /* `differing` is out of date, and must be recounted */
+    struct unlinked_node *unlinked; /* the nodes that peers are linked to and this node is not */
+    uint32_t unlinked_count;        /* the length of `unlinked` */
+};
+
+/* The last time that this node did not run for more than suspect_ms, and its recovery from that (members.c). */
+struct cluster_pause {
+    bool suspect;            /* the node does not serve, because peers may have taken its shards during the pause */
+    uint64_t length_ms;      /* how long the pause lasted */
+    uint64_t resumed_ms;     /* when the pause ended */
+    uint64_t nonce;          /* the number of the pause, which tells the answers to its probes from earlier ones */
+    uint32_t probes;         /* the number of unanswered probes */
+    uint32_t expected_peers; /* the number of C peers that the node waits for before it serves again */
+    uint64_t alone_ms;       /* when the node stops waiting for those peers */
 };
 
 enum record_state {
@@ -294,87 +374,154 @@ struct pacing {
     uint64_t bytes;             /* the size of the snapshots queued since the batch began */
 };
 
-struct cluster_cap {
-    char *name;
-    uint64_t name_hash;
-    uint32_t len;
-    uint32_t place;   /* this record's index in the cluster's `capabilities` */
-    uint32_t entries; /* the number of members' table entries that point to this record */
+/* The placement of a capability, which views_refresh derives from the tables of all linked nodes (views.c). A node is
+ * *active* if it may be assigned shards. */
+struct capability_view {
+    bool stale;                  /* a table entry has changed, so the view must be recomputed */
+    bool any;                    /* some node has the capability, even if it is leaving */
+    bool disagree;               /* some nodes have other options, and are excluded */
+    bool excluded;               /* this node has other options, and may not serve the capability */
+    bool awaits_proof;           /* some nodes are inactive only until they prove that they share the database */
+    bool beam;                   /* a BEAM node has the capability too, and takes part */
+    bool excludes_beam;          /* a BEAM node has it too, but is excluded, because it cannot read durable states */
+    enum mesh_strategy strategy; /* the chosen way to assign shards to nodes */
+    uint32_t shards;             /* the chosen shard count; 0: no node has the capability */
+    uint64_t store;              /* the chosen store, which excludes nodes with another one; 0: no node has one */
+    uint64_t group;              /* the group of nodes proven to share the store; others are inactive. 0: none */
 
-    enum registration_phase registration;
-    struct cluster_capability own;
-    uint64_t store_since_ms;     /* the Unix time since which this node uses its store, or STORE_REFUSED */
-    bool was_durable;            /* the capability has turned out to have durable processes */
-    bool was_durable_by_default; /* likewise, for cluster_capability.durable_by_default */
-    bool refuses; /* for that reason, this node leaves it to BEAM nodes, and announces itself as `leaving` */
-    struct proof_state proof_state;
-    bool outside;             /* this node has not joined the chosen `group`, and announces itself as `proving` */
-    enum cluster_trust trust; /* whether saves can be relied on, as last reported by CLUSTER_TRUST */
-    uint64_t pending_ms;      /* when `trust` ceased to be CLUSTER_TRUSTED */
-    uint64_t election_ms;     /* when the nodes began to vote on which database is the right one; 0: no vote */
-    bool pending_logged;
-    bool is_ceded;                 /* this node's database has failed, so it announces itself as `leaving` */
-    uint64_t ceded_ms, give_up_ms; /* since when it does, and when the next CLUSTER_GIVE_UP is due */
-    uint64_t seniority;
+    uint16_t *nodes;                /* the slots of the active nodes, sorted by name once the ring is built */
+    uint32_t node_count;            /* the length of `nodes` */
+    uint64_t active[CLUSTER_WORDS]; /* `nodes` as a bitmap */
+    uint64_t hash;                  /* the hash of the ring's inputs; 0: no node is active */
+    struct ring *ring;              /* the assignment of shards to `nodes`; NULL: it is not built yet */
+    uint32_t my_index;              /* this node's index in the ring; UINT32_MAX: it is not in it */
+
+    uint64_t changed_ms;   /* when `hash` last changed */
+    uint64_t unsettled_ms; /* when the current series of changes began; quiet_ms without a change ends a series */
+    uint64_t damped_ms;    /* no rebalancing happens until this time, because an active node's link was flapping */
+};
+
+/* A capability that this node or a peer has. The members are grouped by the file that writes them. */
+struct cluster_cap {
+    /* Its place in the table of capabilities (capabilities/table.c). */
+    char *name;         /* the capability's name; owned */
+    uint64_t name_hash; /* the hash of the name, for the cluster's capability_index */
+    uint32_t len;       /* the length of `name` */
+    uint32_t place;     /* this record's index in the cluster's `capabilities` */
+    uint32_t entries;   /* the number of members' table entries that point to this record */
+
+    /* This node's registration (capabilities/table.c). */
+    enum registration_phase registration; /* whether this node has the capability, or is leaving it: see phases.h */
+    struct cluster_capability own;        /* the options with which this node has registered it */
+    uint64_t store_since_ms;              /* the Unix time since which this node uses its store, or STORE_REFUSED */
+    bool was_durable;                     /* the capability has turned out to have durable processes */
+    bool was_durable_by_default;          /* the same, for cluster_capability.durable_by_default */
+    /* The capability is durable only by default, and a BEAM node has it too. So this node leaves it to the BEAM nodes,
+     * and announces itself as `leaving`. */
+    bool refuses;
+
+    /* The age of this node's options (seniority.c). */
+    uint64_t seniority;     /* the value for this node's table entry, as in struct cluster_entry */
     bool reviews_seniority; /* the view was refreshed, so seniority_update must recompute `seniority` */
 
-    /* The view: what views_refresh derives from the tables of all linked nodes. */
-    bool stale;         /* a table entry has changed, so the view must be recomputed */
-    bool any;           /* some node has the capability, even if it is leaving */
-    bool disagree;      /* some nodes have other options, and are excluded */
-    bool excluded;      /* this node has other options, and may not serve the capability */
-    bool awaits_proof;  /* some nodes are inactive only until they prove that they share the database */
-    bool beam;          /* a BEAM node has the capability too, and takes part */
-    bool excludes_beam; /* a BEAM node has it too, but is excluded, because it cannot read durable states */
-    enum mesh_strategy strategy;
-    uint64_t store;  /* the chosen store, which excludes nodes with another one; 0: no node has one */
-    uint64_t group;  /* the group of nodes proven to share the store; others are inactive. 0: none */
-    uint32_t shards; /* the shard count; 0: no node has the capability */
-    uint64_t view;   /* hash of the ring's inputs; 0: no ring */
-    uint16_t *nodes; /* active members, sorted by name once the ring is built */
-    uint32_t node_count;
-    uint64_t active[CLUSTER_WORDS];    /* `nodes` as a bitmap */
-    uint64_t damped_ms;                /* no rebalancing until this time, as an active member's link was flapping */
-    uint64_t changed_ms, unsettled_ms; /* when the view last changed, and when this series of changes began */
-    struct ring *ring;                 /* NULL: not built yet */
-    uint32_t my_index;                 /* this node's index in the ring; UINT32_MAX: it is not in it */
+    struct capability_view view;
+    struct capability_proof proof;
+    struct capability_outage outage;
 
-    struct shard_record *records; /* one for each shard, or NULL */
-    uint32_t record_count;
-    uint32_t held, claiming, releasing;
-    bool replan;                     /* claims may have to be opened or dropped */
-    uint64_t move_ms;                /* when rebalancing is due; UINT64_MAX: never */
-    uint64_t yield_ms;               /* when shards left to a BEAM node may be claimed again; 0: there are none */
-    bool moves_pending;              /* more shards are to be claimed once the current batch has arrived */
-    uint64_t blocked[CLUSTER_WORDS]; /* bitmap of the peers whose claims we answered `refused` or `promised` */
-    bool notify;                     /* the peers in `blocked` must be sent `again`, so that they retry */
+    /* The shards. views.c allocates the records, and each file that moves shards updates them. */
+    struct shard_record *records;       /* one record for each shard, or NULL */
+    uint32_t record_count;              /* the length of `records` */
+    uint32_t held, claiming, releasing; /* the numbers of records in each of these states */
+
+    /* The shards that this node wants (plan.c, yield.c, claims.c). */
+    bool replan;          /* claims may have to be opened or dropped; any file may set this */
+    uint64_t move_ms;     /* when rebalancing is due; UINT64_MAX: never */
+    bool moves_pending;   /* more shards are to be claimed once the current batch has arrived */
+    uint64_t yield_ms;    /* when shards left to a BEAM node may be claimed again; 0: there are none */
+    bool has_entered;     /* this node has a store, and has looked whether BEAM nodes had all shards before it came */
+    struct claim *claims; /* the list of this node's open claims */
+    bool follows_loss;    /* a peer was lost, which the next CLUSTER_HOLD reports */
+
+    /* The claims of peers (grants.c, pacing.c, backing.c). */
+    uint64_t blocked[CLUSTER_WORDS]; /* a bitmap of the peers whose claims we answered `refused` or `promised` */
+    bool notify;                     /* the peers in `blocked` must be sent `again`; any file may set this */
+    struct pacing pacing;            /* the claimed shards that are released in batches */
     bool promises_changed;           /* a shard's promise has changed since the last backing_report */
     struct backing *backing;         /* the peers' promises to this node, under the policy `majority`; or NULL */
-    uint64_t absent[CLUSTER_WORDS];  /* bitmap of the peers that were lost with the capability (takers.c) */
-    struct claim *claims;
-    struct pacing pacing;
-    struct peer_set *heals;
-    struct peer_set *copies;       /* per peer, the shards in release whose snapshots must also be copied to it */
-    struct busy **busy;            /* a hash table of the busy processes, by shard; or NULL */
-    struct duplicates *duplicates; /* the filter of duplicate snapshots, or NULL */
-    struct conflicts *conflicts;   /* the queued conflicting snapshots, or NULL */
-    uint32_t busy_remote, busy_local;
-    uint32_t queued;          /* the number of this capability's entries in the hand-off queues */
-    uint32_t orphan_releases; /* how often a shard that was not held was released to pass on its orphans */
-    uint64_t report_ms;       /* when the next progress report is due; 0: no hand-off is under way */
-    uint32_t reports;         /* progress reports sent since a release ended or a snapshot was acknowledged */
+
+    /* The hand-offs under way (handoff.c, progress.c, busy.c). */
+    uint32_t queued;      /* the number of this capability's entries in the hand-off queues */
+    uint64_t report_ms;   /* when the next progress report is due; 0: no hand-off is under way */
+    uint32_t reports;     /* the progress reports sent since a release ended or a snapshot was acknowledged */
+    struct busy **busy;   /* a hash table of the busy processes, by shard; or NULL */
+    uint32_t busy_local;  /* the number of its processes that are busy on this node */
+    uint32_t busy_remote; /* the number of its processes that are busy on a peer, which owes their snapshots */
+
+    /* The orphaned snapshots (handoff.c, grants.c). */
+    bool has_orphans;         /* some record may have SHARD_ORPHANS */
     bool unmapped_orphans;    /* orphaned snapshots are stored here, but `records` is NULL and cannot flag them */
     bool announce_orphans;    /* orphaned snapshots must be offered to the peers in the next run */
-    bool follows_loss;        /* a peer was lost, which the next CLUSTER_HOLD reports */
-    bool has_entered; /* this node has a store, and has looked whether BEAM nodes had all shards before it came */
-    bool has_orphans; /* some record may have SHARD_ORPHANS */
+    uint32_t orphan_releases; /* how often a shard that was not held was released to pass on its orphans */
+
+    /* The recovery from a partition. */
+    struct peer_set *heals;         /* per peer, the held shards whose snapshots are awaited from it (heal.c) */
+    struct peer_set *copies;        /* per peer, the shards in release whose snapshots it also gets (orphans.c) */
+    struct duplicates *duplicates;  /* the filter of duplicate snapshots, or NULL (duplicates.c) */
+    struct conflicts *conflicts;    /* the queued conflicting snapshots, or NULL (conflicts.c) */
+    uint64_t absent[CLUSTER_WORDS]; /* a bitmap of the peers that were lost with the capability (takers.c) */
 };
 
 /* The peer that was last refused for its release. */
 struct incompatible {
-    uint16_t slot;
-    uint64_t until_ms; /* it counts as running until then */
+    uint16_t slot;     /* the peer's slot */
+    uint64_t until_ms; /* the peer counts as running until this time */
     uint64_t log_ms;   /* the next such refusal before this time is not logged */
+};
+
+/* The evidence from which a starting node decides when it may make its first claim (rule 8; boot.c). */
+struct cluster_boot {
+    enum boot_phase phase;        /* how far the boot has come: see phases.h */
+    bool discovered;              /* discovery has delivered a result */
+    uint64_t discovered_ms;       /* when it delivered the first one */
+    bool knows_cluster;           /* the first discovery has ended, and its nodes have announced their capabilities */
+    bool in_doubt;                /* a node that this one has not reached may be running */
+    bool met_established;         /* some peer has reported that it is CLUSTER_ESTABLISHED */
+    bool peer_holds;              /* some peer's hello has listed a held shard; capabilities/hello.c sets this */
+    bool peer_claims;             /* some peer has sent `claim` or `hold`; cluster.c sets this */
+    enum cluster_refusal refusal; /* whether peers refuse this node's connections, as last reported by the caller */
+    uint64_t barred_ms;           /* in BOOT_REFUSED, the earliest time at which requests begin to fail */
+    struct incompatible incompatible;
+};
+
+/* Whether other nodes may have states of the processes that run here (partition.c). */
+struct cluster_partition {
+    uint32_t lost;      /* the number of members whose flag `lost` is set */
+    uint32_t causes;    /* how many of the members' flags `overdue` and `has_lost` are set */
+    uint64_t lost_ms;   /* when a peer was last lost */
+    uint64_t began_ms;  /* when the latest partition began */
+    uint64_t healed_ms; /* when the partition ends, if none of its causes remains */
+};
+
+/* Whether some linked nodes are not linked to each other (rule 12; partial.c). */
+struct cluster_partial {
+    bool in_effect;      /* a peer's links have differed from this node's for long enough to count as such a case */
+    bool reroutes;       /* a request is parked because it has used up its hops; route.c sets this */
+    uint64_t reroute_ms; /* the earliest time at which parked requests are routed again */
+};
+
+/* The wait of requests for more links to return, after this node was cut off (heal.c). */
+struct cluster_rejoin {
+    uint64_t until_ms; /* the deadline of the wait; 0: requests do not wait */
+    uint64_t ended_ms; /* when the last wait ended */
+};
+
+/* The renewal of fencing tokens (fencing.c). partition.c reports the loss and the return of a peer here. */
+struct cluster_fencing {
+    uint64_t renewal;        /* the fencing token that the held shards get at the next renewal, or 0 */
+    uint32_t vacancies;      /* the number of lost peers that no new node has replaced yet */
+    bool replaced;           /* a lost peer has returned or been replaced since the last renewal */
+    uint64_t outnumbered_ms; /* when the linked nodes last outnumbered the lost ones; earlier losses are ignored */
+    uint32_t most_peers;     /* the most peers that were linked at once since outnumbered_ms */
 };
 
 /* The origin of a cluster: its first node, and when that started. */
@@ -383,98 +530,84 @@ struct origin {
     int64_t ms;       /* when the first node started, by this node's clock; may be negative */
 };
 
+/* The origins by which this node tells whether it has met an older cluster (rule 10; origin.c). */
+struct cluster_origins {
+    struct origin own;       /* the origin of this node's cluster */
+    struct origin oldest;    /* the oldest origin found. While its founder is another, this node is joining it */
+    uint64_t oldest_seen_ms; /* when a peer was last found to belong to an older cluster */
+};
+
+/* The barriers that entries of the hand-off queues wait for, numbered from 1 (handoff.c; cluster_begin_barrier). */
+struct cluster_barriers {
+    uint64_t wanted; /* the highest barrier that an entry waits for */
+    uint64_t begun;  /* the highest barrier that has begun */
+    uint64_t passed; /* the highest barrier that has passed */
+};
+
 struct action_queued; /* an entry of the queue of actions, defined in actions.c */
 
-struct cluster {
-    struct cluster_config config; /* config.name is empty; the node's name is in members[SELF] */
-    uint64_t now_ms, wall_ms, wake_ms;
-    uint64_t idle_ms;        /* when to run even if nothing is due, so that idling is not taken for a pause */
-    bool dirty;              /* a run is needed before wake_ms */
-    uint64_t clock;          /* the hybrid logical clock: Unix ms << 16 | counter */
-    uint64_t renewal;        /* the fencing token that the held shards get at the next renewal, or 0 */
-    uint32_t vacancies;      /* the number of lost peers that no new node has replaced yet */
-    bool replaced;           /* a lost peer has returned or been replaced since the last renewal */
-    uint64_t outnumbered_ms; /* when the linked nodes last outnumbered the lost ones; earlier losses are ignored */
-    struct {
-        uint64_t wanted, begun, passed; /* the highest barrier that an entry waits for, has begun, and has passed */
-    } barriers;
-    uint32_t most_peers; /* the most peers linked at once since outnumbered_ms */
+/* The actions that the state machine has emitted, and that its caller has yet to carry out (actions.c). */
+struct cluster_actions {
+    struct action_queued *first, *last; /* the queue, oldest first; both are NULL if it is empty */
+    struct action_queued *current;      /* the action that the caller has taken last, and may still read; or NULL */
+    struct action_queued *spare;        /* a list of free entries, for reuse */
+    uint32_t spare_count;               /* the length of that list */
+};
 
+/* The counters of struct cluster_stats that cannot be derived from the current state. */
+struct cluster_totals {
+    uint64_t claims;        /* the shards that this node has claimed (claims.c) */
+    uint64_t claims_forced; /* the shards that it has taken after their claim timed out (claims.c) */
+    uint64_t conflicts;     /* the shards that it has lost to a second holder (capabilities/hello.c) */
+    uint64_t delivered;     /* the snapshots and pieces that peers have acknowledged (handoff.c) */
+};
+
+/* The state machine. The members are grouped by the file that writes them; the embedded structs name theirs. */
+struct cluster {
+    /* The settings and the clocks (cluster.c). */
+    struct cluster_config config; /* config.name is empty; the node's name is in members[SELF] */
+    uint64_t now_ms, wall_ms;     /* the monotonic time and the Unix time of the last cluster_begin */
+    uint64_t clock;               /* the hybrid logical clock: Unix ms << 16 | counter */
+    uint64_t backlog_ms;          /* the age of the oldest message that has arrived but is not handled yet */
+    bool closed;                  /* cluster_close has ended the exchange of states, with or without a drain */
+    struct rings *rings;          /* the cache of rings: the one of `config`, or else own_rings */
+    struct rings own_rings;
+
+    /* The time of the next run. Any file may bring it forward, with wake_by or `dirty`. */
+    uint64_t wake_ms; /* when the next timer is due; UINT64_MAX: none is set */
+    uint64_t idle_ms; /* when to run even if nothing is due, so that idling is not taken for a pause */
+    bool dirty;       /* a run is needed before wake_ms */
+
+    /* The table of members (members.c). */
     struct member *members; /* an array of CLUSTER_MEMBERS_MAX members, indexed by slot */
     uint16_t member_count;  /* all slots in use are below this number */
-    uint16_t *index;        /* hash table of slots by name; NO_MEMBER: empty */
-    uint32_t open, ready;   /* the number of linked C peers still without a hello, and the number with one */
-    bool recount;           /* `differing` is out of date, and must be recounted */
-    uint32_t differing;     /* the number of ready peers whose set of links differs from ours */
-    uint64_t digest, announced;
-    uint64_t announce_ms;  /* when to send the peers `digest`, the hash of our links; UINT64_MAX: never */
-    uint64_t announced_ms; /* when the hash of our links was last sent to the peers */
-    uint32_t batch_ms;     /* for how long link changes were collected before the latest announcement */
-    uint64_t check_ms;     /* when to check again that we reach all peers' peers; UINT64_MAX: never */
-    bool synced;
-    bool ever_linked;
-    uint64_t first_link_ms, last_link_ms; /* when the first and the latest link came up */
+    struct cluster_peers peers;
 
-    enum boot_phase boot;
-    bool discovered;      /* discovery has delivered a result */
-    bool in_doubt;        /* a node that this one has not reached may be running */
-    bool met_established; /* some peer has reported that it is CLUSTER_ESTABLISHED */
-    uint64_t discovered_ms;
-    char unreached[RING_NAME_MAX_BYTES + 1]; /* see cluster_set_unreached */
-    bool knows_cluster; /* the first discovery has ended, and its nodes have announced their capabilities */
-    enum cluster_refusal refusal;
-    bool peer_holds;    /* some peer's hello has listed a held shard */
-    bool peer_claims;   /* some peer has sent `claim` or `hold` */
-    uint64_t barred_ms; /* in BOOT_REFUSED: the earliest time at which requests begin to fail */
-    struct incompatible incompatible;
+    /* The table of capabilities (capabilities/). */
+    struct cluster_cap **capabilities; /* the capabilities that this node knows of */
+    uint32_t capability_count;         /* the length of `capabilities` */
+    uint16_t *capability_index;        /* a hash table by name; a cell has an index into `capabilities` plus 1, or 0 */
+    bool table_changed;                /* this node's table has changed, and is not announced yet */
+    enum drain_phase drain;            /* whether this node is giving up all its capabilities: see phases.h */
+    bool keeps_unclaimed;              /* a drain keeps serving the shards that no other node can take */
+    char unreached[RING_NAME_MAX_BYTES + 1]; /* a node that may be running: see cluster_set_unreached */
 
-    uint32_t lost;             /* the number of members with `lost` set */
-    uint32_t partition_causes; /* how many of the members' flags `overdue` and `has_lost` are set */
-    uint64_t lost_ms;          /* when a peer was last lost */
-    uint64_t partitioned_ms;   /* when the latest partition began */
-    uint64_t healed_ms;        /* when the partition ends, if none of its causes remains */
-    uint64_t rejoin_ms;        /* until when requests may wait for more links to return (heal.c); 0: they do not */
-    uint64_t rejoined_ms;      /* when that wait last ended */
+    uint32_t claim_seq;   /* the number of this node's latest claim (claims.c) */
+    uint64_t progress_ms; /* when a hand-off to or from this node last made or reported progress (progress.c) */
 
-    struct block *links;   /* cached `list` message, which many peers may request */
-    uint64_t links_digest; /* this node's digest at the time when `links` was encoded */
-    struct unlinked_node *unlinked;
-    uint32_t unlinked_count;
-    uint64_t links_ms;    /* when this node's links to C nodes last changed */
-    uint64_t topology_ms; /* when the links of this node or of a peer last changed */
-    bool partitioned;     /* a partial partition is in effect: not all peers are linked to each other */
-    bool reroutes;        /* a request is parked because it has used up its hops */
-    uint64_t reroute_ms;  /* when to route parked requests again, during a partial partition or for `reroutes` */
-
-    struct origin origin, oldest; /* the origins of this node's cluster, and of the oldest one found */
-    uint64_t oldest_seen_ms;
-
-    uint64_t progress_ms;          /* when a hand-off to or from this node last made or reported progress */
-    uint64_t backlog_ms;           /* the age of the oldest message that has arrived but is not handled yet */
-    uint64_t pause_ms, resumed_ms; /* how long this node was last paused, and when it resumed */
-    bool suspect;
-    uint32_t probes; /* the number of unanswered probes */
-    uint64_t nonce;
-    uint64_t alone_ms;       /* the time until which a node that was paused waits for lost links to return */
-    uint32_t expected_peers; /* the number of C peers that a node waits for after a pause, until alone_ms */
-    bool quorum;
-
+    struct cluster_boot boot;
+    struct cluster_links links;
+    struct cluster_pause pause;
+    struct cluster_partition partition;
+    struct cluster_partial partial;
+    struct cluster_rejoin rejoin;
+    struct cluster_fencing fencing;
+    struct cluster_origins origins;
+    struct cluster_barriers barriers;
     struct proofs proofs;
     struct outage outage;
-
-    bool table_changed; /* this node's table has changed, and is not announced yet */
-    enum drain_phase drain;
-    bool closed;          /* cluster_close has ended the exchange of states, with or without a drain */
-    bool keeps_unclaimed; /* a drain keeps serving the shards that no other node can take */
-    struct cluster_cap **capabilities;
-    uint32_t capability_count;
-    uint16_t *capability_index; /* hash table by name; a cell has an index into `capabilities` plus 1, or 0 */
-    uint32_t claim_seq;
-    struct rings *rings, own_rings;
-
-    struct action_queued *first, *last, *current, *spare;
-    uint32_t spare_count;
-    uint64_t claims, claims_forced, conflicts, delivered;
+    struct cluster_actions actions;
+    struct cluster_totals totals;
 };
 
 static inline bool rule_off(const struct cluster *c, unsigned rule)
@@ -537,13 +670,13 @@ static inline bool capability_rejoins(const struct cluster_cap *cap)
 /* Returns whether the node had served alone, and has had to stop because an existing cluster refuses it. */
 static inline bool boot_is_revoked(const struct cluster *c)
 {
-    return c->boot == BOOT_REVOKED;
+    return c->boot.phase == BOOT_REVOKED;
 }
 
 /* Returns whether requests fail because peers have refused this node. */
 static inline bool boot_is_barred(const struct cluster *c)
 {
-    return c->boot == BOOT_BARRED || boot_is_revoked(c);
+    return c->boot.phase == BOOT_BARRED || boot_is_revoked(c);
 }
 
 static inline void record_promise(struct cluster_cap *cap, struct shard_record *record, uint16_t slot)
@@ -661,7 +794,7 @@ void views_fini(struct cluster_cap *cap); /* frees the view, the shard records a
 /* Returns whether BEAM nodes use a custom strategy, which excludes all C nodes. */
 static inline bool views_is_closed(const struct cluster_cap *cap)
 {
-    return cap->beam && cap->strategy == MESH_CUSTOM;
+    return cap->view.beam && cap->view.strategy == MESH_CUSTOM;
 }
 
 /* seniority.c: whose strategy and shard count apply if nodes disagree */
@@ -856,7 +989,7 @@ void duplicates_fini(struct cluster_cap *cap);
 
 /* origin.c: which of two clusters is older when they meet */
 void origin_init(struct cluster *c);
-/* Writes the founder and the age of a cluster to a message. f is &c->origin or &c->oldest. */
+/* Writes the founder and the age of a cluster to a message. f is one of c->origins. */
 void origin_put(const struct cluster *c, struct writer *w, const struct origin *f);
 void origin_receive(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 /* Returns whether a parcel's snapshots must lose any merge, because we know a clearly older cluster than its sender. */

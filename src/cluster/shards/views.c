@@ -34,11 +34,11 @@ struct views_group {
 
 void views_records(struct cluster_cap *cap)
 {
-    if (cap->records != NULL || cap->shards == 0)
+    if (cap->records != NULL || cap->view.shards == 0)
         return;
     assert(cap->record_count == 0 && cap->held + cap->claiming + cap->releasing == 0);
-    cap->records = must_calloc(cap->shards, sizeof *cap->records);
-    cap->record_count = cap->shards;
+    cap->records = must_calloc(cap->view.shards, sizeof *cap->records);
+    cap->record_count = cap->view.shards;
     for (uint32_t s = 0; s < cap->record_count; s++)
         cap->records[s] =
             (struct shard_record){.promise = NO_MEMBER, .flags = cap->unmapped_orphans ? SHARD_ORPHANS : 0};
@@ -81,9 +81,9 @@ static void views_reset_records(struct cluster *c, struct cluster_cap *cap)
 
 static void views_release_ring(struct cluster_cap *cap)
 {
-    ring_release(cap->ring);
-    cap->ring = NULL;
-    cap->my_index = UINT32_MAX;
+    ring_release(cap->view.ring);
+    cap->view.ring = NULL;
+    cap->view.my_index = UINT32_MAX;
 }
 
 void views_fini(struct cluster_cap *cap)
@@ -94,7 +94,7 @@ void views_fini(struct cluster_cap *cap)
     duplicates_fini(cap);
     views_release_ring(cap);
     free(cap->busy);
-    free(cap->nodes);
+    free(cap->view.nodes);
     free(cap->records);
 }
 
@@ -174,35 +174,35 @@ bool views_is_durable(const struct cluster *c, const struct cluster_cap *cap)
 /* Returns whether a node's entry has the chosen strategy and shard count. */
 static bool views_has_placement(const struct cluster_cap *cap, const struct member *m, const struct cluster_entry *e)
 {
-    if (m->kind == CLUSTER_BEAM && cap->excludes_beam)
+    if (m->kind == CLUSTER_BEAM && cap->view.excludes_beam)
         return false;
-    const bool follows = cap->beam && m->kind != CLUSTER_BEAM;
-    return e->shards == cap->shards && (follows ? !views_is_closed(cap) : e->strategy == cap->strategy);
+    const bool follows = cap->view.beam && m->kind != CLUSTER_BEAM;
+    return e->shards == cap->view.shards && (follows ? !views_is_closed(cap) : e->strategy == cap->view.strategy);
 }
 
 static bool views_fits(const struct cluster_cap *cap, const struct member *m, const struct cluster_entry *e)
 {
-    return views_has_placement(cap, m, e) && (e->store == 0 || e->store == cap->store);
+    return views_has_placement(cap, m, e) && (e->store == 0 || e->store == cap->view.store);
 }
 
 static bool views_in_group(const struct cluster_cap *cap, const struct cluster_entry *e)
 {
-    return e->proof_state.group == 0 || e->proof_state.group == cap->group;
+    return e->proof_state.group == 0 || e->proof_state.group == cap->view.group;
 }
 
 /* Chooses the active group: of the groups of nodes proven to share the chosen store, the one that used it first. */
 static void views_choose_group(const struct cluster *c, struct cluster_cap *cap)
 {
     uint64_t first_ms = STORE_REFUSED;
-    cap->group = 0;
-    for (uint16_t slot = 0; cap->store != 0 && slot < c->member_count; slot++) {
+    cap->view.group = 0;
+    for (uint16_t slot = 0; cap->view.store != 0 && slot < c->member_count; slot++) {
         const struct cluster_entry *e = views_visible(c, cap, slot);
         if (e == NULL || e->proof_state.group == 0 || !views_fits(cap, &c->members[slot], e))
             continue;
-        if (cap->group == 0 || e->since_ms < first_ms ||
-            (e->since_ms == first_ms && e->proof_state.group < cap->group)) {
+        if (cap->view.group == 0 || e->since_ms < first_ms ||
+            (e->since_ms == first_ms && e->proof_state.group < cap->view.group)) {
             first_ms = e->since_ms;
-            cap->group = e->proof_state.group;
+            cap->view.group = e->proof_state.group;
         }
     }
 }
@@ -222,7 +222,7 @@ static void views_choose_store(const struct cluster *c, struct cluster_cap *cap)
             store = e->store;
         }
     }
-    cap->store = store;
+    cap->view.store = store;
 }
 
 bool views_differs_only_in_store(const struct cluster *c, const struct cluster_cap *cap, uint16_t slot)
@@ -237,7 +237,7 @@ static uint16_t views_store_owner(const struct cluster *c, const struct cluster_
     uint16_t lowest = NO_MEMBER;
     for (uint16_t slot = 0; slot < c->member_count; slot++) {
         const struct cluster_entry *e = views_visible(c, cap, slot);
-        if (e != NULL && e->store != 0 && e->store == cap->store &&
+        if (e != NULL && e->store != 0 && e->store == cap->view.store &&
             (lowest == NO_MEMBER || member_name_precedes(c, slot, lowest)))
             lowest = slot;
     }
@@ -305,13 +305,13 @@ static void views_log_agreement(struct cluster *c, struct cluster_cap *cap, bool
 {
     char text[800];
     if (disagree) {
-        const char *strategy = ring_strategy_name(cap->strategy);
+        const char *strategy = ring_strategy_name(cap->view.strategy);
         if (cap->refuses)
             snprintf(text, sizeof text,
                      "this node serves none of it: a BEAM node has it too, and this node's store makes it durable; "
                      "to share it, set .durable = false in its modules, or mesh::durable(false) in C++; or else "
                      "remove it from Mesh.register_capabilities there");
-        else if (cap->excludes_beam && !excluded && c->members[outlier].kind == CLUSTER_BEAM)
+        else if (cap->view.excludes_beam && !excluded && c->members[outlier].kind == CLUSTER_BEAM)
             snprintf(text, sizeof text,
                      "it has durable processes, whose saved states a BEAM node cannot read: C nodes serve all of it, "
                      "and calls made on BEAM nodes may start them from nothing; remove it from "
@@ -326,22 +326,22 @@ static void views_log_agreement(struct cluster *c, struct cluster_cap *cap, bool
         else if (!excluded && c->members[outlier].kind == CLUSTER_BEAM)
             snprintf(text, sizeof text,
                      "a BEAM node differs from the others: in its config :mesh set shards to %u, and no hash_strategy",
-                     cap->shards);
-        else if (cap->beam)
-            snprintf(text, sizeof text, "a BEAM node has it too: set shards to %u", cap->shards);
+                     cap->view.shards);
+        else if (cap->view.beam)
+            snprintf(text, sizeof text, "a BEAM node has it too: set shards to %u", cap->view.shards);
         else
             snprintf(text, sizeof text, "%s: set shards to %u and strategy to %s",
-                     excluded ? "this node differs from the others" : "a node differs from the others", cap->shards,
-                     strategy);
-        action_note(c, CLUSTER_NOTE_DISAGREE, excluded ? SELF : outlier, cap, cap->shards, text);
-    } else if (cap->disagree) {
-        action_note(c, CLUSTER_NOTE_AGREE, 0, cap, cap->shards, "");
+                     excluded ? "this node differs from the others" : "a node differs from the others",
+                     cap->view.shards, strategy);
+        action_note(c, CLUSTER_NOTE_DISAGREE, excluded ? SELF : outlier, cap, cap->view.shards, text);
+    } else if (cap->view.disagree) {
+        action_note(c, CLUSTER_NOTE_AGREE, 0, cap, cap->view.shards, "");
     }
-    cap->disagree = disagree;
-    cap->excluded = excluded;
+    cap->view.disagree = disagree;
+    cap->view.excluded = excluded;
 }
 
-/* Finds the excluded nodes, and logs any change. beam_changed says that cap->excludes_beam has just changed. */
+/* Finds the excluded nodes, and logs any change. beam_changed says that view.excludes_beam has just changed. */
 static void views_check_agreement(struct cluster *c, struct cluster_cap *cap, const struct views_group *best,
                                   bool beam_changed)
 {
@@ -359,14 +359,14 @@ static void views_check_agreement(struct cluster *c, struct cluster_cap *cap, co
         disagree = true;
         outlier = best->lowest;
     }
-    if (cap->excludes_beam && (!disagree || beam_changed)) {
+    if (cap->view.excludes_beam && (!disagree || beam_changed)) {
         disagree = true;
         outlier = views_find_beam(c, cap);
     }
     const struct cluster_entry *own = views_visible(c, cap, SELF);
     bool excluded = own != NULL && (cap->refuses || !views_fits(cap, &c->members[SELF], own));
     disagree = disagree || excluded;
-    if (disagree != cap->disagree || excluded != cap->excluded || beam_changed)
+    if (disagree != cap->view.disagree || excluded != cap->view.excluded || beam_changed)
         views_log_agreement(c, cap, disagree, excluded, outlier);
 }
 
@@ -377,12 +377,12 @@ static bool views_choose_placement(struct cluster *c, struct cluster_cap *cap)
     uint32_t count = 0;
     bool beam = false;
     const struct cluster_entry *senior = seniority_choose(c, cap);
-    const bool excluded_beam = cap->excludes_beam;
-    cap->excludes_beam = views_find_beam(c, cap) != NO_MEMBER && views_is_durable(c, cap);
+    const bool excluded_beam = cap->view.excludes_beam;
+    cap->view.excludes_beam = views_find_beam(c, cap) != NO_MEMBER && views_is_durable(c, cap);
     for (uint16_t slot = 0; slot < c->member_count; slot++) {
         const struct cluster_entry *e = views_visible(c, cap, slot);
         const bool is_beam = c->members[slot].kind == CLUSTER_BEAM;
-        if (e == NULL || (beam && !is_beam) || (is_beam && cap->excludes_beam))
+        if (e == NULL || (beam && !is_beam) || (is_beam && cap->view.excludes_beam))
             continue;
         if (!is_beam && e != senior)
             continue;
@@ -395,14 +395,14 @@ static bool views_choose_placement(struct cluster *c, struct cluster_cap *cap)
         return false;
     const struct views_group *best = views_largest(c, groups, count);
     const uint32_t shards = best->shards;
-    cap->strategy = (enum mesh_strategy)best->strategy;
-    cap->beam = beam;
+    cap->view.strategy = (enum mesh_strategy)best->strategy;
+    cap->view.beam = beam;
     if (cap->record_count != 0 && cap->record_count != shards)
         views_reset_records(c, cap);
-    cap->shards = shards;
+    cap->view.shards = shards;
     views_choose_store(c, cap);
     views_choose_group(c, cap);
-    views_check_agreement(c, cap, best, cap->excludes_beam != excluded_beam);
+    views_check_agreement(c, cap, best, cap->view.excludes_beam != excluded_beam);
     return true;
 }
 
@@ -419,27 +419,27 @@ static uint64_t views_weigh(const struct member *m, uint32_t weight)
 static uint64_t views_collect(struct cluster *c, struct cluster_cap *cap)
 {
     uint64_t view = 0;
-    if (cap->nodes == NULL)
-        cap->nodes = must_calloc(CLUSTER_MEMBERS_MAX, sizeof *cap->nodes);
-    memset(cap->active, 0, sizeof cap->active);
-    cap->node_count = 0;
-    cap->damped_ms = 0;
-    cap->awaits_proof = false;
+    if (cap->view.nodes == NULL)
+        cap->view.nodes = must_calloc(CLUSTER_MEMBERS_MAX, sizeof *cap->view.nodes);
+    memset(cap->view.active, 0, sizeof cap->view.active);
+    cap->view.node_count = 0;
+    cap->view.damped_ms = 0;
+    cap->view.awaits_proof = false;
     for (uint16_t slot = 0; slot < c->member_count; slot++) {
         const struct cluster_entry *e = views_visible(c, cap, slot);
         if (e == NULL || !views_fits(cap, &c->members[slot], e))
             continue;
-        cap->awaits_proof = cap->awaits_proof || !views_in_group(cap, e);
+        cap->view.awaits_proof = cap->view.awaits_proof || !views_in_group(cap, e);
         if (e->leaving || !views_in_group(cap, e))
             continue;
-        cap->nodes[cap->node_count++] = slot;
-        bit_set(cap->active, slot);
+        cap->view.nodes[cap->view.node_count++] = slot;
+        bit_set(cap->view.active, slot);
         view += views_weigh(&c->members[slot], e->weight);
-        cap->damped_ms = max_u64(cap->damped_ms, c->members[slot].damped_ms);
+        cap->view.damped_ms = max_u64(cap->view.damped_ms, c->members[slot].damped_ms);
     }
-    if (cap->node_count == 0)
+    if (cap->view.node_count == 0)
         return 0;
-    view += (uint64_t)cap->shards << 8 | cap->strategy;
+    view += (uint64_t)cap->view.shards << 8 | cap->view.strategy;
     return view != 0 ? view : 1;
 }
 
@@ -458,7 +458,7 @@ void views_free_departed(struct cluster *c)
 {
     for (uint32_t i = 0; i < c->capability_count; i++) {
         struct cluster_cap *cap = c->capabilities[i];
-        if (cap->records != NULL && cap->entries == 0 && !cap->any && !views_needs_records(cap))
+        if (cap->records != NULL && cap->entries == 0 && !cap->view.any && !views_needs_records(cap))
             views_reset_records(c, cap);
     }
 }
@@ -467,42 +467,42 @@ void views_free_departed(struct cluster *c)
  * track its orphaned snapshots. */
 static void views_clear(struct cluster *c, struct cluster_cap *cap)
 {
-    if (!cap->any)
+    if (!cap->view.any)
         return;
-    cap->any = cap->disagree = cap->excluded = false;
-    cap->store = cap->group = 0;
+    cap->view.any = cap->view.disagree = cap->view.excluded = false;
+    cap->view.store = cap->view.group = 0;
     views_release_ring(cap);
     if (cap->own.shards == 0)
         views_reset_records(c, cap);
-    free(cap->nodes);
-    cap->nodes = NULL;
-    cap->node_count = cap->shards = 0;
-    cap->view = 0;
-    memset(cap->active, 0, sizeof cap->active);
+    free(cap->view.nodes);
+    cap->view.nodes = NULL;
+    cap->view.node_count = cap->view.shards = 0;
+    cap->view.hash = 0;
+    memset(cap->view.active, 0, sizeof cap->view.active);
     action_shard(c, CLUSTER_WAKE, cap, CLUSTER_ALL, 0);
 }
 
 void views_refresh(struct cluster *c, struct cluster_cap *cap)
 {
-    if (!cap->stale)
+    if (!cap->view.stale)
         return;
-    cap->stale = false;
+    cap->view.stale = false;
     if (!views_choose_placement(c, cap)) {
         views_clear(c, cap);
         return;
     }
-    bool first = !cap->any;
-    cap->any = true;
+    bool first = !cap->view.any;
+    cap->view.any = true;
     cap->replan = cap->reviews_seniority = true;
     uint64_t view = views_collect(c, cap);
-    views_release_ring(cap); /* cap->nodes is unsorted now, so get the ring anew; it may be in the cache */
-    if (view == cap->view && !first)
+    views_release_ring(cap); /* view.nodes is unsorted now, so get the ring anew; it may be in the cache */
+    if (view == cap->view.hash && !first)
         return;
-    cap->view = view;
+    cap->view.hash = view;
     yield_end(cap);
-    if (cap->changed_ms + c->config.quiet_ms <= c->now_ms)
-        cap->unsettled_ms = c->now_ms;
-    cap->changed_ms = c->now_ms;
+    if (cap->view.changed_ms + c->config.quiet_ms <= c->now_ms)
+        cap->view.unsettled_ms = c->now_ms;
+    cap->view.changed_ms = c->now_ms;
     cap->notify = true;
     action_shard(c, CLUSTER_WAKE, cap, CLUSTER_ALL, 0);
     c->dirty = true;
@@ -523,19 +523,19 @@ struct views_named {
     uint16_t slot;
 };
 
-/* Sorts cap->nodes by name, as the ring numbers them, and writes names and weights in that order. */
+/* Sorts view.nodes by name, as the ring numbers them, and writes names and weights in that order. */
 static void views_sort_nodes(const struct cluster *c, struct cluster_cap *cap, mesh_bytes *names, uint32_t *weights)
 {
-    struct views_named *sorted = must_calloc(cap->node_count, sizeof *sorted);
-    for (uint32_t i = 0; i < cap->node_count; i++)
-        sorted[i] = (struct views_named){member_name(c, cap->nodes[i]), cap->nodes[i]};
-    qsort(sorted, cap->node_count, sizeof *sorted, bytes_compare_items);
-    for (uint32_t i = 0; i < cap->node_count; i++) {
-        cap->nodes[i] = sorted[i].slot;
+    struct views_named *sorted = must_calloc(cap->view.node_count, sizeof *sorted);
+    for (uint32_t i = 0; i < cap->view.node_count; i++)
+        sorted[i] = (struct views_named){member_name(c, cap->view.nodes[i]), cap->view.nodes[i]};
+    qsort(sorted, cap->view.node_count, sizeof *sorted, bytes_compare_items);
+    for (uint32_t i = 0; i < cap->view.node_count; i++) {
+        cap->view.nodes[i] = sorted[i].slot;
         names[i] = sorted[i].name;
         weights[i] = views_entry_of(&c->members[sorted[i].slot], cap)->weight;
         if (sorted[i].slot == SELF)
-            cap->my_index = i;
+            cap->view.my_index = i;
     }
     free(sorted);
 }
@@ -543,26 +543,27 @@ static void views_sort_nodes(const struct cluster *c, struct cluster_cap *cap, m
 struct ring *views_ring(struct cluster *c, struct cluster_cap *cap)
 {
     views_refresh(c, cap);
-    if (cap->ring != NULL || cap->node_count == 0)
-        return cap->ring;
-    bool custom = cap->strategy == MESH_CUSTOM;
-    if (custom && !(capability_is_registered(cap) && !cap->excluded && cap->own.place != NULL))
+    if (cap->view.ring != NULL || cap->view.node_count == 0)
+        return cap->view.ring;
+    bool custom = cap->view.strategy == MESH_CUSTOM;
+    if (custom && !(capability_is_registered(cap) && !cap->view.excluded && cap->own.place != NULL))
         return NULL;
-    mesh_bytes *names = must_calloc(cap->node_count, sizeof *names);
-    uint32_t *weights = must_calloc(cap->node_count, sizeof *weights);
+    mesh_bytes *names = must_calloc(cap->view.node_count, sizeof *names);
+    uint32_t *weights = must_calloc(cap->view.node_count, sizeof *weights);
     views_sort_nodes(c, cap, names, weights);
     if (!custom)
-        cap->ring = rings_get(c->rings, cap->view, cap->strategy, names, weights, cap->node_count, cap->shards);
-    else if (ring_create(MESH_CUSTOM, names, weights, cap->node_count, cap->shards, cap->own.place, cap->own.context,
-                         &cap->ring) != MESH_OK)
-        cap->ring = NULL;
+        cap->view.ring = rings_get(c->rings, cap->view.hash, cap->view.strategy, names, weights, cap->view.node_count,
+                                   cap->view.shards);
+    else if (ring_create(MESH_CUSTOM, names, weights, cap->view.node_count, cap->view.shards, cap->own.place,
+                         cap->own.context, &cap->view.ring) != MESH_OK)
+        cap->view.ring = NULL;
     free(weights);
     free(names);
-    return cap->ring;
+    return cap->view.ring;
 }
 
 uint16_t views_owner(struct cluster *c, struct cluster_cap *cap, uint32_t shard)
 {
     struct ring *ring = views_ring(c, cap);
-    return ring != NULL && shard < cap->shards ? cap->nodes[ring_owner(ring, shard)] : NO_MEMBER;
+    return ring != NULL && shard < cap->view.shards ? cap->view.nodes[ring_owner(ring, shard)] : NO_MEMBER;
 }

@@ -16,7 +16,7 @@ static bool cluster_yield_is_named(const uint64_t *bits, uint32_t shards, uint32
  * processes exclude BEAM nodes. */
 static bool cluster_yield_applies(const struct cluster *c, const struct cluster_cap *cap, uint32_t shards)
 {
-    return cap != NULL && cap->shards == shards && !views_is_durable(c, cap);
+    return cap != NULL && cap->view.shards == shards && !views_is_durable(c, cap);
 }
 
 void cluster_yield(struct cluster *c, mesh_bytes capability, const uint64_t *bits, uint32_t shards, uint64_t until_ms)
@@ -129,12 +129,12 @@ static bool yield_awaits_beam(struct cluster *c)
 bool yield_wipe(struct cluster *c, struct cluster_cap *cap)
 {
     const bool stores_snapshots = cap->own.store != 0 && !cap->own.durable && !cap->own.durable_by_default;
-    const bool knows_holders = c->synced && boot_is_done(c) && c->quorum && !c->suspect;
+    const bool knows_holders = c->links.synced && boot_is_done(c) && c->peers.quorum && !c->pause.suspect;
     const bool enters = stores_snapshots && knows_holders && !cap->has_entered;
     if (enters && cap->held == 0 && yield_awaits_beam(c))
         return false;
     cap->has_entered = cap->has_entered || enters;
-    if (!cap->beam || cap->own.shards == 0 || !c->quorum)
+    if (!cap->view.beam || cap->own.shards == 0 || !c->peers.quorum)
         return true;
     views_records(cap);
     const bool is_total = enters && yield_is_total(cap);

@@ -16,7 +16,7 @@ static void capabilities_put_placement(struct writer *w, enum mesh_strategy stra
 static void capabilities_put_entry(struct writer *w, const struct cluster_entry *e)
 {
     const struct cluster_cap *cap = e->capability;
-    const char *state = e->leaving ? "leaving" : cap->outside ? "proving" : "active";
+    const char *state = e->leaving ? "leaving" : cap->proof.outside ? "proving" : "active";
     writer_item(w, F_ENTRIES, ENTRY_ELEMENTS);
     writer_must(mesh_put_binary(&w->buf, capability_name(cap)));
     capabilities_put_placement(w, cap->own.strategy, e->shards);

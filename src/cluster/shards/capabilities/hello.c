@@ -37,10 +37,10 @@ void capabilities_send_hello(struct cluster *c, uint16_t slot)
     writer_must(mesh_put_uint(&w.buf, MESSAGE_VERSION));
     writer_must(mesh_put_empty(&w.buf));
     writer_number(&w, F_CLOCK, cluster_clock(c));
-    writer_number(&w, F_DIGEST, c->digest);
+    writer_number(&w, F_DIGEST, c->links.digest);
     writer_number(&w, F_DOWNS, recent ? m->downs : 0);
     writer_number(&w, F_NOW, c->now_ms);
-    origin_put(c, &w, &c->origin);
+    origin_put(c, &w, &c->origins.own);
     writer_number(&w, F_ROOM, handoff_announced_room(c));
     writer_number(&w, F_KNOWS, MESSAGE_KNOWS_REQUIRED | (c->config.majority_of != 0 ? MESSAGE_KNOWS_BACKING : 0));
     capabilities_put_entries(c, &w);
@@ -87,7 +87,7 @@ static void capabilities_yield(struct cluster *c, struct cluster_cap *cap, const
 {
     if (lost->count == 0)
         return;
-    c->conflicts += lost->count;
+    c->totals.conflicts += lost->count;
     action_note(c, CLUSTER_NOTE_CONFLICT, slot, cap, lost->count, "");
     action_send_set(c, NO_MEMBER, OP_YIELD, cap, lost);
     for (uint32_t i = 0; i < lost->count; i++)
@@ -156,14 +156,14 @@ static int capabilities_read_sets(struct cluster *c, uint16_t slot, const struct
         const uint32_t total = item.number;
         if (total == 0 || shards_read(item.set, total, &set) != MESH_OK)
             return MESH_EBADTERM;
-        c->peer_holds |= f == F_HOLDS && set.count > 0;
+        c->boot.peer_holds |= f == F_HOLDS && set.count > 0;
         struct cluster_cap *cap = capability_find(c, item.name);
         if (cap != NULL && f == F_LEFT && cap->record_count == total)
             orphans_await(c, cap, &set, slot);
         if (cap == NULL || f == F_LEFT)
             continue;
         views_refresh(c, cap);
-        if (cap->shards == total)
+        if (cap->view.shards == total)
             capabilities_merge_holds(c, cap, &set, slot, message_number(m, F_CLOCK));
     }
     return error;

@@ -71,7 +71,7 @@ static struct cluster_cap *capabilities_make_capability(mesh_bytes name, uint32_
     cap->place = place;
     cap->seniority = SENIORITY_NONE;
     cap->move_ms = UINT64_MAX;
-    cap->my_index = UINT32_MAX;
+    cap->view.my_index = UINT32_MAX;
     return cap;
 }
 
@@ -153,7 +153,7 @@ void capabilities_set_entries(struct cluster *c, struct member *m, struct cluste
         const uint32_t old_place = old < m->entry_count ? m->entries[old].capability->place : UINT32_MAX;
         const uint32_t next_place = next < count ? entries[next].capability->place : UINT32_MAX;
         if (old_place != next_place || !capabilities_same_entry(&m->entries[old], &entries[next]))
-            c->capabilities[min_u64(old_place, next_place)]->stale = true;
+            c->capabilities[min_u64(old_place, next_place)]->view.stale = true;
         old += old_place <= next_place;
         next += next_place <= old_place;
     }
@@ -229,17 +229,17 @@ static void capabilities_set_drain(struct cluster *c, enum drain_phase next)
  * the entry gets an altered store identity, so that every view excludes this node. */
 static struct cluster_entry capabilities_own_entry(struct cluster_cap *cap)
 {
-    const bool refuted = cap->proof_state.status == PROOF_REFUTED;
+    const bool refuted = cap->proof.state.status == PROOF_REFUTED;
     const uint64_t store =
         cap->own.in_memory && cap->store_since_ms == STORE_REFUSED ? STORE_OF_MEMORY : cap->own.store;
     return (struct cluster_entry){.capability = cap,
                                   .shards = cap->own.shards,
                                   .strategy = (uint8_t)cap->own.strategy,
                                   .weight = (uint8_t)cap->own.weight,
-                                  .leaving = capability_is_withdrawn(cap) || cap->refuses || cap->is_ceded,
+                                  .leaving = capability_is_withdrawn(cap) || cap->refuses || cap->outage.is_ceded,
                                   .store = refuted ? ~store | 1 : store,
                                   .since_ms = refuted ? STORE_REFUSED : cap->store_since_ms,
-                                  .proof_state = cap->proof_state,
+                                  .proof_state = cap->proof.state,
                                   .durable = cap->own.durable || cap->was_durable,
                                   .seniority = cap->seniority};
 }
@@ -289,10 +289,10 @@ int cluster_register(struct cluster *c, mesh_bytes name, const struct cluster_ca
     if (cap->own.store != own->store) {
         cap->store_since_ms =
             own->elsewhere != NULL ? STORE_REFUSED : c->wall_ms + (own->is_store_unused ? STORE_UNUSED : 0);
-        cap->proof_state = (struct proof_state){.group = own->store != 0 ? c->members[SELF].proof.session : 0};
+        cap->proof.state = (struct proof_state){.group = own->store != 0 ? c->members[SELF].proof.session : 0};
     }
     cap->own = *own;
-    cap->stale = true;
+    cap->view.stale = true;
     if (cap->registration != REGISTRATION_ACTIVE)
         capabilities_set_registration(c, cap, REGISTRATION_ACTIVE);
     views_free_departed(c);
@@ -360,7 +360,7 @@ void cluster_drain(struct cluster *c)
         else if (cap->registration == REGISTRATION_NONE)
             capabilities_set_registration(c, cap, REGISTRATION_ENDED);
         cap->replan = true;
-        if (cap->node_count == 0) /* no cast waits for a registration any longer */
+        if (cap->view.node_count == 0) /* no cast waits for a registration any longer */
             action_shard(c, CLUSTER_WAKE, cap, CLUSTER_ALL, 0);
     }
     capabilities_announce_own(c);
@@ -407,9 +407,9 @@ bool cluster_is_drained(struct cluster *c)
 static bool capabilities_is_refused(const struct cluster_cap *cap)
 {
     if (cap->own.in_memory)
-        return cap->store != 0;
-    return cap->excluded && cap->own.store != 0 && cap->store != cap->own.store &&
-           cap->proof_state.status != PROOF_REFUTED;
+        return cap->view.store != 0;
+    return cap->view.excluded && cap->own.store != 0 && cap->view.store != cap->own.store &&
+           cap->proof.state.status != PROOF_REFUTED;
 }
 
 /* Checks this node's strategies, shard counts and stores against those of its peers, before it claims any shard. */
@@ -424,14 +424,14 @@ static void capabilities_review_own(struct cluster *c)
             cluster_store_used(c);
         views_refresh(c, cap);
         if (cap->store_since_ms != STORE_REFUSED && capabilities_is_refused(cap)) {
-            if (cap->store != 0 && cap->own.store != 0)
+            if (cap->view.store != 0 && cap->own.store != 0)
                 views_report_elsewhere(c, cap);
             cap->store_since_ms = STORE_REFUSED;
             changed = true;
         }
-        if (cap->refuses != (cap->beam && (cap->own.durable_by_default || cap->was_durable_by_default))) {
+        if (cap->refuses != (cap->view.beam && (cap->own.durable_by_default || cap->was_durable_by_default))) {
             cap->refuses = !cap->refuses;
-            cap->stale = changed = true;
+            cap->view.stale = changed = true;
         }
         changed |= seniority_update(c, cap);
     }

@@ -49,7 +49,7 @@ void takers_note_entry(struct cluster *c, struct cluster_cap *cap, uint16_t slot
 
 void cluster_set_unreached(struct cluster *c, const char *name)
 {
-    if (name[0] != '\0' || c->open == 0) /* a peer that was just reached has yet to announce its capabilities */
+    if (name[0] != '\0' || c->peers.open == 0) /* a peer that was just reached has yet to announce its capabilities */
         snprintf(c->unreached, sizeof c->unreached, "%s", name);
 }
 
@@ -71,7 +71,7 @@ struct cluster_takers cluster_takers_of(struct cluster *c, mesh_bytes capability
         if (!is_ready(c, slot) || !views_listed(c, cap, slot))
             continue;
         takers.kind = CLUSTER_LINKED_TAKER;
-        if (bit_get(cap->active, slot))
+        if (bit_get(cap->view.active, slot))
             return takers;
     }
     const uint16_t absent = takers_find_absent(c, cap, UINT64_MAX);

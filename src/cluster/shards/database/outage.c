@@ -58,7 +58,7 @@ void outage_note_proof(struct cluster *c, uint16_t slot)
 bool cluster_has_ceded(const struct cluster *c, mesh_bytes capability)
 {
     const struct cluster_cap *cap = capability_find(c, capability);
-    return cap != NULL && cap->is_ceded;
+    return cap != NULL && cap->outage.is_ceded;
 }
 
 /* ---- ceding ---- */
@@ -106,8 +106,8 @@ static void outage_cede(struct cluster *c, struct cluster_cap *cap, uint16_t wit
     else if (o->returned_ms != 0)
         o->hold_ms = min_u64(2 * o->hold_ms, OUTAGE_HOLD_MAX_MS);
     o->returned_ms = 0;
-    cap->is_ceded = true;
-    cap->ceded_ms = cap->give_up_ms = c->now_ms;
+    cap->outage.is_ceded = true;
+    cap->outage.ceded_ms = cap->outage.give_up_ms = c->now_ms;
     action_note(c, CLUSTER_NOTE_CEDED, witness, cap, cap->held, "");
     capabilities_announce_own(c);
 }
@@ -116,8 +116,8 @@ static void outage_cede(struct cluster *c, struct cluster_cap *cap, uint16_t wit
 static void outage_consider_ceding(struct cluster *c, struct cluster_cap *cap)
 {
     uint32_t polled = 0;
-    for (uint16_t slot = 1; slot < c->member_count && polled < OUTAGE_POLLED_MAX && !cap->beam; slot++) {
-        if (!bit_get(cap->active, slot) || !outage_is_able(c, cap, slot))
+    for (uint16_t slot = 1; slot < c->member_count && polled < OUTAGE_POLLED_MAX && !cap->view.beam; slot++) {
+        if (!bit_get(cap->view.active, slot) || !outage_is_able(c, cap, slot))
             continue;
         polled++;
         if (outage_consult(c, slot)) {
@@ -133,13 +133,13 @@ static void outage_consider_ceding(struct cluster *c, struct cluster_cap *cap)
  * node from noticing that a slow database is back. */
 static void outage_give_up_waits(struct cluster *c, struct cluster_cap *cap)
 {
-    if (c->outage.works_ms != 0 || cap->node_count == 0 || cap->held + cap->releasing + cap->busy_local == 0)
+    if (c->outage.works_ms != 0 || cap->view.node_count == 0 || cap->held + cap->releasing + cap->busy_local == 0)
         return;
-    if (c->now_ms >= cap->give_up_ms) {
-        cap->give_up_ms = c->now_ms + max_u64(OUTAGE_GIVE_UP_MS, (c->now_ms - cap->ceded_ms) / 8);
+    if (c->now_ms >= cap->outage.give_up_ms) {
+        cap->outage.give_up_ms = c->now_ms + max_u64(OUTAGE_GIVE_UP_MS, (c->now_ms - cap->outage.ceded_ms) / 8);
         action_shard(c, CLUSTER_GIVE_UP, cap, CLUSTER_ALL, 0);
     }
-    wake_by(c, cap->give_up_ms);
+    wake_by(c, cap->outage.give_up_ms);
 }
 
 /* The node returns early if no peer serves better. While it still cannot write, it lets a leaving peer that can write
@@ -147,21 +147,21 @@ static void outage_give_up_waits(struct cluster *c, struct cluster_cap *cap)
 static bool outage_may_return(const struct cluster *c, const struct cluster_cap *cap)
 {
     const struct outage *o = &c->outage;
-    const bool works = o->works_ms != 0 && cap->trust == CLUSTER_TRUSTED;
+    const bool works = o->works_ms != 0 && cap->proof.trust == CLUSTER_TRUSTED;
     bool has_able_peer = false;
     for (uint16_t slot = 1; slot < c->member_count && !has_able_peer; slot++)
         has_able_peer = outage_is_able(c, cap, slot);
-    if (cap->node_count == 0)
+    if (cap->view.node_count == 0)
         return works || !has_able_peer;
     return works && (!has_able_peer || o->wrote_ms >= o->works_ms + o->hold_ms);
 }
 
 static void outage_return(struct cluster *c, struct cluster_cap *cap)
 {
-    cap->is_ceded = false;
+    cap->outage.is_ceded = false;
     c->outage.returned_ms = c->now_ms;
     if (cap->registration == REGISTRATION_ACTIVE)
-        action_note(c, CLUSTER_NOTE_RETURNED, SELF, cap, c->now_ms - cap->ceded_ms, "");
+        action_note(c, CLUSTER_NOTE_RETURNED, SELF, cap, c->now_ms - cap->outage.ceded_ms, "");
     capabilities_announce_own(c);
 }
 
@@ -183,16 +183,16 @@ void outage_run(struct cluster *c)
         c->outage.works_ms = 0;
     for (uint32_t i = 0; i < c->capability_count; i++) {
         struct cluster_cap *cap = c->capabilities[i];
-        if (!(c->outage.fails || cap->is_ceded) || !capability_is_registered(cap))
+        if (!(c->outage.fails || cap->outage.is_ceded) || !capability_is_registered(cap))
             continue;
         views_refresh(c, cap);
-        if (!cap->is_ceded)
+        if (!cap->outage.is_ceded)
             outage_consider_ceding(c, cap);
         else if (outage_may_return(c, cap))
             outage_return(c, cap);
         else
             outage_give_up_waits(c, cap);
-        has_ceded |= cap->is_ceded;
+        has_ceded |= cap->outage.is_ceded;
     }
     if (has_ceded)
         outage_keep_writing(c);

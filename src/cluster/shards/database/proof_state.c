@@ -32,14 +32,15 @@ static const struct cluster_entry *proof_state_peer(const struct cluster *c, con
                                                     uint16_t slot)
 {
     const struct cluster_entry *e = is_ready(c, slot) ? views_visible(c, cap, slot) : NULL;
-    return e != NULL && e->store == cap->store && e->proof_state.group != 0 && e->proof_state.group == cap->group
+    return e != NULL && e->store == cap->view.store && e->proof_state.group != 0 &&
+                   e->proof_state.group == cap->view.group
                ? e
                : NULL;
 }
 
 static bool proof_state_is_outside(const struct cluster_cap *cap)
 {
-    return cap->store == cap->own.store && cap->proof_state.group != cap->group;
+    return cap->view.store == cap->own.store && cap->proof.state.group != cap->view.group;
 }
 
 /* ---- witnesses ---- */
@@ -79,8 +80,8 @@ static bool proof_state_must_defer(const struct cluster *c, const struct cluster
 {
     if (first.stalled)
         return false;
-    if (first.term != cap->proof_state.term)
-        return first.term < cap->proof_state.term || stamps_is_stalled(c, SELF);
+    if (first.term != cap->proof.state.term)
+        return first.term < cap->proof.state.term || stamps_is_stalled(c, SELF);
     return c->members[first.slot].proof.met && member_name_precedes(c, first.slot, SELF);
 }
 
@@ -89,7 +90,7 @@ static bool proof_state_must_defer(const struct cluster *c, const struct cluster
 static void proof_state_consult(struct cluster *c, struct cluster_cap *cap, struct proof_state_witness first)
 {
     uint32_t more = 0;
-    for (uint64_t ms = cap->pending_ms + PROOF_STATE_STEP_MS; ms <= c->now_ms && more < c->member_count;
+    for (uint64_t ms = cap->proof.pending_ms + PROOF_STATE_STEP_MS; ms <= c->now_ms && more < c->member_count;
          ms += PROOF_STATE_STEP_MS)
         more = (more + 1) * PROOF_STATE_FANOUT - 1;
     for (uint16_t slot = 1; slot < c->member_count; slot++) {
@@ -98,13 +99,13 @@ static void proof_state_consult(struct cluster *c, struct cluster_cap *cap, stru
             continue;
         const enum stamps_result result = stamps_result_of(c, slot);
         if (result == STAMPS_SAME) {
-            cap->proof_state = e->proof_state;
+            cap->proof.state = e->proof_state;
             cap->store_since_ms = e->since_ms < cap->store_since_ms ? e->since_ms : cap->store_since_ms;
             return;
         }
         if (result == STAMPS_DIFFERENT && !stamps_is_stalled(c, slot))
-            cap->proof_state.status = PROOF_REFUTED;
-        if (slot != first.slot && more > 0 && cap->proof_state.status != PROOF_REFUTED) {
+            cap->proof.state.status = PROOF_REFUTED;
+        if (slot != first.slot && more > 0 && cap->proof.state.status != PROOF_REFUTED) {
             more--;
             stamps_request(c, slot);
         }
@@ -134,14 +135,14 @@ static bool proof_state_may_skip(const struct cluster *c, const struct cluster_c
 {
     return !c->proofs.is_replaced && c->proofs.has_written && !stamps_is_stalled(c, SELF) &&
            stamps_is_stalled(c, slot) && stamps_result_of(c, slot) == STAMPS_UNKNOWN &&
-           proof_state_peer(c, cap, slot)->proof_state.term <= cap->proof_state.term;
+           proof_state_peer(c, cap, slot)->proof_state.term <= cap->proof.state.term;
 }
 
 /* Counts this node as proven if a majority of the group shares its database. To outvote a peer, the node must have
  * written to the database, because only a write reveals lost commits. */
 static void proof_state_elect(struct cluster *c, struct cluster_cap *cap)
 {
-    const bool stands = c->now_ms >= cap->election_ms + (uint64_t)PROOF_STATE_STEP_MS * proof_state_rank(c, cap);
+    const bool stands = c->now_ms >= cap->proof.election_ms + (uint64_t)PROOF_STATE_STEP_MS * proof_state_rank(c, cap);
     int64_t own = proof_state_votes(c, SELF), others = 0;
     for (uint16_t slot = 1; slot < c->member_count; slot++) {
         if (proof_state_peer(c, cap, slot) == NULL)
@@ -154,8 +155,8 @@ static void proof_state_elect(struct cluster *c, struct cluster_cap *cap)
             stamps_request(c, slot);
     }
     if (others == 0 || (own > others && c->proofs.has_written)) {
-        cap->proof_state.status = PROOF_PROVEN;
-        cap->proof_state.term += cap->proof_state.term < UINT32_MAX;
+        cap->proof.state.status = PROOF_PROVEN;
+        cap->proof.state.term += cap->proof.state.term < UINT32_MAX;
     }
 }
 
@@ -163,10 +164,10 @@ static void proof_state_elect(struct cluster *c, struct cluster_cap *cap)
 
 static enum cluster_trust proof_state_trust(const struct cluster_cap *cap)
 {
-    if (cap->proof_state.group == 0 || (cap->proof_state.status == PROOF_PROVEN && !proof_state_is_outside(cap)))
+    if (cap->proof.state.group == 0 || (cap->proof.state.status == PROOF_PROVEN && !proof_state_is_outside(cap)))
         return CLUSTER_TRUSTED;
     const bool may_prove =
-        capability_is_registered(cap) && cap->store == cap->own.store && cap->proof_state.status != PROOF_REFUTED;
+        capability_is_registered(cap) && cap->view.store == cap->own.store && cap->proof.state.status != PROOF_REFUTED;
     return may_prove ? CLUSTER_PENDING : CLUSTER_REFUTED;
 }
 
@@ -176,7 +177,7 @@ enum cluster_trust cluster_trust_of(struct cluster *c, mesh_bytes capability)
     if (cap == NULL)
         return CLUSTER_TRUSTED;
     const enum cluster_trust trust = proof_state_trust(cap);
-    c->proofs.notifies |= trust != cap->trust; /* notify even if the trust changes back before the next run */
+    c->proofs.notifies |= trust != cap->proof.trust; /* notify even if the trust changes back before the next run */
     return trust;
 }
 
@@ -189,8 +190,8 @@ void proof_state_reconnected(struct cluster *c)
 {
     for (uint32_t i = 0; i < c->capability_count; i++) {
         struct cluster_cap *cap = c->capabilities[i];
-        if (cap->proof_state.group != 0 && cap->proof_state.status == PROOF_PROVEN)
-            cap->proof_state.status = PROOF_UNPROVEN;
+        if (cap->proof.state.group != 0 && cap->proof.state.status == PROOF_PROVEN)
+            cap->proof.state.status = PROOF_UNPROVEN;
     }
     c->proofs.doubts = true;
     c->proofs.notifies = true;
@@ -201,10 +202,10 @@ void proof_state_reconnected(struct cluster *c)
 /* Logs a long wait for the proof that the database is shared, naming a peer that delays it. Also logs the end. */
 static void proof_state_log_wait(struct cluster *c, struct cluster_cap *cap, enum cluster_trust trust)
 {
-    if (trust == CLUSTER_TRUSTED && (cap->pending_logged || cap->trust == CLUSTER_REFUTED))
-        action_note(c, CLUSTER_NOTE_PROVEN, SELF, cap, c->now_ms - cap->pending_ms, "");
-    cap->pending_logged = cap->pending_logged && trust == CLUSTER_PENDING;
-    if (trust != CLUSTER_PENDING || cap->pending_logged || c->now_ms < cap->pending_ms + PROOF_STATE_LOG_MS)
+    if (trust == CLUSTER_TRUSTED && (cap->proof.pending_logged || cap->proof.trust == CLUSTER_REFUTED))
+        action_note(c, CLUSTER_NOTE_PROVEN, SELF, cap, c->now_ms - cap->proof.pending_ms, "");
+    cap->proof.pending_logged = cap->proof.pending_logged && trust == CLUSTER_PENDING;
+    if (trust != CLUSTER_PENDING || cap->proof.pending_logged || c->now_ms < cap->proof.pending_ms + PROOF_STATE_LOG_MS)
         return;
     uint16_t peer = SELF;
     for (uint16_t slot = 1; slot < c->member_count; slot++)
@@ -217,21 +218,21 @@ static void proof_state_log_wait(struct cluster *c, struct cluster_cap *cap, enu
     else if (peer != SELF && stamps_result_of(c, peer) == STAMPS_DIFFERENT)
         text =
             "the peer uses another copy of the database, and neither has a majority: stop the nodes on the wrong one";
-    cap->pending_logged = true;
-    action_note(c, CLUSTER_NOTE_PROVING, peer, cap, c->now_ms - cap->pending_ms, text);
+    cap->proof.pending_logged = true;
+    action_note(c, CLUSTER_NOTE_PROVING, peer, cap, c->now_ms - cap->proof.pending_ms, text);
 }
 
 static void proof_state_decide(struct cluster *c, struct cluster_cap *cap)
 {
-    if (cap->store != cap->own.store)
+    if (cap->view.store != cap->own.store)
         return;
     const struct proof_state_witness first = proof_state_first_witness(c, cap);
     if (proof_state_trust(cap) == CLUSTER_TRUSTED && proof_state_must_defer(c, cap, first))
-        cap->proof_state.status = PROOF_UNPROVEN;
+        cap->proof.state.status = PROOF_UNPROVEN;
     if (proof_state_trust(cap) != CLUSTER_TRUSTED && first.slot != NO_MEMBER)
         proof_state_consult(c, cap, first);
-    const bool elects = first.stalled && cap->proof_state.status == PROOF_UNPROVEN && !proof_state_is_outside(cap);
-    cap->election_ms = !elects ? 0 : cap->election_ms != 0 ? cap->election_ms : c->now_ms;
+    const bool elects = first.stalled && cap->proof.state.status == PROOF_UNPROVEN && !proof_state_is_outside(cap);
+    cap->proof.election_ms = !elects ? 0 : cap->proof.election_ms != 0 ? cap->proof.election_ms : c->now_ms;
     if (elects)
         proof_state_elect(c, cap);
 }
@@ -239,15 +240,15 @@ static void proof_state_decide(struct cluster *c, struct cluster_cap *cap)
 /* Re-evaluates whether this node shares the capability's database. Returns whether its table entry has changed. */
 static bool proof_state_review(struct cluster *c, struct cluster_cap *cap)
 {
-    const struct proof_state before = cap->proof_state;
-    const bool was_outside = cap->outside;
+    const struct proof_state before = cap->proof.state;
+    const bool was_outside = cap->proof.outside;
     views_refresh(c, cap);
-    if (cap->trust == CLUSTER_TRUSTED)
-        cap->pending_ms = c->now_ms;
+    if (cap->proof.trust == CLUSTER_TRUSTED)
+        cap->proof.pending_ms = c->now_ms;
     proof_state_decide(c, cap);
-    cap->outside = proof_state_is_outside(cap) && cap->proof_state.status != PROOF_REFUTED;
-    return cap->outside != was_outside || cap->proof_state.group != before.group ||
-           cap->proof_state.term != before.term || cap->proof_state.status != before.status;
+    cap->proof.outside = proof_state_is_outside(cap) && cap->proof.state.status != PROOF_REFUTED;
+    return cap->proof.outside != was_outside || cap->proof.state.group != before.group ||
+           cap->proof.state.term != before.term || cap->proof.state.status != before.status;
 }
 
 /* Clears each peer's new-link flag `met`. A stalled peer keeps it, so that its database is compared on recovery. */
@@ -264,13 +265,13 @@ static void proof_state_review_all(struct cluster *c)
     c->proofs.doubts = c->proofs.notifies = false;
     for (uint32_t i = 0; i < c->capability_count; i++) {
         struct cluster_cap *cap = c->capabilities[i];
-        if (cap->proof_state.group == 0 || !capability_is_registered(cap))
+        if (cap->proof.state.group == 0 || !capability_is_registered(cap))
             continue;
         announces |= proof_state_review(c, cap);
         const enum cluster_trust trust = proof_state_trust(cap);
         proof_state_log_wait(c, cap, trust);
-        changed |= trust != cap->trust;
-        cap->trust = trust;
+        changed |= trust != cap->proof.trust;
+        cap->proof.trust = trust;
         pending |= trust == CLUSTER_PENDING;
         c->proofs.doubts |= trust != CLUSTER_TRUSTED;
     }

@@ -99,7 +99,7 @@ void stamps_write(struct cluster *c)
 
 void stamps_check_access(struct cluster *c)
 {
-    if (c->members[SELF].proof.session == 0 || c->ready == 0 || c->now_ms < c->proofs.troubled_ms)
+    if (c->members[SELF].proof.session == 0 || c->peers.ready == 0 || c->now_ms < c->proofs.troubled_ms)
         return;
     c->proofs.troubled_ms = c->now_ms + STAMPS_TROUBLED_MS;
     stamps_write(c);

@@ -72,11 +72,11 @@ FIXTURE(set_up, tear_down)
 TEST(member_errors_are_named)
 {
     struct cluster *a = ((struct fixture *)*state)->a;
-    CORRUPT(a, a->ready, ++, "links are counted");
-    CORRUPT(a, a->digest, ++, "the digest is the sum");
-    CORRUPT(a, a->differing, ++, "another digest");
-    CORRUPT(a, a->lost, ++, "partitioned peers");
-    CORRUPT(a, a->probes, ++, "open probes");
+    CORRUPT(a, a->peers.ready, ++, "links are counted");
+    CORRUPT(a, a->links.digest, ++, "the digest is the sum");
+    CORRUPT(a, a->links.differing, ++, "another digest");
+    CORRUPT(a, a->partition.lost, ++, "partitioned peers");
+    CORRUPT(a, a->pause.probes, ++, "open probes");
     CORRUPT(a, a->members[1].link, = LINK_DOWN, "a lost peer has no table");
 }
 
@@ -86,7 +86,7 @@ TEST(shard_errors_are_named)
     struct shard_record *held = &f->a_cap->records[f->staying], *moving = &f->a_cap->records[f->moving];
     CORRUPT(f->a, f->a_cap->held, --, "counted by state");
     CORRUPT(f->a, f->a_cap->entries, --, "table entries");
-    CORRUPT(f->a, f->a_cap->node_count, --, "active nodes");
+    CORRUPT(f->a, f->a_cap->view.node_count, --, "active nodes");
     CORRUPT(f->a, f->a->drain, = DRAIN_RUNNING, "agrees with the drain");
     CORRUPT(f->a, held->flags, |= SHARD_ORPHANS, "flags are legal");
     CORRUPT(f->a, moving->flags, |= SHARD_CONTESTED, "flags are legal");
