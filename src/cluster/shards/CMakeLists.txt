@@ -19,7 +19,9 @@ mesh_sources(
     grants.c
     handoff.c
     heal.c
-    members.c
+    members/links.c
+    members/pause.c
+    members/table.c
     message.c
     migration.c
     origin.c

@@ -1,9 +1,9 @@
 /* Rebalancing policy: decides which shards this node claims and when, and which it releases without a claim.
  *
  * Shards without a live holder are claimed at once. Other shards move when the view has been stable for quiet_ms (or
- * after ten times that), so ten joining nodes cause one rebalancing instead of ten; flap damping (members.c) may delay
- * it further. The old holder serves meanwhile. Such shards are claimed in batches, which limits how many are taken by
- * force if a claim times out.
+ * after ten times that), so ten joining nodes cause one rebalancing instead of ten; flap damping (members/table.c) may
+ * delay it further. The old holder serves meanwhile. Such shards are claimed in batches, which limits how many are
+ * taken by force if a claim times out.
  *
  * The shards of a leaving node are claimed at once, and it paces their release (pacing.c). */
 #include "base/util/minmax.h"

@@ -172,7 +172,7 @@ struct outage {
     uint64_t returned_ms; /* when it last did so; 0: never, or it has ceded since */
 };
 
-/* How a peer's set of links compares with this node's (members.c). A *digest* is the hash of such a set. */
+/* How a peer's set of links compares with this node's (members/links.c). A *digest* is the hash of such a set. */
 struct member_links {
     uint64_t digest;        /* the digest that the peer has last announced */
     uint64_t digest_ms;     /* when `digest` last changed */
@@ -184,7 +184,7 @@ struct member_links {
     bool relist;            /* this node has lost a link since that `list` came, so `missing` may be incomplete */
 };
 
-/* How long a peer's messages take to arrive, as estimated from the times that they carry (members.c). */
+/* How long a peer's messages take to arrive, as estimated from the times that they carry (members/pause.c). */
 struct member_delay {
     int64_t shift_ms;   /* our clock minus the peer's, measured with the link's fastest message; INT64_MAX: unknown */
     bool shift_guessed; /* shift_ms is an estimate, from a message that waited while this node was paused */
@@ -201,7 +201,7 @@ struct member_partition {
 
 /* This node or a peer. The members are grouped by the file that writes them. */
 struct member {
-    /* The node and its link (members.c). */
+    /* The node and its link (members/table.c). */
     char *name;              /* the node's name; NULL: the slot is empty */
     uint32_t len;            /* the length of `name` */
     uint32_t creation;       /* the number that distinguishes the starts of a node with this name */
@@ -233,7 +233,7 @@ struct member {
     struct handoff_pieces *pieces; /* the start of a large snapshot, received in `piece` messages; or NULL */
     uint64_t progress_ms;          /* when a hand-off to or from this peer last made progress */
 
-    bool probed; /* the peer has not answered the probe that this node sent after a pause (members.c) */
+    bool probed; /* the peer has not answered the probe that this node sent after a pause (members/pause.c) */
     bool older;  /* the peer has announced an older cluster than ours (origin.c) */
     struct member_links links;
     struct member_delay delay;
@@ -241,7 +241,7 @@ struct member {
     struct member_proof proof;
 };
 
-/* The index and the counts of the table of members (members.c). */
+/* The index and the counts of the table of members (members/table.c). */
 struct cluster_peers {
     uint16_t *index;        /* a hash table of slots by name; NO_MEMBER marks an empty cell */
     uint32_t open;          /* the number of linked C peers whose hello has not arrived */
@@ -262,7 +262,7 @@ struct unlinked_node {
     bool reported;                /* the node has been logged as unreachable */
 };
 
-/* This node's set of links, and how it compares with those of the peers (rule 3; members.c). */
+/* This node's set of links, and how it compares with those of the peers (rule 3; members/links.c). */
 struct cluster_links {
     uint64_t digest;      /* the sum of the identities of this node and its linked C peers */
     uint64_t changed_ms;  /* when `digest` last changed */
@@ -283,7 +283,7 @@ struct cluster_links {
     uint32_t unlinked_count;        /* the length of `unlinked` */
 };
 
-/* The last time that this node did not run for more than suspect_ms, and its recovery from that (members.c). */
+/* The last time that this node did not run for more than suspect_ms, and its recovery from that (members/pause.c). */
 struct cluster_pause {
     bool suspect;            /* the node does not serve, because peers may have taken its shards during the pause */
     uint64_t length_ms;      /* how long the pause lasted */
@@ -578,7 +578,7 @@ struct cluster {
     uint64_t idle_ms; /* when to run even if nothing is due, so that idling is not taken for a pause */
     bool dirty;       /* a run is needed before wake_ms */
 
-    /* The table of members (members.c). */
+    /* The table of members (members/table.c). */
     struct member *members; /* an array of CLUSTER_MEMBERS_MAX members, indexed by slot */
     uint16_t member_count;  /* all slots in use are below this number */
     struct cluster_peers peers;
@@ -726,24 +726,44 @@ void boot_refuse_peer(struct cluster *c, uint16_t slot, const char *remedy);
 bool boot_is_done(const struct cluster *c);
 bool boot_delays_service(const struct cluster *c);
 
-/* members.c: the table of peers and their links */
-uint16_t member_find(const struct cluster *c, mesh_bytes name);                                /* NO_MEMBER if none */
-const struct unlinked_node *members_find_unlinked(const struct cluster *c, uint64_t identity); /* NULL if none */
-bool members_is_voter(const struct cluster *c, uint16_t slot); /* whether the peer counts towards a majority */
-uint32_t members_count_voters(const struct cluster *c);        /* the count includes this node */
-void members_run(struct cluster *c);
-void members_set_ready(struct cluster *c, uint16_t slot, uint32_t version, uint64_t digest, uint64_t downs);
-void members_announce(struct cluster *c); /* schedules a `links` message, even if no link has changed */
-void members_set_digest(struct cluster *c, uint16_t slot, uint64_t digest);
-int members_receive_links(struct cluster *c, uint16_t slot, const struct cluster_message *m);
-int members_receive_list(struct cluster *c, uint16_t slot, const struct cluster_message *m);
-int members_receive_probe(struct cluster *c, uint16_t slot, const struct cluster_message *m);
-void members_suspect(struct cluster *c, uint64_t gap_ms);
-void members_update_delay(struct cluster *c, uint16_t slot, uint64_t sent_ms, uint64_t clock);
-/* Returns whether this node is synced, has booted, has its quorum, and is neither suspect nor draining. */
-bool members_may_claim(const struct cluster *c);
+/* members/table.c: the table of members, and the start and end of their links */
 void members_init(struct cluster *c, mesh_bytes name, uint32_t creation);
 void members_fini(struct cluster *c);
+uint16_t member_find(const struct cluster *c, mesh_bytes name); /* returns the slot, or NO_MEMBER */
+uint64_t members_hash_name(mesh_bytes name);
+uint64_t members_identity_of(uint64_t name_hash, uint32_t creation); /* never 0 */
+/* Returns whether the node with this hash of its name and this identity is this node or a linked peer. */
+bool members_is_linked(const struct cluster *c, uint64_t hash, uint64_t identity);
+bool members_is_voter(const struct cluster *c, uint16_t slot); /* whether the peer counts towards a majority */
+uint32_t members_count_voters(const struct cluster *c);        /* the count includes this node */
+void members_set_ready(struct cluster *c, uint16_t slot, uint32_t version, uint64_t digest, uint64_t downs);
+/* Returns whether this node is synced, has booted, has its quorum, and is neither suspect nor draining. */
+bool members_may_claim(const struct cluster *c);
+void members_run(struct cluster *c);
+
+/* members/links.c: whether this node is linked to all its peers' peers (rule 3) */
+void members_init_links(struct cluster *c); /* call once this node has its identity */
+void members_fini_links(struct cluster *c); /* call before the members are freed */
+/* Updates this node's digest after a link to a C node has begun or ended. `by` is the peer's identity, or minus that.
+ */
+void members_links_changed(struct cluster *c, uint64_t by);
+void members_announce(struct cluster *c); /* schedules a `links` message, even if no link has changed */
+void members_set_first_digest(struct cluster *c, uint16_t slot, uint64_t digest); /* the one of the peer's hello */
+void members_set_digest(struct cluster *c, uint16_t slot, uint64_t digest);
+/* Drops the list of a peer whose link has ended. If it is a C node, the other peers' lists become incomplete. */
+void members_forget_list(struct cluster *c, uint16_t peer);
+const struct unlinked_node *members_find_unlinked(const struct cluster *c, uint64_t identity); /* NULL if none */
+void members_extend_timeouts(struct cluster *c, uint64_t gap_ms); /* call after a pause of this node */
+int members_receive_links(struct cluster *c, uint16_t slot, const struct cluster_message *m);
+int members_receive_list(struct cluster *c, uint16_t slot, const struct cluster_message *m);
+void members_run_links(struct cluster *c); /* announces the digest and recomputes `synced`, if they are due */
+
+/* members/pause.c: the recovery from a pause of this node, and the delay of messages */
+void members_suspect(struct cluster *c, uint64_t gap_ms); /* stops serving after a pause, and probes all links */
+void members_end_probe(struct cluster *c, uint16_t slot); /* stops waiting for the peer's answer, if one is awaited */
+int members_receive_probe(struct cluster *c, uint16_t slot, const struct cluster_message *m);
+void members_check_suspect(struct cluster *c);
+void members_update_delay(struct cluster *c, uint16_t slot, uint64_t sent_ms, uint64_t clock);
 
 /* capabilities/table.c: which node has which capability */
 struct cluster_cap *capability_find(const struct cluster *c, mesh_bytes name);
