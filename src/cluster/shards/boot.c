@@ -201,6 +201,17 @@ void boot_receive_doubt(struct cluster *c, uint16_t slot, bool is_in_doubt)
     c->members[slot].in_doubt = is_in_doubt;
 }
 
+void boot_note_holder(struct cluster *c)
+{
+    c->boot.peer_holds = true;
+}
+
+void boot_note_claim(struct cluster *c)
+{
+    c->dirty |= !c->boot.peer_claims;
+    c->boot.peer_claims = true;
+}
+
 void cluster_set_refusal(struct cluster *c, enum cluster_refusal refusal)
 {
     c->dirty |= refusal != c->boot.refusal;

@@ -27,7 +27,6 @@ struct cluster *cluster_create(const struct cluster_config *config, uint64_t now
     c->now_ms = now_ms;
     c->wall_ms = wall_ms;
     c->rings = config->rings != NULL ? config->rings : &c->own_rings;
-    c->peers.quorum = config->majority_of < 2;
     c->dirty = true;
     members_init(c, config->name, config->creation);
     return c;
@@ -209,8 +208,8 @@ int cluster_receive(struct cluster *c, uint16_t peer, mesh_bytes bytes)
     /* Only a probe may precede the hello. A version below the agreed one is valid: the peer may not have our hello. */
     if (m.op != OP_HELLO && m.op != OP_PROBE && (!is_ready(c, peer) || m.version > c->members[peer].version))
         return MESH_EBADTERM;
-    if (!c->boot.peer_claims && (m.op == OP_CLAIM || m.op == OP_HOLD))
-        c->boot.peer_claims = c->dirty = true;
+    if (m.op == OP_CLAIM || m.op == OP_HOLD)
+        boot_note_claim(c);
     partition_receive(c, peer, &m);
     return c->closed && (m.op == OP_PARCEL || m.op == OP_PIECE) ? MESH_OK : cluster_handlers[m.op](c, peer, &m);
 }

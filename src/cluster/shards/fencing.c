@@ -21,6 +21,16 @@ void fencing_link_up(struct cluster *c)
     c->fencing.most_peers = (uint32_t)max_u64(c->fencing.most_peers, c->peers.open + c->peers.ready + 1);
 }
 
+void fencing_peer_lost(struct cluster *c)
+{
+    c->fencing.vacancies++;
+}
+
+void fencing_peer_returned(struct cluster *c)
+{
+    c->fencing.replaced = true;
+}
+
 void fencing_peer_serves(struct cluster *c)
 {
     if (c->fencing.vacancies > 0) {

@@ -77,6 +77,12 @@ static uint16_t partial_find_lasting(const struct cluster *c)
     return NO_MEMBER;
 }
 
+void partial_reroute_soon(struct cluster *c)
+{
+    c->dirty |= !c->partial.reroutes;
+    c->partial.reroutes = true;
+}
+
 void partial_run(struct cluster *c)
 {
     const uint16_t peer = c->links.differing > 0 && !c->partial.in_effect ? partial_find_lasting(c) : NO_MEMBER;

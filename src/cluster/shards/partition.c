@@ -90,11 +90,17 @@ void partition_link_down(struct cluster *c, uint16_t slot)
     if (!cluster_peer_serves(c, slot))
         return;
     c->partition.lost += !m->partition.lost;
-    c->fencing.vacancies++;
+    fencing_peer_lost(c);
     m->partition.lost = true;
     c->partition.began_ms = c->partition.lost_ms = c->now_ms;
     for (uint32_t i = 0; i < m->entry_count; i++)
         m->entries[i].capability->follows_loss |= !capability_is_registered(m->entries[i].capability);
+}
+
+void partition_forget(struct cluster *c, uint16_t slot)
+{
+    c->partition.lost -= c->members[slot].partition.lost;
+    c->members[slot].partition.lost = false;
 }
 
 void partition_peer_ready(struct cluster *c, uint16_t slot)
@@ -103,7 +109,7 @@ void partition_peer_ready(struct cluster *c, uint16_t slot)
         return;
     assert(c->partition.lost > 0);
     c->members[slot].partition.lost = false;
-    c->fencing.replaced = true;
+    fencing_peer_returned(c);
     partition_linger(c);
     if (--c->partition.lost == 0)
         members_announce(c);

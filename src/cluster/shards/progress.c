@@ -21,6 +21,12 @@ void progress_note(struct cluster *c, uint16_t slot)
     partition_prolong(c);
 }
 
+void progress_extend_timeouts(struct cluster *c, uint64_t gap_ms)
+{
+    for (uint16_t slot = 1; slot < c->member_count; slot++)
+        c->members[slot].progress_ms += gap_ms;
+}
+
 uint64_t cluster_progress_ms(const struct cluster *c)
 {
     return c->progress_ms;

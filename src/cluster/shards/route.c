@@ -47,8 +47,8 @@ static enum cluster_decision cluster_route_forward(struct cluster *c, const stru
     const bool relays = partial_differs(c, r->from), redirects = r->from != SELF && r->moved && !relays;
     bool exhausted = !redirects && r->hops >= (relays ? CLUSTER_RELAY_HOPS_MAX : CLUSTER_HOPS_MAX);
     bool back = r->from != SELF && target == r->from;
-    if (exhausted && !r->followed && !c->partial.reroutes) /* retry soon: the shard's CLUSTER_WAKE may have passed */
-        c->partial.reroutes = c->dirty = true;
+    if (exhausted && !r->followed) /* retry soon: the shard's CLUSTER_WAKE may have passed */
+        partial_reroute_soon(c);
     if ((exhausted || back) && !r->followed)
         return CLUSTER_WAIT;
     *peer = target;

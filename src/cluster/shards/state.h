@@ -377,13 +377,13 @@ struct pacing {
 /* The placement of a capability, which views_refresh derives from the tables of all linked nodes (views.c). A node is
  * *active* if it may be assigned shards. */
 struct capability_view {
-    bool stale;                  /* a table entry has changed, so the view must be recomputed */
-    bool any;                    /* some node has the capability, even if it is leaving */
-    bool disagree;               /* some nodes have other options, and are excluded */
-    bool excluded;               /* this node has other options, and may not serve the capability */
-    bool awaits_proof;           /* some nodes are inactive only until they prove that they share the database */
-    bool beam;                   /* a BEAM node has the capability too, and takes part */
-    bool excludes_beam;          /* a BEAM node has it too, but is excluded, because it cannot read durable states */
+    bool stale;         /* a table entry has changed, so the view is outdated; capabilities/table.c sets this */
+    bool any;           /* some node has the capability, even if it is leaving */
+    bool disagree;      /* some nodes have other options, and are excluded */
+    bool excluded;      /* this node has other options, and may not serve the capability */
+    bool awaits_proof;  /* some nodes are inactive only until they prove that they share the database */
+    bool beam;          /* a BEAM node has the capability too, and takes part */
+    bool excludes_beam; /* a BEAM node has it too, but is excluded, because it cannot read durable states */
     enum mesh_strategy strategy; /* the chosen way to assign shards to nodes */
     uint32_t shards;             /* the chosen shard count; 0: no node has the capability */
     uint64_t store;              /* the chosen store, which excludes nodes with another one; 0: no node has one */
@@ -486,8 +486,8 @@ struct cluster_boot {
     bool knows_cluster;           /* the first discovery has ended, and its nodes have announced their capabilities */
     bool in_doubt;                /* a node that this one has not reached may be running */
     bool met_established;         /* some peer has reported that it is CLUSTER_ESTABLISHED */
-    bool peer_holds;              /* some peer's hello has listed a held shard; capabilities/hello.c sets this */
-    bool peer_claims;             /* some peer has sent `claim` or `hold`; cluster.c sets this */
+    bool peer_holds;              /* some peer's hello has listed a held shard */
+    bool peer_claims;             /* some peer has sent `claim` or `hold` */
     enum cluster_refusal refusal; /* whether peers refuse this node's connections, as last reported by the caller */
     uint64_t barred_ms;           /* in BOOT_REFUSED, the earliest time at which requests begin to fail */
     struct incompatible incompatible;
@@ -505,7 +505,7 @@ struct cluster_partition {
 /* Whether some linked nodes are not linked to each other (rule 12; partial.c). */
 struct cluster_partial {
     bool in_effect;      /* a peer's links have differed from this node's for long enough to count as such a case */
-    bool reroutes;       /* a request is parked because it has used up its hops; route.c sets this */
+    bool reroutes;       /* a request is parked because it has used up its hops */
     uint64_t reroute_ms; /* the earliest time at which parked requests are routed again */
 };
 
@@ -515,7 +515,7 @@ struct cluster_rejoin {
     uint64_t ended_ms; /* when the last wait ended */
 };
 
-/* The renewal of fencing tokens (fencing.c). partition.c reports the loss and the return of a peer here. */
+/* The renewal of fencing tokens (fencing.c). */
 struct cluster_fencing {
     uint64_t renewal;        /* the fencing token that the held shards get at the next renewal, or 0 */
     uint32_t vacancies;      /* the number of lost peers that no new node has replaced yet */
@@ -721,6 +721,8 @@ void actions_fini(struct cluster *c);
 /* boot.c: when a starting node may make its first claim (rule 8) */
 void boot_run(struct cluster *c);
 void boot_receive_doubt(struct cluster *c, uint16_t slot, bool is_in_doubt);
+void boot_note_holder(struct cluster *c); /* call when a peer's hello lists a held shard */
+void boot_note_claim(struct cluster *c);  /* call when a peer sends `claim` or `hold` */
 /* Closes the link to a peer whose release cannot share a cluster with this one. `remedy` is a static text. */
 void boot_refuse_peer(struct cluster *c, uint16_t slot, const char *remedy);
 bool boot_is_done(const struct cluster *c);
@@ -930,7 +932,9 @@ void backing_fini(struct cluster_cap *cap); /* call before the records are freed
 
 /* fencing.c: the renewal of fencing tokens */
 void fencing_link_up(struct cluster *c);
-void fencing_peer_serves(struct cluster *c); /* call when a C peer announces its first capability */
+void fencing_peer_lost(struct cluster *c);     /* call when the link to a peer that served has ended */
+void fencing_peer_returned(struct cluster *c); /* call when the hello of a lost peer has arrived */
+void fencing_peer_serves(struct cluster *c);   /* call when a C peer announces its first capability */
 void fencing_run(struct cluster *c);
 
 /* partition.c: whether other nodes may have states of the processes that run here */
@@ -939,6 +943,7 @@ void partition_assume(struct cluster *c);  /* begins or prolongs a partition tha
 void partition_prolong(struct cluster *c); /* restarts the timer that ends a partition, if it is running */
 void partition_receive(struct cluster *c, uint16_t slot, const struct cluster_message *msg); /* call on each message */
 void partition_link_down(struct cluster *c, uint16_t slot); /* call before the member is marked as down */
+void partition_forget(struct cluster *c, uint16_t slot);    /* call before the slot is reused for another node */
 void partition_peer_ready(struct cluster *c, uint16_t slot);
 
 /* capabilities/takers.c: whether this node is the last one of a capability */
@@ -953,6 +958,7 @@ bool partial_is_bridge(const struct cluster *c, uint16_t slot); /* whether the p
 uint16_t partial_find_bridge(const struct cluster *c, uint16_t except); /* NO_MEMBER if there is none */
 /* Returns whether a partial partition may be why a request waits, rather than a hand-off or a busy process. */
 bool partial_may_block(const struct cluster *c, const struct cluster_request *r);
+void partial_reroute_soon(struct cluster *c); /* schedules another attempt to route the parked requests */
 void partial_run(struct cluster *c);
 
 /* handoff.c: moving a shard's snapshots to its new holder */
@@ -1047,6 +1053,7 @@ void conflicts_fini(struct cluster_cap *cap);
 void progress_note(struct cluster *c, uint16_t slot); /* records progress of a hand-off to or from the peer */
 /* Returns when a wait for a peer's grants or snapshots times out, given when it began or last got an answer. */
 uint64_t progress_deadline_ms(const struct cluster *c, uint16_t slot, uint64_t since_ms);
+void progress_extend_timeouts(struct cluster *c, uint64_t gap_ms); /* call after a pause of this node */
 void progress_run(struct cluster *c, struct cluster_cap *cap);
 
 /* orphans.c: snapshots stored at a node that does not hold their shard */

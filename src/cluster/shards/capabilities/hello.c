@@ -156,7 +156,8 @@ static int capabilities_read_sets(struct cluster *c, uint16_t slot, const struct
         const uint32_t total = item.number;
         if (total == 0 || shards_read(item.set, total, &set) != MESH_OK)
             return MESH_EBADTERM;
-        c->boot.peer_holds |= f == F_HOLDS && set.count > 0;
+        if (f == F_HOLDS && set.count > 0)
+            boot_note_holder(c);
         struct cluster_cap *cap = capability_find(c, item.name);
         if (cap != NULL && f == F_LEFT && cap->record_count == total)
             orphans_await(c, cap, &set, slot);

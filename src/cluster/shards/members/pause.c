@@ -33,13 +33,13 @@ void members_suspect(struct cluster *c, uint64_t gap_ms)
     c->pause.alone_ms = c->now_ms + c->config.boot_ms;
     for (uint16_t slot = 1; slot < c->member_count; slot++) {
         struct member *m = &c->members[slot];
-        m->progress_ms += gap_ms;
         m->probed = linked(c, slot) && m->kind == CLUSTER_C;
         c->pause.probes += m->probed;
         if (m->probed)
             members_send_probe(c, slot, 1, c->pause.nonce);
     }
     members_extend_timeouts(c, gap_ms);
+    progress_extend_timeouts(c, gap_ms);
     claims_extend_timeouts(c, gap_ms);
     heal_extend_timeouts(c, gap_ms);
     c->dirty = true;

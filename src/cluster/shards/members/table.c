@@ -79,7 +79,7 @@ static uint16_t members_reuse_slot(struct cluster *c)
             (oldest == NO_MEMBER || c->members[slot].down_ms < c->members[oldest].down_ms))
             oldest = slot;
     if (oldest != NO_MEMBER) {
-        c->partition.lost -= c->members[oldest].partition.lost;
+        partition_forget(c, oldest);
         takers_forget(c, oldest);
         free(c->members[oldest].name);
         c->members[oldest] = (struct member){.name = NULL};
@@ -115,6 +115,7 @@ void members_init(struct cluster *c, mesh_bytes name, uint32_t creation)
     struct member *self = &c->members[SELF];
     self->creation = creation;
     self->identity = members_identity_of(self->name_hash, creation);
+    c->peers.quorum = c->config.majority_of < 2;
     members_init_links(c);
     origin_init(c);
 }
