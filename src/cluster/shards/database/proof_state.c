@@ -288,6 +288,12 @@ static void proof_state_review_all(struct cluster *c)
         capabilities_announce_own(c);
 }
 
+void proof_state_touch(struct cluster *c)
+{
+    c->proofs.review_ms = 0;
+    c->dirty = true;
+}
+
 void proof_state_run(struct cluster *c)
 {
     if (c->members[SELF].proof.session == 0)
