@@ -1,6 +1,9 @@
 /* Strict UTF-8 decoding and encoding: see utf8.h. */
 #include "base/util/utf8.h"
 
+#include <assert.h>
+#include <string.h>
+
 #include "base/util/bytes.h"
 #include "base/util/load.h"
 
@@ -100,6 +103,20 @@ bool utf8_is_invisible(uint32_t character)
         if (character <= ranges[i][1])
             return true;
     return false;
+}
+
+mesh_bytes utf8_mark_truncation(char *text, size_t size)
+{
+    enum { CHARACTER_MAX = 4 };
+    static const char mark[] = "… (truncated)";
+    assert(size >= 2 * sizeof mark);
+    if (strlen(text) + CHARACTER_MAX >= size) {
+        size_t kept = size - sizeof mark;
+        while (kept > 0 && ((uint8_t)text[kept] & 0xC0) == 0x80)
+            kept--;
+        memcpy(text + kept, mark, sizeof mark);
+    }
+    return (mesh_bytes){text, strlen(text)};
 }
 
 bool utf8_parse_digits(const char *text, size_t len, uint64_t *out)

@@ -21,6 +21,10 @@ bool utf8_count(const uint8_t *text, size_t len, size_t *characters);
  * id. Control characters are not included, nor are the variation selectors of emoji. */
 bool utf8_is_invisible(uint32_t character);
 
+/* Takes a string that may have been truncated at a character boundary to fit its buffer of `size` bytes, at least 32.
+ * If a further character might not have fitted, replaces its end with "… (truncated)". Returns the resulting text. */
+mesh_bytes utf8_mark_truncation(char *text, size_t size);
+
 /* Parses one or more decimal digits. Returns false for any other text, and on overflow. */
 bool utf8_parse_digits(const char *text, size_t len, uint64_t *out);
 

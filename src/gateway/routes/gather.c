@@ -11,6 +11,7 @@
 #include "base/util/bytes.h"
 #include "base/util/durations.h"
 #include "base/util/reason.h"
+#include "base/util/utf8.h"
 #include "gateway/routes/admin_client.h"
 #include "gateway/routes/findings/findings.h"
 #include "gateway/routes/query_cache.h"
@@ -125,13 +126,14 @@ int gather_each(mesh_node *node, const char *target, const char *function, gathe
 
 /* ---- The reply of `show` ---- */
 
-/* Appends the term's Elixir notation as a binary. */
+/* Appends the term's Elixir notation as a binary, which ends with a mark if it is truncated. */
 static int gather_put_text(mesh_term term, mesh_buf *out)
 {
     char *text = malloc(GATHER_TEXT_SIZE);
     if (text == NULL)
         return MESH_ENOMEM;
-    const int rc = mesh_put_binary(out, mesh_str(mesh_inspect_text(term, text, GATHER_TEXT_SIZE)));
+    (void)mesh_inspect_text(term, text, GATHER_TEXT_SIZE);
+    const int rc = mesh_put_binary(out, utf8_mark_truncation(text, GATHER_TEXT_SIZE));
     free(text);
     return rc;
 }

@@ -11,6 +11,7 @@
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"
 #include "base/util/clock.h"
+#include "base/util/utf8.h"
 
 enum { CENSUS_PAYLOAD_SIZE = 200 };
 
@@ -75,7 +76,8 @@ static void census_on_sample(void *context, const struct letter *letter)
         return;
     struct letter shown = *letter;
     LOCAL_BUF(text);
-    r->rc = mesh_put_binary(&text, mesh_str(mesh_inspect_text(letter->payload, payload, sizeof payload)));
+    (void)mesh_inspect_text(letter->payload, payload, sizeof payload);
+    r->rc = mesh_put_binary(&text, utf8_mark_truncation(payload, sizeof payload));
     shown.payload = mesh_buf_term(&text);
     items_add_built(&r->sample, r->rc ? r->rc : letters_build(&shown, r->counted_ms, &r->sample.one));
     r->rc = r->sample.rc;

@@ -1,6 +1,7 @@
 /* Tests of byte strings and of loads and stores in a fixed byte order. */
 #include "base/util/bytes.h"
 #include "base/util/load.h"
+#include "base/util/utf8.h"
 #include "support/check.h"
 
 static const mesh_bytes none = {NULL, 0};
@@ -40,4 +41,12 @@ TEST(numbers_have_the_stated_byte_order)
     store_be16(bytes + 1, 0xf1f2);
     assert_int_equal(load_be16(bytes + 1), 0xf1f2);
     assert_int_equal(load_be32(bytes + 1), 0xf1f28384);
+}
+
+TEST(a_text_that_fills_its_buffer_is_marked_as_truncated)
+{
+    char fits[32] = "123456789012345678901234567", full[32] = "a€€€€€€€€€", split[32] = "€€€€€€€€€€";
+    assert_true(bytes_equal_text(utf8_mark_truncation(fits, sizeof fits), "123456789012345678901234567"));
+    assert_true(bytes_equal_text(utf8_mark_truncation(full, sizeof full), "a€€€€€… (truncated)"));
+    assert_true(bytes_equal_text(utf8_mark_truncation(split, sizeof split), "€€€€€… (truncated)"));
 }
