@@ -11,9 +11,11 @@
 #include "cli/commands/invocation.h"
 #include "cli/os/shutdown.h"
 #include "cli/text/text.h"
+#include "gateway/routes/gather.h"
 #include "gateway/routes/server.h"
 
 enum { CLI_DASHBOARD_SWEEP_MS = 1000, CLI_DASHBOARD_STOP_MS = 2000, CLI_DASHBOARD_TOKEN_BYTES = 16 };
+enum { CLI_DASHBOARD_SWEEPS_PER_LINKING = 30 };
 
 static const char cli_dashboard_description[] =
     "Serves the web dashboard for a cluster and prints its URL, which contains an access token. Only browsers on\n"
@@ -53,6 +55,19 @@ static void cli_dashboard_print_url(const struct client *c, const char *http, co
     fflush(stdout);
 }
 
+static void cli_dashboard_ignore_reply(void *context, const char *node, int error, mesh_term reply)
+{
+    (void)context, (void)node, (void)error, (void)reply;
+}
+
+/* Links the client to every node, by calling each. If the target is lost, queries continue through one of these links,
+ * so they must exist even while no page is open. A failure needs no report, because the page shows it. */
+static void cli_dashboard_link_all(const struct client *c)
+{
+    struct http_refusal ignored;
+    (void)gather_each(c->node, c->target, "progress", cli_dashboard_ignore_reply, NULL, &ignored);
+}
+
 static int cli_dashboard_run(struct invocation *in)
 {
     struct client *c = in->client;
@@ -71,9 +86,13 @@ static int cli_dashboard_run(struct invocation *in)
         return client_fail(c, reason.text);
     }
     http_ready(server);
+    cli_dashboard_link_all(c);
     cli_dashboard_print_url(c, o->http, server, token);
-    while (!shutdown_await(CLI_DASHBOARD_SWEEP_MS))
+    for (uint64_t sweeps = 1; !shutdown_await(CLI_DASHBOARD_SWEEP_MS); sweeps++) {
         http_sweep(server);
+        if (sweeps % CLI_DASHBOARD_SWEEPS_PER_LINKING == 0)
+            cli_dashboard_link_all(c);
+    }
     http_close(server);
     if (mesh_node_stop(c->node) != MESH_OK)
         return client_fail(c, "timed out waiting for pending requests");

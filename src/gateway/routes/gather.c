@@ -52,18 +52,25 @@ static struct admin_request gather_request(const struct gather_job *w, const cha
                                   .explain = gather_explain};
 }
 
+/* A node can also return these two errors, for example if its store is slow, and there is then a reply. */
+static bool gather_is_unanswered(int rc, const mesh_buf *reply)
+{
+    return (rc == MESH_ELOST || rc == MESH_ETIMEOUT) && mesh_match(mesh_buf_term(reply), "{:error, _}") != MESH_OK;
+}
+
 /* Calls the target node. If that is a peer and unreachable, tries the other peers and makes the first to reply the new
- * target. Mutations are not retried, because they may have taken effect. */
+ * target. They are listed with the hidden ones, because all links of a hidden node count as hidden. Mutations are not
+ * retried, because they may have taken effect. */
 static int gather_call_target(struct gather_job *w, const struct admin_request *request, mesh_buf *value,
                               mesh_reason *why)
 {
     const bool mutates = w->route->mutates && strcmp(request->function, w->route->function) == 0;
     mesh_names *names = NULL;
     int rc = admin_client_call(request, w->target, value, why);
-    if (mutates || (rc != MESH_ELOST && rc != MESH_ETIMEOUT) || strcmp(w->target, mesh_node_name(w->node)) == 0 ||
-        mesh_nodes(w->node, false, &names) != MESH_OK)
+    if (mutates || !gather_is_unanswered(rc, value) || strcmp(w->target, mesh_node_name(w->node)) == 0 ||
+        mesh_nodes(w->node, true, &names) != MESH_OK)
         return rc;
-    for (size_t i = 0; i < names->count && (rc == MESH_ELOST || rc == MESH_ETIMEOUT); i++) {
+    for (size_t i = 0; i < names->count && gather_is_unanswered(rc, value); i++) {
         if (strcmp(names->name[i], w->target) == 0)
             continue;
         rc = admin_client_call(request, names->name[i], value, why);
@@ -71,6 +78,8 @@ static int gather_call_target(struct gather_job *w, const struct admin_request *
             snprintf(w->target, sizeof w->target, "%s", names->name[i]);
     }
     mesh_names_free(names);
+    if (gather_is_unanswered(rc, value))
+        (void)reason_fail(why, "neither %s nor any other node of its cluster answers", w->target);
     return rc;
 }
 

@@ -201,15 +201,18 @@ static void query_run_blocking(void *arg)
     struct query_cache *s = f->cache;
     struct gather_job work = {.node = s->node, .route = f->route, .args = mesh_buf_term(&f->args)};
     mesh_reason why = {""};
+    char first[MESH_NAME_SIZE];
     pthread_mutex_lock(&s->lock);
-    memcpy(work.target, s->target, sizeof work.target);
+    memcpy(first, s->target, sizeof first);
     pthread_mutex_unlock(&s->lock);
+    memcpy(work.target, first, sizeof work.target);
     const int rc = gather_run(&work, &f->json, &why);
     f->status = 200;
     if (rc != MESH_OK)
         query_fail(f, rc, why.text);
     pthread_mutex_lock(&s->lock);
-    memcpy(s->target, work.target, sizeof s->target);
+    if (strcmp(s->target, first) == 0) /* otherwise another query has replaced the target meanwhile */
+        memcpy(s->target, work.target, sizeof s->target);
     pthread_mutex_unlock(&s->lock);
 }
 

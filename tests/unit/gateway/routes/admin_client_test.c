@@ -28,7 +28,7 @@ int __wrap_mesh_rpc(mesh_node *node, const char *target, const char *module, con
     return error;
 }
 
-/* The caller is own@h, and has the peer b@h. */
+/* The caller is the hidden node own@h, and has the peer b@h. */
 const char *__wrap_mesh_node_name(const mesh_node *node);
 const char *__wrap_mesh_node_name(const mesh_node *node)
 {
@@ -39,8 +39,8 @@ const char *__wrap_mesh_node_name(const mesh_node *node)
 int __wrap_mesh_nodes(mesh_node *node, bool hidden, mesh_names **names);
 int __wrap_mesh_nodes(mesh_node *node, bool hidden, mesh_names **names)
 {
-    (void)node, (void)hidden;
-    return name_list_create((const char *[]){"b@h"}, 1, names);
+    (void)node;
+    return name_list_create((const char *[]){"b@h"}, hidden ? 1 : 0, names);
 }
 
 static bool record_cause(const struct admin_request *request, const struct admin_failure *failure, mesh_reason *why)
