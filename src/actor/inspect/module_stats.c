@@ -63,24 +63,16 @@ int module_stats_list(struct runtime *rt, mesh_module_stats_list **list)
     return MESH_OK;
 }
 
-/* Whether the node that causes an error always counts it in mesh_stats. */
-static bool module_stats_has_counter(int error)
-{
-    return error == MESH_ETIMEOUT || error == MESH_EBUSY || error == MESH_ECRASHED || error == MESH_EINIT ||
-           error == MESH_ELIMIT || error == MESH_ESUSPENDED || error == MESH_EBACKOFF || error == MESH_ECYCLE ||
-           error == MESH_ENOCAPABILITY;
-}
-
-int module_stats_total_errors(struct runtime *rt, const mesh_stats *stats, uint64_t *total)
+int module_stats_total_errors(struct runtime *rt, uint64_t *total)
 {
     mesh_module_stats_list *all;
     const int rc = module_stats_list(rt, &all);
     if (rc != MESH_OK)
         return rc;
-    *total = stats->timeouts + stats->busy + stats->refused + stats->crashes;
+    *total = stats_read_counted_errors(rt);
     for (size_t i = 0; i < all->count; i++)
         for (int error = 1; error < MESH_ERROR_SLOTS; error++)
-            *total += module_stats_has_counter(error) ? 0 : all->entry[i].errors[error];
+            *total += stats_has_counter(error) ? 0 : all->entry[i].errors[error];
     free(all);
     return MESH_OK;
 }

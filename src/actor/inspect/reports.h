@@ -34,8 +34,8 @@ int busiest_list(struct runtime *rt, mesh_busy_processes **busy);
  * of the runtime. Errors: MESH_ENOMEM. */
 int module_stats_list(struct runtime *rt, mesh_module_stats_list **list);
 
-/* Totals the errors of a node for its overviews: the timeouts, full mailboxes, refusals and crashes in its stats, and
- * the failed calls and casts of all other kinds. Threads and errors as for module_stats_list. */
-int module_stats_total_errors(struct runtime *rt, const mesh_stats *stats, uint64_t *total);
+/* Totals the errors of a node for its overviews. Those of stats_has_counter count on the node that causes them, and
+ * all others on the sender's, so each counts once in a cluster. Threads and errors as for module_stats_list. */
+int module_stats_total_errors(struct runtime *rt, uint64_t *total);
 
 #endif

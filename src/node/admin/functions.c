@@ -209,11 +209,11 @@ static int functions_put_health(mesh_buf *out, struct mesh_node *node)
 
 enum { FUNCTIONS_NODE_FIELDS = 5 };
 
-static int functions_put_node_fields(mesh_buf *out, const mesh_stats *stats, struct mesh_node *node)
+static int functions_put_node_fields(mesh_buf *out, struct mesh_node *node)
 {
     struct stats_histograms *times = stats_read_histograms(&node->runtime);
     uint64_t errors = 0;
-    int rc = module_stats_total_errors(&node->runtime, stats, &errors);
+    int rc = module_stats_total_errors(&node->runtime, &errors);
     rc = rc ? rc : mesh_put_atom(out, mesh_str("errors"));
     rc = rc ? rc : mesh_put_uint(out, errors);
     rc = rc ? rc : functions_put_cluster(out, node);
@@ -231,7 +231,7 @@ static int functions_put_stats(mesh_buf *result, const mesh_stats *stats, struct
         rc = mesh_put_atom(result, mesh_str(stat_defs[i].key));
         rc = rc ? rc : mesh_put_uint(result, stat_value(stats, &stat_defs[i]));
     }
-    return rc == MESH_OK && node != NULL ? functions_put_node_fields(result, stats, node) : rc;
+    return rc == MESH_OK && node != NULL ? functions_put_node_fields(result, node) : rc;
 }
 
 static enum spawn_outcome functions_stats_all(struct functions *f, mesh_term args, mesh_buf *result)

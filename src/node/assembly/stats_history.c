@@ -80,8 +80,7 @@ static void stats_history_take(struct stats_history *p, uint64_t now_ns)
     struct stats_sample *sample = &p->samples[p->count % STATS_HISTORY_SAMPLES];
     mesh_stats s;
     uint64_t errors;
-    if (stats_read(p->runtime, NULL, NULL, &s) != MESH_OK ||
-        module_stats_total_errors(p->runtime, &s, &errors) != MESH_OK)
+    if (stats_read(p->runtime, NULL, NULL, &s) != MESH_OK || module_stats_total_errors(p->runtime, &errors) != MESH_OK)
         return;
     struct stats_histograms *times = stats_read_histograms(p->runtime);
     stats_history_subtract(&times->calls, &p->times.calls);

@@ -34,10 +34,17 @@ void stats_note_shared(struct runtime *rt, uint32_t class_index, enum counter co
     atomic_fetch_add_explicit(&stats_shared(rt, class_index)->count[counter], 1, memory_order_relaxed);
 }
 
+bool stats_has_counter(int error)
+{
+    return error == MESH_ETIMEOUT || error == MESH_EBUSY || error == MESH_ECRASHED || error == MESH_EINIT ||
+           error == MESH_ELIMIT || error == MESH_ESUSPENDED || error == MESH_EBACKOFF || error == MESH_ECYCLE;
+}
+
 int stats_note_refused(struct runtime *rt, struct worker *w, const struct class *class, int error)
 {
+    const enum counter refusal = stats_has_counter(error) ? COUNT_REFUSED : COUNT_REFUSED_OTHER;
     if (class != NULL)
-        stats_note(rt, w, class_index_of(class), error == MESH_EBUSY ? COUNT_BUSY : COUNT_REFUSED);
+        stats_note(rt, w, class_index_of(class), error == MESH_EBUSY ? COUNT_BUSY : refusal);
     return error;
 }
 
@@ -251,6 +258,15 @@ struct stats_histograms *stats_read_histograms(struct runtime *rt)
     return h;
 }
 
+uint64_t stats_read_counted_errors(struct runtime *rt)
+{
+    struct stats_sums *sums = stats_sum(rt, &(struct stats_filter){.cap = NULL});
+    const uint64_t total =
+        sums->count[COUNT_TIMEOUTS] + sums->count[COUNT_BUSY] + sums->count[COUNT_REFUSED] + sums->count[COUNT_CRASHES];
+    free(sums);
+    return total;
+}
+
 /* Like stats_sum, for a capability that only other nodes have. NULL: this node never called it. */
 static struct stats_sums *stats_sum_absent(struct runtime *rt, const char *capability)
 {
@@ -312,6 +328,7 @@ int stats_read(struct runtime *rt, const char *capability, const char *module, m
 #define STATS_WRITE(counter, field, ...) out.field = sums->count[counter];
     STAT_LIST(STATS_WRITE, STAT_IGNORE)
 #undef STATS_WRITE
+    out.refused += sums->count[COUNT_REFUSED_OTHER];
     stats_write_latencies(sums, &out);
     free(sums);
     if (q.cap == NULL && q.mod == NULL)

@@ -48,8 +48,12 @@ static ON_PATH void stats_note(struct runtime *rt, struct worker *w, uint32_t cl
         stats_note_shared(rt, class_index, counter);
 }
 
+/* Whether the node that causes an error always counts it as a timeout, a full mailbox, a refusal or a crash. */
+bool stats_has_counter(int error);
+
 /* Counts a message that was refused before it reached a process, and returns error. Counts nothing if class is NULL, as
- * it is for a message to a server. */
+ * it is for a message to a server. A refusal with an error outside stats_has_counter is part of mesh_stats.refused too,
+ * but is kept apart, so that a total of errors does not count it both here and at its sender. */
 int stats_note_refused(struct runtime *rt, struct worker *w, const struct class *class, int error);
 
 /* Counts the error that the sender of a call or cast gets, and returns it. Only the node where the request entered the
@@ -88,6 +92,9 @@ int stats_read(struct runtime *rt, const char *capability, const char *module, m
 /* Like stats_read, for the durations of handlers and calls. Also works for a capability that this node only calls. */
 int stats_read_times(struct runtime *rt, const char *capability, const char *module, mesh_times *handlers,
                      mesh_times *calls);
+
+/* Returns the number of failures with the errors of stats_has_counter. Threads are as for stats_read. */
+uint64_t stats_read_counted_errors(struct runtime *rt);
 
 /* Reads the statistics of one class index, without the names. The caller holds runtime->lock. */
 void stats_read_class(struct runtime *rt, uint32_t index, mesh_module_stats *out);

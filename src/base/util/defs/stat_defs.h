@@ -66,7 +66,8 @@
 
 #define STAT_ENUMERATOR(counter, ...) counter,
 #define STAT_IGNORE(...)
-enum counter { STAT_LIST(STAT_ENUMERATOR, STAT_IGNORE) COUNTERS };
+/* COUNT_REFUSED_OTHER has no field of its own: see stats_note_refused. */
+enum counter { STAT_LIST(STAT_ENUMERATOR, STAT_IGNORE) COUNT_REFUSED_OTHER, COUNTERS };
 
 /* Describes one uint64_t field of a struct of statistics. */
 struct stat_def {

@@ -285,6 +285,14 @@ TEST(the_total_of_errors_includes_those_without_a_counter)
     stats_history_destroy(history);
 }
 
+TEST(a_refusal_without_a_counter_of_its_own_is_one_error)
+{
+    assert_int_equal(call_from(server, &(struct attempt){"test", "Typo", "a", act_ok}), MESH_ENOMODULE);
+    assert_int_equal(mesh_match(admin_call(&client, "stats", "[]"), "%{refused: 1, errors: 1}"), MESH_OK);
+    assert_int_equal(call_from(server, &(struct attempt){"typo", "Agent", "a", act_ok}), MESH_ENOCAPABILITY);
+    assert_int_equal(mesh_match(admin_call(&client, "stats", "[]"), "%{errors: 2}"), MESH_OK);
+}
+
 TEST(refused_casts_are_counted)
 {
     uint64_t refused = 0;
