@@ -197,9 +197,11 @@ static enum spawn_outcome persistence_show(struct functions *f, const struct pro
         live.state.len > 0 && f->store == NULL ? MESH_OK : persistence_load(f, p, f->node != NULL && !is_in_memory, &s);
     rc = rc == MESH_OK && s.term.len == 0 ? if_absent : rc;
     rc = rc == MESH_OK ? persistence_build_show(functions_name(f), &live, &s, result) : rc;
+    const char *why = rc == MESH_ETIMEOUT  ? SAVED_TABLES_UNCONFIRMED
+                      : rc == MESH_ESYSTEM ? "the store cannot be read"
+                                           : NULL;
     const enum spawn_outcome outcome =
-        rc == MESH_OK ? persistence_limit_show(f, result)
-                      : outcome_failed(rc, rc == MESH_ETIMEOUT ? SAVED_TABLES_UNCONFIRMED : NULL, result);
+        rc == MESH_OK ? persistence_limit_show(f, result) : outcome_failed(rc, why, result);
     mesh_buf_fini(&live.state);
     saved_tables_fini(&s.saved);
     items_fini(&s.fetches);
