@@ -53,7 +53,7 @@ struct vitals {
         char node[MESH_NAME_SIZE];
         uint32_t creation;
         uint64_t at_ns;
-        bool is_back;
+        bool is_back, has_survived;
     } losses[VITALS_LOSSES];
     mesh_buf missing, apart; /* the reply's lists of these names; each may be empty */
     struct vitals_report {
@@ -156,11 +156,16 @@ void vitals_note_loss(struct vitals *v, const char *node, uint32_t creation)
     pthread_mutex_unlock(&v->lock);
 }
 
-void vitals_note_link(struct vitals *v, const char *node)
+void vitals_note_link(struct vitals *v, const char *node, uint32_t creation)
 {
     pthread_mutex_lock(&v->lock);
-    for (size_t i = 0; i < v->loss_count && i < VITALS_LOSSES; i++)
-        v->losses[i].is_back = v->losses[i].is_back || strcmp(v->losses[i].node, node) == 0;
+    for (size_t i = 0; i < v->loss_count && i < VITALS_LOSSES; i++) {
+        struct vitals_loss *loss = &v->losses[i];
+        if (!loss->is_back && strcmp(loss->node, node) == 0) {
+            loss->is_back = true;
+            loss->has_survived = loss->creation == creation;
+        }
+    }
     pthread_mutex_unlock(&v->lock);
 }
 
@@ -255,8 +260,9 @@ static int vitals_put_losses(const struct vitals *v, uint64_t now_ns, mesh_buf *
     LOCAL_ITEMS(losses);
     for (size_t i = 0; i < v->loss_count && i < VITALS_LOSSES; i++) {
         const struct vitals_loss *loss = &v->losses[(v->loss_count - 1 - i) % VITALS_LOSSES];
-        ITEMS_ADD(&losses, "%{node: ~s, creation: ~u, ago_ms: ~u, is_back: ~o}", (const char *)loss->node,
-                  loss->creation, duration_ms_between(loss->at_ns, now_ns), loss->is_back);
+        ITEMS_ADD(&losses, "%{node: ~s, creation: ~u, ago_ms: ~u, is_back: ~o, has_survived: ~o}",
+                  (const char *)loss->node, loss->creation, duration_ms_between(loss->at_ns, now_ns), loss->is_back,
+                  loss->has_survived);
     }
     return items_finish(&losses, out);
 }

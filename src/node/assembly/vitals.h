@@ -13,7 +13,8 @@
  *    stopping
  *    memory_bytes, memory_limit_bytes, open_files, max_files
  *    left_open                  the previous run of the node has not closed its file store
- *    losses                     [%{node, creation, ago_ms, is_back}]: the latest peers that have crashed or vanished
+ *    losses                     [%{node, creation, ago_ms, is_back, has_survived}]: the latest peers that have crashed
+ *                               or vanished. One that has survived is back with the same creation, as after a pause
  *    missing                    [%{node, since_ms, why}]: nodes that discovery lists, and that dials fail to reach
  *    apart                      [%{kind, name, detail}]: other reasons why nodes stay apart (transport/separation.c)
  *    partial_partition          for some time, peers have had other links than this node
@@ -46,7 +47,7 @@ void vitals_tick(struct vitals *v, uint64_t now_ns);
 /* vitals_note_loss records that a peer has crashed, or has left while it had capabilities; vitals_note_link, that a
  * peer has connected. Both may be called under any lock. */
 void vitals_note_loss(struct vitals *v, const char *node, uint32_t creation);
-void vitals_note_link(struct vitals *v, const char *node);
+void vitals_note_link(struct vitals *v, const char *node, uint32_t creation);
 
 /* Replaces the reply's lists `missing` and `apart` with copies of these terms. */
 void vitals_note_separation(struct vitals *v, mesh_term missing, mesh_term apart);

@@ -93,7 +93,7 @@ static int event_apply_up(struct membership *m, struct node_link *link)
         return rc;
     assert(link->slot == 0 && slot != 0 && m->links[slot] == NULL);
     link->slot = slot;
-    vitals_note_link(m->node->vitals, link->self.node);
+    vitals_note_link(m->node->vitals, link->self.node, link->self.creation);
     m->links[slot] = link_hold(link);
     m->stats.links++;
     if (link->kind != CLUSTER_HIDDEN && !m->closed) {

@@ -37,7 +37,14 @@ static struct finding_quote rules_explain_absence(const struct survey *s, size_t
     return quote;
 }
 
-/* Counts the runs of a node that another one has lost. A link that breaks repeatedly belongs to one run. */
+/* Whether a lost node is known to have ended, because it is back as another run. Until then it may only be paused or
+ * cut off. Nodes of 0.6 do not report has_survived. */
+static bool rules_has_ended(mesh_term loss)
+{
+    return mesh_match(loss, "%{is_back: true}") == MESH_OK && mesh_match(loss, "%{has_survived: true}") != MESH_OK;
+}
+
+/* Counts the runs of a node that another one has seen end. A link that breaks repeatedly belongs to one run. */
 static uint64_t rules_count_runs(mesh_term vitals, mesh_bytes node)
 {
     uint64_t runs = 0, previous = UINT64_MAX, creation, ago_ms;
@@ -45,7 +52,7 @@ static uint64_t rules_count_runs(mesh_term vitals, mesh_bytes node)
     struct item_cursor losses = findings_list(vitals, "losses");
     for (mesh_term item; items_next(&losses, &item);)
         if (mesh_match(item, "%{node: ~b, creation: ~u, ago_ms: ~u}", &name, &creation, &ago_ms) == MESH_OK &&
-            bytes_equal(name, node) && ago_ms < RULES_RESTARTS_MS) {
+            bytes_equal(name, node) && ago_ms < RULES_RESTARTS_MS && rules_has_ended(item)) {
             runs += creation != previous;
             previous = creation;
         }
@@ -65,7 +72,7 @@ static void rules_losses(struct findings *f, const struct survey *s, size_t i)
     for (mesh_term item;
          items_next(&losses, &item) && mesh_match(item, "%{node: ~b, ago_ms: ~u}", &c.name, &ago_ms) == MESH_OK;) {
         const uint64_t runs = rules_count_runs(vitals, c.name);
-        if (runs > 1)
+        if (runs > 1 && rules_has_ended(item))
             findings_add(f, FINDING_RESTARTS, FINDINGS_CAUSE(c, c.name),
                          "Has been killed or has crashed %" PRIu64 " times in 30 min, last %s ago.", runs,
                          findings_time(ago_ms).text);

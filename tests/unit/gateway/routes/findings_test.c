@@ -51,6 +51,8 @@
 #define ON(id) "on: :call, on_capability: \"chat\", on_module: \"Room\", on_id: \"" id "\""
 #define BLOCKING "on: :blocking, on_capability: nil, on_module: nil, on_id: \"\""
 #define LOSS(node, creation, ago) "%{node: \"" node "\", creation: " #creation ", ago_ms: " #ago ", is_back: false}"
+#define RETURN(node, creation, ago, has_survived)                                                                      \
+    "%{node: \"" node "\", creation: " #creation ", ago_ms: " #ago ", is_back: true, has_survived: " #has_survived "}"
 #define BUILDS(version, own, room)                                                                                     \
     "%{version: \"" version "\", file: \"/bin/mesh\", build: \"" own "\", modules: [%{name: \"Room\", build: \"" room  \
     "\"}]}"
@@ -222,9 +224,12 @@ static const struct example {
      "%{losses: [" LOSS("b@h", 1, 10) ", " LOSS("b@h", 1, 20) ", " LOSS("b@h", 0, 1800000) ", " LOSS("c@h", 1,
                                                                                                      900000) "]}",
      NULL, ""},
-    {"vitals", "%{losses: [" LOSS("c@h", 2, 1000) ", " LOSS("c@h", 1, 9000) "]}",
-     "%{losses: [" LOSS("c@h", 2, 1000) "]}",
-     "restarts|c@h|Has been killed or has crashed 2 times in 30 min, last 1 s ago.\n"
+    {"vitals", "%{losses: [" RETURN("b@h", 2, 1000, true) ", " RETURN("b@h", 1, 9000, false) "]}", NULL, ""},
+    {"vitals", "%{losses: [" RETURN("b@h", 2, 1000, false) ", " RETURN("b@h", 1, 1800000, false) "]}", NULL, ""},
+    {"vitals",
+     "%{losses: [" LOSS("c@h", 3, 1000) ", " RETURN("c@h", 2, 5000, false) ", " RETURN("c@h", 1, 9000, false) "]}",
+     "%{losses: [" LOSS("c@h", 3, 1000) "]}",
+     "restarts|c@h|Has been killed or has crashed 2 times in 30 min, last 5 s ago.\n"
      "lost node|c@h|Left 1 s ago without a stop: it has crashed or was killed, or a@h cannot reach it. Also reported "
      "by b@h.\n"},
     {"vitals", "%{losses: [%{node: \"c@h\", creation: 1, ago_ms: 5, is_back: true}]}", NULL, ""},
