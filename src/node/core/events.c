@@ -56,7 +56,7 @@ static struct link_event *event_queue(struct node_link *link, enum event_kind ki
 void event_enqueue(struct node_link *link, enum event_kind kind, struct block *block, uint64_t number)
 {
     assert(kind < EVENT_RECALL);
-    if (!link->m->has_ended)
+    if (!node_has_reached(link->m->node, NODE_SENDING_OUTPUT))
         event_queue(link, kind, block, number, 0);
     else
         block_release(block);
@@ -66,7 +66,7 @@ void event_enqueue_shard(struct node_link *link, enum event_kind kind, mesh_byte
                          uint64_t number)
 {
     assert(kind >= EVENT_RECALL);
-    if (link->m->has_ended)
+    if (node_has_reached(link->m->node, NODE_SENDING_OUTPUT))
         return;
     struct link_event *event = event_queue(link, kind, NULL, number, capability.len);
     event->shard = shard;

@@ -374,8 +374,7 @@ void membership_close(struct membership *m)
 void membership_end(struct membership *m)
 {
     pthread_mutex_lock(&m->lock);
-    assert(m->closed);
-    m->has_ended = true;
+    assert(m->closed && node_has_reached(m->node, NODE_SENDING_OUTPUT));
     /* The runner empties its queue, and waits for no peer, store or handler. */
     while (m->runner.running || m->runner.is_due)
         (void)wait_for_change(&m->changed, &m->lock, UINT64_MAX);
@@ -385,7 +384,7 @@ void membership_end(struct membership *m)
 
 void membership_unlink(struct membership *m)
 {
-    assert(m->closed && m->has_ended);
+    assert(m->closed && node_has_reached(m->node, NODE_SENDING_OUTPUT));
     for (size_t i = 0; i < CLUSTER_MEMBERS_MAX; i++) {
         link_drop(m->links[i]);
         m->links[i] = NULL;

@@ -115,7 +115,6 @@ struct membership {
     struct cluster *cluster;
     struct node_link *links[CLUSTER_MEMBERS_MAX]; /* the links by peer number; each holds a reference */
     bool closed;                                  /* no more requests or states are accepted */
-    bool has_ended;                               /* membership_end was called, so no more events are accepted */
     bool draining;
     struct membership_refusal refusal;
     mesh_reason start_wait; /* what discovery is waiting for (membership_set_discovery), or "" */
@@ -149,7 +148,8 @@ int membership_undrain(struct membership *m);
  * still answers peers that ask to take a shard, so they need not wait for this node. Idempotent. */
 void membership_close(struct membership *m);
 
-/* Stops the runner of a closed membership. Call it from a plain thread, just before the transport stops. */
+/* Waits until the runner of a closed membership has ended for good. Call it from a plain thread in NODE_SENDING_OUTPUT,
+ * just before the transport stops. */
 void membership_end(struct membership *m);
 
 /* Drops all links. Call after membership_end, once the transport and the runtime have stopped. */

@@ -21,6 +21,7 @@
 #include "node/core/events.h"
 #include "node/core/links.h"
 #include "node/core/membership.h"
+#include "node/core/node.h"
 
 /* How long a sender waits for the runner to catch up. It is short, because the sender may be a worker with other work,
  * or hold a lock that the log's sink needs. Even so, it slows each thread enough for the queue to shrink. */
@@ -150,11 +151,11 @@ static bool runner_decide(struct membership *m, struct runner_step *step)
     assert(m->runner.running);
     while (!step->acting || !cluster_next(m->cluster, &step->action)) {
         const bool is_due = !runner_defers_run(m) && cluster_wake_ms(m->cluster) <= clock_boot_ms();
-        step->acting = !m->has_ended && (m->runner.needs_run || is_due);
+        step->acting = !node_has_reached(m->node, NODE_SENDING_OUTPUT) && (m->runner.needs_run || is_due);
         if (!step->acting) { /* these waits must end in time even if the queue is never empty */
             stragglers_run(m);
             barrier_run(m);
-            step->acting = !m->has_ended && m->runner.needs_run;
+            step->acting = !node_has_reached(m->node, NODE_SENDING_OUTPUT) && m->runner.needs_run;
         }
         if (!step->acting)
             return runner_take_item(m, step);
@@ -236,7 +237,7 @@ static void runner_end(struct membership *m, uint64_t next_ns)
     runner->router = NULL;
     if (runner->needs_run || m->barrier.has_news || !list_is_empty(&runner->queue)) {
         runner_wake(m);
-    } else if (!m->has_ended) {
+    } else if (!node_has_reached(m->node, NODE_SENDING_OUTPUT)) {
         assert(runner->events == 0);
         runner_set_tick(m);
         runner_wake_at(m, next_ns);
@@ -287,7 +288,7 @@ static int runner_work(mesh_node *node, void *arg)
 
 static bool runner_may_begin(const struct membership *m)
 {
-    return !m->runner.running && !(m->has_ended && list_is_empty(&m->runner.queue));
+    return !m->runner.running && !(node_has_reached(m->node, NODE_SENDING_OUTPUT) && list_is_empty(&m->runner.queue));
 }
 
 /* Makes the runner active if it may begin, and returns whether the caller must then run it. Requires the lock. */

@@ -9,6 +9,7 @@
 #include "node/core/events.h"
 #include "node/core/links.h"
 #include "node/core/membership.h"
+#include "node/core/node.h"
 
 /* The pause before a census is this fraction of the time since the last barrier, within these bounds. */
 enum { BARRIER_PAUSE_FRACTION = 8, BARRIER_PAUSE_MIN_MS = 2, BARRIER_PAUSE_MAX_MS = 100 };
@@ -249,7 +250,7 @@ void barrier_run(struct membership *m)
     struct barrier *b = &m->barrier;
     const bool has_news = b->has_news, may_begin = b->phase == BARRIER_IDLE || b->phase == BARRIER_RECOUNTING;
     b->has_news = false;
-    if (m->has_ended)
+    if (node_has_reached(m->node, NODE_SENDING_OUTPUT))
         return;
     const bool begins = may_begin && (cluster_begin_barrier(m->cluster) || b->is_wanted);
     if (!begins && barrier_due_ns(m) == UINT64_MAX)
