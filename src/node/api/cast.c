@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include <mesh/messages.h>
 #include <mesh/pattern.h>
 
 #include "actor/durable/step.h"
