@@ -26,7 +26,7 @@ types)
         --explicit-package-bases tests/system/private
     mypy --strict --no-error-summary --cache-dir build/mypy tests/project/deploy/counter.py \
         tests/project/deploy/kubernetes/*.py
-    mypy --strict --no-error-summary --cache-dir build/mypy scripts/docs/*.py
+    mypy --strict --no-error-summary --cache-dir build/mypy scripts/check/*.py scripts/docs/*.py
     mypy --strict --no-error-summary --cache-dir build/mypy bench/savina/*.py
     mypy --strict --no-error-summary --cache-dir build/mypy bench/counts/run.py
     mypy --strict --no-error-summary --cache-dir build/mypy bench/neighbours/run.py

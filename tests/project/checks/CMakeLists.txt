@@ -18,6 +18,7 @@ mesh_check(names ${scripts}/check/names.sh)
 mesh_check(tidy ${scripts}/check/tidy.sh --recent 6) # make lint reads all files
 mesh_check(includes_selftest ${CMAKE_CURRENT_SOURCE_DIR}/layers_test.sh)
 mesh_check(headers ${scripts}/check/headers.sh ${includes} -idirafter ${MESH_LLHTTP_INCLUDE} LABELS long untimed)
+mesh_check(alone ${scripts}/check/alone.py ${CMAKE_BINARY_DIR})
 mesh_check(c_macros ${CMAKE_CURRENT_SOURCE_DIR}/c_macros_test.sh)
 mesh_check(actor_errors ${CMAKE_CURRENT_SOURCE_DIR}/actor_errors_test.py ${PROJECT_SOURCE_DIR}/include gcc clang)
 mesh_check(layouts ${CMAKE_CURRENT_SOURCE_DIR}/layouts_test.py ${PROJECT_SOURCE_DIR}/include $<TARGET_FILE:mesh_shared>)
