@@ -24,7 +24,7 @@
 
 /* A query in progress. It lives on the stack of the thread that runs it. */
 struct store_query {
-    struct list link; /* in store->loads or store->listings */
+    struct list link; /* in store->queries.loads or store->queries.listings */
     uint64_t began_ns;
     bool is_load; /* it reads one process, and so must be quick */
     int error;
@@ -61,88 +61,141 @@ struct store_reads {
     struct threads threads;
 };
 
+/* The store's lock guards the structs from here to struct store. Each names the file that writes most of it. */
+
+/* The saves that wait for the store thread (store.c). */
+struct store_queue {
+    struct store_save *first, **last; /* the list, oldest first, and its last link */
+    uint64_t since_ns;                /* when the oldest save of the list was enqueued */
+    uint64_t in_flight;               /* the number of saves that were taken from the list and are not complete */
+    uint64_t open_mask;               /* a bit for each open subqueue */
+    struct list watches;              /* the waiting saves that a stall must notify, as struct store_watched_save */
+    bool has_notified;                /* on_stall was called since the queue was last added to the lanes */
+};
+
+/* The commit that the store thread is running (store_commit.c). */
+struct store_running_commit {
+    struct store_save *batch; /* the saves of the commit */
+    struct store_save *rest;  /* the other saves of its turn, from which store_give_up may remove some */
+    bool has_batch;           /* `batch` and `rest` are valid, from the first attempt until store_record_commit */
+    bool is_in_engine;        /* the store thread is in engine->commit */
+    bool is_released;         /* the engine does not access the batch at present: see store_release_batch */
+    bool is_abandoned;        /* a stop has completed the saves of the batch while it was released */
+    uint64_t taken_ns;        /* when the oldest save that the store thread has taken was enqueued */
+};
+
+/* The queries in progress (store_stop.c). */
+struct store_queries {
+    struct list loads, listings; /* lists of struct store_query, oldest first */
+    uint64_t load_progress_ns;   /* when a load last succeeded, or when the current wait for loads began */
+    uint64_t load_failed_ns;     /* when the last load ended, if it failed; else 0 */
+};
+
+/* A time in which saves or loads have made no progress. */
+struct store_stall {
+    uint64_t since_ns;  /* when the stall began */
+    uint64_t logged_ns; /* when it was last logged; 0: no stall has been logged */
+};
+
+/* The failure of the last probe or load of the system rows. */
+struct store_unreadable {
+    uint64_t logged_ns; /* when the failure was last logged; 0: that read has succeeded */
+    store_reason why;
+};
+
+/* The failures and stalls that struct store_health does not describe (store_health.c). */
+struct store_failures {
+    struct store_stall save_stall, load_stall;
+    struct store_unreadable unreadable;
+    enum store_cause cause;      /* the cause of the failure in health.why */
+    uint64_t common_until_ns;    /* until this time, a failure counts as one that all nodes have */
+    mesh_reason permanent_error; /* the reason of the latest permanent error of a save */
+};
+
+/* The sleep of the monitor thread, which has no deadline while the store is idle (store_health.c). */
+struct store_monitor_state {
+    pthread_cond_t wake; /* signaled by store_note_activity, and on closing */
+    bool active;         /* a save or load has begun since the monitor's last turn */
+    bool parked;         /* the monitor waits without a deadline */
+};
+
+/* The nodes that are attached to the store (store_health.c). */
+struct store_users {
+    unsigned count;        /* their number */
+    struct logger *logger; /* the logger of the node that has attached last, until that detaches; else NULL */
+    unsigned logging;      /* the number of threads that are writing to `logger` */
+    bool left_open;        /* the previous program did not close the store, and no node has detached since */
+};
+
 struct store {
-    const struct store_engine *engine; /* constant while it is open, like the next eight fields */
-    void *context;
-    uint64_t identity;
-    char *name;
-    const char *warning, *no_tables;
-    bool reads_tables;      /* even with no_tables */
-    char *created_path;     /* the absolute path of a file store that this open created at a relative one, or NULL */
-    uint32_t upgraded_from; /* as in struct store_info */
-    bool is_exposed;        /* likewise */
-    bool simulated, has_thread;
-    struct threads threads; /* runs the store thread */
-    struct threads monitor; /* runs store_monitor */
+    /* Constant while the store is open (store_open.c). Most are copied from the engine's struct store_info. */
+    const struct store_engine *engine;
+    void *context;           /* the first argument of the engine's functions */
+    uint64_t identity;       /* nonzero, and equal for all programs that open the same store */
+    char *name;              /* the store's name in messages; owned */
+    const char *warning;     /* why the server's settings can lose acknowledged saves, or "" */
+    const char *no_tables;   /* why the store cannot have tables, or NULL: see store_lacks_tables */
+    bool reads_tables;       /* tables can be read even if no_tables is set */
+    char *created_path;      /* the absolute path of a file store that this open created at a relative one, or NULL */
+    uint32_t upgraded_from;  /* the earlier format of a file store that this open has upgraded, or 0 */
+    bool is_exposed;         /* the open could not close the store's files to other users */
+    bool simulated;          /* the store belongs to the test kit, and runs jobs instead of threads */
+    bool has_thread;         /* the store thread has started, and will close the engine */
+    struct threads threads;  /* runs the store thread */
+    struct threads monitors; /* runs store_monitor */
+
     /* Set by the second user, and cleared when the last one leaves, since that may have copies which another has
      * outdated. Written under the lock, and read relaxed: a node that just attached has not changed any state yet. */
     _Atomic bool has_several_users;
-    _Atomic uint64_t batch_bytes; /* see store_limit_batches. Relaxed: it orders no other data */
-    _Atomic uint32_t groups;      /* calls of store_new_group; relaxed */
-    struct log_limit read_errors; /* rate limit for logging read errors */
-    struct log_limit save_errors; /* likewise for permanent errors of saves */
-    _Atomic bool was_used;        /* see store_was_used; relaxed */
+    _Atomic uint64_t batch_bytes; /* a batch ends with the save that reaches this size. Relaxed: it orders no data */
+    _Atomic uint32_t groups;      /* the number of calls of store_new_group; relaxed */
+    struct log_limit read_errors; /* limits the logging of read errors */
+    struct log_limit save_errors; /* limits the logging of permanent errors of saves */
+    _Atomic bool was_used;        /* the store has been given a process since it was opened; relaxed */
     _Atomic bool list_failed;     /* the last due listing failed, so retries are not logged; relaxed */
 
-    /* Calls of store_note_progress; relaxed. A merge writes it for each row, and each durable step reads the above. */
+    /* Counts store_note_progress; relaxed. A merge writes it for each row, and each durable step reads the above. */
     _Alignas(64) _Atomic uint64_t progress;
 
-    _Atomic bool saves_system_rows, saves_node_rows; /* their one save is in flight; sequentially consistent */
+    /* A save of the system rows, or of the nodes' rows, is in flight. Each has only one. Sequentially consistent. */
+    _Atomic bool saves_system_rows, saves_node_rows;
 
     /* Set by store_give_up under the lock. Engines poll them, relaxed: they order no other data. */
     _Atomic bool gives_up_batch;        /* the running commit gets no further attempt */
     _Atomic uint64_t gives_up_loads_ns; /* loads that began before this time fail */
 
-    uint64_t logged_ns;  /* when a commit failure was last logged; store thread only */
-    uint64_t allowed_ns; /* a large save may keep the engine busy until then, or 0; store thread only */
+    /* Only the store thread uses these. */
+    uint64_t logged_ns;  /* when a commit failure was last logged */
+    uint64_t allowed_ns; /* a large save may keep the engine busy until this time, or 0 */
 
-    /* The store thread's. While has_batch is set, it leaves them to those who hold the lock. */
+    /* The store thread uses these without the lock. While commit.has_batch is set, they belong to the lock's holder. */
     struct store_lanes lanes;
     unsigned batch_saves; /* the limit of a batch for the saves in the lanes */
 
     pthread_mutex_t lock; /* guards the fields below; a leaf lock, except for subqueues and in store_check */
     pthread_cond_t work;  /* signaled on the first queued save, a new give_up_ns, or closing */
-    pthread_cond_t idle;  /* signaled when health.waiting, `logging` or reads.completing reaches 0; on `closed` */
-    struct store_save *first, **last;
-    uint64_t in_flight;              /* saves taken from the queue and not yet completed */
-    struct store_save *batch, *rest; /* the saves of the running commit, and the others of its turn */
-    bool has_batch;                  /* those two are valid, from a commit's first attempt to its end */
-    bool committing;                 /* the store thread is in engine->commit */
-    bool batch_released;             /* … and does not access the batch: store_release_batch */
-    bool batch_abandoned;            /* … which a stop has completed meanwhile */
-    uint64_t queued_ns, taken_ns;    /* when the oldest queued save, and the oldest taken one, was enqueued */
-    uint64_t progress_ns;            /* the last successful commit, the first save since none waited, or allowed_ns */
-    struct list watches;             /* of struct store_watched_save */
-    bool has_notified;               /* on_stall was called since the queue was last added to the lanes */
-    struct list loads, listings;     /* of struct store_query, oldest first */
-    uint64_t load_progress_ns;       /* like progress_ns, for loads */
-    uint64_t load_failed_ns;         /* the end of the last load, if it failed; else 0 */
-    uint64_t common_until_ns;        /* the last store_note_common_failure counts until then */
-    struct store_stall {
-        uint64_t since_ns, logged_ns; /* 0: no stall has been logged */
-    } save_stall, load_stall;
-    enum store_cause failure_cause; /* of health.why */
-    struct store_unreadable {       /* the failure of the last probe or load of the system rows */
-        uint64_t logged_ns;         /* 0: it succeeded */
-        store_reason why;
-    } unreadable;
-    mesh_reason permanent_error; /* of the latest save that had one */
+    pthread_cond_t idle;  /* signaled when health.waiting, users.logging or reads.completing reaches 0; on `closed` */
+    struct store_queue queue;
+    struct store_running_commit commit;
+    /* The time from which a stall of saves is measured: that of the last successful commit, of the first save since
+     * none waited, or allowed_ns. */
+    uint64_t progress_ns;
+    struct store_queries queries;
+    struct store_failures failures;
     struct store_stop stop;
-    pthread_cond_t watch; /* wakes the monitor */
-    bool active;          /* a save or load has begun since the monitor's last turn */
-    bool parked;          /* the monitor waits without a deadline */
-    bool closed;          /* the store thread has closed the engine */
-    bool is_incomplete;   /* a file store's close has left commits outside its main file; set before `closed` */
-    bool working;         /* simulation: a commit job is running or scheduled */
-    bool closing;
-    unsigned holds;   /* simulation: see store_hold */
-    bool is_orphaned; /* simulation: it was closed while it was held */
-    bool left_open;   /* see store_was_left_open */
-    unsigned users;   /* attached nodes */
-    struct logger *logger;
-    unsigned logging;           /* threads that are writing to the logger */
+    struct store_monitor_state monitor;
+    struct store_users users;
     struct store_health health; /* `waiting` lacks the saves in subqueues, but is 0 only if no save waits */
-    uint64_t open_mask;         /* a bit for each open subqueue */
+
+    /* The close. */
+    bool closing;       /* store_close has begun, so the threads end when their work is done */
+    bool closed;        /* the store thread has closed the engine */
+    bool is_incomplete; /* a file store's close has left commits outside its main file; set before `closed` */
+
+    /* Only a simulation uses these. */
+    bool working;     /* a commit job is running or scheduled */
+    bool is_orphaned; /* the store was closed while it was held */
+    unsigned holds;   /* the calls of store_hold that store_release has not undone */
 
     /* See store_session. Its increment releases the two counters, and store_session acquires them. */
     _Atomic uint64_t session, setbacks, replacements;
@@ -206,9 +259,9 @@ void store_inspect(struct store *store);
 /* Keeps the monitor running. The lock must be held. */
 static inline void store_note_activity(struct store *store)
 {
-    store->active = true;
-    if (store->parked)
-        pthread_cond_signal(&store->watch);
+    store->monitor.active = true;
+    if (store->monitor.parked)
+        pthread_cond_signal(&store->monitor.wake);
 }
 
 /* Whether saves have waited for store_stall_ms without a successful commit. The lock must be held. */

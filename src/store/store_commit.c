@@ -110,8 +110,8 @@ void store_complete(struct store *store, struct store_save *batch, int error)
     store->health.commits += !error;
     store->health.saved += saved;
     store->health.not_saved += not_saved;
-    assert(count <= store->in_flight);
-    store->in_flight -= count;
+    assert(count <= store->queue.in_flight);
+    store->queue.in_flight -= count;
     store->health.waiting -= count;
     store_update_deadline(store);
     if (store->health.waiting == 0)
@@ -133,15 +133,15 @@ static bool store_begin_attempt(struct store *store, struct store_save *batch, s
     const uint64_t until = now + retry_delay_ms(&retry, failures, 0) * NS_PER_MS;
     pthread_mutex_lock(&store->lock);
     if (failures == 0) {
-        store->batch = batch;
-        store->rest = rest;
-        store->has_batch = true;
+        store->commit.batch = batch;
+        store->commit.rest = rest;
+        store->commit.has_batch = true;
     }
     while (store_may_attempt(store, now) && now < until) {
         wait_for_change(&store->work, &store->lock, min_u64(until, store_give_up_ns(store)));
         now = clock_now_ns();
     }
-    const bool proceed = store->committing = store_may_attempt(store, now);
+    const bool proceed = store->commit.is_in_engine = store_may_attempt(store, now);
     pthread_mutex_unlock(&store->lock);
     return proceed;
 }
@@ -150,8 +150,8 @@ static bool store_begin_attempt(struct store *store, struct store_save *batch, s
 static bool store_end_failed_attempt(struct store *store)
 {
     pthread_mutex_lock(&store->lock);
-    const bool abandoned = store->batch_abandoned;
-    store->committing = store->batch_abandoned = false;
+    const bool abandoned = store->commit.is_abandoned;
+    store->commit.is_in_engine = store->commit.is_abandoned = false;
     pthread_mutex_unlock(&store->lock);
     return abandoned;
 }
@@ -175,7 +175,7 @@ static int store_commit(struct store *store, struct store_save *batch, struct st
             store_inspect(store);
     }
     store_record_commit(store, error, began_ns);
-    *rest = store->rest; /* without has_batch, no other thread changes it */
+    *rest = store->commit.rest; /* without has_batch, no other thread changes it */
     return error;
 }
 
@@ -258,13 +258,13 @@ static struct store_save *store_discard_killed(struct store *store, struct store
 /* The lock must be held by the callers of the next two functions. */
 static unsigned store_batch_saves(const struct store *store)
 {
-    return store->users > 1 ? 1 : STORE_BATCH_SAVES;
+    return store->users.count > 1 ? 1 : STORE_BATCH_SAVES;
 }
 
 static bool store_may_take_queue(const struct store *store)
 {
-    return store->first != NULL &&
-           (store->lanes.count == 0 || (!store->has_notified && store->batch_saves == store_batch_saves(store)));
+    return store->queue.first != NULL &&
+           (store->lanes.count == 0 || (!store->queue.has_notified && store->batch_saves == store_batch_saves(store)));
 }
 
 /* Adds saves to the lanes, and returns those of the next turn or NULL. */
@@ -292,12 +292,12 @@ uint64_t store_quantum_bytes(const struct store *store)
 static bool store_take_turn(struct store *store)
 {
     struct store_save *added = NULL;
-    const uint64_t queued_ns = store->queued_ns;
-    store->taken_ns = store->lanes.count > 0 ? store_lanes_oldest_ns(&store->lanes) : queued_ns;
+    const uint64_t queued_ns = store->queue.since_ns;
+    store->commit.taken_ns = store->lanes.count > 0 ? store_lanes_oldest_ns(&store->lanes) : queued_ns;
     if (store_may_take_queue(store)) {
         added = store_take_queue(store);
         store->batch_saves = store_batch_saves(store);
-        store->has_notified = false;
+        store->queue.has_notified = false;
     }
     pthread_mutex_unlock(&store->lock);
     struct store_save *turn = store_choose_turn(store, added, queued_ns);
@@ -312,8 +312,8 @@ void store_run(void *arg)
 {
     struct store *store = arg;
     pthread_mutex_lock(&store->lock);
-    while (store->first != NULL || store->lanes.count > 0 || !store->closing) {
-        if (store->first == NULL && store->lanes.count == 0)
+    while (store->queue.first != NULL || store->lanes.count > 0 || !store->closing) {
+        if (store->queue.first == NULL && store->lanes.count == 0)
             wait_for_change(&store->work, &store->lock, UINT64_MAX);
         else if (!store_take_turn(store) && !store_may_take_queue(store))
             wait_for_change(&store->work, &store->lock, clock_now_ns() + STORE_HELD_POLL_MS * NS_PER_MS);
@@ -343,7 +343,7 @@ static void store_run_simulated(void *arg)
     do
         (void)store_take_turn(store);
     while (store->lanes.count > 0);
-    const bool more = store->working = store->first != NULL;
+    const bool more = store->working = store->queue.first != NULL;
     pthread_mutex_unlock(&store->lock);
     if (more)
         store_schedule_simulated(store);
@@ -354,16 +354,16 @@ static void store_run_simulated(void *arg)
 void store_release_batch(struct store *store)
 {
     pthread_mutex_lock(&store->lock);
-    assert(store->committing && !store->batch_released && !store->batch_abandoned);
-    store->batch_released = true;
+    assert(store->commit.is_in_engine && !store->commit.is_released && !store->commit.is_abandoned);
+    store->commit.is_released = true;
     pthread_mutex_unlock(&store->lock);
 }
 
 bool store_reclaim_batch(struct store *store)
 {
     pthread_mutex_lock(&store->lock);
-    const bool reclaimed = !store->batch_abandoned;
-    store->batch_released = false;
+    const bool reclaimed = !store->commit.is_abandoned;
+    store->commit.is_released = false;
     pthread_mutex_unlock(&store->lock);
     return reclaimed;
 }
@@ -372,14 +372,14 @@ void store_abandon_commit(struct store *store)
 {
     struct store_save *lists[3] = {NULL};
     pthread_mutex_lock(&store->lock);
-    if ((store->batch_released || store->batch_abandoned) && clock_now_ns() >= store_give_up_ns(store)) {
-        if (!store->batch_abandoned) {
-            lists[0] = store->batch;
-            lists[1] = store->rest;
+    if ((store->commit.is_released || store->commit.is_abandoned) && clock_now_ns() >= store_give_up_ns(store)) {
+        if (!store->commit.is_abandoned) {
+            lists[0] = store->commit.batch;
+            lists[1] = store->commit.rest;
             store_lanes_extract(&store->lanes, NULL, NULL, &lists[1]);
         }
         lists[2] = store_take_queue(store);
-        store->batch_abandoned = true;
+        store->commit.is_abandoned = true;
     }
     pthread_mutex_unlock(&store->lock);
     if (lists[0] != NULL || lists[2] != NULL)

@@ -21,14 +21,14 @@ static bool store_delays_capability(const struct store_save *save, const void *c
 static struct store_save *store_give_up_taken(struct store *store, mesh_bytes capability)
 {
     struct store_save *taken = NULL;
-    const struct store_save *save = store->batch;
+    const struct store_save *save = store->commit.batch;
     while (save != NULL && !store_delays_capability(save, &capability))
         save = save->next;
     if (save != NULL) {
         atomic_store_explicit(&store->gives_up_batch, true, memory_order_relaxed);
         pthread_cond_signal(&store->work);
     }
-    (void)store_extract_saves(&store->rest, store_delays_capability, &capability, &taken);
+    (void)store_extract_saves(&store->commit.rest, store_delays_capability, &capability, &taken);
     store_lanes_extract(&store->lanes, store_delays_capability, &capability, &taken);
     return taken;
 }
@@ -37,7 +37,7 @@ void store_give_up(struct store *store, mesh_bytes capability)
 {
     pthread_mutex_lock(&store->lock);
     atomic_store_explicit(&store->gives_up_loads_ns, clock_now_ns(), memory_order_relaxed);
-    struct store_save *taken = store->has_batch ? store_give_up_taken(store, capability) : NULL;
+    struct store_save *taken = store->commit.has_batch ? store_give_up_taken(store, capability) : NULL;
     struct store_save *queued = store_take_queued(store, store_delays_capability, &capability);
     pthread_mutex_unlock(&store->lock);
     if (taken != NULL)

@@ -45,8 +45,8 @@ int store_pass_reason(int error, const store_reason *failure, mesh_reason *why)
 struct logger *store_log_begin(struct store *store)
 {
     pthread_mutex_lock(&store->lock);
-    struct logger *logger = store->logger;
-    store->logging += logger != NULL;
+    struct logger *logger = store->users.logger;
+    store->users.logging += logger != NULL;
     pthread_mutex_unlock(&store->lock);
     return logger;
 }
@@ -54,7 +54,7 @@ struct logger *store_log_begin(struct store *store)
 void store_log_end(struct store *store)
 {
     pthread_mutex_lock(&store->lock);
-    if (--store->logging == 0)
+    if (--store->users.logging == 0)
         pthread_cond_broadcast(&store->idle);
     pthread_mutex_unlock(&store->lock);
 }
@@ -63,9 +63,9 @@ void store_attach(struct store *store, struct logger *logger)
 {
     pthread_mutex_lock(&store->lock);
     (void)store_close_subqueues(store); /* the saves of several nodes keep their order */
-    if (++store->users > 1)
+    if (++store->users.count > 1)
         atomic_store_explicit(&store->has_several_users, true, memory_order_relaxed);
-    store->logger = logger;
+    store->users.logger = logger;
     if (store->stop.nodes == 0)
         store->stop.spent_ns = 0;
     pthread_mutex_unlock(&store->lock);
@@ -86,13 +86,13 @@ void store_attach(struct store *store, struct logger *logger)
 void store_detach(struct store *store, struct logger *logger)
 {
     pthread_mutex_lock(&store->lock);
-    assert(store->users > 0);
-    if (--store->users == 0)
+    assert(store->users.count > 0);
+    if (--store->users.count == 0)
         atomic_store_explicit(&store->has_several_users, false, memory_order_relaxed);
-    store->left_open = false;
-    if (store->logger == logger)
-        store->logger = NULL;
-    while (store->logging > 0 || (store->reads.completing > 0 && !store->simulated))
+    store->users.left_open = false;
+    if (store->users.logger == logger)
+        store->users.logger = NULL;
+    while (store->users.logging > 0 || (store->reads.completing > 0 && !store->simulated))
         wait_for_change(&store->idle, &store->lock, UINT64_MAX);
     pthread_mutex_unlock(&store->lock);
 }
@@ -100,7 +100,7 @@ void store_detach(struct store *store, struct logger *logger)
 bool store_is_used(struct store *store)
 {
     pthread_mutex_lock(&store->lock);
-    const bool used = store->users > 0;
+    const bool used = store->users.count > 0;
     pthread_mutex_unlock(&store->lock);
     return used;
 }
@@ -113,12 +113,12 @@ static uint64_t store_oldest_unsaved_ms(const struct store *store, uint64_t now_
 {
     if (store->health.waiting == 0)
         return 0;
-    return duration_ms_between(store->in_flight > 0 ? store->taken_ns : store->queued_ns, now_ns);
+    return duration_ms_between(store->queue.in_flight > 0 ? store->commit.taken_ns : store->queue.since_ns, now_ns);
 }
 
 static uint64_t store_oldest_load_ms(const struct store *store, uint64_t now_ns)
 {
-    const struct store_query *oldest = store_oldest_query(&store->loads);
+    const struct store_query *oldest = store_oldest_query(&store->queries.loads);
     return oldest != NULL ? duration_ms_between(oldest->began_ns, now_ns) : 0;
 }
 
@@ -154,7 +154,7 @@ bool store_saves_are_stalled(const struct store *store, uint64_t now_ns)
 bool store_is_stalled(struct store *store)
 {
     pthread_mutex_lock(&store->lock);
-    const bool stalled = store->load_stall.logged_ns != 0 || store_saves_are_stalled(store, clock_now_ns());
+    const bool stalled = store->failures.load_stall.logged_ns != 0 || store_saves_are_stalled(store, clock_now_ns());
     pthread_mutex_unlock(&store->lock);
     return stalled;
 }
@@ -164,8 +164,8 @@ void store_inspect(struct store *store)
     pthread_mutex_lock(&store->lock);
     const uint64_t now_ns = clock_now_ns(), waiting = store_close_subqueues(store);
     const uint64_t unsaved_ms = store_oldest_unsaved_ms(store, now_ns), load_ms = store_oldest_load_ms(store, now_ns);
-    const bool saves = store_note_stall(&store->save_stall, store_standstill_ms(store, now_ns), now_ns);
-    const bool loads = store_note_stall(&store->load_stall, load_ms, now_ns);
+    const bool saves = store_note_stall(&store->failures.save_stall, store_standstill_ms(store, now_ns), now_ns);
+    const bool loads = store_note_stall(&store->failures.load_stall, load_ms, now_ns);
     if (now_ns >= store_give_up_ns(store))
         store_spend_patience(store, now_ns);
     pthread_mutex_unlock(&store->lock);
@@ -183,11 +183,12 @@ void store_monitor(void *arg)
     struct store *store = arg;
     pthread_mutex_lock(&store->lock);
     while (!store->closing) {
-        store->parked = !store->active && store->health.waiting == 0 && list_is_empty(&store->loads);
-        store->active = false;
-        wait_for_change(&store->watch, &store->lock,
-                        store->parked ? UINT64_MAX : clock_now_ns() + STORE_MONITOR_MS * NS_PER_MS);
-        store->parked = false;
+        store->monitor.parked =
+            !store->monitor.active && store->health.waiting == 0 && list_is_empty(&store->queries.loads);
+        store->monitor.active = false;
+        wait_for_change(&store->monitor.wake, &store->lock,
+                        store->monitor.parked ? UINT64_MAX : clock_now_ns() + STORE_MONITOR_MS * NS_PER_MS);
+        store->monitor.parked = false;
         pthread_mutex_unlock(&store->lock);
         store_inspect(store);
         pthread_mutex_lock(&store->lock);
@@ -222,11 +223,11 @@ enum store_condition store_read_condition(struct store *store, mesh_reason *why)
 {
     enum store_condition trouble = STORE_UNTROUBLED;
     pthread_mutex_lock(&store->lock);
-    if (store->unreadable.logged_ns != 0 && store->load_failed_ns != 0) {
+    if (store->failures.unreadable.logged_ns != 0 && store->queries.load_failed_ns != 0) {
         trouble = STORE_UNREACHABLE;
-        reason_fail(why, "%s", store->unreadable.why.text);
+        reason_fail(why, "%s", store->failures.unreadable.why.text);
     } else if (store->health.failing_since_ms != 0) {
-        trouble = store->failure_cause == STORE_CAUSE_SPACE ? STORE_FULL : STORE_FAILING;
+        trouble = store->failures.cause == STORE_CAUSE_SPACE ? STORE_FULL : STORE_FAILING;
         *why = store->health.why;
     }
     pthread_mutex_unlock(&store->lock);
@@ -243,7 +244,7 @@ enum store_condition store_read_condition(struct store *store, mesh_reason *why)
 void store_note_common_failure(struct store *store)
 {
     pthread_mutex_lock(&store->lock);
-    store->common_until_ns = clock_now_ns() + STORE_COMMON_MS * NS_PER_MS;
+    store->failures.common_until_ns = clock_now_ns() + STORE_COMMON_MS * NS_PER_MS;
     pthread_mutex_unlock(&store->lock);
 }
 
@@ -254,7 +255,7 @@ bool store_may_fail_alone(struct store *store)
     if (condition == STORE_UNTROUBLED || condition == STORE_FULL)
         return false;
     pthread_mutex_lock(&store->lock);
-    const bool is_common = clock_now_ns() < store->common_until_ns;
+    const bool is_common = clock_now_ns() < store->failures.common_until_ns;
     pthread_mutex_unlock(&store->lock);
     return !is_common;
 }
@@ -298,7 +299,7 @@ void store_record_failure(struct store *store, const store_reason *why)
     if (first)
         store->health.failing_since_ms = clock_wall_ms();
     store->health.failures++;
-    store->failure_cause = why->cause;
+    store->failures.cause = why->cause;
     reason_fail(&store->health.why, "%s", why->text);
     const uint64_t now = clock_now_ns(), waiting = store_close_subqueues(store);
     const uint64_t unsaved_ms = store_oldest_unsaved_ms(store, now);
@@ -314,7 +315,7 @@ void store_record_failure(struct store *store, const store_reason *why)
 void store_record_permanent_error(struct store *store, const struct store_id *of, const store_reason *why)
 {
     pthread_mutex_lock(&store->lock);
-    reason_fail(&store->permanent_error, "%s", why->text);
+    reason_fail(&store->failures.permanent_error, "%s", why->text);
     pthread_mutex_unlock(&store->lock);
     struct logger *logger = store_log_begin(store);
     if (logger == NULL)
@@ -328,17 +329,17 @@ void store_record_permanent_error(struct store *store, const struct store_id *of
 void store_read_permanent_error(struct store *store, mesh_reason *why)
 {
     pthread_mutex_lock(&store->lock);
-    *why = store->permanent_error;
+    *why = store->failures.permanent_error;
     pthread_mutex_unlock(&store->lock);
 }
 
 void store_record_system_load(struct store *store, int error, const store_reason *why)
 {
     pthread_mutex_lock(&store->lock);
-    const uint64_t now_ns = clock_now_ns(), logged_ns = store->unreadable.logged_ns;
+    const uint64_t now_ns = clock_now_ns(), logged_ns = store->failures.unreadable.logged_ns;
     const bool logs =
         error != MESH_OK && (logged_ns == 0 || duration_ms_between(logged_ns, now_ns) >= STORE_LOG_INTERVAL_MS);
-    store->unreadable = (struct store_unreadable){logs ? now_ns : error != MESH_OK ? logged_ns : 0, *why};
+    store->failures.unreadable = (struct store_unreadable){logs ? now_ns : error != MESH_OK ? logged_ns : 0, *why};
     pthread_mutex_unlock(&store->lock);
     if (logs)
         store_log(store, MESH_LOG_ERROR, "cannot read the store; retrying", log_bytes("why", mesh_str(why->text)));
@@ -361,17 +362,18 @@ void store_record_commit(struct store *store, int error, uint64_t began_ns)
 {
     pthread_mutex_lock(&store->lock);
     const uint64_t now_ns = clock_now_ns(), standstill_ms = store_standstill_ms(store, now_ns);
-    const bool recovers = error == MESH_OK && (store->health.failing_since_ms != 0 || store->save_stall.logged_ns != 0);
+    const bool recovers =
+        error == MESH_OK && (store->health.failing_since_ms != 0 || store->failures.save_stall.logged_ns != 0);
     if (error != MESH_OK || store->health.failing_since_ms != 0 || standstill_ms >= store_stall_ms)
         store_spend_patience(store, now_ns);
     if (error == MESH_OK) {
-        assert(!store->batch_released && !store->batch_abandoned);
-        store->committing = false;
+        assert(!store->commit.is_released && !store->commit.is_abandoned);
+        store->commit.is_in_engine = false;
         store->progress_ns = now_ns;
-        store->save_stall = (struct store_stall){0};
+        store->failures.save_stall = (struct store_stall){0};
         store_add_time(&store->health.commit_times, now_ns - began_ns);
     }
-    store->has_batch = false;
+    store->commit.has_batch = false;
     atomic_store_explicit(&store->gives_up_batch, false, memory_order_relaxed);
     store->health.failing_since_ms = 0;
     store->health.why.text[0] = '\0';
@@ -384,10 +386,11 @@ void store_record_commit(struct store *store, int error, uint64_t began_ns)
 void store_record_load_recovery(struct store *store)
 {
     pthread_mutex_lock(&store->lock);
-    const uint64_t now_ns = clock_now_ns(), since_ns = store->load_stall.since_ns;
-    const bool recovers = store->load_stall.logged_ns != 0 && store_oldest_load_ms(store, now_ns) < store_stall_ms;
+    const uint64_t now_ns = clock_now_ns(), since_ns = store->failures.load_stall.since_ns;
+    const bool recovers =
+        store->failures.load_stall.logged_ns != 0 && store_oldest_load_ms(store, now_ns) < store_stall_ms;
     if (recovers)
-        store->load_stall = (struct store_stall){0};
+        store->failures.load_stall = (struct store_stall){0};
     pthread_mutex_unlock(&store->lock);
     if (recovers)
         store_log_recovery(store, duration_ms_between(since_ns, now_ns));

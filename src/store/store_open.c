@@ -50,7 +50,7 @@ bool store_is_in_memory(const struct store *store)
 bool store_was_left_open(struct store *store)
 {
     pthread_mutex_lock(&store->lock);
-    const bool left_open = store->left_open;
+    const bool left_open = store->users.left_open;
     pthread_mutex_unlock(&store->lock);
     return left_open;
 }
@@ -101,11 +101,11 @@ uint64_t store_unique_number(void)
 static int store_start_threads(struct store *store)
 {
     threads_init(&store->threads, &(struct threads_options){.name = "mesh-store", .max = 1});
-    threads_init(&store->monitor, &(struct threads_options){.name = "mesh-stalls", .max = 1});
+    threads_init(&store->monitors, &(struct threads_options){.name = "mesh-stalls", .max = 1});
     threads_init(&store->reads.threads, &(struct threads_options){.name = "mesh-reads", .max = STORE_READERS});
     if (store->simulated)
         return MESH_OK;
-    int error = threads_run(&store->monitor, store_monitor, store);
+    int error = threads_run(&store->monitors, store_monitor, store);
     if (error == MESH_OK)
         error = store_start_readers(store);
     if (error == MESH_OK)
@@ -137,20 +137,20 @@ static int store_create(const struct store_engine *engine, const char *where, bo
                             .is_exposed = info.is_exposed,
                             .no_tables = info.no_tables,
                             .reads_tables = info.reads_tables,
-                            .left_open = info.left_open,
+                            .users.left_open = info.left_open,
                             .simulated = simulation_here() != NULL,
                             .read_errors = LOG_LIMIT(5),
                             .save_errors = LOG_LIMIT(10),
                             .stop = {.give_up_ns = UINT64_MAX, .flush_ns = UINT64_MAX}};
-    store->last = &store->first;
+    store->queue.last = &store->queue.first;
     store_lanes_init(&store->lanes);
-    list_init(&store->watches);
-    list_init(&store->loads);
-    list_init(&store->listings);
+    list_init(&store->queue.watches);
+    list_init(&store->queries.loads);
+    list_init(&store->queries.listings);
     atomic_init(&store->session, engine->is_database ? store_unique_number() >> 1 | 1 : 1); /* never wraps to 0 */
     wait_init_cond(&store->work);
     wait_init_cond(&store->idle);
-    wait_init_cond(&store->watch);
+    wait_init_cond(&store->monitor.wake);
     wait_init_cond(&store->reads.work);
     pthread_mutex_init(&store->lock, NULL);
     if (engine->bind != NULL)
@@ -238,12 +238,12 @@ static void store_begin_close(struct store *store, uint64_t give_up_ns)
     store->stop.flush_ns = give_up_ns;
     store_update_deadline(store);
     pthread_cond_signal(&store->work);
-    pthread_cond_signal(&store->watch);
+    pthread_cond_signal(&store->monitor.wake);
     pthread_cond_broadcast(&store->reads.work);
     while (store->reads.jobs > 0)
         wait_for_change(&store->idle, &store->lock, UINT64_MAX);
     pthread_mutex_unlock(&store->lock);
-    threads_fini(&store->monitor);
+    threads_fini(&store->monitors);
 }
 
 static void store_close_engine(struct store *store)
@@ -265,7 +265,7 @@ static void *store_finish_close(void *arg)
     pthread_mutex_destroy(&store->lock);
     pthread_cond_destroy(&store->work);
     pthread_cond_destroy(&store->idle);
-    pthread_cond_destroy(&store->watch);
+    pthread_cond_destroy(&store->monitor.wake);
     pthread_cond_destroy(&store->reads.work);
     store_lanes_fini(&store->lanes);
     free(store->name);
@@ -318,7 +318,7 @@ static bool store_await_close(struct store *store, uint64_t patience_ns)
 {
     uint64_t seen = 0, until_ns = clock_now_ns() + patience_ns;
     pthread_mutex_lock(&store->lock);
-    while (!store->closed && !store->committing && clock_now_ns() < until_ns) {
+    while (!store->closed && !store->commit.is_in_engine && clock_now_ns() < until_ns) {
         wait_for_change(&store->idle, &store->lock, clock_now_ns() + STORE_GIVE_UP_POLL_MS * NS_PER_MS);
         const uint64_t progress = atomic_load_explicit(&store->progress, memory_order_relaxed);
         if (progress != seen)

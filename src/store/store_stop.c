@@ -55,7 +55,7 @@ bool store_ends_wait(const struct store *store, uint64_t now_ns)
 static uint64_t store_silent_since_ns(const struct store *store)
 {
     const uint64_t saves_ns = store->health.waiting > 0 ? store->progress_ns : UINT64_MAX;
-    const uint64_t loads_ns = !list_is_empty(&store->loads) ? store->load_progress_ns : UINT64_MAX;
+    const uint64_t loads_ns = !list_is_empty(&store->queries.loads) ? store->queries.load_progress_ns : UINT64_MAX;
     return store->stop.nodes > 0 ? max_u64(min_u64(saves_ns, loads_ns), store->stop.counted_ns) : UINT64_MAX;
 }
 
@@ -96,22 +96,22 @@ void store_spend_patience(struct store *store, uint64_t now_ns)
  * damaged, and the others must still be saved. The lock must be held. */
 static void store_begin_load(struct store *store, struct store_query *load)
 {
-    const bool is_unreachable = store->unreadable.logged_ns != 0 && store->load_failed_ns != 0;
-    const bool continues = is_unreachable && load->began_ns < store->load_failed_ns + STORE_GRACE_NS;
-    if (list_is_empty(&store->loads) && !continues)
-        store->load_progress_ns = load->began_ns;
-    list_append(&store->loads, &load->link);
+    const bool is_unreachable = store->failures.unreadable.logged_ns != 0 && store->queries.load_failed_ns != 0;
+    const bool continues = is_unreachable && load->began_ns < store->queries.load_failed_ns + STORE_GRACE_NS;
+    if (list_is_empty(&store->queries.loads) && !continues)
+        store->queries.load_progress_ns = load->began_ns;
+    list_append(&store->queries.loads, &load->link);
     store_update_deadline(store);
 }
 
 static void store_end_load(struct store *store, struct store_query *load, int error)
 {
     const uint64_t now_ns = clock_now_ns();
-    if (error != MESH_OK || now_ns - store->load_progress_ns >= store_stall_ms * NS_PER_MS)
+    if (error != MESH_OK || now_ns - store->queries.load_progress_ns >= store_stall_ms * NS_PER_MS)
         store_spend_patience(store, now_ns);
     if (error == MESH_OK)
-        store->load_progress_ns = now_ns;
-    store->load_failed_ns = error != MESH_OK ? now_ns : 0;
+        store->queries.load_progress_ns = now_ns;
+    store->queries.load_failed_ns = error != MESH_OK ? now_ns : 0;
     list_unlink(&load->link);
     store_update_deadline(store);
 }
@@ -125,7 +125,7 @@ bool store_begin_query(struct store *store, struct store_query *query)
         if (query->is_load)
             store_begin_load(store, query);
         else
-            list_append(&store->listings, &query->link);
+            list_append(&store->queries.listings, &query->link);
         store_note_activity(store);
     }
     pthread_mutex_unlock(&store->lock);
@@ -145,7 +145,7 @@ void store_end_query(struct store *store, struct store_query *query, int error)
         store_end_load(store, query, error);
     else
         list_unlink(&query->link);
-    const bool may_recover = error == MESH_OK && store->load_stall.logged_ns != 0;
+    const bool may_recover = error == MESH_OK && store->failures.load_stall.logged_ns != 0;
     pthread_mutex_unlock(&store->lock);
     if (may_recover)
         store_record_load_recovery(store);
@@ -195,7 +195,7 @@ void store_await_stop(struct store *store)
 {
     pthread_mutex_lock(&store->lock);
     assert(store->stop.nodes > 0);
-    if (store->users == 1)
+    if (store->users.count == 1)
         store_await_saves(store);
     pthread_mutex_unlock(&store->lock);
 }
@@ -235,7 +235,7 @@ static bool store_is_in_grace(uint64_t deadline_ns)
 bool store_delays_stop(struct store *store)
 {
     pthread_mutex_lock(&store->lock);
-    const struct store_query *listing = store_oldest_query(&store->listings);
+    const struct store_query *listing = store_oldest_query(&store->queries.listings);
     const bool delays = store_is_in_grace(store_give_up_ns(store)) ||
                         (listing != NULL && store_is_in_grace(store_query_deadline_ns(store, listing)));
     pthread_mutex_unlock(&store->lock);

@@ -13,7 +13,7 @@
 #include "base/util/threads/lock.h"
 #include "store/store.h"
 
-enum { STORE_SUBQUEUES = 64 }; /* the bits of store->open_mask; further workers share subqueues */
+enum { STORE_SUBQUEUES = 64 }; /* the bits of store->queue.open_mask; further workers share subqueues */
 
 struct store_subqueue {
     _Alignas(64) struct spin lock; /* guards the other fields; taken after the store's */
