@@ -45,7 +45,7 @@ TEST_WITH(the_manual_has_the_table, NULL, NULL)
                                            [RESTART_AT_ONCE] = "at once",
                                            [RESTART_ON_NEXT_HOLDER] = "on the next holder",
                                            [RESTART_AFTER_CRASH] = "as after a crash"};
-    static char page[16384];
+    static char page[65536];
     FILE *file = fopen(MESH_TESTS "/../docs/reference/processes.md", "r");
     assert_non_null(file);
     assert_in_range(fread(page, 1, sizeof page, file), 1, sizeof page - 1);
