@@ -3,6 +3,7 @@
  * Each request reads its file on the loop thread, so a saved change shows at once. That does not suit production. No
  * segment of a path may begin with a dot, which excludes both the parent folder and hidden files. Symbolic links are
  * followed, because only the folder's owner can make them. */
+#include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -17,7 +18,10 @@
 #define FOLDER_ROUTE_PATH "/app"
 #define FOLDER_ROUTE_INDEX "index.html"
 
-enum { FOLDER_ROUTE_MAX_BYTES = 16 << 20 };
+enum {
+    FOLDER_ROUTE_MAX_BYTES = 16 << 20,
+    FOLDER_ROUTE_MAX_LOCATION_BYTES = 7 << 10, /* leaves room for the other headers in RESPONSE_MAX_HEADERS_BYTES */
+};
 
 bool folder_route_matches(const char *path)
 {
@@ -92,6 +96,22 @@ static int folder_route_read(const char *file, mesh_buf *content)
     return rc;
 }
 
+/* Redirects /app to /app/ with the same query, because the page's relative links need the slash. The parser of requests
+ * admits no control character in a query, so it is safe in a header. */
+static void folder_route_redirect(struct exchange *x)
+{
+    const char *query = x->request->query;
+    char location[FOLDER_ROUTE_MAX_LOCATION_BYTES];
+    assert(strpbrk(query, "\r\n") == NULL);
+    if (snprintf(location, sizeof location, "Location: app/%s%s\r\n", query[0] != '\0' ? "?" : "", query) <
+        (int)sizeof location) {
+        exchange_respond(x, 307, "text/plain", location, mesh_str(""));
+    } else {
+        exchange_reject(x, 414, "HTTP_HEAD", "the query is too long for a redirect: use /app/ instead of /app");
+        exchange_respond_refusal(x);
+    }
+}
+
 void folder_route_run(struct exchange *x)
 {
     static const char headers[] = "X-Content-Type-Options: nosniff\r\n"
@@ -99,8 +119,8 @@ void folder_route_run(struct exchange *x)
                                   "Cross-Origin-Resource-Policy: same-origin\r\n";
     const char *path = x->request->path + strlen(FOLDER_ROUTE_PATH);
     char file[PATH_MAX];
-    if (path[0] == '\0') { /* relative links need the slash */
-        exchange_respond(x, 307, "text/plain", "Location: app/\r\n", mesh_str(""));
+    if (path[0] == '\0') {
+        folder_route_redirect(x);
         return;
     }
     const int rc =

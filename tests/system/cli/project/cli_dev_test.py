@@ -226,6 +226,7 @@ def serves_only_its_page(dev: Dev) -> None:
     assert dev.get("/app/") == (200, "text/html; charset=utf-8", Path("page/index.html").read_text())
     assert dev.get("/app/live.js")[1].startswith("text/javascript") and dev.get("/")[0] == 200
     assert dev.get("/app")[0] == 307 and dev.get("/app/", Host="example.com")[0] == 421
+    assert [dev.get(f"/app?{'a' * size}")[0] for size in (7000, 9000)] == [307, 414]
     for path in "none", ".secret", "../votes.c", "%2e%2e/votes.c", "..%2fvotes.c", "live.js%00", "%", "a" * 5000:
         assert dev.get(f"/app/{path}")[0] in (404, 414), path
     for subject, origin_port, status in ("ada", dev.port + 1, 403), ("a" * 129, dev.port, 400):
