@@ -19,17 +19,23 @@ MESH_FIELDS(choice, delta, finish_reason);
 MESH_FIELDS(problem, message);
 MESH_FIELDS(chunk, choices, error);
 
+// A client gives each question an id, and sends it again until it gets a reply.
+struct question { std::string id, text; };
 // An answer is complete only if its ending is "stop". Any other ending says why it is not.
-struct turn { std::string question, answer, ending; };
+struct turn { std::string id, question, answer, ending; };
 // The reply to a join. The events "started", "token" and "ended" keep it up to date.
 struct conversation { std::vector<turn> history; turn current; };
-MESH_FIELDS(turn, question, answer, ending);
+MESH_FIELDS(question, id, text);
+MESH_FIELDS(turn, id, question, answer, ending);
 MESH_FIELDS(conversation, history, current);
 // clang-format on
 
+constexpr std::size_t kept_turns = 1000;
+
 struct agent {
-    mesh::log<turn> history{"history", mesh::keep_last(1000)};
-    turn current; // empty unless an answer is on its way
+    mesh::log<turn> history{"history", mesh::keep_last(kept_turns)};
+    mesh::table<std::string, bool> ids{"ids"}; // of the history and the current turn
+    turn current;                              // empty unless an answer is on its way
     // The tokens of that answer. Each step saves the fields as a whole, but only the new entries of a log.
     mesh::log<std::string> tokens{"tokens"};
 
@@ -44,19 +50,24 @@ struct agent {
     {
         return {history.last(25), so_far()};
     }
-    void ask(mesh::process &self, const mesh::client &, const std::string &text)
+    void ask(mesh::process &self, const mesh::client &, const question &asked)
     {
-        if (text.empty() || self.is_fetching("answer"))
-            mesh::refuse(text.empty() ? 422 : 409, "Ask one question at a time.");
+        if (asked.id.empty() || asked.text.empty())
+            mesh::refuse(422, "A question needs an id and a text.");
+        if (ids.contains(asked.id)) // a repeat
+            return;
+        if (self.is_fetching("answer"))
+            mesh::refuse(409, "Ask one question at a time.");
         const char *model = std::getenv("AGENT_MODEL");
         prompt request{model != nullptr ? model : "default", {}};
         for (const turn &each : history.last(25))
             if (!each.answer.empty())
                 request.messages.insert(request.messages.end(), {{"user", each.question}, {"assistant", each.answer}});
-        request.messages.push_back({"user", text});
+        request.messages.push_back({"user", asked.text});
         self.fetch("answer", mesh::http::post("model", "/chat/completions").json(request).attempts(5), &agent::done,
                    mesh::on_start(&agent::reset), mesh::on_event(&agent::token));
-        current.question = text;
+        ids.put(asked.id, true);
+        current = {asked.id, asked.text, "", ""};
         reset(self);
     }
     void stop(mesh::process &self, const mesh::client &)
@@ -67,7 +78,7 @@ struct agent {
 
     void reset(mesh::process &self)
     {
-        current = {current.question, "", "incomplete"};
+        current = {current.id, current.question, "", "incomplete"};
         tokens.clear();
         self.broadcast("started", current);
     }
@@ -94,6 +105,9 @@ struct agent {
         self.cancel_fetch("answer");
         current.ending = ending;
         const turn ended = so_far();
+        if (history.last_number() >= kept_turns) // the log is about to drop its oldest turn
+            for (const turn &old : history.through(history.last_number() + 1 - kept_turns).values())
+                ids.erase(old.id);
         history.append(ended);
         current = {};
         tokens.clear();
@@ -101,6 +115,6 @@ struct agent {
     }
 };
 MESH_FIELDS(agent, current);
-MESH_TABLES(agent, history, tokens);
+MESH_TABLES(agent, history, ids, tokens);
 MESH_METHODS(agent, join, ask, stop, reset, token, done);
 MESH_ACTOR(agent, "Agent");

@@ -34,10 +34,12 @@ static void every_tab_hears_the_answer(mesh::test &test)
 {
     const auto chat = test.get<agent>("agents", "tabs");
     mesh::test_client first = test.connect("ada"), second = test.connect("ada");
-    CHECK(first.join(chat) && first.push("ask", "").status == 422 && first.push("ask", "Hi"));
+    CHECK(first.join(chat) && first.push("ask", question{"1", ""}).status == 422);
+    CHECK(first.push("ask", question{"1", "Hi"}) && first.push("ask", question{"1", "Hi"})); // a repeat starts nothing
     const mesh::test_fetch model = test.next_fetch();
     CHECK(model.url() == "https://model.test/v1/chat/completions" && model.header("authorization") == "Bearer sk-1");
-    CHECK(model.json<prompt>().messages.at(0).content == "Hi" && first.push("ask", "Again").status == 409);
+    CHECK(model.json<prompt>().messages.at(0).content == "Hi" &&
+          first.push("ask", question{"2", "Again"}).status == 409);
     model.event(R"({"choices": [{"delta": {"role": "assistant", "content": null}, "finish_reason": null}]})");
     send_token(model, "Hel");
     CHECK(second.join(chat).as<conversation>().current.answer == "Hel");
@@ -51,7 +53,7 @@ static void an_answer_finishes_after_a_kill(mesh::test &test)
 {
     const auto chat = test.get<agent>("agents", "kill");
     mesh::test_client tab = test.connect("ada");
-    CHECK(tab.join(chat) && tab.push("ask", "Hi"));
+    CHECK(tab.join(chat) && tab.push("ask", question{"1", "Hi"}));
     send_token(test.next_fetch(), "Lost");
     test.restart();
     const mesh::test_fetch again = test.next_fetch(5s);
@@ -60,14 +62,16 @@ static void an_answer_finishes_after_a_kill(mesh::test &test)
     const conversation seen = tab.join(chat).as<conversation>();
     CHECK(seen.history.size() == 1 && seen.history[0].answer == "Hello" && seen.history[0].ending == "stop");
     CHECK(seen.current.question.empty());
+    heard(tab);
+    CHECK(tab.push("ask", question{"1", "Hi"}) && heard(tab).empty()); // the id was saved too
 }
 
 static void the_history_says_how_each_answer_ended(mesh::test &test)
 {
     const auto chat = test.get<agent>("agents", "endings");
     mesh::test_client tab = test.connect("ada"), later = test.connect("ada");
-    const auto ask = [&](const char *question, const std::string &answer) {
-        CHECK(tab.push("ask", question));
+    const auto ask = [&](const char *text, const std::string &answer) {
+        CHECK(tab.push("ask", question{text, text}));
         const mesh::test_fetch model = test.next_fetch();
         if (!answer.empty())
             send_token(model, answer);
@@ -97,7 +101,7 @@ static void an_answer_with_a_gap_is_not_complete(mesh::test &test)
 {
     const auto chat = test.get<agent>("agents", "gaps");
     mesh::test_client tab = test.connect("ada"), later = test.connect("ada");
-    CHECK(tab.join(chat) && tab.push("ask", "12 * 12?"));
+    CHECK(tab.join(chat) && tab.push("ask", question{"1", "12 * 12?"}));
     const mesh::test_fetch model = test.next_fetch();
     model.event(R"({"choices": [{"delta": {"content": [{"type": "text", "text": "1"}]}}]})");
     send_token(model, "44");

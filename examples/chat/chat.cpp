@@ -2,6 +2,8 @@
 //
 // Everybody may join the lobby. Any other room belongs to the first user who joins it, and admits those whom its owner
 // has invited. With a store, a client hears a line only after it is saved.
+// A client that gets no reply cannot know whether its message has arrived. So it gives each message an id and sends it
+// again, and the room adds no second line for an id.
 // Payloads are JSON objects, which every client library supports. A single argument arrives as {"value": …}.
 #include <map>
 #include <set>
@@ -9,13 +11,19 @@
 #include <mesh.hpp>
 
 constexpr std::size_t page_lines = 50, max_text_bytes = 4000, max_name_bytes = 128, max_members = 200;
+constexpr std::size_t kept_lines = 10000, max_id_bytes = 64;
+
+struct message {
+    std::string id, text; // the sender chooses the id
+};
+MESH_FIELDS(message, id, text);
 
 struct line {
     std::uint64_t number = 0;
     mesh::clock::time_point at;
-    std::string from, text;
+    std::string from, id, text;
 };
-MESH_FIELDS(line, number, at, from, text);
+MESH_FIELDS(line, number, at, from, id, text);
 
 // The reply to a join: the room's current state. Every later change reaches the client as an event.
 struct welcome {
@@ -31,7 +39,8 @@ template <class T> using object = std::map<std::string, T>;
 struct room {
     std::string owner; // empty in the lobby
     std::set<std::string> members;
-    mesh::log<line> history{"history", mesh::keep_last(10000)};
+    mesh::log<line> history{"history", mesh::keep_last(kept_lines)};
+    mesh::table<std::tuple<std::string, std::string>, std::uint64_t> numbers{"numbers"}; // of lines, by sender and id
 
     welcome join(mesh::process &self, const mesh::client &who)
     {
@@ -44,13 +53,23 @@ struct room {
         return {owner, members, history.last(page_lines)};
     }
 
-    void say(mesh::process &self, const mesh::client &who, const std::string &text)
+    // Returns the message's line, also for a repeat. The line and its id are saved in one step, so no kill parts them.
+    line say(mesh::process &self, const mesh::client &who, const message &sent)
     {
-        if (text.empty() || text.size() > max_text_bytes)
+        if (sent.id.empty() || sent.id.size() > max_id_bytes)
+            mesh::refuse(422, "The id is empty or too long.");
+        if (sent.text.empty() || sent.text.size() > max_text_bytes)
             mesh::refuse(422, "The message is empty or too long.");
-        const line said{history.last_number() + 1, mesh::clock::now(), who.subject, text};
-        history.append(said);
+        if (const auto known = numbers.get({who.subject, sent.id}))
+            return history.at(*known);
+
+        line said{history.last_number() + 1, mesh::clock::now(), who.subject, sent.id, sent.text};
+        if (said.number > kept_lines) // the log is about to drop its oldest line
+            for (const line &old : history.through(said.number - kept_lines).values())
+                numbers.erase({old.from, old.id});
+        numbers.put({said.from, said.id}, history.append(said));
         self.broadcast("said", said);
+        return said;
     }
 
     // Returns the lines before this one, newest first.
@@ -90,6 +109,6 @@ struct room {
     }
 };
 MESH_FIELDS(room, owner, members);
-MESH_TABLES(room, history);
+MESH_TABLES(room, history, numbers);
 MESH_METHODS(room, join, say, earlier, invite, expel);
 MESH_ACTOR(room, "Room", mesh::presence);

@@ -21,6 +21,13 @@ template <class T> static T heard(mesh::test_client &client, const char *name)
     return event->as<T>();
 }
 
+// Sends a message with a new id.
+static mesh::test_reply say(mesh::test_client &client, const std::string &text)
+{
+    static int count = 0;
+    return client.push("say", message{std::to_string(++count), text});
+}
+
 static void lobby_shows_who_is_present(mesh::test &test)
 {
     const auto lobby = test.get<room>("chat", "lobby");
@@ -29,7 +36,7 @@ static void lobby_shows_who_is_present(mesh::test &test)
     const auto seen = ada.presence();
     CHECK(seen.size() == 2 && seen[0].first == "ada" && seen[1].first == "bob");
 
-    CHECK(bob.push("say", "hello") && bob.push("say", "").status == 422 && bob.push("say", 7).status == 400);
+    CHECK(say(bob, "hello") && say(bob, "").status == 422 && bob.push("say", 7).status == 400);
     CHECK(heard<line>(ada, "said").from == "bob" && heard<line>(bob, "said").text == "hello");
     CHECK(ada.push("invite", "eve").status == 403);
     bob.leave();
@@ -48,7 +55,7 @@ static void only_members_join(mesh::test &test)
 
     CHECK(ada.request(den, "invite", "bob") && bob.join(den) && phone.join(den));
     CHECK(bob.push("expel", "ada").status == 403 && ada.push("expel", "ada").status == 409);
-    CHECK(ada.push("expel", "bob") && ada.push("say", "a secret"));
+    CHECK(ada.push("expel", "bob") && say(ada, "a secret"));
     CHECK(heard<object<std::set<std::string>>>(ada, "members").at("members").count("bob") == 1);
     CHECK(!next_of(bob) && bob.ejected() && !next_of(phone) && phone.ejected());
     CHECK(bob.join(den).status == 403);
@@ -71,7 +78,7 @@ static void history_survives_a_kill(mesh::test &test)
     mesh::test_client ada = test.connect("ada"), bob = test.connect("bob");
     CHECK(ada.join(diary));
     for (std::uint64_t number = 1; number <= page_lines + 2; number++)
-        CHECK(ada.push("say", "line " + std::to_string(number)) && heard<line>(ada, "said").number == number);
+        CHECK(say(ada, "line " + std::to_string(number)) && heard<line>(ada, "said").number == number);
 
     test.restart();
     CHECK(!next_of(ada) && ada.lost() && bob.join(diary).status == 403);
@@ -79,6 +86,20 @@ static void history_survives_a_kill(mesh::test &test)
     CHECK(ada.presence().size() == 1 && again.lines.size() == page_lines && again.lines[0].text == "line 3");
     const auto rest = ada.push("earlier", again.lines[0].number).as<object<std::vector<line>>>().at("lines");
     CHECK(rest.size() == 2 && rest[0].text == "line 2" && rest[1].text == "line 1");
+}
+
+static void a_repeat_adds_no_line(mesh::test &test)
+{
+    const auto pair = test.get<room>("chat", "pair");
+    mesh::test_client ada = test.connect("ada"), bob = test.connect("bob");
+    const message hello{"a", "hello"};
+    CHECK(ada.join(pair) && ada.push("invite", "bob") && ada.push("say", message{"", "hello"}).status == 422);
+    CHECK(ada.push("say", hello).as<line>().number == 1);
+
+    test.restart();
+    CHECK(ada.join(pair) && bob.join(pair));
+    CHECK(ada.push("say", hello).as<line>().number == 1 && !next_of(bob));
+    CHECK(bob.push("say", hello).as<line>().number == 2); // each sender has its own ids
 }
 
 int main()
@@ -95,4 +116,5 @@ int main()
     only_members_join(test);
     a_full_room_admits_nobody(test);
     history_survives_a_kill(test);
+    a_repeat_adds_no_line(test);
 }

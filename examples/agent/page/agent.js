@@ -1,7 +1,8 @@
-/* The page of the agent. The reply to each join replaces all that it shows, and events then update it, so a lost
- * connection needs no further handling. The text of users and of the model enters the page only as text nodes.
- * common.js, phoenix.js and chat.css are in ../../chat/page. */
+/* The page of the agent. The reply to each join has the newest turns, and events then update them. outbox.js sends the
+ * questions. The text of users and of the model enters the page only as text nodes.
+ * common.js, outbox.js, phoenix.js and chat.css are in ../../chat/page. */
 import {$, connect, element} from "./common.js";
+import {Outbox} from "./outbox.js";
 
 const id = new URLSearchParams(location.search).get("conversation") || "main";
 const NO_TURN = {question: ""};
@@ -14,7 +15,11 @@ const ENDINGS = new Map([
     ["status 404", "The server knows no such URL or model (status 404)."],
 ]);
 
+const isOnline = () => $("status").className === "online";
+const outbox = new Outbox(`agent:${id}`, $("outbox"), (asked) => (isOnline() ? channel.push("ask", asked) : null));
+
 let channel;
+let lastEndedId;
 
 /* ---- Rendering ---- */
 
@@ -29,10 +34,9 @@ function renderTurn({question, answer, ending = "stop"}) {
 
 function showControls() {
     const isAnswering = $("current").hasChildNodes();
-    const isOnline = $("status").className === "online";
     if (!isAnswering && document.activeElement === $("stop")) $("question").focus();
-    Object.assign($("send"), {hidden: isAnswering, disabled: isAnswering || !isOnline});
-    Object.assign($("stop"), {hidden: !isAnswering, disabled: !isOnline});
+    Object.assign($("send"), {hidden: isAnswering, disabled: isAnswering || !isOnline()});
+    Object.assign($("stop"), {hidden: !isAnswering, disabled: !isOnline()});
 }
 
 function showStatus(state, text) {
@@ -40,21 +44,28 @@ function showStatus(state, text) {
     showControls();
 }
 
-function showCurrent({question, answer}) {
+function showCurrent({id, question, answer}) {
+    outbox.remove(id);
     $("current").replaceChildren(...(question ? [renderTurn({question, answer})] : []));
     showControls();
 }
 
 function showEnded(turn) {
+    lastEndedId = turn.id;
+    outbox.remove(turn.id);
     $("history").append(renderTurn(turn));
     showCurrent(NO_TURN);
 }
 
+/** If the history continues the turns on the page, they stay, so a reader keeps the place. */
 function showConversation({history, current}) {
+    const known = history.findLastIndex((turn) => turn.id === lastEndedId) + 1;
     $("notice").textContent = "";
-    $("history").replaceChildren(...history.map(renderTurn));
+    if (known === 0) $("history").replaceChildren();
+    for (const turn of history.slice(known)) showEnded(turn);
     showCurrent(current);
     showStatus("online", "Connected");
+    outbox.send();
 }
 
 function showReconnecting(error) {
@@ -84,11 +95,10 @@ function join({socket, session}) {
         .receive("timeout", showReconnecting);
 }
 
-/** The agent's reasons are sentences. Those of the gateway, such as MESH_ETIMEOUT, come with a `message`. */
-function push(event, payload) {
+function stop() {
     const show = (text) => $("notice").replaceChildren(text);
-    return channel
-        .push(event, payload)
+    channel
+        .push("stop", {})
         .receive("ok", () => show(""))
         .receive("error", (error) => show(error.message ?? error.reason))
         .receive("timeout", () => show("The agent has not confirmed that."));
@@ -96,19 +106,16 @@ function push(event, payload) {
 
 /* ---- Input ---- */
 
-/** The question returns to the form if the agent does not confirm it. */
 $("say").onsubmit = (event) => {
     event.preventDefault();
     const value = $("question").value.trim();
-    const restore = () => {
-        $("question").value ||= value;
-    };
+    if (value) outbox.add(value);
     $("question").value = "";
     $("question").focus();
-    if (value) push("ask", {value}).receive("error", restore).receive("timeout", restore);
+    $("notice").textContent = "";
     document.querySelector("main").scrollTop = 0; // the newest line, since the column is reversed
 };
-$("stop").onclick = () => push("stop", {});
+$("stop").onclick = stop;
 $("new").onclick = () => location.assign(`?conversation=${Date.now().toString(36)}`);
 document.onkeydown = ({key, isComposing}) => {
     if (key === "Escape" && !isComposing && !$("stop").hidden) $("stop").click();

@@ -1,15 +1,22 @@
-/* The page of the chat. The reply to each join replaces all that it shows, and events then update it, so a lost
- * connection needs no further handling. Users' text enters the page only as text nodes. */
-import {$, connect, element} from "./common.js";
+/* The page of the chat. The reply to each join has the room's people and newest lines, and events then update them.
+ * Lines have consecutive numbers, so the page can tell which it has, and which it has missed while it was away.
+ * outbox.js sends the user's messages. Users' text enters the page only as text nodes. */
+import {$, connect, element, isFromProcess} from "./common.js";
+import {Outbox} from "./outbox.js";
 import {Presence} from "./phoenix.js";
+
+const RETRY_MS = 3000;
 
 const query = new URLSearchParams(location.search);
 const me = query.get("name")?.trim();
 const roomName = query.get("room")?.trim();
-const times = new Intl.DateTimeFormat(undefined, {timeStyle: "short"});
+const times = new Intl.DateTimeFormat(undefined, {dateStyle: "medium", timeStyle: "short"});
+const outbox = new Outbox(JSON.stringify(["chat", me, roomName]), $("outbox"), say);
 
 let channel;
-let room = {owner: "", members: [], present: []};
+let isJoined = false;
+let gapTimer;
+let room = {owner: "", members: [], present: null}; // only a page that has joined knows who is present
 
 /* ---- Rendering ---- */
 
@@ -22,7 +29,8 @@ function renderLine({number, at, from, text}) {
 }
 
 function renderPerson(name, isOnline) {
-    const role = [name === room.owner && "owner", isOnline ? "online" : "away"].filter(Boolean).join(", ");
+    const roles = [name === room.owner && "owner", room.present && (isOnline ? "online" : "away")];
+    const role = roles.filter(Boolean).join(", ");
     const item = element("li", isOnline ? "online" : "", element("bdi", "", name), element("small", "", role));
     if (me === room.owner && name !== me) {
         const remove = element("button", "plain", "Remove");
@@ -35,7 +43,7 @@ function renderPerson(name, isOnline) {
 function showStatus(state, text) {
     $("status").className = state;
     $("status").textContent = text;
-    $("send").disabled = state !== "online";
+    $("send").disabled = state === "excluded";
 }
 
 /** Applies a change to the room's people, and shows them. */
@@ -45,87 +53,143 @@ function showPeople(change) {
     const names = [...new Set([...online, ...room.members])];
     $("people").replaceChildren(...names.map((name) => renderPerson(name, online.has(name))));
     $("invite").hidden = me !== room.owner;
-    showStatus("online", `${online.size} online`);
+    if (room.present) showStatus("online", `${online.size} online`);
 }
 
-const oldestNumber = () => Number($("lines").firstChild?.dataset.number ?? 1);
+const numberOf = (article) => Number(article?.dataset.number ?? 0);
+const oldestNumber = () => numberOf($("lines").firstChild);
+
+/** Inserts the lines that the page lacks, in order. The others stay as they are, so a reader keeps the place. */
+function showLines(lines) {
+    if (!isJoined) return; // a reply may follow an ejection
+    for (const line of lines) {
+        let previous = $("lines").lastChild;
+        while (numberOf(previous) > line.number) previous = previous.previousSibling;
+        if (!previous) $("lines").prepend(renderLine(line));
+        else if (numberOf(previous) < line.number) previous.after(renderLine(line));
+        if (line.from === me) outbox.remove(line.id);
+    }
+    $("earlier").hidden = oldestNumber() <= 1;
+}
 
 function showWelcome({lines, ...people}) {
+    isJoined = true;
     $("notice").textContent = "";
-    $("lines").replaceChildren(...lines.map(renderLine));
-    $("earlier").hidden = oldestNumber() === 1;
+    if (numberOf($("lines").lastChild) > (lines.at(-1)?.number ?? 0)) $("lines").replaceChildren(); // a new history
+    showLines(lines);
     showPeople(people);
-}
-
-function showEarlier({lines}) {
-    for (const line of lines) if (line.number === oldestNumber() - 1) $("lines").prepend(renderLine(line));
-    $("earlier").hidden = lines.length === 0 || oldestNumber() === 1;
+    fillGap();
+    outbox.send();
 }
 
 function showExclusion(reason) {
-    showWelcome({lines: [], owner: "", members: [], present: []});
+    if ($("status").className === "excluded") return; // keeps the first reason
+    isJoined = false;
+    $("lines").replaceChildren();
+    $("earlier").hidden = true;
+    showPeople({owner: "", members: [], present: null});
     showStatus("excluded", "Not a member");
     $("notice").textContent = reason;
 }
 
 function showReconnecting(error) {
-    if ($("status").className !== "excluded") showStatus("waiting", "Reconnecting…");
+    if ($("status").className === "excluded") return;
+    isJoined = false;
+    showPeople({present: null});
+    showStatus("waiting", "Reconnecting…");
     if (error?.message) $("notice").textContent = error.message;
 }
 
 /* ---- The room ---- */
-
-/** The room's reasons are sentences. Those of the gateway, such as MESH_ETIMEOUT, come with a `message`. */
-const isFromRoom = (error) => !("message" in error);
 
 function push(event, value) {
     const show = (text) => $("notice").replaceChildren(text);
     return channel
         .push(event, {value})
         .receive("ok", () => show(""))
-        .receive("error", (error) => show(isFromRoom(error) ? error.reason : "The room has not confirmed that."))
+        .receive("error", (error) => show(isFromProcess(error) ? error.reason : "The room has not confirmed that."))
         .receive("timeout", () => show("The room has not confirmed that."));
+}
+
+/** Adds the reply to a request for the lines before `article`. */
+function showEarlier(article, {lines}) {
+    showLines(lines);
+    if (lines.length > 0) return;
+    while (article.previousSibling) article.previousSibling.remove(); // the room keeps no lines that old
+    $("earlier").hidden = true;
+}
+
+/** Loads the lines that are missing between those on the page, one request at a time. */
+function fillGap() {
+    clearTimeout(gapTimer);
+    const followsGap = (each) => each.previousSibling && numberOf(each.previousSibling) < numberOf(each) - 1;
+    const article = [...$("lines").children].findLast(followsGap);
+    if (!article || !isJoined) return;
+    gapTimer = setTimeout(fillGap, RETRY_MS);
+    channel.push("earlier", {value: numberOf(article)}).receive("ok", (reply) => {
+        showEarlier(article, reply);
+        fillGap();
+    });
+}
+
+/** The reply to a repeated message may be a line that is older than all on the page. */
+function say(message) {
+    if (!isJoined) return;
+    return channel.push("say", message).receive("ok", (line) => {
+        showLines([line]);
+        if (line.number === oldestNumber()) fillGap();
+    });
 }
 
 /** A key of presence is a user's name, with a "~" before a name such as "constructor". */
 const nameOf = (key) => key.replace(/^~/, "");
 
+/** A client repeats a join that is refused or lost. After an ejection it needs a new channel for that. */
 function join(socket) {
     channel = socket.channel(`chat:Room:${roomName}`);
-    channel.on("said", (line) => $("lines").append(renderLine(line)));
+    channel.on("said", (line) => showLines([line]));
     const presence = new Presence(channel);
     presence.onSync(() => showPeople({present: presence.list(nameOf)}));
     channel.on("members", showPeople);
     channel.onError(showReconnecting);
-    channel.onClose(() => showExclusion("The owner has removed you from this room."));
+    channel.onClose(() => {
+        showExclusion("The owner has removed you from this room.");
+        join(socket);
+    });
     channel
         .join()
         .receive("ok", showWelcome)
-        .receive("error", (error) => (isFromRoom(error) ? showExclusion(error.reason) : showReconnecting(error)))
+        .receive("error", (error) => (isFromProcess(error) ? showExclusion(error.reason) : showReconnecting(error)))
         .receive("timeout", showReconnecting);
 }
 
 /* ---- Input ---- */
 
-/** Sends a form's text to a method. The text returns to the form if the room does not confirm it. */
-function sendOnSubmit(method) {
-    const [input] = $(method).elements;
-    $(method).onsubmit = (event) => {
-        event.preventDefault();
-        const text = input.value.trim();
-        const restore = () => {
-            input.value ||= text;
-        };
-        input.value = "";
-        input.focus();
-        if (text) push(method, text).receive("error", restore).receive("timeout", restore);
-        document.querySelector("main").scrollTop = 0; // the newest line, since the column is reversed
-    };
-}
+$("say").onsubmit = (event) => {
+    event.preventDefault();
+    const [input] = $("say").elements;
+    if (input.value.trim()) outbox.add(input.value.trim());
+    input.value = "";
+    input.focus();
+    $("notice").textContent = "";
+    document.querySelector("main").scrollTop = 0; // the newest line, since the column is reversed
+};
 
-sendOnSubmit("say");
-sendOnSubmit("invite");
-$("earlier").onclick = () => push("earlier", oldestNumber()).receive("ok", showEarlier);
+/** A repeated invitation changes nothing, so it needs no id. The name stays in the form until the room confirms it. */
+$("invite").onsubmit = (event) => {
+    event.preventDefault();
+    const [input] = $("invite").elements;
+    const typed = input.value;
+    input.focus();
+    push("invite", typed.trim()).receive("ok", () => {
+        if (input.value === typed) input.value = "";
+    });
+};
+
+$("earlier").onclick = () => {
+    const oldest = $("lines").firstChild;
+    push("earlier", numberOf(oldest)).receive("ok", (reply) => showEarlier(oldest, reply));
+};
 $("toggle").onclick = () => {
     $("panel").hidden = !$("panel").hidden;
     $("toggle").ariaExpanded = !$("panel").hidden;

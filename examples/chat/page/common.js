@@ -10,6 +10,9 @@ export function element(tag, className, ...children) {
     return created;
 }
 
+/** The reasons of a process are sentences. Those of the gateway, such as MESH_ETIMEOUT, come with a `message`. */
+export const isFromProcess = (error) => !("message" in error);
+
 /** Returns the token, and the node's public port. */
 async function logIn(name) {
     const response = await fetch(`login?${new URLSearchParams({name})}`, {method: "POST"});

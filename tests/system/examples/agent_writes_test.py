@@ -59,7 +59,7 @@ with ExitStack() as stack:
     tab = plaza.Client("")
     assert tab.upgrade() == 101 and tab.push("phx_join", None, TOPIC).reply() == "ok"
     before = written(node.pid)
-    assert tab.push("ask", {"value": QUESTION}, TOPIC).reply() == "ok"
+    assert tab.push("ask", {"id": "1", "text": QUESTION}, TOPIC).reply() == "ok"
     model = stack.enter_context(listener.accept()[0])
     model.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
     model.sendall(b"HTTP/1.1 200 OK\r\nContent-Type: text/event-stream\r\nConnection: close\r\n\r\n")
@@ -69,7 +69,7 @@ with ExitStack() as stack:
         assert hear(tab, "token")["content"] == token
     model.sendall(chunk("", "stop"))
     model.shutdown(socket.SHUT_WR)
-    assert hear(tab, "ended") == {"question": QUESTION, "answer": "".join(tokens), "ending": "stop"}
+    assert hear(tab, "ended") == {"id": "1", "question": QUESTION, "answer": "".join(tokens), "ending": "stop"}
     count = written(node.pid) - before
     print(f"{count} bytes for {TOKENS} tokens")
     assert count < TOKENS * (PAGE_BYTES + MAX_TOKEN_BYTES)

@@ -18,12 +18,12 @@ grep -q 'The model is a stand-in' "$dir/demo" || fail "no word of the stand-in: 
 run 0 curl -fsS --max-time 60 "$site/" "$site/agent.js" "$site/agent.css" "$site/common.js" "$site/chat.css"
 has '<title>Mesh agent</title>'
 token=$(curl -fsS --max-time 60 -X POST "$site/login?name=ada" | jq -r 'select(.isStandIn).token')
-run 0 converse phx_join '{}' ask '"Why?"'
+run 0 converse phx_join '{}' ask '{"id":"1","text":"Why?"}'
 
 kill -9 "$(node_pid)"
 await has_started 2
 has_finished() { converse phx_join '{}' >"$dir/out" && grep -q '"ending":"stop".*"current"' "$dir/out"; }
 await has_finished
-has '"history":\[\{"question":"Why\?","answer":"This is a canned answer[^"]*Why\?[^"]*last word\.","ending":"stop"\}\]'
+has '"history":\[\{"id":"1","question":"Why\?","answer":"This is a canned answer[^"]*Why\?[^"]*last word\.","ending":"stop"\}\]'
 [ "$(grep -o 'canned answer' "$dir/out" | wc -l)" = 1 ] || fail "the answer has begun twice"
 end_demo

@@ -8,10 +8,11 @@ topic=chat:Room:den
 start_demo chat "$2"
 await has_started 1
 grep -qxF "The chat is at $site/" "$dir/demo" || fail "no address: $(cat "$dir/demo")"
-run 0 curl -fsS --max-time 60 "$site/" "$site/chat.js" "$site/common.js" "$site/phoenix.js" "$site/chat.css"
+run 0 curl -fsS --max-time 60 "$site/" "$site/chat.js" "$site/common.js" "$site/outbox.js" \
+    "$site/phoenix.js" "$site/chat.css"
 has '<title>Mesh chat</title>'
 token=$(curl -fsS --max-time 60 -X POST "$site/login?name=ada" | jq -r .token)
-run 0 converse phx_join '{}' say '"hello"'
+run 0 converse phx_join '{}' say '{"id":"1","text":"hello"}'
 has '"status":"ok".*"owner":"ada"'
 
 kill -9 "$(node_pid)"

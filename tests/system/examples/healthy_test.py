@@ -77,7 +77,7 @@ def talker(address, event, rooms, expected):
 
     def push(n):
         client, topic = users[n % len(users)]
-        assert client.push(event, {"value": f"Hello {n}"}, topic).reply() in expected
+        assert client.push(event, {"id": str(n), "text": f"Hello {n}"}, topic).reply() in expected
 
     return push
 

@@ -28,9 +28,9 @@ defmodule Live do
   defp events(node, id) do
     {ada, {:ok, %{owner: "ada", lines: []}}} = join(node, Room, id, as: "ada")
     {_, {:error, {:refused, 403, "This room" <> _}}} = join(node, Room, id, as: "bob")
-    {:ok, nil} = call(node, {:push, ada, :say, "hello"})
+    {:ok, %{number: 1}} = call(node, {:push, ada, :say, %{id: "1", text: "hello"}})
     %{from: "ada", text: "hello"} = event(ada, "said")
-    {:error, {:refused, 422, _}} = call(node, {:push, ada, "say", %{value: ""}})
+    {:error, {:refused, 422, _}} = call(node, {:push, ada, "say", %{id: "2", text: ""}})
     {:error, {:refused, 404, _}} = call(node, {:push, ada, :shout, "hello"})
 
     {:ok, nil} = call(node, {:push, ada, :invite, "bob"})
@@ -104,7 +104,9 @@ defmodule Live do
     {ada, {:ok, _}} = join(@c, Room, "lobby", as: "ada")
 
     listeners =
-      for n <- 1..200, {:ok, nil} = call(@c, {:push, ada, :say, "line"}), rem(n, 10) == 1 do
+      for n <- 1..200,
+          {:ok, _} = call(@c, {:push, ada, :say, %{id: "#{n}", text: "line"}}),
+          rem(n, 10) == 1 do
         Task.async(fn -> listen(Enum.random([@c, @d, @f]), 200) end)
       end
 

@@ -6,6 +6,7 @@ import {readdirSync, readFileSync, writeFileSync} from "node:fs";
 import {createServer} from "node:http";
 import {json} from "node:stream/consumers";
 import {finish, home, launchChromium, PATIENCE_MS, pagePort, publicPort, start, test, until} from "./live_stage.mjs";
+import {findFaintTexts, interceptSockets, sees} from "./pages.mjs";
 
 const MARKUP = '<img src=x onerror="alert(1)">';
 const KEY = "sk-not-a-real-key";
@@ -55,12 +56,15 @@ const demo = await startDemo("--url", url, "--model", "tiny", "--key-file", `${h
 const browser = await launchChromium();
 const faults = []; // exceptions, dialogs, and requests to other hosts
 
+const links = new Map();
+
 async function open(options) {
     const page = await browser.newPage(options);
     page.setDefaultTimeout(PATIENCE_MS / 2);
     page.on("pageerror", (error) => faults.push(error.stack));
     page.on("dialog", (dialog) => faults.push(dialog.message()));
     page.on("request", (request) => request.url().startsWith(site) || faults.push(request.url()));
+    links.set(page, await interceptSockets(page));
     await page.goto(site);
     return page;
 }
@@ -153,6 +157,52 @@ await test("agent: questions, answers and errors stay text, and fit the screen",
         [document.body, document.querySelector("main")].map((e) => e.scrollWidth),
     );
     assert.deepEqual(widths, [360, 360]);
+});
+
+const questionsOf = (page) => page.locator(".mine .text").allTextContents();
+
+async function answerWith(text) {
+    const answer = await nextAnswer();
+    answer.say(text);
+    answer.end();
+    await sees(phone.locator("#history"), text);
+    return answer.body.messages.at(-1).content;
+}
+
+await test("agent: a question whose reply is lost stays visible, and is asked once", async () => {
+    const link = links.get(wide);
+    const before = await questionsOf(phone);
+    link.deafen();
+    try {
+        await ask("Only once");
+        await answerWith("Heard once");
+        await link.cut();
+        await wide.reload();
+        await sees(wide, "Reconnecting…");
+        assert.deepEqual(await questionsOf(wide), ["Only once"]);
+        assert.deepEqual(await wide.evaluate(findFaintTexts), []);
+    } finally {
+        link.restore();
+    }
+    await bothSee("Heard once");
+    await ask("Next");
+    assert.equal(await answerWith("Heard next"), "Next");
+    for (const page of tabs) assert.deepEqual(await questionsOf(page), [...before, "Only once", "Next"]);
+});
+
+await test("agent: a reconnect keeps the turns that the join no longer returns", async () => {
+    for (let i = 0; i < 25; i++) {
+        await ask(`Question ${i}`);
+        await answerWith(`Answer ${i}`);
+    }
+    await bothAreIdle();
+    const link = links.get(wide);
+    const before = await questionsOf(wide);
+    await link.cut();
+    await sees(wide, "Reconnecting…");
+    link.restore();
+    await bothAreIdle();
+    assert.deepEqual(await questionsOf(wide), before);
 });
 
 await test("agent: the key is in no command line, output or store", async () => {

@@ -69,7 +69,7 @@ await live.test("all libraries share a room, and agree on its lines and on who i
     await allSee(names, 1);
     const seconds = names.slice(1).map((name) => enter(name, live.ROUTES["through nginx"], "chat:Room:lobby"));
     await allSee(names, 2);
-    for (const [i, text] of names.entries()) await accepted(clients[i].channel.push("say", {value: text}));
+    for (const [i, text] of names.entries()) await accepted(clients[i].channel.push("say", {id: text, text}));
     for (const client of [...clients, ...seconds]) await becomes("the lines", () => client.heard, names);
     for (const {channel} of seconds) channel.leave();
     await allSee(names, 1);
@@ -79,10 +79,10 @@ await live.test("all libraries share a room, and agree on its lines and on who i
 
 await live.test("the page's client holds its pushes until it has joined, and rejoined", async () => {
     const {socket, channel, heard} = enter("own", live.ROUTES.directly, "chat:Room:early");
-    await Promise.all(["one", "two"].map((text) => accepted(channel.push("say", {value: text}))));
+    await Promise.all(["one", "two"].map((text) => accepted(channel.push("say", {id: text, text}))));
     await becomes("the first lines", () => heard, ["one", "two"]);
     socket.connection.terminate();
-    await accepted(channel.push("say", {value: "three"}));
+    await accepted(channel.push("say", {id: "three", text: "three"}));
     await becomes("all lines", () => heard, ["one", "two", "three"]);
 });
 
@@ -140,11 +140,11 @@ for (const [name, model] of Object.entries(MODELS)) {
         await ada.push("phx_join", {});
         await ada.receive("presence_diff");
         await bob.push("phx_join", {}, "error");
-        await bob.push("say", {value: text}, "error");
+        await bob.push("say", {id: text, text}, "error");
         await ada.push("invite", {value: "bob"});
         await bob.push("phx_join", {});
         assert("ada" in (await bob.receive("presence_state")));
-        await bob.push("say", {value: text});
+        await bob.push("say", {id: text, text});
         const said = await ada.receive("said");
         assert.equal(said.text, text);
         assert.deepEqual((await ada.push("earlier", {value: said.number + 1})).lines, [said]);
