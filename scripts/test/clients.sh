@@ -8,8 +8,9 @@
 #   clients.sh cluster [WORDS]      joins rooms on unusual nodes
 #   clients.sh oidc                 logs in with `oidc-provider`, through a rotation of its keys and outages
 #   clients.sh manual               runs the JavaScript of docs/live.md
-#   clients.sh chat                 uses the page and presence of examples/chat; SCREENSHOTS=FOLDER keeps pictures
+#   clients.sh chat [WORDS]         uses the page and presence of examples/chat; SCREENSHOTS=FOLDER keeps pictures
 #   clients.sh agent                uses the page of examples/agent; SCREENSHOTS=FOLDER keeps pictures
+#   clients.sh starter [WORDS]      uses the pages of `mesh new` and the tutorial; SCREENSHOTS=FOLDER keeps pictures
 #   clients.sh outside [WORDS]      checks examples/billing and docs/outside.md with `standardwebhooks` and `phoenix`
 #   clients.sh downloads [WORDS]    asks for more than a socket's queue holds
 #   clients.sh slow [WORDS]         repeats the tests of sockets over a link of 2 Mbit/s with 100 ms of delay
@@ -18,7 +19,8 @@ set -eu
 cd "$(dirname "$0")/../.."
 what="${1:-all}"
 case "$what" in
-all | openapi | websocket | phoenix | libraries | cluster | oidc | manual | chat | agent | outside | downloads | slow) ;;
+all | openapi | websocket | phoenix | libraries | cluster | oidc | manual | chat | agent | starter) ;;
+outside | downloads | slow) ;;
 *)
     sed -n 's/^#   clients/usage: clients/p' scripts/test/clients.sh >&2
     exit 2
@@ -92,9 +94,10 @@ case "$what" in all | libraries) live libraries "${2:-}" ;; esac
 case "$what" in all | cluster) live cluster "${2:-}" ;; esac
 case "$what" in all | oidc) live oidc ;; esac
 case "$what" in all | manual) node tests/system/gateway/clients/manual.mjs ;; esac
-case "$what" in all | chat) node tests/system/gateway/clients/chat.mjs ;; esac
+case "$what" in all | chat) node tests/system/gateway/clients/chat.mjs "${2:-}" ;; esac
 case "$what" in all | chat) node tests/system/gateway/clients/presence.mjs ;; esac
 case "$what" in all | agent) agent ;; esac
+case "$what" in all | starter) node tests/system/gateway/clients/starter.mjs "${2:-}" ;; esac
 case "$what" in all | outside) node tests/system/gateway/clients/outside.mjs "${2:-}" ;; esac
 case "$what" in all | downloads) live downloads "${2:-}" ;; esac
 case "$what" in all | slow) slow "${2:-}" ;; esac
