@@ -12,6 +12,7 @@
 
 #include <mesh/version.h>
 
+#include "cli/commands/commands.h"
 #include "cli/commands/invocation.h"
 #include "cli/config/command_line.h"
 #include "cli/text/screen.h"

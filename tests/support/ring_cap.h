@@ -2,6 +2,7 @@
 #ifndef TESTS_RING_CAP_H
 #define TESTS_RING_CAP_H
 
+#include "base/placement/capped.h"
 #include "base/placement/ring.h"
 
 static inline uint32_t ring_cap(const struct ring *ring, size_t node)

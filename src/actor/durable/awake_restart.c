@@ -14,6 +14,7 @@
 #include "actor/runtime/routing/route.h"
 #include "actor/runtime/routing/shard.h"
 #include "actor/runtime/runtime.h"
+#include "actor/state/awake.h"
 #include "actor/state/state.h"
 #include "actor/state/stored/awake_beacon.h"
 #include "base/placement/phash2.h"

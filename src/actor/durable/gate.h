@@ -277,4 +277,7 @@ bool gate_is_stale(struct gate *g);
 /* Whether a save is in flight, or output is about to be emitted. */
 bool gate_is_busy(struct gate *g);
 
+/* Frees a save that is not with the store. NULL is ignored. Any thread. */
+void gate_free_save(struct gate_save_request *s);
+
 #endif

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "actor/durable/durable.h"
+#include "actor/durable/gate.h"
 #include "actor/durable/keys/keys.h"
 #include "actor/durable/tables/overlay.h"
 #include "actor/durable/undo.h"

@@ -49,7 +49,4 @@ void gate_discard_list(struct gate *g, struct worker *w, struct gate_list *list,
  * freeing it on the store's thread would contend for the worker's malloc arena. */
 void gate_on_ready(struct worker *w, struct deferred *p);
 
-/* Frees a save that is not with the store. NULL is ignored. Any thread. */
-void gate_free_save(struct gate_save_request *s);
-
 #endif

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "actor/durable/durable.h"
+#include "actor/durable/gate.h"
 #include "actor/durable/gate_output.h"
 #include "actor/durable/rows.h"
 #include "actor/durable/tables/overlay.h"

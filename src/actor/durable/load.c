@@ -22,6 +22,7 @@
 #include "actor/runtime/scheduler/task.h"
 #include "actor/runtime/scheduler/worker.h"
 #include "actor/runtime/ties/ties.h"
+#include "actor/state/awake.h"
 #include "actor/state/state.h"
 #include "actor/state/stored/awake_beacon.h"
 #include "actor/state/stored/load_slots.h"

@@ -2,7 +2,7 @@
  * step is saved. A link takes them then however full it is, since it had room when the handler sent them. unsaved_bytes
  * bounds that excess. A typed step may also save its casts (saved_casts.h), and does so instead of refusing one.
  * Each copy is one allocation that ends with its variable-length data. */
-#include "actor/durable/step.h"
+#include "actor/durable/pending_output.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -11,6 +11,7 @@
 #include "actor/durable/gate.h"
 #include "actor/durable/posts/cast_outbox.h"
 #include "actor/durable/posts/saved_casts.h"
+#include "actor/durable/step.h"
 #include "actor/runtime/actor_module.h"
 #include "actor/runtime/call/call.h"
 #include "actor/runtime/call/dispatch.h"

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "actor/durable/delivery/letter_rows.h"
+#include "actor/durable/delivery/reminders_order.h"
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
 #include "base/util/container_of.h"

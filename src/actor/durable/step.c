@@ -6,8 +6,10 @@
 
 #include "actor/durable/delivery/agenda.h"
 #include "actor/durable/delivery/delivery.h"
+#include "actor/durable/delivery/markers.h"
 #include "actor/durable/durable.h"
 #include "actor/durable/keys/keys.h"
+#include "actor/durable/pending_output.h"
 #include "actor/durable/posts/cast_outbox.h"
 #include "actor/durable/posts/posts.h"
 #include "actor/durable/posts/saved_casts.h"

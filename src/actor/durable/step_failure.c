@@ -21,6 +21,7 @@
  * A load after each failed attempt would make a backlog of failing messages quadratic. So a process with many rows
  * passes them to its next activation: durable_inherit. */
 #include "actor/durable/delivery/delivery.h"
+#include "actor/durable/delivery/markers.h"
 #include "actor/durable/durable.h"
 #include "actor/durable/gate_output.h"
 #include "actor/durable/schemas/schemas.h"

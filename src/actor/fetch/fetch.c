@@ -7,6 +7,7 @@
 #include "actor/fetch/owned.h"
 #include "actor/fetch/report.h"
 #include "actor/fetch/saved.h"
+#include "actor/fetch/transfers.h"
 #include "actor/fetch/waiters.h"
 #include "actor/runtime/metrics/tracing.h"
 #include "actor/runtime/process/process.h"

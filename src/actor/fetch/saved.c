@@ -5,6 +5,7 @@
 
 #include "actor/durable/delivery/dead_letters.h"
 #include "actor/durable/delivery/delivery.h"
+#include "actor/durable/delivery/reminders_order.h"
 #include "actor/durable/rows.h"
 #include "actor/durable/schemas/schemas.h"
 #include "actor/fetch/owned.h"

@@ -8,6 +8,7 @@
 
 #include <mesh/fetch.h>
 
+#include "actor/fetch/transfers.h"
 #include "actor/fetch/waiters.h"
 #include "actor/runtime/routing/route_pid.h"
 #include "actor/runtime/runtime.h"

@@ -155,20 +155,6 @@ struct transfer {
     uint8_t encoded[]; /* the name and the record */
 };
 
-/* transfers_stop ends the engine after the last process, and transfers_destroy follows runtime_fini. */
-struct fetches *transfers_create(struct runtime *rt, struct services *services);
-void transfers_stop(struct fetches *fetches);
-void transfers_destroy(struct fetches *fetches);
-
-/* Replaces the engine, before the first fetch. */
-void transfers_set_engine(struct fetches *fetches, const struct transfer_engine *engine);
-
-/* Starts the engine, unless there is one. MESH_ESYSTEM fills why. Thread-safe. */
-int transfers_open_engine(struct fetches *fetches, mesh_reason *why);
-
-/* Thread-safe. */
-void transfers_read_stats(struct fetches *fetches, mesh_stats *stats);
-
 /* Validates a request against the node's services, and starts the engine if necessary, which takes milliseconds. So
  * call it as user code. Errors, which fill why: those of services_check, and MESH_ESYSTEM. */
 int transfer_check(struct fetches *fetches, const struct fetch_record *record, struct services_lane *lane,

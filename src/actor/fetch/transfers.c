@@ -1,5 +1,5 @@
-/* The transfers of a node, and its engine: see transfer.h. */
-#include "actor/fetch/transfer.h"
+/* The transfers of a node, and its engine: see transfers.h. */
+#include "actor/fetch/transfers.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -7,6 +7,7 @@
 #include <mesh/version.h>
 
 #include "actor/fetch/fetch.h"
+#include "actor/fetch/transfer.h"
 #include "actor/fetch/waiters.h"
 #include "actor/runtime/runtime.h"
 #include "base/util/alloc.h"

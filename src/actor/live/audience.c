@@ -5,8 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "actor/durable/step.h"
+#include "actor/durable/pending_output.h"
 #include "actor/live/clients.h"
+#include "actor/live/join_data.h"
 #include "actor/live/outlet.h"
 #include "actor/live/presence.h"
 #include "actor/runtime/actor.h"

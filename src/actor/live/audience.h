@@ -103,28 +103,6 @@ void audience_schedule(struct coroutine *c, struct worker *w);
 /* Handles that signal: puts the next {:left, Client} at the front of the mailbox, and frees an empty audience. */
 void audience_deliver_left(struct coroutine *c, struct worker *w);
 
-/* ---- Defined in join_data.c ----
- *
- * The terms that a process attaches to a join belong to the audience and not to the state, so a reload keeps them. What
- * the restore of a reload sets is provisional, since the old code continues if that restore fails. */
-
-enum join_data_kind { JOIN_DATA_PRIVATE, JOIN_DATA_PRESENCE, JOIN_DATA_KINDS };
-
-/* Returns a view of the term; its data is NULL if there is none. */
-mesh_term join_data_get(const struct audience_client *client, enum join_data_kind kind);
-
-/* Implements mesh_client_set_data and mesh_client_set_presence, in user code. */
-int join_data_set(mesh_process *self, uint64_t id, enum join_data_kind kind, mesh_term term);
-
-/* Confirms or discards the provisional terms, inside the runtime. */
-void join_data_on_reload(struct coroutine *c, bool has_switched);
-
-/* NULL is ignored. */
-void join_data_destroy(struct join_data *data);
-
-/* Whether this durable step has set any of the client's data. */
-bool join_data_is_of_step(const struct audience_client *client, uint64_t step);
-
 /* ---- The functions of mesh/clients.h, in user code, with validated arguments ---- */
 
 size_t audience_list(const mesh_process *self, mesh_client *clients, size_t max);

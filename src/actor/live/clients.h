@@ -114,15 +114,4 @@ static inline mesh_term clients_last_element(const mesh_reader *r)
 /* Checks that a term which the library has wrapped is within the node's limits. Errors: MESH_ETOOBIG, MESH_ENOMEM. */
 int clients_check_size(const struct runtime *rt, mesh_term term);
 
-/* ---- hook_terms.c: the requests and replies of hooks. Pure functions ---- */
-
-/* Replaces the content of out with a request, with the names of its headers in lower case.
- * Errors: MESH_EBADHEADER, MESH_EINVAL, MESH_ENOMEM, MESH_ETOOBIG. */
-int hook_terms_put_request(mesh_buf *out, const mesh_hook_request *request);
-
-/* Whether a valid term is a request. Only then is *r set. */
-bool hook_terms_read_request(mesh_term term, mesh_hook_request *r);
-
-mesh_hook_outcome hook_terms_read_reply(mesh_term reply);
-
 #endif

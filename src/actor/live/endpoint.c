@@ -4,6 +4,8 @@
 #include <stdlib.h>
 
 #include "actor/live/clients.h"
+#include "actor/live/joins.h"
+#include "actor/live/rooms.h"
 #include "actor/runtime/message/signals.h"
 #include "actor/runtime/message/timers.h"
 #include "actor/runtime/modules.h"

@@ -92,14 +92,4 @@ enum fate endpoint_handle(struct coroutine *c, struct actor *a, struct message *
 
 void endpoint_release(mesh_endpoint *e);
 
-/* These run in the endpoint's handler. */
-void joins_on_message(mesh_endpoint *e, mesh_term message);
-void joins_on_gap(mesh_endpoint *e, uint64_t stream); /* 0: of all streams */
-void joins_on_tick(mesh_endpoint *e);
-void rooms_send_leaves(mesh_endpoint *e); /* of the rooms in `leaving` */
-void joins_end_all(mesh_endpoint *e);
-
-/* Frees the joins and rooms of an endpoint whose process has ended. */
-void joins_fini(mesh_endpoint *e);
-
 #endif

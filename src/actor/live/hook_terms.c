@@ -4,10 +4,11 @@
  *     reply     {:http, status, headers, body}, with or without {:ok, _} around it; or a refusal of mesh/clients.h
  *
  * A request is a client's call, so it is watched like a public request (serve.c). Its tag cannot name a C++ method. */
-#include "actor/live/clients.h"
+#include "actor/live/hook_terms.h"
 
 #include <mesh/pattern.h>
 
+#include "actor/live/clients.h"
 #include "base/term/local_buf.h"
 #include "base/web/web_url.h"
 

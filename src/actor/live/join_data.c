@@ -1,4 +1,6 @@
-/* The data of joins: see audience.h. */
+/* The data of joins: see join_data.h. */
+#include "actor/live/join_data.h"
+
 #include <stdlib.h>
 
 #include "actor/durable/gate.h"

@@ -3,6 +3,8 @@
  * A room follows one stream at a time. An acceptance from another stream makes its current joins lost.
  *
  * Unless noted, the static functions run in the endpoint's handler. */
+#include "actor/live/joins.h"
+
 #include <stdlib.h>
 
 #include "actor/live/clients.h"

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "actor/live/clients.h"
+#include "actor/live/join_data.h"
 #include "actor/live/outlet.h"
 #include "actor/runtime/actor_module.h"
 #include "actor/runtime/message/signals.h"

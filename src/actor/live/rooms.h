@@ -77,4 +77,7 @@ void rooms_send(mesh_endpoint *e, struct rooms_call *call, struct endpoint_room 
 /* Notes that the process must be told that a client has left. */
 void rooms_add_leave(mesh_endpoint *e, struct endpoint_room *room, uint64_t id);
 
+/* Sends the leaves of the rooms in e->leaving. Runs in the endpoint's handler. */
+void rooms_send_leaves(mesh_endpoint *e);
+
 #endif

@@ -9,7 +9,6 @@
 #include "actor/runtime/process/fate.h"
 
 struct class;
-struct worker;
 
 /* Sets the hooks that serve.c implements alone. */
 void serve_install_hooks(struct runtime *rt);
@@ -21,17 +20,5 @@ enum fate serve_handle(struct coroutine *c, struct actor *a, struct message *m);
  * Thread-safe. */
 void serve_check_payload(struct runtime *rt, const struct class *class, const char *kind, mesh_bytes name,
                          mesh_term payload);
-
-/* ---- turns.c: turns for the clients of a process that has fallen behind ---- */
-
-/* Reorders the mailbox if the client's call m, which was its first message, has waited long. The caller owns a. */
-void turns_arrange(struct worker *w, struct actor *a, const struct message *m);
-
-/* Notes that the application has subjects. Until then, the anonymous clients may fill a mailbox. Any thread. */
-void turns_note_subject(struct runtime *rt);
-
-/* Members of struct client_hooks. */
-bool turns_may_queue(const struct actor *a, const struct message *m);
-uint64_t turns_tenant(const struct actor *a, const struct message *m);
 
 #endif

@@ -7,12 +7,13 @@
  *
  * A subject has a share of requests at each gateway, and together those can exceed a mailbox. So in the last quarter of
  * a mailbox, each subject has a *ration* of requests per second. */
-#include "actor/live/serve.h"
+#include "actor/live/turns.h"
 
 #include <stdlib.h>
 
 #include "actor/live/audience.h"
 #include "actor/live/clients.h"
+#include "actor/live/hook_terms.h"
 #include "actor/runtime/actor.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/worker.h"

@@ -42,10 +42,7 @@ struct class_cache_set {
     struct class_cache_entry older;
 };
 
-/* The functions below are thread-safe. The caller must not hold runtime->lock. */
-
-/* Registers all the modules, or none. MESH_EEXISTS: modules[*clash] redefines a name in use. clash may be NULL. */
-int runtime_add_modules(struct runtime *rt, const mesh_module *const *modules, size_t count, size_t *clash);
+/* The functions below are thread-safe. The caller must not hold runtime->lock, unless noted. */
 
 /* Adds a capability whose name is new, or revives a retired one with the same shard count. Fails with MESH_ENOMEM, or
  * with MESH_ELIMIT if its classes would exceed CLASSES_MAX, or the node has too many capability names. */
@@ -80,13 +77,15 @@ bool runtime_is_durable(struct runtime *rt, const char *module, const char *capa
  * describes only the newest version. */
 bool class_evicts_for_memory(const struct class *c, const struct module *version);
 
-/* Look up a capability or a module by name; NULL if there is none. A retired capability is found too. */
+/* Looks up a capability by name; NULL if there is none. A retired one is found too. */
 struct capability *runtime_capability(struct runtime *rt, const char *name);
-const struct module *runtime_module(struct runtime *rt, const char *name);
 
 /* Empties the class cache of the running worker, or of a stopped one. */
 void classes_clear_cache(struct worker *w);
 
 void classes_fini(struct runtime *rt);
+
+/* Applies the limits of a module's new version to its classes. The caller holds runtime->lock. */
+void classes_update_limits(struct runtime *rt, const struct module *m);
 
 #endif

@@ -8,6 +8,7 @@
 #include <mesh/pattern.h>
 
 #include "actor/runtime/actor_module.h"
+#include "actor/runtime/classes.h"
 #include "actor/runtime/hazards/diagnosis.h"
 #include "actor/runtime/hazards/hazards.h"
 #include "actor/runtime/process/callback.h"

@@ -44,9 +44,6 @@ void modules_add_builtin(struct runtime *rt, const mesh_module *definition);
  * MESH_ELIMIT. */
 int modules_replace(struct runtime *rt, const mesh_module *const *modules, size_t count, mesh_reason *why);
 
-/* Applies the limits of a module's new version to its classes (in classes.c). The caller holds runtime->lock. */
-void classes_update_limits(struct runtime *rt, const struct module *m);
-
 /* Frees the modules of a stopped runtime. */
 void modules_fini(struct runtime *rt);
 
@@ -54,5 +51,12 @@ void modules_fini(struct runtime *rt);
  * members. identity: a constant address that stands for the type. MESH_EINVAL is recorded as an error of `function`. */
 int module_check_row(const struct module *m, const void *identity, enum type_graph_form form, const void *type,
                      const char *function);
+
+/* Registers all the modules, or none. MESH_EEXISTS: modules[*clash] redefines a name in use. clash may be NULL.
+ * Thread-safe. The caller must not hold runtime->lock. */
+int runtime_add_modules(struct runtime *rt, const mesh_module *const *modules, size_t count, size_t *clash);
+
+/* Looks up a module by name; NULL if there is none. Thread-safe. The caller must not hold runtime->lock. */
+const struct module *runtime_module(struct runtime *rt, const char *name);
 
 #endif

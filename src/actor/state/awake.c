@@ -8,6 +8,8 @@
  * passivated process, is found by a background job. That job searches the whole table, so that a beacon needs no other
  * memory, and rests in proportion to the table's size. */
 
+#include "actor/state/awake.h"
+
 #include <stdlib.h>
 
 #include <mesh/term.h>

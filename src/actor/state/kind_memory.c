@@ -2,6 +2,7 @@
 #include "actor/runtime/actor.h"
 #include "actor/runtime/routing/epochs.h"
 #include "actor/runtime/runtime.h"
+#include "actor/state/awake.h"
 #include "actor/state/merge.h"
 #include "actor/state/release.h"
 #include "actor/state/state.h"

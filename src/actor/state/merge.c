@@ -9,9 +9,11 @@
 
 #include "actor/runtime/actor_module.h"
 #include "actor/runtime/call/incoming.h"
+#include "actor/runtime/modules.h"
 #include "actor/runtime/process/callback.h"
 #include "actor/runtime/process/process.h"
 #include "actor/runtime/process/process_activation.h"
+#include "actor/runtime/process/process_replace.h"
 #include "actor/runtime/process/relations.h"
 #include "actor/runtime/routing/shard.h"
 #include "actor/runtime/routing/shard_table.h"

@@ -24,7 +24,6 @@
 #include "actor/state/wipe.h"
 #include "base/util/log/log.h"
 
-struct capability;
 struct runtime;
 struct store;
 struct store_health;
@@ -84,21 +83,6 @@ int state_read(struct runtime *rt, const mesh_store_key *key, mesh_buf *out);
 /* Saves a state from another node, unless the saved state wins. MESH_EMOVED: the saved state wins, and a change is
  * lost. Other errors are the store's. Sets *conflict if the node's memory had a different changed state. May block. */
 int state_adopt(struct runtime *rt, const mesh_store_key *key, const struct saved_state *state, bool *conflict);
-
-/* Starts, in small batches, the awake processes that were running when their shard moved here. Does nothing if the
- * shard is not held, or is still guarded; call it again later. Call without a lock. */
-void awake_start(struct runtime *rt, struct capability *cap, uint32_t shard);
-
-/* Leaves a beacon for the ending process, which starts it again at wake_ns. With 0, the caller sees to that start. */
-void awake_set(struct coroutine *c, uint64_t wake_ns);
-
-/* Clears the beacon of a process, and returns whether it had one. */
-bool awake_clear(struct runtime *rt, struct actor *a);
-
-/* Gives a starting process the ties of its snapshot or its beacon in memory. */
-int awake_load_ties(struct runtime *rt, struct actor *a);
-
-extern const struct background_type awake_alarms;
 
 /* ---- For the kinds of state ---- */
 

@@ -5,6 +5,8 @@
 #include <string.h>
 #include <strings.h>
 
+#include "actor/trace/otel.h"
+#include "actor/trace/pairs.h"
 #include "base/util/alloc.h"
 #include "base/util/defs/defaults.h"
 #include "base/util/os/os_file.h"

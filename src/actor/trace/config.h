@@ -11,6 +11,7 @@
 
 #include <mesh/trace.h>
 
+#include "actor/trace/pairs.h"
 #include "actor/trace/spans.h"
 
 enum {
@@ -20,20 +21,6 @@ enum {
     TRACE_WAITING_MAX = 1 << 20,
     TRACE_BATCH_MAX = 8192, /* keeps a request below the 20 MiB that collectors accept */
 };
-
-/* ---- pairs.c: the lists of key=value pairs in OpenTelemetry's variables ---- */
-
-/* Both strings point into the list. A NULL key marks an entry without a key or "=", or with an invalid escape. */
-struct trace_pair {
-    const char *key, *value;
-};
-
-/* Decodes a list in place, and skips its empty entries. Stores the first `max` entries, and returns the number of all.
- * An escaped NUL is invalid. */
-size_t trace_pairs_split(char *list, struct trace_pair *pairs, size_t max);
-
-/* Removes the white space around a string in place, and returns its new beginning. */
-char *trace_trim(char *text);
 
 /* ---- The settings ---- */
 
@@ -75,16 +62,7 @@ int trace_config_read(const mesh_trace_options *options, const char *node, const
                       struct trace_config *config, mesh_reason *why);
 void trace_config_fini(struct trace_config *config);
 
-/* Removes credentials from a collector's message, which may quote the request, before it is logged. Overwrites with
- * asterisks each word of a header's value or of the URL, and each part of 8 bytes or more of one, so that a shortened
- * quotation is covered too. len is at most OTLP_MESSAGE_BYTES. Defined in redact.c. */
-void redact_secrets(const struct trace_config *config, char *text, size_t len);
-
 /* ---- Between the two sources ---- */
-
-/* Fills the fields that the options have left 0 or NULL. */
-void trace_environment_read(const mesh_trace_options *options, const struct trace_warnings *warnings,
-                            struct trace_config *config);
 
 /* Whether a URL has the scheme http or https, and a host. */
 bool trace_url_is_valid(const char *url);

@@ -15,6 +15,7 @@
 
 #include "actor/trace/config.h"
 #include "actor/trace/otlp.h"
+#include "actor/trace/redact.h"
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"
 #include "base/util/clock.h"

@@ -2,12 +2,15 @@
  *
  * Sources: "Environment Variable Specification" and "OpenTelemetry Protocol Exporter" of the OpenTelemetry
  * specification. Unlike there, the endpoint has no default, and without one no other variable is read. */
+#include "actor/trace/otel.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
 #include "actor/trace/config.h"
+#include "actor/trace/pairs.h"
 #include "base/util/alloc.h"
 #include "base/util/os/os_file.h"
 

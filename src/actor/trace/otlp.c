@@ -9,6 +9,7 @@
 #include <mesh/version.h>
 
 #include "actor/trace/config.h"
+#include "actor/trace/pairs.h"
 #include "base/term/traceparent.h"
 #include "base/util/load.h"
 #include "base/util/quote.h"

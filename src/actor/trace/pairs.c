@@ -1,6 +1,6 @@
 /* Reads the lists in OpenTelemetry's variables: key=value pairs, separated by commas, with optional blanks around keys
  * and values, and with percent-encoded bytes. This is the syntax of W3C Baggage without its properties. No I/O. */
-#include "actor/trace/config.h"
+#include "actor/trace/pairs.h"
 
 #include <stdbool.h>
 #include <string.h>

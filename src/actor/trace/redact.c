@@ -1,4 +1,6 @@
-/* Redaction of a collector's message: see config.h. */
+/* Redaction of a collector's message: see redact.h. */
+#include "actor/trace/redact.h"
+
 #include <assert.h>
 #include <string.h>
 

@@ -18,7 +18,7 @@
 #include "base/json/convert_quick.h"
 #include "base/json/cursor.h"
 #include "base/term/local_buf.h"
-#include "base/term/text/number.h"
+#include "base/term/text/decimal.h"
 #include "base/util/load.h"
 #include "base/util/reason.h"
 #include "base/util/utf8.h"

@@ -15,7 +15,7 @@
 #include "base/json/convert.h"
 #include "base/json/cursor.h"
 #include "base/term/local_buf.h"
-#include "base/term/text/number.h"
+#include "base/term/text/decimal.h"
 #include "base/util/minmax.h"
 
 enum {

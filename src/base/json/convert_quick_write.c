@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "base/json/cursor.h"
+#include "base/term/text/decimal.h"
 #include "base/term/text/number.h"
 
 enum { CONVERT_QUICK_ROOM = CHUNK_BYTES + NUMBER_FLOAT_MAX + 12 }; /* a short key, a number and punctuation */

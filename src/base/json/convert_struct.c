@@ -13,6 +13,7 @@
 #include "base/term/fields/plan.h"
 #include "base/term/local_buf.h"
 #include "base/term/text/chunk.h"
+#include "base/term/text/decimal.h"
 #include "base/term/text/number.h"
 #include "base/util/bytes.h"
 

@@ -15,6 +15,7 @@
 #include "base/json/convert_quick.h"
 #include "base/json/cursor.h"
 #include "base/term/local_buf.h"
+#include "base/term/text/decimal.h"
 #include "base/term/text/number.h"
 #include "base/util/bytes.h"
 #include "base/util/durations.h"

@@ -11,6 +11,8 @@
  * The candidates (nodes below their cap) are ordered by descending weight, then by name. Within a weight the highest
  * score is nearest, and a tie goes to the lower name. Logarithms are needed only between weights, and only if the
  * lighter node has the higher score. */
+#include "base/placement/capped.h"
+
 #include <stdlib.h>
 #include <string.h>
 

@@ -8,6 +8,7 @@
 
 #include <mesh/error.h>
 
+#include "base/placement/capped.h"
 #include "base/placement/ring.h"
 #include "base/util/bytes.h"
 

@@ -7,6 +7,7 @@
 
 #include <stdlib.h>
 
+#include "base/schema/fit.h"
 #include "base/util/alloc.h"
 #include "base/util/siphash.h"
 

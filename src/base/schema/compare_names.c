@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/schema/compare.h"
+#include "base/schema/fit.h"
 #include "base/util/alloc.h"
 
 /* ---- Fields and enum values ---- */

@@ -2,7 +2,7 @@
  * mirror the codecs of mesh/cpp/, base/term/fields/read.c and base/term/key.c.
  *
  * Elixir's forms, such as a keyword list for a struct, do not count, because saved data is not read in them. */
-#include "base/schema/part.h"
+#include "base/schema/fit.h"
 
 #include <float.h>
 #include <inttypes.h>

@@ -9,6 +9,7 @@
 
 #include <stdlib.h>
 
+#include "base/schema/fit.h"
 #include "base/term/fields/method.h"
 #include "base/term/items.h"
 #include "base/term/local_buf.h"

@@ -10,8 +10,8 @@
 #include "base/term/head.h"
 #include "base/term/local_buf.h"
 #include "base/term/nonfinite.h"
-#include "base/term/order.h"
 #include "base/term/pattern.h"
+#include "base/term/sort.h"
 #include "base/term/wire.h"
 #include "base/util/bytes.h"
 

@@ -7,12 +7,13 @@
  * One pass rewrites all terms in their given order. Sorting a map by moving its entries would copy an inner map once
  * for each level around it. So the output is divided into linked spans, which begin at each map entry and at each map's
  * end. Sorting a map only relinks its spans, and one last copy follows the links. */
-#include "base/term/equality.h"
+#include "base/term/canonical.h"
 
 #include <stdlib.h>
 
 #include "base/term/local_buf.h"
 #include "base/term/order.h"
+#include "base/term/sort.h"
 #include "base/util/array.h"
 
 enum { CANONICAL_FUN_BYTES = 30 /* a local fun's header */, CANONICAL_RECORD_BYTES = 6 };

@@ -13,6 +13,7 @@
 #include "base/term/head.h"
 #include "base/term/order.h"
 #include "base/term/quick.h"
+#include "base/term/sort.h"
 #include "base/term/wire.h"
 #include "base/util/array.h"
 

@@ -1,6 +1,6 @@
 /* Encoding-independent hash of a term. Map entries may come in any order, and lists in segments or as strings, so the
  * hash is the sum of the hashes of all scalars and of tuple and map sizes. Nesting does not affect it. */
-#include "base/term/equality.h"
+#include "base/term/hash.h"
 
 #include "base/term/head.h"
 

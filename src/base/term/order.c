@@ -8,6 +8,7 @@
 #include <math.h>
 #include <stdlib.h>
 
+#include "base/term/sort.h"
 #include "base/term/wire.h"
 #include "base/util/array.h"
 

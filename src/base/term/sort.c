@@ -1,5 +1,7 @@
 /* Sorting of map entries and iteration over lists, shared by comparison, printing and matching. The sort is a bottom-up
  * merge sort, so crafted keys cannot make it worse than O(n log n). */
+#include "base/term/sort.h"
+
 #include <stdlib.h>
 
 #include "base/term/local_buf.h"

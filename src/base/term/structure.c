@@ -2,6 +2,7 @@
  * recurses over the pattern, which nests at most PATTERN_MAX_DEPTH deep, and never over the term. */
 #include "base/term/match.h"
 #include "base/term/order.h"
+#include "base/term/sort.h"
 #include "base/term/wire.h"
 
 static bool structure_skip_list(struct list_iterator *l)

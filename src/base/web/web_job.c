@@ -15,6 +15,7 @@
 #include "base/util/threads/descriptors.h"
 #include "base/web/web_curl.h"
 #include "base/web/web_text.h"
+#include "base/web/web_trust.h"
 #include "base/web/web_url.h"
 
 enum { WEB_GZIP_OR_ZLIB = MAX_WBITS + 32 }; /* the window bits with which inflate accepts both formats */

@@ -42,7 +42,4 @@ bool web_job_has_sent(const struct web_job *job);
 /* Completes job->end from libcurl's result, and frees the state of the response. */
 void web_job_conclude(struct web_job *job, CURLcode code);
 
-/* Makes a new libcurl handle use the shared cache of CA certificates, if libcurl and Mesh use the same OpenSSL. */
-void web_trust_attach(void *easy);
-
 #endif

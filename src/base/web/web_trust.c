@@ -4,6 +4,8 @@
  *
  * There is one store for each configured file, which is reread when it changes. The stores last as long as the
  * program, and the engines of all its nodes share them. */
+#include "base/web/web_trust.h"
+
 #include <pthread.h>
 #include <string.h>
 #include <sys/stat.h>

@@ -8,7 +8,7 @@
 #include "base/util/array.h"
 #include "base/util/bytes.h"
 #include "base/util/defs/stat_defs.h"
-#include "gateway/routes/findings/findings.h"
+#include "gateway/routes/findings/survey.h"
 
 /* ---- Cells. Each function appends one, or returns false for a value of another type. ---- */
 

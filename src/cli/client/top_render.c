@@ -10,6 +10,7 @@
 #include "cli/client/reports.h"
 #include "cli/text/text.h"
 #include "gateway/routes/findings/findings.h"
+#include "gateway/routes/findings/survey.h"
 
 void top_sample_init(struct top_sample *sample)
 {

@@ -10,6 +10,7 @@
 #include "cli/client/busy.h"
 #include "cli/text/screen.h"
 #include "gateway/routes/findings/findings.h"
+#include "gateway/routes/findings/survey.h"
 
 /* The replies from one round of queries. All views list the same nodes in the same order. */
 struct top_sample {

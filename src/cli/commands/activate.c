@@ -10,6 +10,7 @@
 #include "base/term/local_buf.h"
 #include "base/util/os/os_clock.h"
 #include "cli/client/stores.h"
+#include "cli/commands/commands.h"
 #include "cli/commands/invocation.h"
 
 enum {

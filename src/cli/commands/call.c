@@ -4,6 +4,7 @@
 
 #include "base/json/print.h"
 #include "base/term/local_buf.h"
+#include "cli/commands/commands.h"
 #include "cli/commands/invocation.h"
 #include "cli/text/secrets.h"
 

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cli/commands/commands.h"
 #include "cli/commands/invocation.h"
 #include "cli/config/certificate.h"
 

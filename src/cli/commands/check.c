@@ -9,6 +9,7 @@
 #include "base/term/local_buf.h"
 #include "base/util/phrases.h"
 #include "cli/client/transfer.h"
+#include "cli/commands/commands.h"
 #include "cli/commands/invocation.h"
 #include "cli/text/secrets.h"
 

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/util/os/loopback.h"
+#include "cli/commands/commands.h"
 #include "cli/commands/invocation.h"
 #include "cli/os/shutdown.h"
 #include "cli/text/text.h"

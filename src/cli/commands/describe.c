@@ -4,8 +4,10 @@
 #include <stdio.h>
 
 #include "base/term/local_buf.h"
+#include "cli/commands/commands.h"
 #include "cli/commands/start.h"
 #include "gateway/routes/catalog.h"
+#include "gateway/routes/openapi.h"
 
 static const char cli_describe_description[] =
     "Prints each module with its fields, its methods and their types. With FILE, describes the modules of that\n"

@@ -14,6 +14,7 @@
 #include "base/util/reason.h"
 #include "base/util/retry_policy.h"
 #include "cli/client/client.h"
+#include "cli/commands/commands.h"
 #include "cli/commands/invocation.h"
 #include "cli/config/dev_folder.h"
 #include "cli/config/sources.h"
@@ -479,7 +480,7 @@ static int cli_dev_prepare(struct cli_dev *d)
         return command_usage_error(
             &command_dev,
             "this folder has no Makefile or CMakeLists.txt: create a project with mesh new, or give --build");
-    const int code = dev_node_configure(&d->node);
+    const int code = dev_node_configure(&d->node, &command_dev);
     if (code != EXIT_DONE)
         return code;
     if (d->fresh && !d->node.has_own_store)

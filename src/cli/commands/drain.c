@@ -5,6 +5,7 @@
 #include "base/json/print.h"
 #include "base/term/local_buf.h"
 #include "base/util/os/os_clock.h"
+#include "cli/commands/commands.h"
 #include "cli/commands/invocation.h"
 #include "cli/text/terminal.h"
 

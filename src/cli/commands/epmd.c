@@ -9,6 +9,7 @@
 
 #include "base/util/phrases.h"
 #include "base/util/utf8.h"
+#include "cli/commands/commands.h"
 #include "cli/commands/invocation.h"
 
 static const char cli_epmd_description[] =

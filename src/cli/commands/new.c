@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cli/commands/commands.h"
 #include "cli/commands/invocation.h"
 #include "gateway/routes/embedded.h"
 

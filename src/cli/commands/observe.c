@@ -14,9 +14,11 @@
 #include "cli/client/busy.h"
 #include "cli/client/client.h"
 #include "cli/client/reports.h"
+#include "cli/commands/commands.h"
 #include "cli/commands/invocation.h"
 #include "cli/text/text.h"
 #include "gateway/routes/findings/findings.h"
+#include "gateway/routes/findings/survey.h"
 
 /* Prints the table of a function's reply, or an error if it is NULL. Returns an exit code. */
 static int cli_observe_print(const struct client *c, const char *function, struct columns *table)

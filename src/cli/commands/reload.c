@@ -11,6 +11,7 @@
 #include "base/util/os/journal.h"
 #include "base/util/os/os_clock.h"
 #include "cli/client/client.h"
+#include "cli/commands/commands.h"
 #include "cli/commands/invocation.h"
 #include "cli/text/text.h"
 #include "gateway/routes/admin_client.h"

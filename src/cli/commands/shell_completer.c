@@ -11,7 +11,7 @@
 
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
-#include "cli/shell/functions.h"
+#include "cli/shell/modules.h"
 
 enum { COMPLETER_MODULES_PER_FILE = 64 };
 

@@ -8,6 +8,7 @@
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"
 #include "base/util/os/secret_file.h"
+#include "cli/commands/commands.h"
 #include "cli/commands/invocation.h"
 #include "cli/config/new_secret.h"
 #include "cli/text/text.h"

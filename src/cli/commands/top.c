@@ -9,10 +9,12 @@
 #include "base/util/os/os_clock.h"
 #include "base/util/reason.h"
 #include "cli/client/top_render.h"
+#include "cli/commands/commands.h"
 #include "cli/commands/invocation.h"
 #include "cli/text/screen.h"
 #include "cli/text/terminal.h"
 #include "cli/text/text.h"
+#include "gateway/routes/findings/survey.h"
 
 enum { INTERVAL_MAX_S = 3600, TOP_TIMEOUT_MS = 1000 };
 

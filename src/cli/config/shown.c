@@ -1,5 +1,5 @@
 /* The values of settings as `mesh check-config` prints them and `mesh run` logs and reports them, without secrets. */
-#include "cli/config/resolve.h"
+#include "cli/config/shown.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -15,6 +15,7 @@
 #include "base/util/bytes.h"
 #include "base/util/os/secret_file.h"
 #include "cli/config/outside.h"
+#include "cli/config/resolve.h"
 #include "cli/text/secrets.h"
 #include "cli/text/text.h"
 

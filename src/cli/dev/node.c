@@ -172,21 +172,21 @@ static bool dev_node_choose_http(struct dev_node *n)
     return false;
 }
 
-int dev_node_configure(struct dev_node *n)
+int dev_node_configure(struct dev_node *n, const struct command *command)
 {
     struct resolved *r = n->resolved;
-    int code = resolve_sources(r, &command_dev);
+    int code = resolve_sources(r, command);
     const bool is_named = dev_node_has(n, SETTING_NAME) || dev_node_has(n, SETTING_SNAME);
     if (code == EXIT_DONE && !is_named)
-        code = resolve_start(r, &command_dev);
+        code = resolve_start(r, command);
     if (code != EXIT_DONE)
         return code;
     if (!is_named)
         dev_node_make_private(n);
     dev_node_add_defaults(n);
     r->missing_cookie = RESOLVE_COOKIE_CREATED;
-    code = resolve(r, &command_dev);
-    resolve_note_new_cookie(r, &command_dev);
+    code = resolve(r, command);
+    resolve_note_new_cookie(r, command);
     return code;
 }
 

@@ -25,8 +25,9 @@ void dev_node_init(struct dev_node *n, struct resolved *resolved, const char *co
 /* Stops the node if it runs. */
 void dev_node_fini(struct dev_node *n);
 
-/* Adds the other sources and the defaults, and validates the result. Prints errors, and returns an exit code. */
-int dev_node_configure(struct dev_node *n);
+/* Adds the other sources and the defaults, and validates the result. Prints errors in the name of `command`, and
+ * returns an exit code. */
+int dev_node_configure(struct dev_node *n, const struct command *command);
 
 /* Returns false and prints an error if the address of --http is taken. */
 bool dev_node_can_listen(const struct dev_node *n);

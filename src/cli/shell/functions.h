@@ -39,11 +39,4 @@ int shell_function_run(const struct shell_function *f, mesh_node *node, const me
  * asynchronously, and the next expression should see it. */
 void shell_await_capabilities(mesh_node *node, const char *const *names, size_t count);
 
-/* The names of the demo modules: Counter, Game, Chat, and MyApp.Counter (the name in Elixir Mesh's README). */
-enum { SHELL_MODULES = 4 };
-extern const char *const shell_modules[SHELL_MODULES];
-
-/* Registers those whose names are still free. Returns the other errors of mesh_register_module. */
-int shell_modules_register(mesh_node *node);
-
 #endif

@@ -5,7 +5,7 @@
  *    Chat     %{action: :say, text: "hello"}  %{action: :last}
  *
  * Each module has a snapshot, so its state survives migration to another node. */
-#include "cli/shell/functions.h"
+#include "cli/shell/modules.h"
 
 #include <mesh.h>
 

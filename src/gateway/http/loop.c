@@ -6,6 +6,7 @@
 #include "base/util/container_of.h"
 #include "base/util/os/os_clock.h"
 #include "base/util/os/os_thread.h"
+#include "gateway/http/stream.h"
 
 /* Doubling the loops halves their load, so the gap between the two shares prevents oscillation. */
 enum { LOOPS_BUSY_PERCENT = 70, LOOPS_CALM_PERCENT = 50, LOOPS_SAMPLE_NS = 250000000 };

@@ -132,12 +132,4 @@ void loops_reserve(struct loops *all, unsigned count);
 void loops_stop(struct loops *all);
 void loops_fini(struct loops *all);
 
-/* ---- Defined in stream.c; the loop's thread only ---- */
-
-void stream_pass_input(struct loop *loop);
-void stream_take_inbox(struct loop *loop);
-void stream_flush_all(struct loop *loop);
-void stream_sweep_all(struct loop *loop);
-void stream_close_all(struct loop *loop);
-
 #endif

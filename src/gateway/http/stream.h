@@ -113,4 +113,11 @@ void stream_yield(struct stream *s);
 /* Lets the stream move to another loop, to balance the load. It must be neither held nor paused, and have no output. */
 void stream_rest(struct stream *s);
 
+/* The loop (loop.h) calls these on its own thread. */
+void stream_pass_input(struct loop *loop);
+void stream_take_inbox(struct loop *loop);
+void stream_flush_all(struct loop *loop);
+void stream_sweep_all(struct loop *loop);
+void stream_close_all(struct loop *loop);
+
 #endif

@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "gateway/ports/jwt_keys.h"
+#include "gateway/ports/jwt_claims.h"
 
 const char *address_rule_check(const char *pattern)
 {

@@ -20,7 +20,9 @@
 #include "base/util/os/os_thread.h"
 #include "base/util/reason.h"
 #include "gateway/ports/client_report.h"
+#include "gateway/ports/public_route.h"
 #include "gateway/routes/exchange.h"
+#include "gateway/websocket/private_route.h"
 #include "gateway/websocket/server.h"
 
 enum {

@@ -1,4 +1,6 @@
 /* Conversion between HTTP and the terms of a hook, on the exchange's loop thread. public_route.c has the guards. */
+#include "gateway/ports/hook_route.h"
+
 #include <assert.h>
 
 #include <mesh/pattern.h>
@@ -6,7 +8,7 @@
 #include "base/term/items.h"
 #include "base/web/web_text.h"
 #include "gateway/http/connection.h"
-#include "gateway/ports/public_port.h"
+#include "gateway/ports/hook_rule.h"
 #include "gateway/routes/exchange.h"
 
 _Static_assert(RESPONSE_MAX_HEADERS_BYTES >= MESH_HOOK_HEADERS_MAX_BYTES + 128, "room for the default headers");

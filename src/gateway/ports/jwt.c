@@ -12,6 +12,7 @@
 #include "base/term/local_buf.h"
 #include "base/util/bytes.h"
 #include "base/web/web_text.h"
+#include "gateway/ports/jwt_claims.h"
 
 enum { JWT_HMAC_BYTES = 32, JWT_ES256_BYTES = 2 * JWT_P256_BYTES, JWT_SIGNATURE_MAX_BYTES = JWT_RSA_MAX_BITS / 8 };
 

@@ -1,5 +1,5 @@
-/* Lookups in the JSON objects of tokens and keys: see jwt_keys.h. */
-#include "gateway/ports/jwt_keys.h"
+/* Lookups in the JSON objects of tokens and keys: see jwt_claims.h. */
+#include "gateway/ports/jwt_claims.h"
 
 #include <mesh/pattern.h>
 

@@ -20,6 +20,7 @@
 #include "base/util/bytes.h"
 #include "base/util/reason.h"
 #include "base/util/utf8.h"
+#include "gateway/ports/jwt_claims.h"
 
 /* The functions below that return a string return NULL, or else a description of the expected input. */
 

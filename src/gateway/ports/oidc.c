@@ -6,7 +6,7 @@
 #include "base/json/convert.h"
 #include "base/term/local_buf.h"
 #include "base/util/bytes.h"
-#include "gateway/ports/jwt_keys.h"
+#include "gateway/ports/jwt_claims.h"
 
 static bool oidc_is_https(const char *url)
 {

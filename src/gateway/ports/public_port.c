@@ -15,6 +15,7 @@
 #include "base/util/reason.h"
 #include "base/util/siphash.h"
 #include "gateway/ports/address_rule.h"
+#include "gateway/ports/public_route.h"
 #include "gateway/routes/exchange.h"
 
 enum { PUBLIC_HOOK_BYTES = 1 << 20 }; /* more than for a client, since the user does not control a hook's sender */

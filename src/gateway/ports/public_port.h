@@ -101,17 +101,4 @@ void public_port_read_refusals(struct public_port *port, const struct http_serve
                                const char *reasons[PUBLIC_REFUSALS], uint64_t counts[PUBLIC_REFUSALS]);
 void public_port_write_metrics(struct public_port *port, const struct http_server *server, FILE *to);
 
-/* Defined in public_route.c. Its context is an http_server that was started with port->http. */
-extern const struct connection_service public_route_service;
-
-/* The connection_hooks_fn of a server whose service_context is the port. */
-const struct connection_service *public_route_for_hooks(void *server, const struct http_request *request);
-
-/* Defined in hook_route.c. Passes a request, with its head kept, to mesh_hook_call. The server must be locked. */
-int hook_route_call(const struct exchange *x, const struct hook_rule *rule, const mesh_request *to, mesh_done_fn done,
-                    void *context);
-
-/* Responds with a reply that has neither an error nor a reason. Its body must live as long as the exchange. */
-void hook_route_respond(struct exchange *x, const mesh_hook_outcome *reply);
-
 #endif

@@ -14,6 +14,8 @@
  *
  * A request whose token has an unknown key is received in full, waits for the identity provider, and meets the guards
  * afterwards. Until then its subject is unverified, so all such requests have one share together. */
+#include "gateway/ports/public_route.h"
+
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -22,6 +24,7 @@
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"
 #include "base/util/container_of.h"
+#include "gateway/ports/hook_route.h"
 #include "gateway/ports/public_port.h"
 #include "gateway/routes/exchange.h"
 #include "gateway/websocket/handshake.h"

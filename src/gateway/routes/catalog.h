@@ -76,13 +76,4 @@ int catalog_gather(struct catalog *c, mesh_node *node, const char *target, struc
 const struct catalog_module *catalog_find_module(const struct catalog_offer *offer, const char *capability,
                                                  const char *name);
 
-/* ---- Defined in openapi.c ---- */
-
-enum { OPENAPI_MAX_OBJECTS = 200000 /* schemas and fields in a document */ };
-
-/* Appends the catalog as an OpenAPI 3.1 document. Where nodes describe a method differently, it has the version of the
- * first. any_capability: the capability is a parameter of each path, for modules that no node serves. Thread-safe.
- * Errors: MESH_ETOOBIG, MESH_ENOMEM. */
-int openapi_write(const struct catalog *catalog, bool any_capability, mesh_buf *out);
-
 #endif

@@ -14,6 +14,7 @@
 #include "base/util/utf8.h"
 #include "gateway/routes/admin_client.h"
 #include "gateway/routes/findings/findings.h"
+#include "gateway/routes/findings/survey.h"
 #include "gateway/routes/query_cache.h"
 
 enum { GATHER_MESSAGE_MAX = 255, GATHER_TEXT_SIZE = 1 << 16 }; /* longer error messages and terms are truncated */

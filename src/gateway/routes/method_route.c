@@ -21,6 +21,7 @@
 #include "base/util/reason.h"
 #include "gateway/routes/catalog.h"
 #include "gateway/routes/exchange.h"
+#include "gateway/routes/openapi.h"
 
 enum {
     METHOD_ROUTE_FRESH_MS = 1000, /* a catalog this young is trusted to refuse a request to a module that it has */

@@ -4,7 +4,7 @@
  * a struct in an argument is another component, MODULE.TYPE.input. Each module is a tag, which has its state.
  *
  * A jansson function that gets NULL fails and frees its other arguments, so an error need be noted only at the top. */
-#include "gateway/routes/catalog.h"
+#include "gateway/routes/openapi.h"
 
 #include <jansson.h>
 #include <stdio.h>
@@ -14,6 +14,7 @@
 #include <mesh/version.h>
 
 #include "base/json/convert.h"
+#include "gateway/routes/catalog.h"
 
 static const char openapi_frame[] =
     "{\"openapi\": \"3.1.0\", \"info\": {\"title\": \"Mesh modules\", \"version\": \"1\","

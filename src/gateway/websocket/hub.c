@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/util/alloc.h"
+#include "gateway/http/stream.h"
 #include "gateway/websocket/state.h"
 
 enum { WS_HUB_KEPT_BYTES = 1 << 16 /* of scratch space */, WS_HUB_REPORT_STEPS = 1024 /* up to the limit */ };

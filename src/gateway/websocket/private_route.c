@@ -3,6 +3,8 @@
  *
  * A browser cannot set Authorization on a WebSocket, so the token may also come as Phoenix sends it. A browser does not
  * keep a foreign page from opening one either, so the route checks Origin. */
+#include "gateway/websocket/private_route.h"
+
 #include <openssl/crypto.h>
 #include <string.h>
 

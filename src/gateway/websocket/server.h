@@ -92,9 +92,6 @@ struct ws_options {
 /* The node is not used before the first socket is accepted. A failed allocation aborts. */
 struct ws_server *ws_create(mesh_node *node, const struct ws_options *options);
 
-/* Returns the value for http_options.sockets: the route under the guards of the private port, and the metrics. */
-struct http_sockets ws_private_route(struct ws_server *server);
-
 /* Completes the handshake of a request that its route has authenticated, on the loop's thread and in place of
  * connection_respond. The node must be ready. Otherwise returns false with a refusal, which the caller sends. Takes
  * ownership of the identity in both cases. */

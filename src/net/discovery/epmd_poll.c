@@ -4,6 +4,7 @@
 
 #include "base/util/alloc.h"
 #include "net/discovery/epmd_sources.h"
+#include "net/discovery/hosts_file.h"
 #include "net/discovery/poller.h"
 #include "net/distribution/epmd/epmd.h"
 

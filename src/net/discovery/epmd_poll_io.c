@@ -18,6 +18,7 @@
 #include "base/util/utf8.h"
 #include "net/discovery/driver_io.h"
 #include "net/discovery/epmd_sources.h"
+#include "net/discovery/hosts_file.h"
 #include "net/distribution/codec/names.h"
 #include "net/distribution/epmd/epmd_query_io.h"
 

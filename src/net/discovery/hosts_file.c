@@ -5,11 +5,11 @@
  *
  * Whitespace and % comments separate tokens, and must follow a dot unless the file ends there. A host may contain only
  * letters, digits and - . _ : so Erlang's escape sequences are rejected. It counts lines for error messages. */
+#include "net/discovery/hosts_file.h"
+
 #include <string.h>
 
 #include <mesh/error.h>
-
-#include "net/discovery/epmd_sources.h"
 
 #include "base/util/bytes.h"
 #include "base/util/utf8.h"

@@ -11,6 +11,7 @@
 #include "base/util/minmax.h"
 #include "net/distribution/codec/control.h"
 #include "net/distribution/codec/flags.h"
+#include "net/distribution/codec/truncated.h"
 #include "net/distribution/net_io.h"
 
 enum {

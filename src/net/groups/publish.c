@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "actor/durable/step.h"
+#include "actor/durable/pending_output.h"
 #include "actor/runtime/actor.h"
 #include "actor/runtime/message/signals.h"
 #include "actor/runtime/process/state_pins.h"

@@ -5,9 +5,10 @@
  *
  * Parses a request without decoding its arguments, and encodes the outcome. Spawn options are compared as bytes,
  * because a BEAM always encodes them the same way. */
-#include "net/otp/spawn.h"
+#include "net/otp/erpc.h"
 
 #include "base/util/bytes.h"
+#include "net/otp/spawn.h"
 
 static bool erpc_read_call(mesh_term message, struct erpc_call *c)
 {

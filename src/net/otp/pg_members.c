@@ -5,7 +5,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#include "base/term/equality.h"
+#include "base/term/hash.h"
 #include "base/util/log/limits.h"
 
 struct pg_group *pg_group_find(const struct pg *pg, mesh_term name)

@@ -13,6 +13,7 @@
 #include "base/util/bytes.h"
 #include "base/util/list.h"
 #include "base/util/log/limits.h"
+#include "net/otp/erpc.h"
 
 enum form {
     FORM_ERPC,     /* the outcome is sent as a DOWN, in the form that erpc expects */

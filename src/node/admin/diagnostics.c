@@ -18,7 +18,8 @@
 #include "base/util/durations.h"
 #include "base/util/log/log_tail.h"
 #include "node/admin/jobs.h"
-#include "node/assembly/node.h"
+#include "node/assembly/health.h"
+#include "node/assembly/stats_history.h"
 #include "node/assembly/vitals.h"
 
 /* ---- Condition and statistics ---- */

@@ -1,6 +1,6 @@
 /* The mesh_admin functions of `mesh letters`, which list, count, retry and drop saved messages, and list and release
  * quarantined ids. They run on helper threads, and all but letter_counts also without a node. */
-#include "node/admin/saved.h"
+#include "node/admin/letters.h"
 
 #include <stdio.h>
 #include <stdlib.h>

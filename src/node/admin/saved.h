@@ -1,4 +1,4 @@
-/* Saved tables, tags and letters, for operators. Keys and values are text in Elixir syntax, because a text can be
+/* Saved tables and tags, for operators. Keys and values are text in Elixir syntax, because a text can be
  * truncated, and fits into a reply however deep its term is. The functions of tables block on the store. */
 #ifndef NODE_ADMIN_SAVED_H
 #define NODE_ADMIN_SAVED_H
@@ -30,14 +30,5 @@ int saved_tables_confirm(struct store *store, const struct store_id *of, struct 
 /* Implements mesh_table_stats_read for a node that has a store. Unlike the others, it does not block. */
 void saved_tables_read_stats(struct mesh_node *node, mesh_table_stats *stats);
 extern const struct background_type saved_tables_census;
-
-/* ---- The counts of waiting posts, overdue reminders and dead letters. Thread-safe. ---- */
-
-/* Implements mesh_letter_stats_read for a node that has a store. */
-void letters_read_stats(struct mesh_node *node, mesh_letter_stats *stats);
-extern const struct background_type letters_census;
-
-/* Writes the `store` of mesh_letter_stats, or "" for NULL. */
-void letters_label_store(struct store *store, char label[MESH_STORE_LABEL_SIZE]);
 
 #endif

@@ -17,6 +17,7 @@
 #include "base/util/durations.h"
 #include "node/admin/arguments.h"
 #include "node/admin/jobs.h"
+#include "node/admin/letters.h"
 #include "node/admin/view.h"
 #include "store/tables.h"
 

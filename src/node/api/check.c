@@ -13,7 +13,7 @@
 #include "base/util/hot_path.h"
 #include "base/util/utf8.h"
 #include "node/core/node.h"
-#include "node/testkit/world.h"
+#include "node/testkit/strict.h"
 
 static int api_check_text(const char *name, size_t max_chars)
 {

@@ -10,6 +10,7 @@
 #include "actor/live/audience.h"
 #include "actor/live/clients.h"
 #include "actor/live/endpoint.h"
+#include "actor/live/join_data.h"
 #include "actor/live/serve.h"
 #include "actor/runtime/call/call.h"
 #include "actor/runtime/hazards/diagnosis.h"

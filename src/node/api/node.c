@@ -16,6 +16,7 @@
 #include "base/schema/unlisted.h"
 #include "base/util/bytes.h"
 #include "base/util/reason.h"
+#include "node/admin/letters.h"
 #include "node/admin/saved.h"
 #include "node/api/check.h"
 #include "node/api/renames.h"

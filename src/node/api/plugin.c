@@ -13,6 +13,7 @@
 
 #include "actor/durable/schemas/schemas.h"
 #include "actor/loader/plugin_set.h"
+#include "actor/runtime/modules.h"
 #include "node/api/check.h"
 #include "node/api/plugin_table.h"
 #include "node/api/renames.h"

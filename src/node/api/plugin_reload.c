@@ -13,6 +13,7 @@
 
 #include "actor/loader/canary.h"
 #include "actor/loader/plugin_set.h"
+#include "actor/runtime/modules.h"
 #include "base/util/alloc.h"
 #include "base/util/log/limits.h"
 #include "base/util/reason.h"

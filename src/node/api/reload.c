@@ -10,6 +10,7 @@
 
 #include "actor/durable/delivery/letters.h"
 #include "actor/durable/schemas/schemas.h"
+#include "actor/durable/schemas/unrecorded.h"
 #include "actor/runtime/modules.h"
 #include "actor/runtime/reload/versions.h"
 #include "actor/runtime/scheduler/coroutine.h"

@@ -11,8 +11,10 @@
 #include "actor/runtime/metrics/stats.h"
 #include "actor/runtime/scheduler/task.h"
 #include "base/util/log/limits.h"
+#include "node/admin/letters.h"
 #include "node/admin/saved.h"
 #include "node/api/check.h"
+#include "node/assembly/health.h"
 #include "node/assembly/node.h"
 #include "node/assembly/vitals.h"
 

@@ -4,7 +4,7 @@
  * thread holds, so each runs on a thread of its own, and the next begins at a fixed time. And there is no time to wait
  * for a failing handover: suspended handlers are interrupted, and finally the states go to this node's store
  * (actor/state/release.h). */
-#include "node/assembly/node.h"
+#include "node/assembly/emergency.h"
 
 #include "actor/runtime/crash/crash_drain.h"
 #include "actor/runtime/runtime.h"

@@ -2,7 +2,7 @@
  *
  * Each check looks at one part of the node, and the first that finds a fault names the state. A cause is checked before
  * its effects: for example, a node without a majority has no lease either. */
-#include "node/assembly/node.h"
+#include "node/assembly/health.h"
 
 #include <inttypes.h>
 

@@ -32,13 +32,4 @@ void node_tick(struct mesh_node *node, uint64_t now_ns);
  * *unsaved is set in both cases: see mesh_node_finish_stop. */
 int node_destroy(struct mesh_node *node, uint64_t *unsaved);
 
-/* Implements mesh_health_read (health.c). Sets *why unless the node is serving. Call it with no lock held. */
-enum mesh_health_state health_decide(struct mesh_node *node, mesh_reason *why);
-const char *health_name(enum mesh_health_state state); /* implements mesh_health_name */
-extern const struct background_type health_probe;
-
-/* Drains a node after a fatal signal: hands the processes to peers, saves the remaining ones, and sends the last
- * replies. Frees nothing, and returns by the drain's last deadline. Installed as crash_state.drain (emergency.c). */
-void emergency_drain(struct runtime *rt);
-
 #endif

@@ -7,7 +7,7 @@
  * at_ms is Unix time. The next six cover the interval since the previous sample: errors is as in
  * module_stats_total_errors, and percentiles are 0 without calls. The last three are gauges; unsaved counts
  * states that the store has not committed. Later versions may add keys. */
-#include "node/assembly/vitals.h"
+#include "node/assembly/stats_history.h"
 
 #include <pthread.h>
 #include <stdlib.h>

@@ -31,8 +31,6 @@
 #include <mesh/term.h>
 
 struct mesh_node;
-struct runtime;
-struct stats_history;
 struct vitals;
 
 enum { VITALS_EVERY_MS = 10000, VITALS_SAMPLES = 4, VITALS_LOSSES = 64, VITALS_MISSING = 64 };
@@ -60,19 +58,5 @@ int vitals_set_report(struct vitals *v, const char *name, mesh_term report);
 
 /* Builds the reply of mesh_admin:vitals() in an empty buffer. Reads files. May return MESH_ENOMEM. */
 int vitals_build(struct vitals *v, uint64_t now_ns, mesh_buf *out);
-
-/* ---- stats_history.c: the statistics of the last hour. All functions but destroy are thread-safe ---- */
-
-enum { STATS_HISTORY_SAMPLES = 360, STATS_HISTORY_EVERY_MS = 10000, STATS_HISTORY_FIRST_MS = 1000 };
-
-struct stats_history *stats_history_create(struct runtime *rt);
-
-void stats_history_destroy(struct stats_history *p);
-
-/* Takes a sample if one is due; call it more often than STATS_HISTORY_EVERY_MS. now_ns is from clock_now_ns. */
-void stats_history_tick(struct stats_history *p, uint64_t now_ns);
-
-/* Encodes the samples of the last `seconds` into an empty buffer, as shown above. Errors: MESH_ENOMEM. */
-int stats_history_put(struct stats_history *p, uint32_t seconds, mesh_buf *out);
 
 #endif

@@ -1,5 +1,5 @@
 /* Shard hand-offs to Elixir Mesh nodes: each completes when the processes of its shards have ended, or times out. */
-#include "node/beam/beam.h"
+#include "node/beam/yields.h"
 
 #include <stdlib.h>
 #include <string.h>

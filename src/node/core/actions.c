@@ -1,6 +1,6 @@
 /* Execution of the cluster state machine's actions (struct cluster_action) on this node: holding and releasing shards,
  * sending messages and logging. Snapshots that arrive go to adoption.c. Runs on the runner task (runner.h). */
-#include "node/core/runner.h"
+#include "node/core/actions.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -11,9 +11,9 @@
 #include "actor/runtime/routing/shard.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/worker.h"
+#include "actor/state/awake.h"
 #include "actor/state/merge.h"
 #include "actor/state/release.h"
-#include "actor/state/state.h"
 #include "base/placement/phash2.h"
 #include "base/term/nil.h"
 #include "base/util/alloc.h"
@@ -21,9 +21,11 @@
 #include "base/util/bytes.h"
 #include "base/util/clock.h"
 #include "node/assembly/vitals.h"
+#include "node/core/adoption.h"
 #include "node/core/links.h"
 #include "node/core/membership.h"
 #include "node/core/node.h"
+#include "node/core/runner.h"
 #include "node/storage/quarantine_store.h"
 
 /* ---- releasing ---- */

@@ -4,15 +4,19 @@
  * background, and the acknowledgement waits for the save. If there are two states, the later one is saved. If the
  * module has a `conflict` callback, the other state waits in the cluster until its process can merge it. */
 
+#include "node/core/adoption.h"
+
 #include <stdlib.h>
 
 #include "actor/runtime/routing/shard.h"
 #include "actor/runtime/runtime.h"
+#include "actor/state/awake.h"
 #include "actor/state/merge.h"
 #include "actor/state/state.h"
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"
 #include "base/util/clock.h"
+#include "node/core/actions.h"
 #include "node/core/links.h"
 #include "node/core/membership.h"
 #include "node/core/runner.h"

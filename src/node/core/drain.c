@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "actor/runtime/routing/closing.h"
+#include "actor/runtime/routing/overdue.h"
 #include "actor/runtime/routing/route.h"
 #include "actor/runtime/routing/route_pid.h"
 #include "actor/runtime/routing/shard.h"

@@ -19,6 +19,7 @@
 #include "net/remote/remote.h"
 #include "node/beam/beam.h"
 #include "node/core/calls/peer_types.h"
+#include "node/core/calls/probes.h"
 #include "node/core/calls/recalls.h"
 #include "node/core/calls/relay.h"
 #include "node/core/calls/request_routing.h"

@@ -17,6 +17,8 @@
 #include "base/util/siphash.h"
 #include "base/util/threads/wait.h"
 #include "node/beam/beam.h"
+#include "node/core/actions.h"
+#include "node/core/calls/probes.h"
 #include "node/core/calls/relay.h"
 #include "node/core/calls/request_routing.h"
 #include "node/core/events.h"

@@ -35,6 +35,7 @@
 #include "actor/runtime/scheduler/background.h"
 #include "base/util/list.h"
 #include "cluster/shards/cluster.h"
+#include "node/core/actions.h"
 #include "node/core/calls/barrier.h"
 #include "node/core/calls/credits.h"
 #include "node/core/calls/crowds.h"

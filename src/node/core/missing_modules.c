@@ -6,6 +6,7 @@
 
 #include "actor/runtime/classes.h"
 #include "actor/runtime/hazards/hazards.h"
+#include "actor/runtime/modules.h"
 #include "base/term/items.h"
 #include "base/term/local_buf.h"
 #include "base/util/clock.h"

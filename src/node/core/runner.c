@@ -15,6 +15,7 @@
 #include "base/util/durations.h"
 #include "base/util/threads/wait.h"
 #include "node/beam/beam.h"
+#include "node/core/actions.h"
 #include "node/core/calls/recalls.h"
 #include "node/core/calls/request_routing.h"
 #include "node/core/calls/requests.h"

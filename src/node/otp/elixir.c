@@ -18,6 +18,7 @@
 #include "cluster/elixir/peers.h"
 #include "node/admin/jobs.h"
 #include "node/beam/beam.h"
+#include "node/beam/yields.h"
 #include "node/beam_tools/tools.h"
 #include "node/core/capabilities.h"
 #include "node/core/links.h"

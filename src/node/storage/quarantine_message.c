@@ -1,6 +1,6 @@
 /* The encoding of a quarantine record, between C nodes (the `quarantine` message of docs/internals/protocol.md) and in
  * a store. */
-#include "node/storage/quarantine_rows.h"
+#include "node/storage/quarantine_message.h"
 
 #include <mesh/node.h>
 #include <mesh/pattern.h>
@@ -9,6 +9,7 @@
 #include "base/term/local_buf.h"
 #include "base/term/wire_header.h"
 #include "base/util/bytes.h"
+#include "node/storage/quarantine_rows.h"
 
 #define QUARANTINE_AGE_MAX_MS (UINT64_C(1) << 40) /* long forgotten, and far from overflowing */
 

@@ -17,6 +17,7 @@
 #include "base/util/durations.h"
 #include "base/util/load.h"
 #include "base/util/minmax.h"
+#include "node/storage/quarantine_message.h"
 
 #define QUARANTINE_ROWS_NAME "records"
 #define QUARANTINE_UNCLEAN_NAME "unclean"

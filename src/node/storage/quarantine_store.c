@@ -17,10 +17,12 @@
 #include "base/util/bytes.h"
 #include "base/util/clock.h"
 #include "base/util/durations.h"
+#include "node/core/actions.h"
 #include "node/core/links.h"
 #include "node/core/membership.h"
 #include "node/core/node.h"
 #include "node/core/rights.h"
+#include "node/storage/quarantine_message.h"
 #include "node/storage/quarantine_rows.h"
 
 /* The time that one attempt waits for its commit, the delay after a failure, and the interval of polls. */

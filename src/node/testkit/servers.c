@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "actor/fetch/transfer.h"
+#include "actor/fetch/transfers.h"
 #include "actor/runtime/runtime.h"
 #include "base/term/items.h"
 #include "base/util/alloc.h"

@@ -2,6 +2,8 @@
  *
  * Every one fails the test, hazards included, unless strict.def lists it as a fault. So a new message needs no code
  * to be caught. After a fault, a mistake is also excused if it only passes on an error that faults cause. */
+#include "node/testkit/strict.h"
+
 #include <stdio.h>
 #include <string.h>
 

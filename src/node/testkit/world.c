@@ -21,6 +21,7 @@
 #include "base/util/threads/simulation.h"
 #include "node/assembly/node.h"
 #include "node/testkit/servers.h"
+#include "node/testkit/strict.h"
 #include "node/testkit/wires.h"
 #include "store/store.h"
 

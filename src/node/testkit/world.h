@@ -19,7 +19,6 @@
 struct mesh_node;
 struct runtime;
 struct servers;
-struct simulation;
 struct wires;
 struct world;
 
@@ -59,12 +58,6 @@ struct servers *world_servers(const struct world *world);
 
 /* Returns the runtime of a node, also of a killed one, or NULL for an index beyond the last. */
 const struct runtime *world_runtime_at(const struct world *world, uint32_t index);
-
-/* The member check_log of the world's simulation, in strict.c. */
-void strict_check_log(struct simulation *s, const mesh_log_event *event);
-
-/* Whether this name in on_purpose excuses a mistake of strict.def. Any thread. */
-bool strict_has_name(mesh_bytes name);
 
 /* A function that mesh_test_end runs when the nodes have stopped. */
 struct world_cleanup {

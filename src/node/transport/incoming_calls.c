@@ -14,6 +14,7 @@
 #include "base/util/container_of.h"
 #include "base/util/log/limits.h"
 #include "net/distribution/codec/frame.h"
+#include "net/otp/erpc.h"
 #include "node/core/calls/callables.h"
 #include "node/transport/junction.h"
 

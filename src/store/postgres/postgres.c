@@ -13,6 +13,8 @@
 #include "base/util/random.h"
 #include "base/util/siphash.h"
 #include "store/postgres/postgres_fence.h"
+#include "store/postgres/postgres_pool.h"
+#include "store/postgres/postgres_probe.h"
 #include "store/postgres/postgres_tables.h"
 
 /* An empty hash, to be copied. To initialize one, OpenSSL 3 looks the algorithm up under global locks. */

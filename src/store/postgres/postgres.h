@@ -11,7 +11,9 @@
 #include "store/engine.h"
 #include "store/postgres/params.h"
 #include "store/postgres/postgres_connection.h"
+#include "store/postgres/postgres_pool.h"
 #include "store/postgres/postgres_primary.h"
+#include "store/postgres/postgres_probe.h"
 #include "store/postgres/pq.h"
 #include "store/store.h"
 

@@ -15,6 +15,8 @@
 #include "base/util/minmax.h"
 #include "store/postgres/postgres.h"
 #include "store/postgres/postgres_fence.h"
+#include "store/postgres/postgres_pool.h"
+#include "store/postgres/postgres_probe.h"
 #include "store/postgres/postgres_tables.h"
 
 enum { POSTGRES_CUTS_MAX = 4 }; /* a lone save that is cut short this often, by a server that responds, never fits */

@@ -14,6 +14,8 @@
 #include <string.h>
 
 #include "base/util/log/log.h"
+#include "store/postgres/postgres_pool.h"
+#include "store/postgres/postgres_probe.h"
 
 enum { POSTGRES_CLOSE_MS = 1000 };
 

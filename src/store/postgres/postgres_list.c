@@ -10,6 +10,7 @@
 #include "base/util/minmax.h"
 #include "store/page.h"
 #include "store/postgres/postgres.h"
+#include "store/postgres/postgres_pool.h"
 
 /* ---- Due work ---- */
 

@@ -2,6 +2,7 @@
  *
  * The commits of all nodes count, because a pooler hides which backend runs this node's. */
 #include "store/postgres/postgres.h"
+#include "store/postgres/postgres_pool.h"
 
 static const char postgres_lock_waits_sql[] =
     "SELECT FROM pg_stat_activity WHERE datname=current_database() AND wait_event_type='Lock'"

@@ -1,4 +1,4 @@
-/* The connection pool of the PostgreSQL store: see postgres_connection.h. It runs on the callers' threads.
+/* The connection pool of the PostgreSQL store: see postgres_pool.h. It runs on the callers' threads.
  *
  * The pool needs one connection, and further ones only make it faster. If the server refuses one of those, or a pooler
  * keeps it waiting, the callers share the connections that are open. Other nodes may need the server's connections, so
@@ -6,7 +6,7 @@
  *
  * Queries get their connections in order of arrival. Otherwise a thread that returns one takes it again for its next
  * read, and under overload another read waits until its deadline. */
-#include "store/postgres/postgres_connection.h"
+#include "store/postgres/postgres_pool.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -16,6 +16,7 @@
 #include "base/util/alloc.h"
 #include "base/util/threads/wait.h"
 #include "store/postgres/postgres.h"
+#include "store/postgres/postgres_connection.h"
 
 enum {
     POSTGRES_OPTIONAL_MS = 2000, /* the time for opening a connection that the pool can do without */

@@ -14,6 +14,9 @@
 #include "base/util/threads/simulation.h"
 #include "base/util/threads/wait.h"
 #include "store/postgres/postgres.h"
+#include "store/postgres/postgres_pool.h"
+#include "store/postgres/postgres_probe.h"
+#include "store/postgres/postgres_search.h"
 
 bool postgres_is_current(const struct postgres *p, const struct postgres_conn *conn)
 {

@@ -1,8 +1,8 @@
-/* Probes of PostgreSQL servers: see postgres_primary.h. They run on the caller's thread.
+/* Probes of PostgreSQL servers: see postgres_probe.h. They run on the caller's thread.
  *
  * The questions are statements, because only those pass through a pooler to the server. They use the simple protocol,
  * in which a lock_timeout can precede a query: a probe is often abandoned, and must not leave a backend waiting. */
-#include "store/postgres/postgres_primary.h"
+#include "store/postgres/postgres_probe.h"
 
 #include <assert.h>
 #include <inttypes.h>

@@ -9,6 +9,7 @@
 #include "base/util/log/log.h"
 #include "base/util/minmax.h"
 #include "store/postgres/postgres.h"
+#include "store/postgres/postgres_pool.h"
 #include "store/postgres/postgres_schema.h"
 #include "store/reads.h"
 

@@ -3,6 +3,7 @@
  * A scan is a cursor in a read-only snapshot transaction, on a connection of its own. It blocks no writer, and works
  * through a transaction pooler. libpq holds a whole result in memory, so the cursor omits large values, and each is
  * read by a query in the same transaction. */
+#include "store/postgres/postgres_pool.h"
 #include "store/postgres/postgres_tables.h"
 #include "store/scan.h"
 

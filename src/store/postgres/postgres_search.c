@@ -1,8 +1,8 @@
-/* The search for the primary: see postgres_primary.h. It runs on the monitor's thread.
+/* The search for the primary: see postgres_search.h. It runs on the monitor's thread.
  *
  * Two servers can be writable at once, when a standby is promoted while the old primary runs. The one on the later
  * timeline wins, unless it lacks commits that the other has confirmed to this store. */
-#include "store/postgres/postgres_primary.h"
+#include "store/postgres/postgres_search.h"
 
 #include <poll.h>
 #include <stdlib.h>
@@ -10,6 +10,7 @@
 
 #include "base/util/alloc.h"
 #include "store/postgres/postgres.h"
+#include "store/postgres/postgres_probe.h"
 
 enum {
     POSTGRES_GRACE_MS = 500,    /* after a usable server has answered, a better one has this long */

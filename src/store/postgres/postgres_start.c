@@ -10,6 +10,7 @@
 #include "base/util/clock.h"
 #include "base/util/log/log.h"
 #include "base/util/os/os_clock.h"
+#include "store/postgres/postgres_pool.h"
 #include "store/postgres/postgres_schema.h"
 #include "store/postgres/postgres_tables.h"
 

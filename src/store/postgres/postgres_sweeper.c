@@ -9,6 +9,7 @@
 #include "base/util/threads/simulation.h"
 #include "base/util/threads/wait.h"
 #include "store/postgres/postgres_fence.h"
+#include "store/postgres/postgres_pool.h"
 #include "store/postgres/postgres_tables.h"
 
 enum {

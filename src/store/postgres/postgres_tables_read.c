@@ -1,4 +1,5 @@
 /* Listings of the PostgreSQL store's tables and tags. Each is one statement, with a connection from the pool. */
+#include "store/postgres/postgres_pool.h"
 #include "store/postgres/postgres_schema.h"
 #include "store/postgres/postgres_tables.h"
 

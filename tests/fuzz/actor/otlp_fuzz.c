@@ -7,6 +7,8 @@
 
 #include "actor/trace/config.h"
 #include "actor/trace/otlp.h"
+#include "actor/trace/pairs.h"
+#include "actor/trace/redact.h"
 #include "base/util/alloc.h"
 #include "base/util/quote.h"
 

@@ -1,8 +1,8 @@
 /* Fuzz target for the term decoder. The input is validated; a valid term is then fully read, compared and matched. */
 #include <stdlib.h>
 
+#include "base/term/canonical.h"
 #include "base/term/elixir_values.h"
-#include "base/term/equality.h"
 #include "base/term/local_buf.h"
 #include "fuzz/fuzz.h"
 #include "simulated/property/term/agree.h"

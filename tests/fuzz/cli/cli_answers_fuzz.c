@@ -7,6 +7,7 @@
 #include "cli/client/top_render.h"
 #include "cli/text/text.h"
 #include "fuzz/fuzz.h"
+#include "gateway/routes/findings/survey.h"
 
 enum { NODES = 2, WIDTH = 80, HEIGHT = 24 };
 

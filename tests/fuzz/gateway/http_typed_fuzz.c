@@ -8,6 +8,7 @@
 #include "base/term/local_buf.h"
 #include "fuzz/fuzz.h"
 #include "gateway/routes/catalog.h"
+#include "gateway/routes/openapi.h"
 #include "unit/base/json/agree_json.h"
 
 /* Nothing validates a sound term later. */

@@ -5,6 +5,7 @@
 #include "fuzz/fuzz.h"
 #include "net/distribution/codec/control.h"
 #include "net/distribution/codec/flags.h"
+#include "net/distribution/codec/truncated.h"
 
 static bool same(mesh_term a, mesh_term b)
 {

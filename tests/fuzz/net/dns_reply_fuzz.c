@@ -5,6 +5,7 @@
 
 #include "fuzz/fuzz.h"
 #include "net/discovery/dns/dns_query_io.h"
+#include "net/discovery/dns/dns_reply_io.h"
 #include "unit/net/discovery/world.h"
 
 enum { LEAST_BYTES_A_RECORD = 12 };

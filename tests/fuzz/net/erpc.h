@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "net/otp/erpc.h"
 #include "net/otp/spawn.h"
 #include "node/admin/arguments.h"
 

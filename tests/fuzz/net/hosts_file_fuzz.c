@@ -7,6 +7,7 @@
 
 #include "fuzz/fuzz.h"
 #include "net/discovery/epmd_sources.h"
+#include "net/discovery/hosts_file.h"
 
 static void check_again(const mesh_bytes *hosts, size_t count)
 {

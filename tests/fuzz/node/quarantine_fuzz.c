@@ -6,6 +6,7 @@
 
 #include "actor/runtime/crash/quarantine.h"
 #include "base/util/bytes.h"
+#include "node/storage/quarantine_message.h"
 #include "node/storage/quarantine_rows.h"
 
 static const struct quarantine_time now = {.now_ms = 1000, .wall_ms = UINT64_C(1800000000000)};

@@ -14,6 +14,7 @@
 
 #include <mesh/error.h>
 
+#include "base/placement/capped.h"
 #include "base/placement/ring.h"
 #include "support/check.h"
 #include "support/random.h"

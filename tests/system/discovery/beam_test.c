@@ -11,6 +11,7 @@
 #include "base/util/defs/defaults.h"
 #include "net/discovery/epmd_sources.h"
 #include "net/discovery/gossip.h"
+#include "net/discovery/hosts_file.h"
 #include "support/port.h"
 #include "system/discovery/stage.h"
 

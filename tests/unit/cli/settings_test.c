@@ -4,6 +4,7 @@
 #include "base/term/local_buf.h"
 #include "cli/config/options.h"
 #include "cli/config/resolve.h"
+#include "cli/config/shown.h"
 #include "cli/config/sources.h"
 #include "cli/text/text.h"
 

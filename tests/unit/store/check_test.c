@@ -4,6 +4,7 @@
 #include "base/util/threads/wait.h"
 #include "store/file/file.h"
 #include "store/postgres/postgres.h"
+#include "store/postgres/postgres_pool.h"
 #include "support/check.h"
 #include "support/store/fake.h"
 #include "support/store/folder.h"

@@ -152,12 +152,4 @@ uint32_t delivery_attempt(const struct coroutine *c);
 int delivery_read_key(struct coroutine *c, uint8_t key[LETTER_KEY_BYTES]); /* also MESH_ENOMEM */
 int delivery_request_retry(struct coroutine *c, uint32_t delay_ms);
 
-/* ---- markers.c ---- */
-
-/* Begins to look after the marker that the running delivery has committed. */
-void marker_begin(struct coroutine *c);
-
-/* Follows the gate_save that ends an attempt. With a shared store, or for a suspect, waits until its marker is gone. */
-void marker_end(struct coroutine *c);
-
 #endif

@@ -10,6 +10,8 @@
  * A timer on the handler's worker starts a task for each answer, so an attempt that ends before the first probe costs
  * no access to the store. */
 
+#include "actor/durable/delivery/markers.h"
+
 #include <assert.h>
 #include <stdlib.h>
 

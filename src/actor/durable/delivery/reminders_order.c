@@ -1,5 +1,5 @@
 /* A sorted array of a process's reminders. REMINDERS_MAX keeps it so short that an insertion moves 8 KB at most. */
-#include "actor/durable/rows.h"
+#include "actor/durable/delivery/reminders_order.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -7,6 +7,7 @@
 
 #include "base/util/array.h"
 #include "base/util/bytes.h"
+#include "store/store.h"
 
 /* Names break ties, so that a simulation repeats. Addresses tell a row from the one that replaces it. */
 static bool reminders_order_is_later(const struct store_row *a, const struct store_row *b)

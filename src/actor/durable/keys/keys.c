@@ -19,7 +19,7 @@
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/worker.h"
-#include "base/term/equality.h"
+#include "base/term/canonical.h"
 #include "base/term/local_buf.h"
 #include "base/term/nil.h"
 #include "base/term/wire.h"

@@ -6,6 +6,7 @@
 #include "actor/durable/delivery/dead_letters.h"
 #include "actor/durable/delivery/delivery.h"
 #include "actor/durable/durable.h"
+#include "actor/durable/pending_output.h"
 #include "actor/durable/posts/cast_outbox.h"
 #include "actor/durable/posts/cast_parking.h"
 #include "actor/durable/posts/posts.h"

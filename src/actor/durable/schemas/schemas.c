@@ -12,6 +12,7 @@
 #include "actor/durable/step.h"
 #include "actor/runtime/actor_module.h"
 #include "actor/runtime/metrics/stats.h"
+#include "actor/runtime/modules.h"
 #include "actor/runtime/process/callback.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/runtime.h"

@@ -15,7 +15,6 @@ struct coroutine;
 struct runtime;
 struct schema_cache;
 struct step;
-struct store;
 
 /* Attaches the checks to a runtime that has a built-in store, and no modules yet. */
 void schemas_init(struct runtime *rt);
@@ -41,16 +40,6 @@ int schemas_read(struct runtime *rt, const char *module, mesh_buf *out);
 
 /* Logs a difference at the level of its verdict. */
 void schemas_log(struct runtime *rt, const char *module, const struct schema_difference *difference);
-
-/* ---- unrecorded.c: data that predates the records ---- */
-
-enum { UNRECORDED_IDS_MAX = 1000 }; /* that are searched in each capability */
-
-enum unrecorded_data { UNRECORDED_NONE, UNRECORDED_UNKNOWN, UNRECORDED_SOME };
-
-/* Searches a store for data that a module may have written with its state or one of its declared tables. A failure of
- * the store counts as data. Blocks, and runs the module's decoders. */
-enum unrecorded_data unrecorded_find(struct store *store, const mesh_module *module, const struct schema_id *part);
 
 /* ---- In a durable step ----
  *

@@ -1,9 +1,10 @@
 /* Tells a state or table that was never written from one whose data predates the records (schema_rows.h). No index
  * leads from a table to its processes, so it tries a bounded number of them. Names and rows are copied, because a
  * store's callbacks run under its locks. */
-#include "actor/durable/schemas/schemas.h"
+#include "actor/durable/schemas/unrecorded.h"
 
 #include "actor/durable/delivery/letter_rows.h"
+#include "actor/durable/schemas/schemas.h"
 #include "base/term/items.h"
 #include "base/term/local_buf.h"
 #include "base/util/bytes.h"

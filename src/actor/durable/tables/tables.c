@@ -13,7 +13,7 @@
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/worker.h"
-#include "actor/runtime/typed/typed_state.h"
+#include "actor/runtime/typed/pointers.h"
 #include "base/util/log/limits.h"
 
 _Static_assert((int)MESH_TABLE_KEY_MAX == STORE_TABLE_KEY_MAX && (int)MESH_TAGS_MAX == STORE_TAGS_MAX, "one limit");

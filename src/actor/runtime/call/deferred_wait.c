@@ -9,7 +9,7 @@
 #include "actor/runtime/message/timers.h"
 #include "actor/runtime/process/relations.h"
 #include "actor/runtime/process/state_pins.h"
-#include "actor/runtime/routing/closing.h"
+#include "actor/runtime/routing/overdue.h"
 #include "actor/runtime/routing/route.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/typed/method_table.h"

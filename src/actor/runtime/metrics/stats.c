@@ -7,6 +7,7 @@
 
 #include "actor/runtime/actor.h"
 #include "actor/runtime/classes.h"
+#include "actor/runtime/modules.h"
 #include "actor/runtime/routing/absent.h"
 #include "actor/runtime/routing/shard_table.h"
 #include "actor/runtime/runtime.h"

@@ -2,7 +2,7 @@
  *
  * The client gets a refusal with an HTTP status, and the failure counts as no crash. Even a plain process survives it,
  * or one client could crash a process for all others. mesh_roll_back requests the same treatment. */
-#include "actor/runtime/process/callback.h"
+#include "actor/runtime/process/bad_value.h"
 
 #include "actor/runtime/actor_module.h"
 #include "actor/runtime/call/ticket.h"

@@ -7,8 +7,6 @@
 #include "actor/runtime/running_step.h"
 #include "actor/runtime/scheduler/coroutine.h"
 
-struct message;
-
 /* ---- Running a callback: inside the runtime, on the process's coroutine ---- */
 
 /* Runs restore or, if snapshot is NULL, init with the argument of c->current. After an error there is no state to
@@ -98,12 +96,5 @@ static inline bool callback_is_last(const mesh_process *self)
 
 /* Returns the callback that the calling thread runs for the process `number` of rt, or IN_RUNTIME. Any thread. */
 enum callback callback_of(const struct runtime *rt, uint64_t number);
-
-/* ---- bad_value.c: failures that a client's bad value has caused. These run on the process's coroutine ---- */
-
-/* Whether the error rc may be due to a client's invalid value. rc comes from m's handler or, if m is NULL, from a
- * step's save. A durable roll-back counts too. If so, it logs the failure, builds the error reply in *refusal, and the
- * caller must free c->self.reason. */
-bool bad_value_explains(struct coroutine *c, const struct message *m, int rc, mesh_buf *refusal);
 
 #endif

@@ -6,7 +6,7 @@
 #include "actor/runtime/call/ticket.h"
 #include "actor/runtime/hazards/diagnosis.h"
 #include "actor/runtime/metrics/stats.h"
-#include "actor/runtime/process/callback.h"
+#include "actor/runtime/process/bad_value.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/state_pins.h"
 #include "actor/runtime/running_step.h"

@@ -65,9 +65,6 @@ enum fate process_handle_signal(struct runtime *rt, struct worker *w, struct cor
  * of its end. Other messages stay queued, in order. fails_calls is set if the queued calls are about to fail. */
 void process_take_relations(struct runtime *rt, struct worker *w, struct actor *a, bool fails_calls);
 
-/* Answers a system message of OTP's sys module, such as get_state. Defined in sys.c. */
-void sys_handle(struct mesh_process *self, mesh_from from, mesh_term request);
-
 static ON_PATH bool process_has_messages(const struct actor *a)
 {
     return a->pending != NULL || atomic_load_explicit(&a->inbox, memory_order_relaxed) != INBOX_RUNNING;

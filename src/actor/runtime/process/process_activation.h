@@ -17,7 +17,6 @@
 struct actor;
 struct class;
 struct coroutine;
-struct module_version;
 struct runtime;
 struct wait_group;
 struct worker;
@@ -52,11 +51,6 @@ int process_start(struct coroutine *c, struct actor *a, struct message *m, const
 int process_run_init(struct coroutine *c, struct actor *a, const struct message *m);
 
 enum replacement { REPLACE_RELOAD, REPLACE_UNDO, REPLACE_MERGE };
-
-/* Replaces the state of a running process with one restored from the snapshot, and terminates the old state. The pid,
- * relations, names and timers stay. v is the version to which a reload switches, or else NULL. After an error, a reload
- * leaves the old state in place, and in the other cases the activation must end. */
-int process_replace_state(struct coroutine *c, mesh_term snapshot, enum replacement why, struct module_version *v);
 
 /* Empties the mailbox into a list, oldest first. Owner only. */
 struct message *process_take_mailbox(struct actor *a);

@@ -1,4 +1,6 @@
 /* Replacing the state of a running process, for a reload, an undone step or a merge. Runs on its coroutine. */
+#include "actor/runtime/process/process_replace.h"
+
 #include <assert.h>
 
 #include "actor/runtime/actor_module.h"

@@ -12,6 +12,7 @@
 #include "actor/runtime/process/lru.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/relations.h"
+#include "actor/runtime/process/sys.h"
 #include "actor/runtime/reload/reload.h"
 #include "actor/runtime/routing/route.h"
 #include "actor/runtime/routing/route_pid.h"

@@ -10,6 +10,7 @@
 
 #include <mesh/term.h>
 
+
 struct actor;
 struct block;
 struct deferred_notes;

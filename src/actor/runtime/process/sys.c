@@ -9,7 +9,7 @@
  *
  * A failed snapshot gives {error, {callback_failed, {Module, snapshot}, {error, Name}}}. Replacing the state and
  * suspending are not supported. A system message does not count as a use, so it does not delay passivation. */
-#include "actor/runtime/process/process.h"
+#include "actor/runtime/process/sys.h"
 
 #include "actor/runtime/actor.h"
 #include "actor/runtime/call/ticket.h"

@@ -11,6 +11,7 @@
 #include "actor/runtime/process/callback.h"
 #include "actor/runtime/process/process.h"
 #include "actor/runtime/process/process_activation.h"
+#include "actor/runtime/process/process_replace.h"
 #include "actor/runtime/process/state_pins.h"
 #include "actor/runtime/reload/instance.h"
 #include "actor/runtime/routing/shard_table.h"

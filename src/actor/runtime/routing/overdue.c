@@ -4,7 +4,7 @@
  * handler's calls return MESH_ESTOPPING, and its queued requests go to the new node. A rebalance interrupts no handler,
  * since a slow one delays only its own id. A handler that computes or is in mesh_blocking cannot be interrupted.
  * The interruption runs on the cluster's runner. */
-#include "actor/runtime/routing/closing.h"
+#include "actor/runtime/routing/overdue.h"
 
 #include "actor/runtime/routing/route_pid.h"
 #include "actor/runtime/routing/shard.h"

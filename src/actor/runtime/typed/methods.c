@@ -20,6 +20,7 @@
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/typed/method_table.h"
+#include "actor/runtime/typed/pointers.h"
 #include "actor/runtime/typed/scratch.h"
 #include "actor/runtime/typed/typed_state.h"
 #include "base/containers/arena.h"

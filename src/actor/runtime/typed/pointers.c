@@ -2,7 +2,7 @@
  *
  * A pointer to a local variable is always detected. A node with guard_states also reports hazards. To detect pointers
  * to table rows and results that are no longer valid, it keeps a limited number of these until the callback returns. */
-#include "actor/runtime/typed/typed_state.h"
+#include "actor/runtime/typed/pointers.h"
 
 #include <dlfcn.h>
 

@@ -15,6 +15,7 @@
 #include "actor/runtime/typed/const_methods.h"
 #include "actor/runtime/typed/method_table.h"
 #include "actor/runtime/typed/methods.h"
+#include "actor/runtime/typed/pointers.h"
 #include "actor/runtime/typed/scratch.h"
 #include "base/term/fields/handles.h"
 #include "base/term/fields/kept.h"

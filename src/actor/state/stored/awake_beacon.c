@@ -11,6 +11,7 @@
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/ties/ties.h"
+#include "actor/state/awake.h"
 #include "actor/state/state.h"
 #include "actor/state/stored/store_adapter.h"
 #include "base/term/nil.h"

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "actor/runtime/metrics/tracing.h"
+#include "actor/runtime/modules.h"
 #include "actor/runtime/process/process.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/routing/epochs.h"

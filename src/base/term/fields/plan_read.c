@@ -5,6 +5,8 @@
  *
  * A function that gets a position returns the end of the term that it has read. It returns NULL, having changed
  * nothing, if the term is unusual or wrong. The general reader then reads that one value. */
+#include "base/term/fields/plan_read.h"
+
 #include <math.h>
 #include <string.h>
 

@@ -17,6 +17,7 @@
 
 #include "base/containers/arena.h"
 #include "base/term/elixir_values.h"
+#include "base/term/fields/plan_read.h"
 #include "base/term/local_buf.h"
 #include "base/term/text/outline.h"
 #include "base/util/bytes.h"

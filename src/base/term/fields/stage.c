@@ -4,7 +4,7 @@
 
 #include "base/containers/arena.h"
 #include "base/term/fields/memory.h"
-#include "base/term/fields/read.h"
+#include "base/term/fields/plan_read.h"
 #include "base/util/bytes.h"
 
 /* Makes a copy whose listed members have their defaults. A conversion gets the copy, and may push to its lists, whose

@@ -1,7 +1,7 @@
 /* Conversion between doubles and decimal digits, in integer arithmetic. Both directions multiply by the leading 128
  * bits of a power of ten. The product is exact for 10^0 to 10^27, and otherwise too small by a few units in the last
  * place. If that error could change the rounding, the conversion returns false. */
-#include "base/term/text/number.h"
+#include "base/term/text/decimal.h"
 
 #include <float.h>
 #include <string.h>

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/term/text/number.h"
+#include "base/term/text/decimal.h"
 #include "base/util/bytes.h"
 #include "base/util/hot_path.h"
 

@@ -9,9 +9,10 @@
 
 #include "base/term/local_buf.h"
 #include "base/term/order.h"
+#include "base/term/sort.h"
+#include "base/term/text/decimal.h"
 #include "base/term/text/literal.h"
 #include "base/term/text/name.h"
-#include "base/term/text/number.h"
 #include "base/term/text/print.h"
 #include "base/term/wire.h"
 #include "base/util/array.h"

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "base/term/local_buf.h"
+#include "base/term/text/decimal.h"
 #include "base/util/hot_path.h"
 #include "base/util/utf8.h"
 

@@ -8,6 +8,7 @@
 
 #include "base/term/local_buf.h"
 #include "base/term/order.h"
+#include "base/term/sort.h"
 #include "base/term/text/literal.h"
 #include "base/term/text/name.h"
 #include "base/term/text/scan.h"

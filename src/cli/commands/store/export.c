@@ -13,6 +13,7 @@
 #include "base/util/reason.h"
 #include "cli/client/export_file.h"
 #include "cli/client/transfer.h"
+#include "cli/commands/commands.h"
 #include "cli/commands/invocation.h"
 #include "cli/text/text.h"
 

@@ -7,6 +7,7 @@
 #include "base/term/local_buf.h"
 #include "base/util/reason.h"
 #include "cli/client/stores.h"
+#include "cli/commands/commands.h"
 #include "cli/commands/invocation.h"
 
 static const char cli_forget_description[] =

@@ -16,6 +16,7 @@
 #include "base/util/phrases.h"
 #include "cli/client/export_file.h"
 #include "cli/client/transfer.h"
+#include "cli/commands/commands.h"
 #include "cli/commands/invocation.h"
 #include "cli/text/text.h"
 

@@ -10,6 +10,7 @@
 #include "base/util/bytes.h"
 #include "cli/client/letter_list.h"
 #include "cli/client/stores.h"
+#include "cli/commands/commands.h"
 #include "cli/commands/invocation.h"
 
 enum { CLI_LETTERS_LISTED = 1000, CLI_LETTERS_MAX = 1000000, CLI_LETTERS_BYTES_MAX = 256 << 20 };

@@ -11,6 +11,7 @@
 #include "base/term/items.h"
 #include "base/term/local_buf.h"
 #include "cli/client/stores.h"
+#include "cli/commands/commands.h"
 #include "cli/commands/invocation.h"
 
 /* ---- mesh tables: lists the largest tables of each store of a cluster ---- */

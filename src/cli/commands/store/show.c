@@ -8,6 +8,7 @@
 #include "base/term/items.h"
 #include "base/term/local_buf.h"
 #include "cli/client/stores.h"
+#include "cli/commands/commands.h"
 #include "cli/commands/invocation.h"
 #include "cli/text/text.h"
 

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/placement/capped.h"
 #include "base/placement/ring.h"
 #include "base/term/head.h"
 #include "base/util/log/limits.h"

@@ -8,6 +8,7 @@
 #include "base/util/alloc.h"
 #include "base/util/array.h"
 #include "base/util/durations.h"
+#include "gateway/routes/findings/survey.h"
 
 enum {
     RULES_SETTLED_MS = 10000, /* a younger node may still be connecting */

@@ -30,6 +30,7 @@ static const struct finding_def {
 } finding_defs[FINDING_KINDS] = {
 #define KIND(id, name, level, ...) {name, FINDINGS_LEVEL_##level, __VA_ARGS__},
 #include "gateway/routes/findings/kinds.def"
+#include "gateway/routes/findings/survey.h"
 };
 
 struct finding {

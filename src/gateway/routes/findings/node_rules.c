@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/util/minmax.h"
+#include "gateway/routes/findings/survey.h"
 
 enum {
     RULES_SLOW_STORE_MS = 2000,

@@ -7,6 +7,7 @@
 #include "base/util/durations.h"
 #include "base/util/minmax.h"
 #include "gateway/routes/findings/rules.h"
+#include "gateway/routes/findings/survey.h"
 
 enum {
     RULES_BACKLOG = 1000,

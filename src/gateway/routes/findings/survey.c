@@ -1,5 +1,5 @@
-/* Collects the replies for the findings: see findings.h. */
-#include "gateway/routes/findings/findings.h"
+/* Collects the replies for the findings: see survey.h. */
+#include "gateway/routes/findings/survey.h"
 
 #include <stdlib.h>
 

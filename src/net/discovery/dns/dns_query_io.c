@@ -20,6 +20,7 @@
 #include "base/util/os/offload.h"
 #include "base/util/os/os_file.h"
 #include "base/util/utf8.h"
+#include "net/discovery/dns/dns_reply_io.h"
 
 enum {
     DNS_QUERY_IN_TURN_MS = 500, /* after this, all names are queried at once; allows for two silent servers */

@@ -1,6 +1,6 @@
 /* Extracts the addresses or host names from a DNS reply, with the per-type parsers of c-ares, which all of its versions
  * have. The file has the _io suffix only because c-ares includes socket headers. */
-#include "net/discovery/dns/dns_query_io.h"
+#include "net/discovery/dns/dns_reply_io.h"
 
 #include <stdlib.h>
 #include <string.h>

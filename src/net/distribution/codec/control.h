@@ -88,9 +88,4 @@ enum refusal control_read(mesh_bytes body, mesh_bytes peer, const mesh_limits *l
  * operation 37). */
 int control_put(mesh_buf *out, const struct control *c, uint64_t flags, mesh_bytes *message);
 
-/* ---- truncated.c: the repair of a truncated message. Pure and thread-safe ---- */
-
-/* Appends both terms to out. Returns MESH_EBADTERM if even the control tuple is incomplete, or MESH_ENOMEM. */
-int truncated_repair(mesh_bytes prefix, const char *atom, mesh_buf *out);
-
 #endif

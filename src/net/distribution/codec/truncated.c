@@ -3,7 +3,7 @@
  * a placeholder atom, and maps lose their missing keys. The normal parsers can then find the caller to notify.
  *
  * It descends past the complete elements to the truncated one, then closes every open container. */
-#include "net/distribution/codec/control.h"
+#include "net/distribution/codec/truncated.h"
 
 #include <mesh/error.h>
 

@@ -9,6 +9,7 @@
 #include <mesh/messages.h>
 
 #include "actor/live/clients.h"
+#include "actor/live/hook_terms.h"
 #include "actor/runtime/call/call.h"
 #include "base/json/convert.h"
 #include "base/term/local_buf.h"

@@ -3,6 +3,8 @@
  *
  * A probe is routed to the callee's node like a request. If a request would have to wait for its shard, the probe is
  * dropped instead, because its sender probes again. */
+#include "node/core/calls/probes.h"
+
 #include "actor/runtime/actor.h"
 #include "actor/runtime/call/call.h"
 #include "actor/runtime/routing/route.h"

@@ -22,7 +22,6 @@
 struct block;
 struct class;
 struct compact_reply;
-struct deadlock_probe;
 struct incoming_request;
 struct membership;
 struct message;
@@ -129,15 +128,6 @@ void relay_make_reply_term(struct envelope *reply, mesh_buf *space);
 /* Handles a peer's `reply` or `moved`. Ignores it if the call has ended. The first may change e->value. */
 void relay_handle_reply(struct node_link *from, struct worker *w, struct envelope *e);
 void relay_handle_compact_reply(struct node_link *from, struct worker *w, const struct compact_reply *reply);
-
-/* ---- probes.c ---- */
-
-/* Runtime hooks that send a deadlock probe to a remote callee, addressed by id (probes_send) or by pid. */
-void probes_send(void *context, const struct class *class, mesh_bytes id, const struct deadlock_probe *q);
-void probes_send_to_server(void *context, const struct route *r, const struct deadlock_probe *q);
-
-/* Handles a peer's message if it is a probe. Returns the errors of probe_message_read, such as MESH_ENOMATCH. */
-int probes_receive(struct node_link *from, mesh_bytes bytes);
 
 /* ---- for relay.c, relay_compact.c and relay_serve.c ---- */
 

@@ -3,6 +3,7 @@
 #include <mesh/http.h>
 #include <mesh_test.h>
 
+#include "actor/durable/pending_output.h"
 #include "actor/durable/step.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "support/check.h"

@@ -6,6 +6,7 @@
 #include "support/check.h"
 
 #include "actor/runtime/crash/quarantine_table.h"
+#include "node/storage/quarantine_message.h"
 #include "node/storage/quarantine_rows.h"
 #include "support/random.h"
 

@@ -7,6 +7,7 @@
 
 #include "base/json/convert.h"
 #include "base/term/local_buf.h"
+#include "base/term/text/decimal.h"
 #include "base/term/text/number.h"
 #include "support/random.h"
 

@@ -2,6 +2,7 @@
 #include "support/check.h"
 
 #include "actor/trace/config.h"
+#include "actor/trace/pairs.h"
 
 #define OTLP "OTEL_EXPORTER_OTLP_"
 #define ENDPOINT OTLP "ENDPOINT=http://all"

@@ -3,6 +3,7 @@
 
 #include "actor/trace/config.h"
 #include "actor/trace/otlp.h"
+#include "actor/trace/redact.h"
 
 #define BYTES(literal) ((mesh_bytes){literal, sizeof(literal) - 1})
 

@@ -5,6 +5,7 @@
 #include <math.h>
 
 #include "base/json/cursor.h"
+#include "base/term/text/decimal.h"
 #include "base/term/text/number.h"
 #include "support/random.h"
 #include "unit/base/json/agree_json.h"

@@ -4,6 +4,7 @@
 
 #include <mesh/error.h>
 
+#include "base/placement/capped.h"
 #include "base/placement/ring.h"
 #include "base/util/random.h"
 #include "base/util/siphash.h"

@@ -1,6 +1,6 @@
 /* The canonical encoding: equal terms have the same one, and it never changes. */
-#include "base/term/equality.h"
 
+#include "base/term/canonical.h"
 #include "base/term/local_buf.h"
 #include "support/random_term.h"
 #include "support/rounds.h"

@@ -10,6 +10,7 @@
 
 #include "base/util/clock.h"
 #include "net/distribution/sockets/lookup_io.h"
+#include "node/assembly/health.h"
 #include "node/assembly/node.h"
 #include "node/core/node.h"
 #include "support/fixtures/callbacks.h"

@@ -4,6 +4,7 @@
 
 #include "gateway/routes/findings/findings.h"
 #include "gateway/routes/findings/rules.h"
+#include "gateway/routes/findings/survey.h"
 #include "support/check.h"
 
 #define ROOM "capability: \"chat\", module: \"Room\", "

@@ -11,6 +11,7 @@
 
 #include "base/util/os/os_clock.h"
 #include "gateway/routes/exchange.h"
+#include "gateway/websocket/private_route.h"
 #include "gateway/websocket/state.h"
 #include "support/limits.h"
 

@@ -3,6 +3,7 @@
 #include <mesh/error.h>
 
 #include "net/discovery/dns/dns_query_io.h"
+#include "net/discovery/dns/dns_reply_io.h"
 #include "support/check.h"
 
 struct reply {

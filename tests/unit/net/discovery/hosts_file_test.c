@@ -3,6 +3,7 @@
 #include <mesh/error.h>
 
 #include "net/discovery/epmd_sources.h"
+#include "net/discovery/hosts_file.h"
 #include "support/check.h"
 
 /* Parses text and gives the hosts, each followed by a space. */

@@ -1,6 +1,7 @@
 /* Tests of repairing truncated messages: a cut at any byte gives valid terms that still identify the caller. */
 #include "net/distribution/codec/control.h"
 
+#include "net/distribution/codec/truncated.h"
 #include "support/fixtures/terms.h"
 #include "unit/net/distribution/recorded.h"
 

@@ -3,6 +3,7 @@
 #include "net/otp/spawn.h"
 
 #include "fuzz/net/erpc.h"
+#include "net/otp/erpc.h"
 #include "support/check.h"
 #include "support/fixtures/terms.h"
 

@@ -11,6 +11,7 @@
 #include "actor/runtime/routing/absent.h"
 #include "base/term/local_buf.h"
 #include "base/util/clock.h"
+#include "node/assembly/stats_history.h"
 #include "node/assembly/vitals.h"
 #include "support/fixtures/callbacks.h"
 #include "support/fixtures/setup.h"

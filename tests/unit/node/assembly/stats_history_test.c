@@ -4,6 +4,7 @@
 #include <mesh.h>
 
 #include "base/util/clock.h"
+#include "node/assembly/stats_history.h"
 #include "node/assembly/vitals.h"
 #include "node/core/node.h"
 #include "support/fixtures/terms.h"

@@ -12,6 +12,7 @@
 #include "base/util/threads/wait.h"
 #include "store/front.h"
 #include "store/postgres/postgres.h"
+#include "store/postgres/postgres_pool.h"
 #include "support/check.h"
 #include "support/database.h"
 #include "support/rounds.h"

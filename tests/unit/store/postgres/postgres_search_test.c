@@ -1,6 +1,8 @@
 /* The choice between two PostgreSQL servers that both answer. */
 #include "store/postgres/postgres_primary.h"
 
+#include "store/postgres/postgres_probe.h"
+#include "store/postgres/postgres_search.h"
 #include "support/check.h"
 
 #define HERE .address = {.host = "a", .hostaddr = "127.0.0.1", .port = "1"}

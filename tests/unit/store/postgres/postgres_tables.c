@@ -14,6 +14,7 @@
 #include "base/util/log/log.h"
 #include "store/front.h"
 #include "store/postgres/postgres_fence.h"
+#include "store/postgres/postgres_pool.h"
 #include "store/postgres/postgres_schema.h"
 #include "support/check.h"
 #include "support/logged.h"
