@@ -6,6 +6,7 @@ cd "$(dirname "$0")/../.."
 scripts/check/format.sh --check
 scripts/check/layers.sh
 scripts/check/names.sh
+scripts/check/declarations.sh
 scripts/build.sh debug
 scripts/check/tidy.sh --recent 5
 exec scripts/test/run.sh check debug --label-regex '^unit$'

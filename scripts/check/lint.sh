@@ -14,6 +14,7 @@ lint() {
 
 lint layers scripts/check/layers.sh
 lint names scripts/check/names.sh
+lint declarations scripts/check/declarations.sh
 lint pyflakes scripts/check/python.sh lint
 lint mypy scripts/check/python.sh types
 lint elixir tests/chaos/mixed/check.sh "$PWD/build/elixir"

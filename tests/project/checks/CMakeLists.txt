@@ -15,6 +15,8 @@ if(NOT MESH_PRESET STREQUAL "release")
 endif()
 
 mesh_check(names ${scripts}/check/names.sh)
+mesh_check(declarations ${scripts}/check/declarations.sh)
+mesh_check(declarations_selftest ${CMAKE_CURRENT_SOURCE_DIR}/declarations_test.sh)
 mesh_check(tidy ${scripts}/check/tidy.sh --recent 6) # make lint reads all files
 mesh_check(includes_selftest ${CMAKE_CURRENT_SOURCE_DIR}/layers_test.sh)
 mesh_check(headers ${scripts}/check/headers.sh ${includes} -idirafter ${MESH_LLHTTP_INCLUDE} LABELS long untimed)
