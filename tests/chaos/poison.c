@@ -434,7 +434,7 @@ static bool print_promises(const struct results *all)
 
 /* ---- The program ---- */
 
-/* A handover has 5 s, and nothing is promised on a machine that takes them away: the group is then played again. */
+/* A hand-off has 5 s, and nothing is promised on a machine that takes them away: the group is then played again. */
 _Noreturn static void run_child(const struct group *g, const struct run_options *options, struct results *r)
 {
     prctl(PR_SET_PDEATHSIG, SIGKILL);

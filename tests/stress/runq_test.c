@@ -14,7 +14,7 @@
 enum { OTHERS = 2, SENDERS = OTHERS + 1, EACH_MAX = 1 << 20, STEAL = 3, BURST = 100 };
 
 static struct runq queue;
-static char runs[SENDERS][EACH_MAX]; /* not atomic, so that ThreadSanitizer checks the handover */
+static char runs[SENDERS][EACH_MAX]; /* not atomic, so that ThreadSanitizer checks the ordering */
 static atomic_int finished, private_turns;
 
 static struct party {

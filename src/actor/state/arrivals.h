@@ -1,6 +1,6 @@
 /* Snapshots that have arrived from other nodes, and are on their way into the store.
  *
- * Tasks save these snapshots, so the cluster's runner never waits for the store, and the saves of a handover share
+ * Tasks save these snapshots, so the cluster's runner never waits for the store, and the saves of a hand-off share
  * commits. Whatever depends on such a snapshot waits for it instead: the start of its process, the release of its
  * shard, and the acknowledgement to its sender. Delaying the acknowledgement bounds the number of arrivals, since a
  * sender limits what is unacknowledged. Thread-safe. */

@@ -99,7 +99,7 @@ static void release_keep_spare(struct runtime *rt, const struct class *class, me
     if (!crash_has_happened(rt) || class->state_ops->in_memory || state->snapshot.data == NULL)
         return;
     struct spare *s = malloc(sizeof *s + id.len + state->snapshot.len + state->ties.len);
-    if (s == NULL) /* no copy is kept; the handover may still succeed */
+    if (s == NULL) /* no copy is kept; the hand-off may still succeed */
         return;
     uint8_t *to = s->bytes;
     s->key = (mesh_store_key){.capability = class->capability->name, .module = class->module->ops.name};

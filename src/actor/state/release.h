@@ -43,7 +43,7 @@ void release_refuse(struct runtime *rt, struct worker *w, const struct class *cl
 /* ---- Spare copies ----
  *
  * A crashed node keeps copies of the states that it hands over, and saves them in its store if no peer confirms in
- * time. They are not saved earlier, so that a store which hangs does not delay the handover. */
+ * time. They are not saved earlier, so that a store which hangs does not delay the hand-off. */
 
 /* The list of copies. It is valid when zeroed, and needs no cleanup, since only a program about to end has copies. */
 struct spares {

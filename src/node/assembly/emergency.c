@@ -2,7 +2,7 @@
  *
  * The steps are those of a normal stop (leaving.c), with two differences. Any step may hang on a lock that a crashed
  * thread holds, so each runs on a thread of its own, and the next begins at a fixed time. And there is no time to wait
- * for a failing handover: suspended handlers are interrupted, and finally the states go to this node's store
+ * for a failing hand-off: suspended handlers are interrupted, and finally the states go to this node's store
  * (actor/state/release.h). */
 #include "node/assembly/emergency.h"
 

@@ -189,7 +189,7 @@ uint64_t drain_extension_ns(struct membership *m)
     return has_only_copy ? max_u64(until_ns, state_stop_began_ns(rt) + drain_time_only_copy_ns(wait_ms)) : until_ns;
 }
 
-/* Whether the handover has stalled for drain_time_late_ns. Requires the lock. */
+/* Whether the hand-off has stalled for drain_time_late_ns. Requires the lock. */
 static bool drain_is_late(const struct membership *m)
 {
     const uint64_t since_ns = max_u64(state_stop_began_ns(m->runtime), m->drain.progress_ns);

@@ -2,7 +2,7 @@
  *
  * The cluster state machine moves the shards. The runner task does the rest by polling: it interrupts overdue
  * processes, closes the capabilities that no other node has (closing.h), and finally asks the peers to confirm the
- * drain. Deadlines count from the last progress, so a handover may take as long as its states need.
+ * drain. Deadlines count from the last progress, so a hand-off may take as long as its states need.
  *
  * Call these functions without the membership's lock, unless noted. */
 #ifndef NODE_CORE_DRAIN_H
@@ -42,7 +42,7 @@ struct drain_progress {
 /* Whether mesh_test_end is stopping the node. Its work is then neither finished nor reported as lost. */
 bool drain_is_end_of_test(void);
 
-/* Start and cancel the handover. Call them after cluster_drain and cluster_undrain, with the lock. */
+/* Start and cancel the drain. Call them after cluster_drain and cluster_undrain, with the lock. */
 void drain_begin(struct membership *m);
 void drain_cancel(struct membership *m);
 
@@ -72,7 +72,7 @@ bool drain_is_last(struct membership *m);
 /* Returns the bytes of output that peers have yet to take, and names one such peer. A fall counts as progress. */
 uint64_t drain_count_untaken(struct membership *m, char peer[MESH_NAME_SIZE]);
 
-/* Returns the time to which the deadline of a stop is extended, because the handover is making progress. */
+/* Returns the time to which the deadline of a stop is extended, because the hand-off is making progress. */
 uint64_t drain_extension_ns(struct membership *m);
 
 /* Returns MESH_ENOTSAVED if a finished drain has left states behind or dropped messages. States left on a node that

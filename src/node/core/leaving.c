@@ -318,8 +318,8 @@ static void leaving_await_claims(struct mesh_node *node)
     }
 }
 
-/* Waits for all kinds of work from `first` on, until the stop's deadline, which moves while the handover progresses. */
-static struct owed leaving_await_handover(struct mesh_node *node, enum owed_kind first)
+/* Waits for all kinds of work from `first` on, until the stop's deadline, which moves while the hand-off progresses. */
+static struct owed leaving_await_handoff(struct mesh_node *node, enum owed_kind first)
 {
     struct membership *m = node->membership;
     struct owed rest;
@@ -333,15 +333,15 @@ static struct owed leaving_await_handover(struct mesh_node *node, enum owed_kind
     return rest;
 }
 
-/* Returns what remains of the handover. The time for lost peers counts from the beginning of the stop, since a drain
+/* Returns what remains of the hand-off. The time for lost peers counts from the beginning of the stop, since a drain
  * may have waited for them already. The other work has its full time after that. */
-static struct owed leaving_finish_handover(struct mesh_node *node)
+static struct owed leaving_finish_handoff(struct mesh_node *node)
 {
     const uint64_t wait_ns = state_stop_wait_ms(&node->runtime) * NS_PER_MS, until_ns = clock_now_ns() + wait_ns;
     node->stop_deadline_ns = max_u64(node->stop_deadline_ns, state_stop_began_ns(&node->runtime) + wait_ns);
-    struct owed rest = leaving_await_handover(node, OWED_ALL_STATES);
+    struct owed rest = leaving_await_handoff(node, OWED_ALL_STATES);
     node->stop_deadline_ns = max_u64(node->stop_deadline_ns, until_ns);
-    if (rest.count > 0 && (rest = leaving_await_handover(node, OWED_STATES)).count > 0)
+    if (rest.count > 0 && (rest = leaving_await_handoff(node, OWED_STATES)).count > 0)
         return rest;
     rest = leaving_await(node->membership, OWED_ALL_STATES, OWED_ALL_STATES, 0);
     leaving_finish_mailboxes(node);
@@ -357,7 +357,7 @@ static void leaving_hand_over(struct mesh_node *node)
     pthread_mutex_lock(&m->lock);
     stragglers_end_by(m, clock_now_ns() + drain_time_stragglers_ns(state_stop_wait_ms(&node->runtime)));
     pthread_mutex_unlock(&m->lock);
-    const struct owed rest = leaving_finish_handover(node);
+    const struct owed rest = leaving_finish_handoff(node);
     if (rest.count > 0)
         log_write(&node->runtime.log, MESH_LOG_WARN, "stopping before handover is complete",
                   log_number("drain_ms", node->runtime.options.drain_ms),

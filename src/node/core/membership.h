@@ -163,7 +163,7 @@ void membership_destroy(struct membership *m);
 int membership_register(struct membership *m, const char *name, const mesh_capability_options *options);
 
 /* Unregisters a capability if present, and waits up to timeout_ms until its shards are released and their idle
- * processes have ended. While shards are still held, the timeout counts from the handover's last progress. */
+ * processes have ended. While shards are still held, the timeout counts from the hand-off's last progress. */
 void membership_unregister(struct membership *m, const char *name, uint32_t timeout_ms);
 
 /* Tells the cluster whether discovery has finished its first queries and dials, and whether a node that it could not

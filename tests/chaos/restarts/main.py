@@ -44,7 +44,7 @@ class Scenario(Cluster):
         return self.audit()
 
     def large_states(self) -> str:
-        """The handover takes longer than the timeout of a call."""
+        """The hand-off takes longer than the timeout of a call."""
         self.start_all()
         self.lanes.start()
         for station in STATIONS:

@@ -1,4 +1,4 @@
-/* Tests that a node with a store saves the snapshots of a handover in batches, and that only what depends on them waits
+/* Tests that a node with a store saves the snapshots of a hand-off in batches, and that only what depends on them waits
  * for the store. */
 #include "support/check.h"
 
@@ -74,7 +74,7 @@ static void count_all(mesh_node *node, const char *expected)
 }
 
 /* Returns the commits that the remaining node needs for about half of the counters. */
-static uint32_t commits_of_a_handover(uint32_t shards, uint32_t max_suspended)
+static uint32_t commits_of_a_handoff(uint32_t shards, uint32_t max_suspended)
 {
     struct fake database;
     struct member a, b;
@@ -95,17 +95,17 @@ static uint32_t commits_of_a_handover(uint32_t shards, uint32_t max_suspended)
 
 TEST(snapshots_of_many_shards_share_commits)
 {
-    assert_in_range(commits_of_a_handover(1024, 0), 1, COUNTERS / 10);
+    assert_in_range(commits_of_a_handoff(1024, 0), 1, COUNTERS / 10);
 }
 
 TEST(snapshots_of_one_shard_share_commits)
 {
-    assert_in_range(commits_of_a_handover(2, 0), 1, COUNTERS / 10);
+    assert_in_range(commits_of_a_handoff(2, 0), 1, COUNTERS / 10);
 }
 
 TEST(a_low_limit_of_suspended_handlers_loses_no_snapshot)
 {
-    assert_in_range(commits_of_a_handover(64, 4), 1, COUNTERS);
+    assert_in_range(commits_of_a_handoff(64, 4), 1, COUNTERS);
 }
 
 /* ---- A commit that takes long ---- */
@@ -320,7 +320,7 @@ static int count_slowly(mesh_process *self, void *state, mesh_term message)
     return MESH_OK;
 }
 
-TEST(a_process_that_outlasts_the_handover_is_saved)
+TEST(a_process_that_outlasts_the_handoff_is_saved)
 {
     const mesh_request request = {.module = "Counter", .capability = "c", .id = mesh_str("x")};
     mesh_module slow = counter;

@@ -301,7 +301,7 @@ TEST(a_dropped_cast_is_logged)
     assert_logged("WARN cast dropped capability=test module=Nobody error=MESH_ENOMODULE");
 }
 
-TEST(an_incomplete_handover_is_logged)
+TEST(an_incomplete_handoff_is_logged)
 {
     join_three();
     mesh_test_cut(a, b);

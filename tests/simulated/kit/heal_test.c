@@ -905,7 +905,7 @@ TEST(a_heal_merges_states_across_shard_counts)
 }
 
 /* While b hands shards to c, one of them meets the senior node long before the other. */
-TEST(a_handover_survives_a_change_of_the_shard_count)
+TEST(a_handoff_survives_a_change_of_the_shard_count)
 {
     for (size_t i = 0; i < 4; i++) {
         mesh_test_begin(i);

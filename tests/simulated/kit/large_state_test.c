@@ -1,4 +1,4 @@
-/* Tests that no state is dropped because of its size: max_state on each path of a snapshot, and the handover between
+/* Tests that no state is dropped because of its size: max_state on each path of a snapshot, and the hand-off between
  * nodes with different limits. The long form uses the default limits. */
 #include "support/check.h"
 
@@ -319,7 +319,7 @@ TEST(the_limits_of_a_message_do_not_apply)
     assert_int_equal(stop(node), 0);
 }
 
-/* ---- Handovers ---- */
+/* ---- Hand-offs ---- */
 
 static void hand_over(struct setup from, struct setup to, uint32_t items)
 {

@@ -1,9 +1,9 @@
 # Programs that embed a node, and crash or reload their modules.
-mesh_test(system crash_handover crash_handover_test.c throw.cpp STATIC WRAP pthread_mutex_unlock)
+mesh_test(system crash_handoff crash_handoff_test.c throw.cpp STATIC WRAP pthread_mutex_unlock)
 # The drain has a fixed time of at most 5 s. Under ThreadSanitizer, the reports and threads of many crashes exceed it on
 # a shared processor. The cost makes the test start first, when no other test has to end for it.
-if(TEST tsan.system.crash_handover)
-    set_tests_properties(tsan.system.crash_handover PROPERTIES RUN_SERIAL TRUE COST 1000)
+if(TEST tsan.system.crash_handoff)
+    set_tests_properties(tsan.system.crash_handoff PROPERTIES RUN_SERIAL TRUE COST 1000)
 endif()
 
 mesh_test(system plugin_reload plugin_reload_test.c STATIC SLOW_IN tsan)

@@ -548,7 +548,7 @@ TEST(a_stop_ends_the_load_of_a_background_job)
     fake_fini(&f);
 }
 
-/* No process needs the store while the program waits for a handover or for pending calls. */
+/* No process needs the store while the program waits for a hand-off or for pending calls. */
 TEST(the_deadline_of_a_hanging_database_starts_with_the_stop)
 {
     struct fake f;

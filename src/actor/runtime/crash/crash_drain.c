@@ -1,4 +1,4 @@
-/* The handover from crashed threads to the emergency drain, and the end of the crashed process: see crash_drain.h.
+/* Passes control from crashed threads to the emergency drain, and ends the crashed process: see crash_drain.h.
  *
  * Memory cannot be trusted, so the program must end soon, by the signal. A crashed thread stays in its signal handler,
  * and its worker moves to another thread. It may hold the allocator's lock or one of the program's, so anything that

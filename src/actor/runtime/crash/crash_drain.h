@@ -1,6 +1,6 @@
 /* Emergency drain: after a fatal signal in user code, other threads drain the node before the program ends.
  *
- * This file is the handover from the crashed threads, and ends the process that crashed.
+ * This file takes control from the crashed threads, and ends the process that crashed.
  * node/assembly/emergency.c has the steps of the drain. */
 #ifndef ACTOR_RUNTIME_CRASH_CRASH_DRAIN_H
 #define ACTOR_RUNTIME_CRASH_CRASH_DRAIN_H

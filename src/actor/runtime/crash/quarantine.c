@@ -23,7 +23,7 @@ struct quarantine {
     struct quarantine_hooks hooks; /* constant once the runtime runs; NULL in a runtime without a node */
 
     /* A filter with one bit set for the hash of each recorded id; written under the lock. Relaxed access suffices, here
-     * and for runtime->quarantine_records: a record precedes the shard's handover, which precedes any start there. */
+     * and for runtime->quarantine_records: a record precedes the shard's hand-off, which precedes any start there. */
     _Atomic uint64_t filter[QUARANTINE_FILTER_WORDS];
     _Atomic int64_t unclean_ms; /* when a node's crash or kill was last noticed; INT64_MIN: never */
 

@@ -1,6 +1,6 @@
 /* Scheduling, suspending and resuming coroutines: see coroutine.h.
  *
- * A coroutine that finishes its work picks the next itself (coroutine_main), so most handovers cost one switch. */
+ * A coroutine that finishes its work picks the next itself (coroutine_main), so it usually takes one direct switch. */
 #include "actor/runtime/scheduler/coroutine.h"
 
 #include <assert.h>

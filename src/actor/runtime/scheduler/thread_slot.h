@@ -4,7 +4,7 @@
  * plain thread: when its handler returns or suspends, it hands the coroutine back to the worker and releases its slot.
  * So only one thread at a time writes a worker's data, which needs no lock.
  *
- * To keep atomic read-modify-writes off the call path, the handover uses an asymmetric fence. A thread that enters the
+ * To keep atomic read-modify-writes off the call path, this takeover uses an asymmetric fence. A thread that enters the
  * runtime writes `inside` and then reads `taken`, without a barrier. The watchdog writes `taken`, calls membarrier, and
  * reads `inside`. Either the watchdog sees the thread in the runtime and gives up, or the thread sees SLOT_CONTENDED
  * and waits for the decision. */

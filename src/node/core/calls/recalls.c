@@ -538,7 +538,7 @@ void recalls_collect(struct membership *m, struct link_event *recall)
         if (q->from != recall->link || !q->direct || !request_is_in(q, capability, recall->shard))
             continue;
         request_delist(m, q);
-        request_extend_cast(m, q, clock_now_ns()); /* the origin may not know that the handover is progressing */
+        request_extend_cast(m, q, clock_now_ns()); /* the origin may not know that the hand-off is progressing */
         list_append(&recall->returned, &q->item.in);
         m->stats.moved += !q->cast;
         has_led |= q->is_straggler;

@@ -83,7 +83,7 @@ void recalls_visit_returned(struct membership *m, request_visitor *visit, void *
 void recalls_on_link_down(struct membership *m, uint16_t slot);
 
 /* Returns a deadline that allows for large messages in transit: wait_ms after their last progress, but no later than
- * RECALL_BACKLOG_MS after since_ns. Returns 0 if there were none. A shard's handover overtakes large casts on their
+ * RECALL_BACKLOG_MS after since_ns. Returns 0 if there were none. A shard's hand-off overtakes large casts on their
  * link, so the recall must wait until those casts have come back. */
 uint64_t recalls_backlog_deadline_ns(const struct membership *m, uint64_t since_ns, uint64_t wait_ms);
 

@@ -244,8 +244,8 @@ void request_requeue(struct membership *m, struct request *q);
  * data is NULL stands for all. */
 void request_wake(struct membership *m, mesh_bytes capability, uint32_t shard);
 
-/* Returns how much of wait_ms remains since a shard handover last made progress. It extends the timeouts of casts and
- * recalls, which may be queued behind the handover's snapshots for any length of time on a slow link. */
+/* Returns how much of wait_ms remains since a shard hand-off last made progress. It extends the timeouts of casts and
+ * recalls, which may be queued behind the hand-off's snapshots for any length of time on a slow link. */
 uint32_t request_extension_ms(const struct membership *m, uint32_t wait_ms);
 
 /* Extends a cast's deadline by request_extension_ms. Its timer must not be running. Has no effect on a call. */

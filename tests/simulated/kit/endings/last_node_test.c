@@ -84,7 +84,7 @@ static uint64_t expect_reported_loss(uint32_t wait_ms)
     return lost;
 }
 
-static void expect_handover(uint32_t outage_ms)
+static void expect_handoff(uint32_t outage_ms)
 {
     assert_int_equal(stop_in(a, outage_ms, 2 * DRAIN_MS), 0);
     mesh_test_advance(DRAIN_MS);
@@ -169,14 +169,14 @@ TEST(a_stop_outlasts_an_earlier_cut)
 {
     cut_off();
     heal_in(DRAIN_MS - QUICK_MS);
-    expect_handover(DRAIN_MS - QUICK_MS);
+    expect_handoff(DRAIN_MS - QUICK_MS);
 }
 
 TEST(a_stop_outlasts_a_cut_that_begins_with_it)
 {
     mesh_test_cut(a, b);
     heal_in(DRAIN_MS * 3 / 2);
-    expect_handover(DRAIN_MS * 3 / 2);
+    expect_handoff(DRAIN_MS * 3 / 2);
 }
 
 TEST(a_drain_waits_for_a_lost_peer)
@@ -185,7 +185,7 @@ TEST(a_drain_waits_for_a_lost_peer)
     assert_int_equal(mesh_drain(a, DAY_MS), MESH_ENOTSAVED);
     heal_in(DRAIN_MS / 2);
     assert_int_equal(mesh_drain(a, DAY_MS), MESH_OK);
-    expect_handover(0);
+    expect_handoff(0);
 }
 
 /* `mesh run --http` stops like this. */

@@ -342,7 +342,7 @@ static int stop_all_rooms(mesh_process *self)
     return MESH_OK;
 }
 
-/* The casts overtake most wake-ups, which follow a restart of the node or a handover. */
+/* The casts overtake most wake-ups, which follow a restart of the node or a hand-off. */
 TEST(a_wake_up_does_not_start_a_process_that_has_stopped)
 {
     static const unsigned cases[] = {AWAKE, AWAKE | MEMBER, AWAKE | MEMBER | IN_MEMORY, AWAKE | MEMBER | DURABLE};

@@ -293,7 +293,7 @@ TEST(a_backlog_does_not_delay_the_calls_of_other_shards)
     expect_no_loss_until(1, 4096);
 }
 
-TEST(a_stop_returns_the_backlog_that_its_handover_has_overtaken)
+TEST(a_stop_returns_the_backlog_that_its_handoff_has_overtaken)
 {
     start((struct setup){.servers = 2, .shards = 1, .ids = 1});
     queue_backlog(0, 8);

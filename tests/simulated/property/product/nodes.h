@@ -31,7 +31,7 @@ struct node {
 
     bool has_registered;       /* its capabilities, which the first load may precede */
     bool has_begun_stop;       /* after closing its endpoint */
-    bool is_late;              /* its stop has given up the handover or its output */
+    bool is_late;              /* its stop has given up the hand-off or its output */
     bool has_left_before;      /* by a drain or a removal */
     uint64_t stalled_until_ms; /* its store does not respond */
     uint64_t undelivered;      /* the messages among the losses that its stop reports */

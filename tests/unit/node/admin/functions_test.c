@@ -344,7 +344,7 @@ TEST(waits_are_listed)
 
 /* ---- drain ---- */
 
-TEST(drain_replies_after_the_handover)
+TEST(drain_replies_after_the_handoff)
 {
     struct pair p;
     pair_init(&p);

@@ -1,4 +1,4 @@
-/* Tests that a stop names all lost states if it fails in the middle of a handover, while the runner is behind. */
+/* Tests that a stop names all lost states if it fails in the middle of a hand-off, while the runner is behind. */
 #include "support/net/nodes.h"
 
 #include <stdio.h>

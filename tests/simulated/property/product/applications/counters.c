@@ -120,7 +120,7 @@ static int cast_to_counter(mesh_node *node, uint32_t id, uint32_t hops, const me
     return rc;
 }
 
-/* A chain of large calls needs more bandwidth than a long handover leaves. Even a small hop blocks its counter while a
+/* A chain of large calls needs more bandwidth than a long hand-off leaves. Even a small hop blocks its counter while a
  * window of states crosses the link, so many chains at once would overload the counters. */
 static int call_from_task(mesh_node *node, void *model)
 {

@@ -22,7 +22,7 @@ void counters_serve(const struct node *node);
 /* Registers the module on the nodes that lack it. */
 void counters_complete_builds(void);
 
-/* Sends calls and casts in the background, for about as long as a handover takes. */
+/* Sends calls and casts in the background, for about as long as a hand-off takes. */
 void counters_start_stream(void);
 
 /* Calls every counter, and checks its count. Returns the first error, and sets *id to its counter. */

@@ -24,7 +24,7 @@ void shoppers_begin(void);
 void shoppers_deploy(const struct node *node);
 void shoppers_serve(const struct node *node);
 
-/* Sends orders and lists carts in the background, for about as long as a handover takes. */
+/* Sends orders and lists carts in the background, for about as long as a hand-off takes. */
 void shoppers_start_stream(void);
 
 /* Lists every cart at rest. Returns the first error, and sets *id to its cart. */
