@@ -30,10 +30,11 @@ template <int Version> struct mesh::detail::shaped<slot<Version>> {
     static inline detailed_shape value;
 };
 
-// ---- Posts. Their receiver always asks for another delivery, so every build finds them pending ----
+// ---- Posts. The receiver always asks for a redelivery, so the posts are still pending for the next build ----
 
 constexpr std::uint32_t post_delay_ms = 200;
-static std::map<std::string, std::string> posts_taken; // their meanings, by id
+// The meaning of each delivered post's argument, by the receiver's id.
+static std::map<std::string, std::string> posts_taken;
 
 void take_post(mesh::process &self, const std::string &argument)
 {
@@ -46,7 +47,8 @@ static void post_value(mesh::process &self, const type &of, void *value)
     self.post({"app", "Holder", self.id()}, std::pair(mesh::atom("take"), of.term_of(value).view()));
 }
 
-// At the first delivery, a build replaces the post with one of its own, as it writes back any other value.
+// Handles a post. At its first delivery, the build posts the value again in its own encoding, just as it writes back
+// any other value that it has read.
 static void take_value(mesh::process &self, const type &of, void *value)
 {
     if (posts_taken.emplace(self.id(), of.meaning_of(value)).second)
@@ -80,7 +82,7 @@ template <int Version> static int take_post_in_c(mesh_process *raw, void *, mesh
     });
 }
 
-// ---- Modules. In each state, the value is at the beginning ----
+// ---- Modules. The value is the first member of each state ----
 
 template <int Version> struct with_field {
     slot<Version> value;
@@ -168,7 +170,7 @@ mesh_module version::module() const
 {
     mesh_module made = number == 0 ? module_for<0>(of, where) : module_for<1>(of, where);
     made.durable = true;
-    made.traits &= ~std::uint32_t{MESH_MODULE_NO_INIT_}; // so that a sample is saved even if it is the default
+    made.traits &= ~std::uint32_t{MESH_MODULE_NO_INIT_}; // A sample must be saved even if it equals the default state.
     made.handle_call = run_job;
     made.post_attempts = 100;
     made.post_retry_ms = post_delay_ms;
@@ -204,7 +206,8 @@ static std::string put_plain_row(mesh::process &self, const type &of, void *valu
     return of.meaning_of(value);
 }
 
-// Writes the row, with its own value if there is no replacement. Returns its meaning.
+// Writes the replacement into the row. If there is none, reads the row and writes it back. Returns the meaning of the
+// written value.
 static std::string rewrite_row(mesh::process &self, const version &v, const object &replacement)
 {
     if (v.described && v.of.c == nullptr)
@@ -227,7 +230,8 @@ static object sample_meaning(const type &of, const std::string &wanted)
     return nullptr;
 }
 
-// These two look for the table's only row: by its key if the type has that among its samples, and else by a scan.
+// The next two functions look up the table's only row. They use the saved key if it is among the type's samples, and
+// otherwise find the key by a scan.
 static std::string load_typed_key(const type &of, const std::string &saved)
 {
     object key = sample_meaning(of, saved);
@@ -309,13 +313,15 @@ bool build::save(const std::string &id, const object &value)
 
 extern "C" void retire_records(mesh_node *node, const char *module);
 
-// A field table always describes itself, so its records are deleted instead.
+// A C module cannot hide its types, because its field table describes them. If this build is meant to hide them, the
+// store's records of its types are deleted instead.
 build::~build()
 {
     const bool is_in_state = version_.where != place::row && version_.where != place::post;
     if (version_.described || version_.of.c == nullptr || !is_in_state)
         return;
-    in_handler("recorder " + std::to_string(version_.number), [](mesh::process &, void *) {}); // so that it has one
+    // A step makes the node record the types, so that there is a record to delete.
+    in_handler("recorder " + std::to_string(version_.number), [](mesh::process &, void *) {});
     mesh_test_advance(100);
     retire_records(node_.get(), "Holder");
 }

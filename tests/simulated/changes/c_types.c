@@ -65,7 +65,7 @@ WALLET(single,     (float coins; char *owner;),      {500, c_ada}, {0.1F, c_ada}
 WALLET(short_name, (int32_t coins; char owner[4];),  {500, "ada"});
 WALLET(long_name,  (int32_t coins; char owner[16];), {500, "ada"}, {500, "fifteen-letters"});
 
-/* ---- Its members come and go ---- */
+/* ---- Wallets whose members are added, renamed or removed ---- */
 
 C_TYPE(with_level, (int32_t coins; char *owner; int level;),
        (MESH_FIELD(with_level, coins), MESH_FIELD(with_level, owner), MESH_FIELD(with_level, level)),

@@ -12,14 +12,15 @@ enum { C_TYPE_BYTES = 128 }; /* the maximum size of a struct, and of a meaning *
 
 struct c_type {
     const mesh_field *fields;
-    const mesh_field *in_field, *in_nested; /* of states that have the struct as `value` and as `inner.value` */
-    const mesh_method *methods;             /* `take`, whose argument is the struct */
+    /* The field tables of the states that contain the struct as `value` and as `inner.value`. */
+    const mesh_field *in_field, *in_nested;
+    const mesh_method *methods; /* the method `take`, whose argument is the struct */
     const void *samples;
     size_t size, count;
     void (*meaning)(const void *value, char *words);
 };
 
-/* Returns mesh_struct(type->fields, value), which C++ lacks. */
+/* Returns mesh_struct(type->fields, value). That macro is not available in C++. */
 mesh_arg c_type_arg(const struct c_type *type, void *value);
 
 extern const struct c_type c_wallet, c_reordered, c_wider, c_natural, c_fractional, c_single, c_short_name, c_long_name,

@@ -1,7 +1,9 @@
-// The matrix of changes: a type changes between two builds, and every value is equal afterwards or the user is told.
+// The matrix of changes. A type changes between two builds of an application. Afterwards each saved value must be read
+// as an equal value, or Mesh must tell the user.
 //
-// Each row is played in both directions, wherever its types fit (build.hpp), and judge.cpp has the rules. The samples
-// of a type include those that its other versions cannot hold. An argument selects the rows whose names contain it.
+// Each row of the matrix is run in both directions, and in every place where its types can be kept (build.hpp).
+// judge.cpp has the rules. The samples of a type include values that its other versions cannot hold. A command-line
+// argument selects the rows whose names contain it.
 #include <cfloat>
 
 #include "simulated/changes/judge.hpp"

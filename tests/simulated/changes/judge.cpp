@@ -1,8 +1,8 @@
 // The rules of the matrix of changes.
 //
-// Each change is played twice. Without descriptions, nothing protects the data, and what happens to the values decides
-// which verdict is right. With them, Mesh must announce that verdict, misread no value, and refuse no more than it has
-// to.
+// Each change is run twice. In the first run the builds hide their types, so nothing protects the data, and what
+// happens to the values decides which verdict is right. In the second run the builds describe their types. Mesh must
+// then announce that verdict, misread no value, and refuse no more than it has to.
 #include "simulated/changes/judge.hpp"
 
 #include <cstdio>
@@ -29,14 +29,14 @@ static saved_values save_samples(build &node, const type &of, const std::string 
     return saved;
 }
 
-// What a build has made of the values that one build saved. A value is `reduced` if it has lost a part.
+// Counts the outcomes of reading a set of saved values. A value is `reduced` if it has lost a part.
 struct tally {
     std::size_t equal = 0, reduced = 0, refused = 0, wrong = 0;
     std::string text;
 };
 
-// A post's number is rounded to fit its parameter (docs/reference/types.md#rounding). That must get the verdict and the
-// warning of a refusal. Nothing else may be rounded.
+// A number in a post is rounded to fit the receiver's parameter (docs/reference/types.md#rounding). Such rounding must
+// get the same verdict and warning as a refusal. No other value may be rounded.
 template <class Float> static bool is_rounded(const std::set<std::string> &had, const std::set<std::string> &has)
 {
     std::set<std::string> rounded;
@@ -67,7 +67,7 @@ static tally load_all(build &node, const saved_values &saved, place where)
     return made;
 }
 
-// A test of the kit, with an empty store.
+// Begins and ends a simulation of the test kit, with an empty store.
 struct simulation {
     simulation()
     {
@@ -82,8 +82,9 @@ struct simulation {
     mesh_store *store;
 };
 
-// The first build saves its samples. The next reads them, and saves its own. The first then reads both. If it sees only
-// a part of a value, the next build reads that again, to learn whether the other part was kept.
+// Runs an upgrade and a roll-back. The first build saves its samples. The next build reads them, and saves its own. The
+// first build then reads both sets. If it sees only a part of a newer value, the next build reads that value again, to
+// learn whether the other part was kept.
 struct history {
     history(const version &first, const version &next)
     {
@@ -110,10 +111,11 @@ struct history {
 
     tally forward, back, own, again;
     bool saved_all;
-    std::string log; // of the next build
+    std::string log; // the log of the next build
 };
 
-// A key type that reads none of the saved keys has another encoding, so its ranges select rows by accident.
+// A key type that reads none of the saved keys has another encoding, so its range scans would select arbitrary rows.
+// That counts as a misread too.
 static bool is_misread(const tally &read, place where)
 {
     return read.wrong > 0 || (where == place::key && read.equal == 0);
@@ -132,7 +134,7 @@ static schema_verdict observed_verdict(const history &bare, place where)
                : SCHEMA_SAFE;
 }
 
-// One change in one direction and place.
+// Checks one change, in one direction and in one place.
 class trial
 {
   public:
@@ -143,7 +145,7 @@ class trial
     {
     }
 
-    // Returns the number of disagreements.
+    // Returns the number of failed checks.
     int run()
     {
         if (where_ == place::tag)
@@ -185,7 +187,8 @@ class trial
         const schema_verdict observed = observed_verdict(bare, where_);
         evidence_ = bare.text();
         expect(bare.saved_all, "both builds save their samples");
-        if (where_ == place::row && (first_.of.c != nullptr || next_.of.c != nullptr)) // C has no types for tables
+        // The tables of a C module have no types, so there is no verdict to check.
+        if (where_ == place::row && (first_.of.c != nullptr || next_.of.c != nullptr))
             return expect(bare.forward.wrong + bare.back.wrong + bare.own.wrong == 0, "no value is misread");
         const schema_verdict predicted = predict();
         check_verdict(observed, predicted);
@@ -264,7 +267,7 @@ class trial
         expect(node.reload(next_) == (predicted != SCHEMA_MISREADS), "a reload is refused if and only if it misreads");
     }
 
-    // A query has the ids that a filter by meaning selects.
+    // Checks that each query returns the same ids as a comparison of the saved values' meanings.
     void check_queries(build &node, const type &of, const saved_values &saved)
     {
         for (const object &bound : of.samples) {
@@ -287,13 +290,14 @@ class trial
         }
     }
 
-    // All numbers and times are of one kind.
+    // Returns the kind of a tag's type. All numbers and times count as one kind.
     static std::uint32_t kind_of(const type &of)
     {
         return of.meaning(of.create().get()) == "0" ? std::uint32_t{MESH_SHAPE_INTEGER_} : of.shape->kind;
     }
 
-    // Tags have no records. A query is exact, or else its node warns that the tag is of another kind.
+    // The store does not record the types of tags. Either a query is exact, or its node warns that the saved tags are
+    // of another kind.
     void check_tags()
     {
         const bool has_other_kind = kind_of(first_.of) != kind_of(next_.of);
@@ -318,7 +322,7 @@ class trial
     const place where_;
     const bool undone_;
     const version first_, next_;
-    std::map<schema_verdict, std::string> paths_; // of the predicted differences
+    std::map<schema_verdict, std::string> paths_; // the path of a predicted difference, by its verdict
     std::string evidence_;
     int failures_ = 0;
 };

@@ -10,7 +10,7 @@ std::string number_meaning(long double number)
     return digits;
 }
 
-// The last digit of an enum's value says what it means, whatever its name.
+// The last digit of an enum's value determines its meaning, regardless of the enumerator's name.
 std::string enum_meaning(int value)
 {
     const char *const words[] = {"open", "paid", "lost"};
@@ -59,7 +59,8 @@ void type::set(void *to, void *from) const
 {
     if (c == nullptr)
         return assign(to, from);
-    mesh::check(mesh_struct_read(term_of(from).view(), c_type_arg(c, to), nullptr)); // copies the strings
+    // The round trip through a term copies the struct's strings.
+    mesh::check(mesh_struct_read(term_of(from).view(), c_type_arg(c, to), nullptr));
 }
 
 mesh::value type::term_of(void *value) const

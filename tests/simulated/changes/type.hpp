@@ -26,20 +26,20 @@ struct type {
     int (*get)(mesh_reader *, void *, mesh::detail::reading *) = nullptr;
     const mesh::detail::detailed_shape *shape = nullptr;
 
-    mesh_module as_state{}; // of a struct that has MESH_METHODS
+    mesh_module as_state{}; // the module whose state is this type; set only for a struct with MESH_METHODS
 
-    // Of a type from key_type.
+    // The next five members are set only by key_type.
     mesh_module as_key{};
     std::string (*key_bytes)(const void *) = nullptr;
     void (*put_key)(const void *) = nullptr;
     bool (*prune_and_find)(const void *) = nullptr; // erases the rows before a key, and looks that key up
     bool (*first_key)(void *) = nullptr;
 
-    // Of a type from method_type, which fits only in a post.
+    // The next two members are set only by method_type. Such a type can be used only in a post.
     mesh_module as_receiver{};
     void (*post)(mesh::process &) = nullptr;
 
-    const c_type *c = nullptr; // of a C struct, which otherwise has only samples
+    const c_type *c = nullptr; // Set only for a C struct. Of the members above, such a type has only `samples`.
 
     std::string meaning_of(const void *value) const;
     mesh::value term_of(void *value) const;
@@ -153,7 +153,7 @@ template <class T> type value_type(std::initializer_list<T> samples)
     return made;
 }
 
-// Describes a plain integer by which the application means seconds.
+// Describes a plain integer that the application uses as a number of seconds.
 type count_of_seconds(std::initializer_list<std::int64_t> samples);
 
 template <class K> struct with_keys {
@@ -184,10 +184,11 @@ template <class K> type key_type(std::initializer_list<K> samples)
     return made;
 }
 
-// Notes the meaning of the running post's argument, and leaves the post pending.
+// Records the meaning of the current post's argument, and asks for a redelivery, so that the post stays pending.
 void take_post(mesh::process &self, const std::string &argument);
 
-// Describes a method that is posted with the arguments 500 and `More`, and passes the first to take_post.
+// Describes a method that is posted with the arguments 500 and `More`. The method must pass the meaning of its first
+// argument to take_post.
 template <class T, auto Method, int... More> type method_type()
 {
     type made = value_type({500});

@@ -4,7 +4,7 @@
 
 #include "simulated/changes/type.hpp"
 
-using owner_name = std::optional<std::string>; // a char * in C
+using owner_name = std::optional<std::string>; // corresponds to a char * in the C structs
 
 // clang-format off
 
@@ -92,7 +92,7 @@ MESH_VALUES(status, open, settled);
 MESH_SAVED_AS(status, settled, paid);
 }
 
-// ---- Alternatives, which have the same field and differ in their meaning ----
+// ---- Alternatives of variants, which have the same field but different meanings ----
 
 #define ALTERNATIVE(space, name, label)                                                                                \
     namespace space {                                                                                                  \
@@ -139,7 +139,7 @@ MESH_METHODS(till, settle);
 MESH_SAVED_AS(till, settle, pay);
 }
 
-// ---- Codecs of the application's own ----
+// ---- Types with hand-written codecs ----
 
 struct point { int x, y; std::string means() const { return meaning(std::pair(x, y)); } };
 template <> struct mesh::codec<point> : mesh::codec_by<point, std::pair<int, int>> {

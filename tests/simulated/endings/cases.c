@@ -1,4 +1,4 @@
-/* The names of the cases, the combinations that exist, and the order in which they are sampled. */
+/* Names the cases, decides which combinations are possible, and orders them for sampling. */
 #include "simulated/endings/endings.h"
 
 #include <fnmatch.h>
@@ -68,7 +68,8 @@ struct choice {
     size_t count, values[VALUES_MAX];
 };
 
-/* Returns the number of combinations. */
+/* Fills `choices` with the values of each dimension that match the pattern. Returns the number of their
+ * combinations. */
 static uint64_t choose_values(const char *pattern, size_t function, struct choice choices[DIMENSIONS])
 {
     uint64_t total = 1;
@@ -88,7 +89,7 @@ static uint64_t choose_values(const char *pattern, size_t function, struct choic
     return total;
 }
 
-/* The stride is a prime above any total, so the walk reaches every combination once. */
+/* The stride is a prime that exceeds any number of combinations, so the loop reaches each combination exactly once. */
 void case_each(const struct world *world, const char *pattern, size_t function, uint64_t seed,
                bool (*visit)(const struct ending_case *c, void *context), void *context)
 {

@@ -70,7 +70,7 @@ static void play_sample(struct sample *sample, const char *pattern, size_t funct
     case_each(&kit, pattern, function, random_next(&random), play_next, sample);
 }
 
-/* The stress test has what needs a network. */
+/* Values that need a network are exempt, because the stress test covers them. */
 static void assert_every_value_was_played(const struct sample *sample)
 {
     for (enum dimension d = 0; d < DIMENSIONS; d++)

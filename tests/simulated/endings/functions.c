@@ -12,11 +12,11 @@ MESH_METHODS(target, "Target", (mesh_term, wait, (uint32_t)));
 
 struct scratch {
     /* Arguments. */
-    char name[ID_SIZE];      /* unique to this call */
-    char wait_text[ID_SIZE]; /* a message whose answer takes hold_ms */
-    mesh_buf wait;           /* the same as a term */
-    mesh_request call;       /* of the target, with that message */
-    mesh_request stranger;   /* a process that does not run yet */
+    char name[ID_SIZE];      /* a name that is unique to this call */
+    char wait_text[ID_SIZE]; /* the text of a message that is answered after hold_ms */
+    mesh_buf wait;           /* the same message as a term */
+    mesh_request call;       /* a request to the target with that message */
+    mesh_request stranger;   /* a request to a process that is not running yet */
     struct target_wait_frame_ invocation;
     mesh_server by_pid, by_name;
     mesh_pid own;
@@ -70,7 +70,7 @@ static int answer_rpc(void *context, mesh_node *node, mesh_from from, mesh_term 
     return mesh_reply(from, args);
 }
 
-/* The argument is the time, since a task may outlive the handler. */
+/* The delay is passed by value, because the task may outlive the handler. */
 static int wait_in_task(mesh_node *node, void *ms)
 {
     return process_wait(node, 0, (uint32_t)(uintptr_t)ms);
@@ -84,7 +84,7 @@ static int awaited(struct scratch *s, int rc)
     return s->value;
 }
 
-/* ---- The vocabulary of functions.def ---- */
+/* ---- Macros for the rows of functions.def ---- */
 
 #define SELF (u->self)
 #define HERE mesh_process_node(u->self)

@@ -7,7 +7,7 @@
 
 enum { SMALL_THREADS = 4, STUCK_DRAIN_MS = 100 };
 
-/* Placement prefers the last name: the joiner to `home`, and that to the peer. */
+/* Shards are placed on the node whose name sorts last, so the joiner is preferred to `home`, and `home` to the peer. */
 static const char *const node_names[NODES] = {
     [NODE_STUCK] = "a@127.0.0.2",  [NODE_PEER] = "b@127.0.0.3",      [NODE_HOME] = "c@127.0.0.4",
     [NODE_JOINER] = "d@127.0.0.5", [NODE_GUEST] = "guest@127.0.0.6", [NODE_KEEPER] = "keeper@127.0.0.7"};
@@ -184,7 +184,8 @@ uint64_t nodes_count_losses(size_t first)
 
 static _Atomic(mesh_task *) stuck_task;
 
-/* A task that awaits itself is the only wait that no stop interrupts and that the kit can suspend. */
+/* Keeps the node's stop from finishing. The task awaits itself, because that is the only wait which no stop interrupts
+ * and which the test kit can suspend. */
 static int stay_stuck(mesh_node *node, void *unused)
 {
     (void)unused;
@@ -196,7 +197,8 @@ static int stay_stuck(mesh_node *node, void *unused)
     return MESH_OK;
 }
 
-/* The guest's departure afterwards makes the other nodes compare their links again. */
+/* Adds a node whose stop does not finish. A guest node then leaves, which makes the other nodes compare their links
+ * again. */
 void nodes_add_stuck_stop(void)
 {
     mesh_task *task;

@@ -41,9 +41,11 @@ static bool last_node_leaves(void)
     return node_leaves() && !has_peer();
 }
 
-/* The ending marks the process that it finds, but not a later one of that id. An error that the ending has caused comes
- * after the mark, whereas a crash on purpose may come just before it. A link marks only when the exit signal has
- * arrived, and a target fails its callers before it sends that. */
+/* Returns whether the process was already marked as ending when its handler failed.
+ *
+ * The ending marks the process that is running, but not a later process with the same id. An error that the ending has
+ * caused comes after the mark, whereas a deliberate crash may come just before it. A linked process is marked only when
+ * the exit signal arrives, and a target fails its callers before it sends that signal. */
 static enum mark mark_of(int error, bool on_purpose, bool is_original)
 {
     const bool is_by_link = run.is[LINK] == THROUGH_LINK && !last_node_leaves();
@@ -70,8 +72,8 @@ enum phase oracle_phase(const struct group *group, bool is_original)
     return group->was_interrupted || has_shard_left ? TOO_LATE : run.has_begun ? DURING_ENDING : BEFORE_ENDING;
 }
 
-/* A cast that fails is no loss if its process keeps the handler's changes, unless it began too late. Nor is one that
- * crashes its process. */
+/* A failed cast does not count as lost if its process keeps the handler's changes, unless the handler began too late.
+ * Nor does a cast that crashes its process count as lost. */
 void oracle_note_failure(struct group *group, int error, bool is_original, bool is_cast, enum phase began)
 {
     const bool on_purpose = (group->function->traits & CRASHES) != 0 && group->begun == 1 && group->uses == 1;
@@ -85,9 +87,11 @@ void oracle_note_failure(struct group *group, int error, bool is_original, bool 
     if (crashes && mark != MARKED)
         group->has_crashed_unmarked = true;
     group->excused += is_cast && (crashes || (!is_durable() && began != TOO_LATE));
-    if (is_cast && began == DURING_ENDING) /* the test cannot tell when exactly it is too late */
+    /* The test cannot tell exactly from which moment a handler begins too late. */
+    if (is_cast && began == DURING_ENDING)
         group->may_have_lost_cast = true;
-    if (error == MESH_ESTOPPING && run.is[ENDING] == STOP && run.is[NODE] == OUTSIDE) /* it refuses all calls at once */
+    /* A stopping node outside a cluster refuses all calls at once. */
+    if (error == MESH_ESTOPPING && run.is[ENDING] == STOP && run.is[NODE] == OUTSIDE)
         group->was_interrupted = true;
 }
 
@@ -101,7 +105,7 @@ static bool exists(enum role role)
     return role != PARTNER || run.is[LINK] == WITH_PARTNER;
 }
 
-/* A crash takes the linked processes with it. */
+/* Returns whether the process ends in the subject's crash, which also ends the linked processes. */
 static bool shares_crash(const struct group *group, enum role role)
 {
     return has_crashed(group) && (role != TARGET || run.is[LINK] == THROUGH_LINK);
@@ -152,9 +156,9 @@ const char *oracle_check_ticks(void)
 /* ---- Losses ---- */
 
 struct losses {
-    int64_t certain;     /* each must be reported */
-    bool are_possible;   /* something that the test cannot follow may have been given up */
-    const char *example; /* of a certain one */
+    int64_t certain;     /* the number of losses that must be reported */
+    bool are_possible;   /* whether work that the test cannot track may have been dropped */
+    const char *example; /* the description of one certain loss */
 };
 
 static void add_losses(struct losses *losses, const struct group *group, int64_t count, const char *what)
@@ -164,7 +168,7 @@ static void add_losses(struct losses *losses, const struct group *group, int64_t
     losses->certain += count > 0 ? count : 0;
 }
 
-/* Returns NULL, or what has failed. */
+/* Reads the state of a process into `tally`. Returns NULL, or a description of the failure. */
 static const char *read_tally(const struct group *group, enum role role, struct tally *tally)
 {
     char id[ID_SIZE], reason[64], failure[160];
@@ -179,7 +183,7 @@ static const char *read_tally(const struct group *group, enum role role, struct 
     return rc == MESH_OK ? NULL : describe(group, failure);
 }
 
-/* The last node takes its states in memory with it. */
+/* Without a store, the states are lost when the last node leaves. */
 static bool is_memory_gone(void)
 {
     return run.is[STORE] == IN_MEMORY && last_node_leaves();
@@ -230,7 +234,7 @@ static const char *check_casts(const struct group *group, const struct tally tal
     return NULL;
 }
 
-/* Shows that the case has done its work. */
+/* Checks that the case has tested what it is meant to test. */
 static const char *check_control(const struct group *group)
 {
     if (capability_leaves() && group->of[TARGET].endings == 0)
@@ -252,7 +256,8 @@ static const char *check_group(const struct group *group, struct losses *losses)
     return broken != NULL ? broken : check_casts(group, tallies, losses);
 }
 
-/* The account of a stop or drain covers one node. A subject on the peer loses its casts there. */
+/* The result of a stop or drain covers only its own node. If the subject runs on the peer, its lost casts are counted
+ * there. */
 static uint64_t count_reported(void)
 {
     if (run.is[ENDING] == NO_ENDING)
@@ -272,7 +277,8 @@ const char *oracle_check_losses(void)
     }
     add_losses(&losses, NULL, run.starts_accepted - run.starts_handled, "a lost cast to a new id is not reported");
     add_losses(&losses, NULL, run.failed_rpcs, "an abandoned call of an exported function is not reported");
-    /* A drain must report states that its peer has not taken. A stop may, if it began before it noticed the death. */
+    /* A drain must report the states that its dead peer has not taken. A stop may report them too, if it began before
+     * it noticed the peer's death. */
     if (is_memory_gone() && run.is[NODE] == DEAD_PEER) {
         const bool has_state = !shares_crash(&run.groups[0], TARGET);
         add_losses(&losses, NULL, run.is[ENDING] == DRAIN && has_state,

@@ -14,14 +14,14 @@ enum {
     STARTERS = 4,
     STARTS_AT_ONCE = 16,
     RPCS = 2,
-    AWAIT_MS = 60000 /* for anything that must happen */
+    AWAIT_MS = 60000 /* the deadline for anything that must happen */
 };
 
 struct run run;
 
-static char command[2 * CASE_NAME_SIZE + 256]; /* that replays the running case */
+static char command[2 * CASE_NAME_SIZE + 256]; /* the command that replays the current case */
 
-/* Lets time pass until the check finds nothing, and otherwise notes its finding. */
+/* Lets time pass until the check succeeds. After AWAIT_MS, records the check's finding as the violation. */
 static void await(const char *(*check)(void))
 {
     const uint64_t until_ms = mesh_now_ms() + AWAIT_MS;
@@ -52,7 +52,8 @@ static void note_answer(void *record, int error, const mesh_result *result)
     run.pending--;
 }
 
-/* While a node's cluster catches up, ids with the same hash share one small mailbox's worth of places. */
+/* Returns whether to retry a request that got MESH_EBUSY, after a short wait. While a node's cluster catches up, all
+ * ids with the same hash share as many places as one small mailbox has. */
 static bool waits_for_room(int rc, uint32_t *waited_ms)
 {
     if (rc != MESH_EBUSY || ++*waited_ms > AWAIT_MS)
@@ -112,7 +113,8 @@ static int start_processes(mesh_node *node, void *unused)
     return MESH_OK;
 }
 
-/* It outlasts the processes of a leaving node, so that nothing else keeps the node. */
+/* The exported function. It runs longer than the processes of a leaving node, so that in the end the node waits for
+ * this call alone. */
 static int serve_rpc(void *context, mesh_node *node, mesh_from from, mesh_term args)
 {
     mesh_stats stats = {.size = sizeof stats};
@@ -226,7 +228,7 @@ static void start_nodes(void)
     await(check_placement);
 }
 
-/* Each process gets an answered change, and makes its link. */
+/* Makes one answered change in each subject and partner, which also creates their links. */
 static void start_groups(void)
 {
     char id[ID_SIZE];
@@ -244,7 +246,8 @@ static void start_groups(void)
                               subject.capability, subject.module, id, NULL);
 }
 
-/* From the second group on, each possible function gets one. All other groups have the case's function. */
+/* Assigns each possible function to one group, beginning with the second group. All other groups use the case's
+ * function. */
 static void choose_functions(const struct ending_case *c)
 {
     struct ending_case other = *c;
@@ -269,7 +272,8 @@ static uint64_t stop_home(void)
     return unsaved;
 }
 
-/* No process has been idle for an hour, however the scans and the ticks interleave. */
+/* The first scans must passivate nothing, since no process has been idle for an hour, however the scans and the ticks
+ * interleave. The last scan passivates every idle process. */
 static void passivate(mesh_node *home)
 {
     const uint64_t until_ms = mesh_now_ms() + run.world->scan_ms;
@@ -277,7 +281,7 @@ static void passivate(mesh_node *home)
         MUST(mesh_passivate(home, "ends", HOUR_MS, NULL));
     while (mesh_now_ms() < until_ms);
     run.may_passivate = true;
-    (void)mesh_passivate(home, "ends", 0, NULL); /* may time out for a process that has just become busy */
+    (void)mesh_passivate(home, "ends", 0, NULL); /* This may time out if a process has just become busy. */
 }
 
 static void end(void)
@@ -349,7 +353,7 @@ static void play_phases(void)
     bring_back();
     for (size_t i = 0; i < run.world->groups; i++)
         run.groups[i].of[SUBJECT].ticks = run.groups[i].of[PARTNER].ticks = 0;
-    await(oracle_check_ticks); /* first, because reading a state starts its process */
+    await(oracle_check_ticks); /* Ticks are checked first, because reading a state would start its process. */
     await(oracle_check_losses);
 }
 

@@ -13,7 +13,7 @@ enum { LARGE_MAILBOX = 1 << 16 };
 
 struct state {
     struct tally tally;
-    /* Not saved. */
+    /* The remaining fields are not saved. */
     enum role role;
     mesh_pid target;
     bool knows_target, is_original;
@@ -21,8 +21,8 @@ struct state {
 
 static const char *const module_names[ROLES] = {"Subject", "Target", "Partner"};
 
-/* A target that moves shares its subject's shard, since the design does not protect a subject whose shard is still
- * held. Otherwise it has another, so that either may end first. */
+/* A target that moves to another node shares its subject's shard, because Mesh does not protect a subject whose own
+ * shard is still held. Any other target has a different shard, so that either process may end first. */
 mesh_request process_address(size_t group, enum role role, char id[ID_SIZE])
 {
     const bool stays = role == PARTNER || (role == SUBJECT && run.is[LINK] == THROUGH_LINK);
@@ -132,11 +132,11 @@ static void wait_for_ending(mesh_process *self, struct group *group, uint32_t ho
 {
     if (process_wait(mesh_process_node(self), group_of(self), hold_ms) == MESH_ESTOPPING)
         group->was_interrupted = true;
-    for (int i = 0; i < 3; i++) /* lets the other processes end */
+    for (int i = 0; i < 3; i++) /* These waits let the other processes end. */
         (void)mesh_blocking(mesh_process_node(self), run.world->block, &(uint32_t){0});
 }
 
-/* Only a group's first use waits. from: NULL unless the message is a call. */
+/* Calls the group's function. Only the first call in a group waits. `from` is NULL unless the message is a call. */
 static int use_function(mesh_process *self, struct state *s, const mesh_from *from)
 {
     char id[ID_SIZE];
@@ -239,7 +239,8 @@ static int member_start(mesh_process *self, struct state *s, mesh_term message, 
     if (!IS("nil") && !IS("{~i, ~i, ~i}", &s->tally.changes, &s->tally.handled, &s->tally.sent))
         return MESH_ENOMATCH;
     mesh_self(self, &own);
-    /* Only a stopping node refuses the timer. A failed start would excuse the loss of casts. */
+    /* The result is ignored, because a failed start would excuse the loss of casts. Only a stopping node refuses the
+     * timer. */
     if (is_awake(role))
         (void)mesh_send_everyf(mesh_process_node(self), run.world->tick_ms, &own, NULL, ":tick");
     return MESH_OK;

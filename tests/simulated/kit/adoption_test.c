@@ -73,7 +73,8 @@ static void count_all(mesh_node *node, const char *expected)
     }
 }
 
-/* Returns the commits that the remaining node needs for about half of the counters. */
+/* Returns the number of commits with which the remaining node saves the counters that it takes over, about half of
+ * all. */
 static uint32_t commits_of_a_handoff(uint32_t shards, uint32_t max_suspended)
 {
     struct fake database;
@@ -153,7 +154,7 @@ static void hand_over_during(void (*meanwhile)(struct fake *f), bool drains)
     answered = 0;
     receiver.fake.late = 1;
     receiver.fake.meanwhile = meanwhile;
-    mesh_test_delay(sender.node, receiver.node, 10); /* so that the drain has returned before the commit */
+    mesh_test_delay(sender.node, receiver.node, 10); /* The delay lets mesh_drain return before the commit begins. */
     if (drains)
         assert_int_equal(mesh_drain(sender.node, 1), MESH_ETIMEOUT);
     else
@@ -162,7 +163,7 @@ static void hand_over_during(void (*meanwhile)(struct fake *f), bool drains)
     assert_int_equal(answered, COUNTERS);
     for (int i = 0; i < 3; i++)
         assert_int_equal(mesh_node_stop(all[i]->node), MESH_OK);
-    mesh_test_end(); /* which frees a crashed node */
+    mesh_test_end(); /* This also frees a crashed node. */
     for (int i = 0; i < 3; i++) {
         store_close(store_of(&all[i]->store), 0);
         fake_fini(&all[i]->fake);
@@ -181,7 +182,7 @@ static void call_both_capabilities(struct fake *f)
     }
     mesh_test_advance(500);
     cluster_read_stats(sender.node->membership->cluster, &stats);
-    assert_true(stats.handoffs_queued > 0); /* not acknowledged */
+    assert_true(stats.handoffs_queued > 0); /* The receiver has not acknowledged the snapshots yet. */
 }
 
 TEST(only_the_moved_processes_wait_for_the_store)
@@ -189,7 +190,8 @@ TEST(only_the_moved_processes_wait_for_the_store)
     hand_over_during(call_both_capabilities, false);
 }
 
-/* The sender would refuse to let the shards move, since its snapshots are not acknowledged. */
+/* Kills the sender and moves the shards on to the third node. A living sender would not let them move, since its
+ * snapshots are not acknowledged. */
 static void move_on(struct fake *f)
 {
     (void)f;
@@ -214,10 +216,10 @@ enum { SLOW_SAVE_MS = 1500, DRAIN_MS = 1000 };
 static struct slow_node {
     mesh_node *node;
     uint32_t save_ms;
-    bool fails; /* the first save after save_ms, and later ones at once */
+    bool fails; /* If set, the first save fails after save_ms, and later saves fail at once. */
 } old_holder, new_holder;
 
-static int stored_count; /* of the counter "x"; 0: there is no snapshot */
+static int stored_count; /* the saved count of the counter "x", or 0 if there is no snapshot */
 
 static int slow_save(void *context, const mesh_store_key *key, uint64_t epoch, mesh_term snapshot)
 {
@@ -239,18 +241,16 @@ static int slow_load(void *context, const mesh_store_key *key, mesh_buf *out)
 static void start_slow(struct slow_node *n, const char *name, const mesh_module *module)
 {
     const mesh_store store = {.size = sizeof store, .context = n, .save = slow_save, .load = slow_load};
-    const mesh_node_options options = {.name = name,
-                                       .log_level = MESH_LOG_ERROR,
-                                       .store = &store,
-                                       .drain_ms = DRAIN_MS,
-                                       .max_suspended = 3}; /* so there is one strand */
+    /* With this limit, the node has only one strand for saving the snapshots that arrive. */
+    const mesh_node_options options = {
+        .name = name, .log_level = MESH_LOG_ERROR, .store = &store, .drain_ms = DRAIN_MS, .max_suspended = 3};
     *n = (struct slow_node){0};
     n->node = new_joined_node(options);
     assert_int_equal(mesh_register_module(n->node, module), MESH_OK);
     mesh_test_advance(SETTLE_MS);
 }
 
-/* Moves the counter "x", at 1, to a node that has `module` and has only begun to save it. */
+/* Moves the counter "x", whose count is 1, to a node that has `module`. Returns when that node has begun to save it. */
 static void begin_slow_arrival(const mesh_module *module)
 {
     mesh_test_begin(1);
@@ -266,7 +266,7 @@ static void begin_slow_arrival(const mesh_module *module)
     assert_true(arrivals_are_pending(&new_holder.node->state.arrivals));
 }
 
-/* With all stacks taken it would block its worker, which the save needs. */
+/* If the start waited on a stack and all stacks were taken, it would block its worker, which the save needs. */
 TEST(a_start_waits_for_its_own_snapshot_and_without_a_stack)
 {
     const mesh_request request = {.module = "Counter", .capability = "c", .id = mesh_str("x")};

@@ -14,9 +14,9 @@
 static const char *const rule_words[] = {[ALLOW] = "yes", [IGNORE] = "ignored", [REFUSE] = "refused"};
 
 static const struct situation {
-    const char *row;      /* in the manual */
-    const char *function; /* of the module */
-    const char *event;    /* that leads to it; NULL: the join does */
+    const char *row;      /* the label of the row in the manual's table */
+    const char *function; /* the module's function that runs in this situation */
+    const char *event;    /* the client event that causes the situation, or NULL if the join does */
 } situations[CALLBACK_COUNT] = {
     [IN_HANDLER] = {"a handler, or `conflict`", "room_call", "change"},
     [IN_START] = {"`init` or `restore` at a start", "room_start", NULL},
@@ -55,7 +55,8 @@ static void try_operation(mesh_process *self, const char *function)
         break;
     case OPERATION_SEND_EVENT:
         attempt.rc = mesh_broadcastf(self, "news", "nil");
-        attempt.has_effect = self->callback == IN_START; /* nobody can hear it yet */
+        /* A starting process has no client yet that could receive the event. */
+        attempt.has_effect = self->callback == IN_START;
         break;
     case OPERATION_SAVE_MESSAGE:
         attempt.rc = mesh_remind_everyf(self, "r", 60000, "nil");

@@ -36,7 +36,7 @@ static int handle_call(mesh_process *self, void *state, mesh_from from, mesh_ter
     return mesh_replyf(from, "~i", *sum += n);
 }
 
-static int64_t upgrade; /* unless it is 0, the module is awake, and each restore adds it */
+static int64_t upgrade; /* If this is not 0, the module is awake, and each restore adds this value to the state. */
 
 static int restore(mesh_process *self, void *state, mesh_term saved)
 {
@@ -49,11 +49,11 @@ static int restore(mesh_process *self, void *state, mesh_term saved)
 /* ---- A store of the program's own ---- */
 
 static struct shelf {
-    uint64_t epoch; /* 0: empty */
+    uint64_t epoch; /* 0 if the shelf is empty */
     int64_t sum;
 } shelves[IDS];
 
-static int save_outcome; /* of a save that has taken effect */
+static int save_outcome; /* the result that a save returns after it has taken effect */
 
 static struct shelf *shelf_of(const mesh_store_key *key)
 {
@@ -183,7 +183,8 @@ static void passivate(mesh_node *node)
 
 /* ---- Snapshots ---- */
 
-/* No running node has seen the fast clock: only the store remembers it. */
+/* An earlier run with a fast clock has saved the states. No running node has seen that clock, so only the store has its
+ * epochs. */
 static void move_after_a_fast_run(int64_t fast_ms)
 {
     mesh_node *a = start("a@test", fast_ms);
@@ -239,7 +240,7 @@ TEST(an_ancestor_does_not_replace_its_descendant)
         stop(b);
         mesh_node *c = start("c@test", HOUR_MS);
         if (round < 2)
-            stop(a); /* hands its states to c */
+            stop(a); /* The node a hands its states to c. */
         passivate(c);
         if (round >= 2)
             passivate(a);
@@ -291,14 +292,14 @@ TEST(the_later_change_wins_whichever_clock_is_wrong)
     }
 }
 
-/* The renewal of tokens at the join must not make the earlier change the later one either. */
+/* A join renews the fencing tokens. That renewal must not make the earlier change appear to be the later one. */
 TEST(a_moved_state_that_loses_is_logged_and_counted)
 {
     begin(&own_stores[0]);
     mesh_node *a = start("a@test", 0);
     expect_all(a, "5", 5);
     mesh_test_advance(2000);
-    for (int id = 0; id < IDS; id++) /* the saves of a node that a has never met */
+    for (int id = 0; id < IDS; id++) /* This imitates the saves of a node that has never met the node a. */
         shelves[id] = (struct shelf){clock_wall_ms() << EPOCH_COUNTER_BITS, 7};
     mesh_test_advance(2000);
     mesh_node *b = start("b@test", 0);
@@ -309,7 +310,8 @@ TEST(a_moved_state_that_loses_is_logged_and_counted)
     mesh_test_end();
 }
 
-/* No handler dates these states, and without epoch_of nor does the store. */
+/* No handler has run that would give these states a time of change. Without epoch_of, the store cannot supply one
+ * either. */
 TEST(a_state_that_only_its_restore_has_changed_moves_without_a_loss)
 {
     for (size_t i = 0; i < sizeof own_stores / sizeof *own_stores; i++) {
@@ -356,7 +358,8 @@ TEST(survivors_exceed_the_tokens_of_a_restarted_node)
         set_skew(b, round < 2 ? 0 : 2 * YEAR_MS);
         cut(a, b);
         read_tokens(b, fence);
-        assert_in_range(count_higher(a, fence), 1, IDS - 1); /* only those that a has taken from b */
+        /* Only the processes that the node a has taken over from b have higher tokens. */
+        assert_in_range(count_higher(a, fence), 1, IDS - 1);
         mesh_test_crash(b);
         (void)start(names[round % 2], -HOUR_MS);
         assert_int_equal(count_higher(a, fence), IDS);
@@ -364,7 +367,8 @@ TEST(survivors_exceed_the_tokens_of_a_restarted_node)
     }
 }
 
-/* A killed node is replaced under a new name, after its death or before it, or the cluster shrinks. */
+/* Each killed node is replaced by one with a new name, either after its death or before it, or is not replaced at
+ * all. */
 TEST(earlier_kills_do_not_prevent_a_renewal)
 {
     enum { KILLS = 4, REPLACED_AFTER = 0, REPLACED_BEFORE, NOT_REPLACED };
@@ -400,7 +404,7 @@ TEST(earlier_kills_do_not_prevent_a_renewal)
     }
 }
 
-/* The newer processes may still run on the lost nodes. */
+/* Newer processes with the same ids may still be running on the unreachable nodes. */
 TEST(a_side_without_a_majority_does_not_renew)
 {
     int64_t before[IDS];

@@ -47,7 +47,8 @@ static mesh_node *join(const char *name, const mesh_store *store)
 {
     mesh_node *node = start(name, store);
     assert_true(wires_join(world_wires(world_here(__func__)), node));
-    node->membership->cluster->config.majority_of = majority_of; /* before its hello; the kit has no option for it */
+    /* The test kit has no option for this setting, which must be made before the node sends its hello. */
+    node->membership->cluster->config.majority_of = majority_of;
     mesh_test_settle();
     serve(node, SHARDS);
     return node;
@@ -387,8 +388,8 @@ static void start_alone(struct membership_options options)
     serve_shards(a, "test", SHARDS);
 }
 
-/* Links the node to old@test, whose hello has these versions, features and entries, and which sends another message
- * at once. Returns whether the node ended the link. */
+/* Links the node to the peer old@test. The peer sends a hello with these versions, features and entries, and another
+ * message directly after it. Returns whether the node closed the link. */
 static bool greet(const char *versions, unsigned knows, const char *entries)
 {
     const mesh_term links = mesh_constant("{:mesh, 1, :links, %{digest: 0}}");
@@ -423,7 +424,7 @@ TEST(an_incompatible_peer_is_logged_and_disconnected)
     assert_logged("WARN link is unusable peer=old@test error=MESH_EBADTERM");
 }
 
-/* Its entries are too short as well, but the error names its release. */
+/* The entries in the peer's hello are too short as well, but the error must name the peer's release as the cause. */
 TEST(a_peer_that_lacks_any_feature_is_refused_with_the_remedy)
 {
     enum { OF_0_6 = 503 };

@@ -163,10 +163,10 @@ TEST_RUNS(a_durable_process_restarts_after_each_crash, WITH(durable))
 {
     mesh_node *node = start("a@test");
     tell(node, 0, ":hello");
-    for (int i = 0; i < 3 * AWAKE_FREE_RESTARTS; i++) { /* they count as no deaths of the node */
+    for (int i = 0; i < 3 * AWAKE_FREE_RESTARTS; i++) { /* These crashes must not count as deaths of the node. */
         assert_string_equal(mesh_test_call(node, "radio", "Listener", "0", ":crash"), "MESH_ECRASHED");
         failing_starts = i == AWAKE_FREE_RESTARTS ? 6 : 0;
-        mesh_test_advance(4 * (uint64_t)SETTLE_MS); /* beyond the longest back-off */
+        mesh_test_advance(4 * (uint64_t)SETTLE_MS); /* This is longer than the longest back-off. */
         assert_int_equal(count_listeners(node), 1);
     }
 }
@@ -226,7 +226,7 @@ TEST_RUNS(the_idle_time_counts_from_a_restart, WITH(durable), WITH(not_durable))
     module.idle_timeout_ms = IDLE_MS;
     mesh_test_advance(IDLE_MS);
     mesh_node *a = start_with_listeners("a@test"), *b = start("b@test");
-    mesh_test_crash(a); /* some have moved, and the others restart from the store */
+    mesh_test_crash(a); /* Some listeners have moved to b already, and the others restart from the store. */
     mesh_test_advance(IDLE_MS / 2);
     assert_int_equal(mesh_passivate(b, "radio", IDLE_MS, &passivated), MESH_OK);
     assert_int_equal(stats_of(b).processes, LISTENERS);
@@ -262,7 +262,8 @@ TEST_RUNS(a_stop_in_restore_ends_only_its_process, WITH(durable), WITH(not_durab
 {
     module.restore = stop_if_even;
     mesh_node *a = start_with_listeners("a@test"), *b = start("b@test");
-    if (module.durable) /* then the rest restart from the store */
+    /* After a crash, the remaining durable processes restart from the store. */
+    if (module.durable)
         mesh_test_crash(a);
     else
         assert_int_equal(mesh_node_stop(a), MESH_OK);

@@ -37,7 +37,7 @@ static int room_init(mesh_process *self, void *state, mesh_term arg)
 static int room_cast(mesh_process *self, void *state, mesh_term message)
 {
     (void)state;
-    return mesh_crash(self, message); /* never reached: a start delivers no message */
+    return mesh_crash(self, message); /* This is never reached, because a restart delivers no message. */
 }
 
 static int room_info(mesh_process *self, void *state, mesh_term message)
@@ -91,7 +91,7 @@ static int shelf_save(void *context, const mesh_store_key *key, uint64_t epoch, 
     int n;
     (void)context;
     (void)epoch;
-    assert_int_equal(mesh_match(snapshot, "~i", &n), MESH_OK); /* a beacon must never reach the store */
+    assert_int_equal(mesh_match(snapshot, "~i", &n), MESH_OK); /* A beacon must never reach the store. */
     mesh_buf_clear(&shelf[i].term);
     shelf[i].full = true;
     return mesh_buf_append(&shelf[i].term, snapshot.data, snapshot.len);

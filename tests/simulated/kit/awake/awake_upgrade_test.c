@@ -73,7 +73,7 @@ static mesh_module counter_module(enum version version, bool awake)
                          .awake = awake};
 }
 
-/* Fails only after it has set its timer and changed the state. */
+/* If restores_fail is set, this callback fails, but only after it has set its timer and changed the state. */
 static int nil_restore(mesh_process *self, void *state, mesh_term snapshot)
 {
     ((struct counter *)state)->total = 7;
@@ -92,7 +92,7 @@ static mesh_module nil_module(enum version version)
 
 /* ---- Nodes ---- */
 
-static mesh_node_options options; /* of the next node */
+static mesh_node_options options; /* the options of the next node that starts */
 
 static void begin(bool has_store)
 {
@@ -137,7 +137,7 @@ static void call_all(mesh_node *node, const char *message, const char *reply)
 {
     for (char id[] = "0"; id[0] < '0' + IDS; id[0]++) {
         assert_string_equal(mesh_test_call(node, "math", "Counter", id, message), reply);
-        mesh_test_advance(10); /* a full node has room again once the process has ended */
+        mesh_test_advance(10); /* A full node has room again once the process has ended. */
     }
 }
 
@@ -223,7 +223,7 @@ TEST(a_durable_start_waits_for_its_moved_snapshot)
     mesh_test_end();
 }
 
-/* ---- The nil of release 0.4 ---- */
+/* ---- The nil snapshots that release 0.4 saved as beacons ---- */
 
 TEST(a_beacon_cannot_replace_a_durable_state)
 {
