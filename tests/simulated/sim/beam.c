@@ -15,14 +15,14 @@
 #include "simulated/sim/mixed.h"
 
 enum {
-    BEAM_AGAIN_MS = 50,     /* between two questions whether Mesh runs there … */
-    BEAM_GIVE_UP_MS = 2000, /* … before what was to be told is dropped */
-    BEAM_SYNC_MS = 60,      /* a look at all shards takes up to this */
-    BEAM_ASK_MS = 5,        /* between two checks whether a registration has ended */
+    BEAM_AGAIN_MS = 50,     /* the interval at which a peer is asked whether Elixir Mesh runs there */
+    BEAM_GIVE_UP_MS = 2000, /* An update for a peer is dropped if Elixir Mesh has not started there by then. */
+    BEAM_SYNC_MS = 60,      /* the longest duration of a pass over all shards */
+    BEAM_ASK_MS = 5,        /* the interval of the checks whether a registration has ended */
     BEAM_STEPS = 4,
 };
 
-/* Something that another node is to be told, or has been asked. */
+/* A pending update: node `to` is to be told that node `about` has the capabilities `caps`. */
 struct beam_task {
     struct beam_task *next;
     uint32_t number;
@@ -31,25 +31,25 @@ struct beam_task {
     uint64_t until_ms;
 };
 
-/* A registration. */
+/* The progress of a registration of capabilities, which calls the affected nodes in four steps. */
 struct beam_round {
     bool on;
     uint32_t caps;
-    uint32_t step;           /* 0 enter, 1 stop, 2 sync, 3 exit */
-    uint32_t left;           /* nodes that this step still has to be done at, as bits */
-    uint32_t called, failed; /* counts of this step */
+    uint32_t step;           /* 0: enter the rebalancing mode, 1: stop actors, 2: sync shards, 3: exit the mode */
+    uint32_t left;           /* the nodes that this step still has to call, as bits */
+    uint32_t called, failed; /* the numbers of finished and of failed calls in this step */
     uint32_t number;
-    struct block *moved[MIXED_NODES]; /* what each loses */
+    struct block *moved[MIXED_NODES]; /* per node, the shards that it loses */
 };
 
 struct beam {
-    bool runs;               /* its Mesh; until then only links are known */
-    bool up[MIXED_NODES];    /* linked */
-    bool known[MIXED_NODES]; /* has a row */
+    bool runs;               /* Elixir Mesh has started. Until then, the node only tracks its links. */
+    bool up[MIXED_NODES];    /* per node, whether the link to it is up */
+    bool known[MIXED_NODES]; /* per node, whether the table of capabilities has an entry for it */
     uint32_t has[MIXED_NODES];
-    uint32_t moving; /* capabilities that it does not serve at the moment */
+    uint32_t moving; /* the capabilities that are in the rebalancing mode, and so not served, as bits */
     uint64_t owners[MIXED_WORDS];
-    uint32_t syncs; /* passes over all shards that have not ended */
+    uint32_t syncs; /* the number of running passes over all shards */
     bool actors[SIM_CAPS_MAX][SIM_IDS_MAX];
     struct beam_task *tasks;
     struct beam_round round;
@@ -93,7 +93,7 @@ void sim_beam_kill_program(struct node *n)
     n->beam = NULL;
 }
 
-/* ---- who has what ---- */
+/* ---- the table of capabilities ---- */
 
 static uint32_t beam_nodes_for(const struct beam *b, uint32_t cap)
 {
@@ -103,7 +103,8 @@ static uint32_t beam_nodes_for(const struct beam *b, uint32_t cap)
     return nodes;
 }
 
-/* Of these nodes, in the order of their names, which is that of their numbers. UINT16_MAX: there are none. */
+/* Returns the owner of a shard among `nodes` (bits), or UINT16_MAX if there are none. Elixir Mesh orders the nodes by
+ * name, which here is the order of their numbers. */
 static uint16_t beam_owner(uint32_t nodes, uint32_t shard)
 {
     uint32_t at = nodes != 0 ? shard % (uint32_t)__builtin_popcount(nodes) : 0;
@@ -135,7 +136,8 @@ static void beam_sync_later(struct sim *sim, const struct node *n, uint32_t call
     e->other = from;
 }
 
-/* An owner for each shard that is this node's in any capability; with the others their actors end. */
+/* Starts an owner process for each shard that belongs to this node in any capability. Stops the owners of all other
+ * shards, and with them their actors. */
 static void beam_sync(struct sim *sim, struct beam *b, uint16_t self)
 {
     uint32_t nodes[SIM_CAPS_MAX];
@@ -176,7 +178,7 @@ bool beam_lives(const struct node *n, uint32_t cap, uint32_t id)
     return n->beam->actors[cap][id];
 }
 
-/* ---- telling others ---- */
+/* ---- updates to other nodes ---- */
 
 static struct beam_task *beam_find_task(const struct beam *b, uint32_t number)
 {
@@ -195,7 +197,8 @@ static void beam_drop_task(struct beam *b, struct beam_task *task)
     free(task);
 }
 
-/* `to` is asked for Mesh first, and told when it has it. */
+/* Tells node `to` that node `about` has these capabilities. The update is sent only after `to` has confirmed that it
+ * runs Mesh. */
 static void beam_propagate(struct sim *sim, struct node *n, uint16_t to, uint16_t about, uint32_t caps)
 {
     struct beam_task *task = must_calloc(1, sizeof *task);
@@ -253,7 +256,7 @@ uint16_t beam_callee(const struct node *n)
     return (uint16_t)__builtin_ctz(n->beam->round.left);
 }
 
-/* Those that have one of the capabilities and answer. */
+/* Returns the reachable nodes that have one of the capabilities being registered, as bits. */
 static uint32_t beam_affected(const struct node *n)
 {
     const struct beam *b = n->beam;
@@ -312,14 +315,14 @@ static void beam_end_round(struct sim *sim, struct node *n, bool ok)
     }
 }
 
-/* One step at one node after the other. */
+/* Continues the registration with its next call. Each step calls its nodes one at a time. */
 static void beam_go_on(struct sim *sim, struct node *n)
 {
     static const enum mixed_function functions[BEAM_STEPS] = {FUNCTION_ENTER, FUNCTION_STOP, FUNCTION_SYNC,
                                                               FUNCTION_EXIT};
     struct beam_round *r = &n->beam->round;
     while (r->left == 0) {
-        /* Half of the nodes are enough to stop actors, and leaving the mode cannot fail. */
+        /* The step that stops actors fails only if more than half of its calls do. The last step cannot fail. */
         const bool fails = r->step == 1 ? 2 * r->failed > r->called : r->failed > 0 && r->step < BEAM_STEPS - 1;
         if (fails || ++r->step == BEAM_STEPS) {
             beam_end_round(sim, n, !fails);
@@ -350,7 +353,7 @@ static void beam_called(struct sim *sim, struct node *n, bool ok)
     beam_go_on(sim, n);
 }
 
-/* ---- what others ask ---- */
+/* ---- requests of other nodes ---- */
 
 static void beam_answer(struct sim *sim, const struct node *n, uint32_t number, uint16_t from, int error)
 {
@@ -371,7 +374,7 @@ static void beam_answer(struct sim *sim, const struct node *n, uint32_t number, 
     sim_net_send(sim, n->number, call->origin, p);
 }
 
-/* ActorOwner.call: the owner has to be there, and starts the actor. */
+/* Models ActorOwner.call: the shard's owner process must exist, and starts the actor if necessary. */
 static void beam_serve(struct sim *sim, struct node *n, uint32_t number, uint16_t from)
 {
     const struct call *call = &sim->calls[number % SIM_CALLS_KEPT];
@@ -407,7 +410,7 @@ void beam_call(struct sim *sim, struct node *n, uint32_t number)
     }
 }
 
-/* A byte for each of the capabilities: its nodes, or whether it is in the rebalancing mode. */
+/* Encodes an answer with one byte for each capability: its nodes as bits, or whether it is in the rebalancing mode. */
 static uint32_t beam_list(const struct node *n, uint32_t caps, bool modes)
 {
     uint32_t value = caps << MIXED_ASKED_SHIFT;
@@ -416,7 +419,8 @@ static uint32_t beam_list(const struct node *n, uint32_t caps, bool modes)
     return value;
 }
 
-/* The process that knows the mode is the one that registers. */
+/* Answers FUNCTION_MODES. In Elixir Mesh, one process both answers this and runs registrations, so the answer waits
+ * until a running registration has ended. */
 static void beam_tell_modes(struct sim *sim, const struct node *n, uint16_t from, uint32_t number, uint32_t caps)
 {
     if (!n->beam->round.on) {
@@ -455,7 +459,7 @@ static void beam_asked(struct sim *sim, struct node *n, uint16_t from, const str
             if (p->node >> i & 1 && b->up[i])
                 mixed_ask(sim, n->number, i, 0, FUNCTION_UPDATE, n->number, p->version, NULL);
         break;
-    case FUNCTION_UPDATE: /* also about a node that is not connected */
+    case FUNCTION_UPDATE: /* The update is accepted even if it is about a node that is not connected. */
         trace(sim, "%s: update from %s: %s has %x", n->name, sim->nodes[from].name, sim->nodes[p->node].name,
               p->version);
         b->known[p->node] = true;

@@ -14,10 +14,10 @@
 #include "simulated/sim/sim.h"
 
 enum {
-    FORCED_MS = 1000, /* a silent node that goes on has been told by then who took its shards */
-    KNOWN_MS = 60,    /* a node has told its peers of its links by then */
-    JOIN_MS = 800,    /* as in node.c */
-    MEET_MS = 60,     /* two that held the same when they met have sorted it out after so long: a round trip */
+    FORCED_MS = 1000, /* A silent node that resumes learns within this time who has taken its shards. */
+    KNOWN_MS = 60,    /* A node reports a new link to its peers within this time. */
+    JOIN_MS = 800,    /* the join_ms that node.c configures */
+    MEET_MS = 60,     /* Two nodes that connect resolve their double holds within this time, a round trip. */
 };
 
 void check_broken(struct sim *sim, uint64_t *counter, const char *format, ...)
@@ -57,14 +57,15 @@ static bool about_to_meet(struct sim *sim, const struct node *a, const struct no
             !net_met(sim, i, b->number))
             continue;
         uint64_t x = wire_of(sim, i, a->number)->met_ms, y = wire_of(sim, i, b->number)->met_ms;
-        uint64_t first = x < y ? x : y, second = x < y ? y : x; /* the second was told of the first by the hello */
+        /* The third node's hello has told the node that linked later about the one that linked earlier. */
+        uint64_t first = x < y ? x : y, second = x < y ? y : x;
         if (first != 0 && second > first + KNOWN_MS && sim->now_ms < second + JOIN_MS)
             return true;
     }
     return false;
 }
 
-/* Two that have met, and had the time to tell each other what runs where. */
+/* Whether two nodes are linked, and have had the time to tell each other which processes they run. */
 static bool sorted_out(struct sim *sim, const struct node *n, const struct node *other)
 {
     const struct wire *w = wire_of(sim, n->number, other->number);
@@ -80,7 +81,7 @@ void check_hold(struct sim *sim, struct node *n, uint32_t cap, uint32_t shard)
             continue;
         const bool known = comparable(sim, n, other) && sorted_out(sim, n, other);
         if (!known && !about_to_meet(sim, n, other)) {
-            sim->forgetful = true; /* of two copies one will be given up */
+            sim->forgetful = true; /* One of the two copies of a state will be discarded. */
             continue;
         }
         check_broken(sim, &sim->result.doubled_holds, "%s holds %u/%u, and so does %s", n->name, cap, shard,
@@ -104,7 +105,9 @@ void check_start(struct sim *sim, struct node *n, uint32_t cap, uint32_t id)
     }
 }
 
-/* Each killed node is replaced in such a run, so in the end no side is too small to renew its fencing tokens. */
+/* Records the node's highest epoch when a link comes up, so that check_shard can verify that it renews its fencing
+ * tokens. This applies only with SIM_RENAME, where each killed node is replaced, so that in the end no side is too
+ * small to renew them. */
 void check_link_up(const struct sim *sim, struct node *n)
 {
     for (uint32_t cap = 0; sim->options.faults & SIM_RENAME && cap < sim->caps; cap++)
@@ -122,7 +125,7 @@ void check_unbacked(struct sim *sim, const struct node *n)
         check_broken(sim, &sim->result.unbacked, "%s loses its majority among %u healthy nodes", n->name, voters);
 }
 
-/* ---- I6: at the end ---- */
+/* ---- I6: the cluster has converged at the end of the run ---- */
 
 bool check_rested(const struct sim *sim)
 {
@@ -162,7 +165,7 @@ static const struct node *named(const struct sim *sim, mesh_bytes name)
     return NULL;
 }
 
-/* The owner that the first node with a ring sees, which must be what all see; NULL: there is none. */
+/* Returns the ring's owner of a shard, or NULL if there is none. Checks that all running nodes agree on it. */
 static const struct node *agreed_owner(struct sim *sim, uint32_t cap, uint32_t shard)
 {
     const struct node *owner = NULL, *first = NULL;
@@ -220,7 +223,7 @@ static void check_processes(struct sim *sim)
         }
 }
 
-/* Under the policy `majority` too few nodes may be left: then none may serve. */
+/* Returns whether too few nodes are left for the policy `majority`. In that case, checks that none of them serves. */
 static bool none_serves(struct sim *sim)
 {
     uint32_t up = 0;
@@ -247,8 +250,8 @@ void check_end(struct sim *sim)
         history_end(sim);
 }
 
-/* The same for a large cluster. Nodes that see the same share one ring here, so it is enough to compare their places;
- * what they believe about holders is looked at on every 50th node. */
+/* Checks that a large cluster has converged. Simulated nodes with the same view share one ring, so comparing the
+ * pointers is enough. The recorded holders of the shards are checked only on every 50th node. */
 void check_large(struct sim *sim)
 {
     const struct ring *ring = NULL;

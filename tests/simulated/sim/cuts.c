@@ -5,8 +5,10 @@
 #include "simulated/sim/sim.h"
 
 enum {
-    CUTS_NOTICED_MS = 2800, /* the slowest detection of a cut, join_ms, and a few round trips */
-    CUTS_STEADY_MS = 6000,  /* a set that is checked stays for the above and the longest deadline of a call */
+    /* The time until all nodes know of a cut: its slowest detection, join_ms, and a few round trips. */
+    CUTS_NOTICED_MS = 2800,
+    /* How long a checked set of cuts lasts: CUTS_NOTICED_MS plus the longest deadline of a call. */
+    CUTS_STEADY_MS = 6000,
     CUTS_CHECK_MS = 50,
 };
 
@@ -72,7 +74,7 @@ static void cuts_change(struct sim *sim)
     }
 }
 
-/* A node restarts, and so forgets its promises. */
+/* Restarts a random node, which thereby forgets to whom it has granted shards. */
 static void cuts_restart_one(struct sim *sim)
 {
     const uint16_t number = (uint16_t)sim_below(sim, sim->options.nodes);

@@ -33,7 +33,7 @@ struct event *plan(struct sim *sim, uint64_t ms, enum event_kind kind, uint16_t 
     return e;
 }
 
-/* Takes the first event out of a queue that has one. */
+/* Removes and returns the first event of a millisecond's queue, which must not be empty. */
 static struct event *take_first(struct calendar *calendar, uint64_t ms)
 {
     struct event **last = &calendar->last[ms % HORIZON], *e = (*last)->next;
@@ -45,7 +45,8 @@ static struct event *take_first(struct calendar *calendar, uint64_t ms)
     return e;
 }
 
-/* Among a thousand nodes nothing that an event needs is in the cache: it is fetched while the one before is handled. */
+/* Prefetches the data of the next event while the current one is handled. With a thousand nodes, that data would
+ * otherwise never be in the CPU's cache. */
 static void fetch_ahead(struct sim *sim, const struct event *e)
 {
     __builtin_prefetch(e->next);
@@ -58,7 +59,7 @@ static void fetch_ahead(struct sim *sim, const struct event *e)
         __builtin_prefetch(&n->peer_of[e->other]);
 }
 
-/* The next event before sim->end_ms, with the clock moved to it; NULL: there is none. */
+/* Returns the next event before sim->end_ms, or NULL if there is none, and advances the clock to it. */
 struct event *calendar_next(struct sim *sim)
 {
     struct calendar *calendar = &sim->calendar;

@@ -8,13 +8,13 @@
 #include "simulated/sim/mixed.h"
 
 enum {
-    EXCHANGE_MS = 100,       /* between two looks at what has changed */
-    EXCHANGE_STOP_MS = 9500, /* what is given up may take so long to end */
+    EXCHANGE_MS = 100,       /* the interval at which a C node checks for changed capabilities */
+    EXCHANGE_STOP_MS = 9500, /* the longest time that the processes of yielded shards may take to end */
     EXCHANGE_YIELD_MS = 3000,
     EXCHANGE_VACANT_MS = 3,
 };
 
-/* Somebody who waits for the end of what this node gives up. */
+/* An Elixir node's request to stop the actors of some shards. It is answered when this node has yielded them. */
 struct exchange_stop {
     struct exchange_stop *next;
     uint32_t number;
@@ -46,7 +46,7 @@ static uint32_t exchange_caps(const struct elixir_names *names)
     return caps;
 }
 
-/* ---- calls of this node ---- */
+/* ---- calls to Elixir nodes ---- */
 
 static struct block *exchange_read_stop(mesh_term args)
 {
@@ -152,7 +152,7 @@ static void exchange_on_capabilities(void *context, mesh_bytes peer, const struc
         cluster_beam_capabilities(s->node->cluster, slot, names->at, names->count, shards);
 }
 
-/* The model caches no pids. */
+/* Does nothing, because the model has no cache of pids to clear. */
 static void exchange_on_settled(void *context, const struct elixir_names *names)
 {
     (void)context;
@@ -168,7 +168,7 @@ static void exchange_put_nodes(const struct sim *sim, uint32_t nodes, mesh_buf *
     (void)mesh_put_empty(out);
 }
 
-/* A list with the name, the mode or the nodes of each capability. */
+/* Encodes a list with the name, the mode or the nodes of each capability, depending on the function that was called. */
 static void exchange_put_capabilities(const struct sim *sim, const struct packet *p, mesh_buf *out)
 {
     const uint32_t caps = p->error == FUNCTION_NAMES ? p->version : p->version >> MIXED_ASKED_SHIFT;
@@ -184,7 +184,7 @@ static void exchange_put_capabilities(const struct sim *sim, const struct packet
     (void)mesh_put_empty(out);
 }
 
-/* Passes a function's result on as the term that it is. */
+/* Converts the result of a simulated call into the term that Elixir Mesh would return, and passes it to the C node. */
 static void exchange_answered(const struct speaker *s, const struct packet *p)
 {
     mesh_buf value;
@@ -204,7 +204,7 @@ static void exchange_answered(const struct speaker *s, const struct packet *p)
     mesh_buf_fini(&value);
 }
 
-/* ---- calls of others ---- */
+/* ---- calls from Elixir nodes ---- */
 
 static void exchange_yield(struct sim *sim, struct node *n, uint16_t from, const struct packet *p)
 {

@@ -13,7 +13,7 @@ static void note_fault(struct sim *sim)
     sim->last_fault_ms = sim->now_ms;
 }
 
-/* A node by chance that is up; SIM_NODES_MAX when there are fewer than `least` of them. */
+/* Picks a random node that is up and not draining. Returns SIM_NODES_MAX if there are fewer than `least` such nodes. */
 static uint16_t some_up(struct sim *sim, uint32_t least)
 {
     uint32_t up = 0;
@@ -50,7 +50,7 @@ static void stall(struct sim *sim)
     note_fault(sim);
 }
 
-/* Cuts a and b off from each other; ways: 1 what a sends, 2 what b sends. */
+/* Cuts the link between a and b. In `ways`, the bit 1 drops the messages from a, and the bit 2 those from b. */
 static void cut(struct sim *sim, uint16_t a, uint16_t b, uint32_t ways)
 {
     if (ways & 1)
@@ -174,7 +174,7 @@ static void toggle(struct sim *sim)
     note_fault(sim);
 }
 
-/* Throws the dice, and plans the next throw. */
+/* Picks a random fault, injects it if it is enabled, and schedules the next pick. */
 void faults_step(struct sim *sim)
 {
     static const struct {

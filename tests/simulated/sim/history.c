@@ -14,7 +14,7 @@
 
 enum {
     SORTED_MS = 10,    /* time for two newly linked nodes to exchange their holds */
-    WAY_MS = 30,       /* a message's latency, including those that it waits for */
+    WAY_MS = 30,       /* a message's latency, including its wait behind earlier messages */
     TOGETHER_MS = 220, /* clusters founded within this time count as equally old */
 };
 
@@ -144,7 +144,7 @@ void history_forgive_all(struct sim *sim, const struct node *n)
 {
     for (uint32_t i = 0; i < SIM_CAPS_MAX * SIM_IDS_MAX; i++) {
         history_forgive(sim, n->known[i]);
-        history_forgive(sim, n->store[i].version); /* it may have arrived while the process was running */
+        history_forgive(sim, n->store[i].version); /* A stored state may have arrived while the process was running. */
     }
     for (uint32_t i = 0; i < n->given_count; i++)
         history_forgive(sim, n->given[i]);
@@ -185,7 +185,8 @@ static bool history_met_since(struct sim *sim, const struct node *n, uint64_t ms
 {
     for (uint16_t i = 0; i < sim->node_count; i++) {
         const struct wire *w = i != n->number ? wire_of(sim, n->number, i) : NULL;
-        if (w != NULL && w->up && (w->met_ms == 0 || w->met_ms >= ms)) /* 0: right now */
+        /* met_ms is 0 while the two are still exchanging hellos. */
+        if (w != NULL && w->up && (w->met_ms == 0 || w->met_ms >= ms))
             return true;
     }
     return false;
@@ -209,14 +210,16 @@ static void history_check_restart(struct sim *sim, const struct version *a, cons
     if (second->before != 0 || first->before != 0 || !second->blind || second->epoch <= first->epoch)
         return;
     if (sim->options.faults & SIM_DRAIN || (sim->options.faults & SIM_CRASH && !(sim->options.faults & SIM_RENAME)))
-        sim->result.blind++; /* its only peer may have left before announcing the others */
+        /* This is tolerated, since the node's only peer may have left before announcing the others. */
+        sim->result.blind++;
     else
         check_broken(sim, &sim->result.blind, "a read of %u/%u at %s would have erased its state", a->cap, a->id,
                      sim->nodes[second->began_at].name);
 }
 
-/* Checks a conflict in which a node discards one of two states. outdated: it lost by rule 10, which also applies to a
- * node that reached the older cluster before, but was cut off again before it had joined. */
+/* Checks a conflict in which a node keeps the version `stays` and discards `lost`. `outdated` means that the latter
+ * lost by rule 10 of the protocol, which prefers the older cluster. That rule also applies to a node that reached the
+ * older cluster before, but was cut off again before it had joined. */
 void history_meet(struct sim *sim, const struct node *at, uint32_t stays, uint32_t lost, bool outdated)
 {
     uint32_t first_stays, first_lost, common = history_common(sim, stays, lost, &first_stays, &first_lost);

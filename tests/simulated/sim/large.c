@@ -30,7 +30,7 @@ static void begin(struct sim *sim, uint16_t node)
     node_begin(sim, &sim->nodes[node]);
 }
 
-/* What happens to a node, by what it is and by the number of the change. */
+/* Changes a random node. A node that is down starts; otherwise the number of the change selects what happens. */
 static void change(struct sim *sim, uint32_t number)
 {
     uint16_t i = (uint16_t)sim_below(sim, sim->node_count);
@@ -42,7 +42,7 @@ static void change(struct sim *sim, uint32_t number)
     }
     begin(sim, i);
     switch (number % 10) {
-    case 0: /* and starts again with the next change */
+    case 0: /* The node crashes, and restarts at the time of the next change. */
         node_crash(sim, i, false);
         plan(sim, sim->now_ms + CHANGE_MS, EVENT_RESTART, i);
         return;

@@ -1,4 +1,4 @@
-/* A large simulated cluster through twenty changes: 1,000 nodes in the long form, 200 in the short one. */
+/* Simulates twenty membership changes in a large cluster: 1,000 nodes in the test's long form, 200 in the short one. */
 
 #include "simulated/sim/sim.h"
 #include "support/check.h"
@@ -18,6 +18,7 @@ TEST(a_large_cluster_agrees)
            sim_broken(&sim->result) ? sim->result.first : "all promises kept");
     assert_false(sim_broken(&sim->result));
     assert_int_equal(sim->result.faults, 20);
-    assert_in_range(sim->result.rings_built, 10, 60); /* shared by all nodes, not built by each */
+    /* The nodes share their rings, instead of each building its own. */
+    assert_in_range(sim->result.rings_built, 10, 60);
     sim_destroy(sim);
 }

@@ -2,10 +2,10 @@
  * observations are checked. */
 #include "simulated/sim/sim.h"
 
-/* How long the links of a node that starts take at most, without faults. */
+/* The longest time that a starting node needs to establish its links, if there are no faults. */
 enum { WARM_UP_MS = 400 };
 
-/* Nobody begins a call on a node that is not yet linked to those that may answer. */
+/* Whether clients may call through this node. They avoid one that drains, or may not be linked to its peers yet. */
 static bool usable(const struct sim *sim, uint16_t number)
 {
     const struct node *n = &sim->nodes[number];

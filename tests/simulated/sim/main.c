@@ -74,7 +74,7 @@ static bool read_rules(char *text, uint32_t *out)
     return *out != 0;
 }
 
-/* An option with a value. */
+/* Parses an option that takes a value. Returns false if the name or the value is invalid. */
 static bool read_option(struct sim_options *o, const char *name, char *value)
 {
     uint64_t n = 0;

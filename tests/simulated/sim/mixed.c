@@ -9,20 +9,20 @@
 #include "simulated/sim/mixed.h"
 
 enum {
-    MIXED_EACH = 4,        /* nodes of each kind, at most */
-    MIXED_GAP_MS = 1500,   /* between two changes, at most */
-    MIXED_RUSH_MS = 60,    /* the same for most changes */
-    MIXED_LEAVE_MS = 3000, /* from a drain's beginning to the end of its wait for the Elixir nodes */
+    MIXED_EACH = 4,        /* the maximum number of C nodes, and of Elixir nodes */
+    MIXED_GAP_MS = 1500,   /* the longest time between two changes */
+    MIXED_RUSH_MS = 60,    /* the shorter limit of that time, which applies to most changes */
+    MIXED_LEAVE_MS = 3000, /* the longest time that a draining node waits for the Elixir nodes */
     MIXED_POLL_MS = 10,
-    MIXED_TOLD_MS = 300,  /* so long after a change the Elixir nodes have told each other */
-    MIXED_CALM_MS = 2000, /* from the last change to the promise */
+    MIXED_TOLD_MS = 300,  /* The Elixir nodes have told each other of a change within this time. */
+    MIXED_CALM_MS = 2000, /* the time from the last change until the guarantees are checked */
     MIXED_ANSWER_MS = 1000,
-    MIXED_CHANGES = 5,      /* before the promise is looked at, at most */
-    MIXED_MOVED_MS = 20000, /* after so long everything is where it belongs */
+    MIXED_CHANGES = 5,      /* the maximum number of changes in a burst */
+    MIXED_MOVED_MS = 20000, /* the time after which every shard must be on its owner */
     MIXED_ENDED_MS = 60000, /* a burst of changes must have ended by then */
 };
 
-/* ---- calls of functions ---- */
+/* ---- remote function calls ---- */
 
 struct block *mixed_bits(void)
 {
@@ -99,13 +99,14 @@ static void mixed_deliver(struct sim *sim, struct node *n, const struct event *e
 static void mixed_kill(struct sim *sim, uint16_t number)
 {
     struct node *n = &sim->nodes[number];
-    n->draining = true; /* what others know of it is no matter here */
+    n->draining = true; /* Skips the tracking of lost versions, which does not matter in a mixed cluster. */
     node_crash(sim, number, false);
     sim_beam_kill_program(n);
     exchange_end(n);
 }
 
-/* An Elixir node that has just started may still spread an older entry, so the check is made only without one. */
+/* Checks that no Elixir node still routes to a C node that exits. The check is skipped if an Elixir node has just
+ * started, because that one may still spread an outdated entry. */
 static void mixed_check_unlisted(struct sim *sim, const struct node *leaver)
 {
     const struct node *lists = NULL;
@@ -147,7 +148,7 @@ bool mixed_takes(struct sim *sim, const struct event *e)
     const bool own = e->kind == EVENT_MIXED || e->kind == EVENT_RESTART;
     if (n->state != NODE_UP || (own && e->generation != n->creation))
         return true;
-    if (e->kind == EVENT_RESTART) { /* it has drained */
+    if (e->kind == EVENT_RESTART) { /* The node has finished its drain. */
         mixed_leave(sim, n);
         return true;
     }
@@ -167,7 +168,7 @@ bool mixed_takes(struct sim *sim, const struct event *e)
     return true;
 }
 
-/* ---- who comes and goes ---- */
+/* ---- membership changes ---- */
 
 static uint32_t mixed_all(const struct sim *sim)
 {
@@ -227,8 +228,8 @@ static void mixed_change(struct sim *sim)
     }
 }
 
-/* Few registrations meet another change by chance. So this begins one, and while it waits for a node, kills that node
- * or starts another. */
+/* Starts a registration and, while it waits for a node, kills that node or starts others. By chance alone, few
+ * registrations would overlap with another change. */
 static void mixed_disturb_registration(struct sim *sim)
 {
     struct node *n = sim->nodes;
@@ -249,7 +250,7 @@ static void mixed_disturb_registration(struct sim *sim)
             mixed_start(sim, i);
 }
 
-/* Whether somebody is inside a registration, or leaves: a change that has not ended. */
+/* Whether a change is still in progress: an Elixir node is starting or registering, or a C node is draining. */
 static bool mixed_changes(const struct sim *sim)
 {
     bool any = false;
@@ -260,7 +261,7 @@ static bool mixed_changes(const struct sim *sim)
     return any;
 }
 
-/* ---- what has to hold ---- */
+/* ---- checks ---- */
 
 static bool mixed_is_served(const struct sim *sim, uint32_t cap)
 {
@@ -331,8 +332,9 @@ static void mixed_check_calls(struct sim *sim, uint32_t first, uint32_t in_c)
     }
 }
 
-/* Without a C node, two Elixir nodes may have a process each: Mesh 0.1.4 finds that once a minute. The
- * same holds for the idle processes of a capability that a node has given up before it met a C node. */
+/* Checks that no id has two processes. Two exceptions are allowed. Without a C node, two Elixir nodes may each have
+ * one, which Elixir Mesh 0.1.4 detects only once a minute. And a node may still have the idle processes of a capability
+ * that it gave up before it met a C node. */
 static void mixed_check_lives(struct sim *sim, uint32_t in_c)
 {
     for (uint32_t cap = 0; cap < sim->caps; cap++)
@@ -366,7 +368,7 @@ static void mixed_check_snapshots(struct sim *sim)
             }
 }
 
-/* What the ring gives to a C node is there, and nothing else. */
+/* Checks that each C node holds exactly the shards that the ring assigns to it. */
 static void mixed_check_holds(struct sim *sim)
 {
     for (uint16_t i = 0; i < sim->node_count; i++)
@@ -385,7 +387,7 @@ static void mixed_check_holds(struct sim *sim)
         }
 }
 
-/* The capabilities that C nodes have, as bits: for these they put the tables of Elixir nodes right. */
+/* Returns the capabilities that C nodes have, as bits. For these, the C nodes repair the tables of the Elixir nodes. */
 static uint32_t mixed_in_c(const struct sim *sim)
 {
     uint32_t caps = 0;
@@ -414,9 +416,11 @@ static bool mixed_is_forgotten(const struct sim *sim, uint16_t number)
     return any;
 }
 
-/* A node with Mesh 0.1.4 that comes up may tell the others that one of them has nothing, if it has not heard of that
- * itself yet, and a registration may fail. Where no C node has the capability, that one has to register again. Whether
- * one did. The nodes take turns, because only its own registration ends the mode of a node that is unannounced. */
+/* Makes the next Elixir node whose capabilities are recorded wrongly register again, and returns whether there was one.
+ *
+ * A starting Elixir node may announce that a peer has no capabilities, if it has not heard of them yet, and a
+ * registration may fail. Unless a C node has the capability, only a new registration repairs that. The nodes take
+ * turns, because a node that is unannounced leaves the rebalancing mode only by its own registration. */
 static bool mixed_remind(struct sim *sim, uint32_t *turn)
 {
     for (uint16_t left = sim->node_count; left > 0; left--) {
@@ -448,7 +452,7 @@ static void mixed_look(struct sim *sim)
     sim_run_until(sim, sim->now_ms + MIXED_CALM_MS - MIXED_TOLD_MS);
     const uint32_t first = sim->next_call;
     for (size_t i = 0; i < SIM_CALLS_KEPT; i++)
-        sim->calls[i].done = true; /* those of the changes are past their deadlines */
+        sim->calls[i].done = true; /* The calls that were made during the changes are past their deadlines. */
     mixed_call_all(sim);
     sim_run_until(sim, sim->now_ms + MIXED_ANSWER_MS);
     mixed_check_calls(sim, first, mixed_in_c(sim));
@@ -458,7 +462,7 @@ static void mixed_look(struct sim *sim)
 void mixed_run(struct sim *sim)
 {
     sim->scripted = sim->forgetful = true;
-    sim->quiet_ms = 0; /* a node that has drained stays away until it is started */
+    sim->quiet_ms = 0; /* A drained node does not restart by itself. */
     while (__builtin_popcount(sim->beams) < MIXED_EACH)
         sim->beams |= 1U << sim_below(sim, sim->node_count);
     for (uint16_t i = 0; i < sim->node_count; i++)

@@ -50,7 +50,7 @@ struct wire *wire_of(struct sim *sim, uint16_t a, uint16_t b)
     return a < b ? &sim->wires[(size_t)a * sim->node_count + b] : &sim->wires[(size_t)b * sim->node_count + a];
 }
 
-/* The index of what belongs to this node's side of the wire to the other. */
+/* Returns the index of this node's side in the two-element arrays of struct wire. */
 static int side(uint16_t node, uint16_t other)
 {
     return node > other;
@@ -134,7 +134,7 @@ static void tell_down(struct sim *sim, struct wire *w, uint16_t node, uint16_t o
     e->generation = w->generation;
 }
 
-/* The link breaks; each side hears of it after low_ms to high_ms. */
+/* Breaks the link. Each side notices that after a random time between low_ms and high_ms. */
 void net_break(struct sim *sim, uint16_t a, uint16_t b, uint32_t low_ms, uint32_t high_ms)
 {
     struct wire *w = wire_of(sim, a, b);
@@ -145,7 +145,7 @@ void net_break(struct sim *sim, uint16_t a, uint16_t b, uint32_t low_ms, uint32_
     w->breaks++;
     sim->forgetful = true;
     if (high_ms < DETECT_LOW_MS)
-        w->up = false; /* at once: what is on the way is lost */
+        w->up = false; /* The link is reset at once, so messages in flight are lost. */
     tell_down(sim, w, a, b, sim_between(sim, low_ms, high_ms));
     tell_down(sim, w, b, a, sim_between(sim, low_ms, high_ms));
     sim_net_dial(sim, a, b, high_ms + sim_between(sim, 10, 300));
@@ -173,7 +173,7 @@ void net_heal(struct sim *sim, uint16_t from, uint16_t to)
     sim_net_dial(sim, from, to, sim_between(sim, 10, 200));
 }
 
-/* Of what is on its way to a node; now, if nothing is. */
+/* Returns when the last message in flight to a node will arrive, or the current time if there is none. */
 uint64_t net_last_arrival_ms(struct sim *sim, uint16_t node)
 {
     uint64_t ms = sim->now_ms;
@@ -185,7 +185,7 @@ uint64_t net_last_arrival_ms(struct sim *sim, uint16_t node)
     return ms;
 }
 
-/* Whether both count each other as linked, each having had the other's hello. */
+/* Whether the two nodes are linked, and each has received the other's hello. */
 bool net_met(struct sim *sim, uint16_t a, uint16_t b)
 {
     struct node *x = &sim->nodes[a], *y = &sim->nodes[b];
@@ -201,7 +201,7 @@ static void link_now(struct sim *sim, struct wire *w, uint16_t node, uint16_t ot
     net_link_event(sim, &e);
 }
 
-/* Both sides of a link at once, without delay. */
+/* Brings a link up on both nodes, without any delay. */
 void net_connect_now(struct sim *sim, uint16_t a, uint16_t b)
 {
     struct wire *w = wire_of(sim, a, b);
@@ -211,7 +211,7 @@ void net_connect_now(struct sim *sim, uint16_t a, uint16_t b)
     link_now(sim, w, b, a);
 }
 
-/* A link event that has reached its node. */
+/* Tells a node's state machine that a link has come up or gone down. */
 void net_link_event(struct sim *sim, struct event *e)
 {
     struct node *n = &sim->nodes[e->node], *other = &sim->nodes[e->other];

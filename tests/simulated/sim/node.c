@@ -11,25 +11,26 @@
 
 enum {
     EPOCH_2026_S = 1767225600,
-    NARROW_BYTES = 100, /* a window in which hardly anything is on its way at a time */
+    NARROW_BYTES = 100, /* a hand-off window so small that very few snapshots are in flight at a time */
     NOWHERE = UINT16_MAX,
 };
 
 struct times {
-    uint32_t claim_ms, quiet_ms; /* as in struct cluster_config */
-    uint32_t linger_ms;          /* a drained node stays for what is still on its way to it */
+    uint32_t claim_ms, quiet_ms; /* the settings of the same names in struct cluster_config */
+    uint32_t linger_ms;          /* how long a drained node stays up to receive the messages in flight */
 };
 
 static struct times times_of(const struct sim *sim)
 {
-    if (sim->options.faults & SIM_RUSH) /* shards move soon, and slow messages are waited for */
+    if (sim->options.faults & SIM_RUSH) /* Shards move sooner, and the timeouts allow for slow messages. */
         return (struct times){.claim_ms = 3000, .quiet_ms = 30, .linger_ms = 480};
     return (struct times){.claim_ms = 700, .quiet_ms = 200, .linger_ms = 60};
 }
 
 static uint64_t wall(const struct sim *sim, const struct node *n)
 {
-    return (uint64_t)EPOCH_2026_S * 1000 + sim->now_ms + (uint64_t)n->number * 37; /* clocks that differ a little */
+    /* The nodes' wall clocks differ slightly. */
+    return (uint64_t)EPOCH_2026_S * 1000 + sim->now_ms + (uint64_t)n->number * 37;
 }
 
 void node_start(struct sim *sim, uint16_t number, uint32_t caps)
@@ -118,16 +119,15 @@ static bool has_snapshots(const struct sim *sim, const struct node *n, uint32_t 
     return false;
 }
 
-/* As far as this node knows. */
+/* Whether any node has the capability, as far as this node knows. */
 static bool is_elsewhere(const struct node *n, uint32_t cap)
 {
     mesh_bytes names[CLUSTER_MEMBERS_MAX];
     return cluster_nodes(n->cluster, sim_capability(cap), names) > 0;
 }
 
-/* A drained node has handed everything over, but for the snapshots of a capability that nobody else has whom it can
- * reach.
- */
+/* Allows the loss of the snapshots that a drained node could not hand over, because no reachable node has their
+ * capability. */
 static void take_along(struct sim *sim, const struct node *n)
 {
     for (uint32_t cap = 0; cap < sim->caps; cap++) {
@@ -141,15 +141,16 @@ static void take_along(struct sim *sim, const struct node *n)
     }
 }
 
-/* slowly: nobody is told by a reset; the links are noticed to be dead. */
+/* Crashes a node. If `slowly` is set, its peers get no connection reset, and notice the dead links only by a
+ * timeout. */
 void node_crash(struct sim *sim, uint16_t number, bool slowly)
 {
     struct node *n = &sim->nodes[number];
     trace(sim, "%s: crashes", n->name);
-    if (n->cluster == NULL) /* one with Mesh 0.1.4 */
+    if (n->cluster == NULL) /* An Elixir node has no versions to lose. */
         ;
     else if (n->draining)
-        take_along(sim, n); /* again: some was still being told when it had drained */
+        take_along(sim, n); /* This is repeated, because snapshots may have arrived after the drain. */
     else
         history_forgive_all(sim, n);
     for (uint16_t other = 0; other < sim->node_count; other++) {
@@ -163,7 +164,7 @@ void node_crash(struct sim *sim, uint16_t number, bool slowly)
     }
     node_free(sim, number);
     n->state = NODE_DOWN;
-    sim->forgetful = sim->forgetful || !n->drained; /* else it has handed everything over */
+    sim->forgetful = sim->forgetful || !n->drained; /* A drained node has handed all its states over. */
 }
 
 void node_register(struct sim *sim, uint16_t number, uint32_t cap, bool on)
@@ -197,7 +198,7 @@ static struct waiting *wait_here(struct node *n, const struct packet *request, u
     return w;
 }
 
-/* A request that came to a process which has ended meanwhile. */
+/* Parks a request whose process has ended before handling it. */
 void node_wait(struct node *n, const struct packet *request)
 {
     wait_here(n, request, n->number);
@@ -239,7 +240,7 @@ static void send_request(struct sim *sim, struct node *n, const struct packet *r
 
 static void moved(struct sim *sim, struct node *n, const struct packet *p);
 
-/* A refusal, or a reply, on its way to where the call began. */
+/* Sends a refusal or a redirection to the node where the call began. */
 static void answer(struct sim *sim, struct node *n, const struct packet *request, enum packet_kind kind, int error,
                    uint16_t whom)
 {
@@ -247,7 +248,7 @@ static void answer(struct sim *sim, struct node *n, const struct packet *request
     if (call->origin == n->number) {
         if (kind == PACKET_REPLY)
             load_reply(sim, request->call, error, 0);
-        else /* a detour has led it back here */
+        else /* The request was forwarded back to its own origin. */
             moved(sim, n, &(struct packet){.call = request->call, .hops = request->hops, .node = whom});
         return;
     }
@@ -277,7 +278,7 @@ static bool waits_behind(const struct sim *sim, const struct node *n, const stru
     return false;
 }
 
-/* Where a request goes from here. from: the node that sent it, or this one. */
+/* Routes a request: serves, forwards, parks or refuses it. `from` is the node that sent it, or this node. */
 static void route(struct sim *sim, struct node *n, const struct packet *request, uint16_t from, uint16_t hint)
 {
     struct call *call = &sim->calls[request->call % SIM_CALLS_KEPT];
@@ -285,7 +286,7 @@ static void route(struct sim *sim, struct node *n, const struct packet *request,
     bool local = from == n->number;
     const uint64_t parked_ms = local ? call->parked_ms : request->parked_ms;
     if (call->serial != request->call || call->done)
-        return; /* nobody waits any more */
+        return; /* The call has already ended. */
     struct cluster_request r = {.from = local             ? 0
                                         : from == NOWHERE ? NOWHERE
                                                           : n->peer_of[from],
@@ -297,7 +298,7 @@ static void route(struct sim *sim, struct node *n, const struct packet *request,
     r.key = (struct cluster_key){sim_capability(call->cap), mesh_str("Counter"), sim_id(call->id, id),
                                  sim_shard(sim, call->id)};
     if (!local && r.from == 0)
-        r.from = NOWHERE; /* its sender is gone */
+        r.from = NOWHERE; /* The link to the sender is down. */
     uint16_t peer = 0;
     int error = MESH_OK;
     enum cluster_decision where = cluster_route(n->cluster, &r, &peer, &error);
@@ -334,7 +335,7 @@ void node_route(struct sim *sim, struct node *n, const struct packet *request, u
     route(sim, n, request, from, 0);
 }
 
-/* Something has changed where the request waits: it may go on, also back to where it came from. */
+/* Prepares a parked request of another node for rerouting. It gets one more hop, and may also return to its sender. */
 static void go_once_more(struct sim *sim, struct waiting *w)
 {
     w->from = NOWHERE;
@@ -396,7 +397,7 @@ static uint32_t place_of(const struct cluster_action *a)
     return cap_number(a->key.capability) * SIM_IDS_MAX + id_number(a->key.id);
 }
 
-/* What an action says of a process. */
+/* Decodes the process state that an action carries. */
 static struct snapshot read_state(struct sim *sim, const struct node *n, const struct cluster_action *a)
 {
     const struct cluster_state *s = &a->state;
@@ -410,7 +411,7 @@ static struct snapshot read_state(struct sim *sim, const struct node *n, const s
                                                             : 1};
 }
 
-/* A state comes to a node, which may have another one, alive or asleep. */
+/* Adopts a state from another node. If this node already has one, running or stored, the two are merged. */
 static void adopt(struct sim *sim, struct node *n, const struct cluster_action *a)
 {
     struct snapshot *stored = &n->store[place_of(a)];
@@ -451,7 +452,7 @@ static void hold(struct sim *sim, struct node *n, const struct cluster_action *a
     check_hold(sim, n, cap, a->shard);
 }
 
-/* By its first words: most messages are none, and to read one as a whole takes long. */
+/* Whether a message is a parcel. Only its first fields are read, since most messages are not, and parsing is slow. */
 static bool is_parcel(mesh_bytes message)
 {
     mesh_reader r = mesh_reader_of((mesh_term){message.data, message.len, NULL});
@@ -461,7 +462,7 @@ static bool is_parcel(mesh_bytes message)
            mesh_read_uint(&r, &version) == MESH_OK && mesh_read_atom_named(&r, "parcel") == MESH_OK;
 }
 
-/* What a node sends or gets of processes is in its memory, also if it only passes it on. */
+/* Records that a node has had the states in a parcel that it sends or receives, even if it only forwards them. */
 static void note_parcels(struct sim *sim, struct node *n, mesh_bytes message)
 {
     struct cluster_message m;
@@ -534,7 +535,7 @@ static void act(struct sim *sim, struct node *n, const struct cluster_action *a)
         sim_process_outdate(sim, n, cap_number(a->capability), a->shard);
         break;
     case CLUSTER_ELSEWHERE: /* the model has no stores */
-    case CLUSTER_PAUSE:     /* here every request is routed */
+    case CLUSTER_PAUSE:     /* the model routes every request anew */
     case CLUSTER_SUPERSEDE: /* the model has no deferred replies, and finishes its short queue */
         break;
     case CLUSTER_RENEW:
@@ -572,8 +573,8 @@ void node_begin(struct sim *sim, struct node *n)
     cluster_begin(n->cluster, sim->now_ms, wall(sim, n));
 }
 
-/* Runs after each step of the state machine: an event, a run or an action, but not the mere routing of a request. A
- * check visits every member and shard, so runs with many of either check only a sample of the steps. */
+/* Checks the invariants after each step of the state machine: an event, a run or an action, but not the mere routing of
+ * a request. A check visits every member and shard, so runs with many of either check only a sample of the steps. */
 static void check_invariants(struct sim *sim, struct node *n)
 {
     const uint32_t every = sim->node_count > 64 ? 256 : sim->options.shards > 256 ? 32 : 1;
@@ -605,7 +606,8 @@ static uint64_t digest_routes(const struct sim *sim, struct node *n)
     return digest << 1 | 1;
 }
 
-/* A node keeps its cached routes across the runs of a steady cluster that have no action. */
+/* Runs a steady cluster, and checks that its routes stay the same if it emits no action. A real node relies on that to
+ * keep its cached routes. */
 static void settle_steady(struct sim *sim, struct node *n)
 {
     const uint64_t before = n->routes != 0 ? n->routes : digest_routes(sim, n), actions = sim->actions;
@@ -653,7 +655,7 @@ static void deliver(struct sim *sim, struct node *n, const struct event *e)
 {
     struct packet *p = e->packet;
     const struct wire *w = wire_of(sim, e->node, e->other);
-    bool received = w->up || e->a; /* a: before it broke, by a node that stood still */
+    bool received = w->up || e->a; /* e->a is set if the packet reached a paused node before the link broke. */
     if (p->generation != w->generation || !net_up(sim, e->node, e->other) || !received)
         return;
     if (p->kind == PACKET_MESSAGE) {
@@ -706,13 +708,14 @@ static void handle(struct sim *sim, struct node *n, struct event *e)
         settle_steady(sim, n);
     } else if (!sim->at_once || e->kind == EVENT_TICK) {
         node_settle(sim, n);
-    } else if (n->tick_ms != sim->now_ms + 1) { /* much is to come in this millisecond */
+        /* During the set-up of a large cluster, many events share a millisecond. One run follows them all. */
+    } else if (n->tick_ms != sim->now_ms + 1) {
         n->tick_ms = sim->now_ms + 1;
         plan(sim, n->tick_ms, EVENT_TICK, n->number)->generation = n->creation;
     }
 }
 
-/* An event of a node; a paused one keeps it. Frees it in the end. */
+/* Handles a node's event and frees it. A paused node queues the event until it resumes. */
 void node_event(struct sim *sim, struct event *e)
 {
     struct node *n = &sim->nodes[e->node];

@@ -60,7 +60,7 @@ static void wait_for_wake(struct sim *sim, struct node *n, uint32_t call)
 {
     struct packet request = {.kind = PACKET_REQUEST, .call = call};
     struct call *c = &sim->calls[call % SIM_CALLS_KEPT];
-    c->indirect = true; /* its order was that of a process which has moved on */
+    c->indirect = true; /* The call is rerouted, so its order is no longer checked. */
     if (c->serial == call && !c->done)
         node_wait(n, &request);
 }
@@ -77,7 +77,7 @@ void process_deliver(struct sim *sim, struct node *n, const struct packet *reque
     if (!p->live)
         start(sim, n, call->cap, call->id);
     if (p->count == MAILBOX)
-        return; /* refused: its caller sees a timeout here, for simplicity */
+        return; /* The request is dropped. For simplicity, its caller sees a timeout instead of a refusal. */
     if (call->cast && !call->indirect) {
         if (call->order <= p->cast_seen[call->client])
             check_broken(sim, &sim->result.disordered, "%s: cast %llu of client %u to %u/%u came after %llu", n->name,
@@ -133,7 +133,7 @@ void sim_process_meet(struct sim *sim, const struct node *n, struct snapshot *mi
         *mine = (struct snapshot){mine->there, theirs->version, theirs->epoch, theirs->changed_ms};
 }
 
-/* As in actor/state/merge.c. */
+/* Merges a state from another node into a running process, as actor/state/merge.c does. */
 void sim_process_meet_alive(struct sim *sim, const struct node *n, struct process *p, const struct snapshot *theirs)
 {
     const uint64_t epoch = p->state.epoch;
@@ -153,7 +153,7 @@ static void end(struct sim *sim, struct node *n, uint32_t cap, uint32_t id)
     struct process *p = process_of(n, cap, id);
     struct snapshot *s = &n->store[cap * SIM_IDS_MAX + id];
     p->live = p->ending = p->handling = false;
-    if (s->there) /* of another that ran elsewhere */
+    if (s->there) /* A state has arrived from an activation on another node. */
         sim_process_meet(sim, n, &p->state, s);
     tell_snapshot(sim, n, cap, id, &p->state);
     s->there = false;
@@ -179,7 +179,8 @@ void process_handled(struct sim *sim, const struct event *e)
         begin_handling(sim, n, p, cap, id);
 }
 
-/* A process leaves its state under the epoch that its shard had when it was asked to end. */
+/* Gives the shard's new epoch to its running processes. One that is ending keeps the epoch that the shard had when it
+ * was asked to end. */
 void sim_process_hold(struct sim *sim, struct node *n, uint32_t cap, uint32_t shard)
 {
     for (uint32_t id = 0; id < sim->ids; id++) {
@@ -189,7 +190,8 @@ void sim_process_hold(struct sim *sim, struct node *n, uint32_t cap, uint32_t sh
     }
 }
 
-/* Answers CLUSTER_OUTDATE. What a handler does that has begun before is as old. */
+/* Performs CLUSTER_OUTDATE: marks the shard's states as older than any other. That also applies to the change of a
+ * handler that is already running. */
 void sim_process_outdate(struct sim *sim, struct node *n, uint32_t cap, uint32_t shard)
 {
     for (uint32_t id = 0; id < sim->ids; id++) {

@@ -84,7 +84,7 @@ TEST(a_capability_that_is_announced_late)
     node_start(sim, 3, 0);
     wait_ms(sim, 700);
     set_capability(sim, 2, 1, true);
-    wait_ms(sim, 3); /* before all nodes know of it */
+    wait_ms(sim, 3); /* This is too short for all nodes to learn of the change. */
     set_capability(sim, 3, 0, true);
     set_capability(sim, 3, 1, true);
     end_well(sim);
@@ -104,7 +104,7 @@ TEST(a_link_flaps_during_a_claim)
     }
 }
 
-/* Peers keep sending requests to the node for a while. Each is forwarded a bounded number of times. */
+/* Peers keep sending requests to a node that has unregistered. Each is forwarded a bounded number of times. */
 TEST(a_capability_is_unregistered_while_views_lag)
 {
     struct sim *sim = scene(4, 4, 0, 0);
@@ -136,13 +136,13 @@ TEST(a_restart_under_the_same_name)
     struct sim *sim = scene(3, 3, 0, 0);
     uint32_t creation = sim->nodes[1].creation;
     node_crash(sim, 1, false);
-    wait_ms(sim, 20); /* some peers have not noticed */
+    wait_ms(sim, 20); /* Some peers have not noticed the crash yet. */
     node_start(sim, 1, 3);
     assert_int_not_equal(sim->nodes[1].creation, creation);
     end_well(sim);
 }
 
-/* Both are linked to a third node, which grants each shard only once. */
+/* Two nodes are cut off from each other, but both are linked to a third, which grants each shard only once. */
 TEST(two_nodes_cut_off_that_share_a_third)
 {
     struct sim *sim = scene(3, 3, 0, 0);
@@ -166,7 +166,7 @@ static struct sim *change_cuts(uint32_t rules_off)
     cut_off(sim, 0, 4);
     cuts_keep(sim, 4000);
     cut_off(sim, 0, 2);
-    cuts_keep(sim, 600); /* not noticed yet */
+    cuts_keep(sim, 600); /* This is too short for the nodes to notice the cut. */
     heal(sim, 0, 4);
     cuts_keep(sim, 6000);
     return sim;
@@ -239,7 +239,7 @@ TEST(a_silent_node_is_not_waited_for)
     faults_pause(sim, 1, 950);
     node_start(sim, 3, 3);
     wait_ms(sim, 5000);
-    assert_true(sim->result.forced == 0); /* rule 3: it waits, having no link to the silent node */
+    assert_true(sim->result.forced == 0); /* By rule 3, the new node waits, since it has no link to the silent one. */
     sim_destroy(sim);
 
     sim = scene(3, 3, 0, 0);
@@ -334,13 +334,13 @@ TEST(a_cut_during_a_heal)
     run_seed(212017, SIM_BUSY);
 }
 
-/* A shard keeps moving while one of its processes is busy. Its node and the intermediate nodes all send its
- * snapshot. */
+/* A shard keeps moving while one of its processes is busy. The process's node and the intermediate nodes all send its
+ * snapshot, so a duplicate arrives. */
 TEST(a_duplicate_snapshot_is_dropped)
 {
     run_seed(9271, 0);  /* the duplicate arrives while the process runs */
-    run_seed(773, 0);   /* while the snapshot is in transit to a third node */
-    run_seed(25934, 0); /* at a node that forwarded the first at once, and sends no second */
+    run_seed(773, 0);   /* it arrives while the snapshot is in transit to a third node */
+    run_seed(25934, 0); /* it arrives at a node that forwarded the first at once, and sends no second */
 }
 
 /* A process resumed from a state of a later epoch, and a copy of that state also reached a third node. */
@@ -353,23 +353,23 @@ TEST(a_resumed_process_beats_copies_of_its_snapshot)
 TEST(a_second_activation_waits_for_the_first)
 {
     run_seed(69361, 0);
-    run_seed(2558, 0); /* and is busy too when the shard moves to a third node */
+    run_seed(2558, 0); /* Here the second process is also busy when the shard moves to a third node. */
 }
 
 /* A link broke while shards moved, and a node that never held them has their snapshots. */
 TEST(a_holder_waits_for_orphaned_snapshots)
 {
-    run_seed(5075, 0);  /* that node claims the shards */
-    run_seed(6011, 0);  /* so does another, and both link to the holder later */
-    run_seed(10999, 0); /* it sends the snapshots to a third node */
-    run_seed(7212, 0);  /* it received them after granting the shard */
+    run_seed(5075, 0);  /* the node with the snapshots claims the shards */
+    run_seed(6011, 0);  /* a second node claims them too, and both link to the holder later */
+    run_seed(10999, 0); /* the node sends the snapshots to a third node */
+    run_seed(7212, 0);  /* the node received the snapshots after granting the shard */
 }
 
 /* The first messages of a link waited at a paused node, so the changes in them are older than they appear. */
 TEST(a_paused_node_orders_changes_correctly)
 {
     run_seed(12194, 0);
-    run_seed(250, 0); /* but later messages are not, even if a clock is behind */
+    run_seed(250, 0); /* Later messages must not be treated as delayed, even if a clock is behind. */
 }
 
 /* A snapshot is in transit to an unreachable node. After the timeout its sender reclaims the shard, and restarts the
@@ -384,7 +384,7 @@ TEST(late_snapshots_reach_a_drained_node)
 {
     run_seed(11847, 0);
     run_seed(19890, 0);
-    run_seed(15158, 0); /* it had states of a capability that no node had until now */
+    run_seed(15158, 0); /* The drained node had states of a capability that no node had until now. */
 }
 
 /* Three clusters of different ages merge. A snapshot sent from the youngest to the second also reaches the oldest,
@@ -414,9 +414,9 @@ TEST(a_claimer_finds_snapshots_in_flight)
 TEST(a_busy_process_follows_its_shard_in_a_circle)
 {
     run_rushed(372);  /* the shard is released without a successor, and then claimed */
-    run_rushed(456);  /* an announced copy never arrives */
-    run_rushed(924);  /* it is announced again after its state has arrived */
-    run_rushed(5362); /* its state comes from a node that waits for it */
+    run_rushed(456);  /* an announced copy of the state never arrives */
+    run_rushed(924);  /* the process is announced again after its state has arrived */
+    run_rushed(5362); /* the state comes from a node that is itself waiting for the process */
 }
 
 /* Two nodes with different views yield to each other, and a third claims the shard. */
@@ -436,7 +436,7 @@ TEST(a_cast_waits_behind_a_parked_one)
         fail_msg("%s", r.first);
 }
 
-/* ---- the checks themselves ---- */
+/* ---- the checks fail when rules are disabled ---- */
 
 static uint32_t doubled(uint32_t rules_off, uint32_t faults)
 {

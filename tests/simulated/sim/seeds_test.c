@@ -32,7 +32,8 @@ static void add(struct sim_result *sum, const struct sim_result *r)
 TEST(every_seed_passes_all_checks)
 {
     struct sim_result sum = {.events = 0};
-    const uint64_t seeds = seed_count(220, 2000); /* with seed 220, a dead peer delays orphans during a heal */
+    /* With seed 220, a dead peer delays orphaned snapshots during a heal. */
+    const uint64_t seeds = seed_count(220, 2000);
     uint32_t broken = 0;
     for (uint64_t seed = 1; seed <= seeds; seed++) {
         const struct sim_options options = sim_varied(seed);
@@ -53,7 +54,7 @@ TEST(every_seed_passes_all_checks)
            (unsigned long long)sum.parcels, (unsigned long long)sum.conflicts, broken);
     assert_int_equal(broken, 0);
     assert_in_range(sum.replaced, 0, sum.forks / 100); /* several faults at once may hide which cluster is older */
-    assert_in_range(sum.blind, 0, seeds / 200);        /* runs; several faults at once may hide the other nodes */
+    assert_in_range(sum.blind, 0, seeds / 200); /* In a few runs, several faults at once may hide the other nodes. */
     assert_in_range(sum.most_hops, 2, CLUSTER_HOPS_MAX + 2);
 }
 
@@ -78,24 +79,27 @@ TEST(joins_and_drains_fail_no_call)
     }
 }
 
-/* Nor is an update lost, or a claim forced, where changes come faster than shards move. */
+/* No update is lost and no claim is forced, even if changes come faster than shards move. */
 TEST(rapid_changes_lose_nothing)
 {
     const uint64_t seeds = seed_count(40, 10000);
-    uint64_t doubled = 0; /* runs in which a state came to a shard that was served */
+    uint64_t doubled = 0; /* the number of runs in which a state arrived at a shard that was already served */
     for (uint64_t seed = 1; seed <= seeds; seed++) {
         const struct sim_result r = sim_play(sim_rushed(seed));
         if (sim_broken(&r) || r.forced > 0)
             fail_msg("seed %llu: %llu forced; %s", (unsigned long long)seed, (unsigned long long)r.forced, r.first);
         doubled += r.conflicts > 0;
     }
-    assert_in_range(doubled, 0, seeds / 500); /* a newcomer whose only peer leaves takes itself for the cluster */
+    /* A new node whose only peer leaves believes that it is the whole cluster. */
+    assert_in_range(doubled, 0, seeds / 500);
 }
 
-/* The state of a busy process may arrive twice at this pace, which the guarantees allow. */
+/* Rapid changes must not cost a node its majority. The state of a busy process may arrive twice at this pace, which the
+ * guarantees allow. */
 TEST(rapid_changes_cost_no_majority)
 {
-    for (uint64_t seed = 41; seed <= 40 + seed_count(20, 1000); seed++) { /* 42, 56 and 57 claim a given shard back */
+    /* With the seeds 42, 56 and 57, a node reclaims a shard that it has given away. */
+    for (uint64_t seed = 41; seed <= 40 + seed_count(20, 1000); seed++) {
         struct sim_options options = sim_rushed(seed);
         options.majority_of = options.nodes + (options.faults & SIM_JOIN ? 2 : 0);
         const struct sim_result r = sim_play(options);
@@ -160,8 +164,8 @@ TEST(a_call_without_hops_needs_no_further_change)
         fail_msg("%s", r.first);
 }
 
-/* After a minute of all faults some nodes have flapped so much that they are left to calm down. Then they too have what
- * is theirs. */
+/* After a minute with all faults, some nodes have failed so often that they are denied shards for a while. Afterwards
+ * they too must hold the shards that the ring assigns to them. */
 TEST(nodes_that_flapped_get_their_shards_back)
 {
     uint32_t flapped = 0;

@@ -12,9 +12,9 @@
 
 enum {
     BEGIN_MS = 100000,
-    SETTLE_MS = 5000, /* after the last fault all has to be in order within this (I6) */
-    FAULT_MS = 1500,  /* the longest fault, and a little */
-    CALM_MS = 35000,  /* a node that flapped has its shards back after so long */
+    SETTLE_MS = 5000, /* The cluster must converge within this time after the last fault (I6). */
+    FAULT_MS = 1500,  /* the duration of the longest fault */
+    CALM_MS = 35000,  /* the time after which a repeatedly failing node has its shards back */
 };
 
 uint32_t sim_below(struct sim *sim, uint32_t below)
@@ -45,7 +45,7 @@ mesh_bytes sim_capability(uint32_t cap)
     return mesh_str(names[cap]);
 }
 
-/* "i" and the number. By snprintf that would be a fifth of a run. */
+/* Formats an id as "i" and its number. With snprintf, this would take a fifth of a run's time. */
 mesh_bytes sim_id(uint32_t id, char text[16])
 {
     size_t len = 2;
@@ -192,8 +192,8 @@ static void restart(struct sim *sim, const struct event *e)
         plan(sim, sim->now_ms + sim_between(sim, 100, 1000), EVENT_RESTART, e->node);
 }
 
-/* Two clusters that meet are one from then on, and as old as the older one; but of a node that is coming into an older
- * one itself, others hear of its own only. */
+/* Records that two nodes have met. Their clusters merge, and take the age of the older one. The exception is a node
+ * that is itself still joining an older cluster: its peers do not learn that cluster's age from it. */
 static void note_met(struct sim *sim, struct wire *w, struct node *a, struct node *b)
 {
     struct node *younger = a->founded_ms > b->founded_ms ? a : b, *older = younger == a ? b : a;
@@ -208,7 +208,7 @@ static void note_met(struct sim *sim, struct wire *w, struct node *a, struct nod
     younger->founded_ms = older->founded_ms;
 }
 
-/* When both sides of a link have met: what the checks need to know of the past. */
+/* Detects the moment at which two nodes have exchanged hellos, which the checks need to know later. */
 static void watch(struct sim *sim, const struct event *e)
 {
     if (e->kind != EVENT_DELIVER && e->kind != EVENT_LINK_UP)
@@ -259,7 +259,7 @@ static void step(struct sim *sim, struct event *e)
     case EVENT_RESTART:
         restart(sim, e);
         break;
-    case EVENT_MIXED: /* mixed_takes has it */
+    case EVENT_MIXED: /* mixed_takes has handled these. */
         break;
     }
     watch(sim, &about);

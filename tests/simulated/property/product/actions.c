@@ -17,7 +17,7 @@
 
 enum {
     DEPTH_MAX = 2,
-    OPS_BUDGET = 1500, /* after which handlers send nothing */
+    OPS_BUDGET = 1500, /* Handlers send no more messages once the seed has this many operations. */
     REMIND_MAX_MS = 100000,
     CLIENTS_LISTED = 16,
     POSTS_BURST_MAX = 16,
@@ -44,7 +44,7 @@ static const enum trait trait_of[ACTIONS] = {
     [ACT_CRON] = USES_CRON,
 };
 
-static uint32_t ids; /* of each kind, in this seed */
+static uint32_t ids; /* the number of ids that this seed uses for each kind of process */
 static enum action favourite;
 static bool has_poison;
 
@@ -52,7 +52,7 @@ static bool has_poison;
 
 void actions_begin(void)
 {
-    ids = 1 + run_below(IDS - 1); /* the others are left to new clients */
+    ids = 1 + run_below(IDS - 1); /* The remaining ids are reserved for new clients. */
     favourite = run.has[USES_POST_WINDOWS] && run_one_in(2) ? ACT_POST : (enum action)run_below(ACTIONS);
     favourite = run.has[USES_FETCHES] && (run.has[TINY_FETCH_BYTES] || run_one_in(3)) ? ACT_FETCH : favourite;
     has_poison = false;
@@ -95,7 +95,9 @@ struct script actions_draw_script(enum via via)
         s.stamp = draw_stamp();
         s.only_reads = s.stamp != STAMP_NOWHERE || (via == VIA_CALL && run_one_in(4));
     }
-    const bool is_calm = run.phase == PHASE_CALM; /* a second action might schedule the wake-up that the first lacks */
+    /* In the calm phase a script has only one action, since a second might schedule a wake-up that the first has
+     * missed. */
+    const bool is_calm = run.phase == PHASE_CALM;
     for (int i = 0; i < (is_calm ? 1 : SCRIPT_ACTIONS); i++) {
         const enum action a = run_one_in(is_calm ? 2 : 4) ? favourite : (enum action)run_below(ACTIONS);
         if (run.has[trait_of[a]] && (!s.only_reads || a <= ACT_PUBLISH || a == ACT_READ_ROWS))
@@ -144,7 +146,7 @@ int step_note_effect(struct script_step *s, int result)
     return result;
 }
 
-/* The handler is about to call, await or block, and may commit first. */
+/* Call it before a handler calls, awaits or blocks. Records that the step may end there, and sometimes commits it. */
 static void step_wait(struct script_step *s)
 {
     if (!s->may_split || !is_durable(s->process))
@@ -183,7 +185,8 @@ static uint32_t wait_timeout_ms(void)
     return run.has[USES_ONLY_PLANS] ? PLAN_TIMEOUT_MS : DELAY_MAX_MS;
 }
 
-/* Returns NULL if the call could deadlock a planned seed, whose processes call only higher ones. */
+/* Adds the operation for a nested call. In a seed with only planned changes, a process calls only processes with higher
+ * numbers, to avoid deadlocks; for any other callee, this returns NULL. */
 static struct op *step_add_call(const struct script_step *s)
 {
     const int process = actions_pick_process(false);
@@ -206,8 +209,8 @@ static int call(mesh_node *node, void *arg)
     return rc;
 }
 
-/* The step is about to wait for a call, its own or that of a task. The messages that its start has for the callee go
- * first. */
+/* Records that the step is about to wait for a call, its own or that of a task. The messages that its init or restore
+ * has sent to the callee must arrive before that call. */
 static void step_await_call(const struct script_step *s, int callee)
 {
     const uint32_t running = history.processes[s->process].running[nodes_find(s->node)->number];
@@ -223,7 +226,8 @@ static int call_from_handler(struct script_step *s)
     step_wait(s);
     step_await_call(s, op->process);
     const int rc = call(s->node, op);
-    return rc == MESH_ECONTEXT && s->holds_output ? MESH_OK : rc; /* it would have overtaken that output */
+    /* A call is rightly refused if it would overtake the output that the step holds back. */
+    return rc == MESH_ECONTEXT && s->holds_output ? MESH_OK : rc;
 }
 
 static int spawn(struct script_step *s)
@@ -246,7 +250,8 @@ static int spawn(struct script_step *s)
     while (rc == MESH_ESTOPPING);
     if (rc != MESH_OK)
         nodes_adopt_task(task);
-    return rc != MESH_OK ? rc : value == MESH_ECONTEXT && s->holds_output ? MESH_OK : value; /* as in a handler */
+    /* The task's call may be refused for the same reason as in call_from_handler. */
+    return rc != MESH_OK ? rc : value == MESH_ECONTEXT && s->holds_output ? MESH_OK : value;
 }
 
 static void ask_provider(void *arg)
@@ -287,7 +292,7 @@ static int cast(struct script_step *s)
     const int rc = SEND_OP(op, mesh_castf, s->node, &to);
     plan_on_outcome(nodes_find(s->node), op, rc);
     if (s->site >= SITE_SNAPSHOT && observed_undo(s->self))
-        op->is_accepted = false; /* it may be discarded with the step */
+        op->is_accepted = false; /* The cast may be discarded with the step that is being undone. */
     return rc;
 }
 
@@ -303,7 +308,8 @@ static int post_to(struct script_step *s, int process, bool is_last_hop)
     return rc;
 }
 
-/* A burst fills the window of its receiver. Its posts send nothing, or they would use up the seed's ops. */
+/* Sends a post, and sometimes a burst of them that fills the receiver's window. The handlers of a burst send nothing,
+ * or they would use up the seed's budget of operations. */
 static int post(struct script_step *s)
 {
     const int process = actions_pick_process(true);
@@ -448,7 +454,8 @@ static int perform(struct script_step *s, enum action action)
     }
 }
 
-/* The model has no version for an effect that is saved with a snapshot, or for a numbered event of terminate. */
+/* Whether the model can check this action in this callback. It has no version for an effect that is saved with a
+ * snapshot, or for a numbered event that terminate broadcasts. */
 static bool is_modelled(enum site site, enum action a)
 {
     if (site == SITE_SNAPSHOT)
@@ -497,7 +504,8 @@ int step_act(struct script_step *s)
         const int rc = perform(s, *a);
         if (rc != MESH_OK)
             run_trace("[%c] v%u gets %s", letter_of(s->process), *s->state, mesh_error_name(rc));
-        else if (*a != ACT_BROADCAST && *a != ACT_CRON && *a != ACT_REPEAT_TIMER) /* those count on arrival */
+        /* Those three features are counted when their message arrives. */
+        else if (*a != ACT_BROADCAST && *a != ACT_CRON && *a != ACT_REPEAT_TIMER)
             run_note(trait_of[*a]);
         s->is_void |= *a == ACT_READ_ROWS && rc == MESH_ESYSTEM;
         if (rc != MESH_OK && rc != MESH_EEXISTS && !plan_is_refusal(rc) &&

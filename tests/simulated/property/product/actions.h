@@ -8,33 +8,33 @@
 
 enum { DELAY_MAX_MS = 1200, SLOW_DELAY_MAX_MS = 40000 };
 
-enum site { SITE_HANDLER, SITE_START, SITE_SNAPSHOT, SITE_TERMINATE }; /* a start is init or restore */
+enum site { SITE_HANDLER, SITE_START, SITE_SNAPSHOT, SITE_TERMINATE }; /* SITE_START is init or restore. */
 
-/* A running callback. */
+/* The context of a running callback that executes a script. */
 struct script_step {
     mesh_process *self;
     mesh_node *node;
     int process;
-    uint32_t *state; /* a version */
+    uint32_t *state; /* the process's state, which is the number of a version */
     const struct script *script;
-    struct op *op; /* or NULL */
+    struct op *op; /* the operation being handled, or NULL */
     enum site site;
     uint32_t snapshot_of; /* the version that a snapshot was called with, or 0 */
     int failed_effect;    /* the first error of a post, a reminder, a write or a broadcast */
-    bool is_reminder;     /* it handles one */
-    bool may_split;       /* it is a handler, and consumes no key, post or reminder */
-    bool has_output;      /* so that a wait ends the step, if it may */
-    bool holds_output;    /* of a typed step, which a call must not overtake */
-    bool has_fetched;     /* as a typed handler, which then cannot forget its process */
-    bool is_void;         /* a load has failed, so that nothing more of it may be saved */
+    bool is_reminder;     /* The step handles a reminder. */
+    bool may_split;       /* A wait may split the step, since it is a handler that consumes no key, post or reminder. */
+    bool has_output;      /* The step has sent output, so a wait ends it if may_split is set. */
+    bool holds_output;    /* A typed step holds back output, which a call must not overtake. */
+    bool has_fetched;     /* A typed handler has started a fetch, and so cannot forget its process. */
+    bool is_void;         /* A load has failed, so nothing more of this step may be saved. */
 };
 
 void actions_begin(void);
 
-/* Returns a process of one of the seed's kinds. */
+/* Returns a random process of one of the kinds that the seed enables. */
 int actions_pick_process(bool only_durable);
 
-/* Returns a script that uses the seed's features. */
+/* Returns a random script that uses only the features that the seed enables. */
 struct script actions_draw_script(enum via via);
 
 /* Replaces the state with a new version, unless the handler only reads. Returns the current version. */

@@ -17,7 +17,7 @@ static struct push {
     mesh_done_fn done;
     void *context;
 } pushes[OPS_MAX];
-static uint32_t push_count; /* of all seeds */
+static uint32_t push_count; /* the number of pushes in all seeds so far */
 
 static mesh_pid pid_of(const struct client *c)
 {
@@ -40,7 +40,7 @@ static int error_named(mesh_bytes name)
     run_fail("a BEAM client gets an unknown error");
 }
 
-/* Turns a reply back into that of the handler. */
+/* Converts the reply that a BEAM client gets for a push back into the handler's reply, and completes the push. */
 static void on_pushed(const struct push *push, mesh_term value)
 {
     mesh_term status, reason;
@@ -169,7 +169,8 @@ static void send_down(struct client *c)
     (void)remote_deliver(c->node->handle->remote, NULL, mesh_str(BEAM), &down);
 }
 
-/* A join that the node has not monitored yet may outlast the link, so its caller leaves after the failed call. */
+/* Breaks the BEAM node's link. A join that the C node has not monitored yet may outlast the link, so its client sends a
+ * leave after the failed call. */
 static void break_link(const struct node *node)
 {
     remote_peer_down(node->handle->remote, NULL, mesh_str(BEAM));

@@ -10,7 +10,7 @@ void beam_connect(struct node *node);
 
 void beam_join(struct client *c, const mesh_request *to);
 
-/* Like mesh_endpoint_push. */
+/* Sends an event from a BEAM client, as mesh_endpoint_push does for a browser. */
 void beam_push(const struct client *c, const mesh_request *to, mesh_done_fn done, void *context);
 
 /* The client sends a leave, exits, or loses its link together with the other BEAM clients of its node. */

@@ -8,7 +8,7 @@
 #include "base/util/bytes.h"
 #include "simulated/property/product/beam.h"
 
-/* An endpoint's record of the joins that one life of a process has accepted. */
+/* An endpoint's record of the joins that one activation of a process has accepted. */
 struct room {
     int members;
 };
@@ -48,7 +48,7 @@ static void see_ref(struct client *c, mesh_bytes ref, bool joins)
         c->seen[at] = c->seen[--c->seen_count];
 }
 
-/* The clients are anonymous, so each has its own key. */
+/* Applies the entries of a presence event to the client's list. The clients are anonymous, so each has its own key. */
 static void see_entries(struct client *c, mesh_term entries, bool joins)
 {
     mesh_reader r = mesh_reader_of(entries);
@@ -111,7 +111,7 @@ void browsers_on_event(struct client *c, mesh_bytes name, mesh_term payload)
     }
     EXPECT_OK(mesh_match(payload, "~u", &version));
     history_on_output(version);
-    if (bytes_equal_text(name, "farewell")) /* from terminate */
+    if (bytes_equal_text(name, "farewell")) /* terminate sends this event, which is outside the numbered sequence. */
         return;
     EXPECT(c->state == CLIENT_LISTENS && version_descends(version, c->heard) &&
                version_at(version)->said == version_at(c->heard)->said + 1,
@@ -222,7 +222,8 @@ static bool has_heard(const struct client *c, uint32_t version)
     return version_descends(version, c->heard) && version_at(version)->said == version_at(c->heard)->said;
 }
 
-/* In a partition, a process that is not durable has a version on each side. */
+/* Whether the client has received every event up to its process's current version. In a partition, a process that is
+ * not durable has a version on each side, and either will do. */
 static bool is_current(const struct client *c)
 {
     const struct process *p = &history.processes[c->op->process];

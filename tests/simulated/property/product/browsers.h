@@ -10,15 +10,15 @@ enum { BROWSERS_SEEN_MAX = 64 };
 struct client {
     uint32_t index;
     bool is_beam, has_left;
-    mesh_join *join;  /* of a browser */
-    mesh_ref monitor; /* under which the node monitors a BEAM process */
-    struct op *op;    /* of the join */
+    mesh_join *join;  /* the join's handle, if the client is a browser */
+    mesh_ref monitor; /* the reference of the node's monitor, if the client is a BEAM process */
+    struct op *op;    /* the operation that made the join */
     struct node *node;
     enum { CLIENT_WAITS, CLIENT_LISTENS, CLIENT_ENDED } state;
     struct room *room;
-    uint32_t heard; /* the version of its last event */
+    uint32_t heard; /* the version in the last event that the client has received */
     uint32_t seen_count;
-    uint64_t seen[BROWSERS_SEEN_MAX]; /* the hashes of the refs in its presence */
+    uint64_t seen[BROWSERS_SEEN_MAX]; /* the hashes of the refs in the client's presence list */
     bool has_state;
 };
 
@@ -35,7 +35,7 @@ void browsers_join(struct node *node, struct op *op, const mesh_request *to);
 /* Returns NULL after the last client. */
 struct client *browsers_at(uint32_t index);
 
-/* Check and record what a client hears. */
+/* These check and record the replies and events that a client receives. */
 void browsers_on_joined(struct client *c, mesh_term reply);
 void browsers_on_event(struct client *c, mesh_bytes name, mesh_term payload);
 void browsers_on_ended(struct client *c, mesh_join_end how, int error);

@@ -12,7 +12,7 @@
 enum {
     BURSTS_MAX = 2,
     BODY_BYTES = 30000,
-    TINY_BODY_BYTES = 16, /* with its envelope, less than the smallest limit */
+    TINY_BODY_BYTES = 16, /* With its envelope, such a body is still below the smallest limit. */
     TINY_LIMIT_MAX_BYTES = 1024,
 };
 

@@ -23,11 +23,11 @@
 #include "store/front.h"
 
 enum {
-    FAULTY_STARTS = 10, /* after so many nodes, no fault ends or adds one */
+    FAULTY_STARTS = 10, /* Once this many nodes have started, no fault stops or adds a node. */
     NODES_MAX = 4,
     OUTAGE_MAX_MS = 60000,
-    MERGE_MS = 10000,    /* after a heal, until each process has one state again */
-    RETRY_MAX_MS = 5000, /* after a fault of the store, until the node tries again */
+    MERGE_MS = 10000,    /* the time after a heal until each process has only one state again */
+    RETRY_MAX_MS = 5000, /* the longest time after a fault of the store until the node tries again */
     PAUSE_MAX_MS = 3000,
     SKEW_MS = 3600000,
 };
@@ -35,8 +35,8 @@ enum {
 static struct {
     bool is_pausing;
     uint32_t store_delay_ms;
-    int unsavable;               /* the process whose changes have a permanent error, … */
-    uint64_t unsavable_until_ms; /* … until then */
+    int unsavable;               /* the process whose saves fail with a permanent error */
+    uint64_t unsavable_until_ms; /* the time at which those saves succeed again */
     uint64_t shortage_until_ms;
     uint32_t shortage_kinds, shortage_one_in;
 } faults;
@@ -71,7 +71,7 @@ static bool reach_store(struct fake *fake)
         if (store_ends_wait(fake->front, clock_now_ns()))
             return false;
         run_sleep(250);
-        store_inspect(fake->front); /* as the store's monitor does */
+        store_inspect(fake->front); /* In a real node, the store's monitor makes this call. */
     }
     return true;
 }
@@ -83,7 +83,8 @@ static void delay_response(struct fake *fake)
         run_sleep(run_duration(500));
 }
 
-/* The steps in the save are discarded, and count as failed attempts. */
+/* Whether the store rejects this save with a permanent error. Its steps are then discarded, and count as failed
+ * attempts. */
 static bool is_unsavable(struct fake *fake, const struct store_save *save)
 {
     if (mesh_test_now_ms() >= faults.unsavable_until_ms || save->row_count == 0 ||
@@ -104,7 +105,7 @@ void faults_attach(struct node *node)
     node->fake.meanwhile = delay_response;
 }
 
-/* The store hangs or refuses, for one node or for all. */
+/* Makes the store hang or refuse for a while, for one node or for all. */
 static void lose_store(const struct node *one, bool hangs)
 {
     const uint32_t ms = run_duration(OUTAGE_MAX_MS);
@@ -146,7 +147,8 @@ static void disturb_store(struct node *node, enum trait fault)
 
 /* ---- Links ---- */
 
-/* Processes that are not durable may now run twice. answered_test.c checks which of their states wins. */
+/* Tells the model that processes that are not durable may now run twice, until their states merge. answered_test.c
+ * checks which state wins. */
 static void expect_merges(void)
 {
     const uint64_t now_ms = mesh_test_now_ms();
@@ -174,7 +176,8 @@ void faults_cut_off(const struct node *one)
 
 void faults_heal_links(void)
 {
-    if (nodes.is_cut && run_one_in(2) && backlog_start()) /* on both sides */
+    /* Sometimes a backlog builds up on both sides before the heal. */
+    if (nodes.is_cut && run_one_in(2) && backlog_start())
         mesh_test_advance(run_duration(1000));
     run_trace("the links heal");
     const bool was_cut = nodes.is_cut;
@@ -255,7 +258,8 @@ void faults_end_shortage(void)
 
 /* ---- Nodes ---- */
 
-/* After the longest pauses the node has lost its lease, and gives up its running processes. */
+/* Pauses a node for a random time. After the longest pauses it has lost its lease, and gives up its running
+ * processes. */
 static void pause_node(struct node *node)
 {
     const uint32_t ms = run_duration(PAUSE_MAX_MS);
@@ -277,7 +281,7 @@ void faults_on_forced_claim(void)
         expect_merges();
 }
 
-/* Each stop has its own deadline in stops.c. */
+/* Waits until all stops have finished. stops.c checks the deadline of each, so this loop needs none. */
 static void await_stops(void)
 {
     for (uint64_t ms = 1; history.stops > 0; ms = min_u64(2 * ms, 1000))
@@ -307,7 +311,8 @@ static void restart_node(struct node *node)
     nodes_start();
 }
 
-/* A plan stops its last serving node only in an outage, when no other node is left to call it. */
+/* Kills, stops, drains or starts a node, as the fault says, and returns whether it did. A seed with only planned
+ * changes stops its last serving node only in an outage, when no other node is left to call it. */
 static bool change_members(struct node *node, enum trait fault)
 {
     if (nodes.started >= FAULTY_STARTS)
@@ -393,7 +398,7 @@ void faults_begin(void)
     faults.unsavable_until_ms = faults.store_delay_ms = 0;
 }
 
-/* All clocks step to the furthest time, or a reminder that a fast one has set would take an hour. */
+/* All clocks jump to the latest possible time. Otherwise a reminder that was set by a fast clock would take an hour. */
 void faults_skip_time(uint32_t ms)
 {
     world_set_skew(world_here(__func__), NULL, (int64_t)SKEW_MS + ms);

@@ -12,7 +12,7 @@ void faults_begin(void);
 /* Subjects a new node's connection to the store to the faults. */
 void faults_attach(struct node *node);
 
-/* Whether a custom store fails now, and records that it has. */
+/* Whether the node's store is unavailable now. A custom store that fails then records it with the second function. */
 bool faults_store_is_away(const struct node *node);
 void faults_on_store_error(void);
 
@@ -22,7 +22,7 @@ void faults_inject(void);
 /* Cuts a node from the other side of the partition. */
 void faults_cut_off(const struct node *one);
 
-/* A node has taken shards without a grant, which a long pause of their holder explains. */
+/* Records that a node has taken shards without a grant. A long pause of their holder can cause that. */
 void faults_on_forced_claim(void);
 
 void faults_end_shortage(void);
