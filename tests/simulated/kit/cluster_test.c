@@ -8,7 +8,7 @@
 #include "node/testkit/world.h"
 #include "support/fixtures/setup.h"
 
-enum { NODES = 3, MOVED_MS = 6000 /* by then each node has its share of the shards */ };
+enum { NODES = 3, MOVED_MS = 6000 /* the time until each node has its share of the shards */ };
 
 static mesh_node *nodes[NODES];
 
@@ -38,7 +38,7 @@ static int set_up(void **state)
 
 FIXTURE(set_up, diary_end)
 
-/* An id whose process is on a node, by the ring. */
+/* Returns an id that the ring assigns to the node. */
 static const char *id_on(const mesh_node *node)
 {
     static char ids[NODES][16];
@@ -83,7 +83,7 @@ TEST(messages_in_flight_are_lost_with_the_link)
     mesh_test_break(nodes[0], nodes[1]);
     mesh_test_advance(1000);
     expect_diary("");
-    assert_string_equal(ask(nodes[0], id, ":hello", 0), ":hello"); /* by the next link */
+    assert_string_equal(ask(nodes[0], id, ":hello", 0), ":hello"); /* This call uses a new link. */
 }
 
 TEST(a_node_that_stops_hands_its_processes_over)
@@ -96,7 +96,8 @@ TEST(a_node_that_stops_hands_its_processes_over)
     assert_non_null(strstr(read_diary(), "restored 1"));
 }
 
-/* A call that came too late for a process that leaves is handled where that goes on, however long it takes there. */
+/* A call that arrives too late for a leaving process is forwarded to its new node. The stop waits for that call,
+ * however long it takes there. */
 TEST(a_stopping_node_waits_for_forwarded_requests)
 {
     char first[64], late[96];
@@ -112,10 +113,10 @@ TEST(a_stopping_node_waits_for_forwarded_requests)
     assert_non_null(strstr(diary, "restored 1"));
     assert_null(strstr(diary, "MESH_ESTOPPING"));
     snprintf(late, sizeof late, "%s@%d {:ask", here, MOVED_MS + 1500);
-    assert_non_null(strstr(diary, late)); /* its answer */
+    assert_non_null(strstr(diary, late)); /* The caller has received its answer. */
 }
 
-/* The node whose process has answered. */
+/* Calls a process, and returns the name of the node on which it has answered. */
 static const char *who_answers(mesh_node *node, const char *id)
 {
     assert_string_equal(ask(node, id, ":hello", 0), ":hello");
@@ -144,7 +145,8 @@ TEST(a_cut_in_one_direction_ends_the_link_too)
     const char *id = id_on(nodes[1]);
     const uint64_t cut_ms = mesh_test_now_ms();
     mesh_test_cut_one_way(nodes[1], nodes[0]);
-    assert_string_equal(ask(nodes[0], id, ":hello", 0), "MESH_ELOST"); /* it came, but not the answer */
+    /* The request arrives, but its reply does not. */
+    assert_string_equal(ask(nodes[0], id, ":hello", 0), "MESH_ELOST");
     assert_int_equal(mesh_test_now_ms(), cut_ms + 3000);
     assert_non_null(strstr(read_diary(), ":hello"));
 }
@@ -155,7 +157,7 @@ TEST(a_link_dropped_by_one_side_ends_on_the_other)
     mesh_test_cut_one_way(nodes[1], nodes[0]);
     mesh_test_advance(2000);
     mesh_test_cut_one_way(nodes[0], nodes[1]);
-    mesh_test_advance(2000); /* the first has heard nothing for long enough, the second has not */
+    mesh_test_advance(2000); /* The first node's link has now timed out, but the second node's has not. */
     mesh_test_heal();
     mesh_test_advance(MOVED_MS);
     assert_string_equal(who_answers(nodes[0], id), "b@test");
@@ -184,7 +186,7 @@ TEST(a_pid_is_reached_wherever_it_is)
     assert_non_null(strstr(read_diary(), ":by_pid"));
     mesh_test_cut(nodes[0], nodes[1]);
     mesh_test_advance(3000);
-    write_to(nodes[0], &pid, ":lost"); /* asks for a link, and there is none */
+    write_to(nodes[0], &pid, ":lost"); /* The send needs a new link, which the cut prevents. */
     mesh_test_settle();
     mesh_test_heal();
     mesh_test_settle();
@@ -206,7 +208,7 @@ TEST(peers_take_over_from_a_crashed_node)
     assert_string_not_equal(who_answers(nodes[0], id), "c@test");
     const char *diary = read_diary();
     assert_non_null(strstr(diary, "DOWN :noconnection"));
-    assert_null(strstr(diary, "restored")); /* it has left nothing */
+    assert_null(strstr(diary, "restored")); /* The crashed node has left no snapshot. */
 
     nodes[2] = start(2);
     mesh_test_advance(MOVED_MS);
@@ -236,7 +238,8 @@ TEST(a_bridge_still_forwards_after_a_short_visit)
     mesh_test_cut(nodes[0], nodes[1]);
     mesh_test_advance(2 * (uint64_t)MOVED_MS);
     assert_all_answer(nodes[0]);
-    assert_true(wires_join(world_wires(world_here(__func__)), client)); /* without the steps that link it */
+    /* Unlike mesh_test_join, this does not run the steps that create the client's links. */
+    assert_true(wires_join(world_wires(world_here(__func__)), client));
     mesh_test_cut(client, nodes[0]);
     mesh_test_cut(client, nodes[1]);
     mesh_test_advance(80);
@@ -259,9 +262,9 @@ TEST(new_links_do_not_prolong_the_wait_for_an_unreachable_node)
     assert_all_answer(nodes[1]);
 }
 
-/* ---- Chance ---- */
+/* ---- Random faults ---- */
 
-/* Faults and messages in an order that the seed gives; what happened in the end. */
+/* Plays faults and messages in an order that the seed determines, and copies the resulting diary to `diary`. */
 static void play(uint64_t seed, char *diary, size_t size)
 {
     uint64_t random = seed;
@@ -317,7 +320,7 @@ TEST_WITH(a_seed_always_gives_the_same_events, NULL, NULL)
 static void restart_and_reach_a_peer(void)
 {
     mesh_names *names;
-    (void)mesh_node_stop(nodes[1]); /* behind a cut, it may report a loss */
+    (void)mesh_node_stop(nodes[1]); /* Behind a cut, the stop may report a loss. */
     nodes[1] = start(1);
     assert_int_equal(mesh_nodes_for(nodes[1], "diary", &names), MESH_OK);
     assert_int_equal(names->count, NODES);

@@ -14,7 +14,7 @@ enum { NODES = 4, SHARDS = 64, FEW = 3, FACTOR = 6, BURST = 100, SETTLE_MS = 600
 
 enum phase { START, JOIN, DRAIN, CRASH, PHASES };
 
-static uint64_t counted; /* by count_plans */
+static uint64_t counted; /* the number of ring lookups that count_plans has already counted */
 
 static mesh_node *start(int number)
 {
@@ -39,7 +39,8 @@ static uint64_t count_held(mesh_node *node)
     return stats.held;
 }
 
-/* Lets the shards move. Returns the node's plans since the last call: each looks up a ring and visits all shards. */
+/* Lets the shards move. Returns the number of plans that the node has made since the last call. Each plan looks up a
+ * ring and visits all shards. */
 static uint64_t count_plans(mesh_node *node)
 {
     struct rings *rings = node->membership->cluster->rings;
@@ -80,7 +81,8 @@ TEST(plans_grow_with_the_capabilities)
         assert_in_range(many[phase], 1, FACTOR * few[phase]);
 }
 
-/* A run visits every capability, and a socket delivers a message for each of them at once. */
+/* Each run of the runner visits every capability, and a socket may deliver one message per capability at once. A run
+ * for each message would therefore take quadratic time. */
 TEST(a_burst_of_messages_shares_a_run)
 {
     const mesh_term again = mesh_constant("{:mesh, 1, :again, %{capability: \"c0\"}}");

@@ -98,7 +98,7 @@ static int act(mesh_process *self, mesh_term message)
     return MESH_OK;
 }
 
-/* The count is the number of starts. */
+/* The state's count is the number of times that the process has started. */
 static int on_callback(const struct scripted_frame *frame)
 {
     char text[128] = "DOWN ";
@@ -137,7 +137,7 @@ mesh_node *diary_node(const mesh_node_options *options)
     mesh_node_options o = {.size = sizeof o};
     if (options != NULL)
         o = *options;
-    o.log_level = MESH_LOG_ERROR; /* a crash is a warning */
+    o.log_level = MESH_LOG_ERROR; /* This hides crashes, which are logged as warnings. */
     mesh_node *node = new_node(o);
     diary_register(node);
     return node;

@@ -20,12 +20,12 @@
 
 enum { LINKED_MS = 6000 };
 
-/* Too large for the space inside a mesh_buf or a message. */
+/* The padding is too large for the inline storage of a mesh_buf or a message. */
 static const char padding_bytes[600];
 static const mesh_bytes padding = {padding_bytes, sizeof padding_bytes};
 
 static mesh_node *sender, *receiver;
-static mesh_pid subscriber; /* the latest listener to get a message */
+static mesh_pid subscriber; /* the listener that has last received a message */
 static int heard;
 
 static int handle_message(mesh_process *self, void *state, mesh_term message)
@@ -85,7 +85,8 @@ static void begin(int listeners)
         const mesh_request request = request_to(id);
         assert_int_equal(mesh_castf(sender, &request, ":subscribe"), MESH_OK);
     }
-    assert_int_equal(mesh_publishf(sender, mesh_str("other"), "nil"), MESH_OK); /* it learns of the subscribers' node */
+    /* This makes the sender learn which node has the subscribers. */
+    assert_int_equal(mesh_publishf(sender, mesh_str("other"), "nil"), MESH_OK);
     mesh_test_settle();
 }
 
@@ -120,7 +121,8 @@ static void cast_by_the_slow_path(void)
 {
     const mesh_request request = request_to("0");
     assert_int_equal(mesh_castf(sender, &request, "~b", padding), MESH_OK);
-    atomic_store(&receiver->membership->fresh_until_ns, 0); /* as after a pause: it must consult the cluster */
+    /* As after a pause, the receiver must now consult the cluster before it delivers. */
+    atomic_store(&receiver->membership->fresh_until_ns, 0);
 }
 
 static void publish(void)
@@ -145,7 +147,8 @@ TEST(a_queued_fan_out_arrives_or_is_counted)
 
 static struct groups_transport wire;
 
-/* Spares the simulated link. A real link ends if it has no memory, which reports the loss. */
+/* Sends over the simulated link without failing any of its allocations. A real link ends if it has no memory, which
+ * reports the loss. */
 static int send_without_failure(void *context, mesh_bytes peer, const struct control *c, uint64_t from)
 {
     const int left = refuse_left();
@@ -165,7 +168,7 @@ static int call_speaker(mesh_term message)
     return rc;
 }
 
-/* A step that has replied has also sent its message, or counted it. */
+/* Checks that a step that has replied has also sent its message, or has counted it as dropped. */
 static void fail_each_allocation_of_step(const char *pattern)
 {
     const mesh_request member = request_to("0");
@@ -177,7 +180,8 @@ static void fail_each_allocation_of_step(const char *pattern)
     assert_int_equal(mesh_build(&message, pattern, padding), MESH_OK);
     bool is_untouched = false;
     for (int n = 0; !is_untouched; n++) {
-        assert_int_equal(call_speaker(mesh_buf_term(&message)), MESH_OK); /* restarts it after a failed step */
+        /* This call restarts the speaker after a failed step. */
+        assert_int_equal(call_speaker(mesh_buf_term(&message)), MESH_OK);
         mesh_test_settle();
         const uint64_t before = count_drops(sender) + count_drops(receiver);
         heard = 0;
@@ -201,15 +205,16 @@ TEST(a_durable_group_message_arrives_or_is_counted)
     fail_each_allocation_of_step("{:group, ~b}");
 }
 
-/* ---- Frames whose terms find no memory ---- */
+/* ---- No memory for the conversion of a frame to a term ---- */
 
 MESH_LIST(flag_list, bool);
 struct panel;
-MESH_METHODS(panel, "Listener", (void, show, (struct flag_list))); /* that module needs the term */
+/* The Listener is untyped, so it needs the message as a term. */
+MESH_METHODS(panel, "Listener", (void, show, (struct flag_list)));
 
 static bool flags[1 << 16];
 
-/* Casts, publishes or sends a frame. Its term has seven times its size. */
+/* Casts, publishes or sends a frame, depending on `way`. As a term, the frame is seven times as large. */
 static int send_flags(mesh_node *from, int way)
 {
     const struct flag_list list = {.items = flags, .count = sizeof flags};
@@ -224,7 +229,8 @@ TEST(a_frame_without_memory_for_its_term_is_refused_or_counted)
     begin(1);
     wire = sender->groups->transport;
     sender->groups->transport.send = sender->remote->ops.send = send_without_failure;
-    assert_int_equal(send_flags(receiver, 0), MESH_OK); /* a method whose first use lacks memory gets no frames */
+    /* Use the method once with enough memory. If its first use lacked memory, it would never be sent as a frame. */
+    assert_int_equal(send_flags(receiver, 0), MESH_OK);
     mesh_test_settle();
     for (int way = 0; way < 6; way++) {
         mesh_node *from = way < 3 ? receiver : sender;

@@ -22,7 +22,7 @@ struct user {
     int64_t serial;
     double wide;
     float narrow;
-    bool restored; /* not saved */
+    bool restored; /* This member is not saved. */
 };
 
 static const mesh_field old_spot_fields[] = {MESH_FIELD(struct spot, x), {0}};
@@ -35,14 +35,14 @@ static const mesh_field first_fields[] = {MESH_FIELD(struct user, level),
                                           MESH_ARRAY(struct user, scores, score_count),
                                           {0}};
 
-/* Renames level, adds limit and drops scores. */
+/* The second version renames `level`, adds `limit` and drops `scores`. */
 static const mesh_field second_fields[] = {
     MESH_FIELD(struct user, visits), MESH_RENAMED("level"),
     MESH_FIELD(struct user, limit),  MESH_DEFAULT(struct user, limit, 30),
     MESH_FIELD(struct user, name),   MESH_STRUCT(struct user, spot, old_spot_fields),
     MESH_DROPPED("scores"),          {0}};
 
-/* Adds a field to the nested struct. */
+/* The third version adds a field to the nested struct. */
 static const mesh_field third_fields[] = {MESH_FIELD(struct user, level),
                                           MESH_FIELD(struct user, name),
                                           MESH_STRUCT(struct user, spot, spot_fields),
@@ -97,7 +97,8 @@ static bool narrows(mesh_term map)
     return mesh_match(map, "~m", mesh_struct(row_fields, &u)) == MESH_OK;
 }
 
-/* Saves a map as a row, a post and a reminder. Replies whether it is read as a message, by a get and by a scan. */
+/* Saves a map in a row, a post and a reminder. Replies whether the map can be read from the message, from a get of the
+ * row, and from a scan. */
 static int user_narrow_call(mesh_process *self, mesh_from from, mesh_term map)
 {
     const mesh_request other = {.capability = "c", .module = "User", .id = mesh_str("other")};
@@ -130,7 +131,7 @@ static int user_call(mesh_process *self, void *state, mesh_from from, mesh_term 
         return user_narrow_call(self, from, message);
     if (mesh_match(message, ":serial") == MESH_OK)
         return mesh_replyf(from, "~i", u->serial);
-    if (mesh_match(message, ":visit") == MESH_OK) /* only the second version has a limit */
+    if (mesh_match(message, ":visit") == MESH_OK) /* Only the second version has a limit. */
         return mesh_replyf(from, "~i", u->limit > 0 ? ++u->visits : ++u->level);
     if (mesh_match(message, ":about") == MESH_OK)
         return mesh_replyf(from, "{~s, ~o}", u->name, u->restored);
@@ -140,6 +141,7 @@ static int user_call(mesh_process *self, void *state, mesh_from from, mesh_term 
     return mesh_replyf(from, "~i", u->limit);
 }
 
+/* All versions share one struct, so each leaves some members unlisted. */
 static const mesh_module user = {.size = sizeof user,
                                  .name = "User",
                                  .fields = first_fields,
@@ -149,7 +151,7 @@ static const mesh_module user = {.size = sizeof user,
                                  .handle_call = user_call,
                                  .handle_cast = user_letter,
                                  .handle_info = user_letter,
-                                 .on_purpose = "unlisted_member"}; /* the versions share one struct */
+                                 .on_purpose = "unlisted_member"};
 
 static mesh_store *store;
 static bool durable, has_restore;
@@ -180,7 +182,8 @@ static mesh_node *start(const char *name, const mesh_field *fields)
     module.restore = has_restore ? user_restore : NULL;
     mesh_node *node = new_joined_node((mesh_node_options){.name = name, .store = store, .log = logged_sink});
     assert_int_equal(mesh_register_module(node, &module), MESH_OK);
-    assert_int_equal(mesh_register_module(node, &module), MESH_OK); /* the same definition again */
+    /* Registering the same definition again is allowed. */
+    assert_int_equal(mesh_register_module(node, &module), MESH_OK);
     serve_shards(node, "c", 16);
     mesh_test_advance(3000);
     return node;
@@ -241,8 +244,9 @@ TEST_RUNS(a_rolling_upgrade_and_back_loses_nothing, PLAIN, DURABLE)
             expect_of_all(nodes[0], ":limit", 30);
             expect_of_all(nodes[0], "{:limit, 5}", 5);
         }
+        /* This version keeps the saved limit, although it has no such field. */
         if (step == 3)
-            expect_of_all(nodes[0], ":limit", 0); /* this version keeps it without knowing it */
+            expect_of_all(nodes[0], ":limit", 0);
     }
     expect_of_all(nodes[1], ":limit", 5);
 }
@@ -347,7 +351,8 @@ TEST_RUNS(a_conversion_that_would_compound_is_reported, DURABLE)
     node = restart(node, after);
     expect_failure(node, "u", ":serial", MESH_EINIT,
                    "{:restore, {:MESH_ENOMATCH, \"field wide: MESH_CONVERT would convert its own result again\"}}");
-    has_restore = true; /* which might raise a version number */
+    /* A restore callback might raise a version number, so the conversion now gets only a warning. */
+    has_restore = true;
     node = restart(node, after);
     expect(node, "u", ":serial", "200");
     assert_int_equal(logged_count("WARN value would change *id=\"u\"*field wide: MESH_CONVERT*"), 1);

@@ -1,4 +1,4 @@
-/* Queries by tag on the test kit's clock: on one node, in a cluster and in handlers; and mesh_admin:activate. */
+/* Tests of queries by tag on one node, in a cluster and in handlers, and of mesh_admin:activate. */
 #include "support/check.h"
 
 #include <mesh.h>
@@ -118,7 +118,7 @@ static void count_warnings(void *context, const mesh_log_event *event)
     warnings += strcmp(event->message, "a tag has values of another kind than its query") == 0;
 }
 
-/* with NULL: a client, without the capability. */
+/* Starts a node with the store `with`. If that is NULL, the node is a client without the capability. */
 static mesh_node *start(const char *name, const mesh_store *with, bool joins)
 {
     mesh_node *node = new_node((mesh_node_options){.name = name, .store = with, .log = count_warnings});
@@ -167,7 +167,7 @@ static void tag(mesh_node *node, const char *id, const char *value)
     assert_null(strstr(call(node, id, message), "MESH_E"));
 }
 
-/* Returns the ids of all pages, with a bar after each page; or the name of an error. */
+/* Runs a query. Returns the ids of all its pages, with a "|" after each page, or the name of an error. */
 static const char *find(mesh_node *node, const mesh_query *query)
 {
     static char text[256];
@@ -285,7 +285,7 @@ TEST(a_failed_page_can_be_repeated)
 
 /* ---- Comparing by value ---- */
 
-/* The result is valid for the next three calls. */
+/* Parses a key. The result stays valid during the next three calls. */
 static mesh_bytes key_of(const char *text)
 {
     static uint8_t keys[4][64], next;
@@ -295,7 +295,7 @@ static mesh_bytes key_of(const char *text)
     return bytes_pack(&to, mesh_buf_bytes(&key));
 }
 
-/* Tags the ids a, b, c and d. */
+/* Tags the ids a, b, c and d with these values. */
 static void tag_four(mesh_node *node, const char *a, const char *b, const char *c, const char *d)
 {
     tag(node, "a", a);
@@ -304,7 +304,7 @@ static void tag_four(mesh_node *node, const char *a, const char *b, const char *
     tag(node, "d", d);
 }
 
-/* Tags `count` ids with consecutive numbers between two texts. */
+/* Tags `count` ids. Each value is the text `before`, a number that counts up from `first`, and the text `after`. */
 static void tag_many(mesh_node *node, int count, const char *before, int64_t first, const char *after)
 {
     for (int i = 0; i < count; i++) {
@@ -355,8 +355,9 @@ TEST(a_slow_store_suspends_only_the_handler_until_its_deadline)
     snprintf(expected, sizeof expected, "%d", -MESH_ETIMEOUT);
     assert_string_equal(call(node, "a", "{:find, 900}"), expected);
 
-    mesh_test_advance(1000);                                                          /* the late query ends */
-    atomic_store(&node->runtime.on_durable, node->runtime.options.max_suspended / 2); /* as by waiting queries */
+    mesh_test_advance(1000); /* The query that has timed out ends meanwhile. */
+    /* Pretend that waiting queries have reached their limit. */
+    atomic_store(&node->runtime.on_durable, node->runtime.options.max_suspended / 2);
     assert_string_equal(find(node, QUERY(.limit = 0)), "MESH_ESUSPENDED");
     assert_int_equal(times_reached(node, "max_suspended"), 1);
     atomic_store(&node->runtime.on_durable, 0);
@@ -379,7 +380,7 @@ TEST(every_node_sees_each_answered_step)
     mesh_node *client = start("client@test", NULL, true);
     assert_string_equal(find(client, QUERY(.limit = 0)), "MESH_ENOCAPABILITY");
     mesh_node *a = start("a@test", &store, true), *b = start("b@test", &store, true);
-    assert_string_equal(find(b, QUERY(.limit = 0)), ""); /* before it holds a shard */
+    assert_string_equal(find(b, QUERY(.limit = 0)), ""); /* The node b can query before it holds a shard. */
     mesh_test_advance(5000);
     mesh_node *stranger = start("stranger@test", mesh_test_store(), true);
     mesh_node *const nodes[] = {client, a, b, stranger};
@@ -412,7 +413,7 @@ TEST(nodes_that_are_silent_or_answer_no_queries_are_skipped)
               *c = start("c@test", &store, true);
     mesh_test_advance(5000);
     tag(client, "a", "1");
-    a->remote->ops.find = NULL; /* it replies {:error, :nomatch} */
+    a->remote->ops.find = NULL; /* The node a now replies {:error, :nomatch} to queries. */
     for (int i = 0; i < 3; i++) {
         assert_string_equal(find(client, QUERY(.limit = 0)), "a|");
         mesh_test_advance(1);
@@ -430,7 +431,7 @@ static bool may_call_other(void *context, mesh_bytes peer, mesh_bytes capability
     return capability.len != 3;
 }
 
-/* Returns the reply of the name `mesh`, as Elixir would get it. */
+/* Calls the registered name `mesh` on a node, and returns the reply as an Elixir caller would get it. */
 static const char *ask(mesh_node *from, const char *to, const char *request)
 {
     static char text[256];
@@ -535,7 +536,8 @@ TEST(values_that_resemble_times_keep_byte_order)
     assert_string_equal(find(node, QUERY(.from = key_of("{1, :second}"))), "bcd|");
     tag_four(node, "{1, {1, 2}}", "{1, {2, 4}}", "{1, {9, 1}}", "{2, {1, 7}}");
     assert_string_equal(find(node, QUERY(.from = key_of("{1, {2, 4}}"), .limit = 2)), "bc|d|");
-    tag_four(node, "<<2, 127>>", "<<2, 128>>", "<<2, 129>>", "<<3, 0>>"); /* the second is the key of 0 */
+    /* The second value has the same bytes as the key of the number 0. */
+    tag_four(node, "<<2, 127>>", "<<2, 128>>", "<<2, 129>>", "<<3, 0>>");
     assert_string_equal(find(node, QUERY(.from = key_of("<<2, 128>>"), .limit = 1)), "b|c|d|");
 }
 

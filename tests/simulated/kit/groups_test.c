@@ -18,7 +18,8 @@ static int heard[NODES], crossed, last;
 
 /* ---- Listeners ---- */
 
-/* {:hear, Topic}, {:ignore, Topic}, {:join, Group}, {:leave, Group}, {:say, Topic, N}: it does that. */
+/* Executes one of the commands {:hear, Topic}, {:ignore, Topic}, {:join, Group}, {:leave, Group} and {:say, Topic,
+ * N}. */
 static int handle_cast(mesh_process *self, void *state, mesh_term message)
 {
     mesh_bytes topic;
@@ -66,9 +67,10 @@ static void ask(mesh_node *node, const char *id, const char *what)
 
 /* ---- Nodes ---- */
 
-static struct groups_transport line; /* of all: they differ by their contexts */
+/* The original transport. One copy serves all nodes, since their transports differ only in their contexts. */
+static struct groups_transport line;
 
-/* Counts what is published. */
+/* Counts the published messages that cross a link, and sends them on. */
 static int count_crossings(void *context, mesh_bytes peer, const struct control *c, uint64_t sender)
 {
     crossed += mesh_match(c->message, "{:forward_to_local, _, _, _}") == MESH_OK;
@@ -108,12 +110,12 @@ static int heard_by_all(void)
 TEST(a_published_message_crosses_to_each_node_once)
 {
     char id[16];
-    /* Even the short form has more for each node than it notifies in one batch. */
+    /* Even in the test's short form, each node has more subscribers than it notifies in one batch. */
     const int subscribers = NODES * rounds_of(600, 25000);
     for (int i = 0; i < subscribers; i++) {
         snprintf(id, sizeof id, "%d", i);
         ask(nodes[0], id, "{:hear, \"prices\"}");
-        if (i % 1000 == 0) /* only so many casts may be under way */
+        if (i % 1000 == 0) /* The number of casts in transit is limited. */
             mesh_test_settle();
     }
     ask(nodes[0], "other", "{:hear, \"weather\"}");
@@ -128,15 +130,15 @@ TEST(a_published_message_crosses_to_each_node_once)
         assert_int_equal(mesh_publishf(nodes[1], mesh_str("prices"), "~i", i), MESH_OK);
     mesh_test_settle();
     assert_int_equal(heard_by_all(), 10 * subscribers);
-    assert_int_equal(last, 10); /* each in its order */
+    assert_int_equal(last, 10); /* The messages have arrived in order. */
     assert_int_equal(crossed, 10 * (NODES - 1));
 }
 
 TEST(a_subscription_lasts_as_long_as_its_process)
 {
     ask(nodes[0], "x", "{:hear, \"t\"}");
-    ask(nodes[0], "x", "{:hear, \"t\"}"); /* once is enough */
-    mesh_test_advance(60000);             /* it is not passivated */
+    ask(nodes[0], "x", "{:hear, \"t\"}"); /* A second subscription has no effect. */
+    mesh_test_advance(60000);             /* A subscriber is not passivated. */
     ask(nodes[0], "y", "{:say, \"t\", 5}");
     mesh_test_settle();
     assert_int_equal(heard_by_all(), 1);
@@ -147,7 +149,7 @@ TEST(a_subscription_lasts_as_long_as_its_process)
     ask(nodes[0], "y", "{:say, \"t\", 6}");
     mesh_test_settle();
     assert_int_equal(heard_by_all(), 1);
-    mesh_test_advance(60000); /* now it is */
+    mesh_test_advance(60000); /* Without its subscription, the process is passivated. */
     uint64_t processes = 0;
     for (int i = 0; i < NODES; i++) {
         processes += stats_of(nodes[i]).processes;
@@ -180,8 +182,9 @@ TEST(groups_are_known_on_all_nodes)
         ask(nodes[0], id, "{:join, {:room, 1}}");
     }
     mesh_test_settle();
+    /* This also holds on a node that has never asked about the group before. */
     for (int i = 0; i < NODES; i++)
-        assert_int_equal(members(nodes[i], "{:room, 1}"), 8); /* also where it is the first question */
+        assert_int_equal(members(nodes[i], "{:room, 1}"), 8);
     mesh_buf room;
     mesh_buf_init(&room);
     assert_int_equal(mesh_parse("{:room, 1}", 10, &room, NULL), MESH_OK);
@@ -215,7 +218,7 @@ TEST(an_evicted_scope_learns_its_members_again)
         assert_int_equal(mesh_group_members(nodes[0], scope, group, NULL, 0, &count), MESH_OK);
     }
     assert_int_equal(times_reached(nodes[0], "scopes"), 1);
-    assert_true(nodes[1]->groups->scope_count <= 1); /* a peer's queries start no scope */
+    assert_true(nodes[1]->groups->scope_count <= 1); /* A peer's queries create no scope on this node. */
     ask(nodes[0], "b", "{:join, :g}");
     mesh_test_settle();
     assert_int_equal(members(nodes[0], ":g"), 2);

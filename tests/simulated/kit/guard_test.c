@@ -10,11 +10,12 @@
 
 enum { STATE_BYTES = 21, OVERRUN_AT = 24 };
 
-static const char *culprit; /* the callback that overruns */
+static const char *culprit; /* the name of the callback that overruns its state */
 static size_t overrun_bytes = 1;
 static volatile char *kept_state;
 
-/* Like the code of a module that was compiled without a sanitizer. */
+/* Overruns the state if `callback` is the culprit. Like a module that was compiled without a sanitizer, this function
+ * is not instrumented. */
 __attribute__((no_sanitize_address)) static int scribble(const char *callback, const void *state)
 {
     kept_state = (volatile char *)state;
@@ -35,7 +36,7 @@ static int handle_call(mesh_process *self, void *state, mesh_from from, mesh_ter
     if (strcmp(culprit, "checked") == 0)
         ((volatile char *)state)[STATE_BYTES] = 0;
     if (strcmp(culprit, "slack") == 0)
-        ((volatile char *)mesh_id(self).data)[mesh_id(self).len + 1] = 0; /* just behind the id's NUL */
+        ((volatile char *)mesh_id(self).data)[mesh_id(self).len + 1] = 0; /* This writes just behind the id's NUL. */
     scribble("handle_call", state);
     return mesh_reply(from, message);
 }
@@ -91,21 +92,22 @@ static void call(mesh_node *node, const mesh_request *request)
     mesh_result_release(&result);
 }
 
-/* Runs every callback, and exits with 0 if the node lets it. */
+/* Runs every callback, and exits with 0 unless the node aborts first. */
 static void run_all_callbacks(const mesh_node_options *options)
 {
     const mesh_request request = {.module = "Sloppy", .capability = "work", .id = mesh_str("bob\n")};
     mesh_node *node;
     assert_int_equal(mesh_node_start(options, &node), MESH_OK);
     assert_int_equal(mesh_register_module(node, &sloppy), MESH_OK);
-    assert_int_equal(mesh_register_module(node, &sloppy), MESH_OK); /* still the same module */
+    /* The node still recognises it as the same module. */
+    assert_int_equal(mesh_register_module(node, &sloppy), MESH_OK);
     assert_int_equal(mesh_register_capability(node, "work", NULL), MESH_OK);
     call(node, &request);
     scribble("the test", (const void *)kept_state);
     assert_int_equal(mesh_cast(node, &request), MESH_OK);
     call(node, &request);
-    call(node, &request);                 /* behind the info */
-    for (uint64_t count = 0; count == 0;) /* until it is idle */
+    call(node, &request);                 /* This call is queued behind the info that the cast has sent. */
+    for (uint64_t count = 0; count == 0;) /* Repeat until the process is idle. */
         assert_int_equal(mesh_passivate(node, "work", 0, &count), MESH_OK);
     call(node, &request);
     _exit(0);
@@ -120,7 +122,7 @@ static void in_the_kit(const char *callback)
 
 static void far_in_the_kit(const char *callback)
 {
-    overrun_bytes = 68; /* through the guard, and over the id */
+    overrun_bytes = 68; /* The overrun goes through the guard, and overwrites the id. */
     in_the_kit(callback);
 }
 

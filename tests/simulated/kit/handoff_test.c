@@ -24,9 +24,9 @@ static struct run {
     mesh_node *a, *b;
     mesh_module module;
     mesh_store *store;
-    bool restore_hangs;    /* on node a */
-    uint32_t terminate_ms; /* the next `terminate` takes this long, and then calls another id of its shard */
-    int outcomes[3];       /* of the calls of `begin_call`, by enum outcome */
+    bool restore_hangs;    /* whether `restore` hangs on node a */
+    uint32_t terminate_ms; /* The duration of the next `terminate`, which afterwards calls another id of its shard. */
+    int outcomes[3];       /* the number of calls from `begin_call` with each enum outcome */
 } run;
 
 enum outcome { ANSWERED, NO_REPLY, FAILED };
@@ -35,7 +35,7 @@ enum outcome { ANSWERED, NO_REPLY, FAILED };
 
 static mesh_request request_to(const char *capability, const char *text, mesh_buf *buf)
 {
-    mesh_buf_init(buf); /* the messages need no allocation */
+    mesh_buf_init(buf); /* The messages are short, so the buffer allocates nothing and need not be freed. */
     assert_int_equal(mesh_parse(text, strlen(text), buf, NULL), MESH_OK);
     return (mesh_request){.module = "Room",
                           .capability = capability,
@@ -54,7 +54,7 @@ static int hang(mesh_node *node, void *arg)
     return mesh_call(node, &r, &result);
 }
 
-/* Awaits a task that hangs, through another task unless arg is NULL. */
+/* Awaits a task that hangs. Unless arg is NULL, it does so indirectly, through a second task. */
 static int await_hanging(mesh_node *node, void *arg)
 {
     mesh_task *task;
@@ -70,7 +70,8 @@ static int room_cast(mesh_process *self, void *sum, mesh_term message)
     int64_t n;
     if (mesh_match(message, ":hang") == MESH_OK)
         return hang(mesh_process_node(self), NULL);
-    if (mesh_match(message, ":relay") == MESH_OK) /* as if another worker had interrupted a durable callee first */
+    /* Fail as if another worker had first interrupted a durable callee. */
+    if (mesh_match(message, ":relay") == MESH_OK)
         return hang(mesh_process_node(self), NULL) == MESH_ESTOPPING ? MESH_ECRASHED : MESH_EINVAL;
     if (mesh_match(message, ":roll_back") == MESH_OK && hang(mesh_process_node(self), NULL) == MESH_ESTOPPING) {
         ++*(int64_t *)sum;
@@ -78,7 +79,7 @@ static int room_cast(mesh_process *self, void *sum, mesh_term message)
     }
     if (mesh_match(message, ":await") == MESH_OK)
         return await_hanging(mesh_process_node(self), self);
-    if (mesh_match(message, "{:block, ~i}", &n) == MESH_OK) /* cannot be interrupted, like mesh_blocking */
+    if (mesh_match(message, "{:block, ~i}", &n) == MESH_OK) /* Like mesh_blocking, this wait cannot be interrupted. */
         return task_sleep((uint32_t)n);
     if (mesh_match(message, "{:next, ~i}", &n) == MESH_OK)
         assert_int_equal(++*(int64_t *)sum, n);
@@ -185,7 +186,7 @@ static void begin_call(const char *text, uint32_t timeout_ms)
     mesh_test_settle();
 }
 
-/* Makes calls that each take a second, and overlap. */
+/* For `ms` milliseconds, makes overlapping calls that each take a second. */
 static void keep_polling(uint32_t ms)
 {
     for (uint32_t at = 0; at < ms; at += 300) {
@@ -200,7 +201,8 @@ static bool passivate(void)
     return !runs_on(run.a);
 }
 
-/* Stops node a, and returns the number of losses that it reports. The cast of an interrupted durable step is one. */
+/* Stops node a, and returns the number of losses that it reports. The cast of an interrupted durable step counts as a
+ * loss. */
 static uint64_t stop_within(uint32_t ms)
 {
     const uint64_t began_ms = mesh_test_now_ms();
@@ -306,7 +308,8 @@ TEST_RUNS(an_interrupted_handler_that_rolls_back_does_not_crash, WITH(DURABLE))
     assert_string_equal(call("0"), "1");
 }
 
-/* The release waits for the deferred reply, with an open mailbox, which the cast must not enter again. */
+/* While the release waits for the deferred reply, the mailbox is still open. A cast that has been passed on must not
+ * enter it again. */
 TEST_RUNS(an_overdue_process_with_a_deferred_reply_passes_its_requests_on, ALL_KINDS)
 {
     begin_call(":forget", MESH_NEVER);
@@ -474,7 +477,8 @@ TEST_RUNS(a_stop_reports_the_states_for_a_silent_peer, WITH(MEMORY))
     assert_one_loss(stop_within(2 * DRAIN_MS + SLACK_MS));
 }
 
-/* Without a taker, the end of the membership fails the task's call just as its waiter is interrupted. */
+/* No node takes the shard over. The end of the membership therefore fails the task's call at the moment when the
+ * handler that awaits the task is interrupted. */
 TEST_RUNS(a_task_may_end_while_its_waiter_is_interrupted, ALL_KINDS)
 {
     assert_int_equal(mesh_unregister_capabilities(run.b, &(const char *){"rooms"}, 1), MESH_OK);

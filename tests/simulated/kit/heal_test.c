@@ -33,7 +33,7 @@ static int count(mesh_process *self, void *state, mesh_from from, mesh_term mess
     return rc;
 }
 
-/* The sum of both sides, instead of the later one. */
+/* Merges two conflicting states by adding them up, instead of keeping the later one. */
 static int conflict(mesh_process *self, void *state, mesh_term other)
 {
     int64_t n;
@@ -118,7 +118,7 @@ static void heal(void)
     mesh_test_advance(MOVED_MS);
 }
 
-/* Ids of both nodes are counted to 5 on one side. It does not matter whose they are. */
+/* One side counts all ids up to 5, regardless of which node held them before the cut. */
 TEST(a_change_on_one_side_survives)
 {
     for (int side = 0; side < 2; side++) {
@@ -135,7 +135,8 @@ TEST(a_change_on_one_side_survives)
     }
 }
 
-/* A process that sleeps is as good as one that lives; and a look is no change, neither at a fresh process … */
+/* A passivated state counts like that of a running process. A read of a newly started process on the other side does
+ * not count as a later change. */
 TEST(a_read_is_not_a_change)
 {
     for (int side = 0; side < 2; side++) {
@@ -200,11 +201,13 @@ static void send_increments(mesh_node *node)
     }
 }
 
-/* A partition of the nodes a, b, c and so on. Side a has stale counters, and side b has added 1,000 to them. */
+/* A partition of the nodes a, b, c and so on into two sides. Side a has stale counters, and side b has added 1,000 to
+ * each. */
 struct split {
     mesh_node *all[5];
     int count;
-    const char *sides; /* each node's side, 'a' or 'b'; 'n' joins side b during the partition */
+    /* Each node's side, 'a' or 'b'. A node with 'n' is new, and joins side b during the partition. */
+    const char *sides;
 };
 
 static void split_cut(const struct split *s, bool spares_a_and_c)
@@ -262,7 +265,7 @@ static void split_end(const struct split *s, int64_t expected)
     mesh_test_end();
 }
 
-/* The link between a and c returns a second before the others. Requests enter at a, b or c meanwhile. */
+/* The link between the nodes a and c returns a second before the others. Meanwhile, requests are made on a, b and c. */
 TEST(requests_wait_until_the_two_holders_have_met)
 {
     static const struct {
@@ -302,10 +305,12 @@ TEST(holders_that_never_meet_serve_after_a_deadline)
     split_end(&s, 1000);
 }
 
-/* A killed node stays lost, and a starting node has other links than its peers for a while. */
+/* A killed node stays lost, and for a while a starting node has different links than its peers. Neither may be taken
+ * for a healing partition. */
 TEST(a_start_after_a_kill_delays_no_call)
 {
-    static const char *const names[] = {"d@test", "e@test"}; /* a restart, and a new node */
+    /* The first name is that of a killed node, and the second is new. */
+    static const char *const names[] = {"d@test", "e@test"};
     for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
         begin(&counter);
         mesh_test_crash(start("c@test", &counter));
@@ -356,7 +361,7 @@ TEST(a_starting_node_forwards_calls_while_it_lacks_a_link)
     }
 }
 
-/* Leaves two clients linked to a alone, which is a partial partition. */
+/* Leaves two clients linked only to the node a, which creates a partial partition. */
 static void split_cut_clients(const struct split *s, mesh_node *const clients[2])
 {
     mesh_test_cut(clients[0], clients[1]);
@@ -403,7 +408,8 @@ TEST(a_resumed_node_waits_until_it_has_met_the_other_holder)
     split_end(&s, 1001);
 }
 
-/* Two nodes that share a third are not apart: it forwards their calls, without retries, and no state forks. */
+/* Two nodes that both reach a third are not partitioned. The third node forwards their calls without retries, and no
+ * state diverges. */
 TEST(a_third_node_bridges_a_cut)
 {
     begin(&counter);
@@ -424,7 +430,8 @@ TEST(a_third_node_bridges_a_cut)
     mesh_test_end();
 }
 
-/* The client counts as an older cluster, which outdates the states, but does not make their processes idle. */
+/* The client counts as an older cluster. Meeting it marks the server's states as outdated, but must not make their
+ * processes count as idle. */
 TEST(an_older_client_ends_no_active_process)
 {
     enum { IDLE_MS = 60000, LONGER_MS = 2 * IDLE_MS };
@@ -482,8 +489,8 @@ TEST(a_process_in_use_is_not_idle_after_an_old_change_has_replaced_its_state)
     mesh_test_end();
 }
 
-/* Both sides have changed it, and both sleep. The later change is there, also where the other side's process is the
- * newer one: it began when its node took the shard over, after the cut. */
+/* Both sides have changed each counter, and have passivated it. The later change must win even if the other side's
+ * process is the newer one, which began when its node took the shard over after the cut. */
 TEST(the_later_of_two_passivated_states_wins)
 {
     for (int side = 0; side < 2; side++) {
@@ -503,14 +510,16 @@ TEST(the_later_of_two_passivated_states_wins)
     }
 }
 
-/* … nor at one from before the cut. Its state and the later one have nothing in common, and the log says so. */
+/* A read of a process from before the cut does not count as a change either. Its state and the later one have diverged,
+ * which is logged. */
 TEST(an_old_state_does_not_replace_a_later_one)
 {
     begin(&counter);
     for (int id = 0; id < IDS; id++)
         assert_int_equal(add(nodes[0], id, 100), 100);
     cut();
-    for (int id = 0; id < IDS; id++) { /* each has one from before the cut, and one that knows nothing of it */
+    /* Each id now has two processes: one from before the cut, and a new one that lacks the earlier state. */
+    for (int id = 0; id < IDS; id++) {
         assert_int_equal(add(nodes[0], id, 0) + add(nodes[1], id, 0), 100);
         mesh_node *fresh = add(nodes[0], id, 0) == 0 ? nodes[0] : nodes[1];
         assert_int_equal(add(fresh, id, 5), 5);
@@ -525,7 +534,8 @@ TEST(an_old_state_does_not_replace_a_later_one)
     mesh_test_end();
 }
 
-/* Links are slow: what is called while the other state is on its way waits for it, also where a process lives. */
+/* The links are slow. A call that arrives while the other side's state is in transit waits for that state, even if the
+ * process is already running here. */
 TEST(a_call_waits_for_the_conflicting_state)
 {
     int waited = 0;
@@ -571,7 +581,8 @@ static bool has_claims(const struct cluster_cap *cap)
     return cap->claims != NULL;
 }
 
-/* Each counter is 5 on the second node. Once the first node waits for some of them, it casts to all and gets busy. */
+/* Each counter is 5 on the second node. As soon as the first node waits for some of these states, it casts to all
+ * counters, and its runner becomes busy. */
 static void expect_states_despite_backlog(bool (*waits)(const struct cluster_cap *))
 {
     struct membership *m = nodes[0]->membership;
@@ -678,11 +689,12 @@ static int add_and_checkpoint_later(mesh_process *self, void *state, mesh_term m
     return MESH_OK;
 }
 
-/* A process is busy on a when the cut heals, and its shard comes back to a with b's state, which is stored beside it.
- * The process then makes a checkpoint and stays busy. leaves: the shard moves on to b before that checkpoint. */
+/* A process is busy on node a when the cut heals. Its shard returns to a with the state from b, which is stored beside
+ * the process's own. The process then makes a checkpoint and stays busy. If `leaves` is set, the shard moves on to b
+ * before that checkpoint. */
 static void checkpoint_beside_a_conflicting_state(bool merges, bool leaves)
 {
-    enum { FEW_IDS = 8 }; /* below the rate limit of the log */
+    enum { FEW_IDS = 8 }; /* So few ids stay below the rate limit of the log. */
     mesh_module slow = counter;
     slow.handle_cast = add_and_checkpoint_later;
     slow.conflict = merges ? conflict : NULL;
@@ -702,7 +714,7 @@ static void checkpoint_beside_a_conflicting_state(bool merges, bool leaves)
         assert_int_equal(mesh_register_capability(nodes[1], "math", NULL), MESH_OK);
         take_away(nodes[0]);
     }
-    mesh_test_advance(SLOW_MS); /* into the second handler, for which the reads must wait */
+    mesh_test_advance(SLOW_MS); /* The processes are now in their second handler, for which the reads must wait. */
     for (int id = 0; id < FEW_IDS; id++)
         assert_int_equal(add(nodes[1], id, 0), merges ? 46 : 6);
     mesh_test_advance(MOVED_MS);
@@ -716,7 +728,7 @@ TEST(a_checkpoint_does_not_lose_the_conflicting_state)
         checkpoint_beside_a_conflicting_state(i % 2 == 0, i >= 2);
 }
 
-/* The link ends before the giver has heard that its states have arrived, and it sends them again. */
+/* The link ends before the old holder gets the acknowledgement of its states, so it sends them again. */
 TEST(a_duplicate_snapshot_is_not_a_conflict)
 {
     mesh_module merging = counter;
@@ -735,10 +747,10 @@ TEST(a_duplicate_snapshot_is_not_a_conflict)
     mesh_test_end();
 }
 
-/* ---- with a store of the program's own, which both nodes use ---- */
+/* ---- A store of the program's own, which both nodes use ---- */
 
 static struct shelf {
-    uint64_t epoch; /* 0: nothing is there */
+    uint64_t epoch; /* 0 if the shelf is empty */
     uint8_t bytes[16];
     size_t len;
 } shelves[IDS];
@@ -776,8 +788,9 @@ static int shelf_epoch_of(void *context, const mesh_store_key *key, uint64_t *ep
     return *epoch == 0 ? MESH_ENOPROCESS : MESH_OK;
 }
 
-/* One side adds 5, two seconds later the other side adds 7 without knowing of it. Who sleeps then saves, the later one
- * first: bits of `sleeping`. look: what is in the store then is loaded once more, and read. */
+/* One side adds 5, and two seconds later the side `later` adds 7 without knowing of that. The bits of `sleeping` say
+ * which sides then passivate, and thereby save: bit 0 is the later side, which goes first, and bit 1 the other. If
+ * `look` is set, the later side then reads its counters again, which loads any that it has passivated. */
 static void change_on_both_sides(const mesh_store *shared, int later, int sleeping, bool look)
 {
     memset(shelves, 0, sizeof shelves);
@@ -798,7 +811,8 @@ static void change_on_both_sides(const mesh_store *shared, int later, int sleepi
     heal();
     for (int id = 0; id < IDS; id++)
         assert_int_equal(add(nodes[id % 2], id, 1), 8);
-    assert_true(sleeping == 3 || logged > 0); /* else the store alone knows of both */
+    /* The conflict is logged, unless both sides have passivated, in which case only the store has seen both states. */
+    assert_true(sleeping == 3 || logged > 0);
     mesh_test_end();
     store = NULL;
 }
@@ -806,7 +820,8 @@ static void change_on_both_sides(const mesh_store *shared, int later, int sleepi
 static const mesh_store now = {.size = sizeof now, .save = shelf_save, .load = shelf_load, .epoch_of = shelf_epoch_of};
 static const mesh_store first = {.size = sizeof first, .save = shelf_save, .load = shelf_load};
 
-/* With the memory of the nodes, and with a store: there the one that lives finds what the other has saved. */
+/* The states are kept in the nodes' memory, or in a store. With a store, the running process finds the state that the
+ * other side has saved. */
 TEST(a_module_can_merge_both)
 {
     const mesh_store *const stores[] = {NULL, &now, &first};
@@ -904,7 +919,7 @@ TEST(a_heal_merges_states_across_shard_counts)
     }
 }
 
-/* While b hands shards to c, one of them meets the senior node long before the other. */
+/* While b hands shards to c, one of these two meets the senior node a long before the other does. */
 TEST(a_handoff_survives_a_change_of_the_shard_count)
 {
     for (size_t i = 0; i < 4; i++) {

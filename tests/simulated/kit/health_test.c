@@ -1,5 +1,5 @@
-/* Tests of mesh_health_read on simulated nodes: the states of a cluster member, and their ends. The HTTP server's test
- * has the other states of a store, and cli_health_test.sh the majority. */
+/* Tests of mesh_health_read on simulated nodes: how a cluster member enters and leaves each state of health. The test
+ * of the HTTP server covers the other states of a store, and cli_health_test.sh covers the loss of the majority. */
 #include "support/check.h"
 
 #include <mesh.h>
@@ -27,7 +27,7 @@ static int snapshot(mesh_process *self, const void *state, mesh_buf *out)
     return mesh_build(out, "1");
 }
 
-/* Joins a member with a database: its own, or that of `shares`. */
+/* Adds a member to the cluster. It uses the database of the member `shares`, or its own if that is NULL. */
 static void join(struct member *m, const char *name, struct member *shares)
 {
     static const mesh_module module = {.size = sizeof module,
@@ -96,7 +96,7 @@ TEST(a_paused_node_has_no_lease)
     mesh_test_begin(0);
     start(&m[0], "a@test", NULL, 16);
     start(&m[1], "b@test", &m[0], 16);
-    for (int i = 0; i < 50; i++) { /* an idle node keeps its lease */
+    for (int i = 0; i < 50; i++) { /* An idle node keeps its lease. */
         mesh_test_advance(70);
         expect(&m[0], "serving", "");
     }
@@ -185,7 +185,8 @@ TEST(an_idle_database_is_probed_once_a_second)
         expect(&a, "store_unreachable", "unreadable");
     }
     assert_int_equal(a.fake.loads, loads + 2);
-    assert_string_equal(mesh_test_call(a.node, "lab", "Echo", "x", "1"), "1"); /* any load ends the state */
+    /* Any successful load makes the node healthy again. */
+    assert_string_equal(mesh_test_call(a.node, "lab", "Echo", "x", "1"), "1");
     expect(&a, "serving", "");
     end(&a, 1);
 }

@@ -23,7 +23,7 @@ enum { LIMIT = 4096, SETTLE_MS = 8000, SMALL_MESSAGE = 1024 };
 
 /* ---- A module whose snapshot has any size ---- */
 
-/* Its snapshot is a tuple of `items` numbers, of two bytes each. */
+/* The snapshot of this state is a tuple of `items` numbers, of two bytes each. */
 struct list_state {
     uint32_t items;
 };
@@ -71,7 +71,7 @@ static int list_restore(mesh_process *self, void *state, mesh_term saved)
 /* ---- Nodes ---- */
 
 struct setup {
-    const char *name; /* not NULL: the node joins the cluster */
+    const char *name; /* If this is not NULL, the node joins the cluster. */
     bool stored, durable;
     uint32_t max_state, max_message, idle_timeout_ms;
 };
@@ -106,7 +106,7 @@ static mesh_node *start(struct setup s)
     return node;
 }
 
-/* Returns the number of changes that the stop has lost. */
+/* Stops the node, and returns the number of changes that the stop has lost. */
 static uint64_t stop(mesh_node *node)
 {
     const bool has_store = node->durable.store != NULL;
@@ -174,7 +174,7 @@ TEST(a_durable_step_over_the_limit_fails_and_changes_nothing)
     expect(node, "x", "set", 2000);
     assert_logged("WARN state is over half of max_state module=List capability=c id=\"x\" bytes=2003 max_state=4005");
     assert_int_equal(logged_count("*max_state*"), 0);
-    for (int i = 0; i < 10; i++) { /* the id gets no back-off */
+    for (int i = 0; i < 10; i++) { /* These failures cause no back-off for the id. */
         const mesh_request r = {.module = "List", .capability = "c", .id = mesh_str("x")};
         mesh_result result;
         assert_int_equal(mesh_callf(node, &r, &result, "{:set, 2001}"), MESH_ECRASHED);
@@ -272,7 +272,7 @@ TEST(a_failed_last_checkpoint_leaves_the_previous_snapshot)
     assert_int_equal(stop(node), 0);
 }
 
-/* The first attempt stands for one that has stalled the store, and was committed after its caller gave up. */
+/* The first attempt represents a save that stalled the store, and was committed after its caller had given up. */
 TEST_WITH(a_retry_does_not_write_a_stored_snapshot_again, NULL, NULL)
 {
     const mesh_store_key key = {"c", "List", mesh_str("x")};
@@ -287,14 +287,15 @@ TEST_WITH(a_retry_does_not_write_a_stored_snapshot_again, NULL, NULL)
     assert_int_equal(store_adapter_retry(shared, 0, &key, NULL, &(struct unsaved_write){5, .snapshot = one}), MESH_OK);
     assert_string_equal(fake_state(&fake, &of, &second), "a\1");
     assert_true(store_version_same(first, second));
-    assert_int_equal(fake.commits, 2); /* the version check confirms it */
+    assert_int_equal(fake.commits, 2); /* The retry's commit only checks the version. */
     assert_int_equal(store_adapter_retry(shared, 0, &key, NULL, &(struct unsaved_write){5, .snapshot = two}), MESH_OK);
     assert_string_equal(fake_state(&fake, &of, &second), "a\2");
     store_close(shared, 0);
     fake_fini(&fake);
 }
 
-/* More elements than a message may have, and in the long form more bytes too. */
+/* Returns more elements than a message may have. In the test's long form, they also exceed a message's limit of
+ * bytes. */
 static uint32_t many_items(void)
 {
     return (uint32_t)rounds_of(MESH_TERM_MAX_ELEMENTS + 1, 20 << 20);
@@ -305,7 +306,7 @@ TEST(the_limits_of_a_message_do_not_apply)
     mesh_node *node = start((struct setup){.durable = true});
     expect(node, "x", "set", many_items());
     assert_int_equal(stop(node), 0);
-    node = start((struct setup){.stored = true}); /* loads it as a snapshot */
+    node = start((struct setup){.stored = true}); /* This node loads the durable state as a snapshot. */
     expect(node, "x", "get", many_items());
     mesh_buf shown;
     mesh_buf args;
@@ -327,7 +328,8 @@ static void hand_over(struct setup from, struct setup to, uint32_t items)
     to.name = "b@test";
     mesh_node *a = start(from), *b = start(to);
     const char *id = id_owned_by(a, "c");
-    if (to.max_message != 0) /* the kit's links have no limit */
+    /* The test kit's links have no size limit, so check the limit that the sender has learned. */
+    if (to.max_message != 0)
         assert_in_range(a->membership->cluster->members[1].room, 1, to.max_message + ENVELOPE_OVERHEAD_BYTES);
     expect(b, id, "set", items);
     assert_int_equal(mesh_drain(a, SETTLE_MS), MESH_OK);
@@ -341,7 +343,8 @@ TEST(a_state_moves_whatever_the_limits_of_the_nodes)
     const struct setup usual = {0}, small = {.max_message = SMALL_MESSAGE, .max_state = LIMIT};
     hand_over(usual, small, 50000);
     hand_over(small, usual, 50000);
-    for (uint32_t items = 7642; items <= 7646; items++) /* around the largest that needs no piece */
+    /* These sizes lie around the largest state that is not split into pieces. */
+    for (uint32_t items = 7642; items <= 7646; items++)
         hand_over(usual, small, items);
     hand_over(usual, usual, many_items());
 }

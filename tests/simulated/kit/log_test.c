@@ -121,7 +121,7 @@ static int call_in_vain(struct scene *s)
     return MESH_OK;
 }
 
-/* Then calls the agent whose id is the argument. */
+/* Makes a call that times out, and then calls the agent whose id is the argument. */
 static int hold_then_call(struct scene *s)
 {
     call_in_vain(s);

@@ -1,4 +1,5 @@
-/* Tests that requests for modules and capabilities that a node lacks use up nothing there, however many names come. */
+/* Tests that requests for unknown modules and capabilities use up no resources of a node, however many different names
+ * they have. */
 #include "simulated/kit/diary.h"
 
 #include <stdio.h>
@@ -12,7 +13,7 @@
 #include "support/fixtures/setup.h"
 #include "support/limits.h"
 
-enum { NAMES = 4200 /* more than a node has classes */, MOVED_MS = 6000 };
+enum { NAMES = 4200 /* more than the number of classes that a node can have */, MOVED_MS = 6000 };
 
 static mesh_node *server, *client;
 
@@ -119,7 +120,8 @@ static int call_passing(mesh_node *node, void *name)
     return call(node, name, "Diary");
 }
 
-/* A worker's cache keeps a class alive, and with it the index. Every reference must be back once it is emptied. */
+/* A worker's cache keeps a class alive, and with it the class's index. Emptying the cache must release every
+ * reference. */
 TEST(a_worker_releases_the_classes_that_it_has_called)
 {
     enum { PASSING = 100 };
@@ -130,7 +132,7 @@ TEST(a_worker_releases_the_classes_that_it_has_called)
         snprintf(name, sizeof name, "passing_%d", i);
         serve_shards(server, name, 1);
         mesh_test_advance(1000);
-        for (int k = 0; k < 2; k++) { /* the second call finds the class and its route in the caches */
+        for (int k = 0; k < 2; k++) { /* The second call finds the class and its route in the caches. */
             assert_int_equal(mesh_spawn(client, call_passing, name, &task), MESH_OK);
             assert_int_equal(mesh_await(task, MESH_NEVER, &rc), MESH_OK);
             assert_int_equal(rc, MESH_OK);
@@ -138,7 +140,8 @@ TEST(a_worker_releases_the_classes_that_it_has_called)
         assert_int_equal(mesh_unregister_capabilities(server, (const char *[]){name}, 1), MESH_OK);
         read_diary();
     }
-    assert_int_equal(calls_timed(client, "passing_0"), UINT64_MAX); /* its index was free for reuse */
+    /* The index of the first class was freed for reuse. */
+    assert_int_equal(calls_timed(client, "passing_0"), UINT64_MAX);
     assert_int_equal(calls_timed(client, NULL), 2 * PASSING);
 }
 
@@ -172,6 +175,6 @@ TEST(remote_classes_beyond_the_limit_share_an_index)
     assert_int_equal(mesh_unregister_capabilities(server, (const char *[]){"c0"}, 1), MESH_OK);
     mesh_test_advance(MOVED_MS);
     for (int tries = 0; index_at_client(EACH - 1, EACH - 1) == CLASS_UNLISTED; tries++)
-        assert_true(tries < EACH); /* each examines a few slots */
+        assert_true(tries < EACH); /* Each try examines only a few slots. */
     record_recovery("remote_classes");
 }

@@ -162,7 +162,7 @@ TEST(a_cast_that_no_method_takes_is_a_loss)
     assert_int_equal(mesh_register_module(node, &tally_module), MESH_OK);
     assert_int_equal(mesh_castf(node, &to, "{:subtract, 1}"), MESH_OK);
     assert_int_equal(mesh_castf(node, &to, "{:add, :one}"), MESH_OK);
-    assert_int_equal(mesh_castf(node, &to, "{:add, 0}"), MESH_OK); /* its method has run */
+    assert_int_equal(mesh_castf(node, &to, "{:add, 0}"), MESH_OK); /* This cast is not lost, since its method runs. */
     mesh_test_advance(2000);
     assert_int_equal(subject_discards(node, "cast", "no_handler"), 2);
     assert_true(logged_count("WARN accepted messages lost kind=cast cause=no_handler *") > 0);
@@ -225,13 +225,13 @@ TEST(a_reloadable_node_counts_and_reports_the_same_states)
 
 enum { QUEUED = 10 };
 
-/* The first cast is running when the ending begins. The others can only fail. */
+/* Queues casts behind one that is running when the ending begins. The queued casts can only fail. */
 static mesh_node *queue_casts_behind_a_wait(unsigned traits)
 {
     subject_begin(traits);
     mesh_node *node = subject_node("a@test", true);
     subject_serve(node, "gate");
-    subject_cast(node, "s", "{:wait, 21}"); /* MESH_ESTOPPING */
+    subject_cast(node, "s", "{:wait, 21}"); /* 21 is MESH_ESTOPPING. */
     for (int i = 0; i < QUEUED; i++)
         subject_cast(node, "s", ":ask");
     mesh_test_advance(10);
@@ -255,7 +255,7 @@ TEST(a_removal_counts_the_queued_casts_that_it_spoils)
         assert_int_equal(subject_discards(node, "cast", "excused_error"), 1);
         assert_int_equal(subject_discards(node, "cast", "interrupted"), QUEUED);
         assert_logged("WARN cast dropped capability=c module=Subject error=*");
-        assert_int_equal(subject_stop(node), 0); /* those losses came before it */
+        assert_int_equal(subject_stop(node), 0); /* The casts were lost before the stop, so it does not report them. */
     }
 }
 

@@ -1,4 +1,5 @@
-/* After mesh_test_crash, a node starts no callback but terminate, and the others still distrust their copies. */
+/* After mesh_test_crash, the killed node runs no callback except terminate, and the other nodes still do not rely on
+ * their own copies of durable states. */
 #include "support/check.h"
 #include "support/fixtures/setup.h"
 #include "support/scripted.h"

@@ -58,7 +58,7 @@ static int add_to_all(mesh_node *node, const char *capability, int amount)
     return sum;
 }
 
-/* Returns the losses that the stop reports. */
+/* Stops the node, and asserts how long that takes. Returns the number of losses that the stop reports. */
 static uint64_t stop_in(mesh_node *node, uint32_t least_ms, uint32_t most_ms)
 {
     const uint64_t began_ms = mesh_test_now_ms();
@@ -188,7 +188,7 @@ TEST(a_drain_waits_for_a_lost_peer)
     expect_handoff(0);
 }
 
-/* `mesh run --http` stops like this. */
+/* `mesh run --http` stops in this order: it begins the stop, drains, and then finishes the stop. */
 TEST(a_drain_within_a_stop_does_not_double_the_wait)
 {
     cut_off();
@@ -235,7 +235,8 @@ TEST(the_states_of_a_capability_without_peers_are_no_loss)
     assert_int_equal(add_to_all(b, "c", 0), IDS - lost);
 }
 
-/* The seed draws the fault, how long it precedes the stop, and whether it ends before the stop gives up. */
+/* The seed determines the kind of fault, how long before the stop it begins, and whether it ends before the stop gives
+ * up. */
 static void play_stop_in_fault(uint64_t random)
 {
     const uint64_t fault = random_next(&random) % 4;
@@ -263,7 +264,7 @@ TEST(each_state_is_kept_or_reported_whenever_a_fault_begins_and_ends)
     }
 }
 
-/* ---- No reason to wait ---- */
+/* ---- Cases in which the node need not wait ---- */
 
 TEST(a_linked_peer_takes_the_states_in_place_of_a_lost_one)
 {

@@ -1,4 +1,4 @@
-/* Casts that wait for a shard, and nodes that leave beside peers which are stuck, dead or full. */
+/* Tests of casts that wait for a shard, and of nodes that leave while their peers are stuck, dead or full. */
 #include "support/check.h"
 
 #include "actor/runtime/scheduler/task.h"
@@ -24,14 +24,14 @@ struct tally {
 
 static int64_t handled;
 
-/* Takes the numbers from 1 in order. */
+/* Expects the numbers 1, 2, 3 and so on, in that order. */
 static int on_cast(mesh_process *self, void *state, mesh_term message)
 {
     struct tally *tally = state;
     int64_t n;
-    if (mesh_match(message, ":stay") == MESH_OK) /* a subscriber is never evicted */
+    if (mesh_match(message, ":stay") == MESH_OK) /* A subscriber is never evicted. */
         return mesh_subscribe(self, mesh_str("topic"));
-    if (mesh_match(message, "{:block, ~i}", &n) == MESH_OK) /* cannot be interrupted, like mesh_blocking */
+    if (mesh_match(message, "{:block, ~i}", &n) == MESH_OK) /* Like mesh_blocking, this wait cannot be interrupted. */
         return task_sleep((uint32_t)n);
     assert_int_equal(mesh_match(message, "~i", &n), MESH_OK);
     assert_int_equal(n, ++tally->count);
@@ -104,7 +104,7 @@ static struct move start_nodes(void)
     return stats.cluster.held > 0 ? move : (struct move){move.to, move.from, move.client};
 }
 
-/* Returns while the grant is on its way, so that the shard has no holder. */
+/* Begins a move, and returns while the grant is in transit, so that the shard has no holder. */
 static struct move begin_move(struct move move)
 {
     mesh_test_delay(move.from, move.to, SLOW_MS);
@@ -121,7 +121,7 @@ TEST(casts_that_have_waited_do_not_overflow_a_mailbox)
         begin(IN_MEMORY, (mesh_node_options){.max_mailbox = MAILBOX});
         const struct move move = start_nodes();
         int64_t sent = 0;
-        if (way == WAIT_AT_ORIGIN) { /* for its recall */
+        if (way == WAIT_AT_ORIGIN) { /* The casts wait at the client until its recall is answered. */
             cast(move.client, "x", ++sent);
             mesh_test_delay(move.from, move.client, SLOW_MS);
         }
@@ -135,7 +135,8 @@ TEST(casts_that_have_waited_do_not_overflow_a_mailbox)
     }
 }
 
-/* A retry routes all waiting casts again, so their number must not grow with the ratio of casts to places. */
+/* Each retry routes all waiting casts again, so the number of retries must not grow with the ratio of waiting casts to
+ * the mailbox's size. */
 TEST(a_small_mailbox_takes_many_waiting_casts_in_few_retries)
 {
     enum { MANY = 20000 };
@@ -222,7 +223,8 @@ TEST(a_stuck_stop_blocks_no_claims)
     uint64_t lost;
     for (unsigned i = 0; i < 4; i++) {
         const unsigned traits = i % 2 != 0 ? IN_MEMORY : 0;
-        const bool one_ends_late = i >= 2; /* its state stays, so the peers go on waiting for that process */
+        /* If a process ends late, its state stays on the stuck node, so the peers keep waiting for that process. */
+        const bool one_ends_late = i >= 2;
         begin(traits, (mesh_node_options){0});
         const struct move move = start_nodes();
         assert_int_equal(mesh_castf(move.from, &x, "{:block, ~i}", (int64_t)BLOCK_MS), MESH_OK);
@@ -244,7 +246,7 @@ TEST(a_stuck_stop_blocks_no_claims)
     }
 }
 
-/* ---- A drain without a taker ---- */
+/* ---- A drain with no node to take the states ---- */
 
 TEST(a_drain_fails_if_its_only_taker_has_died)
 {

@@ -53,7 +53,7 @@ TEST_WITH(the_manual_has_the_table, NULL, NULL)
     for (enum ending_cause cause = 0; cause < ENDING_CAUSES; cause++) {
         const struct ending_rule *rule = &ending_rules[cause];
         char head[64], tail[128];
-        if (cause == ENDING_REFUSED_START) /* no process has run */
+        if (cause == ENDING_REFUSED_START) /* This cause has no row, since no process has run. */
             continue;
         assert_non_null(rows[cause]);
         snprintf(head, sizeof head, "\n| %s", rows[cause]);
@@ -116,7 +116,7 @@ TEST(a_process_that_is_not_marked_crashes_and_fails_no_drain)
     assert_int_equal(mesh_drain(a, SUBJECT_WAIT_MS), MESH_OK);
 }
 
-/* A program may rely on that crash to return to its checkpoint. */
+/* A timeout still crashes the process, because a program may rely on that crash to return to its checkpoint. */
 TEST(a_timeout_crashes_a_moving_process_and_fails_the_drain)
 {
     int error;
@@ -137,17 +137,17 @@ TEST(the_removal_of_a_capability_marks_its_processes_first)
     subject_begin(0);
     mesh_node *node = subject_node("a@test", true);
     subject_serve(node, "gate");
-    wait_and_return(node, MESH_ETIMEOUT, &error); /* only a closing capability excuses it */
+    wait_and_return(node, MESH_ETIMEOUT, &error); /* A timeout is excused only while the capability is closing. */
     assert_int_equal(mesh_unregister_capabilities(node, (const char *[]){"c"}, 1), MESH_OK);
     mesh_test_advance(10);
     subject_serve(node, "c");
     assert_string_equal(subject_call(node, "s", "{:add, 0}"), "1");
     wait_and_return(node, MESH_ENOPROCESS, &error);
     mesh_test_advance(SUBJECT_WAIT_MS);
-    assert_int_equal(error, MESH_ECRASHED); /* it is open again */
+    assert_int_equal(error, MESH_ECRASHED); /* The capability is open again, so the error is not excused. */
 }
 
-/* Otherwise the caller would crash on that error before it is marked. */
+/* If the deferred call failed first, its caller would crash on that error before the exit signal had marked it. */
 TEST(an_orderly_end_reaches_links_before_deferred_callers)
 {
     for (int stops = 0; stops < 2; stops++) {
@@ -159,7 +159,7 @@ TEST(an_orderly_end_reaches_links_before_deferred_callers)
         subject_cast(b, "s", ":wait_for_other");
         subject_serve(b, "d");
         if (stops)
-            (void)subject_stop(a); /* it gives up that reply */
+            (void)subject_stop(a); /* The stop gives up the deferred reply, and reports that. */
         else
             assert_int_equal(mesh_drain(a, SUBJECT_WAIT_MS), MESH_OK);
         mesh_test_advance(100);
@@ -174,7 +174,7 @@ static int link_and_wait(mesh_process *self)
 {
     subject.on_start = NULL;
     const int rc = subject_run(self, "{:link, :d}");
-    return rc != MESH_OK ? rc : subject_run(self, "{:wait, 21}"); /* MESH_ESTOPPING */
+    return rc != MESH_OK ? rc : subject_run(self, "{:wait, 21}"); /* 21 is MESH_ESTOPPING. */
 }
 
 TEST(an_interrupted_start_does_not_end_its_links_as_a_failure)
@@ -251,8 +251,8 @@ TEST(an_awake_process_restarts_at_once_after_an_orderly_end_of_its_link)
     }
 }
 
-/* The exit signal of the first to move reaches the other before its own release. */
-/* Such a signal interrupts no call, so the handler runs on, and finds that the linked pid has ended. */
+/* The exit signal of an orderly end interrupts no call, so the handler continues, and finds that the linked pid has
+ * ended. */
 TEST(the_orderly_end_of_a_link_marks_a_busy_process)
 {
     for (unsigned traits = AWAKE; traits <= (AWAKE | DURABLE); traits++)
@@ -342,7 +342,8 @@ static int stop_all_rooms(mesh_process *self)
     return MESH_OK;
 }
 
-/* The casts overtake most wake-ups, which follow a restart of the node or a hand-off. */
+/* Awake processes are woken after a restart of the node or a hand-off. The casts that stop them arrive before most of
+ * these wake-ups. */
 TEST(a_wake_up_does_not_start_a_process_that_has_stopped)
 {
     static const unsigned cases[] = {AWAKE, AWAKE | MEMBER, AWAKE | MEMBER | IN_MEMORY, AWAKE | MEMBER | DURABLE};

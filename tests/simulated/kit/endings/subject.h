@@ -19,13 +19,13 @@ enum subject_traits { DURABLE = 1, AWAKE = 2, MEMBER = 4, IN_MEMORY = 8, NO_SNAP
 extern struct subject {
     unsigned traits;
     mesh_store *store;
-    int starts, ends; /* of processes other than "other" */
-    int init_error;   /* the result of init */
-    char reason[64];  /* of the last of those ends */
+    int starts, ends; /* the numbers of starts and ends, not counting the process "other" */
+    int init_error;   /* the value that init returns */
+    char reason[64];  /* the reason of the last counted end */
     int (*on_start)(mesh_process *self);
 } subject;
 
-/* mesh_test_begin, after ending the previous test if there is one. */
+/* Calls mesh_test_begin, after ending the previous test if there is one. */
 void subject_begin(unsigned traits);
 
 /* A tear-down function of cmocka. */
@@ -35,18 +35,19 @@ int subject_end(void **state);
 mesh_node *subject_node(const char *name, bool serves);
 void subject_serve(mesh_node *node, const char *capability);
 
-/* These send a message in Elixir syntax to an id of "c". The outcome of the last one arrives in *error. */
+/* These functions send a message in Elixir syntax to an id of the capability "c". subject_call_later does not wait, and
+ * stores the call's result in *error when it arrives. */
 const char *subject_call(mesh_node *node, const char *id, const char *message);
 void subject_cast(mesh_node *node, const char *id, const char *message);
 void subject_call_later(mesh_node *node, const char *id, const char *message, int *error);
 
-/* Runs such a message in a callback, on a count of its own. */
+/* Executes one of the messages above inside a callback, with a temporary count instead of the process's own. */
 int subject_run(mesh_process *self, const char *message);
 
-/* Returns a count of mesh_discard_read. */
+/* Returns the count that mesh_discard_read reports for a kind and a cause. */
 uint64_t subject_discards(mesh_node *node, const char *kind, const char *cause);
 
-/* Returns the losses that the stop reports. */
+/* Stops the node, and returns the number of losses that the stop reports. */
 uint64_t subject_stop(mesh_node *node);
 
 #endif

@@ -1,4 +1,4 @@
-/* Each hazard of a module in C is reported once, and the correct code beside it is silent. */
+/* Tests that each hazard of a C module is reported once, and that similar correct code causes no report. */
 #include "support/fixtures/callbacks.h"
 #include "support/fixtures/setup.h"
 #include "till.h"
@@ -164,7 +164,7 @@ TEST(a_repeat_that_waits_for_a_deferred_reply_is_not_reported)
                              .handle_call = leave_unanswered});
     for (int i = 0; i < 2; i++)
         assert_int_equal(mesh_call_once(till_node, &poll, mesh_str("k"), &result), MESH_ETIMEOUT);
-    mesh_test_advance(1000000); /* the call expires after 15 minutes */
+    mesh_test_advance(1000000); /* The deferred call expires after 15 minutes. */
     till_end();
 }
 
@@ -202,7 +202,8 @@ TEST(a_state_that_a_move_discards_is_reported)
     assert_int_equal(mesh_node_stop(nodes[0]), MESH_OK);
     assert_logged("WARN * cause=move module=Till * hazard=discarded_state id=\"a\"");
     assert_string_equal(scripted_call(nodes[1], "Till", "a", "{:reply, []}"), "0");
-    assert_int_equal(mesh_node_stop(nodes[1]), MESH_OK); /* nothing outlives the last node without a store */
+    /* Without a store, no state can outlive the last node, so this stop reports no hazard. */
+    assert_int_equal(mesh_node_stop(nodes[1]), MESH_OK);
     assert_int_equal(logged_count("* hazard=*"), 0);
     mesh_test_end();
 }

@@ -1,4 +1,4 @@
-// The hazards and the safe forms of typed C++ actors.
+// Tests of the hazards of typed C++ actors, and of the safe alternatives.
 #include <vector>
 
 #include <mesh_test.hpp>

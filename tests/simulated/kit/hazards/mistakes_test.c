@@ -1,5 +1,5 @@
-/* A strict test fails for each mistake of a module, unless on_purpose names it, and passes the correct code beside it.
- * Each trial runs in a child, with a node that logs no warnings. */
+/* Tests that strict mode fails a test for each mistake of a module, unless on_purpose names the mistake, and that it
+ * passes similar correct code. Each trial runs in a child process, with a node that logs no warnings. */
 #include <signal.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -17,7 +17,7 @@ struct account {
 
 static const mesh_field account_fields[] = {MESH_FIELD(struct account, cents), MESH_FIELD(struct account, code), {0}};
 
-/* ---- The module. It makes the mistake that a message names ---- */
+/* ---- The module, which makes the mistake that a message names ---- */
 
 #define IS(pattern) (mesh_match(message, pattern) == MESH_OK)
 
@@ -105,8 +105,8 @@ struct trial {
     enum setup setup;
     enum action action;
     const char *message;
-    const char *on_purpose; /* NULL: it is no mistake */
-    const char *report;     /* a part of it */
+    const char *on_purpose; /* the name that allows this mistake, or NULL if the trial makes none */
+    const char *report;     /* a part of the expected report */
 };
 
 static mesh_log_level log_level = MESH_LOG_ERROR;
@@ -174,7 +174,7 @@ static void play(const struct trial *t, const char *on_purpose)
     mesh_test_end();
 }
 
-/* Returns whether the child has passed, and its standard error. */
+/* Runs a trial in a child process, and returns whether it has passed. Copies its standard error to `printed`. */
 static bool passes(const struct trial *t, const char *on_purpose, char printed[4096])
 {
     FILE *output = tmpfile();
@@ -286,7 +286,8 @@ TEST(correct_code_and_faults_pass)
     check(trials, sizeof trials / sizeof *trials);
 }
 
-/* The child of the first trial inherits the record that this process has logged the pattern. */
+/* The node logs an invalid pattern only once per process, and the trial's child inherits the record that this has
+ * happened. */
 TEST(a_pattern_that_an_earlier_test_has_logged_still_fails)
 {
     const struct trial trial = {PLAIN, CALL, ":hole", "invalid_argument", "pattern="};

@@ -36,7 +36,8 @@ TEST(a_call_is_refused_without_an_effect)
         till_begin_with(till_module(true), (mesh_node_options){.reloadable = i % 2 == 1});
         assert_string_equal(till_call(calls[i / 2]), "{:error, :no}");
         assert_string_equal(till_call("{:reply, {:add, 1}}"), "1");
-        for (int repeat = 0; repeat < 10; repeat++) /* crashes would back off */
+        /* Repeated crashes would cause a back-off, but roll-backs do not. */
+        for (int repeat = 0; repeat < 10; repeat++)
             assert_string_equal(till_call(calls[i / 2]), "{:error, :no}");
         assert_unchanged("1");
         till_passivate();
@@ -107,7 +108,7 @@ static int roll_back_or_note_end(const struct scripted_frame *frame)
     return mesh_match(frame->argument, ":no") == MESH_OK ? mesh_roll_backf(frame->self, 0, ":no") : MESH_OK;
 }
 
-/* A module in C that owes a reply cannot roll back in place. */
+/* A C module that owes a reply cannot roll back in place, so its activation ends. */
 TEST(an_activation_that_ends_has_not_crashed_and_stays_awake)
 {
     mesh_module module = scripted_module("Till");
@@ -140,7 +141,7 @@ static int query_or_roll_back(const struct scripted_frame *frame)
     return roll_back_or_note_end(frame);
 }
 
-/* The query goes on in a task, but that task does not use the state. */
+/* The query continues in a task after its timeout, but that task does not use the state. */
 TEST(a_query_that_has_timed_out_prevents_no_undo_in_place)
 {
     const mesh_request to = scripted_at("Till", "a");

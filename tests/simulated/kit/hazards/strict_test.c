@@ -107,7 +107,8 @@ TEST(a_passivation_that_a_stop_overtakes_saves_the_state)
     }
 }
 
-/* Returns the status of a child that has a hazard in a strict test, and its standard error. */
+/* Runs a strict test with a hazard in a child process. Returns the child's status, and copies its standard error to
+ * `printed`. */
 static int run_hazard(const char *on_purpose, char *printed, size_t size)
 {
     FILE *output = tmpfile();

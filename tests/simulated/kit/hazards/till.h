@@ -19,7 +19,8 @@
 
 extern mesh_node *till_node;
 
-/* The scripts of init and terminate, and of till_restore for a module that sets it; or NULL. */
+/* The scripts that init, till_restore and terminate run. Each may be NULL. A module uses till_restore only if the test
+ * sets it as its `restore`. */
 extern struct till_scripts {
     const char *init, *restore, *terminate;
 } till_scripts;

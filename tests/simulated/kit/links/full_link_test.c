@@ -14,11 +14,11 @@
 #define OK(call) assert_int_equal(call, MESH_OK)
 
 enum {
-    LIMIT_BYTES = 256 << 10, /* of small messages, and of large ones */
+    LIMIT_BYTES = 256 << 10, /* the limit of the queue for small messages, and of that for large ones */
     BYTES_PER_S = 3 * LIMIT_BYTES,
     BURST_BYTES = 3 * OUTBOX_ACCEPTED_FACTOR * LIMIT_BYTES,
     SMALL = 10000,
-    ALMOST_LARGE = FRAME_PIECE_BYTES - 16, /* large only with its envelope */
+    ALMOST_LARGE = FRAME_PIECE_BYTES - 16, /* a size that counts as large only when the envelope is added */
     LARGE = 100000,
     SETTLE_MS = 6000,
 };
@@ -27,7 +27,7 @@ enum way { PUBLISH, SEND, GROUP_SEND, CAST_BY_PID, CAST_BY_NAME, CAST_BY_ID, WAY
 
 static struct run {
     mesh_node *sender, *receiver;
-    mesh_pid pid; /* of the receiving process */
+    mesh_pid pid; /* the pid of the receiving process */
     enum way way;
     uint32_t bytes;
     uint32_t accepted, refused, received, last, exits, posts, failed_posts;
@@ -161,7 +161,8 @@ static void count_answer(void *answers, int error, const mesh_result *result)
     *(uint32_t *)answers += error == MESH_OK;
 }
 
-/* All enter the link while it is full, and in the other direction the reply does. */
+/* These calls and signals all enter the link while it is full. For the call in the opposite direction, the reply
+ * does. */
 static void expect_calls_and_signals_to_pass(void)
 {
     const mesh_server server = mesh_server_pid(&run.pid);
@@ -199,7 +200,8 @@ static void play_refused_burst(enum way way, uint32_t bytes, bool in_handler)
     else
         send_some(3 * LIMIT_BYTES / bytes);
     assert_in_range(run.accepted, limit_bytes / bytes, limit_bytes / bytes + 1);
-    if (way != CAST_BY_ID) /* which the outbox itself refuses, and the kit's links do not count that */
+    /* A cast by id is refused by the outbox itself, and the test kit's links do not count such refusals. */
+    if (way != CAST_BY_ID)
         assert_int_equal(times_reached(run.sender, "send_queue"), run.refused);
     expect_calls_and_signals_to_pass();
     assert_int_equal(run.received, run.accepted);
@@ -284,7 +286,7 @@ TEST(a_client_that_misses_a_broadcast_is_told)
     mesh_test_end();
 }
 
-/* A call that times out stays in the queue. */
+/* A call that times out stays in the send queue, so such calls can fill it. */
 TEST(calls_by_pid_have_a_bound_of_their_own)
 {
     const mesh_bytes body = {zeros, SMALL};

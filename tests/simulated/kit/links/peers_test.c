@@ -71,9 +71,9 @@ static mesh_node *start(const char *name)
 /* ---- A scripted peer, which serves the capability "shop" ---- */
 
 static struct {
-    mesh_node *node; /* at the other end of its link */
+    mesh_node *node; /* the real node at the other end of the peer's link */
     struct node_link *link;
-    uint64_t call_number; /* the latest that it has received */
+    uint64_t call_number; /* the number of the last call that the peer has received */
 } peer;
 
 static int peer_receive(void *handle, mesh_bytes message, struct block *block, struct send_options opts)
@@ -132,7 +132,7 @@ static void peer_disconnect(void)
 
 /* ---- Tests ---- */
 
-/* The link ends before the runner applies the message. Returns the account's sum. */
+/* The peer sends a state, and its link ends before the runner has applied that message. Returns the account's sum. */
 static int64_t hand_over_and_disconnect(bool may_serve_bank)
 {
     const mesh_term snapshot = mesh_constant("%{sum: 7}");
@@ -172,7 +172,7 @@ TEST(the_last_state_of_an_unauthorized_peer_is_refused)
     assert_logged("ERROR peer is not authorized to serve its capability; disconnecting peer=%s", PEER);
 }
 
-/* Lists an old cast to the account, and one to the receiver `other`. */
+/* Sends the peer's list of undelivered casts, with one cast to the account and one to the receiver `other`. */
 static void peer_send_stragglers(uint64_t other)
 {
     const uint64_t key = straggler_key(mesh_str("bank"), mesh_str("Account"), phash2_binary(mesh_str("x")));
@@ -195,7 +195,8 @@ TEST(a_peer_from_which_no_process_can_come_delays_no_call)
 
 TEST(a_changing_list_does_not_prolong_the_wait_for_a_cast)
 {
-    enum { LISTS = 6, PERIOD_MS = 11000 }; /* together longer than the minute that a cast is awaited */
+    /* In total, this exceeds the minute for which a node waits for an undelivered cast. */
+    enum { LISTS = 6, PERIOD_MS = 11000 };
     int64_t sum;
     peer_connect(true);
     peer_send_stragglers(0);

@@ -40,13 +40,14 @@ static int count_answers(mesh_node *client, const char *name)
     return count;
 }
 
-/* Lets the cluster settle, and then idle with warm routes, which must last. */
+/* Lets the cluster settle, and checks that the client's cached routes survive an idle period. Returns the result of
+ * count_answers. */
 static int count_steady_answers(mesh_node *client, const char *name)
 {
     struct membership *m = client->membership;
     mesh_test_advance(SETTLE_MS);
     const int count = count_answers(client, name);
-    mesh_test_advance(SETTLE_MS); /* the recalls of those calls end */
+    mesh_test_advance(SETTLE_MS); /* The recalls that those calls have caused end meanwhile. */
     assert_int_equal(count_answers(client, name), count);
     const uint64_t generation = m->route_cache.generation, runs = m->runner.runs;
     mesh_test_advance(IDLE_MS);

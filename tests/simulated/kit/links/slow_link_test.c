@@ -14,7 +14,7 @@
 enum {
     NODES_MAX = 4,
     BYTES_PER_S = 400000,
-    STATE_MAX = 8 * BYTES_PER_S, /* its transfer outlasts every timeout */
+    STATE_MAX = 8 * BYTES_PER_S, /* The transfer of such a state takes longer than every timeout. */
     ROUND_MS = 200,
     ROUNDS_MAX = 400,
     SETTLE_MS = 4000,
@@ -24,12 +24,12 @@ enum {
 
 struct box {
     uint32_t bytes, casts;
-    uint32_t last[NODES_MAX]; /* the round of each node's last cast; it does not move */
+    uint32_t last[NODES_MAX]; /* The round of the last cast from each node. It is not part of the snapshot. */
 };
 
 struct setup {
     uint32_t servers, callers, shards, ids, bytes;
-    uint32_t timeout_ms; /* of calls */
+    uint32_t timeout_ms; /* the timeout of calls */
 };
 
 static struct run {
@@ -77,7 +77,7 @@ static int box_restore(mesh_process *self, void *state, mesh_term saved)
 
 /* ---- Nodes and their load ---- */
 
-/* Valid until the next call. */
+/* Returns the address of a box, which is valid until the next call. */
 static const mesh_request *box_at(uint32_t number)
 {
     static char id[16];
@@ -149,7 +149,7 @@ static void begin_drain(uint32_t node)
     assert_int_equal(mesh_drain(run.nodes[node], 1), MESH_ETIMEOUT);
 }
 
-/* Keeps up the load until the node holds so many shards, and then checks its outcome. */
+/* Keeps up the load until the node holds `held` shards, and then checks that nothing was lost. */
 static void expect_no_loss_until(uint32_t node, uint32_t held)
 {
     uint32_t handled = 0;
@@ -214,7 +214,8 @@ TEST(unregistering_waits_for_the_last_batch)
     expect_no_loss_until(0, 64);
 }
 
-/* Casts, recalls, and the claims of another capability. */
+/* Casts, recalls and the claims of another capability all wait for the transfer of the large state, and none of them
+ * may give up. */
 TEST(waits_outlast_a_large_state)
 {
     start((struct setup){.servers = 2, .callers = 1, .shards = 1, .ids = 1, .bytes = STATE_MAX, .timeout_ms = 20000});
@@ -250,11 +251,13 @@ TEST(empty_shards_take_no_round_trips_of_their_own)
     mesh_test_delay(run.nodes[0], run.nodes[1], DELAY_MS);
     mesh_test_delay(run.nodes[1], run.nodes[0], DELAY_MS);
     assert_int_equal(mesh_drain(run.nodes[1], 1), MESH_ETIMEOUT);
-    mesh_test_advance(UINT64_C(5) * DELAY_MS - 2); /* the table, the claim and the grants, but no further round trip */
+    /* This leaves time for the table, the claim and the grants, but not for a further round trip. */
+    mesh_test_advance(UINT64_C(5) * DELAY_MS - 2);
     assert_int_equal(shard_stats_of(0).held, SHARDS);
 }
 
-/* Queues so many seconds of casts from the last node to an id, and returns before any has arrived. */
+/* Queues casts from the last node to an id, as many as the link carries in `seconds`. Returns before any has
+ * arrived. */
 static void queue_backlog(uint32_t id, uint32_t seconds)
 {
     const uint32_t node = run.is.servers + run.is.callers - 1;
@@ -286,7 +289,8 @@ TEST(a_backlog_does_not_delay_the_calls_of_other_shards)
     serve(1, "c");
     mesh_test_advance(ROUND_MS);
     assert_int_equal(mesh_drain(run.nodes[0], 1), MESH_ETIMEOUT);
-    for (uint32_t id = 1; id < run.is.ids; id++, run.calls++) { /* while the casts arrive, return and leave again */
+    /* These calls are made while the casts arrive, are recalled and are sent again. */
+    for (uint32_t id = 1; id < run.is.ids; id++, run.calls++) {
         mesh_test_advance(1300);
         assert_int_equal(mesh_call_async(run.nodes[2], box_at(id), on_answer, NULL), MESH_OK);
     }

@@ -71,15 +71,15 @@ MESH_ACTOR(shelf);
 static struct {
     const struct transport_ops *real;
     struct transport_ops ops;
-    bool is_old;          /* the nodes lack full compact frames */
-    bool drops_types;     /* `type` messages vanish */
-    bool drops_requests;  /* compact requests do */
+    bool is_old;          /* whether the nodes act like a release without full compact frames */
+    bool drops_types;     /* whether `type` messages are dropped */
+    bool drops_requests;  /* whether compact requests are dropped */
     uint32_t types;       /* counts the `type` messages */
     uint32_t typed;       /* counts the requests and replies with typed values */
     uint32_t signals;     /* counts the casts and infos with typed values to a pid or a name */
-    size_t longest;       /* of the compact frames */
-    uint32_t typed_head;  /* of the latest typed request */
-    uint64_t call_number; /* of the latest compact request */
+    size_t longest;       /* the length of the longest compact frame */
+    uint32_t typed_head;  /* the head of the latest typed request */
+    uint64_t call_number; /* the call number of the latest compact request */
 } spy;
 
 static int spy_send(void *peer, mesh_bytes message, struct block *block, struct send_options opts)
@@ -169,7 +169,7 @@ static void begin_with(bool is_old, uint32_t max_message)
     server = start("server@test", true, max_message);
     client = start("client@test", false, 0);
     if (is_old)
-        mesh_test_break(client, server); /* the first link is older than the client's spy */
+        mesh_test_break(client, server); /* The first link was made before the client's spy was installed. */
     warm_up();
 }
 
@@ -201,7 +201,8 @@ static uint32_t number_of_add(void)
     return number;
 }
 
-/* Writes typed values: a head, and the first len bytes of the 64-bit number 5. Returns their end. */
+/* Writes a head and the first `len` bytes of the 64-bit number 5, as typed values. Returns the end of the written
+ * bytes. */
 static uint8_t *put_five(uint8_t *to, uint32_t head, size_t len)
 {
     static const uint8_t five[9] = {5};
@@ -401,7 +402,8 @@ TEST(publications_are_typed_unless_the_topic_is_long)
     assert_int_equal(add(&shelf_x, 0), 6);
 }
 
-static bool large_queue_is_full; /* or else the queue for small messages is */
+/* whether the full queue is the one for large messages, or else the one for small ones */
+static bool large_queue_is_full;
 
 static bool admit_to_one_queue(void *context, mesh_bytes peer, size_t bytes, enum send_rank rank)
 {
@@ -436,7 +438,7 @@ TEST(a_pid_of_an_earlier_run_reaches_no_process)
     (void)add(&shelf_x, 0);
     pid.creation ^= 1;
     signal_x(&pid);
-    assert_int_equal(spy.signals, 1); /* to a name that nobody has */
+    assert_int_equal(spy.signals, 1); /* Only the cast by name was sent, and no process has that name. */
     assert_int_equal(add(&shelf_x, 0), 0);
 }
 
@@ -488,10 +490,11 @@ TEST(invalid_signals_are_refused)
     const uint32_t head = frame_head(FRAME_TAG_MESSAGE, number_of_add());
     assert_int_equal(inject_signal(0, "", head, 8), MESH_EBADTERM);
     assert_int_equal(inject_signal(x, "shelf", head, 8), MESH_EBADTERM);
-    assert_int_equal(inject_signal(PIDS_TOPICS, "news", head, 8), MESH_EBADTERM); /* a cast */
+    /* A cast cannot be addressed to a topic. */
+    assert_int_equal(inject_signal(PIDS_TOPICS, "news", head, 8), MESH_EBADTERM);
     assert_int_equal(inject_signal(x, "", head, 7), MESH_EBADTERM);
     assert_int_equal(inject_signal(x, "", frame_head(FRAME_TAG_RESULT, number_of_add()), 8), MESH_EBADTERM);
-    assert_int_equal(inject_signal(x, "", 'b', 1), MESH_EBADTERM); /* a term */
+    assert_int_equal(inject_signal(x, "", 'b', 1), MESH_EBADTERM); /* The payload is a term, and not a typed value. */
     const uint64_t nobody[] = {x | PIDS_REMOTE, PIDS_REMOTE, PIDS_MESH, x + (UINT64_C(1) << 32)};
     for (size_t i = 0; i < sizeof nobody / sizeof *nobody; i++)
         assert_int_equal(inject_signal(nobody[i], "", head, 8), MESH_OK);

@@ -1,4 +1,4 @@
-// What a process keeps when a handler fails because of a live client: its saved work, its state and its joins.
+// Tests that a process keeps its saved work, its state and its joins when a handler fails because of a live client.
 #include <mesh/endpoint.h>
 #include <mesh_test.hpp>
 
@@ -26,7 +26,7 @@ mesh::test_options options()
 void prepare(mesh::test &test)
 {
     mesh_capability_options few{};
-    few.shards = 2; // the kit checks every shard often
+    few.shards = 2; // Few shards keep the test fast, since the test kit checks every shard often.
     test.add_service("api", "https://api.test");
     test.add_capability("c", few);
 }
@@ -40,7 +40,7 @@ struct order {
 
     void init(mesh::process &self)
     {
-        self.remind("expiry", 24h, &order::finish); // which is no client's doing
+        self.remind("expiry", 24h, &order::finish); // No client has caused this reminder.
     }
     void place(mesh::process &self, mesh::deferred<int> &reply, const mesh::requester &, text work)
     {
@@ -142,7 +142,7 @@ void a_stranger_who_is_dropped_after_a_fetch_leaves_nothing(void **)
     assert_int_equal(placed.call(&order::look).first, 0);
 }
 
-// ---- A bad value on each of its ways into a room ----
+// ---- Each way in which a bad value can reach a room ----
 
 struct game {
     int goals = 0, tries = 0;
@@ -278,7 +278,7 @@ void a_value_that_makes_the_state_too_large_fails_only_its_message(void **)
         expect_room_to_survive(true, way, "state");
 }
 
-// Like a module in C, it has no typed methods.
+// Like a module in C, this class has no typed methods.
 struct untyped_game {
     void handle_call(mesh::process &, mesh::from &call, mesh::term)
     {
@@ -425,7 +425,7 @@ struct hoard {
 
     void after_restore(mesh::process &)
     {
-        if (++restores < 10) // so that an endless loop fails the test
+        if (++restores < 10) // With this bound, an endless loop of restores fails the test instead of hanging it.
             notes.assign(2000, 'x');
     }
     void join(const mesh::client &)
@@ -450,7 +450,8 @@ void a_step_is_undone_in_place_only_once(void **)
     assert_int_equal(player.join(test.get<hoard>("c", "a")).error, MESH_OK);
     restores = 0;
     assert_int_equal(player.push("fill").status, 413);
-    assert_in_range(restores, 1, 3); // in place, for the restart, and for the next join
+    // There may be one restore in place, one for the restart, and one for the next join.
+    assert_in_range(restores, 1, 3);
 }
 
 // ---- A process without clients ----
@@ -474,7 +475,7 @@ struct meter {
     {
         number++;
         const mesh_timer timer = self.send_after(1s, &meter::tick);
-        if (cancels) // so the step cannot be undone in place
+        if (cancels) // A cancelled timer prevents the step from being undone in place.
             self.node().cancel(timer);
         throw mesh::error(error);
     }

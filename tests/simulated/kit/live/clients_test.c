@@ -26,11 +26,12 @@
 static const char *const rooms[] = {"rooms"};
 
 static struct {
-    mesh_node *node, *front; /* `front` has no capability */
+    mesh_node *node, *front; /* `front` serves no capability. */
     struct fake fake;
     struct store *store;
-    const mesh_store *snapshots; /* of the nodes that start; NULL: in memory */
-    char left[256];              /* the subjects, each followed by a space */
+    /* the store of the nodes that start from now on, or NULL to keep snapshots in memory */
+    const mesh_store *snapshots;
+    char left[256]; /* the subjects of the clients that have left, each followed by a space */
     size_t lefts, starts, events;
     mesh_from deferred;
     uint64_t last_id;
@@ -42,7 +43,7 @@ static const char *or_nothing(const char *text)
     return text != NULL ? text : "";
 }
 
-/* ---- The room. Its state counts what was said ---- */
+/* ---- The room, whose state counts the messages that were said in it ---- */
 
 struct room {
     int64_t said;
@@ -62,7 +63,7 @@ static int say(mesh_process *self, struct room *room)
     return mesh_broadcastf(self, "said", "~i", ++room->said);
 }
 
-/* A call to the silent process takes as long as its timeout. */
+/* Suspends the handler for `ms` milliseconds, by a call that times out. */
 static void suspend(mesh_process *self, uint32_t ms)
 {
     const mesh_request silent = {.capability = "rooms", .module = "Room", .id = mesh_str("silent"), .timeout_ms = ms};
@@ -372,7 +373,7 @@ TEST(clients_join_hear_and_leave)
 TEST(replies_follow_the_table)
 {
     static const char *const cases[][3] = {
-        /* the reply; the outcome of a join; of an event or a request */
+        /* Each row has the handler's reply, the resulting outcome of a join, and that of an event or a request. */
         {"{:ok, 1}", "{:ok, 1}", "{:ok, 1}"},
         {":ok", "{:error, nil}", "{:ok, nil}"},
         {"[1]", "{:error, [1]}", "{:ok, [1]}"},
@@ -390,7 +391,7 @@ TEST(replies_follow_the_table)
         assert_string_equal(mesh_test_client_push(ada, "x", order), cases[i][2]);
         assert_string_equal(request(bob, "Room", order, NULL), cases[i][2]);
     }
-    assert_string_equal(k.left, "bob "); /* of the one accepted join */
+    assert_string_equal(k.left, "bob "); /* Only one of the joins was accepted, so only one has left. */
     assert_string_equal(mesh_test_client_join(bob, "rooms", "Room", "r", ":drop"), "MESH_ENOREPLY");
     assert_string_equal(tell("Room", ":list"), "{1, \" ada\"}");
     assert_string_equal(k.left, "bob bob ");
@@ -428,7 +429,7 @@ TEST(a_deferred_reply_has_a_place_among_the_events)
     }
 }
 
-/* The reply from outside waits in the mailbox, behind the message that stops the process. */
+/* The reply is sent from outside the process, so it waits in the mailbox, behind the signal that kills the process. */
 TEST(an_acceptance_that_comes_too_late_fails_at_once)
 {
     open_gateway(k.front);
@@ -514,7 +515,8 @@ TEST(a_process_with_clients_does_not_sleep)
     mesh_test_client_leave(ada);
     mesh_test_advance(15000);
     assert_int_equal(settled_stats(k.node, "Room").processes, 0);
-    assert_int_equal(sizeof(struct relations), 128); /* as without live clients, like struct actor */
+    /* Live clients add nothing to the size of this struct, nor to that of struct actor. */
+    assert_int_equal(sizeof(struct relations), 128);
 }
 
 TEST(a_join_that_times_out_is_left)
@@ -573,7 +575,7 @@ TEST(nested_calls_do_not_inherit_the_deadline_of_a_client)
     to.id = mesh_str("keyed");
     OK(mesh_public_request(k.node, &to, &who, mesh_str("x"), mesh_str("key"), times_out, NULL));
     mesh_test_advance(1000);
-    assert_int_equal(k.events, 4); /* two in `init` */
+    assert_int_equal(k.events, 4); /* Two of these nested calls were made in `init`. */
     open_gateway(k.front);
     mesh_join *join = settle_join("Patient", (mesh_term){0});
     mesh_test_advance(1000);
@@ -618,7 +620,7 @@ TEST(the_end_of_a_life_is_told)
     assert_true(settled_stats(k.node, NULL).clients == 0 && settled_stats(k.front, NULL).lost_joins == 1);
     ada = joined(k.front, "ada", "Saved");
     assert_string_equal(mesh_test_client_push(ada, "x", ":crash"), "MESH_ECRASHED");
-    HEARS(ada, ":lost"); /* and not what the discarded step has said */
+    HEARS(ada, ":lost"); /* The client does not hear the events of the discarded step. */
     mesh_test_advance(1000);
     ada = joined(k.front, "ada", "Saved");
     OK(mesh_exitf(k.node, &k.pid, ":kill"));
@@ -724,7 +726,7 @@ TEST(a_failed_send_or_a_missing_number_is_told)
     tell("Saved", ":say");
     HEARS(ada, ":lost");
     assert_string_equal(k.left, "ada bob ");
-    lose_next_send(MESH_OK); /* the acceptance */
+    lose_next_send(MESH_OK); /* The next send is the acceptance of the join. */
     assert_string_equal(mesh_test_client_join(ada, "rooms", "Saved", "r", NULL), "MESH_ETIMEOUT");
     mesh_test_settle();
     assert_string_equal(tell("Saved", ":list"), "{0, \"\"}");
@@ -758,7 +760,7 @@ TEST(a_full_link_takes_only_the_notice)
     HEARS(ada, ":lost");
     assert_memory_equal(or_nothing(mesh_test_client_next(near)), "{\"blob\"", 7);
     assert_string_equal(tell("Room", ":list"), "{1, \" near\"}");
-    tell("Saved", ":eject"); /* the outlet is closed before its event is dropped */
+    tell("Saved", ":eject"); /* The outlet is closed before its event is dropped. */
     HEARS(bob, ":lost");
     assert_int_equal(times_reached(k.node, "endpoint_queue"), 2);
 }
@@ -777,7 +779,7 @@ TEST(a_stream_that_has_closed_before_its_monitor_is_told)
     mesh_endpoint_close(g.endpoint);
 }
 
-/* A cast, since the retry of a call would end the stale process anyway. */
+/* The test uses a cast, since the retry of a call would end the stale process anyway. */
 TEST(a_refused_save_is_told_and_not_heard)
 {
     mesh_test_client *ada = joined(k.front, "ada", "Saved");
@@ -805,7 +807,7 @@ TEST(a_healed_partition_is_told)
     HEARS(bob, ":lost");
 }
 
-/* The test writes to the store as the other side would. */
+/* The test writes to the store as a node on the other side of a partition would. */
 static void assert_an_unknown_save_is_told(void)
 {
     const mesh_term other = mesh_constant("%{said: 7}");
@@ -835,10 +837,10 @@ TEST(an_idle_client_is_told_of_a_save_by_an_unknown_node)
     assert_an_unknown_save_is_told();
 }
 
-/* A client that joins again whenever it is told to, and requires each event to follow from the last. */
+/* A client that joins again whenever its join is lost, and checks that each event follows from the previous one. */
 struct follower {
     mesh_test_client *client;
-    long said; /* -1: not joined */
+    long said; /* the room's count as last heard, or -1 while the client has not joined */
 };
 
 static void follow(struct follower *f)
@@ -861,8 +863,8 @@ struct side {
     struct follower follower;
 };
 
-/* Begins a new test whose nodes are cut from each other. Each runs the room, with a client. The i-th to change it
- * counts to 10 i + 1. The seed chooses their order, and where snapshots are kept. */
+/* Begins a new test whose nodes are cut off from each other. Each runs the room, with a client. The i-th node to change
+ * its room counts up to 10 i + 1. The seed chooses the order of the nodes, and where snapshots are kept. */
 static void begin_apart(struct side *sides, unsigned count, unsigned seed)
 {
     static const mesh_module merged = {ROOM, .name = "Merged", .conflict = room_cast};
@@ -896,7 +898,7 @@ TEST(clients_do_not_decide_which_state_wins)
         mesh_test_advance(4000);
         for (size_t i = 0; i < 2; i++) {
             follow(&sides[i].follower);
-            assert_int_equal(sides[i].follower.said, 12); /* one is from `conflict` */
+            assert_int_equal(sides[i].follower.said, 12); /* The later state has 11, and `conflict` adds one. */
         }
     }
 }
@@ -906,7 +908,8 @@ TEST(no_client_hears_a_state_that_it_has_not_joined)
     struct side sides[3];
     for (unsigned seed = 0; seed < 12; seed++) {
         begin_apart(sides, 3, seed);
-        OK(mesh_castf(sides[seed / 4 % 3].node, &merged_r, "{:suspend, 1000}")); /* its state arrives late */
+        /* The state of this side arrives late. */
+        OK(mesh_castf(sides[seed / 4 % 3].node, &merged_r, "{:suspend, 1000}"));
         mesh_test_settle();
         mesh_test_heal();
         for (unsigned i = 0; i < 3; i++)
@@ -937,7 +940,7 @@ TEST(a_merge_ends_the_joins_before_the_next_message)
     assert_string_equal(mesh_test_client_join(ada, "rooms", "Room", "r", NULL), "{:ok, 8}");
 }
 
-/* ---- Strangers ---- */
+/* ---- Clients whose message starts a new process (strangers) ---- */
 
 TEST(a_refusal_of_a_stranger_leaves_nothing)
 {
@@ -979,7 +982,7 @@ TEST(a_refusal_deletes_nothing_that_was_answered)
     mesh_endpoint_close(g.endpoint);
 }
 
-/* This effect is no client's doing. */
+/* This call is an effect that no client has caused. */
 static int order_init(mesh_process *self, void *state, mesh_term arg)
 {
     (void)state, (void)arg;
@@ -1017,7 +1020,7 @@ static int order_call(mesh_process *self, void *state, mesh_from from, mesh_term
 TEST(an_unanswered_stranger_erases_no_state_that_has_had_an_effect)
 {
     static const char *const cases[][3] = {
-        /* the module; the payload; the state afterwards */
+        /* Each row has the module, the payload, and the state afterwards. */
         {"Order", "{:post, :defer}", "1"}, {"Order", "{:post, :drop}", "1"},       {"Order", "{:post, :refuse}", "0"},
         {"Order", "{:call, :defer}", "1"}, {"Order", "{:call, :drop}", "0"},       {"Order", "{:call, :refuse}", "0"},
         {"Order", "{:cast, :defer}", "1"}, {"Order", "{:publish, :defer}", "1"},   {"Order", "{:remind, :defer}", "1"},

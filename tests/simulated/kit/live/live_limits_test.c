@@ -1,4 +1,4 @@
-/* The bounds of presence, and of the warning about payloads that are no objects. */
+/* Tests of the limits on presence, and on the warning about payloads that are not objects. */
 #include <stdio.h>
 
 #include <mesh/endpoint.h>
@@ -43,7 +43,7 @@ static void on_ended(void *context, void *client, mesh_join_end how, const mesh_
     refused += how == MESH_JOIN_REFUSED && outcome->error == MESH_ELIMIT;
 }
 
-/* Returns the last of the joins. */
+/* Joins the room `count` times, and returns the last join. */
 static mesh_join *enter(mesh_endpoint *endpoint, unsigned count)
 {
     const mesh_request to = {.capability = "app", .module = "Room", .id = mesh_str("hall")};

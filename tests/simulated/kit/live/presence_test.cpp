@@ -134,7 +134,7 @@ struct fixture : mesh::test {
         replace(next);
         await_reload();
     }
-    std::uint32_t mailbox = 1000; // makes each version differ
+    std::uint32_t mailbox = 1000; // Each reload raises this limit, so that the versions differ.
 };
 
 std::string seen_by(mesh::test_client &client)

@@ -1,4 +1,5 @@
-/* A room that has fallen behind serves its subjects in turns, and so do the queues for threads and loads. */
+/* Tests that a room with a backlog serves its clients' subjects in turn, and that the queues for threads and loads do
+ * so too. */
 
 #include <mesh/endpoint.h>
 #include <mesh_test.h>
@@ -16,7 +17,7 @@
 enum { FLOOD = 1000, WORK_MS = 10, PATIENCE_MS = 60000, USERS = 100 };
 
 static uint64_t handled[2], answered;
-static int bobs; /* joins of Bob that the room has not seen end */
+static int bobs; /* the number of Bob's joins whose end the room has not seen */
 static mesh_endpoint *gateway;
 static struct fake database;
 static struct store *front;
@@ -80,7 +81,7 @@ static void on_joined(void *context, void *client, void **room, mesh_term reply)
     *room = handled;
 }
 
-/* Ada pushes and then leaves, and anonymous clients make requests. */
+/* Floods the room: Ada pushes events and then leaves, and anonymous clients make requests. */
 static void flood_room(mesh_node *node, mesh_endpoint *endpoint)
 {
     mesh_request to = {.capability = "town", .module = "Room", .id = mesh_str("main"), .timeout_ms = PATIENCE_MS};
@@ -147,7 +148,7 @@ static int end(void **state)
 
 FIXTURE(set_up, end)
 
-/* Returns how many of the requests are admitted. Without an id, each goes to a new process. */
+/* Makes `count` requests, and returns how many are admitted. If id is NULL, each request goes to a new process. */
 static int request(mesh_node *node, const char *subject, int count, const char *id, const char *name)
 {
     static int serial;
@@ -202,7 +203,7 @@ TEST(a_flood_keeps_its_order_and_lets_others_pass)
     assert_int_equal(answered, 2 * FLOOD);
 }
 
-/* The limits have the proportion of the defaults. */
+/* The two limits have the same ratio as their defaults. */
 TEST(a_flood_leaves_threads_and_stacks_to_others)
 {
     expect_others_served(begin((mesh_node_options){.max_threads = 16, .max_suspended = 512}), 32, NULL, "block");

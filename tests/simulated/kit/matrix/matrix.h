@@ -13,14 +13,20 @@
 #include "support/scripted.h"
 
 /* The traits of a kind of state. */
-enum { HAS_SNAPSHOTS = 1, IS_DURABLE = 2, IS_AWAKE = 4, IS_TYPED = 8, IS_SHARED = 16 /* its store */ };
+enum {
+    HAS_SNAPSHOTS = 1,
+    IS_DURABLE = 2,
+    IS_AWAKE = 4,
+    IS_TYPED = 8,
+    IS_SHARED = 16 /* the store is shared with other nodes */
+};
 
 enum trigger {
     BY_CALL,
     BY_KEY,
     BY_CAST,
-    BY_REQUEST, /* of a client; with a key if the subject is durable */
-    BY_EVENT,   /* of a client that has joined */
+    BY_REQUEST, /* a client's request, which has a key if the subject is durable */
+    BY_EVENT,   /* an event from a client that has joined */
     BY_JOIN,
     BY_TIMER,
     BY_POST,
@@ -32,36 +38,41 @@ enum trigger {
     BY_PASSIVATION
 };
 
-/* The subject before the trigger. */
+/* The situation of the subject before the trigger. */
 enum situation {
     WHEN_NEW,
-    WHEN_SAVED, /* it does not run */
+    WHEN_SAVED, /* The subject is saved, and is not running. */
     WHEN_RUNNING,
-    WHEN_BUSY,      /* it also has an open fetch and, if it is durable, a post whose receiver is absent */
-    WHEN_DEFERRING, /* a client's request has created it, has fetched, and is not answered yet */
-    WHEN_SAVING     /* the message before the trigger fetches and posts, and its save is not yet confirmed */
+    /* The subject runs and has an open fetch. If it is durable, it also has a post whose receiver is absent. */
+    WHEN_BUSY,
+    WHEN_DEFERRING, /* A client's request has created the subject and started a fetch, and is not answered yet. */
+    WHEN_SAVING     /* The message before the trigger has fetched and posted, and its save is not confirmed yet. */
 };
 
-/* What follows the action. If that is in `terminate` after a message, the handler ends like this, or else stops. */
+/* How the callback ends after the action. If the action is in `terminate` and the trigger is a message, the trigger's
+ * handler ends in this way instead, or stops the process for END_OK. */
 enum ending {
     END_OK,
-    END_CRASH,     /* for a saved message, a failed attempt */
-    END_POISON,    /* a crash in each attempt */
-    END_OVERSIZE,  /* the snapshot is refused */
-    END_STALE,     /* another node has saved the process */
-    END_LOAD,      /* a load of a table fails */
-    END_OUTDATED,  /* such a load finds that another node has saved the process */
-    END_BAD_VALUE, /* MESH_EBADID */
-    END_ROLL_BACK, /* mesh_roll_back, with 409 and :no */
+    END_CRASH,     /* The callback crashes. For a saved message, that is one failed attempt. */
+    END_POISON,    /* The callback crashes in every attempt. */
+    END_OVERSIZE,  /* The snapshot is too large, and is refused. */
+    END_STALE,     /* Another node has saved the process. */
+    END_LOAD,      /* A load of a table fails. */
+    END_OUTDATED,  /* A load of a table finds that another node has saved the process. */
+    END_BAD_VALUE, /* The callback returns MESH_EBADID. */
+    END_ROLL_BACK, /* The callback calls mesh_roll_back with 409 and :no. */
     ENDINGS
 };
 
 struct action {
     const char *name;
-    const char *script;         /* runs once, so a repeat of a failed step does not hide what that has left */
-    const char *durable_script; /* follows it in a durable subject */
-    const char *start_script;   /* runs in every `init` and `restore` */
-    /* A further call. One from mesh_blocking also pins the state, which then cannot be restored in place. */
+    /* The action's script. It runs only once, so that the repeat of a failed step cannot hide what that step has left
+     * behind. */
+    const char *script;
+    const char *durable_script; /* a script that follows `script` in a durable subject */
+    const char *start_script;   /* a script that runs in every `init` and `restore` */
+    /* Whether and when a further call to the subject is queued. A call from mesh_blocking also pins the state, which
+     * then cannot be restored in place. */
     enum { QUEUE_NOTHING, QUEUE_BEHIND_TRIGGER, QUEUE_WHILE_BLOCKING } queues;
 };
 
@@ -74,21 +85,23 @@ struct matrix_case {
     const struct action *action;
 };
 
-/* The first phase lasts until the trigger has had its immediate effects, and the second for ten more seconds. */
+/* The fields of an outcome. The first phase lasts until the trigger has had its immediate effects, and the second for
+ * ten more seconds. */
 enum field {
-    FIELD_RAN,     /* first phase: the subject's callbacks but `snapshot`, and its output; * marks the action */
+    /* The subject's callbacks except `snapshot`, and its output, in the first phase. An asterisk marks the action. */
+    FIELD_RAN,
     FIELD_REFUSED, /* the parts of the action that returned errors */
-    FIELD_REPLY,   /* to the trigger */
+    FIELD_REPLY,   /* the reply to the trigger */
     FIELD_QUEUED,  /* the replies to the further call, and to an earlier one that was still open */
-    FIELD_SAVED,   /* first phase: the subject's rows that were added (+), changed (~) and deleted (-) */
+    FIELD_SAVED,   /* the subject's rows that were added (+), changed (~) and deleted (-) in the first phase */
     FIELD_LATER,   /* like FIELD_RAN for the second phase; @N precedes the events of second N */
     FIELD_THEN,    /* like FIELD_SAVED for the second phase */
     FIELD_FINAL,   /* the reply to a last call, and whether the pid has changed */
-    FIELD_COMMITS, /* of each phase */
+    FIELD_COMMITS, /* the number of commits in each phase */
     FIELD_SNAPSHOTS,
-    FIELD_COUNTERS, /* of the subject's capability */
-    FIELD_LOG,      /* the beginnings of warnings and errors */
-    FIELD_BROKEN,   /* violated rules, which no table may accept */
+    FIELD_COUNTERS, /* the counters of the subject's capability */
+    FIELD_LOG,      /* the beginnings of the logged warnings and errors */
+    FIELD_BROKEN,   /* the violated rules; a case with any fails, whatever the table says */
     FIELDS
 };
 
@@ -98,7 +111,7 @@ struct outcome {
     char field[FIELDS][FIELD_SIZE];
 };
 
-/* Whether the trigger runs a handler. */
+/* Returns whether the trigger runs a handler. */
 static inline bool trigger_is_message(enum trigger trigger)
 {
     return trigger <= BY_FETCH;
@@ -106,7 +119,7 @@ static inline bool trigger_is_message(enum trigger trigger)
 
 /* ---- play.c ---- */
 
-/* is_verbose: prints each event and the node's log. */
+/* Plays a case and fills in its outcome. If is_verbose is set, prints each event and the node's log. */
 void play_case(const struct matrix_case *c, bool is_verbose, struct outcome *outcome);
 
 /* Appends a word to a field, after a space unless it is the first. */
@@ -117,7 +130,7 @@ __attribute__((format(printf, 2, 3))) void field_add(char field[FIELD_SIZE], con
 enum { STORED_ROWS_MAX = 32 };
 
 struct stored {
-    int64_t count; /* of the state; -1: there is none */
+    int64_t count; /* the count in the saved state, or -1 if there is no state */
     size_t row_count;
     struct stored_row {
         char label[32];

@@ -24,7 +24,8 @@
 
 enum { DURABLE = HAS_SNAPSHOTS | IS_DURABLE, NAME_SIZE = 96 };
 
-/* "snapshots" and "durable" play everything, and the others what their traits affect. */
+/* The kinds "snapshots" and "durable" play all triggers and endings. The other kinds play only those that their traits
+ * affect. */
 static const struct kind {
     const char *name;
     unsigned traits, triggers, endings;
@@ -53,8 +54,8 @@ static const char *const situation_names[] = {"new", "saved", "running", "busy",
 
 static const struct {
     const char *name;
-    unsigned needs;                                /* traits */
-    unsigned callbacks[COUNT_OF(situation_names)]; /* that act, in each situation */
+    unsigned needs;                                /* the traits that the subject must have */
+    unsigned callbacks[COUNT_OF(situation_names)]; /* for each situation, the callbacks that can run the action */
 } triggers[] = {
     [BY_CALL] = {"call", 0, {INIT | HANDLER, RESTORE, HANDLER | SNAPSHOT | TERMINATE, HANDLER, 0, HANDLER}},
     [BY_KEY] = {"key", IS_DURABLE, {INIT, RESTORE, HANDLER}},
@@ -92,7 +93,7 @@ enum {
     DO_BLOCK,
     DO_POSTPONE,
     DO_TIMERS,
-    DO_PUT, /* this and the following ones change nothing else */
+    DO_PUT, /* This action and the following ones each make only the change that they name. */
     DO_TAG,
     DO_REMIND,
     DO_POST,
@@ -148,7 +149,7 @@ static bool callback_runs(const struct matrix_case *c)
 {
     if (!has(c, triggers[c->trigger].needs) || (triggers[c->trigger].callbacks[c->situation] & BIT(c->callback)) == 0)
         return false;
-    if (c->situation == WHEN_SAVING) /* after a write by another node, the earlier step would fail too */
+    if (c->situation == WHEN_SAVING) /* After a write by another node, the earlier step would fail too. */
         return has(c, IS_DURABLE) && !has(c, IS_SHARED);
     if (has(c, IS_DURABLE))
         return c->trigger != BY_MERGE && !(c->trigger == BY_PASSIVATION && c->callback == SCRIPTED_SNAPSHOT);
@@ -164,7 +165,7 @@ static bool ending_is_valid(const struct matrix_case *c)
     if (c->callback == SCRIPTED_TERMINATE && !trigger_is_message(c->trigger))
         return c->ending == END_OK;
     if (c->callback == SCRIPTED_TERMINATE && c->ending == END_BAD_VALUE && !has(c, IS_DURABLE))
-        return false; /* the state is kept */
+        return false; /* The process keeps its state, so `terminate` does not run. */
     switch (c->ending) {
     case END_POISON:
         return has_saved_message(c) && (BIT(c->callback) & (HANDLER | RESTORE)) != 0;
@@ -176,22 +177,23 @@ static bool ending_is_valid(const struct matrix_case *c)
         return has(c, IS_DURABLE) && can_load;
     case END_OUTDATED:
         return has(c, IS_SHARED) && can_load && c->callback != SCRIPTED_TERMINATE;
-    case END_BAD_VALUE: /* for the others it is a crash like any other */
+    case END_BAD_VALUE: /* In all other cases, a bad value is an ordinary crash. */
         return c->trigger == BY_REQUEST || c->trigger == BY_EVENT || c->trigger == BY_JOIN ||
                (has(c, IS_TYPED) && c->callback == SCRIPTED_HANDLER);
-    case END_ROLL_BACK: /* elsewhere it is a crash, which one trigger shows */
+    case END_ROLL_BACK: /* In all other cases a roll-back is a crash, and one trigger suffices to show that. */
         return c->trigger == BY_CALL || (has(c, IS_DURABLE) && c->callback == SCRIPTED_HANDLER);
     default:
         return true;
     }
 }
 
-/* A case costs a few milliseconds, so an action is played only where it can take a path of its own. */
+/* A case costs a few milliseconds, so an action is played only where it can reach a code path of its own. */
 static bool action_is_valid(const struct matrix_case *c)
 {
     const bool is_durable = has(c, IS_DURABLE), is_ok = c->ending == END_OK,
                in_handler = c->callback == SCRIPTED_HANDLER;
-    const bool is_main = in_handler || !trigger_is_message(c->trigger); /* the trigger is for this callback */
+    /* The main callback is the one that the trigger is meant to run. */
+    const bool is_main = in_handler || !trigger_is_message(c->trigger);
     const bool may_continue =
         is_ok || c->ending == END_OVERSIZE || c->ending == END_BAD_VALUE || c->ending == END_ROLL_BACK;
     const bool can_queue = c->trigger <= BY_REQUEST || c->trigger == BY_RELOAD;
@@ -232,7 +234,7 @@ static const char *pattern;
 static char running[NAME_SIZE * 2];
 static unsigned played, broken;
 
-/* Prints the fields that differ from those of `base`, or with NULL those that are not empty. */
+/* Prints the fields that differ from those of `base`. If base is NULL, prints those that are not empty. */
 static void print_outcome(FILE *out, const struct outcome *outcome, const struct outcome *base)
 {
     const char *separator = ": ";
@@ -255,13 +257,13 @@ static void check_failed_step(const struct matrix_case *c, struct outcome *outco
         (action != DO_WRITE && action != DO_CANCEL && action != DO_FORGET))
         return;
     if (c->trigger == BY_RELOAD && c->callback == SCRIPTED_SNAPSHOT)
-        return; /* only the switch fails, and not its step */
+        return; /* Only the switch to the new version fails, and not the step. */
     if (strcmp(outcome->field[FIELD_SAVED], without_action->field[FIELD_SAVED]) != 0 ||
         strcmp(outcome->field[FIELD_THEN], without_action->field[FIELD_THEN]) != 0)
         field_add(outcome->field[FIELD_BROKEN], "failed_step_has_effect");
 }
 
-/* Sets the outcome of the case's action. False: the case is not selected. */
+/* Plays the case, and stores the outcome at the index of its action. Returns false if the case is not selected. */
 static bool play_if_selected(const char *block, const struct matrix_case *c, struct outcome outcomes[ACTIONS])
 {
     struct outcome *outcome = &outcomes[c->action - actions];
@@ -316,7 +318,7 @@ static void play_trigger_blocks(FILE *table, const struct kind *kind, enum trigg
                     play_block(table, kind, c);
 }
 
-/* Returns the text of the table, which the caller frees. */
+/* Plays all cases, and returns the text of their table, which the caller frees. */
 static char *play_all(void)
 {
     char *text = NULL;
@@ -335,7 +337,8 @@ static char *play_all(void)
 
 /* ---- Comparing ---- */
 
-/* Returns a copy of the block whose name is the line after the blank one at `at`, or of "". The caller frees it. */
+/* `at` points to the blank line before a block's name. Returns a copy of the block with that name in `table`, or an
+ * empty string if there is none. The caller frees it. */
 static char *copy_block(const char *table, const char *at)
 {
     const char *block = memmem(table, strlen(table), at, strcspn(at + 2, "\n") + 3);
@@ -399,7 +402,8 @@ TEST(every_case_has_its_recorded_outcome)
                  TABLE_PATH);
 }
 
-/* Also the handler of SIGABRT, which a failed assertion of the library raises in this thread. */
+/* Prints the name of the running case, if any. It is also the handler of SIGABRT, which a failed assertion of the
+ * library raises in this thread. */
 static void name_unfinished_case(int signal_number)
 {
     (void)signal_number;

@@ -13,10 +13,10 @@
 enum {
     TRIGGER_MS = 100, /* the delay of a timer or reminder that is the trigger */
     POLL_MS = 20,
-    RETRY_MS = 1200, /* of saved messages */
+    RETRY_MS = 1200, /* the retry delay of saved messages */
     SERVER_MS = 4500,
     LATER_MS = 10000,
-    MOVED_MS = 5000, /* until a join or a cut has moved the shard */
+    MOVED_MS = 5000, /* the time in which a join or a cut moves the shard */
     OTHER_COUNT = 5000,
     FETCHES_MAX = 32,
     BYSTANDERS = 2
@@ -36,7 +36,7 @@ static struct play {
     uint64_t later_ms, second; /* the beginning of the second phase, and the second of its last event */
     bool has_handled, has_acted;
     unsigned snapshots;
-    mesh_pid pid; /* of the subject before the trigger, or else of its first callback */
+    mesh_pid pid; /* the subject's pid before the trigger, or else its pid in its first callback */
     struct bystander {
         mesh_pid pid;
         int64_t count;
@@ -134,7 +134,7 @@ static void play_on_reply(void *field, int error, const mesh_result *result)
         field_add(field, "%s:%s", play_error_name(error), play_label(result->value));
 }
 
-/* A script continues after an error. */
+/* Records the error of an action, and lets the script continue. */
 static int play_on_result(const struct scripted_frame *frame, mesh_term action, int rc)
 {
     (void)frame;
@@ -150,7 +150,7 @@ static void play_on_log(void *context, const mesh_log_event *event)
     if (play.is_verbose)
         printf("%6llu ms  log: %s\n", (unsigned long long)mesh_test_now_ms(), event->message);
     if (strcmp(event->message, "limit reached") == 0 || strstr(event->message, "over half") != NULL)
-        return; /* these accompany each refused snapshot */
+        return; /* These messages accompany every refused snapshot. */
     snprintf(beginning, sizeof beginning, "\"%.*s\"", (int)strcspn(event->message, ";"), event->message);
     if (play.phase != PHASE_UNOBSERVED && strstr(play_field(FIELD_LOG), beginning) == NULL)
         field_add(play_field(FIELD_LOG), "%s", beginning);
@@ -176,7 +176,8 @@ static void play_note_client(void)
 static mesh_stats play_stats(void)
 {
     mesh_stats stats = {.size = sizeof stats};
-    (void)mesh_stats_read(play.node, "Subject", NULL, &stats); /* all are 0 before it is registered */
+    /* This fails before the capability is registered, and leaves all counts at 0. */
+    (void)mesh_stats_read(play.node, "Subject", NULL, &stats);
     return stats;
 }
 
@@ -223,7 +224,8 @@ static void play_act(const struct scripted_frame *frame)
         (void)play_on_result(frame, mesh_constant(":block"), mesh_blocking(play.node, play_queue_call, NULL));
 }
 
-/* Returns the result of the callback. It ignores a failed load, which must void the step all the same. */
+/* Ends the callback as the case says, and returns its result. The error of a failed load is ignored, since it must void
+ * the step all the same. */
 static int play_end(const struct scripted_frame *frame)
 {
     const enum ending ending = play.c.ending;
@@ -294,7 +296,8 @@ static int play_hook(const struct scripted_frame *frame)
 
 /* ---- Bystanders ---- */
 
-/* Each call changes the state, so that it carries out any request that the subject has left behind. */
+/* Calls a bystander. Each call changes its state, so that the bystander's step would carry out any request that the
+ * subject has left behind. */
 static void play_call_bystander(const char *module, struct bystander *b, bool is_durable)
 {
     const mesh_request to = scripted_at(module, "bystander");
@@ -350,7 +353,7 @@ static mesh_module play_subject_module(void)
     module.shape = play_has(IS_TYPED) ? &typed : NULL;
     module.traits = play_has(IS_TYPED) ? MESH_MODULE_CLASS_ : 0;
     module.post_attempts = module.reminder_attempts = 2;
-    module.on_purpose = "unsaved_cast, ignored_error"; /* a play records the refusals, and goes on */
+    module.on_purpose = "unsaved_cast, ignored_error"; /* The test records refusals, and then continues. */
     module.post_retry_ms = module.reminder_retry_ms = RETRY_MS;
     if (!play_has(HAS_SNAPSHOTS)) {
         module.snapshot = NULL;
@@ -402,7 +405,7 @@ static const char *play_join(const char *script)
     return mesh_test_client_join(play.client, "Subject", "Subject", "s", script);
 }
 
-/* The subject runs on both sides of a partition. It has changed last on the peer, which will give up the shard. */
+/* Runs the subject on both sides of a partition. Its last change is made on the peer, which will give up the shard. */
 static void play_prepare_merge(void)
 {
     char owner[MESH_NAME_SIZE];
@@ -417,7 +420,7 @@ static void play_prepare_merge(void)
     assert_string_equal(scripted_call(play.peer, "Subject", "s", "{:add, 5000}"), "5000");
 }
 
-/* Whether the trigger is the start of a new node, which finds work in the store. */
+/* Returns whether the trigger is the start of a new node, which finds work in the store. */
 static bool play_restarts(void)
 {
     return play.c.situation == WHEN_SAVED && (play.c.trigger == BY_WAKE || play.c.trigger == BY_FETCH);
@@ -427,7 +430,7 @@ static void play_earlier_steps(void)
 {
     if (play_has(IS_DURABLE)) {
         play_step("[{:put, \"old\"}, {:tag, \"old\"}, {:remind, \"old\", 8500, :old_reminder}]");
-        assert_int_equal(play_passivate(), 1); /* empties the cache of rows */
+        assert_int_equal(play_passivate(), 1); /* Passivation empties the cache of rows. */
     }
     play_step("{:add, 1}");
     if (play.c.situation == WHEN_BUSY)

@@ -31,8 +31,8 @@ static void stored_add_row(struct stored *stored, const struct store_row *row)
     assert_non_null(parts[row->part].label);
     assert_true(stored->row_count < STORED_ROWS_MAX);
     struct stored_row *to = &stored->rows[stored->row_count++];
-    const char *name = row->name.data,
-               *nul = memchr(name, 0, row->name.len); /* follows a table, or begins the anchor */
+    /* A NUL follows the name of a table, and begins the name of the anchor. */
+    const char *name = row->name.data, *nul = memchr(name, 0, row->name.len);
     const size_t skipped = nul != NULL ? (size_t)(nul + 1 - name) : 0;
     snprintf(to->label, sizeof to->label, "%s%.*s",
              row->part == STORE_REMINDER && nul != NULL ? "" : parts[row->part].label,

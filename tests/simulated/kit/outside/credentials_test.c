@@ -9,7 +9,7 @@
 #include "node/core/node.h"
 #include "support/logged.h"
 
-/* Answers a fetch with a status, which must be its outcome at once. */
+/* Answers a fetch with a status, and checks that this is the fetch's outcome without a retry. */
 static void answer(unsigned status)
 {
     char outcome[32];
@@ -19,7 +19,7 @@ static void answer(unsigned status)
     assert_string_equal(heard(), outcome);
 }
 
-/* Whether the list of failing servers, which `mesh doctor` reads, matches a pattern. */
+/* Returns whether the list of failing servers, which `mesh doctor` reads, matches a pattern. */
 static bool failing_servers_match(const char *pattern)
 {
     LOCAL_BUF(reply);

@@ -37,8 +37,10 @@ static struct {
         char message[16], key[MESH_ATTEMPT_KEY_SIZE];
     } runs[RUNS_MAX];
     int count;
-    int failures, retries, signals;             /* that the handler still makes */
-    const char *restore_cron, *restore_message; /* restore sets this reminder in the zone Z */
+    /* how many more times the handler fails, asks for a retry, or simulates a fatal signal */
+    int failures, retries, signals;
+    /* If these are set, `restore` sets a reminder with them in the zone Z. */
+    const char *restore_cron, *restore_message;
 } t;
 
 static int subject_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
@@ -71,7 +73,7 @@ static int subject_info(mesh_process *self, void *state, mesh_term message)
     (void)mesh_inspect_text(message, run->message, sizeof run->message);
     run->attempt = mesh_attempt(self);
     assert_int_equal(mesh_attempt_key(self, run->key), MESH_OK);
-    if (t.signals-- > 0) { /* as the crash report of a node that dies */
+    if (t.signals-- > 0) { /* Blame the process as the crash report of a dying node would. */
         quarantine_blame(self->runtime, self->actor->class, mesh_id(self), self->coroutine->saved_message, "SIGSEGV",
                          0);
         return mesh_retry_after(self, 0);
@@ -130,7 +132,7 @@ static void call(const char *message)
     assert_string_equal(mesh_test_call(t.node, "c", "Subject", "x", message), ":MESH_OK");
 }
 
-/* Kills the node, and starts one whose clock is this far ahead of the kit's. */
+/* Kills the node, and starts a new one whose clock is ahead_ms ahead of the test kit's. */
 static void restart(uint64_t ahead_ms)
 {
     mesh_test_crash(t.node);
@@ -235,7 +237,7 @@ TEST(it_fires_across_passivation_and_kills)
     expect_last(2, 2 * HOUR_MS, 0, ":bill");
     assert_string_not_equal(t.runs[0].key, t.runs[1].key);
     expect_shown("cron: \"0 3,4 * * *\"");
-    assert_int_equal(letters_at(INT64_MAX - 1).count, 1); /* not the anchor */
+    assert_int_equal(letters_at(INT64_MAX - 1).count, 1); /* The anchor is not listed as a letter. */
     assert_true(letters_may_call(store_of(t.store), "Subject", mesh_str("bill")));
     assert_false(letters_may_call(store_of(t.store), "Subject", mesh_str("nil")));
 }
@@ -281,7 +283,7 @@ TEST(a_start_keeps_a_due_occurrence)
     restart(HOUR_MS + MINUTE_MS);
     mesh_test_advance(1000);
     expect_last(1, HOUR_MS, 0, ":bill");
-    t.restore_cron = "5 * * * *"; /* a successor */
+    t.restore_cron = "5 * * * *"; /* This reminder replaces the saved one. */
     t.restore_message = "new";
     restart(2 * HOUR_MS + MINUTE_MS);
     mesh_test_advance(1000);
@@ -295,7 +297,7 @@ TEST(a_successor_counts_no_period_twice)
     call("{\"* * * * *\", \"Z\"}");
     t.restore_cron = "* * * * *";
     t.restore_message = "new";
-    t.retries = 20; /* of 7 s each */
+    t.retries = 20; /* Each retry waits 7 s. */
     restart(MINUTE_MS + 1000);
     mesh_test_advance(2 * MINUTE_MS + 30000);
     expect_last(21, MINUTE_MS, 2, ":bill");
@@ -403,7 +405,7 @@ TEST(an_occurrence_that_new_rules_move_fires_once)
 {
     call("{\"0 9,12 * * *\", \"Z\"}");
     zone_file_write("Z", "GMT0");
-    mesh_test_advance(2 * MINUTE_MS); /* until the node reads the file again */
+    mesh_test_advance(2 * MINUTE_MS); /* The node reads the zone's file again within this time. */
     restart(7 * HOUR_MS);
     mesh_test_advance(4 * HOUR_MS - 3 * MINUTE_MS);
     expect_last(1, 7 * HOUR_MS, 0, ":bill");
@@ -412,7 +414,7 @@ TEST(an_occurrence_that_new_rules_move_fires_once)
     expect_last(2, 11 * HOUR_MS, 0, ":bill");
     zone_file_write("Z", "GMT0");
     mesh_test_advance(2 * MINUTE_MS);
-    restart(28 * HOUR_MS + 30 * MINUTE_MS); /* both the saved and the moved time have passed */
+    restart(28 * HOUR_MS + 30 * MINUTE_MS); /* Both the saved time and the time by the new rule have passed. */
     mesh_test_advance(MINUTE_MS);
     expect_last(3, 31 * HOUR_MS, 0, ":bill");
 }

@@ -1,4 +1,4 @@
-/* The handler that adds headers to each attempt of a saved fetch. */
+/* Tests of the handler that adds headers to each attempt of a saved fetch. */
 #include "simulated/kit/outside/fetcher.h"
 
 #include <inttypes.h>
@@ -15,7 +15,7 @@
 
 static struct {
     unsigned runs, failures, claims;
-    uint32_t members; /* of the last saved record */
+    uint32_t members; /* the number of elements in the tuple of the last saved fetch record */
     const char *then; /* what the handler does next: "cancel", "replace", "forget", "retry" or "call" */
     char key[64];
 } signer;
@@ -128,7 +128,7 @@ TEST(only_a_request_that_needs_the_handler_has_the_longer_record)
     mesh_test_fetch *request = await_signed(1, 10);
     assert_int_equal(signer.members, 22);
     respond(request, 200, "");
-    assert_int_equal(signer.members, 21); /* its outcome */
+    assert_int_equal(signer.members, 21); /* The record of the fetch's outcome is shorter. */
     scene.request.attempt_message = (mesh_term){0};
     assert_string_equal(ask("{:fetch, \"b\"}"), ":ok");
     request = await_request(0);

@@ -1,4 +1,4 @@
-/* What an operator sees of saved fetches, and the retries and drops of them. */
+/* Tests of how an operator lists, retries and drops saved fetches. */
 #include "simulated/kit/outside/fetcher.h"
 
 #include <stdio.h>
@@ -99,7 +99,7 @@ TEST(a_drop_ends_open_and_unsent_transfers_at_once)
     scene.max_transfers = 1;
     scene.node = scene_add_node("a@test");
     assert_string_equal(ask("{:fetch, \"b\"}"), ":ok");
-    scene.request.retry_ms = 1; /* so that it is listed first */
+    scene.request.retry_ms = 1; /* This makes the fetch "a" the first in the list. */
     assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
     mesh_test_fetch *request = await_request(0);
     assert_contains(admin("edit", edit_of(":drop", ":fetch")), "[:done]");

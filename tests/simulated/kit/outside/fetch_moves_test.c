@@ -1,4 +1,4 @@
-/* The move or stop of a process whose callers wait for its fetches. drain_ms is 5,000. */
+/* Tests of the move or stop of a process whose callers wait for its fetches. drain_ms is 5,000. */
 #include "simulated/kit/outside/fetcher.h"
 
 #include <stdio.h>
@@ -32,7 +32,7 @@ static void await(const char *name)
     assert_int_equal(mesh_call_asyncf(scene.node, &to, on_reply, NULL, "{:await, ~s}", name), MESH_OK);
 }
 
-/* Returns the request of a charge with one attempt. */
+/* Starts the fetch "charge" with a single attempt, and returns its HTTP request. */
 static mesh_test_fetch *begin(void)
 {
     scene_begin("Saved");
@@ -164,7 +164,7 @@ TEST(a_stop_shortens_the_wait_of_a_move)
 
 static uint64_t wake_in_ms;
 
-/* Prolongs the stop until ada is passivated, and looks for her next wake-up. */
+/* Prolongs the stop until the process "ada" is passivated, and then records the time until its next wake-up. */
 static void find_wakeup_of_ada(mesh_process *self)
 {
     struct class *class;
@@ -208,7 +208,7 @@ TEST(a_fetch_that_a_stop_has_withheld_is_scheduled_after_a_passivation)
 
 static unsigned requests;
 
-/* Leaves the first request to its timeout. */
+/* Answers all requests except the first, which times out. */
 static void answer_from_the_second(mesh_test_fetch *request, void *context)
 {
     (void)context;
@@ -216,7 +216,7 @@ static void answer_from_the_second(mesh_test_fetch *request, void *context)
         respond(request, 200, "");
 }
 
-/* Starts a node whose service has one place, and so two claims. */
+/* Starts a node whose service allows one transfer at a time, and therefore two claims. */
 static void begin_alone(uint32_t attempts, uint32_t timeout_ms)
 {
     scene_begin(NULL);

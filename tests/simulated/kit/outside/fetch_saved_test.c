@@ -1,4 +1,4 @@
-/* The fetches of durable processes under kills, crashes, failing handlers and a failing store. */
+/* Tests of the fetches of durable processes under kills, crashes, failing handlers and a failing store. */
 #include "simulated/kit/outside/fetcher.h"
 
 #include <stdio.h>
@@ -125,7 +125,7 @@ TEST(a_kill_starts_the_fetch_again_unprompted)
     assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
     mesh_test_fetch *request = await_request(0);
     snprintf(key, sizeof key, "%s", header_of(request, "idempotency-key"));
-    for (unsigned kills = 0; kills < 4; kills++) { /* more than make a dead letter of a reminder */
+    for (unsigned kills = 0; kills < 4; kills++) { /* A reminder would become a dead letter after fewer kills. */
         scene_restart();
         request = await_request(20000);
         assert_string_equal(header_of(request, "idempotency-key"), key);
@@ -152,7 +152,7 @@ static void assert_save_has_restored_state(struct fake *database, const struct s
     database->on_save = NULL;
 }
 
-/* The step is never saved, and nothing runs until the restart. */
+/* Simulates a kill of the node: the step is never saved, and nothing runs until the restart. */
 static void kill_node(mesh_process *self)
 {
     scene.database.dead = true;

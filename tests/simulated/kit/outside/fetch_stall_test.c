@@ -37,7 +37,7 @@ TEST(a_process_that_loses_its_shard_during_a_stall_drops_its_fetches)
     scene.node = scene_add_node("a@test");
     mesh_node *peer = scene_add_node("b@test");
     scene.module = "Plain";
-    scene.id = "ivy"; /* its shard is on the first node */
+    scene.id = "ivy"; /* The shard of this id is on the first node. */
     mesh_test_advance(5000);
     assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
     const mesh_test_fetch *request = await_request(0);
