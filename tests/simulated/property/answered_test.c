@@ -21,18 +21,19 @@
 enum { NODES = 4, IDS = 6, SHARDS = 4, CALLS = 256 };
 
 enum {
-    SLOW_MS = 1500,    /* a handler, or an answer that is owed */
-    DELAY_MS = 150,    /* a link */
-    STORE_MS = 400,    /* a save or a load of the slow store */
-    SILENCE_MS = 5000, /* a cut */
-    CLOSE_MS = 1500,   /* of changes so close to each other either may count as the later one */
+    SLOW_MS = 1500,    /* the longest duration of a handler, or delay of a deferred reply */
+    DELAY_MS = 150,    /* the longest latency of a link */
+    STORE_MS = 400,    /* the longest duration of a save or a load in the slow store */
+    SILENCE_MS = 5000, /* the longest wait before a cut heals */
+    CLOSE_MS = 1500,   /* If two changes are this close in time, either may count as the later one. */
     CALM_MS = 10000,
     PATIENCE_MS = 60000,
 };
 
 enum change { OFFER, OFFER_TOO, TAKE_AWAY, DELAY, PASSIVATE, RESTART, BREAK, CUT, CUT_ONE_WAY, HEAL, CHANGES };
 
-/* As bits. Nodes are not restarted among faults: one that stops while it hears nobody takes its states along. */
+/* The sets of changes that a run may make, as bits. Runs with faults restart no nodes, because a node that stops while
+ * it is cut off loses its states. */
 enum {
     PEACE = (1 << BREAK) - 1,
     BREAKS = (PEACE & ~(1 << RESTART)) | 1 << BREAK,
@@ -41,9 +42,9 @@ enum {
 
 struct kind {
     uint32_t changes;
-    bool unites;             /* the module has `conflict` */
+    bool unites;             /* The module has a `conflict` callback, which merges the sets. */
     bool clocks;             /* wall clocks are wrong and step, and some handlers make a checkpoint */
-    const mesh_store *store; /* shared by the nodes; NULL: snapshots stay in memory */
+    const mesh_store *store; /* the store that the nodes share, or NULL to keep snapshots in memory */
 };
 
 struct set {
@@ -57,16 +58,16 @@ static struct run {
     struct call {
         int id, handled;
         uint64_t changed_ms; /* when the number was added */
-        uint64_t last_ms;    /* that, or when its deferred reply was sent, which may count as a change but need not */
-        mesh_from from;      /* while the answer is owed */
+        uint64_t last_ms;    /* changed_ms, or when the deferred reply was sent, which may also count as a change */
+        mesh_from from;      /* the caller, while the reply is deferred */
         bool answered;
     } calls[CALLS];
     struct shelf {
-        uint64_t epoch; /* 0: nothing is there */
+        uint64_t epoch; /* 0 if nothing is stored */
         struct set set;
     } shelves[IDS];
     bool logged[IDS];
-    uint64_t muted_ms; /* when the rate limit last reported that it has dropped such lines */
+    uint64_t muted_ms; /* when the log's rate limit last reported that it has dropped lines about conflicts */
     int lines, conflicts, refusals;
 } run;
 
@@ -84,7 +85,8 @@ static int number_of(mesh_bytes id)
 
 /* ---- the modules ---- */
 
-/* Each node has one, in a capability of its own name. */
+/* A module that never replies, so that a call to it blocks a handler. Each node serves it in a capability that is named
+ * after the node. */
 static const mesh_module sink = {.size = sizeof sink, .name = "Sink", .handle_call = never_reply};
 
 static void stay_in_handler(mesh_node *node, uint32_t ms)
@@ -119,7 +121,8 @@ static int conflict(mesh_process *self, void *state, mesh_term other)
     return unite(self, state, other);
 }
 
-/* Adds a number, at once or after a wait inside the handler, and answers at once or by a timer. nil reads. */
+/* Adds a number, at once or after a wait inside the handler, and answers at once or by a timer. The message nil reads
+ * the set. */
 static int add(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
     struct set *set = state;
@@ -151,7 +154,7 @@ static int pay(mesh_process *self, void *state, mesh_term message)
     return mesh_replyf(run.calls[number].from, ":ok");
 }
 
-/* ---- a store of the program's own ---- */
+/* ---- a custom store ---- */
 
 /* Every change adds a new number, so a state's ancestors are its proper subsets. */
 static bool is_ancestor(const struct set *old, const struct set *of)
@@ -240,7 +243,7 @@ static void offer(mesh_node *node)
     serve_shards(node, game[0], SHARDS);
 }
 
-/* Right, or wrong in either direction by up to seconds, hours or years. */
+/* Returns a random error of a wall clock: none, or some seconds, hours or years in either direction. */
 static int64_t random_skew_ms(void)
 {
     static const int64_t units_ms[] = {0, 0, 1000, 3600000, INT64_C(31536000000)};
@@ -265,11 +268,12 @@ static void start(uint32_t i)
     assert_int_equal(mesh_register_module(run.nodes[i], &sink), MESH_OK);
     assert_int_equal(mesh_register_module(run.nodes[i], &numbers), MESH_OK);
     serve_shards(run.nodes[i], names[i], 1);
-    mesh_test_advance(UINT64_C(3) * DELAY_MS); /* without discovery it would take what it has not heard of yet */
+    /* Without discovery, the node would otherwise take the shards of peers that it has not heard from yet. */
+    mesh_test_advance(UINT64_C(3) * DELAY_MS);
     offer(run.nodes[i]);
 }
 
-/* In order, while another one has the capability. */
+/* Stops a node gracefully and starts it again, while another node has the capability. */
 static void restart(uint32_t i, mesh_node *other)
 {
     offer(other);
@@ -315,7 +319,7 @@ static void change(void)
         mesh_test_delay(node, other, below(2) == 0 ? 0 : below(DELAY_MS));
         break;
     case PASSIVATE:
-        (void)mesh_passivate(node, game[0], 0, NULL); /* it may not have the capability */
+        (void)mesh_passivate(node, game[0], 0, NULL); /* The node may not have the capability. */
         break;
     case RESTART:
         if (below(4) == 0)
@@ -364,7 +368,8 @@ static void call(int64_t number)
     mesh_buf_init(&message);
     assert_int_equal(mesh_build(&message, "{~i, ~i, ~i}", number, wait_ms, owe_ms), MESH_OK);
     const mesh_request request = request_to(c->id, mesh_buf_term(&message));
-    (void)mesh_call_async(run.nodes[below(NODES)], &request, note_answer, c); /* perhaps nobody has the capability */
+    /* The call fails if no node has the capability. */
+    (void)mesh_call_async(run.nodes[below(NODES)], &request, note_answer, c);
     mesh_buf_fini(&message);
 }
 
@@ -373,7 +378,8 @@ static bool has(const struct set *set, int number)
     return set->bits[number / 8] >> number % 8 & 1;
 }
 
-/* last_ms: of the last change that is there. Where two sides save in a store, only that knows of both. */
+/* Whether a call's number may be missing from the final set. last_ms is the time of the latest change in that set. If
+ * both sides save in a store, only the store knows of the conflict, so no log line is required. */
 static bool may_be_missing(const struct call *c, uint64_t last_ms)
 {
     const bool told = run.logged[c->id] || run.muted_ms > c->changed_ms;
@@ -403,7 +409,7 @@ static void check(uint64_t seed, int id)
     }
 }
 
-/* Returns whether two states have met. */
+/* Plays one seed. Returns whether two states of a process have conflicted. */
 static bool play(uint64_t seed, struct kind kind)
 {
     int answered = 0;
@@ -432,7 +438,7 @@ static bool play(uint64_t seed, struct kind kind)
     return run.conflicts + run.lines + run.refusals > 0;
 }
 
-/* Returns in how many runs two states have met. */
+/* Returns the number of runs in which two states of a process have conflicted. */
 static uint64_t play_seeds(uint64_t seeds, struct kind kind)
 {
     uint64_t met = 0;
@@ -448,7 +454,8 @@ static void play_until_merged(uint64_t seeds, struct kind kind)
         assert_true(seeds < 50);
 }
 
-/* A process may meet its own past, though seldom: docs/reference/guarantees.md. */
+/* Even without faults, a process may conflict with its own earlier state, though seldom. See
+ * docs/reference/guarantees.md. */
 TEST(no_update_is_lost_without_faults)
 {
     const uint64_t seeds = random_seeds(5);
@@ -471,7 +478,8 @@ TEST(later_change_wins_without_a_conflict_callback)
     play_until_merged(random_seeds(5), (struct kind){.changes = CUTS, .store = &shelves});
 }
 
-/* Migrated snapshots are then saved in the background, and later messages overtake their acknowledgements. */
+/* With a slow store, migrated snapshots are saved in the background, and later messages overtake their
+ * acknowledgements. */
 TEST(a_slow_store_loses_no_update)
 {
     const uint64_t seeds = random_seeds(3);

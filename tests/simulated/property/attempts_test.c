@@ -80,7 +80,7 @@ TEST(a_clock_step_at_most_doubles_a_delay)
 /* A node with a backlog, of which message 0 may be poison. A handler's step is in progress for a few milliseconds. */
 struct backlog {
     struct attempts history[MESSAGES];
-    uint64_t ends_ms[MESSAGES]; /* 0: not in progress */
+    uint64_t ends_ms[MESSAGES]; /* per message, when its running step ends, or 0 if none is running */
     uint64_t wakes_ms[MESSAGES];
     bool finished[MESSAGES], given_up[MESSAGES];
     uint64_t seed, now_ms, unclean_ms, blocked_until_ms;
@@ -191,7 +191,7 @@ TEST(notes_are_written_only_after_an_unclean_end)
     assert_int_equal(attempts_decide(&a, &reminder_policy, &s).verdict, ATTEMPTS_RUN);
     s.since_unclean_ms--;
     assert_int_equal(attempts_decide(&a, &reminder_policy, &s).verdict, ATTEMPTS_RUN_MARKED);
-    s.blamed = 1; /* the same death as that of the marker */
+    s.blamed = 1; /* This reports the same death that the marker shows, so it must count only once. */
     (void)attempts_decide(&a, &reminder_policy, &s);
     assert_int_equal(a.signals, 1);
 }

@@ -1,5 +1,5 @@
-// A typed message of C++ means the same as a frame and as a term. Random values go to methods in both forms: locally,
-// across a link, through a move, to other types, and to and from C.
+// Property test: a typed C++ message means the same whether it is encoded as a frame or as a term. Random values go to
+// methods in both forms: locally, across a link, through a move, to other types, and to and from C.
 #include <deque>
 #include <set>
 
@@ -9,7 +9,8 @@
 #include "unit/node/api/cpp/check.hpp"
 
 extern "C" mesh_module relay_module;
-extern "C" std::uint32_t frame_lookup(mesh_bytes signature); // of base/term/frame/frame.h, which is not C++
+// This is declared here, because base/term/frame/frame.h is not valid C++.
+extern "C" std::uint32_t frame_lookup(mesh_bytes signature);
 
 namespace
 {
@@ -40,7 +41,7 @@ MESH_FIELDS(order, id, is_paid, weight_in_kilograms, rank, items, samples, grid,
 enum class colour { red, nil, blue = 7 };
 MESH_VALUES(colour, red, nil, blue);
 
-// The types that C lacks.
+// A record of the field types that only C++ supports.
 struct extras {
     colour shade = colour::red;
     std::optional<item> maybe = item{};
@@ -176,7 +177,7 @@ struct mirror {
 MESH_FIELDS(mirror);
 MESH_METHODS(mirror, echo, later, narrow, paint, distinct, note, prepare);
 
-// A caller's other idea of mirror. Its `distinct` has the same signature.
+// A class whose methods have the names of mirror's, but other types. Its `distinct` has the same frame signature.
 struct stranger {
     item echo(item);
     std::pair<std::multiset<int>, int> distinct(std::multiset<int> given)
@@ -215,7 +216,7 @@ template <class R> std::string outcome_of(const mesh::result<R> &got)
     return got ? encoding_of(got.value()) : mesh_error_name(got.number()) + got.reason().inspect();
 }
 
-// Makes a typed call, and the same one with a term that the codecs have written. Returns their equal outcome.
+// Makes a typed call, and the same call with an encoded term. Checks that their outcomes are equal, and returns that.
 template <class T, class M, class... A>
 std::string call_in_both_forms(mesh::node_ref node, const mesh::address &to, const char *name, M method,
                                const A &...args)
@@ -280,11 +281,11 @@ void other_types_get_the_errors_of_terms(mesh::node_ref node)
     CHECK(node.try_cast(to, mesh::message_for(&mirror::echo, huge)) == MESH_ETOOBIG);
 }
 
-// The timer and the last cast wait while their process moves.
+// Every way to send a typed message delivers it. The timer and the last cast are pending while their process moves.
 void every_way_delivers(mesh::node_ref leaving, mesh::node_ref staying)
 {
     order sent = any_order();
-    if (next() % 2 != 0) // the messages then share the sender's memory, which it releases before they arrive
+    if (next() % 2 != 0) // Large messages share the sender's memory, which it releases before they arrive.
         sent.samples.resize(1000 + next() % 5000, any_double());
     const mesh::actor<mirror> to = staying.get<mirror>("c", std::to_string(next()));
     const mesh::answer started = staying.call(to.address(), mesh::message_for(&mirror::prepare, sent));
@@ -316,7 +317,8 @@ int spy(mesh_process *, void *, mesh_from from, mesh_term message)
     return mesh_from_drop(from);
 }
 
-// A frame begins with a byte below those of terms. A handler of the program gets none unless the test sets the trait.
+// A frame's first byte is lower than that of any term. A program's own handler gets no frames, unless the test sets
+// MESH_MODULE_FRAMES_.
 void c_and_cpp_send_the_same_frame(bool takes_frames)
 {
     mesh_test_begin(1);
@@ -335,7 +337,7 @@ void c_and_cpp_send_the_same_frame(bool takes_frames)
     mesh_test_end();
 }
 
-// Nothing in this program sends its method.
+// An actor whose method is never called from this program.
 struct recluse {
     double halve(double given)
     {
@@ -344,7 +346,7 @@ struct recluse {
 };
 MESH_METHODS(recluse, halve);
 
-// A node answers a peer's question only for a type that it has.
+// A node can accept a peer's frames only for signatures that it knows, so adding a module must register them.
 void a_node_that_only_serves_has_the_types()
 {
     mesh_test_begin(1);

@@ -150,14 +150,15 @@ void history_on_return(uint32_t version)
         history.processes[v->process].answered = version;
 }
 
-/* The casts of a handler that only reads name a version that stays. */
+/* A read-only handler's casts carry an existing version, which stays saved. So they are marked as discarded here. */
 void history_on_discarded_step(struct op *op)
 {
     for (struct op *sent = op; op->script.only_reads && sent <= &ops[history.op_count]; sent++)
         sent->is_accepted &= sent->cause != op;
 }
 
-/* No such version is a boundary or gets a descendant, so the usual checks reject its save and its output. */
+/* Marks the step's versions as undone. None of them is a boundary or gets a descendant, so the usual checks reject
+ * their save and their output. */
 void history_on_roll_back(uint32_t version, struct op *op)
 {
     for (; version != 0 && !versions[version].is_boundary; version = versions[version].parent)
@@ -177,7 +178,7 @@ void history_on_output(uint32_t version)
            letter_of(v->process), version);
 }
 
-/* A publication that goes ahead of a call to one subscriber reaches all of them. */
+/* A publication that is sent early, ahead of a call to one subscriber, also reaches all other subscribers early. */
 void history_on_message(uint32_t version, int receiver)
 {
     for (int callee = 0; callee < PROCESSES; callee++)
@@ -212,8 +213,8 @@ mesh_bytes history_tag_of(uint32_t version, mesh_buf *key)
     return mesh_buf_bytes(key);
 }
 
-/* Whether a fault has lost the last run of a typed timer, so that its process has returned to a save that still has it.
- * version: the present state of that process. */
+/* Whether a fault has lost the last run of a typed timer, so that its process has returned to a save that still has the
+ * timer. `version` is the present state of that process. */
 static bool has_lost_run_of_timer(const struct op *op, uint32_t version)
 {
     if (op->via != VIA_TIMER || !journals_is_typed(op->process))
@@ -278,7 +279,7 @@ void history_on_run(struct op *op, int node, uint32_t version)
         /* In a partition, a process can run on two nodes, between which there is no order. */
         if (later->runs == 0 || (custody_was_split(op->process, op->made_ms) && later->ran_on != node))
             continue;
-        if ((op->cut_links >> node & 1) != 0) /* nor is there one without a link, when a third node relays */
+        if ((op->cut_links >> node & 1) != 0) /* Nor is there an order if the link is cut and a third node relays. */
             continue;
         EXPECT(later->subject != op->subject, "%c runs op%u after op%u of the same subject", id, op->number,
                later->number);
@@ -296,7 +297,7 @@ uint32_t version_in(mesh_bytes encoded)
     uint32_t number = 0;
     const mesh_term term = {encoded.data, encoded.len, NULL};
     if (mesh_match(term, "~u", &number) != MESH_OK && mesh_match(term, "%{version: ~u}", &number) != MESH_OK)
-        EXPECT_OK(mesh_match(term, "{~u, _}", &number)); /* a large state */
+        EXPECT_OK(mesh_match(term, "{~u, _}", &number)); /* the format of a large state */
     return number;
 }
 
@@ -320,8 +321,9 @@ static uint32_t version_in_reply(const struct op *op, mesh_term reply)
     return version_in(body);
 }
 
-/* A roll-back is no crash, either for its caller or for later ones. A failed load backs off too. A roll-back on a stale
- * state counts for nothing: its call is queued again, where a kill of the process fails it like any other. */
+/* Checks that a roll-back does not count as a crash, either for its caller or, by a back-off, for later callers. A
+ * failed load may cause a back-off, though. A roll-back on a stale state is ignored: its call is queued again, and a
+ * kill of the process then fails it like any other queued call. */
 static void check_error(const struct op *op, int error, const mesh_result *result)
 {
     const char id = letter_of(op->process);
@@ -339,7 +341,7 @@ static void check_error(const struct op *op, int error, const mesh_result *resul
            "%c has rolled back op%u, but answers %s", id, op->number, mesh_error_name(error));
 }
 
-/* Returns whether the reply is that of a roll-back. */
+/* Returns whether the reply is the refusal of a roll-back, and checks it if so. */
 static bool check_roll_back(struct op *op, mesh_term reply)
 {
     const char id = letter_of(op->process);
@@ -378,12 +380,14 @@ void history_on_outcome(struct op *op, int error, const mesh_result *result)
     check_error(op, error, result);
     if (error != MESH_OK || run.phase == PHASE_OVER || check_roll_back(op, result->value))
         return;
-    if (mesh_match(result->value, "{:error, 413, _}") == MESH_OK) /* its step was undone */
+    if (mesh_match(result->value, "{:error, 413, _}") == MESH_OK) /* The op's step was undone. */
         return;
     if (journals_is_typed(op->process) && op_is_public(op) && op->failures > 0 &&
-        mesh_match(result->value, "{:error, _, %{reason: _}}") == MESH_OK) /* and so for more errors */
+        /* A typed process undoes its step for other errors too. */
+        mesh_match(result->value, "{:error, _, %{reason: _}}") == MESH_OK)
         return;
-    if ((op->is_keyed_request && op->script.only_reads) || op_may_have_expired(op)) /* it may run again */
+    /* The op may run again, and then have another answer. */
+    if ((op->is_keyed_request && op->script.only_reads) || op_may_have_expired(op))
         op->answer = 0;
     answer = version_in_reply(op, result->value);
     history_on_output(answer);

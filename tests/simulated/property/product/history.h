@@ -19,14 +19,14 @@ struct node;
 enum kind { KIND_DURABLE, KIND_SHORT_LIVED, KIND_SNAPSHOTS, KIND_AWAKE, KIND_STATELESS, KINDS };
 
 enum {
-    IDS = 4, /* of each kind. A process is a number below PROCESSES, and its id is a letter */
+    IDS = 4, /* The number of ids of each kind. A process is a number below PROCESSES, and its id is a letter. */
     PROCESSES = KINDS * IDS,
-    STARTS_MAX = 32, /* of nodes */
+    STARTS_MAX = 32, /* the maximum number of nodes that one seed starts */
     ROWS = 4,
     FETCH_NAMES = 3,
     FLUSH_NAMES = 2,
     SCRIPT_ACTIONS = 3,
-    ATTEMPTS = 3, /* of a post or reminder */
+    ATTEMPTS = 3, /* the attempts that a post or reminder gets */
     ROLL_BACK_STATUS = 409,
     OPS_MAX = 1 << 13,
     VERSIONS_MAX = 1 << 16,
@@ -45,7 +45,7 @@ enum action {
     ACT_FETCH,
     ACT_CANCEL_FETCH,
     ACT_REPEAT_TIMER,
-    ACT_POST, /* from here on, only durable processes */
+    ACT_POST, /* Only durable processes can perform this action and those below. */
     ACT_REMIND,
     ACT_CRON,
     ACT_WRITE_ROW,
@@ -64,119 +64,127 @@ struct script {
     enum action actions[SCRIPT_ACTIONS];
     enum reply reply;
     enum ending ending;
-    uint32_t times;         /* that END_FAIL or END_RETRY applies */
-    uint32_t delay_ms;      /* of its deferred reply and its blocking function */
-    enum stamp_place stamp; /* stamps.h */
-    bool only_reads;        /* its state */
-    bool is_strict;         /* it fails if an action does */
-    bool refuses;           /* a client, or a typed op. A typed post or reminder does so instead of failing */
+    uint32_t times;         /* how many runs end with END_FAIL or END_RETRY */
+    uint32_t delay_ms;      /* the delay of a deferred reply, and the duration of a blocking function */
+    enum stamp_place stamp; /* where the handler writes a serial number, if at all (stamps.h) */
+    bool only_reads;        /* The handler does not change its state. */
+    bool is_strict;         /* The handler fails if one of its actions does. */
+    /* The handler refuses a client or a typed op. For a typed post or reminder, it refuses instead of failing. */
+    bool refuses;
 };
 
 enum via { VIA_CALL, VIA_CAST, VIA_KEY, VIA_REQUEST, VIA_JOIN, VIA_PUSH, VIA_TIMER, VIA_POST, VIA_REMINDER };
 
-/* One message to one process. */
+/* An operation, or *op*: one message to one process, and what the test has observed of it. */
 struct op {
     uint32_t number;
     char name[16];
     enum via via;
     int process;
     struct script script;
-    uint32_t origin;              /* the version that has sent it; 0: the test */
-    uint32_t snapshot_of;         /* the version whose snapshot has cast it, or 0 */
-    struct op *cause;             /* whose handler has sent it, or NULL */
-    const uint32_t *spawner;      /* the state of the process whose task sends it, or NULL */
-    const struct node *task_node; /* on which that task has yet to return, or NULL */
-    uint32_t depth;               /* handlers between the test and this one */
-    uint32_t least;               /* the rank of the latest version that its process had answered before */
+    uint32_t origin;              /* the version that sent the message, or 0 if the test did */
+    uint32_t snapshot_of;         /* the version whose snapshot callback sent this cast, or 0 */
+    struct op *cause;             /* the op whose handler sent this one, or NULL */
+    const uint32_t *spawner;      /* the state of the process whose task sends this op, or NULL */
+    const struct node *task_node; /* the node on which the sending task is still running, or NULL */
+    uint32_t depth;               /* the number of handlers in the chain from the test to this op */
+    uint32_t least; /* the rank of the latest version that the process had answered when this op was made */
     uint64_t made_ms;
-    uint64_t due_ms;      /* of a timer or a reminder, by the wall clock */
-    uint32_t delay_ms;    /* of a timer */
-    uint64_t last_run_ms; /* when its latest run began */
+    uint64_t due_ms;      /* when a timer or a reminder is due, by the wall clock */
+    uint32_t delay_ms;    /* the delay of a timer */
+    uint64_t last_run_ms; /* when the handler's latest run began */
 
-    const char *subject;        /* of a request in a crowd, or NULL */
-    const struct op *behind;    /* the next request of that crowd */
-    uint64_t cut_links;         /* those of its node when that crowd was sent */
-    const struct node *left_on; /* on which its process has ended with it queued, and has not restarted; or NULL */
-    int ran_on;                 /* the node of its latest run */
+    const char *subject;     /* the caller's identity if the request is part of a crowd (send_crowd), or NULL */
+    const struct op *behind; /* the next request of the same crowd */
+    uint64_t cut_links;      /* the cut links of the sending node when the crowd was sent, as bits */
+    /* The node on which the process ended with this op still queued, and has not restarted since; or NULL. */
+    const struct node *left_on;
+    int ran_on; /* the node on which the handler last ran */
 
-    uint32_t calls, refusals;       /* a refusal is an error that means "no effect" */
-    uint32_t answer;                /* a version */
-    uint32_t undone_run;            /* the latest one that has rolled back, or 0 */
-    uint32_t roll_backs;            /* of its handler */
-    uint64_t temporary_refusals;    /* the runs whose temporary refusal a caller has got, as bits */
-    uint32_t refused_run;           /* the one whose refusal a keyed call has got, or 0 */
-    uint32_t stamp;                 /* of its latest run, or of the first if it may be a saved cast; or 0 */
-    uint32_t runs, failures, kills; /* of its handler */
-    uint32_t deaths;                /* of nodes, while it was saved and unfinished */
-    uint32_t saves;                 /* of steps that have handled it */
-    bool is_typed;                  /* journals.h */
-    bool has_effect;                /* outside its own step */
-    bool is_keyed_request, is_hook; /* kinds of VIA_REQUEST */
-    bool has_started;               /* its process, in the same step */
-    bool has_busy_snapshot;         /* which may have given its step an effect */
-    bool may_be_requeued;           /* the store has refused a save of its process since it ran there */
-    bool is_accepted;               /* a cast */
-    bool may_be_saved, is_saved; /* a cast between durable processes, from a typed one; with a change of its handler */
+    uint32_t calls, refusals;    /* how often the op was sent, and how often it got an error that means "no effect" */
+    uint32_t answer;             /* the version in the reply */
+    uint32_t undone_run;         /* the latest run of the handler that rolled back, or 0 */
+    uint32_t roll_backs;         /* how often the handler has rolled back */
+    uint64_t temporary_refusals; /* the runs whose temporary refusal has reached a caller, as bits */
+    uint32_t refused_run;        /* the run whose refusal a keyed call has received, or 0 */
+    uint32_t stamp; /* the stamp that the latest run wrote, or the first run if the op may be a saved cast; or 0 */
+    uint32_t runs, failures, kills; /* how often the handler has run, failed, and killed its node */
+    uint32_t deaths;                /* the number of nodes that died while the op was saved and unfinished */
+    uint32_t saves;                 /* the number of saved steps that have handled the op */
+    bool is_typed;                  /* The op is a message for a typed method (journals.h). */
+    bool has_effect;                /* The op has had an effect outside its own step. */
+    bool is_keyed_request, is_hook; /* These mark the special kinds of VIA_REQUEST. */
+    bool has_started;               /* The op has started its process in the same step. */
+    bool has_busy_snapshot; /* The snapshot callback has run actions, which may have given the op's step an effect. */
+    bool may_be_requeued;   /* The store has refused a save of the process on the node where the op ran. */
+    bool is_accepted;       /* The op is a cast whose sender got MESH_OK. */
+    /* A cast from a typed durable process to a durable one may be saved with its sender's step. It is sure to be saved
+     * if the sender's handler also changes the state. */
+    bool may_be_saved, is_saved;
     bool is_given_up, is_cancelled;
 };
 
 struct pending_fetch {
-    uint32_t number;          /* 0: the name is free */
-    uint32_t attempt, events; /* of its last start message, and since then */
-    uint32_t send;            /* that its last event came from */
+    uint32_t number;          /* the fetch's number, or 0 if the name is free */
+    uint32_t attempt, events; /* the attempt in the last :fetch_started message, and the number of events since */
+    uint32_t send;            /* the number of the request that the last event came from */
 };
 
 struct version {
-    uint32_t number, parent; /* parent 0: made by init */
-    uint32_t depth;          /* its ancestors, with version 0 */
+    uint32_t number, parent; /* The parent is 0 if init has made the version. */
+    uint32_t depth;          /* the number of its ancestors, including version 0 */
     int process;
     uint64_t made_ms;
-    struct op *op;       /* whose handler has made it, or NULL */
-    struct op *returned; /* the post whose return it handles, or NULL */
-    uint32_t fetched;    /* the fetch whose outcome it handles, or 0 */
-    bool is_first;       /* of its handler */
-    bool is_boundary;    /* a step may end here */
-    bool forgets;        /* its handler has ended with that request */
-    bool is_undone;      /* by mesh_roll_back */
-    bool has_failed;     /* its handler has returned an error */
+    struct op *op;       /* the op whose handler made this version, or NULL */
+    struct op *returned; /* the post whose return this version handles, or NULL */
+    uint32_t fetched;    /* the fetch whose outcome this version handles, or 0 */
+    bool is_first;       /* This is the first version that its handler made. */
+    bool is_boundary;    /* A step may end at this version. */
+    bool forgets;        /* The handler has ended with a request to forget the process. */
+    bool is_undone;      /* mesh_roll_back has undone this version. */
+    bool has_failed;     /* The handler has returned an error. */
     bool is_tick;
-    uint32_t early_receivers;   /* if a typed start has made it: the processes that its step has called, as bits */
-    bool is_start, is_reminder; /* made by one of those, which runs again if it is not saved */
-    uint32_t rank;              /* its place among the saved versions of its process; 0: not saved */
+    /* If a typed init or restore made this version, the processes that its step has called, as bits. */
+    uint32_t early_receivers;
+    /* The version was made by init or restore, or by a reminder. Both run again if it is not saved. */
+    bool is_start, is_reminder;
+    uint32_t rank; /* the position among the saved versions of its process, or 0 if it is not saved */
 
-    /* The model of the state, which a version inherits. */
-    uint32_t rows[ROWS], tag;                  /* the versions that have written them; 0: none */
-    const struct op *noted;                    /* the latest typed op that has changed it, or NULL */
-    uint32_t said;                             /* broadcasts */
-    struct pending_fetch fetches[FETCH_NAMES]; /* of a durable process */
-    uint64_t cron_ms;                          /* the next time of its cron reminder; 0: it has none */
-    uint32_t flushes[FLUSH_NAMES];             /* the versions that have last set those reminders; 0: not pending */
-    enum ending request;                       /* to stop or forget, since the last start */
-    bool ticks;                                /* it has a repeating reminder */
-    bool is_confirmed;                         /* it must outlive the client that has started it */
+    /* The remaining fields model the process's state. A version inherits them from its parent. */
+    uint32_t rows[ROWS], tag;                  /* the version that last wrote each row and the tag, or 0 */
+    const struct op *noted;                    /* the latest typed op that has changed the state, or NULL */
+    uint32_t said;                             /* the number of broadcasts so far */
+    struct pending_fetch fetches[FETCH_NAMES]; /* the pending fetches of a durable process, by name */
+    uint64_t cron_ms;                          /* when the cron reminder is next due, or 0 if there is none */
+    /* Per flush (schedules.h), the version that last set it, or 0 if it is not pending. */
+    uint32_t flushes[FLUSH_NAMES];
+    enum ending request; /* the request to stop or forget that was made since the last start, if any */
+    bool ticks;          /* The process has a repeating reminder. */
+    bool is_confirmed;   /* The process must outlive the client that has started it. */
 };
 
 struct process {
-    struct op *last_op; /* that it has begun, or NULL */
+    struct op *last_op; /* the op whose handler began last, or NULL */
     uint32_t stored, ranks;
-    uint32_t answered;            /* the latest version that a caller has seen, or that a plan must keep */
-    uint32_t accepted;            /* the latest one that has answered without refusing */
-    uint32_t running[STARTS_MAX]; /* its version on each node, or 0 */
+    uint32_t answered;            /* the latest version that a caller has seen, or that planned changes must not lose */
+    uint32_t accepted;            /* the latest version that has answered without refusing */
+    uint32_t running[STARTS_MAX]; /* per node, the version that the process has there, or 0 */
     uint64_t active_ms;           /* when a callback or action last began, by the wall clock */
     uint64_t ticked_ms;           /* when its repeating reminder was last saved as handled */
-    uint32_t deaths;              /* of nodes since then */
+    uint32_t deaths;              /* the number of nodes that have died since ticked_ms */
     uint64_t failed_ms;           /* when a callback last failed, other than by a roll-back; or 0 */
-    bool may_be_signalled, may_be_put_to_sleep; /* by an operator */
+    /* An operator's command may have stopped the process, or put it to sleep. */
+    bool may_be_signalled, may_be_put_to_sleep;
     bool was_deleted, may_be_deleted, has_dead_tick;
-    bool has_subscribed; /* to the topic, in any activation */
+    bool has_subscribed; /* Some activation of the process has subscribed to TOPIC. */
 };
 
 extern struct history {
     struct process processes[PROCESSES];
     uint32_t op_count, version_count, reservation_count;
     uint32_t key_ms; /* the lifetime of idempotency keys */
-    uint32_t deaths; /* of nodes */
-    uint32_t stops;  /* in progress */
+    uint32_t deaths; /* the number of nodes that have died */
+    uint32_t stops;  /* the number of nodes whose stop is in progress */
 } history;
 
 void history_begin(void);
@@ -193,10 +201,10 @@ static inline char letter_of(int process)
 
 mesh_request request_to(int process);
 
-/* Returns the version in a state or a row. */
+/* Returns the number of the version in an encoded state or row. */
 uint32_t version_in(mesh_bytes encoded);
 
-/* Version 0 is empty. */
+/* Returns the version with this number. Version 0 is the empty state. */
 struct version *version_at(uint32_t number);
 struct version *version_add(int process, uint32_t parent);
 bool version_descends(uint32_t version, uint32_t ancestor);
@@ -208,7 +216,7 @@ struct op *op_after(struct op *op);
 struct op *op_at(uint32_t number);
 struct op *op_add(enum via via, int process, struct script script, uint32_t origin);
 
-/* Whether a live client, a public request or a hook has sent it. */
+/* Whether the op comes from a live client, a public request or a hook. */
 static inline bool op_is_public(const struct op *op)
 {
     return op->via >= VIA_REQUEST && op->via <= VIA_PUSH;
@@ -231,44 +239,44 @@ bool op_is_open_cast(const struct op *op);
 
 /* ---- Events, each of which is checked ---- */
 
-/* A callback begins with this version; 0 for init. */
+/* Checks the version with which a callback begins. It is 0 for init. */
 void history_on_state(int process, uint32_t version);
 
-/* A handler has ended with this version, without a crash. */
+/* Records that a handler has ended with this version, without a crash. */
 void history_on_return(uint32_t version);
 
-/* The step of an op that only reads is discarded, with the casts that it has sent. */
+/* Records that the step of a read-only op is discarded, together with the casts that it has sent. */
 void history_on_discarded_step(struct op *op);
 
-/* A handler rolls back at this version. op may be NULL. */
+/* Records that a handler rolls back at this version. op may be NULL. */
 void history_on_roll_back(uint32_t version, struct op *op);
 
-/* A reply, saved message or event of this version has arrived. */
+/* Checks a reply, saved message or event that this version has sent: a durable version must be saved first. */
 void history_on_output(uint32_t version);
 
-/* A cast or a publication of this version has arrived. receiver: the process of a cast, or -1. */
+/* Like history_on_output, for a cast or a publication. `receiver` is the process that gets the cast, or -1. */
 void history_on_message(uint32_t version, int receiver);
 
-/* A typed process calls at this version, which first sends what its start has for the callee. */
+/* Records a call by a typed process. Any messages of its init or restore for the callee are sent before that call. */
 void history_on_typed_call(uint32_t version, int callee);
 
-/* The handler of a reminder begins with this version, and may act on it outside Mesh. */
+/* Checks the version with which a reminder's handler begins. The handler may act on it outside Mesh. */
 void history_on_reminder(uint32_t version);
 
-/* Encodes the tag that a version sets: as many seconds, in a type and unit that vary. */
+/* Encodes the tag that a version sets: its number as a time in seconds, in a type and unit that vary. */
 mesh_bytes history_tag_of(uint32_t version, mesh_buf *key);
 
-/* The calling node restores a state of the process, and then renews its saved timers. */
+/* Records that the calling node restores a state of the process, and so restarts its saved timers. */
 void history_on_restore(int process);
 
-/* The process has stopped, or a drain or a stop has interrupted it. If its shard moves before it restarts there, later
- * messages may overtake those in its mailbox. */
+/* Records that the process has stopped, or that a drain or a stop has interrupted it. If its shard moves before it
+ * restarts on that node, later messages may overtake those in its mailbox. */
 void history_on_left_mailbox(int process, const struct node *node);
 
-/* The process starts on a node that holds its shard. */
+/* Records that the process starts on a node that holds its shard. */
 void history_on_start(int process, const struct node *node);
 
-/* The handler of op begins with this version. */
+/* Checks and records that the handler of op begins with this version. */
 void history_on_run(struct op *op, int node, uint32_t version);
 
 void history_on_outcome(struct op *op, int error, const mesh_result *result);

@@ -24,8 +24,8 @@ void journals_draw_form(struct op *op)
     op->is_typed = journals_is_typed(op->process) && !op_is_public(op) && !run_one_in(3);
     if (!op->is_typed)
         return;
-    op->script.reply = REPLY_LAST; /* a method has no other way */
-    /* The refusal of any other durable op is a form of step_roll_back. */
+    op->script.reply = REPLY_LAST; /* A method can reply only by returning. */
+    /* Any other op of a durable process refuses through step_roll_back instead. */
     op->script.refuses = op->via >= VIA_POST ? run_one_in(2) : !is_durable(op->process) && run_one_in(6);
 }
 
@@ -37,7 +37,8 @@ struct op *journals_op_in(mesh_term message)
     return op_at(number);
 }
 
-/* The new pointers go to the old state, to the handler's memory and, for the note, to its message. */
+/* Afterwards the journal points into the old state, the handler's memory and, for the note, the handler's message. The
+ * library must copy from all three. */
 void journals_add(struct journal *j, const struct version *v)
 {
     if (j->page.count > 0)
@@ -48,7 +49,7 @@ void journals_add(struct journal *j, const struct version *v)
     j->slots[v->depth % JOURNAL_SLOTS] = v->number;
 }
 
-/* ---- The promise ---- */
+/* ---- Comparison with the history ---- */
 
 static bool is_text_of(mesh_bytes text, uint32_t version)
 {
@@ -115,7 +116,7 @@ int journals_call(mesh_node *node, const mesh_request *to, struct op *op, mesh_r
            op->number);
     if (op->is_typed && rc == MESH_OK)
         journals_check(&answer);
-    if (op->is_typed && rc == MESH_EREFUSED) { /* as the other ways to call see it */
+    if (op->is_typed && rc == MESH_EREFUSED) { /* Converts the refusal into the reply that an untyped call would get. */
         rc = mesh_build(&refusal, "{:error, ~t}", result->value);
         reply.value = mesh_buf_term(&refusal);
     }

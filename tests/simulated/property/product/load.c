@@ -22,7 +22,7 @@ enum { LATE_MAX_MS = 100, LONG_TIMEOUT_MS = 30000, BURST_MAX = 24, CROWD = 24 };
 enum { SURGE_CALLERS = 4, SURGE_LENGTH = 4, DURABLE_CALLS = 8 };
 
 static struct call {
-    struct op *op; /* NULL after its outcome */
+    struct op *op; /* NULL once the call has had its outcome */
     const struct node *node;
     uint64_t sent_ms, deadline_ms;
     bool is_from_beam;
@@ -40,7 +40,7 @@ static void on_done(void *context, int error, const mesh_result *result)
     struct call *call = context;
     if (call->op == NULL)
         run_fail("a call has a second outcome");
-    /* A completion needs a stack and a worker. */
+    /* A shortage or a pause excuses a late outcome, since the callback needs a stack and a worker. */
     EXPECT(mesh_test_now_ms() <= call->deadline_ms + LATE_MAX_MS || run_was_active(FAULT_SHORTAGE, call->op->made_ms) ||
                call->node->paused_ms >= call->deadline_ms,
            "%c has ended op%u after its deadline", letter_of(call->op->process), call->op->number);
@@ -98,7 +98,7 @@ static void start_call(const struct node *node, struct op *op, const mesh_reques
         run_note(op->via == VIA_KEY ? USES_KEYS : USES_PUBLIC);
 }
 
-/* client: only for a push. */
+/* Sends an op from a node. `client` is NULL unless the op is a push. */
 static void send_from(struct node *node, struct op *op, const struct client *client)
 {
     mesh_request to = request_to(op->process);
@@ -150,10 +150,10 @@ int load_forget(int process)
 
 /* ---- Callers ---- */
 
-/* A kind of message. */
+/* A simulated caller, which sends one kind of message repeatedly. */
 struct caller {
     enum via via;
-    int process; /* -1: another one each time */
+    int process; /* the receiver, or -1 for a random one each time */
     struct script script;
     uint32_t interval_ms;
     uint64_t until_ms;
@@ -175,7 +175,8 @@ static struct caller draw_caller(void)
     return c;
 }
 
-/* Many are refused, with or without an effect. There is no key if a refusal could erase it with its process. */
+/* Sends a public request with an idempotency key. Many are refused, with or without an effect. The key is left out if a
+ * refusal could erase it together with its process. */
 static void send_keyed_request(void)
 {
     struct script script = actions_draw_script(VIA_REQUEST);
@@ -189,7 +190,7 @@ static void send_keyed_request(void)
     send_op(op, NULL);
 }
 
-/* A bare refusal goes to the last id, which seldom has a state. */
+/* Sends a webhook. A bare refusal, which runs no actions, goes to the last id of its kind, which seldom has a state. */
 static void send_hook(void)
 {
     const bool is_bare = run_one_in(2);
@@ -198,13 +199,14 @@ static void send_hook(void)
     if (is_bare || run_one_in(4))
         process += IDS - 1 - process % IDS;
     if (script.refuses && script.reply == REPLY_FIRST && journals_is_typed(process) && is_durable(process))
-        script.reply = REPLY_LAST; /* the model cannot tell whether a later wait has saved the step before its undo */
+        script.reply = REPLY_LAST; /* The model cannot tell whether a later wait has saved the step before its undo. */
     struct op *op = op_add(VIA_REQUEST, process, script, 0);
     op->is_hook = true;
     send_op(op, NULL);
 }
 
-/* The first request is slow, so the process falls behind and serves the subjects in turns. */
+/* Sends a crowd of requests from three callers (subjects). The first is slow, so the process falls behind and serves
+ * the subjects in turns. */
 static void send_crowd(struct node *node)
 {
     static const char *const subjects[] = {"ada", "", "bob"};
@@ -230,7 +232,7 @@ static void send_next(const struct caller *c)
     int process = client != NULL    ? client->op->process
                   : c->process >= 0 ? c->process
                                     : actions_pick_process(c->via == VIA_KEY);
-    if ((c->via == VIA_REQUEST || c->via == VIA_JOIN) && run_one_in(2)) /* often an id without a state */
+    if ((c->via == VIA_REQUEST || c->via == VIA_JOIN) && run_one_in(2)) /* This often picks an id without a state. */
         process += (int)run_below((uint32_t)(IDS - process % IDS));
     send_op(op_add(c->via, process, c->script, 0), client);
 }
@@ -304,7 +306,8 @@ static void repeat_some_key(void)
 
 /* ---- Operators ---- */
 
-/* Asks every node, because only the one that serves the process acts. */
+/* Sends an operator's command about a random process. It goes to every node, because only the one that serves the
+ * process acts. */
 static void command_process(void)
 {
     static const char *const functions[] = {"show", "look", "sleep", "stop", "activate", "forget"};
@@ -312,7 +315,7 @@ static void command_process(void)
     const int process = actions_pick_process(false);
     const mesh_request to = request_to(process);
     mesh_buf args;
-    if (run.has[USES_ONLY_PLANS] && (which == 3 || which == 5)) /* they interrupt the process */
+    if (run.has[USES_ONLY_PLANS] && (which == 3 || which == 5)) /* `stop` and `forget` interrupt the process. */
         return;
     mesh_buf_init(&args);
     /* The timeout is below drain_ms: the job of a killed node retries its save until then, within mesh_test_end. */
@@ -324,7 +327,8 @@ static void command_process(void)
         custody_excuse(process, UINT64_MAX);
     }
     history.processes[process].may_be_signalled |= which == 3;
-    history.processes[process].may_be_put_to_sleep |= which == 2 || which == 4; /* `activate` ends it again */
+    /* `activate` ends the process again afterwards. */
+    history.processes[process].may_be_put_to_sleep |= which == 2 || which == 4;
     FOR_EACH_NODE (NODE_DRAINING)
         nodes_command(node, functions[which], mesh_buf_term(&args));
     mesh_buf_fini(&args);

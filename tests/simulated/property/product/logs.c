@@ -10,14 +10,15 @@
 #include "simulated/property/product/nodes.h"
 #include "simulated/property/product/plan.h"
 
-/* All untaken bytes count as one message. */
+/* Records that a peer has not taken some output of a stopping node. All those bytes count as one undelivered
+ * message. */
 static void note_untaken_output(struct node *node)
 {
     node->undelivered++;
     node->is_late |= !plan_is_smooth();
 }
 
-/* The number of a peer follows the first letter of its name. */
+/* Records the undelivered messages that a stopping node logs. A peer's name is "n" followed by its number. */
 static void on_undelivered(struct node *node, const mesh_log_event *event)
 {
     for (const mesh_log_field *f = event->fields; f < event->fields + event->count; f++) {
@@ -44,16 +45,18 @@ static bool may_have_hazard(mesh_bytes hazard, mesh_bytes module, mesh_bytes pla
 {
     const bool *has = run.has;
     const bool has_steps = bytes_equal_text(module, "Durable") || bytes_equal_text(module, "ShortLived");
-    const bool is_counter = bytes_equal_text(module, "Counter"); /* its builds omit some fields, or all */
+    const bool is_counter = bytes_equal_text(module, "Counter"); /* A counter's builds omit some fields, or all. */
     const bool is_stateless = is_counter || bytes_equal_text(module, "Stateless");
-    const bool is_cart = bytes_equal_text(module, "Cart"); /* it rolls back, sets timers, and casts to an empty id */
+    /* A cart rolls back, sets timers, and casts to an empty id. */
+    const bool is_cart = bytes_equal_text(module, "Cart");
     const struct {
         const char *name;
         bool is_possible;
     } hazards[] = {
         {"plain_payload", !is_counter && has[USES_RELOADS]},
         {"discarded_state", is_stateless},
-        {"not_renewed", is_stateless || is_cart || bytes_equal_text(place, "every")}, /* schedules.c holds its handle */
+        /* schedules.c keeps the handle of its repeating timer. */
+        {"not_renewed", is_stateless || is_cart || bytes_equal_text(place, "every")},
         {"not_durable", is_cart},
         {"invalid_request", is_cart},
         {"committed_refusal", has_steps && (has[USES_PUBLIC] || has[USES_PUBLIC_KEYS] || has[USES_CLIENTS])},
@@ -71,7 +74,7 @@ static bool may_have_hazard(mesh_bytes hazard, mesh_bytes module, mesh_bytes pla
     return false;
 }
 
-/* The first field of a hazard is its place. */
+/* Checks that a logged hazard is expected, and is logged only once. The event's first field says where it occurred. */
 static void check_hazard(struct node *node, const mesh_log_event *event)
 {
     const mesh_bytes hazard = field_of(event, "hazard"), module = field_of(event, "module");

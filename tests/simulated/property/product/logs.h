@@ -4,7 +4,7 @@
 
 #include <mesh.h>
 
-/* context: the struct node. */
+/* The log callback of a node. `context` is its struct node. */
 void logs_on_event(void *context, const mesh_log_event *event);
 
 #endif

@@ -28,7 +28,7 @@ static struct {
     uint32_t idle_ms, tick_ms, builds, roll_back_one_in;
     bool ticks_from_restore; /* the repeating reminder is set at every start, not only by init */
     bool keeps_phase;
-    bool flushes_ops; /* each op that changes a durable process sets a flush */
+    bool flushes_ops; /* Each op that changes a durable process also sets a flush reminder (schedules.h). */
 } settings;
 
 static const struct script no_script;
@@ -46,7 +46,7 @@ static bool draws_roll_back(const struct script_step *s)
 
 /* ---- Starts and ends ---- */
 
-/* The request of a start takes effect after the handler that shares its step. */
+/* Asks to stop or forget the process. If init or restore asks, that takes effect after the handler in the same step. */
 static void end_process(const struct script_step *s, enum ending ending)
 {
     struct version *v = version_at(*s->state);
@@ -69,13 +69,14 @@ static int set_tick(mesh_process *self)
     return mesh_remindf(self, "tick", mesh_now_ms() + settings.tick_ms, settings.tick_ms, "nil");
 }
 
-/* The first id of each kind that moves with its state. */
+/* Whether the process has a large state. Only the first id of each kind that is not durable can have one. */
 static bool is_large(const mesh_process *self)
 {
     return run.has[USES_LARGE_STATES] && !is_durable(process_of(self)) && process_of(self) % IDS == 0;
 }
 
-/* Whether this restore undoes the rest of a typed step that has committed a request to forget, which stays. */
+/* Whether this restore undoes the rest of a typed step that has already committed a request to forget. That request
+ * stays in force. */
 static bool follows_committed_forget(const struct script_step *s)
 {
     const uint32_t running = history.processes[s->process].running[nodes_find(s->node)->number];
@@ -112,7 +113,7 @@ static int start(struct script_step *s)
         end_process(s, run_one_in(2) ? END_STOP : END_FORGET);
     if (!fails) {
         const int rc = step_succeed(s);
-        if (must_forget && ends) /* that abandons the undo, so the deletion includes no work of this restore */
+        if (must_forget && ends) /* Ending abandons the undo, so the deletion includes no work of this restore. */
             history.processes[s->process].running[nodes_find(s->node)->number] = v->parent;
         return rc;
     }
@@ -153,8 +154,8 @@ static int on_snapshot(mesh_process *self, const void *state, mesh_buf *out)
     return mesh_build(out, "{~u, ~t}", *(const uint32_t *)state, run_ballast());
 }
 
-/* A node that has lost its lease runs no more handlers of the process. A worker that gets no stack loses it too.
- * A start that was waiting for the store still handles its message, and so may follow the lapse. */
+/* Whether the node may have lost its lease, by a pause or because a worker got no stack. It then runs no more handlers
+ * of the process. A start that was waiting for the store still handles its message, and so may follow the lapse. */
 static bool may_have_lost_its_shard(const mesh_process *self)
 {
     const uint64_t since_ms = custody_used_ms(process_of(self), self);
@@ -171,7 +172,8 @@ static bool has_task(int process, const struct node *node)
     return false;
 }
 
-/* A limit on processes passivates the one that is idle longest. */
+/* Checks that a passivated process was idle. An operator, or a limit on the number of processes, excuses it
+ * otherwise. */
 static void check_passivation(const mesh_process *self)
 {
     const int process = process_of(self);
@@ -181,7 +183,7 @@ static void check_passivation(const mesh_process *self)
     run_note(USES_PASSIVATION);
 }
 
-/* A process that only refused clients have started ends by itself. */
+/* Whether the process may end with :normal. Besides a request, that happens if only refused clients have started it. */
 static bool may_stop(const struct version *v)
 {
     return v->request != END_RETURN || !v->is_confirmed || history.processes[v->process].may_be_deleted;
@@ -208,17 +210,19 @@ static void on_terminate(mesh_process *self, void *state, mesh_term reason)
         (mesh_match(reason, ":normal") == MESH_OK && history.processes[process].may_be_deleted))
         custody_excuse(process, mesh_test_now_ms());
     if (observed_undo(self) && !run.has[USES_RELOADS] && has_task(process, &nodes.all[node]))
-        causes_on_exit(process, &nodes.all[node], reason); /* a task outlives the state, so no restore follows */
+        causes_on_exit(process, &nodes.all[node], reason); /* A task outlives the state, so no restore follows. */
     uint32_t *running = &history.processes[process].running[node];
     while (observed_undo(self) && *running != 0 && !version_at(*running)->is_boundary)
-        *running = version_at(*running)->parent; /* the restore may come only after an operator's edit */
+        /* The model steps back now, since the restore may come only after an operator's edit. */
+        *running = version_at(*running)->parent;
     if (mesh_is_reloading(self))
         return;
     *running = 0;
     if (!observed_ending(self)) /* a merge does not end the process */
         return;
     const bool is_interrupted =
-        is_durable(process) && version_at(*(uint32_t *)state)->has_failed; /* and has not moved */
+        /* A durable process whose handler has failed is interrupted, and has not moved. */
+        is_durable(process) && version_at(*(uint32_t *)state)->has_failed;
     causes_on_exit(process, &nodes.all[node], is_interrupted ? (mesh_term){0} : reason);
     if (!may_have_lost_its_shard(self))
         fetches_on_terminate(process, node, reason);
@@ -273,7 +277,8 @@ static void finish_call(const struct script_step *s, mesh_from from)
 
 /* ---- Handlers ---- */
 
-/* A node that is stopping cannot be killed, so the message waits for another one. */
+/* Handles a poison message by killing the node. A node that is stopping cannot be killed, so the message is retried
+ * later. */
 static int kill_node(const struct script_step *s)
 {
     struct node *node = nodes_find(s->node);
@@ -295,12 +300,13 @@ static bool is_bare_refusal(const struct script_step *s)
            version_at(version_at(*s->state)->parent)->parent == 0 && observed_first_step(s->self);
 }
 
-/* A method fails in two more ways: it refuses a post or reminder, or it ignores the failure of an effect.
- * error: of a strict script, or MESH_OK. */
+/* Fails the handler of an op. A typed method has two more ways to fail: it refuses a post or reminder, or it ignores
+ * the failure of an effect. `error` is that of a strict script's action, or MESH_OK. */
 static int fail_op(struct script_step *s, int error)
 {
     struct op *op = s->op;
-    if (op->is_typed && error == MESH_OK && run_one_in(3)) /* few effects fail by themselves */
+    /* Few effects fail by themselves, so this provokes a failure. */
+    if (op->is_typed && error == MESH_OK && run_one_in(3))
         (void)step_note_effect(s, mesh_broadcast(s->self, NULL, mesh_constant("nil")));
     const bool ignores = op->is_typed && error == MESH_OK && s->failed_effect != MESH_OK;
     const int rc = step_pass_on(s, ignores ? s->failed_effect : error);
@@ -325,7 +331,8 @@ static int refuse_hook(const struct script_step *s, mesh_from from)
     return mesh_hook_reply_with(from, ROLL_BACK_STATUS, mesh_constant("[]"), mesh_buf_bytes(&body));
 }
 
-/* from.call is NULL unless the op is an untyped call. note: the argument of a typed op, or NULL. */
+/* Runs the script of an op. from.call is NULL unless the op is an untyped call. `note` is the argument of a typed op,
+ * or NULL. */
 static int handle_op(mesh_process *self, void *state, mesh_from from, struct op *op, const char *note)
 {
     struct script_step s = step_begin(self, state, &op->script, op->name);
@@ -374,7 +381,7 @@ static int handle_op(mesh_process *self, void *state, mesh_from from, struct op 
         return step_roll_back(&s);
     if (is_undone_by_status(op))
         return refuse_hook(&s, from);
-    if (op->script.only_reads && op->number % 3 == 1) /* the declaration may come late, or not at all */
+    if (op->script.only_reads && op->number % 3 == 1) /* mesh_read_only may be called early, late or not at all. */
         EXPECT_OK(mesh_read_only(self));
     (void)step_succeed(&s);
     if (!op->script.only_reads)
@@ -395,7 +402,7 @@ int journal_run(struct journal *j, mesh_process *self, uint32_t number, const ch
     return rc;
 }
 
-/* Uses a thread, a timer and a topic before it is answered. */
+/* Begins a probe, which passes through a blocking thread, a timer and a topic before it is answered. */
 static int begin_probe(mesh_process *self, void *state, mesh_from from)
 {
     const struct script_step s = step_begin(self, state, &no_script, "a probe");
@@ -483,7 +490,7 @@ static int on_fetch(mesh_process *self, void *state, struct fetch *f, mesh_term 
     (void)step_change(&s);
     fetches_on_message(&s, f, message);
     fetches_check_names(&s);
-    if (signs) /* the second header replaces this one */
+    if (signs) /* The header is set twice, and the second one must replace this one. */
         fetches_sign(&s, message);
     const int rc = step_act(&s);
     if (rc != MESH_OK || (ending == END_FAIL && h->failures < s.script->times) || (!is_outcome && has_bug())) {
@@ -497,7 +504,8 @@ static int on_fetch(mesh_process *self, void *state, struct fetch *f, mesh_term 
     if (signs)
         fetches_sign(&s, message);
     (void)step_succeed(&s);
-    /* One that has fetched would stop instead of forgetting, and an attempt that always stops is never sent. */
+    /* An attempt's handler that has fetched would stop instead of forgetting, and an attempt whose handler always stops
+     * is never sent. So that case does not end the process. */
     if (ending == END_STOP || (ending == END_FORGET && !(signs && s.has_fetched)))
         end_process(&s, ending);
     return MESH_OK;
@@ -571,13 +579,15 @@ void modules_begin(void)
     settings.idle_ms = run.has[USES_PASSIVATION] ? 200 + run_duration(2000) : 0;
     settings.tick_ms = 5000 + run_duration(TICK_MAX_MS - 5000);
     settings.ticks_from_restore = run_one_in(2);
-    settings.keeps_phase = run_one_in(2) || run.has[USES_CRON]; /* or a start each minute would postpone it forever */
+    /* Otherwise a start each minute would postpone the reminder forever. */
+    settings.keeps_phase = run_one_in(2) || run.has[USES_CRON];
     settings.roll_back_one_in = 2 + run_below(6);
     settings.flushes_ops = run.has[USES_REMINDERS] && run_one_in(3);
     settings.builds = 0;
 }
 
-/* The type of the state, as C++ would describe it. Each of the first builds widens it, and so needs a new record. */
+/* Returns the type of the state, as C++ would describe it. Each of the first builds widens it, and so needs a new
+ * record of the type in the store. */
 static const mesh_shape *describe(void)
 {
     static struct description {
@@ -597,10 +607,11 @@ static const mesh_shape *describe(void)
     return &d->module;
 }
 
-/* Builds differ in the size of their states, and some lack presence. */
+/* Defines the module of a kind. Its builds differ in the size of their state, and some lack presence. */
 static mesh_module define_untyped(enum kind kind)
 {
-    enum { LONG_IDLE_MS = 1000000000 }; /* a state without snapshots makes room only if its module has a timeout */
+    /* A process without snapshots is passivated to make room only if its module has an idle timeout. */
+    enum { LONG_IDLE_MS = 1000000000 };
     const bool needs_timeout = kind == KIND_STATELESS && run.has[TINY_PROCESSES] && settings.idle_ms == 0;
     return (mesh_module){.size = sizeof(mesh_module),
                          .name = request_to((int)kind * IDS).module,
@@ -629,7 +640,8 @@ MESH_ACTOR(journal);
 /* A typed kind has the same settings and handlers, with the fields and the method of a journal. */
 static mesh_module define(enum kind kind)
 {
-    static mesh_field tables[64][sizeof journal_fields / sizeof *journal_fields]; /* each build has its own */
+    /* Each build has its own copy of the fields. */
+    static mesh_field tables[64][sizeof journal_fields / sizeof *journal_fields];
     mesh_module module = define_untyped(kind);
     if (!journals_is_typed((int)kind * IDS))
         return module;

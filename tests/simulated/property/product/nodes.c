@@ -43,7 +43,7 @@ enum { LATENCY_MAX_MS = 20, REMOVAL_MAX_MS = 3000 };
 
 struct nodes nodes;
 
-static uint32_t tiny[TRAITS]; /* the value of each limit; 0: the default */
+static uint32_t tiny[TRAITS]; /* the value of each limit, or 0 for the default */
 static mesh_task *adopted[OPS_MAX];
 static uint32_t adopted_count;
 
@@ -79,7 +79,8 @@ static void draw_limits(void)
     }
 }
 
-/* Memory that is always short, and shrinks for some seconds at a time, but never so far that a start is refused. */
+/* Simulates memory that is always short. It shrinks for some seconds at a time, but never so far that a start is
+ * refused. */
 static struct os_room measure_short_memory(struct runtime *rt)
 {
     const uint64_t reserve_kib = (12 << 10) + 128 * runtime_live(rt), sixteenths = 56 - mesh_test_now_ms() / 200 % 32;
@@ -131,7 +132,7 @@ bool nodes_have_lacked_capacity(void)
 
 void nodes_note_windows(void)
 {
-    if (run.phase == PHASE_OVER) /* some nodes are freed */
+    if (run.phase == PHASE_OVER) /* Some nodes have already been freed. */
         return;
     FOR_EACH_NODE (NODE_DRAINING)
         run.occurred[USES_POST_WINDOWS] |= atomic_load(&node->handle->durable.posts_weight) > 0;
@@ -139,7 +140,7 @@ void nodes_note_windows(void)
 
 /* ---- Lookups ---- */
 
-/* Newest first, because a new node may have the address of a stopped one. */
+/* Searches from the newest node, because a new node may have the same address as a stopped one. */
 struct node *nodes_find(const mesh_node *handle)
 {
     struct node *node = &nodes.all[nodes.started - 1];
@@ -318,9 +319,9 @@ void nodes_start(void)
                                        .max_threads = tiny[TINY_THREADS],
                                        .max_table_cache = tiny[TINY_CACHES]};
     run_trace("n%d starts", node->number);
-    faults_end_shortage(); /* a start that fails is not a subject of this test */
+    faults_end_shortage(); /* This test does not cover nodes that fail to start. */
     EXPECT_OK(mesh_node_start(&options, &node->handle));
-    node->handle->runtime.options.check_read_only = run_one_in(4); /* off in production */
+    node->handle->runtime.options.check_read_only = run_one_in(4); /* The check is off in production. */
     node->admin = functions_create(node->handle, on_command_done, node);
     modules_register(node->handle);
     counters_deploy(node);
@@ -358,7 +359,8 @@ void nodes_supervise(void)
         nodes_start();
 }
 
-/* Many states take longer to move than a call waits. */
+/* Draws the time for a drain and the links' bandwidth. With many states, the links are so slow that a move takes longer
+ * than a call waits. */
 static void draw_speeds(void)
 {
     const uint64_t bytes_per_s = run.has[USES_MANY_STATES] ? 700000 : UINT64_C(1000000) << run_below(5);
@@ -386,7 +388,7 @@ void nodes_begin(void)
         nodes_start();
 }
 
-/* ---- Returns and the end ---- */
+/* ---- Undraining, removing capabilities, and the end ---- */
 
 void nodes_undrain(struct node *node)
 {
@@ -429,7 +431,8 @@ void nodes_end(void)
     FOR_EACH_NODE (NODE_DRAINING)
         nodes_note_limits(node);
     FOR_EACH_NODE (NODE_DRAINING)
-        node->handle->runtime.options.drain_ms = DEFAULT_DRAIN_MS; /* the kit does not repeat a hasty stop */
+        /* The kit does not repeat a stop that has run out of time. */
+        node->handle->runtime.options.drain_ms = DEFAULT_DRAIN_MS;
     mesh_test_end();
     while (adopted_count > 0)
         (void)mesh_await(adopted[--adopted_count], MESH_NO_TIMEOUT, NULL);

@@ -40,7 +40,8 @@ bool plan_allows_exit(mesh_term reason)
     return !plan_is_smooth();
 }
 
-/* A client's push fails if its process has moved, and the client then joins again. A snapshot cannot call. */
+/* Two errors are always allowed. A client's push fails if its process has moved, and the client then joins again. And a
+ * snapshot callback cannot make calls. */
 void plan_on_outcome(const struct node *node, struct op *op, int error)
 {
     op->is_accepted = op->via == VIA_CAST && error == MESH_OK;

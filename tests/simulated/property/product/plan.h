@@ -8,7 +8,8 @@
 
 #include "simulated/property/product/nodes.h"
 
-enum { PLAN_DELAY_MAX_MS = 30, PLAN_TIMEOUT_MS = 30000 }; /* of a script, and of a call that runs one */
+/* The longest delay in a script, and the timeout of a call that runs one. */
+enum { PLAN_DELAY_MAX_MS = 30, PLAN_TIMEOUT_MS = 30000 };
 
 void plan_begin(void);
 

@@ -45,29 +45,31 @@
 
 enum {
     SEEDS_SHORT = 48,
-    SEEDS_COVERING = 200, /* a short run continues up to here while a feature or fault has not occurred */
+    SEEDS_COVERING = 200, /* A short run continues up to this many seeds while a feature or fault has not occurred. */
     SEEDS_LONG = 2000,
     MOVES_MAX = 300,
     WATCH_MOVES = 4,
     PAUSE_MAX_MS = 180000,
-    PATIENCE_MS = 300000, /* for the work that the faults have left */
+    PATIENCE_MS = 300000, /* the time limit for finishing the work that the faults have left */
     DRAIN_MS = 90000,
-    BALANCE_MS = 5000, /* until the first nodes have their shards */
+    BALANCE_MS = 5000, /* the time until the first nodes have their shards */
     CALM_ROUNDS = 3,
     CALM_ROUND_S = 6,
     LATE_MS =
-        3 * DELAY_MAX_MS, /* longer than an action or the delay of a retry, and far shorter than a poll's period */
+        /* The tolerated delay of a wake-up: longer than an action or a retry's delay, and far shorter than a poll's
+         * period. */
+    3 * DELAY_MAX_MS,
 };
 
-/* These have found faults that the first seeds miss. The short form adds them. */
+/* These seeds have found bugs that the first seeds miss, so the short form of the test plays them too. */
 static const uint64_t found_seeds[] = {72,   90,   236,  267,  494,  599,  1324, 1626, 1831, 2278,
                                        2397, 2823, 2923, 3746, 4097, 4254, 5176, 5269, 5367, 8704};
 
 static char missing[256];            /* why the last condition did not hold */
 static uint64_t quiet_ms;            /* when the last fault ended */
-static uint64_t quiet_wall_ms;       /* the same by the wall clock */
-static struct node *leaving;         /* in the final drain */
-static bool is_forgotten[PROCESSES]; /* by the cleanup */
+static uint64_t quiet_wall_ms;       /* the same moment by the wall clock */
+static struct node *leaving;         /* the node that leaves in the final drain */
+static bool is_forgotten[PROCESSES]; /* the processes that the cleanup has forgotten */
 
 __attribute__((format(printf, 1, 2))) static bool lacks(const char *format, ...)
 {
@@ -78,7 +80,8 @@ __attribute__((format(printf, 1, 2))) static bool lacks(const char *format, ...)
     return false;
 }
 
-/* A process with clients or subscriptions keeps its place, which others need if there are few places. */
+/* Removes all clients and subscriptions if the limit on processes is tiny. They would keep their processes alive, and
+ * others could not start. */
 static void make_room(void)
 {
     if (run.phase != PHASE_QUIET || (!run.has[TINY_PROCESSES] && !run.has[TINY_SHARD]))
@@ -89,7 +92,8 @@ static void make_room(void)
         (void)mesh_publishf(node->handle, mesh_str(TOPIC), ":unsubscribe");
 }
 
-/* A poison message may still kill nodes, which starts the time again. */
+/* Advances the clock until the condition holds, or fails after patience_ms. A poison message may still kill nodes, and
+ * each restart resets that time. */
 static void await(bool (*holds)(void), uint64_t patience_ms)
 {
     for (uint64_t since_ms = mesh_test_now_ms(); !holds(); mesh_test_advance(100 + run_below(1000))) {
@@ -102,7 +106,7 @@ static void await(bool (*holds)(void), uint64_t patience_ms)
     }
 }
 
-/* ---- Conditions that only observe: a call would wake a process, and so do the scheduler's work ---- */
+/* ---- Conditions that only observe, since a call would wake a process and so hide a missing wake-up ---- */
 
 static bool clients_are_current(void)
 {
@@ -167,7 +171,8 @@ static bool repeats_have_fired(void)
     return true;
 }
 
-/* A lane exists as long as any transfer of it, even one that waits for a retry. */
+/* Whether all fetches have ended. A service's lane exists as long as it has a transfer, even one that awaits a
+ * retry. */
 static bool fetches_have_ended(void)
 {
     const struct fetch *f = fetches_find_pending();
@@ -218,7 +223,7 @@ static bool stop_has_ended(void)
     return leaving->life == NODE_STOPPED || lacks("n%d does not stop", leaving->number);
 }
 
-/* ---- Conditions that call ---- */
+/* ---- Conditions that call the processes ---- */
 
 static int probed;
 static struct op *repeated;
@@ -276,7 +281,8 @@ static bool backlog_is_paid(void)
     return rc == MESH_OK || lacks("the audit of $%u fails with %s", payer, mesh_error_name(rc));
 }
 
-/* MESH_ENOREPLY: the call was handled, and its deferred reply was lost. */
+/* Whether repeating a keyed call returns its saved reply. MESH_ENOREPLY means that the call was handled, and its
+ * deferred reply was lost. */
 static bool key_has_its_reply(void)
 {
     if (op_may_have_expired(repeated))
@@ -326,11 +332,13 @@ static void expect_punctuality(void)
     }
 }
 
-/* The later phases allow so much time that a poll of the store makes up for a missing wake-up. */
+/* Checks that reminders and fetches run on time without faults. The later phases allow so much time that a poll of the
+ * store would hide a missing wake-up. */
 static void play_calm(void)
 {
     enter(PHASE_CALM);
-    mesh_test_advance(BALANCE_MS); /* a process whose shard is moving leaves its fetches to the next holder */
+    /* A process whose shard is still moving would leave its fetches to the next holder. */
+    mesh_test_advance(BALANCE_MS);
     for (int second = 0; second < CALM_ROUNDS * CALM_ROUND_S; second++) {
         if (second % CALM_ROUND_S == 0)
             load_call_durables();
@@ -349,7 +357,8 @@ static void watch_discards(void)
 
 static void play_faults(void)
 {
-    const uint32_t moves_max = run.has[USES_ONLY_PLANS] ? MOVES_MAX / 2 : MOVES_MAX; /* each change brings a load */
+    /* Each planned change brings its own surge of load. */
+    const uint32_t moves_max = run.has[USES_ONLY_PLANS] ? MOVES_MAX / 2 : MOVES_MAX;
     enter(PHASE_FAULTS);
     for (uint32_t moves = 30 + run_below(moves_max); moves > 0; moves--) {
         const uint32_t choice = run_below(100);
@@ -362,7 +371,8 @@ static void play_faults(void)
         else if (choice < 70)
             nodes_supervise();
         else if (choice < 72)
-            await(clients_are_current, PATIENCE_MS); /* before another message reveals a gap */
+            /* Checks this now, before another message reveals a missed event. */
+            await(clients_are_current, PATIENCE_MS);
         else
             mesh_test_advance(run_duration(choice < 74 ? PAUSE_MAX_MS : choice < 82 ? 5000 : 100));
     }
@@ -386,7 +396,7 @@ static void await_rest(void)
     expect_answers();
 }
 
-/* Clients are told of missed events even if the links never heal. */
+/* Ends the faults, and waits for all work to finish. Clients must learn of missed events even before the links heal. */
 static void play_recovery(void)
 {
     enter(PHASE_QUIET);
@@ -421,8 +431,8 @@ static void play_drain(void)
     await_rest();
 }
 
-/* Keys expire in processes that run, sleep or are forgotten. Short ones do so without a step of the clocks, which makes
- * every node poll the store. */
+/* Checks that idempotency keys expire in processes that run, sleep or are forgotten. Short keys must expire without a
+ * step of the clocks, which would make every node poll the store. */
 static void play_cleanup(void)
 {
     run_trace("the cleanup begins");

@@ -34,11 +34,11 @@ struct run run;
 static const char *const names[TRAITS] = {FEATURES(FEATURE_NAME) TINY_LIMITS(LIMIT_NAME) "TINY_CACHES", "TINY_BACKLOG",
                                           FAULTS(FAULT_NAME)};
 
-static uint32_t pairs[TRAITS][TRAITS]; /* seeds in which both occurred */
+static uint32_t pairs[TRAITS][TRAITS]; /* per pair of traits, the number of seeds in which both occurred */
 static char replay[512];
 static bool is_traced;
 
-/* ---- Chance ---- */
+/* ---- Random choices ---- */
 
 uint32_t run_below(uint32_t n)
 {
@@ -74,14 +74,16 @@ mesh_term run_draw_ballast(void)
     return run_ballast();
 }
 
-/* The density varies too: a seed with few traits uses each of them often, and no kill cures a node that is stuck. */
+/* Enables each trait of a range with this probability. That varies by seed too: a seed with few traits uses each of
+ * them often, and has no kills that would hide a stuck node. */
 static void draw_subset(int first, int end, uint32_t percent)
 {
     for (int trait = first; trait < end; trait++)
         run.has[trait] = run_below(100) < percent;
 }
 
-/* Leaves only what plan.h allows. Many states take long to move, and are costly. */
+/* Restricts the traits to those that plan.h allows. Few seeds get many states, which take long to move and to
+ * simulate. */
 static void draw_plan(void)
 {
     static const enum trait small[] = {TINY_MAILBOX,          TINY_SUSPENDED,  TINY_THREADS,
@@ -91,11 +93,12 @@ static void draw_plan(void)
     draw_subset(FIRST_FAULT, FAULT_KILL, 60);
     has[FAULT_HASTE] = run_one_in(4);
     has[USES_OVERLOAD] = has[USES_UNDO] = false;
-    has[USES_ROLL_BACKS] &= run_one_in(2); /* they rule out deferred replies */
+    has[USES_ROLL_BACKS] &= run_one_in(2); /* Roll-backs rule out deferred replies. */
     has[USES_RETURNED_ERRORS] = !has[FAULT_HASTE];
     has[USES_MANY_STATES] = run_one_in(12);
     has[USES_BANDWIDTH] |= has[USES_MANY_STATES];
-    has[USES_PASSIVATION] &= !has[USES_MANY_STATES] || run_one_in(4); /* a state in the store need not move */
+    /* A passivated state is in the store, and so would not move. */
+    has[USES_PASSIVATION] &= !has[USES_MANY_STATES] || run_one_in(4);
     has[USES_COUNTERS] = true;
     has[USES_TEAM] |= run_one_in(2);
     has[USES_TIGHT_PLANS] = !has[USES_MANY_STATES] && run_one_in(3);
@@ -121,7 +124,8 @@ static void draw_store(void)
     has[FAULT_OUTAGE] = true;
 }
 
-/* Supervised processes, and members that tick, keep their places. A poison message could kill a node in a removal. */
+/* Disables the team's traits where they conflict with others. Supervised processes and ticking members are never
+ * passivated, and so need room. A poison message could kill a node while it removes a capability. */
 static void draw_team(void)
 {
     bool *has = run.has;
@@ -137,21 +141,24 @@ static void draw_traits(void)
 {
     bool *has = run.has;
     draw_subset(0, USES_TYPED_ACTORS, 30 + run_below(60));
-    has[USES_TYPED_ACTORS] = run.seed % 4 >= 2; /* not drawn, so that the seeds which have found faults stay the same */
+    /* This is not drawn, so that the seeds which have found bugs stay the same. */
+    has[USES_TYPED_ACTORS] = run.seed % 4 >= 2;
     draw_subset(FIRST_LIMIT, FIRST_FAULT, run_below(40));
     draw_subset(FIRST_FAULT, TRAITS, 10 + run_below(50));
     has[USES_ONLY_PLANS] = run_one_in(3);
     has[USES_MANY_STATES] = has[USES_TIGHT_PLANS] = has[FAULT_HASTE] = false;
     has[USES_TEAM] &= run_one_in(2);
     has[USES_COUNTERS] &= run_one_in(2);
-    has[USES_LATENCY] &= has[USES_ONLY_PLANS];                    /* the others have FAULT_SLOW_LINK */
-    has[USES_BANDWIDTH] &= has[USES_ONLY_PLANS] || run_one_in(3); /* it multiplies the steps of the clock */
+    has[USES_LATENCY] &= has[USES_ONLY_PLANS]; /* The other seeds have FAULT_SLOW_LINK instead. */
+    /* A bandwidth limit multiplies the steps of the clock. */
+    has[USES_BANDWIDTH] &= has[USES_ONLY_PLANS] || run_one_in(3);
     has[USES_RETURNED_ERRORS] &= run_one_in(2);
-    has[TINY_FETCH_BYTES] |= run_one_in(4); /* little else postpones a fetch in the calm phase */
-    has[FAULT_POISON] |= run_one_in(3);     /* it needs several other traits */
+    has[TINY_FETCH_BYTES] |= run_one_in(4); /* Little else postpones a fetch in the calm phase. */
+    has[FAULT_POISON] |= run_one_in(3);     /* This is drawn more often, since it needs several other traits. */
     if (has[USES_ONLY_PLANS])
         draw_plan();
-    has[USES_COUNTERS] &= !has[TINY_PROCESSES] && !has[TINY_SHARD] && !has[TINY_TIMERS]; /* tickers keep their places */
+    /* Ticking counters are never passivated, and so need room. */
+    has[USES_COUNTERS] &= !has[TINY_PROCESSES] && !has[TINY_SHARD] && !has[TINY_TIMERS];
     has[USES_LARGE_MESSAGES] &= !has[TINY_QUEUED_BYTES];
     draw_store();
     has[USES_POSTS] |= has[TINY_POSTS]; /* the limit is on the reserved posts of short-lived processes */
@@ -163,7 +170,7 @@ static void draw_traits(void)
     has[USES_SHORT_KEYS] &= !has[FAULT_CLOCK];
     has[USES_SNAPSHOTS] |= !has[USES_DURABLE];
     has[USES_PASSIVATION] |= has[TINY_SHARD];                        /* nothing else makes room in a shard */
-    has[FAULT_BURST] = has[USES_BANDWIDTH] && !has[USES_ONLY_PLANS]; /* a plan allows no refusal */
+    has[FAULT_BURST] = has[USES_BANDWIDTH] && !has[USES_ONLY_PLANS]; /* Planned changes allow no refused message. */
     has[FAULT_BACKLOG] &= run_has_built_in_store() && !has[USES_TIGHT_PLANS];
     has[FAULT_POISON] &= has[USES_DATABASE]; /* the fake file store does not record that it was left open */
     draw_team();
@@ -197,7 +204,7 @@ void run_sleep(uint64_t ms)
 {
     const struct simulation *s = simulation_here();
     const uint64_t until_ns = s->now_ns + ms * NS_PER_MS;
-    do /* the end of the test cuts a sleep short, but a loop of retries must still reach its deadline */
+    do /* The end of the test cuts a sleep short, but a loop of retries must still reach its deadline. */
         wait_ns(min_u64(until_ns - s->now_ns, 1000 * NS_PER_MS));
     while (s->now_ns < until_ns && run.phase != PHASE_OVER);
 }
@@ -259,7 +266,8 @@ static void on_cpu_deadline(int number)
     abort();
 }
 
-/* A loop that never waits stops the simulated clock, so no other deadline would end it. A seed takes under a second. */
+/* Limits the CPU time of a seed, which normally takes under a second. A loop that never waits stops the simulated
+ * clock, so no other deadline would end it. */
 static void set_cpu_deadline(void)
 {
     sigaction(SIGPROF, &(struct sigaction){.sa_handler = on_cpu_deadline}, NULL);
@@ -283,7 +291,8 @@ static void prepare_replay(void)
 void run_begin(uint64_t seed)
 {
     run = (struct run){.seed = seed, .random = seed, .phase = PHASE_FAULTS};
-    run.random = random_next(&run.random); /* the kit draws from the seed itself */
+    /* Gives the test another sequence than the kit, which uses the seed itself. */
+    run.random = random_next(&run.random);
     is_traced = getenv("TRACE") != NULL;
     prepare_replay();
     set_cpu_deadline();

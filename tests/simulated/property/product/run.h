@@ -22,13 +22,14 @@
     X(CALLING_STORE) X(TIGHT_PLANS) X(TEAM) X(LINKS) X(NAMES) X(SWEEPS) X(SUPERVISORS) X(EXPORTS) X(TYPED_ACTORS) \
     X(SHOP) X(TEMPORARY_REFUSALS)
 
-/* Each has the name of its entry in base/util/log/limits.def. */
+/* The limits that a seed may lower. Each has the name of its entry in base/util/log/limits.def. */
 #define TINY_LIMITS(X) \
     X(MAILBOX) X(SUSPENDED) X(PROCESSES) X(SHARD) X(THREADS) X(TIMERS) X(QUEUED_BYTES) X(UNSAVED_BYTES) \
     X(UNSAVED_SNAPSHOTS) X(DUE_ITEMS) X(KEY_WAITERS) X(POSTS) X(CLIENTS) X(UNANSWERED_JOINS) X(WAITING_REQUESTS) \
     X(BEAM_JOINS) X(TRANSFERS) X(FETCHES) X(FETCH_BYTES) X(FETCH_WAITERS) X(FETCH_RESPONSES) X(DUE_WINDOW)
 
-/* Those before KILL are planned changes. HASTE gives stops too little time, and an OUTAGE then stops all at once. */
+/* The faults that a seed may inject. Those before KILL are planned changes. HASTE gives stops too little time, and an
+ * OUTAGE then stops all nodes at once. */
 #define FAULTS(X) \
     X(STOP) X(DRAIN) X(JOIN) X(RESTART) X(OUTAGE) X(BACKLOG) X(REMOVAL) \
     X(KILL) X(PARTITION) X(CUT) X(SLOW_LINK) X(BURST) X(STORE_STALL) X(STORE_ERROR) X(SLOW_STORE) \
@@ -45,19 +46,19 @@ enum { FIRST_LIMIT = TINY_MAILBOX, FIRST_FAULT = FAULT_STOP };
 enum phase {
     PHASE_CALM,   /* load before any fault, so nothing may be late */
     PHASE_FAULTS, /* load and faults */
-    PHASE_QUIET,  /* neither: handlers only finish the work that exists */
+    PHASE_QUIET,  /* no load and no faults: handlers only finish the existing work */
     PHASE_DRAIN,  /* load without faults */
     PHASE_OVER,   /* the kit ends the remaining nodes, also the killed ones, so nothing is checked */
 };
 
 extern struct run {
     uint64_t seed, random;
-    uint64_t digest; /* of the trace */
+    uint64_t digest; /* a hash of the trace, which shows whether a seed replays exactly */
     enum phase phase;
     bool has[TRAITS];
     bool occurred[TRAITS];
-    uint64_t until_ms[TRAITS]; /* the end of the latest occurrence */
-    uint32_t jobs;             /* of run_spawn, unfinished */
+    uint64_t until_ms[TRAITS]; /* per trait, when its latest occurrence ends */
+    uint32_t jobs;             /* the number of unfinished threads of run_spawn */
 } run;
 
 /* Starts the test kit, and draws the traits. */
@@ -69,7 +70,8 @@ void run_end(void);
 /* Whether every feature and fault has occurred in some seed. */
 bool run_has_covered_all(void);
 
-/* Prints the counts of all seeds. Returns whether every feature and fault, and with_limits every limit, occurred. */
+/* Prints the counts of all seeds. Returns whether every feature and fault has occurred and, if with_limits is set,
+ * every limit too. */
 bool run_report(bool with_limits);
 
 uint32_t run_below(uint32_t n);
@@ -81,16 +83,17 @@ uint32_t run_duration(uint32_t max_ms);
 /* Returns a static binary that a link has to send in fragments. */
 mesh_term run_ballast(void);
 
-/* Returns the ballast for some messages of a seed with large ones, and otherwise nil. */
+/* Returns run_ballast() at random if the seed has large messages, and otherwise nil. */
 mesh_term run_draw_ballast(void);
 
 /* Records that a feature was used, a limit reached or a fault injected. */
 void run_note(enum trait trait);
 
-/* Likewise for a fault that lasts. */
+/* Records a fault that lasts until until_ms. */
 void run_note_until(enum trait trait, uint64_t until_ms);
 
-/* Whether a fault has been in effect at any time since then. An excuse needs this, and not only run.occurred. */
+/* Whether a fault has been in effect at any time since since_ms. A check that tolerates a failure because of a fault
+ * must use this, and not just run.occurred. */
 bool run_was_active(enum trait trait, uint64_t since_ms);
 bool run_store_was_down(uint64_t since_ms);
 

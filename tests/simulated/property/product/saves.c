@@ -105,9 +105,9 @@ static void commit(int process, uint32_t head)
     p->stored = head;
 }
 
-/* A request to forget that a handler has committed stays, although the rest of that handler is discarded. The refusal
- * of the only client of an unconfirmed process is such a request too. Returns the version of that commit in this case,
- * and otherwise `last`. */
+/* Returns the last version that a deletion includes, which is normally `last`. But if a handler has committed a request
+ * to forget and is then discarded, the request stays, and the version of that commit is returned. Refusing the only
+ * client of an unconfirmed process counts as such a request. */
 static uint32_t version_to_delete(const struct version *last, bool is_confirmed)
 {
     const struct version *v = last;
@@ -124,8 +124,8 @@ static bool is_discarded_start(const struct version *last, const struct gate *ga
     return gate->is_aborted && last->is_start && last->has_failed && last->request != END_FORGET;
 }
 
-/* A deletion has no state, so the steps that it includes are those of the process that waits for it. gate is
- * NULL for an operator's edit, which includes no step. */
+/* Checks the deletion of a process. A deletion carries no state, so its steps are taken from the running process that
+ * waits for it. `gate` is NULL for an operator's edit, which includes no step. */
 static void on_deletion(int process, int node, const struct gate *gate)
 {
     struct process *p = &history.processes[process];
@@ -133,7 +133,7 @@ static void on_deletion(int process, int node, const struct gate *gate)
     const bool is_confirmed = last->is_confirmed || (p->accepted != 0 && version_descends(last->number, p->accepted));
     const bool is_last_save = gate != NULL && gate->step > 0 && !gate->running && gate->queued_save == NULL;
     if (p->stored == 0 && (!last->is_boundary || !is_last_save || is_discarded_start(last, gate)))
-        return; /* a version check, or the rows of a process without a state */
+        return; /* This save only checks the version, or writes the rows of a process without a state. */
     run_trace("[%c] is deleted at v%u", letter_of(process), last->number);
     EXPECT(last->request == END_FORGET || !is_confirmed || p->may_be_deleted, "%c has been deleted at v%u",
            letter_of(process), last->number);
@@ -192,8 +192,9 @@ void saves_on_custom_save(int process, mesh_term snapshot)
     on_snapshot(process, snapshot.data != NULL ? version_in((mesh_bytes){snapshot.data, snapshot.len}) : 0);
 }
 
-/* A delayed :reserve can create the reservation of a finished post again, with another nonce. That one stays, because
- * the receiver cannot tell it from one whose sender is slow. So a tiny limit grows by its place. */
+/* Records a saved reservation for a post. A delayed :reserve can recreate the reservation of a finished post, with
+ * another nonce. The receiver keeps that one, because it cannot tell it from that of a slow sender. So the test raises
+ * the limit on reservations by one. */
 static void on_reservation(mesh_bytes value)
 {
     static struct {
@@ -212,7 +213,7 @@ static void on_reservation(mesh_bytes value)
     seen[i].nonce = saved.nonce;
 }
 
-/* A key ends with the number of its op. */
+/* Checks a saved idempotency key. Each key ends with the number of its op. */
 static void on_key(mesh_bytes key)
 {
     const char *text = key.data;
@@ -246,7 +247,8 @@ void saves_on_save(int node, const struct store_save *save, const struct memory 
     if (run.phase == PHASE_OVER)
         return;
     for (const struct store_row *row = save->rows; row != NULL && row < save->rows + save->row_count; row++)
-        if (letter_is_reservation(row) && row->value.data != NULL) /* also at the receiver of the backlog */
+        /* This includes the reservations of the bank in backlog.h. */
+        if (letter_is_reservation(row) && row->value.data != NULL)
             on_reservation(row->value);
     if (!bytes_equal(save->of.capability, mesh_str(CAPABILITY)))
         return;
@@ -255,7 +257,7 @@ void saves_on_save(int node, const struct store_save *save, const struct memory 
     const struct memory_row *state = memory_find_row(stored, STORE_STATE, mesh_str(""));
     const uint32_t head = state != NULL ? version_in(state->row.value) : 0;
     run_trace("[%c] n%d saves v%u, in %u rows", letter_of(process), node, head, save->row_count);
-    /* A state that is not durable also moves on from a node that could not record its type. */
+    /* A state that is not durable moves on even if its node could not record its type in the store. */
     const bool may_owe = !is_durable(process) && (run_store_was_down(0) || run.occurred[FAULT_SLOW_STORE]);
     if (head != 0 && run.has[USES_SCHEMAS] && !may_owe) {
         const struct store_id records = schema_rows_id(request_to(process).module);

@@ -7,11 +7,12 @@
 struct memory;
 struct store_save;
 
-/* A built-in store has accepted or refused a save of the node with this number. */
+/* Call these when a built-in store has accepted or refused a save. `node` is the number of the saving node. */
 void saves_on_save(int node, const struct store_save *save, const struct memory *memory);
 void saves_on_refusal(int node, const struct store_save *save);
 
-/* A custom store has saved the snapshot of a process or, if its data is NULL, has forgotten it. */
+/* Call it when a custom store has saved a process's snapshot, or has deleted it, in which case snapshot.data is
+ * NULL. */
 void saves_on_custom_save(int process, mesh_term snapshot);
 
 #endif

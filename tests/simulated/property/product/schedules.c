@@ -9,7 +9,7 @@ static struct repeating_timer {
     mesh_timer handle;
     int process;
     uint32_t interval_ms;
-    uint32_t ticks_left; /* until it is cancelled */
+    uint32_t ticks_left; /* the number of ticks until the timer is cancelled */
     uint64_t next_ms;    /* the earliest time for its next tick */
 } timers[TIMERS_BUDGET];
 
@@ -66,7 +66,8 @@ int schedules_set_flush(struct script_step *s)
     return rc;
 }
 
-/* A start does not replace a flush that is due, and the next start would set it again. */
+/* A flush that an init or restore has set may run before that is saved: a start does not replace a flush that is due,
+ * and the next start would set it again. */
 void schedules_on_flush(const struct script_step *s, uint32_t name)
 {
     struct version *v = version_at(*s->state);

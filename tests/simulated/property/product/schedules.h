@@ -8,7 +8,7 @@
 
 void schedules_begin(void);
 
-/* Actions. The first sets the process's cron reminder, which is due each minute, or cancels it. */
+/* The actions of scripts. The first sets the process's cron reminder, which is due each minute, or cancels it. */
 int schedules_change_cron(struct script_step *s);
 int schedules_set_flush(struct script_step *s);
 int schedules_start_timer(struct script_step *s);

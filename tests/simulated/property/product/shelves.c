@@ -46,7 +46,8 @@ static int call_keeper(const mesh_store_key *key)
     return rc;
 }
 
-/* failures: the node's count of operations of this kind that are to fail. */
+/* Simulates the delay and the faults of one access to the store. `failures` points to the number of operations of this
+ * kind that are still to fail on this node. */
 static int reach_shelves(struct node *node, const mesh_store_key *key, uint32_t *failures)
 {
     if (run.phase == PHASE_OVER)

@@ -9,7 +9,7 @@
 
 static struct stamps {
     uint32_t serial;
-    uint32_t deleted[PROCESSES][STAMP_PLACES]; /* the serial at the latest deletion */
+    uint32_t deleted[PROCESSES][STAMP_PLACES]; /* the value of `serial` when the stamp was last deleted */
 } stamps;
 
 void stamps_begin(void)

@@ -12,7 +12,7 @@ void stamps_begin(void);
 /* Makes the change that the script names, if any, and records it in the step's op. */
 void stamps_update(struct script_step *s);
 
-/* The process is deleted, with its tables and tags. */
+/* Records that the process is deleted, with its tables and tags. */
 void stamps_on_deletion(int process);
 
 /* Whether the store has the op's change or a later one, or the op has made none. */

@@ -57,7 +57,7 @@ int step_return_error(struct script_step *s, int error)
     return error;
 }
 
-/* A half-made change stays with a state that survives. */
+/* If the process survives the error, its state keeps the changes that the handler has made so far. */
 int step_pass_on(struct script_step *s, int error)
 {
     const int rc = error != MESH_OK ? error : MESH_EINVAL;
@@ -87,7 +87,7 @@ void step_note_roll_back(const struct script_step *s)
         history.processes[s->process].running[nodes_find(s->node)->number] = 0;
 }
 
-/* Neither a request to end nor the handler's result may make a difference. */
+/* The roll-back must take effect even if the handler also asks to end the process, or returns MESH_OK. */
 int step_roll_back(const struct script_step *s)
 {
     step_note_roll_back(s);
@@ -96,7 +96,8 @@ int step_roll_back(const struct script_step *s)
     const bool ends = asks_to_end || version_at(*s->state)->request != END_RETURN;
     if (asks_to_end)
         EXPECT_OK(run_one_in(2) && !s->has_fetched ? mesh_forget(s->self) : mesh_stop(s->self, (mesh_term){0}));
-    /* A refusal undoes as much. But right after a commit it has nothing to undo, and a stop takes effect. */
+    /* A typed method's refusal undoes the step like a roll-back. But right after a commit it has nothing to undo, and a
+     * request to stop would take effect. */
     if (s->op != NULL && s->op->is_typed && !s->script->only_reads && run_one_in(2) &&
         !(ends && version_at(*s->state)->is_boundary))
         return mesh_refusef(status, "%{run: ~u}", s->op->runs);

@@ -51,8 +51,8 @@ uint64_t stored_due_ms(int process)
     return UINT64_MAX;
 }
 
-/* The marks, reservations and dead letters of posts and casts remain. So does the nameless row that gives an equal
- * reminder of the next life another attempt key. */
+/* Whether a row stays after its process is forgotten. The marks, reservations and dead letters of posts and casts do.
+ * So does the nameless row that gives an equal reminder of a later process with this id another attempt key. */
 static bool outlives_process(const struct store_row *row)
 {
     struct letter_dead dead;

@@ -6,7 +6,7 @@
 
 struct memory_row;
 
-/* These return NULL if there is none. A row is valid until the next save. */
+/* These return a table's first row and a tag's row, or NULL if there is none. A row is valid until the next save. */
 const struct memory_row *stored_first_row(int process, const char *table);
 const struct memory_row *stored_tag(int process, const char *name);
 

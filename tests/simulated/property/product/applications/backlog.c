@@ -44,7 +44,7 @@ static mesh_request request_to_bank(void)
     return (mesh_request){.capability = BACKLOG, .module = "Bank", .id = mesh_str("bank")};
 }
 
-/* A message that was running at two deaths returns, or becomes a dead letter. */
+/* Whether two nodes have died. A message that was running at both deaths is returned, or becomes a dead letter. */
 static bool may_give_up(void)
 {
     return nodes_count(NODE_KILLED) - nodes_count(NODE_STOPPED) >= 2;
@@ -61,7 +61,7 @@ static int pay(mesh_process *self, struct payer *p)
     return mesh_postf(self, &bank, "{~u, ~u}", payer_of(self), p->posts);
 }
 
-/* A request is the Unix time of its post, or 0 for the present. */
+/* Handles a request to pay. The message is the Unix time at which to post the payment, or 0 for now. */
 static int on_payer_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
     struct payer *p = state;

@@ -13,7 +13,7 @@ enum { CLERKS = 2, RESTART_MS = 300000, EXPORT_MAX_MS = 1000 };
 static const char *const names[CLERKS] = {"clerk", "deputy"};
 
 static struct office {
-    struct spawn_requester requester; /* first */
+    struct spawn_requester requester; /* This must be the first field, because on_export_done casts it to the office. */
     struct node *node;
     mesh_restart_strategy strategy;
     uint32_t open_calls;
@@ -79,7 +79,7 @@ void clerks_crash(const struct node *node)
 
 /* ---- The exported function ---- */
 
-/* The call shows whether the node has begun to end its processes meanwhile. */
+/* The exported function. It sleeps, and then calls a clerk to see whether the node has begun to end its processes. */
 static int serve_export(void *context, mesh_node *node, mesh_from from, mesh_term args)
 {
     uint32_t delay_ms = run_duration(run.has[TINY_THREADS] ? PLAN_DELAY_MAX_MS : EXPORT_MAX_MS);
@@ -91,7 +91,7 @@ static int serve_export(void *context, mesh_node *node, mesh_from from, mesh_ter
     return rc == MESH_ESTOPPING || lacks_clerk ? rc : mesh_replyf(from, ":ok");
 }
 
-/* token: when the call began. */
+/* Checks the result of an exported call. `token` is the time at which the call began. */
 static void on_export_done(struct spawn_requester *requester, uint64_t token, enum spawn_outcome outcome,
                            mesh_bytes head, mesh_term result)
 {

@@ -19,13 +19,13 @@ enum {
     HOPS_MAX = 2,
     STREAM_LENGTH = 30
 };
-enum { SLOW_CHAINS_MAX = 2 }; /* open chains of calls in a run with many states */
+enum { SLOW_CHAINS_MAX = 2 }; /* the maximum number of open chains of calls in a run with many states */
 
 struct counter {
     uint32_t count;
     mesh_term ballast;
     uint32_t added;
-    uint32_t ticks; /* since started_ms; neither is saved */
+    uint32_t ticks; /* the number of ticks since started_ms. Neither field is saved. */
     uint64_t started_ms;
 };
 
@@ -38,8 +38,8 @@ struct build {
 
 struct model {
     uint32_t count, answered;
-    uint64_t changed_ms, ticked_ms, seen_ms; /* seen: by a start or a tick */
-    bool is_known;                           /* its count, which a build without fields does not keep */
+    uint64_t changed_ms, ticked_ms, seen_ms; /* seen_ms is the time of the last start or tick. */
+    bool is_known;                           /* The model knows the count. A build without fields does not keep it. */
     bool must_tick;
 };
 
@@ -47,8 +47,9 @@ static struct counters {
     struct build current, builds[STARTS_MAX];
     struct model models[MANY];
     uint32_t ids, tick_ms, open_chains;
-    bool repeats;                                           /* the timer; otherwise each tick sets the next one */
-    bool was_absent, was_volatile, was_durable, was_asleep; /* some build */
+    bool repeats; /* The tickers use a repeating timer. Otherwise each tick sets the next timer. */
+    /* Whether any build so far was absent, not durable, durable, or not awake. */
+    bool was_absent, was_volatile, was_durable, was_asleep;
 } counters;
 
 static uint32_t id_of(const mesh_process *self)
@@ -100,7 +101,7 @@ static int call_counter(mesh_node *node, uint32_t id, uint32_t hops)
     return rc;
 }
 
-/* self: the counter that casts, or NULL. */
+/* Sends a cast to a counter. `self` is the sending counter, or NULL if the test sends it. */
 static int cast_to_counter(mesh_node *node, uint32_t id, uint32_t hops, const mesh_process *self)
 {
     const bool is_from_step = self != NULL && build_of(self)->is_durable, may_wait = self != NULL && !is_from_step;
@@ -115,7 +116,7 @@ static int cast_to_counter(mesh_node *node, uint32_t id, uint32_t hops, const me
     casts_on_result(cast, rc);
     if (is_from_step)
         casts_hold_until_saved(cast);
-    if (run.has[USES_UPGRADES]) /* the next build may be absent */
+    if (run.has[USES_UPGRADES]) /* The next build may lack the module. */
         casts_allow_discard(cast);
     return rc;
 }
@@ -155,7 +156,7 @@ void counters_start_stream(void)
 
 /* ---- Handlers ---- */
 
-/* The current build is also that of a node that is still starting. */
+/* Whether the module is awake on every node. The current build stands for a node that is still starting. */
 static bool all_builds_are_awake(void)
 {
     if (!counters.current.is_awake || counters.current.is_absent)
@@ -187,7 +188,8 @@ static void add(mesh_process *self, struct counter *c, uint32_t amount)
     m->is_known = build_of(self)->layout != NO_FIELDS;
 }
 
-/* An error that the plan does not explain is the program's to handle. */
+/* Returns the result for a handler whose call or cast ended with `error`. Errors that the seed explains are ignored,
+ * and others fail the handler. */
 static int pass_on(const mesh_process *self, int error)
 {
     if (error == MESH_OK || counters.was_absent || plan_is_refusal(error) || run.has[FAULT_HASTE])
@@ -262,7 +264,8 @@ static int on_counter_cast(mesh_process *self, void *state, mesh_term message)
     return rc;
 }
 
-/* A state that a merge has restored may inherit a queued tick and the timer's phase, but no second timer. */
+/* Checks that a counter does not tick too often. A state that a merge has restored may inherit a queued tick and the
+ * timer's phase, but no second timer. */
 static void count_tick(uint32_t id, struct counter *c)
 {
     counters.models[id].ticked_ms = counters.models[id].seen_ms = mesh_test_now_ms();
@@ -278,7 +281,7 @@ static int on_counter_tick(mesh_process *self, void *state, mesh_term message)
     if (run.phase == PHASE_FAULTS && run.has[FAULT_BUGS] && run_one_in(16))
         return pass_on(self, MESH_EINVAL);
     if (rc == MESH_OK)
-        add(self, state, id_of(self) == 0); /* the others only poll */
+        add(self, state, id_of(self) == 0); /* Only counter 0 changes its state when it ticks. */
     return rc;
 }
 
@@ -343,7 +346,8 @@ void counters_begin(void)
     b->is_awake = !run_one_in(4);
 }
 
-/* A change of a setting may also be a roll-back. */
+/* Changes the build at random: adds fields, toggles a setting, which may undo an earlier upgrade, or omits the
+ * module. */
 static void upgrade(struct build *b)
 {
     const uint32_t choice = run_below(8);

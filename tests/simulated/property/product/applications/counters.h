@@ -13,7 +13,7 @@
 /* Draws the seed's settings and its first build. */
 void counters_begin(void);
 
-/* Gives a starting node the current build, or the next one. */
+/* Registers the module's current build on a starting node, or the next build if the seed has upgrades. */
 void counters_deploy(const struct node *node);
 
 /* Registers the capability of a node that has joined. */
@@ -28,7 +28,8 @@ void counters_start_stream(void);
 /* Calls every counter, and checks its count. Returns the first error, and sets *id to its counter. */
 int counters_probe(uint32_t *id);
 
-/* Finds a counter that must be ticking, but has not ticked after since_ms. A durable one must also after a crash. */
+/* Finds a counter that must be ticking, but has not ticked after since_ms. A durable one must tick even after a
+ * crash. */
 bool counters_find_silent(uint64_t since_ms, uint32_t *id);
 
 #endif

@@ -10,7 +10,7 @@
 /* The ids are one byte. Those of the stock follow those of the carts. */
 enum { CARTS = 3, STOCKS = 2 };
 
-/* What cart_add does after it has added its line. The ways from FIRST_FAILING_WAY on always fail. */
+/* The behaviour of cart_add after it has added its line. The ways from FIRST_FAILING_WAY on always fail. */
 enum way {
     WAY_PLAIN,
     WAY_ASKS,       /* takes the label from a call */
@@ -41,7 +41,7 @@ MESH_LIST(lines, struct line);
 
 struct cart {
     struct lines lines;
-    struct lines recent; /* those that this process has added */
+    struct lines recent; /* the lines that this activation has added */
 };
 MESH_FIELDS(cart, (struct lines, lines), (MESH_UNSAVED, recent));
 

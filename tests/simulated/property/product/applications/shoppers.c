@@ -15,25 +15,25 @@ struct order {
     uint32_t cart;
     enum way way;
     bool is_cast;
-    uint32_t cast; /* its number in casts.h */
+    uint32_t cast; /* the order's number in casts.h, if it is a cast */
     uint64_t ran_ms;
-    uint64_t checkpoint_ms;  /* when a method last asked for a checkpoint of a cart that had it, or 0 */
-    uint64_t confirmed;      /* the moment at which a reply or a listing first showed that the cart has it, or 0 */
-    uint64_t removed;        /* the moment of the reply to a check-out that was sent after that, or 0 */
+    uint64_t checkpoint_ms;  /* when a method last asked for a checkpoint of a cart with this order, or 0 */
+    uint64_t confirmed;      /* the moment at which a reply or a listing first showed the order in the cart, or 0 */
+    uint64_t removed;        /* the moment of the reply to a check-out that was sent after the confirmation, or 0 */
     uint64_t removed_ms;     /* when that check-out was sent */
-    bool has_failed;         /* by its caller's error */
-    bool has_returned_error; /* from its method */
-    bool is_refused;         /* with an error that means "no effect" */
-    bool may_be_gone;        /* a method has discarded a state that had it, or a fault has */
+    bool has_failed;         /* The caller got MESH_EREFUSED or MESH_ECRASHED. */
+    bool has_returned_error; /* The method has returned an error. */
+    bool is_refused;         /* The caller got an error that means "no effect". */
+    bool may_be_gone;        /* A method or a fault has discarded a state with this order. */
 };
 
 static struct shoppers {
-    struct order orders[ORDERS_MAX]; /* by number, from 1 */
+    struct order orders[ORDERS_MAX]; /* indexed by the order's number, from 1 */
     uint32_t count;
     bool opts_out; /* the modules have .durable = false, which a custom store demands */
     bool is_durable;
     bool has_crashed;
-    uint64_t moment; /* orders the events within one millisecond */
+    uint64_t moment; /* a logical clock, which also orders the events within one millisecond */
 } shoppers;
 
 static int identity_of_cart(uint32_t cart)
@@ -52,7 +52,8 @@ static double price_of(uint32_t number)
     return number % 16 < 3 ? unusual[number % 16] : number / 4.0;
 }
 
-/* Whether a call whose method cannot fail may end so. No fault makes it share the failure of another message. */
+/* Whether a call whose method cannot fail may have the result rc. No fault may make it share the failure of another
+ * message. */
 static bool allows_error(const struct node *from, int rc)
 {
     return plan_allows_error(from, rc) && rc != MESH_ECRASHED && rc != MESH_EREFUSED &&
@@ -83,7 +84,8 @@ static bool has_stop_run_out_of_time(uint64_t since_ms)
     return false;
 }
 
-/* These faults may cost a state that was on its way to another node or to a store, if a node counts it. */
+/* Whether a fault since since_ms may have lost a state on its way to another node or a store. A node must still count
+ * such a loss. */
 static bool may_lose_in_transit(uint64_t since_ms)
 {
     return (nodes.killed_ms != 0 && nodes.killed_ms >= since_ms) || nodes_were_split(since_ms) ||
@@ -106,7 +108,8 @@ static bool may_have_skipped_save(uint64_t since_ms)
     return run.has[TINY_UNSAVED_SNAPSHOTS] && run_store_was_down(since_ms);
 }
 
-/* A deletion is a change like any other: it is lost only in a fault, and a node must count that. */
+/* Checks an order that is back after its cart has checked out. A deletion is a change like any other: it is lost only
+ * in a fault, and a node must count that. */
 static void on_returned(const struct order *o, uint32_t number)
 {
     const int who = identity_of_cart(o->cart);
@@ -128,7 +131,8 @@ static void on_present(struct order *o, uint32_t number, uint64_t asked)
         o->confirmed = ++shoppers.moment;
 }
 
-/* asked: the moment at which the listing was sent. It must show what was confirmed before. */
+/* Compares a cart's listing with the orders. It must show every order that was confirmed before `asked`, the moment at
+ * which the listing was requested. */
 static void check_listing(uint32_t cart, struct lines lines, uint64_t asked)
 {
     bool is_listed[ORDERS_MAX] = {false};
@@ -146,7 +150,7 @@ static void check_listing(uint32_t cart, struct lines lines, uint64_t asked)
     }
 }
 
-/* Returns the lines in a list of the calling task's own, which must outlast a push onto its copy. */
+/* Copies the lines into a list that the calling task owns. A push onto a copy of that list must leave it intact. */
 static struct lines gather(struct lines lines)
 {
     struct lines own = {0};
@@ -188,7 +192,8 @@ int shoppers_probe(uint32_t *id)
 
 /* ---- Orders ---- */
 
-/* A crash makes its id back off, and a link keeps processes from being passivated. */
+/* Picks what cart_add does. Crashes and links are restricted, since a crash makes its id back off, and a link keeps
+ * processes from being passivated. */
 static enum way draw_way(void)
 {
     const enum way way = (enum way)run_below(WAYS);
@@ -202,7 +207,8 @@ static void on_outcome(const struct node *from, struct order *o, int rc)
 {
     const uint32_t number = (uint32_t)(o - shoppers.orders);
     const bool has_failed = rc == MESH_EREFUSED || rc == MESH_ECRASHED;
-    const bool may_be_refused = run.has[USES_TIGHT_PLANS] || !plan_is_smooth(); /* a call of its method */
+    /* A call that the method makes may be refused. */
+    const bool may_be_refused = run.has[USES_TIGHT_PLANS] || !plan_is_smooth();
     const bool may_fail = o->way >= FIRST_FAILING_WAY || (o->has_returned_error && may_be_refused);
     run_trace("[cart %u] n%d gets %s for the order %u", o->cart, from->number, mesh_error_name(rc), number);
     const bool is_interrupted = rc == MESH_ENOREPLY && !shoppers.is_durable && o->has_returned_error && may_be_refused;
@@ -254,7 +260,7 @@ static void check_out(mesh_node *node, uint32_t cart)
         }
 }
 
-/* A cart that is durable by default must say what becomes of its state, so its mesh_stop fails. */
+/* Asks a cart to stop. A cart that is durable by default must say what becomes of its state, so its mesh_stop fails. */
 static void leave(mesh_node *node, uint32_t cart)
 {
     const mesh_request to = shop_request_to(cart);
@@ -300,7 +306,7 @@ void shoppers_start_stream(void)
         run_spawn(stream_to_shop, NULL);
 }
 
-/* ---- What the methods report ---- */
+/* ---- Reports from the methods ---- */
 
 void shoppers_on_method(mesh_process *self, const struct cart *cart, uint32_t number)
 {
@@ -331,7 +337,7 @@ void shoppers_on_checkpoint(const struct cart *cart)
         shoppers.orders[cart->lines.items[i].number].checkpoint_ms = mesh_test_now_ms();
 }
 
-/* The process ends without a save. */
+/* Records that the cart's process ends without a save, so its orders may be lost. */
 static void discard_state(const struct cart *cart, bool keeps_checkpoint)
 {
     for (size_t i = 0; i < cart->lines.count && !shoppers.is_durable; i++) {
@@ -359,7 +365,7 @@ void shoppers_on_check_out(const struct cart *cart)
         shoppers.orders[cart->lines.items[i].number].may_be_gone = true;
 }
 
-/* No reason excuses a loss. */
+/* Tells custody.h of a normal end, whatever the reason, because no exit reason excuses the loss of a cart. */
 void shoppers_on_terminate(mesh_process *self, void *state, mesh_term reason)
 {
     const int who = identity_of_cart(cart_of(self));

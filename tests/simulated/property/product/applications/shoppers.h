@@ -27,12 +27,12 @@ void shoppers_serve(const struct node *node);
 /* Sends orders and lists carts in the background, for about as long as a hand-off takes. */
 void shoppers_start_stream(void);
 
-/* Lists every cart at rest. Returns the first error, and sets *id to its cart. */
+/* Lists and checks every cart once the load has ended. Returns the first error, and sets *id to its cart. */
 int shoppers_probe(uint32_t *id);
 
-/* ---- For the methods ---- */
+/* ---- Reports from the shop's methods to the model ---- */
 
-/* A method begins. number: that of its order, or 0. */
+/* Call it when a method begins. `number` is the number of its order, or 0. */
 void shoppers_on_method(mesh_process *self, const struct cart *cart, uint32_t number);
 void shoppers_on_return(uint32_t number, int error);
 void shoppers_on_checkpoint(const struct cart *cart);

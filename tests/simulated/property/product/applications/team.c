@@ -1,4 +1,5 @@
-/* The module and the model of the team: see team.h. A message {Use, DelayMs, Cast} adds one after that use. */
+/* The module and the model of the team: see team.h. A message is {Use, DelayMs, Cast}. Its handler does what `enum use`
+ * names, and then adds one to the count. */
 #include "simulated/property/product/applications/team.h"
 #include "base/util/minmax.h"
 
@@ -11,7 +12,7 @@
 #include "simulated/property/product/plan.h"
 
 enum { TICKING = MEMBERS / 2, TEAM_BURST_MAX = 10, TEAM_CALLS = 3, LINK_MS = 50, NAME_BYTES = 16 };
-enum { TEAM_LONG_BURST = 40 }; /* enough to be packed */
+enum { TEAM_LONG_BURST = 40 }; /* enough casts for the mailbox to store them in packs */
 
 enum use { USE_NOTHING, USE_THREAD, USE_CLERK, USE_COLLEAGUE, USE_PID, USES };
 
@@ -22,12 +23,12 @@ struct member {
 struct member_model {
     uint32_t count;
     uint64_t changed_ms, ticked_ms, started_ms;
-    mesh_pid pid;            /* of its last start */
-    const struct node *node; /* of that pid; NULL once it has ended */
-    uint64_t linked_ms;      /* 0: that pid has no link */
+    mesh_pid pid;            /* the pid of the member's last start */
+    const struct node *node; /* the node of that pid, or NULL once the process has ended */
+    uint64_t linked_ms;      /* when that pid was linked, or 0 if it has no link */
     uint64_t failed_ms, passivated_ms;
     bool must_tick;
-    bool is_linking; /* its partner may not have received the link yet */
+    bool is_linking; /* The member's partner may not have received the link yet. */
 };
 
 static struct team {
@@ -36,9 +37,10 @@ static struct team {
     uint32_t sweep_ms; /* the idle time of the last mesh_passivate on sweeper, or 0 */
     const struct node *sweeper;
     uint64_t
-        swept_ms[STARTS_MAX]; /* a mesh_passivate that has timed out still ends the members last used before this */
+        /* Per node: a mesh_passivate that has timed out still ends the members that were last used before this time. */
+        swept_ms[STARTS_MAX];
     bool is_durable, is_awake;
-    bool refuses_calls[STARTS_MAX]; /* a stop has interrupted a member there */
+    bool refuses_calls[STARTS_MAX]; /* per node, whether a stop has interrupted a member there */
 } team;
 
 static uint32_t member_of(const mesh_process *self)
@@ -82,7 +84,7 @@ static void work_for(void *ms)
     run_sleep(*(const uint32_t *)ms);
 }
 
-/* A member calls only the last one, which calls none. */
+/* Uses a thread, a clerk or another member. To avoid deadlocks, members call only the last member, which calls none. */
 static int use(mesh_node *node, uint32_t id, enum use what, uint32_t delay_ms)
 {
     const mesh_request colleague = request_to_member(MEMBERS - 1);
@@ -100,7 +102,7 @@ static int use(mesh_node *node, uint32_t id, enum use what, uint32_t delay_ms)
     return rc;
 }
 
-/* A smooth plan returns only the errors that cannot crash it. */
+/* Handles a message. Unless the seed injects bugs, it returns only the errors that cannot crash the process. */
 static int work(mesh_process *self, struct member *member, mesh_term message)
 {
     struct node *node = nodes_find(mesh_process_node(self));
@@ -131,7 +133,7 @@ static int on_member_call(mesh_process *self, void *state, mesh_from from, mesh_
     return rc == MESH_OK ? mesh_replyf(from, ":ok") : rc;
 }
 
-/* A cast that begins after the ending, and fails for that, is a loss. */
+/* A cast counts as lost if its handler begins after the process has started to end, and fails for that reason. */
 static int on_member_cast(mesh_process *self, void *state, mesh_term message)
 {
     struct node *node = nodes_find(mesh_process_node(self));
@@ -140,7 +142,7 @@ static int on_member_cast(mesh_process *self, void *state, mesh_term message)
     EXPECT_OK(mesh_match(message, "{_, _, ~u}", &cast));
     const int rc = work(self, state, message);
     const bool is_excused = rc != MESH_OK && verdict_on_error(self, rc, false) == VERDICT_SURVIVES;
-    casts_on_handled(cast, !is_excused); /* a crash counts it with the state */
+    casts_on_handled(cast, !is_excused); /* After a crash, the cast is counted as part of the lost state. */
     node->spoiled_casts += is_excused && is_late;
     return rc;
 }
@@ -158,7 +160,7 @@ static int on_member_info(mesh_process *self, void *state, mesh_term message)
     } else if (partner->node != NULL && mesh_link(self, &partner->pid) == MESH_OK) {
         run_trace("[&%u] links to [&%u]", id, id ^ 1);
         m->linked_ms = partner->linked_ms = mesh_test_now_ms();
-        /* A busy connection delays the link, and this message behind it. */
+        /* A busy connection delays the link. This message follows it, and so shows when it has arrived. */
         m->is_linking = run.has[USES_BANDWIDTH] && partner->node != m->node &&
                         mesh_sendf(mesh_process_node(self), &partner->pid, ":linked") == MESH_OK;
     }
@@ -167,7 +169,8 @@ static int on_member_info(mesh_process *self, void *state, mesh_term message)
 
 /* ---- Starts and ends ---- */
 
-/* A merge restores a state in the running process, which has its name and its timer. */
+/* Serves as init and restore. A merge restores a state into the running process, which already has its name and
+ * timer. */
 static int on_member_start(mesh_process *self, void *state, mesh_term term)
 {
     const struct node *node = nodes_find(mesh_process_node(self));
@@ -204,7 +207,7 @@ static bool has_linked_too_late(const struct member_model *m, mesh_term reason)
     return m->linked_ms != 0 && m->is_linking && mesh_match(reason, ":noproc") == MESH_OK;
 }
 
-/* Whether the end of its partner, or of the way to it, explains this exit reason. */
+/* Whether the end of the member's partner, or the loss of the connection to it, explains this exit reason. */
 static bool has_failed_link(const struct member_model *m, const struct member_model *partner, mesh_term reason)
 {
     if (mesh_match(reason, ":noconnection") == MESH_OK || mesh_match(reason, ":noproc") == MESH_OK)
@@ -241,7 +244,7 @@ static void on_member_end(mesh_process *self, void *state, mesh_term reason)
     }
     if (m->linked_ms != 0)
         run_note(USES_LINKS);
-    if (m->node == node) /* its twin may have the link */
+    if (m->node == node) /* A second activation on another node may have the link. */
         m->node = NULL;
     if (!custody_was_split(identity_of_member(id), m->linked_ms))
         m->linked_ms = 0;
@@ -278,7 +281,7 @@ void team_deploy(const struct node *node)
         EXPECT_OK(mesh_register_module(node->handle, &module));
 }
 
-/* The work arrives before the node has its shards. */
+/* Sometimes sends work at once, so that it arrives before the node has its shards. */
 void team_serve(const struct node *node)
 {
     const mesh_capability_options options = {.size = sizeof options, .shards = SHARDS};

@@ -1,7 +1,9 @@
-/* A fourth application, whose *members* depend on what an ending takes away: links, names, pids, threads and the clerks
- * of their node. They are linked in pairs, and return every error that their ending must excuse.
+/* A fourth application, whose *members* depend on things that disappear when a process or node ends: links, names,
+ * pids, threads and the clerks of their node. They are linked in pairs. Their handlers return every error that is
+ * caused by their own ending, which must not crash them.
  *
- * The first half only tick, if the module is awake. The others get calls, and bursts of casts that queue up. */
+ * The first half of the members only tick, if the module is awake. The others get calls, and bursts of casts that queue
+ * up. */
 #ifndef TESTS_PROPERTY_PRODUCT_APPLICATIONS_TEAM_H
 #define TESTS_PROPERTY_PRODUCT_APPLICATIONS_TEAM_H
 
@@ -16,7 +18,7 @@ void team_begin(void);
 void team_deploy(const struct node *node);
 void team_serve(const struct node *node);
 
-/* The last node with the capability gives it up, so that only a built-in store knows which members were awake. */
+/* Call it when the last node gives up the capability. Only a built-in store then knows which members were awake. */
 void team_on_outage(void);
 
 /* Links the pairs that are running and are not about to move. */

@@ -16,7 +16,7 @@ static struct cast {
     const struct op *op;
     int who;
     uint64_t sent_ms;
-    uint64_t counted_before; /* discarded casts */
+    uint64_t counted_before; /* the number of discarded casts that the nodes had counted when this one was sent */
     bool is_accepted, has_run, has_effect, has_failed, may_be_discarded, is_excused, awaits_save;
 } casts[CASTS_MAX];
 
@@ -109,7 +109,8 @@ static bool is_open(const struct cast *c)
     return c->op != NULL ? op_is_open_cast(c->op) : c->is_accepted && !c->has_effect;
 }
 
-/* The step of a durable process that a stop gives up counts as a state, with the casts that it has handled or made. */
+/* Whether the cast may be part of a lost state. If a stop gives up the step of a durable process, that counts as one
+ * lost state, including the casts that the step has handled or made. */
 static bool is_in_lost_state(const struct cast *c)
 {
     if (c->awaits_save)
@@ -117,7 +118,8 @@ static bool is_in_lost_state(const struct cast *c)
     return c->op != NULL && c->op->runs > 0 && discards_of(&nodes.all[c->op->ran_on]).lost_states > 0;
 }
 
-/* Newest first: a later cast has fewer discards to choose from. */
+/* Returns a cast that has had no effect and that no counted discard accounts for, or NULL. It matches the newest casts
+ * first, since fewer discards were counted after them. */
 static const struct cast *find_uncounted(void)
 {
     uint64_t open = 0;

@@ -12,11 +12,13 @@ static struct custody {
     char name[16];
     struct presence {
         bool is_running;
-        int survived_error; /* of its last handler, if that must not crash it */
+        int survived_error; /* the error of the last handler, if that error must not crash the process */
         uint64_t used_ms;
     } on[STARTS_MAX];
-    const struct node *abandoned_on;           /* a node whose stop is late, and on which it may still run; or NULL */
-    uint64_t excused_until_ms, split_until_ms; /* 0: never */
+    /* A node whose stop has run out of time, and on which the process may still run; or NULL. */
+    const struct node *abandoned_on;
+    /* until when lost changes, and two activations, are tolerated; 0 if never. */
+    uint64_t excused_until_ms, split_until_ms;
 } ids[IDENTITIES];
 
 void custody_begin(void)
@@ -43,7 +45,7 @@ static struct presence *presence_of(int who, const mesh_process *self)
     return &ids[who].on[nodes_find(mesh_process_node(self))->number];
 }
 
-/* 0: there has been none. */
+/* Returns when the effects of the last partition end, or 0 if there has been none. */
 static uint64_t end_of_split_ms(void)
 {
     return nodes.is_cut ? UINT64_MAX : nodes.merged_ms;
@@ -120,7 +122,8 @@ bool custody_was_idle(int who, const mesh_process *self, uint32_t idle_ms)
 bool custody_excuses(int who, uint64_t changed_ms)
 {
     const struct node *twin = ids[who].abandoned_on;
-    if (twin != NULL && (twin->life == NODE_STOPPING || changed_ms <= twin->stopped_ms)) /* its stop must fail */
+    /* That node's stop must report the loss instead. */
+    if (twin != NULL && (twin->life == NODE_STOPPING || changed_ms <= twin->stopped_ms))
         return true;
     return covers(ids[who].excused_until_ms, changed_ms) || custody_was_split(who, changed_ms);
 }
@@ -152,7 +155,8 @@ void custody_on_death(const struct node *dead)
     }
 }
 
-/* Like any move, that of a twin waits up to twice drain_ms for its deferred replies. */
+/* Returns how much a merge of two activations may be delayed. Like any move, it waits up to twice drain_ms for deferred
+ * replies. */
 static uint64_t delay_of_merge_ms(int who)
 {
     int copies = 0;

@@ -13,13 +13,14 @@
 #include "simulated/property/product/endings/verdict.h"
 #include "simulated/property/product/nodes.h"
 
-/* `who` is a process of history.h, a counter, a process of the shop or a member of the team. */
+/* The ranges of the parameter `who`, which numbers all ids: the processes of history.h, the counters, the processes of
+ * the shop and the members of the team. */
 enum { FIRST_COUNTER = PROCESSES, COUNTERS_MAX = 200, FIRST_CART = FIRST_COUNTER + COUNTERS_MAX, SHOP_IDS = 5 };
 enum { FIRST_MEMBER = FIRST_CART + SHOP_IDS, MEMBERS = 8, IDENTITIES = FIRST_MEMBER + MEMBERS };
 
 void custody_begin(void);
 
-/* Returns the name that the trace has for it, such as "c", "#3", "cart 1" or "&3". */
+/* Returns the id's name in the trace, such as "c", "#3", "cart 1" or "&3". */
 const char *custody_name(int who);
 
 /* ---- Callbacks ---- */
@@ -27,26 +28,27 @@ const char *custody_name(int who);
 void custody_on_start(int who, const mesh_process *self);
 void custody_on_failed_start(int who, const mesh_process *self);
 
-/* A handler begins. It keeps the process from being idle. */
+/* Records that a handler begins, so the process is not idle. */
 void custody_on_message(int who, const mesh_process *self);
 
-/* A handler is about to return an error. */
+/* Records that a handler is about to return an error. */
 void custody_on_error(int who, const mesh_process *self, int error, enum verdict verdict);
 
 void custody_on_terminate(int who, const mesh_process *self, mesh_term reason);
 
-/* Returns when its last handler began on the node. */
+/* Returns when the process's last handler began on this node. */
 uint64_t custody_used_ms(int who, const mesh_process *self);
 
-/* Whether no handler of it has begun on the node for idle_ms. 0 is never reached. */
+/* Whether no handler of the process has begun on this node for idle_ms. Returns false if idle_ms is 0. */
 bool custody_was_idle(int who, const mesh_process *self, uint32_t idle_ms);
 
-/* It runs with a state that lacks a change which was made at changed_ms. */
+/* Reports that the process runs with a state that lacks a change made at changed_ms. A fault or a counted discard must
+ * explain that. */
 void custody_on_loss(int who, uint64_t changed_ms);
 
 /* ---- Faults ---- */
 
-/* Allows the loss of its changes until then. */
+/* Allows the loss of the changes that the process makes up to until_ms. */
 void custody_excuse(int who, uint64_t until_ms);
 
 /* Whether a fault has allowed the loss of a change that was made at changed_ms. */
@@ -57,10 +59,10 @@ void custody_on_death(const struct node *dead);
 /* Call it when nodes.is_cut or nodes.merged_ms has changed. */
 void custody_on_split(void);
 
-/* Whether it may have had two states since then. */
+/* Whether the process may have had two states at any time since since_ms. */
 bool custody_was_split(int who, uint64_t since_ms);
 
-/* Whether a fault or a counted loss since then may have kept an awake process from restarting. */
+/* Whether a fault or a counted loss since since_ms may have kept an awake process from restarting. */
 bool custody_was_disturbed(int who, uint64_t since_ms);
 
 bool custody_runs_on(int who, const struct node *node);

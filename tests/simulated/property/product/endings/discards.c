@@ -12,7 +12,7 @@ static struct discards_model {
     struct discard_counts counts[STARTS_MAX];
     bool is_final[STARTS_MAX];
     uint64_t unconfirmed;
-    uint64_t counted, counted_ms; /* states, and when their number was last seen to grow */
+    uint64_t counted, counted_ms; /* the number of discarded states, and when it was last seen to grow */
     uint64_t lost, lost_change_ms;
     char lost_name[16];
 } discards;

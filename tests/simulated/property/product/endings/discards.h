@@ -11,14 +11,14 @@ struct node;
 /* The discards of one node, since it started. */
 struct discard_counts {
     uint64_t lost_states, lost_casts, lost_replies;
-    uint64_t conflicts;   /* the lost states with that cause */
-    uint64_t last_states; /* which have ended with the last node */
-    uint64_t casts;       /* for any cause */
+    uint64_t conflicts;   /* the lost states whose cause is "conflict" */
+    uint64_t last_states; /* the states that have ended with the last node */
+    uint64_t casts;       /* the discarded casts, whatever the cause */
 };
 
 void discards_begin(void);
 
-/* Reads the counts of a node. Those of one that has ended are its last. */
+/* Reads the counts of a node. For a node that has ended, returns its final counts. */
 struct discard_counts discards_of(const struct node *node);
 struct discard_counts discards_of_all(void);
 
@@ -27,14 +27,14 @@ static inline uint64_t discards_count_losses(struct discard_counts c)
     return c.lost_states + c.lost_casts + c.lost_replies;
 }
 
-/* A stop has reported this many changes as unconfirmed, besides its discards. */
+/* Records that a stop has reported this many changes as unconfirmed, besides its discards. */
 void discards_on_report(uint64_t unconfirmed);
 
-/* A state lacks a change that was made at changed_ms. Fails unless a node has counted a state since then, which no
- * other loss accounts for, or a stop in progress goes on to do so. */
+/* Reports that a state lacks a change made at changed_ms. The test fails unless a node has counted a lost state since
+ * then that no other loss accounts for, or a stop in progress goes on to count one. */
 void discards_on_lost_state(const char *name, uint64_t changed_ms);
 
-/* Makes the check that had to wait for the stops. */
+/* Repeats the check of discards_on_lost_state, which is postponed while a stop is in progress. */
 void discards_check_states(void);
 
 bool discards_have_lost_states(uint64_t since_ms);

@@ -51,7 +51,7 @@ uint64_t observed_snapshots(const mesh_node *node)
 
 static void read_last_counts(struct simulation *s, void *runtime)
 {
-    const mesh_node *node = runtime; /* its first member */
+    const mesh_node *node = runtime; /* The runtime is the node's first member. */
     mesh_discard discard;
     for (size_t index = 0; discard_read(&node->runtime, index, &discard); index++)
         on_last_count(node, &discard);

@@ -15,8 +15,8 @@
 #include "simulated/property/product/plan.h"
 
 enum { STOP_MAX_MS = 600000, MARKERS_MS = 300000 };
-enum { FIRST_COMMITS_MS = 10 }; /* until the store knows that a new node holds shards */
-enum { NOTICE_MS = 1000 };      /* until the peers know of a death */
+enum { FIRST_COMMITS_MS = 10 }; /* the time until the store knows that a new node holds shards */
+enum { NOTICE_MS = 1000 };      /* the time until the peers know of a node's death */
 
 /* Whether a drain or stop that has begun at since_ms has a reason to leave states or replies behind. */
 static bool may_fail(const struct node *node, uint64_t since_ms)
@@ -61,7 +61,8 @@ void stops_note_peers(void)
         node->met_peers = settled & bit_of(node) ? settled : 0;
 }
 
-/* Returns a peer that has never begun to leave, or NULL. A new node may have replaced it, and then left in order. */
+/* Returns a peer that could have taken the leaver's states, because it has never begun to leave; or NULL. It also
+ * returns NULL if a newer node has left, since that one may have taken them instead. */
 static const struct node *find_taker(const struct node *leaver)
 {
     const struct node *taker = NULL;
@@ -107,7 +108,8 @@ bool stops_check_drain(struct node *node)
 
 /* ---- Stops ---- */
 
-/* A peer that stops does not wait for its replies. If the bytes held a cast, casts.h misses it. */
+/* Checks the losses that a stop has reported. Output for a peer that has stopped is tolerated, since that peer does not
+ * wait for its replies. If that output held a cast, casts.h notices the loss. */
 static void check_report(const struct node *node, struct discard_counts lost, uint64_t reported, bool was_stuck)
 {
     const uint64_t since_ms = node->draining_ms != 0 ? node->draining_ms : node->stopping_ms;
@@ -128,7 +130,8 @@ static void stop_node(void *arg)
     struct node *node = arg;
     uint64_t reported = 0, stuck = 0;
     bool was_stuck = false;
-    const bool may_be_last = run.has[USES_MEMORY] && node->has_lost_peers; /* its states then end with it */
+    /* If it is the last node, its states end with it. */
+    const bool may_be_last = run.has[USES_MEMORY] && node->has_lost_peers;
     browsers_close(node);
     const struct discard_counts before = discards_of(node);
     node->has_begun_stop = true;
@@ -146,7 +149,8 @@ static void stop_node(void *arg)
     const struct discard_counts lost = count_since(node, before);
     check_report(node, lost, reported, was_stuck);
     discards_on_report(max_u64(stuck - min_u64(stuck, lost.lost_states), reported - discards_count_losses(lost)));
-    if ((was_stuck || reported > 0) && node->is_late) { /* it cannot count what was still on its way */
+    /* A stop that ran out of time cannot count the casts that were still in flight. */
+    if ((was_stuck || reported > 0) && node->is_late) {
         casts_on_fault(mesh_test_now_ms() + NOTICE_MS);
         nodes.failed_stop_ms = mesh_test_now_ms();
     }
@@ -189,14 +193,15 @@ void stops_kill(struct node *dead)
     (void)world_crash(world_require(__func__), dead->handle);
 }
 
-/* Three deaths are promised. A death does not count if the nodes could not tell it from a partition, or could not
- * record it. */
+/* Mesh promises that a poison message kills at most three nodes. A death does not count if the nodes could not tell it
+ * from a partition, or could not record it. */
 uint32_t stops_poison_limit(uint64_t since_ms)
 {
     return nodes_were_split(since_ms) || run_store_was_down(since_ms) ? 6 : 3 + (nodes.unseen_deaths > 0);
 }
 
-/* A node that has the time of the death from the store depends on two wall clocks. */
+/* A node that has read the time of the death from the store compares two wall clocks, so a clock fault may end the
+ * period early. */
 bool stops_markers_have_ended(const struct node *node)
 {
     return mesh_test_now_ms() - nodes.killed_ms >= MARKERS_MS ||

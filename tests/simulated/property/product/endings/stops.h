@@ -17,7 +17,7 @@ bool stops_check_drain(struct node *node);
 /* Stops a node in the background. */
 void stops_stop(struct node *node);
 
-/* Allowed in the node's own handlers. */
+/* Kills a node. The node's own handlers may call this. */
 void stops_kill(struct node *dead);
 
 /* Returns how many nodes one saved message may kill, if it was made at since_ms. */

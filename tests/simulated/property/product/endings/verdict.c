@@ -1,4 +1,4 @@
-/* States which errors an ending excuses: see verdict.h. */
+/* Decides which errors must not crash a process that is ending: see verdict.h. */
 #include "simulated/property/product/endings/verdict.h"
 
 #include "simulated/property/product/endings/observed.h"

@@ -6,11 +6,12 @@
 
 enum verdict {
     VERDICT_CRASHES,
-    VERDICT_EITHER,   /* the test cannot tell whether the process is marked yet */
-    VERDICT_SURVIVES, /* it keeps its state or, if it is durable, ends with :shutdown */
+    VERDICT_EITHER,   /* The test cannot tell whether the process is already marked as ending. */
+    VERDICT_SURVIVES, /* The process keeps its state or, if it is durable, ends with :shutdown. */
 };
 
-/* may_be_signalled: an exit signal may be waiting for the process. */
+/* Returns whether the process must crash if its handler returns `error`. may_be_signalled means that an exit signal may
+ * be waiting for it. */
 enum verdict verdict_on_error(const mesh_process *self, int error, bool may_be_signalled);
 
 #endif

@@ -14,40 +14,44 @@
 #define NEVER UINT64_MAX
 
 enum {
-    MOVE_DRAINS = 5,        /* the wait of a move for a whole request of a durable process, in units of drain_ms */
-    RENEWAL_MS = 10000,     /* of a lease, after a fault */
-    UNSAVED_WAIT_MS = 2000, /* the longest wait for a process that is not durable */
+    MOVE_DRAINS = 5, /* how long a move waits for a durable process's request that is no stream, in units of drain_ms */
+    RENEWAL_MS = 10000,     /* the longest time after a fault until a lease is renewed */
+    UNSAVED_WAIT_MS = 2000, /* how long a move or stop waits at most for the request of a process that is not durable */
 };
 
 struct attempt {
     uint32_t number;
-    const struct node *node;        /* that has claimed or sent it; NULL: it is judged, or given back */
-    const mesh_test_fetch *request; /* NULL: it was not sent */
-    uint64_t pid;                   /* of the activation that has sent it */
+    /* The node that has claimed or sent the attempt, or NULL once it is judged or given back. */
+    const struct node *node;
+    const mesh_test_fetch *request; /* the request, or NULL if it was not sent */
+    uint64_t pid;                   /* the pid number of the activation that has sent the request */
     uint64_t began_ms;
-    uint64_t leaving_ms; /* since when its shard is leaving its node, or NEVER */
-    bool may_run_twice;  /* its process */
-    bool has_failed;     /* by the provider or a timeout */
-    bool is_doubtful;    /* that failure does not tell whether the provider has carried it out */
-    bool is_orphan;      /* its activation has ended, and no other has started on its node */
-    bool is_revoked;     /* by a step, which a kill or a partition may yet leave unsaved */
-    bool is_abandoned;   /* by its node, so that later events are no cause */
-    const char *loss;    /* its cause, or NULL */
+    uint64_t leaving_ms; /* when the process's shard began to leave the node, or NEVER */
+    bool may_run_twice;  /* The process may be running on two nodes. */
+    bool has_failed;     /* The provider or a timeout has failed the attempt. */
+    bool is_doubtful;    /* The failure does not tell whether the provider has carried out the request. */
+    bool is_orphan;      /* The activation has ended, and no other has started on its node. */
+    bool is_revoked;     /* A step has cancelled the fetch, but a kill or a partition may yet leave that unsaved. */
+    bool is_abandoned;   /* The node has given up the attempt, so later events do not count as its cause. */
+    const char *loss;    /* the cause for which the attempt may be lost, or NULL */
 };
 
 static struct causes {
     struct attempt attempts[1 + FETCHES_BUDGET];
-    bool was_revoked[1 + FETCHES_BUDGET]; /* perhaps by a step that was undone before the claim's save */
+    /* Per fetch, whether any step has cancelled it, even one that was undone before the claim's save. */
+    bool was_revoked[1 + FETCHES_BUDGET];
     uint64_t split_until_ms;
-    uint64_t watched_ns; /* the last call of causes_watch_nodes */
+    uint64_t watched_ns; /* the time of the last call of causes_watch_nodes */
     struct {
-        bool lacked_lease; /* at watched_ns; after a renewal, lease_has_lapsed sees only later revocations */
+        /* The node had no lease at watched_ns. After a renewal, lease_has_lapsed sees only later revocations. */
+        bool lacked_lease;
         bool is_held[SHARDS];
-        bool left_in_lapse[SHARDS];     /* its last hold has ended without a lease */
-        uint64_t epochs[SHARDS];        /* of the holds */
-        uint64_t pids[PROCESSES];       /* of its last activation */
-        uint64_t leaving_ms[PROCESSES]; /* of the shard of its last activation, or NEVER */
-        bool may_be_ending[PROCESSES];  /* by its last step */
+        bool left_in_lapse[SHARDS]; /* per shard, whether its last hold ended while the node had no lease */
+        uint64_t epochs[SHARDS];    /* per shard, the epoch of its hold */
+        uint64_t pids[PROCESSES];   /* per process, the pid number of its last activation */
+        /* Per process, when the shard of its last activation began to leave, or NEVER. */
+        uint64_t leaving_ms[PROCESSES];
+        bool may_be_ending[PROCESSES]; /* per process, whether its last step may end it */
     } nodes[STARTS_MAX];
 } causes;
 
@@ -145,7 +149,7 @@ static void note_leaving(const struct node *node, uint32_t shard, bool has_lapse
     }
 }
 
-/* Without a lease, the processes of a shard that leaves run no more handlers. */
+/* Records that a node has lost its lease. The processes of a shard that leaves it then run no more handlers. */
 static void note_lapse(const struct node *node)
 {
     const uint64_t since_ms = mesh_test_now_ms() - min_u64(mesh_test_now_ms(), RENEWAL_MS);
@@ -157,7 +161,8 @@ static void note_lapse(const struct node *node)
     }
 }
 
-/* A node that stops may be freed at any time. In a heal, a shard can leave and return between two calls. */
+/* Stopping nodes are skipped, since they may be freed at any time. Epochs are compared, because in a heal a shard can
+ * leave and return between two calls. */
 void causes_watch_nodes(void)
 {
     if (!run.has[USES_FETCHES] || run.phase == PHASE_OVER)
@@ -253,7 +258,8 @@ void causes_on_split(uint64_t until_ms)
     }
 }
 
-/* The end of a link to the next holder lets a process start there, although it is still busy here. */
+/* If the killed node was the next holder of a shard, a process may start elsewhere although it is still busy on its old
+ * node. */
 void causes_on_node_end(const struct node *node)
 {
     causes_watch_nodes();
@@ -269,7 +275,8 @@ void causes_on_node_end(const struct node *node)
 
 /* ---- Attempts ---- */
 
-/* is_unknown: the process has learned no result, so a failure of the provider is no explanation. */
+/* Fails the test if the attempt has ended without a cause. is_unknown means that the process has learned no result,
+ * which a failure of the provider does not explain. */
 static void expect_cause(struct attempt *a, bool is_unknown)
 {
     const struct fetch *f = fetch_of(a);
@@ -284,7 +291,7 @@ static void expect_cause(struct attempt *a, bool is_unknown)
                                  : "has cut it, or lost or repeated its response");
 }
 
-/* The attempt is over, and another may follow. */
+/* Judges an attempt that is over, so that another may follow. */
 static void use_up(struct attempt *a, bool is_unknown)
 {
     struct fetch *f = fetch_of(a);
@@ -294,18 +301,19 @@ static void use_up(struct attempt *a, bool is_unknown)
     if (!a->has_failed || a->is_doubtful)
         f->conflicts_at_least_ms = a->began_ms + PROVIDER_TIMEOUT_MS;
     if (a->loss != NULL || a->is_doubtful)
-        f->conflicts_at_most_ms = NEVER; /* until the next request */
+        f->conflicts_at_most_ms = NEVER; /* The next request sets the real bound. */
     a->node = NULL;
 }
 
-/* A process that ends or leaves gives back its unsent claims. Their places pass on before that is saved. */
+/* Whether the claim may be given back, as a process that ends or leaves does with its unsent claims. Their transfer
+ * slots go to other fetches before that is saved. */
 static bool may_be_given_back(const struct attempt *a)
 {
     return causes.nodes[a->node->number].may_be_ending[fetch_of(a)->process] || is_leaving(a);
 }
 
-/* A kill uses up all claims, so the fetches that have no place must wait without one. A claim that waits for its
- * process to handle a response gives up its place. */
+/* Checks that a node does not claim far more attempts than it can send. A kill uses up all claims, so fetches without a
+ * transfer slot must wait unclaimed. A claim that waits for its process to handle a response gives up its slot. */
 static void check_claims(const struct node *node)
 {
     uint32_t unsent = 0;
@@ -328,7 +336,8 @@ static void begin_attempt(struct attempt *a, const struct node *node)
                           .began_ms = mesh_test_now_ms(),
                           .leaving_ms = causes.nodes[node->number].leaving_ms[fetch_of(a)->process],
                           .may_run_twice = nodes.is_cut || mesh_test_now_ms() < causes.split_until_ms};
-    if (causes_lost_shard_in_lapse(fetch_of(a)->process, node)) /* a start that was waiting for the store goes on */
+    /* A start that was waiting for the store continues without the lease. */
+    if (causes_lost_shard_in_lapse(fetch_of(a)->process, node))
         lose(a, "lease");
 }
 

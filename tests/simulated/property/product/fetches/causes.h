@@ -28,17 +28,17 @@ struct fetch_record;
 
 void causes_begin(void);
 
-/* ---- Attempts. Each may fail the test ---- */
+/* ---- Events of attempts, each of which is checked ---- */
 
-/* A node has saved the process, and this is the fetch's row. */
+/* Call it with the fetch's row whenever a node has saved its process. */
 void causes_on_row(struct fetch *f, const struct node *node, const struct fetch_record *record);
 
 void causes_on_request(struct fetch *f, const struct node *node, const mesh_test_fetch *request);
 
-/* The node's engine has ended a request. status: 0 without a head. */
+/* Records that the node's HTTP engine has ended a request. `status` is 0 if no response head has arrived. */
 void causes_on_end(struct fetch *f, const mesh_test_fetch *request, enum web_error error, unsigned status);
 
-/* An outcome is handled or saved. */
+/* Call it when the outcome of a fetch is handled or saved. */
 void causes_on_outcome(struct fetch *f, mesh_term response);
 
 /* ---- Possible causes ---- */
@@ -49,28 +49,29 @@ void causes_watch_nodes(void);
 /* Whether the node has given up the shard of the process while it had no lease, and has not got it back. */
 bool causes_lost_shard_in_lapse(int process, const struct node *node);
 
-/* pid: its number. */
+/* Records that the process has started on the node. `pid` is the number of its pid. */
 void causes_on_activation(int process, const struct node *node, uint64_t pid);
 
-/* A callback begins, or is about to return. may_end: it fails, rolls back or has asked to end the process. */
+/* Records that a callback begins or is about to return. may_end means that it fails, rolls back or has asked to end the
+ * process. */
 void causes_on_step(int process, const struct node *node, bool may_end);
 
-/* reason: that of terminate; data is NULL if the start has failed. */
+/* Records that an activation has ended. `reason` is that of terminate, and its data is NULL if the start has failed. */
 void causes_on_exit(int process, const struct node *node, mesh_term reason);
 
-/* A step cancels, replaces or forgets the fetch with this number, or 0. */
+/* Records that a step cancels, replaces or forgets the fetch with this number. 0 stands for no fetch. */
 void causes_on_revocation(uint32_t fetch);
 
-/* A node has changed the stored process. */
+/* Records that a node has changed the process in the store. */
 void causes_on_write(int process, const struct node *node);
 
-/* A save of the process has a permanent error. */
+/* Records that a save of the process has failed with a permanent error. */
 void causes_on_permanent_error(int process);
 
-/* Until then, a process may run on two nodes. */
+/* Records that processes may run on two nodes until until_ms. */
 void causes_on_split(uint64_t until_ms);
 
-/* A node is killed, or has stopped. */
+/* Records that a node has been killed or has stopped. */
 void causes_on_node_end(const struct node *node);
 
 #endif

@@ -19,8 +19,8 @@ static struct fetch fetches[1 + FETCHES_BUDGET];
 static uint32_t fetch_count;
 
 static struct activation {
-    uint64_t number;                           /* of its pid */
-    struct pending_fetch fetches[FETCH_NAMES]; /* unless it is durable */
+    uint64_t number;                           /* the number of the activation's pid */
+    struct pending_fetch fetches[FETCH_NAMES]; /* the pending fetches, if the process is not durable */
 } activations[STARTS_MAX][PROCESSES];
 
 void fetches_begin(void)

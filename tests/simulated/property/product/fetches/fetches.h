@@ -13,7 +13,7 @@ struct store_row;
 
 enum { FETCHES_BUDGET = 200 };
 
-/* Of one kind of message about a fetch. */
+/* The script and the counts of the handler for one kind of message about a fetch. */
 struct handler {
     struct script script;
     uint32_t runs, failures;
@@ -22,31 +22,31 @@ struct handler {
 struct fetch {
     uint32_t number;
     int process;
-    uint32_t origin; /* the version that has started it */
+    uint32_t origin; /* the version that has started the fetch */
     uint32_t name;
     mesh_fetch_stream stream;
-    uint32_t attempts, events; /* at most; in a complete stream */
+    uint32_t attempts, events; /* the maximum number of attempts, and the number of events in a complete stream */
     bool is_absolute;
-    bool is_signed; /* each attempt gets a header from its handler */
+    bool is_signed; /* A handler adds a signature header to each attempt. */
     struct handler outcome, attempt;
 
     char key[33];
-    uint32_t claims; /* the attempts in its saved row */
+    uint32_t claims; /* the number of attempts in the fetch's saved row */
     bool is_stored;
-    bool is_claimed;        /* the last of those */
-    uint32_t sends;         /* that the provider has seen */
-    uint64_t not_before_ms; /* by Retry-After */
-    /* The bounds of the time until which 409 is retried; 0: it is final. */
+    bool is_claimed;        /* The saved row says that the last attempt may be in progress. */
+    uint32_t sends;         /* the number of requests that the provider has seen */
+    uint64_t not_before_ms; /* the earliest time for the next request, according to Retry-After */
+    /* The bounds of the time until which the status 409 is retried. They are 0 if that status is final. */
     uint64_t conflicts_at_least_ms, conflicts_at_most_ms;
     uint32_t outcomes;
-    uint32_t deaths_before; /* of nodes, before its start */
+    uint32_t deaths_before; /* the number of nodes that had died before the fetch started */
     bool is_given_up;
 };
 
 void fetches_begin(void);
 struct fetch *fetch_at(uint32_t number);
 
-/* Actions. */
+/* The actions of scripts that start and cancel a fetch. */
 int fetches_start(struct script_step *s);
 int fetches_cancel(struct script_step *s);
 
@@ -59,7 +59,7 @@ void fetches_on_message(const struct script_step *s, struct fetch *f, mesh_term 
 /* Sets the header of the attempt that this message announces. */
 void fetches_sign(const struct script_step *s, mesh_term message);
 
-/* An activation begins or ends. */
+/* Call these when an activation begins and when it ends. */
 void fetches_on_start(const struct script_step *s);
 void fetches_on_terminate(int process, int node, mesh_term reason);
 

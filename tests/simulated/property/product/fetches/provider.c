@@ -51,7 +51,7 @@ struct provider_event provider_read_event(mesh_bytes data)
     return (struct provider_event){(uint32_t)digits[0] - '0', (uint32_t)digits[1] - '0'};
 }
 
-/* Returns whether the node still waits. */
+/* Sometimes delays the response. Returns whether the node still waits for it. */
 static bool linger(const struct response *r)
 {
     if (r->conduct == IS_SLOW || run_one_in(2))
@@ -109,7 +109,8 @@ static void respond(void *arg)
 
 /* ---- Requests ---- */
 
-/* In a partition, the other side may already have made a later claim. */
+/* Checks that a request has the signature of the latest claimed attempt. In a partition, the other side may already
+ * have made a later claim. */
 static void check_signature(const mesh_test_fetch *request, const struct fetch *f)
 {
     const mesh_bytes header = mesh_http_header(request->headers, "x-signature");
@@ -128,7 +129,8 @@ static void check_signature(const mesh_test_fetch *request, const struct fetch *
     run_note(USES_SIGNATURES);
 }
 
-/* A durable process saves Retry-After as a time of the wall clock. */
+/* Checks the number, time, key and credentials of a request. A durable process saves Retry-After as a time of the wall
+ * clock, so a clock fault excuses an early request. */
 static void check_request(const mesh_test_fetch *request, struct fetch *f)
 {
     const char id = letter_of(f->process);
@@ -151,7 +153,8 @@ static struct fetch *fetch_in(const mesh_test_fetch *request)
     return fetch_at((uint32_t)strtoul(strrchr(request->url, '/') + 1, NULL, 10));
 }
 
-/* A repeat may find the provider at work on an earlier request. */
+/* Picks how the provider responds. A repeated request may get a conflict, because an earlier one is still in
+ * progress. */
 static enum conduct draw_conduct(const struct fetch *f)
 {
     if (run.phase != PHASE_FAULTS)

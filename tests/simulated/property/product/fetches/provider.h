@@ -4,20 +4,22 @@
 
 #include "simulated/property/product/history.h"
 
-/* The kit sends nothing to the network. */
+/* These names are only used within the test kit, which sends nothing to the network. */
 #define PROVIDER_SERVICE "provider"
 #define PROVIDER_OTHER_ORIGIN "http://customer.test"
-#define PROVIDER_SIGNATURE "s1gnature" /* followed by the number of its attempt, and the version that has signed */
+/* The header continues with the attempt's number, and the version that has signed it. */
+#define PROVIDER_SIGNATURE "s1gnature"
 
 enum { PROVIDER_TIMEOUT_MS = 8000, PROVIDER_RETRY_AFTER_MS = 5000 };
 
 struct provider_event {
-    uint32_t send, index; /* its fetch's request, from 1; its place in the stream, from 0 */
+    /* The number of the fetch's request, from 1, and the event's position in the stream, from 0. */
+    uint32_t send, index;
 };
 
 void provider_begin(void);
 
-/* Gives a node the service and its secret. max_transfers: 0 for the default. */
+/* Gives a node the service and its secret. If max_transfers is 0, the default applies. */
 void provider_add_service(mesh_node *node, uint32_t max_transfers);
 
 struct provider_event provider_read_event(mesh_bytes data);
