@@ -263,12 +263,12 @@ static bool fetch_delays_end(struct coroutine *c, struct message *m)
 static enum fate fetch_handle(struct coroutine *c, struct message *m)
 {
     struct actor *a = c->self.actor;
-    struct transfer *t = m->from != 0 ? owned_find_subject(a, m) : NULL;
-    if (m->from == 0 && c->step != NULL)
+    struct transfer *t = m->transfer != 0 ? owned_find_subject(a, m) : NULL;
+    if (m->transfer == 0 && c->step != NULL)
         fetch_saved_on_tick(c);
     if (fetch_is_abandoned(c))
         fetch_abandon_all(c);
-    else if (m->from == 0)
+    else if (m->transfer == 0)
         owned_on_tick(c->worker, a);
     else if (t != NULL)
         return fetch_handle_news(c, m, t);

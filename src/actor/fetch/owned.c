@@ -159,7 +159,7 @@ struct transfer *owned_next(const struct actor *a, const struct transfer *after)
 struct transfer *owned_find_subject(const struct actor *a, const struct message *m)
 {
     struct hash_node *n = hash_table_find(&owned_of(a)->by_name, m->subject);
-    while (n != NULL && owned_transfer_at(n)->number != m->from)
+    while (n != NULL && owned_transfer_at(n)->number != m->transfer)
         n = hash_table_find_next(n);
     return owned_transfer_at(n);
 }
@@ -174,7 +174,7 @@ int owned_tick_next(struct runtime *rt, struct actor *a)
     if (m == NULL)
         return MESH_ENOMEM;
     m->kind = MESSAGE_FETCH;
-    m->from = 0;
+    m->transfer = 0;
     m->by_pid = true;
     m->pid = actor_number(a);
     m->class_index = class_index_of(a->class);

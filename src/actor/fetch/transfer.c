@@ -416,7 +416,7 @@ void transfer_await_save(struct transfer *t, struct gate *g)
 static struct message *transfer_address(const struct transfer *t, struct message *m)
 {
     m->kind = MESSAGE_FETCH;
-    m->from = t->number;
+    m->transfer = t->number;
     m->subject = t->hashed.hash;
     return m;
 }

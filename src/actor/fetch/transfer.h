@@ -106,7 +106,7 @@ struct transfer {
 
     /* Constant. */
     struct fetches *fetches;
-    uint64_t number; /* a MESSAGE_FETCH has it in `from`, and hashed.hash in `ref` */
+    uint64_t number; /* a MESSAGE_FETCH has it in `transfer`, and hashed.hash in `subject` */
     mesh_bytes name;
     struct fetch_record record; /* its `attempts` is the number of this one */
     size_t bytes;               /* charged to its lanes */

@@ -112,7 +112,7 @@ static void endpoint_run_commands(mesh_endpoint *e)
 
 static void endpoint_signal_gap(struct runtime *rt, struct worker *w, uint64_t number, uint64_t stream)
 {
-    (void)signal_push(rt, w, number, &(struct signal){.kind = MESSAGE_CLIENTS, .code = CLIENTS_GAP, .from = stream});
+    (void)signal_push(rt, w, number, &(struct signal){.kind = MESSAGE_CLIENTS, .code = CLIENTS_GAP, .stream = stream});
 }
 
 void clients_on_dropped(struct runtime *rt, struct worker *w, uint64_t number, mesh_term message)
@@ -185,7 +185,7 @@ static int endpoint_handle_info(mesh_process *self, void *state, mesh_term messa
     else if (m->code == CLIENTS_COMMANDS)
         endpoint_run_commands(e);
     else if (m->code == CLIENTS_GAP)
-        joins_on_gap(e, m->from);
+        joins_on_gap(e, m->stream);
     else if (m->code == CLIENTS_TICK)
         joins_on_tick(e);
     rooms_send_leaves(e);

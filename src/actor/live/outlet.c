@@ -77,7 +77,7 @@ struct outlet_route {
 
 static bool outlet_report_unsent(struct worker *w, const struct outlet_route *route)
 {
-    const struct signal unsent = {.kind = MESSAGE_CLIENTS, .code = CLIENTS_UNSENT, .from = route->stream};
+    const struct signal unsent = {.kind = MESSAGE_CLIENTS, .code = CLIENTS_UNSENT, .stream = route->stream};
     return signal_push(route->runtime, w, route->process, &unsent) == MESH_OK;
 }
 

@@ -221,12 +221,12 @@ static bool serve_confirms(const struct coroutine *c, uint64_t outcome)
                          (outcome == CLIENTS_EXPIRED && g->process.has_effect));
 }
 
-/* Acts on the outcome of a watched call. outcome->from: its join's id, or 0. is_late: it comes as a signal. */
+/* Acts on the outcome of a watched call. outcome->joining_id: its join's id, or 0. is_late: it comes as a signal. */
 static void serve_settle(struct coroutine *c, struct worker *w, const struct signal *outcome, bool is_late)
 {
     struct actor *a = c->self.actor;
     struct audience *r = audience_of(a);
-    struct audience_client *client = audience_find(a, outcome->from);
+    struct audience_client *client = audience_find(a, outcome->joining_id);
     assert(r->watched > 0);
     r->watched--;
     if (serve_confirms(c, outcome->code))
@@ -260,14 +260,14 @@ static struct signal serve_describe(const struct message *m)
 {
     struct signal outcome = {.kind = MESSAGE_CLIENTS,
                              .code = m->error == MESH_ETIMEOUT ? CLIENTS_EXPIRED : CLIENTS_FAILED,
-                             .from = serve_joining_id(m)};
+                             .joining_id = serve_joining_id(m)};
     if (m->error == MESH_ECRASHED) /* a typed process survives that, and gets no leave for a join that has failed */
         outcome.code = CLIENTS_REFUSED;
     if (m->error != MESH_OK)
         return outcome;
     const mesh_term reply = payload_term(&m->reply);
-    const bool accepts = outcome.from != 0 ? clients_is_acceptance(reply, &outcome.term)
-                                           : !clients_read_outcome(reply).refused && !serve_refuses_hook(m);
+    const bool accepts = outcome.joining_id != 0 ? clients_is_acceptance(reply, &outcome.term)
+                                                 : !clients_read_outcome(reply).refused && !serve_refuses_hook(m);
     outcome.code = accepts ? CLIENTS_ACCEPTED : CLIENTS_REFUSED;
     return outcome;
 }
@@ -285,7 +285,7 @@ static void serve_on_reply(struct runtime *rt, struct worker *w, struct message 
         serve_settle(c, w, &outcome, false);
     else
         (void)signal_push(rt, w, m->pid, &outcome); /* without memory, a join fails at its deadline */
-    if (outcome.from != 0 && outcome.code == CLIENTS_ACCEPTED) {
+    if (outcome.joining_id != 0 && outcome.code == CLIENTS_ACCEPTED) {
         payload_drop(&m->reply);
         (void)payload_set(&m->reply, m->inline_reply,
                           is_own ? mesh_constant("{:ok, :sent}") : mesh_constant("{:ok, :late}"));
@@ -296,8 +296,8 @@ static void serve_on_reply(struct runtime *rt, struct worker *w, struct message 
 
 static void serve_signal(struct coroutine *c, struct actor *a, const struct message *m)
 {
-    struct outlet *unsent = m->code == CLIENTS_UNSENT ? audience_find_stream(a, m->from) : NULL;
-    const struct signal outcome = {.code = m->code, .from = m->from, .term = message_term(m)};
+    struct outlet *unsent = m->code == CLIENTS_UNSENT ? audience_find_stream(a, m->stream) : NULL;
+    const struct signal outcome = {.code = m->code, .joining_id = m->joining_id, .term = message_term(m)};
     if (m->code == CLIENTS_DEPARTED)
         audience_deliver_left(c, c->worker);
     else if (m->code == CLIENTS_TICK)

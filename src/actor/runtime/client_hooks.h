@@ -22,11 +22,11 @@ struct message;
 struct runtime;
 struct worker;
 
-/* The meaning of a MESSAGE_CLIENTS, in its `code`. `from` is the id of the client or the stream. */
+/* The meaning of a MESSAGE_CLIENTS, in its `code`. Some have a `joining_id` or a `stream`. */
 enum client_signal {
     CLIENTS_TICK,     /* a timer, or a batch of presence changes, may be due */
     CLIENTS_COMMANDS, /* tells an endpoint that its queue of commands is not empty */
-    CLIENTS_GAP,      /* tells an endpoint that a message of the stream `from` (0: any stream) was dropped */
+    CLIENTS_GAP,      /* tells an endpoint that a message of its `stream` (0: any stream) was dropped */
     CLIENTS_ACCEPTED, /* a reply sent outside a handler accepted a `watched` call (message.h); body: a join's value */
     CLIENTS_REFUSED,  /* a reply sent outside a handler refused a `watched` call */
     CLIENTS_EXPIRED,  /* a client's call with the flag `watched` has timed out */

@@ -182,7 +182,7 @@ static bool posts_is_throttled(struct coroutine *c, struct posts_queue *queue, c
 
 static void posts_notify(struct runtime *rt, struct worker *w, uint64_t process, uint64_t event, uint64_t ref)
 {
-    const struct signal signal = {.kind = MESSAGE_POSTS, .from = event, .subject = ref};
+    const struct signal signal = {.kind = MESSAGE_POSTS, .event = event, .subject = ref};
     (void)signal_push(rt, w, process, &signal); /* fails only if no process needs the event */
 }
 
@@ -520,7 +520,7 @@ __attribute__((noinline)) static enum fate posts_return(struct coroutine *c, str
         .name = posts_number_name(item->number, name),
         .content = v->tag != 0 ? posts_number_name(v->tag, tag) : (mesh_bytes){0}, /* a reserved number can recur */
         .trace = v->trace,
-        .returned = posts_return_reason(c->step->gate->rows, item->number, m->from, v),
+        .returned = posts_return_reason(c->step->gate->rows, item->number, m->event, v),
         .undeliverable = durable_is_forgotten(c->self.actor) ? "the sender was forgotten"
                                                              : dead_letters_lack_of_handler(c->self.actor, true)};
     if (posts_saved_return(c->step->gate->rows, item->number) == LETTER_NOT_RETURNED) /* the first attempt */
@@ -535,10 +535,10 @@ __attribute__((noinline)) static enum fate posts_return(struct coroutine *c, str
 /* Backs off after a send that failed or has an unknown outcome. */
 static void posts_fail(struct coroutine *c, const struct message *m, struct posts_queue *queue, struct posts_view *v)
 {
-    const int error = m->from > POSTS_COMPLETED ? (int)(m->from - POSTS_COMPLETED) : MESH_ENOMEM;
+    const int error = m->event > POSTS_COMPLETED ? (int)(m->event - POSTS_COMPLETED) : MESH_ENOMEM;
     const uint64_t number = queue->first->number;
     char reason[LETTER_REASON_SIZE];
-    uint64_t delay_ms = posts_back_off_ms(queue, m->from);
+    uint64_t delay_ms = posts_back_off_ms(queue, m->event);
     mesh_bytes text;
     if (mesh_match(message_term(m), "{:retry_in, ~u, ~b}", &delay_ms, &text) != MESH_OK || text.len == 0)
         text = mesh_str(mesh_error_name(error));
@@ -578,10 +578,10 @@ static int posts_end_phase(struct coroutine *c, const struct message *m, struct 
 {
     const uint64_t number = queue->first->number;
     int rc = MESH_OK;
-    if (m->from == POSTS_NONCE)
+    if (m->event == POSTS_NONCE)
         rc = mesh_match(message_term(m), "{_, ~u}", &v.nonce);
     else
-        v.returned = posts_return_reason(c->step->gate->rows, number, m->from, &v);
+        v.returned = posts_return_reason(c->step->gate->rows, number, m->event, &v);
     if (rc == MESH_OK)
         rc = posts_write(c->step->gate->rows, number, &v);
     if (rc == MESH_OK) {
@@ -610,24 +610,24 @@ static int posts_end_delivery(struct coroutine *c, const struct message *m, stru
 static enum fate posts_complete_head(struct coroutine *c, struct message *m, struct posts_queue *queue,
                                      struct posts_view *v)
 {
-    const bool is_final = posts_is_final(m->from);
+    const bool is_final = posts_is_final(m->event);
     const bool must_release = is_final && v->tag != 0 && posts_phase_of(v) == POSTS_DELIVERING;
     bool advanced = false;
     c->step->gate->process.posts->in_flight--;
     queue->state = POSTS_QUEUE_IDLE;
-    posts_update_throttle(c, queue, m->from);
-    if (m->from != POSTS_COMPLETED)
+    posts_update_throttle(c, queue, m->event);
+    if (m->event != POSTS_COMPLETED)
         posts_window_interrupt(queue);
-    if (m->from == POSTS_SKIPPED) {
+    if (m->event == POSTS_SKIPPED) {
         posts_count_retry(c);
         posts_advance(c, queue);
         advanced = true;
-    } else if (m->from == POSTS_NONCE || must_release) {
+    } else if (m->event == POSTS_NONCE || must_release) {
         advanced = posts_end_phase(c, m, queue, *v) == MESH_OK;
     } else if (is_final) {
         posts_send_ready(c);
         return posts_return(c, m, queue, v);
-    } else if (m->from == POSTS_COMPLETED) {
+    } else if (m->event == POSTS_COMPLETED) {
         advanced = posts_end_delivery(c, m, queue, v->payload.len + v->init_arg.len) == MESH_OK;
     }
     if (!advanced)
@@ -649,10 +649,10 @@ static enum fate posts_handle_completion(struct runtime *rt, struct coroutine *c
     if (item != NULL) {
         const bool was_follower = item->weight > 0;
         posts_window_leave(p, item);
-        if (m->from != POSTS_NONCE && m->from != POSTS_SKIPPED && !posts_is_not_taken(m->from))
+        if (m->event != POSTS_NONCE && m->event != POSTS_SKIPPED && !posts_is_not_taken(m->event))
             item->is_untried = false;
         if (item == queue->first && queue->state == POSTS_QUEUE_IN_FLIGHT &&
-            !posts_is_outdated(m->from, posts_phase_of(&v)))
+            !posts_is_outdated(m->event, posts_phase_of(&v)))
             return posts_complete_head(c, m, queue, &v);
         if (was_follower) {
             posts_count_retry(c);
@@ -665,14 +665,14 @@ static enum fate posts_handle_completion(struct runtime *rt, struct coroutine *c
 
 enum fate posts_handle_event(struct runtime *rt, struct coroutine *c, struct message *m)
 {
-    if (m->from == POSTS_RETRY && m->subject == 0)
+    if (m->event == POSTS_RETRY && m->subject == 0)
         saved_casts_settle(c->step);
-    if (c->step->gate->process.posts != NULL && m->from >= POSTS_REFUSED)
+    if (c->step->gate->process.posts != NULL && m->event >= POSTS_REFUSED)
         return posts_handle_completion(rt, c, m);
-    if (c->step->gate->process.posts != NULL && m->from == POSTS_SAVED)
+    if (c->step->gate->process.posts != NULL && m->event == POSTS_SAVED)
         posts_handle_saved(c, m->subject);
     else if (c->step->gate->process.posts != NULL)
-        posts_end_pause(c, m->subject, m->from == POSTS_RELEASED);
+        posts_end_pause(c, m->subject, m->event == POSTS_RELEASED);
     message_unref(rt, c->worker, m);
     return ACTOR_KEPT;
 }

@@ -44,8 +44,8 @@ enum {
     POSTS_MAX = 100000,  /* unacknowledged posts per process */
 };
 
-/* The event in the `from` field of a MESSAGE_POSTS. Its `ref` is the number of a post or a step, or for a pause the
- * hash of a queue. A POSTS_RETRY with 0 is for the outbox of saved casts. */
+/* The `event` of a MESSAGE_POSTS. Its `subject` is the number of a post or a step, or for a pause the hash of a
+ * queue. A POSTS_RETRY with 0 is for the outbox of saved casts. */
 enum posts_event {
     POSTS_RETRY,    /* a back-off has ended; must be 0, which timers_signal_at sends */
     POSTS_RELEASED, /* the throttle has ended a pause: posts_throttle.h */

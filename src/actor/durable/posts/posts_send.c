@@ -27,17 +27,17 @@ bool posts_is_not_taken(uint64_t event)
 /* tags: the sender's process number and the post's number. */
 static void posts_report(struct runtime *rt, const uint64_t tags[2], uint64_t event, const mesh_result *result)
 {
-    struct signal signal = {.kind = MESSAGE_POSTS, .from = event, .subject = tags[1]};
+    struct signal signal = {.kind = MESSAGE_POSTS, .event = event, .subject = tags[1]};
     if (event == POSTS_COMPLETED + MESH_EBACKOFF ||
         (event == POSTS_COMPLETED && mesh_match(result->value, ":more") == MESH_OK)) {
         signal.term = result->value;
     } else if (event == POSTS_COMPLETED && mesh_match(result->value, "{:reserved, _}") == MESH_OK) {
-        signal.from = POSTS_NONCE;
+        signal.event = POSTS_NONCE;
         signal.term = result->value;
     } else if (event == POSTS_COMPLETED && mesh_match(result->value, ":skipped") == MESH_OK) {
-        signal.from = POSTS_SKIPPED;
+        signal.event = POSTS_SKIPPED;
     } else if (event == POSTS_COMPLETED && mesh_match(result->value, ":refused") == MESH_OK) {
-        signal.from = POSTS_REFUSED;
+        signal.event = POSTS_REFUSED;
     }
     (void)signal_push_reliably(rt, NULL, tags[0], signal);
 }

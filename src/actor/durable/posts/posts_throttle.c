@@ -127,7 +127,7 @@ void posts_throttle_on_answer(struct posts_throttles *all, struct worker *w, uin
         posts_throttle_remove(all, waiter);
     }
     spin_unlock(&all->lock);
-    const struct signal signal = {.kind = MESSAGE_POSTS, .from = POSTS_RELEASED, .subject = receiver};
+    const struct signal signal = {.kind = MESSAGE_POSTS, .event = POSTS_RELEASED, .subject = receiver};
     for (uint32_t i = 0; i < count; i++)
         (void)signal_push(w->runtime, w, processes[i], &signal); /* without it, the queue ends its pause itself */
 }

@@ -270,7 +270,14 @@ struct message {
     void *done_context;
     union {
         struct {
-            uint64_t from;             /* the sender's pid as an integer; 0: none */
+            union {                  /* the member depends on the kind; `from` is used to copy or clear any of them */
+                uint64_t from;       /* the sender's pid as an integer; 0: none */
+                uint64_t event;      /* POSTS: an enum posts_event, or POSTS_COMPLETED plus an error */
+                uint64_t transfer;   /* FETCH: the number of the transfer; 0 in a tick */
+                uint64_t stream;     /* CLIENTS, for a gap or an unsent item: the stream's number */
+                uint64_t joining_id; /* CLIENTS, for an outcome: the client that joins, or 0 */
+                uint64_t idle_tick;  /* PASSIVATE: the process has timed out if idle since before this tick; 0: none */
+            };
             union {                    /* the member depends on the kind; `ref` is used to copy or clear any of them */
                 uint64_t ref;          /* a monitor's reference */
                 uint64_t code;         /* EXIT, CAST, CLIENTS, RETRY_RELEASE, RELOAD: a constant of that kind */

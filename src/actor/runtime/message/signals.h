@@ -16,7 +16,10 @@ struct worker;
 
 struct signal {
     enum message_kind kind;
-    uint64_t from; /* the process that the signal is about, or 0 */
+    union {
+        uint64_t from;                                 /* the process that the signal is about, or 0 */
+        uint64_t event, stream, joining_id, idle_tick; /* as in struct message */
+    };
     union {
         uint64_t ref, code, subject, last_use; /* as in struct message */
     };

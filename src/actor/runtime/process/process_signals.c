@@ -92,7 +92,7 @@ static enum fate process_passivate(struct runtime *rt, struct worker *w, struct 
     struct wait_group *d = m->done_context;
     bool used = atomic_load_explicit(&a->last_use, memory_order_relaxed) != (uint32_t)m->last_use;
     /* Ties restart a process without a message, and the scan for timeouts cannot read when they did. */
-    used = used || (m->from != 0 && ties_have_begun_since(a, (uint32_t)m->from));
+    used = used || (m->idle_tick != 0 && ties_have_begun_since(a, (uint32_t)m->idle_tick));
     message_unref(rt, w, m);
     const bool has_timed_out = d == NULL && !actor_has_flag(a, ACTOR_EVICTING);
     if (used || relief_spares(rt, a, d) || !process_is_idle(rt, a, has_timed_out) || !process_save_idle(c, a, d)) {

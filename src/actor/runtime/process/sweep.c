@@ -199,7 +199,8 @@ static bool sweep_shard(struct runtime *rt, struct worker *w, uint32_t now_tick)
             return false;
         n = sweep_collect(w->sweep.capability, w->sweep.shard, &w->sweep.place, now_tick, found);
         for (uint32_t i = 0; i < n; i++) {
-            struct signal signal = {.kind = MESSAGE_PASSIVATE, .from = found[i].limit, .last_use = found[i].last_use};
+            struct signal signal = {
+                .kind = MESSAGE_PASSIVATE, .idle_tick = found[i].limit, .last_use = found[i].last_use};
             signal_push(rt, w, found[i].number, &signal);
         }
         if (n > 0)

@@ -183,13 +183,15 @@ bool reload_is_due(struct runtime *rt, const struct actor *a)
            !atomic_load_explicit(&rt->stopping, memory_order_relaxed) && !crash_has_happened(rt);
 }
 
+enum { RELOAD_HAS_WAITED = 1 }; /* the code of the MESSAGE_RELOAD that has waited for the deferred replies */
+
 /* Drops or delays a MESSAGE_RELOAD, unless the process can switch now. One at a time waits for the deferred replies,
  * and is sent again after the last, like a request to release the process. */
 static bool reload_postpones(struct coroutine *c, struct actor *a, struct message *m)
 {
     struct runtime *rt = c->self.runtime;
     struct instance *instance = instance_of(a);
-    if (m->code != 0)
+    if (m->code == RELOAD_HAS_WAITED)
         instance->is_parked = false;
     const bool is_due = reload_is_due(rt, a);
     if (is_due && !deferred_reply_is_owed(rt, a))
@@ -198,7 +200,7 @@ static bool reload_postpones(struct coroutine *c, struct actor *a, struct messag
         message_unref(rt, c->worker, m);
         return true;
     }
-    m->code = 1; /* marks the message that has waited */
+    m->code = RELOAD_HAS_WAITED;
     instance->is_parked = deferred_reply_delay_release(rt, c->worker, a, m);
     return instance->is_parked;
 }

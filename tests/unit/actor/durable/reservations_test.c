@@ -417,7 +417,7 @@ static void post_with_late_reply(enum posts_phase phase, uint64_t event, const c
     mesh_buf reply;
     parse_new(&reply, text);
     late.phase = phase;
-    late.reply = (struct signal){.kind = MESSAGE_POSTS, .from = event, .term = mesh_buf_term(&reply)};
+    late.reply = (struct signal){.kind = MESSAGE_POSTS, .event = event, .term = mesh_buf_term(&reply)};
     late.count = 0;
     fake.on_commit = send_late_reply;
     tell("a", "{1, false}");
