@@ -13,8 +13,8 @@ enum { OUTAGE_MS = 1000, SETTLE_MS = 60000 /* longer than every timeout and back
 
 static struct run {
     mesh_node *node;
-    const char *next_restore; /* its script, or NULL */
-    uint64_t rung_ms;         /* when a handler has got :ring */
+    const char *next_restore; /* the script of the next `restore`, or NULL */
+    uint64_t rung_ms;         /* the time at which a handler received :ring */
 } run;
 
 static int on_callback(const struct scripted_frame *frame)
@@ -63,7 +63,7 @@ static void begin_outage(void)
 
 /* ---- Split steps ---- */
 
-/* The call must not overtake the cast, so it saves the step so far. */
+/* The call must not overtake the cast, so the part of the step before the call is saved. */
 TEST(an_undone_step_keeps_what_it_has_saved)
 {
     mesh_test_client *client = mesh_test_connect(run.node, "ada", NULL);
@@ -74,7 +74,7 @@ TEST(an_undone_step_keeps_what_it_has_saved)
     assert_string_equal(mesh_test_client_join(client, "Durable", "Durable", "a", NULL), "{:ok, 1}");
     (void)mesh_test_client_push(client, "run", script);
     assert_logged("WARN handler failed; message refused *");
-    assert_null(mesh_test_client_next(client)); /* the activation continues */
+    assert_null(mesh_test_client_next(client)); /* The client's join is not lost, so the activation has continued. */
     assert_call("b", "nil", "1");
     assert_call("a", "{:get, \"saved\"}", "1");
 }
@@ -95,7 +95,7 @@ TEST(a_row_is_saved_although_a_running_step_has_deleted_it)
     assert_call("a", "{:get, \"row\"}", "1");
 }
 
-/* The wake-up for the saved reminder finds its unsaved replacement due. */
+/* The wake-up for the saved reminder finds that its replacement is due, but not yet saved. */
 TEST(a_reminder_fires_only_after_its_save)
 {
     const mesh_request to = scripted_at("Durable", "a");
@@ -125,7 +125,7 @@ TEST(a_reminder_that_is_given_up_leaves_its_successor)
     assert_call("a", "[{:put, \"row\"}, {:remind, \"r\", 100, [{:get, \"row\"}, {:retry_after, 5000}, :stop]}]", "0");
     mesh_test_advance(1000);
     run.next_restore = "{:remind, \"r\", 30000, {:add, 1}}";
-    assert_call("a", "{:delete, \"row\"}", "0"); /* makes the retry fail */
+    assert_call("a", "{:delete, \"row\"}", "0"); /* Without the row, the retry fails. */
     mesh_test_advance(SETTLE_MS);
     assert_int_equal(fake_count_due(&scripted.fake, STORE_DEAD_LETTER, UINT64_MAX), 1);
     assert_call("a", "nil", "1");

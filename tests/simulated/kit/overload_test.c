@@ -1,4 +1,5 @@
-/* A process that is offered more than it can handle keeps answering in time, and a burst that fits gets no refusal. */
+/* Tests that a process which is offered more than it can handle keeps answering in time, and that a burst which it can
+ * handle gets no refusal. */
 #include "support/check.h"
 
 #include <mesh/endpoint.h>
@@ -22,11 +23,11 @@ enum caller { ASYNC, TASK, KEYED, PUSH };
 
 static struct scene {
     mesh_node *node, *caller;
-    mesh_request to; /* without an id, each call goes to a new process */
+    mesh_request to; /* The target of the calls. If it has no id, each call goes to a new process. */
     enum caller kind;
-    const char *work; /* how the handler takes its time */
+    const char *work; /* how the handler spends its time: "compute", "block", "wait" or "ask" */
     bool varies, loads_overlap;
-    uint32_t store_ms, stall_ms; /* of the next load */
+    uint32_t store_ms, stall_ms; /* the duration of a store operation, and an extra delay for the next load */
     mesh_endpoint *gateway;
     mesh_join *join;
     uint64_t store_free_ms, random, sent, ran, answered, refused, late, casts;
@@ -64,7 +65,7 @@ static int ask_ledger(mesh_node *node)
     return mesh_callf(node, &to, &result, ":note");
 }
 
-/* A message is the handler's time in ms. */
+/* A message is the number of milliseconds that its handler takes. */
 static int clerk_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
     const mesh_request ledger = {.capability = "shop", .module = "Durable", .id = mesh_str("clerk")};
@@ -183,7 +184,8 @@ static void send_call(uint32_t ms)
     mesh_buf_fini(&payload);
 }
 
-/* Sends calls at random times, whatever their outcomes. One in four varying calls takes 13 times as long as others. */
+/* Sends calls at random times, regardless of their outcomes. If s.varies is set, one call in four takes 13 times as
+ * long as the others. */
 static void offer(uint32_t each_second, uint32_t work_ms, uint32_t for_ms)
 {
     const uint64_t end_ms = mesh_test_now_ms() + for_ms;
@@ -196,7 +198,8 @@ static void offer(uint32_t each_second, uint32_t work_ms, uint32_t for_ms)
     }
 }
 
-/* Offers a multiple of the capacity, which is in calls per second. */
+/* Offers `times` as many calls as the capacity, which is in calls per second. Checks that the answered calls amount to
+ * at least 80 % of the capacity. */
 static void expect_goodput(uint32_t capacity, uint32_t times, uint32_t work_ms, uint32_t for_ms)
 {
     offer(capacity * times, work_ms, for_ms);
@@ -328,7 +331,7 @@ TEST_WITH(a_flood_of_cold_ids_keeps_answering, NULL, NULL)
     }
 }
 
-/* ---- What is never refused ---- */
+/* ---- Loads that must cause no refusal ---- */
 
 static void expect_burst_answered(int count, uint32_t work_ms)
 {
@@ -379,7 +382,7 @@ static void send_impatient_call(uint32_t timeout_ms)
     s.to.timeout_ms = TIMEOUT_MS;
 }
 
-/* The burst's last calls just fit, and have later ones behind them. */
+/* The last calls of the burst can only just be answered in time, and later calls are queued behind them. */
 TEST(an_impatient_caller_costs_patient_ones_nothing)
 {
     enum { BURST = 37, ROUNDS = 30, ROUND_MS = 40 };
@@ -407,7 +410,7 @@ TEST(one_stalled_load_costs_a_burst_of_cold_ids_nothing)
     assert_int_equal(s.late, 1);
 }
 
-/* While a store keeps up, the rate of its loads is that of the calls, and says nothing about its capacity. */
+/* While a store keeps up, it loads states as fast as the calls arrive, so that rate says nothing about its capacity. */
 TEST(an_impatient_caller_costs_a_burst_of_cold_ids_nothing)
 {
     begin_cold();
@@ -451,7 +454,7 @@ TEST(patient_callers_are_shed_beside_an_impatient_one)
     assert_in_range(s.answered, RUN_MS / WORK_MS * 8 / 10, s.sent);
 }
 
-/* The calls of the stall's first two seconds expire. Of the others, hardly any may be lost. */
+/* The calls from the first two seconds of the stall expire. Hardly any of the others may be refused. */
 TEST(a_process_catches_up_after_a_stall)
 {
     begin("Memory", "wait", 0);
@@ -500,7 +503,7 @@ static int narrow_call(mesh_process *self, void *state, mesh_from from, mesh_ter
     if (mesh_match(message, ":retry") != MESH_OK)
         return mesh_replyf(from, ":ok");
     for (int i = 0; i < 1000 && rc == MESH_EBUSY; i++) {
-        if (i < 100) /* refills the mailbox while the callee is suspended */
+        if (i < 100) /* Refill the mailbox while the callee is suspended. */
             (void)mesh_cast(s.node, &to);
         rc = mesh_call(s.node, &to, &result);
     }

@@ -32,7 +32,8 @@ static int on_init(mesh_process *self, void *state, mesh_term init_arg)
     return MESH_OK;
 }
 
-/* N adds N. {:after, Ms, N} adds it from a timer, and {:slowly, Ms, N} after the handler has waited so long. */
+/* The message N adds N to the sum. {:after, Ms, N} adds it from a timer, and {:slowly, Ms, N} after the handler has
+ * waited for Ms. */
 static int on_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
     int64_t *sum = state, n = 0, ms;
@@ -105,7 +106,8 @@ static void begin(uint64_t seed, const char *message)
     }
 }
 
-/* Pauses node 0 while its peers add 1000 to each id. Returns how many ids it had; they are the ones that reach 1000. */
+/* Pauses node 0 while its peers add 1000 to each id. Returns how many ids node 0 held. These start anew on the peers,
+ * and so have a sum of exactly 1000. */
 static int take_over(int64_t sums[IDS])
 {
     int taken = 0;
@@ -125,7 +127,7 @@ static void resume(void)
 {
     world_pause(world_here(__func__), nodes[0], false);
     mesh_test_heal();
-    mesh_test_delay(nodes[2], nodes[0], 200); /* one peer is met later than the other */
+    mesh_test_delay(nodes[2], nodes[0], 200); /* The resumed node meets one peer later than the other. */
 }
 
 TEST(a_direct_call_waits_for_the_peers)
@@ -144,7 +146,7 @@ TEST(a_direct_call_waits_for_the_peers)
     }
 }
 
-/* It has no snapshots, and starts with the sum in its init_arg. */
+/* This module has no snapshots. Its processes start with the sum that is in their init_arg. */
 static const mesh_module seeded_module = {.size = sizeof seeded_module,
                                           .name = "Seeded",
                                           .state_size = sizeof(int64_t),
@@ -196,7 +198,8 @@ TEST(a_call_that_a_stale_process_passes_on_keeps_its_init_arg)
     mesh_test_end();
 }
 
-/* The old process adds 1 when it resumes. It may do so on top of the peers' state, but not instead of it. */
+/* The process on the paused node adds 1 when that node resumes. The 1 may be added to the peers' state, but the old
+ * state must not replace theirs. */
 static void expect_no_replacement(const char *message)
 {
     for (uint64_t seed = 0; seed < (uint64_t)rounds_of(3, 200); seed++) {
@@ -274,7 +277,7 @@ TEST(a_stale_process_does_not_replace_the_later_state)
     mesh_buf_fini(&no_reply);
 }
 
-/* The links survive, so the processes go on with every message, in order. */
+/* The links survive the pause, so the processes continue, and handle every message in order. */
 TEST(a_brief_pause_loses_and_reorders_nothing)
 {
     begin(1, "{:after, 100, 0}");

@@ -25,9 +25,9 @@
 
 enum { FIRST_MS = 30000, SETTLE_MS = 5000, HOUR_MS = 3600000, IDS = 12 };
 
-static _Atomic int entries;        /* into the module's code */
-static uint64_t unclean_at_start;  /* quarantine_since_unclean_ms, as the last init or restore saw it */
-static _Atomic int learned, lifts; /* log lines */
+static _Atomic int entries;        /* the number of times that the module's code has been entered */
+static uint64_t unclean_at_start;  /* the result of quarantine_since_unclean_ms in the last init or restore */
+static _Atomic int learned, lifts; /* the numbers of log lines about learned and about lifted quarantines */
 
 static int counter_start(mesh_process *self, void *state, mesh_term saved)
 {
@@ -334,7 +334,7 @@ TEST(a_silent_peer_delays_a_report_only_until_its_deadline)
     quarantine_blame(&a->runtime, class_at(a), mesh_str("bad"), 0, "SIGSEGV", 500);
     assert_int_equal(mesh_test_now_ms() - before_ms, 500);
     assert_true(status_at(c, "bad", 0).remaining_ms > 0);
-    assert_true(status_at(b, "bad", 0).remaining_ms > 0); /* by way of c */
+    assert_true(status_at(b, "bad", 0).remaining_ms > 0); /* The node b has learned of the quarantine through c. */
 }
 
 TEST(a_joining_node_is_told_whatever_its_clock_says)
@@ -416,7 +416,7 @@ TEST(a_node_that_serves_again_notices_a_vanished_peer_without_shards)
     assert_int_equal(mesh_set_capabilities(b, NULL, 0), MESH_OK);
     mesh_test_advance(SETTLE_MS);
     mesh_node *c = start("c@host", NULL, true);
-    mesh_test_advance(10); /* too short for rebalancing */
+    mesh_test_advance(10); /* This is too short for any shard to move to c. */
     mesh_test_crash(c);
     mesh_test_advance(SETTLE_MS);
     assert_false(is_unclean(b));
@@ -430,7 +430,7 @@ TEST(a_node_that_serves_again_notices_a_vanished_peer_without_shards)
 static struct fake fake;
 static mesh_store shelf;
 
-/* With `database`, the store cannot tell whether it was closed, like PostgreSQL. */
+/* If `database` is set, the store cannot tell whether it was closed, like PostgreSQL. */
 static void open_store(bool database)
 {
     fake_init(&fake);
@@ -575,7 +575,7 @@ TEST_WITH(a_reminder_waits_and_a_lift_delivers_it_at_once, begin, end_with_store
     assert_int_equal(entries, 0);
     assert_int_equal(mesh_quarantine_lift(node, "c", "Timer", mesh_str("bad")), MESH_OK);
     mesh_test_advance(100);
-    assert_int_equal(entries, 2); /* restore and handle_info */
+    assert_int_equal(entries, 2); /* The two entries are restore and handle_info. */
 }
 
 TEST_WITH(nodes_that_report_at_once_lose_no_record, begin, end_with_store)
@@ -597,7 +597,7 @@ TEST_WITH(a_database_tells_the_first_node_of_an_unclean_end, begin, end_with_sto
     assert_false(is_unclean(a) || is_unclean(b));
     assert_int_equal(stored_rows(), 2);
 
-    mesh_test_crash(a); /* b takes over, so a later node finds only the time */
+    mesh_test_crash(a); /* The node b takes over, so a later node finds only the time of this unclean end. */
     mesh_test_advance(HOUR_MS);
     assert_int_equal(mesh_node_stop(b), MESH_OK);
     assert_int_equal(stored_rows(), 1);
@@ -646,7 +646,7 @@ TEST_WITH(a_vanished_peer_without_shards_is_unclean, begin, end_with_store)
     open_store(true);
     mesh_node *a = join("a@host", &shelf);
     mesh_node *b = start("b@host", &shelf, true);
-    mesh_test_advance(10); /* too short for rebalancing */
+    mesh_test_advance(10); /* This is too short for any shard to move to b. */
     mesh_test_crash(b);
     mesh_test_advance(SETTLE_MS);
     assert_in_range(since_unclean_ms(a), 0, SETTLE_MS);
@@ -687,7 +687,7 @@ TEST_WITH(a_file_store_tells_whether_it_was_closed, folder_make, folder_remove)
     assert_int_equal(mesh_store_close(store), MESH_OK);
     for (int opened = 0; opened < 2; opened++) {
         assert_int_equal(mesh_store_open(folder_path("killed"), &store, NULL), MESH_OK);
-        if (opened > 0) /* the first node has saved what it found */
+        if (opened > 0) /* The first node has saved the unclean end that it found. */
             assert_false(store_was_left_open(store_of(store)));
         assert_true(visit(store));
         assert_false(store_was_left_open(store_of(store)));
@@ -695,7 +695,7 @@ TEST_WITH(a_file_store_tells_whether_it_was_closed, folder_make, folder_remove)
     }
 }
 
-/* With real threads, because the test kit neither polls nor retries. */
+/* This test uses real threads, because the test kit neither polls nor retries. */
 TEST_WITH(running_nodes_retry_the_store_and_notice_a_lift_in_it, NULL, NULL)
 {
     open_store(true);

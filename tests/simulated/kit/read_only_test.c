@@ -13,14 +13,14 @@
 static mesh_store *store;
 static mesh_node *node;
 static uint32_t snapshots;
-static int added_by_restore; /* stands for a conversion */
+static int added_by_restore; /* a number that restore adds, to imitate the conversion of a state */
 static int reminded;
 
 static int cell_init(mesh_process *self, void *state, mesh_term arg)
 {
     (void)arg;
     *(int *)state = 10;
-    return mesh_read_only(self); /* has no effect here */
+    return mesh_read_only(self); /* The call has no effect in init. */
 }
 
 static int cell_restore(mesh_process *self, void *state, mesh_term saved)
@@ -34,7 +34,7 @@ static int cell_restore(mesh_process *self, void *state, mesh_term saved)
 static int cell_snapshot(mesh_process *self, const void *state, mesh_buf *out)
 {
     snapshots++;
-    assert_int_equal(mesh_read_only(self), MESH_OK); /* nor here */
+    assert_int_equal(mesh_read_only(self), MESH_OK); /* The call has no effect in snapshot. */
     return mesh_build(out, "~i", *(const int *)state);
 }
 
@@ -86,7 +86,7 @@ static void start(bool durable, bool checks)
                               .durable = durable};
     assert_int_equal(mesh_store_open(folder_path("cells.db"), &store, NULL), MESH_OK);
     node = new_node((mesh_node_options){.store = store, .log = logged_sink});
-    if (!checks) /* the kit has no option for it */
+    if (!checks) /* The test kit has no option that turns the check off. */
         node->runtime.options.check_read_only = false;
     assert_int_equal(mesh_register_module(node, &cell), MESH_OK);
     serve_shards(node, "c", 1);
@@ -99,7 +99,7 @@ static void crash(void)
     mesh_test_advance(1000);
 }
 
-/* Returns the number of snapshots that a call takes. */
+/* Makes a call, checks its answer, and returns the number of snapshots that it has taken. */
 static uint32_t step(const char *operations, const char *answer)
 {
     const uint32_t before = snapshots;
@@ -155,7 +155,8 @@ TEST(a_handler_may_suspend)
     assert_int_equal(step("\"+\"", "11"), 1);
     assert_int_equal(step("\"rs\"", "11"), 0);
     assert_int_equal(step("\"s+\"", "11"), 2);
-    assert_int_equal(step("\"+s-r\"", "13"), 2); /* the claim is true, but 13 was saved meanwhile */
+    /* The handler's changes cancel out, but the value 13 was saved while it was suspended. */
+    assert_int_equal(step("\"+s-r\"", "13"), 2);
     crash();
     assert_int_equal(step("\"r\"", "12"), 1);
 }

@@ -22,12 +22,12 @@ static mesh_node *node;
  * runs its message as one, and replies {Version, Number}. */
 
 static struct {
-    const char *restore[4], *terminate; /* scripts; the first by version */
-    char events[256];                   /* restores and terminates */
+    const char *restore[4], *terminate; /* the scripts of restore, indexed by version, and of terminate */
+    char events[256];                   /* a log of the calls of restore and terminate */
     char infos[256];
     mesh_from owed;
     mesh_timer timer;
-    int error; /* of the operation 'e' */
+    int error; /* the error that the operation 'e' returns */
 } seen;
 
 struct narrow {
@@ -151,7 +151,7 @@ static int cell_restore(int version, mesh_process *self, void *state, mesh_term 
 static int cell_call(int version, mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
     mesh_bytes script = {0};
-    if (mesh_match(message, "~b", &script) != MESH_OK) /* a join */
+    if (mesh_match(message, "~b", &script) != MESH_OK) /* Any message that is not a script is a client's join. */
         return mesh_replyf(from, "{:ok, nil}");
     const int rc = run(self, script.data, script.len, number_of(version, state));
     if (script.len > 0 && *(const char *)script.data == 'd') {
@@ -343,7 +343,7 @@ static void passivate(void)
     assert_int_equal(mesh_passivate(node, "c", 0, NULL), MESH_OK);
 }
 
-/* Compares a log, and clears it. */
+/* Asserts that a log has the expected text, and clears it. */
 #define assert_seen(log, expected) (assert_string_equal(log, expected), (void)((log)[0] = '\0'))
 
 /* ---- Switching ---- */
@@ -354,7 +354,8 @@ TEST_RUNS(a_process_switches_before_its_next_message, BOTH)
     start(cell(1));
     assert_string_equal(call("a", "++"), "{1, 2}");
     const mesh_pid pid = pid_of("a");
-    call_later("a", "+", replies); /* ahead of the sweep's message */
+    /* This call is queued ahead of the message by which the reload switches the process. */
+    call_later("a", "+", replies);
     assert_int_equal(replace(cell(2), NULL), MESH_OK);
     assert_string_equal(call("a", "+"), "{2, 4}");
     assert_seen(replies, "{2, 3}/0 ");
@@ -365,7 +366,7 @@ TEST_RUNS(a_process_switches_before_its_next_message, BOTH)
     assert_string_equal(reload(1), "2 0 0 0");
     assert_string_equal(call("a", ""), "{1, 4}");
     assert_int_equal(report.reloads, 2);
-    assert_string_equal(reload(1), "2 0 0 0"); /* no change */
+    assert_string_equal(reload(1), "2 0 0 0"); /* Reloading the same version changes nothing. */
     assert_int_equal(report.reloads, 2);
 }
 
@@ -383,7 +384,7 @@ TEST_RUNS(idle_processes_switch_and_stay_idle, BOTH)
     }
     mesh_test_advance(8000);
     module = cell(2);
-    module.idle_timeout_ms = 10000; /* takes effect too */
+    module.idle_timeout_ms = 10000; /* The new timeout takes effect too. */
     assert_int_equal(replace(module, NULL), MESH_OK);
     assert_string_equal(await(), "300 0 0 0");
     mesh_test_advance(6000);
@@ -403,7 +404,8 @@ TEST_RUNS(an_owed_reply_delays_the_switch, BOTH)
     assert_string_equal(call("a", "+"), "{1, 2}");
     assert_string_equal(reload(3), "0 1 0 0");
     assert_int_equal(mesh_replyf(seen.owed, ":late"), MESH_OK);
-    assert_string_equal(await(), "1 0 0 0"); /* without a further message, and straight to the newest version */
+    /* The process switches without a further message, and directly to the newest version. */
+    assert_string_equal(await(), "1 0 0 0");
     assert_seen(seen.events, "switch3 :reload1 ");
     assert_string_equal(call("a", ""), "{3, 2}");
     assert_seen(replies, ":late/0 ");
@@ -416,7 +418,7 @@ TEST_RUNS(a_suspended_handler_finishes_on_the_old_code, BOTH)
     call_later("a", "+z+", replies);
     mesh_test_settle();
     assert_string_equal(reload(2), "0 1 0 0");
-    seen.restore[2] = "z+"; /* and a reload overtakes this switch */
+    seen.restore[2] = "z+"; /* This switch suspends, and the next reload arrives meanwhile. */
     mesh_test_advance(150);
     assert_seen(replies, "{1, 2}/0 ");
     assert_string_equal(reload(3), "0 1 0 0");
@@ -494,7 +496,8 @@ TEST(a_supervised_process_switches)
     assert_int_equal(mesh_whereis(node, "cell", &after), MESH_OK);
     assert_int_equal(after.number, before.number);
     assert_int_equal(mesh_supervisor_stop(node, &supervisor, 1000), MESH_OK);
-    assert_seen(seen.events, "switch2 :reload1 :shutdown2 "); /* by its link */
+    /* The child is shut down through its link to the supervisor. */
+    assert_seen(seen.events, "switch2 :reload1 :shutdown2 ");
 }
 
 /* ---- Refusals ---- */
@@ -516,14 +519,15 @@ TEST_RUNS(a_refusal_leaves_the_process_on_the_old_code, BOTH)
     seen.events[0] = '\0';
     assert_string_equal(call("large", "+"), "{1, 3}");
     assert_string_equal(call("new", ""), "{3, 0}");
-    assert_seen(seen.events, ""); /* no second attempt */
+    assert_seen(seen.events, ""); /* The refused switch is not attempted again. */
     mesh_test_advance(5000);
     assert_seen(seen.infos, ":tick@3 ");
-    assert_int_equal(replace(cell(2), NULL), MESH_OK); /* stops those that accept */
+    /* The restore of version 2 stops the processes that it accepts. */
+    assert_int_equal(replace(cell(2), NULL), MESH_OK);
     assert_string_equal(call("large", ""), "{1, 3}");
     seen.restore[2] = NULL;
     mesh_test_settle();
-    assert_string_equal(reload(2), "1 0 0 0"); /* the same definition is tried again */
+    assert_string_equal(reload(2), "1 0 0 0"); /* A reload with the same definition tries the switch again. */
     assert_string_equal(report.id, "");
     assert_int_equal(pid_of("large").number, pid.number);
 }
@@ -579,7 +583,8 @@ TEST_RUNS(a_transient_error_of_restore_selects_no_old_code, BOTH)
         assert_string_equal(call("a", ""), "MESH_EINIT");
         mesh_test_advance(6000);
     }
-    seen.restore[3] = "!"; /* nor does it on the way back from a refusal */
+    /* A transient error selects no older code either when it occurs in the fallback from a version that has refused. */
+    seen.restore[3] = "!";
     assert_string_equal(reload(3), "0 0 0 0");
     assert_string_equal(call("a", ""), "MESH_EINIT");
     seen.error = MESH_OK;
@@ -626,7 +631,7 @@ TEST(another_build_ends_a_quarantine)
     quarantine_blame(&node->runtime, class, mesh_str("a"), 0, "SIGSEGV", 60000);
     assert_string_equal(reload(2), "0 0 0 0");
     assert_string_equal(call("a", ""), "MESH_EBACKOFF");
-    versions_newest(class->module)->module.build.hash++; /* as if it came from another file */
+    versions_newest(class->module)->module.build.hash++; /* Pretend that the version has come from another file. */
     assert_string_equal(call("a", ""), "{2, 0}");
 }
 
@@ -649,7 +654,7 @@ TEST_RUNS(a_durable_switch_is_saved_as_a_step, DURABLE)
     seen.restore[2] = "+wgpz";
     assert_int_equal(replace(cell(2), NULL), MESH_OK);
     mesh_test_advance(50);
-    assert_seen(seen.infos, ""); /* nothing is saved while it is suspended */
+    assert_seen(seen.infos, ""); /* Nothing is saved while the restore is suspended. */
     mesh_test_advance(100);
     assert_seen(seen.infos, "2@0 ");
     mesh_test_crash(node);
@@ -668,7 +673,7 @@ TEST_RUNS(a_refused_step_is_discarded, DURABLE)
     call_later("a", "+w+wmp", replies);
     while (mesh_test_mailbox(node, "c", "Cell", "a", NULL, 0) > 0)
         assert_true(mesh_test_step());
-    seen.restore[2] = "W++wgMmppcz!"; /* while that step is not yet saved */
+    seen.restore[2] = "W++wgMmppcz!"; /* This restore runs while the previous step is not yet saved. */
     assert_int_equal(replace(cell(2), NULL), MESH_OK);
     assert_string_equal(call("a", "+p#"), "{1, 2}");
     assert_string_equal(await(), "0 0 1 0 rejected");
@@ -693,7 +698,7 @@ TEST_RUNS(clients_do_not_hear_a_refused_restore, DURABLE)
     assert_string_equal(reload(2), "0 0 1 0 rejected");
     assert_string_equal(call("a", "+b"), "{1, 1}");
     assert_string_equal(mesh_test_client_next(client), "{\"number\", 1}");
-    seen.restore[2] = "+b!"; /* a discarded event is a gap in their stream */
+    seen.restore[2] = "+b!"; /* The discarded event leaves a gap in the client's stream. */
     assert_string_equal(reload(2), "0 0 1 0 rejected");
     assert_string_equal(mesh_test_client_next(client), ":lost");
     assert_string_equal(mesh_test_client_join(client, "c", "Cell", "a", NULL), "{:ok, nil}");
@@ -759,7 +764,7 @@ TEST(unknown_fields_survive_switches)
     mesh_test_settle();
     assert_int_equal(replace(after, NULL), MESH_OK);
     assert_string_equal(call("a", ""), "{1, \"ada\"}");
-    assert_string_equal(reload(2), "0 0 1 0 rejected"); /* it reads no map */
+    assert_string_equal(reload(2), "0 0 1 0 rejected"); /* Version 2 cannot read a map. */
     assert_int_equal(replace(before, NULL), MESH_OK);
     assert_string_equal(call("a", ""), "{\"ada\", 2}");
     assert_int_equal(replace(after, NULL), MESH_OK);
@@ -852,12 +857,12 @@ TEST(reloads_need_the_option_and_are_limited)
 /* ---- States that tasks point into ---- */
 
 struct account {
-    int64_t unused[2], balance; /* the allocator overwrites the start of a freed block */
+    int64_t unused[2], balance; /* `unused` comes first, because the allocator overwrites the start of a freed block. */
     char *owner;
 };
 
 static int (*start_bonus)(void *account); /* one of the bonus_by functions */
-static int bonuses;                       /* that have found their account intact */
+static int bonuses;                       /* the number of bonuses that have found their account intact */
 
 static void bonus_add(void *context, int error, const mesh_result *result)
 {
@@ -962,7 +967,7 @@ static void assert_state_outlives(enum parting parting, bool reloadable)
     }
     mesh_test_settle();
     assert_int_equal(bonuses, 0);
-    for (int round = 0; round < 2; round++) { /* before and after the bonus */
+    for (int round = 0; round < 2; round++) { /* One round runs before the bonus is added, and one after it. */
         for (char id[] = "b"; id[0] <= 'z'; id[0]++)
             assert_string_equal(call(id, ""), "0");
         mesh_test_advance(300);

@@ -1,9 +1,10 @@
-// The comparison of types before a reload: what is reported, what is refused, and what must not be.
+// Tests of the comparison of types before a reload: which changes are reported, which are refused, and which must be
+// neither.
 #include <mesh_test.hpp>
 
 #include "unit/node/api/cpp/check.hpp"
 
-extern "C" void retire_records(mesh_node *node, const char *module); // retire_records.c
+extern "C" void retire_records(mesh_node *node, const char *module); // defined in retire_records.c
 
 using namespace std::chrono_literals;
 
@@ -84,7 +85,7 @@ mesh::node_options reloadable()
 
 enum mode { usual, strict, dry };
 
-// Returns the verdicts and parts of the new differences, and then "ok" or "refused".
+// Reloads a module. Returns the verdict and the affected part of each new difference, followed by "ok" or "refused".
 std::string reload(mesh::node_ref node, const mesh_module &module, mode how)
 {
     std::string said;

@@ -12,12 +12,13 @@ enum { ROOMS = 8, TICK_MS = 5000 };
 
 static struct script {
     bool is_reloadable, is_durable, adds_losers;
-    mesh_store *store; /* for snapshots, of both nodes */
-    bool rearms;       /* each tick sets a timer for the next */
+    mesh_store *store; /* the store in which both nodes keep their snapshots */
+    bool rearms;       /* whether each tick sets a timer for the next */
     uint32_t tick_ms, refusal_takes_ms;
-    bool has_name, releases; /* the last: terminate gives up the name and the timer */
+    bool has_name, releases; /* If `releases` is set, terminate gives up the name and the timer. */
     int start_error;
-    bool fails_once[ROOMS], fails_in_merge; /* the last: the start after a losing state's terminate fails */
+    /* If fails_in_merge is set, the start that follows the terminate of a losing state fails. */
+    bool fails_once[ROOMS], fails_in_merge;
     int ticks, states;
 } script;
 
@@ -68,7 +69,7 @@ static void room_terminate(mesh_process *self, void *state, mesh_term reason)
     }
 }
 
-/* Every event fails over a bad id, after it has changed the state. */
+/* Every event changes the state, and then fails with MESH_EBADID. */
 static int room_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
     const mesh_request silent = {
@@ -120,7 +121,7 @@ static mesh_node *start(const char *name)
                                                    .reloadable = script.is_reloadable});
     assert_int_equal(mesh_register_module(node, &room), MESH_OK);
     assert_int_equal(mesh_register_module(node, &silent), MESH_OK);
-    room.handle_cast = room_info; /* makes it another version */
+    room.handle_cast = room_info; /* This makes the definition a different version. */
     if (script.is_reloadable)
         assert_int_equal(mesh_replace_modules(node, (const mesh_module *[]){&room}, 1, NULL), MESH_OK);
     mesh_test_join(node);
@@ -198,7 +199,7 @@ TEST_RUNS(a_merge_may_release_and_acquire_again, BOTH)
 TEST_RUNS(a_failed_merge_terminates_each_state_once, BOTH)
 {
     (void)diverge();
-    script.start_error = MESH_EREPLIED; /* which is no crash in a handler */
+    script.start_error = MESH_EREPLIED; /* In a handler, this error would not be a crash. */
     heal();
     assert_logged("WARN process crashed *restore*MESH_EREPLIED*");
 }
@@ -232,7 +233,7 @@ TEST_RUNS(both_states_outlast_many_failed_starts, BOTH)
     script.start_error = MESH_ETIMEOUT;
     heal();
     script.start_error = MESH_OK;
-    mesh_test_advance(1100); /* until the next attempt to merge */
+    mesh_test_advance(1100); /* Wait for the next attempt to merge. */
     call_all(node, "{:ok, 4}");
 }
 

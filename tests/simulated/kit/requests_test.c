@@ -1,4 +1,4 @@
-/* Tests that what a callback requests affects its own process and message, and no other. */
+/* Tests that the requests which a callback makes, such as a stop, affect only its own process and message. */
 #include "support/check.h"
 
 #include <mesh.h>

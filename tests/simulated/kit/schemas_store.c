@@ -1,4 +1,4 @@
-/* See schemas_store.h. The library's internal headers are not for C++. */
+/* Implements schemas_store.h. It is written in C, because the library's internal headers are not valid C++. */
 #include "simulated/kit/schemas_store.h"
 
 #include <mesh_test.h>

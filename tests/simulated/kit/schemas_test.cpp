@@ -15,7 +15,7 @@ using namespace std::chrono_literals;
 namespace
 {
 
-// Each order of the alternatives reads the other's data as the wrong one.
+// Each of these two variants would read the other's saved data as the wrong alternative.
 using right = std::variant<std::int64_t, std::int32_t>;
 using wrong = std::variant<std::int32_t, std::int64_t>;
 
@@ -324,7 +324,7 @@ void a_failing_store_only_delays_the_record()
         CHECK(lab_count_records() == 0);
         mesh_test_advance(30000);
         CHECK(l.call("{:pay, {:integer, 1}}", "b") == ":ok");
-        l.failing_loads = 2; // those of the check for renames and of the report
+        l.failing_loads = 2; // The loads that fail are those of the check for renames and of the report.
         l.restart<other_state>();
         CHECK(logged_count("*change=*") == 0 && l.call(":get", "b") == "MESH_EINIT");
         mesh_test_advance(1000);
@@ -367,7 +367,7 @@ void a_damaged_record_is_skipped()
     CHECK(l.call(":get") == "0" && lab_count_records() == 1);
 }
 
-// Its step is the function that a test gives it.
+// The method `run` of this class calls the function that a test has stored in `step`.
 struct scripted {
     static inline std::function<void(mesh::process &)> step;
     int steps = 0;
@@ -460,7 +460,7 @@ void occasional_calls_load_no_records()
     mesh_test_advance(180000);
     const std::uint32_t loads = lab_count_loads();
     mesh_test_advance(5000);
-    CHECK(lab_count_loads() == loads); // the renewals have ended
+    CHECK(lab_count_loads() == loads); // The node no longer renews its records.
 }
 
 void a_post_from_a_node_without_the_module_is_not_misread()

@@ -19,7 +19,7 @@
 #include "support/shortage.h"
 #include "support/store/fake.h"
 
-enum { BILL_MS = 65000 /* only a poll of the store finds a reminder this far ahead */, SUSPENDED = 16 };
+enum { BILL_MS = 65000 /* beyond the timers: only a poll of the store finds such a reminder */, SUSPENDED = 16 };
 
 static struct {
     struct fake fake;
@@ -156,7 +156,7 @@ static mesh_node *begin_alone(void)
 {
     begin();
     mesh_node *node = start("a@test", false);
-    mesh_test_settle(); /* the registrations read the records of types */
+    mesh_test_settle(); /* This lets the registrations read the records of types. */
     return node;
 }
 
@@ -183,9 +183,9 @@ static int run_service(mesh_node *node, mesh_task_fn fn)
     return rc;
 }
 
-/* ---- Each request fails in turn ---- */
+/* ---- Each request for a resource fails in turn ---- */
 
-/* Returns whether the shortage has occurred. */
+/* Checks that two nodes do their work despite a shortage. Returns whether the shortage has occurred. */
 static bool survive(struct shortage shortage)
 {
     begin();
@@ -353,7 +353,7 @@ TEST(user_code_cannot_take_the_reserve_of_tasks_and_stacks)
     assert_true(order(node, "ada"));
     while (mesh_spawn(node, wait_long, NULL, NULL) == MESH_OK)
         mesh_test_settle();
-    simulation_here()->bounds_pools = false; /* which would empty the worker's cache of stacks */
+    simulation_here()->bounds_pools = false; /* Bounded pools would empty the worker's cache of stacks. */
     for (int i = 0; i < 20; i++) {
         char id[16];
         snprintf(id, sizeof id, "%d", i);
@@ -412,7 +412,7 @@ TEST(the_limit_refuses_a_task_but_never_the_wait_for_one)
     mesh_result_release(&result);
     const struct runtime *rt = &node->runtime;
     assert_true(rt->coroutines_live <= rt->coroutine_max);
-    /* Such waits for all tasks at once must leave the reserve to the workers and the store. */
+    /* Even if all tasks are awaited at once, the reserve of stacks must remain for the workers and the store. */
     assert_true(rt->coroutine_capacity - rt->coroutine_max >=
                 SUSPENDED + rt->options.max_threads + COROUTINES_RESERVED);
 }

@@ -16,7 +16,7 @@ enum { WAIT_MS = 50, SETTLE_MS = 6000 };
 
 static mesh_node *node;
 static mesh_pid partner, exit_sender;
-static int outcome; /* of the latest mesh_gen_call */
+static int outcome; /* the result of the latest mesh_gen_call */
 
 static mesh_request request_to(const char *capability, const char *id)
 {
@@ -191,7 +191,8 @@ TEST_RUNS(terminate_can_call_after_an_exit_signal, PLAIN_AND_DURABLE)
     assert_int_equal(outcome, MESH_OK);
 }
 
-/* The call that the first exit signal causes must fail, since it might never be answered. */
+/* The first exit signal makes the process call another one. The kill must interrupt that call, since it might never be
+ * answered. */
 static void expect_kill_to_interrupt(const char *script)
 {
     cast("c", "a", script);
@@ -273,7 +274,7 @@ TEST_RUNS(a_request_to_end_runs_no_init, PLAIN_AND_DURABLE)
     expect_no_init(remove_and_add_capability);
 }
 
-/* As `mesh show` does. */
+/* Inspects the process as `mesh show` does. */
 static void inspect(void)
 {
     const uint64_t number = live_number(&node->runtime, &(mesh_store_key){"c", "Tally", mesh_str("a")});

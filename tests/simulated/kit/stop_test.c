@@ -24,9 +24,9 @@ static struct run {
     unsigned traits;
     mesh_store *store;
     mesh_node *node;
-    int64_t steps; /* that rooms have begun */
+    int64_t steps; /* the number of steps that rooms have begun */
     int64_t ticks;
-    mesh_timer timer; /* of the latest tick */
+    mesh_timer timer; /* the timer of the latest tick */
 } run;
 
 /* ---- The module ---- */
@@ -62,7 +62,7 @@ static int64_t next_room(mesh_process *self)
     return (room + 1) % ROOMS;
 }
 
-/* Adds 1 here and at the ledger, and has the next room do the other steps. */
+/* Adds 1 to this room and to the ledger, and passes the remaining steps on to the next room. */
 static int room_step(mesh_process *self, int64_t *sum, int64_t steps)
 {
     mesh_node *node = mesh_process_node(self);
@@ -127,7 +127,7 @@ static int room_call(mesh_process *self, void *sum, mesh_from from, mesh_term me
 {
     int64_t n;
     (void)self;
-    if (mesh_match(message, ":refused") == MESH_OK) /* as after a call to a shard that no node holds */
+    if (mesh_match(message, ":refused") == MESH_OK) /* Fail as after a call to a shard that no node holds. */
         return MESH_ENOCAPABILITY;
     assert_int_equal(mesh_match(message, "~i", &n), MESH_OK);
     return mesh_replyf(from, "~i", *(int64_t *)sum += n);
@@ -188,7 +188,7 @@ static int64_t add_to_all(mesh_node *node, int64_t add)
     return total;
 }
 
-/* Returns the losses that the stop reports. */
+/* Stops the node, and asserts that this takes at most `ms`. Returns the number of losses that the stop reports. */
 static uint64_t stop_within(mesh_node *node, uint32_t ms)
 {
     const uint64_t began_ms = mesh_test_now_ms();
@@ -212,7 +212,7 @@ static void assert_all_steps_are_whole(mesh_node *node)
     assert_int_equal(sum, run.steps);
 }
 
-/* Returns what `mesh drain` gets. */
+/* Drains the node, and returns the answer that `mesh drain` would get. */
 static const char *drain_by_command(mesh_term args)
 {
     static char text[512];
@@ -284,7 +284,8 @@ TEST_RUNS(a_cast_by_pid_is_refused_or_handled, WITH(MEMBER))
     assert_int_equal(mesh_drain(run.node, STEP_MS), MESH_ETIMEOUT);
     assert_int_equal(mesh_gen_cast(run.node, &room, mesh_constant("{:step, 1}")), MESH_ESTOPPING);
     (void)start("b@test");
-    assert_int_equal(mesh_gen_cast(run.node, &room, mesh_constant("{:step, 1}")), MESH_OK); /* behind its release */
+    /* This cast is accepted, and is queued behind the message that releases the room. */
+    assert_int_equal(mesh_gen_cast(run.node, &room, mesh_constant("{:step, 1}")), MESH_OK);
     const int steps = (int)run.steps;
     assert_int_equal(mesh_drain(run.node, DRAIN_MS), MESH_OK);
     assert_int_equal(run.steps, steps + 1);
@@ -358,7 +359,7 @@ TEST_RUNS(the_caller_of_a_refused_handler_keeps_its_state, ALONE_AND_MEMBER(0))
     assert_no_state_is_lost(start("b@test"));
 }
 
-/* The slow link delays its claims. */
+/* The slow link delays the last node's claims. */
 TEST_RUNS(the_last_node_first_claims_the_shards_of_a_departed_peer, WITH(MEMBER))
 {
     mesh_node *caller = start_caller("caller@test"), *other = start("b@test");
@@ -459,7 +460,7 @@ TEST_RUNS(undoing_a_drain_restores_no_removed_capability, WITH(MEMBER))
     mesh_names_free(nodes);
 }
 
-/* The second node lacks the store, so it must leave the rooms alone once it has a module with a state. */
+/* The second node lacks the store, so it must not serve the rooms once it has a module with a state. */
 TEST_RUNS(a_module_that_is_added_during_a_drain_needs_the_store, WITH(MEMBER))
 {
     assert_int_equal(stop_within(run.node, QUICK_MS), 0);
@@ -574,7 +575,8 @@ TEST_RUNS(a_keyed_call_waits_for_the_hello_of_its_holder, WITH(MEMBER | DURABLE)
     mesh_node *holder = start("b@test");
     struct wires *wires = world_wires(world_here(__func__));
     mesh_result result;
-    run.traits = DURABLE; /* mesh_test_join would deliver the hello */
+    /* Without the trait MEMBER, the caller is not joined by mesh_test_join, which would deliver the hello. */
+    run.traits = DURABLE;
     mesh_node *caller = start_caller("caller@test");
     assert_true(wires_join(wires, caller));
     wires_delay(wires, holder, caller, QUICK_MS * UINT64_C(1000000));

@@ -10,7 +10,7 @@
 
 static int handled;
 
-/* Adds the message to the counter. A negative one sets a reminder, which adds 100. */
+/* Adds the number in the message to the counter. A negative number instead sets a reminder, which adds 100. */
 static int counter_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
     int64_t by = 0;
@@ -61,7 +61,7 @@ static const char *add(mesh_node *node, const char *capability, const char *numb
     return mesh_test_call(node, capability, "Counter", "c", number);
 }
 
-/* Returns once the handler has run. With seed 0, its save is not committed yet. */
+/* Casts to the counter, and returns as soon as the handler has run. With seed 0, its save is not committed by then. */
 static void add_uncommitted(mesh_node *node, const char *capability)
 {
     const int before = handled;
@@ -98,7 +98,8 @@ TEST(the_store_in_memory_survives_a_kill)
     mesh_test_end();
 }
 
-/* The killed nodes stop at the end of the test, when their store may be closed, or open and not to be changed. */
+/* The killed nodes are stopped at the end of the test. By then their store may be closed, and if it is still open, they
+ * must not change it. */
 TEST_WITH(a_file_store_survives_a_kill, folder_make, folder_remove)
 {
     for (int closes_early = 0; closes_early < 2; closes_early++) {
@@ -149,7 +150,7 @@ static mesh_node *join(const char *name, const mesh_store *store)
     return new_joined_node((mesh_node_options){.name = name, .store = store, .log_level = MESH_LOG_ERROR});
 }
 
-/* The module comes last, so that it changes what the node has announced. */
+/* The module is registered after the capability, so that it changes what the node has already announced. */
 static mesh_node *serve(mesh_node *node, bool saves)
 {
     mesh_module module = counter;
@@ -264,7 +265,7 @@ TEST(states_from_another_store_replace_no_saved_one)
         mesh_test_cut(a, b);
         mesh_test_advance(90000);
         if (seed >= 2)
-            add_to_all(a, "0", "100"); /* they run on both sides */
+            add_to_all(a, "0", "100"); /* The processes then run on both sides of the cut. */
         add_to_all(serve(b, true), "1", "1");
         mesh_test_heal();
         mesh_test_advance(30000);

@@ -11,7 +11,7 @@ enum { WAIT_MS = 100, SETTLE_MS = 6000 };
 
 static mesh_node *node;
 static mesh_pid supervisor;
-static int running; /* children */
+static int running; /* the number of running children */
 
 static int mute_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {

@@ -27,7 +27,7 @@ static int do_nothing(mesh_node *node, void *arg)
     return MESH_OK;
 }
 
-/* Otherwise each batch of a hand-off would overtake the unfinished shards of the previous one. */
+/* Without this order, each batch of a hand-off would overtake the unfinished shards of the previous one. */
 TEST(urgent_jobs_run_first_and_in_order)
 {
     mesh_node *node;

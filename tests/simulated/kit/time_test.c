@@ -21,7 +21,7 @@ static int set_up(void **state)
 
 FIXTURE(set_up, diary_end)
 
-/* More than a 32-bit number of milliseconds holds. */
+/* Sixty days are more milliseconds than a 32-bit number can hold. */
 TEST(a_timer_of_60_days_takes_60_days)
 {
     const uint64_t day_ms = 86400000;
@@ -60,7 +60,8 @@ TEST(nothing_happens_before_a_step)
     assert_true(mesh_test_step());
     expect_diary("a@0 1");
     tell(node, "a", "4");
-    assert_int_equal(mesh_test_mailbox(node, "diary", "Diary", "a", m, 1), 2); /* only the first is written */
+    /* Only the first of the two messages is copied. */
+    assert_int_equal(mesh_test_mailbox(node, "diary", "Diary", "a", m, 1), 2);
     assert_string_equal(mesh_inspect_text(m[0].term, text, sizeof text), "2");
 
     assert_int_equal(mesh_test_settle(), 3);
@@ -93,7 +94,7 @@ TEST(an_unanswered_call_times_out)
 {
     assert_string_equal(ask(node, "a", ":silence", 0), "MESH_ETIMEOUT");
     assert_int_equal(mesh_test_now_ms(), 5000);
-    /* The deadline of a call holds for what its handler asks. */
+    /* The deadline of a call also applies to the calls that its handler makes. */
     assert_string_equal(ask(node, "b", "{:ask, \"a\", :silence}", 100), "MESH_ETIMEOUT");
     assert_int_equal(mesh_test_now_ms(), 5100);
     mesh_test_settle();
@@ -127,7 +128,8 @@ TEST(repeated_crashes_cause_back_off)
     assert_string_equal(ask(node, "a", "1", 0), "1");
 }
 
-/* In a test it is that of the clock, which stands until it is moved; in production that of the machine. */
+/* In a test, mesh_now_ms follows the simulated clock, which stands still until it is advanced. Outside a test, it
+ * follows the machine's clock. */
 TEST(the_wall_clock_follows_the_simulated_clock)
 {
     const uint64_t begin_ms = mesh_now_ms();
@@ -155,7 +157,7 @@ static mesh_node *start_clock_node(const char *name)
     return started;
 }
 
-/* Relative to the test's own clock. */
+/* Returns how far the node's wall clock is ahead of the test's own. */
 static int64_t skew_ms_of(mesh_node *of)
 {
     return strtoll(mesh_test_call(of, "clocks", "Clock", "a", "nil"), NULL, 10) - (int64_t)mesh_now_ms();
@@ -193,7 +195,7 @@ TEST(monitors_deliver_down_messages)
 
 TEST(blocking_functions_run_in_the_test_thread)
 {
-    assert_string_equal(ask(node, "a", ":block", 0), ":block"); /* the process looks */
+    assert_string_equal(ask(node, "a", ":block", 0), ":block"); /* The handler itself checks the thread. */
 }
 
 static int ten_calls(mesh_node *of, void *arg)
@@ -214,11 +216,11 @@ TEST(tasks_are_awaited)
     assert_int_equal(value, 10);
 }
 
-/* ---- Chance ---- */
+/* ---- Random orders ---- */
 
 enum { TALKERS = 4 };
 
-/* Several processes send several messages to one each; what that one got, in order. */
+/* Makes several processes send three messages each to one listener. Returns the diary, which shows their order. */
 static const char *talk(uint64_t seed)
 {
     static char order[8192];
@@ -246,7 +248,7 @@ TEST_WITH(a_seed_always_gives_the_same_order, NULL, NULL)
         snprintf(again, sizeof again, "%s", talk(seed));
         assert_string_equal(talk(seed), again);
         others += strcmp(first, again) != 0;
-        /* Whatever the order, that of each sender stays. */
+        /* In every order, the messages of each single sender stay in sequence. */
         for (int i = 0; i < TALKERS; i++) {
             char one[32], next[32];
             for (int k = 0; k < 2; k++) {

@@ -31,7 +31,8 @@ static void on_fetch(mesh_test_fetch *fetch, void *context)
     mesh_test_respond(fetch, 200, NULL, mesh_str(""));
 }
 
-/* `work` saves a message that adds 1, and ends the activation. */
+/* The script `work` saves a message that will add 1, and ends the activation. Each restore then runs the script
+ * `trouble`, for TROUBLE_MS. */
 static void check_trouble(const char *work, uint32_t attempts, const char *trouble, bool is_awake, bool is_shared)
 {
     mesh_module module = scripted_module("M");

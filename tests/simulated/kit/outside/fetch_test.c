@@ -1,4 +1,5 @@
-/* The rules that hold for the fetches of all processes. Each test runs with a durable module and with a plain one. */
+/* Tests of the rules that hold for the fetches of all processes. Each test runs with a durable module and with a plain
+ * one. */
 #include "simulated/kit/outside/fetcher.h"
 
 #include <stdio.h>
@@ -153,7 +154,8 @@ TEST_RUNS(each_attempt_of_a_stream_begins_with_a_start, BOTH)
     mesh_test_fetch *request = await_request(0);
     mesh_test_stream(request, mesh_str("data: one\n\nevent: usage\ndata: t"));
     mesh_test_stream(request, mesh_str("wo\n\ndata: thr"));
-    mesh_test_end_fetch(request, MESH_TEST_COMPLETE); /* within an event, as a server without a length may */
+    /* The response ends inside an event, which can happen if the server has sent no length. */
+    mesh_test_end_fetch(request, MESH_TEST_COMPLETE);
     request = await_request(1020);
     mesh_test_stream(request, mesh_str("data: again\n\n"));
     mesh_test_advance(60000);
@@ -183,7 +185,7 @@ TEST_RUNS(lines_and_chunks_arrive_in_order, BOTH)
     scene_end();
 }
 
-/* The process takes far longer than silence_ms, and serves calls between its events. */
+/* The process takes far longer than silence_ms to handle the stream, and serves calls between its events. */
 TEST_RUNS(a_slow_process_pauses_its_transfer, BOTH)
 {
     enum { LINES = 200, LINE = 1000 };
@@ -413,7 +415,7 @@ TEST_RUNS(a_full_lane_refuses_plain_fetches_and_holds_saved_ones, BOTH)
     scene_end();
 }
 
-/* Starts fetches whose servers send a large part and then stall. They finish in the end. */
+/* Starts fetches whose servers send a large part of the response and then stall. In the end, the servers finish. */
 static void stall_large_responses(const char *module, bool is_stream)
 {
     enum { FETCHES = 40, PART_BYTES = 400 << 10, BUDGET_BYTES = 2 << 20 };
@@ -492,7 +494,8 @@ TEST_RUNS(unhandled_responses_hold_back_only_their_own_process, BOTH)
 
 /* ---- Moves and stops ---- */
 
-/* Makes scene.node a second node, and begins to drain the first, which has the process. */
+/* Starts a second node as scene.node, and begins to drain the first, on which the process runs. Returns the first
+ * node. */
 static mesh_node *begin_move(void)
 {
     mesh_node *old = scene.node;

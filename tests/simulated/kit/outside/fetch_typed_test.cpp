@@ -5,7 +5,7 @@ extern "C" {
 #include "support/check.h"
 #include "support/logged.h"
 
-// From node/admin/functions.h, which is not valid C++.
+// This declaration is copied from node/admin/functions.h, which is not valid C++.
 int functions_call_standalone(mesh_node *node, const char *function, mesh_term args, mesh_buf *result);
 }
 
@@ -21,7 +21,7 @@ struct tick {
 };
 MESH_FIELDS(tick, n, note);
 
-bool is_broken; // the method `fetched` throws
+bool is_broken; // whether the method `fetched` throws
 
 template <int Version> struct reader {
     std::string seen;
@@ -56,7 +56,7 @@ template <int Version> struct reader {
             .header("x-signature", prefix + std::to_string(Version) + " " + std::to_string(next.number) + next.method +
                                        next.url + next.body);
     }
-    // It has the name and the arity of the outcome's message.
+    // This method has the same name and arity as the library's own message for the outcome of a fetch.
     void fetched(const http::response &r, const std::string &url, int number)
     {
         if (is_broken)
@@ -127,7 +127,7 @@ struct deaf {
 MESH_FIELDS(deaf, seen);
 MESH_METHODS(deaf, ended, note);
 
-// The version with seconds would read the other's 3000 as 3.
+// A version whose Span is seconds would read the 3000 that a version with milliseconds has saved as 3 seconds.
 template <class Span> struct timed {
     std::int64_t sum = 0;
 
@@ -363,7 +363,7 @@ TEST(a_strict_reload_keeps_the_method_of_a_saved_stream)
     assert_int_equal(mesh_replace_modules_with(test.server(0).get(), list, 1, &strict, &why), MESH_OK);
 }
 
-// The form in which mesh check passes the messages of a saved fetch.
+// Returns whether the class can read a message, given in the form in which `mesh check` passes those of a saved fetch.
 bool is_readable(const std::string &message)
 {
     mesh::buffer parsed;
@@ -446,7 +446,7 @@ TEST(an_undone_step_neither_sends_nor_cancels)
     assert_string_equal(ada.call(&first::take).c_str(), "still here;200;");
 }
 
-// The undone cancel gives a claim back, and the next one has the same key and number.
+// The cancel gives the fetch's claim back, but is then undone. The fetch's next claim has the same key and number.
 TEST(an_undone_cancel_of_an_unsent_request_keeps_its_claim)
 {
     mesh::test test(options());

@@ -1,4 +1,4 @@
-/* Saved fetches that wait for a place: they cost nothing, lose no attempt, and delay no other work. */
+/* Tests that saved fetches which wait for a free transfer cost nothing, lose no attempt, and delay no other work. */
 #include "simulated/kit/outside/fetcher.h"
 
 #include <stdio.h>
@@ -33,7 +33,7 @@ static void begin(uint32_t idle_timeout_ms, uint64_t max_processes)
     served = 0;
 }
 
-/* Asks the processes with the numbers from `first` to `last`. */
+/* Sends a command to each process whose id is a number from `first` to `last`. */
 static void ask_each(unsigned first, unsigned last, const char *command)
 {
     static char id[16];
@@ -55,7 +55,7 @@ static void serve_all(void)
     mesh_test_settle();
 }
 
-/* A poll makes the processes with claims check their versions. */
+/* Asserts that a save is only a version check, which a poll of the store causes in the processes that have claims. */
 static void assert_is_check_of_claim(struct fake *database, const struct store_save *save)
 {
     (void)database;
@@ -115,7 +115,7 @@ TEST(a_kill_costs_only_the_claims_of_all_origins)
     scene_end();
 }
 
-/* A poll sees only the earliest row of a process, which is its fetch. */
+/* A poll of the store sees only the earliest row of a process, which here is its fetch and not its reminder. */
 TEST(reminders_fire_on_time_behind_a_waiting_fetch)
 {
     for (int restarts = 0; restarts < 2; restarts++) {
@@ -132,7 +132,8 @@ TEST(reminders_fire_on_time_behind_a_waiting_fetch)
     }
 }
 
-/* The processes are listed by the times of their fetches, which say nothing about those of their reminders. */
+/* The scheduler lists the processes by the times of their fetches, which say nothing about the times of their
+ * reminders. */
 TEST(a_full_scheduler_delays_no_reminder_of_a_waiter)
 {
     const uint32_t usual = due_items_max;
@@ -304,7 +305,8 @@ TEST(beyond_the_limit_of_waiters_a_fetch_is_postponed)
     scene_end();
 }
 
-/* A reload of the rows, or a pass over them in steps, would make the cost of each fetch grow with their number. */
+/* If each fetch reloaded the process's rows, or went through them in several steps, its cost would grow with the number
+ * of fetches. */
 TEST(many_fetches_of_one_process_take_a_few_commits_each)
 {
     begin(1000, 0);

@@ -283,7 +283,8 @@ void scene_reload(void)
     mesh_module next = fetcher_module;
     next.name = scene.module;
     next.durable = strcmp(scene.module, "Saved") == 0;
-    next.terminate = NULL; /* an equal definition would replace nothing */
+    /* The new version must differ, since an equal definition would replace nothing. */
+    next.terminate = NULL;
     assert_int_equal(mesh_replace_modules(scene.node, (const mesh_module *[]){&next}, 1, NULL), MESH_OK);
 }
 

@@ -16,33 +16,33 @@
 extern struct scene {
     mesh_node *node;
     const char *module, *id;
-    mesh_node_options options;  /* of the next node */
-    uint32_t max_transfers;     /* of its service "api" */
-    bool lacks_service;         /* it has no such service */
-    mesh_fetch_request request; /* of the next fetch */
-    mesh_pid pid;               /* of the last process that was called */
-    mesh_reason why;            /* of the last one */
+    mesh_node_options options;  /* the options of the next node that starts */
+    uint32_t max_transfers;     /* the limit of that node's service "api" */
+    bool lacks_service;         /* whether that node lacks the service "api" */
+    mesh_fetch_request request; /* the request of the next fetch */
+    mesh_pid pid;               /* the pid of the last process that was called */
+    mesh_reason why;            /* the reason that the last call of mesh_fetch has given */
 
-    const char *failing;   /* handle_info fails for the messages that contain this text, … */
-    uint32_t failures;     /* … so many times */
-    uint32_t event_ms;     /* the time that each event takes */
-    uint32_t retry_ms;     /* the next outcome asks for a retry */
-    bool refetches;        /* each outcome starts its fetch again */
-    bool fetches_at_start; /* init and restore start the fetch "boot" */
-    bool reminder_fetches; /* a reminder starts the fetch "r" */
+    const char *failing;   /* handle_info fails for the messages that contain this text. */
+    uint32_t failures;     /* how many more times handle_info fails for such messages */
+    uint32_t event_ms;     /* the time that the handler takes for each event */
+    uint32_t retry_ms;     /* If this is not 0, the handler of the next outcome asks for a retry after this time. */
+    bool refetches;        /* whether the handler of each outcome starts its fetch again */
+    bool fetches_at_start; /* whether init and restore start the fetch "boot" */
+    bool reminder_fetches; /* whether the handler of a reminder starts the fetch "r" */
     bool fails_to_restore;
     void (*on_restore)(mesh_process *self);
     int (*on_attempt)(mesh_process *self, mesh_term info); /* handles {:fetch_attempt, …} */
-    bool counts_restores;                                  /* restore adds 100 to the state, and publishes it */
-    bool has_restored;                                     /* in that way */
+    bool counts_restores;                                  /* whether restore adds 100 to the state, and publishes it */
+    bool has_restored;                                     /* whether such a restore has run */
     uint64_t events, event_bytes;
-    uint64_t reminders, late_ms;     /* that have fired, and their longest delay */
-    uint64_t found_state;            /* by the last handle_info */
-    char key[MESH_ATTEMPT_KEY_SIZE]; /* of the last outcome in a durable process */
+    uint64_t reminders, late_ms;     /* the number of reminders that have fired, and their longest delay */
+    uint64_t found_state;            /* the state that the last handle_info has found */
+    char key[MESH_ATTEMPT_KEY_SIZE]; /* the attempt key of the last outcome in a durable process */
     struct fake database;
 } scene;
 
-/* Begins a test with one node, whose calls go to `module`. Without a module it starts no node. */
+/* Begins a test with one node, whose calls go to `module`. If module is NULL, no node is started. */
 void scene_begin(const char *module);
 void scene_end(void);
 
@@ -61,10 +61,12 @@ void scene_reload(void);
  * unless it is pending, and replies with its outcome. */
 const char *ask(const char *command);
 
-/* Runs mesh_test_settle, and takes the oldest message that handle_info has had, in brief. "" if there is none. */
+/* Runs mesh_test_settle. Then removes and returns a summary of the oldest message that handle_info has received, or ""
+ * if there is none. */
 const char *heard(void);
 
-/* The same as mesh_test_next_fetch, but waits up to so many simulated ms, and fails the test if none comes. */
+/* Works like mesh_test_next_fetch, but waits up to `ms` simulated milliseconds, and fails the test if no request
+ * comes. */
 mesh_test_fetch *await_request(uint64_t ms);
 
 void respond(mesh_test_fetch *request, unsigned status, const char *body);
@@ -72,7 +74,7 @@ void respond(mesh_test_fetch *request, unsigned status, const char *body);
 /* Returns the value of a header, or "". It is valid until the next call. */
 const char *header_of(const mesh_test_fetch *request, const char *name);
 
-/* The number of stored rows of a part. */
+/* Returns the number of stored rows of a part. */
 uint32_t stored_rows(enum store_part part);
 
 mesh_stats scene_stats(void);

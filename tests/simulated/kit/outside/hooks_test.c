@@ -24,7 +24,8 @@ static const mesh_field till_fields[] = {MESH_FIELD(struct till, count), MESH_UN
 static mesh_node *front, *server;
 static mesh_store *store;
 
-/* A hook's body is its reply in Elixir syntax, or a word. A client's payload is read as a hook, to try a forgery. */
+/* The body of a hook is the reply to give, in Elixir syntax, or a single word. The handler also tries to read a
+ * client's payload as a hook, to check that a client cannot forge one. */
 static int till_handle_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
     struct till *till = state;

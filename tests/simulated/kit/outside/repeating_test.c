@@ -154,7 +154,8 @@ static size_t queued(void)
 static void reload(void)
 {
     const mesh_module *const modules[] = {&room};
-    room.handle_cast = room.handle_cast == NULL ? room_cast : NULL; /* an equal definition would replace nothing */
+    /* The new version must differ, since an equal definition would replace nothing. */
+    room.handle_cast = room.handle_cast == NULL ? room_cast : NULL;
     assert_int_equal(mesh_replace_modules(node, modules, 1, NULL), MESH_OK);
     call(":hello", ":ok");
 }

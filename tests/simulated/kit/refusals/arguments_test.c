@@ -1,4 +1,5 @@
-/* Arguments that can only be mistakes fail at once: times, the module of a typed call, and self in a task. */
+/* Tests that arguments which can only be mistakes fail at once: impossible times, the wrong module in a typed call, and
+ * the use of `self` in a task. */
 #include <mesh/actor.h>
 #include <mesh_test.h>
 
@@ -197,7 +198,7 @@ static int use_while_awaited(mesh_node *own, void *self)
     return MESH_OK;
 }
 
-/* By the time it runs, its handle is that of no process, or of the one that sleeps. */
+/* By the time this task uses `self`, that handle belongs to no process, or to another process that is sleeping. */
 static int use_later(mesh_node *own, void *self)
 {
     (void)own;

@@ -80,7 +80,7 @@ TEST(a_table_with_a_gap_is_refused)
 
 struct parcel {
     const char *code;
-    int min, grams; /* the last one is in the place of padding */
+    int min, grams; /* `grams` is unlisted, and lies where the struct would otherwise have padding. */
 };
 MESH_FIELDS(parcel, code, min);
 

@@ -1,4 +1,4 @@
-// What a node refuses of typed C++ actors: unlisted members and renamed tables.
+// Tests that a node refuses typed C++ actors with unlisted members or renamed tables.
 #include <map>
 #include <mutex>
 
@@ -13,7 +13,7 @@ extern "C" {
 namespace
 {
 
-// Nodes that follow each other on one store.
+// A sequence of nodes that run one after another on the same store.
 class deployment
 {
   public:
@@ -31,7 +31,7 @@ class deployment
         node.reset();
         mesh_test_end();
     }
-    // Returns the result of the registration.
+    // Starts the next node with the class T, and returns the result of registering it.
     template <class T, class... Settings> int start(Settings... settings)
     {
         node.emplace(options_).add_capability("app");
@@ -194,7 +194,7 @@ void a_class_without_fields_declares_its_data()
 
 const char *table_names[2];
 
-// It writes only its first table.
+// This class writes only to its first table.
 struct shop {
     mesh::table<int, int> first{table_names[0]}, second{table_names[1]};
 

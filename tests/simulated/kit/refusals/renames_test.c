@@ -1,4 +1,5 @@
-/* A build whose saved data looks renamed is refused. A removal and a return to an earlier build are not. */
+/* Tests that a build is refused if its saved data seems to have been renamed, but not for a removal or a return to an
+ * earlier build. */
 #include <mesh/actor.h>
 #include <mesh_test.h>
 
@@ -7,7 +8,7 @@
 #include "support/logged.h"
 #include "support/record.h"
 
-/* The builds share a struct, whose first member is the one that a call counts. */
+/* All builds share this struct. Each call increments its first member. */
 struct account {
     int first, second;
 };

@@ -22,11 +22,11 @@ enum { KEYS = 24, ATTEMPTS = 100, TEXT = 64 };
 enum caller { BY_KEY, BY_QUOTED_HEADER, BY_CLIENT, CALLERS };
 enum ending { AT_ONCE, AFTER_CHANGE, ROLLS_BACK, DEFERS_TO_HANDLER, DEFERS_TO_THREAD, ENDINGS };
 
-/* What the next handler does. */
+/* The behaviour of the next handler that runs. */
 static struct conduct {
     enum ending ending;
     bool commits, allows_repeat;
-    int status; /* 0: it accepts */
+    int status; /* the status of the handler's refusal, or 0 if it accepts */
 } conduct;
 
 static mesh_node *nodes[2];
@@ -70,7 +70,8 @@ int quota_ask(struct quota *q, mesh_process *self, mesh_requester who, int *run)
 
 MESH_ACTOR(quota, .durable = true);
 
-/* Another caller than a client gets its status as mesh::deferred gives it. */
+/* Answers the deferred call. A caller that is not a client gets the status of a refusal in the way that mesh::deferred
+ * sends it. */
 static int answer(void)
 {
     if (conduct.status == 0)
@@ -145,8 +146,8 @@ static void send_call(mesh_node *node, const char *module, enum caller caller, i
         OK(mesh_public_request(node, &to, &ada, mesh_str("ask"), mesh_str(key), on_done, o));
     } else {
         to.payload = mesh_constant(":take");
-        to.init_arg =
-            caller == BY_QUOTED_HEADER ? annotation_nil() : (mesh_term){0}; /* a typed route gets the status */
+        /* With this annotation, as on a typed route, the caller gets the status of a refusal. */
+        to.init_arg = caller == BY_QUOTED_HEADER ? annotation_nil() : (mesh_term){0};
         OK((caller == BY_KEY ? mesh_call_once_async : mesh_http_call_once)(node, &to, mesh_str(key), on_done, o));
     }
     mesh_test_advance(20);
@@ -195,14 +196,16 @@ static void begin(uint64_t seed)
     }
     serve_shards(nodes[0], "c", 2);
     mesh_test_advance(15000);
-    conduct = (struct conduct){.ending = AFTER_CHANGE}; /* a process that exists keeps the keys of its refusals */
+    /* Create both processes first, since only an existing process keeps the keys of its refusals. */
+    conduct = (struct conduct){.ending = AFTER_CHANGE};
     mesh_test_call(nodes[0], "c", "Typed", "p", ":take");
     mesh_test_call(nodes[0], "c", "Plain", "p", ":open");
 }
 
 /* ---- Tests ---- */
 
-/* Draws a conduct. A client's lasting refusal needs an effect to be stored, and a commit is one in every module. */
+/* Draws a random conduct. A permanent refusal of a client is stored only if its handler had an effect, and a commit
+ * counts as an effect in every module. */
 static struct conduct draw_conduct(uint64_t *seed, bool is_typed, enum caller caller)
 {
     static const int statuses[] = {429, 503, 429, 503, 429, 503, 402, 500, 0};
@@ -213,7 +216,8 @@ static struct conduct draw_conduct(uint64_t *seed, bool is_typed, enum caller ca
     return c;
 }
 
-/* Makes an attempt with a key. *stored is the model of that key: not done while it is unused. */
+/* Makes an attempt with a key. *stored is the outcome that the model expects the store to have for that key. Its
+ * is_done is false while the key is unused. */
 static void attempt(uint64_t *seed, const char *module, int number, struct outcome *stored)
 {
     const enum caller caller = (enum caller)(number % CALLERS);
@@ -291,7 +295,7 @@ TEST(temporary_refusals_do_not_use_up_the_allowance_of_a_client)
     mesh_test_end();
 }
 
-/* Only a client's reply has a status in that place. */
+/* Only in a reply to a client is the second element of this tuple a status. */
 static int reply_with_numbers(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
     (void)self, (void)state, (void)message;

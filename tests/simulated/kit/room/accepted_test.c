@@ -1,5 +1,5 @@
-/* Tests that a cast or an info that was accepted on one node is handled on another, whatever limit it meets there, and
- * that the sending nodes are slowed down. */
+/* Tests that a cast or an info that one node has accepted is handled on the receiving node, whatever limit it meets
+ * there, and that the sending nodes are slowed down instead. */
 #include "simulated/kit/room/sink.h"
 
 #include <stdio.h>
@@ -27,7 +27,7 @@ static void begin_nodes(void)
     assert_string_equal(mesh_test_call(a, "b", "Sink", "b1", ":listen"), ":ok");
 }
 
-/* Sends from a to the process "b1". */
+/* Sends a number from the node a to the process "b1". */
 static int send_number(enum way way, uint32_t n, size_t bytes)
 {
     static const uint8_t zeros[BACKLOG_LARGE_BYTES];
@@ -56,7 +56,7 @@ static uint64_t count_losses(mesh_node *node)
     return count;
 }
 
-/* ---- What was accepted arrives ---- */
+/* ---- Accepted messages arrive ---- */
 
 TEST(a_burst_exceeds_a_full_mailbox)
 {
@@ -79,7 +79,7 @@ TEST(local_senders_cannot_take_the_room_of_accepted_messages)
         static const uint8_t large[BACKLOG_LARGE_BYTES];
         sink_begin(way, 4 * BURST);
         begin_nodes();
-        b->runtime.backlog.max_bytes = 0; /* which leaves 1 KiB for each place of the mailbox */
+        b->runtime.backlog.max_bytes = 0; /* This leaves only 1 KiB for each place in the mailbox. */
         sink_fill(b, "b1", HOLD_MS, 0);
         sink_fill(b, "b2", HOLD_MS, 0);
         while (mesh_castf(b, &other, "{0, ~b}", ((mesh_bytes){large, sizeof large})) == MESH_OK)
@@ -119,7 +119,8 @@ static void cast_to_new_ids(uint32_t first, uint32_t count)
     }
 }
 
-/* Starts b with room for "b1", "b2" and the process that they sleep in. "b1" subscribes, so it is never evicted. */
+/* Starts b with room for three processes: "b1", "b2", and the process that they call in order to sleep. "b1"
+ * subscribes, so it is never evicted. */
 static void begin_with_few_processes(uint64_t seed)
 {
     sink_begin(seed, MAILBOX);
@@ -228,8 +229,9 @@ TEST(a_burst_follows_a_busy_process_that_moves)
     }
 }
 
-/* While "c2" is busy at its old node, "c1" restarts only via the cluster, so its mailbox returns what follows a stop.
- * That must often wait, because b keeps recalling its casts to "c2" over a slow link. */
+/* While "c2" is busy at its old node, "c1" can restart only through the cluster, so after a stop its mailbox gives the
+ * remaining casts back to the cluster. These must often wait there, because b keeps recalling its casts to "c2" over a
+ * slow link. */
 TEST(casts_stay_behind_those_that_a_mailbox_gives_back)
 {
     enum { BUSY_MS = 30000, DELAY_MS = 200, PAUSE_MS = 20 };
@@ -263,7 +265,8 @@ static uint32_t count_queued(void)
     return info.messages;
 }
 
-/* Overfills the mailbox of "b1", which sleeps for ms. The burst follows `first`, unless that is NULL. */
+/* Overfills the mailbox of "b1", which sleeps for `ms`. Unless `first` is NULL, that message is queued ahead of the
+ * burst. */
 static void begin_crowded(enum way way, uint32_t ms, const char *first)
 {
     sink_begin(way, MAILBOX);
@@ -296,7 +299,7 @@ TEST(a_crowded_process_refuses_remote_senders_until_it_has_room)
     }
 }
 
-/* The process takes two messages, which is too little for a credit, and then waits for a long time. */
+/* The process handles two messages, which frees too little room for a credit, and then waits for a long time. */
 TEST(the_room_of_a_process_that_stands_still_goes_to_remote_senders)
 {
     sink_begin(0, MAILBOX);
@@ -402,7 +405,7 @@ TEST(a_crowded_process_has_bounded_room_for_calls)
     sink_expect_senders();
 }
 
-/* Each sleeps first, so that its mailbox is crowded when the other begins to wait. */
+/* Each of the two processes sleeps first, so that its mailbox is crowded when the other begins to wait. */
 TEST(a_deadlock_across_nodes_ends_one_wait)
 {
     static const char *const of_b1[] = {"{:run, 1}", "{:call, \"a1\", nil}", "{:call, \"a2\", {:call, \"a1\", nil}}"};
@@ -459,7 +462,8 @@ TEST(the_end_of_the_link_releases_its_senders)
         assert_int_equal(b->membership->crowds.table.count, 0);
         mesh_test_heal();
         mesh_test_advance(SINK_SETTLE_MS);
-        OK(send_number(way, 2 * MAILBOX + 1, 0)); /* which the new link learns from */
+        /* From this message, the sender learns over the new link that the process is crowded. */
+        OK(send_number(way, 2 * MAILBOX + 1, 0));
         mesh_test_settle();
         assert_int_equal(send_number(way, 0, 0), MESH_EBUSY);
     }
@@ -509,7 +513,7 @@ TEST(a_node_that_is_nearly_full_slows_down_senders_before_max_mailbox)
 {
     sink_begin(1, 4 * BURST);
     begin_nodes();
-    b->runtime.backlog.max_bytes = 0; /* which leaves 1 KiB for each place of the mailbox */
+    b->runtime.backlog.max_bytes = 0; /* This leaves only 1 KiB for each place in the mailbox. */
     sink_fill(b, "b1", HOLD_MS, 0);
     uint32_t sent = 0;
     for (; sent < 4 * BURST && send_number(BY_ID, sent + 1, BACKLOG_LARGE_BYTES) == MESH_OK; sent++)
@@ -546,7 +550,8 @@ TEST(too_many_crowded_processes_slow_down_their_link)
 
 /* ---- Through a third node ---- */
 
-/* Starts a node that forwards a's casts for "c1" to b, since those two have no link. */
+/* Starts the nodes, and returns a third one that forwards the casts for "c1" from a to b, since those two have no
+ * link. */
 static mesh_node *begin_with_relay(void)
 {
     a = sink_node("a@h", "c");

@@ -14,7 +14,7 @@ enum { MAILBOX = 8, HOLD_MS = 500, SLACK_MS = 40, SEEDS = 4, LINK_BYTES = 64 << 
 
 static mesh_node *a, *b;
 
-/* The process "a1" is suspended, and its mailbox is full. */
+/* Begins a test in which the process "a1" is suspended, and its mailbox is full. */
 static void begin_full(uint64_t seed)
 {
     sink_begin(seed, MAILBOX);
@@ -111,12 +111,13 @@ TEST(waiting_senders_neither_refuse_nor_delay_other_messages)
     start_senders("a1", SINK_SENDERS, 10);
     OK(mesh_call_asyncf(a, &to, count_outcome, outcomes, "~u", MAILBOX + 1));
     OK(mesh_castf(a, &to, "~u", MAILBOX + 2));
-    assert_int_equal(mesh_castf(a, &to, "nil"), MESH_EBUSY); /* only a quarter more */
+    /* While senders wait, other messages may exceed the limit by only a quarter. */
+    assert_int_equal(mesh_castf(a, &to, "nil"), MESH_EBUSY);
     expect_all_to_arrive();
     assert_int_equal(outcomes[0], 1);
     sink_expect_numbers(MAILBOX + 2);
 
-    sink_fill(a, "a1", HOLD_MS, MAILBOX); /* once nobody waits, the usual limit applies again */
+    sink_fill(a, "a1", HOLD_MS, MAILBOX); /* Once no sender waits, the usual limit applies again. */
     assert_int_equal(mesh_castf(a, &to, "nil"), MESH_EBUSY);
 }
 
@@ -220,11 +221,13 @@ TEST(senders_that_outrun_a_receiver_do_not_sleep)
 
 /* ---- Room for a process ---- */
 
-/* The only place is taken by "a1", which is busy for HOLD_MS and then stops. */
+/* Begins a test in which the node or shard has no room for another process. "a1" takes that room, is busy for HOLD_MS,
+ * and then stops. */
 static void begin_without_place(uint64_t seed, bool in_shard)
 {
     sink_begin(seed, MAILBOX);
-    sink.options.max_processes = in_shard ? 0 : 2; /* the sleeping process calls another one */
+    /* The limit is two, because a process sleeps by calling another one. */
+    sink.options.max_processes = in_shard ? 0 : 2;
     sink.options.max_shard = in_shard ? 2 : 0;
     a = sink_node("a@h", NULL);
     sink_fill(a, "a1", HOLD_MS, 0);
@@ -260,7 +263,7 @@ TEST(a_wait_for_a_start_counts_as_one_refusal_if_it_times_out)
     }
 }
 
-/* Only a sender that waits makes room. */
+/* Only a sender that waits makes the idle process leave. A plain cast is refused. */
 TEST(a_sender_makes_an_idle_process_leave_a_full_shard)
 {
     for (enum sender_kind kind = TASK; kind < SENDER_KINDS; kind++) {
@@ -369,7 +372,7 @@ TEST(a_sender_that_cannot_wait_fails_even_if_there_is_room)
     const struct sender *s = sender_add(a, "a1", 1);
     OK(mesh_call_asyncf(a, &to, cast_in_callback, &rc, "{:run, 0}"));
     mesh_test_advance(SINK_SETTLE_MS);
-    assert_int_equal(s->rc, MESH_OK); /* a durable handler can wait */
+    assert_int_equal(s->rc, MESH_OK); /* A durable handler can wait. */
     assert_int_equal(rc, MESH_ECONTEXT);
     assert_int_equal(sink.count, 1);
     assert_int_equal(mesh_cast_wait(a, NULL), MESH_EINVAL);
@@ -386,7 +389,8 @@ TEST(waits_are_bounded_and_leave_nothing_behind)
     a = sink_node("a@h", NULL);
     sink_cast(a, "a1", ":listen");
     sink_fill(a, "a1", 3000, MAILBOX);
-    for (int i = 0; i < 2 * SUSPENDED; i++) { /* each thread adds to the limit */
+    /* More than SUSPENDED senders are needed, because each thread adds to the limit. */
+    for (int i = 0; i < 2 * SUSPENDED; i++) {
         sender_add(a, "a1", 1)->to.timeout_ms = 50;
         sender_start(&sink.senders[i], HANDLER);
     }
@@ -458,7 +462,7 @@ static int unregister(mesh_node *node, void *arg)
     return mesh_unregister_capabilities(node, &(const char *){"c"}, 1);
 }
 
-/* The cast follows the process, so the mailbox is no obstacle. */
+/* The cast follows the process to its new node, so it needs no room in the old mailbox. */
 TEST(a_full_mailbox_that_is_closed_for_a_move_delays_no_sender)
 {
     sink_begin(1, MAILBOX);
@@ -485,8 +489,9 @@ TEST(a_stop_of_the_node_ends_every_wait)
             sender_start(&sink.senders[k], k % 2 == 0 ? HANDLER : TASK);
         }
         (void)mesh_node_stop(a);
+        /* A call could fail with MESH_ENOCAPABILITY here too. */
         for (uint32_t k = 0; k < 4; k++)
-            if (sink.senders[k].rc != MESH_OK && sink.senders[k].rc != MESH_ENOCAPABILITY) /* as for a call */
+            if (sink.senders[k].rc != MESH_OK && sink.senders[k].rc != MESH_ENOCAPABILITY)
                 assert_int_equal(sink.senders[k].rc, MESH_ESTOPPING);
         sink_expect_senders();
     }
@@ -511,7 +516,7 @@ static void start_bulk_sender(enum sender_kind kind, uint32_t timeout_ms)
     sender_start(s, kind);
 }
 
-/* The whole transfer takes six seconds, and no cast may wait for two. */
+/* The whole transfer takes six seconds, and no single cast may wait as long as two seconds. */
 TEST(senders_take_turns_at_a_full_link)
 {
     for (uint64_t seed = 0; seed < SEEDS; seed++) {
@@ -524,7 +529,7 @@ TEST(senders_take_turns_at_a_full_link)
     }
 }
 
-/* Neither a timeout of the first sender nor one in the middle leaves the others asleep. */
+/* Whether the first sender in the queue times out or one in the middle, the others must still be woken. */
 TEST(the_queue_for_a_link_survives_timeouts)
 {
     begin_slow_link(1);

@@ -19,10 +19,10 @@ enum { SHARDS = 256, LOADS = 256, TICK_MS = 10, LINK_MS = 50, ROUND_TRIP_MS = 2 
 enum traffic { IDLE, CALLS, CASTS };
 
 struct drain {
-    enum traffic traffic; /* from `from` to the third node */
+    enum traffic traffic; /* the requests that `from` sends to the third node */
     uint32_t link_ms;     /* the delay of all links */
-    uint32_t third_ms;    /* that of the third node's messages to `from`, if it differs */
-    bool is_paused;       /* the third node sends nothing, so its link to `from` ends after 3 s */
+    uint32_t third_ms;    /* the delay of the third node's messages to `from`, or 0 for link_ms */
+    bool is_paused;       /* If set, the third node sends nothing, so its link to `from` ends after 3 s. */
     uint32_t state_bytes;
 
     uint32_t restored, calls, replies, failures;

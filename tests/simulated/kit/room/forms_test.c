@@ -1,5 +1,5 @@
-/* The limits in bytes count a message in the form that they hold. Its frame may be far smaller than its term, or far
- * larger. Either way, a refusal is MESH_EBUSY and passes, and a message that was accepted arrives. */
+/* Tests that the limits in bytes count a message in the form in which it is kept. Its frame may be far smaller than its
+ * term, or far larger. Either way, a refusal is a temporary MESH_EBUSY, and every accepted message arrives. */
 #include <mesh/actor.h>
 #include <mesh_test.h>
 
@@ -63,7 +63,7 @@ static int cast(mesh_node *node, bool has_small_frame)
                            : mesh_castf(node, &to, mesh_message(counter_zeros, many));
 }
 
-/* No node runs until the sender is refused. */
+/* Casts until the sender is refused, while no node runs. Then checks that all accepted casts arrive. */
 static void fill(mesh_node *sender, bool has_small_frame)
 {
     int sent = 0, rc;
@@ -100,7 +100,8 @@ TEST(a_full_link_delivers_what_it_has_accepted)
     serve_module(host, &counter_module, "test");
     mesh_test_advance(8000);
     for (int has_small_frame = 0; has_small_frame < 2; has_small_frame++) {
-        assert_int_equal(cast(sender, has_small_frame), MESH_OK); /* the nodes agree on its type */
+        /* This first cast makes the nodes agree on the message's type. */
+        assert_int_equal(cast(sender, has_small_frame), MESH_OK);
         mesh_test_advance(1000);
         fill(sender, has_small_frame);
     }

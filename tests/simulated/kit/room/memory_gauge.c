@@ -1,4 +1,4 @@
-/* A stand-in for the kernel's figures: see memory_gauge.h. */
+/* A stand-in for the kernel's memory statistics: see memory_gauge.h. */
 #include "simulated/kit/room/memory_gauge.h"
 
 #include "base/util/minmax.h"

@@ -33,7 +33,7 @@ static void begin_nodes(uint32_t max_processes_of_b)
     b = sink_node("b@h", NULL);
 }
 
-/* The sender is busy when its node begins to drain, and then casts. */
+/* Begins the sender's move. The sender is busy when its node begins to drain, and casts afterwards. */
 static void begin_move(void)
 {
     sink_fill(from, "c1", HOLD_MS, 0);
@@ -59,7 +59,8 @@ static void cast_across_move(const struct sender *s)
     expect_order(s);
 }
 
-/* Leaves no place on b for ms, so that casts to "b1" wait there. It needs a limit of two processes. */
+/* Fills the node b with processes for `ms`, so that casts to "b1" wait there until it can start. b must have a limit of
+ * two processes. */
 static void occupy_b(uint32_t ms)
 {
     sink_fill(b, "b2", ms, 0);
@@ -92,7 +93,7 @@ TEST(casts_on_a_crowded_link_stay_ahead)
     }
 }
 
-/* The place becomes free at about the time when the last cast arrives. */
+/* The receiver gets room to start at about the time when the last cast arrives. */
 TEST(casts_that_wait_for_a_place_stay_ahead)
 {
     for (uint32_t ms = 0; ms < 24; ms += 2) {
@@ -117,7 +118,7 @@ TEST(casts_that_wait_for_a_moving_receiver_stay_ahead)
     }
 }
 
-/* The old node's list ends with its link, so the receiver's node must keep the order. */
+/* The old node's list of undelivered casts ends with its link, so the receiver's node must keep the order by itself. */
 TEST(casts_stay_ahead_when_the_old_node_stops)
 {
     for (uint32_t ms = 0; ms < 200; ms += 10) {
@@ -157,7 +158,8 @@ TEST(casts_stay_ahead_when_the_old_node_stops_and_the_receiver_moves)
     }
 }
 
-/* The casts wait for "c2", which stays busy at the old node. A message starts the sender before that has moved. */
+/* The casts wait for "c2", which stays busy at the old node. A message starts the sender on its new node before "c2"
+ * has moved. */
 TEST(a_call_waits_behind_the_casts_and_others_do_not_wait)
 {
     sink_begin(1, MAILBOX);
@@ -178,7 +180,7 @@ TEST(a_call_waits_behind_the_casts_and_others_do_not_wait)
     assert_memory_equal(sink.records, expected, sizeof expected);
 }
 
-/* Moves the sender while its casts wait for a place on b, which becomes free after ms. */
+/* Moves the sender while its casts wait on b for room to start their receiver. That room becomes free after `ms`. */
 static void leave_casts_behind(uint32_t ms)
 {
     sink_begin(1, MAILBOX);
@@ -199,7 +201,8 @@ TEST(the_wait_for_earlier_casts_ends_after_a_minute)
     assert_int_equal(sink.count, 4);
 }
 
-/* The old node's next cast is parked as soon as the earlier ones are delivered, so it always has one waiting. */
+/* The old node's next cast is parked as soon as the earlier ones are delivered, so that node always has an undelivered
+ * cast. */
 TEST(no_call_waits_for_casts_that_were_sent_after_the_move)
 {
     leave_casts_behind(4 * HOLD_MS);
@@ -393,7 +396,8 @@ TEST(typed_actors_that_cast_to_each_other_keep_their_order)
     }
 }
 
-/* The casts of `from` wait at b for a place when b withdraws its capability, or are still on their way there. */
+/* The node b withdraws its capability while casts from the node `from` wait there for their receiver to start, or are
+ * still in transit to it. */
 static void cast_across_withdrawal(uint32_t delay_ms)
 {
     sink_begin(1, MAILBOX);

@@ -23,7 +23,8 @@ static void ignore_result(void *context, int error, const mesh_result *result)
     OK(error);
 }
 
-/* Sends the numbers in runs of one way, with terms on both sides of 64 bytes. */
+/* Sends the numbers as casts, infos and calls, in runs of the same kind. Some terms are shorter than 64 bytes, and some
+ * longer. */
 static int send_mixture(mesh_node *node, void *kinds)
 {
     static const uint8_t zeros[80];
@@ -113,7 +114,7 @@ TEST(an_ending_in_a_pack_keeps_or_counts_the_rest)
             if (n == BURST / 2)
                 sink_cast(a, "c1", crashes ? ":crash" : ":stop");
         }
-        OK(mesh_sendf(a, &sink.pid, "nil")); /* not for the next activation */
+        OK(mesh_sendf(a, &sink.pid, "nil")); /* This message is for the pid, so the next activation must not get it. */
         mesh_test_advance(SINK_SETTLE_MS);
         sink_expect_numbers(crashes ? BURST / 2 : BURST);
         assert_int_equal(sink.count + sink_discarded_casts(a), BURST);
@@ -152,7 +153,7 @@ static int cast_to_first(mesh_node *node, void *arg)
     return MESH_OK;
 }
 
-/* In a task, because freed memory stays with the worker. */
+/* Starts other processes. This runs in a task, because the memory of an ended process is reused by the same worker. */
 static int start_others(mesh_node *node, void *message)
 {
     for (int i = 2; i < 10; i++)
@@ -164,7 +165,7 @@ TEST(a_cast_does_not_reach_the_next_process_in_the_same_memory)
 {
     for (int is_busy = 0; is_busy < 2; is_busy++) {
         begin(1, 0);
-        for (int i = 0; i < 2; i++) /* the second cast leaves a hint */
+        for (int i = 0; i < 2; i++) /* The second cast leaves a hint in the worker's cache. */
             OK(mesh_spawn(a, cast_to_first, NULL, NULL));
         mesh_test_settle();
         sink_cast(a, "a1", ":stop");

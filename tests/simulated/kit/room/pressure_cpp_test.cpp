@@ -1,4 +1,4 @@
-// Which typed C++ actors a node passivates when it is short of memory.
+// Tests which typed C++ actors a node passivates when it is short of memory.
 #include <mesh_test.hpp>
 
 #include "simulated/kit/room/memory_gauge.h"

@@ -1,4 +1,4 @@
-/* A node that is short of memory: which processes it passivates, and which ids it refuses. */
+/* Tests which processes a node passivates, and which ids it refuses, when it is short of memory. */
 #include <mesh/actor.h>
 #include <mesh/cluster.h>
 #include <mesh/reload.h>
@@ -144,7 +144,7 @@ static int cast(int number)
     return mesh_castf(node, (&(mesh_request){.capability = "c", .module = "Tally", .id = mesh_str(id)}), ":add");
 }
 
-/* Returns the count of the process, or the negated error. */
+/* Calls a process with an action. Returns the process's count, or the negated error. */
 static int64_t call(int number, char action)
 {
     char id[16];
@@ -201,7 +201,7 @@ TEST(with_a_store_every_id_is_served_and_keeps_its_state)
     }
 }
 
-/* Starts FEW processes, and lets the rest of the program take nearly all that is left. */
+/* Starts FEW processes, and lets the rest of the program take nearly all the remaining memory. */
 static void begin_short(mesh_module module)
 {
     begin(true, module);
@@ -278,7 +278,7 @@ TEST(a_move_takes_along_the_casts_whose_processes_wait)
 
 enum { STRANDED = 8 };
 
-/* Leaves casts whose processes wait for memory that no passivation can free. */
+/* Queues casts whose processes cannot start, because they wait for memory that no passivation can free. */
 static void strand_casts(uint64_t other_mib)
 {
     for (int i = 0; i < 3 * STRANDED; i++)
@@ -312,7 +312,8 @@ TEST(so_does_a_drain)
         begin_with((mesh_node_options){.name = "a@test"}, true, module);
         mesh_node *first = node;
         mesh_test_advance(SETTLE_MS);
-        for (int i = STRANDED; i < FEW; i++) /* these make passivation look promising, so the starts wait */
+        /* These busy processes make it seem that passivation could free memory, so the starts wait. */
+        for (int i = STRANDED; i < FEW; i++)
             OK(mesh_spawn(node, keep_busy, &pids[i], NULL));
         mesh_test_advance(100);
         strand_casts(GAUGE_MIB);
@@ -440,7 +441,8 @@ TEST(a_process_on_old_code_stays_if_that_code_would_lose_something)
     }
 }
 
-/* Each pair ties the process 0, and unties it. A link and a monitor also tie the process 1. Time ends 'f' and 'k'. */
+/* In each pair of actions, the first gives process 0 something that would end with its pid, and the second removes it.
+ * A link or a monitor also keeps process 1 in memory. The effects of 'f' and 'k' end with time. */
 TEST(a_process_stays_while_something_would_end_with_its_pid)
 {
     static const char *const pairs[] = {"tx", "ex", "f.", "nN", "sS", "mM", "lL", "k."};

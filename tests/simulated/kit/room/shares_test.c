@@ -30,8 +30,8 @@ static struct lab {
     mesh_node *node;
     mesh_store *store;
     uint32_t max_threads;
-    int blocking, blocking_peak; /* functions on helper threads */
-    int waiting, tasks, timers;  /* how many have begun, and were not refused */
+    int blocking, blocking_peak; /* the current and the highest number of functions on helper threads */
+    int waiting, tasks, timers;  /* how many waits, tasks and timers have begun and were not refused */
     int heard;
 } lab;
 
@@ -99,7 +99,7 @@ static int hold(const char *capability, const char *module)
     return rc;
 }
 
-/* Each task starts the next, and stays. */
+/* Each task starts the next one, and then blocks for a while. */
 static int breed(mesh_node *node, void *generation)
 {
     lab.tasks++;
@@ -225,7 +225,7 @@ static void begin(uint64_t seed, bool is_shared)
     begin_with(seed, is_shared, false, THREADS);
 }
 
-/* Lets all work end, after which nothing may be counted any more. */
+/* Lets all work end, and checks that no capability is still charged for any resource. */
 static int end(void **state)
 {
     (void)state;
@@ -324,7 +324,7 @@ TEST(waiters_for_threads_leave_stacks_to_others)
 TEST(stacks_that_others_have_used_do_not_add_to_a_share)
 {
     begin(0, true);
-    simulation_here()->bounds_pools = false; /* which would empty the worker's cache of stacks */
+    simulation_here()->bounds_pools = false; /* Bounded pools would empty the worker's cache of stacks. */
     tell("noisy", 2 * SUSPENDED, ":hold");
     const int share = lab.waiting;
     for (int i = 0; i < SUSPENDED / 4; i++) {
@@ -352,7 +352,7 @@ TEST(waits_for_a_stalled_store_count_in_the_share_of_stacks)
     begin(0, true);
     OK(ask(at("noisy", "Ledger", 4000), ":ok"));
     tell("noisy", 2 * SUSPENDED, ":hold");
-    for (;; taken++) { /* like loads that do not end */
+    for (;; taken++) { /* Take all load slots, as loads that never end would. */
         slots[taken] = (struct load_slot){&lab.node->runtime, lab.node->runtime.durable->store, .user = &users[taken]};
         if (!load_slots_try(&slots[taken]))
             break;
@@ -402,7 +402,7 @@ static int flood(mesh_node *from, const char *capability, int processes, size_t 
     return sent;
 }
 
-/* The sizes give packs, whole messages, and small and large payloads. */
+/* With these sizes, the casts are kept in packs or as separate messages, and have small or large payloads. */
 static const size_t flood_bytes[] = {40, 100, 500, 4000};
 
 TEST(full_mailboxes_leave_bytes_to_others)
@@ -420,7 +420,8 @@ TEST(full_mailboxes_leave_bytes_to_others)
     }
 }
 
-/* Exceeds the bound by over a quarter, with mailboxes that are too short to be refused. Returns the number of casts. */
+/* Exceeds the bound on queued bytes by over a quarter, with mailboxes that are each too short to refuse a cast. Returns
+ * the number of casts. */
 static int fill_short_mailboxes(void)
 {
     enum { PROCESSES = SUSPENDED - 10, CASTS = PROCESSES * BACKLOG_SHORT };
@@ -518,7 +519,8 @@ TEST(incoming_calls_to_durable_processes_leave_room_to_others)
 TEST(full_mailboxes_do_not_slow_down_remote_casts_to_others)
 {
     mesh_node *client = begin_cluster(true);
-    lab.node->runtime.backlog.max_bytes = UINT64_C(16) * BOUND_BYTES; /* dwarfs the cached messages, which count too */
+    /* Cached messages count too, so the bound must be far larger than they are. */
+    lab.node->runtime.backlog.max_bytes = UINT64_C(16) * BOUND_BYTES;
     tell("noisy", 20, ":hold");
     tell("quiet", 1, ":hold");
     (void)flood(lab.node, "noisy", 20, 4000, 20 * MAILBOX);
@@ -539,7 +541,8 @@ TEST(many_short_mailboxes_lose_no_remote_casts_to_others)
     assert_int_equal(lab.heard, noise + 4 * BACKLOG_SHORT);
 }
 
-/* Returns a node whose requests to "noisy" must wait, because the holder of its shards does not answer a claim. */
+/* Returns a node whose requests to "noisy" must wait, because the holder of that capability's shards has not answered
+ * its claim yet. */
 static mesh_node *begin_waiting(bool is_shared)
 {
     mesh_node *other = begin_cluster(false);

@@ -19,7 +19,8 @@ enum { SINK_RECORDS = 8192, SINK_SENDERS = 16, SINK_SETTLE_MS = 6000, SINK_RUNNI
 
 enum sender_kind { HANDLER, TASK, THREAD, SENDER_KINDS };
 
-/* The sender i casts the numbers from (i + 1) * SINK_STRIDE on, until one fails. */
+/* A sender of casts. The sender with index i casts `count` numbers, beginning at (i + 1) * SINK_STRIDE, and stops at
+ * the first failure. */
 struct sender {
     mesh_node *node;
     mesh_request to;
@@ -31,20 +32,21 @@ struct sender {
 };
 
 extern struct sink {
-    mesh_module module;        /* for the nodes that start later, like the options */
-    mesh_node_options options; /* without a name */
-    uint32_t delay_ms;         /* of each recorded message */
+    mesh_module module;        /* the module of the nodes that start from now on */
+    mesh_node_options options; /* the options of those nodes, apart from the name */
+    uint32_t delay_ms;         /* the time for which the receiver sleeps after each recorded message */
     uint32_t records[SINK_RECORDS], count;
-    size_t bytes;      /* of the last {n, bytes} */
-    mesh_trace trace;  /* of the last traced record */
-    uint32_t init_arg; /* the last one that was a number */
-    uint32_t cycles;   /* calls that have failed with MESH_ECYCLE */
+    size_t bytes;      /* the number of bytes in the last {n, bytes} */
+    mesh_trace trace;  /* the trace of the last recorded message that had one */
+    uint32_t init_arg; /* the last init_arg that was a number */
+    uint32_t cycles;   /* the number of calls that have failed with MESH_ECYCLE */
     mesh_pid pid;
     struct sender senders[SINK_SENDERS];
     uint32_t sender_count;
 } sink;
 
-/* mesh_test_begin, after ending the previous test if there is one. Only "Sink" gets the small mailbox. */
+/* Calls mesh_test_begin, after ending the previous test if there is one. max_mailbox applies only to the module
+ * "Sink". */
 void sink_begin(uint64_t seed, uint32_t max_mailbox);
 
 /* A tear-down function of cmocka. */
@@ -57,7 +59,7 @@ void sink_serve(mesh_node *node, const char *capability);
 /* Replaces "Sink" with a new version. */
 void sink_reload(mesh_node *node);
 
-/* The capability of an id is its first letter. */
+/* Returns the address of a Sink. Its capability is the first letter of the id. */
 mesh_request sink_at(const char *id);
 void sink_cast(mesh_node *node, const char *id, const char *message);
 
@@ -66,10 +68,10 @@ void sink_fill(mesh_node *node, const char *id, uint32_t ms, uint32_t count);
 
 struct sender *sender_add(mesh_node *node, const char *id, uint32_t count);
 
-/* A thread returns when it is done, and the others when they wait. */
+/* Starts a sender. For a THREAD, this returns when the sender is done, and for the other kinds as soon as it waits. */
 void sender_start(struct sender *s, enum sender_kind kind);
 
-/* Asserts that the records have the accepted casts of each sender, once and in order, and no other of its casts. */
+/* Asserts that the records contain each sender's accepted casts once and in order, and none of its refused ones. */
 void sink_expect_senders(void);
 
 /* Asserts that the records begin with the numbers from 1 to count. */

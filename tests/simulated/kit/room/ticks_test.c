@@ -133,7 +133,7 @@ int room_spin(struct room *r, mesh_process *self)
     return seen.inputs < seen.sent ? mesh_send_afterf(node, 0, &me, NULL, mesh_message(room_spin)) : MESH_OK;
 }
 
-/* Sets timers until one is refused, and lets each round fire before the next. */
+/* Sets timers until one is refused. After every `round` timers, it waits until they have fired. */
 int room_split(struct room *r, mesh_process *self, int round)
 {
     const mesh_pid me = pid_of(self);
@@ -174,7 +174,7 @@ int room_set_pair(struct room *r, mesh_process *self)
     return mesh_send_afterf(node, 2, &me, &seen.timer, mesh_message(room_mark, -1));
 }
 
-/* Does what the loading of a saved state does to a timer that has fired. */
+/* Withdraws a timer that has already fired, as the loading of a saved state would. */
 int room_withdraw(struct room *r, mesh_process *self)
 {
     assert_true(timers_drop_fired(&node->runtime, self->actor, seen.timer));
@@ -211,7 +211,7 @@ static int begin(void **is_durable)
 
 #define BOTH RUN("", begin, end_test_kit, NULL), RUN(" (durable)", begin, end_test_kit, &seen)
 
-/* Casts inputs until there are count more, or the mailbox is full. */
+/* Casts `count` more inputs, or fewer if the mailbox becomes full. */
 static void send_inputs(int count)
 {
     for (; count > 0 && mesh_castf(node, &hall, mesh_message(room_input, seen.sent)) == MESH_OK; count--)
@@ -229,7 +229,8 @@ static void set(int delay_ms, int label)
     OK(mesh_castf(node, &hall, mesh_message(room_set, delay_ms, label)));
 }
 
-/* Keeps `backlog` inputs waiting for ms, or as many as fit. mesh_test_advance would empty the mailbox. */
+/* For `ms` milliseconds, keeps `backlog` inputs in the mailbox, or as many as fit. It takes single steps, because
+ * mesh_test_advance would empty the mailbox. */
 static void flood(int backlog, uint64_t ms)
 {
     for (const uint64_t end_ms = mesh_test_now_ms() + ms; mesh_test_now_ms() < end_ms;) {
@@ -446,7 +447,8 @@ TEST_RUNS(an_undone_step_takes_its_timer_from_a_full_mailbox, RUN("", begin, end
     expect_mark(0, 1, 0);
 }
 
-/* Both timers pass the flood together. The first fails, so restore runs, and replaces the second. */
+/* Both timers overtake the flood together. The handler of the first fails, so restore runs, and replaces the second
+ * timer. */
 TEST_RUNS(a_replaced_timer_neither_doubles_nor_delays_the_ticks, BOTH)
 {
     seen.input_work_ms = 1;

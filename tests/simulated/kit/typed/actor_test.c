@@ -39,7 +39,7 @@ MESH_METHODS(cart, "Cart", (size_t, add, (struct item)), (void, drop, (size_t)),
              (void, shout, (mesh_process *, mesh_requester, const char *)), (mesh_term, peek, (bool), const),
              (void, tell, (mesh_process *, const char *)), (void, own, (const char *, mesh_bytes, const char *)));
 
-/* It has only integers, and so takes the fast path where handlers are not checked. */
+/* This actor has only integers, and so takes the fast path on a node that does not check its handlers. */
 struct meter {
     uint64_t sum;
 };
@@ -107,7 +107,7 @@ int cart_name(struct cart *c, const char *name, mesh_term note)
 int cart_read(const struct cart *c, struct cart *all)
 {
     *all = *c;
-    if (c->total == 5) /* no term can hold this item */
+    if (c->total == 5) /* The following item cannot be encoded as a term. */
         mesh_push(&all->items, (struct item){.rest = mesh_constant("1")});
     return MESH_OK;
 }
@@ -190,11 +190,11 @@ int cart_scan(struct cart *c, mesh_process *self, bool copies, struct keys *keys
 __attribute__((noinline, no_sanitize_address)) static void point_to_local(const char **member)
 {
     char text[16] = "local";
-    const char *volatile hidden = text; /* from the compiler's warning */
+    const char *volatile hidden = text; /* This hides the mistake from the compiler's warning. */
     *member = hidden;
 }
 
-/* Makes the mistake of this name. */
+/* Makes the mistake that `how` names. */
 int cart_err(struct cart *c, mesh_process *self, const char *how, int *result)
 {
     const mesh_request meter = {.capability = "shop", .id = mesh_str("m")}, nobody = {.capability = "shop"};
@@ -393,7 +393,7 @@ TEST(the_strings_of_a_result_last_as_stated)
     assert_string_equal(copy.items.items[0].sku, "jam");
     assert_int_equal(mesh_match(reply.value, "%{name: \"nobody\"}"), MESH_OK);
     mesh_result_release(&reply);
-#if !defined(CONTEXT_ASAN) && !defined(CONTEXT_TSAN) /* which report the read themselves */
+#if !defined(CONTEXT_ASAN) && !defined(CONTEXT_TSAN) /* The sanitizers would report this read of released memory. */
     assert_string_not_equal(copy.owner, "nobody");
 #endif
     assert_int_equal(mesh_spawn(node, greet_in_task, NULL, &task), MESH_OK);
@@ -491,7 +491,7 @@ TEST(a_method_that_would_lose_data_fails)
     assert_logged("WARN message failed*bad_result*not a map*");
 }
 
-/* Short ones have a shortcut on both sides, unless the node checks its handlers. */
+/* Short strings take a fast path in both the caller and the callee, unless the node checks its handlers. */
 TEST(strings_of_every_length_arrive)
 {
     char text[300] = "";
@@ -564,7 +564,7 @@ TEST(a_checked_node_reports_hazards)
     assert_logged("WARN method has returned MESH_OK without setting its result method=err*hazard=unset_result*");
     assert_cart("{:err, \"unsaved\"}", "7");
     assert_logged("WARN unsaved member points to memory that ends with its handler member=cached*");
-    mesh_test_crash(node); /* a node reports a hazard once */
+    mesh_test_crash(node); /* A node reports each hazard only once, so the next case needs a new node. */
     start(*state, &cart_module, true);
     assert_cart("{:err, \"added\"}", "0");
     assert_logged("WARN method has returned MESH_OK without setting its result*");
@@ -601,7 +601,7 @@ TEST(another_thread_cannot_post)
     assert_string_equal(mesh_test_call(node, "shop", "Parcel", "p", ":post_from_thread"), "1");
 }
 
-/* No node is known there, so the line goes to standard error. */
+/* A plain thread has no node whose log it could use, so the warning goes to standard error. */
 TEST(a_string_on_a_plain_thread_is_reported)
 {
     char line[256] = "";

@@ -36,7 +36,7 @@ int game_play(struct game *g, struct position next, struct position *before)
     return MESH_OK;
 }
 
-static const char *argument; /* of the latest claim, with which it has ended */
+static const char *argument; /* the argument of the latest call of game_claim, which is invalid after that call */
 
 int game_claim(struct game *g, mesh_process *self, const char *who)
 {
@@ -75,7 +75,7 @@ int game_json(const struct game *g, const char *position, const char **out)
 
 MESH_ACTOR(game);
 
-/* Builds with other dimensions. */
+/* Defines a build of the actor whose arrays have other dimensions. */
 #define BUILD(tag, rows, columns, letters)                                                                             \
     struct tag {                                                                                                       \
         int grid[rows][columns];                                                                                       \

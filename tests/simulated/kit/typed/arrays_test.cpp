@@ -150,7 +150,7 @@ struct square {
 MESH_FIELDS(square, grid, names);
 MESH_METHODS(square);
 
-// Returns the worst verdict on the state.
+// Returns the worst verdict on the change of the state from the module `was` to the module `is`.
 schema_verdict judge(const mesh_module &was, const mesh_module &is)
 {
     mesh::buffer saved, next;

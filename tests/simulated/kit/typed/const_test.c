@@ -1,7 +1,8 @@
-/* Const methods on a state with lists: they skip the work on the state, and one that writes all the same loses nothing.
+/* Tests of const methods on a state with lists. Such methods skip the work that follows a change of the state, but one
+ * that writes all the same must lose nothing.
  *
  * Most cases turn the checks of the test kit off, as on a default node. The file is built with and without
- * optimization, since only an optimizer proves that a method reads. */
+ * optimization, since only an optimizer can prove that a method only reads. */
 #include <mesh/actor.h>
 #include <mesh_test.h>
 
@@ -103,7 +104,7 @@ int order_find(const struct order *o, const char *sku, const char **text)
     return MESH_OK;
 }
 
-/* No compiler can see into mesh_push. */
+/* The compiler cannot see into mesh_push, so it cannot prove that this method only reads. */
 int order_page(const struct order *o, int count, struct lines *page)
 {
     for (int at = 0; at < count; at++)
@@ -147,7 +148,7 @@ int order_spoil(const struct order *o, bool refuses)
     return refuses ? mesh_refusef(0, ":no") : MESH_EINVAL;
 }
 
-/* These add n to the first quantity, in ways that the compiler can follow to the end. */
+/* The following methods add n to the first quantity, in ways that the compiler can analyse completely. */
 int order_by_loop(const struct order *o, int n)
 {
     for (struct line *restrict first = o->lines.items; n > 0; n--)
@@ -216,14 +217,14 @@ static void start(bool checks)
 
 static void begin(bool is_durable, bool checks, int lines)
 {
-    if (node != NULL) /* a case may begin several times */
+    if (node != NULL) /* A case may call `begin` several times. */
         mesh_test_end();
     mesh_test_begin(0);
     logged_clear();
     store = is_durable ? mesh_test_store() : NULL;
     start(checks);
     assert_invoked(order_fill, lines);
-    for (int i = 0; i < 3; i++) /* the first calls of a method are checked on any node */
+    for (int i = 0; i < 3; i++) /* Every node checks the first calls of a method, so get past those. */
         assert_invoked(order_poke, NOWHERE, 0, "");
 }
 
@@ -256,14 +257,15 @@ static int end(void **state)
 
 FIXTURE(NULL, end)
 
-/* ---- Work ---- */
+/* ---- Work that const methods skip ---- */
 
 static void call(const char *message)
 {
     assert_null(strstr(mesh_test_call(node, "shop", "Order", "ada", message), "error"));
 }
 
-/* A snapshot would save the change that the test makes, and a check does not cover that member. */
+/* The test changes a member directly. A snapshot would save that change, whereas the check of const methods ignores
+ * that member. */
 TEST(a_const_method_that_reads_takes_no_snapshot)
 {
     begin(true, false, LONG);
@@ -280,7 +282,8 @@ TEST(a_const_method_that_reads_takes_no_snapshot)
 }
 
 #ifdef __OPTIMIZE__
-/* A check would report the pointer that the test stores, and a copy would replace it. */
+/* The test stores a foreign pointer in the list. A check of the list would report it, and a copy of the list would
+ * replace it. */
 TEST(a_method_that_is_proven_to_read_skips_the_list)
 {
     static const char *const messages[] = {":count", "{:get, 1}", "{:find, \"tea\"}"};
@@ -385,7 +388,7 @@ TEST(an_unsaved_member_may_point_to_the_write_of_a_const_method)
     assert_string_equal(mesh_test_call(node, "shop", "Order", "ada", ":cached"), "\"jam\"");
 }
 
-/* Const methods write at random, and the state has every write, also after a kill. */
+/* Makes const methods write at random, and checks that the state has every write, also after a kill. */
 static void play(uint64_t seed)
 {
     static struct {

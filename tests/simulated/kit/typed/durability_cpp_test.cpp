@@ -1,4 +1,4 @@
-// Which C++ classes are durable, and which of their processes need no row in the store.
+// Tests which C++ classes are durable, and which of their processes need no row in the store.
 #include <mesh_test.hpp>
 
 #include "unit/node/api/cpp/check.hpp"
@@ -93,7 +93,8 @@ MESH_METHODS(ticket, read);
 int coins_tossed;
 std::int64_t time_now = 1800000000;
 
-// A process and the first sample of its class get the same side.
+// The default state varies: each two consecutive objects get the same side. So a process equals the first sample that
+// the library constructs of its class.
 struct coin {
     int side = coins_tossed++ / 2 % 2;
 

@@ -1,4 +1,5 @@
-/* Which typed actors are durable, and what mesh_stop, mesh_checkpoint and mesh_forget leave in each kind of module. */
+/* Tests which typed actors are durable, and what mesh_stop, mesh_checkpoint and mesh_forget leave in each kind of
+ * module. */
 #include <mesh/actor.h>
 #include <mesh_test.h>
 
@@ -6,7 +7,7 @@
 #include "support/fixtures/setup.h"
 #include "support/logged.h"
 
-/* The flags of player_end, in the order of its calls. */
+/* The functions that player_end is to call, in the order in which it calls them. */
 enum { CHECKPOINT = 1, FORGET = 2, STOP = 4 };
 
 struct player {
@@ -334,7 +335,7 @@ TEST(queued_casts_outlast_a_failed_load_until_their_id_backs_off)
     }
 }
 
-/* As in a rolling upgrade from a release without the default, and in its roll-back. */
+/* This happens in a rolling upgrade from a release whose actors were not durable by default, and in its roll-back. */
 TEST(a_state_passes_between_nodes_that_differ_in_durability)
 {
     mesh_module in_memory = player_module;
@@ -399,7 +400,7 @@ static int change_nothing(mesh_process *self, void *state, mesh_term argument)
     return MESH_OK;
 }
 
-/* Otherwise init would run again. */
+/* If the process were not stored, its init would run again. */
 TEST(a_process_with_init_is_stored_at_once)
 {
     module.init = change_nothing;
@@ -408,7 +409,7 @@ TEST(a_process_with_init_is_stored_at_once)
     assert_true(is_stored());
 }
 
-/* Otherwise restore would never run. */
+/* If the process were not stored, its restore would never run. */
 TEST(a_process_with_restore_is_stored_at_once)
 {
     module.restore = change_nothing;
@@ -477,7 +478,7 @@ TEST(a_refused_stop_fails_an_init_that_ignores_it)
     assert_false(is_stored());
 }
 
-/* Such a restore has found that its state has expired. */
+/* A restore may stop its process when it finds that the state has expired. */
 TEST(a_refused_stop_fails_a_restore_that_ignores_it)
 {
     module.restore = stop_carelessly;
@@ -522,7 +523,7 @@ static void check_that_only_forget_deletes_a_checkpoint(void)
     assert_int_equal(end(CHECKPOINT | FORGET), MESH_OK);
     assert_int_equal(score(), 0);
 
-    win(5); /* the id's new life has made no checkpoint */
+    win(5); /* The id's new process has made no checkpoint. */
     passivate();
     assert_int_equal(score(), 5);
     assert_int_equal(end(STOP), MESH_OK);

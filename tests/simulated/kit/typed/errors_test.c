@@ -1,5 +1,5 @@
-/* An error of a typed C actor fails its message, and nothing else. Each case runs with and without a store, and on a
- * node that is reloadable and one that is not, since those replace a state differently. */
+/* Tests that an error of a typed C actor fails its message, and nothing else. Each case runs with and without a store,
+ * and on a reloadable and an ordinary node, since those replace a state differently. */
 #include <mesh/actor.h>
 #include <mesh_test.h>
 
@@ -111,7 +111,7 @@ int purse_tick(struct purse *p, mesh_process *self)
     return set_timer(self, 100, "tick");
 }
 
-/* Links to another purse, which then crashes, or has crashed just before. */
+/* Links to another purse, which then crashes. If is_late is set, that purse crashes just before the link instead. */
 int purse_follow(struct purse *p, mesh_process *self, bool is_late)
 {
     mesh_result reply;
@@ -142,7 +142,7 @@ int purse_defer_failure(struct purse *p, mesh_process *self, bool posts)
                  : mesh_remindf(self, "r", mesh_now_ms() + 10, 0, mesh_message(purse_flaky));
 }
 
-/* Leaves a text without its end, which no snapshot can hold. */
+/* Leaves a string without its terminating NUL, which no snapshot can hold. */
 int purse_spoil(struct purse *p)
 {
     memcpy(p->code, "full", sizeof p->code);
@@ -155,7 +155,8 @@ int purse_code(const struct purse *p, const char **code)
     return MESH_OK;
 }
 
-/* Sets a timer and fails, after that timer was cancelled, or has fired during a call that times out. */
+/* Sets a timer and then fails. Before the failure, the timer is either cancelled, or fires during a call that times
+ * out. */
 int purse_fail_late(struct purse *p, mesh_process *self, bool cancels)
 {
     mesh_request slow = bob;
@@ -314,7 +315,7 @@ TEST(queued_messages_outlast_errors_and_crashes)
     for (int i = 0; i < 2 * SETUPS; i++) {
         const bool crashes = i >= SETUPS;
         begin(i % SETUPS);
-        for (int repeat = 0; repeat < 10; repeat++) { /* more than it takes to back off */
+        for (int repeat = 0; repeat < 10; repeat++) { /* Ten crashes are more than it takes to cause a back-off. */
             assert_int_equal(crashes ? mesh_castf(node, &ada, mesh_message(purse_crash, true))
                                      : mesh_castf(node, &ada, mesh_message(purse_fail, "invalid")),
                              MESH_OK);
@@ -392,7 +393,8 @@ TEST(a_supervised_process_crashes_on_an_error)
     mesh_test_end();
 }
 
-/* A caller by pid learns of a crash from its monitor, so the node must answer in the place of that. */
+/* A caller by pid learns of a crash from its monitor. Here the process survives and no monitor fires, so the node must
+ * send the failure itself. */
 TEST(a_caller_on_another_node_gets_the_reason)
 {
     mesh_result result;
@@ -531,7 +533,8 @@ TEST(an_undo_fails_the_deferred_replies_and_keeps_the_timers)
     }
 }
 
-/* Its step was saved, so MESH_ECRASHED would be wrong, and the reason belongs to another caller. */
+/* The deferred call's step was saved, so MESH_ECRASHED would be wrong for it. The reason of the failure also belongs to
+ * another caller. */
 TEST(a_deferred_call_does_not_share_the_failure_of_an_undo)
 {
     for (int setup = 1; setup < SETUPS; setup += 2) {

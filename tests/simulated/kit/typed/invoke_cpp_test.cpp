@@ -21,7 +21,7 @@ struct stall {
     {
         sold += count;
     }
-    // The exception that it handles meanwhile must survive the wait.
+    // Waits for calls inside a catch block. The exception that is being handled must survive that wait.
     std::string survey(mesh::process &self) const
     {
         const std::vector others{self.get<stall>("c", "a"), self.get<stall>("c", "b")};

@@ -15,7 +15,7 @@ struct card {
     const char *owner;
     struct names wares;
     int stars;
-    char filler[200]; /* too large for the space that a reader has on its stack */
+    char filler[200]; /* This makes the struct too large for the buffer on a reader's stack. */
 };
 MESH_FIELDS(card, owner, (struct names, wares), stars, (MESH_DEFAULT, stars, 3), filler);
 
@@ -32,7 +32,7 @@ MESH_METHODS(shop, "Shop", (int, sell, (int)), (const char *, name, (mesh_proces
 static mesh_node *node;
 static mesh_request shops[SHOPS];
 static const mesh_request boss = {.capability = "shops", .id = {"boss", 4}};
-static int (*script)(struct shop *s, mesh_process *self); /* what `run` does */
+static int (*script)(struct shop *s, mesh_process *self); /* the function that the method `run` calls */
 
 static bool is_closed(mesh_process *self)
 {
@@ -119,7 +119,7 @@ int shop_bid(struct shop *s, struct shop_bid_reply reply)
 
 MESH_ACTOR(shop);
 
-/* A caller's mistaken idea of the same module. */
+/* A caller's outdated declaration of the same module. */
 MESH_METHODS(stale, "Shop", (const char *, sell, (int)));
 
 static int never_reply(mesh_process *self, void *unused, mesh_from from, mesh_term request)
@@ -405,7 +405,8 @@ TEST_RUNS(a_completion_keeps_its_result_until_it_is_released, EVERYWHERE)
         assert_int_equal(mesh_invoke_result(&done[i], shop_card, &cards[i]), MESH_OK);
         assert_int_equal(mesh_invoke_result(&done[i], shop_card, &again), MESH_OK);
     }
-    assert_int_equal(mesh_invoke_queued(node, shops, queue, NULL, shop_card), MESH_OK); /* it is never taken */
+    /* The completion of this call is never taken. */
+    assert_int_equal(mesh_invoke_queued(node, shops, queue, NULL, shop_card), MESH_OK);
     mesh_test_settle();
     mesh_queue_destroy(queue);
     for (int i = 0; i < 8; i++) {
@@ -458,7 +459,7 @@ TEST(a_completion_has_the_error_of_a_typed_call)
     mesh_queue_destroy(queue);
 }
 
-/* A number is no pointer, whose data would have to be copied. */
+/* A number in a result must not be mistaken for a pointer, whose data would have to be copied. */
 TEST(a_reply_keeps_numbers_as_they_are)
 {
     mesh_queue *queue;
@@ -603,7 +604,7 @@ TEST_RUNS(the_timeouts_begin_together, EVERYWHERE)
 {
     mute_shops();
     run_as_every_caller(time_out_together);
-    mesh_test_advance(60000); /* the late replies must find nobody */
+    mesh_test_advance(60000); /* The late replies arrive after their callers have gone. */
 }
 
 TEST(the_calls_inherit_the_deadline_of_a_handler)
@@ -662,11 +663,12 @@ TEST(every_callee_learns_that_the_caller_has_gone)
     assert_int_equal(mesh_exitf(node, &waiter, ":kill"), MESH_OK);
     mesh_test_settle();
     assert_int_equal(last_error, MESH_ESTOPPING);
-    assert_int_equal(mesh_invoke_all(node, shops, 2, NULL, NULL, shop_open), MESH_OK); /* a message makes them look */
+    /* A message makes the callees check their callers. */
+    assert_int_equal(mesh_invoke_all(node, shops, 2, NULL, NULL, shop_open), MESH_OK);
     assert_false(mesh_is_waiting(bids[0].from) || mesh_is_waiting(bids[1].from));
 }
 
-/* The boss asks itself, and a shop that asks the boss in turn. */
+/* The boss calls itself, and also a shop that calls the boss back. */
 static int ask_in_a_circle(struct shop *s, mesh_process *self)
 {
     (void)s;
@@ -789,7 +791,8 @@ TEST(an_error_of_the_whole_fan_out_is_that_of_each_call)
     assert_int_equal(mesh_invoke_all(node, NULL, 0, NULL, NULL, shop_open), MESH_OK);
     assert_int_equal(mesh_invoke_all(node, shops, 2, outcomes, NULL, shop_tiny, 1000, same), MESH_EINVAL);
     assert_true(outcomes[1].error == MESH_EINVAL && same[1] == 0);
-    assert_int_equal(mesh_invoke_all(node, shops, 2, NULL, NULL, shop_name, "Mr", names), MESH_EINVAL); /* no reply */
+    /* This fails because there is no reply in which the strings could be kept. */
+    assert_int_equal(mesh_invoke_all(node, shops, 2, NULL, NULL, shop_name, "Mr", names), MESH_EINVAL);
     assert_string_equal(names[1], "");
     assert_int_equal(mesh_invoke_all(node, NULL, 2, outcomes, NULL, shop_open), MESH_EINVAL);
     assert_int_equal(mesh_invoke_all(NULL, shops, 2, outcomes, NULL, shop_open), MESH_EINVAL);

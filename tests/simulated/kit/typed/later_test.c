@@ -39,7 +39,7 @@ struct hall {
 MESH_FIELDS(hall, matches, (MESH_UNSAVED, waiting), (MESH_UNSAVED, staying), (MESH_UNSAVED, napping),
             (MESH_UNSAVED, last));
 
-static int stays;      /* how often hall_stay has run */
+static int stays;      /* the number of times that hall_stay has run */
 static char told[256]; /* each reason of handle_leaving, and the names of the waiters that had gone */
 
 /* Matches two players of the same rating. */
@@ -120,7 +120,7 @@ static mesh_request to_hall(const char *id, uint32_t timeout_ms)
     return (mesh_request){.capability = "c", .module = "Hall", .id = mesh_str(id), .timeout_ms = timeout_ms};
 }
 
-/* Waits in the hall "a", and gives the number of its match. */
+/* Waits for a match in the hall "a", and returns the number of that match. */
 int hall_relay(struct hall *l, mesh_process *self, int *number)
 {
     const mesh_request to = to_hall("a", PATIENCE_MS);
@@ -245,7 +245,7 @@ static struct call *new_call(void)
     return &calls[call_count++];
 }
 
-/* key may be NULL. */
+/* Begins a call of hall_find, with an idempotency key unless `key` is NULL. */
 static struct call *find_with(int node, mesh_request to, const char *key, const char *name, int rating)
 {
     struct call *call = new_call();
@@ -585,7 +585,7 @@ TEST_BOTH(the_last_node_refuses_waiting_calls_at_once)
 {
     const struct call *ada = find(0, "a", "ada", 1);
     const uint64_t began_ms = mesh_test_now_ms();
-    (void)mesh_node_stop(nodes[1]); /* without a store, it loses the state */
+    (void)mesh_node_stop(nodes[1]); /* Without a store, this stop reports the loss of the state. */
     assert_in_range(mesh_test_now_ms() - began_ms, 0, 900);
     assert_string_equal(told, ":stop");
     assert_outcome(ada, "MESH_ENOCAPABILITY");
@@ -689,11 +689,11 @@ TEST_DURABLE(only_a_final_refusal_uses_the_key)
     assert_outcome(find_once("ada", PATIENCE_MS), "{:error, :closed}");
 }
 
-/* ---- Seeded ---- */
+/* ---- Random runs ---- */
 
 enum { SEEDED_HALLS = 3, SEEDED_RATINGS = 3, SEEDED_STEPS = 80 };
 
-/* Returns the end of a match, or any other outcome. */
+/* Returns the part of a match that names the opponent, or the whole outcome if the call has no match. */
 static const char *opponent_of(const struct call *call)
 {
     const char *outcome = outcome_of(call), *end = strstr(outcome, " opponent:");
@@ -712,8 +712,8 @@ static void seeded_change_nodes(uint64_t *random)
         reload(node);
 }
 
-/* The oracle has one seat for each hall and rating. A player is matched if and only if another one waits there, whose
- * deadline has not passed, whatever happens to the nodes meanwhile. Nobody fails but by a deadline. */
+/* The model has one seat for each hall and rating. A player is matched if and only if another one waits in that seat
+ * and its deadline has not passed, whatever happens to the nodes meanwhile. A call may fail only by its deadline. */
 static void seeded_play(uint64_t seed)
 {
     struct seat {

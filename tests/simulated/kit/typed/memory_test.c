@@ -1,5 +1,5 @@
-/* The edges of the lifetime of strings and lists, and doubles that are not finite. property/lifetimes_test.c has the
- * general rule. */
+/* Tests of edge cases in the lifetime of strings and lists, and of doubles that are not finite.
+ * property/lifetimes_test.c tests the general rule of lifetimes. */
 #include <malloc.h>
 #include <math.h>
 #include <pthread.h>
@@ -210,7 +210,7 @@ TEST(the_rows_of_a_scan_last_up_to_a_limit)
         assert_int_equal(mesh_invoke(node, &ada, NULL, depot_fill, key, MIB / 2), MESH_OK);
     assert_depot("{:scan, true}", "[\"00\", \"01\"]");
     assert_depot("{:scan, false}", "[\"00\", \"01\"]");
-    assert_depot("{:pick, 19, 19}", ":ok"); /* the current row of an open scan */
+    assert_depot("{:pick, 19, 19}", ":ok"); /* The current row of an open scan may be kept. */
     assert_int_equal(mesh_invoke(node, &ada, NULL, depot_pick, 19, 99), MESH_ECRASHED);
     assert_logged("*{:points_into_long_scan, :label}*");
     assert_int_equal(mesh_invoke(node, &ada, NULL, depot_pick, 20, 21), MESH_ECRASHED);
@@ -272,7 +272,8 @@ static int ask_text(mesh_node *here, void *text)
     return mesh_invoke(here, &ada, NULL, depot_text, ROUND_BYTES, (const char **)text);
 }
 
-/* All that the tasks build ends with the caller: for a local variable, for an element of a local list, and a result. */
+/* Awaits tasks that allocate memory for a local list, for an element of a local list, and for a result. All of that
+ * memory must be freed with the caller's own. */
 static int fan_out(void)
 {
     struct numbers numbers = {0};
@@ -334,7 +335,7 @@ static int play_one(mesh_node *here, void *arg)
         return release_batch(here);
     if (round == RELEASES_MANY)
         return release_many(here);
-    if (round == IS_REFUSED) /* the task asks for no reason, so none may be kept */
+    if (round == IS_REFUSED) /* The task asks for no reason of the refusal, so none may be kept. */
         return mesh_invoke_all(here, &ada, 1, NULL, NULL, depot_decline, ROUND_BYTES) != MESH_EREFUSED;
     if (round == BLOCKS)
         return mesh_blocking(here, ask_and_release, NULL);
@@ -353,7 +354,7 @@ static int play_one(mesh_node *here, void *arg)
     return round == RELEASES_ALL ? mesh_release_all() : MESH_OK;
 }
 
-/* Returns by how many MiB the heap has grown, or 0 under a sanitizer. */
+/* Plays many rounds of one kind. Returns by how many MiB the heap has grown, or 0 under a sanitizer. */
 static int play(mesh_node *here, void *round)
 {
     const size_t before = heap_bytes();
@@ -373,7 +374,7 @@ TEST(a_loop_can_bound_its_memory)
     assert_int_equal(logged_count("WARN*"), 0);
 }
 
-/* The lists lie in the handler's memory, and from the second call on also in that of the state. */
+/* The inner lists lie in the handler's memory. From the second call on, one of them lies in the state's memory. */
 int depot_refill(struct depot *d)
 {
     struct matrix local = {0};
@@ -402,7 +403,7 @@ TEST(a_thread_that_spawns_in_a_loop_is_told_once_that_earlier_memory_ends)
 static int push_mib(mesh_node *here, void *blocks)
 {
     (void)here;
-    (void)mesh_list_append(blocks, MIB / 4); /* a new list has room for four elements */
+    (void)mesh_list_append(blocks, MIB / 4); /* A new list has room for four elements, so this allocates 1 MiB. */
     return MESH_OK;
 }
 
@@ -451,7 +452,7 @@ TEST(a_struct_outside_a_detached_task_keeps_its_list)
     struct numbers numbers = {0};
     assert_int_equal(mesh_spawn(node, push_to, &numbers, NULL), MESH_OK);
     mesh_test_advance(1);
-    (void)play(node, &(enum round){FREES_STRUCT}); /* frees whatever has been abandoned */
+    (void)play(node, &(enum round){FREES_STRUCT}); /* This frees any memory that has been abandoned. */
     assert_int_equal(numbers.items[0], 7);
     mesh_struct_free(mesh_struct(numbers_fields, &numbers));
 }
@@ -494,7 +495,7 @@ static const char *ask_jobs(const char *message)
     return mesh_test_call(node, "c", "Jobs", "j", message);
 }
 
-/* Checks a list of push_to, after other lists have had the chance to take its memory. */
+/* Checks that a list from push_to is intact, after other lists have had the chance to reuse its memory. */
 static void assert_pushed(const struct numbers *numbers)
 {
     struct numbers others[16] = {0};

@@ -1,4 +1,5 @@
-// The log has the types of a C++ actor's wrong values, and only a caller gets the values themselves.
+// Tests that the log shows only the types of a C++ actor's wrong values, and that only the caller gets the values
+// themselves.
 #include <map>
 #include <mesh_test.hpp>
 

@@ -1,4 +1,5 @@
-/* The log has the types of a typed actor's wrong values, and only a caller gets the values themselves. */
+/* Tests that the log shows only the types of a typed actor's wrong values, and that only the caller gets the values
+ * themselves. */
 #include <mesh/actor.h>
 #include <mesh/fetch.h>
 #include <mesh_test.h>
@@ -21,7 +22,7 @@ MESH_FIELDS(vault, sum);
 MESH_METHODS(vault, "Vault", (void, add, (struct order)), (void, post, (mesh_process *, mesh_term)),
              (void, remind, (mesh_process *, mesh_term)), (void, ask, (void)), (void, fetch, (mesh_process *)));
 
-/* The module that is registered under this name replies with a string. */
+/* The module that is really registered as "Other" replies with a string, and not with this int. */
 MESH_METHODS(other, "Other", (int, total, (void)));
 
 static mesh_node *node;

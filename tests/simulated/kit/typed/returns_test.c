@@ -1,4 +1,4 @@
-/* Which callback gets a returned post. */
+/* Tests which callback receives a post that is returned to its sender. */
 #include <mesh/actor.h>
 #include <mesh_test.h>
 

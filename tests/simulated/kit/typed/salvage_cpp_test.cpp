@@ -1,4 +1,4 @@
-// A value that no snapshot can hold costs a typed C++ state in memory only its own field, when the state moves.
+// Tests that when a typed C++ state in memory moves, a value that no snapshot can hold loses only its own field.
 #include <set>
 
 #include <mesh_test.hpp>
@@ -111,7 +111,7 @@ int main()
 {
     for (int kind = 0; kind <= cycle; kind++)
         check_a_move(kind, true);
-    check_a_move(equal_elements, false); // the process starts anew, instead of failing each start
+    check_a_move(equal_elements, false); // In this case the process starts anew, instead of failing at each start.
     const std::shared_ptr<chain> last = std::move(ring->next);
     return failures != 0;
 }

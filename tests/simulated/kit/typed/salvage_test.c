@@ -1,4 +1,4 @@
-/* A value that no snapshot can hold costs a typed C state in memory only its own field, when the state moves. */
+/* Tests that when a typed C state in memory moves, a value that no snapshot can hold loses only its own field. */
 #include <mesh/actor.h>
 #include <mesh_test.h>
 

@@ -1,4 +1,4 @@
-/* The casts of a typed step that changes saved data: they arrive once and in order, and leave no rows. */
+/* Tests that the casts of a typed step that changes saved data arrive once and in order, and leave no rows behind. */
 #include <mesh/actor.h>
 #include <mesh_test.h>
 
@@ -25,7 +25,8 @@
 
 #define OK(call) assert_int_equal(call, MESH_OK)
 
-/* Takes the numbers 1, 2, 3, …, and then runs a script. Each letter of a script is an action. */
+/* The ledger expects the numbers 1, 2, 3 and so on, and runs a script after each. Each letter of a script is an
+ * action. */
 struct ledger {
     int count, last, misordered;
 };
@@ -40,13 +41,13 @@ MESH_FIELDS(order, paid);
 MESH_METHODS(order, "Order", (void, run, (mesh_process *, const char *)));
 
 static mesh_store *store;
-static mesh_node *front, *back; /* of the orders, and of the ledger; they may be the same */
+static mesh_node *front, *back; /* the nodes of the orders and of the ledger, which may be the same */
 static mesh_request the_ledger;
 static mesh_pid ledger_pid;
 static const char *ledger_script;
 static int sent, runs, seen, seen_error;
 static bool is_broken;
-static size_t link_bytes; /* the queue of a slow link; 0: links are fast */
+static size_t link_bytes; /* the size of a slow link's queue, or 0 for fast links */
 
 static int hang(mesh_node *node, int ms)
 {
@@ -293,7 +294,7 @@ TEST_RUNS(the_cast_of_a_saved_step_survives_a_kill, ANYWHERE)
     occupy_ledger(3000);
     OK(run("+c"));
     OK(run("+w"));
-    OK(run("cC+")); /* it follows those, although its part of the step has changed nothing */
+    OK(run("cC+")); /* This cast follows the saved ones, although the step has changed nothing before its commit. */
     mesh_test_crash(front);
     if (has_two_nodes)
         mesh_test_crash(back);
@@ -349,7 +350,8 @@ TEST_RUNS(a_burst_from_forgotten_senders_arrives_and_leaves_no_row, ANYWHERE)
 
 enum { FORGOTTEN = 100 };
 
-/* Leaves streams in each phase: the ledger has handled some casts, and has no room for others. */
+/* Runs orders that cast and then forget themselves. Their casts are left at different stages: the ledger has handled
+ * some, and has no room for others. */
 static void run_forgotten_orders(int advance_ms)
 {
     char id[16];
@@ -393,7 +395,7 @@ TEST(nor_does_a_drain)
     }
 }
 
-/* The second activation has used the seal up, so the third cannot know of its copies. */
+/* The second activation has used up the seal, so the third cannot know whether copies of the cast are in transit. */
 TEST_WITH(a_seal_serves_one_activation, on_one_node, end_test_kit)
 {
     mesh_test_crash(front);
@@ -426,7 +428,8 @@ static void count_letter(void *context, const struct letter *letter)
     ++*(int *)context;
 }
 
-/* lists_all: as with `mesh letters --all`. Otherwise it counts what the findings and the metrics report. */
+/* If lists_all is set, counts the posts that `mesh letters --all` lists. Otherwise counts those that the findings and
+ * the metrics report. */
 static int count_listed_posts(bool lists_all)
 {
     int listed = 0;
@@ -475,7 +478,7 @@ TEST(no_seal_delays_a_drain_or_a_stop_while_the_store_is_known_to_fail)
         OK(run("+c"));
         mesh_test_advance(10000);
         fake.away_until_ns = clock_now_ns() + 20000 * NS_PER_MS;
-        assert_int_not_equal(store_probe(fake.front), MESH_OK); /* as a request for /health does */
+        assert_int_not_equal(store_probe(fake.front), MESH_OK); /* A request for /health probes the store like this. */
         mesh_node *next = start("next@test", drains ? &order_module : NULL, NULL);
         const uint64_t began_ms = mesh_test_now_ms();
         OK(drains ? mesh_drain(front, 10000) : mesh_node_stop(front));
@@ -653,7 +656,7 @@ TEST_RUNS(the_receiver_may_commit_and_sees_no_attempt, ANYWHERE)
 {
     ledger_script = "aC";
     OK(run("+c"));
-    ledger_script = "CE"; /* the part before the commit must not be repeated */
+    ledger_script = "CE"; /* The part before the commit must not be repeated. */
     OK(run("+c"));
     assert_int_equal(count(), 2);
     assert_int_equal(runs, 2);
@@ -742,7 +745,7 @@ TEST_WITH(a_receiver_that_is_not_durable_gets_plain_casts, NULL, end_test_kit)
 {
     mesh_module in_memory = ledger_module;
     in_memory.durable = false;
-    in_memory.max_mailbox = 0; /* or the call might find it full of those casts */
+    in_memory.max_mailbox = 0; /* With a small mailbox, the call might find it full of the earlier casts. */
     begin_with(true, &in_memory);
     OK(run("+k"));
     OK(run("+cCl"));

@@ -1,4 +1,4 @@
-// Where the step of a typed method in C++ ends, and what its refusal leaves.
+// Tests where the step of a typed method in C++ ends, and what a refusal leaves behind.
 #include <set>
 
 #include <mesh_test.hpp>
@@ -104,7 +104,7 @@ MESH_UNSAVED(vault, watcher);
 MESH_METHODS(vault, take, order, join, unlock, write_and_read, pay, watch, charge, reserve, book, dismiss, decline,
              look);
 
-// Its holds cannot be renewed.
+// This class does not set the timers of its held seats again after a restore.
 struct bench {
     std::set<int> held;
     int releases = 0;
@@ -285,7 +285,7 @@ void a_refusal_without_a_change_keeps_deferred_replies()
     test.settle();
     CHECK(main.try_call(&vault::decline, false).refused() && main.try_call(&vault::decline, true).refused());
     CHECK(test.has(10, 0, 0, true));
-    main.call(&vault::dismiss); // which refuses another call
+    main.call(&vault::dismiss); // This method refuses another call, the deferred one.
     CHECK(test.has(10, 1, 0, false));
 }
 
@@ -316,7 +316,7 @@ void only_a_conversion_takes_a_handle()
     CHECK(main.call(&bench::released) == 1);
 }
 
-// The server is killed after each number of steps of the simulation, until the casts have arrived before the kill.
+// The server is killed after one step of the simulation more in each round, until the casts arrive before the kill.
 void a_kill_never_parts_a_change_from_its_casts()
 {
     bool is_settled = false;

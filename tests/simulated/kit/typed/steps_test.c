@@ -1,4 +1,4 @@
-/* Where the step of a typed method in C ends, and what its refusal or failure leaves. */
+/* Tests where the step of a typed method in C ends, and what a refusal or failure leaves behind. */
 #include <mesh/actor.h>
 #include <mesh/http.h>
 #include <mesh_test.h>
@@ -14,14 +14,14 @@
 
 #define OK(call) assert_int_equal(call, MESH_OK)
 
-/* Counts its casts and infos. It is not durable. */
+/* The desk counts its casts and infos. It is not durable. */
 struct desk {
     int heard;
 };
 MESH_FIELDS(desk, heard);
 MESH_METHODS(desk, "Desk", (void, hear, (void)), (int, read, (void), const), (void, enrol, (mesh_process *)));
 
-/* Its methods run scripts, in which each letter is an action of shop_act. */
+/* The shop's methods run scripts, in which each letter is an action of shop_act. */
 struct shop {
     int stock;
     const char *label;
@@ -38,7 +38,7 @@ static const mesh_request the_desk = {.capability = "c", .module = "Desk", .id =
 static mesh_node *node;
 static mesh_store *store;
 static mesh_pid desk_pid;
-static const char *start_script; /* of init and restore */
+static const char *start_script; /* the script that init and restore run */
 static uint64_t row_count;
 static int starts, examined, last_error, last_read;
 
@@ -85,7 +85,7 @@ static bool count_examination(const struct pending_message *m, uint64_t number)
     return false;
 }
 
-/* Adds a publication to the step that counts how often a call examines it. */
+/* Adds a publication to the step. The publication counts how often a call examines it. */
 static int hold_counting_message(mesh_process *self)
 {
     struct pending_message *m = malloc(sizeof *m);
@@ -284,7 +284,7 @@ static int shop_serve_hook(mesh_process *self, struct shop *s, mesh_from from, m
     return rc;
 }
 
-/* A handler that is no method. It ignores the errors of its script. */
+/* This handler is not a typed method. It ignores the errors of its script. */
 static int shop_run_carelessly(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
     mesh_hook_request hook;
@@ -391,7 +391,7 @@ TEST(a_refusal_undoes_changes_messages_timers_and_reminders)
     assert_int_equal(run("+R"), MESH_EREFUSED);
     OK(run("+"));
     for (size_t i = 0; i < 2 * sizeof scripts / sizeof *scripts; i++) {
-        if (i % 2 == 1) /* the refusal is in the first step after a restore */
+        if (i % 2 == 1) /* The refusal then occurs in the first step after a restore. */
             kill_and_restart();
         assert_int_equal(run(scripts[i / 2]), MESH_EREFUSED);
         OK(mesh_castf(node, &the_shop, "{:run, ~s}", scripts[i / 2]));
@@ -487,7 +487,7 @@ TEST(a_failure_without_a_change_keeps_the_process_and_its_unsaved_members)
 {
     static const char *const scripts[] = {"R", "B", "E", "coR", "pB"};
     begin();
-    for (int round = 0; round < 2; round++) { /* after init, and after restore */
+    for (int round = 0; round < 2; round++) { /* The first round follows an init, and the second a restore. */
         assert_int_not_equal(run(round == 0 ? "B" : "E"), MESH_OK);
         OK(run("+v"));
         for (size_t i = 0; i < sizeof scripts / sizeof *scripts; i++)
@@ -576,7 +576,7 @@ TEST(a_refusal_may_forget_a_new_id_or_after_a_commit)
     begin();
     assert_int_equal(run("FR"), MESH_EREFUSED);
     mesh_test_settle();
-    assert_int_equal(stats_of(node).processes, 1); /* the desk */
+    assert_int_equal(stats_of(node).processes, 1); /* Only the desk is running. */
     OK(run("+"));
     assert_int_equal(run("F!R"), MESH_EREFUSED);
     assert_int_equal(logged_count("WARN *"), 0);
@@ -864,7 +864,7 @@ TEST(a_send_or_timer_with_invalid_arguments_fails_its_method)
         assert_int_equal(stock(), 0);
     }
     assert_int_equal(run("1R"), MESH_EREFUSED);
-    OK(run("+0")); /* a receiver that is gone is no fault of the arguments */
+    OK(run("+0")); /* A receiver that is gone does not make the arguments invalid. */
 }
 
 TEST(a_handler_cannot_both_fetch_and_forget)

@@ -34,7 +34,7 @@ struct clock_tower {
 MESH_FIELDS(clock_tower, strikes);
 MESH_METHODS(clock_tower, wind, strike, hear);
 
-// It has no snapshots, so each of its starts runs init.
+// This class has no snapshots, so each of its starts runs init.
 struct echo {
     void init(mesh::process &self)
     {
@@ -55,7 +55,7 @@ struct echo {
 };
 MESH_METHODS(echo, listen, ring, hear);
 
-// Each dose is a chain of timers. All its data is saved, so it cannot tell that it has moved.
+// Each dose begins a chain of timers. All the patient's data is saved, so it cannot tell that it has moved.
 struct patient {
     int health = 0;
 
@@ -74,7 +74,7 @@ struct patient {
 MESH_FIELDS(patient, health);
 MESH_METHODS(patient, dose, heal);
 
-// Each join begins its chain, and its only client joins again after a move.
+// Each join begins a chain of timers, and the stage's only client joins again after a move.
 struct stage {
     int shows = 0;
 
@@ -108,7 +108,7 @@ template <class T> mesh::node_ref join(const char *name, mesh_store *store)
     return node;
 }
 
-// The process gets one call, and then loses its node.
+// Calls the process once, and then stops or kills its node.
 template <class T> void check_ties(void (T::*method)(mesh::process &), bool has_store, bool kills)
 {
     mesh_test_begin(1);

@@ -17,10 +17,10 @@
 
 enum { IDS = 8, SETTLE_MS = 8000, MINUTE_MS = 60000 };
 
-/* The place of a lamp's state. */
+/* Where a lamp's state is kept. */
 enum keeper { MEMORY, SNAPSHOTS, DURABLE, KEEPERS };
 
-/* Its methods run scripts, in which each letter is an action of lamp_act. */
+/* The lamp's methods run scripts, in which each letter is an action of lamp_act. */
 struct lamp {
     int changes;
     mesh_timer timer;
@@ -37,7 +37,7 @@ static mesh_store *store;
 static mesh_node_options options;
 static const char *init_script, *restore_script, *ring_script, *setup_script;
 static int heard, rings, counts;
-static uint64_t rung_ms; /* when the last timer has rung */
+static uint64_t rung_ms; /* the time at which the last timer fired */
 static bool has_begun;
 
 static int lamp_name(mesh_process *self, char action)
@@ -149,7 +149,7 @@ static int lamp_restore(mesh_process *self, struct lamp *l, mesh_term snapshot)
     return lamp_run(l, self, restore_script);
 }
 
-/* Sets a timer with the message again. */
+/* Sets a timer that delivers the same message again. */
 static int lamp_handle_info(mesh_process *self, void *state, mesh_term message)
 {
     mesh_pid own;
@@ -158,7 +158,7 @@ static int lamp_handle_info(mesh_process *self, void *state, mesh_term message)
     return mesh_send_after(mesh_process_node(self), MINUTE_MS, &own, message, NULL);
 }
 
-/* Leaves the reply to a timer. */
+/* Defers the reply, and sets a timer whose message contains the caller's handle. */
 static int lamp_handle_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
     mesh_pid own;
@@ -171,7 +171,7 @@ static int lamp_handle_call(mesh_process *self, void *state, mesh_from from, mes
 MESH_ACTOR(lamp, .init = lamp_init, .restore = lamp_restore, .handle_call = lamp_handle_call,
            .handle_info = lamp_handle_info);
 
-/* restore_with NULL: the module has no restore. */
+/* If restore_with is NULL, the module has no restore. */
 static void begin(enum keeper kept_by, const char *init_with, const char *restore_with)
 {
     if (has_begun)
@@ -366,7 +366,7 @@ TEST(a_handler_that_repeats_an_inherited_interval_does_not_double_it)
     assert_int_equal(rings, 2 * IDS);
 }
 
-/* Returns how many chains of 50 ms each lamp has, once they have settled. */
+/* Returns how many chains of 50 ms timers each lamp has, once they have settled. */
 static int chains(void)
 {
     mesh_test_advance(1000);
@@ -376,7 +376,8 @@ static int chains(void)
     return (rings + counts) / (20 * IDS);
 }
 
-/* The chains have no arguments, a counter, an item and a counter, or two methods. */
+/* The timers of the chains have no arguments, a counter, or an item and a counter, or they alternate between two
+ * methods. */
 TEST(a_chain_that_each_start_makes_a_method_begin_is_not_doubled)
 {
     static const struct {
@@ -524,7 +525,7 @@ TEST(with_a_custom_store_ties_move_and_their_loss_at_the_last_stop_is_reported)
     assert_logged("WARN * detail=\"a custom store cannot save it\" * hazard=not_renewed *");
 }
 
-/* Each side has a chain, and one of them also has a timer and a subscription. */
+/* Each side of the partition has a chain of timers, and one side also has a single timer and a subscription. */
 TEST(a_merge_keeps_the_ties_of_both_states_and_doubles_no_chain)
 {
     for (int i = 0; i < 2; i++) {
@@ -873,8 +874,8 @@ TEST(a_chain_of_init_outlasts_a_failure_although_restore_does_not_set_it)
 
 /* ---- Other writers ---- */
 
-/* Saves the first row, as release 0.6 saves a state: without the note, and without a look at the ties. Or it deletes
- * that row. */
+/* Saves the first row as release 0.6 saves a state: without STORE_TIES_NOTE, and without updating the ties. Unless
+ * `deletes` is NULL, deletes that row instead. */
 static int save_as_earlier_release(void *deletes, const struct store_try *loaded)
 {
     struct store_row row = loaded->rows[0];

@@ -1,5 +1,5 @@
-/* A timer whose frame finds no memory for its term is refused, or counted as dropped. The n-th allocation fails, for
- * every n. */
+/* Tests that a timer is refused, or counted as dropped, if there is no memory to convert its frame to a term. The n-th
+ * allocation fails, for every n. */
 #include <mesh/actor.h>
 #include <mesh/reload.h>
 #include <mesh_test.h>

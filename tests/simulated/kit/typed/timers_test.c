@@ -1,4 +1,4 @@
-/* What a failed or refused message of a typed C actor leaves of its timers. */
+/* Tests what happens to the timers of a typed C actor when one of its messages fails or is refused. */
 #include <stdlib.h>
 
 #include <mesh/actor.h>
@@ -10,11 +10,11 @@
 
 #define OK(call) assert_int_equal(call, MESH_OK)
 
-/* Its methods run scripts, in which each letter is an action of oven_act. */
+/* The oven's methods run scripts, in which each letter is an action of oven_act. */
 struct oven {
     bool is_on;
     int rings;
-    mesh_timer *timer; /* on the heap, as in a container */
+    mesh_timer *timer; /* The handle is kept on the heap, as it would be in a container. */
 };
 MESH_FIELDS(oven, is_on, rings, (MESH_UNSAVED, timer));
 MESH_METHODS(oven, "Oven", (void, run, (mesh_process *, const char *)), (void, ring, (mesh_process *)),
@@ -105,7 +105,7 @@ static void oven_terminate(mesh_process *self, void *state, mesh_term reason)
     free(((struct oven *)state)->timer);
 }
 
-/* Defers its reply, with a timer. */
+/* Defers the reply, and sets a timer. */
 static int oven_handle_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
     (void)from, (void)message;
@@ -190,7 +190,7 @@ TEST(a_chain_is_not_doubled_by_a_failure_after_a_commit)
     }
 }
 
-/* The ring turns the oven off before its commit, so restore sets no timer. */
+/* The timer's handler turns the oven off before its commit, so restore sets no timer. */
 TEST(a_timer_of_a_start_that_has_committed_is_left_to_restore)
 {
     begin(true, true, "+0!?");
@@ -223,7 +223,8 @@ TEST(a_saved_timer_for_another_process_does_not_continue_a_chain)
 {
     static const mesh_request receiver = {.capability = "c", .module = "Oven", .id = {"r", 1}};
     begin(true, true, "o!?+t");
-    assert_int_equal(mesh_invoke(node, &receiver, NULL, oven_run, "pX"), MESH_ECRASHED); /* so it never rings */
+    /* The receiver crashes, so it never rings. */
+    assert_int_equal(mesh_invoke(node, &receiver, NULL, oven_run, "pX"), MESH_ECRASHED);
     failures_left = 1;
     OK(run("1t"));
     assert_int_equal(rings_after(1050), 9);
