@@ -19,7 +19,8 @@
 #include "support/shortage.h"
 #include "support/store/fake.h"
 
-enum { BILL_MS = 65000 /* beyond the timers: only a poll of the store finds such a reminder */, SUSPENDED = 16 };
+/* Only a poll of the store finds a reminder that is as far ahead as BILL_MS. */
+enum { BILL_MS = 65000, SUSPENDED = 16 };
 
 static struct {
     struct fake fake;

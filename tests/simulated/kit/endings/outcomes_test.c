@@ -301,6 +301,7 @@ TEST(a_link_that_ends_every_start_causes_no_busy_loop)
     }
 }
 
+/* The exit signal of the process that moves first reaches the other one before that is released itself. */
 TEST(linked_awake_processes_restart_where_their_shard_goes)
 {
     for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {

@@ -1,9 +1,10 @@
 /* A module and its nodes, for the tests of endings.
  *
- * A call or a cast is one of these. A call is answered with the count.
+ * A call or a cast is one of the following messages. A call is answered with the count.
  *     {:add, n}  :stop  :shut_down  :crash  {:return, error}
- *     {:wait, error}          waits up to SUBJECT_WAIT_MS in a call, adds 1, and returns the error; -1: calls
- * mesh_crash :ask                    calls the process "other", and adds 1 if that succeeds
+ *     {:wait, error}          waits up to SUBJECT_WAIT_MS in a call, adds 1, and returns the error;
+ *                             for -1, it calls mesh_crash instead
+ *     :ask                    calls the process "other", and adds 1 if that succeeds
  *     {:link, capability}     links to the process "other" of that capability
  *     :wait_for_other         waits for a reply that the process "other" of "d" never sends
  *     :pid                    is answered with the pid */

@@ -18,7 +18,7 @@ enum {
     IS_DURABLE = 2,
     IS_AWAKE = 4,
     IS_TYPED = 8,
-    IS_SHARED = 16 /* the store is shared with other nodes */
+    IS_SHARED = 16 /* The store is shared with other nodes. */
 };
 
 enum trigger {
