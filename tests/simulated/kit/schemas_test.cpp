@@ -460,7 +460,7 @@ void occasional_calls_load_no_records()
     mesh_test_advance(180000);
     const std::uint32_t loads = lab_count_loads();
     mesh_test_advance(5000);
-    CHECK(lab_count_loads() == loads); // The node no longer renews its records.
+    CHECK(lab_count_loads() == loads); // The node has stopped renewing its cache of the records.
 }
 
 void a_post_from_a_node_without_the_module_is_not_misread()

@@ -286,8 +286,8 @@ TEST(correct_code_and_faults_pass)
     check(trials, sizeof trials / sizeof *trials);
 }
 
-/* The node logs an invalid pattern only once per process, and the trial's child inherits the record that this has
- * happened. */
+/* Each call site with an invalid pattern is logged only once, and the trial's child inherits the record that this
+ * process has already logged it. */
 TEST(a_pattern_that_an_earlier_test_has_logged_still_fails)
 {
     const struct trial trial = {PLAIN, CALL, ":hole", "invalid_argument", "pattern="};
