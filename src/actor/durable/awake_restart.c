@@ -25,15 +25,16 @@
 #include "base/util/minmax.h"
 #include "store/page.h"
 
-enum { AWAKE_RESCAN_MS = 500 /* doubles up to DUE_POLL_MS */ };
+/* The first delay between two scans. It doubles up to DUE_POLL_MS. */
+enum { AWAKE_RESCAN_MS = 500 };
 
 /* ---- The scan ---- */
 
 struct awake_pass {
     struct runtime *rt;
-    bool is_first;     /* since shards arrived */
+    bool is_first;     /* this is the first scan since shards arrived */
     bool incomplete;   /* a process may not be running yet */
-    uint64_t delay_ms; /* of the restart that waits the shortest time; UINT64_MAX: none waits */
+    uint64_t delay_ms; /* the shortest delay of a restart that is not due yet; UINT64_MAX: there is none */
 };
 
 bool awake_may_have_beacon(const struct module *module)
@@ -55,10 +56,11 @@ static void awake_visit(struct awake_pass *pass, struct capability *cap, const s
         quarantine_look_up(pass->rt, class, id, 0).remaining_ms > 0)
         return;
     if (snapshots_is_awake(&pass->rt->state->snapshots, &(mesh_store_key){cap->name, module, id}))
-        return; /* awake.c starts it, perhaps only when its timer is due */
+        return; /* awake.c starts this process, perhaps only when its timer is due */
     const uint64_t delay_ms = awake_beacon_delay_ms(awake_beacon_read(entry->row.value), clock_wall_ms());
     if (route_number(pass->rt, class, id) != 0) {
-        pass->incomplete = pass->incomplete || pass->is_first; /* it may be dormant, or about to end */
+        /* The process exists, but may be dormant or about to end. */
+        pass->incomplete = pass->incomplete || pass->is_first;
     } else if (delay_ms > 0) {
         pass->delay_ms = delay_ms < pass->delay_ms ? delay_ms : pass->delay_ms;
     } else {
@@ -101,7 +103,8 @@ static int awake_scan(struct background *job)
     int rc = MESH_OK;
     const bool reads_store = rt->durable->store != NULL && awake_has_marked_module(rt);
     for (struct capability *cap = rt->capabilities; cap != NULL; cap = cap->next) {
-        for (uint32_t shard = 0; shard < cap->shards; shard++) /* the beacons in memory */
+        /* Start the processes whose beacons are in memory. */
+        for (uint32_t shard = 0; shard < cap->shards; shard++)
             awake_start(rt, cap, shard);
         if (reads_store && !cap->supervised && awake_scan_capability(&pass, cap) != MESH_OK)
             rc = MESH_ESYSTEM;
@@ -184,10 +187,10 @@ void awake_drop_stale_beacon(struct step *s)
 {
     const struct actor *a = s->coroutine->self.actor;
     if (durable_is_forgotten(a) || (actor_is_dormant(a) && !awake_is_wanted(s->gate)))
-        (void)awake_drop_rows(s->gate->rows); /* or else the next scan does */
+        (void)awake_drop_rows(s->gate->rows); /* after a failure, the next scan deletes the beacon */
 }
 
-/* No poll finds a beacon, so the time stays within the scheduler's horizon. */
+/* A poll of the store does not find beacons, so the returned time stays within the scheduler's horizon. */
 uint64_t awake_next_ms(const struct gate *g, uint64_t now_ms, const struct store_row **row)
 {
     (void)row;
@@ -199,7 +202,8 @@ uint64_t awake_next_ms(const struct gate *g, uint64_t now_ms, const struct store
            (awake_follows_death(g->runtime, beacon) ? min_u64(awake_beacon_delay_ms(beacon, now_ms), DUE_POLL_MS) : 0);
 }
 
-/* Commits the count of restarts. False: the activation is stale, or there is no memory. */
+/* Counts the restart in the beacon and commits that, if a node may have died. Returns false if the activation is stale
+ * or memory is lacking. */
 static bool awake_count_restart(struct step *s)
 {
     const struct awake_beacon beacon = awake_beacon_read(awake_find_row(s->gate)->value);

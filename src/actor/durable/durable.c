@@ -60,8 +60,8 @@ static int durable_begin(struct runtime *rt, struct actor *a)
     return MESH_OK;
 }
 
-/* The new gate continues where the old one has ended, so another node's write makes it stale in the same way. Only a
- * load resets the claims of fetches. */
+/* The new gate continues from the old one's version, so a write by another node makes it stale in the same way. A
+ * process with fetches inherits nothing, because only a load resets their claims. */
 void durable_inherit(struct actor *a, struct gate *old, uint64_t generation)
 {
     if (durable_begin(old->runtime, a) != MESH_OK)
@@ -93,8 +93,8 @@ static void durable_pace(struct coroutine *c, const struct actor *a)
     gate_wait(g, c->worker, c);
 }
 
-/* Whether m needs the module of a dormant process, and does not start it itself. A dormant process traps no exits and
- * monitors nobody. */
+/* Whether the module of a dormant process must be started for m, whose handler does not do that itself. A dormant
+ * process traps no exits and monitors nobody. */
 static bool durable_needs_module(const struct message *m)
 {
     return !durable_is_housekeeping(m) && message_has_trait(m, NEEDS_MODULE);
@@ -110,14 +110,15 @@ static int durable_admit(struct runtime *rt, struct actor *a, const struct messa
         return MESH_ENOPROCESS; /* an inspection must not start the module */
     if (!actor_is_dormant(a) || (!durable_needs_module(m) && m->once != MESSAGE_ONCE_KEY))
         return MESH_OK;
-    if ((m->by_pid || m->kind == MESSAGE_START) &&
-        durable_is_forgotten(a)) /* only a message to its id creates a process */
+    /* A forgotten process is created again only by a message to its id. */
+    if ((m->by_pid || m->kind == MESSAGE_START) && durable_is_forgotten(a))
         return MESH_ENOPROCESS;
     *signal = quarantine_refusal(rt, a->class, (mesh_bytes){actor_id(a), a->id_len}, m);
     return durable_start_delay_ms(rt, a) > 0 ? MESH_EBACKOFF : MESH_OK;
 }
 
-/* Ends a dormant process that has nothing left to do. One with many rows keeps them for its next attempts. */
+/* Ends a dormant process that has nothing left to do. A process with many rows stays, so that its next delivery
+ * attempts need not load them again. */
 static enum fate durable_keep_or_end(struct coroutine *c, struct actor *a)
 {
     const struct gate *g = actor_is_dormant(a) ? a->relations->gate : NULL;
@@ -150,11 +151,13 @@ static enum fate durable_run_step(struct coroutine *c, struct actor *a, struct m
     if (actor_is_dormant(a) && durable_needs_module(m) && durable_start(c, m) != MESH_OK)
         return step_fail(&step, STEP_FAILED_START, m, MESH_EINIT);
     const bool has_fetches = step.gate->rows != NULL && rows_count(step.gate->rows, STORE_FETCH) > 0;
+    /* This takes the baseline for an undo in a plain module. step_on_handler does that for a typed one. */
     if ((m->client || actor_has_clients(a) || has_fetches) && message_has_trait(m, RUNS_HANDLER) &&
-        m->once != MESSAGE_ONCE_POST && step.gate->process.has_snapshot && !actor_is_typed(a)) /* see step_on_handler */
+        m->once != MESSAGE_ONCE_POST && step.gate->process.has_snapshot && !actor_is_typed(a))
         undo_begin(&step);
     enum fate fate = process_dispatch(c, a, m);
-    while (step.phase != STEP_CLOSED) { /* a step is undone in place at most once */
+    /* The loop ends, because a failed step is undone and reopened at most once. */
+    while (step.phase != STEP_CLOSED) {
         const int rc = step_end(&step);
         fate = rc == MESH_OK ? durable_keep_or_end(c, a) : step_fail(&step, STEP_CRASH, NULL, rc);
     }
@@ -203,7 +206,8 @@ int durable_forget_rows(struct rows *rows)
     return rc == MESH_OK ? awake_drop_rows(rows) : rc;
 }
 
-/* mesh_stop deletes nothing. The reply to a request is sent when the deletion is saved. */
+/* Implements state_ops.forget. Without a request, as after mesh_stop, nothing is deleted. The reply to a request is
+ * sent when the deletion is saved. */
 static void durable_forget(struct coroutine *c, struct actor *a, struct message *request)
 {
     (void)a;
@@ -213,8 +217,9 @@ static void durable_forget(struct coroutine *c, struct actor *a, struct message 
     step_track_call(c->step, request);
 }
 
-/* A process whose posts wait would be loaded again at once, and no longer know that they have reached no handler. But
- * in a full shard, they may be waiting for a process that needs its place. */
+/* Implements state_ops.is_busy. A process whose posts wait stays in memory: it would be loaded again at once, and would
+ * no longer know that they have reached no handler. In a full shard it may end, because the posts may be waiting for a
+ * process that needs its place. */
 static bool durable_is_busy(struct runtime *rt, const struct actor *a, bool has_timed_out)
 {
     struct gate *g = a->relations != NULL ? a->relations->gate : NULL;
@@ -243,8 +248,8 @@ static bool durable_flush(struct coroutine *c, struct actor *a)
     return !has_failed && rc == MESH_OK && !gate_is_stale(a->relations->gate);
 }
 
-/* While saved casts are on their way, `terminate` runs in a step, so that its casts and calls follow them. A node that
- * is stopping refuses those anyway. */
+/* While saved casts are on their way, `terminate` runs in a step, so that its casts and calls are ordered behind them.
+ * A stopping node refuses such casts and calls anyway, and so needs no step. */
 static void durable_terminate(struct coroutine *c, struct gate *g, bool is_saved)
 {
     struct step step;
@@ -362,7 +367,7 @@ void durable_init(struct durable *durable, struct runtime *rt, const mesh_store 
 
 void durable_fini(struct durable *durable)
 {
-    assert(durable->gate_count == 0); /* counted in the test kit only */
+    assert(durable->gate_count == 0); /* only the test kit counts the gates */
     assert(atomic_load_explicit(&durable->posts_weight, memory_order_relaxed) == 0);
     cast_parking_fini(&durable->parking);
     posts_throttles_fini(&durable->throttles);

@@ -28,9 +28,10 @@ struct runtime;
 struct store_read;
 
 enum { DURABLE_WARNED_SLOTS = 1024 };
-enum { DURABLE_REFUSAL_SLOTS = 2048, DURABLE_SHARES = 64 }; /* further workers use the same ones */
+/* Workers beyond DURABLE_SHARES reuse the same shares. */
+enum { DURABLE_REFUSAL_SLOTS = 2048, DURABLE_SHARES = 64 };
 
-/* The amount that a worker has yet to add to `unsaved`. The padding keeps other shares off its cache line. */
+/* The bytes that a worker has yet to add to durable.unsaved. The padding keeps other shares off its cache line. */
 struct durable_share {
     char padding[64 - sizeof(int64_t)];
     _Atomic int64_t bytes;
@@ -38,34 +39,50 @@ struct durable_share {
 
 /* The durable layer of one node. */
 struct durable {
-    /* Set when the node joins a cluster, else NULL. Any thread may call them, without a lock. */
+    /* The following hooks are set when the node joins a cluster, and are NULL otherwise. Any thread may call them,
+     * without a lock. */
     bool (*has_peers)(void *context, mesh_bytes capability);
-    /* May turn the outcome of a save into MESH_ELOST. True: it has taken the save, and calls its `done` again later. */
+    /* May turn the outcome of a save into MESH_ELOST. Returns true if the hook has taken over the save, and will call
+     * its `done` again later. */
     bool (*withholds)(void *context, struct store_save *save, int *outcome);
-    void (*on_first_load)(void *context, mesh_bytes capability, bool by_default); /* of each class */
+    /* Called when the node loads its first process of a class. */
+    void (*on_first_load)(void *context, mesh_bytes capability, bool by_default);
     void *peers_context;
 
-    struct store *store;             /* from mesh_store_open; NULL: the node cannot have durable processes. Constant */
+    /* The store from mesh_store_open, or NULL if the node cannot have durable processes. Constant. */
+    struct store *store;
     int64_t unsaved_max;             /* the limit for `unsaved`; constant, except in tests */
-    uint32_t posts_window;           /* POSTS_WINDOW_MAX, except in tests */
-    struct due_scheduler *scheduler; /* constant */
-    struct log_limit log_posts, log_returns; /* for posts that wait or are given up */
-    struct log_limit log_void;               /* for steps whose load has failed */
-    struct log_limit log_methods;            /* for step_warnings.c */
-    struct log_limit log_cron, log_zone;     /* for cron reminders that are refused, and those that wait */
-    _Atomic uint64_t suspect_until_ns;       /* the end of the running suspect's turn (attempts.h); 0: none runs */
-    /* By index, which classes reuse: the class for which on_first_load was called. Relaxed: it is only compared. */
+    uint32_t posts_window;           /* the largest window of posts: POSTS_WINDOW_MAX, except in tests */
+    struct due_scheduler *scheduler; /* the scheduler of due work; constant */
+    /* The rate limits of the warnings about posts that wait, are given up or are returned. */
+    struct log_limit log_posts, log_returns;
+    /* The rate limit of the warnings about steps whose load has failed. */
+    struct log_limit log_void;
+    /* The rate limit of the warnings of step_warnings.c. */
+    struct log_limit log_methods;
+    /* The rate limits of the log messages about cron reminders that are refused, and about those that wait. */
+    struct log_limit log_cron, log_zone;
+    /* Only one message that is suspected of killing a node runs at a time (delivery/attempts.h). This is the time at
+     * which its turn ends, or 0 if none runs. */
+    _Atomic uint64_t suspect_until_ns;
+    /* For each class index, the class for which on_first_load was last called; classes reuse indexes. Relaxed: the
+     * pointer is only compared. */
     _Atomic(const struct class *) loaded[CLASSES_MAX];
-    _Atomic uint64_t activations;         /* gates created. Relaxed: it orders no other data */
-    struct schema_cache *_Atomic schemas; /* grows at its head, under runtime->lock; sequentially consistent */
+    _Atomic uint64_t activations; /* the number of gates created. Relaxed: it orders no other data */
+    /* The list of the modules' schema caches. It grows at its head, under runtime->lock. Sequentially consistent. */
+    struct schema_cache *_Atomic schemas;
     struct awake_scans awake;
     struct watermark watermark;
-    _Atomic bool scans_keys; /* a task is building a filter of keys: keys_cache.c. Relaxed: it orders no other data */
-    _Atomic int64_t unsaved; /* bytes of output and table changes that wait for the store: gate_output.c */
-    _Atomic uint32_t posts_weight; /* of the followers in flight: posts_queues.h */
+    /* Set while a task builds a Bloom filter of idempotency keys (keys/keys_cache.c). Relaxed: it orders no other
+     * data. */
+    _Atomic bool scans_keys;
+    /* The bytes of output and of table changes that wait for the store (gate_output.c). */
+    _Atomic int64_t unsaved;
+    /* The total weight of the node's pipelined posts that are in flight (posts/posts_queues.h). */
+    _Atomic uint32_t posts_weight;
     struct posts_throttles throttles;
     struct cast_parking parking;
-    struct overlay_cache cache; /* of the rows of tables */
+    struct overlay_cache cache; /* the cache of table rows */
 
     /* The gates, for durable_check. Empty outside the test kit. The lock is taken before that of a gate. */
     struct spin gates_lock;
@@ -73,10 +90,10 @@ struct durable {
     uint32_t gate_count;
 
     struct durable_share shares[DURABLE_SHARES];
-    _Atomic uint64_t refusals[DURABLE_REFUSAL_SLOTS]; /* keys.c */
-    _Atomic uint64_t warned[DURABLE_WARNED_SLOTS];    /* step_warnings.c */
+    _Atomic uint64_t refusals[DURABLE_REFUSAL_SLOTS]; /* the clients' allowances of stored refusals (keys/keys.c) */
+    _Atomic uint64_t warned[DURABLE_WARNED_SLOTS];    /* hashes of the warnings already logged (step_warnings.c) */
     struct rejections rejections;
-    struct digest_key digest_key; /* for gate_hash. Constant */
+    struct digest_key digest_key; /* the secret key of gate_hash; constant */
 };
 
 /* Whether another node has the capability. */
@@ -98,29 +115,31 @@ void durable_fini(struct durable *durable);
 /* Returns the text of a violated invariant of the gates, or NULL. Call it between two steps of the test kit. */
 const char *durable_check(struct durable *durable);
 
-/* Returns `unsaved` with all shares. It is exact while no gate is in use. */
+/* Returns the node's unsaved bytes, including those in the workers' shares. The sum is exact while no gate is in
+ * use. */
 int64_t durable_unsaved_bytes(const struct durable *durable);
 
 /* Sets the statistics of tables. Thread-safe. */
 void durable_read_stats(const struct durable *durable, mesh_stats *stats);
 
-/* Follows the end of an activation whose attempt has failed, if a signal is about to start the next. That one gets a
- * gate that keeps a copy of its state. If the old gate has one too, it also gets the rows, and needs no load.
- * generation: of the saved tables. */
+/* Prepares the next activation after a failed delivery attempt has ended the previous one, if a signal is about to
+ * start it. The new gate keeps a copy of the state. If the gate `old` has such a copy too, the new one takes over its
+ * rows, and the process needs no load. `generation` is that of the saved tables. */
 void durable_inherit(struct actor *a, struct gate *old, uint64_t generation);
 
-/* Waits for the saves of the running process, and reads its state back. False: the store does not deliver it. */
+/* Waits for the saves of the running process, and reads its saved state back. Returns false if the store does not
+ * deliver that state. */
 bool durable_read_state(struct coroutine *c, mesh_buf *state);
 
 /* Runs query(arg), which lists rows of the store, within the limit on concurrent loads. Runs in a step, and may suspend
  * c. */
 void durable_read(struct coroutine *c, void (*query)(void *arg), void *arg);
 
-/* Likewise reads rows that are loaded on demand: marks, keys, and those of tables. Passes the version to
- * gate_note_lookup, and returns the read's error. */
+/* Like durable_read, but for the rows that are loaded on demand: marks, keys and table rows. Passes the stored version
+ * to gate_note_lookup, and returns the read's error. */
 int durable_look_up(struct coroutine *c, struct store_read *read);
 
-/* Passes the names of the rows that a waiting call will need to durable_add_name. */
+/* A durable_names_fn calls durable_add_name with the name of each row that the waiting call m will need. */
 struct durable_names;
 typedef void (*durable_names_fn)(struct gate *g, const struct message *m, struct durable_names *names);
 void durable_add_name(struct durable_names *names, mesh_bytes name);
@@ -130,16 +149,17 @@ void durable_add_name(struct durable_names *names, mesh_bytes name);
  * and may suspend c. MESH_ENOMEM, MESH_ESYSTEM. */
 int durable_find(struct coroutine *c, enum store_part part, mesh_bytes name, durable_names_fn ahead);
 
-/* Deletes the rows that a forgotten process loses with its state. rows may be NULL. Errors: MESH_ENOMEM. */
+/* Deletes the rows that end when a process is forgotten, such as reminders and ties. rows may be NULL. Errors:
+ * MESH_ENOMEM. */
 int durable_forget_rows(struct rows *rows);
 
 /* ---- The start of a process ----
  *
- * It has two stages: loading the process, and starting its module with restore or init. Housekeeping needs only the
- * first stage: resending posts, dropping duplicates, repeating a stored reply, deleting expired keys, giving a message
- * up. In between, the process is dormant (PHASE_DORMANT). It runs no user code and creates no state, so a forgotten
- * process stays forgotten, and a quarantined one still gets its housekeeping. A dormant process ends as soon as it has
- * no messages and no posts.
+ * A start has two stages: loading the process, and starting its module with restore or init. Housekeeping needs only
+ * the first stage: resending posts, dropping duplicates, repeating a stored reply, deleting expired keys, giving a
+ * message up. In between, the process is dormant (PHASE_DORMANT). It runs no user code and creates no state, so a
+ * forgotten process stays forgotten, and a quarantined one still gets its housekeeping. A dormant process ends as soon
+ * as it has no messages and no posts.
  *
  * The functions that take a coroutine run on it, in a step of the process. */
 

@@ -31,7 +31,8 @@ int gate_begin(struct gate *g, struct worker *w)
         assert(g->current.first == NULL);
         g->running = true;
         atomic_store_explicit(&g->has_replied, false, memory_order_relaxed);
-        g->step += !g->is_aborted; /* gate_reply must still recognise the calls of that step */
+        /* After an abort the number stays, because gate_reply must still recognise the calls of the aborted step. */
+        g->step += !g->is_aborted;
         g->worker = (uint16_t)w->index;
     }
     spin_unlock(&g->lock);
@@ -99,7 +100,8 @@ int gate_create(struct runtime *rt, const mesh_store_key *key, struct gate **gat
     gate_list_init(&g->ready);
     gate_list_init(&g->failed);
     const uint64_t number = atomic_fetch_add_explicit(&rt->durable->activations, 1, memory_order_relaxed);
-    g->version.activation = siphash13(rt->key, &number, sizeof number); /* random, like the node's key */
+    /* The id of the activation is random, because the node's key is. */
+    g->version.activation = siphash13(rt->key, &number, sizeof number);
     g->capability_len = (uint8_t)capability;
     g->module_len = (uint8_t)module;
     g->id_len = (uint16_t)key->id.len;
@@ -199,8 +201,8 @@ struct gate_history gate_read_history(struct gate *g)
     return history;
 }
 
-/* Stricter than gate_note_lookup, since a handler acts on the rows at once: an older version is the result of a
- * failover, and a missing one of a deletion by another node. */
+/* This check is stricter than gate_note_lookup, because a handler acts on the rows at once. An older version means that
+ * the store has failed over, and a missing one that another node has deleted the process. */
 bool gate_is_current(struct gate *g, const struct gate_history *before, struct store_version version)
 {
     const bool is_later = version.activation == g->version.activation && version.count > before->confirmed.count;
@@ -216,8 +218,8 @@ bool gate_is_current(struct gate *g, const struct gate_history *before, struct s
 
 /* ---- Invariants ----
  *
- * The test kit checks them after every step, and only its nodes keep a list of all gates. One check visits up to 64
- * gates, in rotation. */
+ * The test kit checks a gate's invariants after every step, and only its nodes keep a list of all gates. One check
+ * visits up to 64 gates, in rotation. */
 
 enum { GATE_CHECKS_MAX = 64 };
 
@@ -229,7 +231,7 @@ static bool gate_list_is_valid(const struct gate_list *list)
     return at == list->last && (list->first != NULL || list->bytes == 0);
 }
 
-/* Lock held. */
+/* Returns the text of an invariant that the gate violates, or NULL. The gate's lock is held. */
 static const char *gate_check_one(const struct gate *g, bool shared)
 {
     const bool refused = g->refused != MESH_OK, saving = g->active_save != NULL, queued = g->queued_save != NULL;
@@ -262,7 +264,7 @@ static const char *gate_check_one(const struct gate *g, bool shared)
     return NULL;
 }
 
-/* The gate's lock is held. Adds the overlay's bytes to the totals. */
+/* Checks a gate's overlay, and adds its bytes to *unsaved and *cached. The gate's lock is held. */
 static const char *gate_check_overlay(const struct gate *g, int64_t *unsaved, uint64_t *cached)
 {
     struct overlay *o = g->overlay;

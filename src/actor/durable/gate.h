@@ -47,37 +47,41 @@ struct worker;
 /* Pending output, oldest first. A reply is its call's message; anything else is a struct pending_output. */
 struct gate_list {
     struct deferred *first, **last;
-    size_t bytes; /* memory of the entries, and of the rows that their finished steps have changed */
+    size_t bytes; /* the memory of the entries, and of the rows that their finished steps have changed */
 };
 
 /* Output of a step other than a reply. `emit` is called exactly once and takes back ownership of the struct: with
  * MESH_OK on an entered worker when the step is saved, or with an error, and possibly w NULL, when it is discarded.
  * With MESH_ECRASHED it runs in a step that is being undone (undo.h), and may add output. */
 struct pending_output {
-    struct deferred item; /* first */
+    struct deferred item; /* must be the first member */
     void (*emit)(struct worker *w, struct pending_output *out, int outcome);
 };
 
 /* The steps whose changes share a save. */
 struct gate_steps {
     uint32_t count;
-    uint32_t casts, others; /* those whose failure nobody learns of: casts; infos and endings */
-    uint64_t message;       /* if count is 1: its coroutine.saved_message */
+    /* The steps whose failure no caller would learn of: `casts` counts those of casts, and `others` those of infos and
+     * of endings. */
+    uint32_t casts, others;
+    uint64_t message; /* if count is 1, that step's coroutine.saved_message */
 };
 
 /* A save with its state, in one buffer unless the state is large. It is freed once the save completes, by a worker if
  * it has output, so an idle process keeps no second copy. */
 struct gate_save_request {
-    struct store_save save; /* first, because the store prefetches the lines that follow it */
+    /* Must be the first member, because the store prefetches the cache lines that follow it. */
+    struct store_save save;
     struct gate *gate;
-    struct deferred callback;  /* after the save: emits the gate's `ready` and discards its `failed`, on a worker */
+    /* Runs on a worker after the save. It emits the gate's `ready` output, and discards its `failed` output. */
+    struct deferred callback;
     struct defer_chain chain;  /* the callbacks of the saves that have completed just before this one */
-    struct store_row row;      /* the state; value.data NULL: unchanged or deleted */
-    bool has_rows, has_tables; /* whether it includes changes of g->rows, and of g->overlay */
-    bool is_shared;            /* it counts in its capability's usage */
-    struct gate_steps steps;   /* once it is in flight */
-    void *table_rows;          /* from overlay_add_to_save, or NULL */
-    struct block *block;       /* owned: has a large state; NULL if that is in `bytes` */
+    struct store_row row;      /* the row of the state; value.data is NULL if the state is unchanged or deleted */
+    bool has_rows, has_tables; /* whether the save includes changes of g->rows, and of g->overlay */
+    bool is_shared;            /* the save counts in its capability's usage */
+    struct gate_steps steps;   /* the steps whose changes are in the save; set once it is in flight */
+    void *table_rows;          /* the allocation that overlay_add_to_save has returned, or NULL */
+    struct block *block;       /* the memory of a large state, or NULL if the state is in `bytes`; owned */
     char bytes[];
 };
 
@@ -127,12 +131,12 @@ struct gate {
 };
 
 struct gate_step {
-    mesh_bytes state;        /* data NULL: unchanged */
-    mesh_buf *buffer;        /* NULL, or it has `state`. The save may then take its memory */
+    mesh_bytes state;        /* the new state; data is NULL if the state is unchanged */
+    mesh_buf *buffer;        /* the buffer that holds `state`, or NULL. The save may take over its memory */
     bool deletes;            /* delete the state. A process without a state is deleted with its last row */
     bool partial;            /* the handler continues, and its remainder is saved later */
-    bool handles_call;       /* whose reply may be deferred */
-    struct gate_steps steps; /* this one, if it has run user code */
+    bool handles_call;       /* the step handles a call, whose reply may be deferred */
+    struct gate_steps steps; /* the counts for this step; they are 0 unless it has run user code */
 };
 
 /* Creates the gate of a starting process, with one reference. Errors: MESH_ENOMEM. */
@@ -155,11 +159,11 @@ void gate_set_defaults(struct gate *g, mesh_bytes defaults);
 /* Replaces process.state_copy, if the process keeps one. */
 void gate_copy_state(struct gate *g, mesh_bytes state);
 
-/* Records the stored version at the time of a lookup, or {0, 0}. If another activation has written it, all further
- * saves and version checks are refused, even if a failover undoes that write. */
+/* Records the version that a lookup has seen in the store, or {0, 0} for none. If another activation has written that
+ * version, all further saves and version checks are refused, even if a failover undoes the write. */
 void gate_note_lookup(struct gate *g, struct store_version version);
 
-/* The saves that a read of the store must see if it begins now. */
+/* Describes the saves that a read of the store must see if it begins now. */
 struct gate_history {
     struct store_version confirmed;
     bool deletes;   /* an unconfirmed save deletes the process */
@@ -168,8 +172,9 @@ struct gate_history {
 
 struct gate_history gate_read_history(struct gate *g);
 
-/* Whether a read that began after `before` and saw this version has read this activation's history, with all its
- * confirmed saves. If not, all further saves are refused. */
+/* Checks the version that a read has seen against `before`, which gate_read_history returned before that read. Returns
+ * true if the version is from this activation's history and includes all its confirmed saves. Otherwise all further
+ * saves are refused. */
 bool gate_is_current(struct gate *g, const struct gate_history *before, struct store_version version);
 
 void gate_hold(struct gate *g);
@@ -184,7 +189,8 @@ bool gate_runs_step(struct gate *g, uint64_t step);
 /* Returns the process's rows for the running step, and creates their table if necessary. */
 struct rows *gate_rows(struct gate *g);
 
-/* Returns the process's overlay, and if necessary creates it for this stored generation, or 0. */
+/* Returns the process's overlay, and creates it if necessary. `generation` is that of the stored tables, or 0 if there
+ * are none. */
 struct overlay *gate_overlay(struct gate *g, uint64_t generation);
 
 /* Whether the running step has changed a table or a tag. */
@@ -206,8 +212,9 @@ bool gate_would_change(const struct gate *g, const struct gate_step *step);
  * MESH_ENOMEM: nothing was done. */
 int gate_save(struct gate *g, struct worker *w, const struct gate_step *step);
 
-/* Saves the changes of a separate table ahead of the running step, which is not affected. The process must have stored
- * rows. w: its worker, entered. MESH_ENOMEM; MESH_EBUSY: the step has ended, or a save is in flight or was refused. */
+/* Saves the changes in `changed`, a separate set of rows, ahead of the running step, which is not affected. The process
+ * must have stored rows. w is its worker, entered. Errors: MESH_ENOMEM; MESH_EBUSY if the step has ended, or a save is
+ * in flight or was refused. */
 int gate_save_ahead(struct gate *g, struct worker *w, struct rows *changed);
 
 /* Aborts the running step, and moves its output to a list for gate_discard_list. Its replies become this error and
@@ -226,7 +233,7 @@ struct message *gate_take_reply(struct gate *g);
 /* Records that the handler on c causes an effect that a refused save cannot undo. */
 void gate_note_effect(const struct coroutine *c);
 
-/* Whether the running step has output; the memory of that output. */
+/* Return whether the running step has output, and how much memory that output takes. */
 bool gate_has_output(struct gate *g);
 size_t gate_output_bytes(struct gate *g);
 
@@ -240,13 +247,14 @@ void gate_reply(struct runtime *rt, struct worker *w, struct message *m);
 /* Whether the running step has replied to m, a call with a key. If not, marks the reply as deferred (keys.h). */
 bool gate_has_reply(struct gate *g, struct message *m);
 
-/* Adds such a deferred reply to the output of the running step. */
+/* Adds the deferred reply to a call with a key to the output of the running step. */
 void gate_add_reply(struct gate *g, struct message *m);
 
 /* Adds output to the running step. bytes: its size, for gate_is_full. */
 void gate_add_output(struct gate *g, struct pending_output *out, size_t bytes);
 
-/* Adds output behind that of the finished steps. False: none is pending. */
+/* Queues output behind that of the finished steps. Returns false, and queues nothing, if they have no pending
+ * output. */
 bool gate_add_behind(struct gate *g, struct pending_output *out);
 
 /* Whether the unsaved output has reached the node's limit, or the share of the class's capability. New calls and casts
@@ -263,14 +271,16 @@ struct gate_query {
     bool may_wait;
 };
 
-/* Like gate_wait, for any coroutine. If the running step has matching output, it also waits for that, or returns false
- * at once if it may not. query may be NULL. */
+/* Like gate_wait, for any coroutine. If output of the running step matches the query, it also waits for that output;
+ * or, unless query->may_wait is set, returns false at once. query may be NULL. */
 bool gate_wait_behind(struct gate *g, struct worker *w, struct coroutine *c, const struct gate_query *query);
 
-/* The same for the thread of a blocking function, with the timeout of a call. Errors: MESH_ECONTEXT, MESH_ETIMEOUT. */
+/* Like gate_wait_behind, for the thread of a blocking function, and with the timeout of a call. Errors: MESH_ECONTEXT,
+ * MESH_ETIMEOUT. */
 int gate_wait_in_thread(struct gate *g, const struct gate_query *query, uint32_t timeout_ms);
 
-/* The error with which a save has been refused, or MESH_OK; whether there is one. */
+/* gate_refusal returns the error with which a save has been refused, or MESH_OK. gate_is_stale returns whether a save
+ * has been refused. */
 int gate_refusal(struct gate *g);
 bool gate_is_stale(struct gate *g);
 

@@ -33,13 +33,15 @@
 bool gate_is_full(const struct runtime *rt, const struct class *class)
 {
     const int64_t total = atomic_load_explicit(&rt->durable->unsaved, memory_order_relaxed);
-    if (total < rt->durable->unsaved_max / 2) /* no share ends before that */
+    /* No capability can have used up its share below half of the limit. */
+    if (total < rt->durable->unsaved_max / 2)
         return false;
     const uint64_t held = atomic_load_explicit(&class->capability->usage->unsaved_bytes, memory_order_relaxed);
     return usage_is_exhausted(&rt->usages, held, (uint64_t)total, (uint64_t)rt->durable->unsaved_max);
 }
 
-/* The gate may have bytes from before the node became shared, which count for no capability. Lock held. */
+/* Adds `bytes`, which may be negative, to the usage of the gate's capability. It subtracts no more than it has added,
+ * because bytes from before the node became shared count for no capability. Lock held. */
 static OFF_PATH void gate_count_for_capability(struct gate *g, int64_t bytes)
 {
     const int64_t counted = bytes < -g->shared_bytes ? -g->shared_bytes : bytes;
@@ -89,14 +91,17 @@ static int gate_error_for(const struct message *m, int refused, uint64_t effect_
     return refused == MESH_ENOTSAVED && m->gate_step > effect_step ? MESH_ENOTSAVED : MESH_ELOST;
 }
 
-/* A caller would repeat its call after MESH_ENOTSAVED. The sender of a post must do that, and count no crash. */
+/* Sets the error of a call whose save has failed. After a permanent error that is MESH_ECRASHED with the cause, since a
+ * caller would repeat its call after MESH_ENOTSAVED. A post keeps `error`, because its sender must repeat it and count
+ * no crash. */
 static void gate_set_save_error(const struct gate *g, struct message *m, int error)
 {
     const bool has_cause = g->permanent_error != NULL && !message_is_post(m);
     LOCAL_BUF(reason);
     gate_set_error(m, has_cause ? MESH_ECRASHED : error);
+    /* Without memory, the reason is nil. */
     if (has_cause && mesh_build(&reason, "{:not_saved, ~s}", (const char *)g->permanent_error) == MESH_OK)
-        (void)payload_set(&m->reply, m->inline_reply, mesh_buf_term(&reason)); /* nil if out of memory */
+        (void)payload_set(&m->reply, m->inline_reply, mesh_buf_term(&reason));
 }
 
 /* Sends a call that has had no effect to its process again, at most once and within its deadline. Returns false if it
@@ -111,9 +116,11 @@ static bool gate_retry_call(struct gate *g, struct worker *w, struct message *m)
     m->once = MESSAGE_ONCE_RETRIED;
     m->error = MESH_OK;
     m->pid = 0;
-    if (m->local) /* otherwise the worker that arms an asynchronous call may be reading it */
+    /* The flag is written only if it is set, because the worker that arms an asynchronous call may be reading it. */
+    if (m->local)
         m->local = false;
-    atomic_fetch_add_explicit(&m->refs, 1, memory_order_relaxed); /* the handling process's reference */
+    /* This reference belongs to the process that handles the call. */
+    atomic_fetch_add_explicit(&m->refs, 1, memory_order_relaxed);
     ticket_open(m);
     struct route r = {.class = g->class, .id = gate_id(g).id, .message = m};
     route_prepare(rt, w, &r);
@@ -212,7 +219,7 @@ void gate_reply(struct runtime *rt, struct worker *w, struct message *m)
     spin_lock(&g->lock);
     const bool is_late = !own || callback_is_last(&c->self);
     if (g->is_aborted && m->gate_step == g->step && is_late && (m->error == MESH_OK || m->error == MESH_ENOREPLY))
-        gate_set_error(m, MESH_ECRASHED); /* either would say that the call was handled */
+        gate_set_error(m, MESH_ECRASHED); /* both results would tell the caller that the call was handled */
     if (m->once == MESSAGE_ONCE_DEFERRED && m->error != MESH_OK) {
         spin_unlock(&g->lock);
         keys_forward_failure(g, w, m);
@@ -220,15 +227,15 @@ void gate_reply(struct runtime *rt, struct worker *w, struct message *m)
     }
     const bool keyed = m->once == MESSAGE_ONCE_DEFERRED && m->error == MESH_OK;
     if (keyed || !g->running || m->gate_step != g->step)
-        m->gate_step = 0; /* deferred: the step that handled the call may be saved */
+        m->gate_step = 0; /* the reply is deferred, so the step that handled the call may be saved */
     if (keyed && !own) {
         spin_unlock(&g->lock);
         keys_forward_reply(rt, w, m);
         gate_release(g);
         return;
     }
-    /* A deferred reply from another thread waits for the finished steps, but not for the running handler. Nor does
-     * one that an undo drops: an abort would give it the error of the step that has failed. */
+    /* A deferred reply from another thread waits for the finished steps, but not for the running handler. The same
+     * holds for a deferred reply that an undo drops, because an abort would give it the error of the failed step. */
     const bool is_of_step = own && (c->step->phase != STEP_UNDOING || m->error != MESH_ENOREPLY);
     const int refused = g->refused;
     struct gate_list *tail = refused == MESH_OK ? gate_tail_list(g) : NULL;
@@ -313,7 +320,7 @@ size_t gate_output_bytes(struct gate *g)
     return bytes;
 }
 
-/* Other threads only append to the list, so all links but the last one are constant. */
+/* The list is walked without the lock. Other threads only append to it, so all links but the last one are constant. */
 void gate_visit_output(struct gate *g, bool (*visit)(struct pending_output *out, void *context), void *context)
 {
     spin_lock(&g->lock);
@@ -329,15 +336,17 @@ void gate_visit_output(struct gate *g, bool (*visit)(struct pending_output *out,
 void gate_abort(struct gate *g, int error, mesh_term reason, struct gate_list *output)
 {
     if (g->overlay != NULL)
-        g->overlay->batch_bytes = 0; /* the batch never ends, and nobody reads the tables again */
+        g->overlay->batch_bytes = 0; /* this batch of changes never ends, and nobody reads the tables again */
     spin_lock(&g->lock);
     for (struct deferred *p = g->current.first; p != NULL; p = p->next)
         if (p->deliver == gate_emit_reply) {
             struct message *m = message_of_item(p);
-            /* For MESH_ECRASHED, the sender of a post would count the attempts too, against a limit of its own. */
+            /* A post does not get MESH_ECRASHED, because its sender would then count the attempts too, against a limit
+             * of its own. */
             const bool is_repeatable = error == MESH_ENOTSAVED || message_is_post(m);
             gate_set_error(m, is_repeatable ? gate_error_for(m, error, g->effect_step) : error);
-            (void)payload_set(&m->reply, m->inline_reply, reason); /* nil if out of memory */
+            /* Without memory, the reason is nil. */
+            (void)payload_set(&m->reply, m->inline_reply, reason);
         }
     gate_move(output, &g->current);
     g->running = false;
@@ -393,7 +402,7 @@ struct message *gate_take_reply(struct gate *g)
 /* ---- Waiting ---- */
 
 struct gate_waiter {
-    struct pending_output output; /* first */
+    struct pending_output output; /* must be the first member */
     struct coroutine *coroutine;
     struct worker *home;
 };
@@ -415,7 +424,7 @@ static void gate_wake_waiter(struct worker *w, struct pending_output *out, int o
     }
 }
 
-/* Lock held. */
+/* Whether the running step has output that matches the query. The gate's lock is held. */
 static bool gate_has_match(const struct gate *g, const struct gate_query *query)
 {
     for (const struct deferred *p = g->current.first; p != NULL; p = p->next)
@@ -456,10 +465,12 @@ void gate_wait(struct gate *g, struct worker *w, struct coroutine *c)
     (void)gate_wait_behind(g, w, c, NULL);
 }
 
-/* A thread that waits. It stays queued after a timeout, so the second of the thread and the gate to finish frees it. */
+/* A thread that waits for a gate's output. The struct stays queued after a timeout, so the thread or the gate frees it,
+ * whichever finishes last. */
 struct gate_sleeper {
-    struct pending_output output; /* first */
-    _Atomic uint32_t is_finished; /* the futex word. Its exchanges order the output before the thread's call */
+    struct pending_output output; /* must be the first member */
+    /* The futex word. Its atomic exchanges order the emitted output before the call that the thread makes next. */
+    _Atomic uint32_t is_finished;
 };
 
 static void gate_wake_sleeper(struct worker *w, struct pending_output *out, int outcome)

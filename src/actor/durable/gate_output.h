@@ -42,7 +42,8 @@ static inline struct gate_list *gate_tail_list(struct gate *g)
 /* Adds to the node's unsaved bytes, for gate_is_full. Lock held. */
 void gate_count_unsaved(struct gate *g, int64_t bytes);
 
-/* Discards the output of steps that will never be saved. refused MESH_OK: the replies already have their errors. */
+/* Discards the output of steps that will never be saved. `refused` is the error of the save, or MESH_OK if the replies
+ * already have their errors. */
 void gate_discard_list(struct gate *g, struct worker *w, struct gate_list *list, int refused, uint64_t effect_step);
 
 /* The deferred callback of a completed save, which owns a reference to the gate. The save is freed here, because

@@ -74,8 +74,8 @@ static size_t gate_save_size(const struct block *block, size_t state_bytes)
     return sizeof(struct gate_save_request) + (block == NULL ? state_bytes : 0);
 }
 
-/* Allocates a save with the state (data NULL: none). It copies that, unless it is large and `buffer` has it, which is
- * then emptied. Returns NULL if out of memory. */
+/* Allocates a save for a state; state.data is NULL if there is none. The state is copied, unless it is large and lies
+ * in `buffer`. The save then takes the buffer's memory, and leaves it empty. Returns NULL if out of memory. */
 static struct gate_save_request *gate_create_save(struct gate *g, mesh_bytes state, mesh_buf *buffer)
 {
     enum { GATE_COPIED_BYTES = 1024 };
@@ -119,9 +119,11 @@ static void gate_start_save(struct gate *g)
     if (g->rows != NULL)
         rows_begin_save(g->rows);
     s->save.of = gate_id(g);
-    s->save.of.capability = g->class->capability_name; /* the store finds the lane of neighbouring saves by address */
+    /* The class's copy of the name is used, because the store finds the lane of neighbouring saves by its address. */
+    s->save.of.capability = g->class->capability_name;
     s->save.shard = g->shard;
-    s->save.expected = g->saw_other_save ? (struct store_version){.count = INT64_MAX} : g->stored; /* never stored */
+    /* No stored version has the count INT64_MAX, so the store refuses such a save. */
+    s->save.expected = g->saw_other_save ? (struct store_version){.count = INT64_MAX} : g->stored;
     if (g->changes)
         g->stored = g->deletes ? (struct store_version){0} : g->version;
     s->save.version = g->stored;
@@ -130,7 +132,7 @@ static void gate_start_save(struct gate *g)
     s->has_tables = g->overlay != NULL && overlay_begin_save(g->overlay);
     /* A save without rows is a version check or a deletion. */
     s->save.row_count = g->changes && !g->deletes && (s->row.value.data != NULL || g->deletes_state);
-    s->row.due_ms |= clock_wall_ms(); /* for a state row, the time of the save */
+    s->row.due_ms |= clock_wall_ms(); /* in a state's row, due_ms holds the time of the save */
     s->steps = g->queued_steps;
     g->queued_steps = (struct gate_steps){0};
     g->changes = false;
@@ -141,7 +143,7 @@ static void gate_start_save(struct gate *g)
     gate_hold(g);
 }
 
-/* w: the worker on which the process last ran. */
+/* Passes the save in flight to the store. w is the worker on which the process last ran. */
 static void gate_submit(struct gate *g, const struct worker *w)
 {
     struct gate_save_request *s = g->active_save;
@@ -149,7 +151,8 @@ static void gate_submit(struct gate *g, const struct worker *w)
     const bool forgets = save->version.count == 0 || (save->row_count > 0 && s->row.value.data == NULL);
     if (s->has_rows)
         save->rows = rows_list(g->rows, save->row_count > 0 ? &s->row : NULL, &save->row_count);
-    if (s->has_tables && !forgets) /* without a generation, the deletion of the state empties the tables */
+    /* A save that deletes the state needs no table rows: it has no generation, and so empties the tables. */
+    if (s->has_tables && !forgets)
         s->table_rows = overlay_add_to_save(g->overlay, save);
     store_put_in_subqueue(g->runtime->durable->store, w->index, save);
 }
@@ -161,7 +164,7 @@ __attribute__((cold)) static void gate_report_lost(const struct gate *g)
     discard_state(g->runtime, DISCARD_NOT_SAVED, &key);
 }
 
-/* Counts what a permanent error has discarded without an answer. */
+/* Counts the steps that a permanent error has discarded, and whose senders get no answer. */
 __attribute__((cold)) static void gate_count_discards(const struct gate *g, struct gate_steps steps)
 {
     for (uint32_t i = 0; i < steps.casts; i++)
@@ -181,7 +184,8 @@ __attribute__((cold)) static void gate_note_permanent_error(struct gate *g, stru
     rejections_add(&durable->rejections, g->shard, steps.count == 1 ? steps.message : 0, why.text);
 }
 
-/* Releases the changes of a save that has ended. Those of tables stay in their log if it was refused. */
+/* Releases the changes of a save that has ended. If the save was refused, the changes to tables stay in the overlay's
+ * log. */
 static void gate_release_changes(struct gate *g, struct gate_save_request *s, int outcome)
 {
     if (s->has_rows && outcome == MESH_OK)
@@ -228,33 +232,36 @@ static void gate_end_save(struct gate_save_request *s, int outcome, struct defer
     struct worker *w = &g->runtime->workers[g->worker];
     spin_unlock(&g->lock);
     gate_free_save(lost);
-    if (s->has_rows && outcome != MESH_OK) /* only now, or rows_is_unsaved would take them for saved */
+    /* Refused rows are released only after the refusal is recorded. Otherwise rows_is_unsaved would report them as
+     * saved. */
+    if (s->has_rows && outcome != MESH_OK)
         rows_end_save(g->rows);
     if (overlay != NULL && outcome != MESH_OK)
         overlay_on_saved(overlay, true);
-    if (outcome == MESH_ESYSTEM) /* no step is queued any more */
+    /* No further step can be queued now, so queued_steps is stable. */
+    if (outcome == MESH_ESYSTEM)
         gate_count_discards(g, gate_add_steps(s->steps, g->queued_steps));
     if (loses)
         gate_report_lost(g);
     if (more)
         gate_submit(g, w);
     if (schedule) {
-        defer_chain_add(chain, w, &s->callback); /* passes on the save and its reference */
+        defer_chain_add(chain, w, &s->callback); /* the callback takes over the save and its reference to the gate */
     } else {
         gate_free_save(s);
         gate_release(g);
     }
 }
 
-/* Runs on the store's thread, or on any other if the outcome was withheld. The chain of callbacks passes from save to
- * save through a batch. */
+/* Called when a save has ended: on the store's thread, or on any thread if the outcome was withheld. Within a batch,
+ * each save passes the chain of worker callbacks to the next, and the last one flushes it. */
 static void gate_on_saved(struct store_save *save, int outcome)
 {
     struct gate_save_request *s = container_of(save, struct gate_save_request, save);
     const struct durable *durable = s->gate->runtime->durable;
     struct store_save *next = save->next;
     struct defer_chain chain = s->chain;
-    s->chain.count = 0; /* a withheld save comes here again */
+    s->chain.count = 0; /* this function runs again for a withheld save */
     if (!durable_withholds(durable, save, &outcome))
         gate_end_save(s, outcome, &chain);
     if (next != NULL && next->done == gate_on_saved)
@@ -263,7 +270,7 @@ static void gate_on_saved(struct store_save *save, int outcome)
         defer_chain_flush(&chain);
 }
 
-/* Queues s as the next save. If one is already queued, s replaces it only if `newer`. Returns the unused one for the
+/* Queues s as the next save. If one is already queued, s replaces it only if `newer`. Returns the unused save for the
  * caller to free, or NULL. Lock held. */
 static struct gate_save_request *gate_queue_save(struct gate *g, struct gate_save_request *s, bool newer)
 {
@@ -317,8 +324,8 @@ int gate_save(struct gate *g, struct worker *w, const struct gate_step *step)
     gate_list_init(&now);
     const size_t row_bytes = rows_changed_bytes(g->rows);
     const bool changes_rows = row_bytes > 0 || gate_has_table_changes(g);
-    const bool owes_state =
-        changes_rows && g->process.defaults != NULL; /* a process without a state counts as forgotten */
+    /* A default state is written with the first row, because a stored process without a state counts as forgotten. */
+    const bool owes_state = changes_rows && g->process.defaults != NULL;
     const mesh_bytes state = owes_state && step->state.data == NULL
                                  ? (mesh_bytes){g->process.defaults, g->process.state_bytes}
                                  : step->state;
@@ -326,7 +333,7 @@ int gate_save(struct gate *g, struct worker *w, const struct gate_step *step)
     const bool has_ties = rows_count(g->rows, STORE_TIE) > 0;
     const bool differs = hash != 0 && (hash != g->hash || owes_state || (has_ties && !g->process.has_ties_note));
     const bool changes = differs || step->deletes || changes_rows;
-    struct gate_save_request *s = NULL; /* allocated before locking, although it may be unused */
+    struct gate_save_request *s = NULL; /* the save is allocated outside the lock, although it may go unused */
     if (changes || store_is_shared(g->runtime->durable->store)) {
         s = gate_create_save(g, differs ? state : (mesh_bytes){0}, step->buffer);
         if (s == NULL)
@@ -343,7 +350,8 @@ int gate_save(struct gate *g, struct worker *w, const struct gate_step *step)
     else if (refused == MESH_OK && gate_needs_version_check(g, step))
         s = gate_queue_save(g, s, false);
     struct gate_list *tail = refused == MESH_OK ? gate_tail_list(g) : NULL;
-    if (g->current.first != NULL) /* the rows count with the output, which a post or a reminder always has */
+    /* The changed rows are counted with the step's output. A step that makes a post or a reminder always has some. */
+    if (g->current.first != NULL)
         g->current.bytes += row_bytes;
     if (tail != NULL)
         gate_count_unsaved(g, (int64_t)g->current.bytes);

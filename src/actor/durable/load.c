@@ -36,12 +36,13 @@
 
 #define DURABLE_READ_SLICE_NS UINT64_C(2000000)
 
-enum { DURABLE_MARKS_LOADED = 16 }; /* any other is looked up when its sender posts again */
+/* A load reads this many marks. Any other is looked up when its sender posts again. */
+enum { DURABLE_MARKS_LOADED = 16 };
 
 struct durable_query {
     struct gate *gate;
     mesh_buf *state;
-    uint64_t saved_ms; /* of the state; 0 unless a durable step has saved it */
+    uint64_t saved_ms; /* when the state was saved; 0 unless a durable step has saved it */
     bool only_state;
     int rc;
 };
@@ -85,7 +86,8 @@ void durable_read(struct coroutine *c, void (*query)(void *arg), void *arg)
     step_end_load(c);
 }
 
-/* Runs a read through the queue of a database, or else like any other query. Returns its error. */
+/* Runs a read through the store's queue of reads if it has one, as a database does, and otherwise through durable_read.
+ * Returns the read's error. */
 static int durable_run_read(struct coroutine *c, struct store_read *read)
 {
     struct load_slots_reading reading = {c->self.runtime->durable->store, read};
@@ -103,7 +105,8 @@ static int durable_run_read(struct coroutine *c, struct store_read *read)
 
 int durable_look_up(struct coroutine *c, struct store_read *read)
 {
-    if (c->step->checks_write) { /* only with a file store */
+    /* The check of a write must not suspend. It gets here only with a file store. */
+    if (c->step->checks_write) {
         user_begin(c->worker);
         (void)store_read_now(c->self.runtime->durable->store, read);
         (void)user_end(c);
@@ -135,7 +138,8 @@ static void durable_note_load(struct gate *g)
                            module_is_durable_by_default(module_serving(g->class->module)));
 }
 
-/* A node on which the module is not durable may have handed over a snapshot that the store has yet to take. */
+/* Waits until the store has any unsaved snapshot of the process. A node on which the module is not durable may have
+ * handed one over. */
 static int durable_settle_snapshot(struct coroutine *c)
 {
     const struct class *class = c->step->gate->class;
@@ -167,7 +171,7 @@ static int durable_load_stored(struct coroutine *c, mesh_buf *state)
                   GATE_LOG_FIELDS(g), log_number("count", orphans));
     if (rc != MESH_OK)
         return rc;
-    (void)delivery_drop_stale_rows(g->rows); /* without memory: at the next load */
+    (void)delivery_drop_stale_rows(g->rows); /* without memory, the next load deletes them */
     g->process.has_ties_note = (q.saved_ms & STORE_TIES_NOTE) != 0;
     g->process.may_be_stray = q.saved_ms == 0 && stray_beacon_is_possible(mesh_buf_term(state), version.count);
     gate_set_loaded(g, version, version.count > 0 && state->len > 0 ? mesh_buf_bytes(state) : (mesh_bytes){0});
@@ -188,7 +192,9 @@ static int durable_load(struct coroutine *c, mesh_buf *state)
     posts_resume(c);
     tie_rows_load(c->self.actor, g);
     const struct fetch_hooks *fetches = &g->runtime->fetches;
-    /* No poll prompts it to mark its waiting rows, and one may be too late for a key that an earlier sweep lacked. */
+    /* The agenda must be settled now if fetches wait for a slot, because no poll would prompt the process to mark their
+     * rows. The same holds if a key expires soon: an earlier sweep may have missed it, and the next poll may be too
+     * late. */
     const bool has_waiting = fetch_hooks_have_waiters(fetches) && fetches->resume(c);
     if (g->rows != NULL && c->current != NULL && c->current->kind != MESSAGE_DUE)
         g->rows->affects_agenda |= has_waiting || g->rows->expiry_ms < clock_wall_ms() + DUE_POLL_MS;
@@ -235,7 +241,8 @@ int durable_restore(struct coroutine *c, struct actor *a, bool discard)
     LOCAL_BUF(saved);
     atomic_fetch_or_explicit(&a->flags, ACTOR_SLOW, memory_order_relaxed);
     int rc = durable_load(c, &saved);
-    const bool is_absent = rc == MESH_ENOPROCESS && !discard && c->current->kind == MESSAGE_START; /* runs no init */
+    /* A MESSAGE_START for a process without a saved state runs no init. */
+    const bool is_absent = rc == MESH_ENOPROCESS && !discard && c->current->kind == MESSAGE_START;
     if (is_absent || (dormant && (rc == MESH_OK || rc == MESH_ENOPROCESS))) {
         durable_make_dormant(c, a, rc == MESH_OK ? &saved : NULL);
         rc = MESH_OK;
@@ -293,14 +300,14 @@ uint32_t durable_start_delay_ms(struct runtime *rt, struct actor *a)
  * row that is absent needs no second query either. Such an absence is as current as a cached row: only another
  * activation can outdate it, and the store then refuses this one's save or version check. */
 
-enum { DURABLE_AHEAD_MAX = 256 }; /* messages, and names */
+enum { DURABLE_AHEAD_MAX = 256 }; /* the most messages, and the most names, that a lookup reads ahead */
 
 struct durable_names {
     struct rows *rows;
     enum store_part part;
-    int rc; /* of durable_on_named */
+    int rc; /* the first error of durable_on_named */
     uint32_t count;
-    mesh_bytes at[1 + DURABLE_AHEAD_MAX]; /* the first is the one that the step needs */
+    mesh_bytes at[1 + DURABLE_AHEAD_MAX]; /* the names to look up; the running step needs the first */
 };
 
 void durable_add_name(struct durable_names *names, mesh_bytes name)
@@ -312,7 +319,8 @@ void durable_add_name(struct durable_names *names, mesh_bytes name)
     names->count += names->at[names->count].data != NULL;
 }
 
-/* Collects the names of the oldest messages. The inbox has the newest first, so it is appended to `pending`. */
+/* Collects the names of the rows that the oldest queued calls will need. The inbox has the newest message first, so its
+ * messages are moved to the end of `pending`. */
 static void durable_collect_names(struct coroutine *c, durable_names_fn ahead, struct durable_names *names)
 {
     struct actor *a = c->self.actor;
@@ -361,7 +369,8 @@ int durable_find(struct coroutine *c, enum store_part part, mesh_bytes name, dur
     int rc = durable_query_names(c, &names, names.count, &found);
     for (uint32_t i = found; i < names.count; i++)
         rows_forget_looked_up(names.rows, part, names.at[i]);
-    if (rc != MESH_OK && names.count > 1) /* the row of another message may be the cause */
+    /* Try again with the step's own row alone, since the row of another message may have caused the error. */
+    if (rc != MESH_OK && names.count > 1)
         rc = durable_query_names(c, &names, 1, &found);
     return rc;
 }

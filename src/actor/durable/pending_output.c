@@ -1,7 +1,7 @@
 /* Pending output of a durable process: its casts and signals are copied into its gate (gate.h), and sent when their
- * step is saved. A link takes them then however full it is, since it had room when the handler sent them. unsaved_bytes
- * bounds that excess. A typed step may also save its casts (saved_casts.h), and does so instead of refusing one.
- * Each copy is one allocation that ends with its variable-length data. */
+ * step is saved. A link to another node then accepts them however full it is, since it had room when the handler sent
+ * them. The limit on unsaved bytes bounds that excess. A typed step may also save its casts as rows (saved_casts.h),
+ * and does so instead of refusing one. Each copy is one allocation that ends with its variable-length data. */
 #include "actor/durable/pending_output.h"
 
 #include <stdlib.h>
@@ -47,7 +47,8 @@ static mesh_term output_copy_term(uint8_t **at, mesh_term term)
     return (mesh_term){.data = output_copy(at, term.data, term.len), .len = term.len};
 }
 
-/* rc: the result of a send, which the handler can no longer get. */
+/* Counts a message as discarded if its send has failed with rc. The handler has returned, and so cannot get the
+ * error. */
 static void output_count_drop(struct runtime *rt, struct worker *w, enum discard_kind kind, int rc)
 {
     if (rc == MESH_ENOPROCESS)
@@ -58,8 +59,8 @@ static void output_count_drop(struct runtime *rt, struct worker *w, enum discard
 
 /* ---- Receivers ----
  *
- * A gate has the receivers of its output in a Bloom filter of one word. So a call to any other process seldom waits for
- * a commit, and the steps that make such calls still share theirs. */
+ * A gate records the receivers of its pending output in a Bloom filter of one word. So a call to any other process
+ * seldom waits for a commit, and the steps that make such calls can still share their commits. */
 
 static uint64_t output_hash(uint64_t seed, mesh_bytes name)
 {
@@ -100,13 +101,14 @@ bool output_may_precede(const struct gate *g, const struct dispatch *call)
                                                                          : output_address_of_server(call->server));
 }
 
-/* The process that a call is for, by each address that this node knows for it. */
+/* The receiver of a call, with each address that this node knows for it. */
 struct output_receiver {
     uint64_t by_id, by_server; /* hashes of the addresses; 0: unknown */
-    uint64_t number;           /* of a running local process, or 0 */
+    uint64_t number;           /* the process number if the receiver runs on this node, or 0 */
 };
 
-/* A local process has two addresses, its id and its pid. Not inlined, because of the buffer. */
+/* Finds the addresses of a call's receiver. A local process has two: its id and its pid. Not inlined, because of the
+ * buffer for the id. */
 __attribute__((noinline)) static struct output_receiver output_receiver_of(struct runtime *rt,
                                                                            const struct dispatch *call)
 {
@@ -172,7 +174,7 @@ static void output_hold(struct step *s, struct pending_message *m, uint64_t addr
     s->gate->process.has_effect = true;
     if (m->reaches == NULL)
         s->gate->process.current_receivers |= output_filter_bits(address);
-    else if (!m->is_of_handler) /* a task must send it early, if its callee subscribes */
+    else if (!m->is_of_handler) /* a task must send such a publication early if its callee subscribes */
         s->gate->process.current_receivers = UINT64_MAX;
     gate_add_output(s->gate, &m->output, bytes);
 }
@@ -199,9 +201,9 @@ void output_clear(struct step *s)
 struct output_search {
     struct gate *gate;
     struct worker *worker;                  /* may be NULL */
-    const struct output_receiver *receiver; /* NULL: any */
+    const struct output_receiver *receiver; /* the receiver whose messages are sent; NULL: all receivers */
     uint32_t unvisited, unsent;
-    bool is_behind; /* a message must follow saved casts, and all later ones stay behind it */
+    bool is_behind; /* a message must wait behind saved casts, so all later ones wait too */
 };
 
 static bool output_visit_start(struct pending_output *out, void *context)
@@ -231,11 +233,13 @@ static void output_send_start(struct step *s, struct worker *w, const struct out
 void output_send_early(struct step *s)
 {
     gate_note_effect(s->coroutine);
-    gate_wait(s->gate, s->coroutine->worker, s->coroutine); /* they follow the output of finished steps */
+    /* The early messages must not overtake the output of finished steps. */
+    gate_wait(s->gate, s->coroutine->worker, s->coroutine);
     output_send_start(s, s->coroutine->worker, NULL);
 }
 
-/* Only a call builds the index, so a step that just sends allocates nothing for it. */
+/* Adds the handler's new messages to the index by address. Only a call needs the index, so a step that just sends
+ * messages allocates nothing for it. */
 static void output_index(struct step_unsent *unsent)
 {
     for (struct hash_node *node; (node = unsent->unindexed) != NULL;) {
@@ -262,7 +266,7 @@ static bool output_is_held_for(struct step_unsent *unsent, const struct output_r
            hash_table_find(&unsent->by_address, receiver->by_server) != NULL;
 }
 
-/* A process that waited for its casts to itself would wait for ever. */
+/* A step does not wait for the casts to its own process, because they cannot arrive while it runs. */
 int output_await_casts(struct gate *g, struct worker *w, struct coroutine *c, const struct dispatch *call,
                        uint32_t tolerated)
 {
@@ -316,7 +320,8 @@ struct output_task_call {
     struct output_receiver receiver;
 };
 
-/* Runs under the gate's lock, so it cannot look up the subscribers of a publication. */
+/* Whether `out` is a message that must be sent before the task's call. It runs under the gate's lock, so it cannot look
+ * up the subscribers of a publication. */
 static bool output_is_ahead_of_task(const struct pending_output *out, const void *context)
 {
     const struct output_task_call *call = context;
@@ -326,7 +331,8 @@ static bool output_is_ahead_of_task(const struct pending_output *out, const void
            output_reaches(m, &call->receiver);
 }
 
-/* Waits until the messages of finished steps, and those of the mark that need not be sent early, have been sent. */
+/* Waits until the messages of finished steps have been sent, and also those that precede the task's step_mark and need
+ * not be sent early. */
 static int output_await_marked(struct worker *w, struct coroutine *c, const struct output_task_call *own,
                                const struct dispatch *call)
 {
@@ -340,7 +346,8 @@ static int output_await_marked(struct worker *w, struct coroutine *c, const stru
     return rc == MESH_OK ? output_await_casts(g, w, c, call, 0) : rc;
 }
 
-/* Sends the messages of init and restore as soon as their step awaits a task. If it ends instead, it sends them. */
+/* Sends the messages of init and restore ahead of a task's call, as soon as their step awaits a task. If the step ends
+ * first, it sends them itself. */
 static int output_send_start_for_task(struct worker *w, struct coroutine *c, const struct output_task_call *own,
                                       const struct dispatch *call)
 {
@@ -387,9 +394,9 @@ int output_admit_task_call(struct worker *w, struct coroutine *c, struct step_ma
  * then their saved casts through the outbox. Its deadline runs meanwhile. */
 
 struct output_call_copy {
-    struct pending_output output; /* first */
+    struct pending_output output; /* must be the first member */
     struct cast_outbox_call call;
-    struct gate *gate; /* which emits it */
+    struct gate *gate; /* the gate that emits this call */
     struct class *class;
     struct message *message;
     uint64_t address;
@@ -440,7 +447,7 @@ bool output_hold_call(struct coroutine *c, const struct route *r)
 /* ---- Casts ---- */
 
 struct output_cast_copy {
-    struct pending_message message; /* first */
+    struct pending_message message; /* must be the first member */
     mesh_request request;
     struct tracing_copy trace;
     bool saves_with_change;
@@ -450,7 +457,8 @@ struct output_cast_copy {
 void output_send_request(struct runtime *rt, struct worker *w, const mesh_request *r, const mesh_trace *trace)
 {
     const int rc = call_cast_of_step(rt, w, r, trace);
-    if (rc != MESH_OK) { /* the statistics have it as a refusal */
+    /* The statistics already count a failed send as a refusal. */
+    if (rc != MESH_OK) {
         discard(rt, w, DISCARD_CAST, discard_cause_of(rc));
         discard_log_cast(rt, discard_cause_of(rc), mesh_str(r->capability), mesh_str(r->module), rc);
     }
@@ -468,7 +476,7 @@ bool output_has_room_for(struct runtime *rt, struct worker *w, const mesh_reques
     struct process_info info;
     struct class *class;
     if (runtime_class(rt, w, cast->module, cast->capability, &class) != MESH_OK)
-        return true; /* the send reports that error */
+        return true; /* the send will report this error */
     const uint64_t number = class->absent ? 0 : route_number(rt, class, cast->id);
     bool has_room = true;
     if (number != 0 && backlog_is_nearly_full(rt, class))
@@ -536,7 +544,8 @@ int output_cast(struct runtime *rt, struct worker *w, struct coroutine *c, const
     }
     LOCAL_BUF(term);
     mesh_term payload = request->payload;
-    if (frame_to_term(&payload, &term) != MESH_OK) /* the cast may be saved */
+    /* The cast may be saved as a row, so its payload must be a term. */
+    if (frame_to_term(&payload, &term) != MESH_OK)
         return MESH_ENOMEM;
     const size_t bytes =
         sizeof(struct output_cast_copy) + module + capability + request->id.len + payload.len + request->init_arg.len;
@@ -561,7 +570,7 @@ int output_cast(struct runtime *rt, struct worker *w, struct coroutine *c, const
 /* ---- Casts to servers ---- */
 
 struct output_server_copy {
-    struct pending_message message; /* first */
+    struct pending_message message; /* must be the first member */
     struct call_server to;
     mesh_pid pid;
     uint64_t from;
@@ -608,7 +617,7 @@ int output_server_cast(struct coroutine *c, const struct call_server *to)
 /* ---- Messages and exit signals ---- */
 
 struct output_signal_copy {
-    struct pending_message message; /* first */
+    struct pending_message message; /* must be the first member */
     mesh_pid pid;
     struct signal signal;
     uint8_t bytes[];

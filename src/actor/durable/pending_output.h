@@ -28,20 +28,22 @@ struct step;
 struct step_mark;
 struct worker;
 
-/* A cast, signal or publication that waits for its step. It begins an allocation of malloc. */
+/* A cast, signal or publication that waits for the save of its step. The struct is at the start of a block from
+ * malloc. */
 struct pending_message {
-    struct pending_output output;                                                  /* first */
+    struct pending_output output;                                                  /* must be the first member */
     void (*send)(struct runtime *rt, struct worker *w, struct pending_message *m); /* w may be NULL */
-    bool (*reaches)(const struct pending_message *m, uint64_t number); /* a local process. Only for a publication */
+    /* For a publication, returns whether it reaches the local process with this number. NULL for any other message. */
+    bool (*reaches)(const struct pending_message *m, uint64_t number);
     struct hash_node address;                 /* its hash identifies the receiver or the topic */
-    struct pending_message *next_publication; /* in struct step_unsent */
-    struct cast_outbox_item *saved;           /* of a cast that has become a row (saved_casts.h); otherwise NULL */
-    uint32_t number;                          /* in its step, from 0 */
-    bool is_of_handler;                       /* and not of init, restore or terminate */
-    bool is_sent;                             /* ahead of the save: output_send_early */
+    struct pending_message *next_publication; /* the link in the list step_unsent.publications */
+    struct cast_outbox_item *saved;           /* the outbox item of a saved cast (posts/saved_casts.h), or NULL */
+    uint32_t number;                          /* the message's position in its step, from 0 */
+    bool is_of_handler;                       /* the handler has sent the message, and not init, restore or terminate */
+    bool is_sent;                             /* output_send_early has sent the message ahead of the save */
 };
 
-/* MESH_ELIMIT: the step's output has reached step_rows_max_bytes, so it may send nothing more. */
+/* Returns MESH_ELIMIT if the step's output has reached step_rows_max_bytes, so that it may send nothing more. */
 int output_check_room(const struct step *s);
 
 /* Adds m, whose `send` and `reaches` are set, to the step, and takes ownership of it. */
@@ -57,15 +59,17 @@ void output_clear(struct step *s);
  * in a plain module MESH_EBUSY. */
 int output_cast(struct runtime *rt, struct worker *w, struct coroutine *c, const mesh_request *request);
 
-/* Whether a typed step that changes saved data saves its casts to this class. A row cannot protect a cast to a receiver
- * that is known not to be durable: it is deleted before the cast is sent. */
+/* Whether a typed step that changes saved data also saves its casts to this class as rows. It does not if the receiver
+ * is known not to be durable: the row would be deleted before the cast is sent, and so could not protect it. */
 bool output_saves_with_change(const struct class *class);
 
-/* Admits one unsaved cast. False: its link is full, or its receiver is so far behind that the cast might be lost. */
+/* Decides whether a cast may be sent without being saved. Returns false if its link is full, or its receiver is so far
+ * behind that the cast might be lost. */
 bool output_has_room_for(struct runtime *rt, struct worker *w, const mesh_request *cast);
 
-/* Makes rows of a typed step's casts: those that are saved with its change, if it has one; those that must follow saved
- * ones; and those without room. Errors: MESH_ELIMIT, MESH_ENOMEM. */
+/* Turns casts of a typed step into rows (posts/saved_casts.h). A cast is saved if the step `changes` saved data and
+ * output_saves_with_change applies, if earlier saved casts to its receiver are pending, or if its receiver has no room.
+ * Errors: MESH_ELIMIT, MESH_ENOMEM. */
 int output_save_casts(struct step *s, bool changes);
 
 /* Sends a cast that was accepted earlier, and counts a failure as a loss. */
@@ -99,7 +103,8 @@ void output_send_early(struct step *s);
  * the callee is sent first. */
 int output_admit_call(struct worker *w, struct coroutine *c, const struct dispatch *call);
 
-/* Implement state_ops.mark_output and admit_task_call. The second runs in the task. */
+/* These implement state_ops.mark_output and state_ops.admit_task_call. The latter runs in the task that makes the
+ * call. */
 void output_mark(const struct step *s, struct step_mark *mark);
 int output_admit_task_call(struct worker *w, struct coroutine *c, struct step_mark *mark, const struct dispatch *call);
 

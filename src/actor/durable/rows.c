@@ -16,14 +16,14 @@ uint32_t rows_many = 32;
 enum rows_origin { ROWS_LOADED, ROWS_OWN, ROWS_OWN_CLAIM };
 
 struct rows_entry {
-    struct store_row row;    /* first member. value.data NULL: a deletion */
-    _Atomic uint16_t refs;   /* the table and a list of changes */
-    bool is_undone : 1;      /* it was added by changes that rows_roll_back takes back */
-    bool is_waiting : 1;     /* rows_set_waiting */
-    bool has_turn : 1;       /* rows_set_turn */
+    struct store_row row;    /* must be the first member. A value.data of NULL stands for a deletion */
+    _Atomic uint16_t refs;   /* held by the table and by a list of changes */
+    bool is_undone : 1;      /* the row was added by changes that rows_roll_back is taking back */
+    bool is_waiting : 1;     /* set by rows_set_waiting */
+    bool has_turn : 1;       /* set by rows_set_turn */
     uint8_t origin;          /* enum rows_origin */
-    uint32_t order;          /* position in its save */
-    struct hash_node hashed; /* in the table, or else in rows->removed */
+    uint32_t order;          /* the position among the changes of its save */
+    struct hash_node hashed; /* the link in the table, or else in rows->removed */
     struct rows_entry *in_changes;
     uint8_t bytes[]; /* name, value and one more byte, so that an empty value has a valid pointer */
 };
@@ -33,7 +33,7 @@ struct rows_entry {
 static const char rows_anchor_name[] = "\0anchor";
 static const uint8_t rows_anchor_value[] = {104, 2, 97, 0, 119, 3, 'n', 'i', 'l'}; /* {0, nil} */
 
-/* It is due in the last millisecond of the year 9999. */
+/* The anchor is due in the last millisecond of the year 9999. */
 const struct store_row rows_anchor = {STORE_REMINDER,
                                       {rows_anchor_name, sizeof rows_anchor_name - 1},
                                       {rows_anchor_value, sizeof rows_anchor_value},
@@ -156,7 +156,7 @@ static void rows_remove(struct rows *rows, struct rows_entry *k)
     rows->removed = &k->hashed;
 }
 
-/* Removes a row from memory, which is no change. */
+/* Removes a row from memory, but not from the store. */
 static void rows_uncache(struct rows *rows, struct rows_entry *k)
 {
     rows_unlink(rows, k);
@@ -198,7 +198,7 @@ int rows_add_loaded(struct rows *rows, const struct store_row *row)
         return rows_add(rows, row, ROWS_LOADED) != NULL ? MESH_OK : MESH_ENOMEM;
     if (row->part == STORE_MORE_KEYS)
         rows->keys_incomplete = true;
-    else if (row->part != STORE_GENERATION) /* it ends with the state */
+    else if (row->part != STORE_GENERATION) /* a generation is deleted with the state, so it is not an extra row */
         rows->incomplete = true;
     return MESH_OK;
 }
@@ -283,7 +283,7 @@ int rows_drop_uncached(struct rows *rows, enum store_part part, mesh_bytes name)
     return MESH_OK;
 }
 
-/* k may be NULL. */
+/* Deletes a row as a change of the running step. Does nothing if k is NULL. */
 static int rows_delete(struct rows *rows, struct rows_entry *k)
 {
     const int rc = k != NULL ? rows_drop_uncached(rows, k->row.part, k->row.name) : MESH_OK;
@@ -292,7 +292,7 @@ static int rows_delete(struct rows *rows, struct rows_entry *k)
     return rc;
 }
 
-/* Without memory the anchor stays, which is harmless. */
+/* Deletes the anchor once no row needs it. Without memory the anchor stays, which is harmless. */
 static void rows_drop_unused_anchor(struct rows *rows)
 {
     if (rows->anchored == 0 && rows->table[ROWS_ANCHOR].count > 0)
@@ -319,7 +319,7 @@ static int rows_replace(struct rows *rows, const struct store_row *row, enum row
 static int rows_put_as(struct rows *rows, const struct store_row *row, enum rows_origin origin)
 {
     if (row->part == STORE_POST)
-        rows_shrink(rows, STORE_POST); /* after a backlog */
+        rows_shrink(rows, STORE_POST); /* a backlog of posts may have left the table large */
     const bool lacks_anchor = rows_needs_anchor(row) && rows->table[ROWS_ANCHOR].count == 0;
     int rc = lacks_anchor ? rows_replace(rows, &rows_anchor, ROWS_OWN) : MESH_OK;
     if (rc == MESH_OK)
@@ -453,7 +453,7 @@ bool rows_is_of_step(const struct rows *rows, const struct store_row *row)
     return e != NULL;
 }
 
-/* Acquire: pairs with rows_release, which follows the gate's record of a refusal. */
+/* Acquire: pairs with rows_release. If the save was refused, the gate has recorded that before the release. */
 bool rows_is_unsaved(const struct store_row *row)
 {
     return atomic_load_explicit(&((const struct rows_entry *)row)->refs, memory_order_acquire) > 1;
@@ -515,9 +515,10 @@ void rows_roll_back(struct rows *rows, struct rows_position to)
         if (rows_lookup(rows, k->row.part, k->row.name) != k)
             continue;
         rows_unlink(rows, k);
-        atomic_fetch_sub_explicit(&k->refs, 1, memory_order_relaxed); /* the list has the other */
+        /* Drop the table's reference. The list of changes still holds one. */
+        atomic_fetch_sub_explicit(&k->refs, 1, memory_order_relaxed);
         if (k->row.part == STORE_KEY && k->row.due_ms == rows->expiry_ms && rows_count(rows, STORE_KEY) == 0)
-            rows->expiry_ms = UINT64_MAX; /* so that the next key schedules its expiry */
+            rows->expiry_ms = UINT64_MAX; /* the next key must schedule its expiry again */
     }
     while (rows->removed != to.removed) {
         struct rows_entry *k = rows_pop_removed(rows);

@@ -28,7 +28,7 @@
 
 /* ---- Rows ---- */
 
-/* The tables in memory. Up to STORE_AWAKE, a part is its own index. */
+/* The indexes of rows.table. A store_part up to STORE_AWAKE is its own index. */
 enum { ROWS_FETCHES = STORE_AWAKE + 1, ROWS_TIES, ROWS_ANCHOR, ROWS_PARTS };
 
 /* The anchor, as it is stored. */
@@ -47,10 +47,11 @@ struct rows_entry;
 /* Unsaved changes, oldest first. */
 struct rows_changes {
     struct rows_entry *first, **last;
-    size_t bytes; /* their memory; only in rows->current */
+    size_t bytes; /* the memory of the changes; kept only in rows->current */
 };
 
-/* A point among the running step's changes, which is valid until they are saved. Zeroed: before the first. */
+/* A position in the running step's list of changes, which is valid until they are saved. A zeroed one is the position
+ * before the first change. */
 struct rows_position {
     struct rows_entry **changes; /* the end of rows->current */
     struct hash_node *removed;   /* the head of rows->removed */
@@ -59,26 +60,32 @@ struct rows_position {
 struct rows {
     struct siphash_key key;
     struct hash_table table[ROWS_PARTS]; /* the rows of each part, by name */
-    struct reminders_order reminders;    /* reminders and fetches by due time, without own claims */
-    struct rows_changes current;         /* of the running step */
-    struct rows_changes queued;          /* of the queued save */
-    struct rows_changes in_flight;       /* of the save in flight */
-    struct store_row *list;              /* the same as an array, for the store */
-    struct hash_node *removed;           /* the rows that `current` replaces or deletes, newest first */
-    struct hash_table exposures;         /* by sender, for the marks: posts_receive.c. Each node is an allocation */
-    struct rows *looked_up;              /* the names of rows_note_looked_up, or NULL */
-    bool incomplete;                     /* the store has more rows: evicted marks, or parts unknown to this release */
-    bool keys_incomplete;                /* the store may have more keys */
-    bool affects_agenda;                 /* a due time may have changed since agenda_settle */
-    uint32_t turns;                      /* by which the agenda rotates its sources */
-    uint32_t due_letters;                /* the dead letters whose retry is requested */
-    uint32_t waiting;                    /* the fetches that rows_set_waiting has marked */
-    uint32_t reservations;               /* of posts, among the attempts in the table */
-    uint32_t anchored;                   /* the rows that need the anchor */
-    uint32_t kept_marks;                 /* those that the last eviction left, because they were unsaved */
-    uint64_t expiry_ms;                  /* no key in the table expires earlier; keys_expire raises it */
-    uint64_t ahead_version;              /* the count of the version on which due work may run unsaved, or 0 */
-    uint64_t key_bytes;                  /* of the names and values of the keys in the table */
+    /* The reminders and fetches in the order of their due times, except the fetches that this activation is sending. */
+    struct reminders_order reminders;
+    struct rows_changes current;   /* the changes of the running step */
+    struct rows_changes queued;    /* the changes of the queued save */
+    struct rows_changes in_flight; /* the changes of the save in flight */
+    struct store_row *list;        /* the changes in flight as an array, for the store */
+    struct hash_node *removed;     /* the rows that `current` replaces or deletes, newest first */
+    /* For each sender, the posts that may have been running when a node died (posts/posts_receive.c). Each hash node is
+     * an allocation of its own. */
+    struct hash_table exposures;
+    struct rows *looked_up; /* the names that rows_note_looked_up has recorded, or NULL */
+    bool incomplete;        /* the store has more rows: evicted marks, or parts unknown to this release */
+    bool keys_incomplete;   /* the store may have keys that are not in memory */
+    bool affects_agenda;    /* a due time may have changed since agenda_settle */
+    uint32_t turns;         /* the counter by which the agenda rotates among its kinds of work */
+    uint32_t due_letters;   /* the number of dead letters whose retry is requested */
+    uint32_t waiting;       /* the number of fetches that rows_set_waiting has marked */
+    uint32_t reservations;  /* the number of attempt rows that are reservations of posts */
+    uint32_t anchored;      /* the number of rows that need the anchor */
+    /* The number of marks that the last eviction kept, because they were unsaved. */
+    uint32_t kept_marks;
+    uint64_t expiry_ms; /* no key in the table expires earlier; keys_expire raises it */
+    /* While the gate's version has this count, due work may run without waiting for the earlier saves
+     * (delivery/agenda.c). 0: it always waits. */
+    uint64_t ahead_version;
+    uint64_t key_bytes; /* the total size of the keys in the table, names and values */
 };
 
 struct rows *rows_create(struct siphash_key key);
@@ -95,14 +102,15 @@ const struct store_row *rows_find(const struct rows *rows, enum store_part part,
 uint32_t rows_count(const struct rows *rows, enum store_part part);
 const struct store_row *rows_next(const struct rows *rows, enum store_part part, const struct store_row *row);
 
-/* Whether a load of the process is costly. Its marks and keys do not count, because a load has only some. */
+/* Whether the process has so many rows that loading it is costly. Marks and keys do not count, because a load reads
+ * only some of them. */
 bool rows_are_many(const struct rows *rows);
-extern uint32_t rows_many; /* tests lower it */
+extern uint32_t rows_many; /* the threshold of rows_are_many; tests lower it */
 
 /* Whether the running step has put this row. It takes time in proportion to the step's changes. */
 bool rows_is_of_step(const struct rows *rows, const struct store_row *row);
 
-/* Whether the save of a row of the table has not ended yet. */
+/* Whether a row of the table belongs to a save that has not ended yet. */
 bool rows_is_unsaved(const struct store_row *row);
 
 /* Whether this activation has written a row of the table, as opposed to loading it. */
@@ -111,19 +119,21 @@ bool rows_is_own(const struct store_row *row);
 /* Inserts or replaces a row, by copy. Its value.data must not be NULL. Errors: MESH_ENOMEM. */
 int rows_put(struct rows *rows, const struct store_row *row);
 
-/* rows_put for a fetch that this activation sends. Its due time is only for others, so it is not in rows->reminders. */
+/* Like rows_put, for the *claim* of a fetch that this activation is sending. The row's due time matters only to other
+ * activations, so it is not in rows->reminders. */
 int rows_put_claim(struct rows *rows, const struct store_row *row);
 bool rows_is_own_claim(const struct store_row *row);
 
-/* Makes a loaded claim such a row. That is no change. */
+/* Makes a loaded claim this activation's own, as if rows_put_claim had written it. Nothing is saved for that. */
 void rows_adopt_claim(struct rows *rows, const struct store_row *row);
 
-/* Marks a fetch of the table that is due but cannot be sent yet, so that the agenda passes over it; or unmarks
- * it. That is no change: it is neither saved nor rolled back. */
+/* Marks a fetch that is due but cannot be sent yet, so that the agenda skips it; or removes the mark. The mark is only
+ * in memory: it is neither saved nor rolled back. */
 void rows_set_waiting(struct rows *rows, const struct store_row *row, bool is_waiting);
 bool rows_is_waiting(const struct store_row *row);
 
-/* Marks a row of the table that has a turn in the current round (reminders.h), or unmarks it. No change either. */
+/* Marks a row as having a turn in the current round of reminders (reminders.h), or removes the mark. This mark too is
+ * only in memory. */
 void rows_set_turn(const struct store_row *row, bool has_turn);
 bool rows_has_turn(const struct store_row *row);
 
@@ -133,19 +143,20 @@ int rows_drop(struct rows *rows, enum store_part part, mesh_bytes name);
 /* Deletes a row that is in the store but not in memory. Errors: MESH_ENOMEM. */
 int rows_drop_uncached(struct rows *rows, enum store_part part, mesh_bytes name);
 
-/* Releases the memory that a part's table no longer needs. It ends an iteration. */
+/* Releases the memory that a part's table no longer needs. An iteration over that part cannot continue afterwards. */
 void rows_shrink(struct rows *rows, enum store_part part);
 
 /* Evicts a part's saved rows from memory, except the one with an empty name. durable_find loads them again.
  * Each is first passed to `evicted`, unless that is NULL. */
 void rows_evict(struct rows *rows, enum store_part part, store_row_fn evicted, void *context);
 
-/* Records that the table has the row of this name if the store has one. That holds until the part's next eviction, or
- * until rows_forget_looked_up. Returns a copy of the name that is valid as long, or data NULL if out of memory. */
+/* Records that this name has been looked up in the store, so that a row that is not in memory does not exist. That
+ * holds until the part's next eviction, or until rows_forget_looked_up. Returns a copy of the name that is valid as
+ * long; its data is NULL if out of memory. */
 mesh_bytes rows_note_looked_up(struct rows *rows, enum store_part part, mesh_bytes name);
 bool rows_was_looked_up(const struct rows *rows, enum store_part part, mesh_bytes name);
 
-/* Forgets one of those names, or all of a part if name.data is NULL. */
+/* Forgets that a name has been looked up, or all names of a part if name.data is NULL. */
 void rows_forget_looked_up(struct rows *rows, enum store_part part, mesh_bytes name);
 
 /* ---- For durable.c and the gate ---- */
@@ -153,11 +164,12 @@ void rows_forget_looked_up(struct rows *rows, enum store_part part, mesh_bytes n
 /* Adds a row that was loaded from the store, of any part except the state. Errors: MESH_ENOMEM. */
 int rows_add_loaded(struct rows *rows, const struct store_row *row);
 
-/* Deletes the loaded rows that an earlier release has outdated: all that have lost their anchor, whose number it adds
- * to *orphans, and cron reminders whose name a reminder has taken. rows may be NULL. Errors: MESH_ENOMEM. */
+/* Deletes the loaded rows that an earlier release has made obsolete. These are the rows that have lost their anchor,
+ * whose number is added to *orphans, and the cron reminders whose name a plain reminder has taken. rows may be NULL.
+ * Errors: MESH_ENOMEM. */
 int rows_drop_outdated(struct rows *rows, uint32_t *orphans);
 
-/* Whether the running step has changed a row; whether the process has no rows at all. rows may be NULL. */
+/* Return whether the running step has changed a row, and whether the process has no rows at all. rows may be NULL. */
 bool rows_are_changed(const struct rows *rows);
 bool rows_are_empty(const struct rows *rows);
 
@@ -174,13 +186,15 @@ void rows_roll_back(struct rows *rows, struct rows_position to);
 void rows_end_step(struct rows *rows);
 void rows_release_removed(struct rows *rows);
 
-/* Likewise the changes of another table, which `rows` then saves but does not show. */
+/* Like rows_end_step, but moves the changes of a separate table. `rows` saves them, but its own table does not get
+ * them. */
 void rows_queue(struct rows *rows, struct rows *changed);
 
 /* Moves the queued changes to the save in flight. Gate's lock held. */
 void rows_begin_save(struct rows *rows);
 
-/* Returns that save's rows, each name once, after `state` (NULL: none). They are valid until rows_end_save. */
+/* Returns the rows of the save in flight: first `state`, unless that is NULL, and then the last change of each name.
+ * They are valid until rows_end_save. */
 const struct store_row *rows_list(struct rows *rows, const struct store_row *state, uint32_t *count);
 void rows_end_save(struct rows *rows);
 

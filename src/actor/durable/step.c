@@ -114,7 +114,7 @@ void step_track_call(struct step *s, struct message *m)
     s->handles_call = true;
     m->gated = true;
     m->gate = s->gate;
-    m->gate_step = s->gate->step; /* only the process's owner writes that */
+    m->gate_step = s->gate->step; /* only the owner of the process writes gate->step, so no lock is needed */
 }
 
 void step_begin_load(const struct coroutine *c)
@@ -175,7 +175,8 @@ void step_delete_empty(struct step *s)
     (void)step_submit(s, (struct gate_step){.deletes = true, .partial = true});
 }
 
-/* step_submit, with the work that user code leaves for the save. */
+/* Does the work that user code has left for the save, such as schema checks and saved casts, and then submits the
+ * step. */
 static int step_save(struct step *s, struct gate_step result)
 {
     struct coroutine *c = s->coroutine;
@@ -208,14 +209,16 @@ static int step_save_deletion(struct step *s)
 }
 
 /* The first snapshot of an activation is always taken, because `init` or `restore` may have made a state that differs
- * from the stored one. So is every one while a task may write, because a reply may show what it has written. */
+ * from the stored one. A snapshot is also always taken while a task may write to the state, because a reply may show
+ * what the task has written. */
 bool step_is_read_only(const struct step *s)
 {
     return s->coroutine->self.requests.access == ACCESS_READS && s->gate->process.has_snapshot &&
            !s->gate->process.shares_state;
 }
 
-/* A state that is over the limit already may stay as large, so that the limit can be lowered. */
+/* Validates a step's snapshot. A state that already exceeds max_state may keep its size, so that the limit can be
+ * lowered. */
 static int step_check_snapshot(struct step *s, const mesh_buf *snapshot)
 {
     struct runtime *rt = s->gate->runtime;
@@ -231,7 +234,7 @@ static int step_check_snapshot(struct step *s, const mesh_buf *snapshot)
     return state_check_snapshot(rt, snapshot);
 }
 
-/* Spares the store the first state of a process, if that is the one with which any new process starts. */
+/* Avoids saving the first state of a process if it equals the module's default state. */
 static void step_skip_defaults(struct step *s, mesh_bytes state)
 {
     const mesh_bytes defaults = typed_defaults_of(s->coroutine);
@@ -239,7 +242,8 @@ static void step_skip_defaults(struct step *s, mesh_bytes state)
         gate_set_defaults(s->gate, defaults);
 }
 
-/* Adds the ties and the beacon to the step. Only a lack of memory fails it afterwards, which ends the activation. */
+/* Adds the changes of ties and of the beacon to the step. After that, only a lack of memory can fail the step, and that
+ * ends the activation. */
 static int step_save_ties(struct step *s, mesh_bytes state)
 {
     int rc = s->checks != NULL ? schemas_run_checks(s->coroutine) : MESH_OK;
@@ -247,7 +251,7 @@ static int step_save_ties(struct step *s, mesh_bytes state)
     return rc ? rc : awake_end_step(s->coroutine);
 }
 
-/* partial: the handler continues after this save. */
+/* Takes a snapshot if one is needed, and saves the step. `partial` is set if the handler continues after this save. */
 static int step_save_state(struct step *s, bool partial)
 {
     struct coroutine *c = s->coroutine;
@@ -259,8 +263,8 @@ static int step_save_state(struct step *s, bool partial)
         s->gate->process.shares_state = true;
     const bool lacks_note = !s->gate->process.has_ties_note && ties_exist(a);
     if (!step_is_read_only(s) || c->self.runtime->options.check_read_only || lacks_note) {
-        if (s->gate->process.state_bytes >
-            state.cap) /* so that it is not copied while it grows; the snapshot may fail too */
+        /* Reserving room avoids copies while the buffer grows. If memory is lacking, the snapshot reports that. */
+        if (s->gate->process.state_bytes > state.cap)
             (void)mesh_buf_reserve(&state, s->gate->process.state_bytes + s->gate->process.state_bytes / 16);
         rc = callback_snapshot(c, &state);
         result.state = mesh_buf_bytes(&state);
@@ -301,7 +305,7 @@ int step_end(struct step *s)
         rc = step_save(s, (struct gate_step){0});
     if (rc != MESH_OK)
         return rc;
-    assert(s->held_since_ns == 0); /* its timer is on the stack */
+    assert(s->held_since_ns == 0); /* the step is on the stack, so its timer must have been removed */
     marker_end(c);
     c->saved_message = 0;
     step_set_phase(s, STEP_CLOSED);
@@ -313,7 +317,8 @@ void step_end_last(struct step *s)
     struct coroutine *c = s->coroutine;
     const uint32_t unsent = s->unsent.of_start;
     int rc = s->void_error;
-    s->ran_user_code = false; /* its changes of the state are not saved, so no failure loses them */
+    /* This step never saves the state, so its failure does not count as a lost change. */
+    s->ran_user_code = false;
     rc = rc ? rc : s->checks != NULL ? schemas_run_checks(c) : MESH_OK;
     rc = rc ? rc : output_save_casts(s, false);
     rc = rc ? rc : step_submit(s, (struct gate_step){0});
@@ -355,12 +360,13 @@ static int step_save_part(struct step *s)
         s->delivery->is_final = true;
     if (rc == MESH_OK && s->undo != NULL) {
         if (reload_timers_has_own(&s->undo->speculation) && c->current != NULL && c->current->kind == MESSAGE_INFO)
-            c->current->is_chained = false; /* a failure no longer withdraws the next timer */
+            c->current->is_chained = false; /* the next timer is committed, so a failure no longer withdraws it */
         undo_end(s);
         undo_begin(s);
     }
-    s->reason = (mesh_term){0};                       /* only the snapshot at the handler's end can fail the step */
-    if (c->self.requests.access == ACCESS_UNDECLARED) /* it may yet undo a change that is saved now */
+    s->reason = (mesh_term){0}; /* only the snapshot at the handler's end can fail the step */
+    /* The rest of the handler may revert a change that is saved now, so it counts as writing. */
+    if (c->self.requests.access == ACCESS_UNDECLARED)
         c->self.requests.access = ACCESS_WRITES;
     return rc;
 }
@@ -438,7 +444,8 @@ static bool step_stays_behind_casts(struct step *s, const mesh_request *to)
     return cast_outbox_is_busy_for(s->gate->outbox, output_address_of_request(to));
 }
 
-/* The commit of init or restore saves nothing, so a cast that must follow saved ones waits for the step's save. */
+/* Implements step_commit_cast for init and restore. Their commit saves nothing, so a cast that must follow saved casts
+ * is held until the step's save. */
 static int step_commit_cast_of_start(struct step *s, const mesh_request *cast, bool *is_held)
 {
     const int rc = step_commit(s);
@@ -447,8 +454,8 @@ static int step_commit_cast_of_start(struct step *s, const mesh_request *cast, b
     return *is_held ? output_cast(s->gate->runtime, NULL, s->coroutine, cast) : rc;
 }
 
-/* A cast without a change is saved only if earlier ones are slow. Otherwise one saved cast would make a loop pay a
- * commit for each of the others. */
+/* If the step changes nothing, the cast is saved only if earlier saved casts to its receiver are slow to arrive.
+ * Otherwise one saved cast would make a loop pay a commit for each later cast. */
 int step_commit_cast(struct step *s, const mesh_request *cast, const struct class *class, bool *is_saved)
 {
     if (s->coroutine->self.callback != IN_HANDLER)
@@ -467,7 +474,8 @@ int step_commit_cast(struct step *s, const mesh_request *cast, const struct clas
     }
     s->waiting_cast = NULL;
     s->saves_waiting_cast = false;
-    if (rc == MESH_OK && *is_saved) /* it is accepted, so this wait only slows its sender down */
+    /* The cast is already accepted, so this wait only slows its sender down. */
+    if (rc == MESH_OK && *is_saved)
         (void)step_await_casts(s, cast, CAST_OUTBOX_WINDOW, cast->timeout_ms);
     return rc;
 }
@@ -494,7 +502,8 @@ int step_on_suspend(struct worker *w, struct coroutine *c, const struct dispatch
         gate_wait(s->gate, w, c);
         s->gate->process.receivers = 0;
     } else if (s->delivery != NULL && s->delivery->kind == LETTER_REMINDER) {
-        gate_wait(s->gate, w, c); /* it may now act outside Mesh on what earlier reminders have left unsaved */
+        /* The handler may now act outside Mesh, so the changes of earlier reminders must be saved first. */
+        gate_wait(s->gate, w, c);
     }
     int rc = call != NULL ? output_await_casts(s->gate, w, c, call, 0) : MESH_OK;
     if (rc == MESH_OK && call != NULL)
@@ -506,7 +515,7 @@ int step_on_suspend(struct worker *w, struct coroutine *c, const struct dispatch
 
 /* ---- Waiting ---- */
 
-/* Release: pairs with the acquire in step_borrow, and passes on all that the step has. */
+/* Release: pairs with the acquire in step_borrow, so that the borrower sees all data of the step. */
 void step_lend(struct step *s)
 {
     atomic_store_explicit(&s->gate->lent_step, s, memory_order_release);
@@ -517,7 +526,7 @@ struct step *step_borrow(struct gate *g)
     return atomic_exchange_explicit(&g->lent_step, NULL, memory_order_acquire);
 }
 
-/* A borrower has it only for a few sends. */
+/* Spinning is enough, because a borrower keeps the step only for a few sends. */
 void step_take_back(struct step *s)
 {
     while (step_borrow(s->gate) == NULL)
@@ -543,7 +552,7 @@ int step_pause(struct worker *w, struct coroutine *c, _Atomic uint32_t *is_woken
 
 /* ---- Digests ----
  *
- * A digest tells the changes of a handler from those of init and restore in the same step. */
+ * A digest distinguishes the changes of a handler from those of init and restore in the same step. */
 
 int step_peek_state(struct step *s, mesh_buf *state)
 {
@@ -569,7 +578,8 @@ static uint64_t step_hash_in_user_code(struct step *s)
     return hash;
 }
 
-/* A program may count the calls of a hand-written snapshot, so only a strict test makes another in each activation. */
+/* Whether an extra snapshot may be taken for a digest. A program may count the calls of a hand-written snapshot
+ * function, so only a strict test adds one call to each activation. */
 static bool step_may_add_snapshot(const struct step *s)
 {
     const mesh_module *module = &actor_module(s->coroutine->self.actor)->declared;

@@ -37,22 +37,25 @@ struct dispatch;
  * activation is stale, and the step must fail with STEP_STALE. */
 bool step_open(struct step *s, struct savepoint *begun, struct undo *undo, struct coroutine *c, struct message *m);
 
-/* Opens a step after state_ops.flush, for the saved casts that an activation leaves. It saves no state, and does not
- * split. False: the activation is stale, and no step is open. */
+/* Opens the last step of an activation, after state_ops.flush, for the saved casts that the activation leaves behind.
+ * This step saves no state, and is never split. Returns false, and opens no step, if the activation is stale. */
 bool step_open_last(struct step *s, struct savepoint *begun, struct coroutine *c);
 
-/* Ends such a step, and waits until its output is sent. The messages that it cannot send are counted as lost. */
+/* Ends a step that step_open_last has opened, and waits until its output is sent. The messages that it cannot send are
+ * counted as lost. */
 void step_end_last(struct step *s);
 
 /* Records that the step handles the call m, so that its reply passes through the gate. */
 void step_track_call(struct step *s, struct message *m);
 
-/* Enclose a wait in STEP_LOADING. c may be NULL, and need not run a step. */
+/* These enclose a wait for the store, during which the step is in STEP_LOADING. c may be NULL, and need not run a
+ * step. */
 void step_begin_load(const struct coroutine *c);
 void step_end_load(const struct coroutine *c);
 
-/* MESH_ELIMIT: the step's rows have reached step_rows_max_bytes, so it may add no post or reminder. With the largest
- * state, that still fits into a commit of either engine. Tests lower it. */
+/* step_check_room returns MESH_ELIMIT once the step's rows have reached step_rows_max_bytes, so that it may add no post
+ * or reminder. That many bytes and the largest state still fit into one commit of either store engine. Tests lower the
+ * limit. */
 extern size_t step_rows_max_bytes;
 int step_check_room(const struct step *s);
 
@@ -70,22 +73,24 @@ void step_on_handler(struct step *s, mesh_term message);
 void step_on_send(const struct coroutine *c);
 int step_on_suspend(struct worker *w, struct coroutine *c, const struct dispatch *call);
 
-/* A step that awaits a task is *lent*: tasks may then do its work for a call that they would otherwise wait for in
- * vain. Any thread may borrow it, must not suspend meanwhile, and lends it again. step_borrow returns NULL if it is not
- * lent. step_lend and step_take_back implement the state_ops of those names. */
+/* While a step awaits a task, it is *lent*: a task may borrow it, and do the work that the task's own call would
+ * otherwise wait for in vain. Any thread may borrow a step, must not suspend meanwhile, and returns it with step_lend.
+ * step_borrow returns NULL if the step is not lent. step_lend and step_take_back implement the state_ops of those
+ * names. */
 void step_lend(struct step *s);
 struct step *step_borrow(struct gate *g);
 void step_take_back(struct step *s);
 
-/* Sleeps between two polls, and doubles *pause_ns, which begins as 0. c runs on the entered worker w; w NULL: its
- * blocking function sleeps, at most until the futex word is_woken (may be NULL) is set. Errors: MESH_ESUSPENDED. */
+/* Sleeps between two polls, and doubles *pause_ns, which begins as 0. c runs on the entered worker w. If w is NULL, the
+ * thread of c's blocking function sleeps instead, and wakes early if the futex word is_woken (may be NULL) is set.
+ * Errors: MESH_ESUSPENDED. */
 int step_pause(struct worker *w, struct coroutine *c, _Atomic uint32_t *is_woken, uint64_t *pause_ns);
 
 /* Implements mesh_commit, as user code that may suspend. */
 int step_commit(struct step *s);
 
-/* The commit of mesh_cast_wait, in a typed module. Sets *is_saved if the step has taken the cast, and
- * otherwise leaves the cast to the caller. */
+/* Commits the step for mesh_cast_wait, in a typed module. Sets *is_saved if the step has taken over the cast. Otherwise
+ * the caller must send it. */
 int step_commit_cast(struct step *s, const mesh_request *cast, const struct class *class, bool *is_saved);
 
 /* Saves what tasks have written to the state since the last step, so that a failure of this one cannot undo it. Call it
@@ -101,14 +106,14 @@ enum fate step_fail(struct step *s, enum step_cause cause, struct message *m, in
 
 /* ---- step_warnings.c: the warnings of typed modules, each of which is logged once for each method ---- */
 
-/* Returns the name of the running method, which lasts until its coroutine diagnoses another. */
+/* Returns the name of the running method. It is valid until the coroutine notes another method for a diagnosis. */
 mesh_bytes step_method(struct step *s);
 
 void step_warn_of_refusal(struct step *s);
-void step_warn_of_overtaking(const struct gate *g, mesh_bytes method); /* any thread */
+void step_warn_of_overtaking(const struct gate *g, mesh_bytes method); /* any thread may call this one */
 
-/* Called when the step suspends with unsent messages, and when it is saved or fails with `error`. The warning follows
- * a long wait, or a timeout. The worker is entered. */
+/* step_watch_wait is called when the step suspends with unsent messages, and step_end_watch when it is saved or fails
+ * with `error`. They log a warning if the wait is long, or ends with a timeout. The worker is entered. */
 void step_watch_wait(struct step *s);
 void step_end_watch(struct step *s, int error);
 
@@ -117,8 +122,8 @@ void step_end_watch(struct step *s, int error);
 /* Returns the step's changes to rows and tables so far, without the hash of its state. */
 struct step_digest step_digest_rows(const struct gate *g);
 
-/* These take a snapshot whose failure does not fail the step. The second returns its hash, or 0 after a failure. The
- * worker is entered. */
+/* These take a snapshot, and do not fail the step if that fails. step_hash_state returns the snapshot's hash, or 0
+ * after a failure. The worker is entered. */
 int step_peek_state(struct step *s, mesh_buf *state);
 uint64_t step_hash_state(struct step *s);
 

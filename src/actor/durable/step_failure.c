@@ -44,14 +44,14 @@
 #include "store/tables.h"
 
 struct step_failure {
-    struct message *message;      /* NULL once it is consumed */
-    int error;                    /* as it was reported */
-    int reply_error;              /* replaces the replies that the step has made */
-    struct process_ending ending; /* of the activation */
-    struct undo_refusal refusal;  /* of a bad value */
-    bool rolls_back;              /* that value is the reason of mesh_roll_back */
+    struct message *message;      /* the step's message; NULL once it is consumed */
+    int error;                    /* the error as it was passed to step_fail */
+    int reply_error;              /* the error that replaces the replies of the step */
+    struct process_ending ending; /* how the activation ends */
+    struct undo_refusal refusal;  /* the answer to the message, for STEP_BAD_VALUE */
+    bool rolls_back;              /* the step has failed because of mesh_roll_back */
     mesh_buf *reason;             /* keeps the reason of a failed attempt while `restore` runs */
-    struct gate_list output;      /* of the step, which is discarded last */
+    struct gate_list output;      /* the output of the step, which is discarded last */
     uint8_t space[MESSAGE_INLINE];
 };
 
@@ -70,16 +70,16 @@ static void step_describe_failed_start(struct step *s, struct step_failure *f)
     f->message = NULL;
 }
 
-/* Whether the activation may outlast a failed attempt. It may not if the step has failed only after consuming its
- * message, or has opened a fetch's request. Nor after an event of a stream: only the end of the activation makes the
- * stream begin again, and so delivers that event again. */
+/* Whether the activation may continue after a failed delivery attempt. It may not if the step has failed only after
+ * consuming its message, or has opened a fetch's request. Nor may it after an event of a stream, because only the end
+ * of the activation restarts the stream, and so delivers that event again. */
 static bool step_survives_attempt(const struct step *s, const struct step_failure *f)
 {
     return s->gate->process.has_snapshot && f->message != NULL && s->delivery != NULL && !s->delivery->precedes_send &&
            !actor_is_overdue(s->coroutine->self.actor);
 }
 
-/* The refusal of a saved cast is final, and no crash. */
+/* Describes a saved cast that its handler has refused. The refusal is final, and does not count as a crash. */
 static void step_describe_refused_cast(struct step *s, struct step_failure *f)
 {
     struct coroutine *c = s->coroutine;
@@ -91,7 +91,8 @@ static void step_describe_refused_cast(struct step *s, struct step_failure *f)
     f->refusal.may_continue = step_survives_attempt(s, f);
 }
 
-/* The stored state is sound, so the next activation serves the other callers at once. */
+/* Describes a failure that concerns only its own message. The stored state is sound, so the next activation serves the
+ * other callers at once. */
 static void step_describe_lone_crash(struct step *s, struct step_failure *f)
 {
     struct coroutine *c = s->coroutine;
@@ -128,7 +129,7 @@ static void step_describe_stale(struct step *s, struct step_failure *f)
     f->message = NULL;
 }
 
-/* Whether m is a cast that the next activation may handle again. Its sender cannot, since it gets no error. */
+/* Whether m is a cast that the next activation may handle again. Its sender gets no error, and so cannot repeat it. */
 static bool step_may_repeat(const struct step *s, const struct message *m)
 {
     return m->kind == MESSAGE_CAST && m->once == MESSAGE_ONCE_NONE && !m->by_pid && s->void_error != MESH_ENOSTORE &&
@@ -143,8 +144,9 @@ static void step_log_void(const struct gate *g)
                 GATE_LOG_FIELDS(g), log_bytes("why", mesh_str(lack != NULL ? lack : "a load has failed")));
 }
 
-/* The user code has seen an error halfway, so its state is suspect. That is no fault of the process or the message. An
- * outdated call is retried like one whose save was refused (gate.h), and so is a cast that has had no effect. */
+/* Describes a void step, in which a load has failed. The user code has seen that error halfway, so its state cannot be
+ * trusted, but neither the process nor the message is at fault. A call that has read outdated rows is retried like one
+ * whose save was refused (gate.h), and so is a cast that has had no effect. */
 static void step_describe_void(struct step *s, struct step_failure *f)
 {
     struct coroutine *c = s->coroutine;
@@ -160,7 +162,7 @@ static void step_describe_void(struct step *s, struct step_failure *f)
     if (m == NULL || m->once == MESSAGE_ONCE_POST)
         return;
     if (m->kind == MESSAGE_EXIT && c->self.requests.access != ACCESS_NONE)
-        m->kind = MESSAGE_INFO; /* it was trapped, and must not be settled twice */
+        m->kind = MESSAGE_INFO; /* the exit signal was trapped, and must not be settled twice */
     if (repeats) {
         m->once = MESSAGE_ONCE_RETRIED;
         process_put_back(c, c->self.actor, m);
@@ -182,7 +184,7 @@ static void step_describe_bad_value(struct step *s, struct step_failure *f)
     s->reason = (mesh_term){0};
     f->rolls_back = s->coroutine->self.requests.roll_back;
     f->ending.reason = process_atom_term(f->rolls_back ? "rolled_back" : mesh_error_name(f->error), f->space);
-    f->message = NULL; /* undo_refuse has consumed it */
+    f->message = NULL; /* undo_refuse has consumed the message */
 }
 
 static void step_describe_failed_end(struct step *s, struct step_failure *f)
@@ -191,7 +193,7 @@ static void step_describe_failed_end(struct step *s, struct step_failure *f)
     process_log(s->gate->runtime, MESH_LOG_ERROR, "cannot save snapshot", s->coroutine->self.actor, f->ending.reason);
 }
 
-/* ---- What survives ---- */
+/* ---- The changes that survive a failure ---- */
 
 static void step_keep_attempt(struct step *s, const struct step_failure *f)
 {
@@ -205,8 +207,8 @@ static void step_keep_refusal(struct step *s, const struct step_failure *f)
 
 static const struct step_rule {
     void (*describe)(struct step *s, struct step_failure *f);
-    void (*keep)(struct step *s, const struct step_failure *f); /* NULL: nothing survives */
-    bool ends_activation;                                       /* otherwise the caller does */
+    void (*keep)(struct step *s, const struct step_failure *f); /* writes what survives; NULL if nothing does */
+    bool ends_activation;                                       /* false: the caller of step_fail ends the activation */
 } step_rules[] = {
     [STEP_CRASH] = {step_describe_crash, NULL, true},
     [STEP_FAILED_START] = {step_describe_failed_start, NULL, true},
@@ -240,7 +242,8 @@ static enum step_cause step_find_cause(struct step *s, enum step_cause cause, st
     return s->reason.data != NULL ? STEP_REFUSED_SNAPSHOT : STEP_CRASH;
 }
 
-/* The activation ends, so nobody reads its tables or its queues of posts again. */
+/* Discards the step's output, and rolls its rows back to `to`. The tables and the queues of posts need no rollback: the
+ * activation ends, so nobody reads them again. */
 static void step_roll_back(struct step *s, struct step_failure *f, struct rows_position to)
 {
     const bool has_reason = f->reply_error != MESH_ENOTSAVED;
@@ -250,13 +253,15 @@ static void step_roll_back(struct step *s, struct step_failure *f, struct rows_p
     s->coroutine->self.requests.forget = false;
 }
 
-/* Without memory nothing survives: an attempt is not counted, and the claims stay. */
+/* Saves what survives the failure. Without memory nothing does: the attempt is not counted, and the claims of fetches
+ * stay. */
 static void step_save_remains(struct step *s, enum step_cause cause, struct step_failure *f)
 {
     struct coroutine *c = s->coroutine;
     if (actor_has_transfers(c->self.actor) && !gate_is_stale(s->gate))
         c->self.runtime->fetches.withdraw(c);
-    if (ending_rules[f->ending.cause].restart == RESTART_NEVER) /* or else its beacon causes one more restart */
+    /* A beacon that stayed would cause one more restart. */
+    if (ending_rules[f->ending.cause].restart == RESTART_NEVER)
         (void)awake_drop_rows(s->gate->rows);
     else if (cause == STEP_BAD_VALUE || cause == STEP_REFUSED_SNAPSHOT ||
              (cause == STEP_CRASH && ending_rules[f->ending.cause].restart == RESTART_AFTER_CRASH))
@@ -267,7 +272,7 @@ static void step_save_remains(struct step *s, enum step_cause cause, struct step
         step_roll_back(s, f, (struct rows_position){0});
 }
 
-/* Consumes m, which may be NULL. The sender of a post learns of its delay when that is saved. */
+/* Consumes m, which may be NULL. If m is a post, its sender is told when to resend it, once that delay is saved. */
 static void step_end_attempt(struct step *s, struct message *m)
 {
     struct coroutine *c = s->coroutine;
@@ -281,7 +286,8 @@ static void step_end_attempt(struct step *s, struct message *m)
 static void step_continue(struct step *s, enum step_cause cause, const struct step_failure *f)
 {
     struct coroutine *c = s->coroutine;
-    if (cause == STEP_FAILED_ATTEMPT && !f->rolls_back) /* otherwise the end of the activation would count it */
+    /* Count the crash here. That is normally done when the activation ends. */
+    if (cause == STEP_FAILED_ATTEMPT && !f->rolls_back)
         stats_count(worker_stats(c->worker, class_index_of(s->gate->class)), COUNT_CRASHES);
     if (cause == STEP_FAILED_ATTEMPT) {
         actor_set_fact(c->self.actor, ACTOR_FAILED_POST, false);
@@ -291,8 +297,8 @@ static void step_continue(struct step *s, enum step_cause cause, const struct st
     step_set_phase(s, STEP_OPEN);
 }
 
-/* Lets the next activation begin at once, where that is useful. Returns whether it inherits the rows. It has the same
- * memory for its state, so only a roll-back insists while a task may write there. */
+/* Starts the next activation at once, where that is useful. Returns whether it inherits the rows. The next activation
+ * reuses the memory of the state, so while a task may write there, only a roll-back restarts at once. */
 static bool step_plan_restart(struct step *s, enum step_cause cause, struct step_failure *f)
 {
     struct coroutine *c = s->coroutine;
@@ -307,8 +313,10 @@ static bool step_plan_restart(struct step *s, enum step_cause cause, struct step
     }
     if (cause != STEP_FAILED_ATTEMPT || f->ending.cause != ENDING_FAILED_ATTEMPT || !rows_are_many(g->rows))
         return false;
-    gate_wait(g, c->worker, c); /* if the attempt is not saved, it has no delay, and a restart would repeat it */
-    /* That signal is a POSTS_RETRY for no queue, so the next activation begins dormant. */
+    /* Wait for the save of the failed attempt. If that is refused, the message has no delay, and a restart would repeat
+     * it. */
+    gate_wait(g, c->worker, c);
+    /* The signal is a POSTS_RETRY for no queue of posts, so the next activation begins dormant. */
     return !gate_is_stale(g) && process_wake_next(c, MESSAGE_POSTS, (mesh_term){0});
 }
 
@@ -326,7 +334,7 @@ __attribute__((noinline, cold)) enum fate step_fail(struct step *s, enum step_ca
     if (cause != STEP_FATAL_SIGNAL)
         step_end_watch(s, error);
     else
-        (void)step_borrow(s->gate); /* its handler may have been awaiting the task that crashed */
+        (void)step_borrow(s->gate); /* the step may be lent: its handler may have been awaiting the task that crashed */
     if (s->is_split && cause == STEP_CRASH)
         hazard_report(c, HAZARD_SPLIT_STEP, NULL);
     cause = step_find_cause(s, cause, &f);
@@ -347,7 +355,7 @@ __attribute__((noinline, cold)) enum fate step_fail(struct step *s, enum step_ca
     step_save_remains(s, cause, &f);
     if (cause != STEP_FATAL_SIGNAL) {
         marker_end(c);
-        step_end_watch(s, MESH_OK); /* of a restore that has failed */
+        step_end_watch(s, MESH_OK); /* a restore that has failed may have begun a watch */
         step_end_attempt(s, f.message);
     }
     step_set_phase(s, STEP_CLOSED);

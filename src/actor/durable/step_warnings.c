@@ -88,7 +88,8 @@ static void step_warn_of_wait(struct step *s)
                     GATE_LOG_FIELDS(s->gate));
 }
 
-/* Only a suspended handler leaves its step alone. Any other sets the timer again when it next waits. */
+/* The timer of a long wait has expired. The step may be read only while its handler is suspended. A handler that is not
+ * sets the timer again when it next waits. */
 static void step_on_long_wait(struct worker *w, struct deadline *d)
 {
     struct step *s = container_of(d, struct step, held);

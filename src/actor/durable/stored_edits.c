@@ -1,4 +1,5 @@
-/* Versioned saves of edited rows: see stored_edits.h. The caller's thread loads and waits; the store's completes. */
+/* Versioned saves of edited rows: see stored_edits.h. The caller's thread loads and waits; the store's thread completes
+ * the saves. */
 #include "actor/durable/stored_edits.h"
 
 #include <stdlib.h>
@@ -17,7 +18,7 @@ enum { STORED_BATCH_MAX = 128 };
 
 struct stored_save {
     struct store_save save;
-    struct rows *rows; /* backs the save; NULL: the slot is unused */
+    struct rows *rows; /* the memory of the save's rows; NULL if the slot is unused */
     bool is_needed;
     struct awaited_save *awaited;
 };
@@ -59,8 +60,9 @@ static int stored_apply(const struct stored_edit *edit, struct rows *rows)
     return rc;
 }
 
-/* Loads and edits a process, and fills s->save. If there is nothing to save, it is not needed or, with a shared
- * store, it is a version check: the edit may have found its own earlier attempt, which a failover can still undo. */
+/* Loads and edits a process, and fills s->save. If the edit changes nothing, a shared store gets a version check, and
+ * any other no save. The check is needed because the edit may have seen its own earlier attempt, which a failover can
+ * still undo. */
 static int stored_prepare(struct store *store, struct stored_edit *edit, struct stored_save *s)
 {
     static const struct store_row no_state = {.part = STORE_STATE};
@@ -95,7 +97,7 @@ static int stored_prepare(struct store *store, struct stored_edit *edit, struct 
     return MESH_OK;
 }
 
-/* Tries the edits that are not done yet once. MESH_ENOTSAVED: some have met a conflict. */
+/* Makes one attempt at each edit that is not done yet. Returns MESH_ENOTSAVED if some have met a conflict. */
 static int stored_run_round(struct store *store, struct stored_edit *edits, bool *done, size_t count, uint64_t until_ns)
 {
     struct stored_save *saves = must_calloc(count, sizeof *saves);

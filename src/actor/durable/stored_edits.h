@@ -15,8 +15,8 @@
 
 struct stored_edit {
     struct store_id of;
-    /* A valid edit of letters (letter_edits.h), and its result. Without one (len 0), the process is forgotten, unless
-     * keeps_state is set. */
+    /* `letters` is a valid edit of letters (letter_edits.h), and `result` receives its result. If `letters` is empty
+     * (len 0), the process is forgotten instead, unless keeps_state is set. */
     mesh_term letters;
     mesh_buf *result;
     bool keeps_state;
@@ -24,7 +24,7 @@ struct stored_edit {
     size_t deleted_count;
     /* NULL, or the version that the process must have. It receives the version after the edit. */
     struct store_version *version;
-    bool had_state; /* set by stored_edits_run */
+    bool had_state; /* whether the process had a state; set by stored_edits_run */
 };
 
 /* Applies edits of different processes, many in one commit. Blocks. After an error, some may be applied:

@@ -7,8 +7,8 @@
 #include "actor/runtime/ties/ties.h"
 #include "base/util/load.h"
 
-/* A row of a process that release 0.6 has forgotten is no loss, so it is deleted without a word. A row with another
- * form of name may be from a later release, and is skipped. */
+/* The ties of a process that release 0.6 has forgotten are no loss, so their rows are deleted without a log message. A
+ * row whose name has another form may be from a later release, and is skipped. */
 void tie_rows_load(struct actor *a, const struct gate *g)
 {
     for (const struct store_row *row = NULL; (row = rows_next(g->rows, STORE_TIE, row)) != NULL;) {
@@ -38,13 +38,14 @@ int tie_rows_end_step(struct step *s, mesh_bytes state)
     const struct coroutine *c = s->coroutine;
     struct actor *a = c->self.actor;
     if (c->ending != NULL && ending_rules[c->ending->cause].state == ENDING_DROPS)
-        return MESH_OK; /* awake_end_step deletes all */
+        return MESH_OK; /* awake_end_step deletes all ties */
     if (c->ending == NULL && (!ties_are_unsaved(a) || (!ties_need_save(a) && !tie_rows_share_save(s->gate, state))))
         return MESH_OK;
     return ties_save_rows(a, c->ending != NULL ? TIES_LAST : TIES_CHANGES, tie_rows_write, s->gate);
 }
 
-/* The timers of the failed handler are withdrawn. Those of a start that is not saved must not be saved either. */
+/* The failed handler's timers are already withdrawn. Nothing is written unless the start of the process is saved,
+ * because the timers of an unsaved start must not be saved either. */
 void tie_rows_end_failed_step(struct step *s)
 {
     if (s->gate->process.has_snapshot && s->gate->process.has_ties_note)

@@ -11,11 +11,11 @@ struct actor;
 struct gate;
 struct step;
 
-/* Passes the loaded rows to the list of the starting process. */
+/* Adds the ties in the loaded rows to the list of ties of the starting process. */
 void tie_rows_load(struct actor *a, const struct gate *g);
 
-/* Writes the changes, unless they can wait and the step saves nothing else. state: its snapshot, or data NULL if it
- * takes none. Errors: MESH_ENOMEM. */
+/* Writes the changed ties as rows, unless those changes can wait and the step saves nothing else. `state` is the step's
+ * snapshot; its data is NULL if the step takes none. Errors: MESH_ENOMEM. */
 int tie_rows_end_step(struct step *s, mesh_bytes state);
 
 /* After the rollback of a step that ends its activation: deletes the row of the timer that it has handled, which would

@@ -35,7 +35,8 @@ struct savepoint savepoint_of(const struct gate *g)
                               .generation = g->overlay != NULL ? g->overlay->generation : 0};
 }
 
-/* The store has all that the old overlay knew, once the earlier saves are confirmed. False: one was refused. */
+/* Replaces the overlay with an empty one. It first waits for the earlier saves, after which the store has all saved
+ * rows of the old overlay. Returns false if one of those saves was refused. */
 static bool undo_reset_tables(struct step *s, uint64_t generation)
 {
     struct gate *g = s->gate;
@@ -56,7 +57,7 @@ static bool undo_reset_tables(struct step *s, uint64_t generation)
 static bool undo_roll_back(struct step *s, const struct savepoint *point)
 {
     struct gate *g = s->gate;
-    if (s->void_error == MESH_ENOSTORE) /* the version needs tables, which this store lacks */
+    if (s->void_error == MESH_ENOSTORE) /* the refused module version needs tables, which this store lacks */
         s->void_error = MESH_OK;
     if (s->checks != NULL && g->overlay != NULL)
         tables_forget_types(g);
@@ -77,8 +78,8 @@ static bool undo_roll_back(struct step *s, const struct savepoint *point)
 
 struct savepoint_speculation {
     struct savepoint point;
-    struct gate_list output; /* only its end and its size */
-    bool is_replaced;        /* of the step's delivery */
+    struct gate_list output; /* a copy of the step's output list, of which only the end and the size are used */
+    bool is_replaced;        /* the value of delivery.is_replaced at the savepoint */
 };
 
 struct savepoint_speculation *savepoint_begin_speculation(struct coroutine *c)
@@ -112,7 +113,7 @@ void savepoint_end_speculation(struct coroutine *c, struct savepoint_speculation
 
 enum { UNDO_OBJECT_BYTES = 16 << 10 };
 
-/* The image is unknown if the struct is too large, or a task may be writing it. */
+/* Takes an image of the state's struct. It is unknown if the struct is too large, or a task may be writing to it. */
 static void undo_take_image(const struct step *s, struct undo_image *image)
 {
     struct actor *a = s->coroutine->self.actor;
@@ -146,8 +147,8 @@ void undo_begin(struct step *s)
     u->before.state_hash = g->process.has_snapshot ? g->hash : step_hash_state(s);
     u->follows_work =
         !g->process.has_snapshot && (u->before.rows != NULL || u->before.table_bytes != 0 || gate_has_output(g));
-    if (!g->process.has_snapshot &&
-        !u->follows_work) /* the step's savepoint precedes the load, and so lacks the tables */
+    /* The savepoint of a first step was taken before the load, and so lacks the generation of the tables. */
+    if (!g->process.has_snapshot && !u->follows_work)
         *s->begun = savepoint_of(g);
     undo_attach(s);
 }
@@ -224,14 +225,14 @@ void undo_on_refusal(struct step *s)
         s->has_refused = false;
         return;
     }
-    (void)process_set_reason(self, mesh_constant("{:refused, nil}")); /* it fits without memory */
+    (void)process_set_reason(self, mesh_constant("{:refused, nil}")); /* this short reason needs no allocation */
     self->requests.roll_back = true;
 }
 
-/* Whether the state must be replaced. A step that has changed rows, tables or timers may have noted that behind a
- * pointer, where no comparison sees it. A method that only fails leaves its unsaved members as they are, as in a
- * process that is not durable, unless they may record a message that is now withdrawn, or the failure may have dropped
- * the request on which a tentative process depends (serve.c). */
+/* Whether the state must be restored from the store. If the step has changed rows, tables or timers, the state may
+ * record that behind a pointer, where no comparison sees it. A method that only fails keeps its unsaved members, as in
+ * a process that is not durable. There are two exceptions: those members may record a message that is now withdrawn, or
+ * the failure may have dropped the request on which a tentative process depends (serve.c). */
 static bool undo_must_restore(struct step *s)
 {
     const struct coroutine *c = s->coroutine;
@@ -262,8 +263,9 @@ static bool undo_take_back(struct step *s, bool restores)
     return s->undo->follows_work || undo_roll_back(s, s->begun);
 }
 
-/* Whether a first step can be undone without undoing its init or restore. The store has neither their work nor a state
- * that they have changed. And the work of init cannot be saved without its state, which a failure must not save. */
+/* Whether the first step of an activation can be undone without undoing its init or restore. The store has neither
+ * their output and rows nor a state that they have changed. And the work of init can be saved only with its state,
+ * which a failed step must not save. */
 static bool undo_spares_start(struct step *s, bool restores)
 {
     const bool is_stored = s->gate->hash != 0;
@@ -276,7 +278,8 @@ bool undo_in_place(struct step *s, const struct undo_refusal *refusal)
 {
     struct coroutine *c = s->coroutine;
     struct actor *a = c->self.actor;
-    if (s->undo == NULL) { /* the state of a step that was not recorded counts as changed */
+    /* Without a baseline, the state counts as changed. */
+    if (s->undo == NULL) {
         *s->undo_space = (struct undo){.speculation.timers = s->timers};
         undo_attach(s);
         s->timers = NULL;
@@ -286,8 +289,9 @@ bool undo_in_place(struct step *s, const struct undo_refusal *refusal)
     LOCAL_BUF(saved);
     if (!s->gate->process.has_snapshot && !undo_spares_start(s, restores))
         return false;
-    /* The undo withdraws all requests. It repeats an earlier one to forget, but only a start can repeat one to stop. */
-    const bool forgets = u->forgets && (s->delivery == NULL || s->must_forget); /* a failed attempt requests nothing */
+    /* The undo withdraws all requests of the handler. An earlier request to forget is renewed below, but only a new run
+     * of restore can renew a request to stop. A failed delivery attempt renews no request. */
+    const bool forgets = u->forgets && (s->delivery == NULL || s->must_forget);
     if (u->ends && !restores && !forgets)
         return false;
     /* A plain module may hold deferred replies anywhere, and would not expect them to fail while it runs. */
@@ -352,15 +356,17 @@ bool undo_refuse(struct step *s, struct message *m, int rc, struct undo_refusal 
     struct coroutine *c = s->coroutine;
     uint8_t space[MESSAGE_INLINE];
     LOCAL_BUF(reply);
-    const bool is_overdue = actor_is_overdue(c->self.actor); /* its error may be that of the interruption */
+    /* The error of an overdue process may be caused by its interruption. */
+    const bool is_overdue = actor_is_overdue(c->self.actor);
     if (s->delivery != NULL || (is_overdue && !c->self.requests.roll_back))
         return false;
     if (s->reason.data != NULL)
-        (void)process_set_reason(&c->self, s->reason); /* it fits without memory */
+        (void)process_set_reason(&c->self, s->reason); /* this short reason needs no allocation */
     if (!failure_spares_process(c, m, rc, &reply))
         return false;
     mesh_term outcome = reply.len > 0 ? mesh_buf_term(&reply) : process_reason_of(c, rc, space);
-    if (m != NULL && m->kind == MESSAGE_CALL) /* a refusal ends a client's join at once; an error replaces it below */
+    /* A call is first answered with a refusal, which ends a client's join at once. An error may replace that below. */
+    if (m != NULL && m->kind == MESSAGE_CALL)
         ticket_answer_on(c->self.runtime, c->worker, (mesh_from){m, ticket_value(m)},
                          reply.len > 0 ? outcome : mesh_constant("{:error, nil}"));
     struct message *call = refusal->call = gate_take_reply(s->gate);
@@ -375,7 +381,8 @@ bool undo_refuse(struct step *s, struct message *m, int rc, struct undo_refusal 
     refusal->uses_key = undo_uses_key(s, outcome);
     s->has_refused = false;
     payload_drop(&c->self.reason);
-    const bool may_owe_reply = m == NULL && s->handles_call && call == NULL; /* it would report undone work as done */
+    /* A deferred reply that is still owed would report the undone work as done. */
+    const bool may_owe_reply = m == NULL && s->handles_call && call == NULL;
     const bool is_known = s->gate->process.has_snapshot || (s->undo != NULL && !actor_is_tentative(c->self.actor));
     refusal->may_continue = is_known && !s->is_undone && !may_owe_reply && !is_overdue;
     uint64_t next_ms;

@@ -1,6 +1,6 @@
-/* Undoing a durable step while its activation continues. That follows a refused speculation, a failure over a caller's
- * value, such as a key that is too long to be put, a call of mesh_roll_back, or a typed process's error, or its refusal
- * after a change.
+/* Undoing a durable step while its activation continues. A step is undone after a refused speculation; after a failure
+ * that a caller's value has caused, such as a key that is too long; after mesh_roll_back; and in a typed process, after
+ * an error or after a refusal that follows a change.
  *
  * In all but the first case, a crash would discard the step too, but it would also end all joins, fail the queued calls
  * and start a back-off. Instead only the message fails. The step's rows, tables, output and timers are taken back
@@ -21,14 +21,14 @@
 /* ---- Savepoints ----
  *
  * A savepoint is a point to which a step can roll back. Every step has one, which each partial save renews. A
- * speculation nests another: a restore after whose refusal the activation continues (actor/runtime/reload/reload.h).
- * Tables have no log to roll back. If one has changed, the overlay is replaced with an empty one, which rereads the
- * store. So no savepoint follows a change to a table. */
+ * speculation has a nested savepoint. It is a restore that may be refused without ending the activation
+ * (actor/runtime/reload/reload.h). Tables have no log to roll back. If one has changed, the overlay is replaced with an
+ * empty one, which rereads the store. So no savepoint follows a change to a table. */
 
 struct savepoint {
     struct rows_position rows;
     struct posts_item **posts; /* the end of posts->steps, or NULL if the gate had no posts */
-    uint64_t generation;       /* of the tables */
+    uint64_t generation;       /* the generation of the tables */
 };
 
 struct savepoint savepoint_of(const struct gate *g);
@@ -39,9 +39,10 @@ void savepoint_end_speculation(struct coroutine *c, struct savepoint_speculation
 
 /* ---- Refusals ---- */
 
-/* The bytes of the state's struct, which include its unsaved members; or their hash, if there are more. */
+/* A copy of the bytes of the state's struct, including its unsaved members. If they do not fit, their hash is kept
+ * instead. */
 struct undo_image {
-    size_t len; /* 0: unknown */
+    size_t len; /* 0 if the image is unknown */
     uint8_t bytes[COPY_FEW_MAX];
 };
 
@@ -49,27 +50,27 @@ struct undo_image {
 struct undo {
     struct reload_speculation speculation;
     struct step_digest before;
-    bool forgets;      /* mesh_forget has preceded the handler or the commit */
-    bool ends;         /* so has a request to stop or forget */
+    bool forgets;      /* mesh_forget was called before the baseline was taken */
+    bool ends;         /* a stop or mesh_forget was requested before the baseline was taken */
     bool follows_work; /* init or restore has left changes or output in the step, which a rollback would take too */
     struct undo_image image;
 };
 
 /* The answer to the message of a step that is undone. */
 struct undo_refusal {
-    struct message *call; /* with its reply; or NULL */
+    struct message *call; /* the call, which holds its reply; or NULL */
     bool uses_key;
     bool ends_chain;   /* the message is a chained timer, which only restore can set again */
     bool may_continue; /* undo_in_place may be tried */
 };
 
-/* Begin and end the recording of a step, with its worker entered. In a first step, undo_begin takes a snapshot.
- * undo_end needs no recording. */
+/* undo_begin takes the step's baseline, and undo_end releases it. The worker is entered. In the first step of an
+ * activation, undo_begin takes a snapshot. undo_end may also be called without a baseline. */
 void undo_begin(struct step *s);
 void undo_end(struct step *s);
 
-/* Whether the refusal of the running method must roll its step back, which is then logged. If it has changed nothing, a
- * reply is enough. Runs as user code. */
+/* Whether the running method has changed something, so that its refusal must roll the step back. If so, a warning is
+ * logged. Otherwise a reply is enough. Runs as user code. */
 bool undo_is_needed(struct step *s);
 
 /* Records that user code on c answers the call m with a refusal and goes on, as a hook does with a status of 400. That
@@ -79,11 +80,11 @@ void undo_note_refusal(const struct coroutine *c, const struct message *m);
 /* Implements state_ops.on_refusal. The caller keeps the reply that the handler has given. */
 void undo_on_refusal(struct step *s);
 
-/* Whether the error rc fails only the message (failure_spares_process). If so, consumes m, and sets *refusal. m NULL:
- * the handler has succeeded, but not its snapshot. */
+/* Returns whether the error rc fails only the message, and not the process (failure_spares_process). If so, consumes m,
+ * and sets *refusal. m is NULL if the handler has succeeded, but its snapshot has failed. */
 bool undo_refuse(struct step *s, struct message *m, int rc, struct undo_refusal *refusal);
 
-/* Takes back the step. False: the activation cannot continue. */
+/* Rolls the step back within its activation. Returns false if the activation cannot continue. */
 bool undo_in_place(struct step *s, const struct undo_refusal *refusal);
 
 /* Withdraws the timers of a step that is not undone in place. Those for other processes would outlast the activation.

@@ -27,7 +27,7 @@ static struct overlay_run *overlay_run_at(struct tree_node *node)
     return node != NULL ? container_of(node, struct overlay_run, by_first) : NULL;
 }
 
-/* An entry follows the run that it begins. */
+/* Orders an entry among the runs. An entry sorts after the run that begins with it. */
 static int overlay_order_runs(const void *entry, const struct tree_node *node)
 {
     const struct overlay_run *run = container_of(node, const struct overlay_run, by_first);
@@ -195,7 +195,7 @@ static int overlay_order_entries(const void *key, const struct tree_node *node)
     return bytes_compare(*(const mesh_bytes *)key, overlay_key(container_of(node, const struct overlay_entry, by_key)));
 }
 
-/* The order in which a key follows the entry that has it. */
+/* Like overlay_order_entries, but a key sorts after the entry with the same key. */
 static int overlay_order_after(const void *key, const struct tree_node *node)
 {
     return overlay_order_entries(key, node) >= 0 ? 1 : -1;
@@ -311,7 +311,7 @@ struct overlay_entry *overlay_split(struct overlay *o, struct overlay_table *t, 
     return e;
 }
 
-/* Removes a cached entry that says no more than the gap before it would. */
+/* Removes a cached entry that adds no knowledge, because it is an absent key between two empty gaps. */
 static void overlay_remove_if_redundant(struct overlay *o, struct overlay_entry *e)
 {
     if (e->place != OVERLAY_CACHED || e->point != OVERLAY_ABSENT || !e->gap_empty || e->until > o->released)
@@ -352,7 +352,7 @@ void overlay_evict(struct overlay *o)
     } else if (e->point != OVERLAY_ROW) {
         overlay_move(o, e, OVERLAY_RETAINED);
     } else {
-        struct overlay_table *t = e->table; /* the logged deletion keeps it alive */
+        struct overlay_table *t = e->table; /* the logged deletion keeps the table alive */
         struct overlay_entry *bound = overlay_create_marker(overlay_key(e), false);
         bound->until = e->until;
         overlay_remove(o, e);
@@ -437,7 +437,8 @@ static void overlay_fill_row(struct overlay *o, struct overlay_table *t, struct 
     overlay_insert(o, t, e, OVERLAY_CACHED);
 }
 
-/* A known gap is never split: the new entry could be evicted, and with it the knowledge of an unsaved deletion. */
+/* A gap that is known to be empty is never split. The new entry could be evicted, and the knowledge of an unsaved
+ * deletion would be lost with it. */
 void overlay_fill(struct overlay *o, struct overlay_table *t, struct store_key_range keys, struct list *rows)
 {
     while (!list_is_empty(rows)) {

@@ -32,18 +32,19 @@
 struct overlay_cache;
 struct tables_cursor;
 
-/* A row that was read ahead in vain suspends that for some misses, up to a maximum. */
+/* A row that was read ahead but never used suspends the read-ahead for OVERLAY_WASTE_COST misses. Such suspensions add
+ * up to OVERLAY_WASTE_MAX misses at most. */
 enum { OVERLAY_WASTE_COST = 2, OVERLAY_WASTE_MAX = 1024 };
 
-/* The knowledge about one key. */
+/* Says whether a key is known to have a row, known to have none, or neither. */
 enum overlay_point { OVERLAY_UNKNOWN, OVERLAY_ABSENT, OVERLAY_ROW };
 
-/* The list that has an entry. */
+/* The list of the overlay that an entry is in. */
 enum overlay_place {
     OVERLAY_UNLISTED, /* a saved tag, or an entry that only a reader holds */
     OVERLAY_LOGGED,
     OVERLAY_CACHED,
-    OVERLAY_RETAINED, /* a bound that was due for eviction */
+    OVERLAY_RETAINED, /* an entry that was due for eviction, but still ends an unreleased range deletion */
 };
 
 /* The key and the value are constant, so their readers need only keep the entry alive. */
@@ -51,37 +52,47 @@ struct overlay_entry {
     struct tree_node by_key;
     struct list link;
     struct overlay_table *table;
-    uint64_t batch; /* of a change */
-    uint64_t until; /* in the set: the last batch of which it is a bound. Otherwise: the batch that has replaced it */
+    uint64_t batch; /* the batch of the change that has made this entry */
+    /* While the entry is in the set, this is the last batch with a range deletion that ends at it. Afterwards it is the
+     * batch that has replaced the entry. */
+    uint64_t until;
     uint32_t value_len;
     uint16_t key_len;
-    uint8_t point;   /* enum overlay_point */
-    uint8_t place;   /* enum overlay_place */
-    uint8_t holds;   /* by readers */
-    bool in_set;     /* false: replaced or evicted */
-    bool gap_empty;  /* no row lies between this key and that of the next entry, or the end of the table */
-    bool is_range;   /* it deletes the keys up to its value or, if that is empty, to the end */
-    bool is_unused;  /* it was read ahead, and no search has passed it */
+    uint8_t point;  /* enum overlay_point */
+    uint8_t place;  /* enum overlay_place */
+    uint8_t holds;  /* the number of readers that hold the entry */
+    bool in_set;    /* false once the entry is replaced or evicted */
+    bool gap_empty; /* no row lies between this key and that of the next entry, or the end of the table */
+    /* The entry deletes the keys from its key up to its value, or to the end of the table if the value is empty. */
+    bool is_range;
+    bool is_unused;  /* the row was read ahead, and no search has passed it yet */
     uint8_t bytes[]; /* the key, a NUL, and the value */
 };
 
-/* A table, or with an empty name the tags. It exists while it has entries or the running step uses it. */
+/* A table of the process. The one with an empty name holds the tags. It exists while it has entries or the running step
+ * uses it. */
 struct overlay_table {
     struct tree_node by_name;
     struct tree entries;
-    struct tree runs;                       /* of deleted keys: overlay.c */
-    struct overlay_table *next_used;        /* by the running step */
-    const struct mesh_cpp_row_types *types; /* of the last admission, or NULL. Owner only */
-    uint64_t count;                         /* of rows, if has_count; of the tags that this activation has set */
-    struct list doubts;                     /* see overlay_changes.c; oldest first */
-    uint64_t doubt_batch;                   /* the batch of the oldest */
+    struct tree runs;                       /* the runs of deleted keys, which searches skip (overlay.c) */
+    struct overlay_table *next_used;        /* the next table that the running step uses */
+    const struct mesh_cpp_row_types *types; /* the types of the last admitted access, or NULL. Owner only */
+    /* The number of rows, if has_count is set. For the tags, the number that this activation has set. */
+    uint64_t count;
+    /* The changed keys whose old rows `count` may still include, oldest first (overlay_changes.c). */
+    struct list doubts;
+    uint64_t doubt_batch; /* the batch of the oldest doubt */
     uint32_t doubt_count;
-    uint32_t refs;    /* its entries, and the running step */
-    uint32_t cached;  /* entries */
-    int16_t misses;   /* of single keys, which size the read-ahead; negative while that is suspended */
+    uint32_t refs;   /* held by each entry, and by the running step */
+    uint32_t cached; /* the number of cached entries */
+    /* Counts the misses of single keys, and so sizes the read-ahead. Negative while the read-ahead is suspended. */
+    int16_t misses;
     uint8_t admitted; /* the bits of enum mesh_cpp_access that `types` may use. Owner only, like the next line */
-    bool is_cleared, is_unchecked; /* by the running step; it has written before its keys were checked */
-    uint8_t recounts;              /* counts of the running step whose doubts have had too many rows */
+    /* Whether the running step has cleared the table, and whether it has written to the table before the types of its
+     * keys were checked. */
+    bool is_cleared, is_unchecked;
+    /* How often the running step's doubts have had too many rows, so that it counted anew. */
+    uint8_t recounts;
     bool has_count, is_used;
     uint8_t name_len;
     char name[]; /* ends with a NUL */
@@ -89,31 +100,34 @@ struct overlay_table {
 
 struct overlay {
     struct spin lock;
-    bool is_fresh;       /* the store has no rows of tables that are not in `tables` */
-    bool is_loading;     /* confirmed changes stay in the log meanwhile */
+    bool is_fresh;       /* all tables that have rows in the store are in `tables` */
+    bool is_loading;     /* a load is running, so confirmed changes stay in the log */
     bool is_stale;       /* a save was refused, so the entries are wrong */
-    bool is_recent;      /* used since the cache last looked at it */
+    bool is_recent;      /* the overlay was used since the cache last looked at it */
     bool in_cache;       /* `in_node` is linked, or about to be */
-    uint64_t generation; /* 0: none yet. Only the owner writes it */
+    uint64_t generation; /* the generation of the tables, or 0 if there is none yet. Only the owner writes it */
     struct tree tables;
-    struct list log;                     /* oldest first */
-    struct list cached, retained;        /* least recently used first */
-    size_t logged;                       /* entries */
-    uint64_t submitted;                  /* the last batch that the store may have, … */
-    uint64_t confirmed;                  /* … the last that is saved, … */
-    uint64_t released;                   /* … and the last that has left the log */
-    size_t cached_bytes, reported_bytes; /* the latter is its share of cache->bytes */
+    struct list log;                     /* the logged changes, oldest first */
+    struct list cached, retained;        /* the entries in these places, least recently used first */
+    size_t logged;                       /* the number of entries in the log */
+    uint64_t submitted;                  /* the last batch that the store may have */
+    uint64_t confirmed;                  /* the last batch that is saved */
+    uint64_t released;                   /* the last batch that has left the log */
+    size_t cached_bytes, reported_bytes; /* the size of the cached entries, and how much of it cache->bytes includes */
     struct overlay_cache *cache;         /* constant */
     struct list in_node;                 /* guarded by the cache's lock */
 
-    /* Guarded by the gate's lock. */
-    uint64_t queued, in_flight; /* the last batch of each of these saves, or of an earlier one */
+    /* The next four members are guarded by the gate's lock. */
+
+    /* The last batch of the queued save, and of the save in flight. If a save has no batch, the number is that of an
+     * earlier one. */
+    uint64_t queued, in_flight;
     size_t queued_bytes, in_flight_bytes;
 
     /* Owner only. */
-    uint64_t batch;     /* of the running step */
-    size_t batch_bytes; /* its memory; 0: it has no changes, or is aborted */
-    size_t step_bytes;  /* against MESH_TABLE_STEP_BYTES */
+    uint64_t batch;     /* the number of the running step's batch */
+    size_t batch_bytes; /* the memory of that batch; 0 if the step has no changes, or is aborted */
+    size_t step_bytes;  /* the size of the step's changes, which MESH_TABLE_STEP_BYTES limits */
     struct overlay_table *used;
     struct tables_cursor *cursors;
     uint32_t used_count, cursor_count;
@@ -149,7 +163,7 @@ static inline size_t overlay_size(const struct overlay_entry *e)
     return sizeof *e + e->key_len + e->value_len + 16;
 }
 
-/* Returns NULL for NULL. */
+/* Returns the entry of a tree node, or NULL if node is NULL. */
 static inline struct overlay_entry *overlay_entry_at(struct tree_node *node)
 {
     return node != NULL ? container_of(node, struct overlay_entry, by_key) : NULL;
@@ -172,7 +186,8 @@ static inline struct overlay_entry *overlay_entry_in(struct list *link)
 
 /* ---- overlay.c ---- */
 
-/* generation: the stored one, or 0. These two need no lock. overlay_free ignores NULL. */
+/* `generation` is that of the stored tables, or 0 if there are none. These two functions need no lock. overlay_free
+ * ignores NULL. */
 struct overlay *overlay_create(struct overlay_cache *cache, uint64_t generation);
 void overlay_free(struct overlay *o);
 
@@ -189,9 +204,9 @@ void overlay_release(struct overlay *o, struct overlay_entry *e);
 
 enum overlay_outcome { OVERLAY_FOUND, OVERLAY_END, OVERLAY_MISS };
 
-/* Searches a range for its first row or, with `reverse`, its last. *row: on entry NULL, or the row at which the range
- * begins in that direction, exclusively. After OVERLAY_MISS, *keys is the part that remains to be searched, and may
- * point into entries. */
+/* Searches a range for its first row or, with `reverse`, its last, and sets *row to it. On entry, *row is NULL, or the
+ * row after which the range begins in that direction. After OVERLAY_MISS, *keys is the part that remains to be
+ * searched, and may point into entries. */
 enum overlay_outcome overlay_seek(struct overlay *o, struct overlay_table *t, struct store_key_range *keys,
                                   bool reverse, struct overlay_entry **row);
 
@@ -204,14 +219,18 @@ void overlay_evict(struct overlay *o);
 /* Returns the text of a violated invariant, or NULL. */
 const char *overlay_check(const struct overlay *o);
 
-/* For overlay_changes.c. */
-struct overlay_entry *overlay_floor(const struct overlay_table *t, mesh_bytes key); /* the last entry <= key, or NULL */
-struct overlay_entry *overlay_split(struct overlay *o, struct overlay_table *t, mesh_bytes key); /* finds or adds one */
+/* ---- overlay.c, for overlay_changes.c ---- */
+
+/* Returns the last entry whose key is not above `key`, or NULL. */
+struct overlay_entry *overlay_floor(const struct overlay_table *t, mesh_bytes key);
+/* Returns the entry of a key, and adds one if there is none. */
+struct overlay_entry *overlay_split(struct overlay *o, struct overlay_table *t, mesh_bytes key);
 void overlay_insert(struct overlay *o, struct overlay_table *t, struct overlay_entry *e, enum overlay_place place);
-void overlay_remove(struct overlay *o,
-                    struct overlay_entry *e); /* from the set; frees it unless it is logged or held */
+/* Removes an entry from the set, and frees it unless it is logged or held. */
+void overlay_remove(struct overlay *o, struct overlay_entry *e);
 void overlay_move(struct overlay *o, struct overlay_entry *e, enum overlay_place place);
-void overlay_settle(struct overlay *o, struct overlay_entry *e); /* moves it from the log or `retained` to the cache */
+/* Moves an entry from the log or from `retained` to the cache. */
+void overlay_settle(struct overlay *o, struct overlay_entry *e);
 
 /* ---- overlay_changes.c ---- */
 
@@ -227,27 +246,28 @@ uint32_t overlay_join_ranges(struct store_key_range *ranges, uint32_t count);
 /* Ends a load, which began by setting is_loading. */
 void overlay_end_load(struct overlay *o);
 
-/* Records the number of rows, and keeps it in the cache after the step. */
+/* Records the number of a table's rows. The count stays cached after the step. */
 void overlay_set_count(struct overlay *o, struct overlay_table *t, uint64_t count);
 void overlay_drop_count(struct overlay_table *t);
 
 /* Whether t->count is the number of rows, once its doubts are resolved. */
 bool overlay_has_count(const struct overlay *o, const struct overlay_table *t);
 
-/* Returns how many loads of doubts are cheaper than a new count. */
+/* Returns how many loads may be spent on resolving doubts before a new count is cheaper. */
 size_t overlay_doubt_budget(const struct overlay *o, const struct overlay_table *t);
 
-/* Resolves the oldest doubt, as far as `rows` reach: the first rows that the store has from its key on. */
+/* Corrects the count for the oldest doubt. `rows` has the first rows that the store has from the doubt's key on. A part
+ * of the doubt beyond them remains. */
 void overlay_resolve_doubt(struct overlay *o, struct overlay_table *t, const struct list *rows);
 
 /* The logged changes of a table, for a count. The keys point into the log. */
 struct overlay_pending {
-    struct store_key_range *ranges; /* to be freed */
+    struct store_key_range *ranges; /* the ranges that the changes cover; the caller frees the array */
     uint32_t count;
-    uint64_t rows; /* in these ranges */
+    uint64_t rows; /* the number of rows in these ranges */
 };
 
-/* Lists them, and discards the table's count. Errors: MESH_ENOMEM. */
+/* Lists the logged changes of a table, and discards its count. Errors: MESH_ENOMEM. */
 int overlay_list_pending(struct overlay *o, struct overlay_table *t, struct overlay_pending *pending);
 
 /* ---- For the gate. These three need its lock instead of the overlay's ---- */
@@ -258,7 +278,8 @@ size_t overlay_end_batch(struct overlay *o);
 /* Moves the queued changes to the save in flight. False: there are none. */
 bool overlay_begin_save(struct overlay *o);
 
-/* Returns the memory of the save in flight, and after a refusal also that of the queued one. */
+/* Ends the save in flight, and returns the memory of its changes. After a refusal, that includes the changes of the
+ * queued save. */
 size_t overlay_end_save(struct overlay *o, bool refused);
 
 /* ---- For the thread that has the save in flight. These take the lock ---- */
@@ -266,7 +287,7 @@ size_t overlay_end_save(struct overlay *o, bool refused);
 /* Appends the changes to the rows of the save. The caller frees the result when the save is done. */
 void *overlay_add_to_save(struct overlay *o, struct store_save *save);
 
-/* The save in flight has ended. After a refusal, call it when overlay_end_save has returned. */
+/* Records that the save in flight has ended. If it was refused, call this after overlay_end_save. */
 void overlay_on_saved(struct overlay *o, bool refused);
 
 #endif

@@ -6,7 +6,7 @@
 
 enum {
     OVERLAY_CACHE_TURN = 256, /* the most entries that one overlay loses in a turn */
-    OVERLAY_CACHE_SMALL = 8,  /* an overlay is small below this fraction of the limit */
+    OVERLAY_CACHE_SMALL = 8,  /* an overlay is small if it is below the limit divided by this */
 };
 
 void overlay_cache_init(struct overlay_cache *cache, uint64_t max_bytes)
@@ -15,7 +15,8 @@ void overlay_cache_init(struct overlay_cache *cache, uint64_t max_bytes)
     list_init(&cache->overlays);
 }
 
-/* The overlay's lock is held. A decrease wraps around. */
+/* Updates cache->bytes with the overlay's current size. A decrease is added as a number that wraps around. The
+ * overlay's lock is held. */
 static void overlay_cache_report(struct overlay *o)
 {
     if (o->cached_bytes != o->reported_bytes)
@@ -23,7 +24,8 @@ static void overlay_cache_report(struct overlay *o)
     o->reported_bytes = o->cached_bytes;
 }
 
-/* Returns the overlay whose turn it is, locked; or NULL if that is in use or empty. Sets *count to their number. */
+/* Returns the overlay that is next in turn for eviction, locked; or NULL if that one is in use or empty. Sets *count to
+ * the number of overlays. */
 static struct overlay *overlay_cache_take_turn(struct overlay_cache *cache, size_t *count)
 {
     spin_lock(&cache->lock);
@@ -45,7 +47,8 @@ static struct overlay *overlay_cache_take_turn(struct overlay_cache *cache, size
     return o;
 }
 
-/* Evicts up to an eighth of an overlay's bytes, so that each loses in proportion. Returns the number of entries. */
+/* Evicts up to an eighth of an overlay's bytes, so that each overlay loses in proportion to its size. Returns the
+ * number of evicted entries. */
 static uint32_t overlay_cache_evict_from(struct overlay *o)
 {
     const size_t kept_bytes = o->cached_bytes - o->cached_bytes / 8;
@@ -58,7 +61,8 @@ static uint32_t overlay_cache_evict_from(struct overlay *o)
     return evicted;
 }
 
-/* Gives up after two fruitless rounds. The overlays are then locked by threads that come here next. */
+/* Evicts entries until the cache is within its limit. It gives up after two rounds without an eviction: the overlays
+ * are then locked by other threads, which will trim the cache themselves. */
 static void overlay_cache_trim(struct overlay_cache *cache)
 {
     size_t fruitless = 0, most = 0, count;

@@ -18,13 +18,15 @@ struct overlay;
 struct overlay_cache {
     uint64_t max_bytes; /* constant */
     _Atomic uint64_t bytes, evictions, loads;
-    _Atomic int32_t waste; /* like the negative of overlay_table.misses, for the whole node */
-    struct spin lock;      /* guards the two fields below. Under it, an overlay's lock is only tried */
-    struct list overlays;  /* those that may have cached entries; the next to be evicted from is first */
+    /* While this is positive, the node has evicted rows that were read ahead in vain, and reads ahead less. It is the
+     * node's counterpart of a negative overlay_table.misses. */
+    _Atomic int32_t waste;
+    struct spin lock;     /* guards the two fields below. Under it, an overlay's lock is only tried */
+    struct list overlays; /* the overlays that may have cached entries, in the order of their turns for eviction */
     size_t count;
 };
 
-/* max_bytes 0: the default. */
+/* A max_bytes of 0 selects the default. */
 void overlay_cache_init(struct overlay_cache *cache, uint64_t max_bytes);
 
 /* Releases an overlay's lock, and then evicts entries of any overlay until the cache is within its limit. The caller

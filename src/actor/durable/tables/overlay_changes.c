@@ -16,12 +16,14 @@
 
 /* ---- The number of rows ----
  *
- * Changes are blind, so they may cover keys that are unknown. The count assumes that those had no rows, and keeps them
- * as a *doubt*: an entry outside the set, with the keys that a change would have. No earlier unsaved change covers
- * unknown keys, so the store has their old rows until it gets the doubt's batch. Reading those corrects the count. The
- * alternative, a new count by the store, costs as much as all logged changes, which is quadratic in a loop. */
+ * A change does not read the store, so it may cover keys of which the overlay knows nothing. The count assumes that
+ * those had no rows, and keeps them as a *doubt*: an entry outside the set, with the keys that a change would have. No
+ * earlier unsaved change covers unknown keys, so the store has their old rows until it gets the doubt's batch. Reading
+ * those corrects the count. The alternative, a new count by the store, costs as much as all logged changes, which is
+ * quadratic in a loop. */
 
-enum { OVERLAY_DOUBT_COST = 64 }; /* a load of one row takes about as long as a count with this many exceptions */
+/* Loading one row takes about as long as a count that must exclude this many ranges. */
+enum { OVERLAY_DOUBT_COST = 64 };
 
 static void overlay_free_doubt(struct overlay_table *t, struct overlay_entry *doubt)
 {
@@ -46,7 +48,8 @@ void overlay_set_count(struct overlay *o, struct overlay_table *t, uint64_t coun
         (void)overlay_split(o, t, mesh_str(""));
 }
 
-/* An earlier batch may reach the store during the load, which is then wasted. */
+/* Only a doubt of the running batch gets an extra load. An earlier batch may reach the store during the load, which is
+ * then wasted. */
 size_t overlay_doubt_budget(const struct overlay *o, const struct overlay_table *t)
 {
     return o->logged / OVERLAY_DOUBT_COST + (t->doubt_batch == o->batch);
@@ -72,8 +75,8 @@ static void overlay_insert_doubt(struct overlay_table *t, struct list *next, mes
     t->doubt_count++;
 }
 
-/* A change of the running step covers unknown keys: `from` alone or, with is_range, those before `to` (data NULL: the
- * end of the table). */
+/* Records that a change of the running step covers unknown keys: `from` alone or, with is_range, the keys from `from`
+ * to before `to`. A to.data of NULL stands for the end of the table. */
 static void overlay_add_doubt(struct overlay *o, struct overlay_table *t, mesh_bytes from, mesh_bytes to, bool is_range)
 {
     if (t->doubt_count == 0)
@@ -87,7 +90,8 @@ static void overlay_add_doubt(struct overlay *o, struct overlay_table *t, mesh_b
 void overlay_resolve_doubt(struct overlay *o, struct overlay_table *t, const struct list *rows)
 {
     assert(t->doubt_count > 0);
-    if (!overlay_has_count(o, t)) /* the rows may include its change */
+    /* The store may already have the doubt's change, and then the loaded rows are not the old ones. */
+    if (!overlay_has_count(o, t))
         return;
     struct overlay_entry *doubt = overlay_entry_in(t->doubts.next);
     struct store_key_range rest = overlay_range_of(doubt);
@@ -118,7 +122,7 @@ int overlay_list_pending(struct overlay *o, struct overlay_table *t, struct over
 
 /* ---- Changes ---- */
 
-/* The share of a change in MESH_TABLE_STEP_BYTES. */
+/* Returns how many bytes a change counts towards MESH_TABLE_STEP_BYTES. */
 static size_t overlay_cost(const struct overlay_table *t, const struct overlay_entry *e)
 {
     return (size_t)t->name_len + e->key_len + e->value_len + 32;
@@ -285,7 +289,8 @@ void overlay_on_saved(struct overlay *o, bool refused)
 
 /* ---- The rows of a save ---- */
 
-/* One allocation: the rows, the entries that delete ranges, their keys, and the names. */
+/* The rows of a save while they are built. One allocation holds the rows, the entries that delete ranges, the keys of
+ * those ranges, and the names. */
 struct overlay_save {
     struct store_row *rows;
     const struct overlay_entry **deletions;
@@ -335,7 +340,7 @@ static int overlay_order_deletions(const void *a, const void *b)
     return bytes_compare((mesh_bytes){own->name, own->name_len}, (mesh_bytes){other->name, other->name_len});
 }
 
-/* Needs no lock: it reads only constant parts of logged entries. */
+/* Adds the rows that delete ranges. It needs no lock, because it reads only constant parts of logged entries. */
 static void overlay_add_deletions(struct overlay_save *s)
 {
     if (s->deletion_count > 1)

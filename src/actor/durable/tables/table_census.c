@@ -11,18 +11,18 @@
 
 enum {
     TABLE_CENSUS_RECENT_MS = 3600000,
-    TABLE_CENSUS_RESTART_MS = 300000, /* after such a pause, a quick pass comes first, */
-    TABLE_CENSUS_QUICK_ROWS = 64,     /* which omits the tables that have too few rows to hold 64 MiB */
+    TABLE_CENSUS_RESTART_MS = 300000, /* after a pause this long, the census begins with a quick pass */
+    TABLE_CENSUS_QUICK_ROWS = 64,     /* a quick pass omits tables with fewer rows, which cannot hold 64 MiB */
 };
 
 struct census_table {
-    struct store_table_size size; /* its names follow the struct */
-    uint64_t rows, bytes;         /* when it last grew or shrank */
+    struct store_table_size size; /* the names that this points to follow the struct */
+    uint64_t rows, bytes;         /* the table's size when it last grew or shrank */
     uint64_t grown_ms;
 };
 
 struct census_ranking {
-    struct census_table *tables[STORE_SIZES_LARGEST + 1]; /* largest first, and then NULL */
+    struct census_table *tables[STORE_SIZES_LARGEST + 1]; /* the tables, largest first, followed by NULL */
     uint64_t counted_ms;
     bool complete;
 };
@@ -47,7 +47,7 @@ static const struct census_table *census_find(const struct census_ranking *r, co
     return *t;
 }
 
-/* A store_size_fn that inserts into a ranking. A table that is reported in parts keeps the largest one. */
+/* A store_size_fn that inserts a table into a ranking. If a table is reported in parts, the largest part is kept. */
 static void census_rank(void *context, const struct store_table_size *size)
 {
     struct census_table **all = ((struct census_ranking *)context)->tables;
@@ -85,7 +85,8 @@ void table_census_destroy(struct table_census *census)
     free(census);
 }
 
-/* Dates a table's growth by the last save of its process. A change of an eighth in size may be an error of sampling. */
+/* Compares a table with the previous count. If it has grown, the last save of its process is taken as the time of that
+ * growth. A change in bytes of up to an eighth is ignored, since it may be an error of sampling. */
 static void census_compare(struct census_table *t, const struct census_table *old)
 {
     const bool shrank = old != NULL && t->size.bytes < old->bytes / 8 * 7;

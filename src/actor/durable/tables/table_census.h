@@ -16,11 +16,12 @@ enum { TABLE_CENSUS_LISTED = 20 };
 struct table_census *table_census_create(void);
 void table_census_destroy(struct table_census *census);
 
-/* Blocks; one count at a time. The pass pauses after pass_ms. After an error, or if *stop is set, the previous count
- * remains. stop may be NULL. MESH_ENOSTORE: the tables cannot be read. */
+/* Counts the tables, and blocks. Only one count may run at a time. The pass over the store pauses after pass_ms. After
+ * an error, or if *stop is set, the previous count remains. stop may be NULL. Returns MESH_ENOSTORE if the tables
+ * cannot be read. */
 int table_census_count(struct table_census *census, struct store *store, uint32_t pass_ms, const _Atomic bool *stop);
 
-/* Fills the time and the size in *stats. */
+/* Sets the time of the last count and the size of the largest table in *stats. */
 void table_census_read(struct table_census *census, mesh_table_stats *stats);
 
 /* Builds the reply of largest_tables. */

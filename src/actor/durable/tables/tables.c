@@ -81,8 +81,9 @@ static void tables_set_range(struct tables_reader *r, const mesh_range *range)
 
 /* ---- Changes ---- */
 
-/* The activation's id is random, and an activation has at most one generation. It is even if the code
- * that begins it records the types of its tables: see tables_types.c. */
+/* Chooses the generation of the tables when the process writes its first row. It is derived from the activation's id,
+ * which is random; an activation begins at most one generation. The number is even if the writing code records the
+ * types of its tables: see tables_types.c. */
 static void tables_begin_generation(const struct coroutine *c, const struct overlay_table *t)
 {
     const bool records = t->name_len > 0 ? (t->admitted & MESH_CPP_PUT) != 0
@@ -138,7 +139,8 @@ int tables_write_tag(struct coroutine *c, mesh_bytes tag, mesh_bytes value)
     spin_unlock(&o->lock);
     if (is_full)
         return tables_refuse(c, LIMIT_TAGS);
-    if (is_set && value.data != NULL && bytes_equal(overlay_value(e), value)) /* a set tag is never evicted */
+    /* A tag that is set is never evicted, so e can be read without the lock. */
+    if (is_set && value.data != NULL && bytes_equal(overlay_value(e), value))
         return MESH_OK;
     return tables_write_row(c, mesh_str(""), NULL, tag, value);
 }
@@ -154,7 +156,7 @@ static int tables_make_result(struct coroutine *c, mesh_bytes value, mesh_result
     const mesh_term term = {.data = value.data, .len = value.len};
     const int rc = m != NULL ? payload_set(&m->reply, m->inline_reply, term) : MESH_ENOMEM;
     if (rc == MESH_OK) {
-        m->kind = MESSAGE_INFO; /* unlike every reply */
+        m->kind = MESSAGE_INFO; /* no reply has this kind, so tables_is_in_row can tell a row by it */
         m->waiter = WAITER_COROUTINE;
         result_track(c, m);
         result->value = (mesh_term){.data = m->reply.data, .len = m->reply.len};
@@ -207,7 +209,7 @@ int tables_count_rows(struct coroutine *c, mesh_bytes table, uint64_t *count)
 struct tables_cursor {
     struct tables_cursor *next;
     uint64_t number;
-    uint64_t left; /* rows until its limit */
+    uint64_t left; /* the number of rows until the cursor's limit */
     struct tables_reader reader;
 };
 
@@ -240,8 +242,8 @@ int tables_open_cursor(struct coroutine *c, mesh_bytes table, const mesh_range *
     return MESH_OK;
 }
 
-/* Returns the link to a cursor of the running step, which points to NULL if that is closed. NULL: it is of no such
- * step. */
+/* Returns the link that points to a cursor of the running step; the link holds NULL if the cursor is closed. Returns
+ * NULL if the cursor belongs to another step. */
 static struct tables_cursor **tables_find_cursor(const struct gate *g, const mesh_cursor *cursor)
 {
     if (g->overlay == NULL || cursor->step != tables_step_id(g))
@@ -252,7 +254,7 @@ static struct tables_cursor **tables_find_cursor(const struct gate *g, const mes
     return at;
 }
 
-/* The overlay's lock is held. */
+/* Unlinks and frees a cursor. The overlay's lock is held. */
 static void tables_free_cursor(struct overlay *o, struct tables_cursor **at)
 {
     struct tables_cursor *scan = *at;

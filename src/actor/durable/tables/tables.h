@@ -17,7 +17,8 @@ struct overlay_table;
 /* Returns the error of a void step, or MESH_OK. A store that cannot hold tables makes it void, with MESH_ENOSTORE. */
 int tables_check_step(struct coroutine *c);
 
-/* Returns a table, which stays until the step ends. NULL: MESH_ELIMIT, which is counted. */
+/* Returns a table, which is valid until the step ends. Returns NULL if the step uses too many tables; the limit is then
+ * counted, and the error is MESH_ELIMIT. */
 struct overlay_table *tables_use(struct coroutine *c, mesh_bytes table);
 
 /* Puts a row or, if value.data is NULL, deletes it. MESH_ENOMATCH: `types` is neither NULL nor admitted. */
@@ -49,11 +50,12 @@ struct tables_access {
     enum mesh_cpp_access kind;
 };
 
-/* A fast path for tables_admit, among the tables that the running step has used. The name need not be valid. */
+/* Whether this access is already admitted to a table that the running step has used. This is a fast path for
+ * tables_admit. The name need not be valid. */
 bool tables_is_admitted(const struct gate *g, const char *table, const mesh_cpp_row_types *types,
                         enum mesh_cpp_access kind);
 
-/* See mesh_cpp_table_admit. */
+/* Implements mesh_cpp_table_admit. */
 int tables_admit(struct coroutine *c, const struct tables_access *access, mesh_reason *why);
 
 /* Forgets all admissions, because their types may be unloaded. Runs inside the runtime, if g->overlay is not NULL. */

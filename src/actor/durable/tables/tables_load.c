@@ -13,7 +13,7 @@
 
 enum {
     TABLES_PAGE_BYTES = 256 << 10,
-    TABLES_DOUBT_ROWS = 32, /* in the first page that is read of a deleted range */
+    TABLES_DOUBT_ROWS = 32, /* the rows in the first page that a count reads of a deleted range */
 };
 
 /* ---- One load ---- */
@@ -66,10 +66,10 @@ static int tables_load(struct coroutine *c, struct store_read *read, const int *
 struct tables_page {
     struct store_read read;
     struct store_table_query query;
-    struct list rows; /* of entries, in the order of the query */
+    struct list rows; /* the loaded entries, in the order of the query */
     uint32_t count;
     size_t bytes;
-    int rc; /* of tables_on_row */
+    int rc; /* the error of tables_on_row */
 };
 
 static void tables_on_row(void *context, mesh_bytes key, mesh_bytes value)
@@ -86,7 +86,8 @@ static void tables_on_row(void *context, mesh_bytes key, mesh_bytes value)
     page->bytes += value.len;
 }
 
-/* A page is at most a small part of the cache, so that it stays there until it is read. */
+/* Prepares the query for a page of rows. A page takes at most a small part of the cache, so that its rows are not
+ * evicted before they are read. */
 static void tables_init_page(struct tables_page *page, const struct gate *g, const struct overlay_table *t,
                              struct store_key_range keys, uint32_t rows)
 {
@@ -100,8 +101,8 @@ static void tables_init_page(struct tables_page *page, const struct gate *g, con
     list_init(&page->rows);
 }
 
-/* Ends the load of a page, which has returned rc. Frees a failed page, and adds any other to the overlay. If that is
- * full, it covers the keys only as far as its last row. */
+/* Ends the load of a page, which has returned rc. Frees the rows of a failed page, and adds those of any other to the
+ * overlay. A full page covers the keys only as far as its last row. */
 static void tables_end_page(struct overlay *o, const struct tables_reader *r, struct store_key_range covered,
                             struct tables_page *page, int rc)
 {
@@ -142,8 +143,9 @@ static bool tables_is_single_key(struct store_key_range keys)
            bytes_equal(keys.from, (mesh_bytes){to, keys.from.len});
 }
 
-/* Counts a miss of a single key, and returns the rows to read from that key on. Their number doubles with every second
- * miss, until the cache evicts such rows unused. If those were of other tables, only a busy process continues. */
+/* Counts a miss of a single key, and returns how many rows to read from that key on. That number doubles with every
+ * second miss, until the cache evicts such rows unused. If the unused rows were of other tables, only a process with
+ * queued messages still reads ahead. */
 static uint32_t tables_count_miss(const struct coroutine *c, struct overlay_table *t)
 {
     _Atomic int32_t *waste = &c->step->gate->overlay->cache->waste;
@@ -157,8 +159,8 @@ static uint32_t tables_count_miss(const struct coroutine *c, struct overlay_tabl
     return rows;
 }
 
-/* Loads the key that r has missed, with the rows after it. False: the key needs a load of its own. That also follows a
- * failure, whose cause may be another row. */
+/* Loads the key that r has missed, together with the rows after it. Returns false if the key needs a load of its own.
+ * That is also the case after a failure, since another row may have caused it. */
 static bool tables_load_ahead(struct coroutine *c, struct tables_reader *r)
 {
     const bool is_get = !r->reverse && tables_is_single_key(r->keys);
@@ -241,7 +243,8 @@ static int tables_load_count(struct coroutine *c, struct overlay_table *t)
     struct store_read read = {STORE_READ_COUNT, &query.table.of, .counted = &query};
     int rc = overlay_list_pending(o, t, &pending);
     if (rc == MESH_OK) {
-        o->is_loading = true; /* keeps the keys of the ranges, which are sorted without the lock */
+        /* This keeps the log, and so the keys of the ranges, alive while they are sorted without the lock. */
+        o->is_loading = true;
         overlay_unlock(o);
         query.except = pending.ranges;
         query.except_count = overlay_join_ranges(pending.ranges, pending.count);
@@ -271,8 +274,8 @@ static int tables_resolve_doubt(struct coroutine *c, struct overlay_table *t, ui
     return rc;
 }
 
-/* A range may need several pages, so it is begun only with a load to spare. The budget doubles with each count of the
- * step that exceeds it, since a new count passes all rows that the step has deleted. */
+/* The doubt of a range may need several pages, so it is begun only if a load is to spare. The budget of loads doubles
+ * each time that a count of the step exceeds it, because a new count passes all rows that the step has deleted. */
 int tables_read_count(struct coroutine *c, struct overlay_table *t)
 {
     struct overlay *o = c->step->gate->overlay;

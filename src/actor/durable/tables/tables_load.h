@@ -10,21 +10,21 @@
 
 struct coroutine;
 
-/* A bound has one byte more than a key, and its successor another. */
+/* The size of a position among the keys. A bound may be one byte longer than a key, and its successor two. */
 enum { TABLES_POSITION_BYTES = STORE_TABLE_KEY_MAX + 2 };
 
-/* Shortens a position: one byte more than a key can have is enough to place it among all keys. */
+/* Truncates a position to one byte more than the longest key, which is enough to order it among all keys. */
 static inline mesh_bytes tables_as_bound(mesh_bytes position)
 {
     return (mesh_bytes){position.data, position.len <= STORE_TABLE_KEY_MAX ? position.len : STORE_TABLE_KEY_MAX + 1};
 }
 
-/* The progress of a read through a range. It points into itself. */
+/* The progress of a read through a range. `keys` may point into the struct itself. */
 struct tables_reader {
     struct overlay_table *table;
-    struct store_key_range keys; /* those that remain */
-    struct overlay_entry *row;   /* the last result, which it holds; or NULL */
-    uint32_t page_rows;          /* for the next load */
+    struct store_key_range keys; /* the keys that remain to be read */
+    struct overlay_entry *row;   /* the last row found, on which the reader has a hold; or NULL */
+    uint32_t page_rows;          /* the number of rows that the next load requests */
     bool reverse;
     uint8_t from[TABLES_POSITION_BYTES], to[TABLES_POSITION_BYTES];
 };

@@ -1,10 +1,10 @@
 /* Decides which accesses to a typed table would misread it: see tables.h.
  *
- * The store's records say which types have written a table in any process of the module. That decides about values.
- * For keys, the process's own first and last key decide, because the records may be incomplete: rows may predate them,
- * and a wrong build may have made the only record in a new process. Two keys are enough, since a build with one type of
- * key cannot put beside keys of another encoding. A process with an even generation has no rows that predate the
- * records.
+ * The store's records say which types have written a table in any process of the module. The records alone decide
+ * whether the values can be read. For keys, the process's own first and last key decide, because the records may be
+ * incomplete: rows may predate them, and a wrong build may have made the only record in a new process. Two keys are
+ * enough, since a build with one type of key cannot put beside keys of another encoding. A process with an even
+ * generation has no rows that predate the records.
  *
  * A write whose check would wait is admitted, and checked before its step is saved. The overlay then has that write,
  * so the two keys come from the store. */
@@ -28,7 +28,7 @@ static bool tables_is_text(mesh_bytes key)
     return key.len > 0 && utf8_count(key.data, key.len, &(size_t){0});
 }
 
-/* A time is a number too, with or without its unit. */
+/* Whether a key is a number. A time counts as one, with or without its unit. */
 static bool tables_is_number(mesh_term key)
 {
     (void)mesh_match(key, "{~t, ~a}", &key, &(mesh_bytes){0});
@@ -36,9 +36,9 @@ static bool tables_is_number(mesh_term key)
     return mesh_match(key, "~i", &(int64_t){0}) == MESH_OK || mesh_read_type(&r) == MESH_TYPE_FLOAT;
 }
 
-/* Checks the first or last key, apart from the empty one, which a log uses. takes_text: UTF-8 is a string, even if it
- * encodes a term. Counts a number in *numbers. Errors: MESH_ENOROW; MESH_ENOMATCH, which sets `why`; those of a read.
- */
+/* Checks the type of a table's first or last key. It skips the empty key, which a log uses. With takes_text, a key of
+ * valid UTF-8 counts as a string, even if it also encodes a term. Increments *numbers if the key is a number. Errors:
+ * MESH_ENOROW; MESH_ENOMATCH, which sets `why`; those of a read. */
 static int tables_check_end(struct coroutine *c, const struct schemas_check *a, bool takes_text, bool last,
                             unsigned *numbers, mesh_reason *why)
 {
@@ -78,7 +78,8 @@ static int tables_check_end(struct coroutine *c, const struct schemas_check *a, 
 static bool tables_must_check_ends(const struct schemas_check *a, bool may_lack_record)
 {
     const uint32_t key = a->types->key->kind;
-    if (key == MESH_SHAPE_STRING_) /* any bytes are a string, so only plain text beside encoded terms tells */
+    /* Any bytes are a valid string, so only a key of plain text beside encoded terms reveals a mismatch. */
+    if (key == MESH_SHAPE_STRING_)
         return may_lack_record && a->has_plain_key;
     if (a->kind == MESH_CPP_ERASE_RANGE) /* a record may have been retired before this process was migrated */
         return true;
@@ -99,7 +100,8 @@ static int tables_check_keys(struct coroutine *c, const struct schemas_check *a,
     const bool takes_text = is_string && records->knows_key && !records->doubts_key;
     unsigned numbers = 0;
     int rc = tables_check_end(c, a, takes_text, false, &numbers, why);
-    /* A table may mix kinds of keys on purpose, so one end is enough. Two encodings of numbers are an accident. */
+    /* A table may mix kinds of keys on purpose, so it is enough if the first or the last key fits. But two encodings of
+     * numbers in one table are an accident. */
     if (rc == MESH_ENOMATCH || (rc == MESH_OK && numbers > 0)) {
         const int last = tables_check_end(c, a, takes_text, true, &numbers, why);
         const bool differ = last == (rc == MESH_OK ? MESH_ENOMATCH : MESH_OK);
@@ -107,7 +109,8 @@ static int tables_check_keys(struct coroutine *c, const struct schemas_check *a,
     }
     if (!records->in_key || records->knows_key || (rc != MESH_OK && rc != MESH_ENOROW))
         return rc == MESH_ENOROW ? MESH_OK : rc;
-    /* All records contradict this key. It is right only if it replaces all rows, or fits some that predate them. */
+    /* All records contradict this type of key. It is accepted only if the step replaces all rows, or if it fits rows
+     * that predate the records. */
     if (rc == MESH_ENOROW)
         return a->kind != MESH_CPP_PUT || t->is_cleared ? MESH_OK : MESH_ENOMATCH;
     return predates ? schemas_judge_table(c, a->name, a->types, SCHEMAS_ADD_KEY, records) : MESH_ENOMATCH;
