@@ -115,7 +115,7 @@ template <std::size_t... I> void fill_choice(choice &out, int depth, std::index_
     ((index == I ? fill(out.emplace<I>(), depth) : void()), ...);
 }
 
-// Text that JSON has to escape, or could take for something else.
+// Returns random text that JSON has to escape, or could mistake for another type.
 std::string generated_text(bool binary)
 {
     const char *const parts[] = {"a", ":", "$", "\"", "é", "nil", "1", "tuple", "\n", "\xff"};
@@ -227,7 +227,7 @@ void round_trips(std::uint64_t seed)
     if (!fine)
         std::fprintf(stderr, "  seed %d: %s %s\n", static_cast<int>(seed), why.text, encoded.view().inspect().c_str());
 
-    // Whatever is accepted of a damaged term can be written and read again.
+    // If a damaged term is accepted, the value that was read must survive another round trip.
     encoded.data[next() % encoded.len] = static_cast<std::uint8_t>(next());
     everything damaged;
     if (mesh::term(mesh_term{encoded.data, encoded.len, nullptr}).read(damaged) == MESH_OK &&
@@ -237,7 +237,8 @@ void round_trips(std::uint64_t seed)
 
 // ---- Examples ----
 
-// Returns the term of the T that is read from saved data, or the problem. Text that begins with a space is JSON.
+// Reads a T from saved data, and returns its term as text, or the error's description. Input that begins with a space
+// is JSON.
 template <class T> std::string read(const char *text)
 {
     mesh::buffer given;
@@ -294,7 +295,8 @@ void mismatches()
     CHECK_TEXT(read<nanoseconds>("{200000, :day}"),
                "{200000, :day} is out of range or would be rounded (a number is milliseconds)");
     CHECK_TEXT(read<hours>("{1, {1, 0}}"), "expected duration, got {1, {1, 0}}");
-    CHECK_TEXT((read<std::array<std::uint8_t, 3>>("[200]")), "[200, 0, 0]"); // the array has grown
+    // Saved data may have fewer elements than the array now has.
+    CHECK_TEXT((read<std::array<std::uint8_t, 3>>("[200]")), "[200, 0, 0]");
     CHECK(mesh::value().assign(static_cast<status>(3)) == MESH_EINVAL);
 }
 

@@ -12,7 +12,7 @@
 
 enum { SEEDS = 8, IDS = 6, ROUNDS = 8, RESUME_MS = 2000, OUTAGE_MS = 45000, HOUR_MS = 3600000 };
 
-static uint32_t planned, handled; /* reminders; each one that fires sends a post */
+static uint32_t planned, handled; /* the numbers of reminders that were set, and of their posts that were handled */
 
 /* ---- The processes ---- */
 
@@ -61,7 +61,7 @@ static const mesh_module receiver = {.size = sizeof receiver,
 
 static struct testbed testbed = {.module = &planner, .other = &receiver, .capability = "plans"};
 
-/* Each process sets a reminder, from least_ms to least_ms + spread_ms ahead. */
+/* Makes each process set a reminder that is due in least_ms to least_ms + spread_ms. */
 static void plan(uint64_t least_ms, size_t spread_ms)
 {
     for (int i = 0; i < IDS; i++) {
@@ -89,7 +89,8 @@ static void set_clocks(int64_t skew_ms)
             world_set_skew(world_here(__func__), testbed.members[i].node, skew_ms);
 }
 
-/* All work is due by end_ms of the test's clock, and no fault lasts longer. */
+/* Checks that all reminders and posts are handled within RESUME_MS after end_ms. By end_ms of the test's clock, all of
+ * them must be due and the fault must be over. */
 static void expect_done_after(uint64_t end_ms, const char *fault)
 {
     const uint64_t now_ms = mesh_test_now_ms();
@@ -102,7 +103,8 @@ static void expect_done_after(uint64_t end_ms, const char *fault)
                  (int)(mesh_test_now_ms() - end_ms), fault, (int)reminders, (int)posts);
 }
 
-/* The outage covers periodic looks, and the loads of processes that are woken. */
+/* Makes the store unavailable. That fails both the periodic polls for due work and the loads of processes that are
+ * woken. */
 static void lose_the_store(void)
 {
     const uint64_t outage_ms = 1000 + testbed_random(OUTAGE_MS), end_ms = mesh_test_now_ms() + outage_ms;
@@ -117,7 +119,7 @@ static void lose_the_store(void)
     expect_done_after(end_ms > mesh_test_now_ms() ? end_ms : mesh_test_now_ms(), "an outage");
 }
 
-/* The senders run, and the nodes of some receivers cannot load them. */
+/* Makes all loads fail for a while. The senders are already running, but their receivers cannot be loaded. */
 static void fail_loads(void)
 {
     passivate_all();
@@ -130,7 +132,8 @@ static void fail_loads(void)
     expect_done_after(mesh_test_now_ms(), "failed loads");
 }
 
-/* Posts are saved under fast clocks, as this or an older version does it, and a node dies before they are delivered. */
+/* Posts are saved while the clocks are fast, in the current or an older version's format, and a node dies before they
+ * are delivered. */
 static void kill_under_a_fast_clock(void)
 {
     const bool old = testbed_random(2) == 0;
@@ -152,7 +155,7 @@ static void kill_under_a_fast_clock(void)
     expect_done_after(mesh_test_now_ms(), "a kill under a fast clock");
 }
 
-/* After a step back no reminder comes early, and after a step forward none comes late. */
+/* After the clocks step back, no reminder may come early, and after they step forward, none may come late. */
 static void step_the_clocks(void)
 {
     const uint64_t in_ms = 1000 + testbed_random(testbed_random(2) == 0 ? 20000 : HOUR_MS);
@@ -174,7 +177,7 @@ static void play(uint64_t seed)
     for (int i = 0; i < ROUNDS; i++) {
         faults[testbed_random(sizeof faults / sizeof *faults)]();
         testbed_replace(&testbed);
-        mesh_test_advance(6000); /* so that a new node has its shards */
+        mesh_test_advance(6000); /* This gives a new node the time to get its shards. */
     }
     testbed_stop(&testbed);
 }

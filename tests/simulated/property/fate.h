@@ -4,7 +4,8 @@
 
 #include <mesh/error.h>
 
-/* A call has no outcome yet, was handled, has had no effect, or may have been handled. */
+/* The fate of a call, in this order: it has no outcome yet, was handled, has had no effect, or may have been
+ * handled. */
 enum call_fate { FATE_OPEN, FATE_DONE, FATE_REFUSED, FATE_UNKNOWN, FATES };
 
 static inline enum call_fate fate_of(int error)

@@ -14,7 +14,8 @@ std::mt19937_64 generator;
 // The numbers in a key or a bound, with times in milliseconds.
 using meaning = std::vector<long double>;
 
-// Each of these sets a random value, and appends its meaning. Most are near 0 or near a limit of some type.
+// Each overload of draw sets `out` to a random value, and appends its numbers to `of`. Most values are near 0 or near a
+// limit of some type.
 template <class T> void draw(T &out, meaning &of)
 {
     const int bits[] = {0, 0, 0, 7, 8, 24, 31, 32, 53, 63, 64};
@@ -44,7 +45,7 @@ template <class A, class B> void draw(std::pair<A, B> &out, meaning &of)
     draw(out.second, of);
 }
 
-// The keys of a table, each with the value of its row.
+// The model of a table: it maps each key to the value of its row.
 using model = std::map<meaning, int>;
 
 std::vector<int> filter(const model &all, const meaning &bound, bool below, bool equal, bool above)

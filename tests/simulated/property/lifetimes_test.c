@@ -38,7 +38,7 @@ struct source {
 MESH_FIELDS(source, unused);
 MESH_METHODS(source, "Source", (const char *, text, (unsigned)), (struct page, page, (unsigned)));
 
-/* Its places are `saved`, `unsaved`, and the last two members together. */
+/* A keeper holds three pages between calls: `saved`, `unsaved`, and one that consists of `title` and `lines`. */
 struct keeper {
     struct page saved, unsaved;
     const char *title;
@@ -51,9 +51,10 @@ static const mesh_request the_source = {.capability = "c", .id = {"s", 1}};
 static mesh_node *node;
 static uint64_t seed;
 static struct model places[KEEPERS][3], returned;
-static unsigned given; /* the number of the arguments of the running keeper_run */
+static unsigned given; /* the number from which the arguments of the running keeper_run were made */
 
-/* The lengths reach beyond the part of a reply that is inside its message. Number 0 is the empty string. */
+/* Returns the string that belongs to a number. Some are too long to fit inside a reply's message. Number 0 is the empty
+ * string. */
 static const char *text_of(unsigned number, char text[TEXT_BYTES])
 {
     snprintf(text, TEXT_BYTES, "%0*u", (int)(number % 150), number);
@@ -97,7 +98,8 @@ struct program {
     struct page pages[VARIABLES];
     struct model models[VARIABLES];
 
-    /* A plain thread releases its replies, and frees its structs and those of its tasks, each copy included. */
+    /* A plain thread must release its replies, and free its own structs and those of its tasks, including every copy.
+     * These arrays collect them. */
     mesh_result replies[STEPS];
     struct page dropped[STEPS * VARIABLES];
     size_t reply_count, dropped_count;
@@ -133,7 +135,7 @@ static mesh_result *some_reply(struct program *p)
     return p->context == THREAD || below(2) == 0 ? &p->replies[p->reply_count++] : NULL;
 }
 
-/* Releasing a reply ends the strings of its typed result only on a plain thread. */
+/* Sometimes releases a reply at once. The strings of its typed result must stay valid, except on a plain thread. */
 static void maybe_release(const struct program *p, mesh_result *reply)
 {
     if (p->context != THREAD && below(2) == 0)
@@ -151,7 +153,8 @@ static const char *obtain_text(struct program *p, unsigned number)
     return text;
 }
 
-/* On a plain thread, a match replaces what the struct owns, so it gets a new one. */
+/* Gets a page by a typed call or by matching a reply. On a plain thread, a match frees what the struct owned before, so
+ * it is given an empty struct. */
 static void obtain_page(struct program *p, struct page *page, unsigned number)
 {
     mesh_result result;
@@ -168,7 +171,7 @@ static void obtain_page(struct program *p, struct page *page, unsigned number)
     mesh_result_release(&result);
 }
 
-/* Every call has its copy of the list at the same address. */
+/* Appends to a copy of the list. The function is not inlined, so that every call has its copy at the same address. */
 __attribute__((noinline)) static struct lines with_line(struct lines lines, const char *text)
 {
     mesh_push(&lines, (struct line){text});
@@ -208,7 +211,7 @@ static int run_detached(mesh_node *here, void *unused)
     return MESH_OK;
 }
 
-/* The oldest copy comes first, since a list that has been emptied no longer reaches its strings. */
+/* Frees all pages, the oldest copy first, because a list that has been emptied no longer points to its strings. */
 static void free_pages(struct program *p)
 {
     for (size_t i = 0; i < p->dropped_count + VARIABLES; i++) {
@@ -217,7 +220,7 @@ static void free_pages(struct program *p)
     }
 }
 
-/* The children start with the parent's values, and the parent takes one value of each. */
+/* Runs two tasks. They start with the parent's values, and afterwards the parent takes one value from each. */
 static void fan_out(struct program *p)
 {
     struct child children[2];
@@ -263,7 +266,7 @@ static void step(struct program *p)
     } else if (action <= 3) {
         *page = p->pages[other];
         *m = p->models[other];
-    } else if (action == 4 && p->context != THREAD) { /* there an emptied list reuses its memory */
+    } else if (action == 4 && p->context != THREAD) { /* On a plain thread, an emptied list would reuse its memory. */
         m->count = page->lines.count = 0;
     } else if (action == 5 && p->depth < DEPTH_MAX) {
         fan_out(p);
@@ -306,7 +309,7 @@ int keeper_run(struct keeper *k, mesh_process *self, unsigned which, const char 
     run(&p);
     *k = (struct keeper){p.pages[0], p.pages[1], p.pages[2].title, p.pages[2].lines};
     memcpy(places[which], p.models, sizeof p.models);
-    if (below(2) == 0 && places[which][2].count < LINES_MAX) { /* in place, if the list has room in the state */
+    if (below(2) == 0 && places[which][2].count < LINES_MAX) { /* This appends in place if the state's list has room. */
         mesh_push(&k->lines, (struct line){title});
         places[which][2].lines[places[which][2].count++] = given;
     }

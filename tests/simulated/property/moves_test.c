@@ -30,7 +30,9 @@ enum { BANDS = sizeof bands / sizeof *bands };
 
 struct tally {
     size_t draws, over_1_1, over_1_4;
-    double sum, worst, largest; /* of moved / least; largest: the largest share in shares of fair */
+    /* `sum` and `worst` are those of the ratio moved / minimum. `largest` is the largest share of a node, relative to
+     * its fair share. */
+    double sum, worst, largest;
 };
 
 struct pool {
@@ -41,7 +43,7 @@ struct pool {
 
 enum { KINDS = 4 };
 
-/* One cluster's names, in the manner of its kind, in random order, with weights from 1 to heaviest. */
+/* Fills the pool with node names in one of four styles, in random order, and with weights from 1 to `heaviest`. */
 static void fill_pool(struct pool *pool, unsigned kind, uint32_t heaviest, uint64_t *random)
 {
     const unsigned net = (unsigned)random_below(random, 256);
@@ -74,7 +76,7 @@ static struct ring *create(const mesh_bytes *nodes, const uint32_t *weights, siz
     return ring;
 }
 
-/* The largest share of a ring in shares of fair; every share is checked against its cap. */
+/* Returns the largest share of a node, relative to its fair share. Also checks every share against its cap. */
 static double largest_share(const struct ring *ring)
 {
     uint32_t total = 0;
@@ -89,8 +91,8 @@ static double largest_share(const struct ring *ring)
     return largest;
 }
 
-/* moved / least between a ring and the same with one node more. It is the figure of that node's coming, and as well
- * that of its going. */
+/* Returns the ratio moved / minimum for two rings that differ only by `node`. It is the same whether that node joins or
+ * leaves. */
 static double figure(const struct ring *with, const struct ring *without, mesh_bytes node)
 {
     size_t extra = SIZE_MAX, index[NODES_MAX];
@@ -114,7 +116,7 @@ static void add(struct tally *tally, double moved_by_least, double largest)
     tally->largest = largest > tally->largest ? largest : tally->largest;
 }
 
-/* From count nodes: one joins, and one of them, any, leaves. */
+/* Takes two samples from a ring of `count` nodes: a new node joins, and a random node leaves. */
 static void draw(struct pool *pool, size_t count, uint64_t *random, struct tally *tally)
 {
     mesh_bytes *nodes = pool->nodes;
@@ -123,7 +125,7 @@ static void draw(struct pool *pool, size_t count, uint64_t *random, struct tally
     double largest = largest_share(now);
     add(tally, figure(joined, now, nodes[count]), largest);
     if (count > 1) {
-        /* The one that leaves changes places with the last; the order does not matter to a ring. */
+        /* The last node takes the place of the one that leaves, since the order does not matter to a ring. */
         size_t gone = random_below(random, count);
         mesh_bytes name = nodes[gone];
         nodes[gone] = nodes[count - 1];
@@ -136,7 +138,7 @@ static void draw(struct pool *pool, size_t count, uint64_t *random, struct tally
     ring_release(joined);
 }
 
-/* The bands from 1 to so many nodes together. */
+/* Returns the combined tally of all bands with at most this many nodes. */
 static struct tally up_to(const struct tally *tallies, size_t nodes)
 {
     struct tally all = {0};
@@ -163,7 +165,7 @@ static void draw_all(unsigned seeds, uint32_t heaviest, struct tally *tallies)
     for (unsigned seed = 0; seed < seeds * KINDS; seed++) {
         uint64_t random = seed;
         for (size_t b = 0; b < BANDS; b++) {
-            /* Beyond 64 nodes nothing is promised: some numbers suffice. */
+            /* Nothing is promised beyond 64 nodes, so a few sizes are enough there. */
             size_t step = bands[b].to > 64 ? 17 : 1;
             for (size_t count = bands[b].from; count <= bands[b].to; count += step) {
                 fill_pool(&pool, seed % KINDS, heaviest, &random);

@@ -35,7 +35,7 @@ static struct run {
     bool slow; /* receivers stay in handlers and defer replies */
     bool has_store;
     struct stored {
-        uint64_t epoch; /* 0: there is no snapshot */
+        uint64_t epoch; /* 0 if there is no snapshot */
         struct receiver_state state;
     } stored[IDS];
     mesh_node *nodes[NODES];
@@ -45,9 +45,9 @@ static struct run {
         mesh_node *at; /* where the last message was handled */
     } flows[NODES][IDS];
     int open_calls[NODES];
-    uint32_t stay_ms;  /* the next handler takes so long */
-    uint32_t defer_ms; /* the next call's reply is deferred so long */
-    uint32_t store_ms; /* the next save or load takes so long */
+    uint32_t stay_ms;  /* the duration of the next handler */
+    uint32_t defer_ms; /* the delay of the next call's reply */
+    uint32_t store_ms; /* the duration of the next save or load */
     int moves, faults, unanswered;
 } run;
 
@@ -60,7 +60,8 @@ static uint32_t below(uint32_t n)
 
 /* ---- the modules ---- */
 
-/* Each node has one, in a capability of its own name. */
+/* A module that never replies, so that a call to it blocks a handler. Each node serves it in a capability that is named
+ * after the node. */
 static const mesh_module sink = {.size = sizeof sink, .name = "Sink", .handle_call = never_reply};
 
 static void stay_in_handler(mesh_node *node, uint32_t ms)
@@ -213,8 +214,8 @@ static void start(uint32_t i)
     offer(i);
 }
 
-/* The next run of the node is another sender, so it starts when the messages of this one are handled. A stop ends the
- * node's open calls, so these are answered first. */
+/* Restarts a node. The restarted node counts as another sender, so it starts only when the old one's messages are
+ * handled. A stop ends the node's open calls, so these are answered first. */
 static void restart(uint32_t i)
 {
     for (int ms = 0; ms < CALM_MS && run.open_calls[i] > 0; ms++)
@@ -245,7 +246,7 @@ static void change(void)
         mesh_test_delay(run.nodes[from], run.nodes[(from + i) % NODES], below(3) == 0 ? 0 : below(DELAY_MS));
         break;
     case PASSIVATE:
-        (void)mesh_passivate(run.nodes[i], game[0], 0, NULL); /* it may not have the capability */
+        (void)mesh_passivate(run.nodes[i], game[0], 0, NULL); /* The node may not have the capability. */
         break;
     default:
         if (below(4) == 0)
@@ -310,7 +311,7 @@ static void begin(uint64_t seed, enum variant variant)
     mesh_test_advance(2000);
 }
 
-/* Returns whether the run had no fault. */
+/* Ends the run. Returns whether every message was handled, and in order. */
 static bool end(void)
 {
     mesh_test_advance(CALM_MS);
@@ -366,7 +367,8 @@ TEST(order_and_states_hold_with_a_slow_store)
     play_seeds(BUSY_WITH_STORE);
 }
 
-/* Sends the first message to an id that the first node does not hold, and returns the id. *holder: its node. */
+/* Sends messages from the first node until one is handled on another node. Returns that id, and sets *holder to its
+ * node. */
 static uint32_t send_to_another_node(mesh_node **holder)
 {
     for (uint32_t id = 0; id < IDS; id++) {
@@ -380,7 +382,7 @@ static uint32_t send_to_another_node(mesh_node **holder)
     return 0;
 }
 
-/* Casts wait CAST_WAIT_MS for a holder, but as long as it takes for a busy process. */
+/* A cast waits at most CAST_WAIT_MS for a shard's holder, but without a limit for a busy process. */
 TEST(casts_outlast_a_long_handler_that_moves)
 {
     mesh_node *holder;
@@ -400,7 +402,7 @@ TEST(casts_outlast_a_long_handler_that_moves)
 
 enum { PHASE_MS = 4000 };
 
-/* Leaves the capability to one node, and waits until that has all shards. */
+/* Unregisters the capability on all nodes but one, and waits until that node has all shards. */
 static void move_all_to(mesh_node *node)
 {
     offer_on(node);
@@ -410,8 +412,8 @@ static void move_all_to(mesh_node *node)
     mesh_test_advance(PHASE_MS);
 }
 
-/* Moves the shards from the first node by way of the second to the third. The first node's link to that is slow, so a
- * request that it forwards is overtaken. */
+/* Moves the shards from the first node to the second, and then to the third. The link from the first to the third is
+ * slow, so a request that is forwarded on it would be overtaken. */
 static void move_twice(void)
 {
     move_all_to(run.nodes[1]);
@@ -427,8 +429,8 @@ static void cast_for_a_while(uint32_t sender, uint32_t id)
     }
 }
 
-/* The mailbox gets a release, the message that sends a deferred reply, and a second release. The first release reopens
- * it, so requests enter behind the second. */
+/* A process's mailbox gets a release, the message that sends a deferred reply, and a second release. The first release
+ * reopens the mailbox, so new requests queue behind the second, and must still be handled in order. */
 TEST(a_second_release_waits_for_admitted_requests)
 {
     begin(1, IDLE);
@@ -442,7 +444,7 @@ TEST(a_second_release_waits_for_admitted_requests)
     move_all_to(run.nodes[1]);
     move_all_to(run.nodes[0]);
     move_twice();
-    run.stay_ms = SLOW_MS; /* before the reply */
+    run.stay_ms = SLOW_MS; /* This delays the handler that sends the deferred reply. */
     cast_for_a_while(3, 0);
     assert_true(end() && run.moves > 0);
 }

@@ -23,7 +23,8 @@
 
 enum { NODES = 3, SHARDS = 16, IDS = 26, SETTLE_MS = 5000, TAKEOVER_MS = 15000, RETURN_MS = 15000 };
 enum { REMINDER_MS = 2 * SETTLE_MS };
-enum fault { NO_FAULT, REFUSES, IS_SILENT, IS_READ_ONLY, IS_LOCKED, IS_FULL }; /* the last two move no shard */
+/* The last two faults must not move any shard. */
+enum fault { NO_FAULT, REFUSES, IS_SILENT, IS_READ_ONLY, IS_LOCKED, IS_FULL };
 
 static struct member {
     struct fake fake;
@@ -33,7 +34,8 @@ static struct member {
     enum fault fault;
 } members[NODES], *const a = &members[0], *const b = &members[1], *const c = &members[2];
 
-/* All fibers share a thread, by which store_ends_wait tells queries apart. So any store_give_up ends a silence here. */
+/* Simulates an access to the database, and returns whether it succeeds. store_ends_wait tells queries apart by their
+ * thread, which all fibers share. So here any store_give_up ends the wait for a silent database. */
 static bool reach(struct fake *f)
 {
     const struct member *m = container_of(f, struct member, fake);
@@ -234,7 +236,8 @@ TEST(nothing_moves_if_all_lose_the_store_some_seconds_apart)
     }
 }
 
-/* The peers can write only because they do not have these saves. */
+/* The peers can still write, but only because they do not have the failing saves. So moving the shards would not
+ * help. */
 TEST(nothing_moves_for_a_lock_or_a_full_disk)
 {
     for (enum fault fault = IS_LOCKED; fault <= IS_FULL; fault++) {

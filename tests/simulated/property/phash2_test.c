@@ -1,11 +1,12 @@
-/* phash2 against a real Erlang: 100,000 random binaries, one run of erl.
+/* Compares phash2 with that of a real Erlang, for 100,000 random binaries in one run of erl.
  *
- * The binaries go to a file, erl reads it and writes for each phash2(B), phash2(B, Range) with a random range, and
- * phash2(B, 2^32); here the three are compared. Every length from 0 to 2000 occurs, most are as short as ids are, and
- * a few are large. Without erl the test is skipped: it says so and ends with the code that ctest knows as skipped.
+ * The test writes the binaries to a file. For each, erl writes phash2(B), phash2(B, Range) with a random range, and
+ * phash2(B, 2^32), and the test compares all three. Every length from 0 to 2000 occurs, most binaries are as short as
+ * ids, and a few are large. If erl is not installed, the test is skipped.
  *
- *   file to erl:    per binary 4 bytes length, 4 bytes range, the bytes   (numbers with the highest byte first)
- *   file from erl:  per binary 4 bytes each phash2(B), phash2(B, Range), phash2(B, 2^32) */
+ * The files have one record per binary, with big-endian numbers:
+ * - input: the length (4 bytes), the range (4 bytes) and the bytes;
+ * - output: the three hashes (4 bytes each). */
 #include <errno.h>
 #include <spawn.h>
 #include <sys/wait.h>
@@ -20,7 +21,7 @@
 
 enum { BINARIES = 100000, LEN_MAX = 3 * 1024 * 1024 + 5 };
 
-/* Compiled: to interpret it takes ten times as long. */
+/* The script is compiled, because interpreting it takes ten times as long. */
 static const char program[] =
     "#!/usr/bin/env escript\n"
     "-mode(compile).\n"
@@ -54,7 +55,7 @@ static uint32_t get_32(FILE *file)
     return (uint32_t)b[0] << 24 | (uint32_t)b[1] << 16 | (uint32_t)b[2] << 8 | b[3];
 }
 
-/* The next binary in bytes, and its range; the same ones in the same order for the same random. */
+/* Generates the next binary in `bytes`, and its range. The same random state gives the same sequence. */
 static mesh_bytes next_binary(size_t i, uint64_t *random, unsigned char *bytes, uint32_t *range)
 {
     size_t len = length_of(i, random);

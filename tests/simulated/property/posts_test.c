@@ -23,11 +23,12 @@
 
 enum { SEEDS = 14, IDS = 5, OPS = 200, FUNDS = 1000, STEPS = 150, CALL_MS = 3000, COPIES = 2048 };
 
-enum { MISORDERED = 0 }; /* the others count from 1 */
+enum { MISORDERED = 0 }; /* Real payments are numbered from 1. */
 
-enum { ALL_SHORT_LIVED = 1, SOME_SHORT_LIVED = 2 }; /* the seed modulo 7; with any other, no node's module is */
+/* These values of seed % 7 make the module short-lived on all or some nodes. With any other, it is on none. */
+enum { ALL_SHORT_LIVED = 1, SOME_SHORT_LIVED = 2 };
 
-static uint32_t crash_in; /* a receiver crashes one time in so many; 0: never */
+static uint32_t crash_in; /* A receiver crashes with a probability of 1 / crash_in, or never if this is 0. */
 static int returned, dead_letters;
 static uint32_t posts_made;
 static uint64_t reclaimed_marks, reclaimed_numbers;
@@ -40,7 +41,7 @@ struct account {
     uint8_t had[OPS];
 };
 
-/* Posts to the next one of the ring. */
+/* Posts a payment to the next account of the ring. */
 static int account_post(mesh_process *self, int64_t cents, mesh_bytes had)
 {
     const char next = (char)('a' + (*(const char *)mesh_id(self).data - 'a' + 1) % IDS);
@@ -139,9 +140,9 @@ static mesh_module account = {.size = sizeof account,
 static void while_late(const struct testbed_node *late);
 
 static struct testbed testbed = {.module = &account, .capability = "bank", .on_unconfirmed_commit = while_late};
-static enum call_fate fate[OPS + 1]; /* of each payment */
+static enum call_fate fate[OPS + 1]; /* the fate of each payment's call */
 static int ops;
-static uint64_t fates[FATES]; /* of all seeds */
+static uint64_t fates[FATES]; /* the number of calls with each fate, over all seeds */
 
 static void note(void *context, int error, const mesh_result *result)
 {
@@ -179,16 +180,18 @@ static void while_late(const struct testbed_node *late)
 /* ---- Delayed copies ---- */
 
 static struct copy {
-    char to; /* NUL: the copy is gone */
+    char to; /* the receiver's id, or NUL if the copy was dropped */
     bool is_reserved;
     mesh_buf message;
 } copies[COPIES];
 static size_t copy_count;
-static struct fake frozen; /* the frozen nodes' connection, which has no faults */
+static struct fake frozen; /* the frozen nodes' connection to the store, which has no faults */
 static struct store *frozen_store;
-static uint64_t reserved_copies[POSTS_RELEASING + 1]; /* by phase, of all seeds */
+/* The number of copies of reserved posts in each phase, over all seeds. */
+static uint64_t reserved_copies[POSTS_RELEASING + 1];
 
-/* predecessor: 0 for the head of a queue. */
+/* Makes a copy of the message that would deliver a stored post. `predecessor` is the number of the previous post, or 0
+ * for the first of a queue. */
 static void copy_post(char id, const struct store_row *row, uint64_t predecessor)
 {
     const char from[] = {id, '\0'};
@@ -230,7 +233,8 @@ static void find_first_posts(void *context, const struct store_row *row)
     }
 }
 
-/* Copies the messages that a node which loads each account now would send first, unless they were copied last. */
+/* For each account that has changed since the last call, copies the messages that a node would send first if it loaded
+ * the account now. */
 static void copy_first_posts(void)
 {
     static uint64_t copied[IDS];
@@ -277,7 +281,8 @@ static void send_some_copies(void)
         send_copy(&copies[testbed_random(copy_count)]);
 }
 
-/* Reclaiming requires that no node is left, not even a frozen one. Reserved posts have no such condition. */
+/* Drops the copies of posts that are deduplicated by marks. Marks may be reclaimed only when no node is left, not even
+ * a frozen one. Reserved posts have no such condition. */
 static void drop_marked_copies(void)
 {
     for (size_t i = 0; i < copy_count; i++)
@@ -291,7 +296,7 @@ static void close_one(void)
     const char id = (char)('a' + testbed_random(IDS));
     const mesh_request r = {.module = "Account", .capability = "bank", .id = {&id, 1}};
     (void)mesh_castf(testbed_random_node(&testbed)->node, &r,
-                     "nil"); /* its handler refuses it: a crash between others */
+                     "nil"); /* The handler fails on this cast, which puts a crash between other messages. */
     mesh_result result;
     const mesh_request close = {.module = "Account", .capability = "bank", .id = {&id, 1}, .timeout_ms = 1};
     (void)mesh_callf(testbed_random_node(&testbed)->node, &close, &result, ":close");
@@ -335,7 +340,8 @@ static void reclaim(struct store *store)
     assert_int_equal(r.numbers, numbers_left);
 }
 
-/* The last post of each closed account may be unsent, handled but not acknowledged, or done. */
+/* Closes all accounts but one, kills all nodes, and reclaims the rows. The last post of each closed account may then be
+ * unsent, handled but not acknowledged, or done. */
 static void close_and_reclaim(void)
 {
     crash_in = 0;
@@ -349,7 +355,7 @@ static void close_and_reclaim(void)
         (void)mesh_callf(testbed_random_node(&testbed)->node, &r, &result, ":close");
         mesh_result_release(&result);
     }
-    const uint32_t lost = testbed_random(2) == 0 ? 12 : 0; /* posts then stay unacknowledged */
+    const uint32_t lost = testbed_random(2) == 0 ? 12 : 0; /* Lost confirmations leave posts unacknowledged. */
     for (int i = 0; i < testbed.started; i++)
         testbed.members[i].fake.lose = lost;
     mesh_test_advance(testbed_random(3000));
@@ -365,7 +371,7 @@ static void break_something(void)
     case 1:
         crash_in = (uint32_t)testbed_random(4);
         break;
-    case 2: /* from now on, the node commits a note before each post */
+    case 2: /* From now on, the node commits a marker before it handles each post. */
         quarantine_note_unclean(&testbed_random_node(&testbed)->node->runtime);
         break;
     default:
@@ -444,14 +450,14 @@ static void play(uint64_t seed)
         assert_int_equal(mesh_callf(testbed.members[0].node, &r, &result, "{:deposit, ~i}", FUNDS), MESH_OK);
         mesh_result_release(&result);
     }
-    if (account.short_lived) { /* random crashes rarely return a reserved post */
+    if (account.short_lived) { /* Forces a reserved post to be returned, which random crashes rarely do. */
         crash_in = 1;
         pay();
         mesh_test_advance(30000);
         crash_in = 0;
     }
     for (int i = 0; i < STEPS; i++) {
-        if (seed % 7 == SOME_SHORT_LIVED) /* for the next node that starts */
+        if (seed % 7 == SOME_SHORT_LIVED) /* The change applies to the next node that starts. */
             account.short_lived = testbed_random(2) == 0;
         send_some_copies();
         if (seed % 2 == 0 && i % (STEPS / 3) == STEPS / 6)
@@ -466,7 +472,7 @@ static void play(uint64_t seed)
     crash_in = 0;
     testbed_heal(&testbed, 300000);
     testbed.states.on_commit = NULL;
-    for (size_t i = 0; i < 2 * copy_count; i++) /* each post then follows its own :reserve */
+    for (size_t i = 0; i < 2 * copy_count; i++) /* In the second pass, each post follows its own :reserve. */
         send_copy(&copies[i % copy_count]);
     mesh_test_advance(CALL_MS);
     for (; copy_count > 0; copy_count--)
@@ -484,7 +490,8 @@ TEST(no_payment_is_lost_or_duplicated)
     const uint64_t seeds = testbed_run_seeds(SEEDS, play);
     print_message("%d paid, %d refused, %d unknown, %d came back, %d dead letters\n", (int)fates[FATE_DONE],
                   (int)fates[FATE_REFUSED], (int)fates[FATE_UNKNOWN], returned, dead_letters);
-    assert_true(seeds == 1 || fates[FATE_DONE] > fates[FATE_UNKNOWN]); /* it was not all in vain */
+    /* Enough payments must succeed for the test to mean something. */
+    assert_true(seeds == 1 || fates[FATE_DONE] > fates[FATE_UNKNOWN]);
     print_message("%d marks and %d numbers reclaimed\n", (int)reclaimed_marks, (int)reclaimed_numbers);
     assert_true(seeds < SEEDS || (reclaimed_marks > 0 && reclaimed_numbers > 0));
     print_message("copies of reserved posts: %d reserving, %d delivering, %d releasing\n",

@@ -36,7 +36,7 @@ static void expect_served_from(struct model *w, enum model_database_name databas
     EXPECT(w, held == MODEL_SHARDS);
 }
 
-/* Starts the first `count` nodes on the original, and copies it while they run. */
+/* Starts the first `count` nodes on the original database, and copies that database while they run. */
 static void start_and_copy(struct model *w, uint32_t count)
 {
     for (uint32_t i = 0; i < count; i++) {
@@ -112,7 +112,7 @@ static void meet_after_serving_a_copy(struct model *w)
     model_wait(w, 500);
     EXPECT(w, model_held(w, last) == MODEL_SHARDS);
     model_link_to_all(w, last);
-    model_wait(w, 50); /* until a hello has arrived */
+    model_wait(w, 50); /* This is long enough for a hello to arrive. */
     w->answers[COPY] = 0;
     model_wait(w, SETTLE_MS);
     expect_served_from(w, ORIGINAL);
@@ -131,7 +131,7 @@ static void reconnect_to_a_copy(struct model *w)
     w->nodes[stays].is_idle = model_random(w, 2) == 0;
     w->replicates = model_random(w, 2) == 0;
     if (model_random(w, 2) == 0)
-        w->databases[COPY] = w->databases[ORIGINAL]; /* so recent that the nodes miss nothing in it */
+        w->databases[COPY] = w->databases[ORIGINAL]; /* The copy is so recent that no commit is missing in it. */
     for (uint32_t i = 0; i < w->count; i++)
         if (i == moves || (i != stays && model_random(w, 2) == 0))
             model_redirect(w, i, COPY);
@@ -183,7 +183,7 @@ TEST(nodes_that_meet_again_repeat_the_proof)
     play(meet_again_without_a_reconnect);
 }
 
-/* The original is down for up to 8 s, and some nodes find the copy meanwhile. */
+/* The original database is down for up to 8 s, and some nodes connect to the copy meanwhile. */
 static void restart_the_original(struct model *w)
 {
     start_and_copy(w, w->count);
@@ -213,7 +213,7 @@ static void fail_over(struct model *w)
     for (uint32_t i = 1; i < w->count; i++)
         w->nodes[i].is_idle = model_random(w, 2) == 0;
     const uint64_t failed_ms = w->now_ms;
-    uint32_t prompt = 0; /* the nodes that have followed too soon to cede */
+    uint32_t prompt = 0; /* the number of nodes that reconnect too soon to give up their shards */
     for (uint32_t i = 0; i < w->count; i++) {
         model_wait(w, model_random(w, 3000));
         model_redirect(w, i, COPY);
@@ -436,7 +436,8 @@ TEST(the_cost_is_linear)
     }
     model_wait(w, SETTLE_MS);
     expect_served_from(w, ORIGINAL);
-    assert_in_range(w->requests, w->count - 1, 6 * w->count); /* a node may ask before it knows the earliest one */
+    /* A node may ask for a proof before it knows the earliest node. */
+    assert_in_range(w->requests, w->count - 1, 6 * w->count);
     assert_in_range(w->accesses, w->count, 8 * w->count);
 
     w->requests = w->accesses = 0;

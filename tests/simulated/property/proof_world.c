@@ -112,7 +112,7 @@ void model_unlink(struct model *w, uint32_t i, uint32_t j)
 {
     if (w->nodes[i].peers[j] == 0)
         return;
-    model_perform_all(w, i); /* so that no message of this link is sent on the next */
+    model_perform_all(w, i); /* Flushes the pending messages, so that none is sent on the next link. */
     model_perform_all(w, j);
     model_end_link(w, i, j);
     model_end_link(w, j, i);

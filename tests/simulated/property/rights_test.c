@@ -128,7 +128,7 @@ int member_speak(struct member *m, mesh_process *self, int way)
 {
     mesh_node *node = mesh_process_node(self);
     const mesh_request echo = {.capability = "chat", .module = "Echo", .id = mesh_str("e")};
-    m->messages++; /* so a durable step holds its output until the save */
+    m->messages++; /* The change makes a durable step hold its output until the save. */
     if (way == IN_TASK)
         return mesh_spawn(node, say_through_tasks, NULL, NULL);
     if (way == IN_BLOCKING_FUNCTION)
@@ -188,7 +188,7 @@ static void serve(int index)
             serve_shards(run.nodes[index], capabilities[k], 16);
 }
 
-/* The first node must have all rights. */
+/* Starts all nodes with the certificates in `run`. The first node must have all rights. */
 static void start_cluster(uint64_t seed, bool is_durable)
 {
     static const mesh_module echo = {
@@ -262,7 +262,7 @@ static void check_members(void)
     }
 }
 
-/* Moves the processes of one node away, and lets those of the previous one return. Also breaks a link. */
+/* Moves all processes away from one node, and lets the node that was vacated before serve again. Also breaks a link. */
 static void disturb(int *vacated)
 {
     if (*vacated != 0)

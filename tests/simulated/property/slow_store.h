@@ -9,7 +9,7 @@
 #include "base/util/clock.h"
 
 struct slow_store_delay {
-    struct deadline deadline; /* first */
+    struct deadline deadline; /* This must be the first field, because the callback casts it to the delay. */
     uint64_t until_ns;
     struct task_job *job;
 };
@@ -27,7 +27,7 @@ static inline void slow_store_set_deadline(void *arg, struct task_job *job)
     wheel_add(&thread_slot_current()->worker->deadlines, &delay->deadline.timer, delay->until_ns);
 }
 
-/* Returns at once if the caller cannot suspend. */
+/* Suspends the caller for ms. Returns at once if the caller cannot suspend. */
 static inline void slow_store_wait(uint32_t ms)
 {
     struct slow_store_delay delay = {.deadline.expired = slow_store_on_deadline,

@@ -42,13 +42,13 @@ static size_t pick(struct model_step *s, size_t n)
     return random_below(&s->chance, n);
 }
 
-/* Half of the operations meet on a few keys. */
+/* Picks a random key. Half of the picks go to a few keys, so that operations often collide. */
 static size_t pick_key(struct model_step *s)
 {
     return pick(s, 2) == 0 ? pick(s, HOT_KEYS) * (MODEL_KEYS - 1) / (HOT_KEYS - 1) : pick(s, MODEL_KEYS);
 }
 
-/* Returns an error that makes the step void, and fails the test for any other. */
+/* Returns rc if it is MESH_OK or an error that makes the step void. Fails the test for any other error. */
 static int checked(const struct model_step *s, int rc)
 {
     if (rc != MESH_OK && rc != MESH_ESYSTEM && rc != MESH_ENOTSAVED && rc != MESH_ESTOPPING)
@@ -56,7 +56,8 @@ static int checked(const struct model_step *s, int rc)
     return rc;
 }
 
-/* A few values are large, so that pages also end by their size. */
+/* Returns the size of a value's padding. A few values are large, so that a scan's pages also reach their limit in
+ * bytes. */
 static size_t padding_of(uint16_t value)
 {
     return value % 64 == 0 ? LARGE_BYTES : value % 8;
@@ -76,7 +77,7 @@ static void compare_value(const struct model_step *s, size_t table, size_t key, 
 
 struct range {
     mesh_range given;
-    size_t from, to; /* the numbers of its bounds */
+    size_t from, to; /* the numbers of the keys that bound the range */
 };
 
 static struct range pick_range(struct model_step *s)
@@ -182,7 +183,7 @@ static int count(struct model_step *s, size_t table)
     return rc;
 }
 
-/* writes: the handler changes the tables between some rows. */
+/* Scans a range, and compares it with the model. If `writes` is set, the tables are changed between some rows. */
 static int scan(struct model_step *s, size_t table, const struct range *r, bool writes)
 {
     mesh_cursor cursor;

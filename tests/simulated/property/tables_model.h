@@ -12,7 +12,7 @@ enum {
     MODEL_TAGS = 2,
 };
 
-/* 0 stands for a missing row or tag. A tag has the key of its number. */
+/* The value of each row and tag, or 0 if it is missing. A tag's real value is model_key of that number. */
 struct model {
     uint16_t rows[MODEL_TABLES][MODEL_KEYS];
     uint16_t tags[MODEL_TAGS];
@@ -20,7 +20,7 @@ struct model {
 
 extern const char *const model_tag_names[MODEL_TAGS];
 
-/* Call it once. */
+/* Generates the keys. Call it once, before any other function. */
 void model_init(void);
 
 mesh_bytes model_key(size_t number);
@@ -30,11 +30,12 @@ struct model_step {
     mesh_process *self;
     struct model *model;
     uint64_t chance; /* the state of the random generator */
-    uint64_t seed;   /* for messages */
-    bool may_write;  /* during a scan */
+    uint64_t seed;   /* the test's seed, for failure messages */
+    bool may_write;  /* The handler may write during a scan. */
 };
 
-/* These fail the test if the tables differ from the model. They return the error of a void step, or MESH_OK. */
+/* These make a random write, make a random read, and compare all rows. They fail the test if the tables differ from the
+ * model. They return MESH_OK, or the error of a failed load, which makes the step void. */
 int model_write(struct model_step *step);
 int model_read(struct model_step *step);
 int model_compare_all(struct model_step *step);

@@ -23,10 +23,10 @@ enum { SEEDS = 9, IDS = 3, OPS = 400, VERSIONS = 6 * OPS, ROUNDS = 2, STEPS = 11
 enum manner {
     READS,
     WRITES,
-    WRITES_TWICE, /* before and after a cast and a call, which saves the handler in two steps */
-    CRASHES,      /* after its writes */
-    FORGETS,      /* likewise */
-    STOPS,        /* likewise, so that the next call finds no cache */
+    WRITES_TWICE, /* writes before and after a cast and a call, which splits the handler into two steps */
+    CRASHES,      /* writes, and then crashes */
+    FORGETS,      /* writes, and then forgets the process */
+    STOPS,        /* writes, and then stops, so that the next call finds no cache */
     COMPARES_ALL,
 };
 
@@ -35,7 +35,7 @@ struct op {
     char id;
     enum manner manner;
     enum call_fate fate;
-    uint32_t least;    /* the newest version of its id that was answered when it was called */
+    uint32_t least;    /* the newest version of the id that had been answered when this call began */
     uint32_t answered; /* the version in its reply */
 };
 
@@ -43,14 +43,14 @@ struct op {
 struct version {
     uint32_t parent, root;
     const struct op *by;
-    bool is_last; /* of its handler */
+    bool is_last; /* This is the last version that its handler made. */
     struct model model;
 };
 
 static struct op ops[OPS + 1];
 static struct version versions[VERSIONS];
 static uint32_t op_count, version_count, newest[IDS];
-static uint64_t fates[FATES], void_steps, forgotten_lineages; /* of all seeds */
+static uint64_t fates[FATES], void_steps, forgotten_lineages; /* totals over all seeds */
 
 static void while_late(const struct testbed_node *late);
 
@@ -193,7 +193,8 @@ static void expect_ancestors(const struct op *o)
     }
 }
 
-/* Also compares it with all calls that were answered before it began. */
+/* Checks that a call's answer has only valid ancestors, and includes every write that was answered before the call
+ * began. */
 static void expect_answer(const struct op *o)
 {
     expect_ancestors(o);

@@ -145,7 +145,7 @@ void testbed_restart_all(struct testbed *b, void (*meanwhile)(struct store *stor
 
 void testbed_lose_store(struct testbed *b, uint64_t ms)
 {
-    b->states.away_until_ns = clock_now_ns() + ms * MS; /* for nodes that start meanwhile */
+    b->states.away_until_ns = clock_now_ns() + ms * MS; /* Nodes that start during the outage copy this time. */
     for (int i = 0; i < b->started; i++)
         b->members[i].fake.away_until_ns = b->states.away_until_ns;
 }
@@ -155,7 +155,7 @@ void testbed_step_clock(const struct testbed_node *one)
     world_set_skew(world_here(__func__), one->node, (int64_t)testbed_random(2 * (size_t)SKEW_MS) - SKEW_MS);
 }
 
-/* A node that hears no other one takes all shards, and shares only the store with them. */
+/* Cuts a node off from all others. It then takes all shards, and shares only the store with them. */
 static void isolate(struct testbed *b)
 {
     const struct testbed_node *one = testbed_random_node(b);
@@ -227,7 +227,7 @@ void testbed_query(struct testbed *b, char id, mesh_result *answer)
 {
     const mesh_request r = {.module = b->module->name, .capability = b->capability, .id = {&id, 1}};
     int rc = mesh_callf(testbed_random_node(b)->node, &r, answer, "nil");
-    if (rc == MESH_ENOTSAVED) /* it was cut off, and begins anew */
+    if (rc == MESH_ENOTSAVED) /* The process had a stale state, and restarts from the store. */
         rc = mesh_callf(testbed_random_node(b)->node, &r, answer, "nil");
     if (rc != MESH_OK)
         fail_msg("seed %d: %c does not answer: %s", (int)b->seed, id, mesh_error_name(rc));

@@ -15,64 +15,67 @@
 #include "simulated/property/fate.h"
 #include "support/store/fake.h"
 
-enum { TESTBED_NODES_MAX = 12 }; /* nodes that a run starts, one after the other: three at a time */
+enum { TESTBED_NODES_MAX = 12 }; /* The most nodes that one run starts. Only three of them run at a time. */
 
-/* A node, and its way to the store. */
+/* A node, and its connection to the store. */
 struct testbed_node {
-    struct fake fake; /* first */
+    struct fake fake; /* This must be the first field, because callbacks cast it to the node. */
     struct store *store;
-    mesh_node *node; /* NULL: it was killed */
+    mesh_node *node; /* NULL if the node was killed */
 };
 
 struct testbed {
-    const mesh_module *module; /* set by the test, as the capability that each node has */
-    const mesh_module *other;  /* a second one, or NULL */
+    const mesh_module *module; /* the module that each node registers; the test sets it, and the capability */
+    const mesh_module *other;  /* a second module, or NULL */
     const char *capability;
-    /* Set by the test: begins some calls while a commit of this node has taken effect and is not confirmed. */
+    /* Set by the test. Called while a commit of this node has taken effect and is not confirmed yet, to start some
+     * calls. */
     void (*on_unconfirmed_commit)(const struct testbed_node *late);
-    bool trusts_read_only;    /* set by the test: the nodes skip snapshots, as outside the test kit */
-    uint64_t max_table_cache; /* set by the test: the option of each node */
+    /* Set by the test: the nodes skip the snapshot of a read-only step, as outside the test kit. */
+    bool trusts_read_only;
+    uint64_t max_table_cache; /* Set by the test: the node option of this name. */
     uint64_t seed;
-    struct fake states; /* of all nodes */
+    struct fake states; /* the store that all nodes share */
     struct testbed_node members[TESTBED_NODES_MAX];
     int started;
 };
 
-/* Plays the seeds of a test (random_seeds), or the one that SEED of the environment names. Returns how many it were. */
+/* Plays the seeds of a test (random_seeds), or only the one in the environment variable SEED. Returns their number. */
 uint64_t testbed_run_seeds(uint64_t usual, void (*play)(uint64_t seed));
 
-/* A number from 0 to n - 1, from the seed that is played. */
+/* Returns a random number from 0 to n - 1, which follows from the current seed. */
 size_t testbed_random(size_t n);
 
-/* Three nodes that have found each other; and their end, with that of the store. */
+/* The first starts three nodes and waits until they form a cluster. The second ends them, and frees the store. */
 void testbed_start(struct testbed *b, uint64_t seed);
 void testbed_stop(struct testbed *b);
 
-/* Any node that lives. */
+/* Returns a random running node. */
 struct testbed_node *testbed_random_node(struct testbed *b);
 
-/* Starts a node, if fewer than three live. */
+/* Starts a node if fewer than three are running. */
 void testbed_replace(struct testbed *b);
 
 /* Kills a node, unless it is the last or none could replace it. */
 void testbed_kill(struct testbed *b, struct testbed_node *some);
 
-/* Kills all nodes at once, calls `meanwhile` with the store, and starts others. Does nothing if too few are left. */
+/* Kills all nodes at once, calls `meanwhile` with the store, and starts three new ones. Does nothing if that would
+ * exceed TESTBED_NODES_MAX. */
 void testbed_restart_all(struct testbed *b, void (*meanwhile)(struct store *store));
 
 /* Steps the wall clock of a node, to at most an hour from the true time. */
 void testbed_step_clock(const struct testbed_node *one);
 
-/* No node reaches the store for so long. */
+/* Makes the store unreachable for all nodes for ms. */
 void testbed_lose_store(struct testbed *b, uint64_t ms);
 
-/* One fault, or the end of all that links have. */
+/* Injects one random fault, heals all links, or replaces a killed node. */
 void testbed_inject_fault(struct testbed *b);
 
-/* Ends all faults, and lets time pass. */
+/* Ends all faults, and advances the clock by ms. */
 void testbed_heal(struct testbed *b, uint64_t ms);
 
-/* Asks a process with nil, which has to answer. */
+/* Calls a process with the message nil. The test fails unless it answers. */
 void testbed_query(struct testbed *b, char id, mesh_result *answer);
 
 #endif

@@ -23,7 +23,7 @@ MESH_FIELDS(member, (struct outcome, outcome), ticks);
 MESH_METHODS(member, "Member", (int, work, (mesh_process *, int)), (void, tick, (mesh_process *)),
              (struct outcome, read, (void), const), (void, nudge, (int), const));
 
-/* An id is a letter for the actor, and the seed, which varies the shards. */
+/* An id consists of a letter for the actor, followed by the seed, so that the shards vary between seeds. */
 struct address {
     char id[24];
     mesh_request request;
@@ -95,7 +95,7 @@ static int call(mesh_node *node, const mesh_request *request, int job)
     return rc;
 }
 
-/* self is NULL for the client and for a task. */
+/* Sends a job, and reports it to the ledger. `self` is NULL for the client and for a task. */
 static int send_job(mesh_node *node, mesh_process *self, struct sender sender, int number, enum means means,
                     bool is_saved)
 {
@@ -190,7 +190,7 @@ static int run_errand(mesh_node *node, void *arg)
     return MESH_OK;
 }
 
-/* Returns false if there is no room for a task. */
+/* Lets a task send the job's children, and awaits it. Returns false if there is no room for a task. */
 static bool send_by_task(mesh_node *node, struct sender sender, const struct job *job)
 {
     static int tasks;

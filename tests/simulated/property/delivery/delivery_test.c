@@ -41,8 +41,8 @@ static void repeat_refused_jobs(void)
     }
 }
 
-/* The result depends on the order of the jobs that start an actor or toggle a channel, so those are repeated at once.
- */
+/* Sends the client's jobs. The result depends on the order of the jobs that start an actor or toggle a channel, so a
+ * refused call is repeated at once. */
 static void send_roots(void)
 {
     for (int root = program.first_root; root != NO_JOB && ledger_failure() == NULL;) {
@@ -124,7 +124,7 @@ static bool play(int nodes, struct result *result)
     send_roots();
     nodes_await_calm();
     finish_jobs();
-    nodes_await_calm(); /* a busy actor moves late */
+    nodes_await_calm(); /* An actor that was busy moves only now. */
     check_ticks();
     send_last_news();
     read_result(result);

@@ -11,7 +11,7 @@ enum { SAVE_MS = 2 }; /* a durable actor may stay busy for this long after a han
 
 #define AWAY UINT64_MAX
 
-/* The letters that are handled while a timer is due. */
+/* A count of the letters that an actor handles while one of its timers is overdue. */
 struct overtakers {
     int count;
     uint64_t first_ms;
@@ -21,34 +21,37 @@ struct letter {
     int job, sender;
     enum means means;
     int task;
-    int stay; /* two letters of a sender have the same one if it has not moved between them */
+    int stay; /* Two letters of a sender have the same value here if it has not moved between them. */
     enum { SENDING, ACCEPTED, REFUSED, REPEATED } state;
     bool is_saved;
     struct overtakers overtakers;
     uint64_t sent_ms;
-    uint32_t owed, allowed, handled; /* a bit for each actor that must, may, and did handle it */
+    uint32_t owed, allowed, handled; /* the actors that must, may, and did handle the letter, as bits */
 };
 
 static struct ledger {
     struct letter letter[LETTERS_MAX];
-    int letters, running; /* the operator counts like a handler */
+    int letters, running; /* `running` counts the running handlers, and an operator's change as one more. */
     struct account {
-        int node, stay; /* node is -1 before its first handler */
+        int node, stay; /* `node` is -1 before the actor's first handler, and `stay` increases with each move. */
         int64_t changes;
-        const struct letter *last_cast; /* to an id, or NULL */
+        const struct letter *last_cast; /* the actor's last cast to an id, or NULL */
         int last_cast_node, farewells;
-        int nudges;       /* that are sent, but not handled */
-        uint64_t back_ms; /* since when it has not been away, or AWAY */
+        int nudges;       /* the casts of actors_make_room that are sent, but not handled yet */
+        uint64_t back_ms; /* when the actor came back from its last move or stop, or AWAY */
         uint32_t channels;
         uint64_t toggled_ms[CHANNELS];
         uint64_t ticks, tick_due_ms; /* the latest time at which the next tick is due, or 0 */
         struct overtakers tick_overtakers;
-        uint64_t began_ms;               /* when its last handler began */
-        uint64_t share_ms, share_end_ms; /* the time that its timers owe the mailbox, and until when they pay it */
+        uint64_t began_ms; /* when the actor's last handler began */
+        /* After timers have run, the mailbox gets a share of time in which they may be late. These are the share that
+         * is still owed, and when the current one ends. */
+        uint64_t share_ms, share_end_ms;
     } account[ACTORS_MAX];
     uint64_t transit_ms, event_ms, change_ms;
-    uint64_t busy_ms;  /* since when letters were queued or somebody was at work, without a pause */
-    int stopping_node; /* or -1 */
+    /* The start of the current period in which letters were always queued or handled, or nodes changed. */
+    uint64_t busy_ms;
+    int stopping_node; /* the node that last began to stop, or -1 */
     uint64_t rest_ms;  /* when the last handler or change has ended, or an actor has departed */
     bool is_traced;
     char failure[300];
@@ -100,7 +103,7 @@ static const struct job *job_of(const struct letter *l)
     return &program.job[l->job];
 }
 
-/* The next call overwrites the text. */
+/* Describes a letter in a static buffer, which the next call overwrites. */
 static const char *describe(const struct letter *l)
 {
     static const char *const means[] = {"cast", "waiting cast", "call", "timer"};
@@ -128,7 +131,8 @@ static bool has_queued_letters(void)
     return false;
 }
 
-/* Accounts for the time in which nobody was at work. Call it before an event changes `running` or `rest_ms`. */
+/* Accounts for a period without any running handler or change. Call it before an event changes `running` or
+ * `rest_ms`. */
 static void note_pause(void)
 {
     const uint64_t back_ms = ledger.rest_ms + RETURN_MS;
@@ -198,9 +202,9 @@ int ledger_take_farewell(int actor)
     return program.first_greeting + job_of(a->last_cast)->to;
 }
 
-/* Counts what may be in the mailbox of the letter's receiver, or wait for room there. Saved casts also take places with
- * Mesh's own messages: their sender is told of their progress, and their receiver of the end of each stream. So
- * does the request to move. */
+/* Returns how many messages may be in the mailbox of the letter's receiver, or wait for room there. Mesh's own messages
+ * count too: the sender of saved casts is told of their progress, their receiver is told of the end of each stream, and
+ * a move sends a request. */
 static uint32_t count_backlog(const struct letter *waiting)
 {
     const int actor = job_of(waiting)->to;
@@ -228,7 +232,7 @@ static bool may_be_refused(const struct letter *l, int error)
         return has[FEW_STACKS] && l->sender != CLIENT && (l->means == BY_WAITING_CAST || l->means == BY_CALL);
     if (l->means == BY_WAITING_CAST && error == MESH_ECYCLE)
         return has[MUTUAL_WAITS] && has[SMALL_MAILBOXES] && count_backlog(l) >= program.max_mailbox;
-    if (l->means == BY_WAITING_CAST) /* it has a short timeout */
+    if (l->means == BY_WAITING_CAST) /* A cast that may deadlock is sent with a short timeout. */
         return error == MESH_ETIMEOUT && job->may_deadlock &&
                (has[FEW_PROCESSES] || ((has[SMALL_MAILBOXES] || has[LITTLE_MEMORY]) && count_backlog(l) > 0));
     if (error == MESH_ENOPROCESS)
@@ -236,7 +240,7 @@ static bool may_be_refused(const struct letter *l, int error)
     if (error == MESH_ELIMIT)
         return has[FEW_PROCESSES] && l->means != BY_CHANNEL;
     if (error == MESH_EBUSY && l->means == BY_CALL && has[FEW_STACKS] && program_is_durable(job->to))
-        return true; /* the limit store_loads */
+        return true; /* The limit store_loads may refuse the call. */
     return error == MESH_EBUSY &&
            (has[SMALL_MAILBOXES] || has[LITTLE_MEMORY] || has[NARROW_LINKS] || has[FEW_PROCESSES]);
 }
@@ -264,7 +268,7 @@ static bool must_precede(const struct letter *first, const struct letter *later)
     const bool may_move = first->sender != CLIENT && first->means != BY_CHANNEL;
     if (first->sender != later->sender || first->task != later->task || (first->stay != later->stay && !may_move))
         return false;
-    if (first->means == BY_CHANNEL && later->means == BY_CHANNEL) /* a listener that moves has another pid */
+    if (first->means == BY_CHANNEL && later->means == BY_CHANNEL) /* A listener that moves gets another pid. */
         return a->channel == b->channel && (a->channel < FIRST_GROUP || first->owed != 0);
     return first->means < BY_TIMER && later->means < BY_TIMER;
 }
@@ -281,14 +285,16 @@ static bool is_overdue(const struct account *a, uint64_t due_ms)
     return a->back_ms <= due_ms && due_ms + TIMER_SLACK_MS < mesh_test_now_ms();
 }
 
-/* A timer lets fewer letters than a flood go first, and only for a thirty-second of its delay. */
+/* Counts a letter that overtakes a due timer, and returns whether that is allowed. Fewer than FLOOD letters may do so,
+ * and only for 1/32 of the timer's delay. */
 static bool may_overtake(struct overtakers *o, uint32_t delay_ms)
 {
     o->first_ms = o->count++ == 0 ? mesh_test_now_ms() : o->first_ms;
     return o->count < FLOOD && mesh_test_now_ms() <= o->first_ms + delay_ms / 32 + 1;
 }
 
-/* The actor handles a letter of its mailbox. */
+/* Call it when the actor handles a letter from its mailbox. Checks that this does not delay a due timer for too
+ * long. */
 static void check_punctuality(int actor)
 {
     struct account *a = &ledger.account[actor];

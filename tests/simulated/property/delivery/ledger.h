@@ -26,7 +26,7 @@ struct ledger_totals {
 
 extern struct ledger_totals ledger_totals;
 
-/* A message or a membership reaches every node within transit_ms. */
+/* Resets the ledger. A message or a change of membership must reach every node within transit_ms. */
 void ledger_begin(uint64_t transit_ms);
 
 /* Prints an event if TRACE is set in the environment. */
@@ -39,19 +39,20 @@ __attribute__((format(printf, 1, 2))) void ledger_fail(const char *format, ...);
 /* Returns the first broken promise of the run, or NULL. */
 const char *ledger_failure(void);
 
-/* ---- Events. A node is given by its number, which no later node has. ---- */
+/* ---- Events. A node is identified by its number, which is never reused. ---- */
 
 struct sender {
-    int actor; /* or CLIENT */
+    int actor; /* the actor's index, or CLIENT */
     int node;
-    int task; /* 0, or a number that no other task has */
+    int task; /* a unique number if a task sends, and otherwise 0 */
 };
 
-/* Returns the number of a new letter. is_saved: it is a cast between durable actors, from a step with a change. */
+/* Records a new letter, and returns its number. is_saved means that it is a cast between durable actors, from a step
+ * that changes the state. */
 int ledger_on_send(int job, enum means means, struct sender sender, bool is_saved);
 void ledger_on_result(int letter, int error);
 
-/* Returns the job of the letter. */
+/* Checks and records that a letter's handler begins. Returns the letter's job. */
 int ledger_on_handler(int letter, int actor, int node);
 void ledger_on_return(int letter, int actor);
 
@@ -62,7 +63,7 @@ int ledger_take_greeting(int actor, int node);
 /* Returns a job that the actor is to send as it departs, or NO_JOB. It is a cast to the receiver of its last cast. */
 int ledger_take_farewell(int actor);
 
-/* A cast of actors_make_room is sent or handled. It takes a place in the mailbox. */
+/* Records that a cast of actors_make_room is sent or handled. Such a cast takes a place in the mailbox. */
 void ledger_on_nudge(int actor, bool is_handled);
 
 void ledger_on_ticks_started(int actor);
@@ -72,15 +73,16 @@ void ledger_on_tick(int actor, int node);
 bool ledger_is_listening(int actor, int channel);
 void ledger_on_listening(int actor, int channel, bool listens);
 
-/* An actor runs init or restore, or ends because it moves or its node stops. */
+/* The first records that an actor runs init or restore. The second records that it ends, because it moves or its node
+ * stops. */
 void ledger_on_start(int actor);
 void ledger_on_departure(int actor);
 
-/* The operator begins and ends a change. Actors may move later because of it. */
+/* These record that the operator begins and ends a change of the nodes. Actors may move later because of it. */
 void ledger_on_change(void);
 void ledger_on_change_done(void);
 
-/* A node begins its stop, which may postpone its timers. */
+/* Records that a node begins its stop, which may postpone its timers. */
 void ledger_on_stop(int node);
 
 /* Returns when a change was last done, or an actor has last departed. */
@@ -91,13 +93,13 @@ uint64_t ledger_last_change_ms(void);
 /* Whether no handler runs, and every letter that must be handled has been. */
 bool ledger_is_settled(void);
 
-/* Fails for the first letter that keeps the ledger from being settled. */
+/* Fails the run if the ledger is not settled, and names the first unhandled letter. */
 void ledger_check_settled(void);
 
 /* Returns when a letter was last sent or handled. */
 uint64_t ledger_last_event_ms(void);
 
-/* Returns a job whose letter was refused, and which this function has not returned for that letter; or NO_JOB. */
+/* Returns the job of a refused letter, so that it can be sent again, or NO_JOB. Each letter is returned only once. */
 int ledger_take_refused(void);
 
 uint64_t ledger_ticks(int actor);

@@ -29,7 +29,7 @@ static struct nodes {
     mesh_capability_options placement;
 } nodes;
 
-/* Visits the running nodes among the first `count` places, as n. */
+/* Loops over the running nodes among the first `count` slots, in a variable called `n`. */
 #define FOR_EACH_NODE(count)                                                                                           \
     for (struct node *n = nodes.all; n < nodes.all + (count); n++)                                                     \
         if (n->handle != NULL)
@@ -67,7 +67,7 @@ bool nodes_find_name(const char *name, mesh_pid *pid)
     return found > 0;
 }
 
-/* ---- What nodes report ---- */
+/* ---- Logs and discards ---- */
 
 static void on_log(void *context, const mesh_log_event *event)
 {
@@ -85,7 +85,8 @@ static void on_log(void *context, const mesh_log_event *event)
     EXPECT(event->level != MESH_LOG_ERROR && !is_failure, "a node logs: %s%s", event->message, text);
 }
 
-/* A message to a channel may meet a listener that is moving. The ledger knows whether it was owed. */
+/* Checks that a node has discarded nothing, except messages to a channel whose listener was moving. The ledger checks
+ * whether those had to arrive. */
 static void check_discards(const struct node *n)
 {
     mesh_discard d;
@@ -140,7 +141,8 @@ static void start(struct node *n)
                                                      .max_suspended = program.max_suspended,
                                                      .idle_timeout_ms = program.idle_timeout_ms});
     n->handle = handle;
-    if (program.has[LITTLE_MEMORY]) /* only the quarter for accepted messages is left */
+    /* Fills the limit on queued bytes. Only its reserve for accepted messages, a quarter, is left. */
+    if (program.has[LITTLE_MEMORY])
         backlog_charge(&handle->runtime, handle->runtime.backlog.max_bytes);
     actors_register(handle);
     if (nodes.is_cluster)

@@ -14,7 +14,7 @@ struct program program;
 const char *const program_trait_names[TRAITS] = {PROGRAM_TRAITS(PROGRAM_NAME)};
 
 static uint64_t chance;
-static int jobs_wanted; /* when the present root and its descendants are complete */
+static int jobs_wanted; /* the limit on program.jobs while the current root and its descendants are generated */
 
 static int below(int n)
 {
@@ -55,7 +55,7 @@ static void draw_traits(const char *without)
     has[RESTARTS] &= has[STORE];
     has[MUTUAL_WAITS] &= has[WAITS];
     has[SMALL_MAILBOXES] &=
-        !has[LITTLE_MEMORY];          /* a full mailbox then loses publications: docs/reference/processes.md */
+        !has[LITTLE_MEMORY]; /* With both, a full mailbox would lose publications. See docs/reference/processes.md. */
     has[CALLS] &= !has[MUTUAL_WAITS]; /* the outcome of a call in a deadlock would be unknown */
 }
 
@@ -109,7 +109,7 @@ static int *append(int *end, struct job job)
     return &program.job[*end].next_sibling;
 }
 
-/* Returns a job that this sender can send. Where the draw gives something that the program lacks, it is a cast. */
+/* Returns a random job that this sender can send. If the program lacks the trait for the chosen kind, it is a cast. */
 static struct job draw_job(int sender)
 {
     const int higher = sender + 1 + below(one_in(2) ? program.actors - sender - 1 : 2);

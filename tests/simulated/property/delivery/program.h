@@ -9,32 +9,32 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* A seed has about half of these. */
+/* The features and conditions that a program may have. Each seed enables about half of them. */
 #define PROGRAM_TRAITS(X)                                                                                              \
-    X(WAITS)           /* mesh_cast_wait */                                                                            \
-    X(MUTUAL_WAITS)    /* in both directions between two actors */                                                     \
-    X(CALLS)           /* from handlers */                                                                             \
+    X(WAITS)           /* actors use mesh_cast_wait */                                                                 \
+    X(MUTUAL_WAITS)    /* two actors use mesh_cast_wait on each other */                                               \
+    X(CALLS)           /* handlers make calls */                                                                       \
     X(TASKS)           /* a handler lets a task send its jobs, and awaits it */                                        \
-    X(TIMERS)          /* single ones, without handles */                                                              \
-    X(TICKS)           /* repeating timers */                                                                          \
-    X(TOPICS)          /* with subscriptions in init and in methods, */                                                \
-    X(GROUPS)          /* and likewise memberships */                                                                  \
-    X(NAMES)           /* and registered names */                                                                      \
+    X(TIMERS)          /* handlers set single timers, without handles */                                               \
+    X(TICKS)           /* actors set repeating timers */                                                               \
+    X(TOPICS)          /* actors subscribe to topics, in init and in methods */                                        \
+    X(GROUPS)          /* actors join groups, in init and in methods */                                                \
+    X(NAMES)           /* actors register names, in init and in methods */                                             \
     X(RESTORES)        /* restore repeats what init does */                                                            \
     X(SLOW)            /* some actors take milliseconds for each job */                                                \
     X(STALLS)          /* a job takes seconds */                                                                       \
     X(STORE)           /* the nodes share a store */                                                                   \
     X(DURABLE)         /* some actors do not opt out of durability */                                                  \
-    X(SMALL_MAILBOXES) /* max_mailbox */                                                                               \
-    X(FEW_PROCESSES)   /* max_processes or max_shard */                                                                \
-    X(FEW_STACKS)      /* max_suspended */                                                                             \
-    X(LITTLE_MEMORY)   /* others have filled queued_bytes */                                                           \
-    X(IDLE_TIMEOUT)    /* idle_timeout_ms */                                                                           \
-    X(PASSIVATION)     /* mesh_passivate */                                                                            \
+    X(SMALL_MAILBOXES) /* max_mailbox is low */                                                                        \
+    X(FEW_PROCESSES)   /* max_processes or max_shard is low */                                                         \
+    X(FEW_STACKS)      /* max_suspended is low */                                                                      \
+    X(LITTLE_MEMORY)   /* the limit queued_bytes is already reached */                                                 \
+    X(IDLE_TIMEOUT)    /* idle_timeout_ms is set */                                                                    \
+    X(PASSIVATION)     /* the operator calls mesh_passivate */                                                         \
     X(MOVES)           /* nodes join, drain and stop */                                                                \
     X(RESTARTS)        /* all nodes stop, and start again on the store */                                              \
     X(DELAYS)          /* links have a latency */                                                                      \
-    X(NARROW_LINKS)    /* and short queues */
+    X(NARROW_LINKS)    /* links have a low bandwidth and short queues */
 
 enum trait {
 #define PROGRAM_ENUMERATOR(name) name,
@@ -43,7 +43,8 @@ enum trait {
 
 enum { ACTORS_MAX = 32, WORKERS_MAX = 6, JOBS_MAX = 1024 + ACTORS_MAX, CLIENT = -1, NO_JOB = -1 };
 
-/* A channel is a way to reach actors without their ids. Each worker has a name of its own. */
+/* A channel is a topic, a group or a registered name: a way to reach actors without their ids. Each worker has a name
+ * of its own. */
 enum { FIRST_TOPIC = 0, FIRST_GROUP = 2, FIRST_NAME = 4, CHANNELS = FIRST_NAME + WORKERS_MAX };
 
 enum means { BY_CAST, BY_WAITING_CAST, BY_CALL, BY_TIMER, BY_CHANNEL };
@@ -58,22 +59,22 @@ enum effect {
 struct job {
     enum means means;
     enum effect effect;
-    int to;      /* an actor, unless the job is sent BY_CHANNEL */
-    int channel; /* for BY_CHANNEL and TOGGLES */
+    int to;      /* the receiving actor, unless the job is sent BY_CHANNEL */
+    int channel; /* the channel of a job that is sent BY_CHANNEL, or that TOGGLES one */
     int first_child, next_sibling;
-    uint32_t delay_ms; /* of a timer; for a job of the client, the pause before it */
+    uint32_t delay_ms; /* the delay of a timer or, for a job of the client, the pause before it */
     uint32_t stay_ms;  /* the time that its handler takes */
-    bool uses_task;    /* for those of its children that are no timers */
-    bool may_deadlock; /* a waiting cast to a lower index */
-    bool is_last_news; /* one of the messages with which the client ends the run */
+    bool uses_task;    /* A task sends the job's children, except for timers. */
+    bool may_deadlock; /* The job is a waiting cast to an actor with a lower index. */
+    bool is_last_news; /* The job is one of the messages with which the client ends the run. */
 };
 
 struct role {
-    bool opts_out; /* its module has .durable = false */
+    bool opts_out; /* The actor's module has .durable = false. */
     bool is_slow;
-    bool ticks_at_start; /* or else a job may start the ticks */
-    uint32_t tick_ms;    /* 0: it never ticks */
-    uint32_t channels;   /* a bit for each that init joins */
+    bool ticks_at_start; /* init starts the repeating timer. Otherwise a job may start it. */
+    uint32_t tick_ms;    /* the interval of the repeating timer, or 0 if there is none */
+    uint32_t channels;   /* the channels that init joins, as bits */
 };
 
 /* The first `workers` actors send, listen and set timers. The others only receive. */
@@ -81,10 +82,10 @@ struct program {
     uint64_t seed;
     bool has[TRAITS];
     int actors, workers, jobs;
-    int first_root;       /* the client's jobs are this one and its siblings */
-    int first_last_news;  /* likewise: one job for each channel in use */
-    int first_greeting;   /* this job plus n is a cast to the actor n that changes nothing */
-    uint32_t max_mailbox; /* 0: the default, as for the next four */
+    int first_root;       /* the first of the client's jobs; the others are its siblings */
+    int first_last_news;  /* the first of the client's final jobs, one for each channel in use */
+    int first_greeting;   /* The job with this number plus n is a cast to actor n that changes nothing. */
+    uint32_t max_mailbox; /* For this option and the next four, 0 means the default. */
     uint32_t max_processes, max_shard, max_suspended, idle_timeout_ms;
     struct role role[ACTORS_MAX];
     struct job job[JOBS_MAX];
@@ -93,7 +94,7 @@ struct program {
 extern struct program program;
 extern const char *const program_trait_names[TRAITS];
 
-/* without: a text in which the names of unwanted traits stand between commas. */
+/* Generates the global `program` from a seed. `without` is a comma-separated list of traits to leave out. */
 void program_generate(uint64_t seed, const char *without);
 
 bool program_is_durable(int actor);

@@ -9,7 +9,7 @@
 
 enum { SENDERS = 4, WAITING_MAX = 512, ROUNDS = 300, TERM_DEPTH = 4 };
 
-/* Two outboxes' ends: what has been put and not been read yet, by sender. */
+/* Both ends of a link: an outbox, a reader, and each sender's messages that have been queued but not read yet. */
 struct wire {
     struct random random;
     struct outbox box;
@@ -21,7 +21,7 @@ struct wire {
         size_t len;
     } waiting[SENDERS][WAITING_MAX];
     unsigned first[SENDERS], count[SENDERS];
-    size_t plain, written; /* bytes of bodies; of packets */
+    size_t plain, written; /* the bytes of the queued messages, and of the packets that were written for them */
     uint8_t scratch[OUTBOX_SCRATCH_BYTES];
 };
 
@@ -49,7 +49,7 @@ static void teardown(struct wire *w)
     free(w);
 }
 
-/* A message has come: the next of its sender, whose number is in the control tuple. */
+/* Checks that a received message is the next one of its sender, whose number is in the control tuple. */
 static void hear(struct wire *w, mesh_bytes body)
 {
     const uint8_t *bytes = body.data;
@@ -88,7 +88,7 @@ static void write_all(struct wire *w)
         write_batch(w);
 }
 
-/* Puts {22, sender} and the message in. */
+/* Queues the message in the outbox, with {sender} as its control tuple. */
 static void put(struct wire *w, unsigned sender, const mesh_buf *message)
 {
     const uint8_t control[] = {TAG_SMALL_TUPLE, 1, TAG_SMALL_INTEGER, (uint8_t)sender};
@@ -107,7 +107,7 @@ static void put(struct wire *w, unsigned sender, const mesh_buf *message)
     assert_int_equal(outbox_put(&w->box, &m), MESH_OK);
 }
 
-/* A fun that has a term with it. */
+/* Appends a fun that has captured the term `inside`. */
 static void put_fun(mesh_buf *out, const mesh_buf *inside)
 {
     static const uint8_t head[] = "\1"
@@ -122,7 +122,7 @@ static void put_fun(mesh_buf *out, const mesh_buf *inside)
     assert_int_equal(mesh_buf_append(out, inside->data, inside->len), MESH_OK);
 }
 
-/* One of many atoms, some long. */
+/* Appends a random atom out of 5,000, some of which are long. */
 static void put_some_atom(struct random *r, mesh_buf *out)
 {
     char name[256];
@@ -178,7 +178,7 @@ TEST(terms_round_trip_through_the_atom_cache)
     teardown(w);
 }
 
-/* Maps of five atoms, again and again. */
+/* A list of 1,000 equal maps repeats the same five atoms. */
 TEST(cached_atoms_take_two_bytes)
 {
     struct wire *w = setup(2);
@@ -195,7 +195,7 @@ TEST(cached_atoms_take_two_bytes)
     teardown(w);
 }
 
-/* All the atoms that fit into the bytes of one packet, of one letter each and more: more than it can refer to. */
+/* The atoms are so short that one packet holds more distinct ones than its header can refer to. */
 TEST(term_may_have_more_atoms_than_a_packet_can_cache)
 {
     struct wire *w = setup(3);
@@ -216,7 +216,7 @@ TEST(term_may_have_more_atoms_than_a_packet_can_cache)
     teardown(w);
 }
 
-/* Messages of which the parts end at each byte of an atom, a pid, a binary and a fun. */
+/* The padding shifts the end of a fragment through each byte of an atom, a pid, a binary and a fun. */
 TEST(fragments_may_end_anywhere)
 {
     struct wire *w = setup(4);

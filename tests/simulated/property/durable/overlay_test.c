@@ -17,7 +17,7 @@ static struct key {
     size_t len;
 } keys[KEYS];
 
-/* One for each process. A value of 0 is a missing row. */
+/* The expected tables of each process. A value of 0 is a missing row. */
 static struct model {
     uint64_t random;
     int values[TABLES][KEYS], last;
@@ -136,7 +136,8 @@ static struct model *model_of(const mesh_process *self)
     return &models[*(const char *)mesh_id(self).data - 'a'];
 }
 
-/* Many unsaved changes make counts read the old rows of their keys, even those of earlier steps. */
+/* Adds many unsaved changes. mesh_table_count must then read the old rows of their keys, even those of earlier
+ * steps. */
 static void lengthen_log(mesh_process *self)
 {
     for (int i = 0; i < 300; i++)

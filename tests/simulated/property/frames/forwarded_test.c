@@ -19,7 +19,8 @@ enum { PARCEL_MAX = 40000, LONG_BYTES = 20000, IDS = 8, SETTLE_MS = 8000, HOLD_M
 struct parcel {
     const char *label;
     mesh_bytes body;
-    int64_t number, skipped, len; /* the body is that part of the parcel with this number */
+    /* The body must be `len` bytes of the parcel with this number, from the offset `skipped`. */
+    int64_t number, skipped, len;
 };
 MESH_FIELDS(parcel, label, body, number, skipped, len);
 
@@ -94,7 +95,7 @@ int sink_check(struct sink *s)
 
 MESH_ACTOR(sink, .durable = false, .max_mailbox = 12);
 
-/* The same type of frame, read into a C string, by a state without pointers. */
+/* A second receiver with the same type of frame. It reads the body as a C string, and its state has no pointers. */
 struct letter {
     const char *label, *body;
     int64_t number, skipped, len;
@@ -170,7 +171,7 @@ int relay_pass(struct relay *r, mesh_process *self, const char *sink, int hops, 
                                  : mesh_castf(node, &to, mesh_message(sink_take, next));
     refused += rc == MESH_EBUSY;
     wrong += rc != MESH_OK && rc != MESH_EBUSY;
-    if (cuts && random_below(&seed, 2) == 0) /* makes the term of this message, whose arguments must stay valid */
+    if (cuts && random_below(&seed, 2) == 0) /* Converting the message to a term must leave its arguments valid. */
         wrong += mesh_cpp_message_term(self).len < p.body.len;
     check_body(p.body, p.number, p.skipped, p.len);
     return MESH_OK;
@@ -212,7 +213,8 @@ static mesh_node *serve(mesh_node_options options, const mesh_module *sink)
     return node;
 }
 
-/* Leaves parcels in the mailbox of a sink, after others that have given the relays a hint of it. */
+/* Leaves `count` parcels in the mailbox of a sink. Three others go first, so that the relays have a cached pointer (a
+ * hint) to the sink. */
 static void fill_mailbox(mesh_node *node, const char *sink, int count)
 {
     const mesh_request to = address(NULL, sink);
@@ -244,7 +246,7 @@ TEST(long_bytes_are_not_copied_on_their_way)
 {
     mesh_node *node = serve((mesh_node_options){0}, &sink_module);
     const mesh_request to = address(NULL, "s");
-    for (int i = 0; i < 3; i++) { /* the first ones start the processes, and leave hints */
+    for (int i = 0; i < 3; i++) { /* The first parcels start the processes, and fill the routing caches. */
         send_parcel(node, "s", LONG_BYTES, 3, false);
         mesh_test_settle();
     }

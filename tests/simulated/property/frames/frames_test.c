@@ -20,7 +20,7 @@ enum { NOTES_MAX = 512, SETTLE_MS = 8000, IDS = 8, BURST = 24, TIMER_MS = 60000,
 static uint64_t seed;
 static mesh_term expected[NOTES_MAX]; /* the messages that are sent and have not arrived yet */
 static size_t expected_count, strays;
-static mesh_pid last_pid; /* of the latest process that has started */
+static mesh_pid last_pid; /* the pid of the process that has started last */
 
 static void expect(const mesh_buf *message)
 {
@@ -73,7 +73,7 @@ static void assert_same(const struct sample *got, const struct sample *sent)
     assert_true(sample_is_clean(got));
 }
 
-/* ---- The receivers. Three versions of a typed module, and a plain one ---- */
+/* ---- The receivers: three versions of a typed module, and a plain one ---- */
 
 static int start(mesh_process *self)
 {
@@ -150,7 +150,7 @@ static int keeper_init(mesh_process *self, struct keeper *k, mesh_term argument)
 
 MESH_ACTOR(keeper, .init = keeper_init, .durable = false);
 
-/* The same types, in other tables and functions. Its state has no pointers. */
+/* The second version has the same types, but its own field tables and functions. Its state has no pointers. */
 struct twin {
     int marks;
 };
@@ -179,7 +179,7 @@ int twin_measure(struct twin *t, mesh_bytes bytes, int *out)
 
 MESH_ACTOR(twin, .durable = false);
 
-/* Other types that read the same terms: the members have another order and size, and one is new. */
+/* The third version reads the same terms into other types: the members have another order and size, and one is new. */
 struct spot {
     double weight;
     int64_t z, y, x;
@@ -264,7 +264,8 @@ static void check_async_reply(void *context, int error, const mesh_result *resul
     strays += error != MESH_OK || mesh_match(result->value, "%{}") != MESH_OK;
 }
 
-/* The arguments after `way` are those of mesh_message. The process has the id "k" and last_pid. */
+/* Sends a message in the given way to the process "k", whose pid is last_pid. The remaining arguments are those of
+ * mesh_message. */
 #define SEND(node, way, reply, ...)                                                                                    \
     ((way) == BY_CAST           ? mesh_castf(node, &to, mesh_message(__VA_ARGS__))                                     \
      : (way) == BY_WAITING_CAST ? mesh_cast_waitf(node, &to, mesh_message(__VA_ARGS__))                                \
@@ -341,7 +342,7 @@ static void play(mesh_node *node, int rounds)
     for (int round = 0; round < rounds; round++) {
         sample_make(&seed, &s);
         invoke_both(node, "k", &s.value);
-        mesh_test_advance(100); /* a peer learns of the group */
+        mesh_test_advance(100); /* This lets a peer learn of the group membership. */
         for (enum way way = 0; way < WAYS; way++) {
             sample_make(&seed, &s);
             expect(keep_message(&message, &s.value));
@@ -513,7 +514,7 @@ TEST(each_subscriber_gets_the_list_as_it_was_sent)
     assert_all_arrived();
 }
 
-/* Starts processes, and leaves frames in their timers and mailboxes. The short ones join packs. */
+/* Starts processes, and leaves frames in their timers and mailboxes. The mailboxes store the short ones in packs. */
 static void fill_mailboxes(mesh_node *node)
 {
     struct specimen s;
@@ -538,7 +539,7 @@ static void fill_mailboxes(mesh_node *node)
     }
 }
 
-/* Counts the marks that the later versions have handled. */
+/* Replies with the number of `mark` messages that a later version of the module has handled. */
 static int count_marks(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
     (void)self, (void)message;

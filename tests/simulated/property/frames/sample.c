@@ -1,4 +1,4 @@
-/* Samples: see sample.h. */
+/* Generates, spoils and encodes samples: see sample.h. */
 #include "sample.h"
 
 #include <math.h>
@@ -8,7 +8,7 @@
 
 #define OK(call) assert_int_equal(call, MESH_OK)
 
-/* Favours the borders between the encodings of integers. */
+/* Returns a random integer, often near a boundary between two encodings. */
 static uint64_t random_integer(uint64_t *random)
 {
     const uint64_t border = (UINT64_C(1) << random_below(random, 64)) - 1 + random_below(random, 3);

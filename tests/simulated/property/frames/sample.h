@@ -65,7 +65,8 @@ struct specimen {
     char text[SAMPLE_TEXT_BYTES], bytes[SAMPLE_TEXT_BYTES];
 };
 
-/* The ways in which a sample has no term. Only the last is found by the validation of the message. */
+/* The flaws that keep a sample from being encoded as a term. Only BAD_TERM is found by the validation of the
+ * message. */
 enum flaw {
     NO_NUL,
     NO_NUL_IN_ITEM,
@@ -78,15 +79,15 @@ enum flaw {
     FLAWS
 };
 
-/* Fills a specimen. All bytes that are no part of its value are random too. */
+/* Fills a specimen with a random value. Its padding and unused bytes are random too. */
 void sample_make(uint64_t *random, struct specimen *s);
 void sample_spoil(struct sample *value, enum flaw flaw);
 
-/* Append the terms, without the library's tables. */
+/* These append the term of a value by hand, without the library's field tables. */
 void sample_put(mesh_buf *out, const struct sample *value);
 void sample_put_point(mesh_buf *out, struct point point);
 
-/* Whether a received sample has zeros beside its value, no NULL string, and aligned lists. */
+/* Whether a received sample has zeros in all unused bytes, no NULL string, and aligned lists. */
 bool sample_is_clean(const struct sample *value);
 
 #endif

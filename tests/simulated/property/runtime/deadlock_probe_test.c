@@ -16,7 +16,7 @@ enum {
     SEEDS = 50,
     SEEDS_WITHOUT = 20000, /* the most seeds tried with a rule disabled */
     PROCESSES_MAX = 12,
-    CALLS_MAX = 8192, /* per run; slots are never reused */
+    CALLS_MAX = 8192, /* the most calls in one run, since their slots are never reused */
     QUESTIONS_MAX = 64,
     WILD_TURNS = 4000,   /* turns in which handlers start, time out and are killed */
     CALM_TURNS = 400000, /* further turns in which all handlers must finish */
@@ -37,15 +37,15 @@ struct call {
     enum call_state state;
     int from, to;
     int64_t since;
-    bool ringed;  /* it has been in a cycle */
-    bool excused; /* … that a timeout, a kill or a cancellation has broken */
+    bool ringed;  /* The call has been part of a cycle. */
+    bool excused; /* A timeout, a kill or a cancellation has broken that cycle. */
 };
 
 struct process {
     bool runs;   /* a handler is running */
-    int handles; /* the call being handled; NOBODY: a cast */
-    int waits;   /* the call that it waits for; NOBODY: none */
-    int asked;   /* probes started for that call */
+    int handles; /* the call being handled, or NOBODY for a cast */
+    int waits;   /* the call that the handler waits for, or NOBODY */
+    int asked;   /* the number of probes that were started for that call */
     int queue[CALLS_MAX], first, end;
 };
 
@@ -122,7 +122,7 @@ static void begin_next(struct world *w, int p)
     struct process *a = &w->process[p];
     while (!a->runs && a->first != a->end) {
         int call = a->queue[a->first++];
-        if (w->call[call].state != CALL_QUEUED) /* cancelled or timed out */
+        if (w->call[call].state != CALL_QUEUED) /* The call was cancelled or has timed out. */
             continue;
         a->runs = true;
         a->handles = call;
@@ -190,7 +190,7 @@ static void turn_of_process(struct world *w, int p)
         else
             handler_returns(w, p, !one_in(w, 10));
     } else if (w->wild) {
-        a->runs = true; /* a cast */
+        a->runs = true; /* The process begins to handle a cast. */
     }
 }
 
@@ -263,7 +263,7 @@ static void take_back(struct world *w, const struct probe_wait *victim)
     const bool now = w->process[from].waits == call && in_ring(w, from);
     w->taken_back++;
     w->false_ones += !c->ringed || (!now && !c->excused);
-    if (c->excused) /* its cycle is already broken, but cancelling it may break another */
+    if (c->excused) /* The call's cycle is already broken, but cancelling it may break another. */
         excuse_ring(w, from);
     if (c->state == CALL_QUEUED)
         end_call(w, call);

@@ -22,7 +22,7 @@ static struct {
     int begun, ended, answered, cycles, others;
 } world;
 
-/* An answer that never comes. */
+/* Never replies, so that a call to it waits until its timeout. */
 static int act_silent(struct scene *s)
 {
     (void)s;
@@ -60,7 +60,7 @@ static void call_another(struct scene *s, int self, intptr_t depth)
     mesh_buf_fini(&message);
 }
 
-/* arg: how deep calls may still go. */
+/* Takes some time, and calls up to two other processes. s->arg is the remaining depth of nested calls. */
 static int act_work(struct scene *s)
 {
     const intptr_t depth = (intptr_t)s->arg;

@@ -49,7 +49,7 @@ static void world_fini(struct world *w)
         quarantine_table_fini(&w->replicas[i].table);
 }
 
-/* Sends a record through its encoding. */
+/* Encodes a record, decodes it, and merges it into another replica. */
 static enum quarantine_change send_record(struct world *w, const struct replica *from,
                                           const struct quarantine_record *record, struct replica *to)
 {
@@ -213,7 +213,7 @@ static void play_partitioned(uint64_t seed)
             send_all(&w, at, &w.replicas[random_below(&w.random, REPLICAS)]);
         else
             signal_at(&w, at, key, random_below(&w.random, (size_t)3 * QUARANTINE_MESSAGES_MAX));
-        if (random_below(&w.random, 2) == 0) /* otherwise the next event ties with this one */
+        if (random_below(&w.random, 2) == 0) /* Otherwise the next event has the same time as this one. */
             pass_time(&w, seed % 2 == 0);
         if (step % 5 == 0)
             expect_any_order(&w);

@@ -20,7 +20,8 @@ static inline bool agree_on_error(const int error[2], const struct fields_fault 
                                                             strcmp(fault[0].text, fault[1].text) == 0));
 }
 
-/* Whether a struct is written as JSON directly exactly if it has a sound plan and a term, and with that term's text. */
+/* Checks the direct JSON writer. It must succeed exactly if the struct has a sound plan and can be written as a term,
+ * and must give the same text as that term. */
 static inline bool agree_on_text(const struct fields_plan *plan, const void *object, int error, const mesh_buf *term)
 {
     LOCAL_BUF(direct);
@@ -31,7 +32,7 @@ static inline bool agree_on_text(const struct fields_plan *plan, const void *obj
            bytes_equal(mesh_buf_bytes(&direct), mesh_buf_bytes(&general)) && direct.data[direct.len] == '\0';
 }
 
-/* Whether the first struct, written by its plan, gives the same as the second, written without. */
+/* Whether writing `first` with the table's plan gives the same result as writing `second` without a plan. */
 static inline bool agree_on_writing(const mesh_field *fields, const void *first, const void *second)
 {
     const struct fields_plan *plan = fields_plan_of(fields);
@@ -47,8 +48,8 @@ static inline bool agree_on_writing(const mesh_field *fields, const void *first,
                                     mesh_term_check(planned.data, planned.len, NULL, NULL) == MESH_OK));
 }
 
-/* Whether both readers agree on any bytes: in the error, or else in the struct and in where they stop. Adds 1 to
- * *accepted if they read it. */
+/* Whether the readers with and without a plan agree on arbitrary bytes: they give the same error, or else the same
+ * struct and end position. Adds 1 to *accepted if they succeed. */
 static inline bool agree_on_reading(const mesh_field *fields, mesh_term term, enum fields_source source,
                                     size_t *accepted)
 {
@@ -75,8 +76,8 @@ static inline bool agree_on_reading(const mesh_field *fields, mesh_term term, en
     return agrees;
 }
 
-/* Whether a term that quick_walk accepts is valid, within its limits and with the elements that it counts. The term is
- * made a map's key for that, since keys always get the full check. */
+/* Checks that a term that quick_walk accepts is valid, is within the limits, and has as many elements as it counted.
+ * For that, the term is made the key of a map, since keys always get the full validation. */
 static inline bool agree_on_validity(mesh_bytes bytes, uint32_t depth, uint32_t elements)
 {
     struct quick_extent walk = {.depth = depth < MESH_TERM_MAX_KEY_MAPS ? depth : MESH_TERM_MAX_KEY_MAPS,

@@ -30,7 +30,8 @@ static void assert_reads(const char *text)
         fail_msg("%s is read as %a, not %a", text, got, wanted);
 }
 
-/* A long double tells apart any two numbers of 17 digits. */
+/* Checks that a value is printed with the fewest digits that read back exactly. The texts are compared as long doubles,
+ * which tell apart any two numbers of 17 digits. */
 static void assert_prints(double value)
 {
     char got[NUMBER_FLOAT_MAX], wanted[40];
@@ -87,7 +88,8 @@ TEST(random_numbers_convert)
         assert_reads(text);
         const double any = fmin(strtod(text, NULL), DBL_MAX);
         assert_prints(-any);
-        assert_prints(ldexp((double)digits, (int)random_below(&seed, 80) - 60)); /* few bits make ties */
+        /* Numbers with few bits cause ties in rounding. */
+        assert_prints(ldexp((double)digits, (int)random_below(&seed, 80) - 60));
         snprintf(text, sizeof text, "%.18Le", ((long double)any + (long double)nextafter(any, 0)) / 2);
         assert_reads(text);
     }

@@ -14,8 +14,9 @@ static uint64_t term_count(void)
     return (uint64_t)rounds_of(4000, 20000);
 }
 
-/* minor_version 2: atoms in UTF-8, as between nodes; the default of OTP 25 and older for files is Latin-1.
- * deterministic: maps in the order of their keys; from OTP 26 on, atom keys are otherwise in no fixed order. */
+/* This program decodes each term and encodes it again. With minor_version 2, atoms are in UTF-8, as between nodes; OTP
+ * 25 and older default to Latin-1 for files. With `deterministic`, maps are in the order of their keys; from OTP 26 on,
+ * atom keys otherwise have no fixed order. */
 static const char erl_program[] =
     "{ok, In} = file:read_file(os:getenv(\"MESH_IN\")),"
     "Each = fun F(<<N:32, B:N/binary, Rest/binary>>, Out) ->"
@@ -24,8 +25,9 @@ static const char erl_program[] =
     "           F(<<>>, Out) -> lists:reverse(Out) end,"
     "ok = file:write_file(os:getenv(\"MESH_OUT\"), Each(In, [])), halt().";
 
-/* The sign of each term against the next, as text: "<", "=" or ">". cmp_term is the order of the keys of maps.
- * "?" if both contain a map, from OTP 26 on: the order of maps then depends on when their atoms were created. */
+/* This program compares each term with the next, and writes "<", "=" or ">". cmp_term is the order that maps use for
+ * keys. From OTP 26 on, it writes "?" if both terms contain a map, because the order of maps then depends on when their
+ * atoms were created. */
 static const char order_program[] =
     "{ok, In} = file:read_file(os:getenv(\"MESH_IN\")),"
     "Read = fun F(<<N:32, B:N/binary, Rest/binary>>, Out) -> F(Rest, [binary_to_term(B) | Out]);"
@@ -100,7 +102,7 @@ static void put_counted(mesh_buf *into, mesh_bytes bytes)
     assert_int_equal(mesh_buf_append(into, bytes.data, bytes.len), MESH_OK);
 }
 
-/* The next counted bytes at *at. */
+/* Returns the length-prefixed record at *at, and advances *at past it. */
 static mesh_bytes get_counted(const mesh_buf *from, size_t *at)
 {
     const uint8_t *p = from->data + *at;
@@ -114,7 +116,7 @@ static mesh_bytes get_counted(const mesh_buf *from, size_t *at)
     return bytes;
 }
 
-/* Writes the encoded terms to the file, from seeds. */
+/* Writes one random encoded term for each seed to the input file. */
 static void put_terms(const struct files *f, const struct random *kind, unsigned depth)
 {
     mesh_buf all, term, encoded;
@@ -135,13 +137,13 @@ static void put_terms(const struct files *f, const struct random *kind, unsigned
     mesh_buf_fini(&encoded);
 }
 
-/* Has a program of Erlang read terms of some depth, and gives what it read and wrote. */
+/* Runs an Erlang program on random terms of this depth, and returns its input and output. */
 static void run_erl(struct files *f, const char *program, unsigned depth, mesh_buf *in, mesh_buf *out)
 {
     char command[2048];
     make_files(f);
     put_terms(f, &(struct random){.canonical = true}, depth);
-    /* +hmbs: the large binary of the input is no reason to collect garbage all the time. */
+    /* +hmbs keeps the large input binary from triggering constant garbage collections. */
     int len = snprintf(command, sizeof command, "erl +hmbs 10000000 -noshell -eval '%s'", program);
     assert_in_range(len, 1, sizeof command - 1);
     assert_int_equal(system(command), 0);
@@ -198,7 +200,7 @@ static void compare_order(unsigned depth)
     remove_files(&f);
 }
 
-/* Of scalars alone, which meet their like more often, and of containers. */
+/* Compares scalars alone, among which equal types meet more often, and then containers. */
 TEST(beam_sorts_terms_in_the_same_order)
 {
     compare_order(0);
@@ -235,7 +237,7 @@ TEST(elixir_prints_the_same_text)
         assert_int_equal(mesh_inspect(t, &text), MESH_OK);
         if (memmem(printed.data, printed.len, ":é", 3) || memmem(text.data, text.len, "é", 2) ||
             memmem(text.data, text.len, "\xE2\x9C\x93", 3))
-            continue; /* atoms beyond ASCII: docs/reference/terms.md */
+            continue; /* Atoms beyond ASCII are printed differently. See docs/reference/terms.md. */
         compared++;
         if (printed.len != text.len || memcmp(printed.data, text.data, text.len) != 0)
             fail_msg("seed %lu: %s, but Elixir prints %.*s", (unsigned long)seed, (char *)text.data, (int)printed.len,

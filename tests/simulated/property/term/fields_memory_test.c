@@ -75,7 +75,7 @@ static bool change(uint64_t *seed, struct library *l)
         *expected = model.shelves[other];
         if (at == other || random_below(seed, 2) == 0)
             return false;
-        l->shelves.items[other].count = 0; /* the elements have moved, and the first list starts anew */
+        l->shelves.items[other].count = 0; /* The elements have moved to `shelf`, and their old list starts anew. */
         mesh_push(&l->shelves.items[other], (struct book){"", "next"});
         model.shelves[other] = (struct model_shelf){1, {"next"}};
         return true;
@@ -84,7 +84,7 @@ static bool change(uint64_t *seed, struct library *l)
         *expected = (struct model_shelf){1, {"constant"}};
         return false;
     case 2:
-        if (shelf->count > 0) { /* removes the first */
+        if (shelf->count > 0) { /* Removes the first book. */
             shelf->items++;
             shelf->count--;
             memmove(expected->titles[0], expected->titles[1], --expected->count * TEXT_BYTES);
@@ -98,7 +98,7 @@ static bool change(uint64_t *seed, struct library *l)
         snprintf(model.motto, TEXT_BYTES, "%s", text);
         return true;
     case 5:
-        if (shelf->count > 0) { /* the array in an element changes in a later handler */
+        if (shelf->count > 0) { /* The motto points into an element's array, which a later handler changes. */
             l->motto = strcpy(shelf->items[0].code, "abc");
             strcpy(model.motto, "abc");
         }
@@ -194,7 +194,8 @@ TEST(memory_follows_the_size_of_the_state)
     destroy_library(l);
 }
 
-/* In a list that is long enough for the test in groups, whichever element is changed. */
+/* A stray is a pointer to memory outside the state. It must be found in any element of a list, also of one that is long
+ * enough to be checked in groups of LAYOUT_GROUP. */
 TEST(a_stray_is_found_and_copied_at_any_position)
 {
     struct library *l = create_library();
@@ -232,7 +233,8 @@ TEST(the_test_in_groups_has_the_exact_bounds_of_its_range)
     }
 }
 
-/* A state of strings and one flat list takes the quick pass, unless it has many strays or elements. */
+/* A state with only strings and one flat list is copied on a fast path, unless it has many elements or many pointers to
+ * outside memory. */
 struct rack {
     const char *label;
     struct books books;
@@ -278,7 +280,7 @@ TEST(a_flat_state_keeps_any_number_of_changes)
     fields_set_host(NULL);
 }
 
-/* A cart that is filled and emptied again and again. */
+/* A list is filled and emptied again and again, like a shopping cart. */
 TEST(most_appends_to_a_short_list_allocate_nothing)
 {
     struct library *l = create_library();
@@ -304,7 +306,7 @@ static void read_library(struct library *l)
     assert_int_equal(mesh_match(term, "~m", mesh_struct(library_fields, l)), MESH_OK);
 }
 
-/* The sanitizers find a value that is freed too early, or never. */
+/* If a value is freed too early or never, the sanitizers fail this test. */
 TEST(outside_a_handler_a_struct_owns_its_values)
 {
     struct library l = {0};
@@ -319,7 +321,7 @@ TEST(outside_a_handler_a_struct_owns_its_values)
     struct library moved = l;
     l = (struct library){0};
     read_library(&l);
-    mesh_struct_free(mesh_struct(shelves_fields, &l.shelves)); /* it has the address of its struct */
+    mesh_struct_free(mesh_struct(shelves_fields, &l.shelves)); /* This member has the same address as its struct. */
     assert_string_equal(l.motto, "first");
     mesh_struct_free(mesh_struct(library_fields, &l));
     assert_null(l.motto);
@@ -343,7 +345,7 @@ TEST(a_list_with_a_count_and_no_elements_is_left_for_the_save_to_refuse)
     mesh_buf_fini(&term);
 }
 
-/* The values of one read share allocations, but each lasts as long as a struct has it. */
+/* The values of one read share allocations, but each must last as long as any struct points to it. */
 TEST(an_element_that_is_moved_out_outlives_the_rest_of_its_read)
 {
     enum { COUNT = 300 };

@@ -63,7 +63,7 @@ TEST(a_missing_array_that_shares_a_count_has_its_defaults)
     mesh_buf_fini(&map);
 }
 
-/* Mostly the extremes of each width. */
+/* Returns random bits, which are mostly the extreme values of some integer width. */
 static uint64_t random_bits(uint64_t *seed)
 {
     const uint64_t bit = UINT64_C(1) << (8 * random_below(seed, 8) + 7);
@@ -141,7 +141,7 @@ static void assert_same(const struct sample *a, const struct sample *read)
     unify_string(&a->text, &b.text);
     unify_string(&a->part.label, &b.part.label);
     assert_int_equal(a->part.size, b.part.size);
-    memcpy(&b.part, &a->part, sizeof b.part); /* its padding */
+    memcpy(&b.part, &a->part, sizeof b.part); /* Copies the padding too, for the comparison below. */
     for (size_t i = 0; i < 3; i++) {
         unify_string(&a->parts[i].label, &b.parts[i].label);
         assert_int_equal(a->parts[i].size, b.parts[i].size);

@@ -40,7 +40,7 @@ TEST(inline_integers_match_the_library_at_every_width)
         }
 }
 
-/* The first turn compiles each pattern, the second finds it ready. */
+/* The loop runs twice: the first pass compiles each pattern, and the second uses the cached form. */
 TEST(inline_constants_and_near_misses_match_the_library)
 {
     mesh_buf here, there;
@@ -58,7 +58,8 @@ TEST(inline_constants_and_near_misses_match_the_library)
                          MESH_OK);
         assert_int_equal(mesh_build(&here, "%{a: 1, b: 2}"), MESH_OK);
         assert_int_equal(mesh_match(mesh_buf_term(&here), "%{b: 2}"), MESH_OK);
-        assert_int_equal(mesh_build(&here, ":abc"), MESH_OK); /* as long as an integer */
+        /* This atom's encoding is as long as that of an integer. */
+        assert_int_equal(mesh_build(&here, ":abc"), MESH_OK);
         assert_int_equal(mesh_match(mesh_buf_term(&here), "~i", &number), MESH_ENOMATCH);
         assert_int_equal(mesh_build(&here, "{:ok, _}"), MESH_EINVAL);
         assert_int_equal(mesh_build(&here, "{:ok, ~i}"), MESH_EINVAL);

@@ -72,7 +72,7 @@ TEST(other_terms_are_refused)
     mesh_buf_fini(&key);
 }
 
-/* Few distinct values, so that terms often begin alike. */
+/* Appends a random term. It uses few distinct values, so that terms often have a common prefix. */
 static void put_random(uint64_t *seed, mesh_buf *term, int depth)
 {
     static const double floats[] = {-1e300, -1.5, -5e-324, 0.0, 5e-324, 1.5, 2.0, 1e300};
@@ -95,7 +95,8 @@ static void put_random(uint64_t *seed, mesh_buf *term, int depth)
     }
 }
 
-/* Erlang's order, except that tuples compare by their elements first. *is_prefix: a is a tuple with which b begins. */
+/* Compares two terms in Erlang's order, except that tuples compare by their elements before their size. Sets *is_prefix
+ * if `a` is a tuple with whose elements `b` begins. */
 static int compare(mesh_term a, mesh_term b, bool *is_prefix)
 {
     mesh_reader x = mesh_reader_of(a), y = mesh_reader_of(b);

@@ -16,18 +16,19 @@ enum { CHILDREN_MAX = 5, NODES_MAX = 1024, TERMS_PER_PATTERN = 20, UNTOUCHED = 0
 
 struct node {
     enum kind kind;
-    int64_t number; /* an integer, or twice a float */
-    size_t name;    /* an atom or binary: an index of names */
-    size_t key;     /* in a map: an index of names, which is a binary if it is odd */
+    int64_t number; /* the value of an integer, or twice that of a float */
+    size_t name;    /* the text of an atom or binary, as an index into `names` */
+    size_t key;     /* the node's key in a map, as an index into `names`: a binary if odd, otherwise an atom */
     size_t count;
     struct node *child[CHILDREN_MAX + 1];
-    char hole;       /* in a pattern: a hole's letter, '_' or 0 */
-    size_t argument; /* of a hole */
-    bool is_latin1;  /* as last encoded */
-    uint64_t digest; /* of the last encoding */
+    char hole;       /* in a pattern, the letter of a hole, '_' for a wildcard, or 0 */
+    size_t argument; /* the index of a hole's argument */
+    bool is_latin1;  /* The atom was last encoded as Latin-1 that is not ASCII. */
+    uint64_t digest; /* a hash of the node's last encoding */
 };
 
-/* They differ early and late, in every word that is compared, and in letters that are also tags. */
+/* The texts of atoms and binaries. They differ near the start or the end, in each machine word that the fast path
+ * compares, and in letters whose codes are also tags of the term format. */
 static const char *const names[] = {
     "ping",
     "pong",
@@ -133,7 +134,7 @@ static struct node *random_scalar(enum kind kind)
     return node_from((struct node){.kind = kind, .number = kind == FLOAT ? number % 1000 : number, .name = name});
 }
 
-/* Favours the shapes of messages: tuples that begin with an atom, and flat maps. */
+/* Returns a random tree. It favours the shapes of messages: tuples that begin with an atom, and flat maps. */
 static struct node *random_tree(int depth)
 {
     static const enum kind scalars[] = {ATOM, ATOM, INTEGER, INTEGER, INTEGER, FLOAT, BINARY};
@@ -146,7 +147,7 @@ static struct node *random_tree(int depth)
     return n;
 }
 
-/* Changes one node in `rarity`, and the values of holes more often. */
+/* Copies a tree, and changes each node with a probability of 1 / rarity, or more often if it is a hole. */
 static struct node *near_copy(const struct node *original, size_t rarity)
 {
     struct node *n = node_from(*original);
@@ -223,7 +224,7 @@ static void next_pattern(void)
 
 /* ---- Encodings ---- */
 
-static size_t oddity; /* one choice in this many is not the usual encoding; 0 for none */
+static size_t oddity; /* One choice in this many uses an unusual encoding. With 0, none does. */
 
 static bool is_odd(void)
 {
@@ -239,7 +240,7 @@ static void put(mesh_buf *out, uint8_t tag, uint64_t number, size_t width)
     assert_int_equal(mesh_buf_append(out, bytes + (tag == 0), width + (tag != 0)), MESH_OK);
 }
 
-/* Returns whether the atom has become Latin-1 that is not ASCII. */
+/* Appends an atom. Returns whether it was encoded as Latin-1 with a character beyond ASCII. */
 static bool put_atom(mesh_buf *out, const char *name)
 {
     const bool is_latin1 = is_odd(), is_long = is_odd(), is_changed = is_latin1 && strcmp(name, "é") == 0;
@@ -355,7 +356,8 @@ static void encode(mesh_buf *out, struct node *n)
 
 /* ---- Matching ---- */
 
-/* The variables of a match. After it, a view is replaced by the digest of its content. */
+/* The result and the output variables of a match. Afterwards, bytes and terms are replaced by a hash of their
+ * content. */
 struct outcome {
     union slot {
         uint64_t word;
@@ -439,7 +441,7 @@ static struct outcome untouched(int result)
 
 enum mistake { NO_MISTAKE, WRONG_TYPE, NULL_POINTER, WRONG_COUNT };
 
-/* In an optimized build this is the inline path, and mesh_match_compiled is that of unoptimized ones. */
+/* Matches by the inline path, which optimized builds use. Unoptimized ones call mesh_match_compiled. */
 static int match_inline(struct mesh_pattern *site, size_t *column, const mesh_term *term, const char *literal,
                         const mesh_arg *args, size_t count)
 {
@@ -493,7 +495,8 @@ static void damage(mesh_buf *b, size_t start)
         b->data[at] = (uint8_t)(one_in(2) ? 97 + random_below(&seed, 23) : random_below(&seed, one_in(2) ? 13 : 256));
 }
 
-/* The pattern {_, P} is always matched by structure, so it is the general matcher for the term {[], T}. */
+/* Matches one random term T on all paths, and compares the outcomes. A pattern {_, P} never takes a fast path, so
+ * matching it against {[], T} gives the outcome of the general matcher. */
 static int check_term(struct mesh_pattern sites[2], const char *wrapped)
 {
     static const size_t oddities[] = {0, 0, 12, 2}, rarities[] = {1000, 8, 3};

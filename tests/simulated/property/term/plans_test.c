@@ -51,7 +51,7 @@ MESH_FIELDS(order, a, min_temperature, max_temperature, one_long_name_of_a_membe
 
 struct maker {
     uint64_t seed;
-    size_t rarity; /* about one choice in this many is odd */
+    size_t rarity; /* About one choice in this many is unusual or invalid. */
     size_t spelling;
     mesh_buf out;
 };
@@ -159,7 +159,7 @@ static void put_array(struct maker *m, const mesh_field *row)
     assert_int_equal(is_odd(m) ? mesh_put_nil(&m->out) : mesh_put_empty(&m->out), MESH_OK);
 }
 
-/* Writes the member that a row names: under that name, or mostly under the oldest one. */
+/* Writes the key and a value of a row's member. If the member has an older name, the key is mostly that one. */
 static void put_pair(struct maker *m, const mesh_field *row)
 {
     put_name(m, row[1].kind == MESH_FIELD_RENAMED_ && !is_odd(m) ? row[1].name : row->name);
@@ -243,7 +243,7 @@ struct boxes {
     size_t count;
 };
 
-/* Such a table does not know the size of its struct. */
+/* A table that names no member does not know the size of its struct. */
 TEST(each_element_is_converted_in_its_place_if_its_table_names_no_member)
 {
     static const mesh_field box_fields[] = {MESH_CONVERT("n", convert_number), MESH_CONVERT(NULL, convert_number), {0}};
@@ -335,7 +335,8 @@ TEST(another_table_at_the_same_address_gets_no_stale_plan)
     rows[0] = (mesh_field)MESH_FIELD(struct line, cents);
     assert_builds(rows, &line, "%{cents: 499}");
     rows[1] = (mesh_field)MESH_RENAMED(name);
-    for (char text[] = "%{a: 499}"; name[0] <= 'z'; text[2] = ++name[0]) /* more versions than get plans */
+    /* The table changes more often than plans are made for one address. */
+    for (char text[] = "%{a: 499}"; name[0] <= 'z'; text[2] = ++name[0])
         assert_builds(rows, &line, text);
     rows[1] = (mesh_field)MESH_CONVERT("x", NULL);
     assert_int_equal(mesh_struct_build(&(mesh_buf){0}, mesh_struct(rows, &line), NULL), MESH_EINVAL);

@@ -70,7 +70,7 @@ TEST(term_comparison_is_a_total_order)
         mesh_buf_fini(&t[i]);
 }
 
-/* Reads everything there is, as a program would. */
+/* Reads every part of a term with a mesh_reader, as a program would. */
 static void read_all(mesh_term t)
 {
     mesh_reader r = mesh_reader_of(t);

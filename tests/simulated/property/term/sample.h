@@ -23,7 +23,7 @@ struct extra {
     mesh_term rest;
 };
 
-/* An earlier version saved only the number, and another one saved it in tens. */
+/* These convert the formats of two earlier versions: one saved only the number, and the other saved it in tens. */
 static int extra_from_number(void *object, mesh_term value)
 {
     return mesh_match(value, "~i", &((struct extra *)object)->known);
