@@ -708,8 +708,8 @@ static void handle(struct sim *sim, struct node *n, struct event *e)
         settle_steady(sim, n);
     } else if (!sim->at_once || e->kind == EVENT_TICK) {
         node_settle(sim, n);
-        /* During the set-up of a large cluster, many events share a millisecond. One run follows them all. */
     } else if (n->tick_ms != sim->now_ms + 1) {
+        /* During the set-up of a large cluster, many events share a millisecond. One run follows them all. */
         n->tick_ms = sim->now_ms + 1;
         plan(sim, n->tick_ms, EVENT_TICK, n->number)->generation = n->creation;
     }

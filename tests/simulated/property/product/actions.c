@@ -504,9 +504,8 @@ int step_act(struct script_step *s)
         const int rc = perform(s, *a);
         if (rc != MESH_OK)
             run_trace("[%c] v%u gets %s", letter_of(s->process), *s->state, mesh_error_name(rc));
-        /* Those three features are counted when their message arrives. */
         else if (*a != ACT_BROADCAST && *a != ACT_CRON && *a != ACT_REPEAT_TIMER)
-            run_note(trait_of[*a]);
+            run_note(trait_of[*a]); /* The three excluded features are counted when their message arrives. */
         s->is_void |= *a == ACT_READ_ROWS && rc == MESH_ESYSTEM;
         if (rc != MESH_OK && rc != MESH_EEXISTS && !plan_is_refusal(rc) &&
             s->script->is_strict) /* a pending fetch is no failure */

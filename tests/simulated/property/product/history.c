@@ -382,8 +382,8 @@ void history_on_outcome(struct op *op, int error, const mesh_result *result)
         return;
     if (mesh_match(result->value, "{:error, 413, _}") == MESH_OK) /* The op's step was undone. */
         return;
+    /* A typed process undoes its step for other errors too. */
     if (journals_is_typed(op->process) && op_is_public(op) && op->failures > 0 &&
-        /* A typed process undoes its step for other errors too. */
         mesh_match(result->value, "{:error, _, %{reason: _}}") == MESH_OK)
         return;
     /* The op may run again, and then have another answer. */

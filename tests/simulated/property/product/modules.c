@@ -220,9 +220,8 @@ static void on_terminate(mesh_process *self, void *state, mesh_term reason)
     *running = 0;
     if (!observed_ending(self)) /* a merge does not end the process */
         return;
-    const bool is_interrupted =
-        /* A durable process whose handler has failed is interrupted, and has not moved. */
-        is_durable(process) && version_at(*(uint32_t *)state)->has_failed;
+    /* A durable process whose handler has failed is interrupted, and has not moved. */
+    const bool is_interrupted = is_durable(process) && version_at(*(uint32_t *)state)->has_failed;
     causes_on_exit(process, &nodes.all[node], is_interrupted ? (mesh_term){0} : reason);
     if (!may_have_lost_its_shard(self))
         fetches_on_terminate(process, node, reason);

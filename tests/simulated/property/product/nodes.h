@@ -33,7 +33,7 @@ struct node {
 
     bool has_registered;       /* The node has registered its capabilities. The first load may arrive before that. */
     bool has_begun_stop;       /* The node has closed its endpoint, and its stop has begun. */
-    bool is_late;              /* its stop has given up the hand-off or its output */
+    bool is_late;              /* The node's stop ran out of time, and gave up the hand-off or its output. */
     bool has_left_before;      /* The node has drained or removed capabilities at some time. */
     uint64_t stalled_until_ms; /* the time until which the node's store does not respond */
     uint64_t undelivered;      /* the number of messages among the losses that the node's stop reports */

@@ -55,10 +55,8 @@ enum {
     BALANCE_MS = 5000, /* the time until the first nodes have their shards */
     CALM_ROUNDS = 3,
     CALM_ROUND_S = 6,
-    LATE_MS =
-        /* The tolerated delay of a wake-up: longer than an action or a retry's delay, and far shorter than a poll's
-         * period. */
-    3 * DELAY_MAX_MS,
+    /* The tolerated lateness: longer than an action or a retry's delay, and far shorter than a poll's period. */
+    LATE_MS = 3 * DELAY_MAX_MS,
 };
 
 /* These seeds have found bugs that the first seeds miss, so the short form of the test plays them too. */

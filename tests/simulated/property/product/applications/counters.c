@@ -121,8 +121,9 @@ static int cast_to_counter(mesh_node *node, uint32_t id, uint32_t hops, const me
     return rc;
 }
 
-/* A chain of large calls needs more bandwidth than a long hand-off leaves. Even a small hop blocks its counter while a
- * window of states crosses the link, so many chains at once would overload the counters. */
+/* Calls a counter, which may pass the call on. With many states, these chains are limited. A chain of large calls needs
+ * more bandwidth than a long hand-off leaves. And even a small hop blocks its counter while a window of states crosses
+ * the link, so many chains at once would overload the counters. */
 static int call_from_task(mesh_node *node, void *model)
 {
     uint32_t hops = run.has[USES_MANY_STATES] && run.has[USES_LARGE_MESSAGES] ? 0 : run_below(HOPS_MAX + 1);

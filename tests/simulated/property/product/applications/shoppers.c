@@ -75,7 +75,7 @@ static void check_line(uint32_t cart, const struct line *line)
            line->number, cart, line->price);
 }
 
-/* Whether a stop since then has given up its hand-off, or may still do so. */
+/* Whether a node's stop since since_ms has given up its hand-off, or may still do so. */
 static bool has_stop_run_out_of_time(uint64_t since_ms)
 {
     FOR_EACH_NODE (NODE_STOPPED)

@@ -36,9 +36,8 @@ static struct team {
     uint32_t tick_ms, idle_ms;
     uint32_t sweep_ms; /* the idle time of the last mesh_passivate on sweeper, or 0 */
     const struct node *sweeper;
-    uint64_t
-        /* Per node: a mesh_passivate that has timed out still ends the members that were last used before this time. */
-        swept_ms[STARTS_MAX];
+    /* Per node: a mesh_passivate that has timed out still ends the members that were last used before this time. */
+    uint64_t swept_ms[STARTS_MAX];
     bool is_durable, is_awake;
     bool refuses_calls[STARTS_MAX]; /* per node, whether a stop has interrupted a member there */
 } team;
