@@ -23,15 +23,15 @@
 
 enum { AGENDA_RETRY_MS = 1000 };
 
-/* The kinds of due work. The first precedes the others, which rotate. */
+/* The kinds of due work. The first kind has priority, and the others take turns. */
 static const struct agenda_source {
-    /* Returns the Unix time of its next work, or UINT64_MAX. Sets *row if that work is a saved message. */
+    /* Returns the Unix time of the next work of this kind, or UINT64_MAX. Sets *row if that work is a saved message. */
     uint64_t (*next_ms)(const struct gate *g, uint64_t now_ms, const struct store_row **row);
     /* Does that work, and consumes m. */
     enum fate (*run)(struct step *s, struct message *m, const struct store_row *row);
 } agenda_sources[] = {
     {awake_next_ms, awake_restart},
-    {reminders_next_ms, reminders_fire}, /* and fetches */
+    {reminders_next_ms, reminders_fire}, /* this also covers fetches */
     {dead_letters_next_ms, dead_letters_retry},
     {keys_next_ms, keys_expire},
 };
@@ -39,13 +39,14 @@ static const struct agenda_source {
 enum { AGENDA_SOURCES = sizeof agenda_sources / sizeof *agenda_sources };
 
 struct agenda_item {
-    uint64_t at_ms; /* UINT64_MAX: there is no work */
+    uint64_t at_ms; /* UINT64_MAX if there is no work */
     const struct agenda_source *source;
     const struct store_row *row;
-    uint32_t place; /* of the source, in the order in which they were asked */
+    uint32_t place; /* the source's position in the order in which the sources were asked */
 };
 
-/* The rotation begins at random, because each activation may end after one turn. */
+/* Returns the next work of a process. The rotation among the sources begins at random, because each activation may end
+ * after one turn. */
 static struct agenda_item agenda_next(const struct gate *g, uint64_t now_ms)
 {
     struct agenda_item next = {.at_ms = UINT64_MAX};
@@ -65,8 +66,9 @@ static void agenda_schedule(struct runtime *rt, struct class *class, mesh_bytes 
         due_add(rt, class, id, at_ms);
 }
 
-/* A handler may act outside Mesh on all that it finds in the state, so it waits for the saves of all earlier steps. A
- * fetch acts only after its claim is saved. Skipping the work instead would starve it in a process that is busy. */
+/* Waits for the saves of earlier steps before a due row is handled. A handler may act outside Mesh on anything in the
+ * state, so all of it must be saved. A fetch acts only after its claim is saved, and so waits only for its own row.
+ * Skipping the work instead of waiting would starve it in a busy process. */
 static void agenda_await_saves(struct step *s, const struct store_row *row)
 {
     struct gate *g = s->gate;
@@ -76,7 +78,8 @@ static void agenda_await_saves(struct step *s, const struct store_row *row)
     g->rows->ahead_version = g->version.count;
 }
 
-/* The earliest time for the work that an activation leaves. After a permanent error, it may well fail again. */
+/* Returns the earliest time for the work that an activation leaves. After a permanent error of a save, that work is
+ * delayed, since it may well fail again. */
 static uint64_t agenda_earliest_ms(const struct gate *g)
 {
     return g->permanent_error != NULL ? clock_wall_ms() + AGENDA_RETRY_MS : 0;
@@ -87,7 +90,7 @@ enum fate agenda_handle(struct step *s, struct message *m)
     struct coroutine *c = s->coroutine;
     if (m->by_pid)
         s->gate->is_woken = false;
-    else if (s->gate->is_woken) /* a later message does the work */
+    else if (s->gate->is_woken) /* a later MESSAGE_DUE in the mailbox will do the work */
         return process_after_handler(c->self.runtime, c, c->self.actor, m, MESH_OK);
     s->woken_ms = clock_wall_ms();
     s->is_polled = !m->by_pid;
@@ -95,10 +98,12 @@ enum fate agenda_handle(struct step *s, struct message *m)
     if (fetch_hooks_have_waiters(&c->self.runtime->fetches))
         (void)c->self.runtime->fetches.resume(c);
     const struct agenda_item next = agenda_next(s->gate, s->woken_ms);
-    if (next.source == NULL || next.at_ms > s->woken_ms) /* a poll may have found keys that are not in memory */
+    /* Nothing in memory is due, but a poll may have found expired keys that are only in the store. */
+    if (next.source == NULL || next.at_ms > s->woken_ms)
         return keys_expire(s, m, NULL);
     s->gate->rows->turns += next.place;
-    if (s->gate->rows->keys_incomplete) /* a busy process has no idle turn in which to look for the others */
+    /* A busy process has no idle turn in which to look for expired keys in the store, so schedule a sweep. */
+    if (s->gate->rows->keys_incomplete)
         s->gate->rows->expiry_ms = min_u64(s->gate->rows->expiry_ms, s->woken_ms + DUE_POLL_MS);
     if (next.row != NULL)
         agenda_await_saves(s, next.row);
@@ -118,19 +123,21 @@ static bool agenda_wake_now(struct gate *g, struct worker *w, uint64_t process)
     return false;
 }
 
-/* The scheduler learns a time only after the commit: a poll of the store that ran in between would forget it. */
+/* A wake-up that waits for its step's save. The scheduler gets its time only after the commit, because a poll of the
+ * store that ran in between would forget it. */
 struct agenda_wakeup {
-    struct pending_output output; /* first */
-    struct gate *gate;            /* which emits it, and so outlives it */
+    struct pending_output output; /* must be the first member */
+    struct gate *gate;            /* the gate that emits this output, and so outlives it */
     uint64_t process, at_ms;
-    bool is_own_work; /* no sender would repeat the step after a refusal, so a wake-up must */
+    bool is_own_work; /* no sender would repeat the step if its save is refused, so a wake-up must */
 };
 
 static void agenda_on_saved(struct worker *w, struct pending_output *out, int outcome)
 {
     const struct agenda_wakeup *wakeup = (struct agenda_wakeup *)out;
     struct gate *g = wakeup->gate;
-    /* While fetches wait, polls rely on the time that agenda_settle has reported, which a refusal outdates. */
+    /* While fetches wait, polls rely on the time that agenda_settle has reported. A refused save makes that time
+     * wrong. */
     const bool polls_are_outdated = fetch_hooks_have_waiters(&g->runtime->fetches);
     if (outcome != MESH_OK && (wakeup->is_own_work || polls_are_outdated))
         agenda_schedule(g->runtime, g->class, gate_id(g).id, agenda_earliest_ms(g));
@@ -159,7 +166,7 @@ static void agenda_wake_after_save(struct step *s, uint64_t at_ms)
 static bool agenda_may_run_ahead(const struct step *s, const struct store_row *next)
 {
     const struct delivery *d = s->delivery;
-    if (d == NULL) /* no handler has run, unless another message has brought one */
+    if (d == NULL) /* no handler has run, unless this is the step of an ordinary message */
         return s->woken_ms != 0 || !s->ran_user_code;
     if (!d->active || d->attempt.history.started || gate_is_full(s->gate->runtime, s->gate->class))
         return false;
@@ -177,7 +184,7 @@ void agenda_settle(struct step *s)
         g->rows != NULL && (g->rows->affects_agenda || rows_are_changed(g->rows) || s->ran_user_code);
     const uint64_t now_ms = has_worked ? clock_wall_ms() : s->woken_ms;
     struct agenda_item next = agenda_next(g, now_ms);
-    if (next.at_ms <= now_ms && !has_worked) /* the work is blocked, as by a quarantine */
+    if (next.at_ms <= now_ms && !has_worked) /* the work is blocked, for example by a quarantine */
         next.at_ms = now_ms + (s->delivery != NULL ? s->delivery->wait_ms : AGENDA_RETRY_MS);
     const bool runs_ahead = next.at_ms <= now_ms && next.row != NULL && agenda_may_run_ahead(s, next.row) &&
                             agenda_wake_now(g, s->coroutine->worker, process);
@@ -189,20 +196,23 @@ void agenda_settle(struct step *s)
         g->runtime->fetches.on_agenda(g, next.at_ms, next.at_ms > now_ms);
     if (g->rows != NULL && g->rows->keys_incomplete) /* only the store knows when the other keys expire */
         due_poll_after(g->runtime, DUE_POLL_MS);
-    /* Output makes even an idle step check its version: a shared store may have work that this activation lacks. */
+    /* The wake-up is output, so it makes even an idle step check its version. A shared store may have work that this
+     * activation does not know. */
     if (runs_ahead ? rows_are_changed(g->rows) : has_worked || s->is_polled)
         agenda_wake_after_save(s, runs_ahead ? UINT64_MAX : next.at_ms);
     else if (!runs_ahead)
         agenda_schedule(g->runtime, g->class, gate_id(g).id, next.at_ms);
 }
 
-/* Whether an ending activation leaves work that no source shows, or has rows that the store has refused. */
+/* Whether an ending activation leaves work that no source of the agenda reports, or has rows that the store has
+ * refused. */
 static bool agenda_is_interrupted(struct gate *g)
 {
     const bool is_refused = rows_are_changed(g->rows) || (g->process.has_failed_work && gate_is_stale(g));
     const bool has_claims =
         g->rows->reminders.count < rows_count(g->rows, STORE_REMINDER) + rows_count(g->rows, STORE_FETCH);
-    const bool has_withheld = g->rows->waiting > 0 && state_stop_began_ns(g->runtime) != 0; /* no lane offers those */
+    /* While the node stops, no lane wakes the fetches that wait. */
+    const bool has_withheld = g->rows->waiting > 0 && state_stop_began_ns(g->runtime) != 0;
     return has_claims || has_withheld || rows_count(g->rows, STORE_POST) > 0 || g->process.has_parked || is_refused;
 }
 
@@ -211,12 +221,13 @@ void agenda_on_exit(struct actor *a, struct gate *g, bool is_passivated)
     const bool must_restart = rows_count(g->rows, STORE_AWAKE) > 0 && !actor_is_dormant(a) && !is_passivated;
     const uint64_t now_ms = clock_wall_ms();
     uint64_t at_ms = agenda_next(g, now_ms).at_ms;
-    if (must_restart && !g->process.has_snapshot) /* all its work waits for the start that has just failed */
+    /* All work of the process depends on the start that has just failed. */
+    if (must_restart && !g->process.has_snapshot)
         at_ms = now_ms + AGENDA_RETRY_MS;
     else if (at_ms <= now_ms)
         at_ms = now_ms + durable_start_delay_ms(g->runtime, a);
-    if (must_restart ||
-        (g->rows != NULL && agenda_is_interrupted(g))) /* a failed attempt delays only its own message */
+    /* After a failed attempt, the process restarts at once, because that attempt must delay only its own message. */
+    if (must_restart || (g->rows != NULL && agenda_is_interrupted(g)))
         at_ms = min_u64(at_ms, now_ms + (g->process.has_failed_work ? 0 : AGENDA_RETRY_MS));
     at_ms = max_u64(at_ms, agenda_earliest_ms(g));
     if (fetch_hooks_have_waiters(&g->runtime->fetches))
@@ -233,13 +244,14 @@ void agenda_on_dropped(struct runtime *rt, struct actor *a, const struct message
         agenda_schedule(rt, a->class, (mesh_bytes){actor_id(a), a->id_len}, clock_wall_ms() + AGENDA_RETRY_MS);
 }
 
-/* The time of the keys is only a lower bound, since the earliest one may have been renewed. */
+/* Whether the process has work that is due before until_ms. The keys are checked one by one, because their expiry time
+ * is only a lower bound: the earliest key may have been renewed. */
 static bool agenda_has_work_before(const struct gate *g, uint64_t now_ms, uint64_t until_ms)
 {
     const struct agenda_item next = agenda_next(g, now_ms);
     if (next.at_ms >= until_ms || next.source->run != keys_expire)
         return next.at_ms < until_ms;
-    if (g->rows->keys_incomplete) /* an earlier activation may have left a key that it lacked to a poll */
+    if (g->rows->keys_incomplete) /* an earlier activation may have left an uncached key for a poll to find */
         until_ms -= DUE_POLL_MS;
     const struct store_row *key = rows_next(g->rows, STORE_KEY, NULL);
     while (key != NULL && key->due_ms >= until_ms)
@@ -247,7 +259,8 @@ static bool agenda_has_work_before(const struct gate *g, uint64_t now_ms, uint64
     return key != NULL;
 }
 
-/* Blocked work is tried again within DURABLE_QUARANTINE_POLL_MS. Rows that another node saves may wait for a poll. */
+/* The check allows for two delays. Blocked work is tried again within DURABLE_QUARANTINE_POLL_MS, and rows that another
+ * node saves may wait for a poll. */
 const char *agenda_check(struct gate *g)
 {
     struct runtime *rt = g->runtime;

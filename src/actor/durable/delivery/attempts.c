@@ -60,7 +60,8 @@ void attempts_on_retry_request(struct attempts *a, uint32_t delay_ms, uint64_t n
     attempts_delay(a, delay_ms, now_ms);
 }
 
-/* No other attempt begins before a marker is cleared or counted, so the counts identify it. */
+/* Whether a stored history still has the marker `marked`. No other attempt begins before a marker is cleared or
+ * counted, so the counts identify it. */
 static bool attempts_has_marker(const struct attempts *stored, const struct attempts *marked)
 {
     assert(marked->started);
@@ -77,7 +78,7 @@ bool attempts_answer(struct attempts *stored, const struct attempts *marked)
 
 bool attempts_withdraw(struct attempts *stored, const struct attempts *marked)
 {
-    /* The marker has been counted if the answers were late. */
+    /* Another node has already counted the marker as a signal if the answers to its probes were late. */
     const bool is_counted = !stored->started && stored->signals == marked->signals + 1;
     if (!is_counted && !attempts_has_marker(stored, marked))
         return false;
@@ -103,14 +104,15 @@ static uint32_t attempts_jitter_ms(const struct attempts_policy *policy, const s
     return 1 + s->random % (policy->suspect_ms / 32 + 1);
 }
 
-/* Counts an uncleared marker or a new crash report. A death that has left both counts once. Returns whether there was
- * one. */
+/* Counts a marker that was not cleared, or a new crash report, as a signal. A death that has left both counts once.
+ * Returns whether there was a signal. */
 static bool attempts_count_signals(struct attempts *a, const struct attempts_policy *policy,
                                    const struct attempts_situation *s)
 {
     if (!a->started && s->blamed <= a->signals)
         return false;
-    /* After a crash report, the quarantine of the id is the delay. Probes have taken as long. */
+    /* No further delay is needed after a crash report, since the id is in quarantine, or after probes, which have taken
+     * as long. */
     const uint32_t delay_ms = policy->probe_ms > 0 ? 0 : policy->suspect_ms;
     const bool reported = s->blamed > a->signals;
     a->signals = reported ? s->blamed : attempts_add(a->signals, 1);
@@ -119,7 +121,8 @@ static bool attempts_count_signals(struct attempts *a, const struct attempts_pol
     return true;
 }
 
-/* Returns how long a suspect must still wait for a quiet node; 0: it may run. */
+/* Returns how long a suspect must still wait until no node has died for a while and no other suspect runs, or 0 if it
+ * may run. */
 static uint32_t attempts_suspect_wait_ms(const struct attempts_policy *policy, const struct attempts_situation *s)
 {
     if (s->since_unclean_ms < policy->suspect_ms)
@@ -148,7 +151,8 @@ struct attempts_decision attempts_decide(struct attempts *a, const struct attemp
         return (struct attempts_decision){ATTEMPTS_WAIT, changed, remaining_ms > 0 ? remaining_ms : s->blocked_ms};
     const uint32_t suspect_wait_ms = a->signals > 0 ? attempts_suspect_wait_ms(policy, s) : 0;
     if (suspect_wait_ms > 0) {
-        attempts_delay(a, suspect_wait_ms, s->now_ms); /* saved, so that the process's other messages go first */
+        /* The delay is saved, so that the process's other messages go first. */
+        attempts_delay(a, suspect_wait_ms, s->now_ms);
         return (struct attempts_decision){ATTEMPTS_WAIT, true, suspect_wait_ms};
     }
     a->started = a->signals > 0 || (!s->is_first && attempts_need_markers(s->since_unclean_ms, policy->suspect_ms));

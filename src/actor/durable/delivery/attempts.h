@@ -5,7 +5,8 @@
  *
  * - A failed handler is an attempt. The delay before the next one doubles, up to an hour.
  * - A failed start of the process, and a retry that the handler requests, delay the message but are no attempts.
- * - A message that was running when its node died is a suspect. At the second such signal it is given up.
+ * - A message that was running when its node died is a suspect. Each such death is a *signal*, and the message is given
+ *   up at the second.
  *
  * A crash report names the message. A node that is killed names none, so for a while after an unclean end a "started"
  * marker is committed before each handler, and a marker that was never cleared counts as a signal. Many innocent
@@ -37,21 +38,22 @@ enum {
 
 struct attempts_policy {
     uint32_t max;        /* failed attempts after which a message is given up; at least 1 */
-    uint32_t delay_ms;   /* before the second attempt; at least 1 */
+    uint32_t delay_ms;   /* the delay before the second attempt; at least 1 */
     uint32_t suspect_ms; /* how long a suspect waits */
-    uint32_t probe_ms;   /* between two probes of a marker; 0: the store has one writer, so it counts at once */
+    /* The interval between two probes of a marker; 0: the store has one writer, so a marker counts at once. */
+    uint32_t probe_ms;
 };
 
-/* The saved history of one message. All zero: it has none. Times are Unix times. */
+/* The saved history of one message's attempts. A zeroed struct is an empty history. Times are Unix times. */
 struct attempts {
     uint32_t failures;
-    uint32_t signals; /* node deaths that it was blamed for */
+    uint32_t signals; /* the number of node deaths for which the message was blamed */
     union {
-        uint32_t failed_starts; /* consecutive */
-        uint32_t probes;        /* in a stored marker: the unanswered ones */
+        uint32_t failed_starts; /* the number of consecutive failed starts */
+        uint32_t probes;        /* in a stored marker, the number of unanswered probes */
     };
     bool started;      /* the marker: an attempt has begun, and its end is not saved */
-    uint64_t since_ms; /* when it was first delayed; 0: never */
+    uint64_t since_ms; /* when the message was first delayed, or 0 if it never was */
     uint64_t last_ms;  /* when the current delay began */
     uint32_t delay_ms;
 };
@@ -61,8 +63,8 @@ struct attempts_situation {
     uint64_t now_ms;
     uint64_t blocked_ms;       /* the process may not run user code for this long, as in a quarantine */
     uint64_t since_unclean_ms; /* time since the last unclean end of a node; UINT64_MAX: none is known */
-    uint32_t blamed;           /* crash reports that name this message */
-    uint32_t random;           /* for jitter */
+    uint32_t blamed;           /* the number of crash reports that name this message */
+    uint32_t random;           /* a random number for jitter */
     bool is_first;             /* no earlier attempt of the message can have ended a node */
     bool suspect_running;      /* an attempt of another suspect is in progress on this node */
 };
@@ -78,10 +80,10 @@ enum attempts_verdict {
 struct attempts_decision {
     enum attempts_verdict verdict;
     bool changed;     /* the history must be saved */
-    uint64_t wait_ms; /* when to decide again: at least 1 for ATTEMPTS_PROBE and ATTEMPTS_WAIT, else 0 */
+    uint64_t wait_ms; /* the time until the next decision: at least 1 for ATTEMPTS_PROBE and ATTEMPTS_WAIT, else 0 */
 };
 
-/* Whether markers are written so long after an unclean end. */
+/* Whether markers are still written at this time after an unclean end of a node. */
 static inline bool attempts_need_markers(uint64_t since_unclean_ms, uint32_t suspect_ms)
 {
     return since_unclean_ms < (uint64_t)ATTEMPTS_MARKER_PERIODS * suspect_ms;
@@ -96,12 +98,13 @@ void attempts_on_failure(struct attempts *a, const struct attempts_policy *polic
 void attempts_on_failed_start(struct attempts *a, const struct attempts_policy *policy, uint64_t now_ms);
 void attempts_on_retry_request(struct attempts *a, uint32_t delay_ms, uint64_t now_ms);
 
-/* Edit a stored history for the node that has written the marker `marked`: its attempt still runs, or has ended without
- * a save. They return whether they have changed it. */
+/* The node that has written the marker `marked` edits the stored history with these. attempts_answer says that the
+ * attempt still runs, and attempts_withdraw that it has ended without a save. Both return whether they have changed the
+ * history. */
 bool attempts_answer(struct attempts *stored, const struct attempts *marked);
 bool attempts_withdraw(struct attempts *stored, const struct attempts *marked);
 
-/* Returns the rest of the current delay. A step of the clock prolongs a delay to at most twice its length. */
+/* Returns the rest of the current delay. A jump of the clock prolongs a delay to at most twice its length. */
 uint64_t attempts_remaining_ms(const struct attempts *a, uint64_t now_ms);
 
 /* Returns the time by which a message that is due at due_ms takes its turn: the end of its delay, if that is later. So

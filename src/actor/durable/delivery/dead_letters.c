@@ -20,7 +20,8 @@
 
 enum { DEAD_LETTERS_NAME_BYTES = 1 + MESH_NAME_SIZE };
 
-/* Returns an unused name. The numbers are times, so a listing by name has the oldest first. */
+/* Returns an unused name for a dead letter. Its number is based on the time, so a listing by name has the oldest
+ * first. */
 static mesh_bytes dead_letters_new_name(const struct gate *g, uint64_t now_ms, char space[DEAD_LETTERS_NAME_BYTES])
 {
     uint8_t number[POSTS_NUMBER_BYTES];
@@ -62,7 +63,7 @@ static int dead_letters_put(struct coroutine *c, mesh_bytes name, mesh_term info
     if (rc == MESH_OK)
         rc = delivery_drop_row(rows, d->kind, d->name);
     if (rc == MESH_OK)
-        rc = delivery_drop_row(rows, LETTER_DEAD, name); /* of a letter that this one replaces */
+        rc = delivery_drop_row(rows, LETTER_DEAD, name); /* the attempt row of a dead letter that this one replaces */
     if (rc == MESH_OK)
         rc = rows_put(rows, &row);
     if (rc == MESH_OK)
@@ -151,7 +152,8 @@ struct dead_letter {
     struct letter_dead dead;
 };
 
-/* A repeating reminder that was stopped with the letter resumes first, so that the handler can cancel it. */
+/* Sets a repeating reminder again if it was stopped with this dead letter. That happens before the handler runs, so
+ * that the handler can cancel it. */
 static int dead_letters_resume(struct step *s, void *letter)
 {
     const struct dead_letter *l = letter;
@@ -169,7 +171,8 @@ static int dead_letters_keep(struct step *s, void *letter)
     return dead_letters_put(s->coroutine, l->name, l->dead.info, l->dead.every);
 }
 
-/* Replaces the dead letter of a cast with a saved cast, from this process. MESH_ENOMATCH: it is another letter. */
+/* Replaces the dead letter of a cast with a new saved cast from this process. Returns MESH_ENOMATCH if the dead letter
+ * is not that of a cast. */
 static int dead_letters_resend(struct step *s, const struct dead_letter *l)
 {
     char capability[MESH_NAME_SIZE], module[MESH_NAME_SIZE];
@@ -190,7 +193,7 @@ enum fate dead_letters_retry(struct step *s, struct message *m, const struct sto
     static const struct letter_ops ops = {
         .before = dead_letters_resume, .handled = dead_letters_delete, .given_up = dead_letters_keep};
     struct dead_letter l = {.name = row->name};
-    (void)letter_decode_dead(row->value, &l.dead); /* dead_letters_next_ms has checked it */
+    (void)letter_decode_dead(row->value, &l.dead); /* dead_letters_next_ms has checked that the row is valid */
     const int resent = dead_letters_resend(s, &l);
     if (resent != MESH_ENOMATCH) {
         message_unref(s->gate->runtime, s->coroutine->worker, m);

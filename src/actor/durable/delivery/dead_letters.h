@@ -22,25 +22,27 @@ struct message;
 struct step;
 struct store_row;
 
-enum { DEAD_LETTERS_MAX = 10000 }; /* per process */
+enum { DEAD_LETTERS_MAX = 10000 }; /* the most dead letters that a process may have */
 
 /* Gives up the message of c->step->delivery, and stores `info` as a dead letter. The caller then deletes the message.
- * repeating: the name of a repeating reminder, whose earlier dead letter is replaced; else empty. stopped: its
- * Every if it is stopped; else empty. Errors: MESH_ELIMIT, MESH_ENOMEM. */
+ * For a repeating reminder, `repeating` is its name, and its earlier dead letter is replaced. If that reminder is being
+ * stopped, `stopped` is its schedule (Every). Both are empty otherwise. Errors: MESH_ELIMIT, MESH_ENOMEM. */
 int dead_letters_add(struct coroutine *c, mesh_term info, mesh_bytes repeating, mesh_term stopped);
 
-/* Stores a saved cast that has failed as a dead letter, whose retry sends it again. At the limit it is lost instead,
- * since it would hold up its sender for ever. */
+/* Stores a saved cast that has failed as a dead letter, whose retry sends the cast again. At the limit on dead letters
+ * the cast is lost instead, since it would otherwise hold up its sender for ever. */
 void dead_letters_add_cast(struct coroutine *c, const mesh_request *cast, const char *reason);
 
-/* Returns why the process can take no returned post, or no reminder; or NULL if it can. */
+/* Returns a text that says why the process has no handler for a returned post (is_return) or for a reminder, or NULL if
+ * it has one. */
 const char *dead_letters_lack_of_handler(const struct actor *a, bool is_return);
 
-/* A source of the agenda: the dead letters whose retry is requested. */
+/* A source of due work for the agenda (agenda.h): the dead letters whose retry is requested. */
 uint64_t dead_letters_next_ms(const struct gate *g, uint64_t now_ms, const struct store_row **row);
 enum fate dead_letters_retry(struct step *s, struct message *m, const struct store_row *row);
 
-/* The outcome of a fetch counts as a reminder: it has the same retries, and ends with the state. */
+/* Whether a dead letter is that of a reminder. The outcome of a fetch counts as one: it has the same retries, and is
+ * deleted with the state. */
 bool dead_letters_is_reminder(const struct store_row *row);
 
 #endif

@@ -73,7 +73,8 @@ int delivery_drop_row(struct rows *rows, enum letter_kind kind, mesh_bytes name)
     return row != NULL ? rows_drop(rows, STORE_ATTEMPT, row->name) : MESH_OK;
 }
 
-/* The part that has the messages of a kind, or 0. An incoming post is a row of its sender. */
+/* For each kind of message, the part of the store that has its rows. It is 0 for an incoming post, whose row is at its
+ * sender. */
 static const uint8_t delivery_parts[UINT8_MAX + 1] = {[LETTER_REMINDER] = STORE_REMINDER,
                                                       [LETTER_SUCCESSOR] = STORE_REMINDER,
                                                       [LETTER_OUTGOING] = STORE_POST,
@@ -100,7 +101,8 @@ int delivery_drop_letters(struct rows *rows, enum letter_kind kind, bool (*selec
     return rc;
 }
 
-/* Whether the message of an attempt row is gone. That of an incoming post is known only if its mark is in memory. */
+/* Whether the message of an attempt row is gone. For an incoming post, that is known only if the sender's mark is in
+ * memory. */
 static bool delivery_is_stale(const struct rows *rows, const struct store_row *row)
 {
     struct letter_attempt attempt;
@@ -138,7 +140,8 @@ static void delivery_set_reason(struct delivery *d, const char *reason)
 
 /* ---- Attempt keys ---- */
 
-/* Computes the key, which every node and every later release must compute alike: two chains of SipHash. */
+/* Computes the attempt key, with two chains of SipHash. Every node and every later release must compute the same
+ * key. */
 static void delivery_derive_key(const struct gate *g, struct delivery *d, mesh_bytes content)
 {
     const struct store_id of = gate_id(g);
@@ -164,7 +167,7 @@ static bool delivery_key_may_recur(const struct step *s)
     return s->delivery->attempt.nonce == 0 && !delivery_reads_keys(s->gate->rows);
 }
 
-/* Makes sure that none does. */
+/* Ensures that no later reminder gets the key of the one that the step delivers. */
 static int delivery_keep_key_unique(struct step *s)
 {
     const struct store_row reads_keys = {.part = STORE_ATTEMPT, .name = mesh_str(""), .value = mesh_str("")};
@@ -206,7 +209,8 @@ int delivery_reset_reminder(struct step *s, mesh_bytes name, uint64_t at_ms)
     const uint64_t now_ms = clock_wall_ms();
     const bool has_nonce =
         g->class->module->ops.short_lived || (delivery_reads_keys(g->rows) && at_ms <= now_ms + DELIVERY_SKEW_MS);
-    /* A round ends with its activation, which may be after each turn. So the row saves when the reminder was set. */
+    /* A round of reminders ends with its activation, which may end after each turn. So the row saves when the reminder
+     * was set, and older due work goes first. */
     const bool is_dated = at_ms < now_ms && delivery_has_loaded_work(g->rows, now_ms);
     const struct letter_attempt attempt = {.subject = at_ms,
                                            .nonce = has_nonce ? g->version.activation + g->step : 0,
@@ -279,8 +283,8 @@ int delivery_request_retry(struct coroutine *c, uint32_t delay_ms)
 
 /* ---- One suspect at a time ---- */
 
-/* Returns the end of a new turn, or 0 if another suspect has one. A turn is limited, because its handler may never
- * return. Relaxed, here and below: the time orders no data. */
+/* Begins the turn of a suspect, and returns the time of its end, or 0 if another suspect has the turn. A turn is
+ * limited, because its handler may never return. Relaxed, here and below: the time orders no data. */
 static uint64_t delivery_begin_turn(struct durable *durable, uint32_t turn_ms)
 {
     const uint64_t now_ns = clock_now_ns(), until_ns = now_ns + turn_ms * UINT64_C(1000000);
@@ -291,7 +295,7 @@ static uint64_t delivery_begin_turn(struct durable *durable, uint32_t turn_ms)
     return begun ? until_ns : 0;
 }
 
-/* Does nothing if another turn has begun since. */
+/* Ends a suspect's turn, unless another turn has begun since. */
 static void delivery_end_turn(struct durable *durable, uint64_t until_ns)
 {
     (void)atomic_compare_exchange_strong_explicit(&durable->suspect_until_ns, &until_ns, 0, memory_order_relaxed,
@@ -310,7 +314,8 @@ void delivery_free(struct step *s)
 
 /* ---- Beginning an attempt ---- */
 
-/* The probes of a marker take at least as long as a quarantine. */
+/* Returns the interval between the probes of a marker, or 0 if the store is not shared. Together, the probes take at
+ * least as long as a quarantine. */
 static uint32_t delivery_probe_ms(const struct runtime *rt)
 {
     if (!store_is_shared(rt->durable->store))
@@ -348,14 +353,15 @@ static struct delivery *delivery_create(struct coroutine *c, const struct delive
     d->precedes_send = message->precedes_send;
     if (message->key != NULL)
         memcpy(d->key, message->key, sizeof d->key);
-    else if (d->is_cast) /* its handler has no key, and the name of its stream is unique */
+    else if (d->is_cast) /* a cast's handler reads no key, and the name of its stream is unique */
         store_le64(d->key, siphash13((struct siphash_key){message->subject, 0}, d->name.data, d->name.len));
     else
         delivery_derive_key(c->step->gate, d, message->content);
     return d;
 }
 
-/* The message's name in crash reports; never 0. A dead letter that is retried begins without blame. */
+/* Returns the number that identifies the message in crash reports, which is never 0. A dead letter that is retried gets
+ * another one, and so begins without blame. */
 static uint64_t delivery_identity(const struct delivery *d)
 {
     return (load_le64(d->key) + (d->kind == LETTER_DEAD ? d->attempt.subject << 1 : 0)) | 1;
@@ -390,8 +396,8 @@ static struct attempts_decision delivery_decide(struct coroutine *c, struct deli
     return decision;
 }
 
-/* Commits the marker, and returns whether the attempt may run. failed_starts: the count whose place the probes
- * have in the row. */
+/* Commits the marker, and returns whether the attempt may run. A stored marker counts probes in the place of failed
+ * starts, so that count is then restored from `failed_starts`. */
 static bool delivery_commit_marker(struct coroutine *c, uint32_t failed_starts)
 {
     struct attempts *history = &c->step->delivery->attempt.history;
@@ -403,7 +409,7 @@ static bool delivery_commit_marker(struct coroutine *c, uint32_t failed_starts)
     } else if (rc != MESH_ENOTSAVED) {
         marker_begin(c);
     }
-    if (rc == MESH_ELOST) /* the store may have it */
+    if (rc == MESH_ELOST) /* the store may have committed the marker */
         marker_end(c);
     return rc == MESH_OK;
 }
@@ -436,12 +442,13 @@ static enum delivery_verdict delivery_begin(struct coroutine *c, const struct de
     }
     if (d->is_cast && !d->attempt.history.started && d->attempt.history.failed_starts >= DELIVERY_CAST_STARTS &&
         durable_is_forgotten(c->self.actor))
-        return DELIVERY_GIVE_UP; /* its own init_arg may be the cause */
+        return DELIVERY_GIVE_UP; /* the cast's own init_arg may be the reason why init fails */
     delivery_count_rejection(c, d);
     const uint32_t failed_starts = d->attempt.history.started ? 0 : d->attempt.history.failed_starts;
     const struct attempts_decision decision = delivery_decide(c, d, message->is_first);
     d->wait_ms = decision.wait_ms > 0 ? decision.wait_ms : DELIVERY_NO_MEMORY_MS;
-    /* An attempt that ended its node may have read the key. An equal reminder must not inherit that, nor the blame. */
+    /* An attempt that has killed its node may have read the key. A later, equal reminder must inherit neither that key
+     * nor the blame. */
     if (message->kind == LETTER_REMINDER && d->attempt.history.signals > 0 &&
         delivery_keep_key_unique(c->step) != MESH_OK)
         return DELIVERY_WAIT;
@@ -456,7 +463,8 @@ static enum delivery_verdict delivery_begin(struct coroutine *c, const struct de
     if (decision.verdict == ATTEMPTS_RUN_MARKED && !delivery_commit_marker(c, failed_starts))
         return DELIVERY_WAIT;
     d->active = true;
-    *c->step->begun = savepoint_of(g); /* a failure keeps the outcome of a fetch */
+    /* Renew the savepoint, so that a failure keeps the outcome of a fetch. */
+    *c->step->begun = savepoint_of(g);
     c->saved_message = delivery_identity(d);
     c->step->may_split = d->is_cast;
     return DELIVERY_RUN;
@@ -474,7 +482,8 @@ static int delivery_hold(struct step *s)
     return delivery_save_attempt(s);
 }
 
-/* Whether the process stops before it can send, and so would start again at once. Sets the reason. */
+/* Whether the process will stop before it can send a fetch's request, and so would start again at once. If so, sets the
+ * delivery's reason. */
 static bool delivery_stops_early(const struct coroutine *c, struct delivery *d)
 {
     const bool stops = d->precedes_send && !d->is_replaced && c->self.requests.stop && !c->self.requests.forget;
@@ -496,7 +505,7 @@ static int delivery_run(struct coroutine *c, struct message *m, mesh_term term)
     if (schemas_admit_delivery(c, term, !is_post, d->attempt.reason, sizeof d->attempt.reason) != MESH_OK)
         return delivery_hold(c->step);
     const uint8_t kind = m->kind;
-    m->kind = is_post ? MESSAGE_CAST : kind; /* a post travels as a call */
+    m->kind = is_post ? MESSAGE_CAST : kind; /* a post travels as a call, but its handler sees a cast */
     rc = process_run_handler(c->worker, c, c->self.actor, m, term);
     m->kind = kind;
     d->retry_requested = d->retry_requested && !d->is_replaced;
@@ -509,8 +518,8 @@ static int delivery_run(struct coroutine *c, struct message *m, mesh_term term)
     return delivery_save_attempt(c->step);
 }
 
-/* A node that stops, closes the shard or ends an overdue process fails the handler's calls, which is not the fault of
- * the message. An ordinary move fails none. */
+/* Whether the node has interrupted the handler. A node that stops, closes the shard or ends an overdue process makes
+ * the handler's calls fail, which is not the fault of the message. An ordinary move fails no calls. */
 static bool delivery_is_interrupted(const struct coroutine *c)
 {
     const struct actor *a = c->self.actor;
@@ -536,7 +545,7 @@ void delivery_record_failure(struct step *s, mesh_term reason, bool started)
     s->gate->process.has_failed_work = d->kind != LETTER_INCOMING;
     actor_set_fact(a, ACTOR_FAILED_POST, d->kind == LETTER_INCOMING && !d->is_cast);
     if (d->is_final && delivery_consume_cast(s) == MESH_OK) {
-        d->wait_ms = 0; /* its next copy is acknowledged as a duplicate */
+        d->wait_ms = 0; /* the cast's next copy is acknowledged as a duplicate */
         return;
     }
     if (started && !d->only_starts && !d->is_excused && !delivery_is_interrupted(c)) {
@@ -610,19 +619,19 @@ enum fate deliver(struct step *s, struct message *m, const struct delivery_messa
         rc = delivery_give_up(s, message, ops, letter);
     else if (durable_start(c, m) != MESH_OK)
         return step_fail(s, STEP_FAILED_START, m, MESH_EINIT);
-    else if (!s->delivery->is_replaced) /* restore may have cancelled it */
+    else if (!s->delivery->is_replaced) /* restore may have cancelled the message */
         rc = delivery_try(s, m, message, ops, letter);
     if (rc == MESH_OK)
         return process_after_handler(c->self.runtime, c, c->self.actor, m, MESH_OK);
     const enum fate fate = step_fail(s, STEP_FAILED_ATTEMPT, m, rc);
-    /* If the activation continues, a returned post needs a new turn. Other messages have their agenda or their sender.
-     */
+    /* If the activation continues, a returned post must be scheduled again here. The agenda or the sender does that for
+     * other messages. */
     if (s->phase == STEP_OPEN && message->kind == LETTER_OUTGOING)
-        (void)delivery_postpone(s, ops, letter); /* that cannot fail for this kind */
+        (void)delivery_postpone(s, ops, letter); /* postponing a returned post cannot fail */
     return fate;
 }
 
-/* Not inlined: the span would enlarge the frame of all housekeeping. */
+/* Not inlined, because the span would enlarge the stack frame of all housekeeping steps. */
 __attribute__((noinline)) enum fate deliver_traced(struct step *s, struct message *m,
                                                    const struct delivery_message *message, const struct letter_ops *ops,
                                                    void *letter)

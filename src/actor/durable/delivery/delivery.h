@@ -36,53 +36,56 @@ struct delivery_message {
     enum letter_kind kind;
     mesh_bytes name;
     uint64_t subject;
-    mesh_bytes content;        /* tells it from another message with the same name and subject; may be empty */
-    const uint8_t *key;        /* of a dead letter; NULL: derive it */
+    mesh_bytes content;        /* distinguishes messages with the same name and subject; may be empty */
+    const uint8_t *key;        /* the attempt key of a dead letter; NULL if the key is to be derived */
     uint8_t returned;          /* enum letter_return */
-    const char *undeliverable; /* why it is given up without an attempt; or NULL */
-    mesh_term term;            /* for the handler; data NULL: the work needs only the start of the module */
-    const mesh_trace *trace;   /* for deliver_traced; NULL: it is sampled like a request */
-    int error;                 /* why there is no term, which fails the attempt; or MESH_OK */
+    const char *undeliverable; /* the reason why the message is given up without an attempt, or NULL */
+    mesh_term term;            /* the handler's message; data is NULL if only the module must be started */
+    const mesh_trace *trace;   /* the trace for deliver_traced; NULL if the message is sampled like a request */
+    int error;                 /* the error that has prevented building `term`, which fails the attempt; or MESH_OK */
     uint64_t due_ms;           /* as in struct delivery */
     bool is_first;             /* as in struct attempts_situation */
     bool is_cast;              /* an incoming saved cast, whose handler must not notice that it is saved */
     bool is_reminder;          /* selects the module's settings for reminders, instead of those for posts */
-    bool precedes_send;        /* of a request, which a stop would take back. The message is then held */
+    /* A fetch's request is sent after this delivery. If the process stops first, that would withdraw the request, so
+     * the message is held back. */
+    bool precedes_send;
 };
 
 /* The delivery of the running step, which owns it. */
 struct delivery {
     struct letter_attempt attempt;
     struct attempts_policy policy;
-    uint64_t began_ns;     /* of an incoming post; otherwise 0 */
-    uint64_t wait_ms;      /* until the message should be offered again */
-    uint64_t due_ms;       /* of a reminder, also in the retry of its dead letter; otherwise 0 */
-    uint64_t turn_ns;      /* its value of durable->suspect_until_ns; 0: it has no turn */
-    struct marker *marker; /* from marker_begin until marker_end, or NULL */
+    uint64_t began_ns;     /* when the delivery of an incoming post began; otherwise 0 */
+    uint64_t wait_ms;      /* the delay until the message should be offered again */
+    uint64_t due_ms;       /* the due time of a reminder, also in the retry of its dead letter; otherwise 0 */
+    uint64_t turn_ns;      /* this suspect's value of durable->suspect_until_ns, or 0 if it has no turn */
+    struct marker *marker; /* the attempt's marker, from marker_begin until marker_end; or NULL */
     uint8_t key[LETTER_KEY_BYTES];
     bool active;          /* an attempt has begun: a failure of the step is recorded */
-    bool only_starts;     /* the module, and runs no handler */
+    bool only_starts;     /* the delivery only starts the module, and runs no handler */
     bool precedes_send;   /* as in struct delivery_message */
     bool is_cast;         /* as in struct delivery_message */
-    bool is_final;        /* that cast is refused or partly saved, so a failure consumes it too */
+    bool is_final;        /* the saved cast is refused or partly saved, so even a failure consumes it */
     bool is_held;         /* the process cannot take the message now; retry_requested is set too */
-    bool is_excused;      /* delivery_excuse_failure */
-    bool key_read;        /* by the handler */
-    bool retry_requested; /* by the handler, after wait_ms */
+    bool is_excused;      /* set by delivery_excuse_failure */
+    bool key_read;        /* the handler has read the attempt key */
+    bool retry_requested; /* the handler has asked for a retry after wait_ms */
     bool is_replaced;     /* the process has set or cancelled this reminder or fetch during the attempt */
     enum letter_kind kind;
-    mesh_bytes name; /* of the message, within row_name */
-    char row_name[]; /* of the attempt row */
+    mesh_bytes name; /* the message's name; points into row_name */
+    char row_name[]; /* the name of the attempt row */
 };
 
-/* The part of a delivery that depends on the kind of message. Only given_up is required. Unless the attempt fails or
- * the start supersedes the message, one of the last three ends it. Their errors fail the attempt, but an error of
- * given_up takes its changes back, and postpones the message. */
+/* The part of a delivery that depends on the kind of message. Only given_up is required. A delivery ends with
+ * `handled`, `postponed` or `given_up`, unless the attempt fails or the start of the module replaces the message. An
+ * error of a callback fails the attempt, except that an error of given_up rolls its changes back and postpones the
+ * message. */
 struct letter_ops {
-    int (*before)(struct step *s, void *letter); /* the module has started, and the handler is next */
+    int (*before)(struct step *s, void *letter); /* called after the module has started, before the handler */
     int (*handled)(struct step *s, void *letter);
-    int (*postponed)(struct step *s, void *letter,
-                     uint64_t wait_ms); /* it follows `before` if retry_requested is set */
+    /* Called if the message must wait. `before` has already run if delivery.retry_requested is set. */
+    int (*postponed)(struct step *s, void *letter, uint64_t wait_ms);
     int (*given_up)(struct step *s, void *letter);
 };
 
@@ -91,30 +94,32 @@ struct letter_ops {
 enum fate deliver(struct step *s, struct message *m, const struct delivery_message *message,
                   const struct letter_ops *ops, void *letter);
 
-/* The same in a span of its own. */
+/* Like `deliver`, but in a tracing span of its own. */
 enum fate deliver_traced(struct step *s, struct message *m, const struct delivery_message *message,
                          const struct letter_ops *ops, void *letter);
 
-/* Whether the step delivers a saved message other than a cast. Its handler is one step, and a refusal is a failure. */
+/* Whether the step delivers a saved message other than a cast. The handler of such a message is saved as one step, and
+ * its refusal counts as a failure. */
 bool delivery_is_repeatable(const struct step *s);
 
 /* Records that the saved cast of the running step is handled, so that a part of the step can be saved. Does nothing in
  * any other step. Errors: MESH_ENOMEM. */
 int delivery_consume_cast(struct step *s);
 
-/* The node has refused the handler something that a later attempt may get, so a failure of the running step uses up no
- * attempt. Does nothing unless that step delivers a saved message. */
+/* Records that the node has refused the handler something that a later attempt may get. A failure of the running step
+ * then uses up no attempt. Does nothing unless that step delivers a saved message. */
 void delivery_excuse_failure(const struct coroutine *c);
 
-/* Writes the row of a failed attempt, if one is active, after the step's rollback. Unless `started`, it only delays the
- * message. */
+/* Writes the attempt row after the rollback of a failed step, if an attempt is active. If the module has not `started`,
+ * the message is only delayed, and no attempt is counted. */
 void delivery_record_failure(struct step *s, mesh_term reason, bool started);
 
 /* Answers the incoming post m that must be sent again after wait_ms, with MESH_EBACKOFF and {:retry_in, Ms, Reason}.
  */
 void delivery_ask_to_resend(struct coroutine *c, struct message *m);
 
-/* Follows marker_end. Ends the turn of a suspect, and adds the time of a post to its round. s->delivery may be NULL. */
+/* Frees the step's delivery, after marker_end. It ends the turn of a suspect, and adds the time of a post to its round.
+ * s->delivery may be NULL. */
 void delivery_free(struct step *s);
 
 /* ---- Attempt rows, outside a delivery. rows may be NULL, except in delivery_put_row ---- */
@@ -125,11 +130,12 @@ const struct store_row *delivery_find_row(const struct rows *rows, enum letter_k
 bool delivery_read_row(const struct rows *rows, enum letter_kind kind, mesh_bytes name, uint64_t subject,
                        struct letter_attempt *attempt);
 
-/* Errors: MESH_ENOMEM. */
+/* These write and delete a message's attempt row. Errors: MESH_ENOMEM. */
 int delivery_put_row(struct rows *rows, enum letter_kind kind, mesh_bytes name, const struct letter_attempt *attempt);
 int delivery_drop_row(struct rows *rows, enum letter_kind kind, mesh_bytes name);
 
-/* Delete a message with its attempts and its successor; all of a kind, unless `selects` is given. MESH_ENOMEM. */
+/* delivery_drop_letter deletes a message with its attempt row and its successor. delivery_drop_letters does so for all
+ * messages of a kind, or only for those that `selects` accepts if it is given. Errors: MESH_ENOMEM. */
 int delivery_drop_letter(struct rows *rows, enum letter_kind kind, mesh_bytes name);
 int delivery_drop_letters(struct rows *rows, enum letter_kind kind, bool (*selects)(const struct store_row *row));
 
@@ -140,16 +146,18 @@ int delivery_drop_stale_rows(struct rows *rows);
 /* Whether the handler of the reminder with this name is running. */
 bool delivery_handles_reminder(const struct step *s, mesh_bytes name);
 
-/* The running step has replaced or cancelled a message, which loses its attempts. Errors: MESH_ENOMEM. */
+/* Records that the running step has replaced or cancelled a message, and deletes its attempt row. Errors:
+ * MESH_ENOMEM. */
 int delivery_supersede(struct step *s, enum letter_kind kind, mesh_bytes name);
 
-/* The running step has set a reminder for at_ms: it is a new message. Errors: MESH_ENOMEM. */
+/* Records that the running step has set a reminder for at_ms, which makes it a new message without attempts. Errors:
+ * MESH_ENOMEM. */
 int delivery_reset_reminder(struct step *s, mesh_bytes name, uint64_t at_ms);
 
 /* ---- For the handler. Each fails with MESH_ECONTEXT, or returns 0, unless it handles a saved message ---- */
 
 uint32_t delivery_attempt(const struct coroutine *c);
-int delivery_read_key(struct coroutine *c, uint8_t key[LETTER_KEY_BYTES]); /* also MESH_ENOMEM */
+int delivery_read_key(struct coroutine *c, uint8_t key[LETTER_KEY_BYTES]); /* may also return MESH_ENOMEM */
 int delivery_request_retry(struct coroutine *c, uint32_t delay_ms);
 
 #endif

@@ -40,15 +40,15 @@ enum {
 };
 
 enum { DUE_SAVES_PER_LOAD = 4, DUE_CREDIT_DIVISOR = 4, DUE_REPORT_AFTER_MS = 2000 };
-enum { DUE_MINOR_DIVISOR = 32 }; /* of the window */
+enum { DUE_MINOR_DIVISOR = 32 }; /* a capability is minor below due_window_max divided by this */
 
 uint32_t due_items_max = 1 << 20;
 uint32_t due_window_max = 2048;
 
 struct due_item {
-    union {                     /* first */
-        struct timer timer;     /* its deadline may have passed by up to DUE_RECENT_MS when it is added */
-        struct fair_item ready; /* if is_ready */
+    union {                     /* must be the first member */
+        struct timer timer;     /* the deadline may be up to DUE_RECENT_MS in the past when it is added */
+        struct fair_item ready; /* used instead of the timer if is_ready is set */
     };
     struct hash_node hashed;
     struct class *class;
@@ -58,13 +58,14 @@ struct due_item {
 };
 
 struct due_pass {
-    uint64_t end;    /* the queue's count of served entries at which it ends */
-    uint32_t credit; /* the processes that it still admits */
+    uint64_t end;    /* the pass ends when the queue has served this many entries */
+    uint32_t credit; /* the number of processes that the pass still admits */
 };
 
 struct due_window {
     struct due_pass loads, saves;
-    _Atomic uint64_t closed_ns; /* relaxed: other threads read it only to hasten an alarm */
+    /* When the window closed, or 0 if it is open. Relaxed: other threads read it only to bring an alarm forward. */
+    _Atomic uint64_t closed_ns;
 };
 
 struct due_scheduler {
@@ -75,16 +76,17 @@ struct due_scheduler {
     _Atomic uint32_t round; /* counts the arrivals of shards */
 
     /* Used only by worker 0. */
-    struct sweep_job job; /* wakes one batch */
+    struct sweep_job job; /* the job that wakes one batch of processes */
     bool has_job;
     int64_t offset_ms; /* wall clock minus monotonic clock */
 
     struct spin lock; /* guards all fields below */
     struct wheel wheel;
     struct fair_queue ready;
-    struct fair_queue minor;  /* ready items that pass the window, by capability: due_is_minor */
-    struct hash_table items;  /* those of all three */
-    _Atomic uint64_t poll_ns; /* UINT64_MAX: never. Also read without the lock; sequentially consistent */
+    struct fair_queue minor; /* the ready items that bypass the window, by capability: see due_is_minor */
+    struct hash_table items; /* all items of `wheel`, `ready` and `minor` */
+    /* The time of the next poll, or UINT64_MAX for never. It is also read without the lock. Sequentially consistent. */
+    _Atomic uint64_t poll_ns;
 };
 
 /* ---- Items; lock held ---- */
@@ -119,8 +121,9 @@ static uint32_t due_count_ready(const struct due_scheduler *s)
     return s->ready.count + s->minor.count;
 }
 
-/* Moves the items that are due to `ready` or `minor`, and returns the length of both. In the former, the items of one
- * class and moment form a line, and so do all that are long overdue. */
+/* Moves the items that are due to `ready` or `minor`, and returns the total length of both. In `ready`, the items of
+ * one class with about the same due time share a line of the fair queue, and so do those of a class that are long
+ * overdue. */
 static uint32_t due_collect(struct due_scheduler *s, uint64_t now_ns)
 {
     wheel_advance_exactly(&s->wheel, now_ns);
@@ -149,11 +152,12 @@ static uint64_t due_time_of(const struct due_item *item)
 
 /* ---- The wall clock ---- */
 
-/* Whether the wall clock has stepped since this last returned true. Runs on worker 0. */
+/* Whether the wall clock has jumped since this function last returned true. Runs on worker 0. */
 static bool due_clock_stepped(struct due_scheduler *s)
 {
     const uint64_t before_ms = clock_now_ns() / NS_PER_MS, wall_ms = clock_wall_ms();
-    if (clock_now_ns() / NS_PER_MS - before_ms >= DUE_STEP_MS / 10) /* preempted between reading the two clocks */
+    /* If the thread was preempted between reading the two clocks, their difference means nothing. */
+    if (clock_now_ns() / NS_PER_MS - before_ms >= DUE_STEP_MS / 10)
         return false;
     const int64_t step_ms = (int64_t)wall_ms - (int64_t)before_ms - s->offset_ms;
     if (step_ms > -DUE_STEP_MS && step_ms < DUE_STEP_MS)
@@ -175,8 +179,8 @@ static void due_set_alarm(struct due_scheduler *s, uint64_t at_ns)
 
 /* ---- Adding ---- */
 
-/* Inserts *item and sets it to NULL. If its process already has one, that keeps the earlier of both times. Returns
- * false if the process has none, and there are `max` items. Lock held. */
+/* Inserts *item, and sets it to NULL. If the process already has an item, that one gets the earlier of the two times
+ * instead. Returns false if the process has none, and there are already `max` items. Lock held. */
 static bool due_insert(struct due_scheduler *s, struct due_item **item, uint64_t at_ns, uint32_t max)
 {
     struct due_item *existing =
@@ -194,7 +198,8 @@ static bool due_insert(struct due_scheduler *s, struct due_item **item, uint64_t
     return true;
 }
 
-/* The table grows early, so that an insertion before the resize need not allocate under the lock. */
+/* Returns the size that the table of items should have. It grows early, so that an insertion before the resize need not
+ * allocate under the lock. */
 static uint32_t due_wanted_size(const struct due_scheduler *s)
 {
     const bool grows = s->items.count >= s->items.size / 4 * 3 && s->items.size < due_items_max;
@@ -217,7 +222,8 @@ static void due_resize(struct due_scheduler *s)
     free((void *)buckets);
 }
 
-/* At most one of delay_ms and late_ms is not 0. Returns false at due_items_max, or if out of memory. */
+/* Schedules a wake-up that is due in delay_ms, or was due late_ms ago; at most one of the two is not 0. Returns false
+ * at due_items_max, or if out of memory. */
 static bool due_schedule(struct due_scheduler *s, struct class *class, mesh_bytes id, uint64_t delay_ms,
                          uint64_t late_ms)
 {
@@ -243,7 +249,8 @@ static bool due_schedule(struct due_scheduler *s, struct class *class, mesh_byte
     return scheduled;
 }
 
-/* It takes no lock if an earlier poll is scheduled: that one has not begun, so it will see all that is saved now. */
+/* No lock is taken if an earlier poll is scheduled. That poll has not begun, so it will see everything that is saved
+ * now. */
 void due_poll_after(struct runtime *rt, uint64_t delay_ms)
 {
     struct due_scheduler *s = rt->durable->scheduler;
@@ -275,7 +282,7 @@ void due_add(struct runtime *rt, struct class *class, mesh_bytes id, uint64_t at
 {
     if (rt->durable->store == NULL || due_add_or_poll(rt, class, id, at_ms))
         return;
-    if (awake_may_have_beacon(class->module)) /* no poll finds its beacon */
+    if (awake_may_have_beacon(class->module)) /* a poll does not find beacons, so a scan is needed */
         awake_request_scan(rt, DUE_LATER_MS);
 }
 
@@ -291,7 +298,7 @@ bool due_find_wakeup(struct runtime *rt, struct class *class, mesh_bytes id, uin
     *now_ms = clock_now_ns() / NS_PER_MS + (uint64_t)s->offset_ms;
     *at_ms = at_ns / NS_PER_MS + (uint64_t)s->offset_ms;
     struct local_shard *shard = shard_lock(class->capability, phash2_range(id, class->capability->shards));
-    const bool is_served = shard->held && !shard->guarded; /* the end of a guard brings a poll */
+    const bool is_served = shard->held && !shard->guarded; /* a poll follows when the shard's guard ends */
     spin_unlock(&shard->lock);
     return is_served && !is_busy && !atomic_load_explicit(&rt->stopping, memory_order_relaxed);
 }
@@ -350,7 +357,8 @@ static void due_window_spend(struct due_pass *pass, uint64_t count)
     pass->credit -= (uint32_t)min_u64(pass->credit, count);
 }
 
-/* Every herd closes the window now and then, which needs no operator. So only a long closure counts as a limit. */
+/* Records whether the window is closed. Every burst of due work closes it now and then, which needs no operator, so
+ * only a long closure counts as a limit. */
 static void due_window_count(struct due_window *window, struct runtime *rt, bool is_closed)
 {
     const uint64_t closed_ns = due_window_closed_ns(window);
@@ -413,7 +421,8 @@ void due_note_saved(struct runtime *rt)
         due_ring(rt);
 }
 
-/* Wakes the next process in `ready` or `minor`, which only worker 0 shortens. */
+/* Wakes the next process of `queue`, which is `ready` or `minor`. Only worker 0 removes items from those, so the queue
+ * cannot have become empty. */
 static void due_wake_next(struct due_scheduler *s, struct fair_queue *queue)
 {
     spin_lock(&s->lock);
@@ -430,7 +439,8 @@ static uint64_t due_next_test_ns(const struct due_scheduler *s, uint64_t now_ns)
     return now_ns + min_u64(NS_PER_MS + (now_ns - due_window_closed_ns(&s->window)) / 8, DUE_CLOSED_MS * NS_PER_MS);
 }
 
-/* Each batch is a job of its own, so that a backlog delays no other sweep, such as that of a stop. */
+/* Wakes one batch of processes. Each batch is a job of its own, so that a backlog delays no other sweep, such as that
+ * of a stop. */
 static bool due_wake_batch(struct runtime *rt, struct worker *w, struct sweep_job *job)
 {
     struct due_scheduler *s = container_of(job, struct due_scheduler, job);

@@ -26,14 +26,14 @@ struct runtime;
 
 enum { DUE_POLL_MS = 30000, DUE_HORIZON_MS = 60000 };
 enum { DUE_RECENT_MS = 30000 }; /* work that is overdue for longer is only a backlog, and is done in its order */
-enum { DUE_SOON_MS = 20 };      /* collects the shards that arrive together into one poll */
+enum { DUE_SOON_MS = 20 };      /* the delay that lets shards which arrive together share one poll */
 
 /* The limit on scheduled processes, of which half is kept for work that is due at once. A poll finds the work that does
  * not fit. Tests lower it. */
 extern uint32_t due_items_max;
 
-/* The number of waiting saves that closes the window. A quarter as many loads do, because their handlers then run in a
- * row. Tests lower it. */
+/* The number of waiting saves that closes the window. A quarter as many waiting loads close it too, because their
+ * handlers then run in a row. Tests lower it. */
 extern uint32_t due_window_max;
 
 /* Schedules a wake-up of a process. at_ms: Unix time; 0: now. Thread-safe. */
@@ -42,7 +42,8 @@ void due_add(struct runtime *rt, struct class *class, mesh_bytes id, uint64_t at
 /* Like due_add, on a node with a store. Returns false if the scheduler is full; a later poll then finds the work. */
 bool due_add_or_poll(struct runtime *rt, struct class *class, mesh_bytes id, uint64_t at_ms);
 
-/* Whether less than a page of processes waits to be woken, and there is room for another. Thread-safe. */
+/* Whether the scheduler needs more work: less than a page of processes waits to be woken, and there is room for
+ * another. Thread-safe. */
 bool due_runs_short(struct runtime *rt);
 
 /* Reports the end of a save of due work, which may have opened the window. Thread-safe. */
@@ -52,32 +53,36 @@ void due_note_saved(struct runtime *rt);
  * start yet, schedules it. Thread-safe. */
 void due_wake(struct runtime *rt, struct class *class, mesh_bytes id);
 
-/* Schedules a poll within a delay, which may be too long to ever pass, on a node with a store. Thread-safe. */
+/* Schedules a poll within delay_ms. A delay that is too long ever to pass is ignored. The node must have a store.
+ * Thread-safe. */
 void due_poll_after(struct runtime *rt, uint64_t delay_ms);
 
-/* For agenda_check: sets the scheduler's Unix time, and that of the next poll or wake-up of a process. False: it is
- * polling or waking now, or does not serve that process. */
+/* For agenda_check. Sets *now_ms to the scheduler's Unix time, and *at_ms to that of the next poll or of the process's
+ * next wake-up. Returns false if the scheduler is polling or waking now, or does not serve that process. */
 bool due_find_wakeup(struct runtime *rt, struct class *class, mesh_bytes id, uint64_t *now_ms, uint64_t *at_ms);
 
 /* Schedules a poll, because shards or modules were added. Does nothing without a store. Thread-safe. */
 void due_poll_soon(struct runtime *rt);
 
-/* Counts the calls of due_poll_soon, before each of which another node may have changed any row. Thread-safe. */
+/* Returns the number of calls of due_poll_soon so far. Before each of them, another node may have changed any row.
+ * Thread-safe. */
 uint32_t due_round(const struct runtime *rt);
 
 /* Makes the scheduler look for work and compare the clocks now. The test kit skips the periodic comparison, since tests
  * let months pass. Thread-safe. */
 void due_ring(struct runtime *rt);
 
-/* Returns for how long polls have failed or hung, or the alarm has been overdue; otherwise 0. Thread-safe. */
+/* Returns for how long the scheduler has been behind, because polls have failed or hung, or its alarm is overdue; or 0.
+ * Thread-safe. */
 uint64_t due_behind_ms(struct runtime *rt);
 
 /* For durable_init and durable_fini. */
 struct due_scheduler *due_create(struct runtime *rt);
 void due_free(struct due_scheduler *scheduler);
 
-/* Returns the delay of a retry, shortened by up to half if a limit has caused the error. Retries in lockstep could fill
- * that limit themselves each time. name: distinguishes the retries of one moment. */
+/* Returns the delay of a retry, shortened at random by up to half if a limit has caused the error. Retries in lockstep
+ * could otherwise fill that limit themselves each time. `name` gives different results to retries at the same
+ * moment. */
 uint64_t due_jitter_ms(const struct runtime *rt, int error, mesh_bytes name, uint64_t delay_ms);
 
 #endif

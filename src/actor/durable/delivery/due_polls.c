@@ -18,8 +18,8 @@
 
 enum {
     DUE_RETRY_MS = 500,    /* delay after a failed poll */
-    DUE_ORPHANS_MAX = 256, /* further ones are reported when these are gone */
-    DUE_CONFIRM_MS = 2000, /* from the first sighting to the first warning */
+    DUE_ORPHANS_MAX = 256, /* the most kinds of unserved work tracked; others are reported when these are gone */
+    DUE_CONFIRM_MS = 2000, /* the time from finding unserved work to the first warning */
     DUE_REPEAT_MS = 600000,
 };
 
@@ -33,7 +33,7 @@ struct due_orphan {
     struct due_orphan *next;
     struct store_id of; /* the first process seen; points into `names` */
     uint64_t warn_ns;
-    bool seen;   /* by the running poll */
+    bool seen;   /* the running poll has found this work */
     bool absent; /* the capability is missing, not the module */
     uint8_t names[];
 };
@@ -60,10 +60,11 @@ static void due_note_orphan(struct due_unserved *unserved, const struct store_id
     o->absent = absent;
 }
 
-/* Polls cover only the capabilities of this node. The others are checked at long intervals. */
+/* The state of a search for due work in the store's other capabilities. Polls cover only those of this node, and the
+ * others are checked at long intervals. */
 struct due_capabilities {
     struct due_unserved *unserved;
-    uint64_t until_ms; /* the horizon */
+    uint64_t until_ms; /* the end of the scheduler's horizon */
     uint64_t next_ms;  /* the earliest time of any later work; UINT64_MAX: none */
     uint32_t count;
     char names[DUE_ORPHANS_MAX][MESH_NAME_SIZE];
@@ -148,11 +149,11 @@ static uint64_t due_unserved_report(struct due_unserved *unserved, struct runtim
 
 struct due_query {
     struct due_polls *polls;
-    struct due_cursor at; /* stays before a result that the scheduler refuses */
+    struct due_cursor at; /* the position, which does not pass a result that the scheduler refuses */
     uint32_t received;
-    bool at_once;      /* ignore the stored times */
+    bool at_once;      /* wake the processes now, whatever their stored times */
     bool full;         /* the scheduler has refused an item, and arranged another poll */
-    uint64_t later_ms; /* the earliest time beyond the horizon; 0: none */
+    uint64_t later_ms; /* the earliest time beyond the horizon, or 0 if there is none */
 };
 
 static void due_set_cursor(struct due_cursor *at, const struct store_due *due)
@@ -163,7 +164,7 @@ static void due_set_cursor(struct due_cursor *at, const struct store_due *due)
         return;
     if (mesh_buf_append(&at->names, due->of.module.data, due->of.module.len) != MESH_OK ||
         mesh_buf_append(&at->names, due->of.id.data, due->of.id.len) != MESH_OK)
-        return; /* the results will be listed again */
+        return; /* without memory, the results will be listed again */
     at->last = (struct store_due){.of = {mesh_str(at->capability->name),
                                          {at->names.data, due->of.module.len},
                                          {at->names.data + due->of.module.len, due->of.id.len}},
@@ -175,7 +176,7 @@ static const struct store_due *due_after(const struct due_query *q)
     return q->at.last.due_ms != 0 ? &q->at.last : NULL;
 }
 
-/* Returns false if the scheduler is full. */
+/* Schedules the process of one result, or notes its work as unserved. Returns false if the scheduler is full. */
 static bool due_accept_result(const struct due_query *q, const struct store_due *due)
 {
     struct runtime *rt = q->polls->runtime;
@@ -186,10 +187,12 @@ static bool due_accept_result(const struct due_query *q, const struct store_due 
     bytes_to_text(module, due->of.module);
     const int rc = runtime_class_here(rt, module, q->at.capability->name, &class);
     if (rc == MESH_OK && class->durable) {
-        const bool may_wait = fetch_hooks_have_waiters(&rt->fetches); /* for a place, with a row that stays due */
+        /* A fetch may be waiting for a slot, while its row stays due. */
+        const bool may_wait = fetch_hooks_have_waiters(&rt->fetches);
         const uint64_t at_ms = max_u64(due->due_ms, may_wait ? rt->fetches.next_ms(rt, class, due->of.id) : 0);
         const bool is_added = due_add_or_poll(rt, class, due->of.id, q->at_once ? 0 : at_ms);
-        return is_added || (!q->at_once && at_ms != due->due_ms); /* later results may be due earlier */
+        /* If a postponed process is refused, the listing continues, because later results may be due earlier. */
+        return is_added || (!q->at_once && at_ms != due->due_ms);
     }
     if (!q->at_once && (rc == MESH_OK || rc == MESH_ENOMODULE))
         due_note_orphan(&q->polls->unserved, &due->of, false);
@@ -221,7 +224,7 @@ static void due_on_later_result(void *context, const struct store_due *due)
 /* Sets a bitmap of the store's shards that match the capability's shards held here. Returns false if none is held. */
 static bool due_held_shards(struct capability *cap, uint64_t held[STORE_SHARD_WORDS])
 {
-    /* else the two numberings do not map to each other */
+    /* The two numberings of shards map to each other only if one count divides the other. */
     const bool same = STORE_SHARDS % cap->shards == 0 || cap->shards % STORE_SHARDS == 0;
     bool any = false;
     memset(held, same ? 0 : 0xff, STORE_SHARD_WORDS * sizeof *held);
@@ -318,7 +321,8 @@ static void due_poll_capability(struct due_polls *polls, struct capability *cap,
     if (q.full)
         due_skip_backlog(&q, o);
     if (q.full || due_after(&q) != NULL || store_is_shared(store))
-        q.later_ms = until_ms; /* a listed process hides its later rows, and other nodes may add some */
+        /* The next time is unknown: a listed process hides its later rows, and other nodes may add rows. */
+        q.later_ms = until_ms;
     else if (rc == MESH_OK)
         rc = store_find_next_due(store, mesh_str(cap->name), held, due_on_later_result, &q);
     mesh_buf_fini(&q.at.names);

@@ -175,7 +175,7 @@ const char *fetch_result_describe(const struct fetch_result *result, char *text,
     return text;
 }
 
-/* An incomplete response has no status, so that a test of the status alone is enough. */
+/* An incomplete response gets the status 0, so that a handler need only test the status. */
 int fetch_result_build(const struct fetch_result *result, uint64_t attempts, mesh_buf *out)
 {
     const bool is_complete = result->error == FETCH_OK;
@@ -195,7 +195,7 @@ static uint64_t fetch_jitter(const struct fetch_record *record, uint64_t round, 
     return siphash13(key, record->key.data, record->key.len) % (max + 1);
 }
 
-/* Clients that were refused together would return together after Retry-After, so that gets jitter too. */
+/* Clients that were refused together would all return together after Retry-After, so that delay gets jitter too. */
 uint64_t fetch_retry_delay_ms(const struct fetch_record *record, uint64_t retry_after_ms)
 {
     const struct retry_policy retry = {.first_ms = (uint32_t)record->retry_ms, .max_ms = FETCH_RETRY_MAX_MS};
@@ -204,7 +204,7 @@ uint64_t fetch_retry_delay_ms(const struct fetch_record *record, uint64_t retry_
     return least_ms + fetch_jitter(record, record->attempts, full_ms / 2);
 }
 
-/* A gateway that answers 502 or 504 may have passed the request on. */
+/* The statuses 502 and 504 also leave the result unknown, because the gateway may have passed the request on. */
 void fetch_record_note_retry(struct fetch_record *record, const struct fetch_result *result, uint64_t at_ms)
 {
     if (result->error == FETCH_UNKNOWN || result->error == FETCH_TIMEOUT || result->error == FETCH_BROKEN ||

@@ -16,8 +16,8 @@
 enum { CENSUS_PAYLOAD_SIZE = 200 };
 
 struct census_result {
-    uint64_t counted_ms;  /* Unix time */
-    uint64_t last_set_ms; /* the watermark */
+    uint64_t counted_ms;  /* the Unix time of the count */
+    uint64_t last_set_ms; /* the watermark of reminders (watermark.h) */
     mesh_letter_count kinds[LETTERS_KINDS];
     struct item_list sample;
     int rc;
@@ -97,7 +97,8 @@ static void census_list(struct census_result *r, struct store *store, const stru
     }
 }
 
-/* The count skips the lookups that only the sample needs. */
+/* Counts the letters of one kind, and then takes a sample of them. The count skips the lookups that only the sample
+ * needs. */
 static void census_count_kind(struct census_result *r, struct store *store, struct letters_query query,
                               enum letters_kind kind, const _Atomic bool *stop)
 {
@@ -118,7 +119,8 @@ int letter_census_count(struct letter_census *census, struct store *store, struc
 {
     struct census_result *r = census_result_create(), *unused = r;
     r->rc = watermark_read(store, &r->last_set_ms);
-    r->counted_ms = clock_wall_ms(); /* after the read, so that a current watermark is not in the future */
+    /* The time is taken after the read, so that a current watermark is not in the future. */
+    r->counted_ms = clock_wall_ms();
     query.now_ms = r->counted_ms;
     query.context = r;
     for (enum letters_kind kind = 0; kind <= LETTERS_DEAD; kind++) /* fetches have counters of their own */

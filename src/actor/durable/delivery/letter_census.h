@@ -13,8 +13,8 @@
 #include "actor/durable/delivery/letters.h"
 
 enum {
-    LETTER_CENSUS_MAX = 10000, /* counting a kind ends with the page that reaches this, */
-    LETTER_CENSUS_PAGES = 40,  /* or with this many pages */
+    LETTER_CENSUS_MAX = 10000, /* the count of a kind ends with the page that reaches this many letters */
+    LETTER_CENSUS_PAGES = 40,  /* the most pages that the count of a kind reads */
     LETTER_CENSUS_SAMPLE = 50, /* letters of each kind that are kept for display */
 };
 
@@ -23,15 +23,15 @@ struct letter_census;
 struct letter_census *letter_census_create(void);
 void letter_census_destroy(struct letter_census *census);
 
-/* Counts the letters, and blocks. Of the query, it uses is_served and node. It ends early when *stop is set. After
- * that, or an error, the previous count remains. */
+/* Counts the letters, and blocks. It uses only is_served and node of the query. If *stop is set, it ends early. The
+ * previous count then remains, as it does after an error. */
 int letter_census_count(struct letter_census *census, struct store *store, struct letters_query query,
                         const _Atomic bool *stop);
 
 /* Fills the counts of *stats and its time, which is 0 before the first count. */
 void letter_census_read(struct letter_census *census, mesh_letter_stats *stats);
 
-/* Whether the last count has found the watermark in the future. */
+/* Whether the last count has found the watermark of reminders (watermark.h) in the future. */
 bool letter_census_has_future_watermark(struct letter_census *census);
 
 /* Builds %{counted_ms, last_set_ms, failing, post, reminder, dead, letters}. last_set_ms is the watermark.

@@ -45,7 +45,8 @@ static bool letter_edits_begin(mesh_term edit, enum letter_action *action, struc
     return refs->left > 0 && refs->left <= LETTER_EDITS_MAX;
 }
 
-/* The attempts at a receiver can only be retried: the post belongs to its sender. */
+/* Decodes and validates the next letter of an edit. A post's attempt row at its receiver can only be retried, because
+ * the post belongs to its sender. */
 static bool letter_edits_next(struct item_cursor *refs, enum letter_action action, struct letter_ref *ref)
 {
     mesh_term term;
@@ -94,7 +95,7 @@ static int letter_edits_take_back(struct letter_edit *e, const struct store_row 
     e->outcome = attempt.returned != LETTER_NOT_RETURNED ? "returning" : "unreadable";
     if (attempt.returned != LETTER_NOT_RETURNED || !letter_is_term(row->value) || posts_read(row, &post) != MESH_OK)
         return MESH_OK;
-    if (post.stream != 0) /* a cast returns to nobody */
+    if (post.stream != 0) /* a saved cast is never returned to its sender */
         return letter_edits_delete(e, LETTER_OUTGOING);
     e->outcome = "done";
     post.crashes = POSTS_DROPPED;
@@ -117,7 +118,8 @@ static int letter_edits_apply_dead(struct letter_edit *e, const struct store_row
     return rc == MESH_OK ? rows_put(e->rows, &due) : rc;
 }
 
-/* A retry leaves a claim alone: its attempt may be in progress, and a changed row would use it up. */
+/* A retry leaves a claimed fetch unchanged, because its attempt may be in progress, and a changed row would use that
+ * attempt up. */
 static int letter_edits_apply_fetch(struct letter_edit *e, const struct store_row *row)
 {
     struct fetch_record f;
@@ -184,10 +186,10 @@ enum fate letter_edits_handle(struct coroutine *c, struct message *m)
     if (step_commit_rows(c->step) == MESH_ENOMEM)
         return step_fail(c->step, STEP_CRASH, NULL, MESH_ENOMEM);
     if (gate_is_stale(g))
-        return ACTOR_KEPT; /* its next message ends the activation */
+        return ACTOR_KEPT; /* the process's next message will end the activation */
     posts_reload(c);
     saved_casts_reload(c->step);
-    const struct signal tick = {.kind = MESSAGE_FETCH}; /* ends the transfer of a deleted fetch */
+    const struct signal tick = {.kind = MESSAGE_FETCH}; /* this signal ends the transfer of a deleted fetch */
     if (actor_has_transfers(c->self.actor))
         (void)signal_push(c->self.runtime, c->worker, actor_number(c->self.actor), &tick);
     return ACTOR_KEPT;

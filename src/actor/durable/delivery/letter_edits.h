@@ -11,7 +11,7 @@
  * cannot be taken back, because it is already being returned; :sending for a fetch that is not retried, because its
  * attempt may be in progress; :unreadable if only :delete applies to it.
  *
- * A node that runs the process applies an edit in a step of it. Otherwise stored_edits.h does. */
+ * A node that runs the process applies an edit in a step of it. If no node runs it, stored_edits.h applies the edit. */
 #ifndef ACTOR_DURABLE_DELIVERY_LETTER_EDITS_H
 #define ACTOR_DURABLE_DELIVERY_LETTER_EDITS_H
 
@@ -25,7 +25,7 @@ struct coroutine;
 struct message;
 struct rows;
 
-enum { LETTER_EDITS_MAX = 1000 }; /* letters in one edit */
+enum { LETTER_EDITS_MAX = 1000 }; /* the most letters in one edit */
 
 bool letter_edits_is_valid(mesh_term edit);
 

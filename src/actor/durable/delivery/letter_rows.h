@@ -36,12 +36,20 @@
 #include "store/store.h"
 
 enum letter_kind {
-    LETTER_REMINDER = 'r',  /* name: the reminder's. Subject: its due time */
-    LETTER_INCOMING = 'i',  /* a post, at its receiver. name: the sender's posts_key. Subject: the post's number */
-    LETTER_OUTGOING = 'o',  /* a post that waits or is returned, at its sender. name: that of its row. Subject: 0 */
-    LETTER_DEAD = 'd',      /* a dead letter that is retried. name: that of its row. Subject: when it died */
-    LETTER_FETCH = 'f',     /* a fetch's outcome, or a start for it. name: the fetch's. Subject: its due time */
-    LETTER_SUCCESSOR = 's', /* name and subject: as for LETTER_REMINDER */
+    /* A reminder. The name is the reminder's, and the subject is its due time. */
+    LETTER_REMINDER = 'r',
+    /* A post at its receiver. The name is the sender's posts_key, and the subject is the post's number. */
+    LETTER_INCOMING = 'i',
+    /* A post that waits or is returned, at its sender. The name is that of its row, and the subject is 0. */
+    LETTER_OUTGOING = 'o',
+    /* A dead letter that is retried. The name is that of its row, and the subject is the time at which it was given
+     * up. */
+    LETTER_DEAD = 'd',
+    /* The outcome of a fetch, or the start of the module for one. The name is the fetch's, and the subject is its due
+     * time. */
+    LETTER_FETCH = 'f',
+    /* The successor of a reminder. The name and the subject are as for LETTER_REMINDER. */
+    LETTER_SUCCESSOR = 's',
 };
 
 static inline bool letter_is_reservation(const struct store_row *row)
@@ -57,19 +65,21 @@ enum { LETTER_NAME_BYTES = 1 + POSTS_KEY_BYTES, LETTER_KEY_BYTES = 16, LETTER_RE
 
 struct letter_attempt {
     uint64_t subject; /* the row is stale unless this matches the message */
-    uint64_t nonce;   /* tells a reminder or a reservation from an earlier one with the same name; 0: none */
+    uint64_t nonce;   /* distinguishes a reminder or reservation from an earlier one of the same name; or 0 */
     struct attempts history;
     uint8_t returned;                /* enum letter_return, for LETTER_OUTGOING and a reservation */
-    char reason[LETTER_REASON_SIZE]; /* of the last delay, for people; NUL-terminated */
+    char reason[LETTER_REASON_SIZE]; /* a text for people that explains the last delay; NUL-terminated */
 };
 
-/* The views point into the row. */
+/* A decoded dead letter. The views point into its row. */
 struct letter_dead {
-    mesh_term info;  /* {:reminder, …}, {:fetched, …}, {:returned, …} or {:cast, To, Payload, InitArg} */
-    mesh_bytes key;  /* the attempt key: LETTER_KEY_BYTES */
-    mesh_term every; /* of a repeating reminder that was stopped with it; otherwise 0, or empty for the encoder */
+    mesh_term info; /* {:reminder, …}, {:fetched, …}, {:returned, …} or {:cast, To, Payload, InitArg} */
+    mesh_bytes key; /* the attempt key, of LETTER_KEY_BYTES bytes */
+    /* The schedule of a repeating reminder that was stopped with this letter. Otherwise it is 0, for which the encoder
+     * also accepts an empty term. */
+    mesh_term every;
     uint32_t attempts;
-    uint64_t died_ms; /* Unix time */
+    uint64_t died_ms; /* the Unix time at which the message was given up */
     mesh_bytes reason;
 };
 

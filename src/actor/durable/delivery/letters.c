@@ -20,11 +20,12 @@
 #include "store/page.h"
 
 enum {
-    LETTERS_LOOKUPS_MAX = 256, /* a page ends at this many, since each may be a round trip */
+    LETTERS_LOOKUPS_MAX = 256, /* a page ends after this many lookups, since each may be a round trip */
     LETTERS_FILTER_BYTES = 512,
 };
 
-/* The parts that have letters, in the order of a listing. A cursor has the index, so new parts go last. */
+/* The parts of the store that have letters, in the order of a listing. A cursor stores an index of this array, so new
+ * parts go last. */
 static const struct {
     uint8_t part;
     enum letters_kind kind;
@@ -157,7 +158,7 @@ static void letters_visit_post(struct letters_scan *s, const struct store_row *r
     }
     letter.to = (struct store_id){post.capability, post.module, post.id};
     letter.payload = post.payload;
-    if (posts_is_seal_number(posts_number_of(row->name))) { /* no message, so it is never stuck */
+    if (posts_is_seal_number(posts_number_of(row->name))) { /* a seal is no message, so it is never stuck */
         if (s->query->is_served == NULL)
             letters_report(s, &letter);
         return;
@@ -222,7 +223,7 @@ static void letters_visit_dead(struct letters_scan *s, const struct store_row *r
     letters_report(s, &letter);
 }
 
-/* The due time of a claim says nothing, since a stream may stay open long after it. */
+/* The due time of a claimed fetch does not show that it is stuck, since a stream may stay open long after that time. */
 static void letters_visit_fetch(struct letters_scan *s, const struct store_row *row, struct letter letter)
 {
     struct fetch_record f;
@@ -326,7 +327,7 @@ int letters_list(struct store *store, const struct letters_query *query, mesh_bu
 {
     struct letters_scan s = {.store = store, .query = query};
     struct store_page page = {0};
-    LOCAL_BUF(previous); /* s.last points into it */
+    LOCAL_BUF(previous); /* a copy of the cursor, into which s.last points */
     s.rc = mesh_buf_append(&previous, cursor->data, cursor->len);
     if (s.rc == MESH_OK)
         s.rc = letters_read_cursor(&s, mesh_buf_term(&previous));

@@ -25,37 +25,41 @@ enum { LETTERS_OVERDUE_MS = 2500, LETTERS_LABEL_SIZE = 24, LETTERS_SEARCH_PAGES 
 
 /* Identifies a letter within its process, for an edit. */
 struct letter_ref {
-    uint8_t part; /* STORE_ATTEMPT: a post at its receiver */
+    uint8_t part; /* a store_part; STORE_ATTEMPT stands for a post at its receiver */
     mesh_bytes name;
-    uint64_t subject; /* as in its attempt row, or a fetch's start; tells it from a later one of the same name */
+    /* The subject of the letter's attempt row, or the creation time of a fetch. It distinguishes the letter from a
+     * later one of the same name. */
+    uint64_t subject;
 };
 
-/* The views are valid during the callback that receives it. */
+/* One letter of a listing. The views are valid during the callback that receives it. */
 struct letter {
     enum letters_kind kind;
     struct store_id of;
     struct letter_ref ref;
-    mesh_bytes label;   /* for people: the name of a reminder or fetch, or else a number */
-    const char *status; /* waiting, dropping or returning; overdue; dead or retrying; fetch_record_status */
-    uint64_t since_ms;  /* Unix time; 0: unknown */
-    uint32_t attempts;  /* that have failed */
-    mesh_bytes reason;  /* may be empty */
+    mesh_bytes label; /* a label for people: the name of a reminder or fetch, or else a number */
+    /* For a post "waiting", "dropping" or "returning"; for a reminder "overdue"; for a dead letter "dead" or
+     * "retrying"; for a fetch its fetch_record_status. */
+    const char *status;
+    uint64_t since_ms;  /* the Unix time from which the letter's age counts, or 0 if unknown */
+    uint32_t attempts;  /* the number of failed attempts */
+    mesh_bytes reason;  /* why the letter waits or was given up; may be empty */
     mesh_term payload;  /* nil if the row is unreadable */
-    struct store_id to; /* of a post; otherwise capability.data is NULL */
+    struct store_id to; /* the receiver of a post; otherwise capability.data is NULL */
     /* The post's attempts at its receiver, if this store has any; otherwise name.data is NULL. */
     struct letter_ref at_receiver;
-    const struct fetch_record *fetch; /* of a fetch that is readable; otherwise NULL */
+    const struct fetch_record *fetch; /* the record of a readable fetch; otherwise NULL */
 };
 
 struct letters_query {
     struct store_id like; /* as in struct store_rows_query */
-    unsigned kinds;       /* bits by enum letters_kind */
-    bool brief;           /* saves lookups: attempts and reason may be missing */
+    unsigned kinds;       /* the kinds to list, with a bit for each enum letters_kind */
+    bool brief;           /* skip some lookups, so that a letter's attempts and reason may be missing */
     uint64_t now_ms;
     /* Whether a node is expected to run the process. NULL lists the messages in transit too. */
     bool (*is_served)(void *node, const struct store_id *of);
     void *node;
-    void (*found)(void *context, const struct letter *letter); /* may call into the store */
+    void (*found)(void *context, const struct letter *letter); /* gets each letter; may call into the store */
     void *context;
 };
 

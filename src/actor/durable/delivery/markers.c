@@ -33,22 +33,22 @@
 #include "store/edit.h"
 
 enum {
-    MARKER_QUICK_TRIES = 4, /* of an edit, without a pause */
+    MARKER_QUICK_TRIES = 4, /* the number of tries of an edit without a pause */
     MARKER_PAUSE_MS = 100,
     MARKER_STOP_CHECK_MS = 100,
-    MARKER_WITHDRAW_MS = 600000, /* the deadline of a withdrawal */
+    MARKER_WITHDRAW_MS = 600000, /* the longest time for which a withdrawal is tried */
 };
 
 struct marker {
-    struct deadline alarm;      /* first; used only by the handler's worker */
-    struct deadline stop_check; /* likewise */
-    _Atomic uint32_t refs;      /* the delivery, and the task that answers. The fields below are constant */
+    struct deadline alarm;      /* must be the first member; used only by the handler's worker */
+    struct deadline stop_check; /* also used only by the handler's worker */
+    _Atomic uint32_t refs;      /* held by the delivery, and by the task that answers. The members below are constant */
     uint32_t probe_ms;
-    struct gate *gate;             /* a reference: after a fatal signal, the alarms outlive the process */
-    struct letter_attempt attempt; /* as it was marked */
+    struct gate *gate;             /* holds a reference, because after a fatal signal the alarms outlive the process */
+    struct letter_attempt attempt; /* the attempt as it was when the marker was committed */
     enum letter_kind kind;
     mesh_bytes name;
-    uint8_t bytes[]; /* of the name */
+    uint8_t bytes[]; /* the bytes of `name` */
 };
 
 /* Acquire-release: the last owner frees the marker after the other's reads. */
@@ -63,13 +63,14 @@ static void marker_release(struct marker *marker)
 /* ---- Editing the stored row ---- */
 
 struct marker_edit {
-    struct store_save save; /* first */
+    struct store_save save; /* must be the first member */
     const struct marker *marker;
     bool (*apply)(struct attempts *stored, const struct attempts *marked);
     struct task_job *waiter;
 };
 
-/* As for the process's own saves, an outcome counts only once the database is proven. */
+/* Completes the save of an edit. As with the process's own saves, its outcome is withheld until the nodes have proven
+ * that they share the database. */
 static void marker_on_saved(struct store_save *save, int outcome)
 {
     const struct marker_edit *e = (struct marker_edit *)save;
@@ -112,7 +113,7 @@ static int marker_change(void *context, const struct store_try *loaded)
     return rc ? rc : e.save.outcome;
 }
 
-/* Runs as user code. */
+/* Applies an edit to the stored attempt row. Runs as user code. */
 static int marker_run_edit(struct marker_edit e)
 {
     return store_edit(e.marker->gate->runtime->durable->store, &(struct store_edit_plan){.of = gate_id(e.marker->gate),
@@ -125,7 +126,7 @@ static int marker_run_edit(struct marker_edit e)
 
 /* ---- While the handler runs ---- */
 
-/* After a failure, the next alarm tries again. */
+/* The task that answers the probes of a marker. After a failure, the next alarm tries again. */
 static int marker_answer_task(mesh_node *node, void *arg)
 {
     const int rc = marker_run_edit((struct marker_edit){.marker = arg, .apply = attempts_answer});
@@ -139,7 +140,8 @@ static void marker_arm(struct worker *w, struct marker *marker)
     wheel_add(&w->deadlines, &marker->alarm.timer, worker_clock(w) + marker->probe_ms * NS_PER_MS);
 }
 
-/* Relaxed: only this worker adds a reference, and the start of the task publishes it. */
+/* Starts a task that answers probes, unless one is still running. Relaxed: only this worker adds a reference, and the
+ * start of the task publishes it. */
 static void marker_on_alarm(struct worker *w, struct deadline *alarm)
 {
     struct marker *marker = (struct marker *)alarm;
@@ -165,7 +167,7 @@ static int marker_clear(struct worker *w, const struct marker *marker)
 
 static void marker_check_stop(struct worker *w, struct deadline *check)
 {
-    if (crash_has_happened(w->runtime)) /* that is a death */
+    if (crash_has_happened(w->runtime)) /* a crash is a real death, so the marker must stay */
         return;
     if (state_stop_began_ns(w->runtime) == 0 ||
         marker_clear(w, container_of(check, struct marker, stop_check)) != MESH_OK)
@@ -194,7 +196,7 @@ void marker_begin(struct coroutine *c)
 /* ---- After the attempt ---- */
 
 struct marker_sleeper {
-    struct deadline alarm; /* first */
+    struct deadline alarm; /* must be the first member */
     struct coroutine *coroutine;
 };
 
@@ -203,7 +205,7 @@ static void marker_end_pause(struct worker *w, struct deadline *alarm)
     coroutine_resume(w, ((struct marker_sleeper *)alarm)->coroutine, MESH_OK);
 }
 
-/* Unlike task_sleep, it needs no spare stack. */
+/* Suspends c for MARKER_PAUSE_MS. Unlike task_sleep, it needs no spare stack. */
 static void marker_pause(struct coroutine *c)
 {
     struct marker_sleeper sleeper = {{.expired = marker_end_pause}, c};

@@ -4,10 +4,11 @@
 
 struct coroutine;
 
-/* Begins to look after the marker that the running delivery has committed. */
+/* Begins to answer probes of the marker that the running delivery has committed, and to clear it if the node stops. */
 void marker_begin(struct coroutine *c);
 
-/* Follows the gate_save that ends an attempt. With a shared store, or for a suspect, waits until its marker is gone. */
+/* Call this after the gate_save that ends an attempt. With a shared store, or for a suspect, it waits until the
+ * attempt's marker is gone from the store. */
 void marker_end(struct coroutine *c);
 
 #endif

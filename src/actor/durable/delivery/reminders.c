@@ -21,10 +21,10 @@
 
 struct reminders_occurrence {
     const struct store_row *row;
-    mesh_term every, message; /* in the row */
-    mesh_term info;           /* for the handler */
-    uint64_t next_ms;         /* 0: it does not repeat */
-    uint64_t now_ms;          /* its missed times are counted up to this one */
+    mesh_term every, message; /* these point into the row */
+    mesh_term info;           /* the info message for the handler */
+    uint64_t next_ms;         /* the reminder's next time, or 0 if it does not repeat */
+    uint64_t now_ms;          /* the time up to which missed occurrences are counted */
     mesh_reason why;          /* empty, unless this node cannot tell the next time of a cron reminder */
 };
 
@@ -72,7 +72,7 @@ static int reminders_advance(mesh_term every, uint64_t due_ms, uint64_t now_ms, 
     return rc;
 }
 
-/* A reminder that stays due keeps its turn. */
+/* Sets a reminder, and replaces any of the same name. One that stays due keeps its turn in the current round. */
 static int reminders_replace(struct step *s, mesh_bytes name, uint64_t at_ms, mesh_term every, mesh_term message)
 {
     const struct store_row *old = rows_find(s->gate->rows, STORE_REMINDER, name);
@@ -100,8 +100,9 @@ static int reminders_put_successor(struct rows *rows, const struct store_row *du
     return rc ? rc : rows_put(rows, &row);
 }
 
-/* Returns the first time of a successor. If o has been delayed beyond at_ms, and has counted a missed time since, a
- * repeating successor skips the times that have passed, so that no period counts twice. */
+/* Returns the first time of a successor that was set for at_ms. The occurrence o may have been delayed beyond at_ms,
+ * and have counted a missed time since. A repeating successor then skips the times that have passed, so that no period
+ * counts twice. */
 static uint64_t reminders_successor_ms(const struct reminders_occurrence *o, uint64_t at_ms, mesh_term every)
 {
     uint64_t counted_ms = UINT64_MAX, missed;
@@ -112,7 +113,7 @@ static uint64_t reminders_successor_ms(const struct reminders_occurrence *o, uin
     return at_ms;
 }
 
-/* Sets the successor, if there is one, of an occurrence that is done. */
+/* After an occurrence of a reminder is done, sets the reminder's successor, if it has one. */
 static int reminders_promote_successor(struct step *s, void *letter)
 {
     const struct reminders_occurrence *o = letter;
@@ -132,7 +133,8 @@ static int reminders_promote_successor(struct step *s, void *letter)
 
 /* ---- Setting ---- */
 
-/* Returns the time for which 0 stands. A series counts its repeats from now, unless it is due already. */
+/* Returns the due time of a reminder that is set for the time 0. A repeating one counts its repeats from now, unless
+ * the same reminder is already due. */
 static uint64_t reminders_at_once_ms(const struct store_row *pending, mesh_term every, mesh_term message)
 {
     if (mesh_match(every, "0") == MESH_OK)
@@ -160,7 +162,8 @@ static int reminders_schedule(struct coroutine *c, mesh_bytes name, uint64_t at_
     const bool renews_series =
         callback_is_start(&c->self) && mesh_match(every, "0") != MESH_OK && !rows_is_of_step(rows, pending);
     const bool has_same_time = pending->due_ms == due_ms || (fires_first && due_ms <= now_ms) || renews_series;
-    if (has_same_time && reminders_row_has(pending, every, message)) { /* it keeps its attempts and its key */
+    /* A reminder that is unchanged keeps its attempts and its key. */
+    if (has_same_time && reminders_row_has(pending, every, message)) {
         rows->ahead_version = 0;
         return delivery_drop_row(rows, LETTER_SUCCESSOR, name);
     }
@@ -180,7 +183,7 @@ int reminders_set_every(struct coroutine *c, mesh_bytes name, uint64_t every_ms,
     const struct store_row *pending = rows_find(c->step->gate->rows, STORE_REMINDER, name);
     const uint64_t now_ms = clock_wall_ms();
     LOCAL_BUF(every);
-    (void)mesh_put_uint(&every, every_ms); /* it fits the inline space */
+    (void)mesh_put_uint(&every, every_ms); /* a number fits into the buffer's inline space */
     if (pending == NULL || !callback_is_start(&c->self) ||
         !reminders_row_has(pending, mesh_buf_term(&every), (mesh_term){0}))
         return reminders_set(c, name, now_ms + every_ms, every_ms, message);
@@ -203,7 +206,8 @@ static int reminders_begin_cron(struct coroutine *c, mesh_bytes name, uint64_t a
     return rc ? rc : reminders_schedule(c, name, at_ms, every, message);
 }
 
-/* Keeping the time needs no zone, so a process can also start on a node that lacks it. */
+/* A reminder with the same schedule keeps its time. That needs no time zone, so the process can also start on a node
+ * that lacks the zone. */
 int reminders_set_cron(struct coroutine *c, mesh_bytes name, mesh_bytes cron, mesh_bytes zone, mesh_term message)
 {
     const struct store_row *pending = rows_find(c->step->gate->rows, STORE_REMINDER, name);
@@ -272,7 +276,7 @@ static uint64_t reminders_find_first(struct rows *rows, uint64_t now_ms, bool in
             next_ms = due_ms;
         }
         if (due_ms == each->due_ms)
-            break; /* only a row that waits for a retry, a place or a round lets later ones pass */
+            break; /* later rows can pass only one that waits for a retry, a fetch slot or the next round */
     }
     return next_ms;
 }
@@ -285,7 +289,7 @@ uint64_t reminders_next_ms(const struct gate *g, uint64_t now_ms, const struct s
     return first_ms;
 }
 
-/* Uses up the turn of the next row. If it has none, a round begins. */
+/* Uses up the turn of the row that fires next. If that row has no turn, a new round begins. */
 static void reminders_take_turn(struct rows *rows, const struct store_row *row, uint64_t now_ms)
 {
     const bool begins_round = !rows_has_turn(row);
@@ -325,11 +329,13 @@ static int reminders_put_back(struct step *s, void *letter, uint64_t wait_ms)
 {
     const struct reminders_occurrence *o = letter;
     (void)wait_ms;
-    rows_set_turn(o->row, true); /* it stays if no handler has run, whereas a new row has none */
+    /* The old row stays if no handler has run, and gets its turn back. A row that is written anew has no turn. */
+    rows_set_turn(o->row, true);
     return s->delivery->retry_requested ? rows_put(s->gate->rows, o->row) : MESH_OK;
 }
 
-/* A repeating reminder continues with its next time, unless it has ended nodes: it would end more at each. */
+/* Turns an occurrence into a dead letter. A repeating reminder continues with its next time, unless it has killed
+ * nodes, since it would do so again each time. */
 static int reminders_give_up(struct step *s, void *letter)
 {
     struct reminders_occurrence *o = letter;
@@ -342,8 +348,8 @@ static int reminders_give_up(struct step *s, void *letter)
     return rc ? rc : reminders_promote_successor(s, o);
 }
 
-/* This is where a reminder fires: the handler gets it as an info message, in the step that updates its row. A cron
- * reminder whose zone this node lacks is postponed without an attempt, so it is never given up. */
+/* The handler gets the reminder as an info message, in the step that updates its row. A cron reminder whose zone this
+ * node lacks is postponed without an attempt, so it is never given up. */
 enum fate reminders_fire(struct step *s, struct message *m, const struct store_row *row)
 {
     static const struct letter_ops ops = {.before = reminders_consume,

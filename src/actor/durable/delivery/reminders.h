@@ -9,8 +9,9 @@
  *
  * Fetches that are not being sent are in the same order, and fetch_hooks.fire handles them.
  *
- * A start does not replace a reminder that is due, or one that sets it each time would keep it from ever firing. The
- * new setting is saved as its *successor* (letter_rows.h), which takes effect when the due one is handled or given up.
+ * An init or restore does not replace a reminder that is due. Otherwise one that sets the reminder at each start would
+ * keep it from ever firing. The new setting is saved as its *successor* (letter_rows.h), which takes effect when the
+ * due one is handled or given up.
  *
  * All functions need ownership of the process. */
 #ifndef ACTOR_DURABLE_DELIVERY_REMINDERS_H
@@ -30,7 +31,7 @@ struct rows;
 struct step;
 struct store_row;
 
-enum { REMINDERS_MAX = 1000 }; /* per process */
+enum { REMINDERS_MAX = 1000 }; /* the most reminders that a process may have */
 
 #define REMINDERS_CRON "%{cron: ~b, zone: ~b}" /* the pattern of a cron reminder's schedule */
 
@@ -40,7 +41,8 @@ int reminders_set(struct coroutine *c, mesh_bytes name, uint64_t at_ms, uint64_t
 int reminders_set_every(struct coroutine *c, mesh_bytes name, uint64_t every_ms, mesh_term message);
 int reminders_cancel(struct coroutine *c, mesh_bytes name);
 
-/* Implements mesh_remind_cron likewise. Further errors, whose reason it logs: those of cron_advance. */
+/* Implements mesh_remind_cron with validated arguments. Errors: as above, and those of cron_advance, whose reason is
+ * logged. */
 int reminders_set_cron(struct coroutine *c, mesh_bytes name, mesh_bytes cron, mesh_bytes zone, mesh_term message);
 
 /* Sets a repeating reminder again, from the info message of one of its occurrences, unless its name is in use or
@@ -50,7 +52,7 @@ int reminders_resume(struct coroutine *c, mesh_term info, mesh_term every);
 /* Deletes all reminders and fetches, with their attempts and dead letters. rows may be NULL. Errors: MESH_ENOMEM. */
 int reminders_forget(struct rows *rows);
 
-/* A source of the agenda: the reminders, and the fetches that are not being sent. */
+/* A source of due work for the agenda (agenda.h): the reminders, and the fetches that are not being sent. */
 uint64_t reminders_next_ms(const struct gate *g, uint64_t now_ms, const struct store_row **row);
 enum fate reminders_fire(struct step *s, struct message *m, const struct store_row *row);
 

@@ -9,7 +9,8 @@
 #include "base/util/bytes.h"
 #include "store/store.h"
 
-/* Names break ties, so that a simulation repeats. Addresses tell a row from the one that replaces it. */
+/* Whether row a sorts after row b. Names break ties, so that a simulation is repeatable. Addresses distinguish a row
+ * from the one that replaces it. */
 static bool reminders_order_is_later(const struct store_row *a, const struct store_row *b)
 {
     if (a->due_ms != b->due_ms)

@@ -13,11 +13,11 @@ struct reminders_order {
     uint64_t reads; /* calls of reminders_order_at, by which tests count work */
 };
 
-/* The row's due time must not change until it is removed. */
+/* These add and remove a row. Its due time must not change until it is removed. */
 void reminders_order_add(struct reminders_order *order, const struct store_row *row);
 void reminders_order_remove(struct reminders_order *order, const struct store_row *row);
 
-/* Returns the row with `rank` earlier ones. Rows with equal times are in order of their names. */
+/* Returns the row at this rank; 0 is the earliest. Rows with equal times are in the order of their names. */
 const struct store_row *reminders_order_at(struct reminders_order *order, uint32_t rank);
 
 void reminders_order_fini(struct reminders_order *order);

@@ -1,7 +1,8 @@
 /* The watermark: about the latest time at which any node has set a reminder in a store.
  *
  * A reminder's row has only its due time. If a clock that was ahead has set it, it waits too long, and nothing in the
- * row shows that. A watermark that lies in the future does, also after a restart, so `mesh doctor` can report it.
+ * row shows that. A watermark that lies in the future does show it, even after a restart, so `mesh doctor` can report
+ * it.
  *
  * The watermark is the system row of part STORE_CLOCK with an empty name. Its value has two big-endian Unix times of 64
  * bits, in milliseconds: the watermark, and when a node first found it in the future, or 0. A day after that it is
@@ -18,7 +19,7 @@ enum { WATERMARK_EVERY_MS = 60000, WATERMARK_KEPT_MS = 86400000 };
 struct watermark {
     struct background job;
     bool is_written;           /* false in the test kit, where the extra commit would take a user's injected fault */
-    _Atomic uint64_t noted_ms; /* of the last request. Relaxed: it only limits the rate */
+    _Atomic uint64_t noted_ms; /* the time of the last request for a renewal. Relaxed: it only limits the rate */
 };
 
 void watermark_init(struct watermark *w, struct runtime *rt);

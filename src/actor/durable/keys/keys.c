@@ -87,11 +87,11 @@ struct keys_call {
     mesh_bytes key;
     mesh_bytes bare; /* the key's alias, or else the key */
     mesh_term payload;
-    mesh_bytes compared; /* the terms of the payload that a repeat must have too */
-    uint64_t hash;       /* of those bytes */
+    mesh_bytes compared; /* the part of the payload that must be equal in a repeat */
+    uint64_t hash;       /* the hash of `compared` */
 };
 
-/* It is the same on every node. */
+/* Hashes the bytes of a payload. The result is the same on every node. */
 static uint64_t keys_hash_payload(mesh_bytes bytes)
 {
     return siphash13((struct siphash_key){0, 0}, bytes.data, bytes.len);
@@ -107,7 +107,7 @@ static int keys_hash_canonical(const struct keys_call *call, uint64_t *hash)
     return rc;
 }
 
-/* Sets the key, its alias and the payload. */
+/* Decodes the key, its alias and the payload of m into *call. Returns false if the body is invalid. */
 static bool keys_decode_body(const struct message *m, struct keys_call *call)
 {
     const mesh_term body = message_term(m);
@@ -124,9 +124,12 @@ static bool keys_decode(const struct message *m, struct keys_call *call)
         return false;
     mesh_reader rest = mesh_reader_of(call->payload);
     uint32_t arity;
-    const bool key_has_subject = m->client && *(const char *)call->key.data == '\0'; /* not that of mesh call --as */
+    /* The key of a client's request includes its subject, except for a request from `mesh call --as`. */
+    const bool key_has_subject = m->client && *(const char *)call->key.data == '\0';
     if (key_has_subject && mesh_read_tuple(&rest, &arity) == MESH_OK && mesh_read_skip(&rest) == MESH_OK)
-        (void)mesh_read_skip(&rest); /* the client of {:request, Client, Name, Payload}, whose token may be renewed */
+        /* Leave out the Client of {:request, Client, Name, Payload}, because its token may be renewed before a
+         * repeat. */
+        (void)mesh_read_skip(&rest);
     call->compared = (mesh_bytes){rest.at, (size_t)(rest.end - rest.at)};
     call->hash = keys_hash_payload(call->compared);
     return true;
@@ -136,10 +139,11 @@ static bool keys_decode(const struct message *m, struct keys_call *call)
  *
  * The keys of requests that a process refuses must not fill the store. A refusal that is temporary or has no effect
  * needs no key, since its handler can run again. Any other refusal is stored, even if the handler has only asked
- * another process about the client. So each subject has an allowance of those at each process, which an accepted
- * request renews. Beyond it, a request with a new key is refused before its handler runs. */
+ * another process about the client. So each subject, the client's identity, has an allowance of stored refusals at each
+ * process, which an accepted request renews. Beyond it, a request with a new key is refused before its handler runs. */
 
-enum { KEYS_REFUSALS_MAX = 100, KEYS_REFUSAL_S = 60 /* after which one more is allowed */ };
+/* A subject may have KEYS_REFUSALS_MAX stored refusals, and one more after every KEYS_REFUSAL_S seconds. */
+enum { KEYS_REFUSALS_MAX = 100, KEYS_REFUSAL_S = 60 };
 
 /* Whether m, which has its outcome, is a client's call that was refused or dropped. */
 static bool keys_is_refusal(const struct message *m)
@@ -147,7 +151,8 @@ static bool keys_is_refusal(const struct message *m)
     return m->client && (m->error != MESH_OK || m->runtime->clients.is_refusal(payload_term(&m->reply)));
 }
 
-/* Whether m, which has its outcome, was refused with 429 or 503. A plain handler gives a client the status itself. */
+/* Whether m, which has its outcome, was refused with 429 or 503. A plain handler puts the status into its reply to a
+ * client. */
 static bool keys_is_temporary(const struct message *m)
 {
     int status = 0;
@@ -173,8 +178,9 @@ static bool keys_step_has_effect(struct coroutine *c, const struct message *m)
 
 /* ---- Allowances ----
  *
- * They outlive activations, in a table of the node. A slot has the upper half of a hash, and the second at which the
- * allowance is whole again. A collision only renews an allowance. Relaxed: a slot orders no other data. */
+ * Allowances outlive activations, so they are in a table of the node. A slot has the upper half of the hash of a
+ * process and a subject, and the second at which the allowance is whole again. A collision only renews an allowance.
+ * Relaxed: a slot orders no other data. */
 
 struct keys_allowance {
     _Atomic uint64_t *slot;
@@ -182,7 +188,8 @@ struct keys_allowance {
     uint32_t now_s, used_s;
 };
 
-/* request: the payload of a client's keyed call, here and below. */
+/* Looks up the allowance of a request's subject. Here and below, `request` is the payload of a client's call with a
+ * key. */
 static struct keys_allowance keys_allowance_of(const struct gate *g, mesh_term request)
 {
     const struct runtime *rt = g->runtime;
@@ -239,13 +246,14 @@ void keys_drop_tentative(struct gate *g)
 
 /* ---- Rows ---- */
 
-/* Identifies a key among the waiters. */
+/* Returns the hash that identifies a key in the table of waiting calls. */
 static uint64_t keys_hash(const struct gate *g, mesh_bytes key)
 {
     return siphash13(g->runtime->key, key.data, key.len);
 }
 
-/* Returns the name of the companion of a key whose row has this hash. A client's key begins with only one NUL. */
+/* Returns the name of the companion row of a key whose row has this hash. The name begins with two NULs, and a client's
+ * key with only one, so they cannot collide. */
 static mesh_bytes keys_companion_name(mesh_bytes bare, uint64_t hash, uint8_t name[KEYS_COMPANION_BYTES])
 {
     name[0] = name[1] = '\0';
@@ -271,7 +279,8 @@ static int keys_put_companion(struct gate *g, const struct keys_call *call, uint
     return rows_put(gate_rows(g), &row);
 }
 
-/* Writes a key's rows. reply.data NULL: there is no reply yet. is_tentative: keys_drop_tentative may delete them. */
+/* Writes the rows of a key. reply.data is NULL if there is no reply yet. If is_tentative is set, keys_drop_tentative
+ * may delete the rows. */
 static int keys_put_until(struct gate *g, const struct keys_call *call, mesh_term reply, uint64_t due_ms,
                           bool is_tentative)
 {
@@ -314,7 +323,7 @@ static int keys_release(struct gate *g, const struct message *m, const struct ke
         keys_waiters_payload_of(&keys_of(g)->waiters, keys_hash(g, call->bare)) != NULL)
         return MESH_OK;
     const struct store_row *row = rows_find(g->rows, STORE_KEY, call->key);
-    if (row != NULL && row->value.len > KEYS_HASH_BYTES) /* the key has expired, and a later call has used it */
+    if (row != NULL && row->value.len > KEYS_HASH_BYTES) /* the key has expired, and a later call has used it again */
         return MESH_OK;
     keys_of(g)->batch_version = g->version.count + 1;
     return keys_put_until(g, call, (mesh_term){0}, STORE_DUE_AT_ONCE, false);
@@ -348,7 +357,8 @@ static bool keys_wait_with_first(struct coroutine *c, struct message *m, const s
     return rc == MESH_OK || keys_fail(c, m, rc, (mesh_term){0});
 }
 
-/* Handles m, a repeat of a call that is repeatable, and whose payload has this canonical hash. */
+/* Handles m, a repeat of a deferred call that may be repeated, and so has no row yet. `payload` is the canonical hash
+ * of that call's payload. */
 static void keys_handle_early_repeat(struct coroutine *c, struct message *m, const struct keys_call *call,
                                      uint64_t payload)
 {
@@ -382,7 +392,7 @@ static bool keys_is_live(const struct store_row *row)
     return row != NULL && row->value.len >= KEYS_HASH_BYTES && row->due_ms > clock_wall_ms();
 }
 
-/* A durable_names_fn. */
+/* A durable_names_fn that names the rows which a queued call with a key will need. */
 static void keys_name_ahead(struct gate *g, const struct message *m, struct durable_names *names)
 {
     struct keys_call call;
@@ -404,7 +414,8 @@ static int keys_find_live(struct coroutine *c, const struct keys_call *call, con
     return rc;
 }
 
-/* Gives a call the hash that its key was saved with, if that is of an equal payload. May suspend c. */
+/* Sets call->hash to `saved`, the hash in the key's row, if the two payloads are equal but encoded differently. May
+ * suspend c. */
 static int keys_adopt_hash(struct coroutine *c, struct keys_call *call, uint64_t saved)
 {
     uint8_t name[KEYS_COMPANION_BYTES];
@@ -428,7 +439,8 @@ static bool keys_begin(struct coroutine *c, struct message *m, mesh_term *payloa
     int rc = keys_decode(m, &call) ? keys_find_live(c, &call, &row) : MESH_EINVAL;
     if (rc == MESH_OK && row != NULL && load_le64(row->value.data) != call.hash) {
         rc = keys_adopt_hash(c, &call, load_le64(row->value.data));
-        rc = rc ? rc : keys_find_live(c, &call, &row); /* the companion's lookup may have evicted the row */
+        /* Find the row again, since the lookup of the companion may have evicted it. */
+        rc = rc ? rc : keys_find_live(c, &call, &row);
     }
     if (rc == MESH_OK && row != NULL) {
         keys_handle_repeat(c, m, &call, row);
@@ -506,7 +518,8 @@ enum fate keys_receive(struct runtime *rt, struct coroutine *c, struct actor *a,
     if (durable_start(c, m) != MESH_OK)
         return process_fail_start(c, m, MESH_EINIT);
     const int rc = process_run_handler(c->worker, c, a, m, payload);
-    const bool leaves_nothing = c->self.requests.forget && actor_is_tentative(a); /* it has refused a stranger */
+    /* A tentative process that has refused its client is forgotten, and so stores no key. */
+    const bool leaves_nothing = c->self.requests.forget && actor_is_tentative(a);
     const bool has_failed = (rc != MESH_OK && rc != MESH_EREPLIED) || c->step->void_error != MESH_OK;
     const int recorded = !has_failed && !leaves_nothing ? keys_end(c, m) : MESH_OK;
     return process_after_handler(rt, c, a, m, rc != MESH_OK ? rc : recorded);
@@ -518,8 +531,8 @@ void keys_store_reply(struct gate *g, struct worker *w, struct message *m)
 {
     struct keys_call call;
     mesh_term reply = payload_term(&m->reply);
-    const bool is_tentative =
-        m->once == MESSAGE_ONCE_KEY /* a failed step */ && actor_is_tentative(worker_running(w)->self.actor);
+    /* Only the refusal of a failed step gets here with MESSAGE_ONCE_KEY. */
+    const bool is_tentative = m->once == MESSAGE_ONCE_KEY && actor_is_tentative(worker_running(w)->self.actor);
     if (!keys_decode(m, &call))
         return;
     const bool is_temporary = keys_is_temporary(m);
@@ -560,7 +573,7 @@ enum fate keys_handle_reply(struct coroutine *c, struct message *m)
     return ACTOR_KEPT;
 }
 
-/* The repeats of a first call are given back with it. */
+/* The key of a deferred call is removed from the waiters. Its repeats are given back together with that call. */
 void keys_withdraw_call(struct message *m)
 {
     struct gate *g = m->gate;

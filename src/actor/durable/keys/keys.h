@@ -18,8 +18,9 @@
  * and the next one is handled anew. Only a key that mesh_commit has used stays, without a reply.
  *
  * A repeat needs an equal payload, which may be encoded otherwise: a BEAM orders a map's atoms as it has loaded them.
- * But the row has the hash of the payload's bytes. Unless those are canonical (base/term/canonical.c), it gets a
- * companion, which is stored like an unused key. That is read only if a repeat has other bytes:
+ * But the row has the hash of the payload's bytes. Unless those bytes are canonical (base/term/canonical.c), the key
+ * gets a *companion* row, which is stored like a key that no caller uses. The companion is read only if a repeat has
+ * other bytes:
  *
  *     name   two NULs, and a hash of the key and of the payload's hash
  *     value  the hash of the payload's canonical encoding
@@ -53,7 +54,8 @@ struct worker;
 
 enum { KEYS_DEFAULT_MS = 24 * 60 * 60 * 1000 }; /* lifetime of a key, unless the module sets key_ms */
 
-/* The number of saved keys at which a process evicts them. A quarter of it is a batch of deletions. Tests lower it. */
+/* The number of saved keys in memory at which a process evicts them. A sweep deletes a quarter as many expired keys in
+ * one batch. Tests lower it. */
 extern uint32_t keys_cached;
 
 /* A request whose payload is wrapped with its key. */
@@ -62,19 +64,20 @@ struct keys_request {
     mesh_buf body; /* owns the wrapped payload */
 };
 
-/* Wraps a request. The caller frees keyed->body, even after an error. Thread-safe. Errors: MESH_ENOMEM. */
+/* Wraps the payload of a request with its key. The caller frees keyed->body, even after an error. Thread-safe. Errors:
+ * MESH_ENOMEM. */
 int keys_make_request(const mesh_request *request, mesh_bytes key, struct keys_request *keyed);
 
-/* The same for the value of an Idempotency-Key header. */
+/* Like keys_make_request, for a key that is the value of an Idempotency-Key header. */
 int keys_make_http_request(const mesh_request *request, mesh_bytes header, struct keys_request *keyed);
 
-/* Returns such a value without its trailing spaces and enclosing quotes. Thread-safe. */
+/* Returns the value of an Idempotency-Key header without its trailing spaces and enclosing quotes. Thread-safe. */
 mesh_bytes keys_bare(mesh_bytes key);
 
 /* The in-memory part of a process's keys: keys_state.h. */
 struct keys;
 
-/* Accepts NULL. Any thread may call it after the last use. */
+/* Frees the keys of a process, or does nothing for NULL. Any thread may call it after their last use. */
 void keys_free(struct keys *keys);
 
 /* Handles m, a call with a key: runs the handler or repeats the stored reply. */
@@ -91,8 +94,8 @@ int keys_use_early(struct coroutine *c, struct message *m);
  * temporary refusal it releases the key instead. */
 void keys_store_reply(struct gate *g, struct worker *w, struct message *m);
 
-/* Makes the process fail the repeats of m, a deferred call that has failed. That of a client counts as a stored
- * refusal, since its key stays. Any thread. */
+/* Tells the process that m, a deferred call, has failed, so that it fails the repeats of m too. The failure of a
+ * client's call counts as a stored refusal, since its key stays. Any thread may call this. */
 void keys_forward_failure(struct gate *g, struct worker *w, const struct message *m);
 
 /* Implements state_ops.withdraw_call. Needs ownership of the process, but no step. */
@@ -104,7 +107,8 @@ void keys_forward_reply(struct runtime *rt, struct worker *w, struct message *m)
 /* Fails the call m with MESH_ENOREPLY, because its process has ended. w: the running worker or NULL. */
 void keys_refuse(struct runtime *rt, struct worker *w, struct message *m);
 
-/* A source of the agenda. keys_expire deletes a batch of the keys past their time, which calls already ignore. */
+/* A source of due work for the agenda (delivery/agenda.h). keys_expire deletes a batch of expired keys, which calls
+ * already ignore. */
 uint64_t keys_next_ms(const struct gate *g, uint64_t now_ms, const struct store_row **row);
 enum fate keys_expire(struct step *s, struct message *m, const struct store_row *row);
 

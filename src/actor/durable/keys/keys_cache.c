@@ -28,7 +28,7 @@ uint32_t keys_cached = 4096;
 
 enum {
     KEYS_CACHED_BYTES = 4 << 20,
-    KEYS_RESCAN_FACTOR = 256, /* a failed scan is repeated after this many times more lookups */
+    KEYS_RESCAN_FACTOR = 256, /* a failed scan is repeated after this many times keys_cached lookups */
 };
 
 /* A task that reads the digests of a process's stored keys. It has a reference to the gate. */
@@ -73,7 +73,7 @@ static uint64_t keys_filter_hash(const struct gate *g, mesh_bytes key)
                                                         : siphash13(g->runtime->key, key.data, key.len);
 }
 
-/* Abandons a filter that lacks some keys. */
+/* Abandons a filter that lacks some keys, and postpones the next scan. */
 static void keys_stop_filtering(struct keys_uncached *u)
 {
     keys_filter_expire(&u->filter, UINT64_MAX);
@@ -165,7 +165,8 @@ static void keys_evict(struct gate *g)
     g->process.keys->kept_bytes = g->rows->key_bytes;
 }
 
-/* The thresholds grow with the unsaved keys, so that a slow store does not cause an eviction per call. */
+/* Whether the process has so many keys in memory that it should evict them. The thresholds grow with the number of
+ * unsaved keys, so that a slow store does not cause an eviction for each call. */
 static bool keys_should_evict(const struct gate *g)
 {
     return (rows_count(g->rows, STORE_KEY) >= keys_cached + 2 * g->process.keys->kept_count ||
@@ -267,8 +268,8 @@ bool keys_are_expiring(const struct gate *g)
 struct keys_batch {
     struct gate *gate;
     uint64_t now_ms;
-    uint32_t room;    /* deletions that it can still take */
-    uint64_t next_ms; /* the earliest expiry among the keys in memory that it leaves */
+    uint32_t room;    /* the number of deletions that still fit into the batch */
+    uint64_t next_ms; /* the earliest expiry time among the keys that stay in memory */
     int rc;
 };
 
@@ -287,7 +288,8 @@ static void keys_expire_cached(struct keys_batch *batch)
     }
 }
 
-/* The expired keys have left the memory. So a key that is there was used again, and its new row is not saved yet. */
+/* Deletes a key that the store reports as expired. Expired keys are already gone from memory, so a key that is still
+ * there has been used again, and its new row is not saved yet. */
 static void keys_on_expired(void *context, const struct store_row *row)
 {
     struct keys_batch *batch = context;
@@ -323,7 +325,7 @@ static void keys_query_size(void *arg)
     q->rc = store_measure_keys(q->gate->runtime->durable->store, &of, 1, &q->size);
 }
 
-/* Whether the store is known to have no key of the process on c, which it may suspend. */
+/* Whether the store is known to have no key of the process on c. May suspend c. */
 static bool keys_store_has_none(struct coroutine *c)
 {
     struct keys_measurement q = {.gate = c->step->gate};
@@ -346,7 +348,7 @@ static void keys_end_sweep(struct coroutine *c, uint64_t now_ms, bool has_delete
     g->rows->keys_incomplete = false;
 }
 
-/* After an error the keys stay due in the store, and a poll wakes the process again. */
+/* Deletes one batch of expired keys. After an error they stay due in the store, and a poll wakes the process again. */
 static void keys_sweep(struct coroutine *c, uint64_t now_ms)
 {
     struct gate *g = c->step->gate;
@@ -383,8 +385,8 @@ enum fate keys_expire(struct step *s, struct message *m, const struct store_row 
     (void)row;
     if (g->rows != NULL && keys_may_sweep(g, s->woken_ms))
         keys_sweep(s->coroutine, s->woken_ms);
-    /* A forgotten process keeps its record while the store may have keys. Either a sweep or a load finds that it has
-     * none. A step that drops the last rows deletes the record with its own save. */
+    /* A forgotten process keeps its record while the store may have keys for it, until a sweep or a load finds that
+     * there are none. A step that drops the last rows deletes the record with its own save. */
     if (g->hash == 0 && g->version.count > 0 && !g->deletes && rows_are_empty(g->rows) && !rows_are_changed(g->rows))
         step_delete_empty(s);
     message_unref(g->runtime, s->coroutine->worker, m);

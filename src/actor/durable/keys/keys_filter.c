@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 enum {
-    KEYS_FILTER_BITS = 16, /* per key; with 8 probes, a full segment has 0.06 % false positives */
+    KEYS_FILTER_BITS = 16, /* bits per key; with 8 probes, a full segment has 0.06 % false positives */
     KEYS_FILTER_PROBES = 8,
     KEYS_SEGMENT_MIN = 1 << 12,
     KEYS_SEGMENT_MAX = 1 << 21,
@@ -12,18 +12,18 @@ enum {
 
 struct keys_segment {
     struct keys_segment *older;
-    uint64_t due_ms;          /* when its last key expires */
+    uint64_t due_ms;          /* the time at which the segment's last key expires */
     uint32_t count, capacity; /* in keys; the capacity is a power of two */
     uint64_t words[];
 };
 
-/* Double hashing, with the two halves of the hash. */
+/* Returns the index of a probe's bit. It uses double hashing, with the two halves of the hash. */
 static uint32_t keys_filter_bit(const struct keys_segment *segment, uint64_t hash, uint32_t probe)
 {
     return ((uint32_t)hash + probe * ((uint32_t)(hash >> 32) | 1)) & (segment->capacity * KEYS_FILTER_BITS - 1);
 }
 
-/* The new segment is up to as large as all others together, so that a filter has few. */
+/* Adds a segment. It is up to as large as all the others together, so that a filter has few segments. */
 static bool keys_filter_grow(struct keys_filter *filter)
 {
     uint32_t capacity = KEYS_SEGMENT_MIN;

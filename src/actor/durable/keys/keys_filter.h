@@ -9,11 +9,11 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-enum { KEYS_FILTER_MAX = 1 << 23 }; /* keys, at 2 bytes each */
+enum { KEYS_FILTER_MAX = 1 << 23 }; /* the most keys in a filter; each takes 2 bytes */
 
 struct keys_filter {
     struct keys_segment *newest;
-    uint32_t capacity; /* of all segments, in keys */
+    uint32_t capacity; /* the number of keys that all segments together can hold */
 };
 
 /* Adds the hash of a key that expires at due_ms. Returns false at KEYS_FILTER_MAX, or if out of memory. */

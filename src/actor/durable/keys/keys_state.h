@@ -30,22 +30,22 @@ extern uint32_t keys_waiters_max;
 struct keys_waiters {
     struct hash_table keys;
     uint32_t repeats;
-    uint32_t prune_at;  /* the number of calls at which those that no longer wait are removed */
-    uint64_t pruned_ns; /* when that last happened */
+    uint32_t prune_at;  /* twice the number of calls after the last pruning; at about this many, prune again */
+    uint64_t pruned_ns; /* the time of the last pruning */
 };
 
 void keys_waiters_fini(struct keys_waiters *waiters);
 
-/* Whether another first call may be added. w: the running worker, as below. */
+/* Whether another first call may be added. Here and below, w is the running worker. */
 bool keys_waiters_have_room(struct keys_waiters *waiters, struct worker *w);
 
-/* Adds a key whose first call has a deferred reply. due_ms: when it expires.
- * payload: NULL if the key has a row. Otherwise the call is repeatable, and this is the canonical hash of its payload.
- */
+/* Adds a key whose first call has a deferred reply. due_ms is the key's expiry time. `payload` is NULL if the key has a
+ * row. Otherwise the call is repeatable, and *payload is the canonical hash of its payload. */
 void keys_waiters_add_first(struct keys_waiters *waiters, struct worker *w, uint64_t key, uint64_t due_ms,
                             const uint64_t *payload);
 
-/* Returns that hash, valid until the table changes; or NULL unless the key's first call is repeatable. */
+/* Returns the canonical hash of the payload of a key's first call, or NULL unless that call is repeatable. The pointer
+ * is valid until the table changes. */
 const uint64_t *keys_waiters_payload_of(const struct keys_waiters *waiters, uint64_t key);
 
 /* Removes the key of a repeatable call that has no reply, and gives its repeats back to the process a. */
@@ -64,25 +64,25 @@ void keys_waiters_reply(struct keys_waiters *waiters, struct runtime *rt, struct
 
 /* ---- The keys of a process ---- */
 
-/* The part that only a process with more keys than it caches needs. */
+/* The state that a process needs only if it has more keys than it keeps in memory. */
 struct keys_uncached {
     /* While `filtering`, evicted keys are added to the filter. It has all uncached keys once no scan is pending. */
     bool filtering;
     struct keys_filter filter;
     struct keys_scan *scan;
-    int64_t lookups; /* made without a filter; negative after a failed scan */
+    int64_t lookups; /* the number of lookups made without a filter; negative after a failed scan */
 
-    struct store_cursor cursor; /* no stored key precedes it */
-    uint64_t query_ms;          /* the store is not asked for expired keys before then */
+    struct store_cursor cursor; /* where the search for expired keys continues; no stored key precedes it */
+    uint64_t query_ms;          /* the earliest time of the next query for expired keys */
 };
 
 struct keys {
-    uint64_t batch_version; /* the sweep continues when this version is committed; 0: there is none */
-    uint32_t kept_count;    /* the keys that the last eviction left, because they were unsaved */
+    uint64_t batch_version; /* the sweep continues when this version is committed; 0 if no sweep is running */
+    uint32_t kept_count;    /* the number of keys that the last eviction kept, because they were unsaved */
     uint64_t kept_bytes;
     struct keys_waiters waiters;
-    struct keys_uncached *uncached; /* or NULL */
-    struct rows *tentative;         /* the names of the keys that it has stored while it was tentative, or NULL */
+    struct keys_uncached *uncached; /* NULL until it is needed */
+    struct rows *tentative;         /* the names of the keys stored while the process was tentative, or NULL */
 };
 
 /* Returns the process's keys, which the first use creates. */

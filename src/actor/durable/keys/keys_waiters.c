@@ -14,14 +14,14 @@
 uint32_t keys_waiters_max = 1 << 18;
 
 enum {
-    KEYS_PRUNE_MIN = 16,        /* fewer calls are not pruned */
+    KEYS_PRUNE_MIN = 16,        /* a table with fewer calls is not pruned */
     KEYS_PRUNE_NS = 1000000000, /* a full table is pruned at this interval, so that a refusal stays cheap */
 };
 
 struct keys_repeat {
     struct keys_repeat *next;
     mesh_from from;
-    uint64_t deadline_ns; /* 0: none */
+    uint64_t deadline_ns; /* the deadline of the repeated call, or 0 if it has none */
 };
 
 struct keys_awaited {
@@ -29,7 +29,7 @@ struct keys_awaited {
     uint64_t due_ms;
     struct keys_repeat *repeats; /* newest first */
     bool is_repeatable;
-    uint64_t payload; /* if so */
+    uint64_t payload; /* if is_repeatable, the canonical hash of the first call's payload */
 };
 
 static struct keys_awaited *keys_find_awaited(const struct keys_waiters *waiters, uint64_t key)
@@ -65,7 +65,8 @@ void keys_waiters_fini(struct keys_waiters *waiters)
 
 /* ---- Pruning ---- */
 
-/* A caller that times out leaves its call open, so such a repeat is failed here, which releases its message. */
+/* Removes the repeats of a key that no longer wait. A caller that times out leaves its call open, so such a repeat is
+ * failed here, which releases its message. */
 static void keys_prune_repeats(struct keys_waiters *waiters, struct worker *w, struct keys_awaited *key,
                                uint64_t now_ns)
 {
@@ -111,7 +112,8 @@ void keys_waiters_add_first(struct keys_waiters *waiters, struct worker *w, uint
                             const uint64_t *payload)
 {
     keys_prune(waiters, w, false);
-    struct keys_awaited *awaited = keys_find_awaited(waiters, key); /* if the key has expired, and is used again */
+    /* The key may already be there, if it has expired and is now used again. */
+    struct keys_awaited *awaited = keys_find_awaited(waiters, key);
     if (awaited == NULL) {
         awaited = must_calloc(1, sizeof *awaited);
         awaited->hashed.hash = key;

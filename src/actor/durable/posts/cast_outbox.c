@@ -18,14 +18,14 @@
 #include "base/util/minmax.h"
 
 enum {
-    CAST_OUTBOX_IN_FLIGHT_MAX = 1024, /* copies, per process */
-    CAST_OUTBOX_WINDOW_GROWTH = 4,    /* for each answer, after a failure has closed the window */
+    CAST_OUTBOX_IN_FLIGHT_MAX = 1024, /* the most copies that a process has in flight */
+    CAST_OUTBOX_WINDOW_GROWTH = 4,    /* the growth for each answer, after a failure has closed the window */
     CAST_OUTBOX_PAUSE_MS = 10,        /* the first back-off */
-    CAST_OUTBOX_DOUBLINGS_SHORT = 6,  /* unless the receiver is absent */
-    CAST_OUTBOX_PAUSE_MAX_MS = 30000, /* whatever the receiver names */
+    CAST_OUTBOX_DOUBLINGS_SHORT = 6,  /* the most doublings of the back-off, unless the receiver is absent */
+    CAST_OUTBOX_PAUSE_MAX_MS = 30000, /* the longest pause, whatever delay the receiver asks for */
 };
 
-#define CAST_OUTBOX_RETIRE UINT64_MAX /* in the place of a number: the request to delete a mark */
+#define CAST_OUTBOX_RETIRE UINT64_MAX /* in place of a cast's number, the request to delete the mark */
 
 /* ---- Lifetime ---- */
 
@@ -101,7 +101,7 @@ static bool cast_outbox_is_empty(const struct cast_outbox_stream *s)
     return s->first == NULL && s->expected == 0 && s->in_flight == 0;
 }
 
-/* Returns the next stream after `node` that takes items, or NULL. */
+/* Returns the first stream from `node` on, among those with the same hash, that is not retiring; or NULL. */
 static struct cast_outbox_stream *cast_outbox_skip_retiring(struct hash_node *node)
 {
     while (node != NULL && container_of(node, struct cast_outbox_stream, hashed)->is_retiring)
@@ -127,7 +127,8 @@ void cast_outbox_pause(struct cast_outbox_stream *s)
                                                (uint64_t)CAST_OUTBOX_PAUSE_MS << min_u64(s->failures, doublings));
     const uint64_t delay_ms = s->hint_ms != UINT32_MAX ? s->hint_ms : back_off_ms;
     s->failures += s->failures < CAST_OUTBOX_DOUBLINGS;
-    /* Pauses end in batches, since the process searches them all each time. */
+    /* The end of the pause is rounded up, so that pauses end in batches. The process searches all paused streams each
+     * time. */
     s->retry_ns = (clock_now_ns() / NS_PER_MS + delay_ms) / CAST_OUTBOX_PAUSE_MS * CAST_OUTBOX_PAUSE_MS * NS_PER_MS +
                   CAST_OUTBOX_PAUSE_MS * NS_PER_MS;
     o->resume_ns = min_u64(o->resume_ns, s->retry_ns);
@@ -141,8 +142,8 @@ static void cast_outbox_begin_again(struct cast_outbox_stream *s)
     s->window = 1;
 }
 
-/* Acts on a failure, once all copies are answered. Only that of the oldest cast counts: any other has followed one that
- * was still to be handled. */
+/* Acts on a failed copy, once all copies are answered. Only a failure of the oldest cast counts, because any other cast
+ * has followed one that was not handled yet. */
 static void cast_outbox_settle_failure(struct cast_outbox_stream *s)
 {
     const bool is_of_oldest = s->is_retiring || (s->first != NULL && s->first->number == s->failed);
@@ -232,7 +233,7 @@ static void cast_outbox_unlock(struct cast_outbox *o)
     o->is_signalled = o->is_signalled || signals;
     o->is_watched = o->is_watched && o->streams.count > 0;
     spin_unlock(&o->lock);
-    if (signals) /* if the process has ended, its next activation looks */
+    if (signals) /* if the process has ended, its next activation looks at the outbox */
         (void)signal_push_reliably(o->runtime, NULL, process, (struct signal){.kind = MESSAGE_POSTS});
 }
 
@@ -279,7 +280,8 @@ static bool cast_outbox_is_answer(int error)
            error == MESH_ENOTSAVED || error == MESH_ECRASHED || posts_is_not_taken(POSTS_COMPLETED + (uint64_t)error);
 }
 
-/* Lock held. Only a receiver that is overloaded is asked again and again; otherwise the mark may have to stay. */
+/* Handles the answer to the request to delete a mark. The request is repeated without a limit only while the receiver
+ * is overloaded. After other errors, the mark may have to stay. Lock held. */
 static void cast_outbox_end_retirement(struct cast_outbox_stream *s, int error)
 {
     const bool may_pass = error != MESH_OK && error != MESH_EINVAL && error != MESH_EBADTERM;
@@ -289,7 +291,7 @@ static void cast_outbox_end_retirement(struct cast_outbox_stream *s, int error)
     s->hint_ms = UINT32_MAX;
 }
 
-/* Lock held. error: MESH_OK if the copy was skipped. */
+/* Records that the copy with this number was not handled. `error` is MESH_OK if it was skipped. Lock held. */
 static void cast_outbox_note_failure(struct cast_outbox_stream *s, uint64_t number, int error, uint32_t hint_ms)
 {
     const bool was_taken = error != MESH_OK && !posts_is_not_taken(POSTS_COMPLETED + (uint64_t)error);
@@ -319,7 +321,8 @@ static void cast_outbox_end_copy(struct cast_outbox_stream *s, uint64_t number, 
     if (number == CAST_OUTBOX_RETIRE) {
         cast_outbox_end_retirement(s, error);
     } else if (is_handled) {
-        while (s->first != s->unsent && s->first->number <= number) /* it was handled after all that precede it */
+        /* The receiver handles casts in order, so all earlier ones are handled too. */
+        while (s->first != s->unsent && s->first->number <= number)
             cast_outbox_pop(s);
         s->has_mark = true;
         s->failures = 0;
@@ -373,7 +376,8 @@ __attribute__((noinline)) static void cast_outbox_send_copy(struct worker *w, st
         cast_outbox_end_copy(s, copy.number, rc, mesh_constant("nil"), true);
 }
 
-/* Sends the next thing of a ready stream. Called with the lock held, which it releases meanwhile. */
+/* Sends the next cast or call of a ready stream, or its request to delete the mark. The caller holds the lock, which is
+ * released during the send. */
 static void cast_outbox_send_next(struct worker *w, struct cast_outbox_stream *s)
 {
     struct cast_outbox *o = s->outbox;
@@ -404,7 +408,7 @@ static void cast_outbox_send_next(struct worker *w, struct cast_outbox_stream *s
     cast_outbox_review(s);
 }
 
-/* Called with the lock held, which it releases. */
+/* Sends what is ready, unless another thread is sending. The caller holds the lock, which this function releases. */
 static void cast_outbox_send_and_unlock(struct cast_outbox *o, struct worker *w)
 {
     const struct list *ready = &o->in_state[CAST_OUTBOX_READY];
@@ -425,7 +429,7 @@ void cast_outbox_send(struct cast_outbox *o, struct worker *w)
 
 /* ---- Adding ---- */
 
-/* Lock held. */
+/* Adds a stream for the receiver that v names. Lock held. */
 static struct cast_outbox_stream *cast_outbox_add_stream(struct cast_outbox *o, uint64_t address, uint64_t tag,
                                                          const struct posts_view *v)
 {
@@ -442,7 +446,8 @@ static struct cast_outbox_stream *cast_outbox_add_stream(struct cast_outbox *o, 
     return s;
 }
 
-/* Lock held. Returns the stream of the receiver, and of the tag that v names, if it does; or NULL. */
+/* Returns the stream to the receiver that v names, or NULL. If v->stream is not 0, the stream must also have that tag.
+ * Lock held. */
 static struct cast_outbox_stream *cast_outbox_find_exactly(const struct cast_outbox *o, uint64_t address,
                                                            const struct posts_view *v)
 {
@@ -495,7 +500,7 @@ struct cast_outbox_stream *cast_outbox_unseal(struct cast_outbox *o, uint64_t ad
     return retires ? s : NULL;
 }
 
-/* Lock held. */
+/* Appends an item to a stream. Lock held. */
 static void cast_outbox_append(struct cast_outbox_stream *s, struct cast_outbox_item *item)
 {
     *s->last = item;
@@ -541,7 +546,7 @@ bool cast_outbox_add_call(struct cast_outbox *o, uint64_t address, struct cast_o
 
 /* ---- Waiting ---- */
 
-/* Lock held. s: the present stream of its address, or NULL. */
+/* Whether a wait is over. s is the current stream of its address, or NULL. Lock held. */
 static bool cast_outbox_is_over(const struct cast_outbox_stream *s, const struct cast_outbox_wait *wait)
 {
     return s == NULL || s->tag != wait->tag || s->finished + wait->tolerated >= wait->until;

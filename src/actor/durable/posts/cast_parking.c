@@ -10,7 +10,8 @@
 #include "base/util/durations.h"
 #include "store/scan.h"
 
-enum { CAST_PARKING_MS = 60000 }; /* the scheduler of due work restarts a process with casts much sooner */
+/* How long an outbox stays parked. The scheduler of due work restarts a process with casts much sooner. */
+enum { CAST_PARKING_MS = 60000 };
 
 void cast_parking_init(struct cast_parking *parking)
 {
@@ -33,7 +34,7 @@ static uint64_t cast_parking_hash_of(const struct gate *g)
     return siphash13(g->runtime->key, g->names, (size_t)g->capability_len + g->module_len + g->id_len);
 }
 
-/* Lock held. */
+/* Removes an outbox from the parked ones, and returns it. Lock held. */
 static struct cast_outbox *cast_parking_remove(struct cast_parking *parking, struct cast_outbox *o)
 {
     hash_table_remove(&parking->by_id, &o->parked);
@@ -42,7 +43,8 @@ static struct cast_outbox *cast_parking_remove(struct cast_parking *parking, str
     return o;
 }
 
-/* Each parking removes an outbox that nobody has come for, as after a move. */
+/* Each call that parks an outbox also releases the oldest one, if no activation has claimed it in time, as after a
+ * move. */
 void cast_parking_on_exit(struct gate *g, struct worker *w)
 {
     struct cast_parking *parking = &g->runtime->durable->parking;
@@ -72,7 +74,7 @@ void cast_parking_on_exit(struct gate *g, struct worker *w)
     cast_outbox_release(oldest);
 }
 
-/* Lock held. */
+/* Returns the number of casts in an outbox, including those that have arrived. The outbox's lock is held. */
 static uint32_t cast_parking_count_items(const struct cast_outbox *o)
 {
     uint32_t count = 0;

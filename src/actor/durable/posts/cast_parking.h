@@ -1,7 +1,8 @@
 /* Keeps the outbox (cast_outbox.h) of an activation that has ended, for the next one on this node.
  *
- * That one could send the casts from their rows. But it would not know which copies still exist, and so could never
- * have the marks of their streams deleted (saved_casts.h). The functions for a gate need ownership of its process. */
+ * The next activation could send the casts from their rows. But it would not know which copies still exist, and so
+ * could never have the marks of their streams deleted (saved_casts.h). The functions for a gate need ownership of its
+ * process. */
 #ifndef ACTOR_DURABLE_POSTS_CAST_PARKING_H
 #define ACTOR_DURABLE_POSTS_CAST_PARKING_H
 
@@ -18,17 +19,17 @@ struct worker;
 
 /* The parked outboxes of a node. */
 struct cast_parking {
-    struct spin lock; /* a leaf */
+    struct spin lock; /* a leaf lock */
     struct hash_table by_id;
     struct list by_age;
-    _Atomic uint32_t count; /* Relaxed: the ownership of a process orders its own entry */
+    _Atomic uint32_t count; /* the number of outboxes. Relaxed: the ownership of a process orders its own entry */
 };
 
 void cast_parking_init(struct cast_parking *parking);
 void cast_parking_fini(struct cast_parking *parking);
 
-/* Follows the last save of an activation: releases the calls in its outbox, and parks that unless it is empty. Call it
- * again after `terminate`, which may save too. */
+/* Call this after the last save of an activation. It releases the calls that wait in the outbox, and parks the outbox
+ * unless it is empty. Call it again after `terminate`, which may save too. */
 void cast_parking_on_exit(struct gate *g, struct worker *w);
 
 /* Gives a loaded process the outbox of its previous activation, if nobody has written since, and the outbox has all

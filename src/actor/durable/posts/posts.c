@@ -40,15 +40,18 @@
 #include "base/util/retry_policy.h"
 
 enum {
-    POSTS_IN_FLIGHT_MAX = 256, /* heads of queues, per process */
-    POSTS_BACKLOG = 64,        /* reserved posts to one receiver, behind which a typed module's get marks */
-    POSTS_BACKLOG_AGAIN = 4,   /* the same for a process that has had such a backlog, and so has rows that stay */
-    POSTS_DOUBLINGS = 9,       /* maximum doublings of the back-off */
-    /* the maximum if the store may be the cause, so that posts resume soon after an outage */
+    POSTS_IN_FLIGHT_MAX = 256, /* the most heads of queues that a process has in flight */
+    /* Once this many reserved posts wait for one receiver, a typed module's further posts use marks instead. */
+    POSTS_BACKLOG = 64,
+    /* The same threshold for a process that has used marks before, and so already has permanent rows. */
+    POSTS_BACKLOG_AGAIN = 4,
+    POSTS_DOUBLINGS = 9, /* maximum doublings of the back-off */
+    /* The maximum doublings if the store may be the cause, so that posts resume soon after an outage. */
     POSTS_DOUBLINGS_SHORT = 6,
-    POSTS_PAUSE_MS = 10,        /* the first back-off */
-    POSTS_PAUSE_MAX_MS = 30000, /* whatever the receiver names, since an operator may shorten its delay */
-    POSTS_WAITING_MS = 1000,    /* a post that pauses this long is reported as waiting */
+    POSTS_PAUSE_MS = 10, /* the first back-off */
+    /* The longest pause, whatever delay the receiver asks for, since an operator may shorten that delay. */
+    POSTS_PAUSE_MAX_MS = 30000,
+    POSTS_WAITING_MS = 1000, /* a post that pauses this long is reported as waiting */
 };
 
 /* ---- Rows ---- */
@@ -148,7 +151,8 @@ void posts_report_row(struct coroutine *c, uint64_t number, int error)
         posts_report_waiting(c, number, &v, error, mesh_error_name(error));
 }
 
-/* Pauses a queue whose head has failed. cause: the error for due_jitter_ms. */
+/* Pauses a queue whose head has failed. `cause` is the error, from which due_jitter_ms decides whether to add
+ * jitter. */
 static void posts_back_off(struct coroutine *c, struct posts_queue *queue, int cause, uint64_t delay_ms)
 {
     const uint64_t post[] = {actor_number(c->self.actor), queue->first->number};
@@ -173,7 +177,8 @@ static bool posts_is_throttled(struct coroutine *c, struct posts_queue *queue, c
     const bool lasts = queue->failures == POSTS_DOUBLINGS;
     if (lasts)
         posts_report_waiting(c, queue->first->number, v, hold.error, mesh_error_name(hold.error));
-    /* With jitter, because only one of the queues that end their pauses together can probe. */
+    /* MESH_EBUSY adds jitter. That is needed because only one of the queues whose pauses end together can send a
+     * probe. */
     posts_back_off(c, queue, MESH_EBUSY, lasts ? max_u64(delay_ms, hold.pause_ms) : delay_ms);
     return true;
 }
@@ -183,7 +188,8 @@ static bool posts_is_throttled(struct coroutine *c, struct posts_queue *queue, c
 static void posts_notify(struct runtime *rt, struct worker *w, uint64_t process, uint64_t event, uint64_t ref)
 {
     const struct signal signal = {.kind = MESSAGE_POSTS, .event = event, .subject = ref};
-    (void)signal_push(rt, w, process, &signal); /* fails only if no process needs the event */
+    /* This fails only if no process needs the event. */
+    (void)signal_push(rt, w, process, &signal);
 }
 
 static void posts_count_retry(const struct coroutine *c)
@@ -191,13 +197,13 @@ static void posts_count_retry(const struct coroutine *c)
     stats_count(worker_stats(c->worker, class_index_of(c->self.actor->class)), COUNT_POST_RETRIES);
 }
 
-/* A first copy spares the receiver a marker (attempts.h). */
+/* Describes the next copy of a post. If it is the first, the receiver need not write a marker (attempts.h). */
 static struct posts_copy posts_copy_of(const struct posts_item *item, uint64_t predecessor)
 {
     return (struct posts_copy){item->number, predecessor, item->is_untried};
 }
 
-/* Fills the window. Reserved posts are never followers. */
+/* Sends followers until the queue's window is full. Reserved posts are never followers. */
 static void posts_send_followers(struct coroutine *c, struct posts_queue *queue)
 {
     struct posts *p = c->step->gate->process.posts;
@@ -294,7 +300,7 @@ static void posts_end_pause(struct coroutine *c, uint64_t hash, bool is_released
 /* ---- Steps ---- */
 
 struct posts_step {
-    struct pending_output output; /* first */
+    struct pending_output output; /* must be the first member */
     uint64_t process, step;
 };
 
@@ -333,8 +339,9 @@ static void posts_handle_saved(struct coroutine *c, uint64_t step)
     }
 }
 
-/* Whether a new post is reserved. That of a typed module is, unless its receiver has a backlog, which needs a window.
- * In another module, all posts after a reserved one are, since the module may have been `.short_lived` before. */
+/* Whether a new post uses a reservation instead of a mark. A typed module's post does, unless its receiver has a
+ * backlog, which needs a window of followers. In another module, all posts after a reserved one do, since the module
+ * may have been `.short_lived` before. */
 static bool posts_is_reserved(struct coroutine *c, const struct posts_queue *queue)
 {
     struct gate *g = c->step->gate;
@@ -350,9 +357,9 @@ static bool posts_is_reserved(struct coroutine *c, const struct posts_queue *que
     return item == NULL && ahead < backlog;
 }
 
-/* Gives a new post its number, and a reserved one its tag. After a reserved post all numbers are as high, because a
- * lower one would overtake it at the next load. No row keeps the last reserved number, so the time keeps an operator's
- * edit from naming a later post. Errors: MESH_ENOMEM. */
+/* Gives a new post its number, and a reserved one its tag. After a reserved post, all numbers are above POSTS_RESERVED
+ * too, because a lower one would overtake it at the next load. No row keeps the last reserved number, so those numbers
+ * follow the clock. That keeps an operator's edit from matching a later post. Errors: MESH_ENOMEM. */
 static int posts_assign_number(struct coroutine *c, bool is_reserved, struct posts_view *v, uint64_t *number)
 {
     struct gate *g = c->step->gate;
@@ -397,7 +404,8 @@ static int posts_compare(const void *a, const void *b)
     return (x > y) - (x < y);
 }
 
-/* Queues the posts in the rows. confirmed: they need not wait for the running step. */
+/* Queues the posts that are in the process's rows. If `confirmed` is set, they need not wait for the save of the
+ * running step. */
 static void posts_queue_rows(struct coroutine *c, bool confirmed)
 {
     const struct rows *rows = c->step->gate->rows;
@@ -418,7 +426,8 @@ static void posts_queue_rows(struct coroutine *c, bool confirmed)
         if (posts_read(posts_row(rows, numbers[i]), &v) != MESH_OK || v.stream != 0)
             continue;
         struct posts_item *item = posts_append(p, posts_queue_of(c->worker->runtime, p, &v), numbers[i]);
-        item->is_untried = posts_phase_of(&v) == POSTS_RESERVING; /* a delivery follows the save of its nonce */
+        /* A reserved post is delivered only after its nonce is saved. */
+        item->is_untried = posts_phase_of(&v) == POSTS_RESERVING;
         item->is_reserved = v.tag != 0;
         if (!confirmed)
             posts_await_step(p, item);
@@ -468,7 +477,7 @@ static uint8_t posts_return_reason(const struct rows *rows, uint64_t number, uin
 }
 
 struct posts_returned {
-    struct posts_queue *queue; /* whose head it is */
+    struct posts_queue *queue; /* the queue whose head is the returned post */
     mesh_term info;
 };
 
@@ -495,7 +504,7 @@ static int posts_give_up_return(struct step *s, void *letter)
     return rc == MESH_OK ? posts_end_return(s, letter) : rc;
 }
 
-/* A plain handle_info that ignores unknown infos would drop the post without a trace. */
+/* Logs the return of a post, because a plain handle_info that ignores unknown infos would drop it without a trace. */
 static void posts_log_return(const struct gate *g, const struct posts_view *v, uint8_t reason)
 {
     const char *hint = reason == LETTER_NOT_DURABLE ? "make the receiver's module durable"
@@ -515,15 +524,17 @@ __attribute__((noinline)) static enum fate posts_return(struct coroutine *c, str
         .handled = posts_end_return, .postponed = posts_postpone_return, .given_up = posts_give_up_return};
     struct posts_item *item = queue->first;
     uint8_t name[POSTS_NUMBER_BYTES], tag[POSTS_NUMBER_BYTES];
-    struct delivery_message message = {
-        .kind = LETTER_OUTGOING,
-        .name = posts_number_name(item->number, name),
-        .content = v->tag != 0 ? posts_number_name(v->tag, tag) : (mesh_bytes){0}, /* a reserved number can recur */
-        .trace = v->trace,
-        .returned = posts_return_reason(c->step->gate->rows, item->number, m->event, v),
-        .undeliverable = durable_is_forgotten(c->self.actor) ? "the sender was forgotten"
-                                                             : dead_letters_lack_of_handler(c->self.actor, true)};
-    if (posts_saved_return(c->step->gate->rows, item->number) == LETTER_NOT_RETURNED) /* the first attempt */
+    struct delivery_message message = {.kind = LETTER_OUTGOING,
+                                       .name = posts_number_name(item->number, name),
+                                       /* The number of a reserved post can recur, so its tag identifies it. */
+                                       .content = v->tag != 0 ? posts_number_name(v->tag, tag) : (mesh_bytes){0},
+                                       .trace = v->trace,
+                                       .returned = posts_return_reason(c->step->gate->rows, item->number, m->event, v),
+                                       .undeliverable = durable_is_forgotten(c->self.actor)
+                                                            ? "the sender was forgotten"
+                                                            : dead_letters_lack_of_handler(c->self.actor, true)};
+    /* Only the first attempt to return the post is logged. */
+    if (posts_saved_return(c->step->gate->rows, item->number) == LETTER_NOT_RETURNED)
         posts_log_return(c->step->gate, v, message.returned);
     LOCAL_BUF(info);
     message.error = mesh_build(&info, "{:returned, ~a, {~b, ~b, ~b}, ~t}", letter_return_atom(message.returned),
@@ -566,7 +577,7 @@ static void posts_update_throttle(struct coroutine *c, struct posts_queue *queue
     }
 }
 
-/* Whether a reply answers an earlier phase of its post. The reply to the current one is then still to come. */
+/* Whether a reply answers an earlier phase of its post. The reply to the current phase is then still to come. */
 static bool posts_is_outdated(uint64_t event, enum posts_phase phase)
 {
     return (event == POSTS_NONCE && phase != POSTS_RESERVING) ||
@@ -595,7 +606,7 @@ static int posts_end_delivery(struct coroutine *c, const struct message *m, stru
 {
     const int rc = posts_drop(c->step->gate->rows, queue->first->number);
     if (rc == MESH_OK) {
-        if (m->body.data != NULL) /* :more */
+        if (m->body.data != NULL) /* the acknowledgement is :more */
             posts_window_widen(c->step->gate, queue, bytes);
         else
             queue->window = 0;
@@ -644,7 +655,8 @@ static enum fate posts_handle_completion(struct runtime *rt, struct coroutine *c
     struct posts_view v;
     struct posts_queue *queue = row != NULL && posts_read(row, &v) == MESH_OK ? posts_queue_of(rt, p, &v) : NULL;
     struct posts_item *item = queue != NULL ? queue->first : NULL;
-    while (item != NULL && item->number != m->subject) /* it was sent, so it is within a window of the head */
+    /* The post has been sent, so this search ends within a window of the head. */
+    while (item != NULL && item->number != m->subject)
         item = item->next;
     if (item != NULL) {
         const bool was_follower = item->weight > 0;

@@ -7,8 +7,8 @@
  * - A sender's numbers never restart, even after mesh_forget: the last one is in a row that only
  *   posts_reclaim.h deletes.
  * - Posts to one receiver are handled in order. A post is either sent after the previous one is acknowledged, or it is
- *   a *follower* (posts_queues.h), which is handled only if the mark is its predecessor and no refusal. So a number up
- *   to the mark is always a duplicate, never an overtaken post.
+ *   a *follower* (posts_queues.h), which is handled only if the mark is at its predecessor, and does not record a
+ *   refusal. So a number up to the mark is always a duplicate, never an overtaken post.
  * - A post is given up or taken back only by the receiver recording it as refused. Later posts to that receiver
  *   wait until the sender has saved the return, because a higher mark would hide the refusal.
  *
@@ -40,8 +40,8 @@ struct worker;
 
 enum {
     POSTS_CRASHES = 8,   /* after this many MESH_ECRASHED, the sender takes a post back */
-    POSTS_DROPPED = 255, /* in the place of that count: an operator has requested the take-back */
-    POSTS_MAX = 100000,  /* unacknowledged posts per process */
+    POSTS_DROPPED = 255, /* stored in place of the count of crashes if an operator has taken the post back */
+    POSTS_MAX = 100000,  /* the most unacknowledged posts that a process may have */
 };
 
 /* The `event` of a MESSAGE_POSTS. Its `subject` is the number of a post or a step, or for a pause the hash of a
@@ -51,11 +51,11 @@ enum posts_event {
     POSTS_RELEASED, /* the throttle has ended a pause: posts_throttle.h */
     POSTS_SAVED,
     POSTS_REFUSED, /* the receiver has refused the post permanently, or its return is being retried */
-    POSTS_NONCE,   /* the receiver has a reservation; the term is {:reserved, Nonce} */
+    POSTS_NONCE,   /* the receiver has made a reservation; the term is {:reserved, Nonce} */
     POSTS_SKIPPED, /* a follower was not handled */
     POSTS_EVENT_END,
 };
-#define POSTS_COMPLETED ((uint64_t)POSTS_EVENT_END) /* plus the error code */
+#define POSTS_COMPLETED ((uint64_t)POSTS_EVENT_END) /* a copy has completed; its error code is added to this */
 
 /* The number of marks at which a process evicts the saved ones from memory. Tests lower it. */
 extern uint32_t posts_marks_cached;
@@ -85,12 +85,13 @@ enum fate posts_handle_event(struct runtime *rt, struct coroutine *c, struct mes
 /* Handles and consumes an incoming post. */
 enum fate posts_receive(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m);
 
-/* Begins the first round of posts (posts_receive.c) in an activation that follows a failed post. m: its first
- * call. */
+/* Begins the first round of incoming posts (posts_receive.c) in an activation that follows a failed post. m is the
+ * activation's first call. */
 void posts_inherit_round(struct gate *g, const struct message *m, uint64_t now_ns);
 
-/* Whether a post has been sent and awaits its acknowledgement; whether there is any; whether there is any, and one has
- * waited in a throttle; whether one waits for the running step. These and posts_free accept NULL. */
+/* These return, in order, whether a post has been sent and awaits its acknowledgement; whether any post is
+ * unacknowledged; whether that is so, and a queue has waited in a throttle; and whether a post waits for the running
+ * step. They accept NULL, and so does posts_free. */
 bool posts_are_in_flight(const struct posts *posts);
 bool posts_are_pending(const struct posts *posts);
 bool posts_are_waiting(const struct posts *posts);
@@ -102,15 +103,17 @@ void posts_free(struct posts *posts);
 
 struct posts_copy {
     uint64_t number;
-    uint64_t predecessor; /* 0 unless it is a follower */
+    uint64_t predecessor; /* the number of the previous post if this one is a follower, else 0 */
     bool is_first;        /* tells the receiver that no earlier copy can have reached a handler */
 };
 
-/* Needs ownership of the sender a. After MESH_OK exactly one event follows, and after an error none. */
+/* Sends one copy of a post, and needs ownership of the sender a. After MESH_OK the sender gets exactly one
+ * MESSAGE_POSTS with the outcome, and after an error none. */
 int posts_send_copy(struct worker *w, struct actor *a, struct posts_copy copy, const struct posts_view *v);
 
-/* Sends the request, which has its id, payload and callback, as a post. A closing capability refuses it,
- * unless a handler waits for it, whose work the capability must finish. Any thread. */
+/* Sends a request as a post. The caller has set its id, payload and callback. A closing capability refuses the post,
+ * unless is_awaited says that a handler waits for it, since the capability must finish that handler's work. Any thread
+ * may call this. */
 int posts_send_request(struct runtime *rt, struct worker *w, const char *capability, const char *module,
                        bool is_awaited, struct incoming_request *request);
 

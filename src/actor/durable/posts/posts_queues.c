@@ -75,7 +75,7 @@ void posts_truncate(struct posts *p, struct posts_item **from)
     *from = NULL;
     p->steps_last = from;
     for (struct posts_item *item = dropped; item != NULL; item = item->next_step) {
-        if (item->queue == NULL) /* it has left its queue with an earlier one */
+        if (item->queue == NULL) /* the item has already left its queue together with an earlier one */
             continue;
         struct posts_item **at = &item->queue->first;
         while (*at != item)
@@ -149,9 +149,11 @@ void posts_free(struct posts *posts)
 
 enum {
     POSTS_WEIGHT_BYTES = 8192,
-    POSTS_WINDOW_GROWTH = 4,  /* for each acknowledged post, so five times in a round trip */
-    POSTS_MAILBOX_SHARE = 8,  /* each acknowledgement takes a place in the sender's mailbox */
-    POSTS_NODE_WEIGHT = 8192, /* an eighth of the requests that may wait for one peer */
+    POSTS_WINDOW_GROWTH = 4, /* the growth for each acknowledged post, so fivefold in a round trip */
+    /* Followers are limited to the sender's mailbox size divided by this, because each acknowledgement takes a place
+     * there. */
+    POSTS_MAILBOX_SHARE = 8,
+    POSTS_NODE_WEIGHT = 8192, /* the node's limit: an eighth of the requests that may wait for one peer */
 };
 
 static uint32_t posts_weight_of(size_t bytes)

@@ -19,57 +19,57 @@ struct gate;
 enum posts_state { POSTS_QUEUE_IDLE, POSTS_QUEUE_READY, POSTS_QUEUE_IN_FLIGHT, POSTS_QUEUE_PAUSED };
 
 struct posts_item {
-    struct posts_item *next;      /* in its queue */
-    struct posts_item *next_step; /* in the list of items whose step is not yet saved */
+    struct posts_item *next;      /* the next item in its queue */
+    struct posts_item *next_step; /* the next item in posts->steps, the list of those whose step is not saved */
     struct posts_queue *queue;
     uint64_t number;
     uint64_t step;
-    uint32_t weight; /* while it is in flight as a follower (see below), else 0 */
-    bool returned;   /* returned to the sender; later posts wait until that is saved */
+    uint32_t weight; /* the weight while the post is in flight as a follower (see below), else 0 */
+    bool returned;   /* the post is returned to the sender; later posts wait until that is saved */
     bool is_reserved;
-    bool is_untried; /* no copy that has ended can have reached a handler */
+    bool is_untried; /* none of the copies that have ended can have reached a handler */
 };
 
 struct posts_queue {
     struct hash_node hashed;
-    struct posts_queue *next; /* in the ready list */
+    struct posts_queue *next; /* the next queue in posts->ready */
     struct posts_item *first, **last;
-    struct posts_item *newest_sent; /* the posts up to it are in flight; NULL: no follower may be sent */
-    enum posts_state state;         /* of its head */
+    struct posts_item *newest_sent; /* the posts up to this one are in flight; NULL if no follower may be sent */
+    enum posts_state state;         /* the state of the queue's head */
     uint32_t failures;
-    uint32_t window, weight; /* the limit for its followers in flight, and their weight */
-    bool is_released;        /* its next head passes the throttle */
-    bool has_waited;         /* in a throttle, so it may still be there */
+    uint32_t window, weight; /* the limit on the weight of the followers in flight, and that weight */
+    bool is_released;        /* the next head may be sent without asking the throttle */
+    bool has_waited;         /* the queue has waited in a throttle, and may still be in it */
     struct posts_waiter waiter;
     uint64_t retry_ns;
     size_t key_len;
-    char key[]; /* posts_key */
+    char key[]; /* the receiver, as encoded by posts_key */
 };
 
 struct posts {
     struct hash_table queues;
-    struct posts_throttles *throttles; /* those of the node */
-    uint64_t process;                  /* the sender's number */
-    bool has_waited;                   /* one of its queues */
-    uint32_t count, in_flight;         /* posts; queues whose head is in flight */
-    uint32_t weight;                   /* of the followers in flight */
-    _Atomic uint32_t *node_weight;     /* includes that; NULL before the first follower */
+    struct posts_throttles *throttles; /* the node's throttles */
+    uint64_t process;                  /* the sender's process number */
+    bool has_waited;                   /* one of the queues has waited in a throttle */
+    uint32_t count, in_flight;         /* the number of posts, and of queues whose head is in flight */
+    uint32_t weight;                   /* the weight of the followers in flight */
+    _Atomic uint32_t *node_weight;     /* the node's total, which includes `weight`; NULL before the first follower */
     uint64_t step, saved; /* the running step and the last saved step; a post that need not wait has step 0 */
     bool fresh;           /* the running step has added items */
-    uint64_t reserved;    /* the highest number above POSTS_RESERVED in this activation; 0: none */
+    uint64_t reserved;    /* the highest number above POSTS_RESERVED in this activation, or 0 */
     struct posts_item *steps, **steps_last;
     struct posts_queue *ready, **ready_last;
 };
 
 struct posts *posts_create(struct posts_throttles *throttles, uint64_t process);
 
-/* Finds or creates the queue of a receiver. key: from posts_key.  */
+/* Finds or creates the queue of a receiver, which `key` names in the encoding of posts_key. */
 struct posts_queue *posts_get_queue(struct posts *p, struct siphash_key hash_key, mesh_bytes key);
 
 /* Frees an empty queue, which does not wait in a throttle. */
 void posts_drop_queue(struct posts *p, struct posts_queue *queue);
 
-/* Append a post to a queue; remove and free its head. */
+/* posts_append adds a post to a queue. posts_pop removes and frees the queue's head. */
 struct posts_item *posts_append(struct posts *p, struct posts_queue *queue, uint64_t number);
 void posts_pop(struct posts *p, struct posts_queue *queue);
 
@@ -97,16 +97,17 @@ enum { POSTS_WINDOW_MAX = 256 };
 /* Returns the post that could be sent as the queue's next follower, or NULL. Its predecessor is queue->newest_sent. */
 struct posts_item *posts_window_next(const struct posts *p, const struct posts_queue *queue);
 
-/* Counts that post as in flight, if a row of so many bytes fits. */
+/* Counts a post as a follower in flight. Returns false if its row of `bytes` bytes does not fit into the window. */
 bool posts_window_enter(const struct gate *g, struct posts_item *item, size_t bytes);
 
-/* Ends the flight of a post, if it is a follower. */
+/* Stops counting a post as a follower in flight. Does nothing if it is no follower. */
 void posts_window_leave(struct posts *p, struct posts_item *item);
 
-/* The head of the queue, of so many bytes, was acknowledged with :more. */
+/* Widens the window, because the queue's head, of this size, was acknowledged with :more. */
 void posts_window_widen(const struct gate *g, struct posts_queue *queue, size_t bytes);
 
-/* A post was not handled, so those behind it will be skipped. No further one is sent until a head is. */
+/* Halves the window after a post was not handled, since the receiver will skip those behind it. No further follower is
+ * sent until a head has been sent. */
 void posts_window_interrupt(struct posts_queue *queue);
 
 #endif

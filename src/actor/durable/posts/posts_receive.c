@@ -50,19 +50,20 @@
 
 #define POSTS_ROUND_NS UINT64_C(100000000)
 
-enum { POSTS_SKEW_MS = 250 }; /* by which a delay must outlast a death, since two clocks have measured them */
+/* A post's delay must outlast a node's death by this margin, since different clocks have measured the two. */
+enum { POSTS_SKEW_MS = 250 };
 
 uint32_t posts_marks_cached = 4096;
 uint32_t posts_reservations_max = POSTS_MAX;
 
 struct posts_incoming {
     struct message *call;
-    mesh_bytes sender; /* posts_key, or the name of its reservation */
+    mesh_bytes sender; /* the sender's posts_key, or the name of the post's reservation */
     uint64_t number;
-    uint64_t predecessor; /* 0: it is no follower */
+    uint64_t predecessor; /* the number of the previous post if this one is a follower, else 0 */
     bool withdrawn, is_first, is_cast;
     mesh_term payload;
-    mesh_term phase; /* of a reserved post; otherwise data is NULL */
+    mesh_term phase; /* the phase of a reserved post; otherwise its data is NULL */
 };
 
 static int posts_decode_incoming(struct message *m, char key[POSTS_KEY_BYTES], struct posts_incoming *post)
@@ -72,7 +73,7 @@ static int posts_decode_incoming(struct message *m, char key[POSTS_KEY_BYTES], s
     *post = (struct posts_incoming){.call = m};
     mesh_reader reader = mesh_reader_of(term);
     uint32_t arity = 0;
-    (void)mesh_read_tuple(&reader, &arity); /* the match reports any other term */
+    (void)mesh_read_tuple(&reader, &arity); /* if the term is no tuple, the match below reports that */
     const int rc = arity == 6   ? mesh_match(term, "{~b, ~b, ~b, ~u, ~o, ~t}", &capability, &module, &id, &post->number,
                                              &post->withdrawn, &post->payload)
                    : arity == 7 ? mesh_match(term, "{~b, ~b, ~b, ~u, ~o, ~t, ~t}", &capability, &module, &id,
@@ -115,7 +116,8 @@ static int posts_refuse_reservation(struct rows *rows, const struct posts_incomi
     return delivery_put_row(rows, LETTER_INCOMING, post->sender, &reservation);
 }
 
-/* If the post is reserved, `deliver` has deleted its reservation. */
+/* Records and acknowledges a post that was handled. A reserved post needs no mark, and `deliver` has deleted its
+ * reservation. */
 static int posts_accept(struct step *s, void *letter)
 {
     const struct posts_incoming *post = letter;
@@ -179,20 +181,22 @@ static enum fate posts_finish(struct coroutine *c, struct message *m, int rc)
 
 /* ---- Exposed posts ----
  *
- * A post is *exposed* if its handler may have been running when a node died. Any other is treated like a first copy,
- * which needs no marker (attempts.h): if it ends this node, it is exposed then. So an error here blames nothing.
+ * A post is *exposed* if its handler may have been running when a node died. Any other post is treated like a first
+ * copy, which needs no marker (attempts.h): if it kills this node, it becomes exposed. So a wrong guess here never
+ * blames an innocent post.
  *
  * A post is sent only when all but a window of those before it are saved. So only the first post that an activation
  * gets from a sender, and the window behind it, can be exposed. That window was closed if no post of the sender has
  * been handled, or if the first had been delayed before the death. And no post runs during its own delay. */
 
 struct posts_exposure {
-    struct hash_node hashed; /* first. The hash stands for the sender */
-    uint64_t number;         /* the latest exposed post */
-    uint32_t left;           /* those behind it */
+    struct hash_node hashed; /* must be the first member. The hash identifies the sender */
+    uint64_t number;         /* the number of the latest exposed post */
+    uint32_t left;           /* how many more posts behind it may be exposed */
 };
 
-/* Unless markers are needed, it does not look. */
+/* Whether a post may be exposed. While no markers are written, the answer does not matter, and is true without a
+ * check. */
 static bool posts_may_be_exposed(struct gate *g, const struct posts_incoming *post)
 {
     const uint64_t since_ms = quarantine_since_unclean_ms(g->runtime);
@@ -221,7 +225,8 @@ static bool posts_may_be_exposed(struct gate *g, const struct posts_incoming *po
 
 /* ---- Rounds ---- */
 
-/* Failed attempts end their activations, whose time for posts is then lost. So the whole wait of m counts. */
+/* A failed attempt ends its activation, which loses the record of how long posts have taken. So the whole time that m
+ * has waited counts as time for posts. */
 void posts_inherit_round(struct gate *g, const struct message *m, uint64_t now_ns)
 {
     g->process.round_ns = now_ns;
@@ -241,7 +246,8 @@ static bool posts_round_has_time(struct coroutine *c, const struct message *m)
     return g->process.round_posts_ns < POSTS_ROUND_NS + others_ns;
 }
 
-/* Consumes a post that its sender must send again. A head fails instead, so that its sender backs off. */
+/* Consumes a post that its sender must send again. A follower is answered with :skipped. The head of a queue fails with
+ * MESH_EBUSY, so that its sender backs off. */
 static enum fate posts_skip(struct coroutine *c, struct message *m, const struct posts_incoming *post)
 {
     tracing_postpone(c);
@@ -289,7 +295,8 @@ static int posts_reserve(struct coroutine *c, struct message *m, mesh_bytes name
     return rc;
 }
 
-/* Not inlined: the name would enlarge the frame of every other post. */
+/* Handles a reserved post in any phase. Not inlined, because the buffer for the name would enlarge the stack frame for
+ * every other post. */
 __attribute__((noinline)) static enum fate posts_receive_reserved(struct coroutine *c, struct message *m,
                                                                   struct posts_incoming post)
 {
@@ -345,7 +352,8 @@ enum fate posts_receive(struct runtime *rt, struct coroutine *c, struct actor *a
     if (post.phase.data != NULL)
         return posts_finish(c, m,
                             mesh_match(post.phase, ":retire") == MESH_OK ? posts_retire(c, &post) : MESH_EBADTERM);
-    /* A mark that is a refusal must stay until the sender has saved the return. Only a head proves that. */
+    /* A mark that records a refusal must stay until the sender has saved the return. Only a post that is sent as the
+     * head of its queue proves that it has. */
     const bool is_next = post.predecessor == 0 || (mark.number == post.predecessor && !mark.refused);
     if (post.number > mark.number)
         return is_next ? posts_receive_new(c, m, &post) : posts_skip(c, m, &post);

@@ -23,8 +23,8 @@ struct reclaim {
     struct posts_reclaim_request *request;
     mesh_reason *why;
     struct store_page doomed;                         /* rows to delete; those of one process are adjacent */
-    struct store_version versions[RECLAIM_PAGE_ROWS]; /* of the process of each doomed row */
-    struct store_version version; /* of the current process: as scanned, or as this run has saved it */
+    struct store_version versions[RECLAIM_PAGE_ROWS]; /* for each row in `doomed`, the version of its process */
+    struct store_version version; /* the current process's version, as scanned or as this run has saved it */
     bool is_finished;             /* second pass: the current process has neither a state nor a post */
 };
 
@@ -90,7 +90,8 @@ struct reclaim_stream {
     bool has_cast;
 };
 
-/* A row that cannot be read may be of any stream. */
+/* Notes whether a sender's row is a cast of the stream. A row that cannot be read may belong to any stream, and so
+ * counts. */
 static void reclaim_on_stream_row(void *context, const struct store_row *row)
 {
     struct reclaim_stream *stream = context;
@@ -130,7 +131,8 @@ static int reclaim_judge_sender(const struct reclaim *r, mesh_bytes name, bool *
     return rc;
 }
 
-/* The attempts of a post that an operator has deleted go with the mark, or a later post could inherit them. */
+/* Handles one row of the first pass. A sender's attempt rows are deleted with its mark. They may be left from a post
+ * that an operator has deleted, and a later post could inherit them. */
 static int reclaim_on_receiver_row(void *context, const struct store_scanned *found)
 {
     struct reclaim *r = context;
@@ -152,8 +154,9 @@ static int reclaim_on_receiver_row(void *context, const struct store_scanned *fo
 
 /* ---- Numbers ---- */
 
-/* The state and the posts of a process precede its marks. The attempt row without a name also serves only an id that
- * comes back, and any edit deletes the attempts whose message is gone. */
+/* Handles one row of the second pass. The scan delivers the state and the posts of a process before its marks. The
+ * attempt row with an empty name is deleted too, since it also matters only if the id is used again. Any edit deletes
+ * the attempt rows whose message is gone. */
 static int reclaim_on_own_row(void *context, const struct store_scanned *found)
 {
     struct reclaim *r = context;

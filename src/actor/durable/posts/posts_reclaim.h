@@ -1,4 +1,5 @@
-/* Deletes what forgotten senders of posts leave in a store: their marks at the receivers, and their last numbers.
+/* Deletes the rows that forgotten senders of posts leave in a store: their marks at the receivers, and their last
+ * numbers.
  *
  * A mark must stay while a duplicate can arrive. A stale activation can resend a post at any time, and nothing in the
  * store shows that one exists. So no node may be running. Then each send begins with a post's row, and a sender that
@@ -19,16 +20,16 @@
 #include "store/store.h"
 
 struct posts_reclaim_request {
-    mesh_bytes capability, module; /* of the senders */
+    mesh_bytes capability, module; /* the capability and the module of the senders */
     bool with_numbers;
-    bool deletes;            /* false: only count */
-    uint64_t marks, numbers; /* results */
+    bool deletes;            /* if false, the rows are only counted */
+    uint64_t marks, numbers; /* the results: how many marks and last numbers were found */
     /* Called before each deletion; an error ends the run. NULL: no node can open the store. */
     int (*require_no_nodes)(struct store *store, mesh_reason *why);
 };
 
-/* Blocks. Errors: those of store_scan, require_no_nodes and stored_edits_run. Of the last, only MESH_ESTUCK fills why.
- */
+/* Runs the request, and blocks. Errors: those of store_scan, require_no_nodes and stored_edits_run. Among those of
+ * stored_edits_run, only MESH_ESTUCK fills `why`. */
 int posts_reclaim(struct store *store, struct posts_reclaim_request *request, mesh_reason *why);
 
 #endif

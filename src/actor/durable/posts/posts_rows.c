@@ -58,13 +58,13 @@ static int posts_read_marked(mesh_term term, bool is_traced, struct posts_view *
 /* The arity selects the form, because a match that fails is slow, and a row is read in each phase of its post. */
 int posts_read(const struct store_row *row, struct posts_view *v)
 {
-    enum { POSTS_ARITY = 6, POSTS_RESERVED_ARITY = 9 }; /* without a trace */
+    enum { POSTS_ARITY = 6, POSTS_RESERVED_ARITY = 9 }; /* the arities of rows without a trace */
     const mesh_term term = {.data = row->value.data, .len = row->value.len};
     mesh_reader reader = mesh_reader_of(term);
     mesh_bytes trace = {NULL, 0};
     uint32_t arity = 0;
     *v = (struct posts_view){.returned = LETTER_NOT_RETURNED};
-    (void)mesh_read_tuple(&reader, &arity); /* the match reports any other term */
+    (void)mesh_read_tuple(&reader, &arity); /* if the term is no tuple, the match below reports that */
     int rc = arity >= POSTS_RESERVED_ARITY ? posts_read_reserved(term, arity > POSTS_RESERVED_ARITY, v, &trace)
                                            : posts_read_marked(term, arity > POSTS_ARITY, v, &trace);
     if (rc != MESH_OK && posts_is_cast_number(posts_number_of(row->name)))
@@ -155,7 +155,7 @@ bool posts_read_stream_key(mesh_bytes key, mesh_bytes capability, mesh_bytes mod
     return true;
 }
 
-/* Big-endian, so that a store that sorts by name has the oldest post first. */
+/* The name is big-endian, so that a store that sorts by name has the oldest post first. */
 mesh_bytes posts_number_name(uint64_t number, uint8_t name[POSTS_NUMBER_BYTES])
 {
     store_be64(name, number);
@@ -176,7 +176,8 @@ struct posts_mark posts_mark_of(const struct rows *rows, mesh_bytes sender)
     return (struct posts_mark){posts_number_of((mesh_bytes){data, POSTS_NUMBER_BYTES}), data[POSTS_NUMBER_BYTES] != 0};
 }
 
-/* A durable_names_fn. The message of a post begins with its sender: posts_receive.c. */
+/* A durable_names_fn that names the mark which a queued post will need. A post's message begins with its sender
+ * (posts_receive.c). */
 static void posts_name_ahead(struct gate *g, const struct message *m, struct durable_names *names)
 {
     char key[POSTS_KEY_BYTES];

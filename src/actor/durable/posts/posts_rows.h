@@ -33,7 +33,7 @@ struct store_row;
 
 #define POSTS_RESERVED (UINT64_C(1) << 52)
 
-/* The reserved posts that are made at this Unix time have higher numbers. */
+/* Returns a lower bound for the numbers of the reserved posts that are made at this Unix time. */
 static inline uint64_t posts_reserved_number_at(uint64_t wall_ms)
 {
     return POSTS_RESERVED + wall_ms * 1000;
@@ -42,7 +42,7 @@ static inline uint64_t posts_reserved_number_at(uint64_t wall_ms)
 #define POSTS_CASTS (UINT64_C(1) << 51)
 #define POSTS_SEALS (POSTS_CASTS + (UINT64_C(1) << 32))
 
-/* Likewise for saved casts, whose numbers stay below POSTS_RESERVED. */
+/* Returns the same bound for saved casts, whose numbers stay below POSTS_RESERVED. */
 static inline uint64_t posts_cast_number_at(uint64_t wall_ms)
 {
     return POSTS_CASTS + wall_ms * 8 > POSTS_SEALS ? POSTS_CASTS + wall_ms * 8 : POSTS_SEALS;
@@ -58,16 +58,16 @@ static inline bool posts_is_seal_number(uint64_t number)
     return number > POSTS_CASTS && number <= POSTS_SEALS;
 }
 
-/* The views point into the row. */
+/* A decoded post or saved cast. The views point into its row. */
 struct posts_view {
     mesh_bytes capability, module, id;
     uint32_t crashes;
-    mesh_term payload, init_arg; /* init_arg: nil if there is none */
-    const mesh_trace *trace;     /* NULL: none */
-    uint64_t tag;                /* names its reservation; 0: the post is not a reserved one */
-    uint64_t nonce;              /* of its reservation; 0: not known yet */
-    uint8_t returned;            /* enum letter_return; if set, its reservation is being released */
-    uint64_t stream;             /* the tag of a saved cast's stream; 0: it is a post */
+    mesh_term payload, init_arg; /* init_arg is nil if there is none */
+    const mesh_trace *trace;     /* NULL if the post is not traced */
+    uint64_t tag;                /* identifies the post's reservation; 0 if the post is not reserved */
+    uint64_t nonce;              /* the nonce of that reservation; 0 until it is known */
+    uint8_t returned;            /* an enum letter_return; if set, the reservation is being released */
+    uint64_t stream;             /* the tag of a saved cast's stream; 0 for a post */
 };
 
 /* Returns the view of a new post or saved cast, which points into the request. */
@@ -81,7 +81,7 @@ static inline enum posts_phase posts_phase_of(const struct posts_view *v)
     return v->returned != 0 ? POSTS_RELEASING : v->tag != 0 && v->nonce == 0 ? POSTS_RESERVING : POSTS_DELIVERING;
 }
 
-/* Errors: those of mesh_match. */
+/* Decodes the row of a post or saved cast. Errors: those of mesh_match. */
 int posts_read(const struct store_row *row, struct posts_view *v);
 
 /* Inserts or replaces the row of a post. Errors: MESH_ENOMEM, and those of mesh_build. */
@@ -99,15 +99,16 @@ size_t posts_key(char key[POSTS_KEY_BYTES], mesh_bytes capability, mesh_bytes mo
 /* Encodes the name of a reservation: NUL, the post's tag, and as much of the sender's posts_key as fits. */
 mesh_bytes posts_reservation_name(char name[POSTS_KEY_BYTES], mesh_bytes sender, uint64_t tag);
 
-/* Encodes the id under which a stream of saved casts is a sender: its tag, the module, NUL, and as much of the
- * process's id as fits. That sender's module is empty. */
+/* Encodes the id under which a stream of saved casts appears as a sender. It has the stream's tag, the module, NUL, and
+ * as much of the process's id as fits. Such a sender's own module name is empty. */
 mesh_bytes posts_stream_name(char name[MESH_ID_MAX], uint64_t tag, mesh_bytes module, mesh_bytes id);
 
-/* Decodes the posts_key of such a sender; *id points into it. False: it is no stream of this capability and module, or
- * the id may be truncated. */
+/* Decodes the posts_key of a stream that appears as a sender; *id points into the key. Returns false if the key is no
+ * stream of this capability and module, or if the id may be truncated. */
 bool posts_read_stream_key(mesh_bytes key, mesh_bytes capability, mesh_bytes module, uint64_t *tag, mesh_bytes *id);
 
-/* Makes a tag or a nonce from a random number: not 0, and exact in the JSON of an export. */
+/* Makes a tag or a nonce from a random number. The result is not 0, and is small enough to be exact in the JSON of an
+ * export. */
 static inline uint64_t posts_random_id(uint64_t random)
 {
     return random % (UINT64_C(1) << 52) + 1;
@@ -119,16 +120,16 @@ uint64_t posts_number_of(mesh_bytes name);
 
 /* The highest number received from a sender. With an empty sender, the highest number sent. */
 struct posts_mark {
-    uint64_t number; /* 0: none */
+    uint64_t number; /* 0 if there is no mark */
     bool refused;    /* that post was refused, and will never be handled */
 };
 
-/* rows may be NULL. */
+/* Returns a sender's mark if it is in memory, and otherwise an empty one. rows may be NULL. */
 struct posts_mark posts_mark_of(const struct rows *rows, mesh_bytes sender);
-/* Likewise for the process on c, from the store if the mark is not in memory. It evicts marks if there are many. Runs
- * in a step, and may suspend c. MESH_ENOMEM, MESH_ESYSTEM. */
+/* Like posts_mark_of for the process on c, but loads the mark from the store if it is not in memory. It evicts marks if
+ * there are many. Runs in a step, and may suspend c. Errors: MESH_ENOMEM, MESH_ESYSTEM. */
 int posts_load_mark(struct coroutine *c, mesh_bytes sender, struct posts_mark *mark);
-/* Errors: MESH_ENOMEM. */
+/* Writes a sender's mark. Errors: MESH_ENOMEM. */
 int posts_put_mark(struct rows *rows, mesh_bytes sender, struct posts_mark mark);
 
 #endif

@@ -15,7 +15,7 @@
 #include "base/util/bytes.h"
 #include "base/util/clock.h"
 
-#define POSTS_TIMEOUT_NS UINT64_C(30000000000) /* an unacknowledged post is then resent */
+#define POSTS_TIMEOUT_NS UINT64_C(30000000000) /* an unacknowledged post is resent after this time */
 
 bool posts_is_not_taken(uint64_t event)
 {
@@ -24,7 +24,7 @@ bool posts_is_not_taken(uint64_t event)
            error == MESH_ENOQUORUM || error == MESH_EDENIED || error == MESH_ESUSPENDED || error == MESH_EINIT;
 }
 
-/* tags: the sender's process number and the post's number. */
+/* Sends the outcome of a copy to its sender. `tags` has the sender's process number and the post's number. */
 static void posts_report(struct runtime *rt, const uint64_t tags[2], uint64_t event, const mesh_result *result)
 {
     struct signal signal = {.kind = MESSAGE_POSTS, .event = event, .subject = tags[1]};
@@ -84,7 +84,8 @@ int posts_send_copy(struct worker *w, struct actor *a, struct posts_copy copy, c
                                  .done = posts_on_completed,
                                  .context = rt,
                                  .tags = {actor_number(a), copy.number}};
-    if (v->module.len >= sizeof module || v->capability.len >= sizeof capability) /* they are from a stored row */
+    /* The names come from a stored row, and so may be too long. */
+    if (v->module.len >= sizeof module || v->capability.len >= sizeof capability)
         return MESH_EBADNAME;
     bytes_to_text(module, v->module);
     bytes_to_text(capability, v->capability);

@@ -13,19 +13,21 @@
 #include "base/util/minmax.h"
 
 enum {
-    POSTS_RELEASES_BUSY = 2,   /* for each answer of an overloaded receiver, which refuses one of them at most */
-    POSTS_RELEASES_MAX = 8,    /* for each answer of a receiver that has been absent */
-    POSTS_PROBE_MS = 50,       /* between two probes, for each other waiter */
-    POSTS_PROBE_MAX_MS = 1000, /* the longest such interval */
-    POSTS_PAUSES_EACH_MS = 2,  /* the long pauses end at this rate, however many queues wait */
+    /* The queues that are released for each answer of an overloaded receiver, which then refuses one of them at
+     * most. */
+    POSTS_RELEASES_BUSY = 2,
+    POSTS_RELEASES_MAX = 8,    /* the queues released for each answer of a receiver that has been absent */
+    POSTS_PROBE_MS = 50,       /* the interval between two probes grows by this for each other waiter */
+    POSTS_PROBE_MAX_MS = 1000, /* the longest interval between two probes */
+    POSTS_PAUSES_EACH_MS = 2,  /* this many long pauses end in each millisecond, however many queues wait */
 };
 
 struct posts_throttle {
     struct hash_node hashed;
     struct list waiters;
-    uint32_t count, checks; /* its waiters; the heads that it has held back */
+    uint32_t count, checks; /* the number of waiters, and of the heads that it has held back */
     int error;              /* as in struct posts_hold */
-    uint64_t quiet_ns;      /* since when it has released no queue, and let none probe */
+    uint64_t quiet_ns;      /* when it last released a queue or allowed a probe */
 };
 
 /* ---- Lock held ---- */
@@ -129,7 +131,8 @@ void posts_throttle_on_answer(struct posts_throttles *all, struct worker *w, uin
     spin_unlock(&all->lock);
     const struct signal signal = {.kind = MESSAGE_POSTS, .event = POSTS_RELEASED, .subject = receiver};
     for (uint32_t i = 0; i < count; i++)
-        (void)signal_push(w->runtime, w, processes[i], &signal); /* without it, the queue ends its pause itself */
+        /* If the signal is lost, the queue ends its pause itself. */
+        (void)signal_push(w->runtime, w, processes[i], &signal);
 }
 
 void posts_throttle_leave(struct posts_throttles *all, struct posts_waiter *waiter)

@@ -29,8 +29,8 @@
 #include "base/util/minmax.h"
 
 enum {
-    SAVED_CASTS_MOVE_MS = 250,    /* the longest wait of a moving process for answers */
-    SAVED_CASTS_REPORTS_MAX = 16, /* of waiting casts, in one step */
+    SAVED_CASTS_MOVE_MS = 250,    /* the longest time that a moving process waits for answers */
+    SAVED_CASTS_REPORTS_MAX = 16, /* the most waiting casts that one step reports */
 };
 
 static uint64_t saved_casts_process(const struct step *s)
@@ -90,9 +90,9 @@ int saved_casts_add(struct step *s, const mesh_request *request, uint64_t addres
 }
 
 struct saved_casts_output {
-    struct pending_output output; /* first */
+    struct pending_output output; /* must be the first member */
     struct cast_outbox_item *item;
-    struct cast_outbox_stream *retiring; /* if item is NULL */
+    struct cast_outbox_stream *retiring; /* if item is NULL, the stream that retires after the save */
 };
 
 static void saved_casts_on_saved(struct worker *w, struct pending_output *out, int outcome)
@@ -103,7 +103,7 @@ static void saved_casts_on_saved(struct worker *w, struct pending_output *out, i
         cast_outbox_commit(w, output.item, outcome == MESH_OK);
         return;
     }
-    struct cast_outbox *o = output.retiring->outbox; /* the gate has a reference */
+    struct cast_outbox *o = output.retiring->outbox; /* the gate's reference keeps the outbox alive */
     spin_lock(&o->lock);
     output.retiring->expected--;
     output.retiring->has_mark = outcome == MESH_OK;
@@ -135,7 +135,7 @@ static void saved_casts_drop_row(struct step *s, uint64_t number)
 {
     uint8_t name[POSTS_NUMBER_BYTES];
     if (number != 0 && delivery_drop_letter(s->gate->rows, LETTER_OUTGOING, posts_number_name(number, name)) != MESH_OK)
-        s->gate->outbox->has_stray_rows = true; /* its next load sends that cast again */
+        s->gate->outbox->has_stray_rows = true; /* the next load will send that cast again */
 }
 
 static void saved_casts_drop_items(struct step *s, struct cast_outbox_item *done)
@@ -147,7 +147,7 @@ static void saved_casts_drop_items(struct step *s, struct cast_outbox_item *done
     }
 }
 
-/* A drained stream has no cast outside `done`, so this step deletes its last row. */
+/* A drained stream has no cast outside `done`, so this step deletes its last row, and the stream can retire. */
 void saved_casts_drop_done(struct step *s)
 {
     struct cast_outbox *o = s->gate->outbox;
@@ -182,8 +182,8 @@ void saved_casts_drop_done(struct step *s)
 
 /* ---- Receivers that are not durable ---- */
 
-/* Adds to `changed` the deletions of the rows of a stream's leading casts, as far as its receiver has room, and sets
- * stream->predecessor to the last. */
+/* Selects the leading casts of a stream for which the receiver has room, and adds the deletions of their rows to
+ * `changed`. Sets stream->predecessor to the number of the last one. */
 static int saved_casts_plan_plain(struct worker *w, struct cast_outbox_stream *stream, struct rows *changed)
 {
     struct cast_outbox *o = stream->outbox;
@@ -235,7 +235,7 @@ static bool saved_casts_await_saves(struct gate *g, struct worker *w, struct cor
     return w != NULL || gate_wait_in_thread(g, NULL, 0) == MESH_OK;
 }
 
-/* A task saves in the place of the step that awaits it. */
+/* Saves `changed` ahead of the running step. A task borrows the step that awaits it for that. */
 static int saved_casts_save_ahead(struct gate *g, const struct coroutine *c, struct rows *changed)
 {
     struct step *s = c->step != NULL ? c->step : step_borrow(g);
@@ -245,7 +245,7 @@ static int saved_casts_save_ahead(struct gate *g, const struct coroutine *c, str
     return rc;
 }
 
-/* Nobody else removes an item from the streams that this has taken. */
+/* The streams are first moved to a local list, so that no other thread removes an item from them. */
 void saved_casts_hand_over(struct gate *g, struct worker *w, struct coroutine *c)
 {
     struct cast_outbox *o = g->outbox;
@@ -270,8 +270,8 @@ void saved_casts_hand_over(struct gate *g, struct worker *w, struct coroutine *c
 
 /* ---- Casts that cannot arrive ---- */
 
-/* Makes a dead letter of the oldest cast of a rejected stream. The next one follows its commit, because it would hide
- * the receiver's record of a refusal. May suspend. */
+/* Turns the oldest cast of a rejected stream into a dead letter. The next cast is sent only after that is committed,
+ * because it would hide the receiver's record of a refusal. May suspend. */
 static void saved_casts_give_up(struct step *s, struct cast_outbox_stream *stream)
 {
     struct cast_outbox *o = stream->outbox;
@@ -384,8 +384,9 @@ static void saved_casts_unseal(struct step *s, const struct store_row *seal)
     saved_casts_drop_row(s, posts_number_of(seal->name));
 }
 
-/* Queues loaded rows. This must not fail: a cast that is left out would be overtaken, and then taken for a duplicate.
- * With a shared store, the activation that has saved them may still run, so this one first writes. */
+/* Queues the loaded rows of casts. This must not fail: a cast that is left out would be overtaken, and then taken for a
+ * duplicate. With a shared store, the activation that has saved them may still run, so this one commits a write before
+ * it sends. */
 static void saved_casts_queue_rows(struct step *s, const struct store_row **rows, uint32_t count)
 {
     struct cast_outbox *o = saved_casts_outbox(s);
@@ -414,7 +415,7 @@ static void saved_casts_queue_rows(struct step *s, const struct store_row **rows
     if (o->has_stray_rows || (seals == 0 && rows_put(s->gate->rows, rows[0]) != MESH_OK))
         s->void_error = MESH_ENOMEM;
     else
-        (void)step_commit_rows(s); /* without memory, they follow the step's own save */
+        (void)step_commit_rows(s); /* without memory, the casts are sent after the step's own save */
 }
 
 void saved_casts_resume(struct step *s)
@@ -435,7 +436,8 @@ void saved_casts_resume(struct step *s)
     free((void *)rows);
 }
 
-/* A stream with a copy in flight gets no seal. And if the next holder runs 0.6, it leaves all rows. */
+/* Waits briefly for the answers to the copies in flight, before a move. A stream with a copy in flight gets no seal.
+ * Also, if the next holder runs 0.6, it sends none of the remaining rows. */
 static void saved_casts_await_answers(struct step *s)
 {
     struct coroutine *c = s->coroutine;
@@ -468,7 +470,7 @@ static void saved_casts_seal(struct step *s)
     o->is_sealed = true;
     spin_unlock(&o->lock);
     saved_casts_drop_done(s);
-    spin_lock(&o->lock); /* an answer can free a stream */
+    spin_lock(&o->lock); /* the lock is needed because an answer can free a stream */
     for (struct hash_node *node = NULL; !o->has_stray_rows && (node = hash_table_iterate(&o->streams, node)) != NULL;) {
         const struct cast_outbox_stream *stream = container_of(node, struct cast_outbox_stream, hashed);
         const mesh_request seal = {.capability = stream->capability,
@@ -483,14 +485,15 @@ static void saved_casts_seal(struct step *s)
     spin_unlock(&o->lock);
 }
 
-/* A seal only spares the store a mark, which is not worth a wait for the end of an outage. */
+/* Whether the store is healthy enough for seals. A seal only spares it a mark, which is not worth waiting for the end
+ * of an outage. */
 static bool saved_casts_may_seal(const struct gate *g)
 {
     return store_read_condition(g->runtime->durable->store, &(mesh_reason){0}) == STORE_UNTROUBLED;
 }
 
-/* A process that has stopped is loaded again at once, since a parked outbox gets no seals. That signal is a POSTS_RETRY
- * for the outbox, so the activation is dormant. */
+/* A process that has stopped is loaded again at once, because a parked outbox gets no seals. The signal for that is a
+ * POSTS_RETRY for the outbox, so the new activation is dormant. */
 void saved_casts_leave(struct gate *g, struct coroutine *c)
 {
     const enum ending_cause cause = c->ending->cause;
@@ -500,7 +503,8 @@ void saved_casts_leave(struct gate *g, struct coroutine *c)
         return;
     if (cause == ENDING_STOP && g->process.has_parked &&
         !atomic_load_explicit(&g->runtime->stopping, memory_order_relaxed)) {
-        (void)process_wake_next(c, MESSAGE_POSTS, (mesh_term){0}); /* without memory, the agenda does it */
+        /* Without memory, the agenda wakes the process instead. */
+        (void)process_wake_next(c, MESSAGE_POSTS, (mesh_term){0});
     } else if ((cause == ENDING_STOP || cause == ENDING_MOVE || cause == ENDING_SHUTDOWN) && saved_casts_may_seal(g) &&
                step_open_last(&step, &begun, c)) {
         if (cause == ENDING_MOVE)

@@ -8,9 +8,9 @@
  * activation writes before it sends the casts that it has loaded, and the deletion would then be refused.
  *
  * The activation that loads a stream cannot know which copies exist. So one that moves or shuts down stops sending, and
- * saves a *seal* for each stream whose copies are all answered. The next commits the deletion of the seals before it
- * sends, so only one activation can rely on each. The mark of a stream that is loaded without a seal stays, until
- * posts_reclaim.h deletes it. cast_parking.h avoids the loads after other endings.
+ * saves a *seal* for each stream whose copies are all answered. The next activation commits the deletion of the seals
+ * before it sends, so only one activation can rely on each. The mark of a stream that is loaded without a seal stays,
+ * until posts_reclaim.h deletes it. cast_parking.h avoids the loads after other endings.
  *
  * Any other receiver gets a plain cast, once it has room and the deletion of the row is committed, and so at most once.
  *
@@ -30,7 +30,7 @@ struct gate;
 struct step;
 struct worker;
 
-/* MESH_ELIMIT: the process has too many casts and posts that have not arrived. */
+/* Returns MESH_ELIMIT if the process has too many casts and posts that have not arrived. */
 int saved_casts_check_room(const struct step *s);
 
 /* Adds the row of a cast to the step. The caller passes *item to cast_outbox_commit when the step is saved or
@@ -38,10 +38,11 @@ int saved_casts_check_room(const struct step *s);
 int saved_casts_add(struct step *s, const mesh_request *request, uint64_t address, const mesh_trace *trace,
                     struct cast_outbox_item **item);
 
-/* Likewise, and commits the item after the step's other output. */
+/* Like saved_casts_add, but commits the item itself, after the step's other output. */
 int saved_casts_add_last(struct step *s, const mesh_request *request, const mesh_trace *trace);
 
-/* Does what the outbox needs: deletes rows, retires streams, ends pauses. No user code has run in the step. */
+/* Does the work that the outbox leaves to its process: deletes rows, retires streams and ends pauses. No user code has
+ * run in the step. */
 void saved_casts_settle(struct step *s);
 
 /* Deletes the rows of the casts that have arrived, and retires the streams that this empties. */

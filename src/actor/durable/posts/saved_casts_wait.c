@@ -14,11 +14,12 @@
 #include "base/util/threads/wait.h"
 
 struct saved_casts_waiter {
-    struct cast_outbox_wait wait; /* first */
+    struct cast_outbox_wait wait; /* must be the first member */
     struct deferred resumption;
-    struct worker *home; /* NULL: a blocking function waits */
+    struct worker *home; /* the waiter's worker, or NULL if a blocking function waits */
     struct coroutine *coroutine;
-    _Atomic uint32_t is_woken; /* the futex word. Release and acquire: the waker has finished with this struct */
+    /* The futex word. Its release and acquire ensure that the waker has finished with this struct. */
+    _Atomic uint32_t is_woken;
 };
 
 static void saved_casts_resume_waiter(struct worker *w, struct deferred *p)

@@ -23,29 +23,30 @@
 #include "base/util/log/limits.h"
 #include "store/edit.h"
 
-enum { SCHEMA_CACHE_SEARCH_SHARE = 10 }; /* the pause after a search for saved messages, in multiples of its time */
-enum { SCHEMA_CACHE_RENEWALS = 60 };     /* after the last access */
+/* The pause after a search for saved messages, as a multiple of the time that the search took. */
+enum { SCHEMA_CACHE_SEARCH_SHARE = 10 };
+enum { SCHEMA_CACHE_RENEWALS = 60 }; /* the number of renewals that follow the last access */
 
 struct schema_judgement {
-    uint64_t generation;             /* of the records */
-    struct schemas_refusal *refusal; /* owned; NULL: nothing is misread */
+    uint64_t generation;             /* the generation of the records that were compared */
+    struct schemas_refusal *refusal; /* the reason for a refusal, or NULL if nothing is misread; owned */
     uint64_t search_ns;              /* when a refused method may search for saved messages again */
     bool is_recorded;
     bool in_value, knows_key, doubts_key; /* see struct schemas_refusal */
 };
 
-/* A part that a build uses. */
+/* A part of a schema that a version of the module uses: its state, a method or a table. */
 struct schema_use {
-    struct hash_node hashed; /* first */
+    struct hash_node hashed; /* must be the first member */
     struct schema_access access;
-    mesh_term part; /* owned */
+    mesh_term part; /* the encoded part; owned */
     struct schema_judgement judged;
-    bool has_written, is_mixed; /* of a table; see struct schemas_refusal */
+    bool has_written, is_mixed; /* for a table: the version has written to it; as in struct schemas_refusal */
 };
 
 /* An access that needs the turn. */
 struct schema_job {
-    struct fair_item item; /* first */
+    struct fair_item item; /* must be the first member */
     struct task_job *waiter;
     struct schema_build *build;
     struct store *store;
@@ -54,10 +55,10 @@ struct schema_job {
     struct schema_judgement judged;
     struct item_list *added; /* the parts to record */
     int rc;
-    bool is_shared;   /* the store */
-    bool stays_local; /* it is shared, and the access never waits */
+    bool is_shared;   /* the store is shared with other nodes */
+    bool stays_local; /* the job must not use the store, which is shared, because its access never waits */
     bool has_letters;
-    bool key_differs; /* from that of the record being compared */
+    bool key_differs; /* the table's type of key differs from that of the record being compared */
 };
 
 /* ---- Uses ---- */
@@ -100,7 +101,7 @@ static int schema_cache_add_methods(struct schema_build *b)
     return rc;
 }
 
-/* At the limit, only a table that is listed or has a record gets a use. */
+/* Adds the use of a table. At the limit on tables, only one that the module declares or that has a record is added. */
 static int schema_cache_add_table(struct schema_build *b, const struct schema_access *a)
 {
     struct schema_id id;
@@ -167,7 +168,8 @@ static void schema_cache_run_search(void *arg)
         began_ns + (clock_now_ns() - began_ns) * SCHEMA_CACHE_SEARCH_SHARE + SCHEMA_CACHE_MS * NS_PER_MS;
 }
 
-/* Consumes the rows of the job's load or save, and returns its outcome. */
+/* Updates the cache with the rows of the job's load or save, which it consumes. Returns the outcome of that
+ * operation. */
 static int schema_cache_update(struct schema_job *job, bool is_ahead)
 {
     struct schema_cache *cache = job->build->cache;
@@ -185,7 +187,8 @@ static int schema_cache_update(struct schema_job *job, bool is_ahead)
     return job->rc;
 }
 
-/* Logs what no start or reload could know, and keeps the first misread, preferring one of a key. */
+/* Handles one difference from a record. It logs those of undeclared tables, which no start or reload could report. It
+ * keeps the first difference that would misread data, and prefers one in a key. */
 static void schema_cache_on_difference(void *context, const struct schema_difference *d)
 {
     struct schema_job *job = context;
@@ -221,8 +224,8 @@ static void schema_cache_on_rename(void *context, const struct schema_difference
     (void)schema_format(job->build->cache->name, d, refusal->text, sizeof refusal->text);
 }
 
-/* Refuses a state with a renamed field. Its registration has passed if the store failed then, or if another node has
- * made the record since. */
+/* Refuses a state with a renamed field. The module's registration has not caught that if the store failed then, or if
+ * another node has made the record since. */
 static void schema_cache_judge_names(struct schema_job *job)
 {
     LOCAL_BUF(records);
@@ -255,7 +258,8 @@ static bool schema_cache_judge(struct schema_job *job)
     return differs;
 }
 
-/* Plans the record of the job's part, unless one subsumes it. replaces: no data of the other records is left. */
+/* Plans to record the job's part, unless an existing record subsumes it. `replaces` says that no data of the part's
+ * other records is left, so that they are deleted. */
 static void schema_cache_plan(struct schema_job *job, bool replaces)
 {
     struct schema_rows *rows = &job->build->cache->rows;
@@ -289,7 +293,8 @@ static int schema_cache_record(struct schema_job *job)
     return schema_cache_update(job, wait == SCHEMA_ROWS_NO_WAIT);
 }
 
-/* Sets job->judged to what holds once the planned records are saved. False: that takes a search, which must wait. */
+/* Sets job->judged to the verdict that holds once the planned records are saved. Returns false if that needs a search
+ * of the store, for which the access may not wait. */
 static bool schema_cache_prepare(struct schema_job *job, bool writes, bool adds_key)
 {
     struct schema_judgement *judged = &job->judged;
@@ -346,7 +351,8 @@ static void schema_cache_plan_table_names(struct schema_job *job)
             items_add_built(job->added, schema_of_table_name(id.name, &job->added->one));
 }
 
-/* Notes whether the build writes the job's table with another type of key. A first write outdates all judgements. */
+/* Notes whether the build writes the job's table with another type of key. The first write of a use invalidates all
+ * judgements. */
 static void schema_cache_note_siblings(struct schema_job *job, bool writes)
 {
     struct schema_use *use = job->use;
@@ -388,7 +394,7 @@ static int schema_cache_decide(struct schema_job *job, const struct schema_acces
     return rc;
 }
 
-/* A copy that has just expired serves while it is renewed. */
+/* Whether the cached records may still be used. A copy that has just expired is used while it is being renewed. */
 static bool schema_cache_is_fresh(const struct schema_cache *cache)
 {
     return clock_now_ns() < cache->expires_ns + (cache->is_renewing ? SCHEMA_CACHE_MS * NS_PER_MS : 0);
@@ -404,8 +410,8 @@ static bool schema_cache_is_judged(const struct schema_cache *cache, const struc
     return !a->adds_key && (!a->writes || a->id.kind != SCHEMA_METHOD || clock_now_ns() < use->judged.search_ns);
 }
 
-/* Sets job->use, to NULL if the access is not checked. MESH_ENOTSAVED: another node has changed the records. While
- * loads fail, the copy serves. */
+/* Judges an access, and sets job->use, which is NULL if the access is not checked. Returns MESH_ENOTSAVED if another
+ * node has changed the records. While loads fail, the cached copy is used. */
 static int schema_cache_try(struct schema_job *job, const struct schema_access *a, bool reloads)
 {
     struct schema_build *b = job->build;
@@ -423,7 +429,8 @@ static int schema_cache_try(struct schema_job *job, const struct schema_access *
         job->use = schema_cache_find(b, a);
     if (job->use == NULL || schema_cache_is_judged(b->cache, job->use, a))
         return rc;
-    /* A save that is not awaited must not be rejected, and `mesh check --accept` may just have changed the records. */
+    /* Reload the records first. This save is not awaited, so it must not be rejected, and `mesh check --accept` may
+     * just have changed them. */
     if (!job->is_shared && a->writes && !job->use->judged.is_recorded) {
         schema_cache_run_load(job);
         (void)schema_cache_update(job, false);
@@ -466,7 +473,7 @@ static void schema_cache_await_turn(void *arg, struct task_job *waiter)
         task_end(waiter);
 }
 
-/* MESH_EBUSY: the job has not got the turn. */
+/* Initializes the job, and takes the cache's turn. Returns MESH_EBUSY if the job has not got it. */
 static int schema_cache_begin(struct schema_job *job, struct schema_build *b, bool never_waits)
 {
     *job = (struct schema_job){.build = b, .store = b->runtime->durable->store};
@@ -487,7 +494,8 @@ static void schema_cache_pass_turn(struct schema_cache *cache)
         task_end(next->waiter);
 }
 
-/* A thread cannot wait for the turn, so it tries again. */
+/* Reloads the records in the background. Its thread cannot wait for the turn, so the job is retried if that is
+ * taken. */
 static int schema_cache_renew(struct background *renewal)
 {
     struct schema_cache *cache = container_of(renewal, struct schema_cache, renewal);
@@ -554,7 +562,7 @@ int schema_cache_admit(struct schema_build *b, const struct schema_access *acces
     if (is_known || access->never_waits)
         return is_known ? rc : schema_cache_settle(b, access, why);
     struct load_slot slot = load_slots_prepare(b->runtime, coroutine_here(), store, false);
-    if (!load_slots_try(&slot)) /* the slots bound the waiters */
+    if (!load_slots_try(&slot)) /* the load slots limit the number of callers that wait for the turn */
         load_slots_await(&slot);
     rc = schema_cache_settle(b, access, why);
     load_slots_release(&slot);

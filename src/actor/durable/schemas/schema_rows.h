@@ -11,27 +11,27 @@
 #include "base/util/bytes.h"
 #include "store/store.h"
 
-enum { SCHEMA_ROWS_MAX = 1024 /* of a module */ };
+enum { SCHEMA_ROWS_MAX = 1024 }; /* the most records that a module may have */
 
 struct schema_row {
-    mesh_term part; /* owned */
+    mesh_term part; /* the encoded part; owned */
     struct schema_id id;
     uint8_t name[sizeof(uint64_t)];
     bool is_obsolete; /* set by the caller, for schema_rows_save */
 };
 
-/* The records of one module. Zeroed, it has none. */
+/* The records of one module. A zeroed struct has none. */
 struct schema_rows {
     struct store_version version;
     struct schema_row *at;
     uint32_t count, capacity;
-    uint32_t skipped; /* rows that are damaged, or from a later release; they stay in the store */
+    uint32_t skipped; /* the number of rows that are damaged or from a later release; they stay in the store */
 };
 
 /* Returns a view of the name of a module's reserved process, which store_scan can select. */
 struct store_id schema_rows_id(const char *module);
 
-/* Returns the errors of store_load. schema_rows_fini must follow, even on failure. */
+/* schema_rows_load returns the errors of store_load. schema_rows_fini must follow it, even after a failure. */
 int schema_rows_load(struct store *store, const char *module, struct schema_rows *rows);
 void schema_rows_fini(struct schema_rows *rows);
 

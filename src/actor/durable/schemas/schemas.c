@@ -203,11 +203,12 @@ int schemas_judge_table(struct coroutine *c, mesh_bytes name, const mesh_cpp_row
     const int rc = schemas_admit(c, check.subject, &access, why);
     if (rc != MESH_EBUSY || !access.never_waits)
         return schemas_fail_step(c, rc);
-    why->in_key = use == SCHEMAS_ADD_KEY; /* until the check has run */
+    why->in_key = use == SCHEMAS_ADD_KEY; /* the key counts as contradicted until the postponed check has run */
     return access.writes ? schemas_postpone(c->step, &check) : rc;
 }
 
-/* A message without arguments cannot be misread, but its method can be removed or gain parameters. */
+/* Checks a saved message against the records of its method. A message without arguments cannot be misread, but its
+ * method can be removed or gain parameters. */
 static int schemas_admit_message(struct coroutine *c, mesh_bytes module, mesh_term message, struct schema_access access,
                                  struct schemas_refusal *why)
 {
@@ -216,7 +217,8 @@ static int schemas_admit_message(struct coroutine *c, mesh_bytes module, mesh_te
     if (module.data != NULL && !bytes_equal(module, c->self.actor->class->module_name)) {
         const struct schema_cache *cache = schemas_find(c->self.runtime, module);
         b = cache != NULL ? cache->builds : NULL;
-        if (b != NULL && b->is_typed && b->next != NULL) /* the newest version may be rejected */
+        /* The newest version may have been rejected, so use the one that serves. */
+        if (b != NULL && b->is_typed && b->next != NULL)
             b = module_serving(runtime_module(c->self.runtime, cache->name))->schemas;
     }
     if (b == NULL || !b->is_typed || !letters_read_method(message, &access.id.name))
@@ -230,7 +232,7 @@ int schemas_admit_saving(struct coroutine *c, const char *module, mesh_term mess
 {
     const struct schema_access access = {.writes = true, .never_waits = true, .is_repeat = is_repeat};
     struct schemas_refusal why;
-    if (!callback_may(&c->self, OPERATION_SAVE_MESSAGE)) /* the message is ignored */
+    if (!callback_may(&c->self, OPERATION_SAVE_MESSAGE)) /* the message will be ignored, and not saved */
         return MESH_OK;
     const int rc = schemas_admit_message(c, module != NULL ? mesh_str(module) : (mesh_bytes){0}, message, access, &why);
     if (rc == MESH_ENOMATCH && c->ending == NULL)
@@ -256,8 +258,9 @@ int schemas_admit_delivery(struct coroutine *c, mesh_term message, bool is_info,
 
 /* ---- The state ---- */
 
-/* A process that is not durable runs while saves fail, so its record can wait for its first save. Not inlined, so that
- * the text is off the stack while the module starts. */
+/* Checks the module's state against the records, and records it if `writes` is set. A process that is not durable runs
+ * while saves fail, so its record may wait for its first save. Not inlined, so that the text of a refusal is off the
+ * stack while the module starts. */
 __attribute__((noinline)) static int schemas_admit_state(mesh_process *self, struct schema_build *b, bool writes)
 {
     struct schemas_refusal why;
@@ -268,14 +271,15 @@ __attribute__((noinline)) static int schemas_admit_state(mesh_process *self, str
         return MESH_OK;
     }
     if (rc != MESH_OK) {
-        c->load_failed = true; /* it is logged, and the back-off stays short */
+        c->load_failed = true; /* the failure is then logged, and the back-off stays short */
         process_blame(self, rc == MESH_ENOMATCH ? "restore" : "load", rc, rc == MESH_ENOMATCH ? why.text : NULL);
     }
     return c->step != NULL ? schemas_fail_step(c, rc) : rc;
 }
 
-/* A new id is refused too, because the recorded build would misread its state. The record follows the start, so that a
- * build that can read no state leaves none. */
+/* Runs init or restore between two checks of the state's types. A mismatch also refuses a new id, because the recorded
+ * build would misread its state. The record is written after the start, so that a build that can read no state leaves
+ * no record. */
 static int schemas_start(mesh_process *self, void *state, mesh_term term, bool restores)
 {
     struct schema_build *b = actor_module(self->actor)->schemas;
@@ -367,7 +371,7 @@ static void schemas_wrap(struct runtime *rt, struct module *m)
     mesh_buf_init(&b->schema);
     background_init(&b->report, rt, &schemas_report_type);
     cache->builds = b;
-    if (b->next == NULL) /* a listed cache always has a build */
+    if (b->next == NULL) /* the cache is listed only now, so that a listed one always has a build */
         rt->durable->schemas = cache;
     if (is_typed) {
         m->ops.init = schemas_run_init;

@@ -23,12 +23,13 @@ void schemas_free(struct schema_cache *all);
 /* Whether a store records the types of a module's state. */
 bool schemas_cover(const mesh_module *definition);
 
-/* schemas_introduce records the name of each such module in a store that is not shared, without waiting for the commit.
- * schemas_have_newcomers returns whether a module was registered since. */
+/* For each module that schemas_cover accepts, schemas_introduce records its name in a store that is not shared, without
+ * waiting for the commit. schemas_have_newcomers returns whether such a module has been registered since. */
 void schemas_introduce(struct runtime *rt);
 bool schemas_have_newcomers(struct runtime *rt);
 
-/* Whether a recorded part may have data. A method has some only while a message for it is saved. Blocks. */
+/* Whether the store may have data for a recorded part. A method has data only while a message for it is saved.
+ * Blocks. */
 bool schemas_has_data(struct runtime *rt, const char *module, const struct schema_id *part);
 
 /* Logs how a module that was just registered differs from the records. It does not wait for a database. */
@@ -45,29 +46,33 @@ void schemas_log(struct runtime *rt, const char *module, const struct schema_dif
  *
  * With a shared store these may suspend c like a load of rows, which does not end the step. MESH_ENOMATCH: the access
  * would misread, or write data that another build misreads; it is counted and logged. After any other error the store
- * has failed. A write never suspends: what would wait becomes a check that precedes the save of its step. */
+ * has failed. A write never suspends: a check that would have to wait is postponed until just before the save of its
+ * step. */
 
 struct schemas_check {
-    int (*run)(struct coroutine *c, const struct schemas_check *check); /* sets the process's reason if it refuses */
+    /* Runs the check. If it refuses the access, it sets the reason of the process's failure. */
+    int (*run)(struct coroutine *c, const struct schemas_check *check);
     void *subject;
-    mesh_bytes name;                 /* of a table or method */
-    const mesh_cpp_row_types *types; /* of a table */
-    unsigned kind;                   /* of the access */
+    mesh_bytes name;                 /* the name of the table or method */
+    const mesh_cpp_row_types *types; /* the types of a table, or NULL for a method */
+    unsigned kind;                   /* the kind of access */
     bool has_plain_key;              /* the key of the access is printable text */
     struct schemas_check *next;
 };
 
-/* Adds a copy to the step, unless that has an equal one. Errors: MESH_ENOMEM. */
+/* Adds a copy of the check to the step, unless the step has an equal one. Errors: MESH_ENOMEM. */
 int schemas_postpone(struct step *s, const struct schemas_check *check);
 
-/* Runs the step's checks, and drops them if all pass. Inside the runtime. */
+/* Runs the step's postponed checks, and drops them if all pass. The caller is inside the runtime, not in user code. */
 int schemas_run_checks(struct coroutine *c);
 void schemas_drop_checks(struct step *s);
 
 struct schemas_refusal {
-    bool in_key, in_value;      /* of a table */
-    bool knows_key, doubts_key; /* also after MESH_OK: one of its records has this key; one may have another */
-    bool is_mixed;              /* likewise: this build has also written the table with another type of key */
+    bool in_key, in_value; /* a table's keys would be misread; its values would be */
+    /* Whether one of the table's records has this type of key, and whether one may have another. These and is_mixed are
+     * also set after MESH_OK. */
+    bool knows_key, doubts_key;
+    bool is_mixed; /* this build has also written the table with another type of key */
     char text[SCHEMA_TEXT_BYTES];
 };
 
@@ -81,11 +86,12 @@ int schemas_judge_table(struct coroutine *c, mesh_bytes name, const mesh_cpp_row
                         enum schemas_table_use use, struct schemas_refusal *why);
 void schemas_note_refusal(struct coroutine *c, const char *text);
 
-/* Admits the saving of a post for a module, or with NULL of a reminder. is_repeat: it is saved already. */
+/* Checks that a post to this module may be saved, or a reminder if `module` is NULL. is_repeat says that the message is
+ * already saved. */
 int schemas_admit_saving(struct coroutine *c, const char *module, mesh_term message, bool is_repeat);
 
-/* Admits the delivery of a post, or of the info of a reminder or a returned post. Inside the runtime.
- * Explains any error in `reason`. */
+/* Checks that a post may be delivered, or with is_info the message of a reminder or of a returned post. The caller is
+ * inside the runtime, not in user code. Any error is explained in `reason`. */
 int schemas_admit_delivery(struct coroutine *c, mesh_term message, bool is_info, char *reason, size_t size);
 
 #endif

@@ -1,6 +1,6 @@
-/* Tells a state or table that was never written from one whose data predates the records (schema_rows.h). No index
- * leads from a table to its processes, so it tries a bounded number of them. Names and rows are copied, because a
- * store's callbacks run under its locks. */
+/* Distinguishes a state or table that was never written from one whose data predates the records (schema_rows.h). No
+ * index leads from a table to its processes, so the search tries a bounded number of processes. Names and rows are
+ * copied, because a store's callbacks run under its locks. */
 #include "actor/durable/schemas/unrecorded.h"
 
 #include "actor/durable/delivery/letter_rows.h"
@@ -46,7 +46,8 @@ static void unrecorded_try_row(void *context, const mesh_table_shape *table)
         row->is_readable = table->try_row(row->key, value, &why) == MESH_OK;
 }
 
-/* The module has not written a row that it cannot read. Counting that row would prevent the roll-back. */
+/* Whether a process has a row in the table that the module may have written. A row that the module cannot read is not
+ * its own, and counting it would prevent a roll-back to this version. */
 static bool unrecorded_has_row(struct store *store, const mesh_module *module, struct store_table table)
 {
     const mesh_module_details *details = mesh_module_details_(module->shape);

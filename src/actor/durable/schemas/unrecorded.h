@@ -7,7 +7,7 @@
 struct schema_id;
 struct store;
 
-enum { UNRECORDED_IDS_MAX = 1000 }; /* that are searched in each capability */
+enum { UNRECORDED_IDS_MAX = 1000 }; /* the most ids that are searched in each capability */
 
 enum unrecorded_data { UNRECORDED_NONE, UNRECORDED_UNKNOWN, UNRECORDED_SOME };
 
