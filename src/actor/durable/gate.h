@@ -100,7 +100,7 @@ struct gate {
     int refused;                /* the error that made this activation stale, or MESH_OK */
     uint16_t worker;            /* the index of the worker on which the process last ran */
     bool running;               /* a step is in progress */
-    bool is_aborted;            /* a step has failed, and only step_open_last follows */
+    bool is_aborted;            /* a step has failed, so only step_open_last may begin another */
     bool emit_scheduled;        /* the `callback` of a save is pending on a worker */
     bool deletes;               /* the queued save deletes the whole process */
     bool deletes_state;         /* the queued save deletes only the state of the process */
@@ -120,10 +120,12 @@ struct gate {
     struct gate_save_request *active_save; /* the save in flight, or NULL */
     struct gate_save_request *queued_save; /* the save that follows active_save, or NULL */
     struct rows *rows;                     /* the process's rows, or NULL. rows.h has their locking rules */
-    struct overlay *overlay;               /* its tables and tags, or NULL. overlay.h has their locking rules */
-    struct cast_outbox *_Atomic outbox;    /* its saved casts, or NULL. The owner sets it once; tasks read it */
-    struct step *_Atomic lent_step;        /* the running step while it awaits a task, or NULL: see step_lend */
-    struct durable_process process;        /* used only by the owner of the process, without the lock */
+    /* The process's tables and tags, or NULL. overlay.h has their locking rules. */
+    struct overlay *overlay;
+    /* The process's saved casts, or NULL. The owner sets it once; tasks read it. */
+    struct cast_outbox *_Atomic outbox;
+    struct step *_Atomic lent_step; /* the running step while it awaits a task, or NULL: see step_lend */
+    struct durable_process process; /* used only by the owner of the process, without the lock */
     /* The reason why a save has failed for good, or NULL. Owned. It is set once, before `refused`. */
     char *_Atomic permanent_error;
     struct list in_node; /* the link in durable->gates, which only the test kit keeps */
@@ -133,7 +135,7 @@ struct gate {
 struct gate_step {
     mesh_bytes state;        /* the new state; data is NULL if the state is unchanged */
     mesh_buf *buffer;        /* the buffer that holds `state`, or NULL. The save may take over its memory */
-    bool deletes;            /* delete the state. A process without a state is deleted with its last row */
+    bool deletes;            /* the step deletes the state. A process without a state is deleted with its last row */
     bool partial;            /* the handler continues, and its remainder is saved later */
     bool handles_call;       /* the step handles a call, whose reply may be deferred */
     struct gate_steps steps; /* the counts for this step; they are 0 unless it has run user code */
@@ -167,7 +169,7 @@ void gate_note_lookup(struct gate *g, struct store_version version);
 struct gate_history {
     struct store_version confirmed;
     bool deletes;   /* an unconfirmed save deletes the process */
-    bool is_shared; /* the store reports versions */
+    bool is_shared; /* the store is shared, and so reports versions */
 };
 
 struct gate_history gate_read_history(struct gate *g);

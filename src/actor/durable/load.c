@@ -68,13 +68,15 @@ void durable_read(struct coroutine *c, void (*query)(void *arg), void *arg)
     struct runtime *rt = c->self.runtime;
     struct load_slot slot = load_slots_prepare(rt, c, rt->durable->store, false);
     step_begin_load(c);
-    if (!load_slots_try(&slot)) { /* under overload, this is where a step waits */
+    /* Under overload, a step waits here for a free load slot. */
+    if (!load_slots_try(&slot)) {
         user_begin(c->worker);
         load_slots_await(&slot);
         (void)user_end(c);
     }
     struct worker *w = c->worker;
-    /* A scan that has kept its worker for long yields, which is cheaper than the watchdog's takeover. */
+    /* A scan of tables that has kept its worker for long suspends too. That is cheaper than having the watchdog take
+     * the worker over. */
     const bool suspends = store_is_shared(w->runtime->durable->store) ||
                           (c->step->gate->overlay != NULL && clock_now_ns() > w->now_ns + DURABLE_READ_SLICE_NS);
     if (!suspends || task_block(w, c, HELPER_STORE, query, arg) != MESH_OK) {
@@ -234,7 +236,7 @@ static void durable_make_dormant(struct coroutine *c, struct actor *a, const mes
     actor_set_phase(a, PHASE_DORMANT);
 }
 
-/* With `discard` only the version is needed, and the state may be unreadable. */
+/* If `discard` is set, the load is only needed for the stored version, so the state may be unreadable. */
 int durable_restore(struct coroutine *c, struct actor *a, bool discard)
 {
     const bool dormant = !discard && durable_is_housekeeping(c->current);

@@ -103,7 +103,7 @@ bool output_may_precede(const struct gate *g, const struct dispatch *call)
 
 /* The receiver of a call, with each address that this node knows for it. */
 struct output_receiver {
-    uint64_t by_id, by_server; /* hashes of the addresses; 0: unknown */
+    uint64_t by_id, by_server; /* the hashes of the two addresses; 0 if an address is unknown */
     uint64_t number;           /* the process number if the receiver runs on this node, or 0 */
 };
 
@@ -200,7 +200,7 @@ void output_clear(struct step *s)
 
 struct output_search {
     struct gate *gate;
-    struct worker *worker;                  /* may be NULL */
+    struct worker *worker;                  /* the running worker, or NULL */
     const struct output_receiver *receiver; /* the receiver whose messages are sent; NULL: all receivers */
     uint32_t unvisited, unsent;
     bool is_behind; /* a message must wait behind saved casts, so all later ones wait too */
@@ -470,7 +470,8 @@ static void output_send_cast(struct runtime *rt, struct worker *w, struct pendin
     output_send_request(rt, w, &cast->request, tracing_from_copy(&cast->trace));
 }
 
-/* A local mailbox takes accepted casts beyond its limit, so only the bound on all mailboxes counts. */
+/* A local mailbox takes accepted casts even beyond its own limit, so for a local receiver only the limit on all
+ * mailboxes together matters. */
 bool output_has_room_for(struct runtime *rt, struct worker *w, const mesh_request *cast)
 {
     struct process_info info;

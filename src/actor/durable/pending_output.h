@@ -31,11 +31,12 @@ struct worker;
 /* A cast, signal or publication that waits for the save of its step. The struct is at the start of a block from
  * malloc. */
 struct pending_message {
-    struct pending_output output;                                                  /* must be the first member */
-    void (*send)(struct runtime *rt, struct worker *w, struct pending_message *m); /* w may be NULL */
+    struct pending_output output; /* must be the first member */
+    /* Sends the message. w is the running worker, or NULL. */
+    void (*send)(struct runtime *rt, struct worker *w, struct pending_message *m);
     /* For a publication, returns whether it reaches the local process with this number. NULL for any other message. */
     bool (*reaches)(const struct pending_message *m, uint64_t number);
-    struct hash_node address;                 /* its hash identifies the receiver or the topic */
+    struct hash_node address;                 /* the hash in this node identifies the receiver or the topic */
     struct pending_message *next_publication; /* the link in the list step_unsent.publications */
     struct cast_outbox_item *saved;           /* the outbox item of a saved cast (posts/saved_casts.h), or NULL */
     uint32_t number;                          /* the message's position in its step, from 0 */

@@ -31,7 +31,7 @@ struct rows_entry {
 /* ---- Rows ---- */
 
 static const char rows_anchor_name[] = "\0anchor";
-static const uint8_t rows_anchor_value[] = {104, 2, 97, 0, 119, 3, 'n', 'i', 'l'}; /* {0, nil} */
+static const uint8_t rows_anchor_value[] = {104, 2, 97, 0, 119, 3, 'n', 'i', 'l'}; /* the encoded term {0, nil} */
 
 /* The anchor is due in the last millisecond of the year 9999. */
 const struct store_row rows_anchor = {STORE_REMINDER,

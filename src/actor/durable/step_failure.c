@@ -234,7 +234,8 @@ static enum step_cause step_find_cause(struct step *s, enum step_cause cause, st
         return STEP_FAILED_ATTEMPT;
     if (cause != STEP_CRASH)
         return cause;
-    /* A save that has lacked memory may be half done, and a read-only step has nothing to restore. */
+    /* A failed save is not undone in place if it has lacked memory, since it may be half done, or if the step is
+     * read-only, since that has nothing to restore. */
     const bool may_undo_save = (s->is_of_client || s->undo != NULL || failure_is_contained(s->coroutine, NULL)) &&
                                f->error != MESH_ENOMEM && !step_is_read_only(s);
     if ((f->message != NULL || may_undo_save) && undo_refuse(s, f->message, f->error, &f->refusal))
@@ -305,7 +306,8 @@ static bool step_plan_restart(struct step *s, enum step_cause cause, struct step
     struct gate *g = s->gate;
     if (!f->rolls_back && state_pins_has(g->runtime, actor_state(c->self.actor)))
         return false;
-    /* If a refusal ends a process that was running, or should be, restore sets the timers and subscriptions again. */
+    /* If a refusal ends a process that was running, or should be running, it is restarted, so that restore sets its
+     * timers and subscriptions again. */
     if ((cause == STEP_BAD_VALUE || f->rolls_back) && g->hash != 0 &&
         (g->process.has_snapshot || g->class->module->ops.awake || ties_are_inherited(c->self.actor))) {
         f->ending.cause = ENDING_ROLL_BACK;

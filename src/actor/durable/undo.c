@@ -294,7 +294,8 @@ bool undo_in_place(struct step *s, const struct undo_refusal *refusal)
     const bool forgets = u->forgets && (s->delivery == NULL || s->must_forget);
     if (u->ends && !restores && !forgets)
         return false;
-    /* A plain module may hold deferred replies anywhere, and would not expect them to fail while it runs. */
+    /* A restore would fail the deferred replies of a plain module. It may hold them anywhere, and would not expect that
+     * while it runs. */
     if (restores && !actor_is_typed(a) && actor_has_deferred(a))
         return false;
     callback_withdraw_requests(c);
@@ -306,7 +307,8 @@ bool undo_in_place(struct step *s, const struct undo_refusal *refusal)
         return false;
     undo_end(s);
     ties_undo(c);
-    s->ran_user_code = s->ran_user_code && s->gate->hash != 0; /* a new process is saved by its next step */
+    /* A new process is not saved now, but by its next step. */
+    s->ran_user_code = s->ran_user_code && s->gate->hash != 0;
     if (restores && (process_replace_state(c, mesh_buf_term(&saved), REPLACE_UNDO, NULL) != MESH_OK ||
                      s->void_error != MESH_OK || c->self.requests.stop))
         return false;

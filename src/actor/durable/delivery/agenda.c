@@ -27,7 +27,7 @@ enum { AGENDA_RETRY_MS = 1000 };
 static const struct agenda_source {
     /* Returns the Unix time of the next work of this kind, or UINT64_MAX. Sets *row if that work is a saved message. */
     uint64_t (*next_ms)(const struct gate *g, uint64_t now_ms, const struct store_row **row);
-    /* Does that work, and consumes m. */
+    /* Does the next work of this kind, and consumes m. */
     enum fate (*run)(struct step *s, struct message *m, const struct store_row *row);
 } agenda_sources[] = {
     {awake_next_ms, awake_restart},
@@ -194,7 +194,7 @@ void agenda_settle(struct step *s)
         g->rows->affects_agenda = false;
     if (fetch_hooks_have_waiters(&g->runtime->fetches))
         g->runtime->fetches.on_agenda(g, next.at_ms, next.at_ms > now_ms);
-    if (g->rows != NULL && g->rows->keys_incomplete) /* only the store knows when the other keys expire */
+    if (g->rows != NULL && g->rows->keys_incomplete) /* only the store knows when the uncached keys expire */
         due_poll_after(g->runtime, DUE_POLL_MS);
     /* The wake-up is output, so it makes even an idle step check its version. A shared store may have work that this
      * activation does not know. */

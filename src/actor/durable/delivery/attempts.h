@@ -93,7 +93,7 @@ static inline bool attempts_need_markers(uint64_t since_unclean_ms, uint32_t sus
 struct attempts_decision attempts_decide(struct attempts *a, const struct attempts_policy *policy,
                                          const struct attempts_situation *s);
 
-/* Record how an attempt has ended. The history of a successful one is deleted instead. */
+/* These record how an attempt has ended. The history of a successful attempt is deleted instead. */
 void attempts_on_failure(struct attempts *a, const struct attempts_policy *policy, uint64_t now_ms);
 void attempts_on_failed_start(struct attempts *a, const struct attempts_policy *policy, uint64_t now_ms);
 void attempts_on_retry_request(struct attempts *a, uint32_t delay_ms, uint64_t now_ms);

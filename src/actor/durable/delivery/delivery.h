@@ -43,8 +43,8 @@ struct delivery_message {
     mesh_term term;            /* the handler's message; data is NULL if only the module must be started */
     const mesh_trace *trace;   /* the trace for deliver_traced; NULL if the message is sampled like a request */
     int error;                 /* the error that has prevented building `term`, which fails the attempt; or MESH_OK */
-    uint64_t due_ms;           /* as in struct delivery */
-    bool is_first;             /* as in struct attempts_situation */
+    uint64_t due_ms;           /* the due time of a reminder, also in the retry of its dead letter; otherwise 0 */
+    bool is_first;             /* no earlier attempt of the message can have killed a node */
     bool is_cast;              /* an incoming saved cast, whose handler must not notice that it is saved */
     bool is_reminder;          /* selects the module's settings for reminders, instead of those for posts */
     /* A fetch's request is sent after this delivery. If the process stops first, that would withdraw the request, so
@@ -64,8 +64,8 @@ struct delivery {
     uint8_t key[LETTER_KEY_BYTES];
     bool active;          /* an attempt has begun: a failure of the step is recorded */
     bool only_starts;     /* the delivery only starts the module, and runs no handler */
-    bool precedes_send;   /* as in struct delivery_message */
-    bool is_cast;         /* as in struct delivery_message */
+    bool precedes_send;   /* copied from struct delivery_message */
+    bool is_cast;         /* the message is an incoming saved cast */
     bool is_final;        /* the saved cast is refused or partly saved, so even a failure consumes it */
     bool is_held;         /* the process cannot take the message now; retry_requested is set too */
     bool is_excused;      /* set by delivery_excuse_failure */

@@ -25,8 +25,9 @@ struct class;
 struct runtime;
 
 enum { DUE_POLL_MS = 30000, DUE_HORIZON_MS = 60000 };
-enum { DUE_RECENT_MS = 30000 }; /* work that is overdue for longer is only a backlog, and is done in its order */
-enum { DUE_SOON_MS = 20 };      /* the delay that lets shards which arrive together share one poll */
+/* Work that is overdue for longer than this counts as a backlog, and is done oldest first. */
+enum { DUE_RECENT_MS = 30000 };
+enum { DUE_SOON_MS = 20 }; /* the delay that lets shards which arrive together share one poll */
 
 /* The limit on scheduled processes, of which half is kept for work that is due at once. A poll finds the work that does
  * not fit. Tests lower it. */
@@ -36,7 +37,7 @@ extern uint32_t due_items_max;
  * handlers then run in a row. Tests lower it. */
 extern uint32_t due_window_max;
 
-/* Schedules a wake-up of a process. at_ms: Unix time; 0: now. Thread-safe. */
+/* Schedules a wake-up of a process at the Unix time at_ms, or at once if that is 0. Thread-safe. */
 void due_add(struct runtime *rt, struct class *class, mesh_bytes id, uint64_t at_ms);
 
 /* Like due_add, on a node with a store. Returns false if the scheduler is full; a later poll then finds the work. */
@@ -76,7 +77,7 @@ void due_ring(struct runtime *rt);
  * Thread-safe. */
 uint64_t due_behind_ms(struct runtime *rt);
 
-/* For durable_init and durable_fini. */
+/* durable_init and durable_fini create and free the scheduler with these. */
 struct due_scheduler *due_create(struct runtime *rt);
 void due_free(struct due_scheduler *scheduler);
 

@@ -320,8 +320,8 @@ static void due_poll_capability(struct due_polls *polls, struct capability *cap,
             due_skip_backlog(&q, o);
     if (q.full)
         due_skip_backlog(&q, o);
+    /* The next time may be unknown: a listed process hides its later rows, and other nodes may add rows. */
     if (q.full || due_after(&q) != NULL || store_is_shared(store))
-        /* The next time is unknown: a listed process hides its later rows, and other nodes may add rows. */
         q.later_ms = until_ms;
     else if (rc == MESH_OK)
         rc = store_find_next_due(store, mesh_str(cap->name), held, due_on_later_result, &q);
@@ -380,7 +380,8 @@ static int due_wake_dated_posts(struct due_polls *polls, struct capability *cap)
     return q.full ? MESH_EBUSY : rc;
 }
 
-/* The scan is slow in a large store, so polls do not wait for it. */
+/* Scans the store for dated posts. That is slow in a large store, so it is a job of its own, for which polls do not
+ * wait. */
 static int due_scan_posts(struct background *job)
 {
     int rc = MESH_OK;

@@ -24,11 +24,12 @@ struct due_cursor {
 struct due_unserved {
     struct due_orphan *orphans; /* the unserved work, with one entry for each pair of capability and module */
     uint32_t count;
-    uint64_t check_ns; /* the store's capabilities are not listed again before then */
+    uint64_t check_ns; /* the earliest time at which the store's capabilities are listed again */
     uint64_t later_ms; /* the Unix time of the next work in a capability that no node has, or UINT64_MAX */
 };
 
-/* The atomics are sequentially consistent. Each is set before the request of the job, or the alarm, that clears it. */
+/* The state of a node's polls. The atomic flags are sequentially consistent. Each is set before the job or the alarm
+ * that clears it is requested. */
 struct due_polls {
     struct runtime *runtime; /* constant */
     struct background job;

@@ -83,7 +83,7 @@ struct fetch_result {
     enum fetch_error error;
     const char *detail; /* a description; with FETCH_OK, the reason why a stream is incomplete, or "" */
     unsigned status;    /* the HTTP status if the head of a response has arrived, else 0 */
-    mesh_term headers;  /* may be empty */
+    mesh_term headers;  /* the headers of the response; may be empty */
     mesh_bytes body;
     uint64_t retry_after_ms;
 };

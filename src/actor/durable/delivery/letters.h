@@ -52,7 +52,7 @@ struct letter {
 };
 
 struct letters_query {
-    struct store_id like; /* as in struct store_rows_query */
+    struct store_id like; /* selects the processes, as in struct store_rows_query */
     unsigned kinds;       /* the kinds to list, with a bit for each enum letters_kind */
     bool brief;           /* skip some lookups, so that a letter's attempts and reason may be missing */
     uint64_t now_ms;

@@ -18,7 +18,9 @@ enum { WATERMARK_EVERY_MS = 60000, WATERMARK_KEPT_MS = 86400000 };
 
 struct watermark {
     struct background job;
-    bool is_written;           /* false in the test kit, where the extra commit would take a user's injected fault */
+    /* Whether the node writes the watermark. The test kit does not, because the extra commit would use up a fault that
+     * a user has injected. */
+    bool is_written;
     _Atomic uint64_t noted_ms; /* the time of the last request for a renewal. Relaxed: it only limits the rate */
 };
 

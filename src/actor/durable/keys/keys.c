@@ -126,9 +126,9 @@ static bool keys_decode(const struct message *m, struct keys_call *call)
     uint32_t arity;
     /* The key of a client's request includes its subject, except for a request from `mesh call --as`. */
     const bool key_has_subject = m->client && *(const char *)call->key.data == '\0';
+    /* Leave out the Client of {:request, Client, Name, Payload}, because its token may be renewed before a
+     * repeat. */
     if (key_has_subject && mesh_read_tuple(&rest, &arity) == MESH_OK && mesh_read_skip(&rest) == MESH_OK)
-        /* Leave out the Client of {:request, Client, Name, Payload}, because its token may be renewed before a
-         * repeat. */
         (void)mesh_read_skip(&rest);
     call->compared = (mesh_bytes){rest.at, (size_t)(rest.end - rest.at)};
     call->hash = keys_hash_payload(call->compared);

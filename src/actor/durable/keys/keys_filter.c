@@ -13,7 +13,7 @@ enum {
 struct keys_segment {
     struct keys_segment *older;
     uint64_t due_ms;          /* the time at which the segment's last key expires */
-    uint32_t count, capacity; /* in keys; the capacity is a power of two */
+    uint32_t count, capacity; /* counted in keys; the capacity is a power of two */
     uint64_t words[];
 };
 

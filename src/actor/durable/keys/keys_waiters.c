@@ -27,7 +27,7 @@ struct keys_repeat {
 struct keys_awaited {
     struct hash_node hashed;
     uint64_t due_ms;
-    struct keys_repeat *repeats; /* newest first */
+    struct keys_repeat *repeats; /* the repeats of the first call, newest first */
     bool is_repeatable;
     uint64_t payload; /* if is_repeatable, the canonical hash of the first call's payload */
 };

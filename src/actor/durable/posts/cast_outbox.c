@@ -20,7 +20,7 @@
 enum {
     CAST_OUTBOX_IN_FLIGHT_MAX = 1024, /* the most copies that a process has in flight */
     CAST_OUTBOX_WINDOW_GROWTH = 4,    /* the growth for each answer, after a failure has closed the window */
-    CAST_OUTBOX_PAUSE_MS = 10,        /* the first back-off */
+    CAST_OUTBOX_PAUSE_MS = 10,        /* the length of the first back-off */
     CAST_OUTBOX_DOUBLINGS_SHORT = 6,  /* the most doublings of the back-off, unless the receiver is absent */
     CAST_OUTBOX_PAUSE_MAX_MS = 30000, /* the longest pause, whatever delay the receiver asks for */
 };

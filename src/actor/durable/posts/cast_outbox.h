@@ -102,7 +102,7 @@ struct cast_outbox {
     bool is_sending;   /* a thread is sending. Only one does, which keeps the copies in order */
     bool is_signalled; /* the process has been signalled, and will look at the outbox */
     bool is_sealed;    /* the outbox sends nothing any more */
-    bool is_watched;   /* the process ends as soon as there is no stream */
+    bool is_watched;   /* signal the process when the last stream ends, so that it can end too */
 
     /* Only the owner of the process uses the next two members. */
     uint64_t newest;     /* the highest number of a cast */

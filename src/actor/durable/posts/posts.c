@@ -48,7 +48,7 @@ enum {
     POSTS_DOUBLINGS = 9, /* maximum doublings of the back-off */
     /* The maximum doublings if the store may be the cause, so that posts resume soon after an outage. */
     POSTS_DOUBLINGS_SHORT = 6,
-    POSTS_PAUSE_MS = 10, /* the first back-off */
+    POSTS_PAUSE_MS = 10, /* the length of the first back-off */
     /* The longest pause, whatever delay the receiver asks for, since an operator may shorten that delay. */
     POSTS_PAUSE_MAX_MS = 30000,
     POSTS_WAITING_MS = 1000, /* a post that pauses this long is reported as waiting */

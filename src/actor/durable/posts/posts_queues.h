@@ -54,9 +54,11 @@ struct posts {
     uint32_t count, in_flight;         /* the number of posts, and of queues whose head is in flight */
     uint32_t weight;                   /* the weight of the followers in flight */
     _Atomic uint32_t *node_weight;     /* the node's total, which includes `weight`; NULL before the first follower */
-    uint64_t step, saved; /* the running step and the last saved step; a post that need not wait has step 0 */
-    bool fresh;           /* the running step has added items */
-    uint64_t reserved;    /* the highest number above POSTS_RESERVED in this activation, or 0 */
+    /* The numbers of the running step and of the last saved step. A post that need not wait for a save has the step
+     * 0. */
+    uint64_t step, saved;
+    bool fresh;        /* the running step has added items */
+    uint64_t reserved; /* the highest number above POSTS_RESERVED in this activation, or 0 */
     struct posts_item *steps, **steps_last;
     struct posts_queue *ready, **ready_last;
 };

@@ -15,7 +15,7 @@
 #include "store/engine.h"
 #include "store/scan.h"
 
-/* An edit deletes an emptied process only if its load was complete, so a page has fewer rows than a load. */
+/* An edit deletes a process that it empties only if it has loaded all its rows, so a page is smaller than a load. */
 enum { RECLAIM_PAGE_ROWS = STORE_MARKS_LOADED / 2, RECLAIM_TIMEOUT_MS = 60000 };
 
 struct reclaim {

@@ -26,7 +26,7 @@ struct posts_throttle {
     struct hash_node hashed;
     struct list waiters;
     uint32_t count, checks; /* the number of waiters, and of the heads that it has held back */
-    int error;              /* as in struct posts_hold */
+    int error;              /* the error of the last copy that the receiver has not taken */
     uint64_t quiet_ns;      /* when it last released a queue or allowed a probe */
 };
 
@@ -130,8 +130,8 @@ void posts_throttle_on_answer(struct posts_throttles *all, struct worker *w, uin
     }
     spin_unlock(&all->lock);
     const struct signal signal = {.kind = MESSAGE_POSTS, .event = POSTS_RELEASED, .subject = receiver};
+    /* If the signal is lost, the queue ends its pause itself. */
     for (uint32_t i = 0; i < count; i++)
-        /* If the signal is lost, the queue ends its pause itself. */
         (void)signal_push(w->runtime, w, processes[i], &signal);
 }
 

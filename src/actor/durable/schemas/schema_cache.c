@@ -30,7 +30,7 @@ enum { SCHEMA_CACHE_RENEWALS = 60 }; /* the number of renewals that follow the l
 struct schema_judgement {
     uint64_t generation;             /* the generation of the records that were compared */
     struct schemas_refusal *refusal; /* the reason for a refusal, or NULL if nothing is misread; owned */
-    uint64_t search_ns;              /* when a refused method may search for saved messages again */
+    uint64_t search_ns;              /* the time at which a refused method may search for saved messages again */
     bool is_recorded;
     bool in_value, knows_key, doubts_key; /* see struct schemas_refusal */
 };

@@ -15,7 +15,7 @@
  * table that is emptied from an end, or from the front of several ranges, would pass all those entries again for each
  * row. So a search records the runs that it passes, and later ones skip them. The runs of a table do not overlap. */
 
-enum { OVERLAY_RUN_MIN = 8 /* the entries that a search must pass to record a run */ };
+enum { OVERLAY_RUN_MIN = 8 }; /* the number of entries that a search must pass to record a run */
 
 struct overlay_run {
     struct tree_node by_first;

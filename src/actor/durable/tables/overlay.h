@@ -87,7 +87,8 @@ struct overlay_table {
     uint32_t cached; /* the number of cached entries */
     /* Counts the misses of single keys, and so sizes the read-ahead. Negative while the read-ahead is suspended. */
     int16_t misses;
-    uint8_t admitted; /* the bits of enum mesh_cpp_access that `types` may use. Owner only, like the next line */
+    /* The bits of enum mesh_cpp_access that `types` may use. Only the owner uses this member and the next two. */
+    uint8_t admitted;
     /* Whether the running step has cleared the table, and whether it has written to the table before the types of its
      * keys were checked. */
     bool is_cleared, is_unchecked;
@@ -124,7 +125,7 @@ struct overlay {
     uint64_t queued, in_flight;
     size_t queued_bytes, in_flight_bytes;
 
-    /* Owner only. */
+    /* Only the owner of the process uses the remaining members. */
     uint64_t batch;     /* the number of the running step's batch */
     size_t batch_bytes; /* the memory of that batch; 0 if the step has no changes, or is aborted */
     size_t step_bytes;  /* the size of the step's changes, which MESH_TABLE_STEP_BYTES limits */

@@ -21,7 +21,7 @@ struct overlay_cache {
     /* While this is positive, the node has evicted rows that were read ahead in vain, and reads ahead less. It is the
      * node's counterpart of a negative overlay_table.misses. */
     _Atomic int32_t waste;
-    struct spin lock;     /* guards the two fields below. Under it, an overlay's lock is only tried */
+    struct spin lock;     /* guards the next two members. While it is held, an overlay's lock may only be tried */
     struct list overlays; /* the overlays that may have cached entries, in the order of their turns for eviction */
     size_t count;
 };

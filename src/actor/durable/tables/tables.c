@@ -19,7 +19,7 @@
 _Static_assert((int)MESH_TABLE_KEY_MAX == STORE_TABLE_KEY_MAX && (int)MESH_TAGS_MAX == STORE_TAGS_MAX, "one limit");
 _Static_assert(MESH_CURSORS_MAX < UINT8_MAX, "overlay_entry.holds");
 
-enum { TABLES_FIRST_PAGE_ROWS = 32 /* of a scan without a limit */ };
+enum { TABLES_FIRST_PAGE_ROWS = 32 }; /* the rows in the first page of a scan without a limit */
 
 static int tables_refuse(const struct coroutine *c, enum limit limit)
 {

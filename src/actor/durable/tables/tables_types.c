@@ -81,7 +81,8 @@ static bool tables_must_check_ends(const struct schemas_check *a, bool may_lack_
     /* Any bytes are a valid string, so only a key of plain text beside encoded terms reveals a mismatch. */
     if (key == MESH_SHAPE_STRING_)
         return may_lack_record && a->has_plain_key;
-    if (a->kind == MESH_CPP_ERASE_RANGE) /* a record may have been retired before this process was migrated */
+    /* A record may have been retired before this process's rows were migrated. */
+    if (a->kind == MESH_CPP_ERASE_RANGE)
         return true;
     /* No record shows that a hand-written codec has changed. */
     return a->kind != MESH_CPP_DECODE && (may_lack_record || key == MESH_SHAPE_ANY_);
