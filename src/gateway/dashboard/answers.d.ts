@@ -48,8 +48,10 @@ type ModuleStats = Record<"calls" | "casts" | "infos" | "crashes" | "dropped" | 
 type Health = {state: Binary};
 type Refusal = {reason: Binary; count: number};
 type Subject = {subject: Binary; per_s: number};
+type Loss = {node: Binary; ago_ms: number; is_back: boolean};
 /** Programs can add reports of any other shape. */
 type Vitals = {
+    losses: Loss[];
     reports: (Record<"sockets" | "joins" | "span_ms" | "opened" | "identified", number> &
         Record<"refused" | "limits", Refusal[]> & {subjects: Subject[]})[];
 };
@@ -137,4 +139,6 @@ interface NodeQueries {
 interface View {
     node: HTMLElement;
     refresh(): Promise<Answer<unknown>[]>;
+    /** Called when a refresh has failed. Withdraws the claims that a reader would take for current ones. */
+    showUnknown?(): void;
 }

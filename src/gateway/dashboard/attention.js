@@ -46,7 +46,7 @@ export class Attention {
     async refresh() {
         if (this.running) return;
         this.running = true;
-        const result = await queryOne("findings").catch((error) => `Cannot check: ${messageOf(error)}`);
+        const result = await queryOne("findings").catch((error) => `Cannot check: ${messageOf(error)}.`);
         this.running = false;
         const {findings, older} = typeof result === "string" ? {findings: [], older: []} : result;
         const shown = findings.filter((f) => !this.only || !f.node || f.nodes.includes(this.only));

@@ -43,8 +43,10 @@ export class Chart {
         );
     }
 
+    /** NaN if no value is known. */
     get peak() {
-        return Math.max(0, ...this.points.map((p) => p.value || 0));
+        const known = this.points.map((p) => p.value).filter(Number.isFinite);
+        return known.length > 0 ? Math.max(...known) : NaN;
     }
 
     /** @param {{at: number, value: number}[]} points two or more */

@@ -1,6 +1,6 @@
 /* DOM construction helpers and shared widgets. Server data is always inserted as text, never as markup. */
 import {messageOf} from "./api.js";
-import {linkTo, rate, text} from "./values.js";
+import {dated, linkTo, rate, sentence, text} from "./values.js";
 
 /** @typedef {Node | string | {node: Node}} Child a widget, such as a Table, stands for its node */
 /** @typedef {Record<string, string | number | boolean | undefined | EventListener>} Attributes */
@@ -198,7 +198,7 @@ export class Pager {
         this.next = failed ? undefined : (page.next ?? undefined);
         this.table.show(failed ? [] : page.items);
         if (failed) setText(this.table.note, "");
-        setText(this.status, failed ? page : `Page ${this.cursors.length}: ${page.note}.`);
+        setText(this.status, failed ? sentence(page) : `Page ${this.cursors.length}: ${page.note}, as of ${dated()}.`);
         this.status.className = failed ? "error" : "quiet";
         // With the attribute `disabled`, a button would lose the focus.
         this.back.ariaDisabled = String(this.cursors.length === 1);

@@ -2,8 +2,8 @@
  * at different times and with different clocks, so each sample is mapped to the local time steps that it covers. */
 import {queryAll} from "./api.js";
 import {Chart} from "./chart.js";
-import {element} from "./dom.js";
-import {bytes, count, duration, rate, sum} from "./values.js";
+import {element, setText} from "./dom.js";
+import {bytes, count, duration, listed, rate, sum, text} from "./values.js";
 
 const STEP_MS = 10000;
 const HOUR_STEPS = 360;
@@ -39,9 +39,25 @@ function addSamples(node, columns) {
     }
 }
 
+/** Whether the charts lack a node's samples from before it was lost. @param {Loss} loss */
+function lacksPastOf({node, ago_ms: agoMs}) {
+    const lostStep = (Date.now() - agoMs) / STEP_MS;
+    const hasSample = [...steps].some(([step, byNode]) => step < lostStep && byNode.has(text(node)));
+    return agoMs < HOUR_STEPS * STEP_MS && !hasSample;
+}
+
 export class Hour {
+    note = element("p", {class: "quiet"});
     charts = CHARTS.map((c) => new Chart(c.title, c.format, c.look));
     node = element("div", {class: "charts"}, ...this.charts);
+
+    /** A node's history ends with it. Peers remember the nodes that they have lost, but not those that were stopped.
+     * @param {Loss[]} losses */
+    showGaps(losses) {
+        const lost = [...new Set(losses.filter(lacksPastOf).map((loss) => text(loss.node)))];
+        const named = lost.length > 0 ? `, such as ${listed(lost)}` : "";
+        setText(this.note, `The charts lack the past of nodes that ended before this page was loaded${named}.`);
+    }
 
     /** @param {string} only the name of a node, or "" for all */
     async refresh(only) {

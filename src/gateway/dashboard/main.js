@@ -1,6 +1,6 @@
 /* Entry point of the dashboard: routing, keyboard shortcuts and polling. Polling slows down in large clusters and stops
  * while the tab is hidden. */
-import {ApiError, describeFailures, messageOf, promptForToken, storeToken} from "./api.js";
+import {describeFailures, isDenied, messageOf, promptForToken, storeToken} from "./api.js";
 import {Clients} from "./clients.js";
 import {setText} from "./dom.js";
 import {Explanation} from "./explain.js";
@@ -11,7 +11,7 @@ import {Overview} from "./overview.js";
 import {Process} from "./process.js";
 import {Processes} from "./processes.js";
 import {Ring} from "./ring.js";
-import {fromSegment, timestamp} from "./values.js";
+import {dated, fromSegment, sentence, timestamp} from "./values.js";
 import {Waiting} from "./waiting.js";
 
 const POLL_MS = 2000;
@@ -32,7 +32,7 @@ const SCREENS = {
     clients: {tab: "Clients", Screen: Clients},
 };
 
-const [place, trouble, updated, pause] = ["screen", "trouble", "updated", "pause"].map(
+const [place, trouble, updated, pause, signInButton] = ["screen", "trouble", "updated", "pause", "sign-in"].map(
     (id) => /** @type {HTMLElement} */ (document.getElementById(id)),
 );
 const tabs = [.../** @type {NodeListOf<HTMLAnchorElement>} */ (document.querySelectorAll("nav a"))];
@@ -40,6 +40,22 @@ const tabs = [.../** @type {NodeListOf<HTMLAnchorElement>} */ (document.querySel
 let screen;
 let paused = false;
 let pollCount = 0; // counts polls, so that the result of a superseded poll is ignored
+let shownAt = 0; // when the screen was last refreshed; 0 if never
+
+/** The time gets its date when the polls no longer replace it. */
+function showAge() {
+    const format = paused || place.classList.contains("outdated") ? dated : timestamp;
+    setText(updated, shownAt > 0 ? `as of ${format(shownAt)}` : "");
+}
+
+/** @param {string} words for the banner @param {boolean} failed whether the screen could not be refreshed */
+function showOutcome(words, failed) {
+    const isOutdated = failed && shownAt > 0;
+    if (failed) screen.showUnknown?.();
+    place.classList.toggle("outdated", isOutdated);
+    setText(trouble, isOutdated ? `${words} The data shown is out of date.` : words);
+    showAge();
+}
 
 async function poll() {
     const pollId = ++pollCount;
@@ -48,12 +64,13 @@ async function poll() {
         const answers = await screen.refresh();
         if (pollId !== pollCount) return;
         nodes = answers.length;
-        setText(trouble, describeFailures(answers));
-        setText(updated, `as of ${timestamp(Date.now())}`);
+        shownAt = Date.now();
+        signInButton.hidden = true;
+        showOutcome(describeFailures(answers), false);
     } catch (error) {
         if (pollId !== pollCount) return;
-        if (error instanceof ApiError && error.status === 401) return signIn();
-        setText(trouble, messageOf(error));
+        if (isDenied(error)) return signIn();
+        showOutcome(sentence(messageOf(error)), true);
     }
     setTimeout(() => pollId === pollCount && pollIfVisible(), Math.max(POLL_MS, nodes * POLL_PER_NODE_MS));
 }
@@ -63,13 +80,14 @@ function pollIfVisible() {
 }
 
 async function signIn() {
-    setText(trouble, sessionStorage.getItem("token") === null ? "A token is needed." : "The token was not accepted.");
-    if (
-        await promptForToken(
-            "Enter the token of --http-read-token-file or --http-token-file, or the one that mesh dashboard printed.",
-        )
-    )
-        poll();
+    showOutcome(sessionStorage.getItem("token") === null ? "A token is needed." : "The token was not accepted.", true);
+    signInButton.hidden = false;
+    const token = await promptForToken(
+        "Enter the token of --http-read-token-file or --http-token-file, or the one that mesh dashboard printed.",
+    );
+    if (token === null) return;
+    storeToken(token);
+    poll();
 }
 
 function navigate() {
@@ -84,7 +102,8 @@ function navigate() {
     place.replaceChildren(screen.node);
     for (const link of tabs) link.setAttribute("aria-current", link.text === tab ? "page" : "false");
     document.title = `${tab} – Mesh`;
-    setText(trouble, "");
+    shownAt = 0;
+    showOutcome("", false);
     poll();
 }
 
@@ -106,8 +125,10 @@ function handleKey(event) {
 pause.addEventListener("click", () => {
     paused = !paused;
     setText(pause, paused ? "Resume" : "Pause");
+    showAge();
     pollIfVisible();
 });
+signInButton.addEventListener("click", () => signIn());
 document.addEventListener("keydown", handleKey);
 document.addEventListener("visibilitychange", pollIfVisible);
 addEventListener("hashchange", () => {

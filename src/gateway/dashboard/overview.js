@@ -9,7 +9,9 @@ import {buildsOf, recentOf, timesBetween} from "./usage.js";
 import {byName, bytes, count, duration, listed, millis, NONE, path, quantile, rate, sum, text} from "./values.js";
 
 /** @typedef {{calls: number, errors: number, callTimes: Times, handlerTimes: Times}} Work */
-/** @typedef {Answer<Stats> & Work & {replies?: {at: number, stats: Stats}[]}} Row the recent replies, oldest first */
+/** @typedef {"left" | "gone" | "unknown"} Absence left: on purpose; unknown: the page cannot reach the cluster */
+/** @typedef {Answer<Stats> & Work & {replies?: {at: number, stats: Stats}[], absence?: Absence}} Row
+ * replies: the recent ones, oldest first */
 
 const HOT_IDS_SHOWN = 5;
 const CAPABILITIES_SHOWN = 3;
@@ -36,10 +38,17 @@ function rowOf(before, now) {
     };
 }
 
+/** Whether a node that was draining has exited since the list of nodes was made.
+ * @param {Row | undefined} before @param {Answer<Stats>} now */
+function isExiting(before, {error}) {
+    return (error === "MESH_ELOST" || error === "MESH_ESTOPPING") && Boolean(before?.value?.health?.draining);
+}
+
 /** @param {Row} row @param {Health | undefined} health */
-function stateOf({beam, value, message}, health) {
+function stateOf({beam, value, absence}, health) {
+    if (absence) return badge(absence, absence === "gone" ? "error" : "");
     if (beam) return {text: "BEAM", look: "badge"};
-    if (!value) return {text: message ? "silent" : "gone", look: "badge error"};
+    if (!value) return badge("silent", "error");
     if (value.health?.drained) return badge("drained", "warn");
     if (value.health?.draining) return badge("draining", "warn");
     return health && text(health.state) !== "serving" ? badge("not ready", "error") : badge("up", "good");
@@ -73,6 +82,8 @@ export class Overview {
     health = new Map();
     /** @type {NodeQueries["capabilities"]} */
     capabilities = [];
+    /** The nodes whose loss their peers would report, or that were seen draining. @type {Set<string>} */
+    mayLeave = new Set();
     hot = new HotIds();
     sums = new Summary();
     hour = new Hour();
@@ -97,15 +108,29 @@ export class Overview {
     constructor([only]) {
         this.only = text(only);
         this.attention = new Attention(this.only);
-        this.node = element("div", {}, this.attention.table, this.sums, this.hour, this.table, this.hot);
+        this.node = element(
+            "div",
+            {},
+            this.attention.table,
+            this.sums,
+            this.hour,
+            this.hour.note,
+            this.table,
+            this.hot,
+        );
         if (this.only) this.node.prepend(element("h2", {class: "title"}, this.only));
     }
 
+    /** @param {string} node */
+    isShown(node) {
+        return !this.only || node === this.only;
+    }
+
     /** Fetches a report of the nodes that are shown. The rest of the screen does without it if that fails.
-     * @template {"hot_ids" | "builds" | "health" | "vitals"} Q @param {Q} name */
+     * @template {"hot_ids" | "builds" | "health"} Q @param {Q} name */
     async report(name) {
         const answers = await queryAll(name).catch(() => []);
-        return answers.filter(({node}) => !this.only || node === this.only);
+        return answers.filter(({node}) => this.isShown(node));
     }
 
     /** @param {Answer<ClusterQueries["builds"]>[]} builds @param {Answer<Health>[]} health */
@@ -119,38 +144,61 @@ export class Overview {
     }
 
     shownRows() {
-        const rows = [...this.rows.values()].filter((n) => !this.only || n.node === this.only);
+        const rows = [...this.rows.values()].filter((n) => this.isShown(n.node));
         return rows.sort((a, b) => byName(a.node, b.node));
     }
 
     async refresh() {
         this.attention.refresh();
-        const [answers, capabilities, hotIds, builds, health, vitals] = await Promise.all([
+        const [replies, capabilities, hotIds, builds, health, vitals] = await Promise.all([
             queryAll("stats"),
             queryOne("capabilities"),
             this.report("hot_ids"),
             this.report("builds"),
             this.report("health"),
-            this.report("vitals"),
+            queryAll("vitals").catch(() => []),
             this.hour.refresh(this.only),
         ]);
         this.capabilities = capabilities;
         const before = this.rows;
-        this.rows = new Map([...before.keys()].map((node) => [node, {node, ...UNKNOWN}]));
+        const answers = replies.filter((answer) => !isExiting(before.get(answer.node), answer));
+        const losses = vitals.flatMap(({value}) => value?.losses ?? []);
+        const lost = vitals.some(({value}) => value) ? losses.filter((l) => !l.is_back).map((l) => text(l.node)) : null;
+        this.rows = new Map([...before.keys()].map((node) => [node, this.absentRow(node, lost)]));
         for (const answer of answers) this.rows.set(answer.node, rowOf(before.get(answer.node), answer));
+        for (const name of capabilities.flatMap((c) => c.registered_by)) this.mayLeave.add(text(name));
+        for (const {node, value} of answers) if (value?.health?.draining) this.mayLeave.add(node);
+        this.hour.showGaps(losses.filter((loss) => this.isShown(text(loss.node))));
         this.hot.show(hotIds, HOT_IDS_SHOWN);
         this.noteStates(builds, health);
-        this.show(this.shownRows(), sum(gatewaysOf(vitals).map((gateway) => gateway.sockets)));
+        const gateways = gatewaysOf(vitals).filter(({node}) => this.isShown(node));
+        this.show(this.shownRows(), sum(gateways.map((gateway) => gateway.sockets)));
         return answers;
+    }
+
+    /** A node that is no longer listed has left on purpose, if its peers would report its loss and do not.
+     * @param {string} node @param {string[] | null} lost null if no node has reported @returns {Row} */
+    absentRow(node, lost) {
+        const hasLeft = this.mayLeave.has(node) && lost !== null && !lost.includes(node);
+        return {node, ...UNKNOWN, absence: hasLeft ? "left" : "gone"};
+    }
+
+    showUnknown() {
+        for (const [node, {absence = "unknown"}] of this.rows) this.rows.set(node, {node, ...UNKNOWN, absence});
+        this.capabilities = [];
+        this.hot.show([], HOT_IDS_SHOWN);
+        if (this.rows.size > 0) this.show(this.shownRows(), NaN);
     }
 
     /** @param {Row[]} nodes @param {number} sockets */
     show(nodes, sockets) {
         const up = nodes.filter((n) => n.value || n.beam).length;
+        const expected = nodes.filter((n) => n.absence !== "left").length;
+        const share = up === expected ? count(up) : {text: `${up} of ${expected}`, look: "error"};
         const times = nodes.flatMap((n) => n.callTimes);
         this.table.show(nodes);
         this.sums.show({
-            nodes: up === nodes.length ? count(up) : {text: `${up} of ${nodes.length}`, look: "error"},
+            nodes: nodes.some((n) => n.absence === "unknown") ? NONE : share,
             "calls/s": rate(sum(nodes.map((n) => n.calls))),
             "call p50": duration(quantile(times, 0.5)),
             "call p99": duration(quantile(times, 0.99)),

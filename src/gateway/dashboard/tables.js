@@ -18,7 +18,7 @@ function showFirst(table, items, total) {
 }
 
 export class SavedTables {
-    choice = element("select", {change: () => this.restart()});
+    choice = element("select", {change: () => this.begin()});
     order = element("select", {change: () => this.begin()});
     from = element("input", TYPED_EXACTLY);
     /** @type {Table<{name: Binary, count: number}>} */
@@ -47,6 +47,10 @@ export class SavedTables {
         const fields = [field("Table", this.choice), field("Order", this.order), field("From key", this.from)];
         this.pager.node.before(formOf("controls fields", "Show", () => this.begin(), ...fields));
         this.rows.node.classList.add("across");
+        this.hide();
+    }
+
+    hide() {
         for (const table of [this.tags, this.tables, this.rows]) table.node.hidden = true;
     }
 
@@ -61,12 +65,7 @@ export class SavedTables {
             this.choice,
             tables.map(({name}) => String(name)),
         ); // names are UTF-8, so they are strings
-        if (this.choice.value !== chosen && tables.length > 0) this.restart();
-    }
-
-    restart() {
-        this.from.value = "";
-        this.begin();
+        if (this.choice.value !== chosen && tables.length > 0) this.begin();
     }
 
     begin() {
@@ -82,6 +81,6 @@ export class SavedTables {
         const {capability, module, id} = this.process;
         const page = [this.choice.value, this.order.value, String(PAGE_ROWS), ...(start === undefined ? [] : [start])];
         const {rows, next, count: total} = await queryOne("table", capability, module, id, ...page);
-        return {items: rows, next, note: `${count(rows.length)} of ${count(total)} rows, as saved`};
+        return {items: rows, next, note: `${count(rows.length)} of ${count(total)} rows in the store`};
     }
 }

@@ -67,6 +67,11 @@ export function linkToTagged({capability, module}, {name, value}) {
     return `#processes/${path(capability, module, name, value)}`;
 }
 
+/** Makes a sentence of a server's message. @param {string} message */
+export function sentence(message) {
+    return message.replace(/^[a-z]+ /, (word) => word[0].toUpperCase() + word.slice(1)).replace(/\.?$/, ".");
+}
+
 /** Joins the first names, and counts the rest. @param {string[]} names */
 export function listed(names, max = 8) {
     return names.slice(0, max).join(", ") + (names.length > max ? ` and ${names.length - max} more` : "");
@@ -124,8 +129,13 @@ export function bytes(n = NaN) {
     return scaled(n, {GiB: 2 ** 30, MiB: 2 ** 20, KiB: 2 ** 10, B: 1});
 }
 
+/** The date and the time of day, for a text that may still be on the screen tomorrow. @param {number} ms Unix time */
+export function dated(ms = Date.now()) {
+    return `${day.format(ms)}, ${timeOfDay.format(ms)}`;
+}
+
 /** The time of day, and the date unless it is today's. @param {number} ms Unix time */
 export function timestamp(ms) {
     if (!(new Date(ms).getTime() > 0)) return NONE;
-    return (day.format(ms) === day.format() ? "" : `${day.format(ms)}, `) + timeOfDay.format(ms);
+    return day.format(ms) === day.format() ? timeOfDay.format(ms) : dated(ms);
 }
