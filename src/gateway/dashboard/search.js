@@ -1,21 +1,52 @@
 /* Searches by id prefix and by tag, and the list of the largest processes. They scan all processes or read a store, so
  * they run only on request. */
-import {ApiError, describeFailures, gather, messageOf, queryAll, queryOne} from "./api.js";
+import {ApiError, describeFailures, gather, isDenied, messageOf, queryAll, queryOne} from "./api.js";
 import {badge, controls, element, field, formOf, Pager, PROCESS_COLUMNS, setText, Table, TYPED_EXACTLY} from "./dom.js";
-import {byName, bytes, count, linkTo, linkToTagged, NONE, sum, text, typed} from "./values.js";
+import {
+    byName,
+    bytes,
+    bytesOf,
+    count,
+    dated,
+    linkTo,
+    linkToTagged,
+    NONE,
+    sentence,
+    sum,
+    text,
+    typed,
+} from "./values.js";
 
 const FOUND_MAX = 100;
 const LARGEST_MAX = 10;
+const ID_BYTES_MAX = 4096;
+/** A cursor that skips the rest of a module. Only ids that begin with these 64 bytes sort after it. */
+const LAST_ID = {$base64: btoa("\xff".repeat(64))};
 
 /** @typedef {Identity & {node: string, alive?: boolean}} Hit */
+
+/** Reads the first page of each module in a capability's store. The store sorts by module and then by id, so a module
+ * with many matches would hide the next ones, and an exact match is the first of its module.
+ * @param {Binary} capability @param {Binary} prefix @returns {Promise<Hit[]>} */
+async function findInStore(capability, prefix) {
+    const hits = [];
+    /** @type {Binary[]} */
+    let after = [];
+    for (;;) {
+        const {ids} = await queryOne("ids", capability, prefix, ...after);
+        hits.push(...ids.map(([module, id]) => ({capability, module, id, node: NONE})));
+        const module = ids.at(-1)?.[0] ?? "";
+        if (ids.length < FOUND_MAX || module === after[0]) return hits;
+        after = [module, LAST_ID];
+    }
+}
 
 /** Searches the stores, which cannot tell if a process runs. @param {Binary} prefix @returns {Promise<Hit[]>} */
 async function findSaved(prefix) {
     const hits = [];
     for (const {name: capability} of await queryOne("capabilities")) {
         try {
-            const {ids} = await queryOne("ids", capability, prefix);
-            hits.push(...ids.map(([module, id]) => ({capability, module, id, node: NONE})));
+            hits.push(...(await findInStore(capability, prefix)));
         } catch (error) {
             if (!(error instanceof ApiError && error.code === "MESH_ENOSTORE")) throw error;
         }
@@ -37,26 +68,44 @@ export class Found {
     ]);
     status = this.table.node.appendChild(element("p", {class: "quiet", role: "status"}));
 
-    /** @param {Binary} prefix */
+    /** Shows a failure in place of the result. Throws only if a token is needed. @param {Binary} prefix */
     async search(prefix) {
         setText(this.status, "Searching…");
+        try {
+            if (bytesOf(prefix).length > ID_BYTES_MAX)
+                throw new Error(`An id has at most ${count(ID_BYTES_MAX)} bytes`);
+            const notes = await this.find(prefix);
+            setText(this.status, [`As of ${dated()}.`, ...notes].join(" "));
+        } catch (error) {
+            if (isDenied(error)) throw error;
+            setText(this.status, sentence(messageOf(error)));
+            this.status.className = "error";
+        }
+    }
+
+    /** Returns sentences about what the result may lack. @param {Binary} prefix */
+    async find(prefix) {
         const answers = await queryAll("find", prefix);
         const notes = [describeFailures(answers)];
         const inMemory = gather(answers, (value) => value.processes);
-        if (inMemory.length > 0) this.show(inMemory);
+        if (inMemory.length > 0) this.show(inMemory, prefix);
         try {
             const saved = answers.some((answer) => answer.value?.has_store) ? await findSaved(prefix) : [];
-            if (this.show([...saved, ...inMemory]) >= FOUND_MAX) notes.push("There may be more: type more of the id.");
+            if (this.show([...saved, ...inMemory], prefix) >= FOUND_MAX)
+                notes.push("There may be more: type more of the id.");
         } catch (error) {
             notes.push(`A store could not be searched: ${messageOf(error)}.`);
         }
-        setText(this.status, notes.join(" ").trim());
+        return notes.filter(Boolean);
     }
 
-    /** Returns the number of distinct processes. @param {Hit[]} hits later duplicates replace earlier ones */
-    show(hits) {
+    /** Lists exact matches first. Returns the number of distinct processes.
+     * @param {Hit[]} hits later duplicates replace earlier ones @param {Binary} prefix */
+    show(hits, prefix) {
         const different = [...new Map(hits.map((hit) => [linkTo(hit), hit])).values()];
-        this.table.show(different.sort((a, b) => byName(text(a.id), text(b.id))).slice(0, FOUND_MAX));
+        const isExact = (/** @type {Hit} */ hit) => text(hit.id) === text(prefix);
+        different.sort((a, b) => +isExact(b) - +isExact(a) || byName(text(a.id), text(b.id)));
+        this.table.show(different.slice(0, FOUND_MAX));
         return different.length;
     }
 }
@@ -130,7 +179,7 @@ export class Largest {
         this.state = this.state === "idle" ? "measuring" : "cancelled";
         if (this.state === "cancelled") return;
         setText(this.button, "Cancel");
-        await this.measure().catch((error) => setText(this.status, messageOf(error)));
+        await this.measure().catch((error) => setText(this.status, sentence(messageOf(error))));
         setText(this.button, "Measure");
         this.state = "idle";
     }
@@ -152,10 +201,9 @@ export class Largest {
                 .sort((a, b) => b.bytes - a.bytes)
                 .slice(0, LARGEST_MAX);
             this.table.show(largest);
-            setText(
-                this.status,
-                `${count(seen)} measured${part + 1 < parts ? " so far" : ""}, ${count(weighed)} with their snapshots. Rows of tables are not counted. ${silent}`,
-            );
+            const scope = part + 1 < parts ? ` in ${part + 1} of ${parts} parts` : "";
+            const total = `${count(seen)} measured${scope}, ${count(weighed)} with their snapshots, as of ${dated()}.`;
+            setText(this.status, `${total} Rows of tables are not counted. ${silent}`);
             if (part + 1 < parts) await new Promise((resolve) => setTimeout(resolve, performance.now() - began));
         }
     }
