@@ -17,20 +17,28 @@ const HINT = " retries or drops them, and lifts a quarantine.";
 
 const [ID, MODULE] = PROCESS_COLUMNS;
 
-/** @type {import("./dom.js").Column<Row>} */
-const RECEIVER = {title: "to", value: (l) => (l.to ? {text: text(l.to.id), href: linkTo(l.to), look: "id"} : NONE)};
+/** @param {Row} letter */
+function receiverOf({to}) {
+    if (!to) return NONE;
+    return {text: `${text(to.module)} ${text(to.id)} in ${text(to.capability)}`, href: linkTo(to), look: "id"};
+}
+
+/** A post's reason is about its receiver, so the titles must tell the two processes apart.
+ * @type {import("./dom.js").Column<Row>[]} */
+const PARTIES = [
+    {title: "from", value: (l) => ({text: `${text(l.module)} ${text(l.id)}`, href: linkTo(l), look: "id"})},
+    {title: "to", value: receiverOf},
+];
 
 /** @param {string} kind @param {string} title @param {string} empty @returns {Table<Row>} */
 function tableOf(kind, title, empty) {
     return new Table(title, empty, (/** @type {Row} */ l) => JSON.stringify([l.node, linkTo(l), l.name]), [
-        ID,
-        MODULE,
+        ...(kind === "post" ? PARTIES : [ID, MODULE]),
         {title: "name", look: "wide", value: (l) => text(l.name)},
-        ...(kind === "post" ? [RECEIVER] : []),
         {title: "status", look: "wide", value: (l) => ({text: text(l.status), look: "badge"})},
         {title: "age", look: "number", value: (l) => millis(l.age_ms ?? NaN)},
         {title: "attempts", look: "number wide", value: (l) => count(l.attempts)},
-        {title: "reason", value: (l) => text(l.reason)},
+        {title: "reason", look: "reason", value: (l) => text(l.reason)},
         {title: "payload", look: "wide", value: (l) => text(l.payload)},
     ]).stacked();
 }
