@@ -93,7 +93,8 @@ export class Log {
 
     async refresh() {
         const {answers, lines} = await readLog();
-        setOptions(this.from, [...new Set(["", ...responders, ...lines.map((line) => line.node)])].sort(byName), "all");
+        const nodes = new Set(["", this.from.value, ...responders, ...lines.map((line) => line.node)]);
+        setOptions(this.from, [...nodes].sort(byName), "all");
         this.show();
         return answers;
     }

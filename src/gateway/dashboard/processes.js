@@ -66,7 +66,7 @@ export class Processes {
             {title: "rows", look: "number", value: (t) => count(t.rows)},
             {title: "size", look: "number", value: (t) => bytes(t.bytes) + (t.growing ? ", growing" : "")},
         ],
-    );
+    ).stacked();
 
     /** @param {Binary[]} args @param {() => void} refreshNow refreshes the screen immediately */
     constructor(args, refreshNow) {

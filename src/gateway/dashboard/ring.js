@@ -34,18 +34,19 @@ export class Ring {
         {title: "share", look: "number wide", value: (n) => bar(`${(100 * n.share).toFixed(1)} %`, n.share)},
         {title: "would get", look: "number", value: (n) => (n.gains ? `+${count(n.gains)}` : NONE)},
         {title: "would hold", look: "number", value: (n) => count(n.after)},
-    ]);
+    ]).stacked();
     moves = new Table("Moving now", "No shard is moving.", keyOfMove, [
         {title: "capability", value: (m) => text(m.capability)},
         {title: "from", value: (m) => text(m.from) || "nobody"},
         {title: "to", value: (m) => text(m.to) || "unknown"},
         {title: "shards", look: "number", value: (m) => count(m.shards)},
-    ]);
+    ]).stacked();
 
     /** @param {Binary[]} _args @param {() => void} refreshNow refreshes the screen immediately */
     constructor(_args, refreshNow) {
         this.capability.onchange = this.leaver.onchange = refreshNow;
         this.map.onpointermove = (event) => {
+            if (document.activeElement === this.shard) return; // the user is typing a number
             const side = this.map.clientWidth / this.across;
             this.shard.valueAsNumber =
                 Math.floor(event.offsetY / side) * this.across + Math.floor(event.offsetX / side);
@@ -67,9 +68,18 @@ export class Ring {
             capabilities.map((c) => String(c.name)),
         );
         this.moves.show(gather(moves, (list) => list)); // both nodes report a move; the key merges them
-        if (this.capability.value === "") this.shares.show([]);
+        if (this.capability.value === "") this.showNoRing();
         else await this.showRing(this.capability.value);
         return moves;
+    }
+
+    showNoRing() {
+        this.owners = [];
+        this.map.replaceChildren();
+        this.shares.show([]);
+        setOptions(this.leaver, [""], "none");
+        setText(this.status, "");
+        this.nameOwner();
     }
 
     /** @param {string} capability */
@@ -120,6 +130,7 @@ export class Ring {
 
     nameOwner() {
         const owner = this.owners[this.shard.valueAsNumber];
-        setText(this.owner, owner ? `belongs to ${owner}` : `expected 0 to ${this.owners.length - 1}`);
+        const range = this.owners.length > 0 ? `expected 0 to ${this.owners.length - 1}` : "";
+        setText(this.owner, owner ? `belongs to ${owner}` : range);
     }
 }
