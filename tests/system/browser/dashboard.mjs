@@ -8,6 +8,8 @@ import {
     call,
     card,
     click,
+    confirmed,
+    enter,
     find,
     front,
     keepBusy,
@@ -24,25 +26,11 @@ import {
     tuple,
 } from "./stage.mjs";
 
-/** @import {Page} from "playwright-core" */
-
 const [READ, WRITE] = ["a-token-that-reads", "a-token-that-changes"];
 const guarded = ["--http", spare[0], "--http-token-file", tokenFile(WRITE), "--http-read-token-file", tokenFile(READ)];
 const nodes = await startCluster({a: OFFICE, b: OFFICE, c: [...OFFICE, ...guarded], vault: BANK});
 keepBusy();
 await makeTrouble("Ada", MARKUP);
-
-/** @param {Page} page @param {string} action */
-function confirmed(page, action) {
-    page.once("dialog", (dialog) => dialog.accept());
-    return click(page, action);
-}
-
-/** @param {Page} page @param {string} token */
-async function enter(page, token) {
-    await page.getByLabel("Token").fill(token);
-    await click(page, "Continue");
-}
 
 await test("processes that stand out", async (page) => {
     await click(page, "Processes");
@@ -365,7 +353,7 @@ await test(
 
 await test("a node that goes", async (page) => {
     await sees(page, "vault@127.0.0.1");
-    process.kill(nodes[3].pid);
+    process.kill(nodes[3].pid, "SIGKILL");
     await sees(page, /^gone$/, "3 of 4");
 });
 

@@ -12,11 +12,12 @@ import {
     click,
     command,
     connect,
+    end,
     env,
     front,
     home,
+    join,
     MARKUP,
-    mesh,
     OFFICE,
     post,
     publicAt,
@@ -31,21 +32,6 @@ import {
 
 const [ada, eve] = [tokenFor("ada"), tokenFor(MARKUP)];
 await startCluster({a: [...OFFICE, ...publicFlags(0)], vault: BANK});
-
-/** Starts a further node, which has the capability of its name unless the flags have the office.
- * @param {string} name @param {string[]} flags */
-function join(name, ...flags) {
-    const own = flags.includes("office") ? [] : ["--capability", name];
-    const module = flags.includes("--module") ? [] : ["--module", "build/browser/clerk.so"];
-    const cluster = ["--cookie", "mesh", "--connect", "a@127.0.0.1", "--wait-for", "1"];
-    return mesh("run", "--name", `${name}@127.0.0.1`, ...cluster, ...own, ...module, ...flags);
-}
-
-/** @param {string} name @param {{pid: number}} node @param {NodeJS.Signals} signal */
-async function end(name, node, signal = "SIGTERM") {
-    process.kill(node.pid, signal);
-    await until(`${name} has left`, async () => !(await command("nodes")).text.includes(`${name}@`));
-}
 
 await test("an application with live clients has no finding, and shows only its own processes", async (page) => {
     const sockets = await Promise.all([...Array(10)].map(() => connect(publicAt[0], ada)));

@@ -86,6 +86,21 @@ export async function startCluster(nodes) {
     return started;
 }
 
+/** Starts a further node, which has the capability of its name unless the flags have the office.
+ * @param {string} name @param {string[]} flags */
+export function join(name, ...flags) {
+    const own = flags.includes("office") ? [] : ["--capability", name];
+    const module = flags.includes("--module") ? [] : ["--module", "build/browser/clerk.so"];
+    const cluster = ["--cookie", "mesh", "--connect", "a@127.0.0.1", "--wait-for", "1"];
+    return mesh("run", "--name", `${name}@127.0.0.1`, ...cluster, ...own, ...module, ...flags);
+}
+
+/** @param {string} name @param {{pid: number}} node @param {NodeJS.Signals} signal */
+export async function end(name, node, signal = "SIGTERM") {
+    process.kill(node.pid, signal);
+    await until(`${name} has left`, async () => !(await command("nodes")).text.includes(`${name}@`));
+}
+
 /** @param {string} question */
 export async function admin(question, method = "GET") {
     return (
@@ -212,7 +227,7 @@ const faults = [];
 export async function open(address, options = {}) {
     const page = await browser.newPage(options);
     page.setDefaultTimeout(PATIENCE_MS);
-    page.on("pageerror", (error) => faults.push(String(error.stack)));
+    page.on("pageerror", (error) => faults.push(error.stack || error.message));
     page.on(
         "console",
         (line) => line.type() === "error" && !line.text().startsWith("Failed to load") && faults.push(line.text()),
@@ -232,7 +247,12 @@ export async function test(name, steps, address = `http://${front}/`) {
         assert.deepEqual(faults.splice(0), []);
         console.log(`ok      ${name}`);
     } catch (error) {
-        console.log(`FAILED  ${name}\n`, error, `\nThe page says:\n${await page.innerText("body")}`);
+        console.log(
+            `FAILED  ${name}\n`,
+            error,
+            ...faults.splice(0),
+            `\nThe page says:\n${await page.innerText("body")}`,
+        );
         process.exitCode = 1;
     }
     await page.close();
@@ -255,6 +275,18 @@ export function click(page, name) {
         .or(page.getByRole("button", {name, exact: true}))
         .first()
         .click();
+}
+
+/** @param {Page} page @param {string} action */
+export function confirmed(page, action) {
+    page.once("dialog", (dialog) => dialog.accept());
+    return click(page, action);
+}
+
+/** @param {Page} page @param {string} token */
+export async function enter(page, token) {
+    await page.getByLabel("Token").fill(token);
+    await click(page, "Continue");
 }
 
 /** @param {Page} page @param {string} prefix */
