@@ -120,7 +120,7 @@ docs)
     libs=""
     ;;
 browser)
-    wanted="$build $browser"
+    wanted="$build $browser postgresql"
     tools="$build_tools $browser_tools"
     libs="$build_libs"
     ;;

@@ -1,9 +1,10 @@
 #!/bin/sh
 # Tests the dashboard of a real cluster in Debian's chromium.
-#   browser.sh                           runs the next three
+#   browser.sh                           runs the next four
 #   browser.sh dashboard [WORDS]         clicks through every screen, and checks its text
 #   browser.sh incidents [WORDS]         stages incidents, and finds each from the first screen
 #   browser.sh operations [WORDS]        the same for incidents of clients, deployments and resources
+#   browser.sh accuracy [WORDS]          changes things behind an open page, which must stay true and keep its input
 #   browser.sh pictures                  generates docs/pictures/dashboard-*.png; five minutes
 #   browser.sh cost [NODES PROCESSES]    measures the cost of each screen; default 3 nodes, 600000 processes
 # MESH names a program to use instead of building one.
@@ -11,9 +12,9 @@ set -eu
 cd "$(dirname "$0")/../.."
 what="${1:-all}"
 case "$what" in
-all | dashboard | incidents | operations | pictures | cost) [ $# = 0 ] || shift ;;
+all | dashboard | incidents | operations | accuracy | pictures | cost) [ $# = 0 ] || shift ;;
 *)
-    echo "usage: browser.sh [dashboard [WORDS] | incidents [WORDS] | operations [WORDS] | pictures | cost [NODES PROCESSES]]" >&2
+    echo "usage: browser.sh [dashboard|incidents|operations|accuracy [WORDS] | pictures | cost [NODES PROCESSES]]" >&2
     exit 2
     ;;
 esac
@@ -32,6 +33,7 @@ if [ "$what" = all ]; then
     node tests/system/browser/dashboard.mjs
     node tests/system/browser/incidents.mjs
     node tests/system/browser/operations.mjs
+    node tests/system/browser/accuracy.mjs
 else
     node "tests/system/browser/$what.mjs" "$@"
 fi

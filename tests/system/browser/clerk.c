@@ -10,6 +10,7 @@
  *    :pay                   calls the service "payments"
  *    :remind                sets a reminder; only with CLERK_DURABLE, which builds the module Teller
  *    {:post, Id}            posts to a capability that no node has; likewise
+ *    {:misdirect, Id}       posts to a module that no node has; likewise
  *    {:backlog, N}          sets N reminders that are due now, and take half a second each; likewise
  *    :doom                  sets a reminder that fails, and so becomes a dead letter; likewise
  *    {:book, N}             writes N rows to the table "entries", and one with markup to another table; likewise
@@ -205,6 +206,9 @@ static int work(mesh_process *self, struct clerk *clerk, mesh_term message)
     if (mesh_match(message, "{:post, ~b}", &id) == MESH_OK)
         return mesh_post(self,
                          &(mesh_request){.module = "Teller", .capability = "abroad", .id = id, .payload = message});
+    if (mesh_match(message, "{:misdirect, ~b}", &id) == MESH_OK)
+        return mesh_post(self,
+                         &(mesh_request){.module = "Auditor", .capability = "bank", .id = id, .payload = message});
     if (mesh_match(message, ":doom") == MESH_OK)
         return mesh_remind(self, "audit", 0, 0, message);
     if (mesh_match(message, ":dawdle") == MESH_OK)
