@@ -45,7 +45,8 @@ int fetch_cancel(struct coroutine *c, mesh_bytes name)
     return MESH_OK;
 }
 
-/* Adds the next attempt of a fetch that is not saved, which a tick submits. It replaces `previous`, unless NULL. */
+/* Adds the next attempt of a non-durable process's fetch; a tick (owned.h) submits it. The new transfer replaces
+ * `previous`, unless that is NULL. */
 static int fetch_add_attempt(struct coroutine *c, mesh_bytes name, struct fetch_record record,
                              const struct services_lane *lane, struct transfer *previous, uint64_t start_ns)
 {
@@ -65,7 +66,9 @@ static int fetch_add_attempt(struct coroutine *c, mesh_bytes name, struct fetch_
     return MESH_OK;
 }
 
-/* A process that answers each interruption with a new fetch could never end. */
+/* Starts a fetch of a non-durable process. If the process is ending, the fetch is dropped when it answers an
+ * interruption or the process is overdue: a process that answered each interruption with a new fetch could never
+ * end. */
 static int fetch_start_unsaved(struct coroutine *c, mesh_bytes name, const struct fetch_record *record,
                                const struct services_lane *lane)
 {
@@ -114,9 +117,9 @@ int fetch_set_header(struct coroutine *c, mesh_bytes name, mesh_bytes value, mes
     return rc;
 }
 
-/* ---- News ---- */
+/* ---- Delivering the news of transfers ---- */
 
-/* The handler has refused m, which may be NULL. If that is an event of a stream, the stream is incomplete. */
+/* Notes that the handler has refused m, which may be NULL. If m is an event of a stream, the stream is incomplete. */
 static void fetch_note_refusal(struct coroutine *c, const struct message *m)
 {
     const bool is_news = m != NULL && m->kind == MESSAGE_FETCH && actor_has_transfers(c->self.actor);
@@ -133,14 +136,14 @@ static enum fate fetch_run_handler(struct coroutine *c, struct message *m, const
     if (rc == MESH_OK)
         rc = process_run_handler(c->worker, c, a, m, mesh_buf_term(info));
     owned_of(a)->handles_interruption = false;
-    if (rc != MESH_OK && rc != MESH_EREPLIED) /* a process with clients may survive this */
+    if (rc != MESH_OK && rc != MESH_EREPLIED) /* a process with live clients may survive the error */
         fetch_note_refusal(c, m);
     if (c->step != NULL && rc != MESH_OK && rc != MESH_EREPLIED)
         return step_fail(c->step, STEP_FAILED_ATTEMPT, m, rc);
     return process_after_handler(c->self.runtime, c, a, m, rc);
 }
 
-/* event: NULL for the start of the attempt. */
+/* Delivers an event of a stream to the handler or, if `event` is NULL, the start of the attempt. */
 static enum fate fetch_deliver_news(struct coroutine *c, struct message *m, const struct transfer *t,
                                     const struct web_event *event)
 {
@@ -169,7 +172,7 @@ static bool fetch_retry_unsaved(struct coroutine *c, struct transfer *t)
     return true;
 }
 
-/* Retries a fetch that is not saved, or delivers its outcome. The caller has a reference to t. */
+/* Retries the fetch of a non-durable process, or delivers its outcome. The caller holds a reference to t. */
 static enum fate fetch_end_unsaved(struct coroutine *c, struct message *m, struct transfer *t)
 {
     struct actor *a = c->self.actor;
@@ -188,7 +191,7 @@ static enum fate fetch_end_unsaved(struct coroutine *c, struct message *m, struc
     return fetch_run_handler(c, m, &info, rc);
 }
 
-/* Not inlined: the span would enlarge the frame of every event. */
+/* Handles the end of a transfer. It is not inlined, since its span would enlarge the stack frame for every event. */
 __attribute__((noinline)) static enum fate fetch_end(struct coroutine *c, struct message *m, struct transfer *t)
 {
     struct span span;
@@ -201,11 +204,12 @@ __attribute__((noinline)) static enum fate fetch_end(struct coroutine *c, struct
     return fate;
 }
 
-/* The transfer gets m back for its next notification, so a lack of memory cannot lose one. */
+/* Handles the message m about the transfer t. The transfer then gets m back for its next notification, so that no
+ * notification can be lost for lack of memory. */
 static enum fate fetch_handle_news(struct coroutine *c, struct message *m, struct transfer *t)
 {
     struct web_event event;
-    /* Events cannot be refused, as calls are. */
+    /* When too much is unsaved, a call is refused. An event cannot be refused, so the process waits for its saves. */
     if (c->step != NULL && gate_is_full(c->self.runtime, c->step->gate->class))
         gate_wait(c->step->gate, c->worker, c);
     transfer_hold(t);
@@ -227,8 +231,9 @@ static enum fate fetch_handle_news(struct coroutine *c, struct message *m, struc
     return fate;
 }
 
-/* A superseded process runs no more handlers. But one that is only overdue moves with its state, and unless it is
- * durable that state needs the outcomes. After a pause of the node the state may be outdated, and must not change. */
+/* Whether the process's fetches get no outcomes, because it is superseded and runs no more handlers. The exception is a
+ * non-durable process that is only overdue: its state still moves, and needs the outcomes. After a pause of the node,
+ * however, that state may be outdated, and must not change. */
 static bool fetch_is_abandoned(struct coroutine *c)
 {
     const struct actor *a = c->self.actor;
@@ -276,7 +281,8 @@ static enum fate fetch_handle(struct coroutine *c, struct message *m)
     return ACTOR_KEPT;
 }
 
-/* In a speculation, a fetch that has replaced another stays: the earlier state expects an outcome of that name. */
+/* Withdraws the fetches of a handler whose effects are undone. In a speculation, a fetch that has replaced an older one
+ * stays, because the earlier state expects an outcome of that name. */
 static void fetch_withdraw(struct coroutine *c)
 {
     if (c->step != NULL) {
@@ -291,7 +297,8 @@ static void fetch_withdraw(struct coroutine *c)
     }
 }
 
-/* After a crash or its own stop, a process that is not durable expects no outcome. A state that is saved does. */
+/* Ends or keeps the transfers of an exiting process. A non-durable process that has crashed or stopped itself expects
+ * no outcome. One that is shut down or passivated does, since its state is saved, so its dropped fetches are logged. */
 static void fetch_on_exit(struct runtime *rt, struct worker *w, struct actor *a, mesh_term reason)
 {
     if (a->class->durable)

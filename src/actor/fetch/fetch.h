@@ -13,18 +13,18 @@ struct message;
 struct runtime;
 struct services;
 
-enum { FETCHES_MAX = 1000 }; /* per process */
+enum { FETCHES_MAX = 1000 }; /* the limit on the pending fetches of one process */
 
-/* Attaches the layer to an initialized runtime. transfers_destroy ends rt->fetches.context. */
+/* Installs the fetch hooks in an initialized runtime. Free rt->fetches.context with transfers_destroy. */
 void fetch_init(struct runtime *rt, struct services *services);
 
-/* Implement mesh_fetch, mesh_cancel_fetch and mesh_is_fetching, in user code and with validated names and terms.
- * record: without key, attempts and since_ms. Some errors fill why. */
+/* These implement mesh_fetch, mesh_cancel_fetch and mesh_is_fetching. They run as user code, and expect validated names
+ * and terms. fetch_start sets the record's key, attempts and since_ms. It explains some errors in `why`. */
 int fetch_start(struct coroutine *c, mesh_bytes name, struct fetch_record record, bool replaces, mesh_reason *why);
 int fetch_cancel(struct coroutine *c, mesh_bytes name);
 bool fetch_is_pending(const struct coroutine *c, mesh_bytes name);
 
-/* Implements mesh_attempt_header. MESH_EBADHEADER fills why. */
+/* Implements mesh_attempt_header. The error MESH_EBADHEADER is explained in `why`. */
 int fetch_set_header(struct coroutine *c, mesh_bytes name, mesh_bytes value, mesh_reason *why);
 
 #endif

@@ -13,15 +13,15 @@
 #include "base/util/minmax.h"
 
 struct lanes_places {
-    struct list queues[2]; /* by is_due_work */
-    bool turn;             /* the queue that goes next */
+    struct list queues[2]; /* the waiting tickets, indexed by is_due_work */
+    bool turn;             /* the index of the queue that gets the next place */
     uint64_t taken, max;
     size_t bytes;
 };
 
 struct transfer_lane {
     struct hash_node hashed;
-    struct transfer_lane *next; /* the shared lane, to which it has a reference; or NULL */
+    struct transfer_lane *next; /* for an origin, a counted reference to the shared lane; otherwise NULL */
     uint64_t refs;
     struct lanes_places pools[LANES_POOLS];
     size_t unsaved_bytes;
@@ -99,7 +99,7 @@ void lanes_discharge(struct transfer_lane *lane, size_t bytes)
 
 /* ---- Places ---- */
 
-/* Returns the lane of a ticket's place with this index, or NULL if it needs none. */
+/* Returns the ticket's first (index 0) or second lane, or NULL if it has no such lane. */
 static struct transfer_lane *lanes_at(const struct lanes_ticket *ticket, unsigned index)
 {
     return index == 0 ? ticket->lane : index == 1 ? ticket->lane->next : NULL;
@@ -120,7 +120,7 @@ static struct lanes_ticket *lanes_first(const struct lanes_places *p)
     return list_is_empty(queue) ? NULL : container_of(queue->next, struct lanes_ticket, link);
 }
 
-/* Takes a ticket's place in its next lane, if that has room. */
+/* Takes a place for a ticket in its next lane. Returns false if the lane has no room. */
 static bool lanes_take(const struct fetches *f, struct lanes_ticket *ticket, struct transfer_lane *lane)
 {
     struct lanes_places *p = &lane->pools[ticket->pool];

@@ -27,7 +27,8 @@
 
 /* ---- Spans ---- */
 
-/* Without a span, the server gets the trace unchanged, so that nothing refers to a missing parent. */
+/* Begins the span of a transfer. If no span is recorded, the server gets the trace context unchanged, so that its spans
+ * do not refer to a missing parent. */
 static void owned_begin_span(struct transfer *t)
 {
     struct spans *spans = atomic_load_explicit(&t->fetches->runtime->spans, memory_order_acquire);
@@ -42,7 +43,7 @@ static void owned_begin_span(struct transfer *t)
     t->trace.flags |= MESH_TRACE_SAMPLED;
 }
 
-/* The span has neither path nor headers, which may be private. */
+/* Records the span of a transfer. It includes neither the path nor the headers, which may be private. */
 static void owned_end_span(struct actor *a, const struct transfer *t)
 {
     const bool has_failed = t->result.error != FETCH_OK || t->result.status >= 400;
@@ -192,7 +193,7 @@ void owned_tick_at(struct worker *w, struct actor *a, uint64_t at_ns)
     timers_signal_at(w, at_ns, actor_number(a), MESSAGE_FETCH, 0);
 }
 
-/* After a fatal signal, the node has no time to wait. */
+/* Returns how long an ending process waits for its transfers. After a fatal signal, the node has no time to wait. */
 static uint64_t owned_wait_ns(struct runtime *rt, const struct actor *a)
 {
     const uint32_t drain_ms = rt->options.drain_ms;
@@ -206,7 +207,7 @@ static bool owned_owes_reply(const struct actor *a)
     return a->class->durable && actor_has_deferred(a);
 }
 
-/* Returns when all transfers of a leaving process end. A move has no such time until its node stops. */
+/* Returns the deadline for all transfers of a leaving process. A moving process has none until its node stops. */
 static uint64_t owned_last_ns(struct runtime *rt, const struct actor *a)
 {
     const uint64_t stop_ns = state_stop_began_ns(rt);
@@ -221,8 +222,9 @@ static uint64_t owned_move_end_ns(const struct runtime *rt, const struct actor *
     return owned_of(a)->held_ns + drain_time_moving_fetch_ns(rt->options.drain_ms);
 }
 
-/* On the last node the wait begins with the stop, because the handlers of the outcomes have to run while they can still
- * call. A drain may yet be undone. */
+/* Begins the wait for the transfers if the last node is stopping. There it begins with the stop, because the handlers
+ * of the outcomes have to run while they can still make calls. A drain does not begin it, since a drain may be
+ * undone. */
 static void owned_notice_stop(struct runtime *rt, struct actor *a)
 {
     if (owned_is_leaving(a) || !capability_is_closing(a->class->capability) || state_stop_began_ns(rt) == 0)
@@ -257,7 +259,8 @@ static bool owned_interrupt_late(struct worker *w, struct actor *a, uint64_t now
     return is_held;
 }
 
-/* Returns the time of the next tick. Ticks are regular, since a new call or a stop changes what may be sent. */
+/* Advances the wait of a leaving process, and returns the time of the next tick. Ticks are periodic, since a new call
+ * or a stop changes what may be sent. */
 static uint64_t owned_continue_leaving(struct worker *w, struct actor *a, uint64_t now_ns)
 {
     struct runtime *rt = w->runtime;
@@ -303,7 +306,8 @@ bool owned_is_overdue(struct runtime *rt, const struct actor *a)
     return owned_is_leaving(a) && clock_now_ns() > owned_of(a)->leave_ns + owned_wait_ns(rt, a);
 }
 
-/* Lets the present transfers hold the release m. After their deadline, the process gets no new calls. */
+/* Makes the release message m wait for the transfers that exist now. After their deadline, the process gets no new
+ * calls. */
 static void owned_hold_release(struct runtime *rt, struct actor *a, struct message *m)
 {
     struct owned_transfers *owned = owned_of(a);
@@ -320,7 +324,7 @@ bool owned_delays_end(struct coroutine *c, struct message *m)
     struct owned_transfers *owned = owned_of(a);
     assert(m->kind == MESSAGE_RELEASE || m->kind == MESSAGE_SHUTDOWN);
     if (!a->class->durable && !actor_has_transfers(a)) {
-        owned->leave_ns = 0; /* it may yet serve calls while it waits for its deferred replies */
+        owned->leave_ns = 0; /* the process may still serve calls while it waits for its deferred replies */
         return false;
     }
     const bool may_move = owned->leave_ns == 0 || owned->is_moving;

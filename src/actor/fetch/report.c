@@ -26,7 +26,7 @@ static bool fetch_server_is_listed(const struct fetch_server *s, uint64_t now_ns
     return s->class != NULL && now_ns < s->failed_ns + for_ms * NS_PER_MS;
 }
 
-/* Counts an attempt. why is NULL for a success. */
+/* Counts an attempt in the entry of the server `name`. `why` is the error, or NULL for a success. */
 static void fetch_server_count(struct coroutine *c, mesh_bytes name, const char *why)
 {
     struct fetches *f = c->self.runtime->fetches.context;
@@ -45,7 +45,8 @@ static void fetch_server_count(struct coroutine *c, mesh_bytes name, const char 
     if (s != NULL && ++s->attempts == FETCH_HALVED_AT)
         s->attempts /= 2, s->errors /= 2;
     if (s != NULL)
-        s->streak = why != NULL && name.len > 0 ? s->streak + 1 : 0; /* no success would end that of "" */
+        /* The entry "", for fetches that cannot be attempted, has no streak, since no success would ever end it. */
+        s->streak = why != NULL && name.len > 0 ? s->streak + 1 : 0;
     if (why != NULL) {
         s->class = c->self.actor->class;
         s->errors++;

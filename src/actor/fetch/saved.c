@@ -28,7 +28,7 @@ enum {
 
 /* ---- Rows ---- */
 
-/* Puts a row without a claim. */
+/* Writes the row of a fetch, marked as unclaimed. */
 static int fetch_put(struct gate *g, mesh_bytes name, struct fetch_record record, uint64_t due_ms)
 {
     LOCAL_BUF(value);
@@ -46,8 +46,8 @@ static int fetch_hold(struct gate *g, mesh_bytes name, struct fetch_record recor
     return fetch_put(g, name, record, now_ms + fetch_hold_delay_ms(&record, now_ms));
 }
 
-/* Asks for a place among the claims of a lane. If there is none, the fetch waits, and *rc is the result of that. row:
- * its saved row, or NULL if the fetch is new. */
+/* Asks for a place among the claims of a lane. If there is none, makes the fetch wait, and sets *rc to the result of
+ * doing so. `row` is the fetch's saved row, or NULL if the fetch is new. */
 static bool fetch_has_place(struct step *s, mesh_bytes name, const struct fetch_record *record,
                             const struct services_lane *lane, const struct store_row *row, int *rc)
 {
@@ -79,7 +79,8 @@ static int fetch_add_transfer(struct coroutine *c, mesh_bytes name, struct fetch
     return rc;
 }
 
-/* Claims the attempt of that transfer, which is sent when the step is saved. After an error it is removed. */
+/* Writes the claim for the transfer's attempt. The request is sent when the step is saved. After an error the transfer
+ * is removed. */
 static int fetch_claim(struct coroutine *c, struct transfer *t)
 {
     const struct store_row row = {STORE_FETCH, t->name, transfer_encoded_record(t),
@@ -110,7 +111,8 @@ bool fetch_saved_is_current(const struct rows *rows, const struct transfer *t)
 
 /* ---- For the handler ---- */
 
-/* The step may yet be undone. So a transfer that is sent goes on, until the process sees that its row is gone. */
+/* Prepares to cancel or replace the fetch of this name. The step may yet be undone, so a transfer that was already sent
+ * goes on until the process sees that its row is gone. */
 static int fetch_supersede(struct coroutine *c, mesh_bytes name)
 {
     for (struct transfer *t = NULL; (t = owned_find(c->self.runtime, c->self.actor, name, t)) != NULL;) {
@@ -128,11 +130,11 @@ int fetch_saved_start(struct coroutine *c, mesh_bytes name, const struct fetch_r
     if (rc != MESH_OK)
         return rc;
     c->step->gate->process.has_effect = true;
-    /* A start within the attempt of another fetch must leave the offered place to that one. */
+    /* If the process is starting in order to send another fetch, that fetch must keep the offered place. */
     const struct delivery *d = c->step->delivery;
     const bool starts_for_fetch = callback_is_start(&c->self) && d != NULL && d->precedes_send && !d->only_starts;
     if (!owned_may_send(c->self.runtime, c->self.actor) || record->attempt_message.len > 0 || starts_for_fetch)
-        return fetch_put(c->step->gate, name, *record, clock_wall_ms()); /* the agenda takes it up */
+        return fetch_put(c->step->gate, name, *record, clock_wall_ms()); /* the agenda sends it later */
     if (!fetch_has_place(c->step, name, record, lane, NULL, &rc))
         return rc;
     rc = fetch_add_transfer(c, name, *record, lane, &t);
@@ -156,7 +158,8 @@ static int fetch_put_outcome(struct coroutine *c, mesh_bytes name, struct fetch_
     const int rc = fetch_result_build(result, record.attempts, &response);
     record.response = mesh_buf_term(&response);
     record.headers = mesh_constant("[]");
-    record.start_message = record.event_message = mesh_constant("nil"); /* their methods may now be removed */
+    /* The record no longer needs the methods that these messages invoke, so a new build may remove them. */
+    record.start_message = record.event_message = mesh_constant("nil");
     record.body = record.reason = mesh_str("");
     record.attempt_message = (mesh_term){0};
     record.conflict_ms = 0;
@@ -166,7 +169,7 @@ static int fetch_put_outcome(struct coroutine *c, mesh_bytes name, struct fetch_
 struct fetch_letter {
     const struct store_row *row;
     struct fetch_record record;
-    struct services_lane lane; /* of an attempt */
+    struct services_lane lane; /* set only for an attempt, not for an outcome */
 };
 
 static int fetch_build_info(const struct fetch_letter *l, mesh_term response, mesh_buf *info)
@@ -185,7 +188,8 @@ static int fetch_put_back(struct step *s, void *letter, uint64_t wait_ms)
     return s->delivery->retry_requested ? rows_put(s->gate->rows, ((struct fetch_letter *)letter)->row) : MESH_OK;
 }
 
-/* Makes the outcome a dead letter. If the start for a request is given up, the fetch ends without another attempt. */
+/* Makes the outcome a dead letter. If the process could not start in order to send the request, the fetch ends without
+ * another attempt. */
 static int fetch_give_up(struct step *s, void *letter)
 {
     const struct fetch_letter *l = letter;
@@ -216,7 +220,7 @@ static enum fate fetch_deliver(struct step *s, struct message *m, struct fetch_l
     return (message.trace != NULL && info.data != NULL ? deliver_traced : deliver)(s, m, &message, ops, l);
 }
 
-/* The row is readable. */
+/* Delivers the saved outcome to the handler. The caller has checked that the row can be decoded. */
 static enum fate fetch_deliver_outcome(struct step *s, struct message *m, const struct store_row *row)
 {
     static const struct letter_ops ops = {
@@ -240,7 +244,7 @@ static int fetch_put_retry(struct coroutine *c, mesh_bytes name, struct fetch_re
     return fetch_put(c->step->gate, name, record, now_ms + delay_ms);
 }
 
-/* Gives back the attempt of a transfer that was not sent. */
+/* Withdraws the claim of a transfer that was not sent, so that its attempt does not count. */
 static int fetch_withdraw_claim(struct gate *g, const struct transfer *t)
 {
     struct fetch_record record = t->record;
@@ -254,7 +258,7 @@ enum fate fetch_saved_end(struct coroutine *c, struct message *m, struct transfe
     struct fetch_result result = t->result;
     if (result.error == FETCH_UNAVAILABLE)
         fetch_report_held(c, t->name, result.detail);
-    if (result.error == FETCH_INTERRUPTED) /* the same outcome as after a kill */
+    if (result.error == FETCH_INTERRUPTED) /* an interruption has the same outcome as a kill of the node */
         result.error = FETCH_UNKNOWN;
     const bool is_outcome = t->is_sent && !fetch_record_retries(&t->record, &result, clock_wall_ms());
     const int rc = is_outcome   ? fetch_put_outcome(c, t->name, t->record, &result)
@@ -262,14 +266,14 @@ enum fate fetch_saved_end(struct coroutine *c, struct message *m, struct transfe
                                 : fetch_withdraw_claim(c->step->gate, t);
     if (rc == MESH_OK && t->is_sent) /* if the save is refused, the next activation needs the result */
         transfer_await_save(t, c->step->gate);
-    else if (rc == MESH_OK) /* the next claim will look the same */
+    else if (rc == MESH_OK) /* remove the unsent transfer, or it would match the next claim, which looks the same */
         owned_remove(c->self.actor, t);
     if (rc == MESH_OK && is_outcome)
         return fetch_deliver_outcome(c->step, m, rows_find(c->step->gate->rows, STORE_FETCH, t->name));
     return process_after_handler(c->self.runtime, c, c->self.actor, m, rc);
 }
 
-/* Without memory a claim stays, and its attempt is used up. */
+/* If memory runs out, a claim is not withdrawn, and its attempt is used up. */
 void fetch_saved_withdraw(struct coroutine *c)
 {
     for (struct transfer *t = NULL; (t = owned_next(c->self.actor, t)) != NULL;)
@@ -277,7 +281,8 @@ void fetch_saved_withdraw(struct coroutine *c)
             (void)fetch_withdraw_claim(c->step->gate, t);
 }
 
-/* A row that waits for a place is marked again when it is next tried. */
+/* This clears the waiting mark of all rows. A row that waits for a place in a lane is marked again when it is next
+ * tried. */
 void fetch_saved_on_tick(struct coroutine *c)
 {
     struct actor *a = c->self.actor;
@@ -288,13 +293,13 @@ void fetch_saved_on_tick(struct coroutine *c)
     if (!owned_is_leaving(a) || !owned_may_send(c->self.runtime, a))
         return;
     for (const struct store_row *row = NULL; (row = rows_next(rows, STORE_FETCH, row)) != NULL;)
-        if (rows_is_waiting(row)) /* a new reply may depend on it */
+        if (rows_is_waiting(row)) /* a newly deferred reply may depend on this fetch */
             rows_set_waiting(rows, row, false);
 }
 
 /* ---- Rows that are due ---- */
 
-/* The result of the attempt that another activation has claimed. */
+/* The result of an attempt that another activation has claimed and not finished. */
 static const struct fetch_result fetch_lost = {.error = FETCH_UNKNOWN,
                                                .detail = "its process has ended during the attempt"};
 
@@ -332,8 +337,9 @@ static int fetch_postpone_attempt(struct step *s, void *letter, uint64_t wait_ms
     return MESH_OK;
 }
 
-/* Unlike an outcome, the news of a stream cannot wait for a build that reads its messages. One check is enough, because
- * a reload that would misread them is refused. */
+/* Claims the attempt that fetch_open_attempt has prepared, if this build can read the start and event messages of its
+ * stream. Unlike an outcome, those messages cannot wait for a build that can. One check is enough, because a reload
+ * that would misread them is refused. */
 static int fetch_claim_attempt(struct step *s, void *letter)
 {
     const struct fetch_letter *l = letter;
@@ -355,7 +361,8 @@ static int fetch_claim_attempt(struct step *s, void *letter)
     return fetch_claim(c, t);
 }
 
-/* A handler that has ended nodes would end more if its process were started for the outcome. */
+/* Ends a fetch whose handler for attempts keeps failing. If that handler has crashed nodes, the outcome becomes a dead
+ * letter, since starting the process to deliver it would crash more. */
 static int fetch_give_up_attempt(struct step *s, void *letter)
 {
     const struct fetch_letter *l = letter;
@@ -399,7 +406,7 @@ static enum fate fetch_begin_attempt(struct step *s, struct message *m, struct f
             return fetch_deliver_attempt(s, m, l);
         if (actor_is_dormant(c->self.actor))
             return fetch_deliver(s, m, l, &start, (mesh_term){0}, MESH_OK);
-        rc = delivery_drop_row(s->gate->rows, LETTER_FETCH, l->row->name); /* of failed starts */
+        rc = delivery_drop_row(s->gate->rows, LETTER_FETCH, l->row->name); /* deletes the record of failed starts */
         rc = rc ? rc : fetch_open_attempt(s, l);
         rc = rc ? rc : fetch_claim_attempt(s, l);
     }
@@ -417,7 +424,8 @@ enum fate fetch_saved_fire(struct coroutine *c, struct message *m, const struct 
     } else if (fetch_record_has_response(&record)) {
         return fetch_deliver_outcome(c->step, m, row);
     } else if (record.is_claimed && !fetch_record_retries(&record, &fetch_lost, clock_wall_ms())) {
-        rc = fetch_put_outcome(c, row->name, record, &fetch_lost); /* it is saved first: the module may have to start */
+        /* The outcome is saved before it is delivered, since the module may have to start for it. */
+        rc = fetch_put_outcome(c, row->name, record, &fetch_lost);
     } else if (!owned_may_send(c->self.runtime, c->self.actor)) {
         rows_set_waiting(c->step->gate->rows, row, true);
     } else {
@@ -428,7 +436,8 @@ enum fate fetch_saved_fire(struct coroutine *c, struct message *m, const struct 
 
 /* ---- Between two activations ---- */
 
-/* A transfer that was not sent is never kept: if its claim was refused, another node may have saved an equal one. */
+/* A transfer that was not sent is never kept: if the store refused its claim, another node may have saved an identical
+ * claim. */
 void fetch_saved_keep_transfers(struct runtime *rt, struct actor *a)
 {
     struct gate *g = a->relations->gate;
@@ -459,7 +468,7 @@ static void fetch_adopt(struct coroutine *c, struct transfer *t)
     owned_adopt(c->self.actor, t);
 }
 
-/* Returns the oldest fetch that waits for a lane to the agenda. */
+/* Puts the oldest fetch that waits for this lane back on the process's agenda. */
 static void fetch_resume_oldest(struct fetches *f, struct rows *rows, const char *lane_name)
 {
     for (uint32_t i = 0; rows != NULL && rows->waiting > 0 && i < rows->reminders.count; i++) {

@@ -1,12 +1,14 @@
 /* The fetches of durable processes, which are rows (fetch_record.h) and are scheduled like reminders.
  *
- * Each send follows a committed *claim*, which counts the attempt. It needs a place in a lane (waiters.h). With
- * one, the first claim is part of the step that starts the fetch.
+ * Before a request is sent, a *claim* is committed: the row then counts the attempt, and says that it may be in
+ * progress. A claim needs a place in a lane (waiters.h). If a place is free, the first claim is part of the step that
+ * starts the fetch.
  *
- * A request that is sent outlives its activation, and the next one on this node adopts it. Any other activation that
- * finds a claim cannot know whether the request was sent, so that attempt is used up. An activation therefore withdraws
- * the claims that it has not sent, even when it crashes. The finder saves nothing until the claim is due, since the
- * other may be alive beyond a partition, and any save would cost it its outcome.
+ * A request that is sent outlives its activation, and the next activation on this node adopts it. Any other activation
+ * that finds a claim cannot know whether the request was sent, so that attempt is used up. An activation therefore
+ * withdraws the claims that it has not sent, even when it crashes. An activation that finds another's claim saves
+ * nothing until that claim is due. The claimant may be alive beyond a partition, and any save would keep it from saving
+ * its outcome.
  *
  * The outcome is delivered like a reminder (delivery.h), in the step that deletes the row. The response is saved only
  * if that step fails or has to wait.
@@ -20,25 +22,27 @@
 
 struct actor;
 
-/* In user code. The first replaces a fetch of the same name. Errors: MESH_ENOMEM, MESH_ETOOBIG. */
+/* These run as user code. fetch_saved_start replaces a fetch of the same name. Errors: MESH_ENOMEM, MESH_ETOOBIG. */
 int fetch_saved_start(struct coroutine *c, mesh_bytes name, const struct fetch_record *record,
                       const struct services_lane *lane);
 int fetch_saved_cancel(struct coroutine *c, mesh_bytes name);
 
-/* Whether the row of a transfer still has its claim. */
+/* Whether the row of the transfer's fetch still holds this activation's claim for that transfer. */
 bool fetch_saved_is_current(const struct rows *rows, const struct transfer *t);
 
-/* Schedules a retry or delivers the outcome of a current transfer that has ended. If it was sent, the process gets news
- * of it once more when that is saved. The caller has a reference to t. */
+/* Schedules a retry or delivers the outcome of a current transfer that has ended. If the request was sent, the process
+ * is notified of the transfer once more when this step is saved. The caller holds a reference to t. */
 enum fate fetch_saved_end(struct coroutine *c, struct message *m, struct transfer *t);
 
-/* At a tick (owned.h): ends the transfers of deleted rows, and resumes the fetches that a move has withheld. */
+/* Handles a tick (owned.h): ends the transfers whose rows were deleted, and resumes the fetches that a move has
+ * withheld. */
 void fetch_saved_on_tick(struct coroutine *c);
 
-/* Makes orphans of the requests that an ended activation has sent, other than streams. It runs in no step. */
+/* Keeps the requests that an ended activation has sent, other than streams, as orphans (waiters.h) for the next
+ * activation. Runs outside any step. */
 void fetch_saved_keep_transfers(struct runtime *rt, struct actor *a);
 
-/* Members of struct fetch_hooks. */
+/* These implement the hooks fire, resume and withdraw of struct fetch_hooks. */
 enum fate fetch_saved_fire(struct coroutine *c, struct message *m, const struct store_row *row);
 bool fetch_saved_resume(struct coroutine *c);
 void fetch_saved_withdraw(struct coroutine *c);

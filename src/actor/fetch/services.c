@@ -36,11 +36,11 @@
 
 enum { SECRET_REREAD_MS = 1000, SECRET_USE_WAIT_MS = 200 };
 
-static struct wait_budget services_secret_budget; /* for the files of all secrets */
+static struct wait_budget services_secret_budget; /* bounds the time spent waiting for secret files */
 
 struct secret {
     char *name, *path;    /* constant; path may be NULL */
-    pthread_mutex_t lock; /* guards the rest; a leaf lock, which is held during the wait for the file */
+    pthread_mutex_t lock; /* guards the fields below; a leaf lock, held while waiting for the file */
     struct secret_reader reader;
     char *value;
     size_t len;
@@ -68,7 +68,7 @@ static int services_secret_adopt(struct secret *s, mesh_bytes value, mesh_reason
     return MESH_OK;
 }
 
-/* Takes ownership of r. */
+/* Sets the secret's value from the file contents in r, and frees r. */
 static int services_secret_load(struct secret *s, struct secret_reading *r, mesh_reason *why)
 {
     const mesh_bytes all = {r->bytes, r->len};
@@ -87,7 +87,7 @@ static int services_secret_load(struct secret *s, struct secret_reading *r, mesh
     return rc;
 }
 
-/* Wipes the value. NULL is allowed. */
+/* Wipes the value and frees the secret. NULL is allowed. */
 static void services_secret_destroy(struct secret *s)
 {
     if (s == NULL)
@@ -100,7 +100,8 @@ static void services_secret_destroy(struct secret *s)
     free(s);
 }
 
-/* Copies the name, and reads the file at `path`; if that is NULL, takes `value`. Errors: MESH_ENOSECRET. */
+/* Creates a secret with a copy of the name. Its value is read from the file at `path`, or is `value` if path is NULL.
+ * Errors: MESH_ENOSECRET. */
 static int services_secret_create(const char *name, const char *path, mesh_bytes value, struct secret **secret,
                                   mesh_reason *why)
 {
@@ -117,7 +118,7 @@ static int services_secret_create(const char *name, const char *path, mesh_bytes
     return rc;
 }
 
-/* Errors: MESH_EEXISTS (it comes from a file), MESH_ENOSECRET, MESH_EBADHEADER. */
+/* Replaces a secret's value. Errors: MESH_EEXISTS if it comes from a file, MESH_ENOSECRET, MESH_EBADHEADER. */
 static int services_secret_replace(struct secret *s, mesh_bytes value, mesh_reason *why)
 {
     if (s->path != NULL)
@@ -137,7 +138,8 @@ static int services_secret_use_in_header(struct secret *s, mesh_reason *why)
     return is_valid ? MESH_OK : reason_set(why, MESH_EBADHEADER, "the secret %s " SECRET_NOT_FOR_HEADER, s->name);
 }
 
-/* Returns NULL while the file does not answer. Other threads must not block either: a worker may need the lock. */
+/* Rereads the secret's file, or returns NULL if that takes too long. The wait is bounded on any thread, since a worker
+ * may need the secret's lock. */
 static struct secret_reading *services_secret_reread(struct secret *s)
 {
     if (simulation_here() != NULL)
@@ -180,11 +182,11 @@ enum { SERVICES_NAME_MAX = 64, SERVICES_HEADERS_MAX = 32, SERVICES_SHOWN_MAX = 2
 
 struct services_header {
     char *name, *text;
-    struct secret *secret; /* follows the text; may be NULL */
-    bool is_base64;        /* the secret is sent in that encoding */
+    struct secret *secret; /* the secret that is appended to the text, or NULL */
+    bool is_base64;        /* the secret is sent in base64 */
 };
 
-/* A secret, or a service. */
+/* An entry in the list of secrets or in the list of services. */
 struct services_entry {
     struct services_entry *next;
     char name[SERVICES_NAME_MAX + 1];
@@ -194,11 +196,11 @@ struct services_entry {
     struct services_header headers[];
 };
 
-/* The releases in services_insert and services_allow pair with the acquire loads of these pointers. */
+/* The pointers are published with release order by services_insert and services_allow, and loaded with acquire. */
 struct services {
     struct logger *log;
     struct services_entry *_Atomic secrets, *_Atomic services;
-    struct web_ranges *_Atomic allowed; /* set once; or NULL */
+    struct web_ranges *_Atomic allowed; /* the ranges that services_allow has set, once; or NULL */
 };
 
 struct services *services_create(struct logger *log)
@@ -243,7 +245,7 @@ static struct services_entry *services_find(struct services_entry *_Atomic *list
     return e;
 }
 
-/* Lists an entry if rc is MESH_OK and its name is new. Otherwise frees it. */
+/* Adds an entry to a list if rc is MESH_OK and its name is new. Otherwise frees the entry. */
 static int services_insert(struct services_entry *_Atomic *list, struct services_entry *e, int rc, mesh_reason *why)
 {
     while (rc == MESH_OK) {
@@ -276,7 +278,8 @@ int services_add_secret(struct services *s, const char *name, const char *path, 
     if (rc == MESH_OK)
         rc = services_secret_create(name, path, value, &e->secret, why);
     rc = services_insert(&s->secrets, e, rc, path != NULL ? why : NULL);
-    if (rc == MESH_EEXISTS && path == NULL) /* only the insertion can tell, as another thread may add the name too */
+    /* Only the insertion can tell that the name exists, since another thread may be adding it too. */
+    if (rc == MESH_EEXISTS && path == NULL)
         rc = services_secret_replace(services_find(&s->secrets, mesh_str(name))->secret, value, why);
     return rc;
 }
@@ -299,7 +302,7 @@ static int services_check_header(mesh_bytes name, mesh_bytes value, mesh_reason 
         problem = "its value has a line break or a control character";
     if (problem == NULL)
         return MESH_OK;
-    if (!web_is_token(name)) /* it may be a whole line, with a secret */
+    if (!web_is_token(name)) /* do not show the name: it may be a whole header line, with a secret */
         return reason_set(why, MESH_EBADHEADER, "a header is invalid: %s", problem);
     return reason_set(why, MESH_EBADHEADER, "the header %.*s: %s", (int)name.len, (const char *)name.data, problem);
 }
@@ -364,7 +367,8 @@ int services_add(struct services *s, const char *name, const mesh_service_option
     int rc = services_check_options(o, why);
     if (rc != MESH_OK)
         return rc;
-    (void)web_curl_load(); /* in a handler, this would hold up each worker that starts a fetch */
+    /* Load libcurl now. Loading it in a handler would hold up each worker that starts a fetch. */
+    (void)web_curl_load();
     struct services_entry *e = must_calloc(1, sizeof *e + (o->header_count + 1) * sizeof *e->headers);
     e->url = must_strdup(o->url);
     e->ca_file = must_strdup(o->ca_file);
@@ -398,7 +402,7 @@ int services_allow(struct services *s, const char *const *ranges, size_t count, 
 
 /* ---- Requests ---- */
 
-/* Sets *service to that of a request, or to NULL for an absolute URL. */
+/* Sets *service to the request's service, or to NULL for an absolute URL. */
 static int services_of(struct services *s, const struct services_request *r, const struct services_entry **service,
                        mesh_reason *why)
 {

@@ -40,7 +40,7 @@ int transfer_check(struct fetches *f, const struct fetch_record *record, struct 
 
 /* ---- Results and notifications ---- */
 
-/* Lock held. The first result counts. */
+/* Sets the transfer's result, unless it already has one. Needs fetches->lock. */
 static void transfer_set_result(struct transfer *t, enum fetch_error error, const char *detail)
 {
     if (t->has_result)
@@ -54,7 +54,7 @@ static void transfer_set_result(struct transfer *t, enum fetch_error error, cons
         t->result.body = (mesh_bytes){t->received.data, t->received.len};
 }
 
-/* Unlocks, and then notifies the process if there is news and it has returned the message. */
+/* Releases fetches->lock, and then notifies the process if there is news and no notification is pending. */
 static void transfer_unlock(struct transfer *t, struct worker *w, bool has_news)
 {
     struct runtime *rt = t->fetches->runtime;
@@ -76,7 +76,7 @@ void transfer_notify(struct transfer *t, struct worker *w)
 
 /* ---- The budget for responses ---- */
 
-/* Lock held. */
+/* Counts the response as unhandled by its process, or stops counting it. Needs fetches->lock. */
 static void transfer_set_unhandled(struct transfer *t, bool is_unhandled)
 {
     if (t->responses != NULL)
@@ -94,7 +94,8 @@ void transfer_count_in(struct transfer *t, uint32_t *responses)
     pthread_mutex_unlock(&t->fetches->lock);
 }
 
-/* Lock held, as for the next four. Charges the node for what the transfer holds now. */
+/* Charges the node's budget for the bytes that the transfer holds now. This function and the next four need
+ * fetches->lock. */
 static void transfer_charge(struct transfer *t)
 {
     const size_t bytes = t->headers.capacity + t->received.capacity + t->partial_bytes;
@@ -107,8 +108,9 @@ static uint64_t *transfer_overdrafts(const struct transfer *t)
     return &t->fetches->overdrafts[t->record.service.len == 0];
 }
 
-/* Whether a transfer may receive more, for which it may get an overdraft. The first one is granted whatever its size.
- * A process with an unhandled response gets none, or one that is stuck could collect any number of responses. */
+/* Whether a transfer may receive more bytes. If necessary, it is granted an overdraft; the first overdraft is granted
+ * whatever its size. A process with an unhandled response gets none, or else a stuck process could collect any number
+ * of responses. */
 static bool transfer_may_grow(struct transfer *t)
 {
     const struct fetches *f = t->fetches;
@@ -146,7 +148,8 @@ static void transfer_feed_starved(struct fetches *f)
 
 static void transfer_start_all(struct list *ready, struct worker *w);
 
-/* Lock held. Passes its places on. `ready` gets the transfers that can now start. */
+/* Closes a transfer and passes its places on. The transfers that can now start are appended to `ready`. Needs
+ * fetches->lock. */
 static void transfer_close(struct transfer *t, struct list *ready)
 {
     t->stage = TRANSFER_CLOSED;
@@ -169,7 +172,7 @@ static bool transfer_append(struct transfer_bytes *to, mesh_bytes bytes)
     return true;
 }
 
-/* Lock held. */
+/* Ends a transfer with FETCH_TOO_BIG, and cancels it in the engine. Needs fetches->lock. */
 static void transfer_refuse_size(struct transfer *t, const char *detail)
 {
     transfer_set_result(t, FETCH_TOO_BIG, detail);
@@ -177,7 +180,8 @@ static void transfer_refuse_size(struct transfer *t, const char *detail)
         t->fetches->engine.cancel(t->fetches->engine.context, &t->web);
 }
 
-/* A server that does not stream answers a request for events with an ordinary document. */
+/* Whether the response is delivered as a stream. A server that does not stream answers a request for events with an
+ * ordinary document. */
 static bool transfer_is_stream(const struct transfer *t, unsigned status, mesh_term headers)
 {
     static const char events[] = "text/event-stream";
@@ -322,7 +326,8 @@ static int transfer_prepare(struct transfer *t, mesh_reason *why)
     return MESH_OK;
 }
 
-/* Gives a transfer that has its places to the engine. If that fails, its successors are added to `ready`. */
+/* Passes a transfer that has its places to the engine. If it cannot start, the transfers that get its places are added
+ * to `ready`. */
 static void transfer_start(struct transfer *t, struct list *ready, struct worker *w)
 {
     struct fetches *f = t->fetches;
@@ -344,7 +349,7 @@ static void transfer_start(struct transfer *t, struct list *ready, struct worker
         t->is_sent = true;
         t->sent_ns = t->has_span ? clock_wall_ns() : 0;
         f->open++;
-        transfer_hold(t); /* for the engine */
+        transfer_hold(t); /* the engine's reference */
         f->engine.start(f->engine.context, &t->web);
     } else {
         if (!t->has_result)
@@ -358,7 +363,7 @@ static void transfer_start(struct transfer *t, struct list *ready, struct worker
     transfer_release(t);
 }
 
-/* `ready` belongs to this thread, and so do the links of its transfers. */
+/* Starts the transfers in `ready`. No lock is needed, since that list and its links belong to this thread. */
 static void transfer_start_all(struct list *ready, struct worker *w)
 {
     while (!list_is_empty(ready)) {
@@ -378,7 +383,7 @@ void transfer_submit(struct transfer *t, struct worker *w)
     assert(t->stage == TRANSFER_NEW || t->stage == TRANSFER_RETURNED);
     if (!t->has_result) {
         t->submitted_ns = t->has_span ? clock_wall_ns() : 0;
-        transfer_hold(t); /* until transfer_start has ended, or it leaves the queue */
+        transfer_hold(t); /* this reference lasts until transfer_start returns or the transfer leaves the queue */
         t->stage = TRANSFER_SUBMITTED;
         lanes_advance(f, &t->open, &ready);
     }
@@ -462,7 +467,7 @@ int transfer_create(struct fetches *f, const struct services_lane *lane, uint64_
     return rc;
 }
 
-/* The former activation may still have its message, which transfer_continue then drops. */
+/* The former activation may still have the transfer's old message, which transfer_continue then drops. */
 int transfer_set_process(struct transfer *t, uint64_t process)
 {
     struct runtime *rt = t->fetches->runtime;
@@ -489,14 +494,14 @@ void transfer_hold(struct transfer *t)
     atomic_fetch_add_explicit(&t->refs, 1, memory_order_relaxed);
 }
 
-/* Acquire and release: the last reference sees what the others have written. */
+/* The decrement acquires and releases, so that the thread that frees the transfer sees what the others have written. */
 void transfer_release(struct transfer *t)
 {
     if (atomic_fetch_sub_explicit(&t->refs, 1, memory_order_acq_rel) > 1)
         return;
     pthread_mutex_lock(&t->fetches->lock);
     assert(t->open.places == 0);
-    waiters_pass_on(t->fetches, &t->claim); /* if it was never submitted */
+    waiters_pass_on(t->fetches, &t->claim); /* a transfer that was never submitted still has its claim's places */
     t->fetches->response_bytes -= t->response_bytes;
     transfer_feed_starved(t->fetches);
     if (!t->is_saved)
@@ -514,7 +519,7 @@ void transfer_release(struct transfer *t)
     free(t);
 }
 
-/* Lock held. Ends the delivery of events, which makes an error of a complete stream. */
+/* Ends the delivery of a stream's events with an error, which replaces a successful result. Needs fetches->lock. */
 static void transfer_end_stream(struct transfer *t, enum fetch_error error, const char *detail)
 {
     t->has_result = t->has_result && t->result.error != FETCH_OK;
@@ -554,7 +559,7 @@ void transfer_abandon(struct transfer *t)
     transfer_release(t);
 }
 
-/* Lock held. Takes the bytes that have arrived, once the earlier ones are read. */
+/* Takes the bytes that have arrived, once the earlier ones are read. Needs fetches->lock. */
 static void transfer_take(struct transfer *t)
 {
     if (t->unread.len > 0)
@@ -568,7 +573,7 @@ static void transfer_take(struct transfer *t)
     t->is_paused = false;
 }
 
-/* Lock held. Records the size of the incomplete event. The overdraft is for one event, and ends with it. */
+/* Records the size of the incomplete event. An overdraft is for one event, and ends with it. Needs fetches->lock. */
 static void transfer_note_partial(struct transfer *t, size_t bytes)
 {
     const bool was_large = t->partial_bytes > bytes && (t->has_overdraft || t->partial_bytes >= TRANSFER_BUFFER_BYTES);
@@ -580,7 +585,7 @@ static void transfer_note_partial(struct transfer *t, size_t bytes)
     transfer_feed_starved(t->fetches);
 }
 
-/* Reads the next event. It is called with the lock held, and releases it meanwhile. */
+/* Reads the next event of a stream. It is called with fetches->lock held, and releases the lock while it parses. */
 static bool transfer_read_event(struct transfer *t, struct web_event *event)
 {
     transfer_take(t);
@@ -638,7 +643,7 @@ enum transfer_news transfer_poll(struct transfer *t, struct web_event *event)
     return news;
 }
 
-/* An idle stream keeps no buffer. */
+/* Also frees the bytes that are fully read, so that an idle stream keeps no buffer. */
 void transfer_continue(struct transfer *t, struct worker *w, struct message *m)
 {
     if (t->taken.data != NULL && t->unread.len == 0) {

@@ -10,18 +10,19 @@ struct runtime;
 struct services;
 struct transfer_engine;
 
-/* transfers_stop ends the engine after the last process, and transfers_destroy follows runtime_fini. */
+/* Call transfers_stop, which ends the engine, after the last process has ended, and transfers_destroy after
+ * runtime_fini. */
 struct fetches *transfers_create(struct runtime *rt, struct services *services);
 void transfers_stop(struct fetches *fetches);
 void transfers_destroy(struct fetches *fetches);
 
-/* Replaces the engine, before the first fetch. */
+/* Replaces the HTTP engine. Call it before the first fetch. */
 void transfers_set_engine(struct fetches *fetches, const struct transfer_engine *engine);
 
-/* Starts the engine, unless there is one. MESH_ESYSTEM fills why. Thread-safe. */
+/* Starts the HTTP engine, unless there is one. The error MESH_ESYSTEM is explained in `why`. Thread-safe. */
 int transfers_open_engine(struct fetches *fetches, mesh_reason *why);
 
-/* Thread-safe. */
+/* Sets the numbers of open and waiting transfers in *stats. Thread-safe. */
 void transfers_read_stats(struct fetches *fetches, mesh_stats *stats);
 
 #endif

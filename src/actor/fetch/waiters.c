@@ -21,24 +21,25 @@
 #include "base/util/log/limits.h"
 #include "base/util/minmax.h"
 
-enum { WAITERS_BATCH = 64 }; /* wake-ups in one ring of the alarm */
+enum { WAITERS_BATCH = 64 }; /* the most wake-ups each time the alarm rings */
 enum { WAITERS_ROUND_MS = 5 * 60 * 1000 };
 
 struct waiters_entry {
-    struct hash_node hashed;    /* by id */
-    struct lanes_ticket ticket; /* in a queue of its lane; with an offer in fetches->offers, and then in `woken` */
+    struct hash_node hashed; /* the node in fetches->waiters, hashed by the process's id */
+    /* Waits in a queue of its lane. Once it has a place, it is in fetches->offers, and then in fetches->woken. */
+    struct lanes_ticket ticket;
     struct class *class;
-    struct transfer *orphan; /* or NULL. With one, the ticket takes no place */
+    struct transfer *orphan; /* the orphaned transfer, or NULL; the ticket of an orphan's waiter takes no place */
     uint64_t woken_ns;
-    uint64_t next_ms; /* the Unix time of the process's other work; 0: unknown */
-    uint32_t round;   /* in which next_ms holds */
-    uint16_t rows;    /* that wait for this lane; at least their number while the process is loaded */
+    uint64_t next_ms; /* the Unix time of the process's next other work; 0 if unknown */
+    uint32_t round;   /* next_ms is valid only while waiters_round returns this number */
+    uint16_t rows;    /* the number of rows that wait for this lane; an upper bound while the process is loaded */
     uint16_t shard, id_len;
     bool is_noticed; /* the process knows of the offer */
     char id[];
 };
 
-/* ---- The table. The lock is held ---- */
+/* ---- The table of waiters. These functions need fetches->lock ---- */
 
 static mesh_bytes waiters_id_of(struct actor *a)
 {
@@ -102,7 +103,7 @@ void waiters_pass_on(struct fetches *f, struct lanes_ticket *claim)
     waiters_announce(f);
 }
 
-/* Returns its orphan, or NULL. */
+/* Removes and frees a waiter. Returns its orphaned transfer, or NULL. */
 static struct transfer *waiters_remove(struct fetches *f, struct waiters_entry *waiter)
 {
     struct transfer *orphan = waiter->orphan;
@@ -131,7 +132,7 @@ static void waiters_end_offer(struct fetches *f, struct waiters_entry *waiter)
     waiters_announce(f);
 }
 
-/* Starts the time of an offer that the process is about to see. */
+/* Starts the timeout of an offer that the process is about to see. */
 static void waiters_note_woken(struct fetches *f, struct waiters_entry *waiter)
 {
     waiter->woken_ns = clock_now_ns();
@@ -233,8 +234,8 @@ bool waiters_has(struct fetches *f, struct actor *a)
     return has;
 }
 
-/* A round ends when another node may have changed the process's rows. A lost peer may do that at any time, so rounds
- * then also end by the clock, at another moment for each id. */
+/* Returns the number of the current *round*, which changes whenever another node may have changed the process's rows. A
+ * lost peer may do that at any time, so rounds then also end periodically, at a different moment for each id. */
 static uint32_t waiters_round(struct runtime *rt, const struct waiters_entry *waiter)
 {
     const bool has_lost_peer = quarantine_since_unclean_ms(rt) != UINT64_MAX && store_is_shared(rt->durable->store);
@@ -246,7 +247,7 @@ void waiters_on_agenda(struct gate *g, uint64_t next_ms, bool is_idle)
 {
     struct fetches *f = g->runtime->fetches.context;
     const mesh_bytes id = gate_id(g).id;
-    const uint32_t rows = g->rows != NULL ? g->rows->waiting : 0; /* none after a failed load */
+    const uint32_t rows = g->rows != NULL ? g->rows->waiting : 0; /* g->rows is NULL after a failed load */
     pthread_mutex_lock(&f->lock);
     for (struct waiters_entry *waiter, *next = waiters_find(f, g->class, id, NULL); (waiter = next) != NULL;) {
         next = waiters_find(f, g->class, id, waiter);
@@ -284,7 +285,7 @@ static bool waiters_is_obsolete(struct runtime *rt, const struct waiters_entry *
            (state_stop_began_ns(rt) != 0 && closing_delays_wakeup(rt, waiter->class, id));
 }
 
-/* Ends an offer that has lapsed, or wakes a process for a new one. False: neither is left. */
+/* Ends one offer that has lapsed, or wakes one process for a new offer. Returns false if there was nothing to do. */
 static bool waiters_serve_one(struct fetches *f)
 {
     char space[MESH_ID_MAX];
@@ -335,7 +336,7 @@ void waiters_init(struct fetches *f)
 
 void waiters_fini(struct fetches *f)
 {
-    atomic_store(&f->alarm.at_ns, 0); /* so that nothing sets it: its worker is gone */
+    atomic_store(&f->alarm.at_ns, 0); /* marks the alarm as due, so that nothing sets it on a worker that is gone */
     for (struct hash_node *n, *next = hash_table_iterate(&f->waiters, NULL); (n = next) != NULL;) {
         struct waiters_entry *waiter = container_of(n, struct waiters_entry, hashed);
         next = hash_table_iterate(&f->waiters, n);
