@@ -2,7 +2,7 @@
 # shellcheck disable=SC1091,SC2154 # lib.sh, which sets program and dir
 # Tests that an Elixir node gets no share of a capability with saved durable processes, but does get its share of
 # another capability of the same C node, and that the commands show it. Exits with 77 if Elixir is not installed.
-#   cli_elixir_durable_test.sh MESH ACCOUNT ECHO    the account of examples/bank; a shared object with the module Echo
+#   cli_elixir_durable_test.sh MESH ACCOUNT ECHO    plain_account.c; a shared object with the module Echo
 . "$(dirname "$0")/../../support/lib.sh"
 command -v elixir >/dev/null || skip "there is no elixir"
 

@@ -2,7 +2,7 @@
 # shellcheck disable=SC1091,SC2154 # lib.sh and postgres.sh, which set program, dir and postgres_url
 # Tests two nodes that store accounts in one PostgreSQL database. After one is killed, the other has every acknowledged
 # balance, and transfers that were in flight arrive exactly once. Then mesh reclaim, and mesh forget during an outage.
-#   cli_postgres_test.sh MESH MODULE TALLY    MODULE: the account of examples/bank; TALLY: tally.c
+#   cli_postgres_test.sh MESH MODULE TALLY    MODULE: plain_account.c; TALLY: tally.c
 # Exits with 77 if PostgreSQL is not installed.
 . "$(dirname "$0")/../../support/lib.sh"
 . "$(dirname "$0")/../../support/postgres.sh"

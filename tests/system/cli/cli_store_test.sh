@@ -1,7 +1,7 @@
 #!/bin/sh
 # shellcheck disable=SC1091,SC2154 # lib.sh, which sets program and dir
 # Tests mesh run --store: acknowledged state survives kill -9 and a clean stop, and an unusable store is reported.
-#   cli_store_test.sh MESH MODULE    MODULE: the account of examples/bank
+#   cli_store_test.sh MESH MODULE DURABLE    MODULE: the account of examples/bank; DURABLE: plain_account.c
 . "$(dirname "$0")/../../support/lib.sh"
 module="$2"
 
@@ -119,7 +119,7 @@ kill -TERM "$pid"
 wait "$pid" || fail "exit code after SIGTERM"
 
 # Durable modules need one, and a store needs a place.
-if "$program" run --module "$module" >"$dir/none" 2>&1; then fail "a durable module runs without a store"; fi
+if "$program" run --module "$3" >"$dir/none" 2>&1; then fail "a durable module runs without a store"; fi
 grep -q 'module Account: a durable module needs a store' "$dir/none" || fail "without a store: $(cat "$dir/none")"
 if "$program" run --store "$dir/nowhere/bank.db" >"$dir/none" 2>&1; then fail "a store in no folder"; fi
 grep -q "^mesh run: --store: .*$dir/nowhere" "$dir/none" || fail "in no folder: $(cat "$dir/none")"

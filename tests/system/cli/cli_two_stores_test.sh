@@ -1,7 +1,7 @@
 #!/bin/sh
 # shellcheck disable=SC1091,SC2154 # lib.sh, which sets program and dir
 # Tests that nodes with different stores never share durable processes: the node that came first serves all of them.
-#   cli_two_stores_test.sh MESH MODULE    MODULE: the account of examples/bank
+#   cli_two_stores_test.sh MESH MODULE    MODULE: plain_account.c
 . "$(dirname "$0")/../../support/lib.sh"
 module="$2"
 

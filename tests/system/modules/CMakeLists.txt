@@ -1,5 +1,5 @@
 # The modules that system tests load.
-foreach(module beacon faulty mailer payer plaza roamer shelf silent slow tally unruly unsavable)
+foreach(module beacon faulty mailer payer plain_account plaza roamer shelf silent slow tally unruly unsavable)
     mesh_module(${module} ${module}.c)
 endforeach()
 mesh_module(beacon_next beacon.c DEFINE BEACON_NEXT)
