@@ -1,72 +1,71 @@
-/* A bank account, as a plain module. With .durable, a reply is sent only after the balance that it reports is saved.
+/* A bank account. On a node with a store it is durable: a reply is sent only after the balance in it is saved.
  *
  *      mesh run --name bank@127.0.0.1 --module ./account.so --capability accounts --store bank.db &
  *      mesh call accounts Account alice '{:deposit, 100}'
- *
- *    {:deposit, Cents}         the new balance
- *    {:withdraw, Cents}        the new balance, or {:error, :balance, Balance}
- *    {:transfer, To, Cents}    like :withdraw; a post delivers the money to the other account exactly once
- *    :balance */
+ *      mesh call accounts Account alice '{:transfer, "bob", 30}' */
 #include "account.h"
 
-struct ledger {
+#include <mesh/actor.h>
+
+struct account {
     int version; /* the earlier releases of this module require it */
     int64_t balance;
 };
+MESH_FIELDS(account, version, (MESH_DEFAULT, version, 1), balance);
 
-static const mesh_field ledger_fields[] = {MESH_FIELD(struct ledger, version),
-                                           MESH_DEFAULT(struct ledger, version, 1),
-                                           MESH_FIELD(struct ledger, balance),
-                                           {0}};
-
-static int handle_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
+int account_credit(struct account *a, int64_t cents)
 {
-    struct ledger *l = state;
-    mesh_request to = {.capability = "accounts", .module = "Account"};
-    int64_t cents;
-    if (mesh_match(message, "{:deposit, ~u}", &cents) == MESH_OK) {
-        if (__builtin_add_overflow(l->balance, cents, &l->balance))
-            return MESH_EINVAL;
-    } else if (mesh_match(message, "{:withdraw, ~u}", &cents) == MESH_OK ||
-               mesh_match(message, "{:transfer, ~b, ~u}", &to.id, &cents) == MESH_OK) {
-        if (cents > l->balance)
-            return mesh_replyf(from, "{:error, :balance, ~i}", l->balance);
-        const int error = to.id.data != NULL ? mesh_postf(self, &to, "{:credit, ~i}", cents) : MESH_OK;
-        if (error != MESH_OK)
-            return mesh_replyf(from, "{:error, ~a}", mesh_error_name(error));
-        l->balance -= cents;
-    } else if (mesh_match(message, ":balance") != MESH_OK) {
-        return mesh_replyf(from, "{:error, :unknown}");
-    }
-    return mesh_replyf(from, "~i", l->balance);
-}
-
-/* Receives the money that other accounts have posted. */
-static int handle_cast(mesh_process *self, void *state, mesh_term message)
-{
-    struct ledger *l = state;
-    int64_t cents;
-    (void)self;
-    if (mesh_match(message, "{:credit, ~i}", &cents) != MESH_OK ||
-        __builtin_add_overflow(l->balance, cents, &l->balance))
-        return MESH_EINVAL; /* the post is retried, and returned to its sender after eight attempts */
+    if (cents < 0 || a->balance > INT64_MAX - cents)
+        return mesh_refusef(422, ":bad_amount"); /* a refused post is retried, and then returned to its sender */
+    a->balance += cents;
     return MESH_OK;
 }
 
-/* Refunds a transfer whose post was returned as undeliverable. */
-static int handle_info(mesh_process *self, void *state, mesh_term message)
+int account_deposit(struct account *a, int64_t cents, int64_t *balance)
 {
-    mesh_term credit;
-    return mesh_match(message, "{:returned, _, _, ~t}", &credit) == MESH_OK ? handle_cast(self, state, credit)
-                                                                            : MESH_OK;
+    const int error = account_credit(a, cents);
+    *balance = a->balance;
+    return error;
 }
 
-const mesh_module account = {.size = sizeof account,
-                             .name = "Account",
-                             .fields = ledger_fields,
-                             .handle_call = handle_call,
-                             .handle_cast = handle_cast,
-                             .handle_info = handle_info,
-                             .durable = true};
+static int check_funds(const struct account *a, int64_t cents)
+{
+    if (cents < 0)
+        return mesh_refusef(422, ":bad_amount");
+    return cents > a->balance ? mesh_refusef(409, "{:balance, ~i}", a->balance) : MESH_OK;
+}
 
-MESH_PLUGIN(&account);
+int account_withdraw(struct account *a, int64_t cents, int64_t *balance)
+{
+    const int error = check_funds(a, cents);
+    if (error)
+        return error;
+    *balance = a->balance -= cents;
+    return MESH_OK;
+}
+
+/* The post is saved together with the new balance, and delivered exactly once. Without a store, it fails. */
+int account_transfer(struct account *a, mesh_process *self, const char *to, int64_t cents, int64_t *balance)
+{
+    const mesh_request receiver = {.capability = mesh_capability(self), .id = mesh_str(to)};
+    int error = check_funds(a, cents);
+    error = error ? error : mesh_postf(self, &receiver, mesh_message(account_credit, cents));
+    return error ? error : account_withdraw(a, cents, balance);
+}
+
+int account_balance(const struct account *a, int64_t *balance)
+{
+    *balance = a->balance;
+    return MESH_OK;
+}
+
+/* Refunds a transfer whose post could not be delivered. */
+static int refund(mesh_process *self, void *state, mesh_term returned)
+{
+    (void)self;
+    int64_t cents;
+    const int error = mesh_match(returned, "{:returned, _, _, {:credit, ~i}}", &cents);
+    return error ? error : account_credit(state, cents);
+}
+
+MESH_ACTOR(account, .handle_returned = refund);

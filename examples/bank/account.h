@@ -1,9 +1,17 @@
-/* The bank's durable Account module. */
+/* The methods of the bank's Account, for its callers. All amounts are in cents. */
 #ifndef BANK_ACCOUNT_H
 #define BANK_ACCOUNT_H
 
-#include <mesh.h>
+#include <mesh/actor.h>
 
-extern const mesh_module account;
+/* Each result is the balance afterwards. The refusals are :bad_amount, and {:balance, Cents} if that is too low. */
+// clang-format off
+MESH_METHODS(account, "Account",
+    (int64_t, deposit, (int64_t)),
+    (int64_t, withdraw, (int64_t)),
+    (int64_t, transfer, (mesh_process *, const char *, int64_t)), /* takes the id of the other account */
+    (void, credit, (int64_t)),                                    /* receives a transfer */
+    (int64_t, balance, (void), const));
+// clang-format on
 
 #endif

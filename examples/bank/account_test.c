@@ -17,15 +17,19 @@ int main(void)
     mesh_test_strict();
     const mesh_node_options options = {.size = sizeof options, .store = mesh_test_store(), .log_level = MESH_LOG_ERROR};
     mesh_node *node = NULL;
-    mesh_module tested = account;
-    tested.on_purpose = "crash"; /* of the full account below */
+    mesh_module tested = account_module;
+    tested.on_purpose = "crash"; /* the full account below refuses a post */
     CHECK(mesh_node_start(&options, &node) == MESH_OK && mesh_register_module(node, &tested) == MESH_OK);
     CHECK(mesh_register_capability(node, "accounts", NULL) == MESH_OK);
     expect(node, "ada", "{:deposit, 100}", "100");
-    expect(node, "ada", "{:transfer, \"bob\", 101}", "{:error, :balance, 100}");
+    expect(node, "ada", "{:transfer, \"bob\", 101}", "{:error, {:balance, 100}}");
+    expect(node, "ada", "{:withdraw, 101}", "{:error, {:balance, 100}}");
+    expect(node, "ada", "{:transfer, \"bob\", -1}", "{:error, :bad_amount}");
+    expect(node, "ada", "{:withdraw, -1}", "{:error, :bad_amount}");
+    expect(node, "ada", "{:deposit, -1}", "{:error, :bad_amount}");
     expect(node, "ada", "{:transfer, \"bob\", 30}", "70");
 
-    /* An account that is full fails on each credit, so the post returns, and is refunded. */
+    /* An account that is full refuses each credit, so the post returns, and is refunded. */
     expect(node, "eve", "{:deposit, 9223372036854775807}", "9223372036854775807");
     expect(node, "ada", "{:transfer, \"eve\", 20}", "50");
     mesh_test_advance(60000);

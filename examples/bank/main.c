@@ -52,16 +52,27 @@ static uint64_t now_us(void)
 
 /* ---- The child, which runs the accounts ---- */
 
-static int ask(mesh_node *node, const char *who, unsigned number, const char *message, int64_t *balance)
+enum { ID_SIZE = 16 };
+
+/* Returns the address of an account such as "saver7". It points into `id`. */
+static mesh_request account_of(const char *who, unsigned number, char id[ID_SIZE])
 {
-    char id[16];
-    mesh_result result;
-    snprintf(id, sizeof id, "%s%u", who, number);
-    const mesh_request to = {.module = "Account", .capability = "accounts", .id = mesh_str(id)};
-    int error = mesh_callf(node, &to, &result, message);
-    error = error ? error : mesh_match(result.value, "~i", balance);
-    mesh_result_release(&result);
-    return error;
+    snprintf(id, ID_SIZE, "%s%u", who, number);
+    return (mesh_request){.capability = "accounts", .id = mesh_str(id)};
+}
+
+static int read_balance(mesh_node *node, const char *who, unsigned number, int64_t *balance)
+{
+    char id[ID_SIZE];
+    const mesh_request account = account_of(who, number, id);
+    return mesh_invoke(node, &account, NULL, account_balance, balance);
+}
+
+static int deposit(mesh_node *node, const char *who, unsigned number, int64_t cents)
+{
+    char id[ID_SIZE];
+    const mesh_request account = account_of(who, number, id);
+    return mesh_invoke(node, &account, NULL, account_deposit, cents, NULL);
 }
 
 struct customer {
@@ -75,9 +86,8 @@ static int pay_in(mesh_node *node, void *arg)
     int error = MESH_OK;
     for (unsigned i = c->number; error == MESH_OK; i += CUSTOMERS) {
         const unsigned to = i % ACCOUNTS;
-        int64_t balance;
         atomic_fetch_add(&c->books->begun[to], 1);
-        error = ask(node, "customer", to, "{:deposit, 1}", &balance);
+        error = deposit(node, "customer", to, 1);
         if (error == MESH_OK) {
             atomic_fetch_add(&c->books->answered[to], 1);
             atomic_fetch_add(&c->books->total, 1);
@@ -93,13 +103,13 @@ static int transfer(mesh_node *node, void *arg)
     struct customer *c = arg;
     int error = MESH_OK;
     for (unsigned i = c->number; error == MESH_OK; i = i * 7 + 1) {
-        char message[64];
-        int64_t balance;
-        snprintf(message, sizeof message, "{:transfer, \"saver%u\", %u}", i / SAVERS % SAVERS, 1 + i % 100);
-        error = ask(node, "saver", i % SAVERS, message, &balance);
+        char payer_id[ID_SIZE], payee_id[ID_SIZE];
+        const mesh_request payer = account_of("saver", i % SAVERS, payer_id);
+        snprintf(payee_id, sizeof payee_id, "saver%u", i / SAVERS % SAVERS);
+        error = mesh_invoke(node, &payer, NULL, account_transfer, payee_id, 1 + i % 100, NULL);
         if (error == MESH_OK)
             atomic_fetch_add(&c->books->transfers, 1);
-        else if (error == MESH_ENOMATCH) /* insufficient funds */
+        else if (error == MESH_EREFUSED) /* insufficient funds */
             error = MESH_OK;
     }
     atomic_fetch_add(&c->books->failed, 1);
@@ -110,9 +120,8 @@ static int transfer(mesh_node *node, void *arg)
 /* An account refunds a returned post, so the balances would not show it. */
 static int count_returned(mesh_process *self, void *state, mesh_term message)
 {
-    if (mesh_match(message, "{:returned, _, _, _}") == MESH_OK)
-        atomic_fetch_add(&shared_books->returned, 1);
-    return account.handle_info(self, state, message);
+    atomic_fetch_add(&shared_books->returned, 1);
+    return account_module.handle_returned(self, state, message);
 }
 
 static mesh_node *open_bank(const char *file, mesh_store **store)
@@ -125,8 +134,8 @@ static mesh_node *open_bank(const char *file, mesh_store **store)
     }
     const mesh_node_options options = {
         .size = sizeof options, .store = *store, .quarantine_ms = quarantine_ms, .log_level = MESH_LOG_ERROR};
-    mesh_module counting = account;
-    counting.handle_info = count_returned;
+    mesh_module counting = account_module;
+    counting.handle_returned = count_returned;
     counting.short_lived = short_lived;
     int error = mesh_node_start(&options, &node);
     error = error ? error : mesh_register_module(node, &counting);
@@ -186,15 +195,11 @@ static bool close_bank(mesh_node *node, mesh_store *store)
 /* Deposits the savers' initial balances. */
 static bool found(const char *file)
 {
-    char message[32];
     mesh_store *store;
     mesh_node *node = open_bank(file, &store);
-    snprintf(message, sizeof message, "{:deposit, %d}", SAVINGS);
-    for (unsigned i = 0; node != NULL && i < SAVERS; i++) {
-        int64_t balance;
-        if (ask(node, "saver", i, message, &balance) != MESH_OK)
+    for (unsigned i = 0; node != NULL && i < SAVERS; i++)
+        if (deposit(node, "saver", i, SAVINGS) != MESH_OK)
             return false;
-    }
     return close_bank(node, store);
 }
 
@@ -208,7 +213,7 @@ static int64_t sum_up(mesh_node *node)
         sum = 0;
         for (unsigned i = 0; i < SAVERS; i++) {
             int64_t balance = 0;
-            if (ask(node, "saver", i, ":balance", &balance) != MESH_OK)
+            if (read_balance(node, "saver", i, &balance) != MESH_OK)
                 return -1;
             sum += balance;
         }
@@ -253,7 +258,7 @@ static bool audit(const char *file, const struct books *books, struct findings *
     for (unsigned i = 0; node != NULL && i < ACCOUNTS; i++) {
         int64_t balance = 0;
         const int64_t least = (int64_t)atomic_load(&books->answered[i]), most = (int64_t)atomic_load(&books->begun[i]);
-        if (ask(node, "customer", i, ":balance", &balance) != MESH_OK)
+        if (read_balance(node, "customer", i, &balance) != MESH_OK)
             return false;
         seen->missing += balance < least ? (uint64_t)(least - balance) : 0;
         seen->surplus += balance > most ? (uint64_t)(balance - most) : 0;

@@ -78,11 +78,12 @@ static int restore(mesh_process *self, void *state, mesh_term saved)
     return mesh_match(saved, "nil");
 }
 
-const mesh_module account = {.size = sizeof account,
-                             .name = "Account",
-                             .handle_call = handle_call,
-                             .handle_cast = handle_post,
-                             .handle_info = handle_post,
-                             .snapshot = snapshot,
-                             .restore = restore,
-                             .durable = true};
+/* It stays a plain module, so that the kills cover those too. The typed calls of main.c understand its replies. */
+mesh_module account_module = {.size = sizeof account_module,
+                              .name = "Account",
+                              .handle_call = handle_call,
+                              .handle_cast = handle_post,
+                              .handle_returned = handle_post,
+                              .snapshot = snapshot,
+                              .restore = restore,
+                              .durable = true};

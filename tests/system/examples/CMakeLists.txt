@@ -6,6 +6,7 @@ mesh_script_test(wordcount_counts wordcount_counts_test.sh wordcount SLOW_IN tsa
 mesh_script_test(wordcount_demo wordcount_demo_test.sh wordcount SLOW_IN asan tsan)
 mesh_script_test(wordcount_usage wordcount_usage_test.sh wordcount)
 mesh_script_test(routing routing_test.sh routing SLOW_IN asan tsan)
+mesh_script_test(bank_upgrade bank_upgrade_test.sh mesh account plain_account SLOW_IN tsan)
 
 # Second builds for the reload, which differ from the first in their build ids.
 mesh_module(arena_next ${PROJECT_SOURCE_DIR}/examples/game/arena.c)
