@@ -94,10 +94,12 @@ static int ask(mesh_node *node, const struct word_count *w, uint64_t *count, cha
 {
     mesh_buf buf;
     mesh_buf_init(&buf);
-    mesh_pid pid;
-    int error = word_counter_call(node, w->word, w->len, mesh_constant(WORD_READ), count, &pid);
-    if (!error && pid_text && !(error = mesh_put_pid(&buf, &pid)))
+    const mesh_request to = word_counter_of(w->word, w->len);
+    mesh_result reply;
+    int error = mesh_invoke(node, &to, &reply, word_counter_count, count);
+    if (!error && pid_text && !(error = mesh_put_pid(&buf, &reply.pid)))
         mesh_inspect_text(mesh_buf_term(&buf), pid_text, STORY_TEXT);
+    mesh_result_release(&reply);
     mesh_buf_fini(&buf);
     return error;
 }
@@ -105,9 +107,9 @@ static int ask(mesh_node *node, const struct word_count *w, uint64_t *count, cha
 /* Makes one process crash, and records the error that its caller gets. */
 static void crash_one(mesh_node *node, struct story *s)
 {
-    const mesh_request victim = {.module = WORD_COUNTER, .capability = WORDS, .id = {s->victim.word, s->victim.len}};
+    const mesh_request victim = word_counter_of(s->victim.word, s->victim.len);
     mesh_result result;
-    s->crash_error = mesh_callf(node, &victim, &result, WORD_CRASH);
+    s->crash_error = mesh_invoke(node, &victim, &result, word_counter_crash);
     mesh_inspect_text(result.value, s->crash_reason, sizeof s->crash_reason);
     mesh_result_release(&result);
 }

@@ -53,7 +53,8 @@ static int count_batch(mesh_node *node, void *arg)
         const char *word = b->text + at;
         size_t len = strlen(word);
         uint64_t count;
-        error = word_counter_call(node, word, len, mesh_constant(WORD_ADD), &count, NULL);
+        const mesh_request to = word_counter_of(word, len);
+        error = mesh_invoke(node, &to, NULL, word_counter_add, &count);
         if (!error && count == 1) {
             memmove(b->text + kept_len, word, len + 1);
             kept_len += len + 1;
@@ -71,7 +72,8 @@ static int ask_part(mesh_node *node, void *arg)
     int error = MESH_OK;
     for (size_t i = 0; i < p->len && !error; i++) {
         struct word_count *w = &p->counts[i];
-        error = word_counter_call(node, w->word, w->len, mesh_constant(WORD_READ), &w->count, NULL);
+        const mesh_request to = word_counter_of(w->word, w->len);
+        error = mesh_invoke(node, &to, NULL, word_counter_count, &w->count);
     }
     return error;
 }

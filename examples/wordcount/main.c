@@ -3,7 +3,7 @@
  * A demonstration of Mesh that can be checked against `tr | sort | uniq -c`. Many concurrent callers (feed.h) send the
  * words to processes (word_counter.h) that the program never starts, places or looks up. The files:
  *
- *      reader   files → words               word_counter   the module: a word's process
+ *      reader   files → words               word_counter   the actor: a word's process
  *      feed     words → calls, in batches   intake         reader + feed + progress bar
  *      demo     the narrated run            story          its report, as text or JSON
  *      print    numbers, headings, clock */
@@ -127,7 +127,8 @@ static int print_counts(struct feed *f, const struct options *o, bool *complete)
 /* Runs the selected mode on a started node. */
 static int work(mesh_node *node, const struct options *o, bool *complete)
 {
-    int error = word_counter_register(node);
+    int error = mesh_register_module(node, &word_counter_module);
+    error = error ? error : mesh_register_capability(node, WORDS, NULL);
     if (error)
         return error;
     struct feed *f = feed_create(node);
