@@ -61,11 +61,9 @@ static const struct server *find_server(const char *name, const char *capability
 /* The request names no node, and is never retried. */
 static int call_process(mesh_node *node, struct record *r)
 {
-    const mesh_request request = {
-        .capability = r->capability, .module = COUNTER, .id = mesh_str(r->id), .timeout_ms = PATIENCE_MS};
+    const mesh_request to = {.capability = r->capability, .id = mesh_str(r->id), .timeout_ms = PATIENCE_MS};
     mesh_result result;
-    int error = mesh_call(node, &request, &result);
-    error = error ? error : mesh_match(result.value, "~u", &r->count);
+    const int error = mesh_invoke(node, &to, &result, counter_count, &r->count);
     r->last = error ? NULL : find_server(result.pid.node, r->capability);
     mesh_result_release(&result);
     if (r->last == NULL) {

@@ -16,26 +16,20 @@
 
 #define CALLER_NAME "caller@127.0.0.10"
 
-/* ---- The module ---- */
+/* ---- The actor ---- */
 
 struct counter {
     uint64_t calls;
 };
+MESH_FIELDS(counter, calls); /* these move with the process when its node leaves */
 
-/* These fields move with the process when its node leaves. */
-static const mesh_field counter_fields[] = {MESH_FIELD(struct counter, calls), {0}};
-
-static int counter_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
+int counter_count(struct counter *c, uint64_t *calls)
 {
-    (void)self;
-    (void)message;
-    struct counter *counter = state;
-    counter->calls++;
-    return mesh_replyf(from, "~u", counter->calls);
+    *calls = ++c->calls;
+    return MESH_OK;
 }
 
-static const mesh_module counter_module = {
-    .size = sizeof counter_module, .name = COUNTER, .fields = counter_fields, .handle_call = counter_call};
+MESH_ACTOR(counter);
 
 /* ---- A node ---- */
 

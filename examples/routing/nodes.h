@@ -4,9 +4,10 @@
 
 #include <sys/types.h>
 
-#include <mesh.h>
+#include <mesh/actor.h>
 
-#define COUNTER "Counter" /* the servers' module, which answers each call with the number of calls so far */
+/* The actor that the servers run. Its method returns the number of calls so far. */
+MESH_METHODS(counter, "Counter", (uint64_t, count, (void)));
 
 enum {
     SERVERS = 3,
