@@ -1,6 +1,5 @@
 /* Billing (docs/outside.md): signed webhooks report usage, and each customer gets a signed bill once a month, at 9:00
  * on the first in the customer's zone. Both follow Standard Webhooks. examples/README.md has the commands. */
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -20,6 +19,14 @@ struct customer {
 };
 MESH_FIELDS(customer, url, cents, pending, bills);
 
+/* Both return the state. Hooks and the messages of fetches name no method, and go to the handlers at the end. */
+MESH_METHODS(customer, "Customer", (struct customer, bill, (mesh_process *)), (struct customer, state, (void), const));
+
+static const char *text_of(mesh_bytes bytes)
+{
+    return bytes.len > 0 ? mesh_textf("%.*s", (int)bytes.len, (const char *)bytes.data) : "";
+}
+
 /* Writes the signature of ID.TIME.BODY to `out`, or if that is NULL, looks for it among the `given` ones. */
 static int hmac(mesh_process *self, const char *name, const mesh_bytes parts[3], mesh_bytes given, char *out)
 {
@@ -36,11 +43,10 @@ static int hmac(mesh_process *self, const char *name, const mesh_bytes parts[3],
 
 static int sign_bill(mesh_process *self, mesh_bytes key, mesh_bytes body)
 {
-    char id[64], now[24], signature[3 + MESH_HMAC_SIZE] = "v1,";
-    snprintf(id, sizeof id, "%.*s", (int)key.len, (const char *)key.data);
-    snprintf(now, sizeof now, "%lld", (long long)(mesh_now_ms() / 1000));
+    const char *now = mesh_textf("%lld", (long long)(mesh_now_ms() / 1000));
+    char signature[3 + MESH_HMAC_SIZE] = "v1,";
     int rc = hmac(self, "out", (mesh_bytes[]){key, mesh_str(now), body}, mesh_str(NULL), signature + 3);
-    rc = rc ? rc : mesh_attempt_header(self, "webhook-id", id);
+    rc = rc ? rc : mesh_attempt_header(self, "webhook-id", text_of(key));
     rc = rc ? rc : mesh_attempt_header(self, "webhook-timestamp", now);
     return rc ? rc : mesh_attempt_header(self, "webhook-signature", signature);
 }
@@ -68,21 +74,34 @@ static int send_bill(mesh_process *self, struct customer *c)
     return rc;
 }
 
+/* The monthly reminder invokes this, and so may anybody who wants the bill at once. */
+int customer_bill(struct customer *c, mesh_process *self, struct customer *state)
+{
+    const int rc = send_bill(self, c);
+    *state = *c;
+    return rc;
+}
+
+int customer_state(const struct customer *c, struct customer *state)
+{
+    *state = *c;
+    return MESH_OK;
+}
+
 /* Senders repeat webhooks, so a table has the ids of the events that are counted. */
 static int count_event(mesh_process *self, struct customer *c, mesh_from from, mesh_bytes body)
 {
-    const mesh_bytes id = mesh_id(self);
     struct event e = {0};
     mesh_result seen;
     mesh_reason why;
     if (mesh_from_json(body, mesh_struct(event_fields, &e), &why) != MESH_OK)
         return mesh_hook_reply(from, 400, why.text);
-    if (e.id[0] == '\0' || id.len != strlen(e.customer) || memcmp(id.data, e.customer, id.len) != 0)
+    if (e.id[0] == '\0' || strcmp(e.customer, mesh_id_text(self)) != 0)
         return mesh_hook_reply(from, 400, "the event has no id, or is for another customer");
     if (mesh_table_get(self, "events", mesh_str(e.id), &seen) == MESH_OK)
         return mesh_hook_reply(from, 204, NULL);
     int rc = mesh_url_check(e.url, &why);
-    rc = rc ? rc : mesh_remind_cronf(self, "bill", "0 9 1 * *", e.zone, ":bill");
+    rc = rc ? rc : mesh_remind_cronf(self, "bill", "0 9 1 * *", e.zone, mesh_message(customer_bill));
     if (rc == MESH_EBADURL || rc == MESH_ENOZONE)
         return mesh_hook_reply(from, 400, rc == MESH_EBADURL ? why.text : "unknown zone");
     memcpy(c->url, e.url, sizeof c->url);
@@ -91,22 +110,21 @@ static int count_event(mesh_process *self, struct customer *c, mesh_from from, m
     return rc ? rc : mesh_hook_reply(from, 204, NULL);
 }
 
-static int handle_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
+static int receive_hook(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
     mesh_hook_request r;
-    int rc = mesh_match(message, ":bill") == MESH_OK ? send_bill(self, state) : MESH_OK;
     if (mesh_hook_read(message, &r) != MESH_OK)
-        return rc ? rc : mesh_replyf(from, "~m", mesh_struct(customer_fields, (struct customer *)state));
+        return mesh_replyf(from, "{:error, :unknown_method}");
     mesh_bytes id = mesh_http_header(r.headers, "webhook-id"), time = mesh_http_header(r.headers, "webhook-timestamp");
-    rc = hmac(self, "in", (mesh_bytes[]){id, time, r.body}, mesh_http_header(r.headers, "webhook-signature"), NULL);
-    char sent[16];
-    snprintf(sent, sizeof sent, "%.*s", (int)time.len, time.len > 0 ? (const char *)time.data : "");
-    if (rc == MESH_EDENIED || llabs(strtoll(sent, NULL, 10) - (long long)(mesh_now_ms() / 1000)) > 300)
+    const mesh_bytes signatures = mesh_http_header(r.headers, "webhook-signature");
+    const int rc = hmac(self, "in", (mesh_bytes[]){id, time, r.body}, signatures, NULL);
+    if (rc == MESH_EDENIED || llabs(strtoll(text_of(time), NULL, 10) - (long long)(mesh_now_ms() / 1000)) > 300)
         return mesh_hook_reply(from, 401, "bad signature, or a timestamp that is more than five minutes off");
     return rc ? rc : count_event(self, state, from, r.body);
 }
 
-static int handle_info(mesh_process *self, void *state, mesh_term message)
+/* Signs each attempt to send a bill, and notes when the customer's server has confirmed it. */
+static int follow_bill(mesh_process *self, void *state, mesh_term message)
 {
     struct customer *c = state;
     unsigned status;
@@ -115,13 +133,7 @@ static int handle_info(mesh_process *self, void *state, mesh_term message)
         return sign_bill(self, key, body);
     if (mesh_match(message, "{:fetched, _, %{status: ~u}, _}", &status) == MESH_OK && status / 100 == 2)
         c->pending = 0;
-    return mesh_match(message, "{:reminder, _, _, _, :bill}") == MESH_OK ? send_bill(self, c) : MESH_OK;
+    return MESH_OK;
 }
 
-const mesh_module customer = {.size = sizeof customer,
-                              .name = "Customer",
-                              .fields = customer_fields,
-                              .handle_call = handle_call,
-                              .handle_info = handle_info,
-                              .durable = true};
-MESH_PLUGIN(&customer);
+MESH_ACTOR(customer, .handle_call = receive_hook, .handle_info = follow_bill);

@@ -14,7 +14,7 @@ static mesh_node *start(const mesh_store *store)
     CHECK(mesh_node_start(&options, &node) == MESH_OK);
     CHECK(mesh_set_secret(node, "in", mesh_str("whsec_a2V5LWlu"), NULL) == MESH_OK);      /* "key-in" */
     CHECK(mesh_set_secret(node, "out", mesh_str("whsec_a2V5LW91dA=="), NULL) == MESH_OK); /* "key-out" */
-    mesh_module tested = customer;
+    mesh_module tested = customer_module;
     tested.on_purpose = "invalid_argument"; /* a report names an unknown time zone */
     CHECK(mesh_register_module(node, &tested) == MESH_OK);
     CHECK(mesh_register_capability(node, "billing", NULL) == MESH_OK);
