@@ -56,23 +56,34 @@ MESH_ACTOR(device);
 
 MESH_LIST(ids, mesh_bytes);
 
-/* Asks the store for the offline devices, without starting them. A module without a state needs only a handler. */
-static int fleet_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
+struct page {
+    struct ids ids;
+    mesh_bytes next; /* the cursor of the next page; empty after the last */
+};
+MESH_FIELDS(page, (struct ids, ids), next);
+
+/* The fleet has no state, but a struct needs a member. */
+struct fleet {
+    char unused;
+};
+MESH_FIELDS(fleet, (MESH_UNSAVED, unused));
+MESH_METHODS(fleet, "Fleet", (struct page, offline, (mesh_process *, mesh_bytes), later));
+
+/* Asks the store for the offline devices, without starting them. It replies with mesh_answer, which copies the page at
+ * once, so that it can release the matches before it returns. */
+int fleet_offline(struct fleet *f, mesh_process *self, mesh_bytes cursor, struct fleet_offline_reply reply)
 {
-    mesh_query offline = {.capability = "iot", .module = "Device", .tag = "status", .equal = mesh_str("offline")};
-    mesh_found page = {0};
-    struct ids ids = {0};
-    (void)state;
-    int error = mesh_match(message, "{:offline, ~b}", &offline.cursor);
-    error = error ? error : mesh_find(mesh_process_node(self), &offline, &page);
-    for (size_t i = 0; i < page.count; i++)
-        mesh_push(&ids, page.match[i].id);
-    error = error ? mesh_replyf(from, "{:error, ~a}", mesh_error_name(error))
-                  : mesh_replyf(from, "{:ok, ~m, ~b}", mesh_struct(ids_fields, &ids), page.next);
-    mesh_found_release(&page);
-    return error;
+    (void)f;
+    const mesh_query offline = {
+        .capability = "iot", .module = "Device", .tag = "status", .equal = mesh_str("offline"), .cursor = cursor};
+    mesh_found found;
+    int error = mesh_find(mesh_process_node(self), &offline, &found);
+    struct page page = {.next = found.next};
+    for (size_t i = 0; i < found.count; i++)
+        mesh_push(&page.ids, found.match[i].id);
+    error = error ? error : mesh_answer(reply, page);
+    mesh_found_release(&found);
+    return error == MESH_EINVAL ? mesh_refusef(422, ":bad_cursor") : error;
 }
 
-static const mesh_module fleet = {.size = sizeof fleet, .name = "Fleet", .handle_call = fleet_call};
-
-MESH_PLUGIN(&fleet);
+MESH_ACTOR(fleet);

@@ -33,7 +33,8 @@ static void start(mesh_store *store)
     static const mesh_module pager = {
         .size = sizeof pager, .name = "Pager", .handle_call = subscribe, .handle_info = count_alarm};
     CHECK(mesh_node_start(&(mesh_node_options){.size = sizeof(mesh_node_options), .store = store}, &node) == MESH_OK);
-    CHECK(mesh_register_module(node, &device_module) == MESH_OK && mesh_register_module(node, &fleet) == MESH_OK);
+    CHECK(mesh_register_module(node, &device_module) == MESH_OK &&
+          mesh_register_module(node, &fleet_module) == MESH_OK);
     CHECK(mesh_register_module(node, &pager) == MESH_OK && mesh_register_capability(node, "iot", NULL) == MESH_OK);
     expect("Pager", "p", ":listen", ":listen");
 }
@@ -49,19 +50,19 @@ int main(void)
     CHECK(strstr(mesh_test_call(node, "iot", "Device", "d1", "{:report, %{model: 7}}"), ":bad_argument") != NULL);
     mesh_test_advance(SILENCE_MS - 1000);
     expect("Device", "d2", "{:report, %{}}", ":ok");
-    expect("Fleet", "all", "{:offline, \"\"}", "{:ok, [], \"\"}");
+    expect("Fleet", "all", "{:offline, \"\"}", "%{ids: [], next: \"\"}");
 
     mesh_test_crash(node); /* the state, the tags and the reminders survive */
     start(store);
     mesh_test_advance(SILENCE_MS / 2);
     CHECK(alarms == 1);
-    expect("Fleet", "all", "{:offline, \"\"}", "{:ok, [\"d1\"], \"\"}");
+    expect("Fleet", "all", "{:offline, \"\"}", "%{ids: [\"d1\"], next: \"\"}");
     expect("Device", "d1", ":show",
            "%{model: \"T2\", place: %{floor: 2, site: \"\"}, sensors: [%{name: \"\", value: 21.0}]}");
 
     expect("Device", "d1", "{:report, %{}}", ":ok");
-    expect("Fleet", "all", "{:offline, \"\"}", "{:ok, [], \"\"}");
-    expect("Fleet", "all", ":what", "{:error, :MESH_ENOMATCH}");
+    expect("Fleet", "all", "{:offline, \"\"}", "%{ids: [], next: \"\"}");
+    expect("Fleet", "all", "{:offline, \"what\"}", "{:error, :bad_cursor}");
     mesh_test_end();
     return 0;
 }
