@@ -281,7 +281,7 @@ static enum fate fetch_handle(struct coroutine *c, struct message *m)
     return ACTOR_KEPT;
 }
 
-/* Withdraws the fetches of a handler whose effects are undone. In a speculation, a fetch that has replaced an older one
+/* Implements the hook `withdraw`. After a failed restore (c->speculation), a fetch that has replaced an older one
  * stays, because the earlier state expects an outcome of that name. */
 static void fetch_withdraw(struct coroutine *c)
 {

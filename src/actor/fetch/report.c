@@ -44,8 +44,8 @@ static void fetch_server_count(struct coroutine *c, mesh_bytes name, const char 
     }
     if (s != NULL && ++s->attempts == FETCH_HALVED_AT)
         s->attempts /= 2, s->errors /= 2;
+    /* The entry "", for fetches that cannot be attempted, has no streak, since no success would ever end it. */
     if (s != NULL)
-        /* The entry "", for fetches that cannot be attempted, has no streak, since no success would ever end it. */
         s->streak = why != NULL && name.len > 0 ? s->streak + 1 : 0;
     if (why != NULL) {
         s->class = c->self.actor->class;
