@@ -24,7 +24,7 @@
 struct audience_event {
     struct list link;
     uint64_t number;
-    uint64_t to; /* a client's id; 0: all */
+    uint64_t to; /* the id of the receiving client, or 0 for all clients */
     size_t name_len, payload_len;
     uint8_t bytes[];
 };
@@ -137,7 +137,7 @@ struct outlet *audience_find_monitor(const struct actor *a, uint64_t monitor)
 
 /* ---- Held events ---- */
 
-/* Frees the events that precede all pending clients. */
+/* Frees the held events that are older than every pending client. */
 static void audience_trim_held(struct audience *r)
 {
     const uint64_t needed = list_is_empty(&r->pending) ? UINT64_MAX : audience_client_at(r->pending.next)->first_held;
@@ -150,7 +150,8 @@ static void audience_trim_held(struct audience *r)
     }
 }
 
-/* At the limit, the oldest pending clients fail. */
+/* Holds an event for the pending client `to`, or for all if that is 0. If the held events exceed their limit, the joins
+ * of the oldest pending clients fail. */
 static int audience_hold(struct coroutine *c, struct worker *w, uint64_t to, mesh_bytes name, mesh_term payload)
 {
     struct audience *r = audience_of(c->self.actor);
@@ -255,7 +256,7 @@ void audience_accept(struct coroutine *c, struct worker *w, struct audience_clie
 
 /* ---- Leaving ---- */
 
-/* Returns a message of the process to itself, which is already at the front of its mailbox; or NULL without memory. */
+/* Puts a new message at the front of the process's own mailbox, and returns it. Returns NULL if memory runs out. */
 static struct message *audience_push_front(struct coroutine *c, struct worker *w, enum message_kind kind)
 {
     struct actor *a = c->self.actor;
@@ -283,7 +284,7 @@ void audience_schedule(struct coroutine *c, struct worker *w)
         r->scheduled = audience_push_front(c, w, MESSAGE_CLIENTS) != NULL;
 }
 
-/* Without memory for the message, the handler gets nil. */
+/* Puts {:left, Client} at the front of the mailbox. If there is no memory for that term, the handler gets nil. */
 static void audience_push_left(struct coroutine *c, struct worker *w, const struct audience_client *client)
 {
     LOCAL_BUF(left);
@@ -298,7 +299,7 @@ void audience_deliver_left(struct coroutine *c, struct worker *w)
     struct audience_client *client = list_is_empty(&r->departed) ? NULL : audience_client_at(r->departed.next);
     r->scheduled = false;
     audience_free_client(r->leaving);
-    r->leaving = client; /* the handler may read its data */
+    r->leaving = client; /* keep the client, since the handler of {:left, Client} may read its data */
     if (client != NULL)
         list_unlink(&client->link);
     if (audience_is_unused(r))
@@ -332,7 +333,7 @@ void audience_remove(struct coroutine *c, struct worker *w, struct audience_clie
     audience_schedule(c, w);
 }
 
-/* id 0: all accepted clients of the outlet. */
+/* Tells the endpoint that a client's join has ended. The id 0 stands for all accepted clients of the outlet. */
 static void audience_send_end(struct coroutine *c, struct worker *w, struct outlet *o, uint64_t id, int error)
 {
     LOCAL_BUF(body);
@@ -391,7 +392,8 @@ static int audience_send_to_all(struct coroutine *c, struct worker *w, mesh_byte
     return rc;
 }
 
-/* client NULL: to all. The size is checked even without clients, so that a test without them finds the mistake. */
+/* Sends an event to one client, or to all if `client` is NULL. The size is checked even if there are no clients, so
+ * that a test without clients finds an event that is too large. */
 static int audience_send_event(mesh_process *self, struct audience_client *client, mesh_bytes name, mesh_term payload)
 {
     const uint64_t to = client != NULL ? client->hashed.hash : 0;

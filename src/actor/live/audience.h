@@ -1,5 +1,5 @@
-/* The audience: the clients of one life of a process, and its outlets. It exists only while the process has clients or
- * watched calls, and only the process's owner uses it.
+/* The audience holds the live clients of one activation of a process, and its streams to their gateways (outlet.h). It
+ * exists only while the process has clients or watched calls (serve.c), and only the process's owner uses it.
  *
  *     pending ---> joined ---> departed ---> freed, when its {:left, Client} is handled
  *         `-----------------------^
@@ -30,32 +30,38 @@ struct worker;
 enum audience_state { AUDIENCE_PENDING, AUDIENCE_JOINED, AUDIENCE_DEPARTED, AUDIENCE_REFUSED };
 
 struct audience_client {
-    struct hash_node hashed;      /* first; the hash is the id. Not in the table once it has departed */
-    struct list link;             /* in the list of its state */
-    struct outlet *outlet;        /* NULL once it has departed */
-    uint64_t first_held;          /* pending: the number of the first event that may be held for it */
-    uint64_t first_missed;        /* pending: likewise, of the first broadcast; UINT64_MAX during the join's handler */
-    struct join_data *data;       /* or NULL */
-    struct presence_entry *entry; /* while it is joined and the process has presence; otherwise NULL */
+    /* The node in by_id, until the client departs. Its hash is the client's id. It must be the first member. */
+    struct hash_node hashed;
+    struct list link;      /* the link in the audience's list for the client's state */
+    struct outlet *outlet; /* the stream to the client's gateway; NULL once the client has departed */
+    uint64_t first_held;   /* while the client is pending, the number of the first event that may be held for it */
+    /* While the client is pending, the number of the first broadcast that is held for it. It is UINT64_MAX during the
+     * handler of the join. */
+    uint64_t first_missed;
+    struct join_data *data; /* the terms that the process has attached to the join, or NULL */
+    /* The client's presence entry while it is joined and the process has presence; otherwise NULL. */
+    struct presence_entry *entry;
     uint32_t len;
     uint8_t state;   /* enum audience_state */
-    uint8_t bytes[]; /* the `client` of its messages */
+    uint8_t bytes[]; /* the term `Client` that the handler gets in this client's messages */
 };
 
 struct audience {
     struct hash_table by_id;
-    struct list pending, joined, departed; /* oldest first */
+    struct list pending, joined, departed; /* the clients in each state, oldest first */
     struct list outlets;
-    struct list held;                /* oldest first */
-    struct audience_client *leaving; /* in no list: its {:left, Client} is being delivered; or NULL */
-    struct presence *presence;       /* or NULL */
+    struct list held; /* the events that are held for pending clients, oldest first */
+    /* The client whose {:left, Client} is being delivered, or NULL. It is in no list. */
+    struct audience_client *leaving;
+    struct presence *presence; /* NULL unless the module uses presence */
     uint64_t next_held;
-    uint64_t tick_ns; /* of the next CLIENTS_TICK; 0: none */
+    uint64_t tick_ns; /* when the next check of the stored version is due (serve.c); 0 if none is */
     size_t held_bytes;
     uint32_t joined_count;
-    uint32_t watched;                      /* calls whose outcome the process has not seen yet */
-    uint32_t init_reminders, init_fetches; /* their numbers before the first of these calls */
-    bool scheduled;                        /* a CLIENTS_DEPARTED is in the mailbox */
+    uint32_t watched; /* the number of watched calls whose outcome the process has not seen yet */
+    /* The numbers of reminders and fetches that the process had before the first watched call. */
+    uint32_t init_reminders, init_fetches;
+    bool scheduled; /* a CLIENTS_DEPARTED is in the mailbox */
 };
 
 /* Returns the process's audience, and creates it if necessary. */
@@ -75,7 +81,7 @@ static inline mesh_term audience_term_of(const struct audience_client *client)
     return (mesh_term){.data = client->bytes, .len = client->len, .owner = MESH_TERM_SOUND};
 }
 
-/* Return the outlet with this stream, or with this monitor; or NULL. */
+/* These return the outlet with this stream number or this monitor, or NULL. */
 struct outlet *audience_find_stream(const struct actor *a, uint64_t stream);
 struct outlet *audience_find_monitor(const struct actor *a, uint64_t monitor);
 
@@ -84,23 +90,27 @@ struct outlet *audience_find_monitor(const struct actor *a, uint64_t monitor);
 /* Adds a pending client. Errors: MESH_EEXISTS, MESH_ELIMIT, MESH_ENOMEM, and those of outlet_open. */
 int audience_add(struct coroutine *c, struct worker *w, uint64_t id, mesh_term term, const mesh_pid *endpoint);
 
-/* Sends a pending client its reply and its held events. is_late: these include the broadcasts. */
+/* Accepts a pending client, and sends it its reply and the events held for it. If the reply was deferred (is_late), the
+ * held broadcasts are sent too. */
 void audience_accept(struct coroutine *c, struct worker *w, struct audience_client *client, mesh_term reply,
                      bool is_late);
 
-/* Removes a client without telling it. state: AUDIENCE_DEPARTED, or AUDIENCE_REFUSED for no {:left, Client}. */
+/* Removes a client without telling it. `state` is AUDIENCE_DEPARTED, or AUDIENCE_REFUSED if the process is to get no
+ * {:left, Client}. */
 void audience_remove(struct coroutine *c, struct worker *w, struct audience_client *client, enum audience_state state);
 
 /* Removes a client, and tells it why: MESH_OK if it is ejected, or an error. */
 void audience_end(struct coroutine *c, struct worker *w, struct audience_client *client, int error);
 
-/* Removes the clients of one outlet, or of all if it is NULL. tells: they are told that their joins are lost. */
+/* Removes the clients of one outlet, or of all if `only` is NULL. With `tells`, they are told that their joins are
+ * lost. */
 void audience_close(struct coroutine *c, struct worker *w, struct outlet *only, bool tells);
 
 /* Puts a CLIENTS_DEPARTED at the front of the mailbox, if a client has departed or the audience can be freed. */
 void audience_schedule(struct coroutine *c, struct worker *w);
 
-/* Handles that signal: puts the next {:left, Client} at the front of the mailbox, and frees an empty audience. */
+/* Handles a CLIENTS_DEPARTED: puts the next {:left, Client} at the front of the mailbox, and frees an empty
+ * audience. */
 void audience_deliver_left(struct coroutine *c, struct worker *w);
 
 /* ---- The functions of mesh/clients.h, in user code, with validated arguments ---- */

@@ -1,4 +1,4 @@
-/* A node's part in live clients, and the terms that both sides share: see clients.h. */
+/* A node's state for live clients, and the terms that endpoints and processes share: see clients.h. */
 #include "actor/live/clients.h"
 
 #include <string.h>
@@ -87,7 +87,7 @@ int clients_put_client(mesh_buf *out, uint64_t id, const mesh_identity *who)
     return mesh_build(out, "%{id: ~u, subject: ~b, claims: ~t}", id, who->subject, claims);
 }
 
-/* The two prefixes are reserved by Phoenix's protocol and clients. */
+/* The prefixes "phx_" and "chan_reply_" are reserved by Phoenix's protocol and clients. */
 bool clients_is_event_name(mesh_bytes name)
 {
     size_t characters;
@@ -96,8 +96,8 @@ bool clients_is_event_name(mesh_bytes name)
            !bytes_have_prefix(name, "chan_reply_");
 }
 
-/* A stored public key is a NUL, the subject's length, the subject and the key. No HTTP header can have that form, and
- * no two subjects share one. */
+/* Adds an idempotency key to a public request. The stored key is a NUL, the subject's length, the subject and the
+ * client's key. No HTTP header can have that form, and no two subjects share a stored key. */
 static int clients_add_key(mesh_request request, mesh_bytes subject, mesh_bytes key, struct keys_request *made)
 {
     uint8_t scoped[MESH_KEY_MAX] = {0, (uint8_t)subject.len};

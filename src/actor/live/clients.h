@@ -41,25 +41,28 @@ struct runtime;
 struct worker;
 
 enum {
-    CLIENTS_MAX = 1 << 20,            /* of one process */
-    CLIENTS_UNANSWERED_MAX = 1 << 16, /* joins of one endpoint */
-    CLIENTS_HELD_MAX_BYTES = 4 << 20, /* events that one process keeps for its unanswered joins */
-    CLIENTS_QUEUED_MAX = 1 << 18,     /* messages in the mailbox of an endpoint */
+    CLIENTS_MAX = 1 << 20,            /* the limit on the clients of one process */
+    CLIENTS_UNANSWERED_MAX = 1 << 16, /* the limit on the unanswered joins of one endpoint */
+    CLIENTS_HELD_MAX_BYTES = 4 << 20, /* the limit on the events that one process holds for its unanswered joins */
+    CLIENTS_QUEUED_MAX = 1 << 18,     /* the limit on the messages in the mailbox of an endpoint */
     CLIENTS_TURN_CELLS = 256,
 };
 
-/* A room on a node of 0.6 sends its whole presence at each join of a client with a lower id. */
+/* Client ids begin above those of release 0.6, whose rooms send their whole presence at each join of a client with a
+ * lower id. */
 #define CLIENTS_FIRST_ID (UINT64_C(3) << 51)
 
-/* The part of a node. The counters are relaxed. */
+/* A node's state for live clients. The counters use relaxed order. */
 struct clients {
-    uint32_t max_clients, max_unanswered; /* constant, except in tests */
-    struct spin lock;                     /* a leaf; guards `endpoints` and their fields about gaps */
+    uint32_t max_clients, max_unanswered; /* CLIENTS_MAX and CLIENTS_UNANSWERED_MAX, except in tests */
+    struct spin lock;                     /* a leaf lock; guards `endpoints`, and each endpoint's gaps and more_gaps */
     struct list endpoints;
     _Atomic uint64_t joins, messages, lost;
-    _Atomic uint32_t running_endpoints;         /* between init and terminate; relaxed, since it orders nothing */
-    _Atomic uint64_t turns[CLIENTS_TURN_CELLS]; /* counts of recent passes and rations: turns.c */
-    atomic_bool has_subjects;                   /* a client with a subject has called a process of this node */
+    /* The number of endpoints between their init and terminate. It is relaxed, since it orders nothing. */
+    _Atomic uint32_t running_endpoints;
+    /* Counts of recent mailbox reorderings and of each subject's requests: see turns.c. */
+    _Atomic uint64_t turns[CLIENTS_TURN_CELLS];
+    atomic_bool has_subjects; /* a client with a subject has called a process of this node */
 };
 
 /* Installs the runtime's hooks. */
@@ -72,16 +75,17 @@ void clients_read_stats(const struct clients *clients, mesh_stats *stats);
 /* Endpoints are the only processes that Mesh starts for itself. Reports for operators omit them. */
 bool clients_is_endpoint(const struct class *class);
 
-/* Returns runtime_live without the endpoints. Thread-safe. */
+/* Returns the number of live processes (runtime_live), not counting the endpoints. Thread-safe. */
 uint64_t clients_count_user_processes(struct runtime *rt);
 
 /* Reports that a message to the local process `number` was dropped. Does nothing unless that is an endpoint. The
- * message may be truncated. Any thread; w: the running worker, entered, or NULL. */
+ * message may be truncated. Runs on any thread. `w` is the running worker, which the caller has entered, or NULL. */
 void clients_on_dropped(struct runtime *rt, struct worker *w, uint64_t number, mesh_term message);
 
 /* ---- Terms ---- */
 
-/* Appends the `client` of a message. who is validated. Errors: MESH_ENOMEM, MESH_ETOOBIG. */
+/* Appends the term `Client` that a handler gets in a client's messages. `who` must be valid. Errors: MESH_ENOMEM,
+ * MESH_ETOOBIG. */
 int clients_put_client(mesh_buf *out, uint64_t id, const mesh_identity *who);
 
 /* Whether an event or a request may have this name. */
@@ -96,16 +100,17 @@ int clients_make_request(const struct runtime *rt, const mesh_request *to, const
 /* Implements mesh_client_read. */
 int clients_read_client(mesh_term term, mesh_client *client);
 
-/* Interprets the reply to an event or a request. The value is a view into it. */
+/* Interprets the reply to an event or a request. The outcome's value points into the reply. */
 mesh_outcome clients_read_outcome(mesh_term reply);
 
-/* Whether a reply accepts a join. If so, sets *value to a view into it. */
+/* Whether a reply accepts a join. If so, sets *value to the reply's value, which points into the reply. */
 bool clients_is_acceptance(mesh_term reply, mesh_term *value);
 
-/* Whether a valid term is a tuple that begins with this atom. If so, *r is at its second element. */
+/* Whether a valid term is a tuple of this arity that begins with the atom `tag`. If so, *r is at its second element. */
 bool clients_open_tuple(mesh_term term, const char *tag, uint32_t arity, mesh_reader *r);
 
-/* Returns the last element of that tuple, at which r is. Unlike a pattern, it does not walk a large payload. */
+/* Returns the rest of a tuple from clients_open_tuple, when r is at its last element. Unlike matching a pattern, this
+ * does not walk a large payload. */
 static inline mesh_term clients_last_element(const mesh_reader *r)
 {
     return (mesh_term){.data = r->at, .len = (size_t)(r->end - r->at)};

@@ -21,7 +21,7 @@
 #include "base/util/threads/wait.h"
 
 enum {
-    ENDPOINT_BATCH = 256, /* commands in one handler */
+    ENDPOINT_BATCH = 256, /* the most commands that one run of the handler executes */
     ENDPOINT_GAPS_MAX = 1024,
     ENDPOINT_TICK_NS = 250000000,
     ENDPOINT_POLL_NS = 1000000,
@@ -33,7 +33,7 @@ void endpoint_release(mesh_endpoint *e)
         free(e);
 }
 
-/* Returns the open endpoint with this number, or NULL. The caller holds the lock. */
+/* Returns the open endpoint with this number, or NULL. The caller holds clients->lock. */
 static mesh_endpoint *endpoint_find(struct clients *clients, uint64_t number)
 {
     LIST_FOR_EACH (mesh_endpoint, e, &clients->endpoints, in_node)
@@ -46,8 +46,9 @@ static mesh_endpoint *endpoint_find(struct clients *clients, uint64_t number)
 
 static const struct signal endpoint_wake = {.kind = MESSAGE_CLIENTS, .code = CLIENTS_COMMANDS};
 
-/* Returns false if the endpoint is closed. Sets *sleeper to its process if that must be woken, because once the command
- * is queued, the endpoint may be freed. */
+/* Queues a command, or returns false if the endpoint is closed. Sets *sleeper to the number of the endpoint's process
+ * if that must be woken, and else to 0. The caller cannot read the number later, because the endpoint may be freed once
+ * the command is queued. */
 static bool endpoint_enqueue(mesh_endpoint *e, struct endpoint_command *command, uint64_t *sleeper)
 {
     command->next = NULL;
@@ -69,7 +70,7 @@ bool endpoint_submit(mesh_endpoint *e, struct endpoint_command *command)
     uint64_t sleeper;
     const bool is_open = endpoint_enqueue(e, command, &sleeper);
     while (sleeper != 0 && signal_send(rt, sleeper, &endpoint_wake) == MESH_ENOMEM)
-        wait_ns(ENDPOINT_POLL_NS); /* any message that is handled frees enough */
+        wait_ns(ENDPOINT_POLL_NS); /* handling any message frees enough memory for the signal */
     return is_open;
 }
 
@@ -94,7 +95,7 @@ static struct endpoint_command *endpoint_next_command(mesh_endpoint *e)
     return command;
 }
 
-/* After a batch, the messages in the mailbox get a turn. */
+/* Runs the queued commands. After each batch of them, the messages in the mailbox get a turn. */
 static void endpoint_run_commands(mesh_endpoint *e)
 {
     struct endpoint_command *command;
@@ -108,7 +109,7 @@ static void endpoint_run_commands(mesh_endpoint *e)
 
 /* ---- Dropped messages ----
  *
- * The signal queues behind the messages that arrived before the dropped one, which may open its stream. */
+ * A CLIENTS_GAP signal queues behind the messages that arrived before the dropped one, which may open its stream. */
 
 static void endpoint_signal_gap(struct runtime *rt, struct worker *w, uint64_t number, uint64_t stream)
 {
@@ -139,7 +140,7 @@ void clients_on_dropped(struct runtime *rt, struct worker *w, uint64_t number, m
         endpoint_signal_gap(rt, w, number, stream);
 }
 
-/* Accounts for a CLIENTS_GAP. If others were not sent, one for all streams takes its place. */
+/* Counts a CLIENTS_GAP as handled. If further gaps went unreported, sends one signal for all streams in their place. */
 static void endpoint_count_gap(mesh_endpoint *e, struct worker *w)
 {
     struct clients *clients = clients_of(e->runtime);
@@ -154,7 +155,7 @@ static void endpoint_count_gap(mesh_endpoint *e, struct worker *w)
 
 /* ---- The process. Its state is a pointer to the endpoint ---- */
 
-/* init_arg is the endpoint's provisional number. */
+/* init_arg is the provisional number under which endpoint_start has listed the endpoint. */
 static int endpoint_init(mesh_process *self, void *state, mesh_term init_arg)
 {
     struct clients *clients = clients_of(self->runtime);
@@ -171,7 +172,8 @@ static int endpoint_init(mesh_process *self, void *state, mesh_term init_arg)
     }
     spin_unlock(&clients->lock);
     *(mesh_endpoint **)state = e;
-    atomic_fetch_or_explicit(&self->actor->flags, ACTOR_TRAPS, memory_order_relaxed); /* nothing would restart it */
+    /* Trap exits, since nothing would restart the endpoint. */
+    atomic_fetch_or_explicit(&self->actor->flags, ACTOR_TRAPS, memory_order_relaxed);
     return e != NULL ? MESH_OK : MESH_EINVAL;
 }
 
@@ -200,7 +202,7 @@ static void endpoint_unlist(mesh_endpoint *e)
     spin_unlock(&clients->lock);
 }
 
-/* The processes need no leaves, because their monitors fire. */
+/* No leaves are sent to the joined processes, because their monitors on the endpoint fire. */
 static void endpoint_terminate(mesh_process *self, void *state, mesh_term reason)
 {
     mesh_endpoint *e = *(mesh_endpoint **)state;
@@ -258,7 +260,8 @@ static mesh_endpoint *endpoint_create(struct runtime *rt, const mesh_endpoint_op
     e->runtime = rt;
     e->options = *options;
     e->refs = 1;
-    e->last_id = CLIENTS_FIRST_ID + (siphash13(rt->key, &unique, sizeof unique) >> 14); /* leaves 2^50 below 2^53 */
+    /* At least 2^50 ids remain below 2^53. */
+    e->last_id = CLIENTS_FIRST_ID + (siphash13(rt->key, &unique, sizeof unique) >> 14);
     e->last = &e->first;
     e->number = unique | UINT64_C(1) << 63;
     e->close.run = endpoint_on_close;
@@ -305,7 +308,7 @@ int endpoint_open(struct runtime *rt, const mesh_endpoint_options *options, endp
     return MESH_OK;
 }
 
-/* The wait needs no deadline, since the callbacks must not block. */
+/* The wait for the endpoint's end needs no deadline, since the callbacks must not block. */
 void endpoint_close(mesh_endpoint *e)
 {
     (void)endpoint_submit(e, &e->close);

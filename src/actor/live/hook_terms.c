@@ -14,7 +14,8 @@
 
 #define HOOK_TERMS_REQUEST "{:\"$hook\", %{method: ~b, path: ~b, query: ~b, route: ~b, headers: ~t, body: ~b}}"
 
-/* Returns the number of headers, and sets *r to the first. Another term has none, and fails mesh_read_empty. */
+/* Returns the number of headers in a list, and sets *r to the first. For a term that is not a list it returns 0, and
+ * the caller's mesh_read_empty then fails. */
 static uint32_t hook_terms_open(mesh_term headers, mesh_reader *r)
 {
     uint32_t count = 0;

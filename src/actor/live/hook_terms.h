@@ -7,11 +7,11 @@
 #include <mesh/http.h>
 #include <mesh/term.h>
 
-/* Replaces the content of out with a request, with the names of its headers in lower case.
- * Errors: MESH_EBADHEADER, MESH_EINVAL, MESH_ENOMEM, MESH_ETOOBIG. */
+/* Replaces the content of `out` with the term for a hook's request, whose header names are put in lower case. Errors:
+ * MESH_EBADHEADER, MESH_EINVAL, MESH_ENOMEM, MESH_ETOOBIG. */
 int hook_terms_put_request(mesh_buf *out, const mesh_hook_request *request);
 
-/* Whether a valid term is a request. Only then is *r set. */
+/* Whether a valid term is the request of a hook. *r is set only if it is. */
 bool hook_terms_read_request(mesh_term term, mesh_hook_request *r);
 
 mesh_hook_outcome hook_terms_read_reply(mesh_term reply);

@@ -13,8 +13,8 @@
 
 struct join_data {
     struct join_data_slot {
-        mesh_term term, before; /* owned */
-        bool is_provisional;    /* `before` is the term from before the reload */
+        mesh_term term, before; /* both are owned by the slot */
+        bool is_provisional;    /* `term` was set during a reload, and `before` is the previous term */
     } slots[JOIN_DATA_KINDS];
     uint64_t step; /* the durable step that has last set a term, or 0 */
 };
@@ -24,7 +24,7 @@ mesh_term join_data_get(const struct audience_client *client, enum join_data_kin
     return client->data != NULL ? client->data->slots[kind].term : (mesh_term){0};
 }
 
-/* Copies the term, since a reference would keep the whole message from which it comes. */
+/* Checks and copies a term. It takes no reference instead, since that would keep the term's whole message in memory. */
 static int join_data_copy(enum join_data_kind kind, mesh_term term, mesh_term *copy)
 {
     static const mesh_limits limits[JOIN_DATA_KINDS] = {
@@ -80,7 +80,7 @@ bool join_data_is_of_step(const struct audience_client *client, uint64_t step)
     return client->data != NULL && client->data->step == step;
 }
 
-/* Returns whether the slot has got a new term. */
+/* Keeps or discards a slot's provisional term. Returns whether the slot's term has thereby changed for good. */
 static bool join_data_settle(struct join_data_slot *slot, bool has_switched)
 {
     if (!slot->is_provisional)

@@ -16,16 +16,17 @@ struct join_data;
 
 enum join_data_kind { JOIN_DATA_PRIVATE, JOIN_DATA_PRESENCE, JOIN_DATA_KINDS };
 
-/* Returns a view of the term; its data is NULL if there is none. */
+/* Returns a view of the client's term of this kind. Its `data` is NULL if there is none. */
 mesh_term join_data_get(const struct audience_client *client, enum join_data_kind kind);
 
 /* Implements mesh_client_set_data and mesh_client_set_presence, in user code. */
 int join_data_set(mesh_process *self, uint64_t id, enum join_data_kind kind, mesh_term term);
 
-/* Confirms or discards the provisional terms, inside the runtime. */
+/* After a reload, keeps the provisional terms if has_switched is set, and otherwise discards them. Runs inside the
+ * runtime. */
 void join_data_on_reload(struct coroutine *c, bool has_switched);
 
-/* NULL is ignored. */
+/* Frees the data of a join. NULL is ignored. */
 void join_data_destroy(struct join_data *data);
 
 /* Whether this durable step has set any of the client's data. */

@@ -25,14 +25,15 @@ enum { JOINS_ACCEPTANCE_MS = 5000 }; /* the longest time between the reply to a 
 enum joins_state { JOIN_PENDING, JOIN_ACCEPTED, JOIN_ENDED };
 
 struct mesh_join {
-    struct hash_node hashed; /* first; the hash is the id */
-    struct list link;        /* in `pending`, its room or `ended` */
+    struct hash_node hashed; /* the node in e->joins, whose hash is the client's id; must be the first member */
+    struct list link;        /* the link in e->pending, in its room's `joins`, or in e->ended */
     struct endpoint_command leave;
     mesh_endpoint *endpoint;
     struct endpoint_room *room;
     void *client;
-    uint64_t deadline_ns;  /* 0: none */
-    _Atomic uint8_t state; /* release; pairs with the acquire in endpoint_push, which then reads `room` */
+    uint64_t deadline_ns; /* when a pending join times out; 0 for never */
+    /* An enum joins_state. Its release pairs with the acquire in endpoint_push, which then reads `room`. */
+    _Atomic uint8_t state;
 };
 
 /* ---- The end of joins ---- */
@@ -59,7 +60,8 @@ static void joins_close_stream(mesh_endpoint *e, struct endpoint_room *room)
     mesh_term_release(&room->presence);
 }
 
-/* is_listed: the process may list the client, and must be told. */
+/* Ends a join, and calls the callback `ended`. is_listed says that the process may still list the client, and so must
+ * be sent a leave. */
 static void joins_end(mesh_endpoint *e, mesh_join *join, mesh_join_end how, mesh_outcome outcome, bool is_listed)
 {
     const bool was_accepted = joins_is_in_state(join, JOIN_ACCEPTED);
@@ -139,7 +141,8 @@ static void joins_on_failed_check(mesh_endpoint *e, uint64_t number, int error)
         joins_on_gap(e, number);
 }
 
-/* A command can overtake the mailbox. So a failure queues behind the stream's messages, which may have an eject. */
+/* Handles the outcome of joins_check. As a command, it can overtake the mailbox. So a failure is queued behind the
+ * stream's messages, one of which may eject the client. */
 static void joins_on_checked(mesh_endpoint *e, struct endpoint_command *command)
 {
     struct rooms_call *call = (struct rooms_call *)command;
@@ -178,7 +181,8 @@ static int joins_open_stream(mesh_endpoint *e, struct endpoint_room *room, uint6
     return MESH_OK;
 }
 
-/* The join has been given up, and its leave may have overtaken it. */
+/* Sends another leave for a join that was accepted after it was given up, since the first leave may have overtaken the
+ * join. */
 static void joins_leave_again(mesh_endpoint *e, uint64_t id, mesh_term address)
 {
     mesh_bytes capability, module, name;
@@ -190,7 +194,8 @@ static void joins_leave_again(mesh_endpoint *e, uint64_t id, mesh_term address)
     rooms_release(e, room);
 }
 
-/* A stream opens at the number of any acceptance, since nobody here needs the earlier messages. */
+/* Handles the acceptance of a join. It opens the stream whatever its message number is, since no client here needs the
+ * earlier messages. */
 static void joins_on_joined(mesh_endpoint *e, uint64_t stream, uint64_t number, mesh_term body)
 {
     uint64_t id;
@@ -217,7 +222,7 @@ static void joins_on_joined(mesh_endpoint *e, uint64_t stream, uint64_t number, 
     e->options.joined(e->options.context, join->client, &join->room->context, reply);
 }
 
-/* room: that of the stream, or NULL. */
+/* Passes an event to the client `id`, or to all if that is 0. `room` is the room of the event's stream, or NULL. */
 static void joins_on_event(mesh_endpoint *e, struct endpoint_room *room, uint64_t id, mesh_bytes name,
                            mesh_term payload)
 {
@@ -231,7 +236,8 @@ static void joins_on_event(mesh_endpoint *e, struct endpoint_room *room, uint64_
         e->options.broadcast(e->options.context, room->context, name, payload);
 }
 
-/* state: data NULL for the one that is kept. That is missing only if all joins here have ended since it was sent. */
+/* Sends presence_state to a client. If state.data is NULL, the state that the room has kept is sent. That state is
+ * missing only if all of the room's joins have ended since it arrived. */
 static void joins_on_presence(mesh_endpoint *e, struct endpoint_room *room, uint64_t id, mesh_term state)
 {
     if (room == NULL)
@@ -306,7 +312,8 @@ void joins_on_message(mesh_endpoint *e, mesh_term message)
 
 /* ---- Joining, pushing and leaving ---- */
 
-/* No later message may reveal that the acceptance was lost, so even a join without a timeout gets a deadline. */
+/* Waits for the stream's message that accepts a join. No later message need reveal its loss, so even a join without a
+ * timeout gets a deadline. */
 static void joins_await_acceptance(mesh_endpoint *e, mesh_join *join, bool is_late)
 {
     if (join->deadline_ns == 0)
@@ -315,7 +322,8 @@ static void joins_await_acceptance(mesh_endpoint *e, mesh_join *join, bool is_la
         joins_check(e, join->room, join->hashed.hash);
 }
 
-/* An acceptance comes through the stream, so the call matters only if it is refused or fails. */
+/* Handles the reply to the call for a join. An acceptance comes through the stream, so the reply matters only if the
+ * call is refused or fails. */
 static void joins_on_answered(mesh_endpoint *e, struct endpoint_command *command)
 {
     struct rooms_call *call = (struct rooms_call *)command;
@@ -344,7 +352,7 @@ static void joins_on_join(mesh_endpoint *e, struct endpoint_command *command)
     hash_table_must_add(&e->joins, &join->hashed);
     list_append(&e->pending, &join->link);
     if (rc == MESH_OK)
-        rooms_send_leaves(e); /* a client that joins again is seen to leave first */
+        rooms_send_leaves(e); /* so that the process sees a client leave before it joins again */
     if (e->leaves >= ROOMS_LEAVES_MAX)
         rc = limit_refuse(e->runtime->limits, LIMIT_UNANSWERED_JOINS, MESH_EBUSY);
     call->command.run = joins_on_answered;
@@ -363,7 +371,7 @@ static void joins_on_leave(mesh_endpoint *e, struct endpoint_command *command)
     free(join);
 }
 
-/* Any thread. */
+/* Builds the body of the call for a join. Runs on any thread. */
 static int joins_build(struct rooms_call *call, const mesh_request *to, const mesh_identity *who)
 {
     LOCAL_BUF(client);
@@ -381,7 +389,8 @@ static int joins_build(struct rooms_call *call, const mesh_request *to, const me
     return rc;
 }
 
-/* Any thread. *join is set first, because a callback may run before this returns. */
+/* Creates a join and passes it to the endpoint, on any thread. *join is set first, because a callback may run before
+ * this function returns. */
 static int joins_submit(struct rooms_call *call, const mesh_request *to, void *client, mesh_join **join)
 {
     mesh_endpoint *e = call->endpoint;
@@ -438,7 +447,7 @@ int endpoint_push(mesh_join *join, mesh_bytes name, mesh_term payload, uint32_t 
     return rc;
 }
 
-/* After the endpoint has closed, endpoint_close frees the join. */
+/* If the endpoint has already closed, the command is not run, and endpoint_close frees the join. */
 void endpoint_leave(mesh_join *join)
 {
     (void)endpoint_submit(join->endpoint, &join->leave);

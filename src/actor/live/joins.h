@@ -7,9 +7,9 @@
 #include <mesh/endpoint.h>
 #include <mesh/term.h>
 
-/* These run in the endpoint's handler. */
+/* These functions run in the endpoint's handler. */
 void joins_on_message(mesh_endpoint *e, mesh_term message);
-void joins_on_gap(mesh_endpoint *e, uint64_t stream); /* 0: of all streams */
+void joins_on_gap(mesh_endpoint *e, uint64_t stream); /* stream 0 means all streams */
 void joins_on_tick(mesh_endpoint *e);
 void joins_end_all(mesh_endpoint *e);
 

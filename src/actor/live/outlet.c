@@ -67,12 +67,12 @@ bool outlet_leads_to(const struct outlet *o, const mesh_pid *endpoint)
 
 /* ---- Sending ---- */
 
-/* The two ends of a stream, without pointers into the process, which may have ended when the gate opens. */
+/* The two ends of a stream. It has no pointers into the process, which may have ended by the time its step is saved. */
 struct outlet_route {
     struct runtime *runtime;
     uint64_t process, stream;
     mesh_pid endpoint;
-    bool is_droppable; /* by a full link; the notice of such a loss is not */
+    bool is_droppable; /* a full link may drop the message; false for the notice of such a loss */
 };
 
 static bool outlet_report_unsent(struct worker *w, const struct outlet_route *route)
@@ -81,7 +81,7 @@ static bool outlet_report_unsent(struct worker *w, const struct outlet_route *ro
     return signal_push(route->runtime, w, route->process, &unsent) == MESH_OK;
 }
 
-/* False: the message is lost, and the process must be told. */
+/* Sends a message to the endpoint. Returns false if it is lost and the process must be told. */
 static bool outlet_transmit(struct worker *w, const struct outlet_route *route, mesh_term message)
 {
     struct runtime *rt = route->runtime;
@@ -100,7 +100,7 @@ static bool outlet_transmit(struct worker *w, const struct outlet_route *route, 
 }
 
 struct outlet_output {
-    struct pending_output output; /* first */
+    struct pending_output output; /* must be the first member */
     struct outlet_route route;
     size_t len;
     uint8_t bytes[];
@@ -108,8 +108,8 @@ struct outlet_output {
 
 static int outlet_add_to_gate(struct gate *g, const struct outlet_route *route, mesh_term message);
 
-/* Replaces a message of an undone step, so that its stream has no gap. An ejected client may join again, and any other
- * body becomes nil, which endpoints skip. */
+/* Replaces a message of an undone step, so that its stream has no gap. The end of a join becomes MESH_ELOST, so an
+ * ejected client may join again. Any other body becomes nil, which endpoints skip. */
 static bool outlet_revoke(struct coroutine *c, const struct outlet_output *o)
 {
     uint64_t number, id;
@@ -119,7 +119,9 @@ static bool outlet_revoke(struct coroutine *c, const struct outlet_output *o)
         return false;
     struct audience_client *accepted =
         mesh_match(body, "{:joined, ~u, _, _, _}", &id) == MESH_OK ? audience_find(c->self.actor, id) : NULL;
-    if (accepted != NULL) /* the handler of a deferred join has run in an earlier step, which stays */
+    /* If the join's reply was deferred, its handler ran in an earlier step, which is not undone. The process then gets
+     * {:left, Client}. */
+    if (accepted != NULL)
         audience_remove(c, c->worker, accepted,
                         accepted->first_missed != UINT64_MAX ? AUDIENCE_DEPARTED : AUDIENCE_REFUSED);
     const int rc = mesh_match(body, "{:ended, ~u, _}", &id) == MESH_OK
@@ -128,7 +130,8 @@ static bool outlet_revoke(struct coroutine *c, const struct outlet_output *o)
     return rc == MESH_OK && outlet_add_to_gate(c->step->gate, &o->route, mesh_buf_term(&message)) == MESH_OK;
 }
 
-/* After a refused save, CLIENTS_UNSENT makes the process begin a step, and so notice that it must end. */
+/* Sends a message once its step is saved. If the save was refused, CLIENTS_UNSENT makes the process begin a step, and
+ * so notice that it must end. */
 static void outlet_emit(struct worker *w, struct pending_output *out, int outcome)
 {
     struct outlet_output *o = (struct outlet_output *)out;

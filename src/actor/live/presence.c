@@ -22,34 +22,34 @@
 #include "base/util/minmax.h"
 
 enum {
-    PRESENCE_MAX_CLIENTS = 1 << 14, /* keeps a state within MESH_TERM_MAX_ELEMENTS */
-    PRESENCE_MANY_CLIENTS = 16,     /* from which batches pause, and a gateway keeps the state */
+    PRESENCE_MAX_CLIENTS = 1 << 14, /* keeps a presence state within MESH_TERM_MAX_ELEMENTS */
+    PRESENCE_MANY_CLIENTS = 16,     /* from this many clients on, batches pause and a gateway keeps the state */
     PRESENCE_MIN_PAUSE_NS = 50000000,
     PRESENCE_PAUSE_PER_CLIENT_NS = 100000, /* about ten times the cost of a write to a socket */
-    PRESENCE_WRAPPING_BYTES = 64,          /* at most, around an entry in a message */
+    PRESENCE_WRAPPING_BYTES = 64,          /* an upper bound of the bytes that a message adds around an entry */
 };
 
-/* The messages in which an entry appears. */
+/* The parts of presence messages in which an entry appears: the state, and the joins or leaves of the next diff. */
 enum presence_part { PRESENCE_STATE = 1, PRESENCE_JOINS = 2, PRESENCE_LEAVES = 4 };
 
 struct presence_entry {
     struct list link;
-    uint64_t number;   /* orders the entries of a key */
-    uint64_t version;  /* counts the client's entries that were sent before it */
-    mesh_bytes key;    /* in `bytes` */
-    mesh_term meta;    /* likewise: the metadata with its phx_ref */
-    unsigned parts;    /* enum presence_part */
-    bool is_previewed; /* its own client has got it ahead of the batch */
+    uint64_t number;   /* orders the entries that have the same key */
+    uint64_t version;  /* the number of the client's earlier entries that were sent */
+    mesh_bytes key;    /* the client's presence key; points into `bytes` */
+    mesh_term meta;    /* the metadata with its phx_ref; points into `bytes` */
+    unsigned parts;    /* a set of enum presence_part */
+    bool is_previewed; /* the entry was sent to its own client ahead of the batch */
     uint8_t bytes[];
 };
 
 struct presence {
     struct list entries;
-    size_t count;          /* of `entries` */
-    size_t clients, bytes; /* of the entries that have not left */
+    size_t count;          /* the length of `entries` */
+    size_t clients, bytes; /* the number and size of the entries that have not left */
     uint64_t next_number;
     uint64_t pause_ends_ns;
-    mesh_term state; /* owned; data NULL: not built since the last batch */
+    mesh_term state; /* the owned term of presence_state; its data is NULL if it was not built since the last batch */
     enum { PRESENCE_IDLE, PRESENCE_SIGNALLED, PRESENCE_TIMED } batch;
 };
 
@@ -82,7 +82,8 @@ int presence_put_metadata(mesh_buf *out, mesh_term map, uint32_t more)
     return rc ? rc : mesh_buf_append(out, pairs.data, pairs.len);
 }
 
-/* Ids are random, so a client that joins another life of the process finds no ref in its old state again. */
+/* Appends a phx_ref made of the client's id and the entry's version. Ids are random, so a client that joins another
+ * activation of the process meets no ref of its old state again. */
 static int presence_put_ref(mesh_buf *out, const char *key, uint64_t id, uint64_t version)
 {
     char ref[48];
@@ -91,7 +92,8 @@ static int presence_put_ref(mesh_buf *out, const char *key, uint64_t id, uint64_
     return rc ? rc : mesh_put_binary(out, mesh_str(ref));
 }
 
-/* Older releases of phoenix.js look keys up in plain objects, and throw if they find an inherited property. */
+/* Whether a subject needs the prefix "~" as a presence key. Older releases of phoenix.js look keys up in plain objects,
+ * and throw if they find an inherited property. */
 static bool presence_needs_escape(mesh_bytes subject)
 {
     static const char *const inherited[] = {"__proto__",        "__defineGetter__", "__defineSetter__",
@@ -104,7 +106,7 @@ static bool presence_needs_escape(mesh_bytes subject)
     return bytes_have_prefix(subject, "~");
 }
 
-/* Appends the text of a client's key. No subject has the key of another, or of an anonymous client. */
+/* Appends a client's presence key. The keys of different subjects and of anonymous clients never collide. */
 static int presence_append_key(mesh_buf *out, const mesh_client *who)
 {
     char anonymous[24];
@@ -114,7 +116,7 @@ static int presence_append_key(mesh_buf *out, const mesh_client *who)
     return rc ? rc : mesh_buf_append(out, who->subject.data, who->subject.len);
 }
 
-/* Returns NULL without memory. */
+/* Creates a client's entry. Returns NULL if memory runs out. */
 static struct presence_entry *presence_create_entry(const struct audience_client *client, mesh_term metadata,
                                                     uint64_t version)
 {
@@ -211,7 +213,7 @@ static int presence_build_state(struct presence *p)
     return rc ? rc : mesh_term_keep(mesh_buf_term(&state), &p->state);
 }
 
-/* to: a client's id; 0: all. */
+/* `to` is the id of the receiving client, or 0 for all clients. */
 static int presence_build_state_event(mesh_buf *body, uint64_t to, mesh_term state)
 {
     return mesh_build(body, "{:event, ~u, \"presence_state\", ~t}", to, state);
@@ -222,7 +224,8 @@ static int presence_build_diff_event(mesh_buf *body, uint64_t to, mesh_term join
     return mesh_build(body, "{:event, ~u, \"presence_diff\", %{joins: ~t, leaves: ~t}}", to, joins, leaves);
 }
 
-/* Sends a message that changes the state. Nothing is held for pending clients, which get a later state instead. */
+/* Sends a change of the presence state to all accepted clients. Nothing is held for pending clients, which get a later
+ * state instead. */
 static void presence_broadcast(struct coroutine *c, int built, const mesh_buf *body)
 {
     struct audience *r = audience_of(c->self.actor);
@@ -299,7 +302,7 @@ static void presence_send_batch(struct coroutine *c, struct presence *p)
     int rc = presence_put_part(&joins, p, PRESENCE_JOINS);
     rc = rc ? rc : presence_put_part(&leaves, p, PRESENCE_LEAVES);
     rc = rc ? rc : presence_build_diff_event(&body, 0, mesh_buf_term(&joins), mesh_buf_term(&leaves));
-    c->self.requests.access = ACCESS_READS; /* a durable step needs no snapshot for it */
+    c->self.requests.access = ACCESS_READS; /* the state is unchanged, so a durable step needs no snapshot */
     if (presence_apply_batch(p))
         presence_broadcast(c, rc, &body);
     p->pause_ends_ns = clock_now_ns() + presence_pause_ns(p->clients);
@@ -318,7 +321,8 @@ void presence_on_tick(struct coroutine *c)
     }
 }
 
-/* Without memory for the signal, a timer takes its place. If there is no worker for that, the next change retries. */
+/* Schedules the next batch by a signal or, if there is no memory for that, by a timer. If there is no worker to set the
+ * timer either, the next change tries again. */
 static void presence_schedule(struct coroutine *c, struct worker *w, struct presence *p)
 {
     const struct signal tick = {.kind = MESSAGE_CLIENTS, .code = CLIENTS_TICK};
@@ -334,7 +338,7 @@ static void presence_schedule(struct coroutine *c, struct worker *w, struct pres
 
 /* ---- Changes ---- */
 
-/* is_known: a client that stays has got the entry. */
+/* Removes an entry. If a remaining client has received it (is_known), the next diff lists it as a leave. */
 static void presence_remove(struct presence *p, struct presence_entry *e, bool is_known)
 {
     p->clients--;
@@ -345,7 +349,7 @@ static void presence_remove(struct presence *p, struct presence_entry *e, bool i
         presence_free_entry(p, e);
 }
 
-/* Returns the process's presence, and creates it if the module asks for one; or NULL. */
+/* Returns the process's presence, and creates it if necessary. Returns NULL if the module does not use presence. */
 static struct presence *presence_of(struct actor *a)
 {
     struct audience *r = audience_of(a);
@@ -356,7 +360,7 @@ static struct presence *presence_of(struct actor *a)
     return r->presence;
 }
 
-/* A state takes at most half of a message, since a diff may replace all of it. */
+/* The presence state may take at most half of max_message, since one diff may both remove and add all of it. */
 int presence_track(struct coroutine *c, struct worker *w, struct audience_client *client, mesh_term metadata)
 {
     struct runtime *rt = c->self.runtime;
@@ -405,7 +409,7 @@ void presence_destroy(struct presence *p)
     free(p);
 }
 
-/* In both directions the clients get an empty state. If presence starts, its first batch then adds them all. */
+/* Whether presence starts or ends, the clients get an empty state. If it starts, its first batch then adds them all. */
 void presence_on_reload(struct coroutine *c)
 {
     struct audience *r = audience_of(c->self.actor);

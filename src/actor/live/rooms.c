@@ -12,8 +12,8 @@
 #include "base/util/load.h"
 
 enum {
-    ROOMS_BATCH_BYTES = 512,     /* of ids in one leave; any node's max_message allows it */
-    ROOMS_LEAVES_IN_FLIGHT = 16, /* calls for one room, so that its mailbox stays open to others */
+    ROOMS_BATCH_BYTES = 512,     /* the most bytes of ids in one leave call; any node's max_message allows this */
+    ROOMS_LEAVES_IN_FLIGHT = 16, /* the most leave calls to one room, so that its mailbox stays open to others */
 };
 
 /* ---- Rooms ---- */
@@ -127,7 +127,7 @@ void rooms_finish_call(mesh_endpoint *e, struct rooms_call *call)
     rooms_free_call(call);
 }
 
-/* Any thread. */
+/* Receives the outcome of a call, on any thread, and passes it to the endpoint as a command. */
 static void rooms_on_done(void *context, int error, const mesh_result *result)
 {
     struct rooms_call *call = context;
@@ -193,7 +193,7 @@ static void rooms_on_left(mesh_endpoint *e, struct endpoint_command *command)
     rooms_finish_call(e, call);
 }
 
-/* Sends the newest ids first, because taking them moves no others. */
+/* Sends one batch of a room's leaves. It takes the newest ids, so that the others need not move in the buffer. */
 static void rooms_send_batch(mesh_endpoint *e, struct endpoint_room *room)
 {
     const size_t len = room->left->len < ROOMS_BATCH_BYTES ? room->left->len : ROOMS_BATCH_BYTES;

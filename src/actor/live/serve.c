@@ -57,11 +57,11 @@ static struct audience_client *serve_find_joined(const struct actor *a, uint64_t
     return client != NULL && client->state == AUDIENCE_JOINED ? client : NULL;
 }
 
-/* Returns whether the call needs a step, and otherwise sets its outcome. A check that fails takes one, so that its
- * reply follows the stream's last messages through the gate. */
+/* Returns whether a client's call must go on to a step, and otherwise sets *error to its outcome. A :check that fails
+ * in a durable process takes a step, so that its reply follows the stream's last messages through the gate. */
 static bool serve_needs_step(struct coroutine *c, struct actor *a, mesh_term body, int *error)
 {
-    mesh_reader event; /* events are frequent, and this is cheaper than a pattern */
+    mesh_reader event; /* events are frequent, and a reader is cheaper than a pattern */
     uint64_t number;
     mesh_bytes ids;
     *error = MESH_ENOPROCESS;
@@ -117,7 +117,8 @@ static void serve_schedule_tick(struct coroutine *c, struct actor *a)
     timers_signal_at(c->worker, at_ns, actor_number(a), MESSAGE_CLIENTS, 0);
 }
 
-/* A tick before tick_ns is for presence, or was scheduled by an earlier audience. */
+/* Checks the stored version if that is due. A tick before tick_ns is for presence, or was scheduled by an earlier
+ * audience. */
 static void serve_on_tick(struct coroutine *c, struct actor *a)
 {
     struct audience *r = audience_of(a);
@@ -133,7 +134,8 @@ static void serve_on_tick(struct coroutine *c, struct actor *a)
 
 /* ---- Calls that run the handler ---- */
 
-/* The effects of `init` do not confirm a process. Otherwise its timer or reminder would let any user create a state. */
+/* Marks a call as watched. The effects of `init` are set aside, so that they do not confirm a tentative process.
+ * Otherwise a timer or reminder set in `init` would let any user create a state. */
 static void serve_watch(struct coroutine *c, struct actor *a, struct message *m)
 {
     if (audience_of(a)->watched++ == 0 && c->step != NULL) {
@@ -221,7 +223,8 @@ static bool serve_confirms(const struct coroutine *c, uint64_t outcome)
                          (outcome == CLIENTS_EXPIRED && g->process.has_effect));
 }
 
-/* Acts on the outcome of a watched call. outcome->joining_id: its join's id, or 0. is_late: it comes as a signal. */
+/* Acts on the outcome of a watched call. outcome->joining_id is the id of the joining client, or 0 if the call is no
+ * join. is_late says that the outcome has come as a signal. */
 static void serve_settle(struct coroutine *c, struct worker *w, const struct signal *outcome, bool is_late)
 {
     struct actor *a = c->self.actor;
@@ -246,7 +249,8 @@ static void serve_settle(struct coroutine *c, struct worker *w, const struct sig
     }
 }
 
-/* An invalid reply refuses a hook, since its sender gets 500. */
+/* Whether m is a hook's request, and its reply refuses it. An invalid reply counts as a refusal, since the sender then
+ * gets the status 500. */
 static bool serve_refuses_hook(const struct message *m)
 {
     if (!hook_terms_read_request(message_term(m), &(mesh_hook_request){0}))
@@ -261,7 +265,8 @@ static struct signal serve_describe(const struct message *m)
     struct signal outcome = {.kind = MESSAGE_CLIENTS,
                              .code = m->error == MESH_ETIMEOUT ? CLIENTS_EXPIRED : CLIENTS_FAILED,
                              .joining_id = serve_joining_id(m)};
-    if (m->error == MESH_ECRASHED) /* a typed process survives that, and gets no leave for a join that has failed */
+    /* A crash counts as a refusal: a typed process survives it, and must get no leave for a join that has failed. */
+    if (m->error == MESH_ECRASHED)
         outcome.code = CLIENTS_REFUSED;
     if (m->error != MESH_OK)
         return outcome;
@@ -272,11 +277,12 @@ static struct signal serve_describe(const struct message *m)
     return outcome;
 }
 
-/* The value of an acceptance travels in the stream. The call's reply says only whether the process may still end before
- * it sends that. */
+/* Settles a watched call when it is answered. The value of an acceptance travels in the stream, so the call's reply is
+ * replaced. It says only whether the acceptance is sent (:sent), or the process may still end before that (:late). */
 static void serve_on_reply(struct runtime *rt, struct worker *w, struct message *m)
 {
-    struct coroutine *c = m->error == MESH_OK ? coroutine_here() : NULL; /* after an error, its actor may be gone */
+    /* After an error, the actor of the running coroutine may be gone. */
+    struct coroutine *c = m->error == MESH_OK ? coroutine_here() : NULL;
     const bool is_own =
         c != NULL && c->self.runtime == rt && c->self.actor != NULL && actor_number(c->self.actor) == m->pid;
     const struct signal outcome = serve_describe(m);
@@ -284,7 +290,7 @@ static void serve_on_reply(struct runtime *rt, struct worker *w, struct message 
     if (is_own)
         serve_settle(c, w, &outcome, false);
     else
-        (void)signal_push(rt, w, m->pid, &outcome); /* without memory, a join fails at its deadline */
+        (void)signal_push(rt, w, m->pid, &outcome); /* if memory runs out, a join fails at its deadline */
     if (outcome.joining_id != 0 && outcome.code == CLIENTS_ACCEPTED) {
         payload_drop(&m->reply);
         (void)payload_set(&m->reply, m->inline_reply,
@@ -339,7 +345,8 @@ static void serve_lose_changed(struct coroutine *c, struct list *clients, bool a
             audience_end(c, c->worker, client, MESH_ELOST);
 }
 
-/* The held events may be of the undone step, and so may the presence that was last sent to a gateway. */
+/* Handles an undone step. The held events may come from that step, and so may the presence state that was last sent to
+ * a gateway, so neither is used again. */
 static void serve_on_undo(struct coroutine *c, bool restores)
 {
     struct audience *r = audience_of(c->self.actor);
@@ -362,10 +369,11 @@ static bool serve_is_refusal(mesh_term reply)
     return clients_read_outcome(reply).refused;
 }
 
-/* ---- Payloads that are no objects ----
+/* ---- Payloads that are not objects ----
  *
  * Many clients cannot read such an event or reply. The hazard is checked on a reloadable node that checks its handlers,
- * as in `mesh dev`. There two hooks wrap those above, so the calls of other nodes pay nothing. */
+ * as in `mesh dev`. Only such a node installs the two wrappers below as its hooks, so the check costs other nodes
+ * nothing. */
 
 static bool serve_checks_payloads(const struct runtime *rt)
 {
@@ -383,7 +391,7 @@ void serve_check_payload(struct runtime *rt, const struct class *class, const ch
     hazard_report_at(rt, HAZARD_PLAIN_PAYLOAD, &site);
 }
 
-/* serve_prepare does not watch these calls. */
+/* Whether m is an event that a client has pushed; if so, sets *name. serve_prepare does not watch these calls. */
 static bool serve_is_push(const struct message *m, mesh_bytes *name)
 {
     uint64_t id;
@@ -398,7 +406,8 @@ static int serve_run_checked(struct coroutine *c, struct actor *a, struct messag
     return serve_run(c, a, m, term);
 }
 
-/* A refusal always becomes an object, and the reply to a request may be any JSON. */
+/* Checks the replies to pushes and joins. Other replies need no check: a refusal always becomes an object, and the
+ * reply to a request may be any JSON. */
 static void serve_on_checked_reply(struct runtime *rt, struct worker *w, struct message *m)
 {
     const mesh_term reply = payload_term(&m->reply);

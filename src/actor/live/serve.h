@@ -10,14 +10,14 @@
 
 struct class;
 
-/* Sets the hooks that serve.c implements alone. */
+/* Installs those client hooks that serve.c implements by itself. */
 void serve_install_hooks(struct runtime *rt);
 
-/* client_hooks.handle for a process that is no endpoint. */
+/* Implements client_hooks.handle for any process other than an endpoint. */
 enum fate serve_handle(struct coroutine *c, struct actor *a, struct message *m);
 
-/* Reports a valid payload that is no object, if the node checks that. class may be NULL. kind: "event" or "reply".
- * Thread-safe. */
+/* Reports a hazard if a valid payload is not an object, on a node that checks for this. `class` may be NULL, and `kind`
+ * is "event" or "reply". Thread-safe. */
 void serve_check_payload(struct runtime *rt, const struct class *class, const char *kind, mesh_bytes name,
                          mesh_term payload);
 

@@ -23,14 +23,15 @@
 #include "base/util/siphash.h"
 
 enum {
-    TURNS_CALLS = 2,             /* of one subject that keep their places */
-    TURNS_LATE_NS = 250000000,   /* the wait from which a process is behind */
-    TURNS_PERIOD_NS = 100000000, /* between two passes over one mailbox */
-    TURNS_MAX_MESSAGES = 8192,   /* of one pass */
+    TURNS_CALLS = 2,             /* this many calls of each subject keep their places */
+    TURNS_LATE_NS = 250000000,   /* a process counts as behind when a call has waited this long */
+    TURNS_PERIOD_NS = 100000000, /* the interval between two reorderings of one mailbox */
+    TURNS_MAX_MESSAGES = 8192,   /* the most messages that one reordering looks at */
     TURNS_CELLS = 2 * TURNS_MAX_MESSAGES,
     TURNS_RATION = 16,
     TURNS_RATION_NS = 1000000000,
-    TURNS_RATIONED_MAILBOX = 256, /* in a smaller one, a few rations would fill the last quarter */
+    /* The smallest mailbox that has rations. In a smaller one, a few rations would fill the last quarter. */
+    TURNS_RATIONED_MAILBOX = 256,
 };
 
 /* ---- Tenants ---- */
@@ -42,7 +43,8 @@ static mesh_client turns_read_client(mesh_term term)
     return client;
 }
 
-/* The top bit tells a tenant from 0, and from the id of a client. */
+/* Returns a client's *tenant*, the hash of its subject. The top bit is set, to tell it from 0 and from a client's
+ * id. */
 static uint64_t turns_tenant_of(const struct runtime *rt, mesh_client client)
 {
     return siphash13(rt->key, client.subject.data, client.subject.len) | UINT64_C(1) << 63;
@@ -54,7 +56,8 @@ static uint64_t turns_tenant_of_member(const struct runtime *rt, const struct ac
     return member != NULL ? turns_tenant_of(rt, turns_read_client(audience_term_of(member))) : 0;
 }
 
-/* Matches a request without a key, with one, or to a hook, whose route counts as its subject. */
+/* Whether `body` is a public request, with or without an idempotency key, or the request of a hook. If so, sets
+ * *client. A hook's route counts as its subject. */
 static bool turns_is_request(mesh_term body, mesh_client *client)
 {
     mesh_term term;
@@ -82,8 +85,8 @@ uint64_t turns_tenant(const struct actor *a, const struct message *m)
     return turns_is_request(body, &client) ? turns_tenant_of(m->runtime, client) : 0;
 }
 
-/* Returns how often it has been called with the same arguments, up to 255. The count is kept in the low byte of two
- * cells, and starts again only if others have overwritten both. */
+/* Returns how often this function has been called before with the same arguments, up to 255. The count is kept in the
+ * low byte of two hashed cells, and restarts only if other keys have overwritten both. */
 static uint64_t turns_count(const struct runtime *rt, const struct actor *a, uint64_t tenant, uint64_t period)
 {
     const uint64_t key[] = {actor_number(a), tenant, period}, hash = siphash13(rt->key, key, sizeof key) >> 8;
@@ -122,20 +125,21 @@ bool turns_may_queue(const struct actor *a, const struct message *m)
 
 /* ---- Reordering ---- */
 
-/* One pass. Its table has the number of calls for each tenant, and the tenant for the id of each queued join. */
+/* The state of one pass over a mailbox. Its table maps each tenant to its number of calls, and the client id of each
+ * queued join to its tenant. */
 struct turns {
     const struct runtime *runtime;
     const struct actor *actor;
     size_t used;
     struct {
         uint64_t key, value;
-    } cells[TURNS_CELLS];           /* by open addressing */
-    bool waits[TURNS_MAX_MESSAGES]; /* by place in the mailbox */
+    } cells[TURNS_CELLS];           /* a hash table with open addressing */
+    bool waits[TURNS_MAX_MESSAGES]; /* for each position in the mailbox, whether its message moves back */
 };
 
 enum turns_verdict { TURNS_STAYS, TURNS_IS_DUE, TURNS_WAITS, TURNS_ENDS_PASS };
 
-/* Finds or adds a key. */
+/* Returns the value for a key in the pass's table, and adds the key if it is missing. */
 static uint64_t *turns_value_of(struct turns *t, uint64_t key)
 {
     size_t at = siphash13(t->runtime->key, &key, sizeof key) % TURNS_CELLS;
@@ -146,21 +150,22 @@ static uint64_t *turns_value_of(struct turns *t, uint64_t key)
     return &t->cells[at].value;
 }
 
-/* Each client takes at most two cells. */
+/* Whether the table has room for this many more clients, each of which takes at most two cells. */
 static bool turns_has_room_for(const struct turns *t, size_t clients)
 {
     return t->used + 2 * clients < TURNS_CELLS - TURNS_CELLS / 4;
 }
 
-/* The clients that the process will not know all have the tenant 0. */
+/* Returns the counter of calls for the tenant of the client `id`. Clients that have neither joined nor a queued join
+ * share the tenant 0. */
 static uint64_t *turns_calls_of_client(struct turns *t, uint64_t id)
 {
     const uint64_t tenant = turns_tenant_of_member(t->runtime, t->actor, id);
     return turns_value_of(t, tenant != 0 ? tenant : *turns_value_of(t, id));
 }
 
-/* A leave must not overtake the calls of its subjects. Nor may their later calls overtake it, or a room that lists its
- * users by subject would drop one who has joined again. */
+/* Decides whether a leave moves back. It must not overtake the calls of its subjects. Nor may their later calls
+ * overtake it, or a room that lists its users by subject would drop one who has joined again. */
 static enum turns_verdict turns_judge_leave(struct turns *t, mesh_bytes ids)
 {
     const uint8_t *bytes = ids.data;
@@ -200,7 +205,8 @@ static enum turns_verdict turns_judge(struct turns *t, const struct message *m)
     return ++*turns_value_of(t, tenant) > TURNS_CALLS ? TURNS_WAITS : TURNS_IS_DUE;
 }
 
-/* Moves the calls that wait directly behind the last one that is due, so a subject that is alone loses nothing. */
+/* Moves the calls that must wait to just behind the last call that is due, and no further, so that a subject that is
+ * alone loses nothing. Returns the new head of the list. */
 static struct deferred *turns_reorder(struct turns *t, struct deferred *first)
 {
     size_t count = 0, end = 0;
@@ -229,7 +235,7 @@ void turns_arrange(struct worker *w, struct actor *a, const struct message *m)
         turns_count(w->runtime, a, 0, w->now_ns / TURNS_PERIOD_NS) > 0)
         return;
     struct turns *t = calloc(1, sizeof *t);
-    if (t == NULL) /* the order of arrival serves until the next period */
+    if (t == NULL) /* the mailbox keeps its order until the next period */
         return;
     t->runtime = w->runtime;
     t->actor = a;
