@@ -13,6 +13,7 @@
 #include "base/util/reason.h"
 #include "base/util/siphash.h"
 #include "gateway/routes/findings/rules.h"
+#include "gateway/routes/findings/survey.h"
 
 enum {
     FINDINGS_WHO_SIZE = 320,
@@ -30,7 +31,6 @@ static const struct finding_def {
 } finding_defs[FINDING_KINDS] = {
 #define KIND(id, name, level, ...) {name, FINDINGS_LEVEL_##level, __VA_ARGS__},
 #include "gateway/routes/findings/kinds.def"
-#include "gateway/routes/findings/survey.h"
 };
 
 struct finding {
