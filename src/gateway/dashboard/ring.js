@@ -1,4 +1,4 @@
-/* Ring screen: the owner of each shard of a capability, handovers in progress, and the effect of removing a node. */
+/* Ring screen: the owner of each shard of a capability, hand-offs in progress, and the effect of removing a node. */
 import {gather, queryAll, queryOne} from "./api.js";
 import {bar, card, controls, element, field, pair, setOptions, setText, svg, Table} from "./dom.js";
 import {bytesOf, count, NONE, text} from "./values.js";
