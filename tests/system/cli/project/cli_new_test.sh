@@ -49,7 +49,7 @@ has_error '^mesh new: cut/cut\.c: File too large; nothing was written$'
     ulimit -f 8
     "$program" new cut --live >out 2>err
 ) && fail "it was written beyond the limit"
-has_error '^mesh new: cut/page/phoenix\.js: File too large; nothing was written$'
+has_error '^mesh new: cut/page/live\.js: File too large; nothing was written$'
 [ ! -e cut ] || fail "a part of it is there"
 
 # written NAME MODULE FLAGS…: its files, with the names in them.
