@@ -1,5 +1,8 @@
-/* A backlog of due work enters a node only as fast as it leaves, and holds up neither calls nor other due work. The
- * tests count what is ahead of those, in the test kit. */
+/*
+ * Tests that a node takes a backlog of due work from the store only as fast as it completes it, and that the backlog
+ * delays neither calls nor other due work. The backlog is a *herd*: many processes whose reminders are due together.
+ * The tests run in the test kit, and count how many of those reminders fire before the other work.
+ */
 #include "support/check.h"
 
 #include <mesh.h>
@@ -27,9 +30,9 @@ static struct store *front;
 static mesh_node *node;
 
 static struct {
-    uint32_t fired;        /* reminders of the herd */
-    uint32_t before_other; /* that number when the other reminder fired; UINT32_MAX: it has not */
-    uint64_t most;         /* of the quantity that a test observes */
+    uint32_t fired;        /* the number of the herd's reminders that have fired */
+    uint32_t before_other; /* the value of `fired` when the reminder of "other" fired, or UINT32_MAX until it does */
+    uint64_t most;         /* the peak or the time that the current test measures */
     uint32_t polls;
     uint64_t calls_end_ms;
     void (*on_reminder)(mesh_process *self);
@@ -101,7 +104,7 @@ static int end(void **state)
 
 FIXTURE(NULL, end)
 
-/* Saves a process with a reminder, as another node has done long ago. */
+/* Writes a process with a reminder directly to the store, as if another node had saved it long ago. */
 static void write_reminder_in(const char *capability, const char *module, const char *id, uint64_t at_ms)
 {
     LOCAL_BUF(state);
@@ -130,7 +133,10 @@ static void write_unserved_page(const char *capability)
     }
 }
 
-/* Saves reminders from at_ms on, apart_ms after each other, and has the node poll as if their shards had arrived. */
+/*
+ * Saves `count` processes with one reminder each, due at intervals of apart_ms from at_ms on. Then makes the node poll
+ * the store, as it does when their shards arrive.
+ */
 static void write_herd(uint32_t count, uint64_t at_ms, uint64_t apart_ms)
 {
     char id[16];
@@ -196,7 +202,7 @@ static bool stall_first_load(struct fake *f)
     return true;
 }
 
-/* With so few stacks, most of the woken processes wait without one. */
+/* max_suspended allows only four stacks, so most of the woken processes wait without a stack. */
 TEST(stalled_loads_keep_the_herd_in_the_store)
 {
     begin_with((mesh_node_options){.max_suspended = 4, .max_threads = 2, .workers = 1}, true);
@@ -302,11 +308,15 @@ TEST(a_later_reminder_passes_the_herd)
     write_herd(HERD, clock_wall_ms() + 100, 0);
     mesh_test_advance(10000);
     assert_in_range(seen.before_other, 0, HERD / 2);
-    assert_int_equal(times_reached(node, "due_window"), 0); /* a herd that makes progress needs no operator */
+    /* A backlog that makes progress is not reported as a reached limit. */
+    assert_int_equal(times_reached(node, "due_window"), 0);
     assert_int_equal(seen.fired, HERD);
 }
 
-/* The poll lists the first page, the recent work, and at most one page of the rest. The stop waits for none of it. */
+/*
+ * Checks that a recent reminder overtakes an overdue backlog. The poll lists the first page, the recent work, and at
+ * most one further page. The node's stop does not wait for the rest of the backlog.
+ */
 static void assert_poll_passes_backlog(uint64_t overdue_ms, uint64_t apart_ms)
 {
     enum { PAGES = 5 };
@@ -320,7 +330,7 @@ static void assert_poll_passes_backlog(uint64_t overdue_ms, uint64_t apart_ms)
     for (const uint64_t until_ns = s->now_ns + HOUR_MS * NS_PER_MS; seen.fired < HERD && s->now_ns < until_ns;)
         s->turn(s, until_ns, false);
     assert_in_range(seen.before_other, 0, 2 * WINDOW);
-    assert_in_range(seen.polls - polls, 2, 3 + 1); /* and the scan for posts */
+    assert_in_range(seen.polls - polls, 2, 3 + 1); /* the extra query is the scan for posts */
     assert_int_equal(mesh_node_stop(node), MESH_OK);
     assert_in_range(seen.fired, HERD, HERD + 2 * WINDOW);
 }
@@ -357,7 +367,10 @@ TEST(work_that_arrives_behind_the_cursor_of_a_backlog_is_listed)
     assert_in_range(seen.before_other, 0, COUNT);
 }
 
-/* first: a capability that is polled before "test" and also has a page of rows, or NULL. */
+/*
+ * Checks that an old reminder behind a full page of rows is found while the scheduler is busy with a herd. `first` is
+ * NULL, or a capability that is polled before "test" and also has a page of rows.
+ */
 static void assert_busy_scheduler_lists_backlog(const char *first)
 {
     begin();
@@ -372,7 +385,7 @@ static void assert_busy_scheduler_lists_backlog(const char *first)
         s->turn(s, until_ns, false);
     write_unserved_page("test");
     write_reminder("Member", "other", 2000);
-    if (first != NULL) { /* one more poll, for the first page of "test" */
+    if (first != NULL) { /* the first page of "test" then needs one more poll */
         write_unserved_page(first);
         due_poll_soon(&node->runtime);
         wait_ms(2 * (uint64_t)DUE_SOON_MS);
@@ -396,7 +409,7 @@ TEST(an_empty_page_of_the_backlog_does_not_use_up_a_poll)
 
 /* ---- A full scheduler ---- */
 
-/* The row of this post stays due, and comes first in every poll. */
+/* Posts to a capability that no node has. The post's row therefore stays due, and comes first in every poll. */
 static void post_to_absent_capability(mesh_process *self)
 {
     const mesh_request to = {.capability = "absent", .module = "Member", .id = mesh_str("a")};

@@ -104,14 +104,14 @@ TEST(a_process_continues_while_its_state_is_saved)
         call_async(d.node, "a", act_add, NULL, &o[i]);
     }
     fake_await(&d.fake, &d.fake.begun, 1);
-    script_await(&script.saves, 20); /* each step has had its snapshot */
+    script_await(&script.saves, 20); /* all 20 steps have taken their snapshots */
     fake_hold(&d.fake, false);
     for (int i = 0; i < 20; i++) {
         gate_await(&o[i].gate, 1);
         assert_int_equal(o[i].error, MESH_OK);
         assert_int_equal(o[i].n, i + 1);
     }
-    /* The newest state of those that waited is saved; the last one may have come just after that. */
+    /* The steps that have waited share one commit. The last step may have just missed it, and then needs a third. */
     assert_in_range(d.fake.commits, 1, 3);
     durable_close(&d);
 }
@@ -123,7 +123,7 @@ static void count_answer(void *context, int error, const mesh_result *result)
         gate_add(context);
 }
 
-/* The disk stands still under full load: whoever does not need it goes on, and the others get their answers later. */
+/* The store stalls under full load. Processes that are not durable keep answering, and durable ones answer later. */
 TEST(a_stalled_store_refuses_no_call)
 {
     enum { CALLS = 20000, IDS = 500, OTHERS = 2000 };
@@ -185,7 +185,7 @@ static int ask_other(struct scene *s)
     return reply_number(s->from, call_other(s->node, "last", act_add));
 }
 
-/* Of several threads at a time. */
+/* Counts the calls that have succeeded and that were refused. Several threads may update it at once. */
 struct asked {
     struct gate ok, refused;
 };
@@ -200,7 +200,7 @@ static void count_asked(void *context, int error, const mesh_result *result)
         gate_add(&a->refused);
 }
 
-/* Handlers that wait for a disk leave half of what may be suspended to those that wait for something else. */
+/* Handlers that wait for a durable process may use only half of max_suspended. The rest remains for other waits. */
 TEST(durable_callers_leave_capacity_for_other_calls)
 {
     enum { MOST = 8 };
@@ -232,7 +232,7 @@ TEST(durable_callers_leave_capacity_for_other_calls)
     durable_close(&d);
 }
 
-/* The store reads nothing for a while, and more processes start than there are threads. */
+/* Checks that threads remain for other work while loads stall and more processes start than there are threads. */
 static void who_waits_to_start_leaves_threads_for_others(bool shared)
 {
     enum { IDS = 100 };
@@ -297,7 +297,7 @@ TEST(calls_that_wait_for_a_load_leave_stacks_for_others)
     other.name = "Other";
     assert_int_equal(mesh_register_module(d.node, &other), MESH_OK);
     act_message(&message, act_add, NULL);
-    pthread_mutex_lock(&d.fake.lock); /* stalls the loads */
+    pthread_mutex_lock(&d.fake.lock); /* holding this lock stalls the store's loads */
     for (int i = 0; i < CALLS; i++) {
         snprintf(id, sizeof id, "%d", i);
         const mesh_request r = act_request(id, &message);
@@ -315,7 +315,10 @@ TEST(calls_that_wait_for_a_load_leave_stacks_for_others)
     load_slots_stall_ms = stall_ms;
 }
 
-/* Blocks the store, and makes first calls until they occupy all load slots and one waits. Returns their number. */
+/*
+ * Blocks the store, and calls new processes until their loads occupy all load slots and one more waits. Returns the
+ * number of calls.
+ */
 static int fill_load_slots(struct fixture *d, struct outcomes *o)
 {
     const int calls = (int)(d->node->runtime.worker_count + d->node->runtime.options.max_threads / 2) + 1;
@@ -354,7 +357,10 @@ static int act_call_then_cast(struct scene *s)
     return reply_number(s->from, rc);
 }
 
-/* Sends a call and a cast to a new process while half of the stacks wait for the store. Returns the refused calls. */
+/*
+ * Sends a call and a cast to a new process while half of the stacks wait for the store. Returns the number of refused
+ * calls.
+ */
 static int call_and_cast_at_the_load_limit(uint32_t stall_ms)
 {
     struct fixture d;
@@ -400,7 +406,10 @@ TEST(first_calls_wait_while_loads_make_progress)
     assert_int_equal(call_and_cast_at_the_load_limit(UINT32_MAX), 0);
 }
 
-/* What waits for the disk has so much memory at most. Then durable processes take no more calls, and others do. */
+/*
+ * The memory for output that waits for a save is limited. At the limit, durable processes refuse calls, while other
+ * processes still accept them.
+ */
 TEST(unsaved_output_is_limited)
 {
     enum { MOST = 1 << 20, PIECE = 1 << 16 };
@@ -422,7 +431,7 @@ TEST(unsaved_output_is_limited)
     assert_int_equal(mesh_call_async(d.node, &r, note_busy, &o), MESH_OK);
     mesh_buf_fini(&message);
     mesh_buf_init(&message);
-    assert_int_equal(mesh_build(&message, "~b", bytes), MESH_OK); /* it is echoed */
+    assert_int_equal(mesh_build(&message, "~b", bytes), MESH_OK); /* the process echoes this payload in its reply */
     r.payload = mesh_buf_term(&message);
     while (gate_count(&o.busy) == 0 && sent < 2 * MOST / PIECE) {
         assert_int_equal(mesh_call_async(d.node, &r, note_busy, &o), MESH_OK);
@@ -508,13 +517,13 @@ TEST(a_read_checks_its_version_in_a_shared_store)
     assert_int_equal(act_number(d.node, "a", act_add, &zero), 1);
     assert_int_equal(d.fake.commits, 2);
     fake_write(&d.fake, &of, (struct store_version){0}, (mesh_bytes){0});
-    assert_int_equal(act_number(d.node, "a", act_add, &zero), 0); /* begins anew: it was forgotten */
+    assert_int_equal(act_number(d.node, "a", act_add, &zero), 0); /* the process was forgotten, so it starts from 0 */
     durable_close(&d);
 }
 
 /* ---- Other nodes, and a store that fails ---- */
 
-/* Another node saves n as the state of a process. */
+/* Saves n as the state of a process, as another node would. */
 static void overwrite(struct fixture *d, const char *id, int64_t n)
 {
     const struct store_id of = agent_id(id);
@@ -531,7 +540,7 @@ TEST(a_save_by_another_node_is_not_overwritten)
     durable_open(&d, true);
     assert_int_equal(act_number(d.node, "a", act_add, NULL), 1);
     overwrite(&d, "a", 41);
-    assert_int_equal(act_number(d.node, "a", act_add, NULL), 42); /* handled again, by the next life */
+    assert_int_equal(act_number(d.node, "a", act_add, NULL), 42); /* the next activation handles the call again */
     durable_close(&d);
 }
 
@@ -542,7 +551,10 @@ static int add_and_ask(struct scene *s)
     return rc == MESH_OK ? reply_number(s->from, s->agent->n) : rc;
 }
 
-/* What others have seen of a step is not done twice: its caller learns that an effect may remain. */
+/*
+ * A step that has called another process already has a visible effect, so it is not run again when its save is refused.
+ * Its caller gets MESH_ELOST, which says that an effect may remain.
+ */
 TEST(a_step_that_made_a_call_is_not_retried)
 {
     struct fixture d;
@@ -564,7 +576,7 @@ static int add_and_lose(struct scene *s)
     return reply_number(s->from, s->agent->n);
 }
 
-/* The second attempt loads the state first, which is no effect of the call. */
+/* The second attempt begins with a load of the state. That load must not count as an effect of the call. */
 TEST(a_call_that_is_discarded_twice_has_had_no_effect)
 {
     struct fixture d;
@@ -592,7 +604,7 @@ TEST(a_call_that_is_saved_in_part_is_not_refused)
     durable_close(&d);
 }
 
-/* The commit of the write has taken effect when the read begins, and only its confirmation is on the way. */
+/* When the read begins, the store has committed the write, but has not confirmed the commit yet. */
 TEST(a_read_does_not_rely_on_a_commit_in_flight)
 {
     struct fixture d;
@@ -605,7 +617,7 @@ TEST(a_read_does_not_rely_on_a_commit_in_flight)
     overwrite(&d, "a", 41);
     call_async(d.node, "a", act_add, &zero, &read);
     call_async(d.node, "a", act_add, &zero, &behind);
-    script_await(&script.saves, 3); /* so the step of the first read has ended */
+    script_await(&script.saves, 3); /* three snapshots mean that the step of the first read has ended */
     fake_set(&d.fake, &d.fake.lose, 0);
     gate_await(&write.gate, 1);
     gate_await(&read.gate, 1);
@@ -627,7 +639,10 @@ static bool has_post(struct worker *w)
     return atomic_load(&w->inbound) != NULL;
 }
 
-/* A thread replies after the store has refused the step, and before a worker has learnt of that. */
+/*
+ * A thread sends a deferred reply after the store has refused the step's save, but before a worker has seen the
+ * refusal.
+ */
 TEST(a_deferred_reply_does_not_pass_a_refusal)
 {
     struct fixture d;
@@ -743,7 +758,7 @@ TEST(a_cast_waits_until_its_step_is_saved)
     assert_int_equal(gate_count(&o.gate), 0);
     fake_hold(&d.fake, false);
     gate_await(&o.gate, 1);
-    assert_int_equal(act_number(d.node, "b", act_add, &zero), 11); /* the cast left before the answer */
+    assert_int_equal(act_number(d.node, "b", act_add, &zero), 11); /* the cast was sent before the reply */
     durable_close(&d);
 }
 
@@ -764,7 +779,7 @@ TEST(a_cast_arrives_before_a_later_call)
     durable_close(&d);
 }
 
-/* "asker" asks "asked", which answers, and then asks the asker. */
+/* The handler of the process "asked". It replies to the process "asker", and then calls it back. */
 static int answer_then_ask(struct scene *s)
 {
     s->agent->n++;
@@ -788,7 +803,7 @@ TEST(a_handler_can_reply_and_then_call_its_caller)
     durable_open(&d, false);
     for (int i = 1; i <= 20; i++) {
         assert_int_equal(act_number(d.node, "asker", ask, &answered), i);
-        gate_await(&answered, i); /* else each waits for the other */
+        gate_await(&answered, i); /* without this wait, the two processes could deadlock */
     }
     durable_close(&d);
 }
@@ -809,7 +824,7 @@ TEST(a_process_that_replies_and_stops_keeps_its_state)
     durable_close(&d);
 }
 
-/* What was owed since an earlier step waits for that alone, also while a handler runs. */
+/* A deferred reply to an earlier call is held back until the process's newest state is saved. */
 TEST(a_deferred_reply_waits_for_the_newest_state)
 {
     struct fixture d;
@@ -849,12 +864,12 @@ TEST(forget_deletes_the_state_with_its_step)
         assert_int_equal(act_number(d.node, "a", add_and_forget, NULL), 2);
         assert_string_equal(fake_state(&d.fake, &of, &version), "");
     }
-    assert_int_equal(act_number(d.node, "b", add_and_forget, NULL), 1); /* was never saved */
+    assert_int_equal(act_number(d.node, "b", add_and_forget, NULL), 1); /* "b" is forgotten before its first save */
     assert_int_equal(act_number(d.node, "b", act_add, NULL), 1);
     durable_close(&d);
 }
 
-/* ---- Life ---- */
+/* ---- The lifetime of a state ---- */
 
 TEST(states_outlive_their_node)
 {

@@ -1,5 +1,7 @@
-/* Durable processes that read a change which only the primary has, before a failover undoes it. Two fake stores play
- * the primary and its standby. The failover happens between a read and the next commit. */
+/*
+ * Tests of durable processes that read a change which only the primary database has, before a failover undoes it. Two
+ * fake stores act as the primary and its standby. The failover happens between a read and the next commit.
+ */
 #include "support/check.h"
 
 #include <mesh.h>
@@ -60,7 +62,7 @@ static void teller_start(struct teller *t, struct fake *next_at)
     serve_module(t->node, &account, "bank");
 }
 
-/* Nothing more reaches the server. */
+/* Stops a node as if it were killed: none of its further saves reaches the server. */
 static void teller_kill(struct teller *t)
 {
     t->link.dead = true;
@@ -84,7 +86,7 @@ struct copy {
     uint32_t count;
 };
 
-/* The fake's rows stay valid until they change. */
+/* Collects a row without copying its bytes, which the fake store keeps valid until the row changes. */
 static void keep_row(void *context, const struct store_row *row)
 {
     struct copy *copy = context;
@@ -146,14 +148,14 @@ TEST(a_loaded_post_is_not_sent_if_its_step_is_lost)
     assert_string_equal(say(&second, "a", "0"), "100");
     assert_string_equal(say(&second, "b", "0"), "0");
 
-    /* The next post has the number of the lost one. */
+    /* The next post reuses the sequence number of the post that the failover has lost. */
     assert_string_equal(say(&second, "a", "{:send, \"b\", 7}"), "93");
     mesh_test_advance(2000);
     assert_string_equal(say(&second, "b", "0"), "7");
     teller_kill(&second);
 }
 
-/* Keeps the reply, or the negated error. */
+/* Stores the integer reply of a call in *context, or the negated error code if the call has failed. */
 static void keep_reply(void *context, int error, const mesh_result *result)
 {
     if (error != MESH_OK || mesh_match(result->value, "~i", (int64_t *)context) != MESH_OK)
@@ -175,7 +177,9 @@ static void pay_once(struct teller *t, const char *key, int64_t *reply)
     mesh_test_advance(100);
 }
 
-/* After the failover, the stale activation's version is the stored one again. */
+/*
+ * The failover rolls the store back to the version that the stale activation has, so that this version matches again.
+ */
 TEST(a_key_that_was_looked_up_is_not_answered_if_it_is_lost)
 {
     struct teller stale, other;
@@ -184,7 +188,7 @@ TEST(a_key_that_was_looked_up_is_not_answered_if_it_is_lost)
     pay_once(&other, "one", &reply);
     pay_once(&other, "two", &reply);
     replicate("a");
-    teller_start(&stale, NULL); /* it loads one key, and looks up the others */
+    teller_start(&stale, NULL); /* this node loads one key with the process, and looks up the others on demand */
     assert_string_equal(say(&stale, "a", "0"), "100");
     pay_once(&other, "three", &reply);
     teller_kill(&other);
@@ -201,7 +205,9 @@ TEST(a_key_that_was_looked_up_is_not_answered_if_it_is_lost)
     teller_kill(&stale);
 }
 
-/* An earlier attempt to forget the process may have deleted it on the primary alone. */
+/*
+ * An edit that finds no process must still commit, because an earlier attempt may have deleted it only on the primary.
+ */
 TEST(an_edit_that_finds_nothing_to_do_checks_the_version)
 {
     struct stored_edit edit = {.of = {mesh_str("bank"), mesh_str("Account"), mesh_str("a")}};

@@ -1,4 +1,6 @@
-/* A backlog of failing messages loads its process a few times, and not once for each failure. */
+/*
+ * Tests that a backlog of failing messages makes a node load their process a few times, and not once for each failure.
+ */
 #include "support/check.h"
 
 #include <mesh.h>
@@ -19,10 +21,10 @@ static struct fake fake;
 static struct store *store;
 static mesh_node *node;
 static uint32_t runs, returned, ends;
-static uint64_t spacing_ms; /* of the reminders */
-static uint64_t expiry_ms;  /* of the last key that was saved */
+static uint64_t spacing_ms; /* the interval between the reminders */
+static uint64_t expiry_ms;  /* the expiry time of the last idempotency key that was saved */
 
-/* ---- A ledger counts what it has handled, in its state and in a table. Multiples of 5 succeed ---- */
+/* ---- A ledger counts its messages in its state and in a table. Only messages that are multiples of 5 succeed ---- */
 
 static int sender_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
@@ -164,7 +166,7 @@ static void expect_ledger(int64_t count, uint64_t entries)
 
 enum { SUCCESSES = MANY / 5, FAILURES = MANY - SUCCESSES };
 
-/* Each sender is loaded once, and the ledger for each message while it has few rows. */
+/* Each sender is loaded once. The ledger is reloaded for each message only while it has few rows. */
 TEST_RUNS(failing_posts_share_a_load, RUN("", begin, end, NULL), RUN("", begin, end, &fake))
 {
     post_from_many();
@@ -218,7 +220,7 @@ static void note_expiry(struct fake *f, const struct store_save *save)
 TEST(a_failure_does_not_end_a_sweep_of_keys)
 {
     const uint32_t usual = keys_cached;
-    keys_cached = 64; /* all fit, but a sweep takes four batches */
+    keys_cached = 64; /* all keys fit in the cache, but a sweep takes four batches */
     fake.on_save = note_expiry;
     for (uint32_t i = 1; i < keys_cached; i++) {
         const uint8_t key = (uint8_t)i;
@@ -228,7 +230,8 @@ TEST(a_failure_does_not_end_a_sweep_of_keys)
     }
     spacing_ms = 0;
     call(to_ledger, "{:remind, ~u}", expiry_ms);
-    call(to_ledger, "{:enter, ~u}", 1); /* after which the first failure passes the rows on */
+    /* After this call, the first failure passes the loaded rows to the next activation. */
+    call(to_ledger, "{:enter, ~u}", 1);
     mesh_test_advance(10000);
     keys_cached = usual;
     assert_int_equal(fake_count_due(&fake, STORE_KEY, UINT64_MAX), 0);
@@ -242,7 +245,7 @@ static bool fails_after_a_return(struct fake *f, const struct store_save *save)
 
 TEST(a_failure_that_cannot_be_saved_is_not_repeated_at_once)
 {
-    mesh_test_advance(1000); /* the first poll is over */
+    mesh_test_advance(1000); /* lets the node finish its first poll of the store */
     fake.is_poison = fails_after_a_return;
     call(to_ledger, "{:remind, ~u}", mesh_now_ms() + 3600000);
     call(to_ledger, "{:post, ~u}", 1);

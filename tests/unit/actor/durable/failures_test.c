@@ -14,15 +14,17 @@
 #include "support/logged.h"
 #include "support/store/fake.h"
 
-enum { SETTLE_MS = 120000 /* longer than every back-off here */ };
+enum { SETTLE_MS = 120000 /* longer than any back-off in these tests */ };
 
-/* ---- Clerk is durable, and counts its steps. Witness is not. Both write what they receive to the journal. ---- */
+/*
+ * ---- The modules: a durable Clerk that counts its steps, and a plain Witness. Both record messages in `journal` ----
+ */
 
 static char journal[1024];
 static enum { SNAPSHOT_WORKS, SNAPSHOT_FAILS, SNAPSHOT_IS_MALFORMED } snapshot_fault;
-static int restore_failures; /* that are still to come */
+static int restore_failures; /* the number of further restores that will fail */
 static mesh_pid witness;
-static uint64_t witnessed_ms; /* the time of its first message, or 0 */
+static uint64_t witnessed_ms; /* the time of the witness's first message, or 0 */
 static mesh_from deferred;
 
 static void write_journal(mesh_process *self, mesh_term message)
@@ -289,7 +291,7 @@ TEST(a_reminder_survives_a_last_step_without_a_snapshot)
 
 /* ---- Starts of a dormant process ---- */
 
-/* Leaves "a" loaded, with a post to a capability that no node has. */
+/* Leaves "a" dormant: it is loaded to send a post to a capability that no node has, but its state is not restored. */
 static void make_dormant(void)
 {
     expect_call("a", ":post_to_annex", "1");
@@ -324,7 +326,7 @@ TEST(a_failed_start_does_not_use_up_a_key)
     expect_call("a", ":count", "2");
 }
 
-/* The module allows one attempt. So many failed starts also make the id back off. */
+/* The module allows only one attempt for a post. The eight failed starts also put the receiver's id into back-off. */
 TEST(failed_starts_use_up_no_attempt_of_a_post)
 {
     expect_call("b", ":add", "1");
@@ -375,7 +377,10 @@ TEST(a_post_waits_while_its_mark_cannot_be_read)
     expect_call("b", ":count", "4");
 }
 
-/* A reply that is not stored could not be repeated, so the caller must not get it either. */
+/*
+ * A reply that was not stored with its key could not be given to a repeated call, so the first caller must not get it
+ * either.
+ */
 TEST(a_deferred_reply_to_a_key_fails_if_the_process_ends_first)
 {
     const mesh_request to = request_to("Clerk", "a");
@@ -408,7 +413,7 @@ TEST(unreadable_rows_stay_and_do_not_block_their_process)
     expect_call("a", ":add", "1");
     assert_int_equal(fake_count_due(&fake, STORE_POST, UINT64_MAX), 1);
     assert_int_equal(fake_count_due(&fake, STORE_REMINDER, UINT64_MAX), 1);
-    assert_in_range(fake.commits, 1, 2 * SETTLE_MS / 1000); /* the post wakes it once a second */
+    assert_in_range(fake.commits, 1, 2 * SETTLE_MS / 1000); /* the unreadable post wakes the process once a second */
 }
 
 /* ---- The invariants ---- */

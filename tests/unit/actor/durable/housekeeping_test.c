@@ -32,7 +32,7 @@ enum { HOUR_MS = 3600000, KEY_MS = 240000, CACHED = 16, MANY = 200, DEFERRED_MAX
 
 static int starts, fired, deferred_count;
 static mesh_from deferred[DEFERRED_MAX];
-static void (*act)(mesh_process *self); /* for the message :act */
+static void (*act)(mesh_process *self); /* the function that handles the message :act */
 static bool reminders_fail;
 
 static int till_init(mesh_process *self, void *state, mesh_term arg)
@@ -122,7 +122,7 @@ static void start_as(const char *name, const char *its_capability, const char *m
     till.name = module;
     capability = its_capability;
     serve_module(node, &till, capability);
-    mesh_test_advance(1000); /* the first poll is over */
+    mesh_test_advance(1000); /* lets the node finish its first poll of the store */
 }
 
 static void begin(enum engine engine, uint64_t key_ms)
@@ -206,7 +206,7 @@ static struct outcome call(int key, const char *message)
     return o;
 }
 
-/* Key n is the process's nth call, whether it is new or repeated. */
+/* Calls with each key from `first` to `last`. Expects the reply n for key n, whether the call is new or a repeat. */
 static void call_keys(int first, int last)
 {
     for (int key = first; key <= last; key++)
@@ -366,7 +366,7 @@ static void post_too_often(mesh_process *self)
     posts->count -= POSTS_MAX - 2;
 }
 
-/* The earlier posts are acknowledged, so their room is free. */
+/* The earlier posts have been acknowledged, so they no longer count against the limit. */
 static void post_too_often_again(mesh_process *self)
 {
     assert_int_equal(self->coroutine->step->gate->process.posts->count, 0);
@@ -441,7 +441,7 @@ TEST(waiting_calls_are_limited)
     assert_string_equal(firsts[2].reason, "key_waiters");
     assert_string_equal(repeats[2].reason, "key_waiters");
     assert_int_equal(times_reached(node, "key_waiters"), 2);
-    mesh_test_advance(6000); /* the repeats time out, which makes room */
+    mesh_test_advance(6000); /* the waiting repeats time out, which makes room for new ones */
     call_async(0, ":defer", &repeats[2]);
     assert_int_equal(mesh_replyf(deferred[0], "5"), MESH_OK);
     mesh_test_settle();
@@ -532,7 +532,7 @@ TEST(waiting_repeats_fail_when_the_first_call_is_dropped)
     assert_int_equal(repeat.error, MESH_ENOREPLY);
 }
 
-/* The caller repeats its call after each timeout, or only when the reply is there. */
+/* The caller repeats its call either after each timeout, or only once the process has replied. */
 TEST(a_late_reply_is_stored_with_its_key)
 {
     struct outcome o;
@@ -607,7 +607,7 @@ TEST(expired_keys_are_deleted_while_the_node_runs)
         }
 }
 
-/* The new keys expire before the time up to which the store has been swept. */
+/* After the clock is set back, new keys expire at a time that an earlier sweep of the store has already covered. */
 TEST(keys_expire_after_a_step_back_of_the_clock)
 {
     begin(FAKE_FILE, KEY_MS);
@@ -634,7 +634,10 @@ TEST(keys_expire_after_an_outage_of_the_store)
     end();
 }
 
-/* The sweep of the first keys does not know the last one, and leaves it to a poll. */
+/*
+ * The last key is added later, so the sweep of the first keys does not see it. Without a load, only a poll would find
+ * it.
+ */
 TEST(a_load_schedules_the_keys_that_a_sweep_has_not_seen)
 {
     enum { LIFETIME_MS = 16000, LATER_MS = 5000, ROUNDING_MS = 1100 };
@@ -667,8 +670,8 @@ TEST(a_key_that_is_used_again_survives_the_sweep)
     begin(FAKE_FILE, KEY_MS);
     call_keys(1, MANY);
     passivate();
-    keys_cached = 8 * MANY; /* one batch takes them all */
-    fake.fail = 6;          /* the new row stays unsaved, so the store lists the old one as expired */
+    keys_cached = 8 * MANY; /* one batch of the sweep covers all keys */
+    fake.fail = 6;          /* the key's new row stays unsaved, so the store lists its old row as expired */
     send_call(1, "nil", &again);
     world_set_skew(world_here(__func__), node, 2 * (int64_t)KEY_MS);
     mesh_test_advance(2000);
@@ -734,7 +737,7 @@ TEST(forgetting_keeps_the_keys_that_are_not_loaded)
     end();
 }
 
-/* Until its next merge, a file store reports further keys although all were deleted. */
+/* Until its next merge, a file store reports that a process has more keys, even if all of them were deleted. */
 TEST(forgetting_leaves_nothing_after_many_keys_have_expired)
 {
     static struct outcome outcomes[STORE_KEYS_LOADED + 1];
@@ -770,7 +773,10 @@ static void forget_after_the_last_key(void)
     assert_int_equal(mesh_call_asyncf(node, &r, note_outcome, &forgetting, ":forget"), MESH_OK);
 }
 
-/* The sweep has yet to learn that the store has no further keys, so the record outlives the state. */
+/*
+ * The process is forgotten before the sweep has found that the store has no more keys, so its record outlives its
+ * state.
+ */
 TEST(forgetting_leaves_nothing_just_before_a_sweep_ends)
 {
     for (enum engine engine = FAKE_FILE; engine <= FAKE_SHARED; engine++) {
@@ -814,7 +820,7 @@ TEST(work_beyond_the_limit_of_the_scheduler_is_polled)
     }
     mesh_test_advance(5000);
     assert_true(times_reached(node, "due_items") >= 16);
-    assert_int_equal(fired, 1); /* later work has not taken its room */
+    assert_int_equal(fired, 1); /* later work has not displaced the earlier reminder */
     mesh_test_advance(20000);
     assert_int_equal(fired, 20);
     assert_true(fake.polls < 30);
@@ -871,10 +877,10 @@ static void count_first_load(void *context, mesh_bytes name, bool by_default)
     first_loads++;
 }
 
-/* The cluster excludes BEAM nodes from the capabilities that are reported. */
+/* The report matters because the cluster excludes BEAM nodes from each capability that has loaded a durable process. */
 TEST(the_first_load_is_reported_when_a_class_index_is_reused)
 {
-    enum { NAMES = 40 /* more than keep their indexes after their removal */ };
+    enum { NAMES = 40 /* more than the number of removed capabilities that keep their indexes */ };
     char name[16];
     begin(FAKE_FILE, KEY_MS);
     node->durable.on_first_load = count_first_load;

@@ -1,4 +1,7 @@
-/* Idempotency keys on the test kit: a repeat needs an equal payload in any encoding, and rows stay those of 0.3. */
+/*
+ * Tests of idempotency keys in the test kit. A repeated call must have an equal payload, but may encode it differently.
+ * The stored rows keep the format of release 0.3.
+ */
 #include "support/check.h"
 
 #include <mesh_test.h>
@@ -88,7 +91,7 @@ static int tear_down(void **state)
 
 FIXTURE(set_up, tear_down)
 
-/* Returns the reply, or the negated error. */
+/* Calls the till with an idempotency key. Returns its integer reply, or the negated error code. */
 static int64_t once_with(const char *key, mesh_term payload)
 {
     const mesh_request request = {.capability = "shop", .module = "Till", .id = till.id, .payload = payload};
@@ -203,7 +206,7 @@ TEST(requests_of_clients_are_compared_by_value)
     assert_int_equal(stored_rows(), 2);
 }
 
-/* The value of the row that release 0.3 has saved for this payload and the reply 1. */
+/* A payload, and the key's row that release 0.3 saved for that payload and the reply 1. */
 static const char payload_of_0_3[] = "{:add, %{sku: \"tea\", qty: 2}}";
 static const uint8_t row_of_0_3[] = {0x5e, 0xba, 0x33, 0x59, 0x00, 0x9e, 0xe2, 0xb1, 97, 1};
 

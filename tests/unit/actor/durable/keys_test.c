@@ -17,7 +17,7 @@ struct keyed {
     mesh_node *node;
 };
 
-/* Another node over the same store, after the one before has stopped. */
+/* Starts a node on the fixture's store. The previous node must have stopped. */
 static void keyed_start(struct keyed *k, uint64_t key_ms)
 {
     mesh_module module = agent_module(true), plain = agent_module(true);
@@ -46,7 +46,10 @@ static void keyed_close(struct keyed *k)
     fake_fini(&k->fake);
 }
 
-/* Has an agent run fn(arg) under a key. n: gets the reply, if it is an integer; else -1. */
+/*
+ * Makes an agent run fn(arg) in a call with an idempotency key. Sets *n to the reply if it is an integer, or else to
+ * -1.
+ */
 static int once_within(struct keyed *k, const char *key, act_fn fn, const void *arg, uint32_t timeout_ms, int64_t *n)
 {
     mesh_buf message;
@@ -130,7 +133,7 @@ TEST(a_process_that_is_not_durable_refuses_keys)
     keyed_close(&k);
 }
 
-/* ---- Answers that come later ---- */
+/* ---- Deferred replies ---- */
 
 struct answer {
     struct gate gate;
@@ -170,7 +173,7 @@ TEST(repeats_wait_for_the_first_reply)
     for (int i = 0; i < 3; i++)
         once_async(&k, "late", act_park, &parked, PATIENCE_MS, &repeat[i]);
     once_async(&k, "other", act_add, NULL, PATIENCE_MS, &other);
-    gate_await(&other.gate, 1); /* so that the process has had them all */
+    gate_await(&other.gate, 1); /* the process has now received all the earlier calls */
     assert_int_equal(gate_count(&parked.gate), 1);
     assert_int_equal(reply_number(parked.from[0], 77), MESH_OK);
     gate_await(&first.gate, 1);
@@ -186,14 +189,15 @@ TEST(repeats_wait_for_the_first_reply)
     keyed_close(&k);
 }
 
-/* The caller has given up; the answer is there for its next attempt. */
+/* The caller times out before the deferred reply. The reply is stored with the key, so that a repeated call gets it. */
 TEST(a_reply_is_stored_after_its_caller_timed_out)
 {
     struct keyed k;
     struct parked parked = PARKED_INIT;
     int64_t n;
     keyed_open(&k, 0);
-    for (uint32_t ms = 20; gate_count(&parked.gate) == 0; ms *= 2) /* it may be over before its turn comes */
+    /* A call may time out before its handler runs, so retry with a longer timeout. */
+    for (uint32_t ms = 20; gate_count(&parked.gate) == 0; ms *= 2)
         assert_int_equal(once_within(&k, "late", act_park, &parked, ms, &n), MESH_ETIMEOUT);
     assert_int_equal(reply_number(parked.from[0], 5), MESH_OK);
     assert_int_equal(once(&k, "late", act_park, &parked), 5);
@@ -234,7 +238,7 @@ TEST(a_call_that_crashed_was_not_handled)
     keyed_close(&k);
 }
 
-/* ---- Time and room ---- */
+/* ---- The lifetime and size of keys ---- */
 
 TEST(a_key_expires_after_its_lifetime)
 {
@@ -264,7 +268,7 @@ TEST(a_process_does_not_fill_up_with_keys)
     struct keyed k;
     char key[16];
     keyed_open(&k, 0);
-    for (int i = 0; i < 10; i++) { /* 40 MiB */
+    for (int i = 0; i < 10; i++) { /* 40 MiB in total */
         snprintf(key, sizeof key, "%d", i);
         assert_int_equal(once_fails(&k, key, answer_a_lot, NULL), MESH_OK);
     }
@@ -277,7 +281,10 @@ TEST(a_process_does_not_fill_up_with_keys)
     keyed_close(&k);
 }
 
-/* With real threads, so that ThreadSanitizer sees evictions and the scan for a filter beside commits. */
+/*
+ * This test uses real threads, so that ThreadSanitizer sees evictions and the scan that builds the Bloom filter run
+ * concurrently with commits.
+ */
 TEST(keys_are_evicted_while_they_are_saved)
 {
     enum { KEYS = 200 };

@@ -1,4 +1,7 @@
-/* Letters whose rows this version cannot read: an operator sees them, and can delete them. And the census of them. */
+/*
+ * Tests of letters (saved posts and reminders) whose rows this version cannot read. An operator can list and delete
+ * them. The census that counts letters is tested here too.
+ */
 #include "actor/durable/delivery/letters.h"
 
 #include <mesh.h>
@@ -59,7 +62,7 @@ static void expect_letters(const char *expected)
     assert_string_equal(text, expected);
 }
 
-/* Applies an action to one letter. */
+/* Applies an operator's action, such as "drop" or "retry", to one letter, and checks the printed outcome. */
 static void expect_edit(const char *action, uint64_t part, mesh_bytes name, uint64_t subject, const char *outcome)
 {
     char text[32];
@@ -79,7 +82,8 @@ TEST(unreadable_letters_are_listed_and_can_only_be_deleted)
     const mesh_bytes post = {post_name, sizeof post_name}, dead = {dead_name, sizeof dead_name};
     expect_edit("drop", STORE_POST, post, 0, "[:unreadable]");
     expect_edit("retry", STORE_DEAD_LETTER, dead, 0, "[:unreadable]");
-    expect_edit("delete", STORE_DEAD_LETTER, dead, 77, "[:gone]"); /* a letter that died at another time */
+    /* 77 does not match the time at which this letter died. */
+    expect_edit("delete", STORE_DEAD_LETTER, dead, 77, "[:gone]");
     expect_letters("post 1: the row is unreadable; reminder r: the row is unreadable; dead 2: the row is unreadable; ");
     expect_edit("delete", STORE_POST, post, 0, "[:done]");
     expect_edit("delete", STORE_REMINDER, mesh_str("r"), DUE_MS, "[:done]");

@@ -1,5 +1,7 @@
-/* The n-th allocation fails, for every n of a workload with keys, posts, reminders and a dead letter. Each of them must
- * still take effect exactly once. The tests run in the test kit, so the store's work is on the same thread. */
+/*
+ * Runs a workload with idempotency keys, posts, reminders and a dead letter, and fails its n-th allocation, for every
+ * n. Each operation must still take effect exactly once. The test kit runs the store's work on the same thread.
+ */
 #include "support/check.h"
 
 #include <mesh.h>
@@ -16,7 +18,7 @@
 
 enum { WORK_MS = 500, RECOVERY_MS = 200000 };
 
-/* Makes every message and state too large for the space inside a mesh_buf or a message. */
+/* This padding makes every message and state too large for the inline space of a mesh_buf or a message. */
 static const char padding_bytes[600];
 static const mesh_bytes padding = {padding_bytes, sizeof padding_bytes};
 
@@ -165,7 +167,10 @@ static void expect_process(int n, const char *id, const char *expected)
         fail_msg("allocation %d: %s has %s instead of %s", n, id, found, expected);
 }
 
-/* Pays once without a fault, so that both processes have rows to load. Returns whether an allocation was refused. */
+/*
+ * Runs the workload with a failure of the n-th allocation. A first payment without a fault gives both processes rows to
+ * load. Returns whether an allocation was refused.
+ */
 static bool play(int n)
 {
     snprintf(payer, sizeof payer, "payer%d", n);
@@ -212,7 +217,10 @@ static void call_deferred(struct outcome *o)
     mesh_test_settle();
 }
 
-/* If a caller gets the deferred reply to a key, a later repeat gets it too. Returns like play. */
+/*
+ * Checks that if a caller with a key gets a deferred reply, a later repeat gets it too, although the n-th allocation
+ * fails. Returns whether an allocation was refused.
+ */
 static bool play_deferred(int n)
 {
     struct outcome first, waiting, later;

@@ -1,5 +1,7 @@
-/* A noisy capability uses up the bounds of the durable layer, and a quiet one on the same node is neither refused nor
- * held up. The tests run in the test kit, on a database that they stall. */
+/*
+ * Tests that a noisy capability which exhausts the limits of the durable layer causes neither refusals nor delays for a
+ * quiet capability on the same node. The tests run in the test kit, and stall a fake database.
+ */
 #include "support/check.h"
 
 #include <mesh.h>
@@ -29,7 +31,7 @@ static struct tenant {
     uint32_t answered, refused, reminded;
 } noisy, quiet;
 
-/* The message is the size of the reply, and the delay of a reminder or 0. */
+/* Handles {Bytes, DelayMs}: replies with that many bytes, and sets a reminder with that delay unless it is 0. */
 static int member_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
     static const uint8_t reply[2 * UNSAVED_MAX];
@@ -153,7 +155,10 @@ TEST(a_step_that_exceeds_the_unsaved_bytes_refuses_no_other_capability)
     expect_room_beside_replies_of(2 * (uint64_t)UNSAVED_MAX);
 }
 
-/* The storm has all readers of its kind. Returns its refused calls. */
+/*
+ * Makes `storm` calls of the noisy capability whose loads stall, so that they occupy all readers that it may use.
+ * Checks that the quiet capability can still load its processes. Returns the number of refused noisy calls.
+ */
 static uint32_t expect_cold_calls_to_pass(uint32_t storm)
 {
     enum { QUIET_CALLS = 4 };

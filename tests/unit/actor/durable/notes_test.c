@@ -1,4 +1,7 @@
-/* Saved messages on nodes that share a store: partitions only delay them, and only deaths count as deaths. */
+/*
+ * Tests of saved messages on nodes that share a store. A partition only delays such a message, and only a real death of
+ * its node counts against it. A *note* is the "started" marker that is committed before a handler (attempts.h).
+ */
 #include "support/check.h"
 
 #include <mesh.h>
@@ -19,10 +22,10 @@ static struct {
     struct fake fakes[NODES];
     struct store *stores[NODES];
     mesh_node *nodes[NODES];
-    mesh_node *running; /* the node of the latest handler, until a handler returns */
+    mesh_node *running; /* the node on which the latest handler began; NULL once a handler returns */
     uint32_t work_ms, highest_attempt;
-    uint32_t notes;    /* handlers that have run with one */
-    uint32_t failures; /* this many handlers fail */
+    uint32_t notes;    /* the number of handlers that have run with a note */
+    uint32_t failures; /* the number of further handlers that will fail */
     struct store_save *withheld;
 } t;
 
@@ -30,7 +33,7 @@ struct meter {
     int64_t handled;
 };
 
-/* A call to the silent process takes as long as its timeout. */
+/* Takes t.work_ms, by calling the silent process with that timeout. */
 static int meter_handle(mesh_process *self, void *state, mesh_term message)
 {
     const mesh_request silent = {.capability = "c", .module = "Silent", .id = mesh_str("x"), .timeout_ms = t.work_ms};
@@ -62,7 +65,9 @@ static int meter_call(mesh_process *self, void *state, mesh_from from, mesh_term
     return mesh_replyf(from, "~i", ((struct meter *)state)->handled);
 }
 
-/* It replies from a timer at the caller's deadline, so that it can move. */
+/*
+ * Replies only at the caller's deadline. The reply comes from a timer, so that the silent process can move meanwhile.
+ */
 static int silent_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
     mesh_pid pid;
@@ -141,7 +146,7 @@ static const char *call(const char *message)
     return mesh_test_call(t.nodes[0], "c", "Meter", "x", message);
 }
 
-/* A reminder has a note only if its process has loaded it. */
+/* Sets a reminder and passivates its process, because only a reminder that was loaded from the store gets a note. */
 static void set_reminder(const char *message)
 {
     call(message);
@@ -246,7 +251,10 @@ TEST(a_reminder_has_no_note_in_the_activation_that_has_set_it)
     assert_int_equal(logged_count("ERROR message given up*its node died*"), 1);
 }
 
-/* Has another writer save the process during a handler. Returns the index of that handler's node. */
+/*
+ * Overwrites the stored process while its handler runs, as another writer would. Returns the index of the handler's
+ * node.
+ */
 static int refuse_an_attempt(void)
 {
     const struct store_id of = {mesh_str("c"), mesh_str("Meter"), mesh_str("x")};
@@ -276,7 +284,7 @@ TEST(a_note_that_cannot_be_withdrawn_is_logged)
                      1);
 }
 
-/* Only the edit of a note has a group. */
+/* Holds back the saves that edit a note. They are the only saves that have a group. */
 static bool withhold_edits(void *context, struct store_save *save, int *outcome)
 {
     (void)context;
@@ -297,7 +305,7 @@ TEST(a_withdrawal_counts_only_in_a_proven_database)
     assert_int_equal(logged_count("WARN cannot clear the marker of a saved message * error=MESH_ELOST"), 1);
 }
 
-/* An emergency drain and the removal of a capability close shards. */
+/* Shards are closed in this way by an emergency drain, and by the removal of a capability. */
 TEST(a_handler_whose_shard_is_closed_is_no_attempt)
 {
     t.work_ms = 1000;

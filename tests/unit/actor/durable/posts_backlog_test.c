@@ -12,7 +12,7 @@ enum {
     SENDERS = 300,
     MAILBOX = 128,
     OUTAGE_MS = 20000,
-    CALL_MS = 400, /* two rounds, with their last handlers and the commits */
+    CALL_MS = 400, /* the limit for one call: two rounds of posts, including their last handlers and commits */
 };
 
 static int begin_with_small_mailbox(void **state)
@@ -33,7 +33,7 @@ static void on_posted(void *context, int error, const mesh_result *result)
     --*(int *)context;
 }
 
-/* Makes so many senders post at the same time, `each` times. */
+/* Makes `count` senders post at the same time, `each` times per sender. */
 static void post_from(int count, int each)
 {
     int open = count;
@@ -48,7 +48,10 @@ static void post_from(int count, int each)
     assert_int_equal(open, 0);
 }
 
-/* Only the next node of the receiver learns of the death, since the senders' node shares no capability with it. */
+/*
+ * Kills the receiver's node. Only its successor learns of the death, because the senders' node shares no capability
+ * with it.
+ */
 static void kill_receivers(void)
 {
     mesh_test_crash(receivers);
@@ -138,7 +141,7 @@ TEST(a_post_that_the_throttle_holds_back_is_reported_as_waiting)
     assert_int_equal(fake_count_due(&fake, STORE_ATTEMPT, UINT64_MAX), 0);
 }
 
-/* Nearly all releases go to senders that cannot use them. */
+/* Ninety of the hundred senders hang, so nearly every permission to resend goes to a sender that cannot use it. */
 TEST(senders_that_hang_do_not_hold_up_the_others)
 {
     kill_receivers();
@@ -157,7 +160,10 @@ TEST(senders_that_hang_do_not_hold_up_the_others)
     assert_int_equal(count_handled(), 100);
 }
 
-/* The only reservation belongs to a sender that is not running, and the sender that waits for it fills their shard. */
+/*
+ * The only reservation belongs to a sender that is not running. That sender cannot start, because the sender that waits
+ * for the reservation fills their shard.
+ */
 TEST(a_waiting_sender_makes_room_in_a_full_shard)
 {
     const uint32_t reservations_max = posts_reservations_max;
@@ -167,7 +173,7 @@ TEST(a_waiting_sender_makes_room_in_a_full_shard)
     senders = scene_start_node("c@test", "out", 0);
     posts_reservations_max = 1;
     send_posts("holder", 1);
-    mesh_test_advance(3); /* its request for a reservation has arrived, but is not saved yet */
+    mesh_test_advance(3); /* the sender's request for a reservation has arrived, but is not saved yet */
     mesh_test_crash(senders);
     senders = scene_start_node("d@test", "other", 0);
     senders->runtime.options.max_shard = 0; /* so that the test decides which sender starts */
@@ -205,7 +211,7 @@ TEST_WITH(nor_do_short_lived_ones, begin_with_small_mailbox, scene_end)
     expect_paced_drain();
 }
 
-/* Any of them may have caused the kill, so each has a marker. */
+/* Any of these posts may have killed the node, so each is handled with a "started" marker. */
 TEST(nor_do_the_posts_that_a_killed_node_has_left)
 {
     kill_receivers();
@@ -219,7 +225,7 @@ TEST(nor_do_the_posts_that_a_killed_node_has_left)
     assert_in_range(count_retries(), 1, 3 * 2 * SENDERS);
 }
 
-/* Each failure ends an activation of the receiver. */
+/* Each failed handler ends the receiver's activation, so the receiver has to start again. */
 TEST(nor_do_posts_whose_handler_fails)
 {
     scene.poison = 1;
@@ -271,11 +277,11 @@ TEST(nor_do_callers_that_keep_ending_the_activation)
     expect_posts_beside(10, 5, 1, 2);
 }
 
-/* ---- A kill of the senders too, which then do not know what they have sent ---- */
+/* ---- The senders are killed too, so they do not know which posts they have sent ---- */
 
 enum { BACKLOG = 1000 };
 
-/* Returns the commits so far. */
+/* Kills and restarts both nodes. Returns the number of commits before the restart. */
 static uint32_t kill_and_restart_both(void)
 {
     mesh_test_crash(senders);

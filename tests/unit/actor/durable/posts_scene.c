@@ -120,7 +120,7 @@ mesh_node *scene_start_node(const char *name, const char *capability, uint32_t m
 static bool reach_distant_store(struct fake *f)
 {
     (void)f;
-    if (thread_slot_current() == NULL) /* a worker must not wait */
+    if (thread_slot_current() == NULL) /* only threads outside the runtime are delayed, since a worker must not wait */
         wait_ns(5 * NS_PER_MS);
     return true;
 }

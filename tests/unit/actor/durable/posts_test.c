@@ -15,15 +15,16 @@
 
 static int returned; /* counts {:returned, …} infos; `reason` is that of the last */
 static char reason[32];
-static int crashes; /* remaining crashes, shared by all accounts */
+static int crashes; /* the number of further handlers that will crash, in any account */
 
 static int account_post_nested(mesh_process *self, mesh_request r, int64_t levels)
 {
     mesh_buf nested;
     mesh_buf_init(&nested);
     for (int64_t i = 0; i < levels; i++)
-        assert_int_equal(mesh_buf_append(&nested, (const uint8_t[]){104, 1}, 2), MESH_OK); /* a tuple of one */
-    assert_int_equal(mesh_buf_append(&nested, (const uint8_t[]){106}, 1), MESH_OK);        /* [] */
+        /* The header of a tuple with one element. */
+        assert_int_equal(mesh_buf_append(&nested, (const uint8_t[]){104, 1}, 2), MESH_OK);
+    assert_int_equal(mesh_buf_append(&nested, (const uint8_t[]){106}, 1), MESH_OK); /* the empty list */
     r.payload = (mesh_term){.data = nested.data, .len = nested.len};
     const int rc = mesh_post(self, &r);
     mesh_buf_fini(&nested);
@@ -42,7 +43,7 @@ static int account_call(mesh_process *self, void *state, mesh_from from, mesh_te
             rc = mesh_postf(self, &r, "~i", n);
         return rc == MESH_OK ? mesh_replyf(from, "~i", *cents) : rc;
     }
-    if (mesh_match(message, "{:note, ~b}", &to) == MESH_OK) { /* to a module that is not durable */
+    if (mesh_match(message, "{:note, ~b}", &to) == MESH_OK) { /* the receiver's module is not durable */
         r.module = "Note";
         r.id = to;
         int rc = mesh_post(self, &r);
@@ -212,7 +213,7 @@ TEST(a_post_that_always_crashes_is_returned)
     struct bank b;
     bank_open(&b);
     crashes = 8;
-    say(&b, "a", "{:send, \"b\", 5, 3}"); /* the two later posts arrive */
+    say(&b, "a", "{:send, \"b\", 5, 3}"); /* the two later posts still arrive */
     mesh_test_advance(120000);
     assert_int_equal(crashes, 0);
     assert_int_equal(returned, 1);
@@ -339,7 +340,10 @@ TEST(a_sender_in_the_only_place_reaches_its_receiver)
     bank_close(&b);
 }
 
-/* "b" takes the spare place. Both senders then wait for a capability, so that they retry at the same moments. */
+/*
+ * The node allows one process, and "b" takes the one spare place. Both senders then wait for the same capability, so
+ * that they retry at the same moments.
+ */
 TEST(senders_in_all_places_do_not_retry_in_lockstep)
 {
     struct bank b;

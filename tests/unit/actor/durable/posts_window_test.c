@@ -1,4 +1,7 @@
-/* The window of posts on the test kit's clock: posts to one receiver share commits, and keep their promises. */
+/*
+ * Tests of the window of posts in flight, on the test kit's clock. Posts to one receiver share commits without losing
+ * their delivery guarantees.
+ */
 #include "unit/actor/durable/posts_scene.h"
 
 #include "actor/durable/posts/posts_queues.h"
@@ -15,7 +18,7 @@ static int begin_with_small_mailbox(void **state)
     return scene_begin_with(128);
 }
 
-/* Returns the commits from the sender's step until the last post is deleted. */
+/* Sends POSTS posts, and returns the number of commits from the sender's step until the last post is deleted. */
 static uint32_t deliver_all(void)
 {
     const uint32_t before = fake.commits;
@@ -53,7 +56,7 @@ TEST(a_returned_post_holds_up_its_followers_only_briefly)
     assert_int_equal(scene.returned, 1);
 }
 
-/* ---- After a death without a report ---- */
+/* ---- After a node has died without a crash report ---- */
 
 static void begin_markers(void)
 {
@@ -117,7 +120,8 @@ TEST(followers_do_not_delay_the_callers_of_a_slow_receiver)
     scene.slow_from = 0;
     mesh_test_advance(SETTLE_MS);
     assert_int_equal(count_handled(), 3 * POSTS);
-    assert_in_range(count_retries(), POSTS_WINDOW_MAX / 2, 2 * POSTS); /* the skipped followers */
+    /* The retries are those of pipelined posts that the receiver has skipped. */
+    assert_in_range(count_retries(), POSTS_WINDOW_MAX / 2, 2 * POSTS);
 }
 
 /* ---- The receiver's rule ---- */
@@ -129,7 +133,10 @@ static void keep_reply(void *context, const uint64_t tags[2], int error, const m
     mesh_inspect_text(result->value, context, REPLY_SIZE);
 }
 
-/* Queues a post of the sender "x". reply: REPLY_SIZE bytes. predecessor 0: as the head of its queue. */
+/*
+ * Queues a post of the sender "x" at the receiver. `reply` has room for REPLY_SIZE bytes. A `predecessor` of 0 sends
+ * the post as the head of its queue.
+ */
 static int offer(void *reply, int number, int predecessor, bool withdrawn)
 {
     struct incoming_request request = {

@@ -1,4 +1,7 @@
-/* Reads from a database share their queries: those of many processes, and those of one process's waiting messages. */
+/*
+ * Tests that reads from a database are batched into shared queries: both the reads of many processes, and those for the
+ * waiting messages of one process.
+ */
 #include "support/check.h"
 
 #include <mesh.h>
@@ -25,8 +28,8 @@ static struct fake fake;
 static struct store *front;
 static mesh_node *node;
 static int answered, failed;
-static int64_t sum;                 /* of the answers */
-static int querying, most_querying; /* threads */
+static int64_t sum;                 /* the sum of all replies */
+static int querying, most_querying; /* the number of threads that are in a query, and its peak */
 
 /* ---- Counters ---- */
 
@@ -143,7 +146,7 @@ static void start_counting(void)
     sum = answered = failed = most_querying = 0;
 }
 
-/* Ends all processes, as a move does. */
+/* Passivates all processes, as a move of their shards does, and resets the counters. */
 static void move(void)
 {
     mesh_test_advance(1000);
@@ -162,7 +165,7 @@ static void on_answer(void *context, int error, const mesh_result *result)
     sum += n;
 }
 
-/* Sends {action, number}. id NULL: the number is the id. */
+/* Sends {action, number} to the process `id`. If `id` is NULL, the id is made from the number. */
 static void send_one(const char *id, const char *action, int64_t number, bool has_key)
 {
     char text[24];
@@ -202,7 +205,7 @@ static const char *count_of(const char *id)
 
 /* ---- Loads ---- */
 
-/* There are more of them than slots for loads on threads. */
+/* Checks that processes which start together share their loads. There are more processes than load slots. */
 static void expect_shared_loads(bool is_durable)
 {
     enum { IDS = 300 };
@@ -224,13 +227,16 @@ TEST(snapshots_share_their_loads)
     expect_shared_loads(false);
 }
 
-/* The store's readers and its commit have seven threads, and the queries of tags one per worker and two more. */
+/*
+ * At most ten threads may query: seven for the store's readers and its commit, and for the queries of tags one for each
+ * worker and two more.
+ */
 TEST(the_slots_of_queued_loads_allow_no_further_threads)
 {
     enum { IDS = 300 };
     begin_with((mesh_node_options){.workers = 1, .max_threads = 4}, true);
     start_counting();
-    fake.batch_max = 16; /* so that loads end while queries wait */
+    fake.batch_max = 16; /* small batches let some loads end while queries still wait */
     send_all(NULL, "find", 0, IDS, false);
     await_answers(IDS);
     assert_int_equal(answered, IDS);
@@ -286,7 +292,7 @@ TEST(queued_loads_fail_with_the_query_that_they_waited_for)
 
 /* ---- Keys and marks ---- */
 
-/* Leaves the process "a" with 100 keys, of which it loads one. */
+/* Leaves the process "a" passivated with 100 idempotency keys. Its next start loads only one of them. */
 static void begin_with_keys(void)
 {
     begin();
@@ -306,7 +312,7 @@ TEST(waiting_calls_share_the_lookup_of_their_keys)
     assert_in_range(fake.finds, 1, 4);
 }
 
-/* The store lacks each key when it is first asked, and has it after the eviction. */
+/* Each key is absent from the store at its first lookup, but is stored by the time it is evicted from the cache. */
 TEST(an_evicted_key_does_not_count_as_absent)
 {
     const uint32_t usual = keys_cached;
@@ -316,7 +322,7 @@ TEST(an_evicted_key_does_not_count_as_absent)
         start_counting();
         send_all("a", "add", 100 + 10 * round, 150, true);
         await_answers(50 - 10 * round);
-        mesh_test_advance(1000); /* the filter is built, so a new key evicts the others without a lookup */
+        mesh_test_advance(1000); /* the Bloom filter is then built, so a new key evicts the others without a lookup */
         send_one("a", "add", 150 + round, true);
         await_answers(51 - 10 * round);
     }
@@ -352,15 +358,19 @@ TEST(waiting_posts_share_the_lookup_of_their_marks)
 TEST(a_start_keeps_few_marks)
 {
     begin();
-    send_one("total", "post", 0, false); /* to itself, so it has a number and a mark */
+    send_one("total", "post", 0, false); /* a post to itself gives "total" a sequence number and a mark */
     move();
     assert_string_equal(mesh_test_call(node, "test", "Counter", "total", ":marks"), "2");
     send_all(NULL, "post", 0, 300, false);
     move();
-    assert_string_equal(mesh_test_call(node, "test", "Counter", "total", ":marks"), "17"); /* with its number */
+    /* The count includes the row of its own sequence number. */
+    assert_string_equal(mesh_test_call(node, "test", "Counter", "total", ":marks"), "17");
     assert_int_equal(fake.finds, 0);
 
-    /* A sender whose rows are deleted uses its first number again, which makes a duplicate. */
+    /*
+     * A sender whose rows are deleted uses its first sequence number again, so the receiver drops that post as a
+     * duplicate.
+     */
     fake_write(&fake, &(struct store_id){mesh_str("test"), mesh_str("Counter"), mesh_str("00007")},
                (struct store_version){0}, (mesh_bytes){0});
     send_one(NULL, "post", 7, false);

@@ -1,6 +1,7 @@
-/* Tests that reclaiming the rows of a forgotten sender deletes nothing that a node has begun to use meanwhile.
- *
- * The check for nodes runs between the scan and the deletion, so the tests play the node there. */
+/*
+ * Tests that reclaiming the rows of a forgotten sender deletes nothing that a node has begun to use meanwhile.  The
+ * check for running nodes comes between the scan and the deletion, so the tests simulate a node's writes in that check.
+ */
 
 #include "actor/durable/posts/posts_reclaim.h"
 #include "actor/durable/posts/posts_rows.h"
@@ -8,7 +9,7 @@
 #include "support/store/folder.h"
 #include "support/store/steps.h"
 
-enum { LONG_MS = 60000, MANY_SENDERS = STORE_MARKS_LOADED / 2 + 10 /* more than a page */ };
+enum { LONG_MS = 60000, MANY_SENDERS = STORE_MARKS_LOADED / 2 + 10 /* more senders than fit in one page */ };
 
 static void count_mark(void *context, const struct store_row *row)
 {
@@ -37,7 +38,10 @@ static void save_mark(struct store *store, const char *id, mesh_bytes sender)
     step_save(store, &save, MESH_OK);
 }
 
-/* Saves what a handled post leaves: the number of the sender, which has no state, and the mark of "receiver". */
+/*
+ * Saves the rows that a handled post leaves: the sequence number of the sender, which has no state, and the mark of
+ * "receiver" for that sender.
+ */
 static void save_post(struct store *store, const char *sender)
 {
     char key[POSTS_KEY_BYTES];
@@ -78,7 +82,7 @@ static int find_a_node(struct store *store, mesh_reason *why)
     return MESH_ESTUCK;
 }
 
-/* The node may hold a duplicate of a post that has been acknowledged. */
+/* A node that has started may still hold a duplicate of an acknowledged post, which only the mark would stop. */
 TEST(nothing_is_deleted_once_a_node_has_started)
 {
     assert_int_equal(reclaim(*state, find_a_node), MESH_ESTUCK);
@@ -108,7 +112,7 @@ static int post_again_after_the_marks(struct store *store, mesh_reason *why)
     return marks_of(store, "receiver", &(struct store_version){0}) == 0 ? post_again(store, why) : MESH_OK;
 }
 
-/* Without the number, the sender's next post would be dropped as a duplicate. */
+/* Without its stored sequence number, the sender's next post would be dropped as a duplicate. */
 TEST(a_number_that_has_advanced_stays)
 {
     assert_int_equal(reclaim(*state, post_again_after_the_marks), MESH_ESTUCK);

@@ -1,5 +1,7 @@
-/* The fate of each kind of durable step whose save has a permanent error. The tests run in the test kit, with a fake
- * store that cannot save a negative state. */
+/*
+ * Tests what happens to each kind of durable step if its save fails with a permanent error. The tests run in the test
+ * kit, with a fake store that cannot save a negative state.
+ */
 #include "support/check.h"
 
 #include <mesh.h>
@@ -26,7 +28,7 @@ static mesh_request request_to(const char *id)
     return (mesh_request){.capability = "office", .module = "Clerk", .id = mesh_str(id)};
 }
 
-/* Sets 20 reminders for one moment, of which one spoils the state. */
+/* Sets 20 reminders for the same time. The handler of one of them makes the state unsavable. */
 static int set_reminders(mesh_process *self)
 {
     int rc = MESH_OK;
@@ -35,7 +37,7 @@ static int set_reminders(mesh_process *self)
     return rc;
 }
 
-/* Posts until that is refused, and counts the posts in the state. */
+/* Posts until the limit refuses a post, and counts the accepted posts in the state. */
 static int post_many(mesh_process *self, int64_t *count)
 {
     const mesh_request to = request_to("b");
@@ -166,7 +168,10 @@ TEST(a_call_fails_with_the_cause_and_those_in_its_save_pass)
     assert_int_equal(discarded("cast") + discarded("info") + discarded("state"), 0);
 }
 
-/* The counter has an alert and a finding. The store counts as healthy, since its commits succeed. */
+/*
+ * An alert and a finding depend on the counter save_failures. The store itself counts as healthy, since its commits
+ * succeed.
+ */
 TEST(a_failed_save_is_counted)
 {
     assert_string_equal(call("a", ":add"), "1");

@@ -23,14 +23,17 @@
 
 enum { HEARD_MAX = 64, KEY_MS = 7200000 };
 
-/* What has come, in all processes: when, the time that it names, and how many were missed. */
+/*
+ * The reminders that have fired, in all processes: the time of the firing, the scheduled time, and the number of missed
+ * repeats.
+ */
 static struct {
     uint64_t now_ms, at_ms, missed;
     char id[8], name[8];
 } heard[HEARD_MAX];
 static int count, crashes;
 
-static uint64_t begun_ms; /* times are told from here */
+static uint64_t begun_ms; /* the start of the test, to which its times are relative */
 
 static int diary_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
@@ -81,7 +84,7 @@ struct shelf {
     struct fake fake;
     struct store *store;
     mesh_node *node;
-    bool apart; /* no other node knows of it */
+    bool apart; /* the node does not join the cluster */
 };
 
 static void shelf_start_as(struct shelf *s, const char *name)
@@ -154,7 +157,7 @@ static struct {
     uint64_t fired, last_ms, reads;
 } crowd;
 
-/* Sets as many reminders as a process may have, in no order, two for each time. */
+/* Sets the maximum number of reminders, in a scrambled order, with two reminders for each time. */
 static int crowd_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
     int rc = MESH_OK;
@@ -196,18 +199,18 @@ TEST(firing_does_not_search_all_reminders_of_the_process)
     shelf_close(&s);
 }
 
-/* Reminders that are due together, while each commit takes 5 ms. */
+/* The state of the tests of a burst: BURST reminders are due together, and each commit takes 5 ms. */
 enum { BURST = 50 };
 
 static struct {
     enum { BURST_PLAIN, BURST_READS_KEY, BURST_BLOCKS, BURST_LAST_BLOCKS } manner;
     struct fake *fake;
     uint64_t every_ms;
-    bool stops;    /* a reminder is cancelled at its first repeat */
-    int64_t fails; /* this reminder fails once */
+    bool stops;    /* each reminder is cancelled at its first repeat */
+    int64_t fails; /* the number of a reminder whose handler fails once */
     uint32_t runs;
     int64_t order[2 * BURST];
-    uint8_t saved; /* the stored count of runs, as the last blocking work has found it */
+    uint8_t saved; /* the number of runs in the stored state, as the last blocking function has read it */
 } burst;
 
 static int burst_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
@@ -223,7 +226,7 @@ static int burst_call(mesh_process *self, void *state, mesh_from from, mesh_term
 static void note_saved_runs(void *fake)
 {
     static const struct store_id of = {{"home", 4}, {"Burst", 5}, {"a", 1}};
-    burst.saved = (uint8_t)fake_state(fake, &of, &(struct store_version){0})[1]; /* after the tag */
+    burst.saved = (uint8_t)fake_state(fake, &of, &(struct store_version){0})[1]; /* byte 0 is the term's tag */
 }
 
 static int burst_info(mesh_process *self, void *state, mesh_term message)
@@ -276,7 +279,7 @@ static void burst_open(struct shelf *s, bool shared)
     s->fake.commits = 0;
 }
 
-/* Each reminder has had one effect. */
+/* Checks that each reminder has changed the state exactly once, and closes the fixture. */
 static void burst_close(struct shelf *s)
 {
     assert_int_equal(mesh_passivate(s->node, "home", 0, NULL), MESH_OK);
@@ -321,7 +324,7 @@ TEST_WITH(a_failed_reminder_keeps_the_unsaved_steps_before_it, burst_reset, NULL
     burst_close(&s);
 }
 
-/* The activation is stale, so all that it runs is run again. */
+/* Another writer makes the activation stale, so its saves are refused and each handler that it has run is run again. */
 TEST_WITH(only_one_outside_effect_is_repeated_after_a_refused_save, burst_reset, NULL)
 {
     static const struct store_id of = {{"home", 4}, {"Burst", 5}, {"a", 1}};
@@ -369,12 +372,16 @@ TEST_WITH(a_repeat_waits_for_the_save_of_the_previous_one, burst_reset, NULL)
     shelf_close(&s);
 }
 
-/* Each order sets the same reminder again, whose handler charges the orders in the state. */
+/*
+ * The state of the tests with a shop. Each order sets the same reminder again, and the reminder's handler charges the
+ * orders that the process's state counts.
+ */
 static struct {
     struct fake *fake;
     uint64_t at_ms, every_ms;
-    bool sets_once;            /* only the first order after a charge sets it */
-    uint64_t charged, unsaved; /* orders */
+    bool sets_once; /* only the first order after a charge sets the reminder */
+    /* The numbers of orders that were charged, and that were charged before they were saved. */
+    uint64_t charged, unsaved;
 } shop;
 
 static int shop_order(mesh_process *self, void *state, mesh_term message)
@@ -389,7 +396,8 @@ static int shop_charge(mesh_process *self, void *state, mesh_term message)
 {
     static const struct store_id of = {{"home", 4}, {"Shop", 4}, {"a", 1}};
     (void)self, (void)message;
-    const char *saved = fake_state(shop.fake, &of, &(struct store_version){0}); /* a tag and one byte */
+    /* The saved state is a tag and one byte. */
+    const char *saved = fake_state(shop.fake, &of, &(struct store_version){0});
     shop.charged = *(uint64_t *)state;
     shop.unsaved += shop.charged - (saved[0] != '\0' ? (uint8_t)saved[1] : 0u);
     return MESH_OK;
@@ -428,7 +436,7 @@ TEST(a_reminder_fires_after_the_saves_of_earlier_steps)
     }
 }
 
-/* A backlog of three pages. Most of it is of a module that no node has, which costs no activations. */
+/* The backlog fills three pages. Most of its rows belong to a module that no node has, so they start no processes. */
 enum { BACKLOG = 2 * STORE_DUE_MAX + 100, SERVED = 600 };
 
 static uint32_t backlog_fired;
@@ -458,7 +466,7 @@ static void write_backlog(struct fake *f)
 
 static uint32_t first_poll;
 
-/* The second page takes until processes of the first are being woken. */
+/* Delays the query for the second page until the reminders of the first page begin to fire. */
 static bool delay_second_page(struct fake *f)
 {
     struct simulation *s = simulation_here();
@@ -485,11 +493,12 @@ TEST(a_poll_that_pauses_lists_each_page_once)
     due_poll_soon(&s.node->runtime);
     mesh_test_advance(1000);
     assert_int_equal(backlog_fired, SERVED + 1);
-    assert_int_equal(s.fake.polls - first_poll, 3 + 2); /* and the query for recent work, and the scan for posts */
+    /* Three pages, the query for recent work, and the scan for posts. */
+    assert_int_equal(s.fake.polls - first_poll, 3 + 2);
     shelf_close(&s);
 }
 
-/* Hours later nobody runs but the node. */
+/* The reminders are due hours later, when the node is running but their processes are not. */
 TEST(reminders_wake_a_passivated_process)
 {
     struct shelf s = {.apart = false};
@@ -520,7 +529,7 @@ TEST(reminders_survive_a_node_restart)
     mesh_test_crash(s.node);
     mesh_test_advance(100000);
     assert_int_equal(count, 1);
-    shelf_start(&s); /* at 115 s */
+    shelf_start(&s); /* the node restarts at 115 s */
     mesh_test_advance(10000);
     assert_int_equal(count, 4);
     for (int i = 1; i < 3; i++)
@@ -532,7 +541,7 @@ TEST(reminders_survive_a_node_restart)
     shelf_close(&s);
 }
 
-/* The node that was told of them is killed, and another one takes half of the shards. */
+/* The node on which the reminders were set is killed, and another node takes half of the shards. */
 TEST(reminders_move_with_their_shards)
 {
     struct shelf s = {.apart = false}, others[2] = {{.apart = false}};
@@ -573,7 +582,7 @@ TEST(reminders_move_with_their_shards)
     fake_fini(&s.fake);
 }
 
-/* The process lives here, and another node has set it a reminder meanwhile. */
+/* While the process is active on this node, another node runs it too, and sets a reminder for it. */
 TEST(a_stale_activation_does_not_block_reminders)
 {
     struct shelf s = {.apart = false}, other = {.apart = true};
@@ -594,7 +603,7 @@ TEST(a_stale_activation_does_not_block_reminders)
     fake_fini(&other.fake);
 }
 
-/* Another node has changed the process, and left its reminder. */
+/* Another node overwrites the process's state but keeps its reminder, so the save after the first firing is refused. */
 TEST(a_reminder_fires_again_after_a_refused_save)
 {
     static const struct store_id of = {{"home", 4}, {"Diary", 5}, {"a", 1}};
@@ -622,7 +631,10 @@ TEST(reminders_follow_a_step_of_the_clock)
     shelf_close(&s);
 }
 
-/* Sets a reminder by a clock that is skew_ms ahead. Returns how far the watermark is then ahead of the right time. */
+/*
+ * Sets a reminder while the node's clock is skew_ms ahead. Returns how far the stored watermark is then ahead of the
+ * true time.
+ */
 static int64_t set_with_skew(struct shelf *s, int64_t skew_ms)
 {
     uint64_t watermark_ms = 0;
@@ -638,7 +650,8 @@ TEST(the_watermark_shows_a_clock_that_was_ahead_for_a_day)
     enum { AHEAD_MS = 3 * WATERMARK_KEPT_MS };
     struct shelf s = {0};
     shelf_open(&s, false);
-    assert_true(set_with_skew(&s, 0) == -(int64_t)clock_wall_ms()); /* none in the test kit */
+    /* By default, a node in the test kit writes no watermark. */
+    assert_true(set_with_skew(&s, 0) == -(int64_t)clock_wall_ms());
     mesh_test_advance(1);
     s.node->durable.watermark.is_written = true;
     assert_true(set_with_skew(&s, 0) == 0);
@@ -682,7 +695,9 @@ static void count_keys(void *context, const struct store_row *row)
     *(int *)context += row->part == STORE_KEY;
 }
 
-/* Nobody calls a process any more: its keys go all the same, and it does not stay awake for that. */
+/*
+ * The keys of a process that is no longer called are still deleted, and the process does not stay in memory for that.
+ */
 TEST(expired_keys_are_deleted_from_the_store)
 {
     static const struct store_id of = {{"home", 4}, {"Diary", 5}, {"a", 1}};

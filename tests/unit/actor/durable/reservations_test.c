@@ -1,5 +1,7 @@
-/* The reserved posts of a `.short_lived` module, on one node and the test kit's clock: they leave no rows, and each is
- * handled exactly once, whichever copies and replies arrive late. */
+/*
+ * Tests of the posts of a `.short_lived` module, which use reservations. They leave no rows, and each is handled
+ * exactly once, whichever copies and replies arrive late. The tests use one node and the test kit's clock.
+ */
 #include "support/check.h"
 
 #include <inttypes.h>
@@ -28,9 +30,9 @@ enum { LONG_MS = 120000 };
 
 /* ---- An order posts a digit to the ledger "l", whose state is the digits that it has handled, in order ---- */
 
-static int failures; /* that the ledger's handler has yet to return */
+static int failures; /* the number of further times that the ledger's handler will fail */
 static int returned;
-static uint64_t order_number; /* the process of the last order */
+static uint64_t order_number; /* the actor number of the last order process that was called */
 static char attempt_key[MESH_ATTEMPT_KEY_SIZE], return_key[MESH_ATTEMPT_KEY_SIZE];
 
 static int order_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
@@ -164,7 +166,8 @@ static void assert_handled(const char *digits)
 
 static int count_row(void *context, const struct store_scanned *found)
 {
-    *(int *)context += *(const char *)found->of.capability.data != '\0'; /* not the system rows */
+    /* System rows have an empty capability, and are not counted. */
+    *(int *)context += *(const char *)found->of.capability.data != '\0';
     return MESH_OK;
 }
 
@@ -176,7 +179,7 @@ static int stored_rows(void)
     return count;
 }
 
-static uint64_t post_number; /* of the row that stored_post has found last */
+static uint64_t post_number; /* the number of the post that stored_post has found last */
 
 static void keep_post(void *context, const struct store_row *row)
 {
@@ -206,7 +209,7 @@ TEST_WITH(forgotten_orders_leave_no_rows, with_file_store, end)
     tell("b", "{4, true}");
     mesh_test_advance(2000);
     assert_handled("1234");
-    assert_int_equal(stored_rows(), 1); /* the ledger's state */
+    assert_int_equal(stored_rows(), 1); /* only the ledger's state is left */
 }
 
 TEST(an_id_that_is_used_again_gets_new_attempt_keys)
@@ -249,7 +252,7 @@ TEST(each_returned_post_has_its_own_attempt_key)
     assert_string_not_equal(return_key, first);
 }
 
-/* An operator who drops a post by its name must not hit a later one. */
+/* An operator drops a post by its name, so a later post must not reuse that name. */
 TEST(a_later_post_has_another_name)
 {
     failures = 1;
@@ -278,7 +281,7 @@ TEST(posts_stay_in_order_when_the_module_changes)
     assert_handled("1234");
 }
 
-/* ---- The test plays the sender ---- */
+/* ---- The test acts as the sender ---- */
 
 static void keep_reply(void *context, const uint64_t tags[2], int error, const mesh_result *result)
 {
@@ -289,7 +292,10 @@ static void keep_reply(void *context, const uint64_t tags[2], int error, const m
         snprintf(context, 64, "%s", mesh_error_name(error));
 }
 
-/* Sends a message of the order "a" for the post with this tag, which is also its payload. Returns the reply. */
+/*
+ * Sends the ledger one phase of a post of the order "a". `tag` identifies the post, and is also its payload. Returns
+ * the printed reply.
+ */
 static const char *send_phase(uint64_t tag, bool withdrawn, const char *phase)
 {
     static char reply[64];
@@ -323,7 +329,7 @@ TEST(delayed_copies_are_not_handled)
     assert_string_equal(again, nonce);
     assert_string_equal(send_phase(1, false, nonce), "nil");
     assert_string_equal(send_phase(1, false, nonce), "nil");
-    assert_string_equal(send_phase(1, true, nonce), "nil"); /* too late to take it back */
+    assert_string_equal(send_phase(1, true, nonce), "nil"); /* the post was handled, so it is too late to withdraw it */
     reserve(1, again);
     assert_string_equal(send_phase(1, false, nonce), "nil");
     assert_handled("1");
@@ -351,7 +357,7 @@ TEST(a_delayed_release_spares_the_next_post_of_that_id)
     assert_int_equal(returned, 1);
     tell("a", "{2, false}");
     mesh_test_settle();
-    assert_int_equal(failures, 0); /* it waits for its second attempt */
+    assert_int_equal(failures, 0); /* the post has failed once, and waits for its second attempt */
     assert_string_equal(send_phase(tag, false, ":release"), ":refused");
     mesh_test_advance(LONG_MS);
     assert_handled("2");
@@ -359,7 +365,8 @@ TEST(a_delayed_release_spares_the_next_post_of_that_id)
 
 TEST(an_invalid_phase_is_rejected)
 {
-    assert_string_equal(send_phase(1, false, "0"), "MESH_EBADTERM"); /* which a missing reservation has as its nonce */
+    /* 0 is invalid, since it is the nonce of a missing reservation. */
+    assert_string_equal(send_phase(1, false, "0"), "MESH_EBADTERM");
     assert_string_equal(send_phase(1, false, ":other"), "MESH_EBADTERM");
     assert_handled("0");
 }
@@ -395,7 +402,7 @@ TEST(other_attempt_rows_do_not_count_as_reservations)
     rows_free(rows);
 }
 
-/* ---- The test plays a receiver whose replies are late ---- */
+/* ---- The test acts as a receiver whose replies are late ---- */
 
 static struct {
     enum posts_phase phase;
@@ -411,7 +418,10 @@ static void send_late_reply(void)
         late.count += signal_push(&node->runtime, NULL, order_number, &late.reply) == MESH_OK;
 }
 
-/* Runs a post to its end. While it is in this phase, its sender gets the event after each commit. */
+/*
+ * Runs a post to its end. While the post is in `phase`, its sender gets `event` with the reply `text` after each
+ * commit.
+ */
 static void post_with_late_reply(enum posts_phase phase, uint64_t event, const char *text)
 {
     mesh_buf reply;
@@ -427,7 +437,10 @@ static void post_with_late_reply(enum posts_phase phase, uint64_t event, const c
     mesh_buf_fini(&reply);
 }
 
-/* It comes from a reservation that a delayed :reserve has made. The receiver would take its copies for duplicates. */
+/*
+ * The late nonce comes from a second reservation, which a delayed :reserve has made. If the sender used it, the
+ * receiver would drop the copies of the post as duplicates.
+ */
 TEST(a_late_nonce_is_ignored)
 {
     failures = 1;
@@ -435,7 +448,7 @@ TEST(a_late_nonce_is_ignored)
     assert_handled("1");
 }
 
-/* It answers a copy that the release has overtaken. */
+/* The late acknowledgement answers a copy of the post that the sender's :release has overtaken. */
 TEST(a_late_acknowledgement_does_not_hide_a_refusal)
 {
     failures = 2;

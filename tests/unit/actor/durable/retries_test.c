@@ -44,14 +44,14 @@ static struct {
     uint64_t began_ms;
     struct run runs[RUNS_MAX];
     int run_count;
-    int callbacks;    /* of init, restore, snapshot and terminate */
-    int waiting_logs; /* lines about a waiting post */
-    int retries_left; /* for the payload :later */
-    int repeats_left; /* for the payload :again */
-    bool fixed;       /* no handler fails */
-    bool cancels;     /* a fixed handler cancels the reminder "r" */
+    int callbacks;    /* the number of calls of init, restore, snapshot and terminate */
+    int waiting_logs; /* the number of log lines about a waiting post */
+    int retries_left; /* the number of further retries that the payload :later asks for */
+    int repeats_left; /* the number of further repeats of the payload :again */
+    bool fixed;       /* if set, no handler fails */
+    bool cancels;     /* if set with `fixed`, the handler cancels the reminder "r" */
     bool restore_fails, snapshot_fails;
-    bool restore_reminds; /* sets the reminder "r" with the payload :bad */
+    bool restore_reminds; /* if set, restore sets the reminder "r" with the payload :bad */
     void (*on_restore)(mesh_process *self);
     char init_arg[16];
 } t;
@@ -62,7 +62,7 @@ static bool is(mesh_term term, const char *text)
     return strcmp(mesh_inspect_text(term, printed, sizeof printed), text) == 0;
 }
 
-/* Counts itself in the state, and then does what the payload says. */
+/* Handles a saved message: records the run, counts it in the state, and then does what the payload says. */
 static int handle_saved(mesh_process *self, int64_t *count, mesh_term payload, bool returned, uint64_t at_ms)
 {
     char printed[48];
@@ -87,12 +87,13 @@ static int handle_saved(mesh_process *self, int64_t *count, mesh_term payload, b
         mesh_result_release(&result);
         return rc;
     }
-    if (is(payload, ":signal") || is(payload, ":hang")) { /* as the crash report of a node that dies */
+    /* Blames the message, as the crash report of a dying node does. */
+    if (is(payload, ":signal") || is(payload, ":hang")) {
         quarantine_blame(self->runtime, self->actor->class, mesh_id(self), self->coroutine->saved_message, "SIGSEGV",
                          0);
         return mesh_retry_after(self, 0);
     }
-    if (is(payload, ":kill")) { /* the step is never saved, and nothing runs until the restart */
+    if (is(payload, ":kill")) { /* simulates a kill: the step is never saved, and nothing runs until the restart */
         t.fake.dead = true;
         atomic_store(&self->runtime->stopping, true);
         return MESH_OK;
@@ -206,7 +207,7 @@ static void restart_node(bool unclean)
         quarantine_note_unclean(&t.node->runtime);
 }
 
-/* The state of a case is NULL for a file-like store. */
+/* Sets up a test. *state is NULL if the test runs with a file-like store. */
 static int set_up(void **state)
 {
     memset(&t, 0, sizeof t);
@@ -262,7 +263,7 @@ static int runs_of(const char *what)
     return count;
 }
 
-/* All runs with this payload have one key, and are numbered from 1. */
+/* Asserts that this payload has run `count` times, with one attempt key and with attempt numbers from 1. */
 static void expect_attempts(const char *what, int count)
 {
     assert_int_equal(runs_of(what), count);
@@ -277,9 +278,9 @@ static void expect_attempts(const char *what, int count)
 
 struct stored {
     struct store_version version;
-    int count[STORE_DEAD_LETTER + 1]; /* by part; without the attempt row that has no name */
-    char reason[LETTER_REASON_SIZE];  /* of the last dead letter, or else attempt */
-    uint8_t name[32], value[256];     /* of that dead letter */
+    int count[STORE_DEAD_LETTER + 1]; /* the number of rows of each part, without the unnamed attempt row */
+    char reason[LETTER_REASON_SIZE];  /* the reason in the last dead letter, or else in the last attempt row */
+    uint8_t name[32], value[256];     /* the name and value of that dead letter's row */
     size_t name_len, value_len;
 };
 
@@ -349,7 +350,7 @@ TEST_RUNS(a_failing_reminder_becomes_a_dead_letter, BOTH_STORES)
     call("x", "{:remind, :r, 500, 0, :bad}");
     mesh_test_advance(2000);
     expect_letters("x", 1, 0, ":MESH_EINVAL");
-    restart_node(false); /* the count is saved */
+    restart_node(false); /* the number of attempts survives the restart */
     mesh_test_advance(600000);
     expect_attempts(":bad", 9);
     for (int i = 1; i < 9; i++) {
@@ -402,10 +403,10 @@ TEST_RUNS(a_failed_snapshot_is_an_attempt_and_a_failed_start_is_not, BOTH_STORES
     restart_node(false);
     t.restore_fails = true;
     mesh_test_advance(600000);
-    assert_in_range(t.callbacks, 20, 40); /* the delay grows */
+    assert_in_range(t.callbacks, 20, 40); /* the delay between the starts grows */
     expect_letters("x", 1, 0, "{:restore, :MESH_EINVAL}");
     t.restore_fails = false;
-    assert_string_equal(call("x", "nil"), "0"); /* no back-off */
+    assert_string_equal(call("x", "nil"), "0"); /* a call is not refused because of a back-off */
     mesh_test_advance(60000);
     expect_attempts(":unsavable", 3);
     expect_letters("x", 0, 1, ":MESH_ETOOBIG");
@@ -447,7 +448,7 @@ TEST_RUNS(a_handler_that_outlasts_a_stop_is_no_death, BOTH_STORES)
         assert_int_equal(t.run_count, 2 * stops);
         assert_int_equal(mesh_node_begin_stop(t.node), MESH_OK);
         mesh_test_advance(200);
-        t.fake.dead = true; /* the program exits */
+        t.fake.dead = true; /* nothing more is saved, as if the program had exited */
         restart_node(true);
     }
     for (int i = 0; i < t.run_count; i++)
@@ -500,7 +501,10 @@ static void set_reminder_and_forget(const char *message)
     call("x", ":forget");
 }
 
-/* The id is used again, at last by a build without the flag. */
+/*
+ * The same id is used and forgotten five times, the last two times without `.short_lived`. All attempt keys must
+ * differ.
+ */
 TEST_RUNS(a_short_lived_process_needs_no_row_to_keep_its_keys_unique, BOTH_STORES)
 {
     t.module.short_lived = true;
@@ -529,7 +533,7 @@ TEST_RUNS(nor_after_failed_attempts_which_share_a_key, BOTH_STORES)
     assert_int_equal(stored("x").version.count, 0);
 }
 
-/* A build without the flag would give the next equal reminder the same key. */
+/* Without the row, a build without `.short_lived` would give the next equal reminder the same attempt key. */
 TEST_RUNS(but_it_does_for_a_reminder_that_was_set_without_the_flag, BOTH_STORES)
 {
     start_node();
@@ -541,7 +545,10 @@ TEST_RUNS(but_it_does_for_a_reminder_that_was_set_without_the_flag, BOTH_STORES)
     assert_int_not_equal(stored("x").version.count, 0);
 }
 
-/* Stored retries depend on it: after an upgrade, a provider must get the same key. */
+/*
+ * The attempt keys are fixed values, because a retry after an upgrade must give an external service the same key as
+ * before.
+ */
 TEST_RUNS(the_key_of_a_message_never_changes, BOTH_STORES)
 {
     start_node();
@@ -558,7 +565,7 @@ TEST_RUNS(a_reminder_and_its_post_are_sampled_like_a_request, BOTH_STORES)
     const struct span *batch;
     start_node();
     assert_int_equal(spans_create(2 * SPANS_BATCH, &spans), MESH_OK);
-    spans_close(spans); /* spans_await does not block */
+    spans_close(spans); /* once the queue is closed, spans_await does not block */
     t.node->runtime.spans = spans;
     for (uint32_t one_in = 0; one_in < 2; one_in++) {
         spans_configure(spans, SPANS_BATCH, spans_one_in(one_in));
@@ -630,7 +637,7 @@ TEST_RUNS(a_reminder_whose_save_is_refused_does_not_fire, BOTH_STORES)
     const struct store_id x = {mesh_str("c"), mesh_str("Subject"), mesh_str("x")};
     mesh_task *tasks[2];
     remind_behind_a_save(tasks);
-    fake_write(&t.fake, &x, (struct store_version){100, 1}, mesh_str("a\1")); /* the term 1 */
+    fake_write(&t.fake, &x, (struct store_version){100, 1}, mesh_str("a\1")); /* the bytes encode the term 1 */
     assert_int_equal(mesh_await(tasks[0], MESH_NO_TIMEOUT, NULL), MESH_OK);
     mesh_test_advance(5000);
     int result = MESH_OK;
@@ -672,7 +679,7 @@ TEST_RUNS(a_start_does_not_reset_the_attempts_of_a_reminder, BOTH_STORES)
     call("x", "{:remind, :r, 10, 0, :bad}");
     mesh_test_advance(500);
     call("x", "nil");
-    t.on_restore = NULL; /* the successor is saved */
+    t.on_restore = NULL; /* the reminder's successor is already saved */
     restart_node(false);
     mesh_test_advance(12000);
     expect_attempts(":bad", 3);
@@ -685,7 +692,7 @@ static void set_every_ten_seconds(mesh_process *self)
     assert_int_equal(mesh_remind_everyf(self, "r", 10000, "~i", t.callbacks / 8), MESH_OK);
 }
 
-/* The starts are for calls and for the reminder, and some of them change its message. */
+/* The process starts again for each call and each firing. Some of these starts change the reminder's message. */
 TEST_RUNS(a_repeating_reminder_keeps_its_phase_across_starts, BOTH_STORES)
 {
     start_sleepy_node(set_every_ten_seconds);
@@ -804,7 +811,7 @@ static const char *call_once(const char *id, const char *key)
     return printed;
 }
 
-/* Deletes the reminder of "x" as an earlier release completes it: without its attempt row. */
+/* Deletes the reminder of "x" but leaves its attempt row, as an earlier release does when it completes a reminder. */
 static void complete_reminder_as_an_earlier_release(void)
 {
     call("x", "{:remind, :r, 500, 0, :bad}");
@@ -953,7 +960,7 @@ TEST_RUNS(a_second_signal_gives_a_message_up, BOTH_STORES)
     retry_dead_letter("x");
     mesh_test_advance(UINT64_C(10) * QUARANTINE_MS);
     expect_letters("x", 0, 0, "");
-    assert_int_equal(stored("x").count[STORE_REMINDER], 1); /* it repeats again */
+    assert_int_equal(stored("x").count[STORE_REMINDER], 1); /* the reminder is stored, and so repeats again */
 }
 
 TEST_RUNS(a_suspect_that_hangs_delays_the_others_for_a_limited_time, BOTH_STORES)
@@ -982,7 +989,7 @@ TEST_RUNS(the_retry_of_a_stopped_reminder_can_cancel_it, BOTH_STORES)
     expect_letters("x", 0, 0, "");
 }
 
-/* Restarts the node as soon as a handler has "killed" it. */
+/* Advances the clock by `ms`, and restarts the node whenever a handler has simulated its death. */
 static void advance_with_restarts(uint64_t ms)
 {
     for (uint64_t i = 0; i < ms; i += 100) {
@@ -1005,7 +1012,7 @@ TEST_RUNS(notes_find_a_message_that_kills_its_node, BOTH_STORES)
     expect_letters("x", 0, 1, "its node died during an attempt");
 }
 
-/* The node dies before it can save that the handler has read the key. */
+/* The node dies before it can save the fact that the handler has read its attempt key. */
 TEST_RUNS(a_reminder_does_not_inherit_the_key_of_one_that_killed_its_node, BOTH_STORES)
 {
     start_node();

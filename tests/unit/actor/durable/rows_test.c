@@ -75,7 +75,10 @@ static void put(struct rows *rows, enum store_part part, const char *name)
     assert_int_equal(rows_put(rows, &row), MESH_OK);
 }
 
-/* Saves the step, and checks its rows: + or -, the part, and the name. */
+/*
+ * Saves the step, and checks the saved rows. `expected` has for each row + (put) or - (deleted), its part, and its
+ * name.
+ */
 static void expect_save(struct rows *rows, const char *expected)
 {
     char text[128] = "";
@@ -150,7 +153,7 @@ TEST(roll_backs_nest)
     assert_int_equal(rows->reminders.count, 1);
     rows_roll_back(rows, outer);
     assert_ptr_equal(rows_find(rows, STORE_REMINDER, mesh_str("a")), saved);
-    assert_int_equal(rows_count(rows, STORE_MARK), 0); /* an eviction is no change */
+    assert_int_equal(rows_count(rows, STORE_MARK), 0); /* an eviction is not a change, so nothing is saved */
     expect_save(rows, "");
     rows_free(rows);
 }
@@ -178,7 +181,7 @@ TEST(rows_that_an_earlier_release_has_outdated_are_dropped)
     expect_outdated(&rows_anchor, 1, 0, "-3@ ");
 }
 
-/* Changes of several steps are one save: of each name the last one counts. */
+/* The changes of several steps are merged into one save, which has only the last change of each row. */
 TEST(a_save_has_each_name_once)
 {
     struct rows *rows = rows_create((struct siphash_key){1, 2});
@@ -235,13 +238,13 @@ static void kept_close(struct kept *k)
     fake_fini(&k->fake);
 }
 
-/* Puts a key, a reminder and a mark, and answers how many keys there are. */
+/* Puts a key, a reminder and a mark, and replies with the number of keys. */
 static int put_rows(struct scene *s)
 {
     struct rows *rows = own_rows(s->self);
     struct store_row all[] = {row_of(STORE_KEY, s->arg, "v"), row_of(STORE_REMINDER, s->arg, "v"),
                               row_of(STORE_MARK, s->arg, "")};
-    all[1].due_ms = UINT64_C(1) << 60; /* never, in a test */
+    all[1].due_ms = UINT64_C(1) << 60; /* the reminder never becomes due during a test */
     int rc = MESH_OK;
     for (int i = 0; i < 3 && rc == MESH_OK; i++)
         rc = rows_put(rows, &all[i]);
@@ -254,7 +257,7 @@ static int put_and_crash(struct scene *s)
     return MESH_EINVAL;
 }
 
-/* Answers with a digit for each part that has rows: keys, reminders, marks. */
+/* Replies with 100 times the number of keys, plus 10 times that of reminders, plus that of marks. */
 static int count_rows(struct scene *s)
 {
     const struct rows *rows = own_rows(s->self);
@@ -285,7 +288,7 @@ TEST(rows_are_saved_and_loaded_with_their_process)
     struct kept k;
     kept_open(&k);
     assert_int_equal(act_number(k.node, "a", act_add, NULL), 1);
-    assert_int_equal(act_number(k.node, "a", put_rows, "one"), 1); /* the state is the same */
+    assert_int_equal(act_number(k.node, "a", put_rows, "one"), 1); /* this step changes only rows, not the state */
     assert_int_equal(k.fake.commits, 2);
     assert_int_equal(act_call(k.node, "a", put_and_crash, "two", NULL), MESH_ECRASHED);
     assert_int_equal(act_number(k.node, "a", count_rows, NULL), 111);
@@ -311,7 +314,7 @@ TEST(marks_survive_forget)
     assert_int_equal(act_number(k.node, "a", drop_all, NULL), 0);
     assert_int_equal(act_number(k.node, "a", forget, NULL), 0);
     fake_state(&k.fake, &of, &version);
-    assert_int_equal(version.count, 0); /* nothing is left of it */
+    assert_int_equal(version.count, 0); /* nothing of the process is left in the store */
     kept_close(&k);
 }
 
@@ -335,7 +338,7 @@ TEST(no_row_is_lost_between_saves)
     }
     assert_int_equal(act_number(k.node, "a", count_rows, NULL), 97 * 111);
     agent_passivate(k.node, 1);
-    assert_int_equal(act_number(k.node, "a", count_rows, NULL), 97 * 110 + 16); /* a start loads few marks */
+    assert_int_equal(act_number(k.node, "a", count_rows, NULL), 97 * 110 + 16); /* a start loads only 16 of the marks */
     const struct store_id of = {mesh_str("test"), mesh_str("Agent"), mesh_str("a")};
     int marks = 0;
     assert_int_equal(store_load(k.store, &of, &(struct store_version){0}, count_mark, &marks), MESH_OK);

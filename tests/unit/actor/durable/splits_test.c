@@ -1,4 +1,7 @@
-/* Where a durable step ends: only its handler's own code may split it, and an unfinished start is never saved. */
+/*
+ * Tests of where a durable step ends. Only the handler's own code may split a step, and an unfinished start is never
+ * saved.
+ */
 #include "support/check.h"
 
 #include <mesh.h>
@@ -17,7 +20,7 @@ struct counter {
 
 static struct {
     mesh_node *node;
-    const char *start; /* the script of init and restore */
+    const char *start; /* the script that init and restore run (see run_script) */
     mesh_pid ended, office;
     mesh_from from;
     mesh_task *task;
@@ -30,7 +33,7 @@ static int reply_later(mesh_node *node, void *arg)
     return mesh_replyf(t.from, ":done");
 }
 
-/* Nobody receives these messages. */
+/* Sends a message that has no receiver, with the function that the letter `how` selects. */
 static int send_to_nobody(mesh_process *self, char how)
 {
     const mesh_term nil = mesh_constant("nil");
@@ -52,8 +55,11 @@ static int send_to_nobody(mesh_process *self, char how)
     }
 }
 
-/* '+' counts, 'c' casts, '?' calls, 'b' blocks and '!' fails. By pid, 'g' casts, 's' sends and 'q' calls. 'o' casts to
- * another id, 't' leaves the reply to a task, and 'n' makes the snapshot fail. Capitals are those of send_to_nobody. */
+/*
+ * Runs a script with one operation per character. '+' counts, 'c' casts, '?' calls, 'b' blocks and '!' fails. 'g'
+ * casts, 's' sends and 'q' calls by pid. 'o' casts to another id, 't' leaves the reply to a task, and 'n' makes the
+ * snapshot fail. Capital letters are passed to send_to_nobody.
+ */
 static int run_script(mesh_process *self, struct counter *counter, mesh_bytes script)
 {
     const mesh_server server = mesh_server_pid(&t.office);
@@ -164,7 +170,10 @@ static int set_up(void **state)
 
 FIXTURE(set_up, end_test_kit)
 
-/* Runs the scripts of a start and a handler in a new activation. */
+/*
+ * Calls a new activation, whose start runs the script `start` and whose handler runs `handler`. Returns the printed
+ * reply.
+ */
 static const char *activate(const char *start, const char *handler)
 {
     char message[16];
@@ -234,7 +243,7 @@ static int count_casts_before(const char *first, const char *second)
 TEST(a_call_follows_what_earlier_steps_have_sent_to_its_receiver)
 {
     assert_int_equal(count_casts_before("+", "+c?"), 1);
-    assert_int_equal(count_casts_before("+o", "?"), 0); /* it waits for no other */
+    assert_int_equal(count_casts_before("+o", "?"), 0); /* the call does not wait for a cast to another process */
     assert_int_equal(count_casts_before("+c", "?"), 1);
     assert_int_equal(count_casts_before("+", "+cb?"), 1);
     assert_int_equal(count_casts_before("+g", "q"), 1);

@@ -1,5 +1,7 @@
-/* Tests of steps with tables that do not end well: loads that fail, are outdated or take long, and handlers that fail
- * or are split. The store is shared, so a load suspends its handler. */
+/*
+ * Tests of faults in steps that use tables: loads that fail, are outdated or take long, and handlers that fail or are
+ * split. The store is shared, so a load suspends its handler.
+ */
 #include "support/check.h"
 
 #include <mesh_test.h>
@@ -65,7 +67,7 @@ static int notify(mesh_process *self)
     return MESH_OK;
 }
 
-/* Has a change and output before its load, and ignores an error. */
+/* A handler that changes a row and sends a cast before it loads a row, and that ignores an error of the load. */
 static int careless(mesh_process *self)
 {
     mesh_result result;
@@ -108,7 +110,7 @@ static int careless_then_fails(mesh_process *self)
     return MESH_EINVAL;
 }
 
-/* Leaves one stored row, and no running process. */
+/* Sets up a store with one table row, and a node on which no process is running. */
 static int set_up(void **state)
 {
     (void)state;
@@ -225,7 +227,10 @@ static int remind(mesh_process *self)
     return mesh_remindf(self, "r", 0, 0, "~u", shelf_message(careless));
 }
 
-/* The module allows one attempt. */
+/*
+ * Checks that a saved message is delivered after three failed loads. They count as no attempts: the module allows only
+ * one.
+ */
 static void assert_delivered_after_failures(const char *id, shelf_fn send)
 {
     shelf.fake.read_fails = 3;
@@ -340,7 +345,10 @@ static int delete_first(mesh_process *self)
     return mesh_table_delete(self, "t", mesh_str("first"));
 }
 
-/* The deletion is confirmed while a load returns the row, and the cache would keep nothing. */
+/*
+ * The deletion is confirmed while an earlier load is still returning the row, and the cache would not remember the
+ * deletion.
+ */
 TEST(a_change_outlives_an_earlier_load)
 {
     shelf.fake.meanwhile = take_long;
@@ -415,7 +423,10 @@ static int post_to_nobody(mesh_process *self)
     return mesh_postf(self, &(mesh_request){.module = "Shelf", .capability = "away", .id = mesh_str("x")}, "nil");
 }
 
-/* The process is passivated at first. Then a post that waits keeps it dormant, and outlives its state. */
+/*
+ * In the first round, the process is passivated. In the second, a waiting post keeps it dormant, and outlives its
+ * state.
+ */
 TEST(a_node_forgets_tables_without_starting_the_module)
 {
     const mesh_request to = shelf_at("x");

@@ -66,7 +66,7 @@ static void restart(void)
     shelf_passivate();
 }
 
-/* Asserts the integer keys of a scan. */
+/* Scans a range, and asserts that it returns `rows` consecutive integer keys, beginning with `first`. */
 static void assert_scan(mesh_process *self, const mesh_range *range, int64_t first, int64_t rows)
 {
     mesh_cursor cursor;
@@ -198,7 +198,7 @@ static void searches_skip_all_runs_of_unsaved_deletions(void **state)
     OK(shelf_call("x", pop_both_ends));
 }
 
-/* Of the three keys that are written without being read, one is new. */
+/* Counts the rows before and after it writes three keys of "t" without reading them. Only one of these keys is new. */
 static int count_after_blind_writes(mesh_process *self)
 {
     OK(count(self));
@@ -219,9 +219,12 @@ static void a_count_looks_up_a_few_written_keys(void **state)
     assert_int_equal(counted, ROWS + 1);
 }
 
-/* A count by the store passes all unsaved changes, so a loop must not ask for one in each round. */
+/*
+ * A sliding window of table rows. To count rows, the store has to go through all unsaved changes, so a loop must not
+ * make it count in each round.
+ */
 static struct {
-    int64_t first, end; /* of its keys */
+    int64_t first, end; /* the window has the keys from `first` up to, but not including, `end` */
     int64_t rounds, expired, added;
 } window;
 
@@ -255,7 +258,7 @@ static int slide_window(mesh_process *self)
     return MESH_OK;
 }
 
-/* Leaves the rows uncached. */
+/* Fills the table, and restarts the node so that no row is cached. */
 static void open_window(int64_t rounds, int64_t expired, int64_t added)
 {
     window.first = window.end = 0;
@@ -460,7 +463,7 @@ static void a_forgotten_id_begins_empty(void **state)
     mesh_result result;
     const mesh_request x = shelf_at("x");
     (void)state;
-    for (int has_key = 0; has_key < 2; has_key++) { /* a key outlives the state */
+    for (int has_key = 0; has_key < 2; has_key++) { /* an idempotency key outlives the state */
         if (has_key)
             OK(mesh_call_oncef(shelf.node, &x, mesh_str("k"), &result, "~u", shelf_message(nothing)));
         if (has_key)
@@ -606,7 +609,7 @@ static int exceed_step(mesh_process *self)
     for (int i = 0; i < 15; i++)
         OK(put_large(self));
     assert_error(put_large(self), MESH_ELIMIT);
-    for (int i = 0; i < 4; i++) /* a replaced change does not count */
+    for (int i = 0; i < 4; i++) /* a change that is overwritten does not count against the limit */
         OK(mesh_table_putf(self, "t", mesh_str("same"), "~b", ((mesh_bytes){large, sizeof large / 2})));
     return MESH_OK;
 }
@@ -619,7 +622,7 @@ static void a_step_has_limits(void **state)
     assert_int_equal(times_reached(shelf.node, "cursors"), 2);
     assert_int_equal(times_reached(shelf.node, "tables"), 2);
     assert_int_equal(times_reached(shelf.node, "tags"), 2);
-    /* The second step has had all the room of the first. */
+    /* The second step got as far as the first before it was refused, so the limits apply to each step anew. */
     record_recovery("cursors");
     record_recovery("tables");
     record_recovery("tags");

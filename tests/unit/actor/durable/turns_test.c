@@ -1,5 +1,7 @@
-/* Due work takes turns. Each *hog*, which is slow work that is always due again, meets each other kind of work, in its
- * own process and in another. */
+/*
+ * Tests that due work takes turns. A *hog* is slow work that is due again as soon as it ends. Each kind of hog is
+ * paired with each kind of other work, both in the hog's own process and in another.
+ */
 #include "support/check.h"
 
 #include "actor/durable/delivery/due.h"
@@ -14,13 +16,13 @@ enum { HANDLER_MS = 500, PATIENCE_MS = 10 * HANDLER_MS, KEY_MS = 4000, KEYS_CACH
 
 enum hog {
     HOG_AT_ONCE,     /* a reminder sets itself for the time 0 */
-    HOG_PAST,        /* it sets another name for a time in 1976 */
-    HOG_CALLED,      /* each cast sets it for the time 0 */
-    HOG_REPEAT,      /* its interval is shorter than its handler */
-    HOG_RETRY,       /* it asks for a retry without a delay */
-    HOG_DEAD_LETTER, /* likewise */
-    HOG_OUTCOME,     /* of a fetch; likewise */
-    HOG_POST,        /* it posts to its own process */
+    HOG_PAST,        /* a reminder sets one with another name for a time in 1976 */
+    HOG_CALLED,      /* each cast sets the reminder for the time 0 */
+    HOG_REPEAT,      /* a reminder repeats at an interval that is shorter than its handler */
+    HOG_RETRY,       /* a reminder asks for a retry without a delay */
+    HOG_DEAD_LETTER, /* a retried dead letter asks for a retry without a delay */
+    HOG_OUTCOME,     /* the handler of a fetch's outcome asks for a retry without a delay */
+    HOG_POST,        /* a post's handler posts to its own process */
     HOGS
 };
 
@@ -40,11 +42,11 @@ static struct {
     mesh_node *node;
     enum hog hog;
     enum work work;
-    bool stops; /* the hog, after each turn */
-    bool fails; /* every reminder */
+    bool stops; /* the hog stops its process after each turn */
+    bool fails; /* the handler of every reminder fails */
     bool is_done, is_over;
     uint32_t turns, handler_ms;
-    uint64_t at_ms, missed; /* of the last reminder */
+    uint64_t at_ms, missed; /* the scheduled time and the missed repeats of the last reminder */
 } t;
 
 static void take_time(void)
@@ -174,7 +176,7 @@ static void make_dead_letter(const char *id, const char *script, char *edit, siz
     snprintf(text, sizeof text,
              "[%%{capability: \"Job\", module: \"Job\", id: \"%s\", kind: :dead, in_transit: true}, nil]", id);
     mesh_inspect_text(ask_admin("letters", text, &page), text, sizeof text);
-    const char *ref = ""; /* of the newest */
+    const char *ref = ""; /* the ref of the newest dead letter */
     for (const char *at = text; (at = strstr(at, " ref: ")) != NULL;)
         ref = at += strlen(" ref: ");
     assert_string_not_equal(ref, "");
@@ -214,7 +216,10 @@ static void start_work(const char *id, const char *edit)
         cast(id, scripts[t.work]);
 }
 
-/* Returns the time until they have expired. */
+/*
+ * Calls a process with `count` idempotency keys. Returns the time that the node may need to expire them, in
+ * milliseconds.
+ */
 static uint64_t use_keys(const char *id, int count)
 {
     const mesh_request to = scripted_at("Job", id);
@@ -273,8 +278,10 @@ TEST(no_work_starves_in_another_process)
             play(hog, work, "b", false);
 }
 
-/* A stop loses the turn of a renewed reminder, and the queued news of posts and fetches. Those need an activation that
- * outlasts a turn. */
+/*
+ * Renewed reminders, posts and fetches are left out, because they need an activation that outlasts a turn. When the
+ * process stops, a renewed reminder loses its turn, and the queued events of posts and fetches are lost.
+ */
 TEST(the_agenda_takes_turns_across_activations)
 {
     for (enum hog hog = 0; hog < HOGS; hog++)
@@ -322,7 +329,7 @@ TEST(a_series_from_the_time_0_begins_now)
     end();
 }
 
-/* A new message would lose the delay of its retry. */
+/* If the reminder were replaced by a new one, the delay of its retry would be lost. */
 TEST(setting_that_series_again_changes_nothing_while_it_is_due)
 {
     begin(0, KEY_MS);
