@@ -170,7 +170,7 @@ TEST(a_stop_waits_for_one_run_and_no_retry)
 
 /* ---- The node's jobs ---- */
 
-/* Returns NULL past the last one. */
+/* Returns the node's background job with this index, or NULL if there is none. */
 static struct background *job_at(int index)
 {
     struct background *job = lab.node->runtime.backgrounds.first;
@@ -184,7 +184,7 @@ static void on_wiped(const struct wipe_request *request)
     (void)request;
 }
 
-/* A wipe uses the store only for a module that is not durable. */
+/* Requests the wipe of a shard. It registers a module that is not durable, since only such a wipe uses the store. */
 static void request_wipe(struct runtime *rt)
 {
     static const mesh_module module = {
@@ -194,7 +194,9 @@ static void request_wipe(struct runtime *rt)
                        .capability = runtime_capability(rt, "lab"), .shards = 4, .epoch = 1, .done = on_wiped});
 }
 
-/* Gives the job a reason to use the store, and returns it. A proof begins on a node that joins, so it is that node's.
+/*
+ * Gives a job a reason to use the store, and returns the job to observe. The proof of a shared database runs on a node
+ * that joins, so for that job it starts a peer and returns the peer's job.
  */
 static struct background *provoke(struct background *job)
 {
@@ -226,9 +228,10 @@ static void expect_recovery(struct background *job)
     lab.fake.away_until_ns = lab.peer_fake.away_until_ns = clock_now_ns() + 2000 * NS_PER_MS;
     mesh_test_advance(1900);
     assert_true(job->ended_ns > ended_ns);
-    if (job == &lab.node->state.alarms) /* it does not use the store */
+    if (job == &lab.node->state.alarms) /* the job of the alarms does not use the store */
         return;
-    assert_true(job->failures > 0 || lab.peer != NULL); /* the cluster counts the failures of a proof */
+    /* The failures of a proof are counted by the cluster, not by the job. */
+    assert_true(job->failures > 0 || lab.peer != NULL);
 
     mesh_test_advance(5000);
     if (job->type->retry.first_ms == 0)

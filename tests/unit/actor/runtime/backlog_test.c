@@ -17,7 +17,7 @@
 enum { RECEIVERS = 100, MAILBOX = 200, BOUND_BYTES = 1 << 20, STALL_MS = 500 };
 
 static mesh_node *node;
-static mesh_pid pids[RECEIVERS + 1]; /* the last one is in another topic and group */
+static mesh_pid pids[RECEIVERS + 1]; /* the last receiver is in another topic and group */
 static int heard, disordered;
 
 static int receiver_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
@@ -42,7 +42,7 @@ static int stall(void)
     return MESH_OK;
 }
 
-/* The state is the highest number that has arrived. */
+/* Counts the messages that arrive out of order. The state is the highest number that has arrived. */
 static int receiver_info(mesh_process *self, void *state, mesh_term message)
 {
     int number;
@@ -119,7 +119,10 @@ static int send_to_group(mesh_term message)
     return mesh_group_send(node, NULL, (mesh_term){.data = all, .len = sizeof all}, message);
 }
 
-/* Sends until the node refuses. That takes far more messages than would fit at their full size. */
+/*
+ * Sends until the node refuses a message. Checks that it has accepted far more than would fit if each counted at its
+ * full size.
+ */
 static void fill_node(int (*send)(mesh_term message))
 {
     int sent = 0, rc;
@@ -243,7 +246,7 @@ TEST(large_messages_count_with_their_size)
     assert_int_equal(mesh_send_after(node, 1, &pids[1], numbered(1, LARGE), NULL), MESH_OK);
 }
 
-/* The payload has grown in a buffer of which it fills only half. */
+/* The payload fills only half of its buffer, but the whole buffer must count against the limit. */
 TEST(a_payload_counts_with_the_spare_bytes_of_its_block)
 {
     enum { RESERVED = 8000 };
@@ -267,7 +270,8 @@ TEST(many_mailboxes_together_are_bounded)
     assert_int_equal(times_reached(node, "queued_bytes"), 1);
     assert_int_equal(times_reached(node, "max_mailbox"), 0);
     mesh_test_settle();
-    for (int i = sent; i < 2 * sent - 4 * MESSAGE_BATCH; i++) /* the worker's cache counts too */
+    /* Messages in the worker's cache also count against the limit. */
+    for (int i = sent; i < 2 * sent - 4 * MESSAGE_BATCH; i++)
         assert_int_equal(mesh_send(node, &pids[i % RECEIVERS], numbered(i, MESSAGE_INLINE)), MESH_OK);
 }
 

@@ -12,7 +12,7 @@ enum { CASTS = 40, SMALL_MAILBOX = 5 };
 
 static _Atomic int64_t handled;
 
-/* The state is the last number, or -1 once one has arrived out of order. */
+/* Keeps the last number in the state, or -1 once a number has arrived out of order. */
 static int sequence_cast(mesh_process *self, void *state, mesh_term message)
 {
     int64_t *last = state, number = 0;
@@ -47,7 +47,9 @@ struct burst {
     int refused;
 };
 
-/* Starts two processes and gets their hints, and then casts to them in turn. */
+/*
+ * Calls two processes so that they run and the worker has cached pointers (hints) to them. Then casts to them in turn.
+ */
 static int send_burst(mesh_node *node, void *arg)
 {
     struct burst *b = arg;
@@ -87,11 +89,11 @@ static void expect_accepted(uint32_t max_mailbox, int64_t count)
     serve_module(node, &module, "test");
     assert_int_equal(mesh_spawn(node, send_burst, &b, &task), MESH_OK);
     assert_int_equal(mesh_await(task, 60000, &rc), MESH_OK);
-    assert_int_equal(mesh_spawn(node, do_nothing, NULL, &task), MESH_OK); /* it is queued behind both processes */
+    assert_int_equal(mesh_spawn(node, do_nothing, NULL, &task), MESH_OK); /* this task runs only after both processes */
     assert_int_equal(mesh_await(task, 60000, &rc), MESH_OK);
     assert_int_equal(b.accepted[0] + b.accepted[1] + b.refused, 2 * CASTS);
     for (int i = 0; i < 2; i++) {
-        assert_true(b.accepted[i] >= count); /* more, if the watchdog has let the processes start early */
+        assert_true(b.accepted[i] >= count); /* more are accepted if the watchdog has let the processes start early */
         assert_int_equal(last_of(node, &requests[i]), b.accepted[i]);
     }
     assert_in_range(b.most_waiting, 0, 2 * count + 2);
@@ -134,7 +136,7 @@ static int branch_cast(mesh_process *self, void *state, mesh_term message)
     return rc == MESH_OK ? mesh_stop(self, mesh_constant(":normal")) : rc;
 }
 
-/* In the order of arrival, all leaves would be alive at once. */
+/* If the processes ran in the order of their arrival, all leaves would be alive at once. */
 TEST(few_processes_of_a_tree_are_alive_at_once)
 {
     const mesh_module module = {.size = sizeof module, .name = "Branch", .handle_cast = branch_cast};

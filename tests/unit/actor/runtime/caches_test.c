@@ -1,5 +1,8 @@
-/* Tests that cached coroutines, which count against the node's limit, cause no refusals before max_suspended handlers
- * wait, whether the workers sleep or not, and that they do not keep their pages for ever. */
+/*
+ * Tests of the workers' caches of coroutines. Cached coroutines count against the node's limit, but must cause no
+ * refusal before max_suspended handlers wait, whether or not the workers sleep. Nor may they keep their stack pages for
+ * ever.
+ */
 #include "support/agent.h"
 
 #include <sched.h>
@@ -12,14 +15,14 @@
 #include "node/core/node.h"
 
 struct burst {
-    struct poll_callback deferred; /* first */
+    struct poll_callback deferred; /* must be the first field, since callbacks cast it to this struct */
     uint32_t size;
     bool stays_busy;
     atomic_bool over;
     struct gate done, ended;
 };
 
-/* A worker with a pending poll callback does not sleep. */
+/* Keeps a worker awake until the burst is over, because a worker with a pending poll callback does not sleep. */
 static void burst_stay_busy(struct worker *w, struct poll_callback *e)
 {
     struct burst *b = (struct burst *)e;
@@ -29,7 +32,7 @@ static void burst_stay_busy(struct worker *w, struct poll_callback *e)
         gate_add(&b->ended);
 }
 
-/* Fills the cache as if that many handlers had waited, up to the limit. */
+/* Fills the worker's cache of coroutines as if b->size handlers had waited, or as many as the limit allows. */
 static void burst_run(struct worker *w, struct poll_callback *e)
 {
     struct burst *b = (struct burst *)e;
@@ -110,7 +113,8 @@ TEST(a_trim_leaves_each_worker_one_idle_stack)
 static int touch_deep_page(struct scene *s)
 {
     volatile char frame[900 << 10];
-    const size_t at = (size_t)(s->arg != NULL); /* unknown to the compiler, which must keep the whole array */
+    /* The compiler does not know this index, so it must keep the whole array. */
+    const size_t at = (size_t)(s->arg != NULL);
     frame[at] = 1;
     return reply_number(s->from, (int64_t)(uintptr_t)&frame[at]);
 }

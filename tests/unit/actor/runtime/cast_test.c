@@ -13,7 +13,10 @@ static const char *const module_names[MODULES] = {"Red", "Green", "Blue"};
 static atomic_int received[RECEIVERS], total, wrong;
 static uint8_t fill[FILL_MAX];
 
-/* Ids of all lengths that the hash and the comparison tell apart. The long ones differ only in their middle. */
+/*
+ * Returns the id of a receiver. The ids cover every range of lengths that the hash and the comparison treat
+ * differently. The long ids differ only in their middle.
+ */
 static mesh_bytes id_of(int receiver, char text[ID_SIZE])
 {
     const int n = receiver / MODULES;
@@ -24,7 +27,7 @@ static mesh_bytes id_of(int receiver, char text[ID_SIZE])
     return (mesh_bytes){text, (size_t)len};
 }
 
-/* A message is {Receiver, Number, Fill}. The process ends after some of them, so that its memory is reused. */
+/* Checks a message {Receiver, Number, Fill}. The process ends after some messages, so that its memory is reused. */
 static int receive(mesh_process *self, mesh_term message, int module)
 {
     char text[ID_SIZE];
@@ -78,7 +81,10 @@ static mesh_node *start_receivers(uint32_t workers)
     return node;
 }
 
-/* Casts single messages and bursts of all sizes, with one buffer for all module names. Returns their number, or -1. */
+/*
+ * Casts single messages and bursts of all sizes, and reuses one buffer for all module names. Returns the number of
+ * casts, or -1 after an error.
+ */
 static int send_all(mesh_node *node, void *unused)
 {
     static const size_t sizes[] = {0,  1,   7,   30,  48,  49,  50,  51,  52,  53,   54,
@@ -98,7 +104,7 @@ static int send_all(mesh_node *node, void *unused)
                 return -1;
         }
         mesh_result result;
-        if (round % 50 == 0) { /* lets the receivers run */
+        if (round % 50 == 0) { /* an occasional call lets the receivers run */
             (void)mesh_callf(node, &to, &result, ":ping");
             mesh_result_release(&result);
         }
@@ -178,7 +184,10 @@ enum { SELF_MAILBOX = 30 };
 static const mesh_request itself = {.capability = "test", .module = "Itself", .id = {"a", 1}};
 static atomic_int self_sent, self_overfull;
 
-/* Whenever its mailbox is empty, it sends itself numbers, in turn by id and by pid, until one is refused. */
+/*
+ * Whenever the process's mailbox is empty, sends numbers to the process itself, by id and by pid in turn, until one is
+ * refused.
+ */
 static int itself_handle(mesh_process *self, void *state, mesh_term message)
 {
     mesh_node *node = mesh_process_node(self);

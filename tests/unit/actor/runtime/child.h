@@ -20,7 +20,7 @@ static const int crash_signals[] = {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGABRT};
 enum { CRASHES = sizeof crash_signals / sizeof crash_signals[0] };
 
 struct end {
-    int status; /* of waitpid */
+    int status; /* the status that waitpid has returned */
     char text[16384];
 };
 

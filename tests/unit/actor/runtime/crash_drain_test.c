@@ -69,12 +69,12 @@ static int handle_call(mesh_process *self, void *state, mesh_from from, mesh_ter
         abort();
     } else if (mesh_match(message, ":owe") == MESH_OK) {
         atomic_fetch_add(&parked, 1);
-        return MESH_OK; /* without a reply */
+        return MESH_OK; /* the caller gets no reply */
     } else if (mesh_match(message, ":wait") == MESH_OK) {
         atomic_fetch_add(&parked, 1);
         int rc = call("silent", ":owe", &result);
         say(mesh_error_name(rc), mesh_id(self));
-        return MESH_OK; /* without a reply */
+        return MESH_OK; /* the caller gets no reply */
     } else if (mesh_match(message, ":spin") == MESH_OK) {
         atomic_fetch_add(&parked, 1);
         while (endless)
@@ -93,7 +93,7 @@ static void terminate(mesh_process *self, void *state, mesh_term reason)
         segfault();
 }
 
-/* Gives the main thread the time to print its results. */
+/* Waits until the main thread has printed its results. */
 static void await_main_thread(void *context)
 {
     (void)context;
@@ -148,7 +148,7 @@ static void crash(const char *text)
     say("health:", mesh_str(mesh_health_name(health.state)));
     say("later calls:", mesh_str(mesh_error_name(call("other", ":echo", &result))));
     atomic_store(&printing, false);
-    mesh_node_stop(node); /* does not return */
+    mesh_node_stop(node); /* this call does not return, since the drain ends the program */
 }
 
 /* ---- Child scenarios ---- */
@@ -185,7 +185,7 @@ static void crash_beside_a_spinner(const char *text)
     crash(":crash");
 }
 
-/* The only worker crashes twice, and the remaining processes end all the same. */
+/* The only worker crashes twice. The remaining processes must still be terminated. */
 static void crash_twice(const char *text)
 {
     static const char *const ids[] = {"second", "a", "b", "c", "d"};
@@ -199,12 +199,13 @@ static void crash_twice(const char *text)
     crash(":abort");
 }
 
-/* As if the system refused further threads. */
+/* Crashes a handler on a node that can start no further threads, as if the system refused them. */
 static void crash_without_threads(const char *text)
 {
     start(2, 200);
     node->runtime.crash.threads.max = 0;
-    node->runtime.worker_threads.max = 0; /* or the watchdog could move the worker during a slow stack trace */
+    /* Otherwise the watchdog could move the worker to another thread during a slow stack trace. */
+    node->runtime.worker_threads.max = 0;
     call_async("crasher", text, "nobody");
     for (;;)
         pause();
@@ -244,10 +245,10 @@ static void send_in_every_way(mesh_process *self, mesh_term message)
     assert_int_equal(mesh_gen_cast(node, &(mesh_server){.pid = &pid}, message), MESH_OK);
 }
 
-/* Replies and sends before it crashes, so that output is in the gate too. */
+/* Replies and sends messages before it crashes, so that the crashing step has output waiting in the gate too. */
 static int deposit(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
-    while (atomic_load(&parked) == 0) /* until all calls are queued */
+    while (atomic_load(&parked) == 0) /* waits until the test has queued all calls */
         sched_yield();
     if (mesh_match(message, ":crash") == MESH_OK)
         send_in_every_way(self, message);
@@ -282,7 +283,10 @@ static void crash_behind_deposits(const char *file)
 
 static struct end end;
 
-/* The drain does not use up its time: at least not whenever the machine has some for it. */
+/*
+ * Runs a scenario in a child, and checks that the drain ends before its time limit. A busy machine can slow it down, so
+ * a slow run is repeated for up to a minute.
+ */
 static void run(void (*fn)(const char *), const char *text, int signal)
 {
     const uint64_t until_ns = clock_now_ns() + 60 * UINT64_C(1000000000);
@@ -319,7 +323,7 @@ TEST(callers_fail_and_other_processes_end)
         signal_record("health", "crashed");
         assert_says(&end, "later calls: MESH_ESTOPPING\n");
         assert_says(&end, "who is owed was told MESH_ENOREPLY");
-        /* The error of its pending call depends on which process was asked to end first. */
+        /* The error that the waiter's pending call gets depends on which process was asked to end first. */
         assert_true(strstr(end.text, "MESH_ESTOPPING waiter\n") != NULL ||
                     strstr(end.text, "MESH_ENOREPLY waiter\n") != NULL);
         assert_says(&end, "who called the waiter was told MESH_E");
@@ -328,7 +332,8 @@ TEST(callers_fail_and_other_processes_end)
         snprintf(line, sizeof line, "signal=%s module=Worker id=\"crasher\"", names[i]);
         assert_error_logged("handler crashed; draining node and exiting", line);
         assert_null(strstr(strstr(end.text, "flushed"), ":shutdown"));
-        assert_null(strstr(end.text, ":shutdown crasher")); /* its state may be corrupt */
+        /* The crashed process is not terminated, since its state may be corrupt. */
+        assert_null(strstr(end.text, ":shutdown crasher"));
     }
 }
 

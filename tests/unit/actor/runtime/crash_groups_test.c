@@ -1,4 +1,4 @@
-/* Tests of the patterns of crash reasons, and of the bounds of their table. */
+/* Tests of the patterns by which crash reasons are grouped, and of the bounds of the table of groups. */
 #include "support/check.h"
 
 #include "actor/runtime/actor.h"
@@ -30,7 +30,7 @@ TEST(ids_and_numbers_are_replaced)
     }
 }
 
-/* The reason has its exact size, so that the sanitizer sees a read past its end. */
+/* Each reason is allocated with its exact size, so that the sanitizer detects a read past its end. */
 TEST(any_text_has_a_pattern_that_is_no_longer)
 {
     static const char alphabet[] = "\"\\ ,*-.@:_a1\xc3";
@@ -52,7 +52,7 @@ TEST(any_text_has_a_pattern_that_is_no_longer)
 struct search {
     const struct class *class;
     const char *pattern;
-    uint64_t groups, crashes; /* all groups; the crashes of the one that matches */
+    uint64_t groups, crashes; /* the number of all groups, and the crashes of the group that matches */
 };
 
 static void visit(void *context, const struct crash_group *g)

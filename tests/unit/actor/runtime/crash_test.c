@@ -12,7 +12,7 @@
 #include "support/fixtures/setup.h"
 #include "unit/actor/runtime/child.h"
 
-enum { PATIENCE_MS = 60000 }; /* reached only by a hang */
+enum { PATIENCE_MS = 60000 }; /* only a test that hangs reaches this limit */
 
 /* ---- Handlers that crash ---- */
 
@@ -188,7 +188,7 @@ TEST(signal_handlers_are_reference_counted)
     for (size_t i = 0; i < CRASHES; i++)
         assert_int_equal(sigaction(crash_signals[i], NULL, &before[i]), 0);
     struct sigaction plain = {.sa_handler = SIG_DFL};
-    const int steps[] = {0, 1, 2, 1, 0}; /* nodes with crash_reports */
+    const int steps[] = {0, 1, 2, 1, 0}; /* the number of nodes with crash_reports at each step */
     mesh_node *without = start(false), *node[2];
     for (int step = 0, nodes = 0; step < 5; step++) {
         while (nodes < steps[step])
@@ -235,7 +235,7 @@ static void copy_field(char *to, size_t size, const mesh_log_field *field)
     to[len] = '\0';
 }
 
-/* Saves the report and unblocks the handler. */
+/* Keeps the stack and the module of a report about a stuck handler, and then unblocks that handler. */
 static void on_log(void *context, const mesh_log_event *event)
 {
     (void)context;
@@ -255,7 +255,8 @@ static int stuck_call(mesh_process *self, void *state, mesh_from from, mesh_term
     char byte = 0;
     (void)self;
     (void)state;
-    ssize_t n = read(wake[0], &byte, 1); /* blocks until the report: must not see EINTR */
+    /* Blocks until the handler is reported as stuck, and must not fail with EINTR. */
+    ssize_t n = read(wake[0], &byte, 1);
     return n == 1 && byte == 'x' ? mesh_reply(from, message) : MESH_EINVAL;
 }
 
@@ -289,7 +290,7 @@ TEST(a_stuck_handler_is_reported_with_its_stack)
 #endif
 #endif
     const time_t until = time(NULL) + PATIENCE_MS / 1000;
-    do /* a handler that was not scheduled may be reported before it reads */
+    do /* repeats the run, since a descheduled handler may be reported before it has reached read() */
         run_stuck(true);
     while (strstr(seen.stack, "read+0x") == NULL && time(NULL) < until);
     assert_non_null(strstr(seen.stack, "read+0x"));

@@ -1,5 +1,7 @@
-/* A thread may read the clock before another thread records a later time. That time must count as now, and not as long
- * ago. The tests set the kit's clock back for the first thread. */
+/*
+ * Tests of a race: one thread reads the clock, and another then records a later time. The first thread must treat that
+ * time as now, and not as long ago. The tests set the test kit's clock back to act as the first thread.
+ */
 #include "support/check.h"
 
 #include <mesh.h>
@@ -55,7 +57,10 @@ TEST(a_process_that_runs_during_a_passivation_is_not_idle)
     assert_string_equal(mesh_test_call(node, "c", "Counter", "a", "nil"), "1");
 }
 
-/* A worker's clock is extrapolated, so it may be in the next tick. The age decides which state survives a heal. */
+/*
+ * A worker's clock is extrapolated, so it may already be in the next tick. The age of such a state must be 0, because
+ * it decides which state survives when a partition heals.
+ */
 TEST(a_state_of_the_next_tick_is_new)
 {
     assert_int_equal(state_age_ms(tick_now() + 1), 0);
@@ -69,7 +74,8 @@ TEST_WITH(an_early_reader_keeps_the_windows_of_samples, NULL, NULL)
     uint64_t since_ns;
     samples_init(&samples);
     assert_int_equal(samples_request(&samples, SECOND_NS), SECOND_NS);
-    assert_int_equal(samples_request(&samples, SECOND_NS - 1), SECOND_NS - 1); /* so it waits for samples */
+    /* The early reader is told to wait for samples. */
+    assert_int_equal(samples_request(&samples, SECOND_NS - 1), SECOND_NS - 1);
     for (int i = 0; i < 3; i++) {
         assert_true(samples_read(&samples, SECOND_NS - 1, &all, &count, &since_ns));
         free(all);

@@ -1,4 +1,4 @@
-/* Tests of the decision to pause so that messages gather, on models of senders. */
+/* Tests of a worker's decision to pause so that messages accumulate (gathering.h). The senders are simulated. */
 #include "support/check.h"
 
 #include "actor/runtime/scheduler/gathering.h"
@@ -10,8 +10,10 @@ struct model {
     uint64_t now_ns, handled;
 };
 
-/* A sender needs each_ns for a message, or gathered_ns during a pause; 0 if it waits for each answer. Returns the
- * thousandths of the time that the worker has paused. */
+/*
+ * Simulates a sender that needs each_ns for a message, or gathered_ns while the worker pauses. gathered_ns is 0 for a
+ * sender that waits for each reply. Returns the share of the time in which the worker has paused, in thousandths.
+ */
 static uint64_t play(struct model *m, uint64_t each_ns, uint64_t gathered_ns, uint64_t duration_ms)
 {
     const uint64_t began_ns = m->now_ns;

@@ -7,7 +7,7 @@
 #define SECOND_NS UINT64_C(1000000000)
 #define MS_NS UINT64_C(1000000)
 
-enum { HOT = 1 << 30, SLOW = HOT + 1 }; /* ids are numbers */
+enum { HOT = 1 << 30, SLOW = HOT + 1 }; /* the ids of the hot and the slow process; all ids here are numbers */
 
 static struct class class = {.id_at = sizeof(struct actor)};
 static struct handler_sampler sampler;
@@ -33,7 +33,7 @@ static int tear_down(void **state)
 
 FIXTURE(set_up, tear_down)
 
-/* Ends a handler of took_ns, after_ns after the previous one, as a worker does. */
+/* Records a handler as a worker does. The handler took took_ns, and ends after_ns after the previous one. */
 static void handle(uint32_t id, uint64_t took_ns, uint64_t after_ns)
 {
     static struct {
@@ -76,7 +76,7 @@ TEST(a_light_load_is_counted_exactly)
     assert_int_equal(hot.slowest.at[0].max_ns, 3000);
 }
 
-/* 200,000 messages a second, of which the hot id gets 2 %. No other id gets a second one. */
+/* The load is 200,000 messages a second, of which the hot id gets 2 %. Every other id gets at most one message. */
 TEST(a_hot_id_stands_alone_among_a_million_and_leaves_with_its_load)
 {
     for (uint32_t i = 0; i < 1400000; i++)
@@ -98,11 +98,14 @@ TEST(a_hot_id_stands_alone_among_a_million_and_leaves_with_its_load)
     assert_int_equal(hot.most_called.count + hot.slowest.count, 0);
 }
 
-/* A fixed distance would sample only some ids of a round whose length shares a factor with it. */
+/*
+ * With a fixed distance between samples, some ids would never be sampled if their number shared a factor with that
+ * distance.
+ */
 TEST(ids_that_take_turns_get_equal_shares)
 {
     for (uint32_t ids = 2; ids <= 8; ids++) {
-        for (uint32_t i = 0; i < 7 * 12288; i++) /* 24 times the budget */
+        for (uint32_t i = 0; i < 7 * 12288; i++) /* the rate is 24 times the sampling budget */
             handle(i % ids, 100, SECOND_NS / 12288);
         estimate();
         assert_int_equal(hot.most_called.count, ids);
@@ -111,7 +114,7 @@ TEST(ids_that_take_turns_get_equal_shares)
     }
 }
 
-/* The others' waits add up to 25,000 times those of the slow id. */
+/* The handlers of the other ids together wait 25,000 times as long as those of the slow id. */
 TEST(slow_and_hot_ids_show_among_many_that_wait)
 {
     for (uint32_t i = 0; i < 600000; i++) {
@@ -147,7 +150,7 @@ TEST(a_burst_after_a_pause_takes_few_samples)
     assert_in_range(hot.most_called.at[0].messages, 240000, 360000);
 }
 
-/* Every other second has a burst in all strata, which exceeds the budget. */
+/* Every other second has a burst of handlers of all durations, which exceeds the sampling budget. */
 TEST(a_full_ring_still_gives_the_rate)
 {
     for (uint32_t burst = 0; burst < 4; burst++) {

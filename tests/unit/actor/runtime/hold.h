@@ -7,7 +7,7 @@
 #include "actor/runtime/scheduler/worker.h"
 
 struct hold {
-    struct poll_callback deferred; /* first */
+    struct poll_callback deferred; /* must be the first field, since the callback casts it to this struct */
     struct gate begun, over, ended;
 };
 
@@ -25,7 +25,7 @@ static inline void hold_run(struct worker *w, struct poll_callback *e)
     gate_add(&h->ended);
 }
 
-/* Returns once the worker is blocked. */
+/* Blocks the worker, and returns once it is blocked. */
 static inline void hold_begin(struct hold *h, struct worker *w)
 {
     h->deferred.run = hold_run;

@@ -9,7 +9,7 @@ enum { BATCH = 50, VICTIMS = 10 * BATCH, BYSTANDERS = 12000, SLOWDOWN_MAX = 10 }
 
 static mesh_pid pids[VICTIMS + BYSTANDERS];
 
-/* These count batches, so that the test's thread seldom wakes. */
+/* These gates count batches rather than handlers, so that the test's thread seldom wakes. */
 static struct gate suspended = GATE_INIT, interrupted = GATE_INIT;
 
 static int never_reply(struct scene *s)

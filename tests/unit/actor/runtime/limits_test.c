@@ -58,7 +58,7 @@ static int set_up(void **state)
 
 FIXTURE(set_up, end_test_kit)
 
-/* Returns a name that is valid until the next call. */
+/* Returns "name_N" for the number N. The text is valid until the next call. */
 static const char *name_of(int number)
 {
     static char name[16];
@@ -66,7 +66,7 @@ static const char *name_of(int number)
     return name;
 }
 
-/* Returns a term that is valid until the next call. */
+/* Returns the number as a term, which is valid until the next call. */
 static mesh_term term_of(int number)
 {
     static uint8_t integer[5] = {98};
@@ -182,7 +182,7 @@ static void unsubscribe(mesh_process *self)
     assert_int_equal(mesh_unsubscribe(self, mesh_str("news")), MESH_OK);
 }
 
-/* Unsubscribes afterwards, because delivering all that would take long. */
+/* Overflows the queue of publications. Unsubscribes afterwards, because delivering them all would take long. */
 static void receive_too_many_publications(mesh_process *self)
 {
     subscribe(self);
@@ -195,7 +195,7 @@ static void receive_too_many_publications(mesh_process *self)
 
 TEST(publications_from_other_nodes_have_a_bounded_queue)
 {
-    for (uint64_t number = 1; number <= TOPICS_INLINE_MAX; number++) /* pids without a process */
+    for (uint64_t number = 1; number <= TOPICS_INLINE_MAX; number++) /* subscribes pids that have no process */
         assert_int_equal(topics_add(node->groups->topics, mesh_str("news"), number << 32), MESH_OK);
     perform("a", receive_too_many_publications);
     assert_int_equal(times_reached(node, "publish_queue"), 2);
@@ -282,13 +282,14 @@ static void wait_until_a_probe_is_due(mesh_process *self)
     mesh_result_release(&result);
 }
 
-/* Calls the id in the message, which does the same at the same time. */
+/* Calls the process whose id is in the message. That process calls back at the same time, which makes a cycle. */
 static int ring_cast(mesh_process *self, void *state, mesh_term message)
 {
     mesh_request request = {.capability = "test", .module = "Silent", .id = mesh_str("a"), .timeout_ms = 1};
     mesh_result result;
     (void)self, (void)state;
-    assert_int_equal(mesh_call(node, &request, &result), MESH_ETIMEOUT); /* meanwhile the other one begins */
+    /* During this wait, the other process's handler begins. */
+    assert_int_equal(mesh_call(node, &request, &result), MESH_ETIMEOUT);
     request.timeout_ms = MESH_NEVER;
     assert_int_equal(mesh_match(message, "~b", &request.id), MESH_OK);
     request.module = "Ring";
@@ -330,7 +331,7 @@ static int fragile_call(mesh_process *self, void *state, mesh_from from, mesh_te
     return mesh_match(message, "1") == MESH_OK ? MESH_EINVAL : mesh_reply(from, message);
 }
 
-/* With `crash`, the handler fails. */
+/* Registers the module "FragileN" and calls it in the capability. If `crash` is set, the handler fails. */
 static int call_module(const char *capability, int module, bool crash)
 {
     char name[16];
@@ -356,7 +357,7 @@ static void unregister(const char *name)
     assert_int_equal(mesh_unregister_capabilities(node, &name, 1), MESH_OK);
 }
 
-/* Removes so many other capabilities that those removed earlier are retired. */
+/* Registers and removes enough other capabilities that those which were removed earlier are retired. */
 static void remove_others(void)
 {
     static int removed = 1000;
@@ -389,7 +390,7 @@ TEST(removed_capabilities_make_room_for_classes)
     assert_int_equal(calls_of("more"), 1);
     assert_int_equal(calls_of(NULL), 1 + CLASSES_MAX + 1);
 
-    assert_int_equal(register_small(name_of(0)), MESH_ELIMIT); /* it needs all its classes again */
+    assert_int_equal(register_small(name_of(0)), MESH_ELIMIT); /* the capability needs room for all its classes again */
     assert_int_equal(times_reached(node, "classes"), 2);
     unregister("more");
     assert_int_equal(register_small(name_of(0)), MESH_OK);
@@ -438,7 +439,7 @@ TEST(capability_names_are_limited)
     assert_int_equal(register_small("new"), MESH_ELIMIT);
     assert_int_equal(times_reached(node, "capability_names"), 1);
     assert_int_equal(mesh_register_capability(node, "test", NULL), MESH_OK);
-    perform("other", become_other); /* names are never freed, so only the known ones serve */
+    perform("other", become_other); /* names are never freed, so only a known name can still be registered */
     record_recovery("capability_names");
     node->runtime.capabilities_by_name.count -= others;
 }

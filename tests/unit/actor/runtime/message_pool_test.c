@@ -1,4 +1,4 @@
-/* Tests of the message pool: which pages a trim releases, and that stale tickets stay closed afterwards. */
+/* Tests of the message pool: which pages a trim releases, and that a stale reply ticket stays invalid afterwards. */
 #include "support/check.h"
 
 #include <sys/mman.h>
@@ -7,7 +7,7 @@
 #include "actor/runtime/message/message.h"
 #include "base/util/pages.h"
 
-enum { MESSAGES = 20000 /* three regions */ };
+enum { MESSAGES = 20000 /* enough to fill three regions of the pool */ };
 
 static struct message *messages[MESSAGES];
 static uint64_t tickets[MESSAGES];
@@ -27,7 +27,7 @@ static void take_all(struct message_pool *pool, struct message_cache *cache)
     }
 }
 
-/* Frees the messages in an order that mixes all slabs in each batch, except the one at `kept`. */
+/* Frees all messages except the one at index `kept`, in an order that mixes all slabs in each batch. */
 static void put_all(struct message_pool *pool, struct message_cache *cache, int kept)
 {
     for (int i = 0; i < MESSAGES; i++) {

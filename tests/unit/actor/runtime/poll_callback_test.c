@@ -66,7 +66,7 @@ TEST(poll_callbacks_run_in_order)
     agent_stop(node);
 }
 
-/* ---- a handle on the loop ---- */
+/* ---- A handle on the loop ---- */
 
 struct bell {
     struct poll_callback deferred;
@@ -108,11 +108,14 @@ TEST(a_timer_on_an_otherwise_empty_loop_fires)
     agent_stop(node);
 }
 
-/* ---- a worker that is about to sleep in its loop ---- */
+/* ---- A worker that is about to sleep in its loop ---- */
 
-/* Its check handle runs at the end of the worker's last poll, and keeps the loop alive without waking it. */
+/*
+ * Sets a deadline just before a worker sleeps. The libuv handle `check` runs at the end of the worker's last poll, and
+ * keeps the loop alive without waking it.
+ */
 struct sleeper {
-    struct poll_callback deferred; /* first */
+    struct poll_callback deferred; /* must be the first field, since the callback casts it to this struct */
     struct worker *worker;
     bool by_timer; /* the deadline is set by a timer of the loop that is due when the sleep begins */
     bool checked;
@@ -135,7 +138,7 @@ static void sleeper_expired(struct worker *w, struct deadline *d)
     uv_close((uv_handle_t *)&s->timer, sleeper_closed);
 }
 
-/* Returns when the deadline has passed. */
+/* Sets the sleeper's deadline to now, and spins until that deadline has passed. */
 static void sleeper_set_deadline(uv_timer_t *timer)
 {
     struct sleeper *s = timer->data;
@@ -186,7 +189,7 @@ TEST(a_deadline_from_a_timer_of_the_loop_ends_the_sleep)
     check_sleeper(true);
 }
 
-/* ---- a reply stream ---- */
+/* ---- A reply stream ---- */
 
 struct line {
     struct poll_callback begin, end;
@@ -246,7 +249,7 @@ TEST(a_lone_task_goes_to_the_stream_reader)
             hold_end(&holds[k]);
         assert_int_equal(mesh_await(task, PATIENCE_MS, NULL), MESH_OK);
     }
-    gate_await(&line.read, 1); /* it reads the stream before it sleeps */
+    gate_await(&line.read, 1); /* the worker reads the stream before it sleeps */
     worker_defer_to_poll(w, &line.end);
     gate_await(&line.ended, 1);
     agent_stop(node);

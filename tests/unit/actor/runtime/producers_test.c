@@ -18,7 +18,7 @@ enum loop { CASTS_TO_ITSELF, ASKS_A_PARTNER, STARTS_A_SUCCESSOR_FIRST, STARTS_A_
 static struct run {
     mesh_node *node;
     enum loop loop;
-    int64_t levels;  /* below each job of the producer */
+    int64_t levels;  /* the number of levels of jobs below each job that the producer starts */
     uint64_t job_ns; /* how long each job computes */
     _Atomic int64_t started, finished, batches, most_waiting, last_id, overtaken, errors;
     atomic_bool has_ended;
@@ -159,7 +159,7 @@ TEST(the_processes_of_a_producer_start_in_order)
     assert_in_range(run.overtaken, 0, JOBS / 100); /* on a busy machine, a handler can lose its worker */
 }
 
-/* In the order of arrival, all 10,000 leaves would wait at once. */
+/* If the jobs ran in the order of their arrival, all 10,000 leaves would wait at once. */
 TEST(a_tree_unfolds_depth_first)
 {
     begin(CASTS_TO_ITSELF, 0);

@@ -49,7 +49,7 @@ TEST(a_relation_is_keyed_by_pid_and_ref)
     struct relation_list *list = *state;
     relation_add(list, 5, 70);
     relation_add(list, 5, 71); /* two monitors of one process */
-    relation_add(list, 6, 0);  /* a link */
+    relation_add(list, 6, 0);  /* ref 0 means a link */
     assert_true(relation_has(list, 5, 70));
     assert_false(relation_has(list, 6, 70));
     assert_false(relation_has(list, 5, 0));
@@ -61,7 +61,7 @@ TEST(a_relation_is_keyed_by_pid_and_ref)
     assert_true(relation_has(list, 5, 71) && relation_has(list, 6, 0));
 }
 
-/* A DOWN names its monitor by ref alone. */
+/* A DOWN message identifies its monitor only by the ref, so pid 0 must match any pid. */
 TEST(pid_0_is_any)
 {
     struct relation_list *list = *state;
@@ -95,7 +95,9 @@ TEST(random_use_agrees_with_counts)
         uint64_t pid = 1 + random_next(&seed) % PIDS, ref = random_next(&seed) % REFS;
         bool there = have[pid][ref] > 0;
         assert_int_equal(relation_has(list, pid, ref), there);
-        /* Grows at first, shrinks later. */
+        /*
+         * Additions are likelier in the early turns and removals in the late ones, so the list grows and then shrinks.
+         */
         if (random_next(&seed) % TURNS > (uint64_t)turn) {
             relation_add(list, pid, ref);
             have[pid][ref]++;
@@ -110,7 +112,7 @@ TEST(random_use_agrees_with_counts)
     assert_true(list->capacity > 100);
 }
 
-/* Lookups by ref and pid, and removals in any order. A linear search would take minutes. */
+/* Looks up and removes 300,000 entries in a scattered order. With a linear search, this would take minutes. */
 TEST(long_lists_are_quick)
 {
     enum { MANY = 300000 };
@@ -118,7 +120,7 @@ TEST(long_lists_are_quick)
     for (uint64_t i = 1; i <= MANY; i++)
         relation_add(list, i, i % 2 * i);
     for (uint64_t i = MANY; i > 0; i--) {
-        const uint64_t pid = i * 7919 % (MANY + 1), ref = pid % 2 * pid; /* each once, far apart */
+        const uint64_t pid = i * 7919 % (MANY + 1), ref = pid % 2 * pid; /* visits each pid once, in large jumps */
         if (pid == 0)
             continue;
         assert_true(relation_has(list, pid, ref));

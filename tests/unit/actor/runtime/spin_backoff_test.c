@@ -1,4 +1,4 @@
-/* Tests of the decision to poll before a sleep, on sequences of waits. */
+/* Tests of a thread's decision to spin before it sleeps, on simulated sequences of waits. */
 #include "support/check.h"
 
 #include "actor/runtime/scheduler/spin_backoff.h"
@@ -10,7 +10,7 @@ struct thread {
     unsigned hits, misses, sleeps;
 };
 
-/* The next event comes after gap_us. A thread that sleeps sees it wake_us later. */
+/* Simulates the wait for an event that comes after gap_us. A thread that sleeps sees the event wake_us later. */
 static void wait_for(struct thread *t, uint64_t gap_us, uint64_t wake_us)
 {
     const bool spins = t->backoff.skips == 0, finds = spins && gap_us <= SPIN_US;
@@ -21,7 +21,7 @@ static void wait_for(struct thread *t, uint64_t gap_us, uint64_t wake_us)
                        : spin_backoff_after_skip(t->backoff, (gap_us + wake_us) * 1000, SPIN_US);
 }
 
-/* Each round has `soon` events in a row, and then a gap. */
+/* Simulates WAITS rounds, each of which has `soon` quick events in a row and then a gap of gap_us. */
 static struct thread play(unsigned soon, uint64_t gap_us)
 {
     struct thread t = {0};

@@ -1,4 +1,7 @@
-/* Tests that the strings of a state outlive its tasks, and only those, when its id restarts at the same address. */
+/*
+ * Tests that the strings of a process's state stay allocated until the tasks of that state have ended, and no longer,
+ * even if the process restarts at the same address.
+ */
 #include "support/check.h"
 
 #include <malloc.h>
@@ -19,7 +22,7 @@ static const mesh_field job_fields[] = {MESH_FIELD(struct job, text), {0}};
 
 static int starts, intact;
 
-/* Each state has its own letter, so that reused memory differs. */
+/* Fills the text of each new state with another letter, so that a read of reused memory shows. */
 static int init(mesh_process *self, void *state, mesh_term init_arg)
 {
     char *text = calloc(1, TEXT_BYTES);
@@ -44,7 +47,7 @@ static int read_later(mesh_node *node, void *arg)
     return MESH_OK;
 }
 
-/* The task that it spawns after the restart also belongs to the earlier state. */
+/* Spawns a reader after the process has restarted. That reader also belongs to the earlier state. */
 static int delegate(mesh_node *node, void *reading)
 {
     assert_int_equal(task_sleep(1), MESH_OK);
@@ -62,7 +65,7 @@ static int spawn_and_stop(mesh_process *self, void *state, mesh_term message)
     return mesh_stopf(self, ":normal");
 }
 
-/* 0 under a sanitizer, which has its own allocator. */
+/* Returns the bytes that malloc has allocated, or 0 under a sanitizer, which has its own allocator. */
 static size_t allocated_bytes(void)
 {
     return mallinfo2().uordblks;

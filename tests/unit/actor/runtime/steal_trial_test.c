@@ -11,7 +11,10 @@ struct model {
     struct steal_reading now;
 };
 
-/* Plays a load under which two workers run helped_each_us handlers. Returns the percentage of the time with help. */
+/*
+ * Simulates a load under which a node runs helped_each_us handlers per microsecond if a second worker helps. Returns
+ * the percentage of the time in which it has helped.
+ */
 static uint64_t play(struct model *m, uint64_t helped_each_us, uint64_t duration_ms)
 {
     const uint64_t began_ns = m->now.at_ns;

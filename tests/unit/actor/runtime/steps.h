@@ -4,7 +4,7 @@
 
 #include "support/check.h"
 
-/* By mesh_restart_strategy, and by mesh_restart. */
+/* OTP's names, indexed by mesh_restart_strategy and by mesh_restart. */
 static const char *const strategy_names[] = {"one_for_one", "one_for_all", "rest_for_one"};
 static const char *const restart_names[] = {"permanent", "transient", "temporary"};
 
@@ -16,7 +16,7 @@ static inline void steps_add(char *text, size_t size, const char *what)
     memcpy(text + len, what, more + 1);
 }
 
-/* Appends a step: "+0" a start, "!0" a refused start, "-0" an end. */
+/* Appends a step to the text. For child 0, "+0" is a start, "!0" a refused start, and "-0" an end. */
 static inline void steps_note(char *text, size_t size, char what, char child)
 {
     const char step[] = {what, child, '\0'};

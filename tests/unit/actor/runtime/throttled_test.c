@@ -1,5 +1,7 @@
-/* Tests that a pause of the whole program, as by a CPU quota, does not count as running time of its handlers, and
- * that no thread inherits the overrun of another. */
+/*
+ * Tests that a pause of the whole program, as by a CPU quota, does not count as running time of its handlers, and that
+ * a thread which reuses a slot is not taken for the overrunning thread that had it before.
+ */
 #include "support/agent.h"
 
 #include <signal.h>
@@ -34,7 +36,10 @@ static int stay(struct scene *s)
     return MESH_OK;
 }
 
-/* Exit code 0: the report has left out the stop. 2: the machine is so slow that the report came before it. */
+/*
+ * Returns the child's exit code: 0 if the reported running time leaves out the SIGSTOP, 1 if it does not, and 2 if the
+ * test cannot tell, as on a machine so slow that the report would come first.
+ */
 static int run_child(void)
 {
     mesh_node *node = agent_node(&(mesh_node_options){.workers = 1, .stuck_ms = STUCK_MS, .log = note});
@@ -43,7 +48,8 @@ static int run_child(void)
     called_ms = now_ms();
     act_cast(node, "stays", stay, NULL);
     gate_await(&begun, 1);
-    act_number(node, "other", act_add, NULL); /* the watchdog has seen the handler, and has taken its worker */
+    /* This call returns once the watchdog has taken the worker from the first handler. */
+    act_number(node, "other", act_add, NULL);
     if (now_ms() - called_ms > STUCK_MS / 2)
         return 2;
     raise(SIGSTOP);
@@ -60,7 +66,8 @@ TEST(a_stop_of_the_program_makes_no_handler_stuck)
         _exit(run_child());
     assert_int_equal(waitpid(child, &status, WUNTRACED), child);
     if (WIFSTOPPED(status)) {
-        nanosleep(&(struct timespec){.tv_nsec = STOPPED_MS * 1000000L}, NULL); /* the fault itself, not a wait */
+        /* This sleep is the injected pause, not a wait for an event. */
+        nanosleep(&(struct timespec){.tv_nsec = STOPPED_MS * 1000000L}, NULL);
         kill(child, SIGCONT);
         assert_int_equal(waitpid(child, &status, 0), child);
     }
@@ -81,14 +88,17 @@ static bool has_free_slot(struct runtime *rt, uint32_t *taken)
     return thread != NULL;
 }
 
-/* The watchdog may see the slot as soon as its next thread has claimed it. */
+/*
+ * A free slot must not stay marked as taken, because the watchdog may inspect it as soon as the next thread has claimed
+ * it.
+ */
 TEST(the_slot_of_an_overrun_is_free_of_its_mark)
 {
     uint32_t taken;
     mesh_node *node = agent_node(&(mesh_node_options){.workers = 1});
     act_cast(node, "stays", stay, NULL);
     gate_await(&begun, 1);
-    act_number(node, "other", act_add, NULL); /* on a second thread */
+    act_number(node, "other", act_add, NULL); /* this call runs on a second thread */
     gate_add(&reported);
     for (const uint64_t until_ms = now_ms() + PATIENCE_MS; !has_free_slot(&node->runtime, &taken); usleep(1000))
         assert_true(now_ms() < until_ms);

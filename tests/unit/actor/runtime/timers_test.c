@@ -48,7 +48,7 @@ static int set_up(void **state)
 
 FIXTURE(set_up, end_test_kit)
 
-/* Returns how often the worker has woken until a timer has fired. */
+/* Sleeps as a worker would until a timer fires, and returns the number of wake-ups. */
 static unsigned sleep_like_a_worker(void)
 {
     unsigned wakes = 0;
@@ -74,7 +74,7 @@ TEST(a_timer_is_at_most_a_millisecond_late)
     }
 }
 
-/* Each expiry visits a whole slot of the fine wheel. */
+/* Each expiry visits a whole slot of the fine wheel, so long timers in that wheel would slow it down. */
 TEST(long_timers_stay_out_of_the_fine_wheel_and_can_be_cancelled_in_both)
 {
     mesh_timer early, late;

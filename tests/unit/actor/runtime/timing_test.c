@@ -1,4 +1,7 @@
-/* Tests of the sampled timing: its estimates on a logical clock, and the promises that need a fresh clock on a node. */
+/*
+ * Tests of the sampled timing of handlers. The estimates are tested on a logical clock. A real node tests the
+ * guarantees that need a fresh reading of the clock.
+ */
 #include "support/agent.h"
 
 #include <sched.h>
@@ -32,7 +35,7 @@ static int tear_down(void **state)
 
 FIXTURE(set_up, tear_down)
 
-/* Runs an event of took_ns, pause_ns after the previous one, as a worker does. */
+/* Times an event as a worker does. The event begins pause_ns after the previous one, and takes took_ns. */
 static void run_event(uint64_t took_ns, uint64_t pause_ns)
 {
     uint32_t weight = 0;
@@ -134,7 +137,7 @@ static mesh_node *start_runner(void (*special)(mesh_node *node))
     return node;
 }
 
-/* Ends the lease after the worker's last reading of the clock, as a pause of the program does. */
+/* Lets the node's lease expire after the worker has last read the clock, as a pause of the program would. */
 static void outlive_lease(mesh_node *node)
 {
     const uint64_t until_ns = clock_now_ns() + 1000;
@@ -160,7 +163,10 @@ TEST(no_handler_runs_after_the_lease)
 
 static atomic_int expiries;
 
-/* Leaves the worker's clock as after a pause of a second, halfway through which the deadline of a call has passed. */
+/*
+ * Sets the worker's clock back as if the program had paused for a second, and checks a call whose deadline has passed
+ * halfway through that pause.
+ */
 static void miss_deadline(mesh_node *node)
 {
     static const uint8_t waiters[] = {WAITER_THREAD, WAITER_DONE, WAITER_PEER};
@@ -201,6 +207,6 @@ TEST(every_slow_handler_is_seen_and_every_handler_counted)
         assert_int_equal(mesh_times_read(node, "test", "Runner", &handlers, &calls), MESH_OK);
     }
     assert_int_equal(handlers.count, LAP * LAPS);
-    assert_true(handlers.count - handlers.under[6] >= LAPS); /* more, if the worker was preempted */
+    assert_true(handlers.count - handlers.under[6] >= LAPS); /* more handlers are slow if the worker was preempted */
     assert_int_equal(mesh_node_stop(node), MESH_OK);
 }

@@ -16,7 +16,7 @@
 static const mesh_trace sampled = {{1}, {2}, MESH_TRACE_SAMPLED};
 static struct fake fake;
 static struct store *store;
-static struct spans *spans; /* of all nodes */
+static struct spans *spans; /* the queue of spans that all nodes share */
 static mesh_node *here;
 static struct span seen[SPANS_BATCH];
 static uint32_t seen_count;
@@ -40,7 +40,7 @@ static int set_up(void **state)
     fake_init(&fake);
     store = fake_open(&fake, false);
     assert_int_equal(spans_create(2 * SPANS_BATCH, &spans), MESH_OK);
-    spans_close(spans); /* so that taking them never waits */
+    spans_close(spans); /* once the queue is closed, spans_await never blocks */
     here = start("a@test", "near");
     mesh_test_advance(2000);
     mesh_trace_set(&sampled);
@@ -155,7 +155,9 @@ TEST_WITH(a_beam_node_is_sent_no_token, NULL, NULL)
     mesh_buf_fini(&out);
 }
 
-/* Requests are parked, sent on, and taken out of mailboxes again. */
+/*
+ * While the shards move, requests are parked, passed on, and taken back out of mailboxes. None of that may add a span.
+ */
 TEST(each_message_has_one_span_while_shards_move)
 {
     enum { CASTS = 400 };

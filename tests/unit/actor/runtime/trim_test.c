@@ -80,7 +80,7 @@ TEST(the_memory_of_a_long_mailbox_returns)
     const int64_t before = resident_bytes(node);
     act_message(&message, act_nothing, NULL);
     mesh_request request = act_request("a", &message);
-    request.init_arg = request.payload; /* so that the casts are not packed */
+    request.init_arg = request.payload; /* casts with an init_arg are not packed, so each takes a message of its own */
     for (int i = 0; i < MESSAGES; i++) {
         if (i == MESSAGES / 2)
             act_abandon(node, "b", &parked);
@@ -110,7 +110,7 @@ TEST(the_timers_of_an_ended_process_return_with_their_payloads)
     for (int i = 0; i < MESSAGES; i++)
         assert_int_equal(mesh_send_after(node, 3600000, &pid, mesh_buf_term(&message), NULL), MESH_OK);
     mesh_buf_fini(&message);
-    void *top = malloc(PAYLOAD_BYTES); /* keeps the heap from shrinking by itself */
+    void *top = malloc(PAYLOAD_BYTES); /* this block at the top keeps the heap from shrinking by itself */
     const int64_t peak = resident_bytes(node);
 
     assert_int_equal(act_call(node, "a", act_stop, NULL, NULL), MESH_OK);
@@ -120,7 +120,10 @@ TEST(the_timers_of_an_ended_process_return_with_their_payloads)
     agent_stop(node);
 }
 
-/* The node has no counter for these blocks, as it has none for the peaks of its links and its store. */
+/*
+ * The node has no counter for these heap blocks, just as it has none for the peaks of its links and its store. So only
+ * the periodic trim can return them.
+ */
 TEST(free_heap_memory_returns_without_a_noticed_burst)
 {
     enum { BLOCKS = 1000, BLOCK_BYTES = 32 << 10 };
@@ -133,7 +136,7 @@ TEST(free_heap_memory_returns_without_a_noticed_burst)
     for (int i = 0; i < BLOCKS; i++)
         blocks[i] = memset(must_calloc(1, BLOCK_BYTES), 1, BLOCK_BYTES);
     const int64_t peak = resident_bytes(node);
-    for (int i = 0; i < BLOCKS; i += 2) /* the others keep the heap from shrinking by itself */
+    for (int i = 0; i < BLOCKS; i += 2) /* the remaining blocks keep the heap from shrinking by itself */
         free(blocks[i]);
 
     await_resident_below(node, peak - (int64_t)BLOCKS * BLOCK_BYTES / 4);

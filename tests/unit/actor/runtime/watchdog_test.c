@@ -25,7 +25,7 @@ TEST(test_a_worker_may_wake_a_stopped_watchdog)
     atomic_store(&rt->watchdog.parked, true);
     watchdog_notice(&rt->watchdog);
     assert_false(atomic_load(&rt->watchdog.parked));
-    assert_int_equal(pthread_mutex_trylock(&rt->watchdog.lock), 0); /* refused once it is destroyed */
+    assert_int_equal(pthread_mutex_trylock(&rt->watchdog.lock), 0); /* this fails if the lock has been destroyed */
     pthread_mutex_unlock(&rt->watchdog.lock);
     watchdog_fini(&rt->watchdog);
     free(rt->limits);
@@ -55,7 +55,8 @@ TEST(test_suppressed_messages_are_reported_when_idle_and_at_a_stop)
 {
     mesh_node *node = new_node((mesh_node_options){.workers = 1, .log = count_reports});
     AWAIT(atomic_load(&node->runtime.watchdog.parked));
-    suppress_a_message(node, clock_now_ns() - SECOND_NS * 9 / 10); /* due after the watchdog would park again */
+    /* The report is due only after the watchdog would park again. */
+    suppress_a_message(node, clock_now_ns() - SECOND_NS * 9 / 10);
     AWAIT(atomic_load(&reports) == 1);
     suppress_a_message(node, clock_now_ns() + 3600 * SECOND_NS);
     mesh_node_stop(node);
@@ -67,18 +68,21 @@ static void request_report(struct runtime *rt)
     (void)log_admit(&rt->log, &(struct log_limit)LOG_LIMIT(0), 0, MESH_LOG_WARN, "flood");
 }
 
-/* Runs at the end of each turn. After the last idle one, it acts like a worker that wakes up. */
+/*
+ * A log callback that runs at the end of each turn of the watchdog. After the last idle turn, it acts like a worker
+ * that wakes up.
+ */
 static void wake_before_parking(void *context, const mesh_log_event *event)
 {
     static int turns;
     struct runtime *rt = context;
-    if (event->count == 0) /* the warning about membarrier */
+    if (event->count == 0) /* ignores the warning about membarrier */
         return;
     if (++turns < WATCHDOG_IDLE_TURNS) {
         request_report(rt);
         return;
     }
-    atomic_store(&rt->watchdog.stuck, 1); /* the next turn resets it */
+    atomic_store(&rt->watchdog.stuck, 1); /* the watchdog's next turn resets this count */
     atomic_store(&rt->sleepers, 0);
     watchdog_notice(&rt->watchdog);
 }
@@ -122,7 +126,10 @@ static void end_at_once(void *arg, struct task_job *job)
     task_end(job);
 }
 
-/* As with two tasks that take turns in mesh_blocking, the worker always finds a wait that has ended. */
+/*
+ * Suspends repeatedly in waits that end at once, as two tasks that take turns in mesh_blocking do. Fails if another
+ * task gets no turn meanwhile.
+ */
 static int wait_briefly(mesh_node *node, void *flag)
 {
     int rc = mesh_spawn(node, set_flag, flag, NULL);
@@ -147,7 +154,7 @@ static void note_timeout(void *context, int error, const mesh_result *result)
     has_timed_out = error == MESH_ETIMEOUT;
 }
 
-/* Makes a call that only a poll of the worker ends. */
+/* Begins a call that gets no reply. It can time out only when the worker polls. */
 static int start_timeout(mesh_node *node)
 {
     const mesh_request to = {.capability = "shop", .module = "Silent", .id = mesh_str("s"), .timeout_ms = 5};
@@ -174,7 +181,8 @@ static int await_finished_tasks(mesh_node *node, void *unused)
         assert_int_equal(mesh_spawn(node, set_flag, &flag, &tasks[i]), MESH_OK);
     assert_int_equal(mesh_await(tasks[TASKS - 1], 0, NULL), MESH_OK);
     assert_int_equal(start_timeout(node), MESH_OK);
-    int restarts = 0; /* of the watchdog's clock. On a busy machine, a takeover comes in spite of them */
+    /* The awaits that have restarted the watchdog's clock; on a busy machine, the watchdog takes over despite them. */
+    int restarts = 0;
     for (size_t i = 0; i < TASKS - 1; i++) {
         const struct thread_slot *thread = thread_slot_current();
         const uint32_t turn = thread->turn;
@@ -193,7 +201,10 @@ TEST(test_awaiting_finished_tasks_does_not_stall_timers)
     assert_int_equal(mesh_node_stop(node), MESH_OK);
 }
 
-/* Each wait ends after one queued task. Returns MESH_OK if the end of the queue is reached within a fifth of them. */
+/*
+ * Awaits queued tasks in turn, so that each wait ends after one task. Returns MESH_OK if the worker reaches the end of
+ * its queue within a fifth of the waits.
+ */
 static int await_tasks_in_turn(mesh_node *node, void *unused)
 {
     enum { TASKS = 5000 };
@@ -245,7 +256,10 @@ static int queue_slow_messages(mesh_node *node, void *processes)
     return rc;
 }
 
-/* Counts handlers, each of which lasts at least SLOW_NS, so a slow machine only lowers the count. */
+/*
+ * The test counts handlers instead of measuring time. Each lasts at least SLOW_NS, so a slow machine only lowers the
+ * count.
+ */
 TEST(test_a_timeout_does_not_wait_for_a_batch_of_long_handlers)
 {
     const mesh_module module = {.size = sizeof module, .name = "Slow", .handle_cast = work_slowly};
@@ -280,7 +294,10 @@ static bool lacks_stacks(mesh_node *node)
            mesh_spawn(node, set_flag, NULL, &task) == MESH_ESUSPENDED;
 }
 
-/* Whether the caller loses its worker while it retries, and does not take it back. */
+/*
+ * Repeats a refused operation. Returns whether the watchdog takes the caller's worker meanwhile, without the caller
+ * getting it back.
+ */
 static bool overruns_while(mesh_node *node, bool (*is_refused)(mesh_node *node))
 {
     const struct thread_slot *thread = thread_slot_current();
@@ -308,7 +325,7 @@ TEST(test_retrying_a_refused_call_is_one_long_handler)
     assert_int_equal(mesh_node_stop(node), MESH_OK);
 }
 
-/* Calls ever new processes, until the waits reach their limit. */
+/* Calls a new process, which does the same, until max_suspended handlers are waiting. */
 static int descend(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
     (void)state;

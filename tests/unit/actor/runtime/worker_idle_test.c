@@ -1,5 +1,7 @@
-/* Tests that nobody who waits for a worker also waits for the end of its pause (gathering.h) or its sleep. The pause is
- * lengthened to over four seconds, and the patience is three. */
+/*
+ * Tests that work for a worker does not have to wait for the end of that worker's pause (gathering.h) or sleep. The
+ * tests lengthen the pause to over four seconds, and wait at most three.
+ */
 #include "support/agent.h"
 
 #include <sched.h>
@@ -83,10 +85,13 @@ TEST(a_task_ends_a_pause)
     agent_stop(node);
 }
 
-/* Too many for their worker to set their timers before it sleeps, and longer than it may then sleep. */
+/*
+ * There are too many sleeping tasks for their worker to set all their timers before it sleeps. Their sleep is longer
+ * than the worker may then sleep.
+ */
 enum { SLEEPERS = 40, SLEEP_MS = 3 * ARM_NS / 1000000 };
 
-/* Sleeps, with nothing else to wake the worker. */
+/* Sleeps for SLEEP_MS, after postponing the periodic work that would otherwise wake the worker. */
 static int sleep_undisturbed(mesh_node *node, void *arg)
 {
     (void)node, (void)arg;

@@ -1,5 +1,8 @@
-/* Tests of a program's store whose callbacks call a process, the keeper, in simulated time. Every ending saves through
- * it, each wait has a deadline, and a keeper that cannot be reached makes the stop report the loss. */
+/*
+ * Tests of a program's store whose callbacks call a process, the keeper, in simulated time. Every way in which a
+ * process ends saves through the keeper, each wait has a deadline, and a keeper that cannot be reached makes the stop
+ * report the loss.
+ */
 #include "support/check.h"
 
 #include <mesh.h>
@@ -15,15 +18,16 @@ enum { IDS = 8, DRAIN_MS = 5000, KEEPER_MS = 50, SLOW_KEEPER_MS = 1000, SETTLE_M
 enum way { BY_ID, BY_PID, IN_TASK, IN_BLOCKING, WAYS };
 
 static struct world {
-    mesh_node *node, *home, *caller; /* with the store; with the keeper; through which the store calls */
+    /* `node` has the store, `home` runs the keeper, and the store calls the keeper through `caller`. */
+    mesh_node *node, *home, *caller;
     mesh_pid keeper;
     enum way way;
     bool is_slow;
     int64_t kept[IDS];
-    int begun, failed; /* calls of the store */
-    int error;         /* of the last one that failed */
-    int outages;       /* the next saves that fail without a call */
-    int unanswered;    /* the next calls that the keeper ignores */
+    int begun, failed; /* the numbers of the store's calls that have begun and that have failed */
+    int error;         /* the error of the last call that failed */
+    int outages;       /* the number of further saves that fail without calling the keeper */
+    int unanswered;    /* the number of further calls that the keeper ignores */
 } world;
 
 /* ---- The keeper and the store ---- */
@@ -34,7 +38,9 @@ static int work(mesh_node *node, void *arg)
     return task_sleep(world.is_slow ? SLOW_KEEPER_MS : KEEPER_MS);
 }
 
-/* It waits in a task, so that a stop does not take it for a running handler. */
+/*
+ * The keeper's handler. It spends its time waiting for a task, so that a stop does not treat it as a running handler.
+ */
 static int keep(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
     int64_t id, sum;
@@ -152,7 +158,7 @@ static mesh_node *start(const char *name, const mesh_store *store, bool joins)
     return node;
 }
 
-/* Each counter has counted to 1. */
+/* Starts the nodes and the counters, and lets each counter count to 1. */
 static void begin(enum place place, enum way way)
 {
     static const mesh_store store = {.size = sizeof store, .save = save, .load = load};
@@ -183,7 +189,7 @@ static void expect_all_kept_and_end(void)
     mesh_test_end();
 }
 
-/* Returns while the save of a checkpoint waits for the keeper. */
+/* Requests a checkpoint, and returns while its save is waiting for the keeper. */
 static void begin_checkpoint(void)
 {
     const mesh_request to = {.capability = "c", .module = "Counter", .id = mesh_str("0"), .timeout_ms = MESH_NEVER};
@@ -257,7 +263,7 @@ TEST(an_exit_signal_gives_a_pending_save_a_deadline)
     }
 }
 
-/* The call that hangs delays the move, so that its process becomes overdue. */
+/* The store's call to the keeper hangs and delays the move, so that the saving process becomes overdue. */
 TEST(a_drain_gives_a_pending_save_a_deadline)
 {
     begin(ON_PEER, BY_ID);

@@ -83,7 +83,7 @@ static int restore(mesh_process *self, void *state, mesh_term saved)
 /* ---- A store of the program's own ---- */
 
 static struct shelf {
-    uint64_t epoch; /* 0: empty */
+    uint64_t epoch; /* 0 if nothing is stored */
     int64_t sum;
 } shelves[IDS];
 
@@ -147,7 +147,7 @@ static int begin(void **state)
 
 FIXTURE(begin, end_test_kit)
 
-/* name NULL: the node is in no cluster. */
+/* Starts a node. If `name` is NULL, the node joins no cluster. */
 static mesh_node *start_with(const char *name, const mesh_store *store, bool awake)
 {
     const mesh_module counter = {.size = sizeof counter,
@@ -259,7 +259,10 @@ TEST(a_process_runs_without_its_awake_beacon)
     fake_fini(&fake);
 }
 
-/* Passes the state 2 of a process as a node without a store does, which leaves the store's epoch to the receiver. */
+/*
+ * Makes the node adopt the state 2 for a process. The state arrives as from a node without a store, which leaves the
+ * choice of the store's epoch to the receiver.
+ */
 static int adopt(mesh_node *node, const char *id)
 {
     static const uint8_t two[] = {97, 2};
@@ -294,7 +297,10 @@ static mesh_pid pid_of(mesh_node *node, int id)
     return pid;
 }
 
-/* Both sides run every process. b changes them later, saves them and ends them, so only the store has its states. */
+/*
+ * During a partition, both nodes run every process. Node b changes them later, and then passivates them, so only the
+ * store has b's states. After the heal, messages must be refused while *fault prevents the comparison with the store.
+ */
 static void expect_refusals_until_the_store_decides(bool *fault, bool sends_signals)
 {
     mesh_node *a = start_with("a@test", &own, false), *b = start_with("b@test", &own, false);
@@ -314,7 +320,7 @@ static void expect_refusals_until_the_store_decides(bool *fault, bool sends_sign
     mesh_test_advance(100);
     *fault = true;
     for (int id = 0; sends_signals && id < IDS; id++)
-        (void)mesh_exit(a, &pids[id], mesh_constant(":normal")); /* it is ignored, or the process has moved */
+        (void)mesh_exit(a, &pids[id], mesh_constant(":normal")); /* the process ignores the signal, or has moved */
     for (int id = 0; id < IDS; id++) {
         const char *answer = ask(a, id, "0");
         refused += strcmp(answer, "MESH_EINIT") == 0;
@@ -343,7 +349,7 @@ TEST(a_signal_does_not_cancel_the_comparison_with_the_store)
     expect_refusals_until_the_store_decides(&loads_fail, true);
 }
 
-/* a has states whose snapshots fail, and b has valid ones. */
+/* During a partition, node a gets states whose snapshots fail, and node b valid ones. Checks that b's states win. */
 static void expect_the_valid_states_to_win(const mesh_store *store)
 {
     mesh_node *a = start_with("a@test", store, false), *b = start_with("b@test", store, false);
@@ -395,7 +401,7 @@ TEST(a_down_that_changes_nothing_is_not_the_later_change)
     assert_string_equal(ask(a, on_a[0], "0"), "5");
 }
 
-/* Cuts the nodes, and sets every process to 1 on a, and later to 5 on b. */
+/* Partitions the two nodes, and sets every process to 1 on node a, and later to 5 on node b. */
 static void change_on_both_sides(mesh_node *a, mesh_node *b)
 {
     mesh_test_cut(a, b);
@@ -468,7 +474,10 @@ TEST(a_read_does_not_renew_an_earlier_change)
     expect_everywhere(a, "5");
 }
 
-/* Like change_on_both_sides, with `conflict`. One side then passivates its processes. */
+/*
+ * Starts two nodes whose module has a `conflict` callback, and runs change_on_both_sides. The node with the index
+ * `passivated` then passivates its processes.
+ */
 static void prepare_merges(mesh_node *nodes[2], const mesh_store *store, int passivated)
 {
     merges = true;
@@ -694,7 +703,10 @@ TEST(a_peer_keeps_the_states_that_exceed_its_limit)
         assert_string_equal(ask(b, id, "0"), "1");
 }
 
-/* A peer says so if it has no memory for the state. One of release 0.6 also does at its max_snapshot_bytes. */
+/*
+ * A peer announces a drop if it has no memory for a moved state. A peer of release 0.6 also does so if the state
+ * exceeds its max_snapshot_bytes.
+ */
 TEST(a_state_that_a_peer_has_dropped_is_a_loss)
 {
     size_t count;

@@ -11,7 +11,7 @@
 #include "support/refuse.h"
 #include "support/store/fake.h"
 
-/* Makes the snapshot too large for a slab. */
+/* This padding makes the snapshot too large for a slab. */
 static const char padding_bytes[20000];
 static const mesh_bytes padding = {padding_bytes, sizeof padding_bytes};
 
@@ -38,7 +38,7 @@ static int restore(mesh_process *self, void *state, mesh_term saved)
 static mesh_node *node;
 static char id[16];
 
-/* Returns the sum, or -1 after an error. */
+/* Adds n to the counter. Returns the new sum, or -1 after an error. */
 static int64_t add(int64_t n)
 {
     const mesh_request request = {.capability = "math", .module = "Counter", .id = mesh_str(id)};
@@ -50,7 +50,10 @@ static int64_t add(int64_t n)
     return sum;
 }
 
-/* fake: if not NULL, its next load fails, so the snapshot has to be kept. Returns whether an allocation was refused. */
+/*
+ * Runs the workload with a failure of the n-th allocation. If `fake` is not NULL, its next load fails too, so the node
+ * has to keep the snapshot. Returns whether an allocation was refused.
+ */
 static bool play(int n, struct fake *fake)
 {
     const uint64_t failures = stats_of(node).save_failures;

@@ -15,7 +15,7 @@
 
 enum { IDS = 20, KEPT_MAX = 64 };
 
-/* The callbacks that a release has made. */
+/* A record of the callbacks that a release has made. */
 struct told {
     struct gate finished;
     pthread_mutex_t lock;
@@ -190,7 +190,7 @@ TEST(release_reports_a_suspended_handler_as_busy)
     assert_int_equal(t.idle, 1);
     assert_int_equal(reply_number(parked.from[0], 0), MESH_OK);
     gate_await(&t.finished, 1);
-    gate_await(&outcomes[0], 1); /* its call was answered by the handler */
+    gate_await(&outcomes[0], 1); /* the suspended handler has answered its call */
     assert_int_equal(t.snapshots, 1);
     assert_int_equal(mesh_match(t.kept[0].term, "%{n: ~i}", &n), MESH_OK);
     assert_int_equal(n, 1);
@@ -298,7 +298,7 @@ TEST(release_waits_for_a_deferred_reply)
     assert_int_equal(keeper_add(node, "debtor", NULL), MESH_OK); /* the handler has returned by now */
     release(node, &t);
     assert_int_equal(t.busy, 1);
-    assert_int_equal(keeper_add(node, "debtor", NULL), MESH_OK); /* it still handles calls */
+    assert_int_equal(keeper_add(node, "debtor", NULL), MESH_OK); /* the busy process still handles calls */
     assert_int_equal(gate_count(&t.finished), 0);
     assert_int_equal(reply_number(parked.from[0], 0), MESH_OK);
     gate_await(&outcomes[0], 1);
@@ -335,7 +335,7 @@ static int queue_request_for_self(struct scene *s)
     return MESH_OK;
 }
 
-/* Runs on the process's worker, between its two activations. */
+/* Blocks the process's worker between the process's two activations, until the test lets it continue. */
 static void hold_restart(void *context)
 {
     (void)context;
@@ -343,7 +343,10 @@ static void hold_restart(void *context)
     gate_await(&restart.may_continue, 1);
 }
 
-/* The scan has read the pid of the idle process, and visits the busy one first. */
+/*
+ * Restarts the idle process during the release's scan, which has already read its pid but visits the busy process
+ * first.
+ */
 static void restart_during_scan(void *context, const mesh_store_key *key)
 {
     struct runtime *rt = &restart.node->runtime;

@@ -84,7 +84,8 @@ TEST(memory_is_freed)
         assert_int_equal(snapshots_forget(&store, &key, 1), MESH_OK);
     }
     assert_int_equal(atomic_load(&store.bytes), 0);
-    assert_int_equal(store.cells.empty, 16); /* chunks kept for reuse; the others have returned their pages */
+    /* 16 empty chunks are kept for reuse, and the others have returned their pages. */
+    assert_int_equal(store.cells.empty, 16);
 }
 
 TEST(an_older_epoch_cannot_delete_a_snapshot)
@@ -127,7 +128,7 @@ TEST(an_empty_store_has_nothing)
     mesh_store_key key = key_of("c", "m", "x");
     assert_true(snapshots_empty(&store));
     assert_int_equal(load(&key), -1);
-    forget(&key); /* does nothing */
+    forget(&key); /* forgetting a missing snapshot does nothing */
     assert_true(snapshots_empty(&store));
 }
 
@@ -138,7 +139,7 @@ TEST(a_snapshot_is_kept_until_it_is_forgotten)
     assert_false(snapshots_empty(&store));
     assert_int_equal(load(&key), 7);
     assert_true(snapshots_has(&store, &key));
-    assert_int_equal(load(&key), 7); /* kept for a restart after a crash */
+    assert_int_equal(load(&key), 7); /* a load keeps the snapshot, for a restart after a crash */
     forget(&key);
     assert_int_equal(load(&key), -1);
     assert_true(snapshots_empty(&store));
@@ -150,7 +151,7 @@ TEST(a_newer_epoch_wins)
     assert_int_equal(save(&key, 5, 50), MESH_OK);
     assert_int_equal(save(&key, 4, 40), MESH_EMOVED);
     assert_int_equal(load(&key), 50);
-    assert_int_equal(save(&key, 5, 51), MESH_OK); /* a later save in the same epoch */
+    assert_int_equal(save(&key, 5, 51), MESH_OK); /* a later save in the same epoch is accepted */
     assert_int_equal(load(&key), 51);
     assert_int_equal(save(&key, UINT64_MAX, 60), MESH_OK);
     assert_int_equal(load(&key), 60);
@@ -173,7 +174,7 @@ TEST(capability_module_and_id_are_the_key)
         assert_int_equal(load(&keys[i]), i == 2 ? -1 : i);
 }
 
-/* This includes NUL, even as the last byte. */
+/* An id may contain NUL, even as its last byte. */
 TEST(ids_are_any_bytes)
 {
     for (int byte = 0; byte < 256; byte++)
@@ -292,7 +293,10 @@ TEST(a_snapshot_can_be_taken_out)
     snapshots_free(&store, taken);
 }
 
-/* Takes a shard's snapshots, leaves them, or saves them again at once, as when no node has the capability. */
+/*
+ * The context of a visit to a shard's snapshots. The visitor takes each one, leaves it, or takes it and saves it again
+ * at once, as a node does when no other node has the capability.
+ */
 struct taking {
     uint32_t shard, shards;
     bool leaves, saves;
@@ -348,12 +352,13 @@ TEST(the_snapshots_of_a_shard_are_found)
         take_all(&saved);
         assert_int_equal(saved.taken, IDS);
         assert_int_equal(saved.sum, IDS * (IDS - 1) / 2);
-        assert_int_equal(atomic_load(&store.count), 2 * IDS); /* including those saved again */
+        /* The count includes the snapshots that were saved again. */
+        assert_int_equal(atomic_load(&store.count), 2 * IDS);
     }
     struct taking all = {.shards = 4096};
     take_all(&all);
     assert_int_equal(all.taken, IDS);
-    assert_int_equal(atomic_load(&store.count), IDS); /* those of the other capability */
+    assert_int_equal(atomic_load(&store.count), IDS); /* only the snapshots of the other capability remain */
 }
 
 /* ---- Memory ---- */

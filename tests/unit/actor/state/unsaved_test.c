@@ -41,9 +41,9 @@ static int handle_call(mesh_process *self, void *state, mesh_from from, mesh_ter
 /* ---- A store of the program's own, without epoch_of ---- */
 
 static struct shelf {
-    uint64_t epoch; /* 0: empty */
+    uint64_t epoch; /* 0 if nothing is stored */
     int64_t sum;
-    bool is_broken; /* its writes always fail */
+    bool is_broken; /* writes to this entry always fail */
 } shelves[IDS];
 
 static uint64_t writes_fail_until_ms;
@@ -137,7 +137,7 @@ static int begin(void **state)
 
 FIXTURE(begin, end_test_kit)
 
-/* name NULL: the node is in no cluster. */
+/* Starts a node. If `name` is NULL, the node joins no cluster. */
 static mesh_node *start(const char *name, const mesh_store *store)
 {
     static const mesh_module counter = {.size = sizeof counter,
@@ -180,7 +180,10 @@ static void passivate(mesh_node *node)
     assert_int_equal(mesh_passivate(node, "math", 0, NULL), MESH_OK);
 }
 
-/* The store has 1 for each process, and is down. The node keeps 2. */
+/*
+ * Starts a node whose store is down. The store has the state 1 for each process, and the node keeps the unsaved state
+ * 2.
+ */
 static mesh_node *start_with_kept_snapshots(const char *name)
 {
     mesh_node *node = start(name, &own);
@@ -218,12 +221,12 @@ TEST(a_process_starts_from_its_kept_snapshot)
 {
     mesh_node *node = start_with_kept_snapshots(NULL);
     expect_all(node, "0", "2");
-    passivate(node); /* unchanged */
+    passivate(node); /* the states have not changed since they were kept */
     loads_fail = false;
     expect_all(node, "1", "3");
     passivate(node);
     set_down(false);
-    expect_all(node, "0", "3"); /* before any retry */
+    expect_all(node, "0", "3"); /* the state is read before any save is retried */
     recover(node);
     expect_shelves(3);
 }
@@ -281,7 +284,7 @@ TEST(a_later_state_in_the_store_wins)
     mesh_test_advance(SETTLE_MS);
     shelves[0] = shelves[1] = (struct shelf){epochs_next(&node->runtime), 100, false};
     set_down(false);
-    assert_string_equal(ask(node, 0, "0"), "100"); /* before any retry */
+    assert_string_equal(ask(node, 0, "0"), "100"); /* the state is read before any save is retried */
     mesh_test_advance(1000);
     assert_int_equal(shelves[1].sum, 100);
     assert_int_equal(stats_of(node).save_failures, 2);
@@ -306,7 +309,7 @@ static int restore_and_count(mesh_process *self, void *state, mesh_term saved)
     return rc;
 }
 
-/* No handler has run, so the change has no time from which its epoch could follow. */
+/* No handler has run, so there is no time of the last change from which the save's epoch could be derived. */
 TEST(a_retry_saves_a_change_that_only_restore_has_made)
 {
     static const mesh_module module = {.size = sizeof module,
@@ -342,7 +345,7 @@ TEST(at_the_limit_processes_keep_running)
     expect_all(node, ":save", "1");
     assert_int_equal(stats_of(node).unsaved_snapshots, 1);
     writes_fail_until_ms = mesh_test_now_ms() + 1000;
-    assert_int_equal(stop(node), 0); /* which exceeds the limit */
+    assert_int_equal(stop(node), 0); /* the stop keeps all snapshots, although they exceed the limit */
     expect_shelves(1);
 }
 
@@ -422,7 +425,7 @@ TEST(kept_snapshots_move_with_their_shard)
     mesh_node *b = start("b@test", &own);
     assert_in_range(stats_of(b).unsaved_snapshots, 1, IDS - 1);
     assert_int_equal(stats_of(a).unsaved_snapshots + stats_of(b).unsaved_snapshots, IDS);
-    loads_fail = false; /* the older state is readable */
+    loads_fail = false; /* the store could now return the older state */
     expect_all(b, "1", "3");
     expect_all(b, ":save", "3");
     expect_all(b, "1", "4");
@@ -437,10 +440,10 @@ TEST(kept_deletions_move_with_their_shard)
 {
     mesh_node *a = start_with_kept_snapshots("a@test");
     expect_all(a, ":stop", "2");
-    loads_fail = false; /* the deleted state is readable */
+    loads_fail = false; /* the store could now return the deleted state */
     mesh_node *b = start("b@test", &own);
     assert_in_range(stats_of(b).unsaved_snapshots, 1, IDS - 1);
-    expect_all(b, "1", "1"); /* which equals the deleted state */
+    expect_all(b, "1", "1"); /* the new state equals the deleted one */
     passivate(a);
     passivate(b);
     recover(b);
@@ -503,7 +506,9 @@ TEST(snapshots_wait_for_a_database_that_restarts)
     stop_on_fake(node);
 }
 
-/* As if loads were answered by a server that lags behind the one that commits. */
+/*
+ * The store rejects every save, as it would if its loads came from a replica that lags behind the server that commits.
+ */
 TEST(a_save_that_is_always_rejected_ends)
 {
     mesh_node *node = start_on_fake();
@@ -526,7 +531,7 @@ TEST(an_unreadable_store_is_logged_once_a_minute)
             mesh_test_advance(1000);
         assert_int_equal(logged("cannot read the store; retrying"), 2 * outage);
     }
-    assert_in_range(logged("store read failed"), 0, 2); /* the listing of due work, once in each outage */
+    assert_in_range(logged("store read failed"), 0, 2); /* the listing of due work fails once in each outage */
     stop_on_fake(node);
 }
 
@@ -549,7 +554,10 @@ static void commit_slowly(struct fake *f)
         longest_unsaved_ms = health.oldest_unsaved_ms;
 }
 
-/* With two nodes attached, each save has a commit of its own. The last waits far longer than a stall or drain_ms. */
+/*
+ * With two nodes attached to the store, each save has a commit of its own. The last save therefore waits far longer
+ * than the threshold for a stall, and than drain_ms.
+ */
 TEST(a_slow_store_is_neither_stalled_nor_given_up)
 {
     mesh_node *node = start_on_fake(), *idle = start(NULL, &built_in);
@@ -574,7 +582,10 @@ static void stall(struct fake *f)
     pass_time(4000);
 }
 
-/* Each save has a commit of its own. The simulation cannot interrupt one that stalls. */
+/*
+ * Checks that a stop gives up its unsaved states between DRAIN_MS and limit_ms. Each save has a commit of its own. The
+ * simulation cannot interrupt a commit that stalls.
+ */
 static void assert_stop_gives_up(void (*after_commit)(struct fake *f), uint64_t limit_ms)
 {
     mesh_node *node = start_on_fake(), *idle = start(NULL, &built_in);

@@ -20,7 +20,7 @@
 
 #define COUNT(array) (sizeof(array) / sizeof *(array))
 
-/* Values of the state. */
+/* The values that a state can have: that of the common ancestor, of the local change, and of the remote change. */
 enum { ANCESTOR = 10, LOCAL = 20, REMOTE = 30 };
 
 /* Ages in milliseconds. */
@@ -30,12 +30,12 @@ enum store_kind { MEMORY, STORE, STORE_WITHOUT_EPOCH_OF };
 
 /* Events in the history of the local state, in the order in which they happen. */
 enum {
-    HAS_ANCESTOR = 1, /* saved ANCESTOR_AGE ago */
+    HAS_ANCESTOR = 1, /* a common ancestor was saved ANCESTOR_AGE ago */
     STARTS = 2,       /* the process starts, and is read */
     PARTITIONED = 4,
-    CHANGES = 8, /* LOCAL_AGE ago */
+    CHANGES = 8, /* the state was changed LOCAL_AGE ago */
     CHECKPOINTS = 16,
-    READS = 32, /* just now; only a partitioned node distinguishes this from a change */
+    READS = 32, /* the state was read just now; only a partitioned node distinguishes this from a change */
     PASSIVATES = 64,
     OUTDATED = 128, /* the node joins an older cluster */
 };
@@ -47,7 +47,7 @@ struct table_row {
 };
 
 struct table_column {
-    int changed_age, epoch_age; /* an epoch_age of NEVER is the epoch 1 */
+    int changed_age, epoch_age; /* an epoch_age of NEVER stands for epoch 1 */
     bool exact;
 };
 
@@ -129,7 +129,7 @@ static uint32_t tick_at_age(int age)
                              : (uint32_t)((clock_now_ns() - (uint64_t)age * 1000000) >> TICK_SHIFT);
 }
 
-/* The result is valid until the next call. */
+/* Returns a saved state with this value and version. Its snapshot is valid until the next call. */
 static struct saved_state state_of(uint8_t value, struct table_column version)
 {
     static uint8_t term[2] = {97}; /* SMALL_INTEGER_EXT */
@@ -188,7 +188,10 @@ static void begin(const struct table_row *row)
         merge_outdate(f.rt, f.cap, 0);
 }
 
-/* Plays each cell at a new node. `meet` brings the remote state, and returns the value that stays. */
+/*
+ * Checks each cell of a decision table on a new node. `meet` introduces the remote state, and returns the value that
+ * survives.
+ */
 static void check_table(const struct table_row *rows, size_t count, int64_t (*meet)(struct table_column remote))
 {
     bool differs = false;
@@ -198,7 +201,8 @@ static void check_table(const struct table_row *rows, size_t count, int64_t (*me
             begin(&rows[r]);
             const bool remote = meet(columns[c]) == REMOTE;
             outcomes[c] = (f.conflict ? "LR" : "lr")[remote];
-            shard_hold(f.cap, 0, epochs_next(f.rt)); /* as in a cluster, so that the last save is accepted */
+            /* Holds the shard in a new epoch, as a cluster would, so that the last save is accepted. */
+            shard_hold(f.cap, 0, epochs_next(f.rt));
             mesh_test_end();
         }
         if (strcmp(outcomes, rows[r].outcomes) != 0) {

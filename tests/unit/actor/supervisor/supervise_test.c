@@ -1,5 +1,7 @@
-/* The supervisor's state machine. Its steps are compared as text (steps.h): "?0" retry child 0, "=" all started, "."
- * waiting, "#" ended. */
+/*
+ * Tests of the supervisor's state machine. Its steps are compared as text. In addition to the notation of steps.h, "?0"
+ * is a retry of child 0, "=" means that all have started, "." that the supervisor waits, and "#" that it has ended.
+ */
 #include "unit/actor/runtime/steps.h"
 
 #include "actor/supervisor/supervise.h"
@@ -9,8 +11,8 @@ enum { CHILDREN = 4, RESTARTS_MAX = 8 };
 static struct supervise s;
 static struct supervise_child children[CHILDREN];
 static uint64_t times[RESTARTS_MAX], now_ms;
-static uint32_t refuse; /* bits of children that do not start */
-static bool slow;       /* children do not end when they are told to */
+static uint32_t refuse; /* a bit for each child whose start is refused */
+static bool slow;       /* if set, children do not end when they are told to */
 static char steps[200];
 
 static void note(char what, uint32_t child)
@@ -56,7 +58,7 @@ static void expect(const char *wanted)
     assert_string_equal(steps, wanted);
 }
 
-/* rules: a letter a child: p, t (transient), x (temporary). */
+/* Sets up a supervisor. `rules` has one letter for each child: p (permanent), t (transient) or x (temporary). */
 static void begin(mesh_restart_strategy strategy, uint32_t max_restarts, const char *rules)
 {
     uint32_t count = (uint32_t)strlen(rules);
@@ -77,7 +79,7 @@ TEST(test_one_for_one)
     supervise_exited(&s, 1, true);
     supervise_exited(&s, 2, false);
     expect(".");
-    supervise_exited(&s, 1, false); /* it does not run */
+    supervise_exited(&s, 1, false); /* child 1 is not running */
     expect(".");
     supervise_stop(&s);
     expect("-0#");
@@ -91,7 +93,7 @@ TEST(test_one_for_all)
     supervise_exited(&s, 1, true);
     expect(".");
     supervise_exited(&s, 3, false);
-    expect("-2-0+0+1+3."); /* what had ended normally starts with the others; the temporary one is gone */
+    expect("-2-0+0+1+3."); /* the child that had ended normally starts with the others, but the temporary one is gone */
     supervise_stop(&s);
     expect("-3-1-0#");
 }
@@ -116,7 +118,7 @@ TEST(test_child_that_has_exited_is_not_stopped)
     expect(".");
     slow = false;
     supervise_exited(&s, 3, true);
-    expect("+1+2+3-3-2-1+0+1+2+3."); /* then it is the turn of 0 */
+    expect("+1+2+3-3-2-1+0+1+2+3."); /* the exit of child 0 is handled after the restart for child 1 */
     assert_int_equal(s.restarts, 2);
 }
 
@@ -129,10 +131,10 @@ TEST(test_limit_counts_in_period)
     now_ms += 5000;
     supervise_exited(&s, 0, false);
     expect("+0.");
-    now_ms += 1; /* the first is out of the period now */
+    now_ms += 1; /* the first restart has now left the period */
     supervise_exited(&s, 0, false);
     expect("+0.");
-    now_ms += 5000 - 1; /* two are within it: 5,000 ms ago, and 4,999 */
+    now_ms += 5000 - 1; /* two restarts are within the period: 5,000 and 4,999 ms ago */
     supervise_exited(&s, 0, false);
     expect("-1#");
     assert_int_equal(s.why, SUPERVISE_RESTART_LIMIT);
@@ -164,12 +166,12 @@ TEST(test_failed_restarts_count)
     supervise_exited(&s, 2, false);
     expect("-1-0+0!1?1.");
     supervise_retry(&s, 1);
-    supervise_retry(&s, 1); /* one is enough */
+    supervise_retry(&s, 1); /* the second retry adds no restart */
     expect("-0+0!1?1.");
     refuse = 0;
     supervise_retry(&s, 1);
     expect("-0+0+1+2.");
-    supervise_retry(&s, 1); /* void */
+    supervise_retry(&s, 1); /* no retry is pending, so this one is ignored */
     expect(".");
     supervise_exited(&s, 0, false);
     expect("-2-1#");

@@ -11,7 +11,7 @@
 static const mesh_trace_options none = {.optional = true, .default_one_in = 100};
 static const mesh_trace_options own_url = {.url = "http://own", .read_environment = true};
 static struct trace_config config;
-static char warned[4096]; /* the variables, each followed by a blank */
+static char warned[4096]; /* the names of the variables that caused a warning, each followed by a blank */
 
 static void note_warning(void *context, const char *variable, const char *why)
 {
@@ -21,7 +21,7 @@ static void note_warning(void *context, const char *variable, const char *why)
     snprintf(warned + len, sizeof warned - len, "%s ", variable);
 }
 
-/* Reads the settings while the environment has these NAME=VALUE. */
+/* Reads the settings while the environment has `variables`, a NULL-terminated list of "NAME=VALUE". */
 static void read_with(mesh_trace_options options, const char *const *variables)
 {
     mesh_reason why;

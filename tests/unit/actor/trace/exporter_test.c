@@ -15,7 +15,7 @@
 #include "support/fixtures/setup.h"
 
 static mesh_node *node;
-static uint16_t port; /* nobody listens there */
+static uint16_t port; /* a port on which nothing listens */
 static char url[32];
 
 static int set_up(void **state)
@@ -132,7 +132,7 @@ TEST(one_trace_in_n_is_sampled)
         last = trace;
         count++;
     }
-    assert_in_range(count, 700, 1300); /* ten standard deviations */
+    assert_in_range(count, 700, 1300); /* the range is ten standard deviations on each side */
 }
 
 TEST(without_a_collector_all_are_dropped_and_counted)
@@ -169,7 +169,8 @@ TEST_WITH(batches_keep_the_order_around_the_ring, NULL, NULL)
     while (taken < 50) {
         while (added - taken < 7)
             spans_add(spans, &(struct span){.wait_ns = added++});
-        const uint32_t count = spans_await(spans, MESH_NEVER, &batch); /* a full one does not wait */
+        /* A full queue returns a batch without waiting. */
+        const uint32_t count = spans_await(spans, MESH_NEVER, &batch);
         assert_in_range(count, 1, 4);
         for (uint32_t i = 0; i < count; i++)
             assert_int_equal(batch[i].wait_ns, taken + i);

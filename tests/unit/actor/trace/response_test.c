@@ -61,7 +61,8 @@ TEST(protobuf_is_read)
     expect(otlp_read_protobuf(BYTES("\x0a\x00")), 0, "");
     expect(otlp_read_protobuf(BYTES("\x0a\x07\x08\xac\x02\x12\x02no")), 300, "no");
     expect(otlp_read_protobuf(BYTES("\x10\x07\x1dwxyz\x21stuvwxyz\x12\x02\x08\x09\x0a\x02\x08\x01")), 1, "");
-    expect(otlp_read_protobuf(BYTES("\x0a\x0b\x08\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01")), 0, ""); /* -1 */
+    /* The count of rejected spans is -1. */
+    expect(otlp_read_protobuf(BYTES("\x0a\x0b\x08\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01")), 0, "");
     expect(otlp_read_protobuf(BYTES("\x0a\xff\xff\xff\x7f\x08\x02\x12\x7fxy")), 2, "xy");
 }
 
