@@ -19,7 +19,8 @@ int directory_sync(const char *path, store_reason *why)
         sync();
         return MESH_OK;
     }
-    const bool synced = fd >= 0 && (fsync(fd) == 0 || errno == EINVAL); /* EINVAL: the file system lacks it */
+    /* EINVAL means that the file system cannot sync directories. */
+    const bool synced = fd >= 0 && (fsync(fd) == 0 || errno == EINVAL);
     const int error =
         synced ? MESH_OK
                : store_explain_as(why, store_cause_of_errno(errno), "%s cannot be synced: %s", name, strerror(errno));
@@ -90,8 +91,8 @@ static bool directory_is_named(int fd, const char *path)
            opened.st_ino == named.st_ino;
 }
 
-/* Only the owner of this lock may remove or rename a draft. The lock belongs to the descriptor, so it excludes threads
- * too, and covers a byte that SQLite neither locks nor writes. */
+/* Locks a draft (directory.h). Only the owner of this lock may remove or rename the draft. The lock belongs to the
+ * descriptor, so it excludes other threads too. It covers a byte that SQLite neither locks nor writes. */
 static int directory_lock_draft(const char *path, int *lock, store_reason *why)
 {
     struct flock byte = {.l_type = F_WRLCK, .l_whence = SEEK_SET, .l_start = (off_t)1 << 62, .l_len = 1};
@@ -130,7 +131,7 @@ int directory_begin_draft(const char *path, const struct stat *like, int *lock, 
 void directory_end_draft(const char *path, int lock)
 {
     if (directory_is_named(lock, path)) {
-        directory_remove_logs(path); /* first, because the next writer may begin once the name is free */
+        directory_remove_logs(path); /* remove the logs first: the next writer may begin once the name is free */
         unlink(path);
     }
     close(lock);

@@ -90,7 +90,8 @@
 
 enum {
     FILE_LINKS_MAX = 40,
-    FILE_SUFFIX_BYTES = 16, /* longest suffix added to a name: ".journal-journal", or "-v3.part-journal" */
+    /* The longest suffix that is added to a store's name: ".journal-journal" or "-v3.part-journal". */
+    FILE_SUFFIX_BYTES = 16,
 };
 
 /* If name is a symbolic link, replaces it with the link's target. */
@@ -171,8 +172,9 @@ static int file_inspect(const char *path, bool *marked_open, store_reason *why)
     return error;
 }
 
-/* Closes all files to other users, and to a group that the table does not admit. A missing journal is created like the
- * table. A mode that cannot be changed is no error, because some file systems have only one. */
+/* Removes the access of other users to all files of the store, and that of any group that has no access to the table. A
+ * missing journal is created with the table's owner and permissions. A mode that cannot be changed is not an error,
+ * because some file systems have only one mode. */
 static int file_protect(struct file *f, const char *path, store_reason *why)
 {
     static const char *const suffixes[] = {
@@ -211,8 +213,8 @@ static int file_replay_commit(void *context, uint64_t number, mesh_bytes commit,
     return MESH_OK;
 }
 
-/* Replays the journal, which has the store id `store`, or creates it if that is 0. The inspection cannot see into a
- * database that needs a rollback, so the essentials are compared again. */
+/* Replays the journal, whose store id is `store`, or creates the journal if that is 0. file_inspect cannot see into a
+ * database that needs a rollback, so the store id and the commit numbers are compared again here. */
 static int file_replay(struct file *f, uint64_t store, store_reason *why)
 {
     uint64_t last = 0;
@@ -231,7 +233,8 @@ static int file_replay(struct file *f, uint64_t store, store_reason *why)
     return journal_read(&f->journal, f->merged, file_replay_commit, f, why);
 }
 
-/* Steps 5 and 6. Until `open` is in the main file, a copy of that file alone would pass for a closed store. */
+/* Performs steps 5 and 6 of the opening (see the top of this file). It ends with a checkpoint: until `open` is in the
+ * main file, a copy of that file alone would pass for a closed store. */
 static int file_begin_run(struct file *f, store_reason *why)
 {
     uint64_t run;
@@ -264,7 +267,7 @@ static int file_recover(struct file *f, const char *path, uint32_t oldest, store
     error = file_replay(f, store, why);
     if (error == MESH_OK)
         error = journal_start(&f->journal, &f->database, why);
-    /* After a crash the old run can continue, so that the store opens on a full disk. */
+    /* If a new run cannot be recorded after a crash, the old run continues, so that the store opens on a full disk. */
     if (error == MESH_OK && file_begin_run(f, why) != MESH_OK && !(marked_open && f->database.was_open))
         error = MESH_ESYSTEM;
     if (error)
@@ -327,7 +330,8 @@ static void file_free(struct file *f)
 static struct file *file_create(void)
 {
     struct file *f = must_calloc(1, sizeof *f);
-    const struct threads_options four = {.name = "mesh-merge", .max = 4}; /* two jobs, and two that may be ending */
+    /* Four threads: one each for the merge and the wait for idleness, and two that may still be ending. */
+    const struct threads_options four = {.name = "mesh-merge", .max = 4};
     threads_init(&f->threads, &four);
     f->max_memory = DEFAULT_MAX_STORE_MEMORY;
     pthread_mutex_init(&f->order_lock, NULL);
@@ -339,7 +343,7 @@ static struct file *file_create(void)
     return f;
 }
 
-/* `oldest` is as for database_open. */
+/* Opens a store, and upgrades it if its format is below `oldest`. */
 static int file_open_from(const char *where, uint32_t oldest, void **context, store_reason *why)
 {
     char path[PATH_MAX];
@@ -368,7 +372,8 @@ static int file_open(const char *where, void **context, store_reason *why)
     return file_open_from(where, DATABASE_FORMAT, context, why);
 }
 
-/* Commands open a store this way. It keeps format 2, because the upgrade is one-way and needs room for a copy. */
+/* Opens a store for a `mesh` command, without creating it. Format 2 is not upgraded, because the upgrade is one-way and
+ * needs room for a copy. */
 static int file_open_existing(const char *where, void **context, store_reason *why)
 {
     struct stat s;
@@ -378,7 +383,8 @@ static int file_open_existing(const char *where, void **context, store_reason *w
     return store_refuse(why, "%s is not a store: %s", where, found ? "the file is empty" : strerror(errno));
 }
 
-/* SQLite reports no failure of its last checkpoint, but then keeps the -wal file. */
+/* Whether the table's -wal file still has data. That reveals a failure of SQLite's last checkpoint, which SQLite does
+ * not report. */
 static bool file_has_wal(const struct file *f)
 {
     char name[PATH_MAX + 32];

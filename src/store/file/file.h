@@ -17,10 +17,11 @@ enum { FILE_PASSES = 64 };
 
 #define FILE_NO_TABLES "the store has the format of an earlier version: start a node with it, which upgrades it"
 
-/* The result of a pass over a tag's times: all values from `head` to `until` have one of these units. */
+/* The cached result of a *pass*, a scan of the times in a tag's values: all values from `head` up to `until` are known
+ * to have one of these units. A query for other units can therefore skip that range (struct store_known_tags). */
 struct file_pass {
     struct file_pass_key {
-        uint64_t tag; /* from tag_key_hash */
+        uint64_t tag; /* the tag's hash, from tag_key_hash */
         size_t head_len;
         uint8_t head[STORE_TABLE_KEY_MAX], units[STORE_KNOWN_UNITS][STORE_UNIT_MAX];
     } key;
@@ -36,9 +37,9 @@ struct file_cached {
 };
 
 struct file {
-    struct journal journal;                       /* store thread only, like the next four fields */
+    struct journal journal;                       /* only the store thread uses this field and the next four */
     uint64_t next;                                /* number of the next commit */
-    struct file_cached (*cache)[FILE_CACHE_WAYS]; /* the sets of the cache of versions (file_commit.c) */
+    struct file_cached (*cache)[FILE_CACHE_WAYS]; /* the sets of the version cache (file_commit.c) */
     uint64_t *hashes;                             /* process hash of each save in the current commit */
     size_t hash_capacity;
     struct database database;
@@ -46,36 +47,37 @@ struct file {
     struct threads threads;        /* runs the merges */
     struct stat paths[FILE_PATHS]; /* identity of the open files; immutable */
     bool has_path[FILE_PATHS];
-    bool is_exposed;      /* as in struct store_info; immutable */
-    uint64_t verified_ns; /* time of the last file_verify_paths; store thread only */
+    bool is_exposed;      /* other users can still access the files; immutable */
+    uint64_t verified_ns; /* when file_verify_paths last checked the files; store thread only */
     uint64_t fits_until;  /* the disk has room until `written` reaches this; store thread only */
-    bool was_appended;    /* the journal may have the current batch, from a failed attempt; store thread only */
+    bool was_appended;    /* A failed attempt may have written the current batch to the journal. Store thread only. */
 
-    pthread_mutex_t order_lock; /* guards the orders of all unmerged changes (file_list.c); taken before `lock` */
+    /* Guards the sorted arrays (struct unmerged_order) of all unmerged changes. It is taken before `lock`. */
+    pthread_mutex_t order_lock;
 
     pthread_mutex_t lock;     /* guards the fields below; a leaf lock */
     pthread_cond_t changed;   /* signaled when a merge ends or `closing` is set */
-    struct unmerged *active;  /* receives new commits */
+    struct unmerged *active;  /* the unmerged changes to which new commits are added */
     struct unmerged *merging; /* the older commits that are being merged, or NULL */
     uint64_t merged;          /* number of the last merged commit */
-    uint64_t wanted;          /* commits up to this number are merged without delay: file_settle */
+    uint64_t wanted;          /* commits up to this number are to be merged without delay, as for file_settle */
     bool busy;                /* the merge thread is running or starting */
     bool watching;            /* a thread waits for the store to become idle */
     bool sweeps;              /* the table has holes (table_rows.h), and no sweep has failed since the last merge */
     bool closing;
-    size_t max_memory;                      /* of the unmerged changes */
-    size_t growth;                          /* the memory that the last commit added to them */
-    uint64_t merge_began_ns, merge_took_ns; /* of the last merge */
-    size_t quarter_bytes;                   /* the commits in `active` when it had a quarter of max_memory */
-    uint64_t written;                       /* total size of the commits since the store was opened */
-    store_reason why;                       /* error of the last merge, or "" */
+    size_t max_memory;                      /* the limit on the memory of the unmerged changes */
+    size_t growth;                          /* the memory that the last commit added to the unmerged changes */
+    uint64_t merge_began_ns, merge_took_ns; /* the start and the duration of the last merge */
+    size_t quarter_bytes; /* the size of the commits in `active` when it took up a quarter of max_memory */
+    uint64_t written;     /* total size of the commits since the store was opened */
+    store_reason why;     /* error of the last merge, or "" */
     uint64_t pass_uses;
-    struct file_pass passes[FILE_PASSES]; /* the least recently used one is replaced */
+    struct file_pass passes[FILE_PASSES]; /* the cached passes; the least recently used one is replaced */
 };
 
-/* References to the unmerged changes at one moment, from file_pin until file_unpin. */
+/* References to the unmerged changes as of one moment, which keep them in memory from file_pin until file_unpin. */
 struct file_pinned {
-    struct unmerged *of[2]; /* newest first; the second may be NULL */
+    struct unmerged *of[2]; /* the sets of changes, newest first; the second may be NULL */
     struct unmerged_lists lists[2];
 };
 
@@ -86,8 +88,9 @@ int file_resolve(const char *where, char path[PATH_MAX], store_reason *why);
  * the files of its name. */
 bool file_is_source(const char *name, const char *source);
 
-/* Removes an empty journal beside the unused name of a copy, as a command leaves it after reading a backup. It would
- * not match the copy. MESH_EINVAL: the journal may have commits. May return MESH_ESYSTEM. */
+/* Removes an empty journal that lies beside `to`, the unused name for a copy. A command leaves such a journal after
+ * reading a backup, and it would not match the copy. Returns MESH_EINVAL if the journal may have commits. May return
+ * MESH_ESYSTEM. */
 int file_clear_journal(const char *to, store_reason *why);
 
 void file_pin(struct file *f, struct file_pinned *pinned);
@@ -98,24 +101,24 @@ void file_unpin(struct file *f, struct file_pinned *pinned);
 const struct store_row *file_find_pinned(const struct file_pinned *pinned, const struct store_id *of, uint8_t part,
                                          mesh_bytes name);
 
-/* Whether no unmerged change has deleted a row or changed its due time. Other changes must not hide it from a listing,
- * which may have walked the unmerged changes before they were made. file->lock must be held. */
+/* Whether no unmerged change has deleted a row or changed its due time. Other changes must not hide the row from a
+ * listing, which may have walked the unmerged changes before they were made. file->lock must be held. */
 bool file_is_still_due(const struct file_pinned *pinned, const struct store_id *of, const struct store_row *row);
 
 /* Whether an unmerged change overrides this row of the table. Takes file->lock. */
 bool file_is_overridden(struct file *f, const struct file_pinned *pinned, const struct store_id *of,
                         const struct store_row *row);
 
-/* Bytes of commits that trigger a merge although they take little memory, which bounds the replay after a crash. They
- * apply for each DEFAULT_MAX_STORE_MEMORY of max_memory. And the time after which a store counts as idle. Tests lower
- * both. */
+/* A merge begins after file_merge_bytes of commits even if they take little memory, which bounds the replay after a
+ * crash. That size is multiplied by max_memory / DEFAULT_MAX_STORE_MEMORY, if this is above 1. file_idle_ms is the time
+ * after which a store counts as idle. Tests lower both. */
 extern size_t file_merge_bytes;
 extern uint32_t file_idle_ms;
 
-/* So many deleted keys trigger a merge too, because queries of the table must skip them until then. */
+/* This many deleted idempotency keys also trigger a merge, because queries of the table must skip them until then. */
 enum { FILE_MERGE_DELETIONS = 65536 };
 
-/* Operations of struct store_engine. */
+/* These implement the operations of struct store_engine. */
 void file_bind(void *context, struct store *store);
 int file_commit(void *context, struct store_save *batch, bool retry, store_reason *why);
 uint64_t file_room_at_full_speed(void *context);
@@ -151,7 +154,8 @@ const char *file_check(void *context, bool idle);
 extern uint32_t file_verify_ms;
 int file_verify_paths(struct file *f, store_reason *why);
 
-/* Shortens the passes that the tags of a save contradict. The caller holds the lock. */
+/* Shortens the cached passes (struct file_pass) into whose range a save puts a tag with another unit. file->lock must
+ * be held. */
 void file_revise_passes(struct file *f, const struct store_save *save);
 
 /* Returns an empty set of changes with one reference. */
@@ -160,16 +164,18 @@ struct unmerged *file_new_unmerged(const struct file *f);
 /* Starts the merge thread if enough commits have accumulated. */
 void file_begin_merge(struct file *f);
 
-/* Like store_is_ending. The limits on memory and disk space then refuse no commit. */
+/* Whether the node is stopping or the store is closing. The limits on memory and disk space then refuse no commit. */
 bool file_is_ending(const struct file *f);
 
-/* Back-pressure before a commit: waits while the merge is behind. MESH_ESYSTEM: the commit does not fit in time. */
+/* Applies back-pressure before a commit: waits while the merge is behind. Returns MESH_ESYSTEM if there is still no
+ * room for the commit after that. */
 int file_throttle(struct file *f, store_reason *why);
 
-/* Merges all commits, and waits for that. MESH_ESYSTEM: the merge has failed, or is still running. */
+/* Merges all commits, and waits up to timeout_ms for that. Returns MESH_ESYSTEM if the merge has failed or is still
+ * running. */
 int file_settle_within(struct file *f, uint32_t timeout_ms, store_reason *why);
 
-/* After the last commit: stops the merge thread and merges the rest. May return MESH_ESYSTEM. */
+/* Stops the merge thread, and merges the remaining commits. Call it after the last commit. May return MESH_ESYSTEM. */
 int file_end_merge(struct file *f, store_reason *why);
 
 /* Makes `copy` a cleanly closed store with the contents of the one at the resolved `path`, which another program may

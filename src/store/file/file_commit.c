@@ -118,11 +118,14 @@ static void file_cache_put(struct file *f, uint64_t hash, struct store_version v
  * allocated: if other files take it, they are what the operator can delete. */
 
 enum {
-    FILE_RESERVE_BYTES = 32 << 20, /* a few sweeps and checkpoints of the journal; at most a quarter of the disk */
-    FILE_COPIES = 3,               /* new data is in a database and in its -wal file at once, in partly filled pages */
-    FILE_AMPLIFICATION = 128,      /* the most space that a byte of a commit needs: a tiny save changes a whole page */
-    FILE_MEASURE_BYTES = 1 << 20,  /* the disk is measured again after so many bytes of commits, or sooner */
-    FILE_EARLY_MERGE_MS = 1000,    /* a commit fails after waiting this long for a merge */
+    /* Enough for a few sweeps and checkpoints of the journal. The reserve is at most a quarter of the disk. */
+    FILE_RESERVE_BYTES = 32 << 20,
+    /* New data takes up this many times its size: it is in a database and in its -wal file at once, in partly filled
+     * pages. */
+    FILE_COPIES = 3,
+    FILE_AMPLIFICATION = 128,     /* the most space that a byte of a commit needs: a tiny save changes a whole page */
+    FILE_MEASURE_BYTES = 1 << 20, /* the free space is measured again after at most this many bytes of commits */
+    FILE_EARLY_MERGE_MS = 1000,   /* a commit fails after waiting this long for a merge */
 };
 
 /* Estimates the space for merging the unmerged changes: their own pages, and the table's pages that they rewrite. */
@@ -143,8 +146,8 @@ static uint64_t file_merge_space(struct file *f)
 
 enum file_space { FILE_SPACE_ENOUGH, FILE_SPACE_TAKEN, FILE_SPACE_TOO_SMALL };
 
-/* Whether a commit leaves the reserve free, or would on an empty disk. If its size is unknown, only the write can tell.
- */
+/* Tells whether a commit of `len` bytes leaves the reserve free and, if not, whether it would on an empty disk. If the
+ * disk's size is unknown, the space counts as enough, and only the write can tell. */
 static enum file_space file_measure_space(struct file *f, size_t len)
 {
     struct statvfs volume;
@@ -167,13 +170,14 @@ static bool file_adds_data(const struct store_save *save)
     for (uint32_t i = 0; i < save->row_count; i++) {
         const struct store_row *row = &save->rows[i];
         if (store_is_state(row) && row->value.data == NULL && save->expected.count != 0)
-            return false; /* it forgets a stored process */
+            return false; /* the save forgets a stored process, so it counts as a deletion */
         adds = adds || row->value.data != NULL;
     }
     return adds && (save->of.capability.len == 0 || *(const char *)save->of.capability.data != '\0');
 }
 
-/* The reserve is for deletions, and for a stop, which would otherwise lose its saves. */
+/* Whether a batch may use the reserve. The reserve is for deletions, and for a stopping node, which would otherwise
+ * lose its saves. */
 static bool file_may_use_reserve(const struct file *f, const struct store_save *batch)
 {
     while (batch != NULL && !file_adds_data(batch))
@@ -181,8 +185,9 @@ static bool file_may_use_reserve(const struct file *f, const struct store_save *
     return batch == NULL || file_is_ending(f);
 }
 
-/* Before a commit of `len` bytes: MESH_ESYSTEM if it would leave the disk too full to delete anything. The cause is
- * STORE_CAUSE_CONTENT if it would do that to an empty disk too, and no attempt has appended it. */
+/* Checks the disk before a commit of `len` bytes. Returns MESH_ESYSTEM if the commit would leave it too full to delete
+ * anything. The cause is STORE_CAUSE_CONTENT if that would hold for an empty disk too, and no earlier attempt has
+ * appended the commit. */
 static int file_check_space(struct file *f, const struct store_save *batch, size_t len, store_reason *why)
 {
     const enum file_space space = file_measure_space(f, len);
@@ -216,8 +221,9 @@ static int file_find_version(struct file *f, const struct store_id *of, struct s
     return p != NULL ? MESH_OK : database_version(&f->database, of, version, why);
 }
 
-/* Returns the outcome of a save, or MESH_ESYSTEM for a failed read. Damage is a permanent error, unless an earlier
- * attempt has accepted the save, and so may have written it to the journal. */
+/* Compares a save's expected version with the stored one. Returns the outcome of the save, or MESH_ESYSTEM for a failed
+ * read. Damage is a permanent error, unless an earlier attempt has accepted the save, and so may have written it to the
+ * journal. */
 static int file_check_version(struct file *f, const struct store_save *save, uint64_t hash, store_reason *why)
 {
     struct store_version version;
@@ -311,7 +317,7 @@ static int file_append(struct file *f, mesh_bytes commit, store_reason *why)
     return error;
 }
 
-/* Ends a commit that is too large. The front end then finds the save that causes it. */
+/* Fails every save of a commit that is too large. The front end then finds out which save is the cause. */
 static int file_refuse(struct store_save *batch)
 {
     for (struct store_save *save = batch; save != NULL; save = save->next)
@@ -368,7 +374,8 @@ int file_commit(void *context, struct store_save *batch, bool retry, store_reaso
 
 /* ---- Invariants ---- */
 
-/* Checks the fields of the store thread, which is idle. `newest` is the number of the last commit. */
+/* Checks the invariants of the store thread's fields, while that thread is idle. `newest` is the number of the last
+ * commit. */
 static const char *file_check_journal(const struct file *f, uint64_t newest)
 {
     if (f->next != newest + 1)

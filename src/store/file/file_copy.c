@@ -16,7 +16,9 @@
 /* The unmerged changes at one moment. */
 struct file_backup {
     struct file_pinned pinned;
-    uint8_t *states[2]; /* for each set, a malloc'ed commit with the copied states that its commits lack; or NULL */
+    /* For each set of changes, a malloc'ed commit with the states of its plain saves (unmerged.h), which its own
+     * commits lack; or NULL. */
+    uint8_t *states[2];
     size_t states_len[2];
 };
 
@@ -26,7 +28,8 @@ static struct store_save file_save_of_copy(const struct unmerged_process *p)
         .of = p->of, .version = p->version, .shard = p->shard, .rows = &p->state_row.row, .row_count = 1};
 }
 
-/* Returns a commit with the copied states of r, or NULL if out of memory. file->lock must be held. */
+/* Returns a commit with the states that r has copied from plain saves, or NULL if memory runs out. file->lock must be
+ * held. */
 static uint8_t *file_encode_copies(const struct unmerged *r, size_t *len)
 {
     *len = RECORD_HEAD_BYTES;
@@ -48,7 +51,8 @@ static void file_begin_backup(struct file *f, struct file_backup *b)
     file_pin(f, &b->pinned);
     pthread_mutex_lock(&f->lock);
     for (int i = 0; i < 2 && b->pinned.of[i] != NULL; i++) {
-        b->pinned.lists[i] = b->pinned.of[i]->lists; /* the commits that belong to these states */
+        /* Take the lists again under this lock, so that the commits match the states. */
+        b->pinned.lists[i] = b->pinned.of[i]->lists;
         b->states[i] = file_encode_copies(b->pinned.of[i], &b->states_len[i]);
     }
     pthread_mutex_unlock(&f->lock);
@@ -62,7 +66,8 @@ static bool file_add_copy(struct unmerged *r, const void *commit, size_t len, ui
     return own != NULL;
 }
 
-/* Adds one set of changes to r, unless it was merged by commit `merged`: its commits, oldest first, and its states. */
+/* Adds the backup's set of changes with the index `set` to r: its commits, oldest first, and then its states. Does
+ * nothing if the set is already merged as of the commit `merged`. */
 static bool file_add_set(struct unmerged *r, const struct file_backup *b, int set, uint64_t merged)
 {
     const struct unmerged_commit *newest = b->pinned.lists[set].commits;

@@ -24,13 +24,13 @@ enum file_step {
     FILE_STEP_END,  /* ends the visit of this set of changes */
 };
 
-/* Runs with file->order_lock held, and may take file->lock. */
+/* Visits one entry of a sorted list. It runs with file->order_lock held, and may take file->lock. */
 typedef enum file_step (*file_order_fn)(void *context, const void *entry);
 
-/* One of the two lists of a set of changes. */
+/* Describes how to walk and sort one of the two lists in a set of changes: its processes, or its due rows. */
 struct file_order_kind {
     const void *(*older)(const void *entry);
-    int (*compare)(const void *a, const void *b); /* of pointers to entries, as for qsort */
+    int (*compare)(const void *a, const void *b); /* compares two pointers to entries, as for qsort */
 };
 
 static const void *file_order_older_process(const void *entry)
@@ -74,7 +74,7 @@ static size_t file_order_search(const struct file_order_kind *kind, const void *
     return low;
 }
 
-/* Adds the entries that are newer than the last update. */
+/* Inserts into a sorted array the entries that were added to its list since the last update. */
 static void file_order_update(const struct file_order_kind *kind, struct unmerged_order *order, const void *head)
 {
     size_t count = 0;
@@ -120,7 +120,7 @@ static void file_order_visit(struct file *f, const struct file_pinned *pinned, c
     for (int i = 0; i < 2 && pinned->of[i] != NULL; i++) {
         struct unmerged *r = pinned->of[i];
         struct unmerged_order *order = of_dues ? &r->by_due : &r->by_id;
-        pthread_mutex_lock(&f->lock); /* the pinned head may be older than order->newest */
+        pthread_mutex_lock(&f->lock); /* read the current head: the pinned one may be older than order->newest */
         const void *head = of_dues ? (const void *)r->lists.dues : r->lists.processes;
         pthread_mutex_unlock(&f->lock);
         file_order_update(kind, order, head);
@@ -129,15 +129,15 @@ static void file_order_visit(struct file *f, const struct file_pinned *pinned, c
     pthread_mutex_unlock(&f->order_lock);
 }
 
-/* Visits the struct unmerged_process of each pinned set of changes in turn, in the table's order, starting at `from`.
- */
+/* Visits the processes (struct unmerged_process) of each pinned set of changes in turn, in the table's key order,
+ * starting at `from`. */
 static void file_order_visit_ids(struct file *f, const struct file_pinned *pinned, const struct store_id *from,
                                  file_order_fn visit, void *context)
 {
     file_order_visit(f, pinned, &file_order_processes, &(struct unmerged_process){.of = *from}, visit, context);
 }
 
-/* The same for struct unmerged_due, in order of capability, time, module and id. */
+/* Like file_order_visit_ids, for the due rows (struct unmerged_due), in order of capability, time, module and id. */
 static void file_order_visit_dues(struct file *f, const struct file_pinned *pinned, const struct store_due *from,
                                   file_order_fn visit, void *context)
 {
@@ -155,8 +155,9 @@ static enum file_step file_order_keep_first(void *context, const void *entry)
     return FILE_STEP_END;
 }
 
-/* Returns the first unmerged process from `from` on, or NULL. It is valid while it is pinned. `name` is a field of
- * `from`, which is first advanced to its successor in byte order, unless its data is NULL. */
+/* Returns the first unmerged process at or after `from`, or NULL. The result is valid while the changes are pinned.
+ * `name` points to a field of `from`, which is first advanced to its successor in byte order, unless its data is
+ * NULL. */
 static const struct store_id *file_order_first(struct file *f, const struct file_pinned *pinned, struct store_id *from,
                                                mesh_bytes *name)
 {
@@ -177,7 +178,8 @@ struct list_top {
     bool full; /* `max` entries are known, so only earlier ones can still enter */
     bool was_sorted;
     size_t count, capacity;
-    struct store_due *all;         /* own their names; cut back to `max` on reaching twice that */
+    /* The entries, which own their names. They are cut back to `max` when there are twice as many. */
+    struct store_due *all;
     const struct store_due *after; /* exclusive lower bound, or NULL */
     bool failed;                   /* out of memory */
 };
@@ -228,11 +230,11 @@ static bool list_top_ends_before(const struct list_top *p, const struct store_du
     return p->max == 0 || p->failed || (p->full && list_top_compare(due, &p->all[p->max - 1]) >= 0);
 }
 
-/* Whether the entry can be part of the result. False is final. */
+/* Whether the entry can be part of the result. An entry that is refused once would never be accepted later. */
 static bool list_top_accepts(const struct list_top *p, const struct store_due *due)
 {
     if (p->count > 0 && list_top_compare(&p->all[p->count - 1], due) == 0)
-        return false; /* just added: many keys of a process expire together */
+        return false; /* the same entry was just added, as many keys of a process expire together */
     return !list_top_ends_before(p, due) && (p->after == NULL || list_top_compare(due, p->after) > 0);
 }
 
@@ -251,9 +253,9 @@ struct file_list {
     struct file *file;
     struct file_pinned pinned;
     struct list_top top;
-    const struct store_due_query *due; /* the query: either this */
-    const struct store_id *like;       /* or this */
-    mesh_bytes module;                 /* whose ids are being listed */
+    const struct store_due_query *due; /* the query of a listing of due work, or NULL */
+    const struct store_id *like;       /* the pattern of a listing of ids, or NULL */
+    mesh_bytes module;                 /* the module whose ids are being listed */
 };
 
 /* Sorts the results. Returns `error`, the status so far, or MESH_ESYSTEM if an allocation failed. */
@@ -341,7 +343,8 @@ static bool file_has_state(const struct file_list *list, const struct store_id *
     return has;
 }
 
-/* Only a deletion hides an id of the table: an unmerged state may be newer than the walk over the unmerged changes. */
+/* Visits an id in the table. Only an unmerged deletion hides it. An unmerged state does not, since that may have been
+ * saved after the walk over the unmerged changes. */
 static bool file_visit_id(void *context, const struct store_id *of)
 {
     struct file_list *list = context;
@@ -380,7 +383,7 @@ static int file_list_module(struct file_list *list, const struct store_id *after
     return database_list_ids(&list->file->database, &from, file_visit_id, list, why);
 }
 
-/* Replaces *next (data NULL: none), which the caller owns, with a copy of `name` if that precedes it. */
+/* Replaces *next with a copy of `name` if that sorts before it, or if next->data is NULL. The caller owns *next. */
 static void file_take_earlier(mesh_bytes *next, mesh_bytes name)
 {
     if (next->data != NULL && bytes_compare(name, *next) >= 0)

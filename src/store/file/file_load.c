@@ -16,17 +16,18 @@ struct file_loading {
     struct file_pinned pinned; /* keeps the rows' memory alive */
     bool found;
     struct store_version version;
-    bool has_generation; /* an unmerged save has set it */
+    bool has_generation; /* an unmerged save has set `generation` */
     uint64_t generation;
     struct store_loaded loaded;
-    struct store_row *rows; /* sorted; only some of the marks and keys */
+    struct store_row *rows; /* the rows, sorted; they include only some of the marks and idempotency keys */
     size_t row_count, capacity;
     bool replaces_table; /* the process was deleted since the last merge: ignore the table */
     store_row_fn callback;
     void *context;
 };
 
-/* Adds a row, unless newer_p (may be NULL) overrides it. file->lock must be held. Returns false if out of memory. */
+/* Adds a row to the load, unless the process's newer changes (newer_p, which may be NULL) override it. file->lock must
+ * be held. Returns false if memory runs out. */
 static bool file_loading_add_row(struct file_loading *load, const struct unmerged_process *newer_p,
                                  const struct store_row *row)
 {
@@ -38,7 +39,7 @@ static bool file_loading_add_row(struct file_loading *load, const struct unmerge
     return true;
 }
 
-/* The same for the rows of p, up to the limits of a load. */
+/* Like file_loading_add_row, for all rows of p, up to the limits of a load. */
 static bool file_loading_add(struct file_loading *load, const struct unmerged_process *p,
                              const struct unmerged_process *newer_p)
 {
@@ -149,13 +150,14 @@ int file_find(void *context, const struct store_id *of, enum store_part part, me
 
 /* ---- Idempotency keys of one process ----
  *
- * First its unmerged keys, then those of the table that no unmerged change overrides. */
+ * These functions deliver the process's unmerged keys first, and then those of the table that no unmerged change
+ * overrides. */
 
 struct file_keys {
     struct file *file;
     struct file_pinned pinned;
     const struct store_id *of;
-    uint32_t room; /* keys that may still be delivered */
+    uint32_t room; /* the number of keys that may still be delivered */
     store_row_fn row;
     void *context;
     struct store_cursor cursor; /* the last key read from the table */

@@ -1,12 +1,13 @@
 /* Decides when the file store merges its journal into its table, and so bounds the memory of unmerged changes.
  *
- * A merge begins at two thirds of the limit. It sorts in the last third, which then takes the commits that arrive
- * meanwhile. If that fills before the merge ends, commits are delayed more and more, so that a slow merge costs each
- * caller a little instead of stopping all at once. A commit is never split, so a large one can exceed its share.
+ * A merge begins when the changes take up two thirds of max_memory. The last third is used for sorting, and then for
+ * the commits that arrive meanwhile. If it fills before the merge ends, commits are delayed more and more, so that a
+ * slow merge costs each caller a little instead of stopping all at once. A commit is never split, so a large one can
+ * exceed its share.
  *
  * Under a steady load that would meet those delays, a merge begins at half of the limit instead. A store that becomes
- * idle merges early, and returns the memory to the system. Merges and the wait for idleness are jobs of file->threads.
- */
+ * idle merges early, and returns the memory to the system. Merges and the wait for idleness are jobs of
+ * file->threads. */
 
 #include <assert.h>
 #if defined(__GLIBC__)
@@ -31,11 +32,11 @@ enum {
     FILE_WAIT_MS = 1000,       /* a commit fails after waiting this long */
     FILE_SETTLE_MS = 600000,   /* far longer than the merge of a full journal */
     FILE_RETRY_MS = 1000,      /* delay before a failed merge is retried */
-    FILE_IDLE_BYTES = 1 << 20, /* less memory is not worth an early merge */
-    FILE_TRIM_BYTES = 8 << 20, /* the memory of a merge that is worth returning at once */
-    FILE_IDLE_SHARE = 256,     /* a store is idle if it commits less than this share of its memory in file_idle_ms */
-    FILE_JOURNAL_FACTOR = 4,   /* the journal takes this many times the memory limit during one merge */
-    FILE_SLOW_SHARE = 16,      /* commits are delayed when less than this share of the limit is left */
+    FILE_IDLE_BYTES = 1 << 20, /* an idle store does not merge early to free less memory than this */
+    FILE_TRIM_BYTES = 8 << 20, /* after a merge has freed this much memory, it is returned to the system at once */
+    FILE_IDLE_SHARE = 256,     /* a store is idle if it commits at most 1/256 of its memory within file_idle_ms */
+    FILE_JOURNAL_FACTOR = 4,   /* during one merge, the journal may grow by this many times max_memory */
+    FILE_SLOW_SHARE = 16,      /* commits are delayed when less than 1/16 of max_memory is left */
 };
 
 void store_limit_memory(struct store *store, uint64_t bytes)
@@ -57,9 +58,10 @@ static void file_trim_heap(void)
 #endif
 }
 
-/* Whether commits arrive so fast that a merge like the last needs more room than a third, but not so fast that they
- * would fill half too: then only large merges help. The same holds if the growth slows down, because saves replace
- * each other. `active` dates from that merge. file->lock must be held. */
+/* Whether to merge at half of max_memory. That helps if commits arrive so fast that they would fill the last third
+ * during a merge like the previous one. If they would fill a half too, only large merges help. The same holds if the
+ * growth slows down because saves replace each other. `active` has been filling since the previous merge began.
+ * file->lock must be held. */
 static bool file_needs_early_merge(const struct file *f)
 {
     if (unmerged_memory(f->active) < f->max_memory / 2)
@@ -78,7 +80,7 @@ static bool file_needs_merge(const struct file *f)
            (f->active->last != 0 && f->merged < f->wanted);
 }
 
-/* Waits until a time, or until the store closes. file->lock must be held. */
+/* Waits for `ms` milliseconds, or until the store closes. file->lock must be held. */
 static void file_pause(struct file *f, uint32_t ms)
 {
     const uint64_t until_ns = clock_now_ns() + ms * NS_PER_MS;
@@ -92,8 +94,8 @@ static bool file_needs_sweep(const struct file *f)
     return f->sweeps && database_sweep_bytes > 0 && !f->closing;
 }
 
-/* Sweeps once, and more than a merge of so many bytes can have added, so that sweeps keep up with constant merges.
- * file->lock must be held, and is released meanwhile. */
+/* Runs one sweep of deleted rows. Its budget exceeds what a merge of merged_bytes can have added, so that sweeps keep
+ * up with constant merges. file->lock must be held, and is released meanwhile. */
 static void file_sweep(struct file *f, size_t merged_bytes)
 {
     store_reason why;
@@ -161,7 +163,7 @@ static void file_merge_all(struct file *f)
     }
 }
 
-/* The merge job. Its starter has set file->busy. */
+/* The job that merges on a background thread. The thread that has started it has set file->busy. */
 static void file_merge(void *arg)
 {
     struct file *f = arg;
@@ -174,14 +176,15 @@ static void file_merge(void *arg)
 
 /* ---- Idleness ---- */
 
-/* The job that waits until the store is idle, and then merges. Its starter has set file->watching. */
+/* The job that waits until the store is idle, and then merges. The thread that has started it has set
+ * file->watching. */
 static void file_rest(void *arg)
 {
     struct file *f = arg;
     pthread_mutex_lock(&f->lock);
     for (bool idle = false; !idle && !f->closing;) {
         const uint64_t before = f->written;
-        const bool was_busy = f->busy; /* a merge may hold commits back */
+        const bool was_busy = f->busy; /* a store is not idle during a merge, which may hold commits back */
         file_pause(f, file_idle_ms);
         idle = !was_busy && !f->busy && f->written - before <= unmerged_memory(f->active) / FILE_IDLE_SHARE;
     }
@@ -196,12 +199,13 @@ static void file_rest(void *arg)
     pthread_mutex_unlock(&f->lock);
     sqlite_run(f->database.db, "PRAGMA shrink_memory"); /* returns the memory of past merges; needs file->busy */
     file_trim_heap();
-    file_merge(f); /* for the commits that found it busy meanwhile */
+    file_merge(f); /* merges the commits that have arrived while file->busy was set */
 }
 
 /* ---- Starting and stopping ---- */
 
-/* Starts a job whose flag was just set. If no thread is available, it clears the flag, and the next commit retries. */
+/* Starts a job whose flag was just set. If no thread is available, clears the flag, so that the next commit tries
+ * again. */
 static void file_start_job(struct file *f, void (*job)(void *arg), bool *flag)
 {
     if (threads_run(&f->threads, job, f) == MESH_OK)
@@ -292,9 +296,10 @@ static size_t file_room(const struct file *f)
     return !f->busy ? share : used < share ? share - used : 0;
 }
 
-/* In the last sixteenth of the limit, a commit waits for the share of FILE_WAIT_MS that it takes of the remaining room.
- * The room then shrinks exponentially, and lasts for seconds. A stop cannot wait for the merge, so it may add a third
- * of the limit in each FILE_WAIT_MS. file->lock must be held. */
+/* Returns how long the next commit is delayed. In the last sixteenth of max_memory, a commit that takes some fraction
+ * of the remaining room waits for that fraction of FILE_WAIT_MS. The room then shrinks exponentially, and lasts for
+ * seconds. A stop cannot wait for the merge, so it may add a third of the limit in each FILE_WAIT_MS. file->lock must
+ * be held. */
 static uint64_t file_delay_ns(const struct file *f)
 {
     const size_t room = file_room(f);

@@ -1,5 +1,5 @@
-/* Copies a file store that another program may be writing, without a lock and without that program's help. A reader of
- * SQLite would write to the store's side files, and hold up its checkpoints. Runs on the caller's thread.
+/* Copies a file store that another program may be writing, without a lock and without that program's help. A reader
+ * that used SQLite would write to the store's side files, and hold up its checkpoints. Runs on the caller's thread.
  *
  * Between checkpoints, only the journal's -wal file changes, and only at its end. If the other files are unchanged
  * while that one is copied, the copies are what a crash would have left, and the usual recovery verifies them. */
@@ -43,7 +43,8 @@ static bool file_replica_read(const char *path, off_t size, FILE *out)
     return ok;
 }
 
-/* Copies one file unless it is still as in *copied. Returns 1 if it has changed, 0 if not, or -1 with errno. */
+/* Copies one of the store's files, unless its status is still that in *copied. Returns 1 if the file has changed, 0 if
+ * not, or -1 with errno set. */
 static int file_replica_update(const char *path, const char *copy, size_t which, struct stat *copied)
 {
     char from[PATH_MAX + 32], to[PATH_MAX + 32];
@@ -57,7 +58,7 @@ static int file_replica_update(const char *path, const char *copy, size_t which,
         return 0;
     *copied = now;
     unlink(to);
-    char real[PATH_MAX + 1] = ""; /* SQLite follows no link, and needs two NULs */
+    char real[PATH_MAX + 1] = ""; /* SQLite's VFS follows no symbolic link, and needs a name that ends in two NULs */
     if (realpath(from, real) == NULL)
         return errno == ENOENT ? 1 : -1;
     FILE *out = directory_create_file(to, NULL, &(store_reason){0}) == MESH_OK ? fopen(to, "r+e") : NULL;
@@ -88,7 +89,7 @@ int file_replicate(const char *path, const char *copy, store_reason *why)
         return MESH_ESYSTEM;
     char journal[PATH_MAX + 32];
     snprintf(journal, sizeof journal, "%s" JOURNAL_SUFFIX, copy);
-    for (int attempt = 1;; attempt++) { /* a commit that overtakes the copying looks like damage */
+    for (int attempt = 1;; attempt++) { /* Try again, since a commit that overtakes the copying looks like damage. */
         void *file;
         directory_remove_database(copy);
         const int failed = file_replica_copy(path, copy, why);

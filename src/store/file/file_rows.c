@@ -1,7 +1,8 @@
 /* The file store's listing of rows (page.h). Thread-safe.
  *
- * It collects the keys of all matching unmerged rows, and of one page from the table's index of due rows. Only the
- * values of the first of these are then read. The lock is held for one row at a time, so commits continue. */
+ * It collects the keys of all matching unmerged rows, and of one page from the table's index of due rows. It then sorts
+ * these keys, and reads only the values of those that fit into the page. The lock is held for one row at a time, so
+ * commits continue. */
 #include <stdlib.h>
 
 #include "base/util/alloc.h"
@@ -14,8 +15,8 @@ struct file_rows {
     struct file *file;
     const struct store_range *range;
     struct file_pinned pinned;
-    struct store_page merged; /* the keys from the table */
-    struct store_entry *keys; /* views of pinned rows and of `merged` */
+    struct store_page merged; /* one page of keys from the table */
+    struct store_entry *keys; /* all candidate keys, which point into pinned rows and into `merged` */
     size_t count, capacity;
     bool failed; /* out of memory */
 };
@@ -65,8 +66,8 @@ static void file_rows_visit(struct file_rows *list, sqlite3_stmt *rows)
         store_page_add(&list->merged, &key);
 }
 
-/* The rows of the part ?6 from the name ?7 of the process ?2, ?3 at the time ?4. In the index, the process's shard
- * precedes the name. */
+/* Selects the due rows of part ?6, starting at time ?4, process (?2, ?3) and name ?7. The subquery finds the process's
+ * shard, which precedes the name in the index. */
 static const char file_rows_from[] =
     "SELECT module, id, name, due FROM states INDEXED BY states_due WHERE capability=?1 AND +part=?6 AND due<=?5"
     " AND (due, module, id, shard, part, name)>=(?4, ?2, ?3, coalesce((SELECT shard FROM states INDEXED BY states_due"

@@ -20,12 +20,13 @@ struct file_scanner {
     void *context;
 };
 
-/* The first columns are those of database_read_row. */
+/* The query of a scan. Its first columns are those that database_read_row decodes. */
 #define FILE_SCAN(columns, condition)                                                                                  \
     "SELECT " columns ", capability, module, id FROM states WHERE " condition                                          \
     " ORDER BY capability, module, id, part, name"
 
-/* By the number of leading names that are given. The query seeks to those, and the others are compared afterwards. */
+/* The four queries, indexed by how many leading names (capability, module, id) are given. The query seeks to those
+ * names, and any later ones are compared afterwards. */
 #define FILE_SCANS(columns)                                                                                            \
     FILE_SCAN(columns, "1"), FILE_SCAN(columns, "capability=?1"), FILE_SCAN(columns, "capability=?1 AND module=?2"),   \
         FILE_SCAN(columns, DATABASE_OF)
@@ -33,7 +34,7 @@ struct file_scanner {
 static const char *const file_scans[] = {FILE_SCANS(DATABASE_COLUMNS)};
 static const char *const file_scans_of_format_2[] = {FILE_SCANS("part, name, value, count, life, sum, due, shard")};
 
-/* Visits the rows of the table that `found` names. */
+/* Visits the rows of the process's table whose name is in `found`. */
 static int file_scan_table_rows(struct file_scanner *scan, struct store_scanned found)
 {
     struct query *q = &scan->query;
@@ -114,7 +115,7 @@ int file_scan(void *context, const struct store_scan_query *query, store_scan_fn
 
 struct file_closed {
     struct file_set *set;     /* holds the store's lock */
-    struct database database; /* only its path, format and db */
+    struct database database; /* only its fields path, format and db are used */
 };
 
 static bool file_closed_is_complete(const struct file_set *set)
@@ -125,13 +126,14 @@ static bool file_closed_is_complete(const struct file_set *set)
            set->last <= table->row.merged;
 }
 
-/* Returns false unless the table opens. Its files were verified, so its format is not newer than this version's. */
+/* Opens the table as immutable, and returns whether that has worked. Its files were verified, so its format is not
+ * newer than this version's. */
 static bool file_closed_connect(struct database *s)
 {
     char uri[3 * PATH_MAX + 32] = "file:";
     size_t len = sizeof "file:" - 1;
     uint64_t format = 0;
-    for (const char *at = s->path; *at != '\0'; at++) /* a path may contain '?', '#' and '%' */
+    for (const char *at = s->path; *at != '\0'; at++) /* escape each byte: a path may contain '?', '#' and '%' */
         len += (size_t)snprintf(uri + len, sizeof uri - len, "%%%02x", (uint8_t)*at);
     snprintf(uri + len, sizeof uri - len, "?immutable=1");
     if (sqlite3_open_v2(uri, &s->db, SQLITE_OPEN_READONLY | SQLITE_OPEN_URI, VFS_NAME) != SQLITE_OK ||
@@ -168,7 +170,8 @@ static int file_closed_open(const char *where, void **context, store_reason *why
     return error;
 }
 
-/* The lock is on the journal, which a backup lacks. A program that opens it creates one before it changes the table. */
+/* Scans a closed store. The store's lock is on its journal, which a backup lacks. But a program that opens a backup
+ * creates a journal before it changes the table, so the scan fails if one has appeared. */
 static int file_closed_scan(void *context, const struct store_scan_query *query, store_scan_fn visit,
                             void *visit_context, store_reason *why)
 {

@@ -13,7 +13,7 @@
 #include "store/file/record.h"
 #include "store/file/sqlite/sqlite.h"
 
-enum { FILE_SET_DEPTH_MAX = 20 }; /* of a b-tree, as in SQLite */
+enum { FILE_SET_DEPTH_MAX = 20 }; /* the greatest depth of a b-tree, as in SQLite */
 
 /* ---- The `store` row ---- */
 
@@ -34,7 +34,8 @@ static struct file_row file_set_read_row(const struct image *image, uint32_t num
     return image_read(image, number, page) != VFS_PAGE_DAMAGED ? file_set_decode_row(page) : (struct file_row){0};
 }
 
-/* Any of the table's first three pages tells where its `store` row is, so two of them may be damaged. */
+/* Returns the page of the table's `store` row, which depends on the format. Any of the first three pages tells that, so
+ * two of them may be damaged. */
 static uint32_t file_set_find_store_page(const struct image *image)
 {
     uint8_t page[VFS_PAGE_BYTES];
@@ -46,9 +47,10 @@ static uint32_t file_set_find_store_page(const struct image *image)
                : SQLITE_STORE_PAGE;
 }
 
-/* Whether the main file's row is the parent of the -wal file's first version, or is one of its versions, as after a
- * checkpoint. An interrupted checkpoint needs its own -wal file, not the next one. Versions of Mesh without stamps keep
- * the stamp as it is, so their commits always pass. */
+/* Whether the -wal file continues the main file. The main file's `store` row must be the parent of the row's first
+ * version in the -wal file or, as after a checkpoint, one of the versions there. An interrupted checkpoint needs its
+ * own -wal file, not the next one. Versions of Mesh without stamps keep the stamp as it is, so their commits always
+ * pass. */
 static bool file_set_wal_continues(const struct file_database *d)
 {
     const struct wal_index *frames = &d->image.frames;
@@ -65,8 +67,8 @@ static bool file_set_wal_continues(const struct file_database *d)
     return first == end;
 }
 
-/* Whether the table's -wal file is from before or after its upgrade, unlike the main file. Since format 3, each commit
- * writes the `store` row. */
+/* Whether the table's -wal file and main file are from different sides of the upgrade to format 3. Since that format,
+ * each commit writes the `store` row. */
 static bool file_set_wal_has_other_format(const struct file_database *d)
 {
     const struct wal_index *frames = &d->image.frames;
@@ -98,7 +100,7 @@ static bool file_set_may_drop_last_commit(const struct file_database *d)
 static enum file_fault file_set_find_fault(struct file_database *d, bool is_table)
 {
     struct image *image = &d->image;
-    /* The only rollback journal of a database in WAL mode is that of the change to it, which keeps the size. */
+    /* A database in WAL mode can only have the rollback journal of its switch to that mode, which keeps the size. */
     if (d->uses_wal && image->pages_after_rollback >= 0 && image->pages_after_rollback != image->main_pages)
         return FILE_ROLLBACK_FOREIGN;
     if (d->is_blank)
@@ -117,7 +119,7 @@ static enum file_fault file_set_find_fault(struct file_database *d, bool is_tabl
     }
     if (file_set_lacks_checkpoint(image))
         return FILE_WAL_LOST;
-    uint8_t last[VFS_PAGE_BYTES]; /* after an interrupted checkpoint, it is read from the -wal file */
+    uint8_t last[VFS_PAGE_BYTES]; /* after an interrupted checkpoint, the last page is read from the -wal file */
     if (d->uses_wal && image->ends_in_page && image_read(image, image->main_pages, last) == VFS_PAGE_DAMAGED)
         return FILE_MAIN_TRUNCATED;
     return FILE_CONSISTENT;
@@ -161,9 +163,9 @@ mesh_bytes file_set_read_commit(mesh_bytes record, uint64_t number)
 }
 
 struct file_end {
-    uint64_t number;   /* 0 if the commit is damaged */
+    uint64_t number;   /* the number of the journal's first or last commit; 0 if it is damaged */
     bool is_empty;     /* the journal has no commits */
-    enum vfs_page sum; /* of the page that has the commit */
+    enum vfs_page sum; /* the state of the checksum of the page that has the commit */
 };
 
 static struct file_end file_set_find_end(const struct image *image, bool last)
@@ -199,7 +201,7 @@ static bool file_set_is_checkpointed(const struct file_set *set, struct file_end
            (row != VFS_PAGE_UNCHECKED || in_main.number > set->table.row.merged);
 }
 
-/* A version of Mesh with stamps writes the `store` row to each -wal file of the journal. */
+/* Whether the journal's -wal file lacks the `store` row, although a version of Mesh with stamps writes it to each. */
 static bool file_set_wal_lacks_row(const struct file_set *set)
 {
     const struct wal_index *frames = &set->journal.image.frames;
@@ -207,8 +209,9 @@ static bool file_set_wal_lacks_row(const struct file_set *set)
            wal_count_up_to(frames, SQLITE_STORE_PAGE) == wal_count_up_to(frames, SQLITE_STORE_PAGE - 1);
 }
 
-/* Whether the frames that SQLite would drop have a commit beyond the one after `newest`, which alone can be torn.
- * Damage that erases the end of a commit leaves no other trace. Each commit takes a frame, which bounds its number. */
+/* Whether the -wal frames that SQLite would drop contain a commit numbered above newest + 1, the only commit that can
+ * be torn. Damage that erases the end of a commit leaves no other trace. Each commit takes at least one frame, which
+ * bounds the plausible numbers. */
 static bool file_set_drops_commits(const struct image *image, uint64_t newest)
 {
     uint8_t frame[WAL_FRAME_BYTES + VFS_PAGE_BYTES];
@@ -257,7 +260,8 @@ int file_set_open(const char *path, struct file_set **result, store_reason *why)
     char journal[PATH_MAX + 16];
     snprintf(journal, sizeof journal, "%s" JOURNAL_SUFFIX, path);
     struct file_set *set = must_calloc(1, sizeof *set);
-    int error = file_set_read_database(&set->journal, journal, false, why); /* first, because it has the store's lock */
+    /* The journal is read first, because it has the store's lock. */
+    int error = file_set_read_database(&set->journal, journal, false, why);
     if (set->journal.image.is_locked)
         journal_report_open(journal, why);
     if (error == MESH_OK)
@@ -290,7 +294,8 @@ static const char file_restore_all[] = ": restore all files from one moment, or 
 static const char file_restore_main[] = ": restore it, or run `mesh rescue` to recover the intact data. To use a "
                                         "backup or begin an empty store, remove the store's other files";
 
-/* A message has the directory once, so that it does not crowd out the remedy. */
+/* Returns a database's file name without its directory. A message names the directory only once, so that it does not
+ * crowd out the remedy. */
 static const char *file_name_of(const struct file_database *d)
 {
     const char *slash = strrchr(d->image.path, '/');
@@ -304,7 +309,8 @@ static bool file_is_of_kind(const struct file_database *d, uint32_t application,
     return d->is_blank || sqlite_identify(d->image.main, d->image.path, application, format, why) == MESH_OK;
 }
 
-/* `other` is the store's other database, which tells which of two files is the foreign one. */
+/* Describes the fault of one database, if any. `other` is the store's other database, which tells which of two files is
+ * the foreign one. */
 static const char *file_verify_database(const struct file_database *d, const struct file_database *other,
                                         store_reason *problem)
 {
@@ -346,7 +352,8 @@ static const char *file_verify_database(const struct file_database *d, const str
 
 /* ---- The table and the journal ---- */
 
-/* An empty -wal file is accepted from earlier versions of Mesh, which write no header until the first commit. */
+/* Whether the journal needs a -wal file that is missing or empty. An empty one is accepted from earlier versions of
+ * Mesh, which write no header until the first commit. */
 static bool file_lacks_journal_wal(const struct file_set *set)
 {
     const struct file_row *table = &set->table.row;
@@ -358,7 +365,8 @@ static bool file_lacks_journal_wal(const struct file_set *set)
     return was_open && set->needs_wal && journal->wal == NULL;
 }
 
-/* A journal without a stamp was created by a version of Mesh that records no runs. */
+/* Whether the table and the journal are of the same run. A journal without a stamp was created by a version of Mesh
+ * that records no runs. */
 static bool file_runs_match(const struct file_row *table, const struct file_row *journal)
 {
     if (journal->stamp == 0)
@@ -401,7 +409,8 @@ static const char *file_verify_pair(const struct file_set *set, store_reason *pr
         store_explain(problem, "%s was not closed cleanly, and %s is missing", path, file_name_of(journal));
         return file_restore_it;
     }
-    const bool known = table->row.id != 0 && journal->row.id != 0; /* otherwise opening reports the damage */
+    /* If an id is unreadable, opening the store reports the damage. */
+    const bool known = table->row.id != 0 && journal->row.id != 0;
     if (known && table->row.id != journal->row.id) {
         store_explain(problem, "%s is the journal of another store, not of %s", journal->image.path,
                       file_name_of(table));
@@ -419,7 +428,7 @@ const char *file_set_verify(const struct file_set *set, store_reason *problem)
 {
     if (!file_is_of_kind(&set->table, DATABASE_APPLICATION, DATABASE_FORMAT, problem) ||
         !file_is_of_kind(&set->journal, JOURNAL_APPLICATION, JOURNAL_FORMAT, problem))
-        return ""; /* the problem includes it */
+        return ""; /* the text in `problem` already includes the remedy */
     const char *remedy = file_verify_database(&set->table, &set->journal, problem);
     if (remedy == NULL)
         remedy = file_verify_database(&set->journal, &set->table, problem);

@@ -9,7 +9,7 @@
 /* A version of a database's `store` row. It is all zeros if unreadable, and so are the columns that it lacks. */
 struct file_row {
     uint64_t id, merged;
-    uint64_t open, next_run; /* the table's third column, and the journal's */
+    uint64_t open, next_run; /* the third column: `open` in the table, `next_run` in the journal */
     uint64_t run, stamp, parent;
 };
 
@@ -17,24 +17,24 @@ struct file_row {
 enum file_fault {
     FILE_CONSISTENT,
     FILE_MAIN_MISSING,
-    FILE_MAIN_TRUNCATED, /* within a page, which SQLite would fill up with zeros */
+    FILE_MAIN_TRUNCATED, /* it ends within a page, which SQLite would fill up with zeros */
     FILE_ROLLBACK_FOREIGN,
     FILE_WAL_DAMAGED,
     FILE_WAL_FOREIGN,
     FILE_WAL_OLDER,
-    FILE_WAL_UNRELATED, /* it continues another version of the main file */
+    FILE_WAL_UNRELATED, /* the -wal file continues another version of the main file */
     FILE_WAL_LOST,      /* a checkpoint was interrupted, and the -wal file cannot complete it */
 };
 
 struct file_database {
     struct image image;
-    uint32_t store_page;     /* of the `store` row, which depends on the format */
-    bool is_blank;           /* missing, empty or half created */
-    bool is_in_transaction;  /* its pages mean nothing until SQLite has rolled back */
+    uint32_t store_page;     /* the page of the `store` row, which depends on the format */
+    bool is_blank;           /* the database is missing, empty or half created */
+    bool is_in_transaction;  /* the pages mean nothing until SQLite has rolled back a transaction */
     bool is_unfinished;      /* a checkpoint that has not ended wrote the main file's `store` row */
-    bool uses_wal;           /* according to its header */
-    struct file_row in_main; /* in the main file alone */
-    struct file_row row;     /* the newest version */
+    bool uses_wal;           /* the header says that the database is in WAL mode */
+    struct file_row in_main; /* the `store` row as the main file alone has it */
+    struct file_row row;     /* the newest version of the `store` row */
     enum file_fault fault;
 };
 
@@ -45,8 +45,8 @@ struct file_set {
     bool needs_wal; /* the journal's main file may lack commits (journal.c) */
 };
 
-/* Reads the store at `path`, and keeps it from being opened until file_set_close. MESH_ESYSTEM: it is open, or a file
- * is unreadable. */
+/* Reads the store at `path`, and keeps it from being opened until file_set_close. Returns MESH_ESYSTEM if the store is
+ * open, or a file is unreadable. */
 int file_set_open(const char *path, struct file_set **result, store_reason *why);
 void file_set_close(struct file_set *set);
 

@@ -9,7 +9,8 @@
 
 /* ---- Rows and counts ---- */
 
-/* Returns false if the table is of another generation. The view is open in any case. */
+/* Opens a view and selects a process's table in it. Returns false if the table is of another generation. The view is
+ * open in any case. */
 static bool file_open_table(struct file_view *view, struct file *f, const struct store_table *table,
                             struct store_version *version)
 {
@@ -86,7 +87,7 @@ static void file_list_tags(struct file_view *view, const struct store_id *of, st
     for (;;) {
         assert(view->layer_count <= FILE_VIEW_LAYERS && (stored.name.data != NULL || stored.name.len == 0));
         struct store_row tag = rows != NULL ? stored : (struct store_row){0};
-        for (int i = view->layer_count - 1; i >= 0; i--) /* the newest wins */
+        for (int i = view->layer_count - 1; i >= 0; i--) /* the newest layer comes last, and so wins */
             if (changes[i] != NULL && (tag.name.data == NULL || bytes_compare(changes[i]->name, tag.name) <= 0))
                 tag = (struct store_row){.name = changes[i]->name, .value = changes[i]->value};
         if (tag.name.data == NULL || q->failed)
@@ -138,7 +139,7 @@ static int file_size_table(struct file *f, struct store_table_size size, store_s
     file_view_select(&view, &size.of, size.name);
     view.cursor.only_lengths = true;
     size.rows = view.cursor.has_holes && table_rows_find_table(view.query, view.cursor.number, &stored)
-                    ? stored.count /* an exact count would read the holes */
+                    ? stored.count /* an estimate, since an exact count would read the holes */
                     : file_view_count(&view, TABLE_ROWS_ALL);
     for (uint64_t end = 1; end <= 2; end++) {
         file_view_walk(&view, file_view_name_range(&view, TABLE_ROWS_ALL, from, to), end == 2);
@@ -154,7 +155,7 @@ static int file_size_table(struct file *f, struct store_table_size size, store_s
     return file_view_close(&view, why);
 }
 
-/* Sums the unmerged puts of each table of a process, without holding the lock meanwhile. */
+/* Reports the size of the unmerged puts in each table of a process. The lock is not held while they are summed. */
 static void file_size_unmerged(struct file *f, const struct unmerged_process *p, store_size_fn found, void *context)
 {
     pthread_mutex_lock(&f->lock);
@@ -209,7 +210,8 @@ int file_size_tables(void *context, struct store_sizes_query *query, store_size_
 
 /* ---- Processes by tag ---- */
 
-/* Saves are blind, so a newer layer cannot remove the entry of a tag's previous value. */
+/* Whether a newer layer has changed the tag of an index entry. Saves do not read the stored value, so a newer layer
+ * cannot remove the entry of a tag's previous value by itself. */
 static bool file_is_tag_superseded(const struct file_view *view, const struct file_view_row *entry,
                                    const struct store_id *of, mesh_bytes tag)
 {
@@ -234,7 +236,8 @@ static struct store_key_range file_tag_range(const struct store_tag_query *query
                                    tag_key_write_bound(bytes->to, &of, query->tag, query->values.to)};
     if (query->after == NULL)
         return keys;
-    if (!tag_key_fits(query->after->id, query->after->value)) /* no query has returned it */
+    /* No query can have returned this position, so the range is empty. */
+    if (!tag_key_fits(query->after->id, query->after->value))
         return (struct store_key_range){keys.from, keys.from};
     of.id = query->after->id;
     const mesh_bytes after = tag_key_write(bytes->after, &of, query->tag, query->after->value);
@@ -246,7 +249,8 @@ static struct store_key_range file_tag_range(const struct store_tag_query *query
     return keys;
 }
 
-/* The value must have the head. No unit is the beginning of another. */
+/* Whether the time in a tag's value has one of the pass's units. The value must begin with key->head. No unit is a
+ * prefix of another, so comparing the prefix is enough. */
 static bool file_has_known_unit(const struct file_pass_key *key, mesh_bytes value)
 {
     const mesh_bytes unit = key_token_at(value, key->head_len - 2).unit;
@@ -256,7 +260,8 @@ static bool file_has_known_unit(const struct file_pass_key *key, mesh_bytes valu
     return false;
 }
 
-/* omitted may be NULL. */
+/* Lists the processes that match a tag query. Unless `omitted` is NULL, it skips the values that have one of its
+ * units. */
 static int file_walk_tags(struct file *file, const struct store_tag_query *query, const struct file_pass_key *omitted,
                           store_tagged_fn found, void *found_context, store_reason *why)
 {
@@ -301,7 +306,7 @@ void file_revise_passes(struct file *f, const struct store_save *save)
     }
 }
 
-/* Finds or adds the pass for a query's known values. The caller holds the lock. */
+/* Finds or adds the cached pass (file.h) for a query's known units. file->lock must be held. */
 static struct file_pass *file_pass_of(struct file *f, const struct store_tag_query *query)
 {
     struct file_pass *p = f->passes, *oldest = p;
@@ -325,8 +330,9 @@ static void file_on_other_unit(void *until, const struct store_tagged *found)
     key_bound_set(until, found->value);
 }
 
-/* Continues a pass up to the first value that is not known, and begins the query there. The pass is registered before
- * its view opens, so each commit is either in the view or revises the pass. */
+/* Runs a query that may skip the values with known units. It continues the cached pass up to the first value with
+ * another unit, and begins the query there. The pass is registered before its view opens, so each commit is either in
+ * the view or revises the pass. */
 static int file_walk_other_units(struct file *f, struct store_tag_read read, store_reason *why)
 {
     struct store_tag_query query = *read.query, rest = {query.capability, query.module, query.tag, .limit = 1};

@@ -4,12 +4,14 @@
 #include "base/util/bytes.h"
 #include "store/file/database/database.h"
 
-/* A query that has passed so many superseded rows asks for a merge, which spares the next one that work. */
+/* A query that has skipped FILE_VIEW_WASTE_MAX superseded rows asks for a merge, which spares the next query that
+ * work. */
 enum { FILE_VIEW_WASTE_MAX = 1024, FILE_VIEW_COUNTED_PER_WASTE = 8 };
 
 /* ---- Opening and closing ---- */
 
-/* Freezes the changes of a process. Returns whether older ones may belong to its generation. */
+/* Freezes a process's table changes in r, and adds them to the view as a layer. Returns whether older changes may
+ * belong to the same generation. */
 static bool file_view_add_process(struct file_view *view, struct unmerged *r, const struct store_id *of)
 {
     const struct unmerged_process *p = unmerged_find(r, of);
@@ -27,7 +29,8 @@ static bool file_view_add_process(struct file_view *view, struct unmerged *r, co
     return t->reset_since == 0;
 }
 
-/* The database is read after the pin, so it has all older commits. It may have some of the pinned ones too. */
+/* The database is read after the unmerged changes are pinned, so it has all older commits. It may have some of the
+ * pinned ones too. */
 void file_view_open(struct file_view *view, struct file *f, const struct store_id *of)
 {
     memset(view, 0, offsetof(struct file_view, last_name));
@@ -106,7 +109,7 @@ void file_view_walk(struct file_view *view, struct store_key_range names, bool r
     view->reverse = view->cursor.reverse = reverse;
     view->names = names;
     view->bound = (struct unmerged_bound){reverse ? names.to : names.from, !reverse};
-    for (int i = 0; i <= view->layer_count; i++) { /* an empty range has ended already */
+    for (int i = 0; i <= view->layer_count; i++) { /* the walk over an empty range is at its end at once */
         view->is_known[i] = bytes_compare(names.from, names.to) >= 0;
         view->next[i].exists = false;
     }
@@ -128,7 +131,8 @@ static bool file_view_is_passed(const struct file_view *view, struct file_view_r
     return row.exists && !unmerged_is_ahead(bound, row.name, view->reverse);
 }
 
-/* The next stored row is usually the wanted one. Otherwise a range was deleted, and the cursor seeks its end. */
+/* Returns the first row of the database that is ahead of a bound. That is usually the cursor's next row. Otherwise a
+ * range was deleted, and the cursor seeks its end. */
 static struct file_view_row file_view_next_stored(struct file_view *view, struct unmerged_bound bound)
 {
     struct file_view_row row = {.exists = false};
@@ -180,8 +184,8 @@ static struct file_view_row file_view_next_in_layer(struct file_view *view, int 
     }
 }
 
-/* Returns the first row ahead of a bound in a layer and those below it. Bounds only advance, so that row is kept until
- * one passes it. */
+/* Returns the first row ahead of a bound in a layer and those below it. Bounds only advance, so that row is cached
+ * until a bound passes it. */
 static struct file_view_row file_view_next_from(struct file_view *view, int layer, struct unmerged_bound bound)
 {
     if (!view->is_known[layer] || file_view_is_passed(view, view->next[layer], bound)) {
@@ -206,8 +210,8 @@ struct file_view_row file_view_next(struct file_view *view)
 
 /* ---- Counts ----
  *
- * The rows below a layer never change, even when a merge moves them. So its nodes remember what they add to those, and
- * a count searches the database only for the changes since the previous count. */
+ * The rows below a layer never change, even when a merge moves them. So each of the layer's nodes caches how many rows
+ * it adds to them or removes, and a count searches the database only for the changes since the previous count. */
 
 static int64_t file_view_count_from(struct file_view *view, int layer, struct store_key_range names);
 
@@ -243,7 +247,8 @@ static int64_t file_view_count_subtree(struct file_view *view, int layer, struct
     return file_view_remember(view, &n->subtree_added, added);
 }
 
-/* Returns the rows that a subtree adds within a range. A bound whose data is NULL excludes none of the subtree. */
+/* Returns the net number of rows that a subtree adds within a range. A bound whose data is NULL excludes none of the
+ * subtree. */
 static int64_t file_view_count_part(struct file_view *view, int layer, struct unmerged_node *n, mesh_bytes from,
                                     mesh_bytes to)
 {

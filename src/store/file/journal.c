@@ -19,9 +19,11 @@
 
 enum {
     JOURNAL_TRIM_MAX = 4,      /* maximum rows trimmed per commit: the journal shrinks, and no commit is slow */
-    JOURNAL_WAL_FRAMES = 1000, /* as SQLite's own checkpoint threshold */
-    JOURNAL_FEW_FRAMES = 64,   /* the least that are worth the syncs of a checkpoint */
-    JOURNAL_WAL_QUANTA = 8,    /* the size of an early checkpoint, so that a disk with slow syncs has fewer */
+    JOURNAL_WAL_FRAMES = 1000, /* the same as SQLite's own checkpoint threshold */
+    JOURNAL_FEW_FRAMES = 64,   /* fewer frames than this are not worth the syncs of a checkpoint */
+    /* An early checkpoint waits for this many times store_quantum_bytes, so that a disk with slow syncs has fewer
+     * checkpoints. */
+    JOURNAL_WAL_QUANTA = 8,
 };
 
 /* Debian's SQLite defaults to secure_delete, which would zero each trimmed commit just before its space is reused. */
@@ -46,9 +48,10 @@ static int journal_fail(struct journal *j, store_reason *why)
 }
 
 int journal_checkpoint_frames = JOURNAL_WAL_FRAMES;
-size_t journal_preallocate_bytes = 32 + JOURNAL_WAL_FRAMES * (24 + VFS_PAGE_BYTES); /* with the headers */
+/* The size of a full -wal file, including its header and those of its frames. */
+size_t journal_preallocate_bytes = 32 + JOURNAL_WAL_FRAMES * (24 + VFS_PAGE_BYTES);
 
-/* Returns an SQLite code. */
+/* Checkpoints the -wal file, and notes whether all frames were moved. Returns an SQLite code. */
 static int journal_checkpoint(struct journal *j)
 {
     int frames = 0, moved = 0;
@@ -57,8 +60,8 @@ static int journal_checkpoint(struct journal *j)
     return rc;
 }
 
-/* Replaces SQLite's automatic checkpoint, to learn when the -wal file begins anew. If it fails, the next commit repeats
- * it. */
+/* Replaces SQLite's automatic checkpoint, to learn when the -wal file begins anew. If the checkpoint fails, the next
+ * commit repeats it. */
 static int journal_after_commit(void *context, sqlite3 *db, const char *name, int frames)
 {
     struct journal *j = context;
@@ -71,7 +74,8 @@ static int journal_after_commit(void *context, sqlite3 *db, const char *name, in
     return SQLITE_OK;
 }
 
-/* Records whether the -wal file is required. */
+/* Records whether the next open requires the -wal file, by adding or removing the checksum of the `store` row's
+ * page. */
 static int journal_require_wal(const struct journal *j, bool required, bool sync, store_reason *why)
 {
     sqlite3_file *file = sqlite_main_file(j->db);
@@ -86,7 +90,7 @@ static int journal_empty_wal(struct journal *j, store_reason *why)
 {
     if (journal_checkpoint(j) != SQLITE_OK)
         return sqlite_explain(j->db, j->path, why);
-    assert(j->is_checkpointed); /* the lock excludes readers */
+    assert(j->is_checkpointed); /* the checkpoint is complete, since the exclusive lock keeps out readers */
     const int error = journal_require_wal(j, false, true, why);
     return error || sqlite_empty_wal(j->db) == SQLITE_OK ? error : sqlite_explain(j->db, j->path, why);
 }
@@ -184,8 +188,9 @@ static int journal_upgrade(struct journal *j, const struct database *table, bool
     return sqlite_run(j->db, statements) == SQLITE_OK ? journal_empty_wal(j, why) : sqlite_explain(j->db, j->path, why);
 }
 
-/* Emptying the -wal file discards the frames of an interrupted commit. After those of a second one, they would look
- * like damage (wal.h). If it fails, as on a full disk, it is repeated before the next write. */
+/* The -wal file is emptied, to discard the frames of an interrupted commit. Behind the frames of a second interrupted
+ * commit, they would look like damage (wal.h). If emptying fails, as on a full disk, it is repeated before the next
+ * write. */
 int journal_start(struct journal *j, const struct database *table, store_reason *why)
 {
     uint64_t format;
@@ -226,14 +231,15 @@ void journal_confirm_run(struct journal *j)
 
 uint64_t journal_shrink_bytes = 1 << 20;
 
-/* The `store` row takes the place of the last commit, which tells whether the table was rolled back. */
+/* The last commit normally tells whether the table was rolled back. In an emptied journal, `merged` in the `store` row
+ * does that. */
 void journal_shrink(struct journal *j, uint64_t merged)
 {
     uint64_t pages = 0, last = 0;
     if (j->failed || sqlite_query_number(j->db, "PRAGMA page_count", &pages) != SQLITE_OK ||
         pages * VFS_PAGE_BYTES <= journal_shrink_bytes)
         return;
-    if (journal_last(j, &last, &(store_reason){0}) != MESH_OK || last > merged) /* an abandoned commit */
+    if (journal_last(j, &last, &(store_reason){0}) != MESH_OK || last > merged) /* an abandoned commit is not merged */
         return;
     if (sqlite_run(j->db, "BEGIN; DELETE FROM commits") != SQLITE_OK || journal_stamp(j, merged) != SQLITE_OK ||
         sqlite_run(j->db, "COMMIT; VACUUM") != SQLITE_OK)

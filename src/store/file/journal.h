@@ -26,11 +26,11 @@ struct database;
 struct journal {
     struct sqlite3 *db;
     struct sqlite3_stmt *put, *drop, *stamp;
-    uint64_t run, next_run; /* for the `store` row */
+    uint64_t run, next_run; /* the values for the `store` row (see file.c) */
     uint64_t first;         /* number of the oldest row; 0 if there is none */
-    uint64_t quantum;       /* of the running commit: see journal_put */
+    uint64_t quantum;       /* the argument `quantum` of the running journal_put */
     bool failed;            /* the last write has failed */
-    bool is_new_run;        /* the `store` row lacks `run` */
+    bool is_new_run;        /* the `store` row does not have the new `run` yet */
     bool is_checkpointed;   /* the main file has all commits, so the next one begins the -wal file anew */
     char path[PATH_MAX + 16];
 };
@@ -45,7 +45,8 @@ extern int journal_checkpoint_frames;
 int journal_report_open(const char *path, store_reason *why);
 
 /* Opens, locks and syncs the journal of the store at path, and sets *store to its store id. If that is 0, the journal
- * is new or half created, and journal_create must follow. After MESH_ESYSTEM from either, it is closed. */
+ * is new or half created, and journal_create must follow. If either function returns MESH_ESYSTEM, the journal is
+ * closed. */
 int journal_open(struct journal *j, const char *path, uint64_t *store, store_reason *why);
 int journal_create(struct journal *j, const struct database *table, store_reason *why);
 
@@ -54,17 +55,17 @@ int journal_create(struct journal *j, const struct database *table, store_reason
 int journal_start(struct journal *j, const struct database *table, store_reason *why);
 
 /* Records the run that the table is about to get. The journal then matches a table with the old run or the new one,
- * until the first commit after journal_confirm_run. After MESH_ESYSTEM it is still usable. */
+ * until the first commit after journal_confirm_run. After MESH_ESYSTEM the journal is still usable. */
 int journal_announce_run(struct journal *j, uint64_t run, uint64_t merged, store_reason *why);
 void journal_confirm_run(struct journal *j);
 
-/* Empties a journal of more than journal_shrink_bytes, and returns its space. The table must be closed, and the journal
- * is closed next. A failure leaves it as it is. Tests lower the size. */
+/* Empties a journal that is larger than journal_shrink_bytes, which tests lower, and returns its space to the file
+ * system. Call it between closing the table and closing the journal. A failure leaves the journal as it is. */
 extern uint64_t journal_shrink_bytes;
 void journal_shrink(struct journal *j, uint64_t merged);
 
-/* clean: all commits are merged. Otherwise the -wal file is kept, so that the next open can tell that it was not
- * lost. */
+/* Closes the journal. `clean` says that all commits are merged. Otherwise the -wal file is kept, so that the next open
+ * can tell that it was not lost. */
 void journal_close(struct journal *j, bool clean);
 
 /* Gets the number of the newest commit, or 0 if there is none. May return MESH_ESYSTEM. */

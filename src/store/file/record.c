@@ -18,7 +18,7 @@ static uint64_t record_due_of(const struct store_row *row)
 
 static size_t record_number_size(uint64_t n)
 {
-    return n < 0x80 ? 1 : (70 - (unsigned)__builtin_clzll(n)) * 37 >> 8; /* divides by 7 */
+    return n < 0x80 ? 1 : (70 - (unsigned)__builtin_clzll(n)) * 37 >> 8; /* * 37 >> 8 divides by 7 */
 }
 
 static size_t record_bytes_size(mesh_bytes bytes)
@@ -102,7 +102,7 @@ bool record_verify_checksum(mesh_bytes commit, uint64_t number)
     return commit.len >= RECORD_HEAD_BYTES && load_le64(commit.data) == record_checksum(commit, number);
 }
 
-/* A bad reader is at its end, so that no read needs to test for that. */
+/* Marks the reader as bad, and moves it to its end, so that no later read needs to test the flag. */
 static ON_PATH void record_fail(struct record_reader *r)
 {
     r->bad = true;
@@ -127,7 +127,8 @@ static ON_PATH uint64_t record_get_number(struct record_reader *r)
         return *r->at++;
     const uint64_t word = r->end - r->at >= 8 ? load_le64(r->at) : UINT64_MAX, ends = ~word & 0x8080808080808080;
     uint64_t n = 0;
-    if (ends != 0) { /* joins the groups of seven bits in pairs, fours and eights */
+    /* The varint ends within this word. Join its groups of seven bits in pairs, then in fours, then in eights. */
+    if (ends != 0) {
         r->at += (unsigned)__builtin_ctzll(ends) / 8 + 1;
         n = word & (ends ^ (ends - 1));
         n = (n & 0x007f007f007f007f) | (n >> 1 & 0x3f803f803f803f80);

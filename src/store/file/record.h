@@ -33,7 +33,7 @@ bool record_verify_checksum(mesh_bytes commit, uint64_t number);
 
 struct record_reader {
     const uint8_t *at, *end;
-    uint16_t shard; /* from the last due row read */
+    uint16_t shard; /* the shard of the last due row that was read */
     bool bad;       /* the input is malformed; further reads return empty values */
 };
 
@@ -41,7 +41,7 @@ struct record_reader {
 struct record_save {
     struct store_id of;
     struct store_version version;
-    uint64_t generation; /* or 0 */
+    uint64_t generation; /* 0 if the save names no generation */
     uint64_t row_count;
 };
 

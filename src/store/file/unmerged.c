@@ -25,10 +25,10 @@ struct unmerged_chunk {
 struct unmerged_named {
     struct unmerged_row base; /* must be first */
     struct hash_node hashed;
-    const struct unmerged_process *of; /* NULL once the process was deleted */
+    const struct unmerged_process *of; /* the row's process; NULL once that was deleted */
 };
 
-/* The keys of a process that have one due time. A process has few such times, because they are rounded. */
+/* The idempotency keys of a process that have one due time. A process has few such times, because they are rounded. */
 struct unmerged_expiry {
     struct list in_process;
     struct list keys; /* never empty */
@@ -172,7 +172,8 @@ static struct unmerged_process *unmerged_find_or_add(struct unmerged *r, const s
 
 /* ---- Keys by due time ---- */
 
-/* Searches from the latest time, which a new key normally has. */
+/* Finds or adds a process's group of keys for a due time. The search begins at the latest time, which a new key
+ * normally has. */
 static struct unmerged_expiry *unmerged_find_or_add_expiry(struct unmerged *r, struct unmerged_process *p,
                                                            uint64_t due_ms)
 {
@@ -345,7 +346,7 @@ static void unmerged_add_save(struct unmerged *r, struct unmerged_process *p, co
 
 /* ---- Commits ---- */
 
-/* Reads the rows of a save, and returns whether it is plain. If so, *state is its row. */
+/* Reads the rows of a save, and returns whether the save is plain (unmerged.h). If so, *state is its only row. */
 static bool unmerged_read_plain(struct record_reader *reader, const struct record_save *save, struct store_row *state)
 {
     *state = (struct store_row){0};
@@ -356,7 +357,7 @@ static bool unmerged_read_plain(struct record_reader *reader, const struct recor
            state->value.data != NULL && len <= UNMERGED_PLAIN_BYTES;
 }
 
-/* Returns the size of a commit that has only the remaining saves of a reader, without the plain ones. */
+/* Returns the size that a commit would have with only those of the reader's remaining saves that are not plain. */
 static size_t unmerged_measure_rest(struct record_reader reader)
 {
     struct record_save save;
@@ -373,7 +374,7 @@ static void unmerged_add_plain(struct unmerged *r, const struct record_save *sav
 {
     const struct store_id *of = &save->of;
     struct unmerged_process *p = unmerged_find_or_add(r, of, hash);
-    if (p->of.id.data == of->id.data) { /* it is new */
+    if (p->of.id.data == of->id.data) { /* the process was just added, and its names still point into the commit */
         uint8_t *names = unmerged_alloc(r, of->capability.len + of->module.len + of->id.len);
         p->of = store_pack_id(&names, *of);
     }
@@ -390,7 +391,7 @@ static void unmerged_add_plain(struct unmerged *r, const struct record_save *sav
 /* The saves of a commit that are not applied yet. */
 struct unmerged_saves {
     struct record_reader reader;
-    const uint64_t *hashes; /* or NULL */
+    const uint64_t *hashes; /* the process hash of each of these saves, or NULL */
 };
 
 static uint64_t unmerged_take_hash(const struct unmerged *r, struct unmerged_saves *saves, const struct store_id *of)
@@ -442,7 +443,7 @@ void unmerged_add(struct unmerged *r, void *commit, size_t len, uint64_t number,
     *entry = (struct unmerged_commit){r->lists.commits, commit, len, len, number};
     r->lists.commits = entry;
     r->last = number;
-    if (rest_len <= len / 2) { /* otherwise copying saves too little */
+    if (rest_len <= len / 2) { /* otherwise a copy of the other saves would free too little memory */
         entry->len = rest_len;
         entry->bytes = rest_len > 0 ? must_calloc(rest_len, 1) : NULL;
         if (rest_len > 0)

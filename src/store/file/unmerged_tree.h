@@ -19,14 +19,15 @@ struct unmerged;
 
 struct unmerged_node {
     struct unmerged_node *left, *right;
-    mesh_bytes name;  /* of a range: its first one */
-    mesh_bytes value; /* data NULL: the name is deleted; of a range: the name before which it ends */
-    uint64_t since;   /* for the caller; 0 in a new node, and kept when its name is put again */
-    uint64_t epoch;   /* of the tree, when the node was made */
+    mesh_bytes name; /* the changed name; for a range, its first name */
+    /* The new value, whose data is NULL if the name is deleted. For a range, the name before which it ends. */
+    mesh_bytes value;
+    uint64_t since; /* for the caller's use; 0 in a new node, and kept when its name is put again */
+    uint64_t epoch; /* the tree's epoch when the node was made */
     uint32_t priority;
     bool is_range;
-    /* For readers: the rows that this node, and its subtree, add to the older ones. A change resets them to
-     * UNMERGED_UNCOUNTED. Relaxed: all readers compute the same numbers. */
+    /* Readers cache here the net number of rows that this node, and its subtree, add to the older layers. A change
+     * resets both to UNMERGED_UNCOUNTED. They are relaxed, since all readers compute the same numbers. */
     _Atomic int64_t added, subtree_added;
 };
 
@@ -41,7 +42,7 @@ struct unmerged_tree {
 /* A position between names, for a walk in either direction. */
 struct unmerged_bound {
     mesh_bytes name;
-    bool inclusive; /* the name is still ahead; never set in reverse */
+    bool inclusive; /* the name itself is still ahead of the position; never set in a reverse walk */
 };
 
 bool unmerged_is_ahead(struct unmerged_bound bound, mesh_bytes name, bool reverse);
@@ -50,7 +51,7 @@ bool unmerged_is_ahead(struct unmerged_bound bound, mesh_bytes name, bool revers
 struct unmerged_node *unmerged_tree_put(struct unmerged *r, struct unmerged_tree *tree, mesh_bytes name,
                                         mesh_bytes value);
 
-/* `from` precedes `to`. */
+/* Deletes the names from `from` up to but not including `to`. `from` must precede `to`. */
 void unmerged_tree_delete_range(struct unmerged *r, struct unmerged_tree *tree, mesh_bytes from, mesh_bytes to);
 
 /* Removes the node of a name from a tree without ranges, as if it had never been put. */
@@ -66,7 +67,7 @@ struct unmerged_node *unmerged_tree_next(struct unmerged_node *root, struct unme
 /* Returns the bound just past a node. */
 struct unmerged_bound unmerged_node_end(const struct unmerged_node *node, bool reverse);
 
-/* Iterate over the nodes in order of their names. */
+/* These iterate over the nodes in the order of their names. */
 struct unmerged_node *unmerged_tree_first(struct unmerged_node *root);
 struct unmerged_node *unmerged_tree_after(struct unmerged_node *root, const struct unmerged_node *node);
 
