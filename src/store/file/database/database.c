@@ -16,7 +16,8 @@
 /* The first commit number is random, and below this. */
 #define DATABASE_NUMBERS (INT64_C(1) << 40)
 
-enum { DATABASE_CACHE_KIB = 4000, DATABASE_EXTENSION_MAX_KIB = 1 << 20 }; /* of the connection that writes */
+/* The usual size of the writing connection's page cache, and the most by which a merge may extend it. */
+enum { DATABASE_CACHE_KIB = 4000, DATABASE_EXTENSION_MAX_KIB = 1 << 20 };
 
 #define DATABASE_ROW_COLUMNS                                                                                           \
     "capability BLOB NOT NULL, module BLOB NOT NULL, id BLOB NOT NULL, part INTEGER NOT NULL, name BLOB NOT NULL,"     \
@@ -25,7 +26,7 @@ enum { DATABASE_CACHE_KIB = 4000, DATABASE_EXTENSION_MAX_KIB = 1 << 20 }; /* of 
 
 #define DATABASE_ITEM_COLUMNS "number INTEGER NOT NULL, key BLOB NOT NULL, value BLOB NOT NULL, sum INTEGER NOT NULL"
 
-/* In the order of enum database_root. */
+/* The tables are created in the order of enum database_root. */
 static const char database_schema[] =
     "CREATE TABLE store(id INTEGER NOT NULL, merged INTEGER NOT NULL, open INTEGER NOT NULL,"
     " run INTEGER NOT NULL, stamp INTEGER NOT NULL, parent INTEGER NOT NULL);"
@@ -56,8 +57,9 @@ static int database_create(struct database *s)
     return rc == SQLITE_OK ? sqlite_run(s->db, statements) : rc;
 }
 
-/* Each commit removes the free pages from the file, so zeroing them, as Debian's SQLite would, gains nothing. A
- * statement that deletes many rows needs a journal of its own, and there may be no temporary directory for it. */
+/* Configures the writing connection. Each commit removes the free pages from the file, so zeroing them, as Debian's
+ * SQLite would, gains nothing. Temporary data stays in memory: a statement that deletes many rows needs a journal of
+ * its own, and there may be no temporary directory for it. */
 static int database_configure(struct database *s)
 {
     char settings[256];
@@ -127,7 +129,7 @@ static void database_disconnect(struct database *s)
     s->db = NULL;
 }
 
-/* Empty tables in memory stand in for those that the statements name. */
+/* Format 2 lacks some SQL tables that the statements name, so empty tables in memory stand in for them. */
 int database_adapt_connection(const struct database *s, sqlite3 *db)
 {
     return s->format == DATABASE_FORMAT
@@ -141,7 +143,9 @@ int database_adapt_connection(const struct database *s, sqlite3 *db)
 static int database_keep_format(struct database *s)
 {
     bool has_stamps = false;
-    (void)sqlite_empty_wal(s->db); /* a second interrupted commit would look like damage (wal.h); a full disk is fine */
+    /* Discard the frames of an interrupted commit, since a second one would look like damage (wal.h). It does no harm
+     * if this fails on a full disk. */
+    (void)sqlite_empty_wal(s->db);
     int rc = sqlite_has_stamps(s->db, &has_stamps);
     if (rc == SQLITE_OK && !has_stamps)
         rc = sqlite_run(s->db, "BEGIN IMMEDIATE;" SQLITE_ADD_STAMPS "COMMIT");
@@ -155,15 +159,15 @@ static int database_keep_format(struct database *s)
  * journal fits both. A row keeps its checksum, so one that is damaged stays so, and does not stop the upgrade. */
 
 enum {
-    DATABASE_UPGRADE_BYTES = 8 << 20, /* of rows in one transaction, which bounds the -wal file */
+    DATABASE_UPGRADE_BYTES = 8 << 20, /* the bytes of rows in one transaction, which bounds the -wal file */
     DATABASE_UPGRADE_ROW_BYTES = 32,  /* the size of a row without its names and value */
-    DATABASE_UPGRADE_SPARE_MB = 32,   /* for that file */
+    DATABASE_UPGRADE_SPARE_MB = 32,   /* the free space that an upgrade needs for the -wal file */
 };
 
 #define DATABASE_OLD_ROWS(due_and_shard)                                                                               \
     "SELECT part, name, value, count, life, sum, " due_and_shard ", capability, module, id FROM states"
 
-/* Returns the size of the row. */
+/* Copies one row to the new database, and returns its size. */
 static size_t database_upgrade_row(struct database *to, sqlite3_stmt *from)
 {
     const struct store_id of = {sqlite_bytes(from, 8), sqlite_bytes(from, 9), sqlite_bytes(from, 10)};
@@ -224,7 +228,7 @@ static int database_upgrade_write(struct database *old, const char *part, const 
     return error;
 }
 
-/* Adds the need for space to an error that is not about damage. */
+/* Appends to the error of an upgrade how much free space the upgrade needs, unless the error is about damage. */
 static int database_explain_upgrade(const char *path, const struct stat *file, store_reason *why)
 {
     const store_reason failure = *why;
@@ -235,13 +239,13 @@ static int database_explain_upgrade(const char *path, const struct stat *file, s
                             failure.text, strrchr(path, '/') != NULL ? strrchr(path, '/') + 1 : path, needed_mb);
 }
 
-/* Replaces an older table by one of the current format, and closes s->db. May return MESH_ESYSTEM. */
+/* Replaces an older table by one of the current format, and closes old->db. May return MESH_ESYSTEM. */
 static int database_upgrade(struct database *old, store_reason *why)
 {
     char part[PATH_MAX + sizeof DATABASE_UPGRADE_SUFFIX];
     struct stat file;
     snprintf(part, sizeof part, "%s" DATABASE_UPGRADE_SUFFIX, old->path);
-    directory_remove_database(part); /* left by an interrupted upgrade */
+    directory_remove_database(part); /* an interrupted upgrade may have left one */
     int error = database_flush(old, why);
     if (stat(old->path, &file) != 0)
         return store_explain(why, "%s: %s", old->path, strerror(errno));
@@ -328,11 +332,13 @@ int database_copy(struct database *s, const char *to, store_reason *why)
     sqlite3 *copy = NULL;
     int error = sqlite_open(to, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE, &copy, why);
     if (error == MESH_OK) {
-        struct database_reader *from = database_get_reader(s); /* works even if the files were deleted */
+        /* An open connection works even if the files were deleted. */
+        struct database_reader *from = database_get_reader(s);
         sqlite3_backup *backup = sqlite3_backup_init(copy, "main", from->db, "main");
         const int rc = backup != NULL ? sqlite3_backup_step(backup, -1) : SQLITE_ERROR;
         if ((backup != NULL && sqlite3_backup_finish(backup) != SQLITE_OK) || rc != SQLITE_DONE)
-            error = sqlite_explain(copy, rc == SQLITE_IOERR_DATA ? s->path : to, why); /* damage is in the source */
+            /* A wrong checksum is in the source. */
+            error = sqlite_explain(copy, rc == SQLITE_IOERR_DATA ? s->path : to, why);
         database_put_reader(s, from);
     }
     if (error == MESH_OK && sqlite_run(copy, "UPDATE store SET id=abs(random() / 2) + 1") != SQLITE_OK)

@@ -12,7 +12,8 @@
 #include "store/file/database/database.h"
 #include "store/file/sqlite/sqlite.h"
 
-enum { DATABASE_RENEW_MS = 100 }; /* far longer than a load; a backup may exceed it */
+/* The longest wait for readers to leave an old snapshot. It is far longer than a load, but a backup may exceed it. */
+enum { DATABASE_RENEW_MS = 100 };
 
 /* ---- Rows ---- */
 
@@ -105,7 +106,7 @@ static void database_renew(struct database_reader *reader, uint64_t merges)
 {
     sqlite_run(reader->db, "ROLLBACK");             /* fails harmlessly if SQLite has rolled back */
     sqlite_run(reader->db, "PRAGMA shrink_memory"); /* the cached pages are outdated */
-    sqlite_run(reader->db, "BEGIN");                /* otherwise every query locks the file */
+    sqlite_run(reader->db, "BEGIN");                /* keep a transaction open, or every query would lock the file */
     reader->merges = merges;
 }
 
@@ -222,8 +223,8 @@ struct database_loading {
     void *context;
 };
 
-/* Delivers the rows from a part on. Stops at tables and tags, and at a mark or key that exceeds the limits of a load.
- * Returns the part with which to continue then, and otherwise 0. */
+/* Delivers a process's rows from the part `part` on. It stops at tables and tags, and at a mark or key that exceeds the
+ * limits of a load, and then returns the part with which to continue. It returns 0 at the end. */
 static unsigned database_deliver_rows(struct database_loading *l, unsigned part)
 {
     struct store_row found;
@@ -294,7 +295,7 @@ int database_list_due(struct database *s, const struct store_due *from, uint64_t
     "SELECT id, part=0 AND name=x'' AND value IS NOT NULL FROM states WHERE capability=?1 AND module=?2 "              \
     "AND " condition " ORDER BY id"
 
-/* A process can have millions of other rows, so after a few of them the scan seeks the next id. */
+/* A process can have millions of rows besides its state, so after a few of them the scan seeks to the next id. */
 int database_list_ids(struct database *s, const struct store_id *from, database_id_fn id, void *context,
                       store_reason *why)
 {
@@ -427,7 +428,8 @@ static bool database_seek_time(const struct database_expired *e, uint64_t *due_m
     return !own || database_visit_time(e, found_ms, query_number_at(row, 3));
 }
 
-/* Advances *due_ms to the process's next time. Returns false, and does not, if the process has `limit` keys or more. */
+/* Advances *due_ms to the next due time of the process's keys, by reading them all. If the process has `limit` keys or
+ * more, returns false and leaves *due_ms unchanged. */
 static bool database_skip_times(const struct database_expired *e, uint64_t limit, uint64_t *due_ms)
 {
     sqlite3_stmt *row = query_first(

@@ -51,7 +51,8 @@ void database_put_number(struct database *s, const struct store_id *of, uint8_t 
 
 /* ---- Tags ---- */
 
-/* Returns no bytes, and fails the transaction, for a tag that no save can have made. */
+/* Returns the index key of a tag. For a tag that no save can have made, it fails the transaction and returns no
+ * bytes. */
 static mesh_bytes database_key_of_tag(struct database *s, uint8_t to[TAG_KEY_MAX], const struct store_id *of,
                                       const struct store_row *tag)
 {
@@ -106,7 +107,7 @@ static void database_drop_table(struct database *s, const struct store_id *of, m
     database_remove_table(s, of, name, number);
 }
 
-/* Returns the number of a new table, whose record database_count_rows completes. */
+/* Creates a table of a process, and returns its number. database_count_rows later sets the count in its record. */
 static uint64_t database_create_table(struct database *s, const struct unmerged_process *p, mesh_bytes name)
 {
     const uint64_t number = 1 + query_integer(&s->query, "SELECT seq FROM sqlite_sequence", NULL, 0);
@@ -131,9 +132,9 @@ static void database_count_rows(struct database *s, uint64_t number, uint64_t ad
 struct database_table_merge {
     const struct unmerged_process *process;
     mesh_bytes name;
-    uint64_t number; /* 0 while it does not exist */
+    uint64_t number; /* the table's number; 0 while the table does not exist */
     uint64_t added, deleted;
-    bool has_holes; /* from earlier merges; those of this one cover none of its puts */
+    bool has_holes; /* the table has holes from earlier merges; new holes cover none of this merge's puts */
 };
 
 static void database_merge_change(struct database *s, struct database_table_merge *m,
@@ -173,7 +174,7 @@ static const struct unmerged_node *database_merge_table(struct database *s, cons
 
 /* ---- Generations ---- */
 
-/* Drops the stored generation if it has ended. */
+/* Drops a process's stored generation, with its tables and tags, if the changes have ended it. */
 static void database_end_generation(struct database *s, const struct unmerged_process *p)
 {
     struct query *q = &s->query;
@@ -255,7 +256,7 @@ int database_merge(struct database *s, const struct unmerged *r, store_reason *w
      * cache, each is written many times. */
     const size_t cache_bytes = r->lists.dues != NULL ? unmerged_memory(r) / 5 : 0;
     if (cache_bytes > 0)
-        (void)database_extend_cache(s, cache_bytes); /* the size affects only the speed */
+        (void)database_extend_cache(s, cache_bytes); /* a failure affects only the speed */
     database_begin(s);
     for (size_t i = 0; i < r->processes.count && !s->query.failed; i++) {
         if (i + 2 < r->processes.count)

@@ -9,10 +9,11 @@
 #include "store/file/database/database.h"
 #include "store/file/sqlite/sqlite.h"
 
-enum { DATABASE_SMALL_BYTES = 512 }; /* of a value; not a part of the format */
+/* The largest value that is stored in its row. This limit is not part of the format. */
+enum { DATABASE_SMALL_BYTES = 512 };
 
-/* The SQL function replaces(value) is true. In a statement's condition, it tells which row was overwritten or deleted,
- * which saves a search. */
+/* Implements the SQL function replaces(value), which always returns true. In a statement's condition, it records which
+ * row was overwritten or deleted, which saves a search. */
 static void database_note_replaced(sqlite3_context *context, int count, sqlite3_value **values)
 {
     (void)count;
@@ -34,7 +35,8 @@ void database_note_progress(struct database *s)
         store_note_progress(front);
 }
 
-/* Runs a statement that calls replaces(). Deletes the large row of the replaced one, unless its number is `kept`. */
+/* Runs a statement that calls replaces(), and returns whether it has replaced or deleted a row. That row's large value
+ * is deleted too, unless its number is `kept`. */
 static bool database_replace(struct database *s, const struct database_tree *tree, const char *text,
                              const struct query_value *columns, size_t count, uint64_t kept)
 {

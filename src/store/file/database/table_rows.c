@@ -7,13 +7,14 @@
 #include "store/file/database/database.h"
 #include "store/file/sqlite/sqlite.h"
 
-enum { TABLE_ROWS_ROW_COST = 32 }; /* of the budget, besides the bytes of key and value */
+/* The cost of deleting a row in the budget of a sweep, besides the bytes of its key and value. */
+enum { TABLE_ROWS_ROW_COST = 32 };
 
 /* The parameters of DATABASE_ITEMS_IN, and of other statements about a range of a table. */
 #define TABLE_ROWS_IN(number, keys)                                                                                    \
     QUERY_WITH(query_number(number), query_bytes((keys).from), database_end_bound((keys).to))
 
-/* A range with its own bytes, since those of a row end with the next statement. */
+/* A range with its own copies of the bounds, since the bytes of an SQL row are valid only until the next statement. */
 struct table_rows_range {
     struct store_key_range keys;
     uint8_t from[STORE_TABLE_KEY_MAX + 1], to[STORE_TABLE_KEY_MAX + 1];
@@ -87,8 +88,8 @@ bool table_rows_has_holes(struct query *q, uint64_t number)
 #define TABLE_ROWS_LAST_HOLE(condition)                                                                                \
     "SELECT start, stop, sum FROM holes WHERE number=?1 AND " condition " ORDER BY start DESC"
 
-/* Finds the last hole that begins at a key or before it, or with `before` only before it. It may end before the key
- * too. The result is valid until the next call. */
+/* Finds the last hole that begins at or before a key or, with `before`, strictly before it. The hole may also end
+ * before the key. The result is valid until the next call. */
 static bool table_rows_find_hole(struct query *q, uint64_t number, mesh_bytes key, bool before,
                                  struct store_key_range *hole)
 {
@@ -113,7 +114,7 @@ static uint64_t table_rows_count_stored(struct query *q, uint64_t number, struct
     return count;
 }
 
-/* Counts the rows of a range that are in holes, or else those between the holes. */
+/* Counts the rows of a range that are in holes if in_holes is set, and otherwise those between the holes. */
 static uint64_t table_rows_count_parts(struct query *q, uint64_t number, struct store_key_range keys, bool in_holes,
                                        uint64_t *work)
 {
@@ -152,7 +153,7 @@ static sqlite3_stmt *table_rows_first(const struct table_rows_cursor *c)
                        TABLE_ROWS_IN(c->number, c->keys));
 }
 
-/* Takes a row, or else the first one after its hole. */
+/* Puts the cursor on `row` or, if that is in a hole, on the first row beyond the hole. */
 static void table_rows_arrive(struct table_rows_cursor *c, sqlite3_stmt *row)
 {
     for (struct store_key_range hole; (c->row = row) != NULL; row = table_rows_first(c)) {
@@ -258,7 +259,7 @@ void table_rows_add_hole(struct database *s, uint64_t number, struct store_key_r
     table_rows_put_hole(s, number, keys);
 }
 
-/* Adds a part of a hole, unless it has no rows. */
+/* Stores a remaining part of a split hole, unless that part has no rows. */
 static void table_rows_keep_hole(struct database *s, uint64_t number, struct store_key_range hole)
 {
     if (query_integer(&s->query, "SELECT 1 FROM items WHERE " DATABASE_ITEMS_IN, TABLE_ROWS_IN(number, hole)) != 0)

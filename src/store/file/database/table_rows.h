@@ -1,7 +1,8 @@
 /* The rows of processes' tables in the file store's database, by table number. file.c describes the stored format.
  *
  * A range that is too large to delete at once becomes a *hole*: its rows stay, but no read sees them, and sweeps delete
- * them later. Holes never overlap, and a put cuts its key out of one. Errors go to the series of statements. */
+ * them later. Holes never overlap, and a put cuts its key out of the hole that covers it. Errors are recorded in the
+ * struct query (query.h). */
 #ifndef STORE_FILE_DATABASE_TABLE_ROWS_H
 #define STORE_FILE_DATABASE_TABLE_ROWS_H
 
@@ -12,7 +13,7 @@ struct database;
 
 enum { TABLE_ROWS_TAGGED = 0 }; /* the number under which the index of tags is stored */
 
-/* All keys. Its `from` is the lowest one. */
+/* The range of all keys. Its `from` is the empty key, which is the lowest. */
 #define TABLE_ROWS_ALL ((struct store_key_range){{"", 0}, {NULL, 0}})
 
 /* The record of a table in `tables`. */
@@ -21,7 +22,7 @@ struct table_rows_table {
     struct store_id of;
     mesh_bytes name;
     uint64_t generation;
-    uint64_t count; /* includes the rows in holes */
+    uint64_t count; /* the number of rows, including those in holes */
 };
 
 int64_t table_rows_checksum(uint64_t number, mesh_bytes key, mesh_bytes value);
@@ -30,7 +31,7 @@ int64_t table_rows_table_checksum(const struct table_rows_table *table);
 
 /* ---- Reading, on any connection ---- */
 
-/* Returns false if there is no such table. The names are valid until the next call. */
+/* Reads the record of a table, or returns false if there is none. The names are valid until the next call. */
 bool table_rows_find_table(struct query *q, uint64_t number, struct table_rows_table *table);
 
 bool table_rows_has_holes(struct query *q, uint64_t number);
@@ -39,14 +40,15 @@ bool table_rows_has_holes(struct query *q, uint64_t number);
 uint64_t table_rows_count(struct query *q, uint64_t number, bool has_holes, struct store_key_range keys,
                           uint64_t *work);
 
-/* Reads the rows of a table that are in no hole. The caller sets the first four fields. One cursor per connection. */
+/* Reads the rows of a table that are in no hole. The caller sets the first four fields. A connection can have only one
+ * cursor at a time. */
 struct table_rows_cursor {
     struct query *query;
     uint64_t number;
     bool reverse, has_holes;
     struct store_key_range keys;
-    struct sqlite3_stmt *row; /* NULL at the end */
-    mesh_bytes key;           /* of that row, valid until the cursor moves */
+    struct sqlite3_stmt *row; /* the current row; NULL at the end */
+    mesh_bytes key;           /* the key of the current row, valid until the cursor moves */
     uint8_t resumed[STORE_TABLE_KEY_MAX + 1];
     bool only_lengths; /* table_rows_value gives only the length of a large value */
 };
@@ -74,7 +76,8 @@ void table_rows_add_hole(struct database *s, uint64_t number, struct store_key_r
 /* Cuts a key out of the hole that covers it, if there is one. */
 void table_rows_uncover(struct database *s, uint64_t number, mesh_bytes key);
 
-/* Like table_rows_drop_range for any hole. Sets *number to its table, or returns false if there is none. */
+/* Deletes rows from one hole, like table_rows_drop_range, and sets *number to the hole's table. Returns false if there
+ * is no hole. */
 bool table_rows_sweep(struct database *s, uint64_t *number, uint64_t *deleted);
 
 /* Writes the record of a table. */

@@ -65,7 +65,7 @@ bool btree_read_page(const uint8_t *bytes, struct btree_page *page)
     return true;
 }
 
-/* How much of a record of len bytes is in the page itself. */
+/* Returns how many bytes of a record of `len` bytes are stored in the page itself. */
 static uint64_t btree_local_bytes(bool is_index, uint64_t len)
 {
     const uint64_t most = is_index ? (BTREE_USABLE_BYTES - 12) * 64 / 255 - 23 : BTREE_USABLE_BYTES - 35;

@@ -22,7 +22,8 @@ static int image_report_unreadable(const char *path, store_reason *why)
                          strerror(errno));
 }
 
-/* Opening a FIFO would block. Returns MESH_OK with *exists set, or MESH_ESYSTEM. */
+/* Sets *exists, and refuses anything but a regular file, since opening a FIFO would block. Returns MESH_OK or
+ * MESH_ESYSTEM. */
 static int image_find_file(const char *path, bool *exists, store_reason *why)
 {
     struct stat s;
@@ -59,7 +60,7 @@ static int image_open_main(struct image *image, int wait_ms, store_reason *why)
     return rc == SQLITE_OK ? MESH_OK : image_report_unreadable(image->path, why);
 }
 
-/* Sets *file to NULL if there is no such file. */
+/* Opens the side file with this suffix. *file stays NULL if there is no such file. */
 static int image_open_side(const struct image *image, const char *suffix, FILE **file, store_reason *why)
 {
     char name[sizeof image->path + 16];
@@ -72,7 +73,7 @@ static int image_open_side(const struct image *image, const char *suffix, FILE *
     return *file != NULL ? MESH_OK : image_report_unreadable(name, why);
 }
 
-/* https://www.sqlite.org/fileformat2.html#the_rollback_journal */
+/* Reads the header of the -journal file, if any: https://www.sqlite.org/fileformat2.html#the_rollback_journal */
 static int image_read_rollback(struct image *image, store_reason *why)
 {
     static const uint8_t magic[] = {0xd9, 0xd5, 0x05, 0xf9, 0x20, 0xa1, 0x63, 0xd7};
@@ -162,7 +163,7 @@ int image_read_record(const struct image *image, const struct btree_cell *cell, 
             free(bytes);
             return MESH_EINVAL;
         }
-        image_read(image, next, page); /* rows and commits have checksums of their own */
+        image_read(image, next, page); /* damage is ignored here: rows and commits have checksums of their own */
         len = cell->len - at < BTREE_USABLE_BYTES - 4 ? (size_t)(cell->len - at) : BTREE_USABLE_BYTES - 4;
         memcpy(bytes + at, page + 4, len);
     }

@@ -20,14 +20,14 @@
 
 enum { RESCUE_MERGE_BYTES = 16 << 20 };
 
-/* A commit that is further ahead of the table is from another store, whose numbers began elsewhere. */
+/* A commit whose number is more than this ahead of the table's is from another store, whose numbers began elsewhere. */
 #define RESCUE_AHEAD_MAX (UINT64_C(1) << 32)
 
 /* An intact commit, which is read again when its turn comes. */
 struct rescue_commit {
     struct salvage_place place;
     bool skips_wal;
-    size_t order; /* of discovery */
+    size_t order; /* the order in which the commits were found */
 };
 
 struct rescue {
@@ -45,10 +45,11 @@ struct rescue {
  * A record's kind follows from its number of columns and its checksum, so it is recognized on any page. One that is
  * found twice keeps its first version, unless it is a state with a higher count. */
 
-/* Numbers of columns. A table with a rowid has one more, which comes first and is NULL. */
+/* The number of columns in each kind of record. In an SQL table with a rowid, a record has one more, which comes first
+ * and is NULL. */
 enum { RESCUE_TABLE_ROW = 4, RESCUE_TABLE = 8, RESCUE_STATE_OF_FORMAT_1 = 9, RESCUE_STATE = 11 };
 
-/* The version of a state row without a state, which stands in for a lost one. */
+/* The version of a placeholder: a state row without a state, which stands in for a lost one. */
 static const struct store_version rescue_stand_in = {1, 1};
 
 static void rescue_keep_process(struct rescue *r, const struct store_id *of)
@@ -57,7 +58,7 @@ static void rescue_keep_process(struct rescue *r, const struct store_id *of)
         database_put_row(&r->to, of, rescue_stand_in, &(struct store_row){.part = STORE_STATE}, 0);
 }
 
-/* Whether a row only refers to a large one, which is found on its own. */
+/* Whether a value is only the number of a large row. The search finds that row separately. */
 static bool rescue_is_reference(const struct btree_value *value)
 {
     return value->bytes.data == NULL && value->number != 0;
@@ -82,7 +83,8 @@ static bool rescue_take_state(struct rescue *r, const struct btree_value *v)
     return true;
 }
 
-/* A hole has as many columns as a row of a table. */
+/* Takes a row of a process's table, or a hole. Both have the same number of columns, so the checksum tells them
+ * apart. */
 static bool rescue_take_table_row(struct rescue *r, const struct btree_value *v)
 {
     const uint64_t number = v[0].number;
@@ -139,7 +141,8 @@ static uint64_t rescue_keep_generation(struct rescue *r, const struct store_id *
     return generation != 0 ? generation : otherwise;
 }
 
-/* Restores the rows of a process that name a table, newest table first. The record of an outdated one is removed. */
+/* Restores from `tables` the rows by which processes refer to their tables, newest table first. It then empties
+ * `tables`, so that no record of an outdated table remains. */
 static void rescue_link_tables(struct rescue *r)
 {
     struct query *q = &r->to.query;
@@ -239,7 +242,8 @@ static int rescue_table(struct rescue *r)
     rescue_derive_rows(r);
     rescue_drop_orphans(r);
     const int error = database_commit(&r->to, r->to.merged, r->why);
-    return error ? error : database_sweep_all(&r->to, r->why); /* before a new table can take the number of a hole */
+    /* Sweep now, before a new table can take the number of a hole. */
+    return error ? error : database_sweep_all(&r->to, r->why);
 }
 
 /* ---- The journal ---- */
@@ -266,7 +270,8 @@ static int rescue_compare_commits(const void *left, const void *right)
     return (a->order > b->order) - (a->order < b->order);
 }
 
-/* Searches the journal with or without its -wal file, unless that makes it the journal of another store. */
+/* Searches the journal for commits, with or without its -wal file. Does nothing if, read in that way, it is the journal
+ * of another store. */
 static int rescue_search_journal(struct rescue *r, bool skips_wal, uint64_t *damaged)
 {
     struct file_database *d = &r->from->journal;
@@ -280,7 +285,7 @@ static int rescue_search_journal(struct rescue *r, bool skips_wal, uint64_t *dam
     return salvage_run(&tree, damaged);
 }
 
-/* Leaves r->commits sorted, and each number once. */
+/* Finds the journal's intact commits. Afterwards r->commits is sorted, and has each number once. */
 static int rescue_find_commits(struct rescue *r, uint64_t *damaged)
 {
     const struct file_database *d = &r->from->journal;
@@ -301,7 +306,7 @@ static int rescue_find_commits(struct rescue *r, uint64_t *damaged)
 }
 
 /* Returns the index of the first commit to apply. Merged commits are applied again, as they may have rows that the
- * table has lost. That is safe as far back as they lead to the table's last one without a gap. */
+ * table has lost. That is safe for the unbroken run of commits that ends with the table's last one. */
 static size_t rescue_find_start(const struct rescue *r)
 {
     size_t start = 0;
@@ -349,10 +354,11 @@ static int rescue_merge_commits(struct rescue *r, size_t *next)
     return error;
 }
 
-/* Each unmerged commit that is missing counts as damaged. Other damage may hide the newest ones, and counts too. */
+/* Applies the journal's intact commits. Each unmerged commit that is missing counts as damaged. Other damage may hide
+ * the newest commits, and so counts too. */
 static int rescue_journal(struct rescue *r)
 {
-    uint64_t damaged = 0, missing = 0, last = r->table.merged; /* 0 if unknown */
+    uint64_t damaged = 0, missing = 0, last = r->table.merged; /* `last` is 0 if the table's last commit is unknown */
     int error = rescue_find_commits(r, &damaged);
     for (size_t i = 0; i < r->commit_count; i++) {
         const uint64_t number = r->commits[i].place.rowid;

@@ -10,7 +10,7 @@
 #include "base/util/array.h"
 #include "base/util/load.h"
 
-enum { SALVAGE_HEAD_FREELIST = 32 }; /* offset in the first page */
+enum { SALVAGE_HEAD_FREELIST = 32 }; /* the offset of the freelist's first page number in the database header */
 
 struct salvage_step {
     uint32_t page, depth;
@@ -18,16 +18,16 @@ struct salvage_step {
 
 struct salvage {
     const struct salvage_tree *tree;
-    bool *seen;                 /* by slot */
+    bool *seen;                 /* for each slot (image.h), whether its page was reached or is free */
     struct salvage_step *steps; /* a stack of the pages to visit; each is pushed once */
     size_t step_count, step_capacity;
-    bool is_index;         /* this and the depths are about the current tree */
-    uint32_t leaf_depth;   /* of the intact leaves; 0 until one is found */
-    uint32_t damage_depth; /* of the damaged page that is nearest to the root */
+    bool is_index;         /* this field and the two depths describe the current tree */
+    uint32_t leaf_depth;   /* the depth of the intact leaves; 0 until one is found */
+    uint32_t damage_depth; /* the depth of the damaged page that is nearest to the root */
     uint64_t damaged;
 };
 
-/* Returns false if the page is missing, or was marked before. */
+/* Marks a page as seen. Returns false if the page is missing, or was marked before. */
 static bool salvage_mark(struct salvage *s, uint32_t page)
 {
     const size_t slot = image_slot_of(s->tree->image, page);
@@ -37,7 +37,7 @@ static bool salvage_mark(struct salvage *s, uint32_t page)
     return true;
 }
 
-/* https://www.sqlite.org/fileformat2.html#the_freelist */
+/* Marks the free pages as seen, so that they are skipped: https://www.sqlite.org/fileformat2.html#the_freelist */
 static void salvage_mark_free_pages(struct salvage *s)
 {
     uint8_t page[VFS_PAGE_BYTES];
@@ -90,7 +90,7 @@ static int salvage_visit_cell(const struct salvage_tree *tree, const struct btre
     return error;
 }
 
-/* Sets *damaged to the number of the page's damaged records. */
+/* Visits the records of a page, and sets *damaged to the number of damaged ones. */
 static int salvage_visit_cells(const struct salvage_tree *tree, const struct btree_page *page, uint32_t number,
                                uint32_t *damaged)
 {
@@ -121,7 +121,8 @@ static int salvage_visit(struct salvage *s, struct salvage_step step)
     return error || page.is_leaf ? error : salvage_push_children(s, &page, step.depth + 1);
 }
 
-/* A page without any intact record belongs to another tree, or is part of damage that has been counted. */
+/* Visits the pages that no root has led to. A page without any intact record is not counted as damage: it belongs to
+ * another tree, or is part of damage that has been counted. */
 static int salvage_visit_unreached(struct salvage *s)
 {
     const struct image *image = s->tree->image;
@@ -142,7 +143,7 @@ static int salvage_visit_unreached(struct salvage *s)
     return error;
 }
 
-/* Sets *hides_pages if an interior page is damaged. */
+/* Visits the tree below one root. Sets *hides_pages if an interior page is damaged. */
 static int salvage_descend(struct salvage *s, struct salvage_root root, bool *hides_pages)
 {
     const uint64_t before = s->damaged;

@@ -4,7 +4,7 @@
 
 #include "store/file/rescue/image.h"
 
-/* Where a record is. */
+/* The location of a record. */
 struct salvage_place {
     uint32_t page, cell;
     uint64_t rowid;

@@ -16,7 +16,7 @@ enum { QUERY_STATEMENTS = 48 };
 
 struct query {
     struct sqlite3 *db;
-    const char *path; /* for messages */
+    const char *path; /* the database's path, for error messages */
     bool failed;
     store_reason why;
     unsigned count;
@@ -46,7 +46,7 @@ static inline struct query_value query_bytes_or_null(mesh_bytes bytes)
     return (struct query_value){bytes.data != NULL ? QUERY_BYTES : QUERY_NULL, 0, bytes};
 }
 
-/* The last two arguments of the functions below, for the parameters ?1, ?2 and so on. */
+/* Expands to the arguments `values` and `count` of the functions below, for the parameters ?1, ?2 and so on. */
 #define QUERY_WITH(...)                                                                                                \
     (const struct query_value[]){__VA_ARGS__},                                                                         \
         sizeof((const struct query_value[]){__VA_ARGS__}) / sizeof(struct query_value)
@@ -55,7 +55,7 @@ static inline struct query_value query_bytes_or_null(mesh_bytes bytes)
 /* Starts a statement. Returns it at its first row, or NULL if it has none or has failed. */
 struct sqlite3_stmt *query_first(struct query *q, const char *text, const struct query_value *values, size_t count);
 
-/* Advances to the next row, and returns as above. */
+/* Advances a statement to its next row. Returns it, or NULL at the end or after a failure. */
 struct sqlite3_stmt *query_next(struct query *q, struct sqlite3_stmt *rows);
 
 /* Returns the first integer of a statement's result, or 0. */
@@ -73,7 +73,7 @@ int query_end(struct query *q, store_reason *why);
 /* Frees the statements, and leaves the connection open. */
 void query_fini(struct query *q);
 
-/* Reads a column. NULL gives 0, or bytes whose data is NULL. */
+/* These read a column. An SQL NULL gives 0, or bytes whose data is NULL. */
 uint64_t query_number_at(struct sqlite3_stmt *row, int column);
 mesh_bytes query_bytes_or_null_at(struct sqlite3_stmt *row, int column);
 

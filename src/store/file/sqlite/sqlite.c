@@ -19,7 +19,8 @@
 #define SQLITE_IN_USE "in use by another program: stop that program, or choose another file"
 #define SQLITE_NOT_WRITABLE "not writable: check the permissions of the file and its directory"
 
-/* SQLITE_FCNTL_RESERVE_BYTES needs 3.33, and an older library would ignore it. RHEL 9 has 3.34. */
+/* The oldest supported SQLite is 3.34, which RHEL 9 has. SQLITE_FCNTL_RESERVE_BYTES needs 3.33, and an older library
+ * would ignore it. */
 enum { SQLITE_OLDEST = 3034000 };
 
 static pthread_once_t sqlite_once = PTHREAD_ONCE_INIT;
@@ -235,8 +236,8 @@ static int sqlite_enter_wal_mode(sqlite3 *db, const char *path, store_reason *wh
     return sqlite_run(db, "PRAGMA journal_mode=WAL") == SQLITE_OK ? MESH_OK : sqlite_explain(db, path, why);
 }
 
-/* Only the -wal file needs rewriting: it keeps the database's pages until a checkpoint is synced. The caller holds the
- * write lock. Returns an SQLite code. */
+/* Syncs a database's main and -wal files. Only the -wal file needs rewriting (sqlite_rewrite), since it keeps the
+ * database's pages until a checkpoint is synced. The caller holds the write lock. Returns an SQLite code. */
 static int sqlite_sync_files(sqlite3 *db)
 {
     sqlite3_file *file = sqlite_main_file(db), *wal = NULL;

@@ -24,8 +24,8 @@ sqlite3_file *sqlite_main_file(sqlite3 *db);
  * passes. Neither writes nor locks. */
 int sqlite_identify(sqlite3_file *file, const char *path, uint32_t application, uint32_t format, store_reason *why);
 
-/* The header fields of a database's first page. A blank one is all zeros, or is the page that SQLite writes when a new
- * journal is locked. */
+/* These read the header in a database's first page. A blank header is all zeros, or is the one that SQLite writes when
+ * a new journal is locked. */
 bool sqlite_head_is_blank(const uint8_t *head);
 bool sqlite_head_uses_wal(const uint8_t *head);
 uint32_t sqlite_head_format(const uint8_t *head);
@@ -41,8 +41,8 @@ int sqlite_make_durable(sqlite3 *db, const char *path, store_reason *why);
  * readers. */
 int sqlite_empty_wal(sqlite3 *db);
 
-/* The journal creates `store` first and its other table second, and SQLite does not move a root page. So did the table
- * until format 2. */
+/* The root pages of the journal's two SQL tables: it creates `store` first and the other second, and SQLite does not
+ * move a root page. Up to format 2, the store's table had the same layout. */
 enum { SQLITE_STORE_PAGE = 2, SQLITE_DATA_PAGE = 3 };
 
 /* The columns of the `store` row that link each version of it to the previous one (file.c), and the assignments that
@@ -53,7 +53,7 @@ enum { SQLITE_STORE_PAGE = 2, SQLITE_DATA_PAGE = 3 };
 #define SQLITE_ADD_COLUMN(name) "ALTER TABLE store ADD COLUMN " name " INTEGER NOT NULL DEFAULT 0;"
 #define SQLITE_ADD_STAMPS SQLITE_ADD_COLUMN("run") SQLITE_ADD_COLUMN("stamp") SQLITE_ADD_COLUMN("parent")
 
-/* Sets *found to whether the `store` row has these columns. */
+/* Sets *found to whether the `store` row has the columns run, stamp and parent. */
 int sqlite_has_stamps(sqlite3 *db, bool *found);
 
 int sqlite_run(sqlite3 *db, const char *statements);

@@ -14,19 +14,19 @@
 #include "store/file/rescue/btree.h"
 #include "store/file/sqlite/sqlite.h"
 
-enum { VFS_HEADER_BYTES = 100 }; /* of a database, at the start of its first page */
+enum { VFS_HEADER_BYTES = 100 }; /* the size of the database header, at the start of the first page */
 enum { VFS_SECTOR_BYTES = 512 };
 
 struct vfs_file {
     sqlite3_file base;  /* must be first */
-    sqlite3_file *real; /* stored after this struct */
-    const char *name;   /* SQLite keeps it until the file is closed */
-    int pace_fd;        /* SQLite does not reveal its own descriptor. -1: none yet */
-    size_t unpaced;     /* bytes written since the last sync or vfs_pace */
+    sqlite3_file *real; /* the default VFS's file, which is stored after this struct */
+    const char *name;   /* SQLite keeps the name valid until the file is closed */
+    int pace_fd;    /* a second descriptor for vfs_pace, since SQLite does not reveal its own; -1 until it is opened */
+    size_t unpaced; /* bytes written since the last sync or vfs_pace */
     bool is_wal, is_paced;
     bool marks_pages;
     bool in_checkpoint; /* SQLite is copying pages from the -wal file */
-    unsigned marked;    /* a bit for each page that is marked */
+    unsigned marked;    /* one bit for each page that the running checkpoint has marked (vfs.h) */
     bool marked_are_synced;
 };
 
@@ -44,8 +44,8 @@ static uint64_t vfs_sum(const uint8_t *page, sqlite3_int64 offset)
     return sum != 0 ? sum : 1;
 }
 
-/* Whether the last sector of a page was zeroed, which erases records together with the checksum. SQLite would skip
- * them without an error. No intact record begins in a sector of zeros, and only one with a rowid can end there. */
+/* Whether the last sector of a page was zeroed, which erases records together with the checksum. SQLite would skip them
+ * without an error. No intact record begins in a sector of zeros, and only a record with a rowid can end there. */
 static bool vfs_has_erased_records(const uint8_t *bytes)
 {
     static const uint8_t zeros[VFS_SECTOR_BYTES] = {0};
@@ -79,8 +79,8 @@ static bool vfs_is_page(int len, sqlite3_int64 offset)
     return len == VFS_PAGE_BYTES && offset % VFS_PAGE_BYTES == 0;
 }
 
-/* Clears the checksum after verifying it. SQLite would otherwise copy it into the -wal file, which other programs may
- * checkpoint. */
+/* Reads a page, verifies its checksum, and then clears that. SQLite would otherwise copy the checksum into the -wal
+ * file, which other programs may checkpoint. */
 static int vfs_read_page(sqlite3_file *real, uint8_t page[VFS_PAGE_BYTES], sqlite3_int64 offset)
 {
     const int rc = real->pMethods->xRead(real, page, VFS_PAGE_BYTES, offset);
@@ -113,9 +113,9 @@ static int vfs_read(sqlite3_file *file, void *to, int len, sqlite3_int64 offset)
     return SQLITE_OK;
 }
 
-/* Waits for the part that the disk is writing, and starts the next. It makes nothing durable, so it is skipped where
- * the system lacks the call or a descriptor. Any other error fails the write, since the sync may not report it again.
- */
+/* Paces a file's writes: waits until the disk has written the previous part, and starts writing the next. That makes
+ * nothing durable, so it is skipped if the system lacks the call or a free descriptor. Any other error fails the write,
+ * since the sync may not report it again. */
 static int vfs_pace(struct vfs_file *own)
 {
     own->unpaced = 0;
@@ -136,7 +136,8 @@ void vfs_mark_and_pace(sqlite3_file *file)
     own->marks_pages = own->is_paced = true;
 }
 
-/* A checkpoint writes its pages in ascending order, so the marked ones come first. */
+/* Writes a page with its checksum. A checkpoint writes its pages in ascending order, so the marked pages (vfs.h) come
+ * first, and are synced before any other is written. */
 static int vfs_write(sqlite3_file *file, const void *from, int len, sqlite3_int64 offset)
 {
     struct vfs_file *own = (struct vfs_file *)file;
@@ -177,7 +178,8 @@ int vfs_set_checked(sqlite3_file *file, uint32_t number, bool checked)
     return real->pMethods->xWrite(real, page, sizeof page, offset);
 }
 
-/* SQLite syncs at the end of a complete checkpoint, and reuses the -wal file only if that succeeds. */
+/* Syncs a file, and then corrects the checksums of its marked pages. SQLite syncs at the end of a complete checkpoint,
+ * and reuses the -wal file only if that succeeds. */
 static int vfs_sync(sqlite3_file *file, int flags)
 {
     struct vfs_file *own = (struct vfs_file *)file;
@@ -269,7 +271,7 @@ static int vfs_shm_unmap(sqlite3_file *file, int delete)
 
 static int vfs_open_file(const char *name, sqlite3_file *file, int flags, int *out_flags)
 {
-    /* Version 2 has no mmap, which would bypass vfs_read. */
+    /* Version 2 of the methods has no mmap, which would bypass vfs_read. */
     static const sqlite3_io_methods methods = {
         2,          vfs_close,   vfs_read,     vfs_write,       vfs_truncate,  vfs_sync,
         vfs_size,   vfs_lock,    vfs_unlock,   vfs_is_reserved, vfs_control,   vfs_sector,
@@ -287,11 +289,12 @@ static int vfs_open_file(const char *name, sqlite3_file *file, int flags, int *o
                              .is_paced = is_paced_wal};
     const int rc = vfs_below->xOpen(vfs_below, name, own->real, flags, out_flags);
     if (own->real->pMethods != NULL)
-        own->base.pMethods = &methods; /* SQLite then closes it, even after an error */
+        own->base.pMethods = &methods; /* with methods set, SQLite closes the file even after an error */
     return rc;
 }
 
-/* SQLite gives a new or empty log the mode of its database but not the group, which would open it to another group. */
+/* SQLite gives a new or empty log file the mode of its database, but not the group, so another group could gain access.
+ * The file is therefore created here first. */
 static int vfs_open(sqlite3_vfs *self, const char *name, sqlite3_file *file, int flags, int *out_flags)
 {
     (void)self;
@@ -300,10 +303,11 @@ static int vfs_open(sqlite3_vfs *self, const char *name, sqlite3_file *file, int
         (flags & (SQLITE_OPEN_WAL | SQLITE_OPEN_MAIN_JOURNAL)) != 0 && (flags & SQLITE_OPEN_CREATE) != 0;
     if (!creates_log || stat(sqlite3_filename_database(name), &database) != 0 || (database.st_mode & 0077) == 0)
         return vfs_open_file(name, file, flags, out_flags);
-    (void)directory_create_file(name, &database, &(store_reason){0}); /* after a failure, the open fails too */
+    (void)directory_create_file(name, &database, &(store_reason){0}); /* if this fails, the open fails too */
     const int rc = vfs_open_file(name, file, flags, out_flags);
     if (rc == SQLITE_OK)
-        (void)directory_restrict_file(name, &database); /* the start reports modes that cannot be changed */
+        /* A mode that cannot be changed is reported when the store opens. */
+        (void)directory_restrict_file(name, &database);
     return rc;
 }
 

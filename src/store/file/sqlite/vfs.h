@@ -31,20 +31,20 @@ enum { VFS_PAGE_BYTES = 4096, VFS_SUM_BYTES = 8, VFS_MARKED_PAGES = 3, VFS_PACE_
 enum vfs_page {
     VFS_PAGE_INTACT,
     VFS_PAGE_UNCHECKED,  /* it has no checksum */
-    VFS_PAGE_UNFINISHED, /* intact, and marked by a checkpoint that has not ended */
+    VFS_PAGE_UNFINISHED, /* the page is intact, and marked by a checkpoint that has not ended */
     VFS_PAGE_DAMAGED,
 };
 
 /* Verifies a page as it is stored at this offset of a main file. */
 enum vfs_page vfs_verify_page(const uint8_t page[VFS_PAGE_BYTES], int64_t offset);
 
-/* Makes the checkpoints of a main file of this VFS mark pages while they run. Also paces it, and the -wal file that it
- * opens afterwards. This takes further descriptors, and closing one drops the program's locks on its file, so the
- * program's other connections to the database must be closed first. */
+/* Makes the checkpoints of a main file mark pages while they run, and paces that file and the -wal file that is opened
+ * afterwards. The file must belong to this VFS. Pacing opens further descriptors, and closing one drops the program's
+ * locks on its file. So the program's other connections to the database must be closed before this one. */
 void vfs_mark_and_pace(struct sqlite3_file *file);
 
-/* Adds or removes the checksum of a page in such a file, without a sync. A torn write leaves either state. Returns an
- * SQLite code. */
+/* Adds or removes the checksum of a page in a main file of this VFS, without a sync. A torn write leaves either state.
+ * Returns an SQLite code. */
 int vfs_set_checked(struct sqlite3_file *file, uint32_t number, bool checked);
 
 /* Registers the VFS on top of SQLite's default. Call it once. Returns an SQLite code. */

@@ -24,8 +24,8 @@ struct wal_walk {
     uint32_t page_bytes;
     bool big_endian;
     uint8_t salts[8];
-    struct wal_sum sum;      /* stored in the last frame read */
-    struct wal_sum computed; /* computed for that frame */
+    struct wal_sum sum;      /* the checksum that is stored in the last frame read */
+    struct wal_sum computed; /* the checksum that was computed for that frame */
     uint8_t frame[WAL_FRAME_BYTES + WAL_PAGE_MAX_BYTES];
 };
 
@@ -103,9 +103,9 @@ static bool wal_find_damage(struct wal_walk *w, uint64_t *offset, bool *ends)
     return false;
 }
 
-/* After wal_begin failed: returns whether the file ever had a header, and replaces it. The header is synced before the
- * first frame and rewritten atomically, so an unused file is empty or all zeros. The damage may extend over frames, so
- * the salts are those of the first frame with a valid checksum, if there is one. */
+/* Reconstructs the header's values after wal_begin has failed, and returns whether the file ever had a header. The
+ * header is synced before the first frame and rewritten atomically, so an unused file is empty or all zeros. The damage
+ * may extend over frames, so the salts are those of the first frame with a valid checksum, if there is one. */
 static bool wal_recover_head(struct wal_walk *w)
 {
     static const uint8_t zeros[WAL_HEAD_BYTES] = {0};
@@ -144,9 +144,9 @@ static struct wal_sum wal_weigh_earlier(struct wal_sum weight)
 static bool wal_has_one_wrong_bit(const struct wal_walk *w, bool *in_commit_field)
 {
     const struct wal_sum difference = {w->computed.a - w->sum.a, w->computed.b - w->sum.b};
-    struct wal_sum first = {1, 1}, second = {0, 1}; /* weights of the last two words */
+    struct wal_sum first = {1, 1}, second = {0, 1}; /* the weights of the last two words in the checksum */
     bool found = wal_same(w->computed, w->sum) ||
-                 wal_is_bit(difference, (struct wal_sum){1, 0}); /* in the salts or the checksum */
+                 wal_is_bit(difference, (struct wal_sum){1, 0}); /* a bit in the salts or the checksum */
     for (uint32_t i = 0; i < w->page_bytes / 8; i++) {
         found = found || wal_is_bit(difference, first) || wal_is_bit(difference, second);
         first = wal_weigh_earlier(first);
@@ -174,9 +174,10 @@ static bool wal_is_unused(const struct wal_walk *w)
     return age > 0 && age <= load_be32(w->head + 12);
 }
 
-/* A commit interrupted by a power cut may lack any of its frames, so one commit that ends at or after the invalid frame
- * is no evidence of damage. Two are, and so is one with a single flipped bit, or with a write behind it, which began
- * after its sync. A flipped bit without a commit is not: a kill can leave a new frame header in front of an older,
+/* Decides whether an invalid frame is damage or a torn write. A commit that a power cut has interrupted may lack any of
+ * its frames, so one commit that ends at or after the invalid frame is no evidence of damage. Two such commits are
+ * evidence. So is one with a single flipped bit, or one that is followed by a write, which can only have begun after
+ * its sync. A flipped bit without a commit is no evidence: a kill can leave a new frame header in front of an older,
  * nearly identical page. */
 static void wal_check(FILE *file, struct wal_index *index)
 {

@@ -13,25 +13,26 @@
 #include <stdint.h>
 #include <stdio.h>
 
-enum { WAL_FRAME_BYTES = 24 }; /* of the header in front of each page */
+enum { WAL_FRAME_BYTES = 24 }; /* the size of the header in front of each page */
 
 struct wal_frame {
     uint32_t page;
     bool is_valid;
-    uint64_t offset; /* of the page's bytes in the file */
+    uint64_t offset; /* the offset of the page's bytes in the file */
 };
 
 struct wal_index {
-    struct wal_frame *items; /* malloc'ed; sorted by page, and oldest first */
+    struct wal_frame *items; /* the frames, malloc'ed; sorted by page, and for each page oldest first */
     size_t count, capacity;
     bool has_head;
     /* The header or the frame at damage_offset is invalid in a way that an interrupted write cannot explain: a complete
      * commit has one flipped bit, or another commit follows it. */
     bool is_damaged;
-    /* A crash can imitate the evidence of damage. A lost write can change the linear checksum as a flipped bit does.
-     * And unless the file is emptied after an interrupted commit, its frames may lie behind a later, torn one. */
+    /* Set if a crash could also explain the evidence for is_damaged. A lost write can change the linear checksum as a
+     * flipped bit does. And unless the file is emptied after an interrupted commit, that commit's frames may lie behind
+     * a later, torn one. */
     bool may_be_torn;
-    uint64_t damage_offset; /* of the first invalid frame, even if the file is not damaged */
+    uint64_t damage_offset; /* the offset of the first invalid frame, even if the file is not damaged */
 };
 
 /* Lists the frames of the commits that SQLite would recover. In a damaged file it lists all frames that belong to the
