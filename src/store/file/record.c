@@ -18,7 +18,7 @@ static uint64_t record_due_of(const struct store_row *row)
 
 static size_t record_number_size(uint64_t n)
 {
-    return n < 0x80 ? 1 : (70 - (unsigned)__builtin_clzll(n)) * 37 >> 8; /* * 37 >> 8 divides by 7 */
+    return n < 0x80 ? 1 : (70 - (unsigned)__builtin_clzll(n)) * 37 >> 8; /* multiplying by 37/256 divides by 7 */
 }
 
 static size_t record_bytes_size(mesh_bytes bytes)

@@ -336,8 +336,8 @@ int database_copy(struct database *s, const char *to, store_reason *why)
         struct database_reader *from = database_get_reader(s);
         sqlite3_backup *backup = sqlite3_backup_init(copy, "main", from->db, "main");
         const int rc = backup != NULL ? sqlite3_backup_step(backup, -1) : SQLITE_ERROR;
+        /* A wrong page checksum is damage in the source; other errors concern the copy. */
         if ((backup != NULL && sqlite3_backup_finish(backup) != SQLITE_OK) || rc != SQLITE_DONE)
-            /* A wrong checksum is in the source. */
             error = sqlite_explain(copy, rc == SQLITE_IOERR_DATA ? s->path : to, why);
         database_put_reader(s, from);
     }

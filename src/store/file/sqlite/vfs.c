@@ -305,8 +305,8 @@ static int vfs_open(sqlite3_vfs *self, const char *name, sqlite3_file *file, int
         return vfs_open_file(name, file, flags, out_flags);
     (void)directory_create_file(name, &database, &(store_reason){0}); /* if this fails, the open fails too */
     const int rc = vfs_open_file(name, file, flags, out_flags);
+    /* A mode that cannot be changed is reported when the store opens. */
     if (rc == SQLITE_OK)
-        /* A mode that cannot be changed is reported when the store opens. */
         (void)directory_restrict_file(name, &database);
     return rc;
 }
