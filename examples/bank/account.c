@@ -48,6 +48,8 @@ int account_withdraw(struct account *a, int64_t cents, int64_t *balance)
 int account_transfer(struct account *a, mesh_process *self, const char *to, int64_t cents, int64_t *balance)
 {
     const mesh_request receiver = {.capability = mesh_capability(self), .id = mesh_str(to)};
+    if (receiver.id.len == 0 || receiver.id.len > MESH_ID_MAX)
+        return mesh_refusef(422, ":bad_account");
     int error = check_funds(a, cents);
     error = error ? error : mesh_postf(self, &receiver, mesh_message(account_credit, cents));
     return error ? error : account_withdraw(a, cents, balance);

@@ -4,7 +4,8 @@
 
 #include <mesh/actor.h>
 
-/* Each result is the balance afterwards. The refusals are :bad_amount, and {:balance, Cents} if that is too low. */
+/* Each result is the balance afterwards. A method refuses with {:balance, Cents} if the balance is too low, and with
+ * :bad_amount or :bad_account if an argument is invalid. */
 // clang-format off
 MESH_METHODS(account, "Account",
     (int64_t, deposit, (int64_t)),

@@ -25,6 +25,7 @@ int main(void)
     expect(node, "ada", "{:transfer, \"bob\", 101}", "{:error, {:balance, 100}}");
     expect(node, "ada", "{:withdraw, 101}", "{:error, {:balance, 100}}");
     expect(node, "ada", "{:transfer, \"bob\", -1}", "{:error, :bad_amount}");
+    expect(node, "ada", "{:transfer, \"\", 1}", "{:error, :bad_account}");
     expect(node, "ada", "{:withdraw, -1}", "{:error, :bad_amount}");
     expect(node, "ada", "{:deposit, -1}", "{:error, :bad_amount}");
     expect(node, "ada", "{:transfer, \"bob\", 30}", "70");
