@@ -47,7 +47,8 @@ struct route {
     struct message *message;
     bool direct;    /* in: if the actor is idle, acquire it instead of pushing the message. Needs a worker */
     uint8_t origin; /* enum route_origin */
-    /* In a guarded shard (struct local_shard), the process starts only if this is the shard's epoch. 0: none. */
+    /* In a guarded shard (struct local_shard), the process starts only if this is the shard's epoch. 0: none. It is
+     * not read for ROUTE_FROM_SENDER, which saves each call a store. */
     uint64_t start_epoch;
     uint32_t timeout_ms;             /* the call's timeout, from which call_batch.c computes the deadline */
     struct actor *actor;             /* out: the actor, if `direct` has acquired it; the message was then not pushed */
@@ -73,7 +74,6 @@ static inline void route_init(struct route *r, struct class *class, mesh_bytes i
     r->init_arg = init_arg;
     r->direct = false;
     r->origin = ROUTE_FROM_SENDER;
-    r->start_epoch = 0;
     r->obstacle = NULL;
     r->server = NULL;
     r->remote_call = 0;

@@ -95,13 +95,19 @@ static uint32_t route_excess(const struct runtime *rt, const struct message *m)
     return rt->routing.take == NULL && message_is_accepted(m) ? ROUTE_ACCEPTED_EXCESS : 0;
 }
 
+/* Whether the shard lets the route's process start. The caller holds the shard's lock. */
+static bool route_shard_allows(const struct local_shard *local, const struct route *r)
+{
+    return local->held && (!local->guarded || (r->origin != ROUTE_FROM_SENDER && local->epoch == r->start_epoch));
+}
+
 /* Adds the actor to its shard's list. */
 static int route_shard_add(struct runtime *rt, struct actor *a, const struct route *r)
 {
     const uint32_t max = rt->options.max_shard;
     struct local_shard *local = shard_lock(a->class->capability, a->shard);
     int rc = MESH_OK;
-    if (!local->held || (local->guarded && local->epoch != r->start_epoch))
+    if (!route_shard_allows(local, r))
         rc = MESH_EMOVED;
     else if (local->count >= max && local->count - max >= route_excess(rt, r->message))
         rc = route_refuse(rt, r, LIMIT_SHARD, MESH_ELIMIT);
@@ -232,7 +238,7 @@ static bool route_may_start_here(struct runtime *rt, struct route *r)
         atomic_load_explicit(&rt->lease.until_ns, memory_order_relaxed) == LEASE_REVOKED)
         return false;
     struct local_shard *local = shard_lock(r->class->capability, route_shard(r));
-    bool may = local->held && (!local->guarded || local->epoch == r->start_epoch);
+    const bool may = route_shard_allows(local, r);
     spin_unlock(&local->lock);
     return may;
 }
