@@ -11,7 +11,7 @@ static void set_entry(struct world *w, char peer, char node, const char *capabil
     snprintf(world_entry(w, peer, node), 8, "%s", capabilities);
 }
 
-/* Lets everything converge, and forgets its effects and notes. */
+/* Lets the cluster converge, and discards the effects and notes that were recorded meanwhile. */
 static void settle(struct world *w)
 {
     struct elixir_note note;
@@ -21,7 +21,7 @@ static void settle(struct world *w)
         ;
 }
 
-/* A converged cluster in which x, y and this node have g. */
+/* Sets up a converged cluster in which the peers x and y and this node all have the capability g. */
 static struct world *share(void **state)
 {
     struct world *w = *state;
@@ -38,7 +38,7 @@ static struct world *share(void **state)
     return w;
 }
 
-/* Checks that bits has exactly the shards whose remainder is, or is not, `at`. */
+/* Checks that `bits` has exactly the shards with shard % nodes == at or, if `owned` is false, exactly the others. */
 static void assert_shards(const uint64_t *bits, uint32_t nodes, uint32_t at, bool owned)
 {
     for (uint32_t s = 0; s < ELIXIR_SHARDS; s++)
@@ -66,7 +66,7 @@ TEST(probes_begin_with_the_first_capability)
     assert_true(elixir_has_peers(w->elixir));
     world_wait(w, 60000);
     assert_int_equal(w->probes, 0);
-    elixir_set_own(w->elixir, NULL, 0, true, 0, w->now_ms); /* another C node has one */
+    elixir_set_own(w->elixir, NULL, 0, true, 0, w->now_ms); /* Only another C node has a capability. */
     assert_int_equal(w->probes, 1);
 }
 
@@ -87,7 +87,7 @@ TEST(probes_back_off_until_mesh_starts)
     world_own(w, "g:a m:a");
     world_up(w, 'x', false);
     world_wait(w, 60000);
-    assert_in_range(w->probes, 10, 22); /* seven at first, then one in five seconds */
+    assert_in_range(w->probes, 10, 22); /* Seven probes come at first, then one every five seconds. */
     world_peer(w, 'x')->runs = true;
     world_wait(w, PROBE_MAX_MS + 300);
     world_expect(w, "x: a has gm; ");
@@ -116,7 +116,7 @@ TEST(an_unanswered_call_times_out)
     world_up(w, 'x', true);
     world_wait(w, 6000);
     assert_int_equal(w->probes, 2);
-    world_peer(w, 'x')->frozen = false; /* the first answer is late, and ignored */
+    world_peer(w, 'x')->frozen = false; /* The answer to the first probe now arrives late, and is ignored. */
     world_wait(w, 400);
     world_expect(w, "x: a has g; ");
 }
@@ -186,7 +186,7 @@ TEST(a_second_hand_update_counts_until_the_first_hand_one)
     assert_string_equal(w->heard, "x: mn");
     assert_int_equal(elixir_count(w->elixir)->stale, 1);
     world_down(w, 'x');
-    world_update(w, 'y', 'x', "o"); /* it is not connected */
+    world_update(w, 'y', 'x', "o"); /* This update is ignored, because x is not connected. */
     assert_string_equal(w->heard, "x: mn");
     world_up(w, 'x', true);
     world_update(w, 'y', 'x', "p");
@@ -197,9 +197,9 @@ TEST(updates_about_other_nodes_are_ignored)
 {
     struct world *w = *state;
     world_up(w, 'x', true);
-    world_update(w, 'x', 'z', "g"); /* not connected */
-    world_update(w, 'x', 'a', "g"); /* this node itself */
-    world_update(w, 'c', 'x', "g"); /* from a C node */
+    world_update(w, 'x', 'z', "g"); /* Node z is not connected. */
+    world_update(w, 'x', 'a', "g"); /* Node a is this node itself. */
+    world_update(w, 'c', 'x', "g"); /* The sender c is a C node. */
     world_update(w, 'c', 'c', "g");
     assert_int_equal(w->heard_count, 0);
     assert_int_equal(elixir_count(w->elixir)->stale, 4);
@@ -240,7 +240,7 @@ TEST(an_update_that_fails_is_repeated)
     assert_int_equal(elixir_count(w->elixir)->announced, 1);
 }
 
-/* Each peer routes to the others as soon as it has the update. */
+/* A peer routes to the other peers as soon as it has the update, so their shard owners must already be running. */
 TEST(all_owners_start_before_the_first_announcement)
 {
     struct world *w = share(state);
@@ -288,12 +288,12 @@ TEST(a_leaving_node_waits_until_no_peer_routes_to_it)
     set_entry(w, 'x', 'a', "");
     while (elixir_count(w->elixir)->differing > 0)
         world_wait(w, 100);
-    assert_string_equal(elixir_find_dependent(w->elixir), "x@h"); /* a request may be on its way */
+    assert_string_equal(elixir_find_dependent(w->elixir), "x@h"); /* A request from x may still be in transit. */
     world_wait(w, 300);
     assert_null(elixir_find_dependent(w->elixir));
 }
 
-/* The registration has listed this node, and would fail if the node were gone. */
+/* The registration in progress on y has already listed this node, and would fail if this node were gone. */
 TEST(a_leaving_node_waits_for_a_registration)
 {
     struct world *w = share(state);
@@ -344,7 +344,8 @@ TEST(a_dead_node_is_removed_and_the_peers_are_settled)
     world_wait(w, 300);
     world_expect(w, "x: z has none; y: stops; y: syncs; ");
     world_wait(w, 700);
-    world_expect(w, "y: stops; x: stops; y: syncs; x: syncs; "); /* x may have sent requests to y meanwhile */
+    /* Both peers are settled again, because x may have sent requests to y meanwhile. */
+    world_expect(w, "y: stops; x: stops; y: syncs; x: syncs; ");
     assert_shards(world_peer(w, 'x')->stopped, 3, 1, false);
     assert_shards(world_peer(w, 'y')->stopped, 3, 2, false);
     assert_false(elixir_differs(w->elixir, mesh_str("g")));
@@ -371,7 +372,7 @@ TEST(an_update_in_flight_is_not_repeated)
     world_expect(w, "");
 }
 
-/* z has registered g, and the registration has failed after it has paused x and y. */
+/* Node z has begun to register the capability g, and the registration has failed after pausing x and y. */
 TEST(a_failed_registration_is_completed)
 {
     struct world *w = share(state);
@@ -397,7 +398,8 @@ TEST(a_failed_registration_is_completed)
     assert_int_equal(elixir_count(w->elixir)->failed, 0);
 }
 
-/* This node knows the entry already, so no announcement would end a yield of its shards. */
+/* This node already knows that x has the capability, so no announcement would tell it to reclaim the shards it
+ * yielded. */
 TEST(the_end_of_a_failed_registration_is_reported)
 {
     struct world *w = share(state);
@@ -427,7 +429,7 @@ TEST(the_actors_of_an_unregistered_capability_are_stopped)
     world_expect(w, "x: stops; x: syncs; ");
 }
 
-/* Until that node is linked to all others, it can send a call to the wrong Elixir node, which starts the actor. */
+/* Until the new C node is linked to all others, it can send a call to the wrong Elixir node, which starts the actor. */
 TEST(the_peers_are_settled_after_a_c_node_without_capabilities_has_joined)
 {
     struct world *w = share(state);
@@ -437,7 +439,7 @@ TEST(the_peers_are_settled_after_a_c_node_without_capabilities_has_joined)
     world_expect(w, "y: stops; x: stops; y: syncs; x: syncs; ");
 }
 
-/* The first C node is 0@h, which sorts before this one, and lists itself nowhere. */
+/* The first C node by name is 0@h, which sorts before this node, a@h. It has not listed itself in any peer's table. */
 TEST(other_c_nodes_leave_a_repair_to_the_first)
 {
     static const char *const nodes[] = {"0@h", "a@h", "x@h", "y@h"};
@@ -450,7 +452,7 @@ TEST(other_c_nodes_leave_a_repair_to_the_first)
     world_expect(w, "x: releases g; ");
 }
 
-/* x is connected to z, and this node is not. */
+/* The peer x is connected to z and this node is not, so their lists of nodes keep differing. */
 TEST(a_lasting_difference_is_reported_until_it_ends)
 {
     struct world *w = share(state);
@@ -472,7 +474,7 @@ TEST(a_lasting_difference_is_reported_until_it_ends)
     assert_int_equal(elixir_count(w->elixir)->differing, 0);
 }
 
-/* The C nodes exclude y, for example from a durable capability. */
+/* The C nodes exclude the Elixir node y from the capability, as they do if the capability is durable. */
 TEST(an_excluded_nodes_registration_is_not_undone)
 {
     struct world *w = share(state);
@@ -482,7 +484,7 @@ TEST(an_excluded_nodes_registration_is_not_undone)
     assert_true(elixir_differs(w->elixir, mesh_str("g")));
 }
 
-/* The owners' supervisor is restarting. */
+/* The call of sync_shards fails on x, as it does while the supervisor of the shard owners is restarting. */
 TEST(a_failed_sync_is_repeated)
 {
     struct world *w = share(state);

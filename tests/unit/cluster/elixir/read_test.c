@@ -46,7 +46,7 @@ TEST(names_with_nul_are_refused)
     assert_false(elixir_read_mode((mesh_term){args, sizeof args, NULL}, &names));
 }
 
-/* A node has a bounded number of them: the others are as if they were not there. */
+/* A node can have only a limited number of capabilities, so the names beyond that limit are ignored. */
 TEST(the_first_names_count)
 {
     struct elixir_names names;

@@ -1,4 +1,4 @@
-/* Membership in a set of shards of an Elixir node. */
+/* Tests whether a set of shards of an Elixir node contains a shard. */
 #ifndef TESTS_UNIT_CLUSTER_ELIXIR_SHARDS_H
 #define TESTS_UNIT_CLUSTER_ELIXIR_SHARDS_H
 

@@ -31,7 +31,7 @@ static char first_of(mesh_bytes name)
     return *(const char *)name.data;
 }
 
-/* The sorted first letters of up to seven names. */
+/* Writes the first letters of up to seven names to `text`, in alphabetical order. */
 static void letters_of(const struct elixir_names *names, char text[8])
 {
     size_t count = 0;
@@ -74,7 +74,8 @@ __attribute__((format(printf, 3, 4))) static void add_effect(struct world *w, ch
 
 /* ---- the functions of a peer ---- */
 
-/* The nodes of a capability or, for 0, all capabilities. */
+/* Lists the nodes that have `capability` in the peer's table or, if `capability` is 0, all capabilities in that
+ * table. */
 static void list_table(const struct world_peer *p, char capability, char text[WORLD_LETTERS + 1])
 {
     for (int letter = 'a'; letter <= 'z'; letter++) {
@@ -136,7 +137,7 @@ static void run_stop(struct world_peer *p, mesh_term args)
     free(sets);
 }
 
-/* Runs a function that changes the peer, and records that. */
+/* Runs an rpc that changes the peer's state, and records it in the world's effects. */
 static void run_change(struct world *w, const struct world_call *c)
 {
     struct world_peer *p = world_peer(w, c->peer);
@@ -174,7 +175,7 @@ static void run_change(struct world *w, const struct world_call *c)
     }
 }
 
-/* Returns false if the function raises. */
+/* Runs an rpc on its peer, and writes the result to `out`. Returns false if the called function raises an exception. */
 static bool run(struct world *w, const struct world_call *c, mesh_buf *out)
 {
     const struct world_peer *p = world_peer(w, c->peer);

@@ -1,9 +1,10 @@
-/* Tests of rule 8 for a node that its configured peers refuse, or that needs the end of discovery. */
+/* Tests of the wait of a starting node before its first claim (rule 8 of the protocol), when its configured peers
+ * refuse it or it has to wait for the end of discovery. */
 #include "unit/cluster/shards/pair.h"
 
 enum { LONG_MS = 3 * CLUSTER_BOOT_MS };
 
-/* Replaces node i by one with discovery that has just tried all its peers. */
+/* Replaces node i by a new node that uses discovery, and has just finished dialling all its peers. */
 static void boot(struct pair *p, uint32_t i, enum cluster_refusal refusal)
 {
     const struct cluster_config config = {.name = mesh_str(p->node[i].name), .creation = i + 1, .discovery = true};
@@ -114,7 +115,8 @@ TEST(two_linked_nodes_overrule_a_node_but_not_a_cluster)
     pair_wait(&p, LONG_MS);
     assert_barred(&p, 0);
     assert_barred(&p, 1);
-    cluster_set_refusal(p.node[1].cluster, CLUSTER_REFUSED_BY_NODE); /* b claims, and a follows it */
+    /* Node b now starts to claim shards, and node a follows. */
+    cluster_set_refusal(p.node[1].cluster, CLUSTER_REFUSED_BY_NODE);
     pair_wait(&p, LONG_MS);
     for (uint32_t i = 0; i < 2; i++) {
         cluster_revoke_boot(p.node[i].cluster);
@@ -130,11 +132,11 @@ static void start_unlisted(struct pair *p, uint32_t i)
         .name = mesh_str(p->node[i].name), .creation = i + 1, .discovery = true, .needs_discovered = true};
     cluster_destroy(p->node[i].cluster);
     p->node[i].cluster = cluster_create(&config, p->now_ms, p->now_ms);
-    assert_true(pair_stats(p, i).boots); /* even without a capability */
+    assert_true(pair_stats(p, i).boots); /* The node is booting even though it has no capability yet. */
     pair_register(p, i);
 }
 
-/* A third node, which has all states, may list one of them, or be about to answer the dial of one. */
+/* The two wait because a third node with all the states may still dial one of them, or be about to answer a dial. */
 TEST(two_starting_nodes_wait_for_a_redial_and_for_the_end_of_a_doubt)
 {
     for (int is_in_doubt = 0; is_in_doubt < 2; is_in_doubt++) {
@@ -169,7 +171,7 @@ TEST(a_node_in_doubt_waits_alone_but_joins_one_that_serves_at_once)
     pair_fini(&p);
 }
 
-/* The only server restarts beside a gateway. */
+/* The scenario is that the only node with the capability restarts, and finds a gateway node, which holds no shards. */
 TEST(an_established_peer_without_shards_causes_no_wait_for_a_redial)
 {
     struct pair p;
@@ -204,7 +206,7 @@ TEST(two_unlisted_nodes_wait_until_one_has_ended_discovery)
     pair_link(&p, 0, 1);
     pair_wait(&p, LONG_MS);
     assert_int_equal(pair_stats(&p, 0).claims + pair_stats(&p, 1).claims, 0);
-    cluster_discovered(p.node[1].cluster); /* b claims, and a follows it */
+    cluster_discovered(p.node[1].cluster); /* Node b now starts to claim shards, and node a follows. */
     pair_wait(&p, LONG_MS);
     assert_true(pair_stats(&p, 0).held > 0 && pair_stats(&p, 1).held > 0);
     pair_fini(&p);

@@ -1,5 +1,5 @@
-/* Snapshots that arrive late or twice over: those of busy processes whose shard moves on, and queued conflicts. Each
- * must reach the last holder of its shard. */
+/* Tests of snapshots that arrive late or twice: those of busy processes whose shard moves again, and queued conflicts.
+ * Each snapshot must reach the final holder of its shard. */
 #include "unit/cluster/shards/pair.h"
 
 #include "cluster/shards/message.h"
@@ -28,7 +28,7 @@ static void expect_serves(struct pair *p, uint32_t i)
     assert_int_equal(route(p, i, &(uint16_t){0}), CLUSTER_SERVE);
 }
 
-/* Returns the last action that has passed the snapshot of an epoch to a node's runtime, or NULL. */
+/* Returns the last action that passed a snapshot with this epoch to the runtime of node i, or NULL. */
 static const struct seen *received(const struct pair *p, uint32_t i, uint64_t epoch)
 {
     const struct seen *found = NULL;
@@ -52,12 +52,12 @@ static void finish_releases(struct pair *p, uint32_t i)
     forget_actions(p);
 }
 
-/* The node has begun to release its shards, and has not finished. */
+/* Starts a drain of node i, and leaves the release of its shards unfinished. */
 static void begin_drain(struct pair *p, uint32_t i)
 {
     p->node[i].slow = true;
     cluster_drain(p->node[i].cluster);
-    pair_wait(p, 1000); /* until the last batch */
+    pair_wait(p, 1000); /* Waits until the release of the last batch of shards has begun. */
     assert_true(cluster_is_releasing(p->node[i].cluster, key.capability, key.shard));
 }
 
@@ -67,7 +67,7 @@ static void end_process(struct pair *p, uint32_t i, uint64_t epoch, const uint8_
     pair_wait(p, 100);
 }
 
-/* Three linked nodes, of which A holds all shards and B is waiting for its share. */
+/* Starts three linked nodes. A holds all shards, and B is waiting for its share. */
 static void start(struct pair *p)
 {
     pair_init(p, 3);
@@ -80,7 +80,7 @@ static void start(struct pair *p)
     forget_actions(p);
 }
 
-/* The process is busy at A, and B holds its shard. */
+/* Starts the nodes, and moves the shard to B while its process is still busy at A. */
 static void start_with_a_busy_process(struct pair *p)
 {
     start(p);
@@ -92,7 +92,8 @@ static void start_with_a_busy_process(struct pair *p)
 
 /* ---- Busy processes ---- */
 
-/* The shard moves on to C, which hears of the process only from B. Then one of B's links ends. */
+/* The shard moves on to C, which learns of the busy process only from B. Then B loses its link to the node
+ * `lost_at`. */
 static void lose_forwarder(uint32_t lost_at)
 {
     struct pair p;
@@ -123,7 +124,8 @@ TEST(a_forwarder_that_loses_the_source_lets_the_holder_ask_it)
     lose_forwarder(A);
 }
 
-/* A partition has left a twin at B, which is busy too when the shard moves on to C. */
+/* A partition has left a twin, a second activation of the process, at B. It is busy too when the shard moves on to
+ * C. */
 static void end_twins(uint32_t first, uint32_t second)
 {
     struct pair p;
@@ -189,7 +191,7 @@ TEST(a_conflict_is_stored_if_the_shard_count_changes)
     assert_int_equal(pair_register_as(&p, C, MESH_CAPPED, 2 * PAIR_SHARDS), MESH_OK);
     pair_wait(&p, SETTLE_MS);
     pair_register(&p, A);
-    cluster_busy(p.node[A].cluster, &key); /* so that it is not delivered */
+    cluster_busy(p.node[A].cluster, &key); /* While the process is busy, the conflict stays in the queue. */
     queue_conflict(&p, A);
     forget_actions(&p);
     pair_link(&p, A, B);
@@ -203,7 +205,8 @@ TEST(a_conflict_is_stored_if_the_shard_count_changes)
 
 /* ---- A drained receiver ---- */
 
-/* It may exit at any moment, so it must not acknowledge a snapshot, which the sender would then drop. */
+/* A drained node may exit at any moment. It must not acknowledge a snapshot, because the sender would then drop its
+ * copy. */
 TEST(a_drained_node_declines_snapshots)
 {
     static const char parcel[] =
@@ -230,7 +233,7 @@ TEST(a_drained_node_declines_snapshots)
     pair_fini(&p);
 }
 
-/* The end of a durable process, and a cancellation, have no snapshot to take back. */
+/* An entry for the end of a durable process, or for a cancellation, has no snapshot that its sender must take back. */
 TEST(a_declined_entry_without_a_snapshot_delays_no_drain)
 {
     static const char fetch[] =

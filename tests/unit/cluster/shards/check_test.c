@@ -1,5 +1,5 @@
-/* cluster_check: corrupts the bookkeeping of two nodes during a hand-off, one field at a time, and expects the text of
- * the right invariant. */
+/* Tests of cluster_check. They corrupt the state of two nodes during a hand-off, one field at a time, and expect it to
+ * name the violated invariant. */
 #include "cluster/shards/busy.h"
 #include "cluster/shards/claims.h"
 #include "cluster/shards/migration.h"
@@ -120,7 +120,7 @@ TEST(handoff_errors_are_named)
     CORRUPT(f->a, f->a_cap->busy_local, --, "busy processes are counted");
     CORRUPT(f->a, busy->source, = 1, "is local, or");
     CORRUPT(f->a, busy->receivers[0], |= 1U << SELF, "only to ready peers");
-    out->priority = out->first; /* which was sent */
+    out->priority = out->first; /* This entry has already been sent, so the pointer is invalid. */
     assert_non_null(strstr(cluster_check(f->a), "pointers are in its list"));
     out->priority = NULL;
 }

@@ -18,7 +18,7 @@ TEST(one_node_holds_all)
     pair_fini(&p);
 }
 
-/* The second node gets its share after a quiet second, and epochs grow with every hold. */
+/* The second node gets its share once the view has been stable for a second. Each new hold has a higher epoch. */
 TEST(shards_move_once_the_view_is_stable)
 {
     struct pair p;
@@ -27,9 +27,10 @@ TEST(shards_move_once_the_view_is_stable)
     pair_register(&p, 1);
     uint64_t old = cluster_epoch(p.node[0].cluster, mesh_str("game"), 0);
     p.node[1].count = 0;
-    pair_unlink(&p, 0, 1); /* nothing: they are not linked */
+    pair_unlink(&p, 0, 1); /* This has no effect, because the nodes are not linked yet. */
     pair_link(&p, 0, 1);
-    assert_int_equal(pair_stats(&p, 0).held + pair_stats(&p, 1).held, PAIR_SHARDS); /* rule 6, at once */
+    /* Both nodes held every shard, and rule 6 of the protocol resolves these conflicts at once. */
+    assert_int_equal(pair_stats(&p, 0).held + pair_stats(&p, 1).held, PAIR_SHARDS);
     assert_true(pair_stats(&p, 0).conflicts + pair_stats(&p, 1).conflicts == PAIR_SHARDS);
     pair_wait(&p, 2000);
     assert_int_equal(pair_stats(&p, 0).held + pair_stats(&p, 1).held, PAIR_SHARDS);
@@ -56,7 +57,8 @@ TEST(a_joining_node_waits_for_a_stable_view)
     assert_int_equal(pair_stats(&p, 1).held, 0);
     pair_wait(&p, 300);
     assert_in_range(pair_stats(&p, 1).held, 1, PAIR_SHARDS - 1);
-    /* leaving is not waited for: what nobody in the view holds is claimed at once */
+    /* When a node leaves, there is no wait for a stable view: shards that no node in the view holds are claimed at
+     * once. */
     assert_int_equal(cluster_unregister(p.node[0].cluster, mesh_str("game")), MESH_OK);
     pair_wait(&p, 50);
     assert_int_equal(pair_stats(&p, 1).held, PAIR_SHARDS);
@@ -64,7 +66,7 @@ TEST(a_joining_node_waits_for_a_stable_view)
     pair_fini(&p);
 }
 
-/* What a node says of its moves: the only one, to or from the other. */
+/* Checks that node i reports one move of `shards` shards between the two nodes, or no move if `shards` is 0. */
 static void check_moves(const struct pair *p, uint32_t i, uint32_t shards)
 {
     struct cluster_move moves[2];
@@ -78,7 +80,7 @@ static void check_moves(const struct pair *p, uint32_t i, uint32_t shards)
     assert_memory_equal(moves[0].to.data, "b@h", 3);
 }
 
-/* What leaves together waits for each other: so few do. */
+/* Shards that are released together wait for each other, so only a few are released at a time. */
 TEST(shards_move_a_few_at_a_time)
 {
     enum { SHARDS = 1024, AT_ONCE = 128, ENOUGH = PAIR_KEPT };
@@ -90,7 +92,8 @@ TEST(shards_move_a_few_at_a_time)
     p.node[0].slow = true;
     p.node[0].count = 0;
     pair_wait(&p, 1200);
-    assert_int_equal(pair_stats(&p, 0).releasing, 1); /* its size is unknown */
+    /* The first batch is one shard, since the shards' size is unknown. */
+    assert_int_equal(pair_stats(&p, 0).releasing, 1);
     pair_wait(&p, 300);
     assert_int_equal(pair_stats(&p, 1).claiming, AT_ONCE);
     assert_int_equal(pair_stats(&p, 0).releasing, AT_ONCE);
@@ -98,7 +101,7 @@ TEST(shards_move_a_few_at_a_time)
     check_moves(&p, 0, AT_ONCE);
     check_moves(&p, 1, AT_ONCE);
 
-    /* The next follow when half of them have moved. */
+    /* More shards are claimed once half of the current ones have moved. */
     for (uint32_t i = 0; i < ENOUGH; i++) {
         assert_int_equal(p.node[0].seen[i].kind, CLUSTER_RELEASE);
         assert_int_equal(pair_stats(&p, 1).claiming, AT_ONCE - i);
@@ -131,7 +134,8 @@ TEST(a_dead_node_is_replaced_at_once)
     pair_fini(&p);
 }
 
-/* Rule 3: a third that one of two is linked to, and the other is not, is waited for join_ms; then it is told. */
+/* By rule 3 of the protocol, a node waits for join_ms if its peer is linked to a third node and it is not. It then logs
+ * the missing link. */
 TEST(unlinked_nodes_are_waited_for)
 {
     struct pair p;
@@ -150,7 +154,7 @@ TEST(unlinked_nodes_are_waited_for)
     pair_fini(&p);
 }
 
-/* The later node is told what to set. */
+/* The node that registers later is excluded, and its log says which options to set. */
 TEST(nodes_with_other_options_are_excluded)
 {
     struct pair p;
@@ -180,7 +184,7 @@ static void register_with_store(struct pair *p, uint32_t i, uint64_t store)
     pair_run(p);
 }
 
-/* Durable processes of a node would not be found by one with another store: whose was there first goes on. */
+/* A node with another store would not find the durable processes, so only the nodes with the earlier store serve. */
 TEST(another_store_is_refused_permanently)
 {
     struct pair p;
@@ -202,7 +206,7 @@ TEST(another_store_is_refused_permanently)
                         "this node serves none of it: its saved states are in another store than those of b@h, which "
                         "was there first");
 
-    /* Also when it is the only one that is left. */
+    /* The refused node holds no shards even when it is the only one left. */
     pair_unlink(&p, 0, 1);
     pair_unlink(&p, 0, 2);
     pair_unlink(&p, 1, 2);
@@ -232,7 +236,7 @@ TEST(both_stores_are_named)
     pair_fini(&p);
 }
 
-/* A BEAM node has it too: everyone places by modulo, and it is not asked. */
+/* If a BEAM node has the capability too, all nodes place shards by modulo. No claims are sent to the BEAM node. */
 TEST(beam_nodes_force_modulo)
 {
     struct pair p;
@@ -254,7 +258,7 @@ TEST(beam_nodes_force_modulo)
     pair_fini(&p);
 }
 
-/* Their number of shards counts, whichever it is; with a strategy of their own they share nothing. */
+/* The shard count of the BEAM nodes applies, whatever it is. If they have a custom strategy, no shards are shared. */
 TEST(beam_nodes_have_settings)
 {
     static const struct {
@@ -277,7 +281,7 @@ TEST(beam_nodes_have_settings)
     }
 }
 
-/* Rule 8, and after it the clock is enough. */
+/* A starting node waits before it claims (rule 8 of the protocol). Time alone is enough to end that wait. */
 TEST(nothing_is_claimed_before_boot)
 {
     const struct cluster_config config = {.name = mesh_str("a@h"), .creation = 1, .discovery = true};
@@ -288,7 +292,7 @@ TEST(nothing_is_claimed_before_boot)
     for (uint64_t ms = 1000; ms <= 9990; ms += 10) {
         cluster_begin(c, ms, ms);
         if (ms == 7000)
-            cluster_discovered(c); /* discovery needs its time */
+            cluster_discovered(c); /* Discovery ends late. */
         cluster_run(c);
     }
     cluster_read_stats(c, &stats);
@@ -298,7 +302,7 @@ TEST(nothing_is_claimed_before_boot)
     cluster_run(c);
     cluster_read_stats(c, &stats);
     assert_int_equal(stats.held, PAIR_SHARDS);
-    /* the wall clock steps back: epochs do not */
+    /* Epochs keep growing when the wall clock steps back. */
     uint64_t before = cluster_clock(c);
     cluster_begin(c, 10001, 1);
     assert_true(cluster_clock(c) > before);
@@ -321,7 +325,7 @@ TEST(a_paused_node_probes_before_serving)
     pair_fini(&p);
 }
 
-/* a and b are paused together. c has taken their shards, and ended its links. */
+/* Nodes a and b are paused together. Meanwhile, c has taken over their shards and closed its links to them. */
 TEST(nodes_that_were_paused_together_wait_for_the_peer_that_they_have_lost)
 {
     for (int returns = 0; returns < 2; returns++) {
@@ -337,7 +341,7 @@ TEST(nodes_that_were_paused_together_wait_for_the_peer_that_they_have_lost)
         pair_hold_back(&p, 2, 1);
         pair_unlink(&p, 0, 2);
         pair_unlink(&p, 1, 2);
-        for (uint32_t i = 0; i < 9; i++) { /* what was sent on those links is lost */
+        for (uint32_t i = 0; i < 9; i++) { /* The messages that were sent on the closed links are lost. */
             mesh_buf_fini(&p.node[i / 3].held_back[i % 3]);
             p.node[i / 3].holds_back[i % 3] = false;
         }
@@ -398,7 +402,7 @@ TEST(a_late_answer_ends_the_refusals_of_a_claim)
     assert_int_equal(count_refused(&p, 1), claiming);
     pair_let_go(&p, 0, 1);
     assert_int_equal(count_refused(&p, 1), 0);
-    pair_wait(&p, CLUSTER_CLAIM_MS); /* the release stands still */
+    pair_wait(&p, CLUSTER_CLAIM_MS); /* The release makes no progress during this time. */
     assert_int_equal(count_refused(&p, 1), claiming);
     pair_fini(&p);
 }

@@ -59,8 +59,9 @@ TEST(snapshots_come_before_the_hold)
     uint16_t peer = 0;
     uint32_t shard = moving(&p);
     struct cluster_key key = key_of("c1", shard);
-    assert_int_equal(route(&p, 0, "c1", shard, 0, 0, &peer), CLUSTER_TO);   /* to the next holder, */
-    assert_int_equal(route(&p, 1, "c1", shard, 0, 0, &peer), CLUSTER_WAIT); /* where it waits */
+    /* The old holder forwards a request to the next holder. */
+    assert_int_equal(route(&p, 0, "c1", shard, 0, 0, &peer), CLUSTER_TO);
+    assert_int_equal(route(&p, 1, "c1", shard, 0, 0, &peer), CLUSTER_WAIT); /* The request waits at the next holder. */
     pair_leave(&p, 0, &key, 5, one());
     pair_wait(&p, 20);
     assert_non_null(pair_saw(&p, 1, CLUSTER_ADOPT));
@@ -70,7 +71,7 @@ TEST(snapshots_come_before_the_hold)
     released(&p, shard);
     assert_true(cluster_epoch(p.node[1].cluster, mesh_str("game"), shard) > 5);
     assert_int_equal(route(&p, 1, "c1", shard, 0, 0, &peer), CLUSTER_SERVE);
-    assert_int_equal(pair_stats(&p, 0).handoffs_queued, 0); /* acknowledged */
+    assert_int_equal(pair_stats(&p, 0).handoffs_queued, 0); /* The snapshot has been acknowledged. */
     pair_fini(&p);
 }
 
@@ -91,7 +92,7 @@ TEST(requests_follow_a_busy_process)
     assert_int_equal(route(&p, 1, "busy", shard, 0, 0, &peer), CLUSTER_SERVE);
     assert_non_null(pair_saw(&p, 1, CLUSTER_ADOPT));
     assert_null(pair_saw(&p, 1, CLUSTER_CONFLICT));
-    /* a new call is answered with MOVED, unless the shard's holder sent it */
+    /* The old holder answers a new call with MOVED, unless the call comes from the shard's current holder. */
     assert_int_equal(route(&p, 0, "busy", shard, 99, 1, &peer), CLUSTER_MOVED);
     assert_int_equal(route(&p, 0, "busy", shard, p.node[0].peer[1], 1, &peer), CLUSTER_WAIT);
     pair_fini(&p);
@@ -112,7 +113,8 @@ TEST(a_busy_process_outlives_a_link)
     pair_link(&p, 0, 1);
     assert_int_equal(route(&p, 1, "busy", shard, 0, 0, &peer), CLUSTER_FOLLOW);
     assert_int_equal(peer, p.node[1].peer[0]);
-    assert_string_equal(pair_saw(&p, 1, CLUSTER_BUSY_ELSEWHERE)->id, "busy"); /* unless it has been restarted */
+    /* The runtime is told too, in case it has restarted the process meanwhile. */
+    assert_string_equal(pair_saw(&p, 1, CLUSTER_BUSY_ELSEWHERE)->id, "busy");
     pair_leave(&p, 0, &key, 6, one());
     pair_wait(&p, 20);
     assert_int_equal(route(&p, 1, "busy", shard, 0, 0, &peer), CLUSTER_SERVE);
@@ -120,8 +122,8 @@ TEST(a_busy_process_outlives_a_link)
     pair_fini(&p);
 }
 
-/* A second activation waits too, since it would change state that is about to be replaced. It then conflicts with the
- * first one's snapshot. */
+/* Requests wait even if the new holder has a second activation, since they would change state that is about to be
+ * replaced. That activation then conflicts with the snapshot of the first. */
 TEST(a_second_process_of_an_id_waits_too)
 {
     struct pair p;
@@ -132,7 +134,7 @@ TEST(a_second_process_of_an_id_waits_too)
     released(&p, shard);
     pair_unlink(&p, 0, 1);
     pair_link(&p, 0, 1);
-    released(&p, shard); /* both held it */
+    released(&p, shard); /* Both nodes held the shard while they were apart. */
     cluster_report_local(p.node[1].cluster, &key);
     assert_int_equal(route(&p, 1, "busy", shard, 0, 0, &peer), CLUSTER_FOLLOW);
     pair_leave(&p, 0, &key, 6, one());
@@ -150,7 +152,7 @@ TEST(a_broken_link_loses_nothing)
     uint32_t shard = moving(&p);
     struct cluster_key key = key_of("c1", shard);
     pair_leave(&p, 0, &key, 5, one());
-    cluster_run(p.node[0].cluster); /* the link breaks while the snapshot is in transit */
+    cluster_run(p.node[0].cluster); /* The link breaks while the snapshot is in transit. */
     struct cluster_action a;
     while (cluster_next(p.node[0].cluster, &a))
         ;
@@ -161,11 +163,12 @@ TEST(a_broken_link_loses_nothing)
     for (uint32_t s = 0; s < PAIR_SHARDS; s++)
         cluster_released(p.node[0].cluster, mesh_str("game"), s);
     pair_wait(&p, 100);
-    assert_int_equal(pair_stats(&p, 0).held, PAIR_SHARDS); /* alone again */
+    assert_int_equal(pair_stats(&p, 0).held, PAIR_SHARDS); /* Node 0 is alone again, and holds all shards. */
     pair_fini(&p);
 }
 
-/* Claims wait for a slow node, but go on without a stuck one; what it sends late overwrites nothing. */
+/* A claim waits for a slow holder, but is forced if the holder is stuck. A snapshot that arrives later overwrites
+ * nothing. */
 TEST(a_late_snapshot_is_a_conflict)
 {
     struct pair p;
@@ -192,7 +195,7 @@ TEST(a_paused_node_forces_no_claim)
     moving(&p);
     pair_hold_back(&p, 0, 1);
     pair_wait(&p, 500);
-    p.now_ms += 5000; /* neither runs */
+    p.now_ms += 5000; /* Neither node runs during this time. */
     pair_run(&p);
     assert_non_null(pair_told(&p, 1, CLUSTER_NOTE_SUSPECT));
     pair_wait(&p, 1000);
@@ -203,7 +206,7 @@ TEST(a_paused_node_forces_no_claim)
     pair_fini(&p);
 }
 
-/* A claimer whose store is stalled acknowledges nothing. */
+/* The holder's send window stays full, as it does when the claimer's store is stalled and nothing is acknowledged. */
 TEST(a_full_window_forces_no_claim)
 {
     static uint8_t zeros[CLUSTER_WINDOW_BYTES];
@@ -246,7 +249,8 @@ TEST(a_finished_drain_is_reported)
     pair_fini(&p);
 }
 
-/* A drain runs many times for each capability. Any access to the hidden records would crash. */
+/* The drain code runs many times for each capability. The test hides the shard records, so a scan of them would
+ * crash. */
 TEST(a_drain_does_not_scan_finished_capabilities)
 {
     struct pair p;
@@ -335,7 +339,7 @@ TEST(pieces_are_bounded_and_end_with_their_link)
     for (int i = 0; i < count; i++)
         assert_int_equal(receive_piece(&p, 1 << 20), MESH_OK);
     assert_int_equal(receive_piece(&p, 1), count == most ? MESH_ETOOBIG : MESH_OK);
-    pair_run(&p); /* delivers their acknowledgements */
+    pair_run(&p); /* Delivers the acknowledgements of the pieces. */
     cluster_link_down(p.node[0].cluster, p.node[0].peer[1]);
     cluster_link_down(p.node[1].cluster, p.node[1].peer[0]);
     pair_link(&p, 0, 1);
@@ -344,7 +348,7 @@ TEST(pieces_are_bounded_and_end_with_their_link)
     pair_wait(&p, 20);
     assert_int_equal(p.error, MESH_OK);
     assert_non_null(pair_saw(&p, 1, CLUSTER_ADOPT));
-    assert_int_equal(receive_piece(&p, 1), MESH_OK); /* freed with the cluster */
+    assert_int_equal(receive_piece(&p, 1), MESH_OK); /* This piece is freed when the cluster is destroyed. */
     pair_fini(&p);
 }
 

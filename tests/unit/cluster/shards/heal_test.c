@@ -1,4 +1,4 @@
-/* Tests of the partition heal: a shard's holder waits for the snapshots that other nodes have of it. */
+/* Tests of the healing of a partition: a shard's holder waits for the snapshots that other nodes have of that shard. */
 #include "cluster/shards/state.h"
 #include "unit/cluster/shards/pair.h"
 
@@ -10,7 +10,8 @@ static enum cluster_decision route(struct pair *p, uint32_t shard)
     return cluster_route(p->node[0].cluster, &r, &peer, &error);
 }
 
-/* Each has held all shards, and they have met. Returns one that the first keeps; the second has not handed it over. */
+/* Links two nodes that each hold all shards. Returns a shard that the first keeps, and the second has yet to hand
+ * over. */
 static uint32_t meet(struct pair *p)
 {
     pair_init(p, 2);
@@ -36,7 +37,7 @@ TEST(nothing_is_served_before_the_snapshots_arrive)
     assert_true(cluster_needs_routing(p.node[0].cluster, mesh_str("game"), shard));
     cluster_snapshot(p.node[1].cluster, &key, &left);
     pair_wait(&p, 20);
-    assert_int_equal(route(&p, shard), CLUSTER_WAIT); /* there may be more */
+    assert_int_equal(route(&p, shard), CLUSTER_WAIT); /* More snapshots may follow. */
     const struct seen *came = pair_saw(&p, 0, CLUSTER_CONFLICT);
     assert_non_null(came);
     assert_int_equal(came->epoch, 5);
@@ -53,7 +54,7 @@ TEST(a_silent_node_is_not_waited_for_long)
 {
     struct pair p;
     const uint32_t shard = meet(&p);
-    pair_wait(&p, 3 * CLUSTER_CLAIM_MS); /* so far it is only slow */
+    pair_wait(&p, 3 * CLUSTER_CLAIM_MS); /* Until here, the second node is only slow, not silent. */
     pair_hold_back(&p, 1, 0);
     pair_wait(&p, 1500);
     assert_int_equal(route(&p, shard), CLUSTER_WAIT);
@@ -97,7 +98,7 @@ static bool is_partitioned(const struct pair *p, uint32_t i)
     return cluster_partitioned_ms(p->node[i].cluster) != 0;
 }
 
-/* Either side may then serve without the other's states. */
+/* While the link is stalled, either side may serve without the other side's states. */
 TEST(a_stalled_link_is_a_partition_until_after_its_repair)
 {
     struct pair p;
@@ -152,7 +153,7 @@ static void released(struct pair *p, uint32_t i, uint32_t shard)
     pair_wait(p, 20);
 }
 
-/* A node that is alone has had the capability, and keeps a state of this shard. It is slow to give that. */
+/* Node i, which is alone, unregisters the capability and keeps a snapshot of `shard`. It is slow to hand that over. */
 static void keep_alone(struct pair *p, uint32_t i, uint32_t shard)
 {
     pair_register(p, i);
@@ -163,7 +164,7 @@ static void keep_alone(struct pair *p, uint32_t i, uint32_t shard)
     p->node[i].slow = true;
 }
 
-/* The second node has states of a shard that the first holds, and has been asked for them. */
+/* Links two nodes. The second has snapshots of a shard that the first holds, and has been asked for them. */
 static void meet_keeper(struct pair *p, uint32_t shard)
 {
     pair_init(p, 2);
@@ -238,7 +239,8 @@ static bool awaits_snapshots(const struct pair *p, uint32_t shard)
     return heal_awaits(capability_find(p->node[0].cluster, mesh_str("game")), shard);
 }
 
-/* The second node waits for states of the third when it meets the first, and gives way. */
+/* The second node is still waiting for snapshots from the third when it meets the first, and gives up the shard to
+ * it. */
 TEST(a_yielding_holder_forwards_awaited_snapshots)
 {
     struct pair p;
@@ -259,12 +261,12 @@ TEST(a_yielding_holder_forwards_awaited_snapshots)
     released(&p, 1, shard);
     assert_non_null(pair_saw(&p, 0, CLUSTER_CONFLICT));
     assert_false(awaits_snapshots(&p, shard));
-    pair_link(&p, 0, 2); /* the first node has waited for this link too */
+    pair_link(&p, 0, 2); /* The first node was also waiting for this link. */
     assert_int_equal(route(&p, shard), CLUSTER_SERVE);
     pair_fini(&p);
 }
 
-/* A state comes to the giver while its grant waits behind large parcels. */
+/* A snapshot reaches the old holder while its grant is still queued behind large parcels. */
 TEST(a_queued_grant_includes_late_snapshots)
 {
     static uint8_t large[5 + (1 << 18)] = {109, 0, 4, 0, 0};
@@ -278,14 +280,15 @@ TEST(a_queued_grant_includes_late_snapshots)
     leave(&p, 1, shard, 1);
     pair_let_go(&p, 0, 1);
     assert_int_equal(route(&p, shard), CLUSTER_WAIT);
-    leave(&p, 1, shard, 1); /* it is released once more */
+    leave(&p, 1, shard, 1); /* The late snapshot has caused a second release of the shard. */
     released(&p, 1, shard);
     assert_int_equal(pair_saw(&p, 0, CLUSTER_CONFLICT)->epoch, 5);
     assert_int_equal(route(&p, shard), CLUSTER_SERVE);
     pair_fini(&p);
 }
 
-/* Nodes that lose each other at the same moment may take the same epoch. */
+/* The epoch alone does not identify a snapshot: nodes that lose each other at the same moment may take the same
+ * epoch. */
 TEST(duplicates_are_detected_by_epoch_and_hash)
 {
     struct pair p;
@@ -300,7 +303,8 @@ TEST(duplicates_are_detected_by_epoch_and_hash)
     pair_fini(&p);
 }
 
-/* Two that start 0.7 s after each other agree on a founder. A third, as much later again, is a newcomer to both. */
+/* Two nodes that start 0.7 s apart agree on which founded the cluster. A third, 0.7 s later again, is newer than
+ * both. */
 TEST(a_cluster_is_as_old_as_its_first_node)
 {
     for (uint32_t first = 0; first < 2; first++) {

@@ -1,5 +1,5 @@
-/* Messages of a peer whose lists have invalid elements, or that are about a capability with other settings. The first
- * kind is rejected, the second ignored, and neither changes what the node holds. */
+/* Tests of peer messages whose lists have invalid elements, or that concern a capability with other settings. The first
+ * kind is rejected and the second is ignored. Neither changes which shards the node holds. */
 #include "cluster/shards/state.h"
 #include "unit/cluster/shards/pair.h"
 
@@ -7,7 +7,7 @@
 #define RESIZED "clock: 0, seq: 1, mine: 0, capability: \"game\", shards: 8"
 #define UNKNOWN "clock: 0, seq: 1, mine: 0, capability: \"other\", shards: 16"
 #define FIRST_SHARD "set: <<0, 0, 0, 0, 0>>"
-#define REST ", 0, 0, 0, 0, 0, 0, 1, :capped, 16}" /* the elements of an entry after its state */
+#define REST ", 0, 0, 0, 0, 0, 0, 1, :capped, 16}" /* The elements of a table entry that follow its state. */
 #define TABLE "table, %{counter: 1000, entries: "
 
 static const char *const rejected[] = {
@@ -60,7 +60,7 @@ static int receive_text(struct pair *p, uint16_t peer, const char *operation_and
     return error;
 }
 
-/* Node a has all shards, and b has no capability. */
+/* Starts two linked nodes. Node a holds all shards, and node b has no capability. */
 static void start(struct pair *p)
 {
     pair_init(p, 2);
@@ -99,7 +99,7 @@ TEST(other_settings_are_ignored)
     expect_no_effect(ignored, sizeof ignored / sizeof *ignored, MESH_OK);
 }
 
-/* A node of 0.6 with another placement begins its entry with the chosen one. */
+/* If a node of release 0.6 has another placement than the cluster, its entry begins with the cluster's placement. */
 TEST(an_entry_has_its_own_placement_last)
 {
     struct pair p;

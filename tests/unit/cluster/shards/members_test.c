@@ -8,7 +8,7 @@
 struct alone {
     struct cluster *cluster;
     uint64_t now_ms;
-    uint32_t links, claims, asks; /* messages of these kinds that it has sent */
+    uint32_t links, claims, asks; /* The numbers of messages of each kind that the node has sent. */
 };
 
 static void alone_init(struct alone *a, bool discovery)
@@ -62,7 +62,7 @@ static bool alone_boots(struct alone *a)
     return stats.boots;
 }
 
-/* Announcements of links grow with the peers, and not with their square. */
+/* The number of link announcements grows linearly with the number of peers, not quadratically. */
 TEST(link_changes_are_announced_in_batches)
 {
     for (uint32_t peers = 20; peers <= 200; peers *= 10) {
@@ -75,14 +75,15 @@ TEST(link_changes_are_announced_in_batches)
         alone_pass(&a, 3000);
         assert_in_range(a.links, peers, 7 * peers);
         a.links = 0;
-        alone_link(&a, peers + 2); /* what comes in a calm is announced soon */
+        alone_link(&a, peers + 2); /* After a quiet period, a new link is announced promptly. */
         alone_pass(&a, 20);
         assert_int_equal(a.links, peers + 1);
         cluster_destroy(a.cluster);
     }
 }
 
-/* Under load, joins are further apart than the shortest delay, since each makes every node tell every other. */
+/* Under load, the gaps between joins exceed the shortest batching delay, since each join makes every node notify every
+ * other. */
 TEST(slow_joins_are_announced_in_batches)
 {
     enum { PEERS_BEFORE = 80, JOINS = 30, JOIN_MS = 100 };
@@ -100,7 +101,7 @@ TEST(slow_joins_are_announced_in_batches)
     cluster_destroy(a.cluster);
 }
 
-/* A node that starts claims once, when its links are up, and not after each of them. */
+/* A starting node claims once, when all its links are up, and not after each new link. */
 TEST(a_node_that_starts_waits_for_its_links)
 {
     struct alone a;
@@ -113,7 +114,7 @@ TEST(a_node_that_starts_waits_for_its_links)
     }
     alone_pass(&a, 50);
     assert_false(alone_boots(&a));
-    assert_int_equal(a.claims, 0); /* they have said nothing, and may hold it all */
+    assert_int_equal(a.claims, 0); /* The peers have sent no hello yet, and may hold all shards. */
     cluster_destroy(a.cluster);
 }
 
@@ -134,23 +135,24 @@ static void alone_greet(struct alone *a, uint16_t peer, uint64_t digest)
     mesh_buf_fini(&w.buf);
 }
 
-/* Each list has a name for every node, and is outdated by the next link. */
+/* A list of links is costly, since it names every node, and the next new link makes it out of date. */
 TEST(a_node_that_gains_links_postpones_its_requests_for_lists)
 {
     enum { LINK_MS = 40, EARLY_PEERS = 70, PEERS = 120 };
     struct alone a;
     alone_init(&a, false);
     for (uint32_t i = 1; i <= PEERS; i++) {
-        alone_greet(&a, alone_link(&a, i + 1), i); /* no two peers have the same links */
+        alone_greet(&a, alone_link(&a, i + 1), i); /* No two peers have the same links. */
         alone_pass(&a, LINK_MS);
-        if (i == EARLY_PEERS) /* join_ms has not passed yet */
+        if (i == EARLY_PEERS) /* At this point, join_ms has not passed yet. */
             assert_int_equal(a.asks, 0);
     }
-    assert_true(a.asks > 0); /* a link that keeps returning must not prevent claims for good */
+    assert_true(a.asks > 0); /* A link that keeps going down and up must not prevent claims for ever. */
     cluster_destroy(a.cluster);
 }
 
-/* All peers have the same other links. A few are asked for their list; while none answers, the others in turn. */
+/* All peers have the same links, so only a few are asked for the list. While none answers, the others are asked in
+ * turn. */
 TEST(few_peers_are_asked_for_the_same_list)
 {
     struct alone a;
@@ -190,8 +192,8 @@ static bool alone_knows(struct alone *a, uint32_t number, uint32_t i)
     return cluster_get_view(a->cluster, capability_of(number, i, text), &sight) && sight.nodes == 1;
 }
 
-/* Each peer has other capabilities. Those beyond the limit are not known, until others are gone; nothing else happens.
- */
+/* Each peer has different capabilities. Those beyond the limit stay unknown until others are gone, with no other
+ * effect. */
 TEST(capabilities_beyond_the_limit)
 {
     struct alone a;
@@ -226,7 +228,7 @@ TEST(a_beam_node_does_not_inherit_the_hello_of_its_name)
     pair_fini(&p);
 }
 
-/* Pods have new names after each deployment, so a long-running node reuses its slots. */
+/* Pods get new names with each deployment, so a long-running node has to reuse the slots of its member table. */
 TEST(a_lost_peer_keeps_no_list_of_links)
 {
     struct alone a;

@@ -47,8 +47,8 @@ TEST(unknown_keys_and_operations_are_skipped)
     assert_int_equal(message_number(&m, F_SEQ), 5);
     assert_int_equal(read_text("{:mesh, 1, :dance, %{seq: 5}}", &buf, &m), MESH_ENOMATCH);
     static const char *const wrong[] = {
-        "{:mesh, 1, :ack, %{}}",        /* a needed field is missing */
-        "{:mesh, 1, :ack, %{seq: -1}}", /* of another kind */
+        "{:mesh, 1, :ack, %{}}",        /* A required field is missing. */
+        "{:mesh, 1, :ack, %{seq: -1}}", /* The field has the wrong type. */
         "{:mesh, 1, :ack, %{seq: :one}}",
         "{:mesh, 0, :ack, %{seq: 1}}",
         "{:mesh, 1, :ack}",
@@ -62,7 +62,7 @@ TEST(unknown_keys_and_operations_are_skipped)
     mesh_buf_fini(&buf);
 }
 
-/* Longer tuples are of a later version: what is beyond is skipped. */
+/* A longer tuple comes from a later version, so its additional elements are skipped. */
 TEST(items_are_read_one_by_one)
 {
     struct cluster_message m;
@@ -97,7 +97,7 @@ static size_t from_hex(const char *hex, uint8_t *bytes)
     return len;
 }
 
-/* Each recorded hello is understood: its sender is met, and its capability known. */
+/* After each recorded hello, the receiver must know the sender and its capability. */
 TEST(recorded_hellos_are_understood)
 {
     char line[4096];
@@ -118,7 +118,8 @@ TEST(recorded_hellos_are_understood)
         const struct ring *ring = cluster_ring(c, mesh_str("game"));
         assert_non_null(ring);
         assert_int_equal(ring_shards(ring), PAIR_SHARDS);
-        /* every truncation is refused, and every change of a byte is answered one way or the other */
+        /* Every truncated hello is refused. A hello with a changed byte may be accepted or refused, but must not
+         * crash. */
         for (size_t cut = 0; cut < len; cut++)
             assert_int_not_equal(cluster_receive(c, peer, (mesh_bytes){bytes, cut}), MESH_OK);
         for (size_t at = 0; at < len; at++) {

@@ -9,7 +9,7 @@
 
 enum { PAIR_MAX = 3, PAIR_SHARDS = 16, PAIR_KEPT = 64 };
 
-/* What one node was told to do, apart from sending. */
+/* A record of one action, other than a send, that a node's state machine has emitted. */
 struct seen {
     enum cluster_action_kind kind;
     uint32_t shard;
@@ -22,19 +22,19 @@ struct seen {
 struct pair_node {
     char name[16];
     struct cluster *cluster;
-    uint16_t peer[PAIR_MAX]; /* its numbers for the others */
+    uint16_t peer[PAIR_MAX]; /* This node's peer number for each other node. */
     struct seen seen[PAIR_KEPT];
     size_t count;
-    bool slow;                    /* does not answer RELEASE by itself */
-    bool holds_back[PAIR_MAX];    /* what it sends to that one … */
-    mesh_buf held_back[PAIR_MAX]; /* … waits here, each message behind its length */
+    bool slow;                    /* The test, not the fixture, confirms each CLUSTER_RELEASE. */
+    bool holds_back[PAIR_MAX];    /* Per receiver, whether this node's messages are held back. */
+    mesh_buf held_back[PAIR_MAX]; /* Per receiver, the held messages, each preceded by its length. */
 };
 
 struct pair {
     struct pair_node node[PAIR_MAX];
     uint64_t now_ms;
     uint64_t messages;
-    int error; /* of the last message that was refused */
+    int error; /* The error of the last message that was refused. */
 };
 
 static inline void pair_start(struct pair *p, uint32_t i)
@@ -92,7 +92,7 @@ static inline void pair_send(struct pair *p, uint32_t i, uint32_t j, mesh_bytes 
     p->messages++;
 }
 
-/* Runs all until nothing is left to do at this moment. */
+/* Runs all nodes, without advancing the clock, until none has anything left to do. */
 static inline void pair_run(struct pair *p)
 {
     bool more = true;
@@ -128,7 +128,7 @@ static inline void pair_wait(struct pair *p, uint32_t ms)
     }
 }
 
-/* What i sends to j waits, until pair_let_go. */
+/* Holds back the messages from node i to node j until pair_let_go is called. */
 static inline void pair_hold_back(struct pair *p, uint32_t i, uint32_t j)
 {
     p->node[i].holds_back[j] = true;
@@ -153,7 +153,7 @@ static inline void pair_link(struct pair *p, uint32_t i, uint32_t j)
         cluster_link_up(p->node[i].cluster, mesh_str(p->node[j].name), j + 1, CLUSTER_C, &p->node[i].peer[j]), MESH_OK);
     assert_int_equal(
         cluster_link_up(p->node[j].cluster, mesh_str(p->node[i].name), i + 1, CLUSTER_C, &p->node[j].peer[i]), MESH_OK);
-    pair_wait(p, 30); /* until both have told of it */
+    pair_wait(p, 30); /* Waits until both nodes have announced the link. */
 }
 
 static inline void pair_unlink(struct pair *p, uint32_t i, uint32_t j)
@@ -177,7 +177,7 @@ static inline void pair_register(struct pair *p, uint32_t i)
     assert_int_equal(pair_register_as(p, i, MESH_CAPPED, PAIR_SHARDS), MESH_OK);
 }
 
-/* What is left of a process: a small snapshot, if any, changed just now. */
+/* Passes node i the snapshot that an ended process has left. It may be empty, and counts as changed just now. */
 static inline void pair_leave(struct pair *p, uint32_t i, const struct cluster_key *key, uint64_t epoch,
                               mesh_bytes snapshot)
 {
@@ -208,7 +208,7 @@ static inline const struct seen *pair_told(const struct pair *p, uint32_t i, enu
     return NULL;
 }
 
-/* A shard that this node holds. */
+/* Returns a shard that node i holds. */
 static inline uint32_t pair_held(const struct pair *p, uint32_t i)
 {
     for (uint32_t s = 0; s < PAIR_SHARDS; s++)

@@ -18,7 +18,7 @@ TEST(rings_are_shared)
         ring_release(rings_get(&rings, view, MESH_CAPPED, nodes, weights, 2, 64));
     struct ring *anew = rings_get(&rings, 1, MESH_CAPPED, nodes, weights, 2, 64);
     assert_int_equal(rings.built, 3 + RINGS_MAX);
-    assert_int_equal(ring_nodes(first), 2); /* what is held stays */
+    assert_int_equal(ring_nodes(first), 2); /* An evicted ring stays valid while it is referenced. */
     ring_release(first);
     ring_release(again);
     ring_release(other);

@@ -1,4 +1,4 @@
-/* Tests of which nodes serve a capability when their placements differ. A has the lowest name. */
+/* Tests of which nodes serve a capability when their placements differ. Node A has the name that sorts first. */
 #include "cluster/shards/state.h"
 #include "unit/cluster/shards/pair.h"
 
@@ -99,7 +99,7 @@ TEST(another_strategy_succeeds_a_leaving_server)
     pair_hold_back(&p, B, A);
     cluster_drain(p.node[A].cluster);
     pair_wait(&p, 100);
-    assert_int_equal(pair_stats(&p, A).held, PAIR_SHARDS); /* until they are claimed */
+    assert_int_equal(pair_stats(&p, A).held, PAIR_SHARDS); /* A keeps its shards until B's claim arrives. */
     pair_let_go(&p, B, A);
     expect_only_server(&p, B);
     pair_fini(&p);

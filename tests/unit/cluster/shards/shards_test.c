@@ -63,14 +63,14 @@ TEST(malformed_sets_are_rejected)
         size_t len;
     } wrong[] = {
         {{0}, 0},
-        {{2}, 1},                         /* no such form */
+        {{2}, 1},                         /* an unknown encoding */
         {{0, 0, 1}, 3},                   /* half a range */
-        {{0, 0, 2, 0, 1}, 5},             /* ends before it begins */
-        {{0, 0, 1, 0, 16}, 5},            /* beyond the last shard */
-        {{0, 0, 1, 0, 3, 0, 3, 0, 4}, 9}, /* overlap */
-        {{0, 0, 1, 0, 3, 0, 4, 0, 4}, 9}, /* touch: one range in two pieces */
-        {{1, 0xff}, 2},                   /* a bitmap that is too short, */
-        {{1, 0xff, 0xff, 0}, 4},          /* too long */
+        {{0, 0, 2, 0, 1}, 5},             /* a range that ends before it begins */
+        {{0, 0, 1, 0, 16}, 5},            /* a range beyond the last shard */
+        {{0, 0, 1, 0, 3, 0, 3, 0, 4}, 9}, /* overlapping ranges */
+        {{0, 0, 1, 0, 3, 0, 4, 0, 4}, 9}, /* adjacent ranges, which must be written as one */
+        {{1, 0xff}, 2},                   /* a bitmap that is too short */
+        {{1, 0xff, 0xff, 0}, 4},          /* a bitmap that is too long */
     };
     struct shards set = {NULL, 0, 0};
     for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++)

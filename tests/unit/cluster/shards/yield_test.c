@@ -5,7 +5,7 @@
 
 enum { SHARDS = 4096, WORDS = SHARDS / 64, YIELD_MS = 3000 };
 
-/* Every other shard, from the second on: what a node x@h takes from a@h by the rule of modulo. */
+/* The set of odd-numbered shards, which a node x@h takes from a@h under modulo placement. */
 static uint64_t odd[WORDS];
 
 static void begin(struct pair *p, uint32_t nodes)
@@ -49,7 +49,8 @@ static enum cluster_decision route(struct pair *p, uint32_t shard, uint16_t *pee
     return cluster_route(p->node[0].cluster, &r, peer, &error);
 }
 
-/* From the stop to the update: nothing of them is started again, and requests wait. */
+/* Between the BEAM node's stop call and its update, no process starts in the yielded shards, and their requests
+ * wait. */
 TEST(shards_are_given_up_at_once)
 {
     struct pair p;
@@ -73,7 +74,7 @@ TEST(shards_are_given_up_at_once)
     pair_fini(&p);
 }
 
-/* The other's registration has failed: its shards are served here again. */
+/* The BEAM node's registration has failed, so this node serves the yielded shards again. */
 TEST(shards_are_reclaimed_after_the_deadline)
 {
     struct pair p;
@@ -83,14 +84,15 @@ TEST(shards_are_reclaimed_after_the_deadline)
     pair_wait(&p, YIELD_MS + 100);
     assert_int_equal(pair_stats(&p, 0).held, SHARDS);
     assert_int_equal(route(&p, 1, &peer), CLUSTER_SERVE);
-    assert_true(is_vacant(&p)); /* the processes that it found have ended */
-    cluster_yield_until(p.node[0].cluster, mesh_str("game"), p.now_ms + YIELD_MS); /* it is over */
+    assert_true(is_vacant(&p)); /* The processes that were running at the yield have ended. */
+    /* The yield is over, so extending it has no effect. */
+    cluster_yield_until(p.node[0].cluster, mesh_str("game"), p.now_ms + YIELD_MS);
     pair_run(&p);
     assert_int_equal(pair_stats(&p, 0).held, SHARDS);
     pair_fini(&p);
 }
 
-/* The registering node dies, or announces what this node knows already. Neither changes the view. */
+/* The registering node dies, or announces capabilities that this node already knows. Neither changes the view. */
 TEST(shards_are_reclaimed_when_the_registration_ends)
 {
     struct pair p;
@@ -116,7 +118,7 @@ TEST(the_deadline_can_be_extended)
     cluster_yield_until(p.node[0].cluster, mesh_str("game"), p.now_ms + YIELD_MS);
     pair_wait(&p, YIELD_MS - 100);
     assert_int_equal(pair_stats(&p, 0).held, SHARDS / 2);
-    yield(&p, 0); /* it asks again: its first call has not been answered in time */
+    yield(&p, 0); /* The BEAM node asks again, because its first call was not answered in time. */
     pair_wait(&p, YIELD_MS - 100);
     assert_int_equal(pair_stats(&p, 0).held, SHARDS / 2);
     pair_wait(&p, 200);
@@ -124,7 +126,7 @@ TEST(the_deadline_can_be_extended)
     pair_fini(&p);
 }
 
-/* A process inside a handler is waited for. */
+/* A yield is not complete while a process of the shard is inside a handler. */
 TEST(a_shard_with_a_busy_process_is_not_vacant)
 {
     struct pair p;
@@ -151,22 +153,24 @@ TEST(yielding_unknown_shards_has_no_effect)
     cluster_yield_until(p.node[0].cluster, mesh_str("chat"), p.now_ms + YIELD_MS);
     assert_true(cluster_has_yielded(p.node[0].cluster, mesh_str("chat"), odd, SHARDS));
     cluster_yield(p.node[0].cluster, mesh_str("game"), odd, SHARDS / 2,
-                  p.now_ms + YIELD_MS); /* others count otherwise */
+                  p.now_ms + YIELD_MS); /* A yield with a different shard count is ignored. */
     pair_run(&p);
     assert_int_equal(pair_stats(&p, 0).held, SHARDS);
     pair_fini(&p);
 }
 
-/* One gives up what another C node gets by the same change: that one need not wait for quiet. */
+/* If a node yields shards that the same change assigns to another C node, that node claims them without waiting for a
+ * stable view. */
 TEST(another_node_claims_its_share_at_once)
 {
     struct pair p;
     begin(&p, 2);
     pair_link(&p, 0, 1);
     const uint16_t beams[2] = {link_beam(&p, 0), link_beam(&p, 1)};
-    memset(odd, 0xFF, sizeof odd); /* all of them */
+    memset(odd, 0xFF, sizeof odd); /* The node yields all shards. */
     yield(&p, 0);
-    assert_int_equal(pair_register_as(&p, 1, MESH_CAPPED, SHARDS), MESH_OK); /* the view changes: the mark is gone */
+    /* This changes the view, which ends the yield. */
+    assert_int_equal(pair_register_as(&p, 1, MESH_CAPPED, SHARDS), MESH_OK);
     pair_wait(&p, 100);
     assert_int_equal(pair_stats(&p, 0).held + pair_stats(&p, 1).held, SHARDS);
     yield(&p, 0);
@@ -174,13 +178,14 @@ TEST(another_node_claims_its_share_at_once)
     has_game(&p, 0, beams[0]);
     has_game(&p, 1, beams[1]);
     pair_wait(&p, 100);
-    assert_int_equal(pair_stats(&p, 0).held, (SHARDS + 2) / 3); /* a b x, by modulo */
+    assert_int_equal(pair_stats(&p, 0).held, (SHARDS + 2) / 3); /* Nodes a, b and x share the shards by modulo. */
     assert_int_equal(pair_stats(&p, 1).held, (SHARDS + 1) / 3);
     assert_int_equal(p.error, MESH_OK);
     pair_fini(&p);
 }
 
-/* What is left to a BEAM node is promised to nobody: when it goes on to a C node, the one that gave it up grants it. */
+/* A shard that is left to a BEAM node is promised to no peer, so its former holder grants it when a C node claims
+ * it. */
 TEST(shards_of_a_beam_node_move_on)
 {
     struct pair p;
@@ -188,10 +193,10 @@ TEST(shards_of_a_beam_node_move_on)
     begin(&p, 2);
     pair_link(&p, 0, 1);
     const uint16_t beams[2] = {link_beam(&p, 0), link_beam(&p, 1)};
-    has_game(&p, 0, beams[0]); /* a x, by modulo: a gives every other shard away, unasked */
+    has_game(&p, 0, beams[0]); /* Nodes a and x share by modulo, so a gives up every other shard unasked. */
     has_game(&p, 1, beams[1]);
     assert_int_equal(pair_stats(&p, 0).held, SHARDS / 2);
-    assert_int_equal(pair_register_as(&p, 1, MESH_CAPPED, SHARDS), MESH_OK); /* a b x */
+    assert_int_equal(pair_register_as(&p, 1, MESH_CAPPED, SHARDS), MESH_OK); /* Now a, b and x share the shards. */
     assert_int_equal(route(&p, 1, &peer), CLUSTER_TO);
     assert_int_equal(peer, p.node[0].peer[1]);
     pair_wait(&p, 5000);
@@ -200,7 +205,7 @@ TEST(shards_of_a_beam_node_move_on)
     pair_fini(&p);
 }
 
-/* A node that leaves has nobody to give snapshots to when a BEAM node has their shards. */
+/* A draining node has no receiver for the snapshots of the shards that a BEAM node has taken. */
 TEST(a_drain_does_not_wait_for_beam_nodes)
 {
     static const uint8_t nil[] = {119, 3, 'n', 'i', 'l'};

@@ -24,7 +24,7 @@ static struct reply recorded(const char *name)
     return r;
 }
 
-/* Reads it, and compares the hosts, which are joined by spaces here. */
+/* Parses the reply, and checks its kind and its hosts. `expected` has the hosts, separated by spaces. */
 static void reads(const struct reply *r, enum dns_type type, enum dns_reply_kind kind, const char *expected)
 {
     mesh_buf hosts;
@@ -66,7 +66,7 @@ TEST(ignores_records_of_another_type)
     reads(&nodata, DNS_SRV, DNS_REPLY_EMPTY, "");
 }
 
-/* Every prefix of a sound reply is refused, and no byte that is changed does harm. */
+/* Every truncation of a valid reply is refused, and no changed byte crashes the parser. */
 TEST(a_broken_reply_is_refused)
 {
     static const char *const names[] = {"a", "aaaa", "alias", "srv"};

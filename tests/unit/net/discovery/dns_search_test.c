@@ -3,7 +3,7 @@
 #include "net/discovery/dns/dns.h"
 #include "support/check.h"
 
-/* expected: the names, joined by spaces. */
+/* Checks that `name` expands to the names in `expected`, which are separated by spaces. */
 static void assert_expands(struct dns_search_sources sources, const char *name, const char *expected)
 {
     struct dns_search_names out;

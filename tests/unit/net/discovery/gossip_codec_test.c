@@ -12,7 +12,7 @@
 enum { LINE_BYTES = 2048 };
 
 struct recorded {
-    char secret[256]; /* "" when plain */
+    char secret[256]; /* The secret, or "" if the packet is not encrypted. */
     char name[NAME_MAX_BYTES + 1];
     uint8_t packet[GOSSIP_PACKET_MAX_BYTES];
     size_t len;
@@ -29,7 +29,7 @@ static size_t from_hex(const char *hex, uint8_t *out, size_t size)
     return n;
 }
 
-/* The next recorded packet; false at the end. */
+/* Reads the next recorded packet. Returns false at the end of the file. */
 static bool next_recorded(FILE *file, struct recorded *r)
 {
     char line[LINE_BYTES];
@@ -69,7 +69,7 @@ TEST(packets_of_a_beam_are_read)
     assert_int_equal(secret, 15);
 }
 
-/* OTP 26 and later send what we send; so that packet is equal byte for byte, with the same IV if there is a secret. */
+/* OTP 26 and later use the same encoding as Mesh, so the packets are equal byte for byte, given the same IV. */
 TEST(encoding_matches_a_recent_beam)
 {
     static const uint8_t new_atom[] = "\x77\x04node";
@@ -91,11 +91,12 @@ TEST(encoding_matches_a_recent_beam)
     assert_int_equal(equal, 6 + 3);
 }
 
-/* Whatever a damaged packet still is, it is a name that could have been sent, or nothing. */
+/* Checks that a damaged packet is either ignored, or decoded to a valid node name. */
 static void expect_sound(struct gossip_codec *c, const uint8_t *packet, size_t len)
 {
     char name[NAME_MAX_BYTES + 1];
-    uint8_t *exact = malloc(len + 1); /* so that the sanitizers see a read beyond the end */
+    /* The copy has the exact size, so that the sanitizers detect a read beyond its end. */
+    uint8_t *exact = malloc(len + 1);
     assert_non_null(exact);
     memcpy(exact, packet, len);
     exact = realloc(exact, len > 0 ? len : 1);
@@ -125,7 +126,6 @@ TEST(every_truncation_is_ignored)
     fclose(file);
 }
 
-/* A changed byte in a plain packet changes the name, or there is none. Nothing else can come of it. */
 TEST(every_one_byte_change_of_a_plain_packet_changes_the_name_or_is_ignored)
 {
     FILE *file = vectors_open("gossip.txt");
@@ -142,7 +142,8 @@ TEST(every_one_byte_change_of_a_plain_packet_changes_the_name_or_is_ignored)
                 r.packet[i] = (uint8_t)v;
                 expect_sound(&c, r.packet, r.len);
                 if (v != right && gossip_decode(&c, (mesh_bytes){r.packet, r.len}, name) == GOSSIP_GOOD) {
-                    /* The tag of an atom of ASCII characters may be that of the other encoding of the same size. */
+                    /* An atom of ASCII characters stays valid if its tag changes to the other encoding with the same
+                     * length field. */
                     assert_true(i >= name_at - 4 || r.packet[i] == 100 || r.packet[i] == 118 || r.packet[i] == 115 ||
                                 r.packet[i] == 119);
                     good++;
@@ -151,13 +152,13 @@ TEST(every_one_byte_change_of_a_plain_packet_changes_the_name_or_is_ignored)
             r.packet[i] = right;
         }
     }
-    assert_true(good > 1000); /* most bytes of a name may be most characters */
+    assert_true(good > 1000); /* Most changes of a byte within the name give another valid name. */
     gossip_codec_fini(&c);
     fclose(file);
 }
 
-/* The IV is xored onto the first block, which holds "heartbeat::", 131, 116 and the size of the map: only bytes that do
- * not matter could change unseen, and there are none. */
+/* The IV is xored onto the first block, which holds "heartbeat::", 131, 116 and the size of the map. The decoder checks
+ * all of these bytes, so it notices any change of the IV. */
 TEST(every_one_byte_change_of_the_iv_is_ignored)
 {
     FILE *file = vectors_open("gossip.txt");
@@ -236,7 +237,7 @@ TEST(samples_are_classified)
     gossip_codec_fini(&c);
 }
 
-/* Encrypts any plain bytes, of whole blocks without padding if padding is off. */
+/* Encrypts arbitrary bytes with the secret. If `padding` is false, `len` must be a multiple of the block size. */
 static size_t seal(const char *secret, const void *plain, size_t len, bool padding, uint8_t *out)
 {
     uint8_t key[EVP_MAX_MD_SIZE];
@@ -290,7 +291,7 @@ TEST(bad_padding_another_secret_and_plain_packets_are_ignored)
     assert_int_not_equal(gossip_decode(&c, (mesh_bytes){packet, len}, name), GOSSIP_GOOD);
     assert_int_equal(gossip_decode(&c, (mesh_bytes){packet, 0}, name), GOSSIP_UNDECIPHERED);
     assert_int_equal(gossip_decode(&c, (mesh_bytes){packet, GOSSIP_IV_BYTES}, name), GOSSIP_UNDECIPHERED);
-    assert_int_equal(ERR_peek_error(), 0); /* nothing is left in the thread's queue for others to find */
+    assert_int_equal(ERR_peek_error(), 0); /* No error is left in the thread's OpenSSL error queue. */
     gossip_codec_fini(&c);
     gossip_codec_fini(&other);
     gossip_codec_fini(&plain);

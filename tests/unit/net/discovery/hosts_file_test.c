@@ -6,7 +6,7 @@
 #include "net/discovery/hosts_file.h"
 #include "support/check.h"
 
-/* Parses text and gives the hosts, each followed by a space. */
+/* Parses `text`, and compares its hosts with `expected`, in which each host is followed by a space. */
 static void reads(const char *text, const char *expected)
 {
     mesh_bytes hosts[HOSTS_MAX];
@@ -78,7 +78,7 @@ TEST(hosts_and_files_are_bounded)
         len += (size_t)snprintf(text + len, sizeof text - len, "h%u.\n", i);
     assert_int_equal(hosts_file_parse((mesh_bytes){text, len}, hosts, &count, &line, &missing), MESH_OK);
     assert_int_equal(count, HOSTS_MAX);
-    snprintf(text + len, sizeof text - len, "h0.\nmore.\n"); /* the first is there already */
+    snprintf(text + len, sizeof text - len, "h0.\nmore.\n"); /* The host h0 is a duplicate, and does not count. */
     refuses(text, HOSTS_MAX + 2);
 
     memset(host, 'x', sizeof host);

@@ -24,15 +24,16 @@ struct table {
 struct node {
     char name[16];
     struct roster roster;
-    struct source *source; /* NULL unless the node runs */
+    struct source *source; /* The node's discovery source, or NULL unless the node runs. */
     struct node_table_round round;
     struct table *table;
-    uint64_t clock_ms;                   /* what its clock has in addition to `now_ms` */
-    uint64_t read_version, round_end_ms; /* of the running round; 0: there is none */
-    uint64_t ready_ms;                   /* when the source ceased to be pending */
+    uint64_t clock_ms; /* The offset of the node's clock from `now_ms`. */
+    /* The table version that the running round has read, and the time at which the round ends, or 0 if none runs. */
+    uint64_t read_version, round_end_ms;
+    uint64_t ready_ms; /* The time at which the source ceased to be pending. */
     int cookie;
     unsigned dials, dialled;
-    bool is_cut, was_alone; /* was_alone: it was ready with no link and no listed name */
+    bool is_cut, was_alone; /* `was_alone` is set if the node became ready with no link and no listed name. */
     struct net_dial_options last_options;
 };
 
@@ -188,7 +189,7 @@ static void pass(uint64_t ms)
                 step(n);
 }
 
-/* Returns how long a node that has just started is pending. */
+/* Waits until a node that has just started is no longer pending, and returns how long that took. */
 static uint64_t await_ready(const struct node *n)
 {
     const uint64_t began_ms = now_ms;
@@ -264,7 +265,7 @@ TEST(a_restart_waits_briefly_and_dials_no_dead_node)
 TEST(a_replacement_is_answered_while_the_link_to_its_predecessor_lasts)
 {
     start_cluster(2);
-    links[1][0] = false; /* node 0 does not notice the kill */
+    links[1][0] = false; /* Node 0 does not notice that node 1 is killed. */
     kill_node(1);
     start_at(1, &production, "10.0.0.2", 5001)->is_cut = true;
     await_ready(&nodes[1]);
@@ -314,7 +315,8 @@ TEST(the_rows_of_a_copy_are_never_dialled)
     start_cluster(3);
     copy = production;
     struct node *staging = start_at(3, &copy, "10.0.1.1", 5000);
-    for (int restores = 0; restores < 3; restores++) { /* also while the node runs, with rows that have changed */
+    /* The copy is refreshed with newer rows while the staging node runs. */
+    for (int restores = 0; restores < 3; restores++) {
         pass(NODE_TABLE_HEARTBEAT_MS + 2 * SECOND_MS);
         copy = production;
     }

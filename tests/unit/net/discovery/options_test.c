@@ -157,7 +157,7 @@ TEST(dns_options_are_validated)
             "dns_poll: poll_interval: expected 10 to 3600000 ms, got 3600001");
 }
 
-/* As libcluster has it. */
+/* The variable CLUSTER_DOMAIN sets the domain, as it does in libcluster. */
 TEST(the_cluster_domain_is_configurable)
 {
     static const char *const domains[][2] = {{"cluster.local", "game.prod.svc.cluster.local."},
@@ -174,7 +174,7 @@ TEST(the_cluster_domain_is_configurable)
     assert_int_equal(setenv("CLUSTER_DOMAIN", "a b", 1), 0);
     refused(&discovery_kubernetes_dns_srv, PODS("game", "game", "prod"),
             "kubernetes_dns_srv: CLUSTER_DOMAIN: expected a name in DNS such as cluster.local, got \"a b\"");
-    /* The setting comes before the variable. */
+    /* The setting takes precedence over the environment variable. */
     accepted(&discovery_kubernetes_dns_srv, PODS("game", "game", "prod.svc.corp.test"));
     dns_options_name(&(struct dns_options){.srv = true, .name = "game", .cluster = "prod.svc.corp.test"}, name);
     assert_string_equal(name, "game.prod.svc.corp.test.");

@@ -8,7 +8,7 @@
 #include "support/limits.h"
 #include "unit/net/discovery/world.h"
 
-/* The sources, after ROSTER_MEMORY. */
+/* The numbers of the test's sources, which follow ROSTER_MEMORY. */
 enum { GOSSIP = 1, CONFIGURED, PATIENT };
 enum { PER_SECOND = 10, START_MS = 100000, SECOND_MS = 1000, MINUTE_MS = 60000, DAY_MS = 86400000 };
 
@@ -58,7 +58,7 @@ static bool is_in_table(const char *name)
     return false;
 }
 
-/* Lists a name, and returns what that has done to the table. */
+/* Lists a name in the roster, and returns how that has changed the roster's table. */
 static enum roster_outcome list_until(size_t source, const char *name, uint64_t until_ms)
 {
     const struct roster_listing listing = {.source = source, .until_ms = until_ms, .is_alive = source == GOSSIP};
@@ -83,7 +83,7 @@ static const char *numbered(const char *prefix, unsigned number)
     return name;
 }
 
-/* Lets time pass, and returns the number of dials, which all fail at once. */
+/* Advances the clock by `ms`, and returns the number of dials in that time. Each dial fails at once. */
 static unsigned pass(uint64_t ms)
 {
     const unsigned before = world.all_seen;
@@ -102,7 +102,7 @@ static void link_and_end(const char *name, uint32_t creation, enum roster_end en
     roster_link_down(roster, name, creation, end, world.now_ms);
 }
 
-/* Waits for the next dial of a@h, and fails it. Returns whether that is to be logged. */
+/* Waits for the next dial of a@h, and makes it fail. Returns whether the roster wants the failure logged. */
 static bool fail_next(struct net_reason reason)
 {
     while (world_find(&world, "a@h")->state != ROSTER_DIALLING) {
@@ -129,7 +129,7 @@ static void check_back_off(size_t source, uint64_t longest_ms)
     for (uint64_t i = 0, delay_ms = 250; i < 40; i++, delay_ms = min_u64(2 * delay_ms, longest_ms)) {
         const uint64_t next_ms = roster->next_ms;
         assert_in_range(next_ms - world.now_ms, delay_ms * 3 / 4, delay_ms);
-        list(source, "a@h"); /* listing it again hurries nothing */
+        list(source, "a@h"); /* Listing the name again does not bring its next dial forward. */
         assert_int_equal(pass(next_ms - 1 - world.now_ms), 0);
         assert_int_equal(pass(1), 1);
     }
@@ -160,7 +160,7 @@ TEST(a_name_has_one_dial_at_a_time_and_a_slow_one_is_repeated_at_once)
     (void)roster_dial_failed(roster, "a@h", &(struct net_reason){.why = NET_TIMEOUT}, START_MS + 7000);
     roster_run(roster, START_MS + 7000);
     assert_int_equal(world.seen[0], 2);
-    roster_run(roster, roster->next_ms); /* the net has not answered at all */
+    roster_run(roster, roster->next_ms); /* The dial has had no result at all. */
     assert_int_equal(world.seen[0], 3);
 }
 
@@ -211,7 +211,7 @@ TEST(a_name_stays_until_its_last_listing_and_its_link_have_ended)
     assert_int_equal(pass(SECOND_MS), 0);
     assert_int_equal(roster->count, 0);
     assert_true(roster->next_ms == ROSTER_FOREVER);
-    list(GOSSIP, "a@h"); /* back again: as new */
+    list(GOSSIP, "a@h"); /* A name that returns is treated as new. */
     assert_int_equal(pass(0), 1);
 }
 
@@ -264,7 +264,7 @@ TEST(a_stopped_node_is_dialled_for_its_next_run_only)
     assert_int_equal(last_options.creation, 0);
     assert_int_equal(last_options.predecessor, 7);
     struct net_reason other_cookie = {.why = NET_HANDSHAKE, .mismatch = true, .wrong_cookie = true};
-    (void)fail_next(other_cookie); /* it may be corrected and restarted */
+    (void)fail_next(other_cookie); /* The node may be restarted with the right cookie, so the dials go on. */
     assert_in_range(pass(MINUTE_MS), 55, 82);
     other_cookie.serving_state = HANDSHAKE_ESTABLISHED;
     (void)fail_next(other_cookie);
@@ -315,7 +315,7 @@ TEST(an_intended_end_parts_two_nodes_until_they_are_linked_again)
     assert_int_equal(pass(DAY_MS), 0);
     roster_introduce(roster, "a@h", 7, world.now_ms);
     assert_int_equal(pass(MINUTE_MS), 0);
-    roster_introduce(roster, "a@h", 9, world.now_ms); /* its next run */
+    roster_introduce(roster, "a@h", 9, world.now_ms); /* A new creation means that the node has restarted. */
     assert_int_equal(pass(0), 1);
     assert_int_equal(last_options.creation, 9);
     link_and_end("a@h", 9, ROSTER_END_INTENDED);
@@ -334,7 +334,7 @@ TEST(a_source_dials_a_parted_node_after_its_interval)
 TEST(the_newest_remembered_and_parted_names_stay)
 {
     list(CONFIGURED, "a@h");
-    link_and_end("a@h", 7, ROSTER_END_LOST); /* listed names do not count */
+    link_and_end("a@h", 7, ROSTER_END_LOST); /* A listed name does not count towards the limits. */
     for (unsigned i = 0; i < ROSTER_REMEMBERED_MAX + 3; i++)
         link_and_end(numbered("lost", i), 7, ROSTER_END_LOST);
     for (unsigned i = 0; i < ROSTER_PARTED_MAX + 3; i++)
@@ -351,7 +351,7 @@ TEST(the_newest_remembered_and_parted_names_stay)
                          i >= ROSTER_PARTED_MAX + 3 - ROSTER_REMEMBERED_MAX);
 }
 
-/* As when a node with one seed joins a large cluster. */
+/* A peer introduces many nodes, as it does when a node with one seed joins a large cluster. */
 TEST(nodes_that_a_peer_still_has_displace_no_lost_node)
 {
     link_and_end("a@h", 7, ROSTER_END_LOST);
@@ -386,7 +386,7 @@ TEST(names_that_were_linked_come_first)
     list(GOSSIP, "a@h");
     assert_int_equal(pass(0), PER_SECOND);
     assert_int_equal(world.seen[0], 0);
-    world_connect(&world, "a@h"); /* it has dialled this node */
+    world_connect(&world, "a@h"); /* The node a@h has dialled this node. */
     world_connect(&world, NULL);
     assert_int_equal(pass(SECOND_MS), PER_SECOND);
     assert_int_equal(world.seen[0], 1);
@@ -423,7 +423,7 @@ TEST(a_full_table_counts_its_evictions)
     for (unsigned i = 0; i <= ROSTER_MAX; i++)
         list_until(GOSSIP, numbered("n", i), i < ROSTER_MAX ? ROSTER_FOREVER : START_MS + 1);
     assert_int_equal(times_reached_in(roster->options.limits, "discovered_names"), 1);
-    pass(SECOND_MS); /* removes the name that has expired */
+    pass(SECOND_MS); /* Removes the name that has expired. */
     assert_int_equal(list(GOSSIP, "more@h"), ROSTER_LISTED);
     assert_int_equal(times_reached_in(roster->options.limits, "discovered_names"), 1);
     record_recovery("discovered_names");
@@ -514,7 +514,8 @@ TEST(only_a_node_that_stays_down_ends_its_refusal)
         (void)fail_next(down);
     assert_in_range(world.now_ms - down_ms, 3000, 4000);
     (void)fail_next(refusal);
-    assert_true(a->refusal.why != NULL && !a->refusal.overrules); /* that cluster is younger than this node */
+    /* The refusing cluster is younger than this node, so it does not overrule it. */
+    assert_true(a->refusal.why != NULL && !a->refusal.overrules);
 }
 
 TEST(a_refusal_is_binding_only_if_the_node_may_have_the_same_cookie)
@@ -526,7 +527,7 @@ TEST(a_refusal_is_binding_only_if_the_node_may_have_the_same_cookie)
         {REFUSAL_NO_TLS, true, true},
         {REFUSAL_DIGEST, false, false},
         {REFUSAL_OWN_NAME_IN_USE, false, true},
-        {REFUSAL_NO_TLS, false, false}, /* this node has a certificate */
+        {REFUSAL_NO_TLS, false, false}, /* This node has a certificate. */
     };
     list(CONFIGURED, "a@h");
     const struct roster_peer *a = world_find(&world, "a@h");
@@ -549,7 +550,8 @@ TEST(repeated_failures_are_logged_once_a_minute)
     assert_in_range(lines, 10, 11);
     assert_true(fail_next(refusal));
     assert_false(fail_next(refusal));
-    assert_true(roster_dial_failed(roster, "a@h", &refusal, world.now_ms)); /* that of mesh_connect */
+    /* A failure of a dial that mesh_connect made is always logged. */
+    assert_true(roster_dial_failed(roster, "a@h", &refusal, world.now_ms));
     link_and_end("a@h", 7, ROSTER_END_INTENDED);
     assert_false(fail_next(down));
     roster_unlist(roster, CONFIGURED, 0, world.now_ms);
@@ -564,11 +566,11 @@ TEST(repeated_failures_are_logged_once_a_minute)
 
 enum { MODEL_NAMES = 6 };
 
-/* What the test itself knows about a name. */
+/* The test's own model of the state of one name. */
 struct model {
     bool is_linked, is_listed, is_remembered, is_parted;
-    uint64_t dial_ends_ms; /* 0: no dial is in flight */
-    uint64_t idle_ms;      /* since when the name has been wanted without a dial */
+    uint64_t dial_ends_ms; /* The time at which the current dial ends, or 0 if there is none. */
+    uint64_t idle_ms;      /* The time since which the name has been waiting for a dial. */
 };
 
 static struct model models[MODEL_NAMES];

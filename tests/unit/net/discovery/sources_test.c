@@ -29,11 +29,12 @@ struct run {
     const struct subject *subject;
     struct world world;
     struct source *source;
-    const char *const *alive; /* names of the nodes that can be found */
+    const char *const *alive; /* The names of the nodes that can be found. */
     size_t alive_count;
-    uint32_t interval_ms; /* of polls; 0: the default */
+    uint32_t interval_ms; /* The interval between polls, or 0 for the default. */
     uint64_t now_ms, heartbeat_ms;
-    uint64_t last_seen_ms, longest_gap_ms; /* of PEER */
+    /* The time of the last dial of PEER, and the longest gap between its dials. */
+    uint64_t last_seen_ms, longest_gap_ms;
     unsigned most_in_a_second, in_this_second;
     uint64_t second;
     unsigned sent;
@@ -42,9 +43,9 @@ struct run {
 struct subject {
     const char *name;
     struct source *(*make)(struct run *r, struct roster *roster);
-    void (*show)(struct run *r);                /* makes the live nodes send packets; NULL: they send none */
-    void (*answer)(struct run *r, size_t host); /* answers a query; NULL: the source makes none */
-    bool fixed;                                 /* the names are configured, so they never expire */
+    void (*show)(struct run *r);                /* Makes the live nodes send packets. It is NULL if they send none. */
+    void (*answer)(struct run *r, size_t host); /* Answers a query. It is NULL if the source makes none. */
+    bool fixed;                                 /* The names are configured, so they never expire. */
 };
 
 static struct source *make_gossip(struct run *r, struct roster *roster)
@@ -113,10 +114,10 @@ static void show_secret(struct run *r)
     send_heartbeats(r, "s3cret");
 }
 
-/* Answers as epmd, with the live nodes on this host. */
+/* Answers a query as epmd would, with the live nodes on this host. */
 static void epmd_answers(struct run *r, size_t host)
 {
-    static char reply[MANY * 64]; /* starts with four bytes for the port, which nobody reads */
+    static char reply[MANY * 64]; /* The reply starts with four bytes for the port, which are not read. */
     const char *text = epmd_poll_host(r->source, host);
     size_t len = 4;
     for (size_t i = 0; i < r->alive_count; i++) {
@@ -128,7 +129,7 @@ static void epmd_answers(struct run *r, size_t host)
     epmd_poll_answer(r->source, host, (mesh_bytes){reply, len}, r->now_ms);
 }
 
-/* Answers as DNS, with the live nodes. If there are two record types, the first has no records. */
+/* Answers a query as DNS would, with the live nodes. If there are two record types, the first has no records. */
 static void dns_answers(struct run *r, size_t question)
 {
     static char hosts[MANY * 64];
@@ -392,7 +393,7 @@ static void a_flood_of_forged_names_is_bounded_and_blocks_no_real_node(void **st
     assert_in_range(r.most_in_a_second, 1, 2 * ROSTER_PER_SECOND);
     pass(&r, DEFAULT_DISCOVERY_MS);
     assert_true(r.world.seen[0] >= 1);
-    assert_true(admitted > ROSTER_MAX + 20000); /* by evicting others */
+    assert_true(admitted > ROSTER_MAX + 20000); /* The names beyond the limit were admitted by evicting others. */
     gossip_codec_fini(&codec);
     end(&r);
 }
@@ -421,7 +422,7 @@ static void invalid_epmd_replies_are_ignored(void **state)
     struct source_action action;
     begin(&r, &subjects[3], NULL, 0);
     assert_true(source_next(r.source, r.now_ms, &action));
-    assert_false(source_next(r.source, r.now_ms, &action)); /* no second query while one is pending */
+    assert_false(source_next(r.source, r.now_ms, &action)); /* No second query is made while one is pending. */
     assert_true(source_next_ms(r.source) == ROSTER_FOREVER);
     assert_true(r.source->status.is_pending);
     static const char reply[] = "\0\0\x11\x11name good at port 1\nname b d at port 1\nnonsense\n";
@@ -479,7 +480,7 @@ static void names_outlive_all_failures_of_dns(void **state)
     begin(&r, &subjects[6], peer_alive, 1);
     pass(&r, 0);
     world_forget(&r.world);
-    unsigned queries[2] = {0, 0}; /* failed, and incomplete */
+    unsigned queries[2] = {0, 0}; /* The numbers of failed and of incomplete queries. */
     for (uint64_t end_ms = r.now_ms + 60 * MINUTE_MS; r.now_ms < end_ms; r.now_ms = next_ms_of(&r)) {
         while (source_next(r.source, r.now_ms, &action)) {
             queries[r.now_ms % 2]++;
@@ -494,13 +495,13 @@ static void names_outlive_all_failures_of_dns(void **state)
     assert_true(r.world.seen[0] > 60 * MINUTE_MS / SECOND_MS);
     assert_in_range(queries[0], 100, 1000);
     assert_in_range(queries[1], 100, 1000);
-    pass(&r, DEFAULT_DISCOVERY_MS + SECOND_MS); /* a complete answer that lists only PEER */
+    pass(&r, DEFAULT_DISCOVERY_MS + SECOND_MS); /* The source now gets a complete answer that lists only PEER. */
     assert_int_equal(r.world.gone[0], 0);
     assert_int_equal(r.world.all_gone, 1);
     end(&r);
 }
 
-/* This holds for any interval. The node is in doubt only if the failure is inconclusive. */
+/* The retry does not depend on the polling interval. The node is in doubt only if the failure is inconclusive. */
 static void a_failed_poll_is_repeated_within_a_second(void **state)
 {
     static const enum dial_verdict verdicts[] = {DIAL_NO_HOST, DIAL_DOWN, DIAL_SILENT, DIAL_UNASKED};
@@ -536,7 +537,7 @@ static void an_empty_answer_is_checked_again_soon(void **state)
     pass(&r, 10 * MINUTE_MS);
     assert_in_range(r.sent, 15, 25);
     assert_int_equal(r.source->status.empty_ms, start_ms);
-    r.alive = &peer_alive[1]; /* only this node, as in a cluster of one */
+    r.alive = &peer_alive[1]; /* DNS lists only this node, as in a cluster of one. */
     r.alive_count = 1;
     pass(&r, MINUTE_MS);
     assert_int_equal(r.source->status.empty_ms, 0);
@@ -556,11 +557,13 @@ static void gossip_is_eager_at_the_start_after_a_failure_and_towards_a_twin(void
         assert_true(source_next_ms(r.source) <= r.now_ms + SECOND_MS);
         pass(&r, SECOND_MS);
     }
-    gossip_note_twin(r.source, "10.0.0.3", r.now_ms); /* even a loopback name, if the node listens beyond loopback */
+    /* A twin is another node with this node's name. Even one with a loopback name is noted, if the node listens beyond
+     * loopback. */
+    gossip_note_twin(r.source, "10.0.0.3", r.now_ms);
     assert_int_equal(source_next_ms(r.source), r.now_ms);
     assert_string_equal(r.source->status.twin, "10.0.0.3");
     r.sent = 0;
-    for (int i = 0; i < 600; i++) { /* two twins must not answer each other for ever */
+    for (int i = 0; i < 600; i++) { /* Two twins must not answer each other for ever. */
         gossip_note_twin(r.source, "10.0.0.3", r.now_ms);
         pass(&r, 100);
     }
@@ -568,7 +571,7 @@ static void gossip_is_eager_at_the_start_after_a_failure_and_towards_a_twin(void
     end(&r);
 }
 
-/* The addresses of one family are removed, and those of the other stay. */
+/* An answer removes the addresses of its own family, IPv4 or IPv6, and leaves those of the other. */
 static void an_answer_affects_only_its_record_type(void **state)
 {
     (void)state;
@@ -589,7 +592,7 @@ static void an_answer_affects_only_its_record_type(void **state)
     end(&r);
 }
 
-/* One target is a dot, and the other is too long. */
+/* One SRV target is only a dot, and the other is too long. */
 static void invalid_dns_records_are_ignored(void **state)
 {
     (void)state;
