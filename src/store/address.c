@@ -20,7 +20,8 @@
 
 /* ---- Secrets ---- */
 
-/* Matches parts of keywords, so that it finds sslpassword and scram_client_key, and misspelt or encoded ones too. */
+/* Whether a keyword names a secret. It matches parts of keywords, so that it finds sslpassword and scram_client_key,
+ * and misspelt or encoded keywords too. */
 static bool address_is_secret_keyword(const char *keyword, size_t len)
 {
     static const char *const parts[] = {"pas", "pwd", "secret", "_key", "%"};
@@ -62,7 +63,8 @@ static int address_put_pair(mesh_buf *shown, const char *keyword, const char *va
     return address_put(shown, keyword, secret ? value : end, secret ? ADDRESS_HIDDEN : "");
 }
 
-/* The password may be unescaped, so it extends to the last "@". If that is among the options, the rest goes too. */
+/* Appends a URL with its secrets hidden. The password may be unescaped, so it counts as extending to the last "@". If
+ * that "@" is among the options, the whole rest of the URL is hidden. */
 static int address_show_url(const char *where, mesh_buf *shown)
 {
     const char *colon = strchr(strstr(where, "://") + 3, ':'), *last = strrchr(where, '@'), *at = where;
@@ -99,7 +101,7 @@ static int address_show_keywords(const char *at, mesh_buf *shown)
     while (rc == MESH_OK && *at != '\0') {
         const char *keyword = at + strspn(at, ADDRESS_BLANKS), *value = keyword + strspn(keyword, ADDRESS_WORD);
         value += strspn(value, ADDRESS_BLANKS);
-        if (*value != '=') /* perhaps the rest of a password that lacks its quotes */
+        if (*value != '=') /* This may be the rest of a password that lacks its quotes, so it is hidden. */
             return address_put(shown, at, keyword, *keyword != '\0' ? ADDRESS_HIDDEN : "");
         value += 1 + strspn(value + 1, ADDRESS_BLANKS);
         rc = address_put(shown, at, keyword, "");
@@ -153,7 +155,8 @@ static int address_check_file_store(const char *where, store_reason *why)
     return MESH_OK;
 }
 
-/* libpq does without most of these files, depending on the server and sslmode, so a missing one is only a warning. */
+/* Checks that the files named in a database's address are readable. Depending on the server and sslmode, libpq can do
+ * without most of them, so a missing one is only a warning. */
 static int address_check_database(const char *where, mesh_reason *why)
 {
     static const char *const keywords[] = {"sslrootcert", "sslcert", "sslkey", "sslcrl", "passfile"};

@@ -12,8 +12,8 @@
 /* Whether a part of an address may contain a secret with its keyword, as in "password=". */
 bool address_mentions_secret(const char *text);
 
-/* Validates an address without opening it, and appends it to `shown` with its secrets replaced. libpq's verdict counts
- * if libpq is installed. Errors: MESH_EINVAL, which fills why, and MESH_ENOMEM. */
+/* Validates an address without opening it, and appends it to `shown` with its secrets replaced. If libpq is installed,
+ * it must accept a database's address too. Errors: MESH_EINVAL, which fills why, and MESH_ENOMEM. */
 int address_check(const char *where, mesh_buf *shown, mesh_reason *why);
 
 /* Checks the files of a store without opening it. Errors: MESH_EINVAL, which fills why. After MESH_OK, why has a

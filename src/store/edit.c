@@ -18,7 +18,7 @@ struct store_collector {
     int error;
 };
 
-/* A row's bytes are one allocation, which begins with its name. */
+/* Copies a loaded row, if the edit needs its part. The row's bytes are one allocation, which begins with its name. */
 static void store_edit_on_row(void *context, const struct store_row *row)
 {
     struct store_collector *t = context;
@@ -70,7 +70,7 @@ int store_edit(struct store *store, const struct store_edit_plan *edit)
  * The caller's thread submits and waits, and a thread of the store ends the wait. */
 
 struct awaited_save {
-    struct store_watched_save watched; /* first */
+    struct store_watched_save watched; /* must be the first member */
     struct completion ended;
     struct store *store;
     bool is_watched;
@@ -129,7 +129,7 @@ void awaited_save_submit(struct awaited_save *s, bool is_watched, void (*on_end)
     s->is_watched = is_watched;
     s->on_end = on_end;
     s->context = context;
-    completion_hold(&s->ended); /* for the store, which keeps the save after a stall */
+    completion_hold(&s->ended); /* a reference for the store, which keeps the save even after a stall */
     if (!is_watched) {
         store_put(s->store, &s->watched.save);
     } else if (!store_put_watched(s->store, &s->watched)) {

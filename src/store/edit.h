@@ -7,32 +7,36 @@
 
 enum { STORE_EDIT_TRIES = 64 };
 
-/* What one try has loaded. */
+/* The data that one try of an edit has loaded. */
 struct store_try {
     struct store *store;
-    struct store_row *rows; /* those of the edit's parts */
+    struct store_row *rows; /* the loaded rows of the edit's parts */
     uint32_t count;
     bool has_state;
-    struct store_save save; /* names the process, expects the loaded version, and has the next one; without rows */
-    uint64_t until_ns;      /* of the edit */
+    /* A save without rows, for `change` to complete. It names the process, expects the loaded version, and has the next
+     * version. */
+    struct store_save save;
+    uint64_t until_ns; /* the deadline of the edit */
 };
 
-/* Saves a change, if there is one, and waits for it in the way that suits its thread. Returns the outcome. */
+/* Computes a change from the loaded rows. If there is one, it saves it, and waits for the save in the way that suits
+ * its thread. Returns the outcome. */
 typedef int (*store_change_fn)(void *context, const struct store_try *loaded);
 
 struct store_edit_plan {
     struct store_id of;
     uint32_t parts; /* a bit for each enum store_part whose rows `change` needs */
-    /* Like store_read_now, which is the default. */
+    /* Loads the process like store_read_now, which is the default. */
     int (*load)(struct store *store, struct store_read *read);
     store_change_fn change;
     void *context;
-    uint32_t tries;            /* 0: STORE_EDIT_TRIES */
-    uint64_t until_ns;         /* of clock_now_ns: no further try begins afterwards. 0: only `tries` applies */
-    struct retry_policy pause; /* between two tries; it blocks the thread. Zeroed: none */
+    uint32_t tries;    /* the most tries; 0 means STORE_EDIT_TRIES */
+    uint64_t until_ns; /* No further try begins after this time of clock_now_ns. With 0, only `tries` applies. */
+    struct retry_policy pause; /* the pause between two tries, which blocks the thread; zeroed for none */
 };
 
-/* Returns MESH_ENOMEM, or the result of the last `load` or `change`. MESH_ENOTSAVED: every try has met a conflict. */
+/* Runs an edit. Returns MESH_ENOMEM, or the result of the last `load` or `change`. MESH_ENOTSAVED means that every try
+ * has met a conflict. */
 int store_edit(struct store *store, const struct store_edit_plan *edit);
 
 /* A save that its caller waits for, and may abandon. It is a copy, so that it can outlive the caller's data. */
@@ -46,8 +50,8 @@ struct awaited_save *awaited_save_create(struct store *store, const struct store
  * any thread, when awaited_save_wait no longer blocks. */
 void awaited_save_submit(struct awaited_save *s, bool is_watched, void (*on_end)(void *context), void *context);
 
-/* Returns the outcome of the save, and releases s. MESH_ETIMEOUT: until_ns has passed, or the store is stalled. The
- * save may then still be committed. */
+/* Returns the outcome of the save, and releases s. MESH_ETIMEOUT means that until_ns has passed, or the store is
+ * stalled. The save may then still be committed. */
 int awaited_save_wait(struct awaited_save *s, uint64_t until_ns);
 
 #endif

@@ -26,7 +26,8 @@ static inline bool store_is_state(const struct store_row *row)
  * so no second index must be built in existing stores or maintained by commits. The front end hides this from users. */
 #define STORE_DUE_PARKED ((uint64_t)INT64_MAX)
 
-/* The beacon of an `.awake` process is stored in the same way. */
+/* Whether the rows of a part get STORE_DUE_PARKED. Besides dead letters, that holds for the beacon of an `.awake`
+ * process. */
 static inline bool store_parks_part(uint8_t part)
 {
     return part == STORE_DEAD_LETTER || part == STORE_AWAKE;
@@ -66,7 +67,7 @@ static inline void store_measure_row(void *context, const struct store_row *row)
     size->bytes += row->name.len + row->value.len;
 }
 
-/* The marks and keys that a load has delivered. */
+/* Counts the marks and idempotency keys that a load has delivered. */
 struct store_loaded {
     uint32_t marks_max; /* constant */
     uint32_t marks, keys;
@@ -79,7 +80,7 @@ static inline uint32_t store_marks_max(const struct store_read *load)
     return load->marks_max != 0 ? load->marks_max : STORE_MARKS_LOADED;
 }
 
-/* Counts a row, and returns whether the load delivers it. If not, it can omit the rest of that part too. */
+/* Counts a row, and returns whether the load delivers it. If not, the load can omit the rest of that part too. */
 bool store_admit_row(struct store_loaded *loaded, const struct store_row *row);
 
 void store_deliver_generation(uint64_t generation, store_row_fn row, void *context);
@@ -87,7 +88,7 @@ void store_deliver_generation(uint64_t generation, store_row_fn row, void *conte
 /* Delivers the pseudo-rows for the parts that the load has cut short. */
 void store_report_omitted(const struct store_loaded *loaded, store_row_fn row, void *context);
 
-/* store_explain for an address or a path that cannot be used. Returns MESH_EINVAL. */
+/* Like store_explain, for an address or a path that cannot be used. Returns MESH_EINVAL. */
 #define store_refuse(why, ...) (store_explain(why, __VA_ARGS__), MESH_EINVAL)
 
 /* A store_row_fn that passes a stored row to a struct store_read. */
@@ -99,7 +100,7 @@ struct store_due_query {
     const uint64_t *shards;
     uint64_t until_ms;
     const struct store_due *after;
-    uint32_t limit; /* of processes */
+    uint32_t limit; /* the most processes to list */
     bool posts;     /* match only STORE_POST rows */
 };
 
@@ -122,7 +123,8 @@ struct store_ids_query {
     uint32_t limit;
 };
 
-/* A part of a listing of rows. Its times are stored ones, and the bounds are inclusive. */
+/* One range of a listing of rows. Its times are the stored ones (see STORE_DUE_PARKED), and both bounds are
+ * inclusive. */
 struct store_range {
     struct store_id like; /* has a capability; module and id as in struct store_rows_query */
     uint8_t part;
@@ -141,14 +143,14 @@ struct store_info {
     const char *warning;    /* why the server's settings can lose acknowledged saves, valid until close; default: "" */
     uint32_t upgraded_from; /* the format of a file store that this open has upgraded; default: 0 */
     const char *no_tables;  /* see store_lacks_tables; valid until close; default: NULL */
-    bool reads_tables;      /* even with no_tables; default: false */
+    bool reads_tables;      /* tables can be read even if no_tables is set; default: false */
     bool is_exposed;        /* the open could not close its files to other users; default: false */
     bool left_open;         /* the previous user did not close the store; default: false */
 };
 
 struct store_engine {
-    bool shared;      /* other nodes may write to it */
-    bool is_database; /* it outlives the programs that use it, and cannot tell whether they closed it */
+    bool shared;      /* other nodes may write to the store */
+    bool is_database; /* the store outlives the programs that use it, and cannot tell whether they closed it */
 
     int (*open)(const char *where, void **context, store_reason *why);
     /* Optional: like open, but returns MESH_EINVAL instead of creating the store. */
@@ -234,7 +236,8 @@ struct store_engine {
 
 extern const struct store_engine file_engine, postgres_engine;
 
-/* Runs a read with the single operations of an engine. Of several names, it looks up only the first. */
+/* Runs a read with an engine's operations for single reads (`load`, `find` and so on). Of several names, it looks up
+ * only the first. */
 int store_read_singly(const struct store_engine *engine, void *context, struct store_read *read, store_reason *why);
 
 /* Hooks for an engine. They are thread-safe. Those that log must not be called with a lock of the engine held. */
@@ -245,14 +248,15 @@ bool store_ends_wait(const struct store *store, uint64_t now_ns);
 /* An engine that waits calls store_ends_wait at this interval. */
 enum { STORE_GIVE_UP_POLL_MS = 100 };
 
-/* Bracket a part of `commit` that cannot be interrupted, such as a sync, and that does not access the batch. A stop may
- * complete and free the saves meanwhile. store_reclaim_batch then returns false, and `commit` must return an error
- * without accessing them. */
+/* These two enclose a part of `commit` that cannot be interrupted, such as a sync, and that does not access the batch.
+ * A stop may complete and free the saves meanwhile. store_reclaim_batch then returns false, and `commit` must return an
+ * error without accessing them. */
 void store_release_batch(struct store *store);
 bool store_reclaim_batch(struct store *store);
 
-/* In `commit`: returns about the bytes to which commits like this one are limited, so that other capabilities wait
- * little, or UINT64_MAX. Work that the engine saves up over many commits should then be done in small pieces too. */
+/* Called in `commit`. Returns the approximate size to which commits like this one are limited so that other
+ * capabilities wait little, or UINT64_MAX if there is no limit. With a limit, work that the engine saves up over many
+ * commits should be done in small pieces too. */
 uint64_t store_quantum_bytes(const struct store *store);
 
 /* Whether a node is stopping or the store is closing, so that a save that fails now is lost. */
@@ -268,7 +272,7 @@ void store_note_common_failure(struct store *store);
 struct logger *store_log_begin(struct store *store);
 void store_log_end(struct store *store);
 
-/* log_write to that logger, if there is one. The store may be NULL. */
+/* Calls log_write with that logger, if there is one. The store may be NULL. */
 #define store_log(from, level, message, ...)                                                                           \
     do {                                                                                                               \
         struct store *store_logged = (from);                                                                           \
@@ -288,15 +292,15 @@ void store_count_setback(struct store *store);
 /* Like store_count_reconnect, and also counts in store_replacements. */
 void store_count_replacement(struct store *store);
 
-/* Bracket file writes by the calling thread and the threads it starts. They block SIGXFSZ, so that exceeding `ulimit
- * -f` is an error like a full disk and does not kill the program. */
+/* These two enclose file writes by the calling thread and the threads it starts. They block SIGXFSZ, so that exceeding
+ * `ulimit -f` is an error like a full disk and does not kill the program. */
 void store_block_sigxfsz(sigset_t *before);
 void store_restore_sigxfsz(const sigset_t *before);
 
 /* Returns a random number, or the time if the system has none. */
 uint64_t store_unique_number(void);
 
-/* store_open with a given engine. */
+/* Like store_open, with a given engine. */
 int store_open_as(const struct store_engine *engine, const char *where, struct store **result, mesh_reason *why);
 
 #endif

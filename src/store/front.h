@@ -34,29 +34,31 @@ struct store_query {
 /* The deadline of stopping nodes. Engines read the atomic fields without the lock; they order no other data. */
 struct store_stop {
     _Atomic uint64_t give_up_ns;   /* queries then fail, and saves without an outcome get MESH_ELOST */
-    _Atomic uint64_t began_ns;     /* of the latest stop; 0: no node is stopping */
-    _Atomic uint64_t patience_ns;  /* of the latest stop, also after its end */
+    _Atomic uint64_t began_ns;     /* when the latest stop began; 0 if no node is stopping */
+    _Atomic uint64_t patience_ns;  /* the latest stop's time budget (store_stop.c), which is kept after it ends */
     _Atomic bool is_final;         /* the store is being flushed for its close */
-    unsigned nodes;                /* that are stopping */
+    unsigned nodes;                /* the number of nodes that are stopping */
     uint64_t flush_ns;             /* the deadline of store_flush, or UINT64_MAX */
     uint64_t spent_ns, counted_ns; /* the total time of the latest stop's failures and stalls, up to counted_ns */
-    uint64_t expired_ns;           /* when that reached the patience; 0: it has not, or no node is stopping */
+    uint64_t expired_ns;           /* when spent_ns reached the patience; 0 if it has not, or no node is stopping */
 };
 
-enum { STORE_READERS = 6 }; /* threads; fewer than the connections of a database, which listings need too */
-enum { STORE_READ_QUEUES = 2 * STORE_READ_KINDS }; /* by kind; the second half is for minor reads */
+/* The number of reader threads. It is below that of a database's connections, which listings need too. */
+enum { STORE_READERS = 6 };
+/* One queue for each kind of read, and a second for its minor reads (reads.h). */
+enum { STORE_READ_QUEUES = 2 * STORE_READ_KINDS };
 
-/* Guarded by the store's lock, except `threads`. */
+/* The queued reads of a database (store_reads.c). The store's lock guards all fields except `threads`. */
 struct store_reads {
     struct store_read_queue {
         struct fair_queue waiting;
-        unsigned readers; /* that have a batch from it */
-        uint32_t limit;   /* of its next batch; 0: the initial one */
+        unsigned readers; /* the number of readers that have a batch from this queue */
+        uint32_t limit;   /* the size limit of its next batch; 0 for the initial limit */
     } queues[STORE_READ_QUEUES];
     uint64_t minor_until_ns; /* until then, the other reads leave one reader to the minor ones */
     unsigned turn;           /* selects the queue that is tried first */
-    unsigned completing;     /* readers that are calling `done` */
-    unsigned jobs;           /* simulation: readers that are running or scheduled */
+    unsigned completing;     /* the number of readers that are calling `done` */
+    unsigned jobs;           /* in a simulation, the number of readers that are running or scheduled */
     pthread_cond_t work;     /* signaled when a queue needs a reader, and on closing */
     struct threads threads;
 };
@@ -154,10 +156,12 @@ struct store {
     _Atomic bool was_used;        /* the store has been given a process since it was opened; relaxed */
     _Atomic bool list_failed;     /* the last due listing failed, so retries are not logged; relaxed */
 
-    /* Counts store_note_progress; relaxed. A merge writes it for each row, and each durable step reads the above. */
+    /* Counts the calls of store_note_progress; relaxed. It begins a new cache line, because a merge writes it for each
+     * row, and each durable step reads the fields above. */
     _Alignas(64) _Atomic uint64_t progress;
 
-    /* A save of the system rows, or of the nodes' rows, is in flight. Each has only one. Sequentially consistent. */
+    /* Set while a save of the system rows, or of the nodes' rows, is in flight. Each may have only one at a time. The
+     * accesses are sequentially consistent. */
     _Atomic bool saves_system_rows, saves_node_rows;
 
     /* Set by store_give_up under the lock. Engines poll them, relaxed: they order no other data. */
@@ -187,7 +191,7 @@ struct store {
     struct store_users users;
     struct store_health health; /* `waiting` lacks the saves in subqueues, but is 0 only if no save waits */
 
-    /* The close. */
+    /* The state of the store's close. */
     bool closing;       /* store_close has begun, so the threads end when their work is done */
     bool closed;        /* the store thread has closed the engine */
     bool is_incomplete; /* a file store's close has left commits outside its main file; set before `closed` */
@@ -212,7 +216,7 @@ uint64_t store_close_subqueues(struct store *store);
 /* Takes all saves out of the queue without visiting them, and counts them as in flight. The lock must be held. */
 struct store_save *store_take_queue(struct store *store);
 
-/* The same for the matching saves. */
+/* Like store_take_queue, for the saves that match. */
 struct store_save *store_take_queued(struct store *store, store_save_filter matches, const void *context);
 
 /* Fails the watched saves that are queued, and notifies the others. */
@@ -234,8 +238,8 @@ void store_abandon_commit(struct store *store);
 
 /* ---- store_queries.c ---- */
 
-/* Runs one query for the first *count reads, which are of one kind. If query->error is MESH_OK, *count is the number
- * that it has served. A read whose kind has changed must run again. */
+/* Runs one query for the first *count reads, which are of one kind. If query->error is MESH_OK, *count is the number of
+ * reads that the query has served. A read whose kind has changed must run again. */
 void store_query_reads(struct store *store, struct store_read *const *reads, uint32_t *count,
                        struct store_query *query);
 
@@ -247,12 +251,13 @@ void store_report_read(struct store *store, struct store_read *read, const struc
 /* Starts the readers, if the engine needs them. They end when the store is closing. */
 int store_start_readers(struct store *store);
 
-/* Part of store_check. The lock must be held. */
+/* Checks the invariants of the read queues for store_check. The lock must be held. */
 const char *store_check_reads(const struct store *store);
 
 /* ---- store_health.c ---- */
 
-/* The monitor thread, and one of its turns. A simulation has no thread, and takes a turn after each failed commit. */
+/* store_monitor is the monitor thread, and store_inspect one of its turns. A simulation has no such thread, and calls
+ * store_inspect after each failed commit. */
 void store_monitor(void *arg);
 void store_inspect(struct store *store);
 
@@ -295,14 +300,15 @@ void store_update_deadline(struct store *store);
  * must be held. */
 void store_spend_patience(struct store *store, uint64_t now_ns);
 
-/* Returns what the latest stop has not spent. The lock must be held. */
+/* Returns the part of its patience that the latest stop has not spent. The lock must be held. */
 uint64_t store_remaining_patience_ns(const struct store *store);
 
-/* Bracket a query, and set its error. False: a stop refuses it, so it must not run and needs no end. */
+/* These two enclose a query, and set its error. If store_begin_query returns false, a stop has refused the query, which
+ * must then neither run nor be ended. */
 bool store_begin_query(struct store *store, struct store_query *query);
 void store_end_query(struct store *store, struct store_query *query, int error);
 
-/* store_open or store_open_existing for a file, with the cause of a failure. */
+/* Like store_open or store_open_existing, for a file store. `why` also gets the cause of a failure. */
 int store_open_file(const char *where, bool existing, struct store **store, store_reason *why);
 
 #endif

@@ -39,7 +39,7 @@ void store_lanes_fini(struct store_lanes *lanes)
         free(lane);
 }
 
-/* Returns NULL at the limit, or if out of memory. */
+/* Creates the lane of a capability. Returns NULL if there are STORE_LANES_MAX already, or if memory runs out. */
 static struct store_lane *store_lanes_create(struct store_lanes *lanes, mesh_bytes capability, uint64_t hash)
 {
     struct store_lane *lane = lanes->by_name.count < STORE_LANES_MAX ? malloc(sizeof *lane + capability.len) : NULL;
@@ -55,7 +55,8 @@ static struct store_lane *store_lanes_create(struct store_lanes *lanes, mesh_byt
     return lane;
 }
 
-/* The hash needs no secret key, since the program names its capabilities, and their number is limited. */
+/* Returns the lane for a capability, and creates it if necessary. The hash needs no secret key, since the program names
+ * its capabilities, and their number is limited. */
 static struct store_lane *store_lanes_find(struct store_lanes *lanes, mesh_bytes capability)
 {
     struct store_lane *newest =
@@ -106,7 +107,8 @@ static uint32_t store_measure_save(const struct store_save *save)
     return (uint32_t)min_u64(bytes, UINT32_MAX);
 }
 
-/* Appends the first saves of a list, as long as they share the memory of the capability's name. Returns the others. */
+/* Appends to a lane the leading saves of a list that point to the same capability name. Returns the rest of the
+ * list. */
 static struct store_save *store_lanes_append(struct store_lanes *lanes, struct store_lane *lane,
                                              struct store_save *save)
 {
@@ -115,7 +117,7 @@ static struct store_save *store_lanes_append(struct store_lanes *lanes, struct s
     uint64_t count = 0, bytes = 0;
     *last = save;
     do {
-        path_fetch_lines(save, 6); /* written by another core; the state usually follows it */
+        path_fetch_lines(save, 6); /* another core has written the save, and its state usually follows it */
         __builtin_prefetch(save->of.id.data);
         bytes += save->bytes = store_measure_save(save);
         count++;
@@ -213,7 +215,7 @@ uint64_t store_lanes_oldest_ns(const struct store_lanes *lanes)
 
 /* ---- Turns ---- */
 
-/* A turn while it is put together. */
+/* A turn whose saves are being chosen. */
 struct store_choice {
     struct store_turn_limits limits;
     uint64_t quantum, now_ns;
@@ -251,8 +253,8 @@ static void store_lanes_age_loads(struct store_lanes *lanes)
     lanes->top_load /= 2;
 }
 
-/* Returns the largest turn of another lane that this one can afford to wait for. With twice its demand, both turns
- * together take at most three times as long as its own. */
+/* Returns the largest turn of another lane that this one can afford to wait for. If that turn has twice this lane's
+ * demand, both turns together take at most three times as long as its own. */
 static uint64_t store_lane_tolerance(const struct store_lanes *lanes, const struct store_lane *lane)
 {
     const uint64_t load = store_lane_load(lanes, lane);
@@ -274,7 +276,8 @@ static uint64_t store_lanes_quantum(const struct store_lanes *lanes, uint64_t no
     return max_u64(least, lanes->budget);
 }
 
-/* A lane that has used no more than the average may always go on, however little room the others have left. */
+/* Whether a lane has used up its share of the engine's room. One that has used no more than the average may always go
+ * on, however little room the others have left. */
 static bool store_lane_exceeds_share(const struct store_lanes *lanes, const struct store_lane *lane,
                                      const struct store_choice *choice)
 {
@@ -337,7 +340,7 @@ static void store_lanes_choose_light(struct store_lanes *lanes, struct store_cho
 }
 
 /* Returns the heavy lane whose turn it is, or NULL. A lane stays in front after its turn, so it falls behind those that
- * arrive meanwhile. The rounds are no more than the quanta in a past turn. */
+ * arrive meanwhile. The loop takes at most as many rounds as there were quanta in a past turn. */
 static struct store_lane *store_lanes_next_heavy(struct store_lanes *lanes, const struct store_choice *choice)
 {
     struct list heavy;
@@ -410,9 +413,10 @@ struct store_save *store_lanes_begin_turn(struct store_lanes *lanes, const struc
     return choice.first;
 }
 
-/* Both estimates move in steps of a sixteenth, so each settles where half of the turns are slower, and a single slow
- * commit changes little. Only a series of very slow turns cuts the budget faster, since a busy machine has many such
- * turns of any size. Only turns far below the budget count as small, or each estimate would raise the other. */
+/* Updates two estimates: the time of a small turn, and the budget. Both move in steps of a sixteenth, so each settles
+ * where half of the turns are slower, and a single slow commit changes little. Only a series of very slow turns cuts
+ * the budget faster, since a busy machine has many such turns of any size. Only turns far below the budget count as
+ * small, or each estimate would raise the other. */
 void store_lanes_end_turn(struct store_lanes *lanes, uint64_t now_ns)
 {
     const struct store_turn *turn = &lanes->turn;

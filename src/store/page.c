@@ -66,7 +66,7 @@ static int store_page_fill_capability(const struct store_engine *engine, void *c
 /* The capabilities that a listing has yet to visit. */
 struct store_page_names {
     const struct store_entry *after;
-    mesh_bytes *all; /* owned */
+    mesh_bytes *all; /* the names; owned */
     size_t count, capacity;
 };
 

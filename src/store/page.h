@@ -14,12 +14,13 @@
 
 enum {
     STORE_PAGE_ROWS = 1000,
-    STORE_PAGE_BYTES = 4 << 20, /* a page ends with the value that reaches this */
+    STORE_PAGE_BYTES = 4 << 20, /* a page ends with the value that makes it reach this size */
 };
 
 struct store_entry {
     struct store_id of;
-    struct store_row row; /* value.data NULL: it was deleted during the listing, and only serves as `after` */
+    /* If value.data is NULL, the row was deleted during the listing, and the entry serves only as `after`. */
+    struct store_row row;
 };
 
 /* qsort's comparison for the entries of one capability, in the order of a listing. */
@@ -33,9 +34,9 @@ static inline int store_compare_entries(const void *one, const void *other)
 }
 
 struct store_rows_query {
-    struct store_id like;            /* the required capability, module and id; data NULL: any */
-    uint8_t part;                    /* enum store_part */
-    uint64_t until_ms;               /* rows that are due by then; and all dead letters that are not due */
+    struct store_id like; /* the required capability, module and id; data NULL: any */
+    uint8_t part;         /* enum store_part */
+    uint64_t until_ms;    /* list the rows that are due by this time, and all dead letters that are not due */
     const struct store_entry *after; /* the last entry of the previous page, whose value is not read; or NULL */
     uint32_t limit;                  /* 1 to STORE_PAGE_ROWS */
 };
@@ -44,7 +45,7 @@ struct store_rows_query {
 struct store_page {
     struct store_entry *entries;
     uint32_t count, limit;
-    size_t bytes; /* of the values */
+    size_t bytes; /* the total size of the values */
     bool failed;  /* out of memory */
 };
 

@@ -1,4 +1,4 @@
-/* Reads of one process, as values that a database can queue and serve in batches.
+/* A struct store_read describes a read of one process, so that a database can queue reads and serve them in batches.
  *
  * A query costs a database a round trip and more work than its rows do. So the reads of one kind that wait share one
  * query, on one of a few threads of the store, and their callers need no thread. The caller bounds their number. */
@@ -13,7 +13,7 @@ enum store_read_kind {
     STORE_READ_NAMED,   /* store_find, for one or more names */
     STORE_READ_TABLE,   /* store_read_table */
     STORE_READ_COUNT,   /* store_count_table */
-    STORE_READ_LARGE,   /* private: an engine turns a load into this if it needs a query of its own */
+    STORE_READ_LARGE,   /* private; an engine changes a load to this kind if it needs a query of its own */
     STORE_READ_KINDS
 };
 
@@ -23,7 +23,7 @@ struct store_named_query {
     uint32_t count; /* at least 1 */
 };
 
-/* Zero the fields that do not apply. */
+/* A read and its results. Zero the fields that do not apply. */
 struct store_read {
     enum store_read_kind kind;
     const struct store_id *of;
@@ -32,21 +32,23 @@ struct store_read {
         const struct store_table_query *table;
         const struct store_count_query *counted;
     };
-    uint32_t marks_max;       /* of a load, if it needs fewer than STORE_MARKS_LOADED */
-    store_row_fn row;         /* for a load or named rows; may be NULL */
-    store_table_fn table_row; /* for the rows of a table */
-    void *context;            /* of those two */
+    uint32_t marks_max;       /* the most marks that a load delivers, if it needs fewer than STORE_MARKS_LOADED */
+    store_row_fn row;         /* receives the rows of a load, or the named rows; may be NULL */
+    store_table_fn table_row; /* receives the rows of a table */
+    void *context;            /* the first argument of those two callbacks */
 
     /* Results. */
     int error;
     struct store_version version;
-    uint64_t count; /* of a table's rows; or of the names that were looked up, which are the first one or more */
+    /* The number of a table's rows. For named rows, the number of names that were looked up, which are the first one or
+     * more. */
+    uint64_t count;
 
     /* For store_queue_read. `done` runs on a thread of the store, like the callbacks above, and must not block. */
     void (*done)(void *done_context);
     void *done_context;
-    struct fair_item item; /* set its tenant: tenants take turns */
-    bool is_minor;         /* its capability has few reads beside those of others, and does not queue behind them */
+    struct fair_item item; /* the caller sets its tenant; tenants take turns */
+    bool is_minor; /* The read's capability has few reads compared with others, so it does not queue behind theirs. */
 
     uint64_t queued_ns; /* private, like the next field */
     bool is_importing;

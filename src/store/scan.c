@@ -68,7 +68,7 @@ static const char *scan_separator(const char *url)
     return last == '?' || last == '&' ? "" : strchr(*at == '@' ? at : host, '?') != NULL ? "&" : "?";
 }
 
-/* In an address, libpq takes the last value of a parameter. */
+/* The application_name is appended to the address, since libpq takes the last value of a parameter. */
 int store_open_for_transfer(const char *where, bool existing, struct store **store, mesh_reason *why)
 {
     static const char parameter[] = "application_name=" STORE_TRANSFER_NAME;
@@ -91,7 +91,8 @@ static int scan_make_folder(char folder[PATH_MAX], mesh_reason *why)
     return mkdtemp(folder) != NULL ? MESH_OK : reason_set(why, MESH_ESYSTEM, "%s: %s", folder, strerror(errno));
 }
 
-/* Recovers a file store into a nameless copy in TMPDIR, and opens that. A rescue writes nothing to its source. */
+/* Recovers a file store into a copy in TMPDIR, opens the copy, and unlinks it. A rescue writes nothing to its
+ * source. */
 static int scan_open_copy(const char *where, struct store **store, mesh_reason *why)
 {
     char folder[PATH_MAX], copy[PATH_MAX + 16];
@@ -142,7 +143,8 @@ int store_open_unchanged(const char *where, struct store **store, mesh_reason *w
     struct stat s;
     if (address_classify(where, why) != ADDRESS_FILE || realpath(where, path) == NULL || stat(path, &s) != 0 ||
         !S_ISREG(s.st_mode) || s.st_size == 0)
-        return store_open_for_transfer(where, true, store, why); /* which refuses such a file */
+        /* This refuses a file that is missing, empty or not regular. */
+        return store_open_for_transfer(where, true, store, why);
     if (store_open_as(&file_closed_engine, where, store, why) == MESH_OK)
         return MESH_OK;
     sigfillset(&all);

@@ -30,10 +30,11 @@ static inline bool store_id_matches(const struct store_id *of, const struct stor
            (like->id.data == NULL || bytes_equal(of->id, like->id));
 }
 
-/* Every process has a state row, which has the version. Its value has data NULL if there is no state. */
+/* One row of a scan. Every process has a state row, which has the version. That row's value.data is NULL if the process
+ * has no state. */
 struct store_scanned {
     struct store_id of;
-    uint32_t index; /* in `listed` */
+    uint32_t index; /* the process's index in the query's `listed` */
     struct store_version version;
     struct store_row row;
 };
@@ -70,17 +71,18 @@ int store_open_for_transfer(const char *where, bool existing, struct store **sto
 int store_open_for_export(const char *where, struct store **store, mesh_reason *why);
 
 /* Like store_open_for_export, but never writes to the store. A file store that another program has open, or that needs
- * recovery, is copied to TMPDIR. Signals wait meanwhile, so that none leaves the copy behind. */
+ * recovery, is copied to TMPDIR. Signals are blocked meanwhile, so that none leaves the copy behind. */
 int store_open_unchanged(const char *where, struct store **store, mesh_reason *why);
 
 /* ---- For the engines ---- */
 
 struct store_engine;
 
-/* Its `open` returns MESH_EINVAL, without why, for a store that needs recovery, or has format 1. */
+/* A read-only engine for a cleanly closed file store. Its `open` returns MESH_EINVAL, without filling why, for a store
+ * that needs recovery or has format 1. */
 extern const struct store_engine file_closed_engine;
 
-/* The application_name of a transfer's connections. */
+/* The application_name of the connections of an export or import. */
 #define STORE_TRANSFER_NAME "mesh-transfer"
 
 int file_scan(void *context, const struct store_scan_query *query, store_scan_fn visit, void *visit_context,

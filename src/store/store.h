@@ -131,15 +131,17 @@ struct store_save {
     struct store_id of;
     struct store_version expected; /* the save is accepted only if this is the stored version */
     struct store_version version;  /* the new version; {0, 0} with row_count 0 deletes the process and all its rows */
-    uint16_t shard;                /* of the process, below STORE_SHARDS */
+    uint16_t shard;                /* the process's shard, below STORE_SHARDS */
     uint16_t group;                /* 0, or from store_new_group */
     bool is_uncounted;             /* store_health counts it neither as saved nor as not saved */
     bool is_watched;               /* private to the store, like the next field */
     uint16_t origin;
     const struct store_row *rows; /* with no rows and an unchanged version, the save is only a version check */
     uint32_t row_count;
-    uint32_t bytes;       /* private to the store: of its id and rows, at most UINT32_MAX */
-    uint64_t generation;  /* of its tables and tags (store/tables.h); 0: unchanged, or none if the state is deleted */
+    uint32_t bytes; /* private to the store: the size of the id and rows, at most UINT32_MAX */
+    /* The generation of the process's tables and tags (store/tables.h). With 0 it is unchanged, or ends if the save
+     * deletes the state. */
+    uint64_t generation;
     const void *prefetch; /* 256 bytes that `done` will write, to prefetch; or NULL */
     int outcome;          /* set by the store */
     /* Completion callback. MESH_OK: the save is durable. MESH_ENOTSAVED: it was rejected, because the stored version
@@ -155,13 +157,14 @@ int store_open(const char *where, struct store **store, mesh_reason *why);
 /* Like store_open, but a store that does not exist is MESH_EINVAL. */
 int store_open_existing(const char *where, struct store **store, mesh_reason *why);
 
-/* Flushes the store as below, closes it however long that takes, and frees it. No other thread may still use it. store
- * may be NULL. */
+/* Flushes the store like store_flush, closes it however long that takes, and frees it. No other thread may still use
+ * it. store may be NULL. */
 void store_close(struct store *store, uint32_t timeout_ms);
 
-/* Like store_close, with the patience that the last stop has left, or else timeout_ms. MESH_ETIMEOUT: the engine has
- * made no progress for that long, and at least a second. The store then closes and frees itself in the background.
- * MESH_ESYSTEM: a file store is closed, but its main file is not complete alone. */
+/* Like store_close, but waits only for the time that the last stop has left of its patience, or else timeout_ms.
+ * MESH_ETIMEOUT means that the engine has made no progress for that long, and at least a second. The store then closes
+ * and frees itself in the background. MESH_ESYSTEM means that a file store is closed, but its main file is not complete
+ * alone. */
 int store_close_or_abandon(struct store *store, uint32_t timeout_ms);
 
 /* Waits until the callbacks of all saves have returned. After timeout_ms the remaining saves get MESH_ELOST. If the
@@ -169,8 +172,8 @@ int store_close_or_abandon(struct store *store, uint32_t timeout_ms);
 void store_flush(struct store *store, uint32_t timeout_ms);
 enum { STORE_GRACE_MS = 1000 };
 
-/* Bracket the stop of a node. Meanwhile the store gives up all saves and queries once its failures, its stalls and the
- * current wait for a response add up to patience_ms. Further ones then fail at once. Thread-safe. */
+/* These two enclose the stop of a node. Meanwhile the store gives up all saves and queries once its failures, its
+ * stalls and the current wait for a response add up to patience_ms. Further ones then fail at once. Thread-safe. */
 void store_begin_stop(struct store *store, uint32_t patience_ms);
 void store_end_stop(struct store *store);
 
@@ -191,7 +194,8 @@ bool store_has_given_up(struct store *store);
  * that query's deadline. Thread-safe. */
 uint64_t store_give_up_ns(const struct store *store);
 
-/* Whether the stop has a deadline ahead or just behind, which ends a wait for the store. Thread-safe. */
+/* Whether a stop is waiting for the store, with a deadline that lies ahead or passed less than STORE_GRACE_MS ago.
+ * Thread-safe. */
 bool store_delays_stop(struct store *store);
 
 /* Enqueues a save. Thread-safe, non-blocking, and callable with locks held. */
@@ -213,13 +217,13 @@ struct store_watched_save {
     void (*on_stall)(struct store_watched_save *save);
 };
 
-/* Like store_put. False: saves are stalled, and this one was not enqueued. */
+/* Like store_put. Returns false, and does not enqueue the save, if saves are stalled. */
 bool store_put_watched(struct store *store, struct store_watched_save *save);
 
-/* Cancels on_stall; `done` must call it. False: on_stall has been or will be called. */
+/* Cancels on_stall. The save's `done` must call it. Returns false if on_stall has been or will be called. */
 bool store_unwatch(struct store *store, struct store_watched_save *save);
 
-/* Whether saves are stalled, or no query has succeeded since loads were. Thread-safe. */
+/* Whether saves are stalled, or loads have stalled and no query has succeeded since. Thread-safe. */
 bool store_is_stalled(struct store *store);
 
 /* Returns a group for the saves of a writer that is not the process itself. Saves of different groups never share a
@@ -257,7 +261,7 @@ int store_list_expired(struct store *store, const struct store_id *of, uint64_t 
 
 struct store_size {
     uint64_t count;
-    uint64_t bytes; /* of names and values */
+    uint64_t bytes; /* the total size of the names and values */
 };
 
 /* Measures up to `limit` keys of a process. Threads and errors are as for store_load. */
@@ -279,7 +283,7 @@ uint64_t store_digest(mesh_bytes name);
  * must not call into the store. Threads and errors are as for store_load. */
 struct store_due {
     struct store_id of;
-    uint64_t due_ms; /* of its earliest row */
+    uint64_t due_ms; /* the due time of the process's earliest row */
 };
 
 enum { STORE_DUE_MAX = 4096, STORE_SHARD_WORDS = STORE_SHARDS / 64 };
@@ -319,8 +323,8 @@ int store_copy(struct store *store, const char *to, mesh_reason *why);
 
 /* Counts of intact and damaged data found by store_rescue. */
 struct store_rescued {
-    uint64_t rows, damaged_rows;       /* in the table */
-    uint64_t commits, damaged_commits; /* unmerged, in the journal */
+    uint64_t rows, damaged_rows;       /* rows of the table */
+    uint64_t commits, damaged_commits; /* unmerged commits in the journal */
 };
 
 /* Copies the intact data of a damaged or refused file store to a new store. The source is unchanged. A process whose
@@ -329,9 +333,9 @@ struct store_rescued {
  * it is open or unreadable, or a write failed. */
 int store_rescue(const char *from, const char *to, struct store_rescued *found, mesh_reason *why);
 
-/* Attach and detach a node. A store in use must not be closed. Several nodes of one program may attach, which makes the
- * store shared. Each node's logger gets any durability warning, and the last one attached also gets commit and read
- * errors. After detaching, the logger is not used again. */
+/* These attach and detach a node. A store in use must not be closed. Several nodes of one program may attach, which
+ * makes the store shared. Each node's logger gets any durability warning, and the last one attached also gets commit
+ * and read errors. After detaching, the logger is not used again. */
 void store_attach(struct store *store, struct logger *logger);
 void store_detach(struct store *store, struct logger *logger);
 bool store_is_used(struct store *store);
@@ -353,13 +357,13 @@ void store_restored(void *context, const mesh_store_key *key);
 
 struct store_health {
     uint64_t waiting;           /* saves that are queued or in flight */
-    uint64_t saved, not_saved;  /* since the store was opened */
-    uint64_t commits, failures; /* every failed attempt counts */
+    uint64_t saved, not_saved;  /* the numbers of saves with each outcome since the store was opened */
+    uint64_t commits, failures; /* the numbers of successful commits, and of failed attempts */
     uint64_t failing_since_ms;  /* Unix time of the current commit's first failure or of a stall's beginning, or 0 */
     mesh_reason why;            /* the current commit's last error, or the kind of stall, or "" */
     uint64_t oldest_unsaved_ms; /* the age of the oldest waiting save, or 0 */
     uint64_t oldest_load_ms;    /* the age of the oldest running load, or 0 */
-    mesh_times commit_times;    /* of successful commits, including their failed attempts */
+    mesh_times commit_times;    /* the durations of successful commits, including their failed attempts */
 };
 
 /* Reads a consistent set of counters. Thread-safe. */
@@ -370,16 +374,16 @@ enum store_condition {
     STORE_UNTROUBLED,
     STORE_UNREACHABLE, /* the last probe or load of the system rows has failed, and so has the last load */
     STORE_FULL,        /* the current commit has failed for lack of space */
-    STORE_FAILING,     /* it has failed for another reason */
+    STORE_FAILING,     /* the current commit has failed for another reason */
     STORE_STALLED,     /* a commit or load has not returned */
 };
 
-/* Returns the first of these that applies, and fills `why` if there is one. Thread-safe. */
+/* Returns the first of these conditions that applies, and fills `why` if there is one. Thread-safe. */
 enum store_condition store_read_condition(struct store *store, mesh_reason *why);
 
 /* Whether the store has a condition that another node's connection may not have. A full disk, a lock or a damaged table
- * is none: any node would meet it with the same saves. Only store_probe finds a lock before its timeout. Thread-safe.
- */
+ * does not count, since any node would meet it with the same saves. Only store_probe finds a lock before its timeout.
+ * Thread-safe. */
 bool store_may_fail_alone(struct store *store);
 
 /* Loads an absent process, since nothing else would reveal the outage of an idle database. A continuing failure is

@@ -27,7 +27,7 @@
 
 enum {
     STORE_BATCH_SAVES = 4096,   /* maximum per commit */
-    STORE_SLOW_BYTES = 4 << 20, /* a second's work on one large save, for a slow store that is not stalled */
+    STORE_SLOW_BYTES = 4 << 20, /* A slow store that is not stalled writes this much of one large save per second. */
     STORE_PREFETCH_SAVES = 4,   /* prefetch distance, in saves, during completion */
     STORE_HELD_POLL_MS = 1,     /* while all lanes are held, the engine is asked for its room at this interval */
 };
@@ -156,8 +156,8 @@ static bool store_end_failed_attempt(struct store *store)
     return abandoned;
 }
 
-/* Commits a batch, and returns MESH_OK or MESH_ELOST. MESH_ESTOPPING: a stop has completed it, together with *rest.
- * Otherwise *rest loses the saves that store_give_up has completed meanwhile. */
+/* Commits a batch, and returns MESH_OK or MESH_ELOST. Returns MESH_ESTOPPING if a stop has completed the batch,
+ * together with *rest. Otherwise *rest loses the saves that store_give_up has completed meanwhile. */
 static int store_commit(struct store *store, struct store_save *batch, struct store_save **rest, store_reason *why)
 {
     const uint64_t began_ns = clock_now_ns();
@@ -255,7 +255,7 @@ static struct store_save *store_discard_killed(struct store *store, struct store
  * added to the lanes while those have saves from before a change of that limit, or a save whose owner has stopped
  * waiting and may have saved again. */
 
-/* The lock must be held by the callers of the next two functions. */
+/* This function and the next need the lock. */
 static unsigned store_batch_saves(const struct store *store)
 {
     return store->users.count > 1 ? 1 : STORE_BATCH_SAVES;
@@ -287,8 +287,8 @@ uint64_t store_quantum_bytes(const struct store *store)
     return store_lanes_compete(&store->lanes) && store->lanes.turn.is_heavy ? store->lanes.turn.quantum : UINT64_MAX;
 }
 
-/* Takes the queue and commits a turn. False: all lanes are held or empty. The lock must be held, and is released
- * meanwhile. */
+/* Takes the queue and commits a turn. Returns false if all lanes are held or empty. The lock must be held, and is
+ * released meanwhile. */
 static bool store_take_turn(struct store *store)
 {
     struct store_save *added = NULL;

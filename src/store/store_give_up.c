@@ -8,7 +8,8 @@
 #include "store/front.h"
 #include "store/system_rows.h"
 
-/* A process may wait for a record of its schema, which belongs to another reserved process than the system rows. */
+/* Whether a save delays the capability's processes. Besides their own saves, they may wait for the record of a schema,
+ * which belongs to a reserved process other than that of the system rows. */
 static bool store_delays_capability(const struct store_save *save, const void *capability)
 {
     const bool is_record = bytes_equal(save->of.capability, system_rows_id.capability) &&

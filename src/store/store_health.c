@@ -15,8 +15,8 @@
 
 enum {
     STORE_LOG_INTERVAL_MS = 60000, /* a continuing failure or stall is logged at this interval */
-    STORE_MONITOR_MS = 100,        /* between two turns of the monitor */
-    STORE_COMMON_MS = 3000,        /* a common failure is assumed to last this long after it was seen */
+    STORE_MONITOR_MS = 100,        /* the interval between two turns of the monitor */
+    STORE_COMMON_MS = 3000, /* a failure that all nodes would meet is assumed to last this long after it was seen */
 };
 
 uint32_t store_stall_ms = 3000;

@@ -147,7 +147,8 @@ static int store_create(const struct store_engine *engine, const char *where, bo
     list_init(&store->queue.watches);
     list_init(&store->queries.loads);
     list_init(&store->queries.listings);
-    atomic_init(&store->session, engine->is_database ? store_unique_number() >> 1 | 1 : 1); /* never wraps to 0 */
+    /* The top bit is clear, so the session never wraps to 0. */
+    atomic_init(&store->session, engine->is_database ? store_unique_number() >> 1 | 1 : 1);
     wait_init_cond(&store->work);
     wait_init_cond(&store->idle);
     wait_init_cond(&store->monitor.wake);
@@ -274,7 +275,7 @@ static void *store_finish_close(void *arg)
     return NULL;
 }
 
-/* Closes the engine of a held store, and returns true. */
+/* If the test kit holds the store, replaces its engine with an empty one in memory, and returns true. */
 static bool store_orphan(struct store *store)
 {
     if (store->holds == 0)
@@ -312,8 +313,8 @@ void store_close(struct store *store, uint32_t timeout_ms)
     store_finish_close(store);
 }
 
-/* Waits while the engine's close makes progress. False: it has made none for patience_ns, or a commit is still stuck.
- */
+/* Waits while the engine's close makes progress. Returns false if it has made none for patience_ns, or a commit is
+ * still stuck. */
 static bool store_await_close(struct store *store, uint64_t patience_ns)
 {
     uint64_t seen = 0, until_ns = clock_now_ns() + patience_ns;
@@ -341,9 +342,10 @@ int store_close_or_abandon(struct store *store, uint32_t timeout_ms)
     store_flush(store, (uint32_t)(patience_ns / NS_PER_MS));
     if (store_orphan(store))
         return MESH_OK;
-    store_begin_close(store, clock_now_ns() + patience_ns / 2); /* an engine that gives up needs time to end */
+    /* Use half of the patience, since an engine that gives up needs time to end. */
+    store_begin_close(store, clock_now_ns() + patience_ns / 2);
     if (store->has_thread && !store_await_close(store, patience_ns > grace_ns ? patience_ns : grace_ns)) {
-        pthread_t thread; /* finishes the close; without one, the store's memory is never freed */
+        pthread_t thread; /* finishes the close; if it cannot start, the store's memory is never freed */
         if (threads_start(&thread, NULL, store_finish_close, store))
             pthread_detach(thread);
         return MESH_ETIMEOUT;

@@ -127,7 +127,8 @@ int system_rows_load(struct store *store, struct store_version *version, store_r
     return error;
 }
 
-/* An error is not logged: a managed service may withhold the answer. */
+/* Asks the server whether a commit waits for a lock. An error is not logged, since a managed service may withhold the
+ * answer. */
 static void store_look_for_lock(struct store *store)
 {
     struct store_query query = {.is_load = false};

@@ -22,15 +22,15 @@
 
 enum {
     STORE_READERS_PER_KIND = 4,
-    STORE_FIRST_READS = 64, /* in a batch, after its kind was idle */
+    STORE_FIRST_READS = 64, /* the reads in the first batch after a kind was idle */
     STORE_BATCH_READS = 1024,
-    STORE_SPLITS_MAX = 24, /* failures in a row that show that the cause is not in a few reads */
+    STORE_SPLITS_MAX = 24, /* after this many failures in a row, the cause cannot be in a few reads */
 };
 
 struct store_batch {
     struct store_read_queue *queue;
     enum store_read_kind kind;
-    uint32_t limit; /* of reads in its next query */
+    uint32_t limit; /* the most reads in the batch's next query */
     uint32_t count;
     struct store_read *reads[STORE_BATCH_READS];
 };
@@ -73,7 +73,7 @@ void store_queue_read(struct store *store, struct store_read *read)
         simulation_here()->run(simulation_here(), store_run_reader, store);
 }
 
-/* Takes a batch from the queues in rotation. False: none needs a reader. The lock must be held. */
+/* Takes a batch from the queues in rotation. Returns false if no queue needs a reader. The lock must be held. */
 static bool store_take_batch(struct store_reads *reads, struct store_batch *batch)
 {
     for (int i = 0; i < STORE_READ_QUEUES; i++) {
@@ -95,7 +95,8 @@ static bool store_take_batch(struct store_reads *reads, struct store_batch *batc
 
 /* ---- Completion ---- */
 
-/* A node that detaches waits for this, since a callback may still wake its worker when the caller has already ended. */
+/* Completes reads after their query. A node that detaches waits for this, since a callback may still wake the node's
+ * worker when the read's caller has already ended. */
 static void store_complete_reads(struct store *store, enum store_read_kind kind, struct store_read *const *reads,
                                  uint32_t count, const struct store_query *query)
 {
@@ -117,8 +118,8 @@ static void store_complete_reads(struct store *store, enum store_read_kind kind,
     pthread_mutex_unlock(&store->lock);
 }
 
-/* Gives the failure of a query to the reads that have waited through a stall, or each batch of them would wait for the
- * engine's deadline in turn. */
+/* Fails the queued reads that have waited through a stall, with the error of a query. Otherwise each batch of them
+ * would wait for the engine's deadline in turn. */
 static void store_expire_reads(struct store *store, const struct store_batch *batch, const struct store_query *failed)
 {
     struct fair_queue *waiting = &batch->queue->waiting;

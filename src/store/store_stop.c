@@ -27,7 +27,7 @@ static uint64_t store_query_deadline_ns(const struct store *store, const struct 
     const uint64_t patience_ns = atomic_load_explicit(&store->stop.patience_ns, memory_order_relaxed);
     if (stop_ns == 0)
         return UINT64_MAX;
-    if (query->is_load) /* a save may depend on it */
+    if (query->is_load) /* a load gets the full patience, since a save may depend on it */
         return max_u64(query->began_ns, stop_ns) + patience_ns;
     return max_u64(stop_ns + patience_ns, query->began_ns + min_u64(patience_ns, STORE_GRACE_NS));
 }
@@ -49,9 +49,10 @@ bool store_ends_wait(const struct store *store, uint64_t now_ns)
     return query->is_load && query->began_ns < atomic_load_explicit(&store->gives_up_loads_ns, memory_order_relaxed);
 }
 
-/* ---- The budget; the lock is held ---- */
+/* ---- The budget. These functions need the lock ---- */
 
-/* The beginning of the time without a response that is not yet spent. UINT64_MAX: nothing waits, or no node stops. */
+/* Returns since when the store has not responded, leaving out the time that is already counted as spent. Returns
+ * UINT64_MAX if nothing waits, or no node is stopping. */
 static uint64_t store_silent_since_ns(const struct store *store)
 {
     const uint64_t saves_ns = store->health.waiting > 0 ? store->progress_ns : UINT64_MAX;

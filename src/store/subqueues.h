@@ -13,12 +13,12 @@
 #include "base/util/threads/lock.h"
 #include "store/store.h"
 
-enum { STORE_SUBQUEUES = 64 }; /* the bits of store->queue.open_mask; further workers share subqueues */
+enum { STORE_SUBQUEUES = 64 }; /* one for each bit of store->queue.open_mask; further workers share subqueues */
 
 struct store_subqueue {
-    _Alignas(64) struct spin lock; /* guards the other fields; taken after the store's */
+    _Alignas(64) struct spin lock; /* guards the other fields; taken after the store's lock */
     uint32_t count;
-    struct store_save *first, **last; /* last NULL: the subqueue is closed */
+    struct store_save *first, **last; /* `last` is NULL while the subqueue is closed */
 };
 
 /* Like store_put, through the subqueue of the worker with this index. The save may overtake those in the others. */

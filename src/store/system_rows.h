@@ -11,23 +11,25 @@
 #include "store/edit.h"
 
 extern const struct store_id system_rows_id;
-extern const struct store_id system_rows_nodes_id; /* has the node table: node/storage/node_rows.h */
+/* The reserved process of the node table: node/storage/node_rows.h. */
+extern const struct store_id system_rows_nodes_id;
 
 /* Like store_read_now and store_load. Callers retry, so a continuing failure is logged only once a minute. */
 int system_rows_read(struct store *store, struct store_read *read);
 int system_rows_load(struct store *store, struct store_version *version, store_row_fn row, void *context);
 
-/* Saves copies of rows, and waits for the commit. MESH_ENOTSAVED: the stored version is not the expected one, or
- * another save of these rows is in flight. MESH_ETIMEOUT: until_ns (of clock_now_ns) has passed or the store gave up,
- * and the outcome is unknown. MESH_ENOMEM. */
+/* Saves copies of rows, and waits for the commit. Returns MESH_ENOTSAVED if the stored version is not the expected one,
+ * or another save of these rows is in flight. Returns MESH_ETIMEOUT if until_ns (of clock_now_ns) has passed or the
+ * store has given up; the outcome is then unknown. May return MESH_ENOMEM. */
 int system_rows_save(struct store *store, struct store_version expected, const struct store_row *rows, uint32_t count,
                      uint64_t until_ns);
 
-/* The same for the node table, whose saves are routine, and so are left out of the store's counts. */
+/* Like system_rows_save, for the node table. Its saves are routine, and so are left out of the store's counts. */
 int system_rows_save_nodes(struct store *store, struct store_version expected, const struct store_row *rows,
                            uint32_t count, uint64_t until_ns);
 
-/* store_edit for a `change` that calls system_rows_save. Conflicts that last until the deadline are MESH_ETIMEOUT. */
+/* Runs store_edit on the system rows, with a `change` that calls system_rows_save. Returns MESH_ETIMEOUT if conflicts
+ * last until the deadline. */
 int system_rows_edit(struct store *store, store_change_fn change, void *context, uint64_t until_ns);
 
 #endif

@@ -23,10 +23,10 @@
 #include "store/store.h"
 
 enum {
-    STORE_TABLE_NAME_MAX = 255, /* of a table or a tag: UTF-8 without a NUL, not empty */
-    STORE_TABLE_KEY_MAX = 1024, /* of a key or a tag's value, which may be empty */
-    STORE_TAGS_MAX = 64,        /* the tags of one activation; a store accepts more */
-    STORE_GENERATION_BYTES = 8, /* the value of STORE_GENERATION, little-endian */
+    STORE_TABLE_NAME_MAX = 255, /* the longest name of a table or tag, which is UTF-8 without a NUL, and not empty */
+    STORE_TABLE_KEY_MAX = 1024, /* the longest key or value of a tag; either may be empty */
+    STORE_TAGS_MAX = 64,        /* the most tags that one activation may set; a store accepts more */
+    STORE_GENERATION_BYTES = 8, /* the size of the value of STORE_GENERATION, which is little-endian */
 };
 
 /* Returns why this program cannot use the tables and tags of a store, or NULL if it can. Constant while it is open. */
@@ -35,8 +35,8 @@ const char *store_lacks_tables(const struct store *store);
 /* Like store_lacks_tables, for reads. A database role may be allowed to read them, but not to write. */
 const char *store_cannot_read_tables(const struct store *store);
 
-/* The keys from `from` up to but not including `to`, in byte order. to.data NULL: to the end. Bounds may have one byte
- * more than a key, since the successor of a key is that key and a NUL. */
+/* The keys from `from` up to but not including `to`, in byte order. If to.data is NULL, the range extends to the end.
+ * Bounds may have one byte more than a key, since the successor of a key is that key and a NUL. */
 struct store_key_range {
     mesh_bytes from, to;
 };
@@ -51,7 +51,7 @@ struct store_table_query {
     struct store_table table;
     struct store_key_range keys;
     bool reverse;
-    uint32_t limit;     /* of rows; at least 1 */
+    uint32_t limit;     /* the most rows to read; at least 1 */
     size_t limit_bytes; /* the read ends with the row at which its values reach this size */
 };
 
@@ -65,7 +65,7 @@ int store_read_table(struct store *store, const struct store_table_query *query,
 
 struct store_count_query {
     struct store_table table;
-    const struct store_key_range *except; /* in order, and not overlapping */
+    const struct store_key_range *except; /* the ranges to leave out, in order and not overlapping */
     uint32_t except_count;
 };
 
@@ -80,8 +80,8 @@ struct store_summary {
     enum store_part part; /* STORE_TABLE_ROW or STORE_TAG */
     uint64_t generation;
     mesh_bytes name;
-    uint64_t count;   /* of a table */
-    mesh_bytes value; /* of a tag */
+    uint64_t count;   /* the number of rows, for a table */
+    mesh_bytes value; /* the value, for a tag */
 };
 
 /* Lists the tables and then the tags of a process's stored generation, each in order of their names. Otherwise like
@@ -94,8 +94,10 @@ enum { STORE_SIZES_PAGE = 1000, STORE_SIZES_LARGEST = 32, STORE_SIZES_SAMPLE = 2
 struct store_table_size {
     struct store_id of;
     mesh_bytes name;
-    uint64_t rows, bytes; /* of keys and values. Both may include a deleted range that is not swept yet */
-    uint64_t saved_ms;    /* with `only`: the Unix time of the last save of its process, or 0 */
+    /* The number of rows, and the size of their keys and values. Both may include a deleted range that is not swept
+     * yet. */
+    uint64_t rows, bytes;
+    uint64_t saved_ms; /* for a query with `only`, the Unix time of the process's last save, or 0 */
 };
 
 static inline bool store_is_same_table(const struct store_table_size *a, const struct store_table_size *b)
@@ -105,15 +107,15 @@ static inline bool store_is_same_table(const struct store_table_size *a, const s
 }
 
 struct store_sizes_query {
-    const struct store_table_size *only; /* the names of one table; NULL: a page of all tables */
-    uint64_t cursor;                     /* of the page, which advances it; 0 at first, and after the last one */
-    uint64_t min_rows;                   /* the page may omit tables that have fewer */
-    bool unmerged;                       /* the page of a file store also has the unmerged parts of all tables */
+    const struct store_table_size *only; /* names the one table to measure; NULL for a page of all tables */
+    uint64_t cursor;   /* the position of the page, which the query advances; 0 at first and after the last page */
+    uint64_t min_rows; /* the page may omit tables that have fewer rows */
+    bool unmerged;     /* the page of a file store also has the unmerged parts of all tables */
 };
 
-/* Estimates one table, if it has rows, from STORE_SIZES_SAMPLE rows at its two ends. Or passes STORE_SIZES_PAGE tables,
- * and reports at least the STORE_SIZES_LARGEST largest, as judged by one row of each. No large value is read. Otherwise
- * like store_read_table. */
+/* Estimates the sizes of tables. With `only`, it estimates one table, if that has rows, from STORE_SIZES_SAMPLE rows at
+ * its two ends. Otherwise it examines the next STORE_SIZES_PAGE tables, and reports at least the STORE_SIZES_LARGEST
+ * largest, as judged by one row of each. No large value is read. In other respects it is like store_read_table. */
 typedef void (*store_size_fn)(void *context, const struct store_table_size *table);
 int store_size_tables(struct store *store, struct store_sizes_query *query, store_size_fn found, void *context);
 
@@ -124,13 +126,13 @@ struct store_tagged {
 typedef void (*store_tagged_fn)(void *context, const struct store_tagged *found);
 
 struct store_tag_read {
-    const struct store_tag_query *query; /* NULL: none */
+    const struct store_tag_query *query; /* NULL if there is no further query */
     store_tagged_fn found;
     void *context;
 };
 
-/* The values that have a time (base/term/key_order.h) in one of the units whose data is not NULL. `head` is their bytes
- * up to the type of its count. */
+/* Describes the tag values that contain a time (base/term/key_order.h) in one of the known units, which are those whose
+ * data is not NULL. `head` is the values' common prefix, up to the type of the time's count. */
 enum { STORE_KNOWN_UNITS = 3, STORE_UNIT_MAX = 24 };
 struct store_known_tags {
     mesh_bytes head, units[STORE_KNOWN_UNITS];

@@ -16,12 +16,12 @@
 
 struct memory_process;
 
-/* The name and the value follow it in the same allocation, and the value ends with an uncounted NUL. */
+/* A stored row. Its name and value follow it in the same allocation, and the value ends with an uncounted NUL. */
 struct memory_row {
-    struct tree_node by_name; /* in its process's `rows` or, with the part STORE_TABLE_ROW, its table's */
-    struct tree_node indexed; /* a tag: in the store's `tags`; a row that is due: in its process's `due` */
+    struct tree_node by_name; /* the node in its process's `rows` or, for a STORE_TABLE_ROW, in its table's `rows` */
+    struct tree_node indexed; /* for a tag, the node in the store's `tags`; for a due row, in its process's `due` */
     struct memory_process *process;
-    struct store_row row; /* with the stored due time */
+    struct store_row row; /* its due_ms is the stored one (store_stored_due_ms) */
 };
 
 /* A table that has rows. */
@@ -35,18 +35,18 @@ struct memory_process {
     struct tree_node by_id;
     struct store_id of;
     struct store_version version;
-    uint64_t generation; /* 0: none, and then it has no tables or tags */
+    uint64_t generation; /* 0 if the process has none, and then it has no tables or tags */
     uint16_t shard;
-    struct tree rows;   /* by part and name */
-    struct tree due;    /* by time, part and name */
-    struct tree tags;   /* by name */
-    struct tree tables; /* by name */
+    struct tree rows;   /* ordered by part and name */
+    struct tree due;    /* the due rows, ordered by time, part and name */
+    struct tree tags;   /* ordered by name */
+    struct tree tables; /* ordered by name */
 };
 
 struct memory {
     pthread_mutex_t lock; /* a leaf lock, except that the callbacks of queries run under it */
     struct tree processes;
-    struct tree tags; /* by capability, module, tag, value and id */
+    struct tree tags; /* the tags of all processes, ordered by capability, module, tag, value and id */
 };
 
 /* Each `open` creates an empty store, whatever the address. Its context is a struct memory. */
@@ -55,7 +55,7 @@ extern const struct store_engine memory_engine;
 struct memory *memory_create(void);
 void memory_destroy(struct memory *memory);
 
-/* These four return NULL for NULL. */
+/* These four return the struct that contains a tree node, or NULL for NULL. */
 static inline struct memory_process *memory_process_at(const struct tree_node *node)
 {
     return node != NULL ? container_of((struct tree_node *)(uintptr_t)node, struct memory_process, by_id) : NULL;
@@ -82,11 +82,11 @@ static inline struct memory_table *memory_table_at(const struct tree_node *node)
 int memory_order_by_id(const void *key, const struct tree_node *node);
 int memory_order_by_name(const void *key, const struct tree_node *node);
 
-/* These return NULL if there is none. `process` may be NULL. */
+/* These find a process and a row, and return NULL if there is none. `process` may be NULL. */
 struct memory_process *memory_find_process(const struct memory *memory, const struct store_id *of);
 struct memory_row *memory_find_row(const struct memory_process *process, uint8_t part, mesh_bytes name);
 
-/* Returns a copy of a row that is in no set. Release it with free. */
+/* Returns a copy of a row, which is not yet in any set. Release it with free. */
 struct memory_row *memory_copy_row(struct memory_process *process, const struct store_row *row);
 
 /* Applies a save if it expects the stored version, and sets its outcome. */

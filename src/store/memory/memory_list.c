@@ -221,7 +221,8 @@ int memory_list_rows(void *context, const struct store_range *range, struct stor
 
 /* ---- Scans ---- */
 
-/* A copy of the rows of a scan, whose visitor may save. The bytes of each begin with its capability. */
+/* A copy of the rows of a scan, which is needed because the visitor may save. The bytes of each row are one allocation,
+ * which begins with its capability. */
 struct memory_copy {
     struct store_scanned *all;
     size_t count, capacity;

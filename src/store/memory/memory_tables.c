@@ -84,7 +84,7 @@ static void memory_delete_range(struct memory_process *process, const struct sto
 /* A position in the index of tags. */
 struct memory_tag_key {
     mesh_bytes capability, module, tag, value, id;
-    bool is_end; /* it follows all values of the tag */
+    bool is_end; /* the position follows all values of the tag */
 };
 
 static struct memory_tag_key memory_tag_key_of(const struct memory_row *tag)
@@ -181,7 +181,7 @@ static bool memory_is_in_range(mesh_bytes key, struct store_key_range range)
     return bytes_compare(key, range.from) >= 0 && (range.to.data == NULL || bytes_compare(key, range.to) < 0);
 }
 
-/* Sets the version of the table's process. Returns NULL if the table is empty. */
+/* Finds a table, and sets *version to that of its process. Returns NULL if the table is empty. */
 static const struct memory_table *memory_open_table(const struct memory *memory, const struct store_table *table,
                                                     struct store_version *version)
 {
