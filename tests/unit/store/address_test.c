@@ -45,7 +45,10 @@ TEST(keywords_select_postgresql)
     assert_kind(addresses, ADDRESS_KEYWORDS);
 }
 
-/* Asserts an option of a connection, and returns its hosts. Its port is invalid, so it ends before any I/O. */
+/*
+ * Asserts the value of an option of a connection, and returns the connection's hosts. The address must have an invalid
+ * port, so that the connection fails before any I/O.
+ */
 static const struct postgres_hosts *assert_option(const char *where, const char *key, const char *expected)
 {
     static struct postgres_hosts hosts;
@@ -89,7 +92,7 @@ TEST(the_environment_and_a_service_replace_the_defaults)
     unsetenv("PGSERVICEFILE");
 }
 
-/* Returns the address as it is shown, or the error's text. */
+/* Checks an address. Returns it as it is shown to users, or else the text of the error. */
 static const char *check(const char *where, int *error)
 {
     static mesh_reason text;
@@ -218,7 +221,7 @@ TEST(the_url_of_ecto_selects_postgresql)
     mesh_reason why;
     assert_int_equal(mesh_check_store_files("ecto://db/bank?passfile=absent", &why), MESH_OK);
     assert_non_null(strstr(why.text, "passfile: absent"));
-    struct store *store = NULL; /* the socket's folder is missing, so nothing is reached */
+    struct store *store = NULL; /* the socket's folder does not exist, so no server is reached */
     assert_int_equal(store_open("ecto:///bank?host=/nonexistent", &store, &why), MESH_ESYSTEM);
     assert_non_null(strstr(why.text, "PostgreSQL database bank at /nonexistent"));
 }
@@ -312,7 +315,10 @@ TEST(no_mistake_reveals_a_password)
     assert_int_equal(error, MESH_EINVAL);
 }
 
-/* Without a password, OpenSSL would prompt for one. libpq's hook for that belongs to the host program. */
+/*
+ * Without a key password, OpenSSL would prompt for one. The store cannot use libpq's hook to prevent that, because the
+ * hook belongs to the host program.
+ */
 TEST(each_connection_has_a_key_password)
 {
     void *(*get_hook)(void);

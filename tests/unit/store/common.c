@@ -36,7 +36,7 @@ void common_versions_decide(void **state)
     assert_int_equal(step_do(store, "a", 0, "other"), MESH_ENOTSAVED);
     assert_int_equal(step_do(store, "a", 1, "two"), MESH_OK);
     assert_int_equal(step_do(store, "a", 1, "other"), MESH_ENOTSAVED);
-    /* The same count of another life. */
+    /* A save is also refused if it expects the right count but another activation. */
     const struct store_row row = {.part = STORE_STATE, .value = mesh_str("other")};
     const struct store_save theirs = {
         .of = step_id("a"), .expected = {2, 99}, .version = {3, 99}, .rows = &row, .row_count = 1};
@@ -53,7 +53,7 @@ void common_version_checks_write_nothing(void **state)
     (void)state;
     struct store *store = common_open();
     struct store_save ask = {.of = step_id("a")};
-    step_save(store, &ask, MESH_OK); /* there is none, as believed */
+    step_save(store, &ask, MESH_OK); /* the check succeeds, since it expects no stored process */
     assert_int_equal(step_do(store, "a", 0, "one"), MESH_OK);
     step_save(store, &ask, MESH_ENOTSAVED);
     ask.expected = ask.version = step_version(1);
@@ -127,7 +127,7 @@ static void common_keep_row(void *context, const struct store_row *row)
              (const char *)row->name.data, (int)row->value.len, (const char *)row->value.data);
 }
 
-/* The rows of "a" as text, sorted. */
+/* Asserts the version count of the process "a", and its rows as sorted text. */
 static void assert_rows(struct store *store, uint64_t count, const char *expected)
 {
     const struct store_id of = step_id("a");
@@ -168,12 +168,12 @@ void common_parts_of_a_process(void **state)
     assert_rows(store, 1, "0=s1 7x=x1 7y=y1");
     store_close(store, LONG_MS);
     store = common_open();
-    save_rows(store, 1, second, 2); /* the state stays */
+    save_rows(store, 1, second, 2); /* this save keeps the state */
     assert_rows(store, 2, "0=s1 7x=x2");
     store_close(store, LONG_MS);
     store = common_open();
     assert_rows(store, 2, "0=s1 7x=x2");
-    save_rows(store, 2, third, 2); /* it goes, and the rest stays */
+    save_rows(store, 2, third, 2); /* this save deletes the state, and keeps the other rows */
     assert_rows(store, 3, "7x=x2 8x=z");
     store_close(store, LONG_MS);
     store = common_open();
@@ -186,7 +186,7 @@ void common_deleting_a_process(void **state)
     (void)state;
     const struct store_row rows[] = {{STORE_STATE, {0}, mesh_str("s"), 0}, {7, mesh_str("x"), mesh_str("x"), 0}};
     struct store *store = common_open();
-    for (int closes = 0; closes < 4; closes++) { /* at each of two places, or not */
+    for (int closes = 0; closes < 4; closes++) { /* each bit of `closes` reopens the store at one of two places */
         save_rows(store, 0, rows, 2);
         if ((closes & 1) != 0) {
             store_close(store, LONG_MS);
@@ -212,7 +212,8 @@ void common_deleting_a_process(void **state)
 void common_large_states(void **state)
 {
     (void)state;
-    const size_t sizes[] = {1000, 5000, 100000, 3000000, 21 << 20}; /* the last is for postgres_send_large */
+    /* The last size is large enough to use postgres_send_large. */
+    const size_t sizes[] = {1000, 5000, 100000, 3000000, 21 << 20};
     struct store *store = common_open();
     for (int round = 0; round < 2; round++) {
         for (uint64_t i = 0; i < sizeof sizes / sizeof *sizes; i++) {
@@ -243,7 +244,10 @@ void common_many_in_one_commit(void **state)
     for (uint64_t round = 0; round < 2; round++) {
         for (int i = 0; i < COMMON_MANY; i++) {
             snprintf(id, sizeof id, "%d", i);
-            /* Every tenth is refused in the second round, and holds up no other. */
+            /*
+             * In the second round, every tenth save expects a wrong version. Its refusal must not affect the other
+             * saves.
+             */
             step_begin(store, &steps[i], id, round != 0 && i % 10 == 0 ? 5 : round, id);
         }
         for (int i = 0; i < COMMON_MANY; i++)

@@ -27,14 +27,14 @@ void common_few_keys_are_loaded_completely(void **state);
 void common_loads_limit_the_bytes_of_keys(void **state);
 void common_expired_keys_are_listed_in_batches(void **state);
 void common_capabilities_and_their_next_work(void **state);
-void common_digests_match_the_keys(void **state); /* for engines with store_can_digest */
+void common_digests_match_the_keys(void **state); /* only for engines for which store_can_digest is true */
 void common_tables_are_read_by_range(void **state);
 void common_ranges_are_deleted_first(void **state);
 void common_generations_empty_tables_and_tags(void **state);
 void common_refused_saves_change_no_table(void **state);
 void common_tags_are_found_by_range(void **state);
 void common_equal_tags_are_paginated(void **state);
-void common_known_times_are_skipped(void **state); /* not by the store in memory */
+void common_known_times_are_skipped(void **state); /* does not apply to the memory engine */
 void common_tags_reveal_a_rare_unit(void **state);
 void common_tags_compare_by_value(void **state);
 void common_tables_follow_a_model(void **state);

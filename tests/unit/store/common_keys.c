@@ -8,7 +8,7 @@
 
 enum { KEYS_MANY = 2400, KEYS_TIMES = 4, KEYS_OTHERS = 1100, KEYS_CLOSE_MS = 60000 };
 
-/* Row i is named by its number. Key i is due at 1000, 2000, 3000 or 4000. */
+/* Returns the due time of key i, which is 1000, 2000, 3000 or 4000. The name of row i is its number. */
 static uint64_t keys_due_ms(int i)
 {
     return 1000 * (uint64_t)(1 + i % KEYS_TIMES);
@@ -130,7 +130,7 @@ void common_loads_limit_only_marks_and_keys(void **state)
     keys_save(store, "a", &count, STORE_REMINDER, 0, KEYS_OTHERS, mesh_str("one"));
     keys_save(store, "a", &count, STORE_ATTEMPT, 0, KEYS_OTHERS, mesh_str("one"));
     keys_assert_limited(store, count);
-    store = keys_reopen(store); /* a file store now has them in its table */
+    store = keys_reopen(store); /* a file store has now merged the rows into its table */
     keys_assert_limited(store, count);
     keys_save(store, "a", &count, STORE_MARK, 0, KEYS_MANY / 2, mesh_str("two"));
     keys_save(store, "a", &count, STORE_KEY, 0, KEYS_MANY / 2, mesh_str("two"));
@@ -210,7 +210,7 @@ static void keys_assert_size(struct store *store, const char *id, uint32_t limit
     struct store_size size;
     assert_int_equal(store_measure_keys(store, &of, limit, &size), MESH_OK);
     assert_int_equal(size.count, count);
-    assert_in_range(size.bytes, 4 * count, 7 * count); /* 1 to 4 digits, and a value of 3 bytes */
+    assert_in_range(size.bytes, 4 * count, 7 * count); /* each key has a name of 1 to 4 digits and a value of 3 bytes */
 }
 
 static void keys_sweep(struct store *store, uint64_t *count, uint64_t until_ms, struct store_cursor *cursor,

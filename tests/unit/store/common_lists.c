@@ -7,11 +7,11 @@
 
 enum { LONG_MS = 60000 };
 
-/* ---- What is due ---- */
+/* ---- Due rows ---- */
 
 struct heard {
     char text[512];
-    struct store_due last; /* its id is in `id` */
+    struct store_due last; /* the last result, whose id points into `id` */
     char id[16];
     uint32_t count;
 };
@@ -78,11 +78,12 @@ static struct store *reopen(struct store *store, bool closes)
     return common_open();
 }
 
-/* The same, whether the store was closed in between or not. */
+/* Checks the listings of due rows. They must be the same whether or not the store is reopened between the steps. */
 static void what_is_due(bool closes)
 {
     const mesh_bytes x = mesh_str("x"), y = mesh_str("y"), v = mesh_str("v");
-    const struct store_row state = {.part = STORE_STATE, .value = v, .due_ms = 20}; /* which is a note */
+    /* The due_ms of a state row is only stored, and never makes it due. */
+    const struct store_row state = {.part = STORE_STATE, .value = v, .due_ms = 20};
     const struct store_row two[] = {state, {STORE_REMINDER, x, v, 50}, {STORE_REMINDER, y, v, 30}};
     const struct store_row one[] = {state, {STORE_POST, x, v, 40}};
     const struct store_row sooner[] = {{STORE_REMINDER, y, v, 60}}, later[] = {{STORE_REMINDER, x, v, 55}},
@@ -147,7 +148,7 @@ void common_due_rows_survive_a_restart(void **state)
     what_is_due(true);
 }
 
-/* Many are due at the same time, and each is heard. */
+/* More processes than fit in a page are due at the same time, and the listing must return each of them. */
 void common_due_listings_are_paginated(void **state)
 {
     (void)state;
@@ -210,7 +211,7 @@ static void ids_in_order(struct store *store)
     assert_ids(store, (struct store_id){cap, mesh_str("C"), all}, NULL, 100, "");
 }
 
-/* Saves a row of "gone", "old" and so on under the module A or B of this capability. */
+/* Saves one row of a process that has been saved `follows` times. If `row` is NULL, deletes the process. */
 static void save_id(struct store *store, const char *capability, const char *module, const char *id, uint64_t follows,
                     const struct store_row *row)
 {
@@ -224,11 +225,11 @@ static void save_id(struct store *store, const char *capability, const char *mod
 
 static void hear_size(void *context, const struct store_id *of)
 {
-    size_t *heard = context; /* the count, and the lengths */
+    size_t *heard = context; /* heard[0] is the number of ids, and their lengths follow */
     heard[++heard[0]] = of->id.len;
 }
 
-/* Ids may be longer than what an index takes. */
+/* Ids may be longer than the largest key of an index. */
 static void long_ids(struct store *store)
 {
     static const size_t sizes[] = {999, 1000, 1001, 4096};
@@ -261,8 +262,8 @@ void common_ids_in_order(void **state)
     struct store *store = common_open();
     save_id(store, "cap", "A", "z", 0, &full);
     save_id(store, "cap", "A", "xyz", 0, &full);
-    save_id(store, "cap", "A", "xyy", 0, &full); /* goes */
-    save_id(store, "cap", "A", "xz", 0, &full);  /* goes, and its mark stays */
+    save_id(store, "cap", "A", "xyy", 0, &full); /* this process is deleted later */
+    save_id(store, "cap", "A", "xz", 0, &full);  /* this process later loses its state, but keeps its mark */
     save_id(store, "cap", "B", "xy", 0, &full);
     store = reopen(store, true);
     save_id(store, "cap", "A", "x", 0, &full);

@@ -45,7 +45,7 @@ static uint32_t list_all(struct store *store, struct store_rows_query query, cha
     return count;
 }
 
-/* The result must not depend on the size of a page. */
+/* Asserts the result of a listing, which must be the same for each page size. */
 static void assert_rows(struct store *store, struct store_id like, uint8_t part, uint64_t until_ms,
                         const char *expected)
 {
@@ -70,7 +70,7 @@ static void count_due(void *context, const struct store_due *due)
     ++*(uint32_t *)context;
 }
 
-/* Only the listing of rows shows that a dead letter is in the index of due rows. */
+/* Asserts that a dead letter is never listed as due, although the listing of rows finds it in the index of due rows. */
 static void assert_never_due(struct store *store, const struct store_id *of)
 {
     struct store_version version;
@@ -122,7 +122,10 @@ void common_rows_are_listed(void **state)
         assert_never_due(store, &c);
     }
 
-    /* In a file store, these override merged rows. A reminder returns to its earlier time. */
+    /*
+     * In a file store, these edits override rows that are already merged. The reminder y is moved, and then returns to
+     * its earlier time.
+     */
     const struct store_row edits[] = {{STORE_POST, x, {0}, 0},
                                       {STORE_POST, z, w, 1},
                                       {STORE_REMINDER, y, w, 45},

@@ -17,7 +17,7 @@ enum { PROCESSES = 5, NAMES = 4, KEYS = 12, END = KEYS, CHANGES_MAX = NAMES * (K
 
 static char long_id[4096], long_name[STORE_TABLE_NAME_MAX], long_keys[3][STORE_TABLE_KEY_MAX];
 
-/* The first three have the same module, and so the same index of tags. */
+/* The first three processes have the same module, and so share one index of tags. */
 static const struct store_id ids[PROCESSES] = {
     {{"cap", 3}, {"Mod", 3}, {"p", 1}},
     {{"cap", 3}, {"Mod", 3}, {"p\0", 2}},
@@ -26,10 +26,13 @@ static const struct store_id ids[PROCESSES] = {
     {{"caps", 4}, {"Mod", 3}, {"p", 1}},
 };
 
-/* Of tables and of tags. The second is also the end of the first table. */
+/* The names of tables and of tags. The second name is also the upper bound of the first table's rows. */
 static const mesh_bytes names[NAMES] = {{"a", 1}, {"a\1", 2}, {"ab", 2}, {long_name, sizeof long_name}};
 
-/* Keys, and values of tags. The last is no key, but stands for the end of a table. */
+/*
+ * The keys of rows, which also serve as the values of tags. The last entry is not a key, but stands for the end of a
+ * table.
+ */
 static const mesh_bytes keys[KEYS + 1] = {
     {"", 0},
     {"\0", 1},
@@ -71,16 +74,16 @@ static void assert_bytes(mesh_bytes actual, mesh_bytes expected)
 
 static struct process {
     uint64_t count, generation;
-    unsigned rows[NAMES][KEYS]; /* the number of the value; 0: no row */
-    int tags[NAMES];            /* the index of the value, plus 1; 0: no tag */
+    unsigned rows[NAMES][KEYS]; /* the number from which value_of makes the row's value; 0 if there is no row */
+    int tags[NAMES];            /* the index of the tag's value in `keys`, plus 1; 0 if there is no tag */
 } model[PROCESSES];
 
 static struct store *store;
 
 struct change {
     enum store_part part;
-    int name, key;  /* the state: unused; a range: its first key; a tag: its value */
-    unsigned value; /* a range: the index of its end. Otherwise 0 deletes */
+    int name, key;  /* `key` is a row's key, a range's first key or a tag's value; a state uses neither field */
+    unsigned value; /* for a range, the index of its end; otherwise, 0 means a deletion */
 };
 
 #define PUT(table, key, value)                                                                                         \
@@ -154,7 +157,7 @@ static struct store_row row_of(const struct change *c, struct row_space *space)
     return row;
 }
 
-/* outcome MESH_ENOTSAVED: the save expects a wrong version. */
+/* Saves changes of the process p, and expects `outcome`. For MESH_ENOTSAVED, the save is made with a wrong version. */
 static void save(int p, uint64_t generation, const struct change *changes, size_t count, int outcome)
 {
     static struct row_space spaces[CHANGES_MAX];
@@ -246,7 +249,7 @@ static struct store_table_query unlimited(bool reverse)
     return (struct store_table_query){.reverse = reverse, .limit = 1000, .limit_bytes = 1 << 20};
 }
 
-/* bounds: pairs of indexes of keys, which are the excepted ranges. */
+/* Checks the number of a table's rows outside some ranges. `bounds` has a pair of key indexes for each range. */
 static void check_count(int p, int table, const int *bounds, uint32_t pairs)
 {
     struct store_key_range except[KEYS];
@@ -283,7 +286,7 @@ static void check_generation_is_empty(int p, uint64_t generation)
 /* ---- Comparing tags ---- */
 
 struct finding {
-    int p, tag, from, to; /* p: a process of the module */
+    int p, tag, from, to; /* p is any process of the module whose tags are searched */
     bool reverse;
     int order[PROCESSES], count;
     struct store_tagged last;
@@ -482,7 +485,7 @@ static void on_any_row(void *context, mesh_bytes key, mesh_bytes value)
     ++*(int *)context;
 }
 
-/* Counts the rows of the first table from or up to the successor of a longest key. */
+/* Counts the rows of the first table, either from or up to the key that directly follows a key of maximum length. */
 static int count_at_successor(int key, bool from, bool reverse)
 {
     char successor[STORE_TABLE_KEY_MAX + 1] = "";
@@ -531,10 +534,11 @@ void common_ranges_are_deleted_first(void **state)
     check_all();
     SAVE(0, 7, RANGE(0, 0, END), RANGE(2, 0, 1), RANGE(3, 8, 11));
     check_all();
-    SAVE(0, 7, PUT(0, 3, 102), PUT(0, 4, 0)); /* a row in a deleted range, and the deletion of none */
+    /* Puts a row into a deleted range, and deletes a row that does not exist. */
+    SAVE(0, 7, PUT(0, 3, 102), PUT(0, 4, 0));
     SAVE(0, 7, RANGE(1, 0, 5));
     SAVE(0, 7, RANGE(1, 3, 8), PUT(1, 4, 103));
-    SAVE(2, 9, RANGE(0, 0, END), PUT(1, 1, 0), UNTAG(0)); /* of a process that has nothing */
+    SAVE(2, 9, RANGE(0, 0, END), PUT(1, 1, 0), UNTAG(0)); /* deletes rows and a tag of a process that has none */
     end();
 }
 
@@ -546,10 +550,10 @@ void common_generations_empty_tables_and_tags(void **state)
         fill(p, 7);
     merge();
     check_generation_is_empty(0, 8);
-    SAVE(0, 0, STATE(2)); /* keeps them */
+    SAVE(0, 0, STATE(2)); /* this save keeps the tables and tags */
     SAVE(1, INT64_MAX, PUT(0, 1, 100), TAG(1, 4));
     SAVE(2, 0, STATE(0));
-    SAVE(3, 7, STATE(0)); /* keeps them */
+    SAVE(3, 7, STATE(0)); /* this save keeps the tables and tags */
     delete_process(4);
     check_all();
     for (int p = 1; p < PROCESSES; p += 1 + (p == 2))
@@ -610,7 +614,7 @@ static void on_crowd(void *context, const struct store_tagged *found)
     c->last = (struct store_tagged){keys[4], mesh_str(c->id)};
 }
 
-/* Each page's last process loses its tag before the next page, which continues from it. */
+/* After each page, its last process loses its tag. The next page must still continue from that process. */
 void common_equal_tags_are_paginated(void **state)
 {
     (void)state;
@@ -672,7 +676,7 @@ static size_t random_changes(struct change *changes)
         if (pick(3) == 0)
             changes[count++] = (struct change){STORE_TAG, name, pick(2) ? pick(KEYS) : 4, pick(4) != 0};
     }
-    if (count == 0 || pick(2) == 0) { /* the state comes first */
+    if (count == 0 || pick(2) == 0) { /* the state must be the first row of a save */
         changes[count++] = changes[0];
         changes[0] = (struct change)STATE(1);
     }

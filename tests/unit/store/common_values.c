@@ -12,16 +12,16 @@
 
 enum { PROCESSES = 120, TAGS = 8, ELEMENTS = 3, ENCODINGS = 3 };
 
-__extension__ typedef __int128 ticks; /* twelfths of a nanosecond */
+__extension__ typedef __int128 ticks; /* a tick is a twelfth of a nanosecond */
 
 static const struct {
     const char *text;
-    int64_t quarter; /* in ticks */
+    int64_t quarter; /* a quarter of the unit, in ticks */
 } units[] = {{NULL, 3000000},           {NULL, 3000000},           {":nanosecond", 3},
              {":microsecond", 3000},    {":second", 3000000000},   {":minute", 180000000000},
              {":hour", 10800000000000}, {":day", 259200000000000}, {"{1, 60}", 50000000}};
 
-/* q is a quantity and s a string. Several elements are a tuple. */
+/* The layout of each tag's values: q is a quantity, and s a string. Several letters make a tuple. */
 static const char *const layouts[TAGS] = {"q", "q", "q", "q", "sq", "qs", "qq", "qsq"};
 
 struct value {
@@ -67,7 +67,10 @@ static ticks print_quantity(FILE *to, size_t encoding)
     return (negative ? -quarters : quarters) * quarter;
 }
 
-/* encodings: the usual one, a frequent one and a rare one; or NULL for a bound, which may also be a shorter tuple. */
+/*
+ * Makes a random value with this layout. `encodings` lists the usual encoding, a frequent one and a rare one. It is
+ * NULL for the bound of a query, which may also be a shorter tuple.
+ */
 static void make_value(struct value *v, const char *layout, const size_t *encodings)
 {
     LOCAL_BUF(key);
@@ -210,7 +213,10 @@ static void save_time(struct store *store, const struct times *t, uint8_t id, ui
     step_save(store, &save, MESH_OK);
 }
 
-/* Each query follows one that has seen all units, and a commit that adds another in the middle of the index. */
+/*
+ * Checks that a query finds a new time unit. Before each query, an earlier one has seen all units so far, and a commit
+ * has then added another unit in the middle of the index.
+ */
 static void check_rare_units(struct store *store, const struct times *t)
 {
     static const char *const rare[] = {":day", "{604800, 1}", ":hour", ":minute"};

@@ -12,7 +12,7 @@ struct rival {
     uint8_t seen;
 };
 
-/* Increments a row, after another writer has done so if a conflict remains. */
+/* Increments a row. While r->conflicts lasts, a rival writer increments it first, which makes the edit conflict. */
 static int increment(void *context, const struct store_try *loaded)
 {
     struct rival *r = context;

@@ -1,4 +1,7 @@
-/* Tests of the lanes against a model of an engine, whose logical clock advances by the cost of each commit. */
+/*
+ * Tests of the store's lanes, the queues of saves for each capability (a *tenant* here). They use a model of an engine,
+ * whose logical clock advances by the cost of each commit.
+ */
 #include "store/lanes.h"
 
 #include "base/util/durations.h"
@@ -8,12 +11,12 @@
 
 enum { CALLERS_MAX = 6000, TENANTS = 9, BATCH = 4096 };
 
-/* It saves again pause_ns after each commit of its save. */
+/* A simulated caller, which saves again its tenant's pause_ns after each of its saves is committed. */
 struct caller {
-    struct store_save save; /* first */
+    struct store_save save; /* must be the first field, so that a save can be cast to its caller */
     struct tenant *tenant;
-    uint64_t due_ns; /* of its next save, or of the one that waits */
-    uint64_t number; /* of that save in its tenant */
+    uint64_t due_ns; /* when its next save is due, or when its waiting save was */
+    uint64_t number; /* the position of that save among its tenant's saves */
     bool waits;
 };
 
@@ -54,7 +57,10 @@ static void end(void)
     store_lanes_fini(&m.lanes);
 }
 
-/* Tenant 3 stands for Mesh's own rows. The lanes never read the bytes of a value. */
+/*
+ * Adds a tenant and its callers. Tenant 3 stands for Mesh's own rows. The values have only a length, since the lanes
+ * never read their bytes.
+ */
 static struct tenant *add_tenant(int index, size_t callers, size_t bytes, uint64_t pause_ns)
 {
     static const char *const names[TENANTS] = {"aa", "bb", "cc", "\0m", "dd", "ee", "ff", "gg", "hh"};
@@ -87,7 +93,7 @@ static void add_due_saves(void)
     assert_true(store_lanes_oldest_ns(&m.lanes) <= oldest_ns);
 }
 
-/* Plays a turn, and returns the number of its saves. Each tenant's saves must keep their order. */
+/* Simulates one commit, and returns the number of its saves. Each tenant's saves must keep their order. */
 static uint64_t play_turn(void)
 {
     uint64_t count = 0;
@@ -163,13 +169,13 @@ static uint64_t rate_with_wandering_callers(uint64_t tenants)
     for (int i = 0; i < (int)tenants; i++)
         add_tenant(indexes[i], i < 4 ? 400 / min_u64(tenants, 4) : 1, 10000, 0);
     for (int i = 0; i < 600; i++) {
-        if (i == 300) { /* the lanes have had time to catch up */
+        if (i == 300) { /* measures only the second half, when the lanes have caught up */
             saved = 0;
             began_ns = m.now_ns;
         }
         saved += play_turn();
         for (struct caller *c = m.callers; c < m.callers + m.count; c++) {
-            if (c->waits || c->due_ns != m.now_ns) /* it was not in this turn */
+            if (c->waits || c->due_ns != m.now_ns) /* this caller's save was not in this commit */
                 continue;
             c->tenant = &m.tenants[indexes[random_below(&m.random, tenants)]];
             c->save.of.capability.data = c->tenant->name;

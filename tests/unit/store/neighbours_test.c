@@ -21,7 +21,7 @@ enum { LONG_MS = 60000, BATCH = 4096, BACKLOG = 3 * BATCH };
 
 static struct fake fake;
 static struct store *store;
-static sem_t permits; /* each lets a commit begin */
+static sem_t permits; /* each permit lets one commit begin */
 static _Atomic uint32_t arrivals, noisy_saved, noisy_lost;
 static _Atomic bool is_open;
 
@@ -72,7 +72,7 @@ static void next_commit(void)
     step_check(store);
 }
 
-/* Leaves the store thread before a commit with one save of the noisy capability. */
+/* Opens the store, and leaves its thread waiting to begin a commit with one save of the noisy capability. */
 static int begin(void **state)
 {
     static struct store_step first;
@@ -154,7 +154,9 @@ static void unwatch(struct store_save *save, int outcome)
     (void)store_unwatch(store, (struct store_watched_save *)save);
 }
 
-/* The engines compare versions before a commit, so two saves of a process in one would both be accepted. */
+/*
+ * The engines compare versions before a commit, so two saves of one process in the same commit would both be accepted.
+ */
 TEST_WITH(a_save_whose_owner_has_stopped_waiting_shares_no_commit_with_its_successor, begin, end)
 {
     static struct store_watched_save watched = {.on_stall = note_stall};
@@ -211,7 +213,9 @@ TEST_WITH(a_noisy_capability_leaves_memory_to_others_during_a_merge, folder_make
 
 static _Atomic uint32_t checkpoints;
 
-/* It runs on the store thread, which owns the journal. */
+/*
+ * Counts the saves that are followed by a checkpoint. This callback runs on the store thread, which owns the journal.
+ */
 static void count_checkpoint(struct store_save *save, int outcome)
 {
     const struct file *f = store->context;
@@ -240,7 +244,7 @@ static uint32_t checkpoints_beside(const char *neighbour, const char *path)
     return checkpoints;
 }
 
-/* A checkpoint blocks the store thread for as long as all the commits that it copies. */
+/* A checkpoint blocks the store thread for about as long as all the commits that it copies have taken together. */
 TEST_WITH(checkpoints_do_not_pile_up_beside_a_quiet_capability, folder_make, folder_remove)
 {
     assert_in_range(checkpoints_beside("noisy", "one.db"), 2, 3);

@@ -41,7 +41,7 @@ static struct {
 
 static mesh_node *node;
 static mesh_store *store;
-static uint32_t max_suspended, max_threads; /* 0: the defaults */
+static uint32_t max_suspended, max_threads; /* options of the next node; 0 selects the default */
 
 /* Keeps each message with its `id` field, and the key of its first field. */
 static void keep_line(void *context, const mesh_log_event *event)
@@ -101,7 +101,10 @@ static void start_on(const mesh_store *given, uint32_t drain_ms)
     serve_module(node, &module, "math");
 }
 
-/* An abandoned store releases its files in the background. */
+/*
+ * Opens the store and starts a node. Opening is retried, because an abandoned store releases its files in the
+ * background.
+ */
 static void start(uint32_t drain_ms)
 {
     AWAIT(mesh_store_open(folder_path("a.db"), &store, NULL) == MESH_OK);
@@ -145,7 +148,7 @@ static mesh_store_stats health(void)
     return stats;
 }
 
-/* A process that has just replied may not be idle yet. */
+/* Passivates all processes. This is retried, because a process that has just replied may not be idle yet. */
 static void passivate(void)
 {
     AWAIT(mesh_passivate(node, "math", 0, NULL) == MESH_OK && stats_of(node).processes == 0);
@@ -186,7 +189,7 @@ TEST(a_hanging_commit_is_reported_until_it_returns)
     assert_int_equal(stats.failing_since_ms + stats.oldest_unsaved_ms, 0);
     assert_int_equal(stats.commit_times.count, 1);
     assert_true(stats.commit_times.sum_ns >= STALL_MS * UINT64_C(1000000));
-    assert_int_equal(stats.commit_times.under[7], 0); /* 17 ms */
+    assert_int_equal(stats.commit_times.under[7], 0); /* bucket 7 ends at 17 ms */
     assert_int_equal(stats.commit_times.under[MESH_TIMES_BOUNDS - 1], 1);
     stop_cleanly();
 }
@@ -219,7 +222,10 @@ static void wake_for_due_work(const char *module, const char *id)
     due_add(&node->runtime, class, mesh_str(id), 0);
 }
 
-/* as_due: the processes are woken as for reminders, and get no cast. */
+/*
+ * Checks that a stateless process still gets a stack while 200 starts of `module` wait for their loads. If `as_due` is
+ * set, the processes are woken as for reminders instead of by casts.
+ */
 static void expect_stacks_during_starts_of(const char *module, bool as_due)
 {
     enum { IDS = 200 };
@@ -247,7 +253,7 @@ static void expect_stacks_during_starts_of(const char *module, bool as_due)
     if (as_due)
         fake_await(&f, &f.loads, IDS);
     else
-        AWAIT(stats_of(node).activations > IDS); /* so that no call is refused */
+        AWAIT(stats_of(node).activations > IDS); /* waits for all starts, so that no call below is refused */
     for (int i = 0; i < IDS && !as_due; i++) {
         snprintf(id, sizeof id, "%d", i);
         assert_int_equal(add(module, id, 0), 1);
@@ -322,7 +328,10 @@ static bool admin_replies(const char *function, const char *text, const char *pa
     return matches;
 }
 
-/* Plain "x" has saved 1. Loads then succeed and commits wait, as when a synchronous standby is away. */
+/*
+ * Starts a node on which the process "x" of Plain has saved 1. From then on, loads succeed and commits wait, as when a
+ * synchronous standby is away.
+ */
 static void start_without_standby(struct fake *f, mesh_store *database)
 {
     fake_init(f);
@@ -368,7 +377,7 @@ TEST(forget_does_not_succeed_while_the_deletion_is_kept)
     stop_with_standby(&f, &database);
 }
 
-/* The snapshot has come from a node that has the module. */
+/* The node lacks the module. Its kept snapshot has come from another node, which has it. */
 TEST(forget_of_an_unknown_module_outlasts_a_kept_snapshot)
 {
     struct fake f;
@@ -407,7 +416,7 @@ TEST(a_stop_abandons_a_hanging_commit)
     assert_int_equal(mesh_store_close(store), MESH_ETIMEOUT);
     assert_int_equal(disk.hanging, 1);
 
-    disk.journal_hangs = false; /* the thread continues without its saves */
+    disk.journal_hangs = false; /* the abandoned thread now continues without its saves */
     start(LONG_MS);
     assert_in_range(add("Durable", "stuck", 0), 1, 2);
     assert_int_equal(add("Durable", "queued", 0), 1);
@@ -444,7 +453,7 @@ TEST(a_close_abandons_a_hanging_merge)
     AWAIT(disk.hanging > 0);
     assert_int_equal(add("Durable", "x", 1), 2);
     assert_int_equal(stop(), 0);
-    store_begin_stop(store_of(store), SHORT_MS); /* a close has the patience of the last stop */
+    store_begin_stop(store_of(store), SHORT_MS); /* a close waits only as long as the last stop was allowed to */
     store_end_stop(store_of(store));
     assert_int_equal(mesh_store_close(store), MESH_ETIMEOUT);
     disk.table_hangs = false;
@@ -478,7 +487,7 @@ TEST(commits_wait_for_a_hanging_merge_at_the_memory_limit)
 {
     mesh_store_stats stats = {.size = sizeof stats};
     start(LONG_MS);
-    store_limit_memory(store_of(store), 1000); /* less than any index */
+    store_limit_memory(store_of(store), 1000); /* the limit is smaller than any index */
     disk.table_hangs = true;
     assert_int_equal(add("Durable", "x", 1), 1);
     AWAIT(disk.hanging > 0);
@@ -491,8 +500,11 @@ TEST(commits_wait_for_a_hanging_merge_at_the_memory_limit)
     stop_cleanly();
 }
 
-/* More processes wait than may load at a time, and only the first of them wait for the deadline. The stop loses their
- * casts and one snapshot. while_serving: the deadline comes before mesh_node_finish_stop. */
+/*
+ * Checks that a stop ends loads that hang. More processes wait than may load at a time, and only the first of them wait
+ * until the deadline. The stop loses their casts and one snapshot. If `while_serving` is set, the deadline comes before
+ * mesh_node_finish_stop.
+ */
 static void expect_the_end_of_hanging_loads(bool while_serving)
 {
     enum { IDS = 1000 };
@@ -533,7 +545,7 @@ static void load_in_background(void *database)
     (void)given->epoch_of(given->context, &(mesh_store_key){"math", "Plain", mesh_str("x")}, &(uint64_t){0});
 }
 
-/* The node waits for such a job last, after its processes have ended. */
+/* A stopping node waits for its background jobs last, after its processes have ended. */
 TEST(a_stop_ends_the_load_of_a_background_job)
 {
     struct fake f;
@@ -568,7 +580,7 @@ TEST(the_deadline_of_a_hanging_database_starts_with_the_stop)
     fake_fini(&f);
 }
 
-/* Waits for the store to give up, although no process needs it. */
+/* Begins a stop while the store has a fault, and waits for the store to give up, although no process needs it. */
 static void expect_the_stop_to_notice(struct fake *f, uint32_t *fault)
 {
     f->is_database = true;

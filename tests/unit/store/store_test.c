@@ -58,7 +58,10 @@ static void begin_in_group(struct store *store, struct store_step *step, const c
     step_begin_save(store, step);
 }
 
-/* The groups split the saves that the store thread takes together into a running commit and later ones. */
+/*
+ * Saves of different groups share no commit. So of the saves that the store thread takes together, one is in the
+ * running commit, and the others wait for later commits.
+ */
 static void giving_up_a_capability_spares_the_saves_of_others(void **state)
 {
     (void)state;
@@ -95,7 +98,10 @@ static bool has_poisoned_state(struct fake *f, const struct store_save *save)
     return bytes_equal_text(save->rows[0].value, "poison");
 }
 
-/* Every `stride`th save of one batch is poisoned. Acknowledgements are lost meanwhile. Returns the attempts. */
+/*
+ * Commits a batch in which every `stride`th save has a permanent error, while acknowledgements are also lost. Returns
+ * the number of attempts.
+ */
 static uint32_t commit_with_poison(int stride)
 {
     enum { SAVES = 256 };
@@ -174,7 +180,9 @@ static void saves_in_subqueues_are_counted_and_join_the_next_commit(void **state
     fake_fini(&f);
 }
 
-/* The engines compare versions before a commit, so two saves of a process in one would both be accepted. */
+/*
+ * The engines compare versions before a commit, so two saves of one process in the same commit would both be accepted.
+ */
 static void groups_share_no_commit(void **state)
 {
     (void)state;
@@ -214,7 +222,7 @@ static void saves_are_accepted_or_rejected_individually(void **state)
     struct store_step first, mine, late;
     step_begin(store, &first, "first", 0, "a");
     fake_await(&f, &f.begun, 1);
-    step_begin(store, &late, "stolen", 1, "ours"); /* it follows {1, 1} */
+    step_begin(store, &late, "stolen", 1, "ours"); /* this save expects the version {1, 1} */
     step_begin(store, &mine, "mine", 0, "ours");
     fake_hold(&f, false);
     assert_int_equal(step_await(&first), MESH_OK);
@@ -277,7 +285,10 @@ static void a_failed_commit_is_retried_and_logged(void **state)
     fake_fini(&f);
 }
 
-/* It was saved, and the confirmation was lost: it is still saved once, and nobody is told otherwise. */
+/*
+ * The commit succeeds, but its confirmation is lost. The save must take effect only once, and be reported as
+ * successful.
+ */
 static void a_lost_acknowledgement_is_retried(void **state)
 {
     (void)state;
@@ -309,7 +320,7 @@ static void saves_past_the_deadline_are_reported_lost(void **state)
     assert_int_equal(step_await(&first), MESH_ELOST);
     assert_int_equal(step_await(&second), MESH_ELOST);
     fake_set(&f, &f.fail, 0);
-    step_begin(store, &third, "x", 0, "b"); /* the store goes on */
+    step_begin(store, &third, "x", 0, "b"); /* the store still accepts saves */
     assert_int_equal(step_await(&third), MESH_OK);
     store_close(store, 1000);
     assert_state(&f, "x", 1, "b");
@@ -437,7 +448,7 @@ static void a_simulation_commits_without_a_thread(void **state)
     fake_fini(&f);
 }
 
-/* ---- What holds for every store ---- */
+/* ---- The conformance tests of all engines ---- */
 
 static struct fake common_fake;
 

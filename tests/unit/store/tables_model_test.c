@@ -1,6 +1,8 @@
-/* Compares the file store's tables and tags with plain arrays, in every stage of a merge or sweep. The test takes those
- * steps itself, also in the middle of a query, which must still deliver the moment at which it began. Backups
- * must equal the arrays too. */
+/*
+ * Compares the file store's tables and tags with plain arrays, in every stage of a merge or sweep. The test performs
+ * those stages itself, even in the middle of a query, which must still return the data as of its start. Backups must
+ * equal the arrays too.
+ */
 #include <unistd.h>
 
 #include "store/file/database/database.h"
@@ -13,7 +15,10 @@
 
 enum { PROCESSES = 3, KEYS = 24, VALUES = 4, LARGE_BYTES = 600 };
 
-/* A key, value or tag is one byte. The value VALUES is stored as a large one. 0: there is none. */
+/*
+ * The model of a process. A key, value or tag is one byte, and 0 means that there is none. The value VALUES is stored
+ * as a large value.
+ */
 struct model {
     uint64_t count, generation;
     uint8_t rows[KEYS], tag, state;
@@ -21,7 +26,7 @@ struct model {
 
 static struct model models[PROCESSES];
 static struct file *file;
-static bool is_backup; /* `file` is one, and must not change */
+static bool is_backup; /* `file` is a backup, and must not be changed */
 static uint64_t seed;
 static const char *const ids[PROCESSES] = {"0", "1", "2"};
 
@@ -38,7 +43,7 @@ static mesh_bytes value_of(uint8_t value)
     return (mesh_bytes){value != 0 ? bytes[value] : NULL, value == VALUES ? LARGE_BYTES : value != 0};
 }
 
-/* Returns the name of a row, or with KEYS the end of the table. */
+/* Returns the name of the row with this key. The key KEYS stands for the end of the table. */
 static mesh_bytes name_of(unsigned key)
 {
     static uint8_t names[KEYS][3];
@@ -86,7 +91,7 @@ static void save_state(void)
     assert_int_equal(s.outcome, MESH_OK);
 }
 
-/* There are few generations, so that one can return. */
+/* Makes a random save. It chooses among few generations, so that an earlier generation can come back. */
 static void save(void)
 {
     const unsigned p = below(PROCESSES), kind = below(24);
@@ -121,7 +126,10 @@ static void advance_merge(bool may_write)
     }
 }
 
-/* During a query, a write to the table would wait for its reader. */
+/*
+ * Makes a random change. `may_write` is false during a query, because a write to the table would wait for the query's
+ * reader.
+ */
 static void change(bool may_write)
 {
     const unsigned kind = below(8);
@@ -279,7 +287,7 @@ TEST(layers_follow_a_model)
     seed = 1;
     assert_int_equal(file_engine.open(folder_path("a.db"), &opened, &(store_reason){0}), MESH_OK);
     file = opened;
-    file->busy = file->watching = true; /* no thread merges */
+    file->busy = file->watching = true; /* keeps the store from starting its own merge thread */
     file->max_memory = SIZE_MAX;
     for (int step = 1; step <= rounds_of(2000, 100000); step++) {
         change(true);

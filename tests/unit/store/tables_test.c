@@ -1,5 +1,7 @@
-/* The file store's large values and tables: what a query reads, that space returns, and that damage is found and
- * rescued. common_tables.c has the tests that all engines share. */
+/*
+ * Tests of the file store's large values and tables: how much a query reads, that deletions free disk space, and that
+ * damage is found and rescued. common_tables.c has the tests that all engines share.
+ */
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -202,7 +204,10 @@ TEST(reads_and_merges_do_not_pass_a_large_deleted_range)
     store_close(store, LONG_MS);
 }
 
-/* A queue deletes its rows one by one, and each read would pass all unmerged deletions. */
+/*
+ * A table that is used as a queue deletes its rows one by one. Without a merge, each read would have to skip all those
+ * deletions.
+ */
 TEST(a_read_past_many_deleted_rows_starts_a_merge)
 {
     open_store("a.db");
@@ -240,7 +245,7 @@ TEST(an_upgraded_store_returns_space_while_it_is_open)
     folder_copy_vector("2.db", "a.db");
     database_sweep_bytes = 50000;
     open_store("a.db");
-    for (int way = 0; way < 3; way++) { /* a state shrinks, is forgotten, or goes with its process */
+    for (int way = 0; way < 3; way++) { /* a state shrinks, is forgotten, or is deleted with its process */
         save_state("a", filler, LARGE_BYTES);
         settle();
         if (way < 2)
@@ -249,7 +254,8 @@ TEST(an_upgraded_store_returns_space_while_it_is_open)
             save("a", 0, NULL, 0);
         assert_shrinks();
     }
-    for (int way = 0; way < 4; way++) { /* a range, a new generation, a forget, or the end of the process */
+    /* The rows are deleted by a range, by a new generation, by a forget, or with their process. */
+    for (int way = 0; way < 4; way++) {
         save_many("a", STORE_TABLE_ROW, 0, 400, (mesh_bytes){filler, way % 2 == 0 ? 500 : 600});
         settle();
         if (way == 0)
@@ -292,7 +298,10 @@ static void edit_database(const char *statements)
 
 enum { SMALL_ROWS = 100, LARGE_ROWS = 10, HOLE_ROWS = 5, LIVE_ROWS = SMALL_ROWS + LARGE_ROWS - HOLE_ROWS };
 
-/* Makes kept.db, with a table that has a hole, and a tag. A page holds at most 20 of its rows. */
+/*
+ * Makes kept.db with a tag, and with a table that has a hole (a deleted range that is not swept yet). A page holds at
+ * most 20 of the table's rows.
+ */
 static void make_table(void)
 {
     database_sweep_bytes = 0;
@@ -325,7 +334,7 @@ static uint64_t find_tagged(void)
     return store_find_tagged(store, &query, count_tagged, &count) == MESH_OK ? count : UINT64_MAX;
 }
 
-/* Rescues a.db, and opens the new store. Returns the number that is reported as damaged. */
+/* Rescues a.db, and opens the new store. Returns the number of rows and commits that are reported as damaged. */
 static uint64_t rescue(void)
 {
     struct store_rescued found;
@@ -338,7 +347,7 @@ static uint64_t rescue(void)
     return found.damaged_rows + found.damaged_commits;
 }
 
-/* As if a record had been damaged in memory, before its page was written. */
+/* The edits simulate a record that was damaged in memory, before its page was written. */
 TEST(a_damaged_record_is_not_served)
 {
     static const struct {
@@ -388,7 +397,10 @@ TEST(a_lost_page_costs_a_table_only_the_rows_on_it)
     }
 }
 
-/* Starts a node, for its log, on the store of make_table after a damaging statement. */
+/*
+ * Damages the store of make_table with an SQL statement, and starts a node on it, so that the test can read the node's
+ * log.
+ */
 static mesh_node *start_damaged(const char *statement, uint64_t sweep_bytes, mesh_store **opened)
 {
     make_table();

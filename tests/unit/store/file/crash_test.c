@@ -1,8 +1,11 @@
-/* A store in a file survives a kill or a power cut at each step of its creation, merges and migration, and a second
- * crash during the next run. It then opens with every save that was confirmed or that a load has returned.
+/*
+ * Tests that a file store survives a kill or a power cut at each step of its creation, merges and migration, and a
+ * second crash during the next run. It must then open with every save that was *promised*, which means confirmed or
+ * returned by a load.
  *
- * Each run is recorded once, and the crashes are computed from its history. Kills are tried at every step; power cuts
- * and second crashes are a sample, which SEED=n changes. */
+ * Each run is recorded once, and the crashes are computed from its history. Kills are tried at every step. Power cuts
+ * and second crashes are a sample, which SEED=n changes.
+ */
 #include <inttypes.h>
 #include <malloc.h>
 #include <unistd.h>
@@ -20,7 +23,10 @@
 
 /* ---- Crashes ---- */
 
-/* Returns the length of the story before. */
+/*
+ * Restores the files as a crash at this step leaves them, and appends the crash to `story`, the text for failure
+ * messages. Returns the previous length of `story`.
+ */
 static size_t restart(const struct history *h, size_t step, uint64_t crash)
 {
     const size_t len = strlen(story);
@@ -54,13 +60,16 @@ static uint64_t draw_crash(void)
     return kind == 0 ? HISTORY_KILL : kind == 1 ? HISTORY_CUT_ALL : draw() + 1;
 }
 
-/* Samples cases: one in so many, for the short and the long form. */
+/*
+ * Decides at random whether a case is tried: one in `short_form` in a short test run, and one in `long_form` in a long
+ * one.
+ */
 static bool is_tried(int short_form, int long_form)
 {
     return draw() % (uint64_t)rounds_of(short_form, long_form) == 0;
 }
 
-/* The step after the last promise of a run. */
+/* Returns the step that follows the last promised save of a run. */
 static size_t last_promise(const struct history *h)
 {
     size_t step = h->count;
@@ -69,7 +78,10 @@ static size_t last_promise(const struct history *h)
     return step;
 }
 
-/* The second run ends by a power cut after its last save, and by crashes at a sample of its other steps. */
+/*
+ * Crashes at a step, runs the store again, and crashes that second run too: by a power cut after its last save, and at
+ * a sample of its other steps.
+ */
 static void crash_twice(const struct history *h, size_t step, uint64_t crash)
 {
     const size_t len = restart(h, step, crash);
@@ -82,13 +94,16 @@ static void crash_twice(const struct history *h, size_t step, uint64_t crash)
     story[len] = '\0';
 }
 
-/* A kill after any other step leaves the same files as a kill one step earlier, with more of them synced. */
+/*
+ * Returns whether a step changes a file. A kill after any other step leaves the same files as a kill one step earlier,
+ * only with more of them synced.
+ */
 static bool changes_files(const struct history_step *step)
 {
     return step->kind == HISTORY_NAME || step->kind == HISTORY_WRITE || step->kind == HISTORY_TRUNCATE;
 }
 
-/* Finishes the history. */
+/* Tries crashes at each step of a history, and then frees the history. */
 static void crash_at_each_step(struct history h)
 {
     for (size_t step = h.first + 1; step <= h.count; step++) {
@@ -103,7 +118,7 @@ static void crash_at_each_step(struct history h)
     history_fini(&h);
 }
 
-/* Tries two crashes at each step from one on, and finishes the history. The short form takes a sample. */
+/* Tries double crashes at each step after `from`, and then frees the history. A short test run tries only a sample. */
 static void crash_at_some_steps(struct history h, size_t from)
 {
     for (size_t step = (from > h.first ? from : h.first) + 1; step <= h.count; step++)
@@ -113,7 +128,7 @@ static void crash_at_some_steps(struct history h, size_t from)
     history_fini(&h);
 }
 
-/* Makes a store with saves, closed and synced, at which the history begins. */
+/* Makes a closed and synced store with this many saves, and begins a new history from there. */
 static void prepare_store(size_t saves)
 {
     struct history h = run(0, saves);
@@ -129,7 +144,10 @@ TEST(creation_survives_crashes)
     crash_at_each_step(run(0, 1));
 }
 
-/* The journal's tables are committed by zeroing the header of its -journal file, which the next start reuses. */
+/*
+ * SQLite commits the creation of the journal's tables by zeroing the header of a -journal file, which the next start
+ * reuses.
+ */
 TEST(an_unsynced_end_of_the_creation_survives_a_power_cut)
 {
     enum { ZEROED_BYTES = 28, REUSE_STEPS = 16 };
@@ -222,7 +240,10 @@ TEST(a_kill_within_a_large_commit_is_no_damage)
     history_fini(&h);
 }
 
-/* Each power cut may leave the end of a commit behind a gap, and the second commit does not cover the first. */
+/*
+ * Each of two power cuts may leave the end of a commit on disk behind a gap. The second commit is shorter, so it does
+ * not overwrite all of the first.
+ */
 TEST(two_torn_commits_are_no_damage)
 {
     struct history first = save_large("long", 'x', LARGE_BYTES);
@@ -241,7 +262,10 @@ static bool writes_bytes(const struct history_step *step, size_t len)
     return step->kind == HISTORY_WRITE && step->len == len;
 }
 
-/* The first kill may leave frames of a merge, and the second the header of a commit in front of them. */
+/*
+ * The first kill may leave WAL frames of a merge. The second may leave the frame header of a new commit in front of
+ * them.
+ */
 TEST(two_interrupted_commits_of_an_older_table_are_no_damage)
 {
     folder_copy_vector("2-killed.db", "a.db");
@@ -273,7 +297,7 @@ static void run_sql(const char *name, const char *statements)
     sqlite3_close(db);
 }
 
-/* Earlier versions, if killed during the creation, went on to use a database without a -wal file. */
+/* If an earlier version was killed while it created a store, it went on to use a database without a -wal file. */
 TEST(a_store_in_rollback_mode_survives_crashes)
 {
     struct file *f = open_store("a.db");
@@ -289,7 +313,10 @@ TEST(a_store_in_rollback_mode_survives_crashes)
     crash_at_each_step(run(1, 0));
 }
 
-/* sqlite3 checkpoints and removes each -wal file. */
+/*
+ * Kills the run at each step, and inspects the files as the sqlite3 program does, which checkpoints and removes each
+ * -wal file. The store must still open afterwards.
+ */
 static void inspect_at_each_step(const struct history *h)
 {
     for (size_t step = h->first + 1; step <= h->count; step++) {
@@ -320,7 +347,7 @@ TEST(a_killed_store_opens_after_sqlite3_has_read_it)
     history_fini(&second);
 }
 
-/* As when a backup is restored with cp. */
+/* A copy that is not synced yet arises when a backup is restored with cp. */
 TEST(an_unsynced_copy_is_synced_before_it_is_used)
 {
     prepare_store(IDS);
@@ -335,7 +362,7 @@ TEST(an_unsynced_copy_is_synced_before_it_is_used)
 
 /* ---- Syncs that fail ---- */
 
-/* The step after the sync of a file that failed; 0 if there is none. */
+/* Returns the step that follows the failed sync in a history, or 0 if no sync has failed. */
 static size_t failed_sync(const struct history *h)
 {
     for (size_t step = h->first; step < h->count; step++)
@@ -363,7 +390,7 @@ TEST(a_failed_sync_survives_crashes)
 {
     prepare_store(1);
     struct history start = disk_take_history();
-    if (rounds_of(false, true)) /* the creation, too */
+    if (rounds_of(false, true)) /* a long test run also fails the syncs of the creation */
         history_fini(&start);
     bool has_failed = true;
     for (uint32_t spared = 0; has_failed; spared++) {
@@ -386,7 +413,7 @@ TEST(a_failed_sync_survives_crashes)
     history_fini(&start);
 }
 
-/* Saves until there was a merge. */
+/* Makes saves from number n on until a merge has happened. Returns the number of the next save. */
 static size_t save_and_merge(struct file *f, size_t n)
 {
     for (const uint64_t merged = f->merged; f->merged == merged;)
@@ -408,20 +435,21 @@ TEST(a_failed_sync_after_a_slow_reader_loses_nothing)
     struct database_reader *reader = begin_reading(f);
     const size_t saves = save_and_merge(f, 0);
     database_put_reader(&f->database, reader);
-    struct unmerged *nothing = file_new_unmerged(f); /* merges that change only the row about the store */
+    /* Merging this empty set changes only the store's own metadata row. */
+    struct unmerged *nothing = file_new_unmerged(f);
     store_reason why = {0};
     nothing->last = f->merged - 1;
     reader = begin_reading(f);
     assert_int_equal(database_merge(&f->database, nothing, &why), MESH_OK);
     database_put_reader(&f->database, reader);
     nothing->last = f->merged;
-    disk.spared = 2; /* of the -wal file: for the commit, and before the checkpoint */
+    disk.spared = 2; /* two syncs of the -wal file succeed: that of the commit, and that before the checkpoint */
     disk.sync_fails = 1;
     assert_int_equal(database_merge(&f->database, nothing, &why), MESH_OK);
     assert_int_equal(disk.sync_fails, 0);
     unmerged_free(nothing);
     file_engine.close(f);
-    struct history h = run(saves, 0); /* syncs the removal of the -wal file */
+    struct history h = run(saves, 0); /* this run syncs the removal of the -wal file */
     crash_once(&h, h.count, HISTORY_CUT_ALL);
     history_fini(&h);
 }
@@ -430,7 +458,7 @@ TEST(a_failed_sync_after_a_slow_reader_loses_nothing)
 
 enum { COPIED_SAVES = SAVES_PER_MERGE + 1 };
 
-/* The copy is complete, or absent and not promised. */
+/* Checks that the copy is complete. It may be absent only if it was not reported as done. */
 static void check_copy(size_t promised)
 {
     if (promised == 0 && access(folder_path("a.db"), F_OK) != 0)
@@ -439,7 +467,9 @@ static void check_copy(size_t promised)
     history_fini(&h);
 }
 
-/* `copy` makes a.db. From each write or sync on, all later ones fail. */
+/*
+ * Runs `copy`, which makes a.db, once for each of its writes or syncs. That operation fails, and so do all later ones.
+ */
 static void fail_copy(int (*copy)(void *from), void *from, _Atomic uint32_t *failures)
 {
     const struct history empty = {0};
@@ -507,7 +537,7 @@ TEST(a_rescued_store_is_complete_or_absent)
 
 int main(void)
 {
-    mallopt(M_MMAP_THRESHOLD, 1 << 20); /* else calloc clears megabytes each time a store is opened */
+    mallopt(M_MMAP_THRESHOLD, 1 << 20); /* otherwise calloc clears megabytes each time a store is opened */
     mallopt(M_TRIM_THRESHOLD, 64 << 20);
     disk_install();
     return cases_run(NULL, NULL);

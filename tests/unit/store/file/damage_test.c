@@ -27,7 +27,7 @@ static int try_open(struct store **store)
     return error;
 }
 
-/* The n-th save, of one process after the other. */
+/* Makes the n-th save. The saves go to the IDS processes in turn. */
 static void save_nth(struct store *store, int n)
 {
     char id[16], value[32];
@@ -37,7 +37,10 @@ static void save_nth(struct store *store, int n)
         abort();
 }
 
-/* A store that was closed in order after half of the saves, and then killed. Its files are kept as a.db.kept, … */
+/*
+ * Makes a store in a child process, which closes it cleanly after `in_order` saves, and is killed after the last save.
+ * Copies of its files are kept with the suffix ".kept".
+ */
 static void make_store(int in_order)
 {
     const pid_t pid = fork();
@@ -87,7 +90,10 @@ static void keep_value(void *context, const struct store_row *row)
     snprintf(found->value, sizeof found->value, "%.*s", (int)row->value.len, (const char *)row->value.data);
 }
 
-/* Looks at all processes: what is served is what was saved last. Returns how many could not be read. */
+/*
+ * Loads all processes, and asserts that each load that succeeds returns the last save. Returns the number of failed
+ * loads.
+ */
 static int look_at_all(struct store *store)
 {
     int unread = 0;
@@ -125,7 +131,10 @@ static void flip_bit(const char *path, long offset, int bit)
     fclose(file);
 }
 
-/* One bit somewhere in one of the files, again and again. */
+/*
+ * Flips one random bit in a fresh copy of a file, `times` times. Counts how often the store is refused, and how often
+ * loads fail.
+ */
 static void flip_bits(const char *name, int times, int *refused, int *unread)
 {
     uint64_t random = 7;
@@ -151,7 +160,7 @@ TEST(a_bit_in_the_table_is_found)
     int refused = 0, unread = 0;
     make_store(SAVES);
     flip_bits("a.db", flips, &refused, &unread);
-    assert_true(refused + unread > flips / 4); /* the others were in the empty trees of tables */
+    assert_true(refused + unread > flips / 4); /* the other flips have hit the empty b-trees for processes' tables */
 }
 
 TEST(a_bit_in_the_journal_is_found)
@@ -164,7 +173,7 @@ TEST(a_bit_in_the_journal_is_found)
     assert_true(refused > flips / 2);
 }
 
-/* How much of a file there is before the zeros at its end. */
+/* Returns the length of a file without its trailing zeros. */
 static long used_of(const char *path)
 {
     FILE *file = fopen(path, "rb");
@@ -177,7 +186,9 @@ static long used_of(const char *path)
     return used;
 }
 
-/* What is whole can be taken out: all but the one state that a bit belongs to. Returns how many are missing. */
+/*
+ * Rescues the store, which must recover every state that the damage has not hit. Returns the number of missing states.
+ */
 static int rescue(void)
 {
     struct store_rescued found;
@@ -197,7 +208,7 @@ static int rescue(void)
         assert_int_equal(store_load(store, &of, &version, keep_value, &state), MESH_OK);
         missing += version.count != SAVES / IDS;
         snprintf(value, sizeof value, "value %d", ((int)version.count - 1) * IDS + k);
-        if (version.count != 0) /* none is there that never was */
+        if (version.count != 0) /* a rescued state must be one that was really saved */
             assert_string_equal(state.value, value);
     }
     assert_in_range(missing, 0, 1);
@@ -208,7 +219,10 @@ static int rescue(void)
     return missing;
 }
 
-/* SQLite would begin a journal anew whose head is damaged, and leave a last commit out that does not fit. */
+/*
+ * SQLite by itself would silently restart a -wal file whose header is damaged, and drop a last commit whose checksum is
+ * wrong.
+ */
 TEST(a_bit_at_either_end_of_the_journal_is_found)
 {
     enum { HEAD = 32, FRAME = 24 + 4096 };
@@ -226,13 +240,14 @@ TEST(a_bit_at_either_end_of_the_journal_is_found)
     }
 }
 
-/* Some end of the journal is missing, as after a crash: so is some end of what was saved, and nothing else. */
+/* The end of the journal is cut off, as after a crash. The store then lacks the last saves, and nothing else. */
 TEST(a_truncated_journal_opens)
 {
     enum { START_BYTES = 32 + 24 + 4096 }; /* the header, and the frame that is synced before the store is open */
     make_store(0);
     const uint64_t size = size_of(folder_path("a.db.journal-wal"));
-    assert_int_equal(truncate(folder_path("a.db.journal-wal"), 0), 0); /* no crash does that */
+    /* No crash leaves the file empty, so that is refused. */
+    assert_int_equal(truncate(folder_path("a.db.journal-wal"), 0), 0);
     assert_int_equal(try_open(&(struct store *){NULL}), MESH_ESYSTEM);
     for (uint64_t left = START_BYTES; left <= size; left += size / (uint64_t)rounds_of(11, 97) + 1) {
         bring_back();
@@ -303,21 +318,21 @@ TEST(one_file_without_the_other_is_refused)
     store_close(store, LONG_MS);
     unlink(folder_path("a.db.journal-wal"));
     assert_refused("a.db.journal-wal is missing: restore it");
-    assert_refused("a.db.journal-wal is missing: restore it"); /* the first look has made none */
+    assert_refused("a.db.journal-wal is missing: restore it"); /* the first attempt has not created the file */
     folder_copy(folder_path("b.db.journal"), folder_path("a.db.journal"));
     folder_copy("/dev/null", folder_path("a.db.journal-wal"));
     assert_refused("another store");
-    bring_back(); /* none of that has harmed it */
+    bring_back(); /* the refused attempts have not harmed the store */
     assert_int_equal(try_open(&store), MESH_OK);
     assert_int_equal(look_at_all(store), 0);
     store_close(store, LONG_MS);
-    unlink(folder_path("a.db.journal")); /* it was closed in order, and needs none */
+    unlink(folder_path("a.db.journal")); /* a store that was closed cleanly needs no journal */
     assert_int_equal(try_open(&store), MESH_OK);
     assert_int_equal(look_at_all(store), 0);
     store_close(store, LONG_MS);
 }
 
-/* Each -wal file is whole, and as long as the other. */
+/* The journal gets the -wal file of another store. That file is intact, and as long as the right one. */
 TEST(a_journal_of_two_stores_is_refused)
 {
     make_store(0);
@@ -373,7 +388,7 @@ TEST(rescue_counts_missing_commits)
     assert_int_equal(count_damaged_commits(), 1);
 }
 
-/* A journal that looks half-created does not excuse the loss of a file. */
+/* A store with a missing file is refused even if its journal looks as if its creation had been interrupted. */
 TEST(a_lost_file_is_not_taken_for_an_interrupted_creation)
 {
     make_store(0);
@@ -386,7 +401,7 @@ TEST(a_lost_file_is_not_taken_for_an_interrupted_creation)
     run_sql("a.db.journal", "BEGIN EXCLUSIVE; COMMIT");
     assert_true(size_of(folder_path("a.db.journal")) > 1);
     assert_refused("a.db.journal is missing");
-    bring_back(); /* the two databases alone, as cp leaves them */
+    bring_back(); /* keeps only the two main files, as a copy with cp would */
     unlink(folder_path("a.db-wal"));
     unlink(folder_path("a.db.journal-wal"));
     assert_refused("a.db.journal-wal is missing");
@@ -409,7 +424,7 @@ static int ignore_scanned(void *context, const struct store_scanned *scanned)
     return MESH_OK;
 }
 
-/* As if the row had been damaged in memory, before its page was written. */
+/* The edit simulates a row that was damaged in memory, before its page was written. */
 TEST(a_damaged_row_in_an_intact_page_is_not_served)
 {
     struct store *store;
@@ -470,7 +485,7 @@ TEST(damage_fails_only_the_saves_of_its_page)
     store_close(store, LONG_MS);
 }
 
-/* A save reads no page of a table's rows, so it is acknowledged. The merge cannot omit it. */
+/* A save reads no page of a table's rows, so it is acknowledged despite the damage. The merge must then not drop it. */
 TEST(damage_that_only_a_merge_meets_loses_no_save)
 {
     const struct store_row rows[] = {{STORE_STATE, mesh_str(""), mesh_str("new"), 0},
@@ -499,7 +514,7 @@ TEST(damage_that_only_a_merge_meets_loses_no_save)
     store_close(store, LONG_MS);
 }
 
-/* Opens the engine, and makes an attempt to commit the batch that fails in its write. */
+/* Opens the engine, and tries to commit the batch once. That attempt fails when it writes to the journal. */
 static struct file *fail_first_write(struct store_save *batch)
 {
     void *engine = NULL;
@@ -526,8 +541,10 @@ TEST(damage_does_not_stop_the_retry_of_a_failed_write)
     assert_int_equal(sound.outcome, MESH_OK);
 }
 
-/* The change of the id stands for damage that appears between two attempts. An attempt can also fail after its write
- * has succeeded. */
+/*
+ * The test changes the save's id to simulate damage that appears between two attempts. An attempt can fail after its
+ * write has succeeded, so the journal may already have the save.
+ */
 TEST(a_save_that_the_journal_may_have_is_not_failed_for_damage)
 {
     struct store_save save = {.of = step_id("7"), .expected = step_version(1), .version = step_version(2)};
@@ -549,7 +566,7 @@ TEST(a_side_file_that_cannot_be_read_is_not_taken_for_absent)
 TEST(a_newer_format_is_refused)
 {
     make_store(SAVES);
-    flip_bit(folder_path("a.db"), 63, 2); /* 3 becomes 7 */
+    flip_bit(folder_path("a.db"), 63, 2); /* changes the format number from 3 to 7 */
     assert_refused("newer version of Mesh");
 }
 
@@ -600,7 +617,10 @@ static void zero_sector(const char *name, long offset)
     assert_int_equal(fclose(file), 0);
 }
 
-/* The last sector of a page has its checksum, so the page looks as if another program had written it. */
+/*
+ * The last sector of a page holds its checksum. With that sector zeroed, the page looks as if another program had
+ * written it.
+ */
 TEST(a_zeroed_sector_hides_no_state)
 {
     int unread = 0;
@@ -641,7 +661,10 @@ TEST(intact_pages_may_lack_checksums_and_end_in_zeros)
     fclose(file);
 }
 
-/* An overflow page begins with the number of the next. Beyond 128 GiB, its first byte can be a b-tree page's type. */
+/*
+ * An overflow page begins with the number of the next page. In a file beyond 128 GiB, the first byte of that number can
+ * equal the type of a b-tree page.
+ */
 TEST_WITH(an_overflow_page_of_a_huge_file_may_end_in_zeros, NULL, NULL)
 {
     uint64_t random = 1;
@@ -655,7 +678,7 @@ TEST_WITH(an_overflow_page_of_a_huge_file_may_end_in_zeros, NULL, NULL)
     }
 }
 
-/* The first sector has the salts of both the header and the first frame. */
+/* The zeroed first sector held the salts of both the -wal file's header and its first frame. */
 TEST(rescue_recovers_the_commits_after_a_zeroed_header)
 {
     make_store(0);
@@ -675,7 +698,7 @@ static void make_killed_store(size_t state_bytes, long ends[LAST_SAVES])
     static char value[5 * VFS_PAGE_BYTES];
     const struct store_row row = {.part = STORE_STATE, .value = {memset(value, 'x', state_bytes), state_bytes}};
     struct store *store;
-    file_idle_ms = LONG_MS; /* no merge changes the files while they are copied */
+    file_idle_ms = LONG_MS; /* keeps merges from changing the files while they are copied */
     assert_int_equal(store_open(folder_path("live.db"), &store, &(mesh_reason){""}), MESH_OK);
     for (uint64_t n = 0; n < LAST_SAVES; n++) {
         const struct store_save save = {.of = step_id("a"),
@@ -720,7 +743,10 @@ static uint64_t count_saves_in(const char *name)
     return version.count;
 }
 
-/* A commit that has a successor was complete. The damage begins before the last commit, and spares its last page. */
+/*
+ * Asserts that damage before the last commit is detected, since a commit that has a successor must have been complete.
+ * The damage spares the last page of the last commit.
+ */
 static void assert_damage_is_found(size_t state_bytes)
 {
     static const long sizes[] = {SECTOR, 4096, 8192};
@@ -749,7 +775,7 @@ TEST(damage_before_a_large_last_commit_is_found)
     assert_damage_is_found((size_t)2 * VFS_PAGE_BYTES);
 }
 
-/* The frame headers that remain could be those of one torn commit. */
+/* Without the lost header, the remaining frame headers look like those of a single torn commit. */
 TEST(rescue_recovers_the_commit_after_a_lost_frame_header)
 {
     long ends[LAST_SAVES];
@@ -781,7 +807,10 @@ TEST(a_last_commit_may_lack_any_sector)
     }
 }
 
-/* A sector begins at the salts of this frame. The sector before it still has the fields of an older frame. */
+/*
+ * A sector boundary splits this frame's header just before its salts. The sector before the boundary still has the
+ * fields of an older frame.
+ */
 TEST(an_old_commit_field_in_a_torn_header_ends_no_commit)
 {
     enum { HEADER = 32 + 41 * WAL_FRAME, SALTS = HEADER + 8 };
@@ -799,6 +828,6 @@ TEST(an_old_commit_field_in_a_torn_header_ends_no_commit)
 
 int main(void)
 {
-    journal_preallocate_bytes = 0; /* a bit there says nothing */
+    journal_preallocate_bytes = 0; /* a flipped bit in preallocated space would test nothing */
     return cases_run(NULL, NULL);
 }

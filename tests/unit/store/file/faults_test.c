@@ -14,8 +14,8 @@ enum { LONG_MS = 60000, IDS = 20 };
 
 static int make_disk(void **state)
 {
-    file_merge_bytes = 2000;            /* some fifty saves */
-    journal_preallocate_bytes = 100000; /* less than `large` */
+    file_merge_bytes = 2000;            /* a merge begins after about fifty saves */
+    journal_preallocate_bytes = 100000; /* less than the size of the buffer `large` */
     const int error = folder_make(state);
     disk_reset();
     return error;
@@ -48,7 +48,7 @@ static void keep_value(void *context, const struct store_row *row)
     snprintf(context, 32, "%.*s", (int)row->value.len, (const char *)row->value.data);
 }
 
-/* All saves up to one are there, and none after it; returns how many. */
+/* Asserts that a store has all saves up to some point, and none after it. Returns their number. */
 static int count_saves(const char *name)
 {
     struct store *store = open_at(name);
@@ -82,7 +82,7 @@ TEST(acknowledged_saves_survive_a_power_cut)
             continue;
         disk_copy_crashed((uint64_t)n % 3 * (uint64_t)n);
         assert_int_equal(count_saves("b.db"), n + 1);
-        if (n % 5 == 0) { /* while the next one is written */
+        if (n % 5 == 0) { /* also crashes while the next save is being written */
             struct store_step step;
             begin_nth(store, &step, ++n);
             disk_copy_crashed((uint64_t)n);
@@ -95,7 +95,7 @@ TEST(acknowledged_saves_survive_a_power_cut)
     assert_in_range(count_saves("b.db"), saves, saves + 1);
 }
 
-/* Waits until a commit has failed so often, and returns why. */
+/* Waits until commits have failed this many times, and returns the reason. */
 static const char *await_failures(struct store *store, uint64_t failures)
 {
     static struct store_health health;
@@ -117,7 +117,7 @@ TEST(a_full_disk_only_delays_saves)
         disk.full = true;
         struct store_step steps[IDS];
         int begun = 0;
-        while (begun < IDS) { /* there may be room for some in what the files have already */
+        while (begun < IDS) { /* some saves may still fit in the space that the files already have */
             struct store_health health;
             store_read_health(store, &health);
             if (health.failing_since_ms != 0)
@@ -165,7 +165,7 @@ TEST(creation_fails_on_a_full_disk)
     store_close(open_at("a.db"), LONG_MS);
 }
 
-/* Linux tells of an error once, and counts the pages as written from then on. */
+/* Linux reports a failed sync only once, and from then on treats the pages as written. */
 TEST(a_failed_sync_is_not_acknowledged)
 {
     struct store *store = open_at("a.db");
@@ -237,7 +237,7 @@ TEST(a_store_that_has_filled_its_disk_can_free_space)
     file_engine.close(file);
 
     file = open_engine();
-    assert_false(file->database.was_open); /* the last merge has had room */
+    assert_false(file->database.was_open); /* the last merge had enough room, so the store was closed cleanly */
     for (int n = 0; n < count; n += 2)
         assert_int_equal(commit_large(file, n, true, &why), MESH_OK);
     assert_int_equal(file_settle(file, &why), MESH_OK);
@@ -267,7 +267,7 @@ TEST(a_stop_saves_into_the_reserve)
 {
     struct store_step step;
     struct store *store = open_at("a.db");
-    disk.capacity = 200000; /* the empty store takes over three quarters */
+    disk.capacity = 200000; /* the empty store takes over three quarters of this capacity */
     begin_nth(store, &step, 0);
     assert_non_null(strstr(await_failures(store, 1), "mesh forget"));
     store_close(store, LONG_MS);
@@ -356,7 +356,7 @@ TEST(a_store_is_exported_from_a_disk_without_any_space)
     assert_int_equal(mkdir(folder_path("tmp"), 0700), 0);
     assert_int_equal(store_open_for_export(folder_path("a.db"), &store, &why), MESH_OK);
     unsetenv("TMPDIR");
-    assert_int_equal(rmdir(folder_path("tmp")), 0); /* nothing is left there */
+    assert_int_equal(rmdir(folder_path("tmp")), 0); /* rmdir succeeds only if the export has left no file there */
     assert_int_equal(store_scan(store, &(struct store_scan_query){0}, count_scanned, &count, &why), MESH_OK);
     assert_int_equal(count, IDS - 1);
     store_close(store, LONG_MS);
@@ -364,7 +364,7 @@ TEST(a_store_is_exported_from_a_disk_without_any_space)
 
 int main(void)
 {
-    store_stall_ms = UINT32_MAX; /* a slow commit must not pass for the failure that a test waits for */
+    store_stall_ms = UINT32_MAX; /* a slow commit must not be mistaken for the failure that a test waits for */
     disk_install();
     return cases_run(NULL, NULL);
 }

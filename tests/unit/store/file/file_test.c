@@ -35,7 +35,7 @@ static struct store *open_file(void)
     return step_open_store(folder_path("a.db"));
 }
 
-/* Opening must fail, with a sentence that has these words. */
+/* Asserts that opening a store fails, with a reason that contains `words`. */
 static void assert_refused(const char *path, const char *words)
 {
     struct store *store = NULL;
@@ -46,7 +46,7 @@ static void assert_refused(const char *path, const char *words)
 
 /* ---- The program is killed ---- */
 
-/* Runs fn in a program that is killed when it returns. */
+/* Runs fn on the store in a child process, which is killed when fn returns. */
 static void in_killed_program(void (*fn)(struct store *store))
 {
     const pid_t pid = fork();
@@ -88,11 +88,14 @@ static void acknowledged_saves_survive_a_kill(void **state)
     }
 }
 
-/* Threads that save without end, each its own processes, and note what was confirmed where another program sees it. */
+/*
+ * SAVERS threads save without end, each to its own processes. They record the confirmed saves in shared memory, where
+ * the parent process reads them.
+ */
 enum { SAVERS = 4, IDS = 50, VALUE_BYTES = 20000 };
 
 static struct saved {
-    _Atomic uint64_t confirmed[SAVERS * IDS]; /* the count of the last version */
+    _Atomic uint64_t confirmed[SAVERS * IDS]; /* for each process, the version count of its last confirmed save */
     _Atomic uint64_t all;
 } * saved;
 
@@ -141,7 +144,7 @@ static void keep_count(void *context, const struct store_row *row)
     memcpy(context, row->value.data, sizeof(uint64_t));
 }
 
-/* What was confirmed is there, and at most one save more, which was under way. */
+/* Asserts that the store has each process's confirmed saves, and at most one more, which was in progress. */
 static void assert_saved(struct store *store)
 {
     for (int i = 0; i < SAVERS * IDS; i++) {
@@ -168,7 +171,8 @@ static void a_kill_at_any_moment_loses_nothing(void **state)
     uint64_t random = 1;
     for (int round = 0; round < rounds_of(2, 5); round++) {
         random = random * 6364136223846793005 + 1442695040888963407;
-        const uint64_t until = saved->all + (random >> 33) % 3000 / part; /* about half of that is merged at once */
+        /* A merge takes about half of this range at a time. */
+        const uint64_t until = saved->all + (random >> 33) % 3000 / part;
         const pid_t pid = fork();
         if (pid == 0)
             save_by_threads();
@@ -187,7 +191,7 @@ static void a_kill_at_any_moment_loses_nothing(void **state)
 
 /* ---- Copies ---- */
 
-/* Saves that follow each other, so that a copy can be told from one that lacks something in between. */
+/* Makes numbered saves one after the other, so that a test can detect a gap in a copy of the store. */
 static void *save_in_order(void *arg)
 {
     struct store *store = arg;
@@ -201,7 +205,7 @@ static void *save_in_order(void *arg)
     return NULL;
 }
 
-/* How many of these saves a store has; all before the last one must be there. */
+/* Returns how many saves of save_in_order a store has, and asserts that there is no gap among them. */
 static uint64_t count_in_order(const char *path)
 {
     struct store *store = step_open_store(path);
@@ -226,7 +230,7 @@ static void a_backup_is_a_consistent_snapshot(void **state)
 {
     (void)state;
     const size_t usual = file_merge_bytes;
-    file_merge_bytes = 10000; /* the table follows all the time */
+    file_merge_bytes = 10000; /* makes the store merge into its table all the time */
     saved = calloc(1, sizeof *saved);
     struct store *store = open_file();
     pthread_t thread;
@@ -294,7 +298,8 @@ static void not_all_marks_are_loaded_and_each_is_found(void **state)
         snprintf(names[i], sizeof names[i], "%d", i);
     struct store *store = open_file();
     save_marks(store, 0, names, "one");
-    store_close(store, LONG_MS); /* those are in the table, and half of the next in the journal */
+    /* Merges these marks into the table; the next save overwrites half of them in the journal. */
+    store_close(store, LONG_MS);
     store = open_file();
     save_marks(store, 1, names, "two");
     const struct store_id of = step_id("landlord");
@@ -334,7 +339,7 @@ static void many_deleted_keys_trigger_a_merge(void **state)
     assert_true(merges);
 }
 
-/* ---- Where it cannot be opened ---- */
+/* ---- Paths at which a store cannot be opened ---- */
 
 static void a_foreign_file_is_not_modified(void **state)
 {
@@ -363,7 +368,7 @@ static void a_database_of_another_program_is_left_alone(void **state)
     assert_refused(path, "music.db: not a Mesh store");
 }
 
-/* Opens a store as a user without rights, and returns whether the reason has these words. */
+/* Opens a store as an unprivileged user, and returns whether that is refused with a reason that contains `words`. */
 static bool is_refused_to_others(const char *path, const char *words)
 {
     const pid_t pid = fork();
@@ -416,7 +421,7 @@ static void a_path_that_is_not_a_file_is_rejected(void **state)
     store_close(store, LONG_MS);
 }
 
-/* A link to a file that the first program makes: both names are of one store. */
+/* The path is a symbolic link to a file that the first program creates. Both names must lead to the same store. */
 static void symbolic_links_are_resolved(void **state)
 {
     (void)state;
@@ -436,7 +441,7 @@ static void symbolic_links_are_resolved(void **state)
     assert_refused(folder_path("round.db"), "round.db: cannot create a store");
 }
 
-/* ---- Files that go while they are open ---- */
+/* ---- Files that are removed while they are open ---- */
 
 /* Waits until a save fails, and returns why. */
 static const char *await_failure(struct store *store)
@@ -472,7 +477,7 @@ static void saves_fail_while_a_file_is_missing(void **state)
     store_close(store, LONG_MS);
 }
 
-/* What cannot be put back can be copied. */
+/* The deleted files of an open store cannot be put back, but the store can still be copied. */
 static void a_deleted_store_can_be_backed_up(void **state)
 {
     (void)state;
@@ -498,7 +503,7 @@ static void a_deleted_store_can_be_backed_up(void **state)
     store_close(store, LONG_MS);
 }
 
-/* The system would end the program by a signal. */
+/* By default, the system would end the program with SIGXFSZ. */
 static void a_file_size_limit_acts_like_a_full_disk(void **state)
 {
     (void)state;
@@ -522,7 +527,7 @@ static void a_file_size_limit_acts_like_a_full_disk(void **state)
     assert_int_equal(status, 0);
 }
 
-/* SQLite's limit is lowered so far that the sound saves do not fit into one commit either. */
+/* SQLite's length limit is lowered so far that even the valid saves do not all fit into one commit. */
 static void a_save_that_is_too_large_fails_alone(void **state)
 {
     static struct store_step steps[100];
@@ -581,7 +586,7 @@ static void a_merge_needs_no_temporary_directory(void **state)
     assert_int_equal(error, MESH_OK);
 }
 
-/* The table is large, so that one limit fails the merge, and the other only its checkpoint. */
+/* The table is large, so that one limit on the file size fails the merge, and the other only the merge's checkpoint. */
 static void a_close_reports_that_the_main_file_is_incomplete(void **state)
 {
     static char large[500000];
@@ -622,8 +627,10 @@ static bool ends_soon(struct store_step *step)
     return sem_timedwait(&step->done, &until) == 0 && sem_post(&step->done) == 0;
 }
 
-/* Opens the store, saves, makes a backup and closes, with `spare` descriptors. A save that waits gets the usual limit
- * back, and must then succeed. True: the backup was made. */
+/*
+ * Opens the store, saves, makes a backup and closes, with only `spare` free descriptors. If the save has to wait, the
+ * usual limit is restored, and the save must then succeed. Returns whether the backup was made.
+ */
 static bool use_store(int spare, uint64_t *saves)
 {
     struct store *store;
@@ -698,7 +705,7 @@ static void a_backup_replaces_the_empty_journal_of_an_earlier_one(void **state)
     assert_saves("copy.db", 2);
 }
 
-/* A program that fails while it creates a store can leave one. */
+/* A program that fails while it creates a store can leave a blank journal behind. */
 static void a_blank_journal_does_not_prevent_a_backup(void **state)
 {
     (void)state;
@@ -710,7 +717,7 @@ static void a_blank_journal_does_not_prevent_a_backup(void **state)
     assert_saves("copy.db", 1);
 }
 
-/* They may be the only copy of a store's last changes. */
+/* The commits in that journal may be the only copy of a store's last changes. */
 static void a_copy_is_refused_beside_a_journal_with_commits(void **state)
 {
     (void)state;
@@ -760,7 +767,8 @@ static void a_store_cannot_be_opened_twice(void **state)
     int status;
     assert_int_equal(waitpid(pid, &status, 0), pid);
     assert_int_equal(status, 0);
-    assert_refused(folder_path("a.db"), "a.db is already open"); /* the lock has outlived all that */
+    /* The store is still locked after all these attempts. */
+    assert_refused(folder_path("a.db"), "a.db is already open");
     assert_int_equal(step_do(store, "a", 1, "two"), MESH_OK);
     store_close(store, LONG_MS);
     store = open_file();
@@ -789,7 +797,7 @@ static void reading_an_open_store_keeps_its_locks(void **state)
 
 static uint64_t usual_sweep_bytes;
 
-/* Each deleted range and generation stays in the table as a hole. */
+/* Disables sweeps, so that the rows of each deleted range and generation stay in the database as a hole. */
 static int keep_holes(void **state)
 {
     usual_sweep_bytes = database_sweep_bytes;
@@ -919,7 +927,7 @@ static void a_commit_hides_no_due_work_from_a_listing(void **state)
 int main(void)
 {
     file_verify_ms = 0;
-    store_stall_ms = UINT32_MAX; /* a slow commit must not pass for the failure that a test waits for */
+    store_stall_ms = UINT32_MAX; /* a slow commit must not be mistaken for the failure that a test waits for */
     common_open = open_file;
     const struct CMUnitTest tests[] = {
         COMMON_TESTS(folder_make, folder_remove),

@@ -62,7 +62,7 @@ static void save_as(struct store *store, const char *id, uint64_t follows, uint6
     step_save(store, &save, MESH_OK);
 }
 
-/* Round 0 ends up in the table, and round 1 in the journal. */
+/* Saves a large value. That of round 0 ends up in the table, and that of round 1 in the journal. */
 static void save_large(struct store *store, uint64_t round)
 {
     const struct store_row rows[] = {{STORE_STATE, TEXT(""), large_value('s'), 0},
@@ -92,7 +92,10 @@ static void save_tables(struct store *store, uint64_t round)
     save_as(store, "reborn", 1, 9, first, 2 * sizeof *first);
 }
 
-/* Some states are in the table, some in the journal, one is in both, and one has gone; likewise other rows. */
+/*
+ * Writes the files of the current format. Some states are in the table, some in the journal, one is in both, and one is
+ * deleted. The same holds for the other rows.
+ */
 static void write_files(const char *path)
 {
     static const struct store_row old[] = {{STORE_REMINDER, {"a", 1}, {"1", 1}, 100},
@@ -165,7 +168,7 @@ struct text {
     size_t len;
 };
 
-/* Appends a NUL as a dot, and large bytes as their letter and a star. */
+/* Appends bytes to a text. A NUL is shown as a dot, and a large value as its letter and a star. */
 static void append(struct text *text, mesh_bytes bytes, char end)
 {
     const char *data = bytes.data;
@@ -221,7 +224,7 @@ static void assert_everything(struct store *store)
     assert_scan(store, "reborn", "=state t.a=1 ");
 }
 
-/* Older versions read the format from this byte, and refuse a newer one. */
+/* Asserts the format number at byte 63 of a file. Older versions read it there, and refuse a newer format. */
 static void assert_format(const char *path, int format)
 {
     char head[100];
@@ -232,7 +235,7 @@ static void assert_format(const char *path, int format)
     assert_int_equal(head[63], format);
 }
 
-/* Files of this format open, and then have the current one. */
+/* Checks that the files of this format open, and that they have the current format afterwards. */
 static void open_kept(const char *name, int format)
 {
     folder_copy_vector(name, "a.db");

@@ -17,7 +17,7 @@ enum { SAVES_PER_RUN = SAVES_PER_MERGE + 2, RUNS = 2 };
 
 struct outcome {
     size_t answered;
-    size_t backed_up; /* saves before the backup; 0 if it failed */
+    size_t backed_up; /* the number of saves before the backup; 0 if the backup has failed */
 };
 
 /* Returns whether an operation has succeeded, and checks its explanation otherwise. */
@@ -57,7 +57,10 @@ static void assert_saves(const char *name, size_t promised)
     file_engine.close(f);
 }
 
-/* Returns false if the workload has ended before the failure. */
+/*
+ * Runs the workload with `failures` failures after n disk operations. Returns false if it has ended before the first
+ * one.
+ */
 static bool fail_nth(uint32_t n, uint32_t failures)
 {
     struct outcome o = {0};
@@ -70,7 +73,7 @@ static bool fail_nth(uint32_t n, uint32_t failures)
         run_program(&o, i == 0);
     const bool has_failed = disk.any_fails != failures;
     disk.any_fails = 0;
-    if (failures == 1) /* it costs one run at most */
+    if (failures == 1) /* a single failure may spoil at most one run */
         assert_true(o.answered >= (RUNS - 1) * (size_t)SAVES_PER_RUN);
     if (!has_failed)
         assert_true(o.answered == RUNS * (size_t)SAVES_PER_RUN && o.backed_up == SAVES_PER_RUN);
@@ -127,7 +130,9 @@ static void lay_out_older_store(void)
     disk_reset();
 }
 
-/* Returns false if the upgrade has ended before the failure. */
+/*
+ * Runs an upgrade with `failures` failures after n disk operations. Returns false if it has ended before the first one.
+ */
 static bool fail_nth_of_upgrade(uint32_t n, uint32_t failures)
 {
     void *f = NULL;
@@ -191,7 +196,7 @@ TEST(the_name_of_a_store_is_not_taken_for_damage)
 
 int main(void)
 {
-    mallopt(M_MMAP_THRESHOLD, 1 << 20); /* else calloc clears megabytes each time a store is opened */
+    mallopt(M_MMAP_THRESHOLD, 1 << 20); /* otherwise calloc clears megabytes each time a store is opened */
     mallopt(M_TRIM_THRESHOLD, 64 << 20);
     disk_install();
     return cases_run(NULL, NULL);

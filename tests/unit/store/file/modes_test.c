@@ -31,7 +31,7 @@ static mesh_store *open_store(void)
     return store;
 }
 
-/* Leaves only a table, as a backup does. */
+/* Makes a store that has only its table and no journal, like a backup. */
 static void make_table(mode_t mode)
 {
     assert_int_equal(mesh_store_close(open_store()), MESH_OK);

@@ -1,4 +1,4 @@
-/* The file store paces the writes of its merges. The test replaces sync_file_range. */
+/* Tests that the file store paces the writes of its merges. This program replaces sync_file_range to observe that. */
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -18,10 +18,10 @@ enum target { TABLE, TABLE_WAL, OTHER, TARGETS };
 
 static char large[VFS_PACE_BYTES];
 
-/* The thread of a merge changes these, and file_settle waits for it. */
+/* The calls of sync_file_range for each file. The merge thread updates them, and file_settle waits for that thread. */
 static struct {
     int calls[TARGETS];
-    int errors[TARGETS]; /* of the next call */
+    int errors[TARGETS]; /* the errno with which the next call fails, or 0 */
 } paces;
 
 static bool is_file(int fd, const char *name)
@@ -87,7 +87,7 @@ TEST(a_merge_paces_both_files_of_the_table)
     assert_int_equal(file_settle(file, &(store_reason){0}), MESH_OK);
     assert_int_equal(paces.calls[TABLE_WAL], STATES);
     assert_int_equal(paces.calls[TABLE], STATES);
-    assert_int_equal(paces.calls[OTHER], 0); /* replies wait for the journal */
+    assert_int_equal(paces.calls[OTHER], 0); /* the journal is not paced, because replies wait for it */
     file_engine.close(file);
     assert_int_equal(count_descriptors(), descriptors);
 }
@@ -112,7 +112,7 @@ TEST(an_error_fails_the_merge)
     paces.errors[TABLE_WAL] = ENOSPC;
     assert_int_equal(file_settle(file, &why), MESH_ESYSTEM);
     assert_non_null(strstr(why.text, "disk is full"));
-    file_engine.close(file); /* repeats it */
+    file_engine.close(file); /* closing repeats the merge */
     expect_states_after_a_power_cut();
 }
 

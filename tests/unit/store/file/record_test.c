@@ -13,7 +13,10 @@ static size_t leb128(uint64_t n, uint8_t bytes[10])
     return len;
 }
 
-/* The count of a version follows three empty names and the activation. It is read with and without bytes after it. */
+/*
+ * Checks the encoding of a version's count, which follows three empty names and the activation in a record. `has_row`
+ * decides whether more bytes follow the count.
+ */
 static void check_count(uint64_t count, bool has_row)
 {
     enum { COUNT_AT = RECORD_HEAD_BYTES + 3 + 8 };

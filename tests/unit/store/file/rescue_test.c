@@ -16,7 +16,7 @@ enum { ROWS = 200, SMALL_BYTES = 440, LARGE_BYTES = 10000, TAG_BYTES = 4 };
 
 static const char *const suffixes[] = {"", "-wal", ".journal", ".journal-wal"};
 
-/* A file system without hard links or RENAME_NOREPLACE. */
+/* Replaces link(), to simulate a file system without hard links or RENAME_NOREPLACE. */
 __attribute__((visibility("default"))) int link(const char *from, const char *to)
 {
     (void)from;
@@ -53,7 +53,7 @@ static void copy_store(const char *from, const char *to)
     }
 }
 
-/* A value repeats a tag with its number, by which its pages are found. */
+/* Returns the value of row n. It repeats a four-byte tag that contains n, by which a test finds the row's pages. */
 static mesh_bytes value_of(int n)
 {
     static uint8_t value[LARGE_BYTES];
@@ -63,7 +63,7 @@ static mesh_bytes value_of(int n)
     return (mesh_bytes){value, len};
 }
 
-/* Every second row is a reminder of the process before it. */
+/* Returns the process of row n. Each process has two rows: its state and a reminder. */
 static struct store_id id_of(int n)
 {
     static char id[16];
@@ -109,7 +109,7 @@ static long count_pages(const char *name)
     return s.st_size / VFS_PAGE_BYTES;
 }
 
-/* Overwrites a page with a byte, and notes the rows that it had a part of. */
+/* Overwrites a page with one byte value, and sets `hit` for each row that was at least partly on that page. */
 static void destroy_page(const char *name, long index, int byte, bool hit[ROWS])
 {
     uint8_t page[VFS_PAGE_BYTES];
@@ -133,7 +133,10 @@ static void note_row(void *context, const struct store_row *row)
     found[n] = true;
 }
 
-/* Rescues a store, and sets `found` for the rows of the new one. Returns the number that is reported as damaged. */
+/*
+ * Rescues a store, and sets `found` for each row that the new store has. Returns how much damage the rescue has
+ * reported.
+ */
 static uint64_t rescue(const char *name, bool found[ROWS])
 {
     struct store_rescued counts;
@@ -176,7 +179,7 @@ static void destroy_pages(const char *store, const char *file)
     for (long page = 0; page < pages; page += rounds_of(29, 1)) {
         copy_store(store, "a.db");
         memset(hit, 0, sizeof hit);
-        destroy_page(file, page, page % 2 == 0 ? 0 : 2, hit); /* 2 begins an interior page */
+        destroy_page(file, page, page % 2 == 0 ? 0 : 2, hit); /* 2 is the first byte of an interior b-tree page */
         assert_rescued("a.db", hit);
     }
     uint64_t random = 1;
@@ -198,14 +201,17 @@ TEST(rows_outside_damaged_pages_are_rescued)
 
 TEST(commits_outside_damaged_pages_are_rescued)
 {
-    sqlite3 *db = NULL; /* moves all pages to the main file */
+    sqlite3 *db = NULL; /* opening and closing this connection checkpoints all pages into the main file */
     assert_int_equal(sqlite3_open_v2(folder_path("killed.db.journal"), &db, SQLITE_OPEN_READWRITE, NULL), SQLITE_OK);
     assert_int_equal(sqlite_run(db, "PRAGMA integrity_check"), SQLITE_OK);
     sqlite3_close(db);
     destroy_pages("killed.db", "a.db.journal");
 }
 
-/* A free page keeps its rows. Only older formats have such pages, or this one with the following settings. */
+/*
+ * A free page still contains its deleted rows. Only older formats have such pages, so the test enables them with
+ * PRAGMAs.
+ */
 TEST(deleted_rows_do_not_return)
 {
     sqlite3 *db = NULL;

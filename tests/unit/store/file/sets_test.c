@@ -1,9 +1,11 @@
-/* A file store is complete or refused, whichever of its files are missing, stale or foreign.
+/*
+ * Tests that a file store is either complete or refused, whichever of its files are missing, stale or foreign.
  *
- * The files are taken from many moments of a store, of a fork of it, of another store and from a backup. A combination
- * may open only if one of these had all its files, and then with every save that was answered before the newest of them
- * was written. A refusal changes nothing, and `mesh rescue` gets past it. The long form tries a third of them in
- * the release build. */
+ * The files are taken from many moments of four *lineages*: a store, a fork of it, another store and a backup. A
+ * combination may open only if one lineage had all its files. It must then have every save that was answered before the
+ * newest of those files was written. A refusal changes nothing, and `mesh rescue` gets past it. A long test run tries a
+ * third of the combinations in the release build.
+ */
 #include <dirent.h>
 #include <malloc.h>
 #include <sched.h>
@@ -20,9 +22,9 @@
 #include "unit/store/file/workload.h"
 
 enum { FILES = 4, VERSIONS_MAX = 128, MOMENTS_MAX = 256, FIRST_RUN = SAVES_PER_MERGE + 2 };
-enum { ORIGINAL = 1, FORK = 2, OTHER = 4, BACKUP = 8, ANY = 15 }; /* lineages */
+enum { ORIGINAL = 1, FORK = 2, OTHER = 4, BACKUP = 8, ANY = 15 }; /* a bit for each lineage */
 
-/* The long form tries one in so many combinations. */
+/* A long test run tries one in LONG_STRIDE combinations. */
 #ifdef MESH_PERTURB
 enum { LONG_STRIDE = 61 }; /* under a sanitizer */
 #else
@@ -35,12 +37,12 @@ static const char *const names[FILES] = {"a.db", "a.db-wal", "a.db.journal", "a.
 struct version {
     uint8_t *bytes;
     size_t len;
-    size_t promised; /* when it first had them */
+    size_t promised; /* the number of answered saves when the file first had these contents */
     unsigned lineages;
 };
 
 struct moment {
-    size_t of[FILES]; /* versions */
+    size_t of[FILES]; /* the index of each file's version */
 };
 
 static struct version versions[FILES][VERSIONS_MAX];
@@ -101,7 +103,9 @@ static struct file *rescue(uint64_t *damaged)
     return open_store("new.db");
 }
 
-/* Returns the store, or NULL after a refusal that has these words. */
+/*
+ * Opens a.db and returns it. If it is refused, asserts that the reason contains `words` and a remedy, and returns NULL.
+ */
 static struct file *try_open(const char *words)
 {
     void *f = NULL;
@@ -157,7 +161,10 @@ static void keep_moment(unsigned lineage, size_t promised)
     moment_count++;
 }
 
-/* Keeps the files as a kill leaves them after each answer and each write to the table, and at the end. */
+/*
+ * Records the files as a kill would leave them: after each answered save, after each write to the table, and at the
+ * end.
+ */
 static void keep_moments(struct history h, unsigned lineage)
 {
     unsigned table = 0;
@@ -221,7 +228,7 @@ static void free_moments(void)
     moment_count = 0;
 }
 
-/* Returns whether the combination opens. */
+/* Checks that a combination of file versions is complete or refused. Returns whether it opens. */
 static bool judge(const struct moment *m, bool rescues)
 {
     unsigned lineages = ANY;
@@ -254,7 +261,8 @@ TEST(every_combination_is_complete_or_refused)
     make_moments();
     for (size_t i = 0; i < moment_count; i += (size_t)rounds_of(5, 1))
         assert_true(judge(&moments[i], false));
-    for (size_t i = 0; i < moment_count; i++) { /* the table's next -wal file continues its half-written main file */
+    /* Pairs the table's half-written main file with its next -wal file, which continues it. */
+    for (size_t i = 0; i < moment_count; i++) {
         struct moment m = moments[i];
         m.of[1] = (m.of[1] + 1) % version_counts[1];
         judge(&m, false);
@@ -293,7 +301,10 @@ static size_t find_last_page(const struct version *wal)
     return last;
 }
 
-/* A power cut during a merge can leave the same checksum error, so the store opens if the journal can repeat it. */
+/*
+ * A power cut during a merge can leave the same checksum error, so the store opens if it can repeat that merge from the
+ * journal.
+ */
 TEST(a_wrong_bit_in_the_last_merge_loses_nothing)
 {
     size_t opened = 0, refused = 0;
@@ -316,7 +327,7 @@ TEST(a_wrong_bit_in_the_last_merge_loses_nothing)
     free_moments();
 }
 
-/* ---- What people do ---- */
+/* ---- Operators' actions ---- */
 
 /* Leaves the files of a store that was closed after FIRST_RUN saves, and killed after `more`. */
 static void make_killed_store(size_t more)
@@ -364,7 +375,7 @@ TEST(a_backup_opens_only_without_the_old_files)
     assert_opens(FIRST_RUN);
 }
 
-/* A backup begins by removing its temporary file. */
+/* A backup begins by removing its temporary file, which here has the name of the store itself. */
 TEST(a_backup_does_not_remove_its_source)
 {
     disk_stop_recording();
@@ -377,7 +388,7 @@ TEST(a_backup_does_not_remove_its_source)
     file_engine.close(f);
 }
 
-/* SQLite would undo the first start, and so cut the backup to nothing. */
+/* SQLite would roll back the interrupted first start, and thereby truncate the restored backup to nothing. */
 TEST(a_backup_beside_an_interrupted_first_start_is_not_erased)
 {
     struct history h = run(0, FIRST_RUN);
@@ -424,7 +435,7 @@ TEST(a_store_without_stamps_is_verified_too)
     lay_out_vector();
     write_file("a.db", &backup);
     free(backup.bytes);
-    assert_refused("a.db-wal is from another moment"); /* of another format */
+    assert_refused("a.db-wal is from another moment"); /* the -wal file has another format than the backup */
     folder_copy(MESH_VECTORS "/store/2-closed.db", folder_path("a.db"));
     assert_refused("a.db is a backup or from another store");
     lay_out_vector();
@@ -455,10 +466,13 @@ TEST(a_vacuum_does_not_hide_a_lost_wal_file)
     assert_refused("a.db.journal-wal is missing");
 }
 
-/* Such a -wal file, as from an earlier version of Mesh, has neither a store id nor a stamp to compare. */
+/*
+ * A -wal file without the store's metadata row, such as one from an earlier version of Mesh, has neither a store id nor
+ * a stamp to compare.
+ */
 TEST(a_wal_file_without_the_store_row_is_refused)
 {
-    make_killed_store(SAVES_PER_MERGE + 2); /* after a checkpoint of the journal */
+    make_killed_store(SAVES_PER_MERGE + 2); /* enough saves for a checkpoint of the journal */
     assert_int_equal(unlink(folder_path("a.db.journal-wal")), 0);
     sqlite3 *db = run_sql("a.db.journal", "PRAGMA user_version=3");
     assert_int_equal(sqlite3_db_config(db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL), SQLITE_OK);
@@ -476,7 +490,7 @@ static int unlock_instead_of_sleeping(sqlite3_vfs *vfs, int us)
     return us;
 }
 
-/* Any reader has an exclusive lock while it closes the database. */
+/* Any SQLite reader holds an exclusive lock while it closes the database. */
 TEST(a_start_waits_for_a_reader_of_the_table)
 {
     make_killed_store(1);
@@ -501,7 +515,7 @@ static void assert_mode(const char *name, mode_t mode)
         fail_msg("%s has the mode %o, not %o", name, s.st_mode & 0777, mode);
 }
 
-/* Opens, backs up and rescues a.db, and expects one mode of all files. */
+/* Opens, backs up and rescues a.db, and asserts that all resulting files have this mode. */
 static void assert_all_modes(mode_t mode)
 {
     uint64_t damaged;
@@ -563,7 +577,7 @@ TEST(a_backup_in_progress_keeps_its_file)
     pthread_t thread;
     store_reason why = {0};
     file_engine.close(open_store("c.db"));
-    folder_copy(folder_path("c.db"), folder_path("b.db.part")); /* of an interrupted backup */
+    folder_copy(folder_path("c.db"), folder_path("b.db.part")); /* as an interrupted backup leaves it */
     struct backup_job job = {.file = open_store("a.db")};
     snprintf(job.path, sizeof job.path, "%s", folder_path("b.db"));
     disk.table_hangs = true;
@@ -585,7 +599,7 @@ TEST(a_backup_in_progress_keeps_its_file)
 
 int main(void)
 {
-    mallopt(M_MMAP_THRESHOLD, 1 << 20); /* else calloc clears megabytes each time a store is opened */
+    mallopt(M_MMAP_THRESHOLD, 1 << 20); /* otherwise calloc clears megabytes each time a store is opened */
     mallopt(M_TRIM_THRESHOLD, 64 << 20);
     disk_install();
     return cases_run(NULL, NULL);

@@ -41,14 +41,18 @@ static void await_memory_below(uint64_t limit)
     }
 }
 
-/* In the long form they come in no order, so that each merge goes all over the table. */
+/*
+ * Returns the number in the n-th id. A long test run scrambles the numbers, so that each merge touches the whole table.
+ */
 static unsigned user_of(int n)
 {
     return rounds_of(false, true) ? (unsigned)n * 2654435761U % 100000000 : (unsigned)n;
 }
 
-/* Unlike step_save, it checks the store's invariants only once. The lock holds back the first commit, so that the
- * saves form few commits, however the threads are scheduled. */
+/*
+ * Commits the saves of all steps. Unlike step_save, this checks the store's invariants only once. The lock holds back
+ * the first commit, so that the saves form few commits, however the threads are scheduled.
+ */
 static void save_all(struct store *store, struct store_step *steps, int count)
 {
     struct file *f = store->context;
@@ -64,7 +68,7 @@ static void save_all(struct store *store, struct store_step *steps, int count)
     step_check(store);
 }
 
-/* Saves states of 100 bytes for the ids from a number on. */
+/* Saves a state of 100 bytes for each of `count` ids, beginning with the number `from`. */
 static void save_many(struct store *store, int from, int count)
 {
     static const char value[100] = "";
@@ -97,12 +101,14 @@ FIXTURE(set_up, folder_remove)
 
 TEST(an_idle_store_returns_the_memory_of_its_ids)
 {
-    enum { COUNT = 60000, CACHE_BYTES = 12 << 20 }; /* of versions, of the journal, and of malloc */
+    /* CACHE_BYTES allows for the caches of versions, of the journal and of malloc */
+    enum { COUNT = 60000, CACHE_BYTES = 12 << 20 };
     struct store *store = open_store("a.db");
     malloc_trim(0);
     const uint64_t before = memory_bytes();
     save_many(store, 0, COUNT);
-    await_memory_below(before + CACHE_BYTES + UINT64_C(100) * COUNT); /* less than the states alone */
+    /* The bound is less than the states alone would take. */
+    await_memory_below(before + CACHE_BYTES + UINT64_C(100) * COUNT);
     store_close(store, LONG_MS);
     struct stat s;
     assert_int_equal(stat(folder_path("a.db"), &s), 0);
@@ -172,8 +178,9 @@ TEST(saving_the_same_states_again_adds_no_memory)
     const size_t first = unmerged_bytes(store);
     for (uint64_t round = 1; round < ROUNDS; round++)
         save_again(store, round);
-    assert_in_range(unmerged_bytes(store), first, first + first / 2); /* the list of commits grows */
-    assert_int_equal(f->written, f->active->bytes);                   /* so the store does not count as idle */
+    assert_in_range(unmerged_bytes(store), first, first + first / 2); /* only the list of commits grows */
+    /* Overwritten saves still count as written, so the store does not seem idle. */
+    assert_int_equal(f->written, f->active->bytes);
     step_assert(store, "7", ROUNDS, "19 of 7");
     store_close(store, LONG_MS);
 }
@@ -210,8 +217,10 @@ TEST(more_memory_allows_a_longer_journal)
     assert_in_range(triple, 3 * MERGE_BYTES, 3 * MERGE_BYTES + ROUND_BYTES);
 }
 
-/* Whether a store merges at 55 % of its memory, which has taken so many times as long to fill as its last merge.
- * repeats: the rounds of saves that replace each other in the second quarter. */
+/*
+ * Returns whether a store begins a merge at 55 % of its memory limit, if filling that has taken `times` times as long
+ * as its last merge. `repeats` is the number of rounds of saves that overwrite each other in the second quarter.
+ */
 static bool merges_early(const char *name, uint64_t times, uint64_t repeats)
 {
     const uint64_t hour_ns = UINT64_C(3600000000000);
@@ -258,7 +267,7 @@ static void start_merge(struct file *f)
     pthread_mutex_unlock(&f->lock);
 }
 
-/* Overwrites a state of 1000 bytes that has been saved so many times before. */
+/* Overwrites a state of 1000 bytes that has been saved `times` times before. */
 static void save_padded(struct store *store, uint64_t times)
 {
     static const char value[1000] = "";
@@ -293,7 +302,7 @@ TEST(the_journal_is_bounded_while_a_merge_hangs)
     assert_in_range(f->written, 4 * LIMIT, 4 * LIMIT + 2 * ROUND_BYTES);
     sqlite3_close(other);
     for (const time_t until = time(NULL) + LONG_MS / 1000;
-         file_throttle(f, &why) != MESH_OK;) /* until the merge ends */
+         file_throttle(f, &why) != MESH_OK;) /* waits until the merge ends */
         assert_true(time(NULL) <= until);
     save_again(store, round);
     store_close(store, LONG_MS);
@@ -335,7 +344,10 @@ int __wrap_memcmp(const void *a, const void *b, size_t len)
     return __real_memcmp(a, b, len);
 }
 
-/* Gives each id of a range a state, and a reminder at due_ms plus its number; or deletes that if due_ms is 0. */
+/*
+ * Gives each id of a range a state, and a reminder at due_ms plus the id's number. If due_ms is 0, deletes the
+ * reminder.
+ */
 static void save_reminders(struct store *store, int from, int count, uint64_t follows, uint64_t due_ms)
 {
     static struct store_step steps[MANY];
@@ -386,7 +398,7 @@ static void list_ids(struct store *store, int count)
     assert_int_equal(listed.next, count);
 }
 
-/* As a node does with overdue reminders: it lists some, fires them, and lists from the beginning again. */
+/* Handles overdue reminders as a node does: lists a page, deletes its reminders, and lists from the beginning again. */
 static void fire_reminders(struct store *store, int count)
 {
     const struct store_due_query query = {.capability = step_id("").capability, .until_ms = MANY + 1, .limit = PAGE};
@@ -438,7 +450,10 @@ static uint64_t count_instructions(struct store *store)
     return count;
 }
 
-/* Gives the process "p" rows of a part, the first of which is due at first_ms. Returns the store with all merged. */
+/*
+ * Gives the process "p" `count` rows of a part. The first is due at first_ms, and the others at others_ms. Returns the
+ * store after all rows are merged.
+ */
 static struct store *merge_rows(struct store *store, const char *name, uint8_t part, int count, uint64_t first_ms,
                                 uint64_t others_ms)
 {
@@ -488,7 +503,7 @@ static void count_row(void *context, const struct store_row *row)
     ++*(int *)context;
 }
 
-/* One of the keys has expired, amid overdue reminders of other processes. */
+/* Returns the work of listing a process's only expired key, among overdue reminders of other processes. */
 static uint64_t work_of_expiry(const char *name, int keys, int reminders)
 {
     struct store *store = open_store(name);
@@ -553,7 +568,7 @@ struct calls {
     int from, to;
 };
 
-/* A task: calls one id after the other. */
+/* A task that calls the ids of a range, one after the other. */
 static int call_each(mesh_node *node, void *arg)
 {
     const struct calls *calls = arg;
@@ -569,7 +584,7 @@ static int call_each(mesh_node *node, void *arg)
     return rc;
 }
 
-/* Has processes of new ids live, and fall asleep. */
+/* Starts a process for each of `count` new ids, and waits until all are passivated. */
 static void wake_and_let_sleep(mesh_node *node, int from, int count)
 {
     enum { TASKS = 500 };

@@ -13,7 +13,8 @@
 enum { IMAGE_SLOTS = 1 << 14 };
 
 static uint64_t seed;
-static uint64_t images[IMAGE_SLOTS]; /* checksums; a newer one may replace an older one; 0: unused */
+/* The checksums that is_new_image has seen; a newer one may replace an older one, and 0 is a free slot. */
+static uint64_t images[IMAGE_SLOTS];
 char story[256];
 bool has_old_saves, keeps_format;
 size_t forked_at;
@@ -21,14 +22,14 @@ size_t forked_at;
 int set_up(void **state)
 {
     file_merge_bytes = (size_t)SAVES_PER_MERGE * VALUE_BYTES;
-    journal_preallocate_bytes = 1; /* one write */
+    journal_preallocate_bytes = 1; /* preallocation then takes a single write */
     journal_checkpoint_frames = 6;
     const char *given = getenv("SEED");
     seed = given != NULL ? strtoull(given, NULL, 10) : 1;
     story[0] = '\0';
     memset(images, 0, sizeof images);
     has_old_saves = keeps_format = false;
-    database_sweep_bytes = 1; /* one row */
+    database_sweep_bytes = 1; /* each sweep then deletes a single row */
     journal_shrink_bytes = UINT64_MAX;
     forked_at = SIZE_MAX;
     const int error = folder_make(state);
@@ -115,7 +116,7 @@ static void check_tagged(void *context, const struct store_tagged *found)
     check->count++;
 }
 
-/* Checks the table and the tag after so many saves of their process, the last of which had this value. */
+/* Checks the table and the tag of the process after it has been saved `saves` times, the last time with `value`. */
 static void check_table(struct file *f, size_t saves, const char *value)
 {
     const struct store_table table = {step_id("1"), (saves + 1) / 2 + (saves == 0), {"t", 1}};
@@ -173,7 +174,7 @@ static void keep_value(void *context, const struct store_row *row)
         memcpy(context, row->value.data, row->value.len);
 }
 
-/* Returns the count of the version. */
+/* Loads a process's state into `value`, and returns the count of its version. */
 static size_t load(struct file *f, const char *id, char value[VALUE_BYTES])
 {
     const struct store_id of = step_id(id);

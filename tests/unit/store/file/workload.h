@@ -9,34 +9,43 @@
 
 enum { IDS = 3, VALUE_BYTES = 700, SAVES_PER_MERGE = 4, TRIES = 3 };
 
-extern char story[256];    /* the faults so far, for messages */
+extern char story[256];    /* a description of the faults injected so far, for failure messages */
 extern bool has_old_saves; /* the store began as one of those in tests/support/vectors */
-extern bool keeps_format;  /* an existing store is opened as by a command, and gets no table */
-extern size_t forked_at;   /* saves from this number on have other values */
+/* An existing store is opened without an upgrade, as by a command, and its processes use no tables. */
+extern bool keeps_format;
+extern size_t forked_at; /* saves from this number on have other values */
 
-/* cmocka setup. */
+/* The setup function for cmocka. */
 int set_up(void **state);
 
 /* Returns a random number. SEED=n changes the sequence. */
 uint64_t draw(void);
 
-/* Tries again if an injected fault makes it fail. */
+/* Opens a store, and tries again if an injected fault makes that fail. */
 struct file *open_store(const char *name);
 
 void await_merge(struct file *f);
 
-/* Commits a save, with up to TRIES attempts, and records the promise. save_nth must succeed. */
+/*
+ * Commit the n-th save with up to TRIES attempts, and record in the disk's history that it was confirmed. save_nth
+ * asserts that this succeeds.
+ */
 int try_save_nth(struct file *f, size_t n, store_reason *why);
 void save_nth(struct file *f, size_t n);
 
-/* Checks that the store has the first saves without a gap, at least as many as promised. Returns how many. */
+/* Checks that the store has the first saves without a gap, and at least `promised` of them. Returns their number. */
 size_t count_saves(struct file *f, size_t promised);
 
-/* Many crashes leave the same bytes. Returns false if this test case has already asked about a store with exactly these
- * files and this promise, so that the caller need not check it again. */
+/*
+ * Returns false if this test case has already asked about a store with exactly these files and this number of promised
+ * saves. Many crashes leave the same bytes, which the caller then need not check again.
+ */
 bool is_new_image(const char *name, size_t promised);
 
-/* Opens a.db, reads it, adds saves, and closes it. */
+/*
+ * Opens a.db, checks that it has the `promised` saves, adds `saves` more, and closes it. Returns the history of the
+ * disk.
+ */
 struct history run(size_t promised, size_t saves);
 
 /* Does what `sqlite3 NAME 'PRAGMA integrity_check'` does, if the file exists. */

@@ -35,7 +35,7 @@ static const char *ask(const char *statements)
     return answer;
 }
 
-/* A busy machine may exceed connect_timeout. */
+/* Opens a store, and retries after a timeout, because a busy machine may exceed connect_timeout. */
 static struct store *open_at(const char *address)
 {
     struct store *store = NULL;
@@ -47,7 +47,10 @@ static struct store *open_at(const char *address)
     return store;
 }
 
-/* The role is not privileged, and its settings hide warnings. The server's turn synchronous_commit off. */
+/*
+ * Opens the store as the role "app", which is not privileged and whose settings hide warnings. The server's own
+ * settings turn synchronous_commit off.
+ */
 static struct store *open_as_app(void)
 {
     char address[256];
@@ -83,7 +86,10 @@ static bool is_done(struct store_step *step)
 
 #define WAITERS " FROM pg_stat_activity WHERE wait_event='SyncRep'"
 
-/* Waits until a transaction other than `not_this` waits for the standby, and returns it. The step must not end. */
+/*
+ * Waits until a transaction other than `not_this` waits for the standby, and returns its id. Asserts that the step does
+ * not end meanwhile.
+ */
 static long await_waiter(struct store_step *step, long not_this)
 {
     long waiter = 0;
@@ -156,7 +162,10 @@ static void listen_for(struct listener *listener, struct store *store, const cha
 
 /* ---- A synchronous standby that is away ---- */
 
-/* The first wait is the commit's, and the others are those of the new fences that find it committed. */
+/*
+ * The test cuts three waits for the standby short. The first is the commit's own. The others belong to the retries,
+ * which raise the writer's fence and find the batch already committed.
+ */
 static void a_wait_that_is_cut_short_confirms_nothing(void **state)
 {
     static const char *const cuts[] = {"SELECT pg_cancel_backend(pid)" WAITERS, "SELECT pg_cancel_backend(pid)" WAITERS,
@@ -257,11 +266,11 @@ static void a_commit_has_a_deadline_and_leaves_one_backend(void **state)
     struct store *store = NULL;
     struct store_step step;
     (void)state;
-    store_close(open_as_app(), LONG_MS); /* creates the tables without haste */
+    store_close(open_as_app(), LONG_MS); /* creates the tables before the deadlines are shortened */
     postgres_default_times.silent_ms = 1000;
     postgres_default_times.lock_ms = 50;
     while (store_open(database_address(primary, DATABASE_DIRECT), &store, &(mesh_reason){""}) != MESH_OK)
-        assert_true((postgres_default_times.silent_ms *= 2) < LONG_MS); /* the machine is busy */
+        assert_true((postgres_default_times.silent_ms *= 2) < LONG_MS); /* a busy machine needs a longer deadline */
     assert_int_equal(step_do(store, "a", 0, "one"), MESH_OK);
     set_standby_away(true);
     step_begin(store, &step, "a", 1, "two");
@@ -281,7 +290,10 @@ static void a_commit_has_a_deadline_and_leaves_one_backend(void **state)
     store_close(store, LONG_MS);
 }
 
-/* A lock is found by the probe or, without one, when it times out. Another stall is not taken for a lock. */
+/*
+ * The store recognizes a wait for a lock by its probe or, without a probe, by the lock's timeout. It must not mistake
+ * another stall for such a wait.
+ */
 static void a_wait_for_a_lock_is_no_failure_of_one_node(void **state)
 {
     const char *const keys[] = {"dbname", NULL}, *const values[] = {database_address(primary, DATABASE_DIRECT), NULL};
@@ -316,7 +328,10 @@ static void a_wait_for_a_lock_is_no_failure_of_one_node(void **state)
     store_close(store, LONG_MS);
 }
 
-/* A trigger with such a name counts as a part of the store, so its error is not taken for a permanent one. */
+/*
+ * The trigger's function is named mesh_*, so it counts as a part of the store, and its error is not taken for a
+ * permanent one.
+ */
 static void a_damaged_table_is_no_failure_of_one_node(void **state)
 {
     struct store *store = open_as_app();
@@ -424,7 +439,7 @@ static void the_pool_grows_after_a_restart_behind_a_pooler(void **state)
     store_close(store, LONG_MS);
 }
 
-/* ---- What a reconnect finds ---- */
+/* ---- Reconnecting to a changed database ---- */
 
 static void another_store_is_refused(void **state)
 {
@@ -601,7 +616,10 @@ static void an_idle_store_leaves_a_writable_old_primary_for_good(void **state)
     store_close(store, LONG_MS);
 }
 
-/* Neither the store's deadline nor the pooler's can end the commit within this test's. */
+/*
+ * Checks that a commit moves to the promoted standby. The deadlines of the store and of the pooler are longer than the
+ * test's, so neither can be what ends the commit on the old primary.
+ */
 static void assert_commit_follows(enum database_route way, bool freezes)
 {
     struct store_step step;
@@ -691,7 +709,7 @@ static void opening_waits_for_the_whole_connect_timeout(void **state)
     assert_true(phrase_in(why.text, PHRASE_STORE_AWAY));
 }
 
-/* The options of libpq 16, whichever version is installed. */
+/* Returns connection options as libpq 16 reports them, whichever version is installed. */
 static PQconninfoOption *balanced_options(PGconn *conn)
 {
     static char keys[][24] = {"host", "load_balance_hosts"}, values[][24] = {"/one,/two,/three", "random"};
@@ -750,7 +768,10 @@ int main(void)
         cmocka_unit_test_setup(a_demoted_server_serves_no_load_or_check, reset),
         cmocka_unit_test_setup(a_commit_leaves_a_frozen_primary, reset),
     };
-    /* Each needs another standby. In `make test-all`, the scenario failover_pooled has a failover behind poolers. */
+    /*
+     * Each of these tests needs a new standby, so only a long test run has them. In `make test-all`, the scenario
+     * failover_pooled covers a failover behind poolers.
+     */
     const struct CMUnitTest long_tests[] = {
         cmocka_unit_test_setup(an_idle_store_leaves_a_writable_old_primary_for_good, reset),
         cmocka_unit_test_setup(a_commit_leaves_the_pooler_of_a_dead_primary, reset),

@@ -27,14 +27,16 @@ enum {
 
 enum action { UPDATE, DELETE, CHECK, STALE_UPDATE, STALE_CHECK };
 
-/* A process as the database must have it. Its state, version, keys, table and tag all follow from the number of its
- * saves. */
+/*
+ * The expected contents of a process in the database. Its state, version, keys, table and tag all follow from the
+ * number of its saves.
+ */
 struct process {
-    struct store_step step; /* must be first */
+    struct store_step step; /* must be the first field */
     struct store_row rows[5];
     char row_name[24];
     uint64_t count;
-    uint64_t or_count; /* differs after a save whose outcome is unknown */
+    uint64_t or_count; /* the other possible count; differs from `count` after a save whose outcome is unknown */
 };
 
 static struct process processes[PROCESSES];
@@ -45,18 +47,21 @@ static struct {
     const char *operation;
     struct store *store;
     unsigned refusals;
-    bool gave_up;      /* on a commit */
-    char failure[640]; /* the first */
+    bool gave_up;      /* the store was told to give up a commit */
+    char failure[640]; /* the first expectation that has failed */
 } run;
 
-/* The test fails only after the run, when libpq's table is restored. */
+/* Records a failed expectation. The test fails only after the run, when libpq's function table has been restored. */
 static void expect(bool condition, const char *what)
 {
     if (!condition && run.failure[0] == '\0')
         snprintf(run.failure, sizeof run.failure, "%s: %s", run.operation, what);
 }
 
-/* Returns whether an operation has succeeded. why is NULL for one that only logs its reason. */
+/*
+ * Returns whether an operation has succeeded, and otherwise checks its refusal. `why` is NULL for an operation that
+ * only logs its reason.
+ */
 static bool succeeded(const char *operation, int error, const mesh_reason *why)
 {
     run.operation = operation;
@@ -130,9 +135,9 @@ static void record_outcome(struct process *p, enum action action)
     p->count = outcome == MESH_OK ? p->or_count : p->count;
 }
 
-/* Saves that are queued during a callback form one batch. */
+/* A save whose callback queues further saves. Saves that are queued during a callback form one batch. */
 struct trigger {
-    struct store_save save; /* must be first */
+    struct store_save save; /* must be the first field */
     unsigned count;
     bool loses_response;
 };
@@ -167,10 +172,10 @@ static void commit(const char *operation, unsigned count, const enum action *act
 
 /* ---- Reads ---- */
 
-/* What a scan has found of each process. */
+/* The data that a scan has found for one process. */
 struct found {
     uint64_t count, keys;
-    uint64_t rows, tag; /* sums of their values */
+    uint64_t rows, tag; /* the sums of the values of its table rows and of its tags */
     bool has_generation, wrong;
 };
 
@@ -346,7 +351,7 @@ static void read_tables(void)
 
 /* ---- Workloads ---- */
 
-/* A refused opening is tried again, as a user would. */
+/* Opens the store, and tries once more after a refusal, as a user would. */
 static bool open_store(void)
 {
     for (int attempt = 0; attempt < 2; attempt++) {
@@ -401,8 +406,8 @@ static void load_and_list(void)
 
 struct workload {
     void (*work)(void);
-    const char *reset;   /* statements that empty the database; NULL: it only reads */
-    unsigned statements; /* it sends at least this many */
+    const char *reset;   /* the statements that empty the database; NULL if the workload only reads */
+    unsigned statements; /* the least number of statements that the workload sends */
 };
 
 static const struct workload opening = {
@@ -412,7 +417,9 @@ static const struct workload reading = {load_and_list, NULL, 19};
 
 /* ---- Runs ---- */
 
-/* Stays open between the runs, because starting a backend costs more than the test's own statements. */
+/*
+ * The test's own connection. It stays open between the runs, because starting a backend costs more than its statements.
+ */
 static PGconn *control;
 
 static void execute(const char *statements)
@@ -423,7 +430,7 @@ static void execute(const char *statements)
     pq.clear(result);
 }
 
-/* A statement may outlive its connection. */
+/* Waits until all other backends have ended, because a statement may still run after its connection has closed. */
 static const char await_backends[] = "DO $$ BEGIN WHILE EXISTS(SELECT FROM pg_stat_activity WHERE backend_type='client "
                                      "backend' AND pid<>pg_backend_pid())"
                                      " LOOP PERFORM pg_sleep(0.001), pg_stat_clear_snapshot(); END LOOP; END $$";
@@ -482,7 +489,7 @@ static const struct variant {
 
 enum { VARIANTS = sizeof variants / sizeof variants[0], CALLS_PER_STATEMENT = 4 };
 
-/* Each variant ends with the first n that the workload does not reach. */
+/* Runs a workload with each variant of fault and each n, up to the first n that the workload does not reach. */
 static void play_every_case(const struct workload *workload)
 {
     for (const struct variant *v = variants; v < variants + VARIANTS; v++) {
@@ -511,7 +518,7 @@ static void play_cases(const struct workload *workload, unsigned short_form)
     }
 }
 
-/* First, since it creates the tables. */
+/* This test must be the first, since it creates the tables. */
 TEST(any_call_may_fail_while_a_store_opens)
 {
     play_cases(&opening, 1);
@@ -535,7 +542,10 @@ int main(void)
         skip_program("PostgreSQL is not installed");
     snprintf(address, sizeof address, "%s", server_address(DATABASE_DIRECT));
     control = pq.connectdbParams((const char *[]){"dbname", NULL}, (const char *[]){address, NULL}, 1);
-    /* A sweep, or closing an idle connection, would take a call's number at a random moment. */
+    /*
+     * Disables sweeps and the closing of idle connections, whose calls into libpq would shift the numbering at random
+     * moments.
+     */
     postgres_default_times.sweep_ms = postgres_default_times.idle_ms = UINT32_MAX;
     const int failed = cases_run(NULL, NULL);
     pq.finish(control);

@@ -28,7 +28,7 @@ enum { LONG_MS = 60000, NODES = 3 };
     "INSERT INTO mesh_states VALUES(sha256('\\x0300000000000000'::bytea || 'cap' || '\\x0300000000000000'::bytea ||"   \
     " 'Mod' || '\\x0100000000000000'::bytea || 'a'), 'cap', 'Mod', 'a', 1, 1, 'old');"
 
-static char address[256]; /* for the role app, in libpq's keyword form */
+static char address[256]; /* the address for the role app, in libpq's keyword form */
 
 static int reset(void **state)
 {
@@ -132,7 +132,9 @@ static void *start_node(void *arg)
     return NULL;
 }
 
-/* All nodes find that the schema is not ready, and wait for its lock for longer than `waited`. */
+/*
+ * Starts several nodes at once. All find that the schema is not ready, and wait for its lock for longer than `waited`.
+ */
 static void start_together(const char *waited)
 {
     struct starting_node nodes[NODES] = {0};
@@ -178,7 +180,10 @@ TEST(a_direct_connection_has_its_own_isolation_level_and_may_be_idle)
     assert_string_equal(server_ask("SELECT settings FROM mesh_states"), "read committed, 0");
 }
 
-/* Behind a pooler the role's level applies, and a serializable read can be the victim of two writers. */
+/*
+ * Behind a pooler, the role's isolation level applies, and a serializable read can fail because of two concurrent
+ * writers.
+ */
 TEST(a_read_is_repeated_after_a_serialization_failure)
 {
     assert_works(0);
@@ -200,7 +205,7 @@ TEST(a_store_that_may_hide_rows_is_refused)
 {
     assert_works(0);
     server_ask("ALTER TABLE mesh_tags ENABLE ROW LEVEL SECURITY");
-    assert_works(1); /* the owner is exempt */
+    assert_works(1); /* the table's owner is exempt from row-level security */
     server_ask("ALTER TABLE mesh_tags FORCE ROW LEVEL SECURITY");
     assert_refused("row-level security may hide rows of mesh_tags");
     server_ask("CREATE POLICY others ON mesh_tags TO pg_monitor USING (true);"
@@ -269,7 +274,7 @@ TEST(tables_are_upgraded_where_they_are)
     assert_works(1);
     server_ask("DROP FUNCTION \"Bank's \"\"data\"\"\".mesh_commit_rows");
     assert_works(2);
-    server_ask("DROP SCHEMA app"); /* fails unless it is empty */
+    server_ask("DROP SCHEMA app"); /* this fails unless the schema is empty */
 }
 
 TEST(tables_and_functions_may_be_in_different_schemas)
@@ -294,7 +299,7 @@ TEST(a_database_may_have_two_stores)
     assert_works(0);
 }
 
-/* This is what an earlier release has made of an upgrade. */
+/* An upgrade by an earlier release could leave such empty tables in another schema. */
 TEST(empty_tables_that_hide_a_store_are_refused)
 {
     server_ask("CREATE SCHEMA app AUTHORIZATION app");
@@ -338,7 +343,7 @@ TEST(the_sources_of_functions_may_be_hidden)
     assert_string_equal(server_ask("SELECT count(to_regproc('mesh_load_parts'))"), "1");
 }
 
-/* In a commit, this error would be a permanent one. */
+/* The views raise feature_not_supported, which in a commit would count as a permanent error. */
 TEST(a_managed_service_may_not_support_a_view)
 {
     struct store_clients clients;
@@ -455,7 +460,7 @@ static long rows_read_while_idle(void)
     assert_int_equal(found + (int)page.count, 0);
     store_page_fini(&page);
     store_close(store, LONG_MS);
-    await_answer(ended, "0"); /* a backend reports its counts when it ends */
+    await_answer(ended, "0"); /* a backend reports its statistics only when it ends */
     await_answer("SELECT seq_scan+idx_scan>=3 FROM pg_stat_user_tables WHERE relname='mesh_rows'", "t");
     return atol(server_ask("SELECT seq_tup_read+(SELECT sum(idx_tup_read) FROM pg_stat_user_indexes i"
                            " WHERE i.relid=t.relid) FROM pg_stat_user_tables t WHERE relname='mesh_rows'"));

@@ -93,7 +93,7 @@ static mesh_bytes name_of(int key, uint8_t name[NAME_BYTES])
     return (mesh_bytes){name, key == END ? 2 : NAME_BYTES};
 }
 
-/* value NULL deletes the row. */
+/* Adds a row to the pending save. If `value` is NULL, the row is deleted. */
 static void put(int key, const char *value)
 {
     const mesh_bytes name = name_of(key, pending.names[pending.count][0]);
@@ -217,7 +217,7 @@ static int list_rows(struct store *store, const char *id)
     return store_list_tables(store, &of, sum_counts, &count) == MESH_OK ? count : -1;
 }
 
-/* ---- Gaps ---- */
+/* ---- Gaps: deleted ranges whose rows the sweeper has yet to remove ---- */
 
 static void check_model(struct store *store, const bool model[KEYS], uint64_t *random)
 {
@@ -258,8 +258,11 @@ static void change_at_random(bool model[KEYS], uint64_t *random)
     }
 }
 
-/* Each deletion of a range removes one row and leaves the others in a gap, and a count takes 20 rows for many. The
- * sweeper runs at chosen moments, and then in its thread beside the commits. */
+/*
+ * The test patches the server's functions so that deleting a range removes only one row and leaves the others in a gap,
+ * and so that a count treats 20 rows as many. The sweeper first runs at chosen moments, and then in its own thread,
+ * concurrently with the commits.
+ */
 static void gaps_follow_a_model(void **state)
 {
     static const char has_leftovers[] =
@@ -294,7 +297,7 @@ static void gaps_follow_a_model(void **state)
     assert_string_equal(server_ask("SELECT deadlocks FROM pg_stat_database WHERE datname='postgres'"), "0");
 }
 
-/* Another node finishes the work. */
+/* The commit leaves the remaining rows in a gap, and the sweeper of another node deletes them. */
 static void a_commit_deletes_a_bounded_number_of_rows(void **state)
 {
     static const char stored[] = "SELECT count(*) FROM mesh_table_rows";
@@ -319,7 +322,7 @@ static void a_commit_deletes_a_bounded_number_of_rows(void **state)
     close_store(store);
 }
 
-/* The rows of the running node are as old as those of the killed one. */
+/* The running node's rows in mesh_writers are as old as those of the killed node, but must stay. */
 static void the_sweeper_deletes_the_rows_of_killed_nodes(void **state)
 {
     (void)state;
@@ -343,7 +346,10 @@ static void the_sweeper_deletes_the_rows_of_killed_nodes(void **state)
     close_store(running);
 }
 
-/* The same statement marks its own rows, which another node would otherwise delete while it runs. */
+/*
+ * The statement that expires writers also refreshes the node's own rows, which another node would otherwise delete
+ * while this one is running.
+ */
 static void a_node_without_tables_expires_writers(void **state)
 {
     (void)state;
@@ -456,13 +462,13 @@ static void plans_use_indexes_whatever_the_statistics(void **state)
         const long before = atol(server_ask(rows_read));
         use_everything(store, "b");
         close_store(store);
-        await_answer(backends, "0"); /* a backend reports its counts when it ends */
+        await_answer(backends, "0"); /* a backend reports its statistics only when it ends */
         await_answer("SELECT n_tup_ins>=4040 FROM pg_stat_user_tables WHERE relname='mesh_table_rows'", "true");
         assert_in_range(atol(server_ask(rows_read)) - before, 50, 1000);
     }
 }
 
-/* Returns the entries that closed stores have read from an index. */
+/* Returns the number of entries that have been read from an index, once all stores are closed. */
 static long entries_read(const char *index)
 {
     char query[128];
@@ -471,7 +477,10 @@ static long entries_read(const char *index)
     return atol(server_ask(query));
 }
 
-/* The statistics promise one row for each table. The store has the function of release 0.3 at first. */
+/*
+ * According to the planner's statistics, each table has one row. The store begins with the commit function of release
+ * 0.3.
+ */
 static void deleting_a_row_reads_no_other(void **state)
 {
     enum { LARGE = 500, DELETED = 20 };
@@ -522,7 +531,7 @@ static void a_count_does_not_compare_each_gap_with_each_change(void **state)
     close_store(store);
     assert_true(atol(server_ask("SELECT count(*) FROM mesh_gaps")) >= REWRITTEN);
 
-    long pairs = -1; /* until a plan arrives */
+    long pairs = -1; /* stays -1 until the server has sent a query plan */
     PGconn *conn =
         pq.connectdbParams((const char *[]){"dbname", NULL}, (const char *[]){address_of("postgres"), NULL}, 1);
     pq.setNoticeProcessor(conn, note_filtered_pairs, &pairs);
@@ -582,7 +591,7 @@ static bool has_waiter(struct postgres *p)
     return has_one;
 }
 
-/* There can be more queries than connections. */
+/* The test takes all connections of the pool, so that a query has to wait for one. */
 static void no_query_overtakes_one_that_waits_for_a_connection(void **state)
 {
     struct postgres_conn *taken[POSTGRES_POOL_MAX];
@@ -594,7 +603,8 @@ static void no_query_overtakes_one_that_waits_for_a_connection(void **state)
     int count = 0;
     while (count < POSTGRES_POOL_MAX && (taken[count] = postgres_pool_borrow(p)) != NULL)
         count++;
-    for (uint64_t round = 1; round <= 10 && count == POSTGRES_POOL_MAX; round++) { /* fewer: connecting took too long */
+    /* The rounds are skipped if connecting took too long to fill the pool. */
+    for (uint64_t round = 1; round <= 10 && count == POSTGRES_POOL_MAX; round++) {
         pthread_t thread;
         assert_int_equal(pthread_create(&thread, NULL, draw_in_thread, p), 0);
         for (const uint64_t until_ms = os_now_ms() + LONG_MS; !has_waiter(p); sched_yield())
@@ -685,7 +695,7 @@ static const char *text_of(size_t len)
     return text + sizeof text - 1 - len;
 }
 
-/* Process 1 exceeds the limit alone, and the next three together. */
+/* The state of process 1 exceeds a batch's limit by itself, and the next three states exceed it together. */
 static void a_batch_of_loads_ends_at_its_bytes(void **state)
 {
     struct store *store = open_as("app");
@@ -759,7 +769,8 @@ static void a_queued_load_of_many_rows_gets_a_query_of_its_own(void **state)
     }
     for (int i = 0; i < READERS; i++)
         assert_int_equal(sem_timedwait(&done, &(struct timespec){time(NULL) + LONG_MS / 1000, 0}), 0);
-    for (int i = 0; i < READERS; i++) { /* a state and a generation; the marks and STORE_MORE_MARKS */
+    /* Each load has a state and a generation; the last also has the marks and STORE_MORE_MARKS. */
+    for (int i = 0; i < READERS; i++) {
         assert_int_equal(readers[i].read.error, MESH_OK);
         assert_int_equal(readers[i].size.count, i < READERS - 1 ? 2 : 2 + STORE_MARKS_LOADED + 1);
     }
@@ -769,7 +780,7 @@ static void a_queued_load_of_many_rows_gets_a_query_of_its_own(void **state)
 
 /* ---- Roles ---- */
 
-/* Opens the store as a role that has no privileges on the additions. */
+/* Opens the store as a role that has no privileges on the SQL tables for processes' tables and tags. */
 static struct store *open_without_tables(void)
 {
     server_ask("REVOKE ALL ON mesh_tables, mesh_table_rows, mesh_gaps, mesh_tags FROM clerk");
@@ -778,7 +789,7 @@ static struct store *open_without_tables(void)
     return store;
 }
 
-/* Returns the entries of mesh_rows and its indexes that closed stores have read. */
+/* Returns the number of entries that have been read from mesh_rows and its indexes, once all stores are closed. */
 static long count_rows_read(void)
 {
     await_answer("SELECT count(*) FROM pg_stat_activity WHERE usename IN ('app', 'clerk')", "0");
@@ -786,7 +797,7 @@ static long count_rows_read(void)
                            " WHERE i.relid=t.relid) FROM pg_stat_user_tables t WHERE relname='mesh_rows'"));
 }
 
-/* Valid after count_rows_read. */
+/* Returns the number of rolled-back transactions. The number is current only after count_rows_read. */
 static long count_rollbacks(void)
 {
     return atol(server_ask("SELECT xact_rollback FROM pg_stat_database WHERE datname=current_database()"));
@@ -794,7 +805,7 @@ static long count_rollbacks(void)
 
 enum { FEW_MARKS = 16 };
 
-/* Loads the process "old" with few marks. */
+/* Loads the process "old" with at most FEW_MARKS marks, and returns the number of loaded rows. */
 static uint64_t count_loaded_rows(struct store *store)
 {
     const struct store_id of = step_id("old");
@@ -805,14 +816,14 @@ static uint64_t count_loaded_rows(struct store *store)
     return size.count;
 }
 
-/* Closes the store after a load that delivers `rows` besides the marks of senders. */
+/* Asserts that a load delivers FEW_MARKS marks of senders and `rows` other rows, and closes the store. */
 static void load_few_marks(struct store *store, uint64_t rows)
 {
     assert_int_equal(count_loaded_rows(store), FEW_MARKS + rows);
     close_store(store);
 }
 
-/* The store is that of release 0.4 at first, to which only its owner can add the function of these loads. */
+/* The store begins as that of release 0.4, without mesh_load_parts. Only the store's owner can add that function. */
 static void a_load_reads_only_the_marks_that_it_needs(void **state)
 {
     enum { SENDERS = 300, READ_MAX = 30 };
@@ -829,11 +840,12 @@ static void a_load_reads_only_the_marks_that_it_needs(void **state)
     close_store(store);
     server_ask("INSERT INTO mesh_rows SELECT sha256(int4send(i)), sha256(int4send(i/3)), 2, 'sender', 'mark'"
                " FROM generate_series(1, 5000) i; DROP FUNCTION mesh_load_parts");
-    for (int i = 0; i < 3; i++) { /* the state, the number, the attempt, STORE_MORE_MARKS, and the generation */
+    /* The five other rows are the state, the sequence number, the attempt, STORE_MORE_MARKS and the generation. */
+    for (int i = 0; i < 3; i++) {
         const long before = count_rows_read(), failures = count_rollbacks();
         load_few_marks(i == 2 ? open_without_tables() : open_as(i == 0 ? "clerk" : "app"), i == 2 ? 4 : 5);
         assert_in_range(count_rows_read() - before, 1, READ_MAX);
-        assert_true(i > 0 || count_rollbacks() == failures); /* it has tried no DDL */
+        assert_true(i > 0 || count_rollbacks() == failures); /* the role clerk has not tried to change the schema */
         assert_string_equal(server_ask("SELECT count(to_regproc('mesh_load_parts'))"), i == 0 ? "0" : "1");
     }
 }
@@ -855,7 +867,7 @@ static void a_load_without_its_function_reads_no_rows_of_large_processes(void **
     assert_in_range(count_rows_read() - before, 0, 30);
 }
 
-/* As after a move to a backup from before the upgrade. */
+/* The function disappears from an open store, as after a move to a backup from before the upgrade. */
 static void loads_outlast_their_function(void **state)
 {
     (void)state;
@@ -869,7 +881,7 @@ static void loads_outlast_their_function(void **state)
 
     struct postgres *p = store->context;
     assert_in_range(atomic_exchange(&p->load_function_ms, clock_now_ms()), 1, clock_now_ms() + LONG_MS);
-    assert_int_equal(count_loaded_rows(store), 2); /* it tries the function again */
+    assert_int_equal(count_loaded_rows(store), 2); /* this load tries the function again */
     assert_logged("WARN store lacks a function; loads are slower *");
     close_store(store);
 }
@@ -897,7 +909,8 @@ static void a_node_without_tables_keeps_and_forgets_them(void **state)
     save_as(plain, "stateless", 0, MESH_OK);
     assert_int_equal(step_do(plain, "forgotten", 2, "again"), MESH_OK);
     assert_true(scan_rows(store) == 3 && list_rows(store, "kept") == 3 && find_tagged(store, false) == 1);
-    assert_true(scan_rows(plain) == -1 && list_rows(plain, "kept") == -1); /* and not "none" */
+    /* Without tables, these reads fail instead of finding nothing. */
+    assert_true(scan_rows(plain) == -1 && list_rows(plain, "kept") == -1);
     assert_string_equal(server_ask("SELECT format FROM mesh_store"), "2");
 
     server_ask("DROP PUBLICATION everything");
@@ -911,7 +924,7 @@ static void only_the_previous_release_needs_mesh_load(void **state)
 {
     (void)state;
     close_store(open_as("app"));
-    server_ask("DROP FUNCTION mesh_load"); /* which fails unless this release has created it */
+    server_ask("DROP FUNCTION mesh_load"); /* the DROP fails unless this release has created the function */
     struct store *store = open_as("clerk");
     assert_null(store_lacks_tables(store));
     fill(store, "a", 2);
@@ -938,7 +951,7 @@ static void a_role_that_cannot_add_tables_still_saves(void **state)
     store_close(store, LONG_MS);
     assert_string_equal(server_ask("SELECT count(to_regclass('mesh_tables'))"), "0");
 
-    close_store(open_as("postgres")); /* every role gets the privileges that it has on mesh_states */
+    close_store(open_as("postgres")); /* each role gets the same privileges on the new tables as on mesh_states */
     for (int i = 0; i < 2; i++) {
         store = open_as(i == 0 ? "clerk" : "app");
         assert_null(store_lacks_tables(store));
@@ -947,7 +960,7 @@ static void a_role_that_cannot_add_tables_still_saves(void **state)
     }
 }
 
-/* Such a pooler ends a connection that is left in a transaction, even a failed one. */
+/* A statement pooler ends a connection that is left in a transaction, even in a failed one. */
 static void a_refused_change_of_the_schema_is_explained_behind_a_pooler_of_statements(void **state)
 {
     (void)state;
@@ -1005,7 +1018,7 @@ static void nodes_add_tables_together_during_a_dump(void **state)
     pq.finish(dump);
 }
 
-/* It takes six seconds, so only the long form has it. */
+/* This test takes six seconds, so only a long test run has it. */
 static void a_lock_delays_tables_but_not_the_start(void **state)
 {
     (void)state;

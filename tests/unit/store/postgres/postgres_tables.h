@@ -2,7 +2,7 @@
 #ifndef TESTS_UNIT_STORE_POSTGRES_TABLES_H
 #define TESTS_UNIT_STORE_POSTGRES_TABLES_H
 
-/* Returns the number of failed tests. They replace the schema public. */
+/* Runs these tests, which replace the schema public. Returns the number of failed tests. */
 int postgres_tables_run_tests(void);
 
 #endif

@@ -36,7 +36,7 @@ static int clear(void **state)
     return 0;
 }
 
-/* Cheaper than `clear`, for a store that exists. */
+/* Deletes all processes. This is cheaper than `clear`, but the store must already exist. */
 static int empty(void **state)
 {
     (void)state;
@@ -152,8 +152,10 @@ static const char postgres_objects[] =
     "SELECT (SELECT count(*) FROM pg_attribute JOIN pg_class c ON c.oid=attrelid WHERE relname LIKE 'mesh%')"
     " || ' ' || (SELECT count(*) FROM pg_proc WHERE proname LIKE 'mesh%')";
 
-/* The server ends the connection after the first, second, ... statement that changes the schema. Those for tables and
- * tags are a second transaction, so the first one's may remain. */
+/*
+ * Makes the server end the connection after the first statement that changes the schema, then after the second, and so
+ * on. The statements for tables and tags form a second transaction, so the changes of the first one may remain.
+ */
 static void interrupt_each_statement(void)
 {
     static const char is_upgraded[] = "SELECT count(to_regproc('mesh_commit'))";
@@ -208,7 +210,7 @@ enum { IDS = 100, ROUNDS = 10 };
 struct node {
     struct store *store;
     bool backwards;
-    int saved; /* changes that were confirmed */
+    int saved; /* the number of changes that were confirmed */
 };
 
 static void keep_number(void *context, const struct store_row *row)
@@ -283,11 +285,13 @@ static void a_commit_that_fails_after_its_rows_is_retried(void **state)
     server_ask("DROP FUNCTION spoil CASCADE; DROP SEQUENCE commits");
 }
 
-/* The trigger cancels a statement as statement_timeout does, but by the number of its saves. Every seventh save is
- * stale. */
+/*
+ * A trigger cancels a statement as statement_timeout does, but depending on its number of saves instead of its time.
+ * Every seventh save has a stale version.
+ */
 static void a_commit_that_times_out_is_repeated_in_parts(void **state)
 {
-    enum { SAVES = 75 }; /* for both writers, in unequal shares */
+    enum { SAVES = 75 }; /* enough to use both writers, in unequal shares */
     static struct store_save saves[SAVES];
     static char ids[SAVES][16];
     const struct store_row row = {.part = STORE_STATE, .value = mesh_str("new")};
@@ -343,7 +347,10 @@ static void a_save_may_exceed_the_statement_timeout(void **state)
 
 /* ---- Permanent errors ---- */
 
-/* Saves 100 new processes together. Only "42" may fail, and must if `words` of the cause are given. */
+/*
+ * Saves 100 new processes together. If `words` is not NULL, the save of "42" must fail with a reason that contains
+ * them. All other saves must succeed.
+ */
 static void save_many(struct store *store, const char *words)
 {
     static struct store_step steps[100];
@@ -434,7 +441,7 @@ static void a_save_that_is_always_interrupted_fails(void **state)
     assert_string_equal(server_ask("SELECT count(*) FROM mesh_states"), "0");
 }
 
-/* An internal error may pass, or come from a pooler that has lost the response to a commit. */
+/* An internal error may be transient, or may come from a pooler that has lost the response to a commit. */
 static void a_save_fails_only_if_an_internal_error_persists(void **state)
 {
     const struct store_row row = {.part = STORE_STATE, .value = mesh_str("new")};
@@ -446,7 +453,7 @@ static void a_save_fails_only_if_an_internal_error_persists(void **state)
     server_ask("DELETE FROM mesh_states");
     const int lasting = commit_alone(DATABASE_DIRECT, &row, 1);
     server_ask("DROP FUNCTION spoil CASCADE; DROP SEQUENCE commits");
-    add_trigger("RAISE system_error", "DEFERRED"); /* the state that other poolers use */
+    add_trigger("RAISE system_error", "DEFERRED"); /* other poolers report this SQLSTATE */
     const int of_system = commit_alone(DATABASE_DIRECT, &row, 1);
     server_ask("DROP FUNCTION spoil CASCADE");
     assert_int_equal(passing, MESH_OK);
@@ -475,8 +482,10 @@ static void a_save_above_the_size_of_a_message_fails(void **state)
     assert_int_equal(commit_alone(DATABASE_DIRECT, &row, 1), MESH_ESYSTEM);
 }
 
-/* The trigger cancels the statement unless the timeout is lifted for its transaction. The large save uses the other
- * send path. */
+/*
+ * The trigger cancels the statement unless the store has lifted the timeout for its transaction. The large save covers
+ * the separate code that sends large statements.
+ */
 static void a_save_may_exceed_the_statement_timeout_of_a_pooler(void **state)
 {
     static const char lifted[] = "IF (SELECT source FROM pg_settings WHERE name='statement_timeout')<>'session'"
@@ -674,7 +683,7 @@ static void a_lost_response_is_recovered(void **state)
     assert_int_equal(refused.outcome, MESH_ENOTSAVED);
     step_assert(other, "a", 2, "theirs");
 
-    /* A late attempt with an older fence changes nothing. */
+    /* A delayed attempt, which still has the writer's older fence number, changes nothing. */
     server_ask("UPDATE mesh_writers SET session=session+1");
     struct store_save late = {.of = step_id("late"), .version = {1, 1}, .rows = &row, .row_count = 1};
     const uint64_t fence = w->fence;
@@ -707,7 +716,7 @@ static int commit_pair(struct postgres *p, int n, bool retry)
     return error;
 }
 
-/* Returns the pages of mesh_writers that the next commit's lookup reads. */
+/* Returns the number of pages of mesh_writers that the next commit's lookup reads. */
 static long pages_of_lookup(const struct postgres *p)
 {
     char query[512];
@@ -747,7 +756,8 @@ static void a_move_needs_no_known_outcome(void **state)
     struct postgres_writer *w = &p->writers[0];
     int n = 0;
     assert_int_equal(commit_pair(p, ++n, false), MESH_OK);
-    for (int lost = -1; lost <= 1; lost += 2) { /* a crash has undone the move; its response was lost */
+    /* -1: a crash has undone the move; 1: the response to a further move was lost. */
+    for (int lost = -1; lost <= 1; lost += 2) {
         w->uses = POSTGRES_KEY_USES;
         assert_int_equal(postgres_move_writer(p, w, &(store_reason){0}), MESH_OK);
         server_ask(lost < 0 ? "UPDATE mesh_writers SET writer=writer-1" : "UPDATE mesh_writers SET writer=writer+1");
@@ -755,7 +765,10 @@ static void a_move_needs_no_known_outcome(void **state)
         assert_int_equal(w->batch, n);
     }
 
-    /* The last key is followed by the second, since a late first raise may have left a row at the first. */
+    /*
+     * After its last key, a writer's row moves to its second key, since a delayed first raise of the fence may have
+     * left a row at the first.
+     */
     server_ask("WITH u AS (UPDATE mesh_writers SET writer=writer|4095 RETURNING writer)"
                " INSERT INTO mesh_writers SELECT writer-4095, 1, 0 FROM u");
     for (int i = 0; i < 2; i++) {
@@ -769,7 +782,7 @@ static void a_move_needs_no_known_outcome(void **state)
     w->settled = 0;
     assert_int_equal(commit_pair(p, n, true), MESH_OK);
 
-    server_ask("ALTER TABLE mesh_writers ADD CHECK(writer&4095<2)"); /* no move succeeds */
+    server_ask("ALTER TABLE mesh_writers ADD CHECK(writer&4095<2)"); /* makes every further move fail */
     w->uses = POSTGRES_KEY_USES;
     assert_int_equal(commit_pair(p, ++n, false), MESH_ESYSTEM);
     assert_int_equal(commit_pair(p, n, true), MESH_OK);
@@ -781,7 +794,7 @@ static void a_move_needs_no_known_outcome(void **state)
 
 static void the_store_recovers_from_a_shortage_of_threads(void **state)
 {
-    static char large[21 << 20]; /* sent by a thread of its own */
+    static char large[21 << 20]; /* large enough to be sent by a thread of its own */
     const struct store_row row = {.part = STORE_STATE, .value = {large, sizeof large}};
     struct shortage shortage;
     struct store *store = NULL;

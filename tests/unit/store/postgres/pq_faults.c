@@ -1,5 +1,7 @@
-/* Fault injection for libpq: see pq_faults.h. Each function of the table needs a rule, pq_rule_NAME, or else this file
- * does not compile. */
+/*
+ * Fault injection for libpq: see pq_faults.h. Each function in the table of store/postgres/pq.h needs a rule,
+ * pq_rule_NAME, or else this file does not compile.
+ */
 #include "unit/store/postgres/pq_faults.h"
 
 #include <dlfcn.h>
@@ -37,13 +39,13 @@ struct statement {
 /* The statement that PQ_FAULT_LATE has delayed. */
 static struct {
     pthread_mutex_t lock;
-    int fd; /* the connection to the server; -1: there is no such statement */
+    int fd; /* the connection to the server; -1 if no statement is delayed */
     unsigned long name;
     ssize_t len;
     char bytes[PQ_FAULTS_STATEMENT_BYTES];
 } late = {.lock = PTHREAD_MUTEX_INITIALIZER, .fd = -1};
 
-/* cmocka's failures work in the main thread only. */
+/* Aborts unless the condition holds. cmocka's assertions cannot be used, since they work only in the main thread. */
 static void require(bool condition, const char *what)
 {
     if (condition)
@@ -87,7 +89,7 @@ static void cut(PGconn *conn)
         close(divert(conn));
 }
 
-/* The server flushes its response after the commit. */
+/* Cuts the connection once the response has arrived. The server flushes its response only after the commit. */
 static void cut_after_response(PGconn *conn)
 {
     if (real.isBusy(conn) != 0)
@@ -111,7 +113,10 @@ static int send_really(PGconn *conn, const struct statement *s)
                                             s->result_format);
 }
 
-/* A hash that a statement shares with its retry. The first parameter tells the writers apart. */
+/*
+ * Returns a hash that is the same for a statement and its retry. It includes the first parameter, which tells the
+ * writers apart.
+ */
 static unsigned long name_of(const struct statement *s)
 {
     unsigned long hash = 0;
@@ -122,7 +127,10 @@ static unsigned long name_of(const struct statement *s)
     return hash;
 }
 
-/* Only one statement is delayed, and further ones are lost. */
+/*
+ * Breaks the connection, and keeps the statement for deliver_late. Only one statement is kept, and further ones are
+ * lost.
+ */
 static int send_late(PGconn *conn, const struct statement *s)
 {
     pthread_mutex_lock(&late.lock);
@@ -142,7 +150,7 @@ static int send_late(PGconn *conn, const struct statement *s)
     return sent;
 }
 
-/* Has the server run the delayed statement, if `retry` is its retry or NULL. */
+/* Sends the delayed statement to the server, if `retry` is the retry of that statement or is NULL. */
 static void deliver_late(const struct statement *retry)
 {
     pthread_mutex_lock(&late.lock);
@@ -274,7 +282,7 @@ static void pq_rule_clear(PGresult *result)
     real.clear(result);
 }
 
-/* These free memory, or read or set a field. */
+/* These functions only free memory, or read or set a field, so no fault is injected. */
 #define pq_rule_conninfoFree real.conninfoFree
 #define pq_rule_freemem real.freemem
 #define pq_rule_status real.status
@@ -294,12 +302,15 @@ static void pq_rule_clear(PGresult *result)
 #define pq_rule_getlength real.getlength
 #define pq_rule_getisnull real.getisnull
 
-/* These change the mode of a connection, or queue a marker. A broken connection shows in the calls that follow. */
+/*
+ * These functions change the mode of a connection, or queue a marker. A broken connection shows in the calls that
+ * follow.
+ */
 #define pq_rule_enterPipelineMode real.enterPipelineMode
 #define pq_rule_pipelineSync real.pipelineSync
 #define pq_rule_exitPipelineMode real.exitPipelineMode
 
-/* These wait without a deadline, so a store must not call them. */
+/* These functions wait without a deadline, so a store must not call them. */
 #define pq_rule_connectdbParams NULL
 #define pq_rule_exec NULL
 
