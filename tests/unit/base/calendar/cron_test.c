@@ -21,7 +21,10 @@ static uint64_t ms_of(const char *utc)
     return (uint64_t)timegm(&tm) * 1000;
 }
 
-/* times: in UTC, separated by ", ". Each is the next after the one before. */
+/*
+ * Checks successive firings of a cron expression. `times` lists them in UTC, separated by ", ". Each must be the next
+ * firing after the previous one.
+ */
 static void expect_times(const char *expression, const char *zone, const char *times)
 {
     for (const char *next; (next = strchr(times, ',')) != NULL; times = next + 2) {

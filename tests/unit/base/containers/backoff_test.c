@@ -31,7 +31,7 @@ static mesh_bytes id_of(const char *text)
     return mesh_str(text);
 }
 
-/* Crashes count times at now, in no time at all. */
+/* Records `count` crashes of an id, all at now_ns. */
 static void crash(const char *id, int count, uint64_t now_ns)
 {
     for (int i = 0; i < count; i++)
@@ -43,7 +43,7 @@ static bool refuses(const char *id, uint64_t now_ns)
     return backoff_refuses(&backoff, 0, id_of(id), now_ns);
 }
 
-/* Refused from now on for exactly so long. */
+/* Asserts that an id is refused for exactly delay_ns from now_ns on. */
 static void check_delay(const char *id, uint64_t now_ns, uint64_t delay_ns)
 {
     assert_true(refuses(id, now_ns));
@@ -67,7 +67,7 @@ TEST(three_crashes_are_free)
     check_delay("a", 4 * SECOND, BACKOFF_FIRST_NS);
 }
 
-/* Every activation asks, so a past crash must not make all workers take the lock for ever. */
+/* Every activation looks its id up, so a past crash must not make all workers take the lock for ever. */
 TEST(lookups_need_the_lock_until_the_last_delay_ends)
 {
     crash("a", BACKOFF_FREE + 3, SECOND);
@@ -84,7 +84,7 @@ TEST(the_delay_doubles_up_to_its_maximum)
     for (int i = 0; i < 50; i++) {
         crash("a", 1, now);
         check_delay("a", now, delay);
-        now += delay; /* it starts as soon as it may, and crashes again */
+        now += delay; /* the process restarts as soon as it may, and crashes again */
         delay = delay * 2 < BACKOFF_MAX_NS ? delay * 2 : BACKOFF_MAX_NS;
     }
     assert_true(delay == BACKOFF_MAX_NS);
@@ -98,13 +98,17 @@ TEST(distant_crashes_are_not_consecutive)
         assert_false(refuses("a", now));
     }
     now = 1000 * SECOND;
-    for (int i = 0; i < BACKOFF_FREE; i++, now += BACKOFF_WINDOW_NS) /* just near enough */
+    /* These crashes are just close enough to count as consecutive. */
+    for (int i = 0; i < BACKOFF_FREE; i++, now += BACKOFF_WINDOW_NS)
         crash("b", 1, now);
     crash("b", 1, now);
     assert_true(refuses("b", now));
 }
 
-/* An id in a row is forgiven when it has been well for longer than the longest delay. */
+/*
+ * An id's count of consecutive crashes is reset once it has not crashed for longer than the window plus the longest
+ * delay.
+ */
 TEST(the_crash_count_resets)
 {
     crash("a", 20, SECOND);
@@ -124,10 +128,12 @@ TEST(only_that_id_is_refused)
     assert_false(refuses("b", SECOND));
     assert_false(refuses("aa", SECOND));
     assert_false(backoff_refuses(&backoff, 0, (mesh_bytes){zero, sizeof zero}, SECOND));
-    assert_false(backoff_refuses(&backoff, 1, id_of("a"), SECOND)); /* of another module */
+    assert_false(backoff_refuses(&backoff, 1, id_of("a"), SECOND)); /* the same id in another module is not refused */
 }
 
-/* Workers read their clocks when they please: an older time is taken for the newest that is known. */
+/*
+ * Workers read their clocks at different moments, so a time that is older than the newest known one counts as that one.
+ */
 TEST(time_does_not_go_back)
 {
     for (int i = 0; i < BACKOFF_FREE; i++)
@@ -136,7 +142,10 @@ TEST(time_does_not_go_back)
     check_delay("a", 10 * SECOND, BACKOFF_FIRST_NS);
 }
 
-/* A worker's clock stands still during a handler, while the id may crash on another worker. */
+/*
+ * A worker's clock stands still during a handler, while the id may crash on another worker. A *free* crash is one of
+ * the first BACKOFF_FREE, which cause no delay.
+ */
 TEST(a_free_crash_refuses_no_worker_whose_clock_is_behind)
 {
     crash("a", BACKOFF_FREE, 10 * SECOND);
@@ -145,7 +154,7 @@ TEST(a_free_crash_refuses_no_worker_whose_clock_is_behind)
     assert_true(refuses("a", 10 * SECOND - 1));
 }
 
-/* Any number of ids may crash: those that crashed longest ago are forgotten, and no memory is added. */
+/* The table has a fixed size. If many ids crash, it forgets those whose crashes are the oldest. */
 TEST(old_entries_are_evicted)
 {
     char id[32];
@@ -160,7 +169,7 @@ TEST(old_entries_are_evicted)
         crash(id, 1, SECOND + 2);
     }
     assert_false(refuses("a", SECOND + 2));
-    crash("a", 10, SECOND + 3); /* and the newest is always known */
+    crash("a", 10, SECOND + 3); /* the id that has crashed last is always in the table */
     assert_true(refuses("a", SECOND + 3));
 }
 

@@ -115,7 +115,7 @@ static void check_and_put(size_t *words)
 static void *exchange_buffers(void *number)
 {
     uint64_t seed = (uintptr_t)number;
-    if (seed > 1) /* the first is a plain thread */
+    if (seed > 1) /* the first thread has no cache, like a thread outside the runtime */
         buffers_open_cache();
     for (int i = 0; i < EXCHANGES; i++) {
         const size_t count = 2 + random_below(&seed, (size_t)1 << random_below(&seed, 14));

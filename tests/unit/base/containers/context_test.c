@@ -31,11 +31,11 @@ static int tear_down(void **state)
     return stats.live == 0 ? 0 : -1;
 }
 
-/* A coroutine that adds what it is sent, until it is sent 0. */
+/* A coroutine that sums the numbers that it is sent, until it is sent 0. */
 struct adder {
     struct context context;
     struct stack *stack;
-    struct context *caller; /* the thread that resumes it now */
+    struct context *caller; /* the context of the thread that is resuming the coroutine */
     long sum;
     bool ended;
 };
@@ -99,7 +99,7 @@ TEST(many_coroutines_interleave)
         for (int i = 0; i < COUNT; i++)
             assert_int_equal(adder_send(&a[i], i + 1), round * (i + 1));
     for (int i = 0; i < COUNT; i++) {
-        if (i % 2 == 0) /* the others are forgotten while suspended */
+        if (i % 2 == 0) /* the other coroutines are destroyed while they are suspended */
             assert_int_equal(adder_send(&a[i], 0), 0);
         adder_fini(&a[i]);
     }
@@ -118,7 +118,9 @@ TEST(a_context_may_never_run)
     context_fini(&thread);
 }
 
-/* Uses about 100 bytes and more a level, and checks them on the way back. */
+/*
+ * Recurses `depth` levels with about 100 bytes of stack or more each, and checks each frame's contents on the way back.
+ */
 static long descend(struct adder *self, int depth)
 {
     volatile char frame[64];
@@ -161,7 +163,7 @@ TEST(a_deep_stack_survives_a_switch)
     context_fini(&thread);
 }
 
-/* Leaves dirty frames behind: a forgotten coroutine never returns from them. */
+/* A coroutine that is destroyed while suspended never returns from its frames, so the next one finds a dirty stack. */
 TEST(a_stack_is_reused)
 {
     struct context thread;
@@ -313,7 +315,7 @@ static void report_fake_stack(void *arg, void *data)
 TEST(a_suspended_context_leaves_no_fake_stack)
 {
     void *own = __asan_get_current_fake_stack();
-    if (own == NULL) /* without detect_stack_use_after_return */
+    if (own == NULL) /* the sanitizer runs without detect_stack_use_after_return */
         skip();
     struct context thread;
     context_init_thread(&thread);
@@ -324,7 +326,7 @@ TEST(a_suspended_context_leaves_no_fake_stack)
     page -= (uintptr_t)page % (uintptr_t)sysconf(_SC_PAGESIZE);
     assert_int_equal(msync(page, 1, MS_ASYNC), 0);
     adder_fini(&a);
-    assert_int_equal(msync(page, 1, MS_ASYNC), -1); /* it is unmapped */
+    assert_int_equal(msync(page, 1, MS_ASYNC), -1); /* the fake stack has been unmapped */
     assert_ptr_equal(__asan_get_current_fake_stack(), own);
     context_fini(&thread);
 }

@@ -9,7 +9,7 @@ enum { ITEMS = 5000, TENANTS = 8, STRIDE = FAIR_QUEUE_CHAINS / 2 /* so that tena
 TEST(random_floods_delay_no_item_beyond_its_bounds)
 {
     static struct fair_item items[ITEMS];
-    static uint32_t due[ITEMS]; /* the latest pop that may return the item */
+    static uint32_t due[ITEMS]; /* for each item, the number of the last pop that may return it */
     struct fair_queue q = {0};
     uint32_t held[TENANTS] = {0}, pushes = 0, pops = 0;
     const struct fair_item *last[TENANTS] = {NULL};

@@ -85,7 +85,7 @@ TEST(an_empty_table_has_no_entries)
     assert_false(take_out(&table, &item));
     assert_int_equal(count_ids(&table), 0);
     for (size_t i = 0; i < table.stripe_count; i++)
-        assert_null(table.stripes[i].slots); /* nothing allocated */
+        assert_null(table.stripes[i].slots); /* an empty table has allocated no slots */
     uint32_t cursor = 0;
     assert_null(id_table_next(&table.stripes[0], &cursor));
     id_table_fini(&table);
@@ -156,7 +156,10 @@ static void check_iteration(const struct id_table *table, struct item *items, si
     assert_int_equal(seen, count_ids(table));
 }
 
-/* One run: hash_mask thins the hash out, so that some runs have long runs of slots and many collisions. */
+/*
+ * Compares random operations on a table with a plain array. hash_mask clears bits of the hashes, which causes
+ * collisions and long probe sequences.
+ */
 static void agree_with_array(uint64_t seed, size_t stripes, uint64_t hash_mask)
 {
     enum { ITEMS = 1500, STEPS = 20000 };
@@ -170,7 +173,7 @@ static void agree_with_array(uint64_t seed, size_t stripes, uint64_t hash_mask)
     for (uint64_t step = 0; step < STEPS; step++) {
         uint64_t r = mix(seed * 977 + step);
         struct item *item = &items[r % ITEMS];
-        bool growing = step / 4000 % 2 == 0; /* fill, empty, fill … */
+        bool growing = step / 4000 % 2 == 0; /* the table grows and shrinks in turn */
         assert_ptr_equal(find(&table, item), item->present ? item : NULL);
         if (!item->present && (growing || r >> 60 == 0)) {
             assert_int_equal(insert(&table, item), MESH_OK);
@@ -196,7 +199,8 @@ TEST(random_use_agrees_with_a_plain_array)
     for (uint64_t seed = 1; seed <= 4; seed++) {
         agree_with_array(seed, 16, UINT64_MAX);
         agree_with_array(seed, 1, UINT64_MAX);
-        agree_with_array(seed, 4, UINT64_C(0xC00000000000F801)); /* few tags, at both ends: runs that go round */
+        /* Few tags, at both ends of the slots, so that probe sequences wrap around. */
+        agree_with_array(seed, 4, UINT64_C(0xC00000000000F801));
         agree_with_array(seed, 64, UINT64_C(0xFC0000000000FF00));
     }
 }
@@ -220,7 +224,7 @@ TEST(a_stripe_has_a_limit)
     for (uint32_t i = 0; i <= LIMIT; i++)
         assert_int_equal(take_out(&table, &items[i]), i != 5);
     assert_int_equal(count_ids(&table), 0);
-    assert_true(table.stripes[0].capacity <= 12); /* shrunk */
+    assert_true(table.stripes[0].capacity <= 12); /* the stripe has shrunk */
     id_table_fini(&table);
     free(items);
 }
@@ -246,7 +250,8 @@ TEST(memory_is_about_13_bytes_an_entry)
 
 struct worker {
     struct id_table *table;
-    struct item *items; /* shared: each thread owns those with i % 4 == number, and finds all */
+    /* Shared by all threads; each looks up all items, but changes only those with i % 4 == number. */
+    struct item *items;
     uint32_t number;
     size_t found;
 };

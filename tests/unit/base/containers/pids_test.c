@@ -27,7 +27,10 @@ static void release(struct holder *h, uint32_t at, struct pids_cache *cache)
     pids_release_slot(&h->pids, cache, h->slots[at]);
 }
 
-/* Every pair of a starting and an ending thread, where NULL is a plain thread. */
+/*
+ * Tries every pair of a cache that acquires slots and a cache that releases them. NULL stands for a thread without a
+ * cache.
+ */
 TEST(slots_are_unique_and_reused_whoever_frees_them)
 {
     static struct holder h;

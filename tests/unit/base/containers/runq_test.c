@@ -29,7 +29,7 @@ TEST(a_position_is_passed_once_earlier_work_is_dequeued)
         for (int i = 0; i < 20; i++)
             push(&q, i);
         const uint32_t position = runq_position(&q);
-        for (int i = 20; i < MANY; i++) /* it grows four times */
+        for (int i = 20; i < MANY; i++) /* the queue grows four times */
             push(&q, i);
         for (int i = 0; i < MANY; i++) {
             assert_int_equal(runq_has_passed(&q, position), i >= 20);
@@ -85,7 +85,7 @@ TEST(the_newest_descendant_runs_first_and_the_oldest_is_stolen)
     runq_fini(&q);
 }
 
-/* A new descendant arrives in each turn, without end. */
+/* A new descendant arrives in every turn, but the work that was already waiting must still run. */
 TEST(new_descendants_starve_nobody)
 {
     enum { WAITING = 10, NEW = MANY - 1 };
@@ -194,7 +194,7 @@ TEST(sorted_work_is_counted_inspected_and_taken_once)
     }
 }
 
-/* The owner uses the queue until it is private. Returns whether it has become so. */
+/* Uses the queue as its owner until it becomes private. Returns whether it has done so. */
 static bool make_private(struct runq *q)
 {
     struct work work;
@@ -220,7 +220,7 @@ TEST(a_private_queue_keeps_the_order_of_arrival)
     struct runq q = {0};
     assert_false(make_private(&q));
     runq_allow_private(&q, 1);
-    push_own(&q, 0); /* allocates the ring, for which the queue is shared */
+    push_own(&q, 0); /* the first push allocates the ring, which makes the queue shared */
     take(&q, 0);
     assert_true(make_private(&q));
     push_own(&q, 0);

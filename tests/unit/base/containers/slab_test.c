@@ -3,7 +3,7 @@
 #include "base/containers/slab.h"
 #include "support/check.h"
 
-/* What a cell looks like here: the word, and behind it the link. */
+/* The layout of a cell in these tests. The free-list link follows the state word. */
 struct cell {
     uint64_t number;
     uintptr_t word;
@@ -30,7 +30,7 @@ static int tear_down(void **state)
 
 FIXTURE(set_up, tear_down)
 
-/* Takes a cell, checks that it says that it is free, and fills it to the last byte. */
+/* Allocates a cell, checks that its state word marks it as free, and overwrites all its bytes. */
 static struct cell *take(struct slab_cache *cache, size_t bytes, uint64_t number)
 {
     struct cell *cell = slab_get(&pool, cache, bytes);
@@ -74,7 +74,10 @@ TEST(cells_are_reused)
     slab_cache_flush(&pool, &cache);
 }
 
-/* A hint may lead to any cell at any time: its word must be there, and 0 while the cell is free. */
+/*
+ * A worker's cached pointer may lead to any cell at any time. So the state word must stay readable, and be 0 while the
+ * cell is free.
+ */
 TEST(the_state_word_of_a_free_cell_stays_0)
 {
     struct slab_cache cache = {0};
@@ -83,7 +86,7 @@ TEST(the_state_word_of_a_free_cell_stays_0)
         cells[i] = take(&cache, BYTES, i);
     for (uint64_t i = 0; i < CELLS; i++)
         slab_put(&pool, &cache, cells[i], BYTES);
-    slab_cache_flush(&pool, &cache); /* by now most chunks have given their pages back */
+    slab_cache_flush(&pool, &cache); /* most chunks have now returned their pages to the system */
     for (uint64_t i = 0; i < CELLS; i++)
         assert_int_equal(cells[i]->word, 0);
     for (uint64_t i = 0; i < CELLS / 2; i++)
@@ -91,6 +94,6 @@ TEST(the_state_word_of_a_free_cell_stays_0)
     size_t used = 0;
     for (uint64_t i = 0; i < CELLS; i++)
         used += cells[i]->word != 0;
-    assert_int_equal(used, CELLS / 2); /* the very cells of before, and no others */
+    assert_int_equal(used, CELLS / 2); /* the new allocations have reused the earlier cells, and no others */
     slab_cache_flush(&pool, &cache);
 }

@@ -25,7 +25,7 @@ static void check_layout(struct stack_pool *pool, size_t count)
         assert_int_equal((uintptr_t)s->top % 64, 0);
         assert_int_equal((uintptr_t)s->low % pool->page_bytes, 0);
         assert_in_range(s->top - s->low, pool->size_bytes - 2048 + 1, pool->size_bytes);
-        s->low[0] = (char)i; /* first and last byte are usable */
+        s->low[0] = (char)i; /* the first and the last byte are writable */
         s->top[-1] = (char)i;
     }
     for (size_t i = 0; i < count; i++) {
@@ -109,7 +109,10 @@ TEST(the_maximum_is_enforced_and_stacks_are_reused)
     assert_int_equal(stats.cached, 10);
     assert_int_equal(stats.carved, 70);
 
-    /* The 10 cached come first and keep their contents; the others gave their pages back and read as zero. */
+    /*
+     * The 10 cached stacks are reused first, and keep their contents. The others have returned their pages, and read as
+     * zero.
+     */
     for (size_t i = 0; i < 70; i++) {
         assert_non_null(stacks[i] = stack_pool_get(&pool));
         assert_int_equal(stacks[i]->top[-1], i < 10 ? 7 : 0);
@@ -119,14 +122,14 @@ TEST(the_maximum_is_enforced_and_stacks_are_reused)
     assert_int_equal(stats.live, 70);
     assert_int_equal(stats.carved, 70);
     for (size_t i = 0; i < 70; i++) {
-        /* A guard outlives the return of the pages. */
+        /* The guard page survives when the stack's pages are returned to the system. */
         assert_ptr_equal(stack_guard_owner(&pool, stacks[i]->low - 1), stacks[i]);
         stack_pool_put(&pool, stacks[i]);
     }
     stack_pool_fini(&pool);
 }
 
-static struct stack_pool crash_pool; /* a signal handler has no other way to find it */
+static struct stack_pool crash_pool; /* global, because the signal handler has no other way to find the pool */
 
 static void on_crash(int sig, siginfo_t *info, void *context)
 {
@@ -183,7 +186,7 @@ TEST(a_trim_releases_a_cached_stack)
         assert_non_null(s);
         s->low[0] = s->top[-1] = 7;
         stack_pool_trim(&pool);
-        assert_int_equal(s->low[0], 7); /* it is in use */
+        assert_int_equal(s->low[0], 7); /* a trim spares a stack that is in use */
         stack_pool_put(&pool, s);
         stack_pool_trim(&pool);
         assert_true(stack_pool_get(&pool) == s);
@@ -230,7 +233,7 @@ TEST(clean_stacks_do_not_count_towards_a_data_limit)
         for (int i = 0; i < 6; i++) {
             assert_non_null(stacks[i] = stack_pool_get(&pool));
             stacks[i]->low[0] = stacks[i]->top[-1] = 7;
-            assert_int_equal(write(ends[1], stacks[i]->low - 1, 1), -1); /* the guard */
+            assert_int_equal(write(ends[1], stacks[i]->low - 1, 1), -1); /* the guard page cannot be read */
         }
         for (int i = 0; i < 6; i++)
             stack_pool_put(&pool, stacks[i]);
@@ -255,7 +258,7 @@ static void *churn(void *arg)
         } else {
             *slot = stack_pool_get(pool);
             if (*slot != NULL)
-                (*slot)->top[-1] = (char)i; /* a race, if two threads were given the same stack */
+                (*slot)->top[-1] = (char)i; /* this write is a data race if two threads were given the same stack */
         }
     }
     for (unsigned i = 0; i < 8; i++)

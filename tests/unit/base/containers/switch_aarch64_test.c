@@ -4,7 +4,7 @@
 
 #include <sys/syscall.h>
 
-enum { SWITCHES = 2 }; /* the first enters a function, and the second resumes it */
+enum { SWITCHES = 2 }; /* the first switch enters a function, and the second resumes it */
 
 static struct switch_point thread, coroutine;
 static _Alignas(16) char stack[8192];

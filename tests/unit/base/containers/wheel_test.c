@@ -24,7 +24,7 @@ TEST(an_empty_wheel_has_no_timers)
     assert_true(wheel_next_ns(&w) == UINT64_MAX);
     wheel_advance(&w, UINT64_MAX);
     assert_null(wheel_pop(&w));
-    wheel_advance(&w, 0); /* back: ignored */
+    wheel_advance(&w, 0); /* an earlier time is ignored */
     assert_true(wheel_next_ns(&w) == UINT64_MAX);
 }
 
@@ -63,7 +63,7 @@ TEST(exact_advance_has_nanosecond_precision)
         wheel_add(&w, &timers[i], deadlines[i]);
     for (size_t i = 0; i < COUNT; i++) {
         wheel_add(&w, &other, deadlines[i] - 1);
-        assert_true(wheel_remove(&w, &other)); /* leaves a trace in the slot */
+        assert_true(wheel_remove(&w, &other)); /* the removed timer's deadline stays recorded in its slot */
         wheel_advance_exactly(&w, deadlines[i] - 1);
         assert_null(wheel_pop(&w));
         assert_true(wheel_first_ns(&w) == deadlines[i]);
@@ -110,7 +110,7 @@ TEST(removing_is_idempotent)
     assert_true(wheel_remove(&w, &a));
     assert_false(wheel_remove(&w, &a));
     wheel_advance(&w, SLOT);
-    assert_true(wheel_remove(&w, &b)); /* due, not yet taken */
+    assert_true(wheel_remove(&w, &b)); /* removes a timer that is due, but has not been popped */
     assert_false(wheel_remove(&w, &b));
     assert_null(wheel_pop(&w));
     assert_int_equal(w.count, 0);
@@ -128,7 +128,7 @@ TEST(adding_again_moves_a_timer)
     wheel_advance(&w, 8 * SLOT);
     assert_null(wheel_pop(&w));
     wheel_advance(&w, 9 * SLOT);
-    wheel_add(&w, &t, 10 * SLOT); /* while it is due */
+    wheel_add(&w, &t, 10 * SLOT); /* sets the timer again while it is due */
     assert_null(wheel_pop(&w));
     wheel_advance(&w, 10 * SLOT);
     assert_ptr_equal(wheel_pop(&w), &t);
@@ -144,7 +144,7 @@ TEST(a_past_deadline_waits_for_the_next_tick)
     for (uint64_t now = 100 * SLOT; now <= 110 * SLOT; now += SLOT) {
         wheel_advance(&w, now);
         for (struct timer *due; (due = wheel_pop(&w)) != NULL; fired++)
-            wheel_add(&w, due, 0); /* would spin for ever if it were due at once */
+            wheel_add(&w, due, 0); /* this loop would never end if the timer were due again at once */
     }
     assert_int_equal(fired, 10);
 }
@@ -156,22 +156,24 @@ TEST(a_far_timer_does_not_wake_each_round)
     wheel_init(&w, resolution, 0);
     wheel_add(&w, &t, 100 * ROUND);
     assert_true(wheel_next_ns(&w) == 100 * ROUND);
-    wheel_add(&w, &t, UINT64_MAX); /* for ever */
+    wheel_add(&w, &t, UINT64_MAX); /* a deadline that never comes */
     assert_true(wheel_next_ns(&w) == UINT64_MAX);
     wheel_advance(&w, UINT64_MAX - SLOT);
     assert_null(wheel_pop(&w));
     assert_true(wheel_remove(&w, &t));
 }
 
-/* A worker asks after each timer that is set. The answer is at hand, and not looked for in a thousand slots: it is
- * right also where these have been wiped. */
+/*
+ * A worker asks for the next deadline after each timer that it sets, so the answer must be cached, and not searched for
+ * in a thousand slots. The test wipes the slots of a copy of the wheel, and still expects the right answer.
+ */
 TEST(the_next_deadline_is_cached)
 {
     enum { COUNT = 100 };
     struct wheel w;
     struct timer t[COUNT] = {{.deadline_ns = 0}};
     wheel_init(&w, resolution, 0);
-    for (uint64_t i = 0; i < COUNT; i++) { /* all of them beyond this round */
+    for (uint64_t i = 0; i < COUNT; i++) { /* all deadlines lie beyond the wheel's current round */
         wheel_add(&w, &t[i], (COUNT - i) * 3 * ROUND);
         struct wheel wiped = w;
         memset(wiped.filled, 0, sizeof wiped.filled);
@@ -191,7 +193,7 @@ TEST(timers_in_one_slot_expire_in_order)
     wheel_init(&w, resolution, 0);
     uint64_t seed = 7;
     for (int i = 0; i < COUNT; i++)
-        wheel_add(&w, &t[i], 1 + next_random(&seed) % 2000); /* one tick, many equal deadlines */
+        wheel_add(&w, &t[i], 1 + next_random(&seed) % 2000); /* all deadlines are in one tick, and many are equal */
     wheel_advance(&w, SLOT);
     int count = 0;
     for (struct timer *due, *last = NULL; (due = wheel_pop(&w)) != NULL; last = due, count++)
@@ -221,7 +223,7 @@ TEST(timers_are_added_and_removed_during_expiry)
     assert_null(wheel_pop(&w));
 }
 
-/* The model: a deadline, and the time from which on the wheel must give it. */
+/* The model keeps for each timer whether it is pending, and the latest time at which the wheel must return it. */
 enum { TIMERS = 300 };
 
 struct model {
@@ -272,7 +274,7 @@ static void model_advance(struct model *m, uint64_t *seed)
         assert_true(m->pending[i]);
         assert_true(due->deadline_ns <= m->now_ns);
         assert_true(due->deadline_ns >= last);
-        assert_true(m->now_ns >= next); /* wheel_next_ns promised that nothing comes before */
+        assert_true(m->now_ns >= next); /* no timer is due before the time that wheel_next_ns has returned */
         last = due->deadline_ns;
         m->pending[i] = false;
     }

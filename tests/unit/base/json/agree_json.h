@@ -1,5 +1,7 @@
-/* Compares the fast conversions of JSON with the general ones. For a test and the fuzz targets. Each function adds 1 to
- * *taken if the fast conversion has succeeded. */
+/*
+ * Helpers that compare the fast conversions of JSON with the general ones, for a test and for the fuzz targets. Each
+ * function adds 1 to *taken if the fast conversion has succeeded.
+ */
 #ifndef TESTS_UNIT_BASE_JSON_AGREE_JSON_H
 #define TESTS_UNIT_BASE_JSON_AGREE_JSON_H
 
@@ -57,7 +59,7 @@ static inline bool agree_on_document(const struct catalog_type *type, mesh_bytes
            agree_on_term(&quick, &general);
 }
 
-/* The term must be valid. type may be NULL. */
+/* Returns whether both conversions write the same JSON for a term, which must be valid. `type` may be NULL. */
 static inline bool agree_on_json(const struct catalog_type *type, mesh_term term, size_t *taken)
 {
     mesh_reader r = mesh_reader_of(term);

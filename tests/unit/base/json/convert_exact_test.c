@@ -6,7 +6,7 @@
 #include "support/random_term.h"
 #include "support/rounds.h"
 
-/* Asserts that the term survives, and that its JSON begins with `wanted`. */
+/* Asserts that a term is unchanged by a round trip through JSON, and that its JSON begins with `wanted`. */
 static void survives(const void *data, size_t len, const char *wanted)
 {
     mesh_buf json, again;

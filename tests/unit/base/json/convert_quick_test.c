@@ -52,7 +52,7 @@ __attribute__((constructor)) static void find_keys(void)
 
 struct maker {
     uint64_t seed;
-    size_t rarity; /* about one choice in this many is odd */
+    size_t rarity; /* about one in `rarity` choices is an unusual one */
     size_t depth;
     mesh_buf out;
 };
@@ -180,7 +180,7 @@ struct counts {
     size_t plain, typed, documents, written;
 };
 
-/* The bytes get memory of their exact size, so that a sanitizer finds any read beyond them. */
+/* Runs agree_on_json on a copy of the term that has its exact size, so that a sanitizer detects any read beyond it. */
 static bool agree_on_exact_term(const struct catalog_type *type, mesh_term term, struct counts *taken)
 {
     uint8_t *exact = memcpy(malloc(term.len), term.data, term.len);
@@ -274,7 +274,7 @@ TEST(a_body_that_is_one_string_becomes_its_message_at_once)
     assert_true(taken.typed > 250);
 }
 
-/* Each byte is put at each place of texts of all lengths around the chunks. */
+/* Tries each byte value at each position, in texts of all lengths up to just over two chunks. */
 TEST(a_copy_of_plain_text_ends_at_the_first_byte_that_json_must_escape)
 {
     uint8_t copy[4 * CHUNK_BYTES];

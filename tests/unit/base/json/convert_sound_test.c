@@ -1,4 +1,7 @@
-/* Reading JSON is the only validation of a request: a result is marked as sound, unless it may be invalid. */
+/*
+ * Reading its JSON is the only validation that a request gets. These tests check that the resulting term is marked as
+ * sound (known to be valid), unless it may be invalid.
+ */
 #include "support/check.h"
 
 #include "base/json/annotation.h"
@@ -37,7 +40,7 @@ static enum verdict verdict_on_read(int (*read)(mesh_bytes, mesh_buf *, mesh_rea
     return verdict_on(&term);
 }
 
-/* Does what a typed route does. */
+/* Converts JSON to a typed message, as a typed route of the gateway does. */
 static int read_typed(mesh_bytes json, mesh_buf *message, mesh_reason *reason)
 {
     LOCAL_BUF(body);
@@ -117,7 +120,7 @@ TEST(a_repeated_key_is_found_in_objects_of_any_size)
     }
 }
 
-/* Strings are scanned a word at a time. */
+/* Strings are scanned a word at a time, so the offset of a character within its word matters. */
 TEST(a_special_character_is_found_at_every_offset)
 {
     static const char *const valid[] = {"\\\"", "\\\\", "\\n", "\\u001F", "\u00e9", "\U0001F600", "\x7f"};

@@ -38,7 +38,10 @@ static void writes(const char *term, const char *json)
     mesh_buf_fini(&got);
 }
 
-/* [1 | [2, 3]] in two segments, which the parser would join. */
+/*
+ * Writes the list [1 | [2, 3]], which is encoded in two segments. It is given as bytes, since the parser would join
+ * them.
+ */
 static void writes_segments(void)
 {
     static const uint8_t list[] = {108, 0, 0, 0, 1, 97, 1, 108, 0, 0, 0, 2, 97, 2, 97, 3, 106};
@@ -288,7 +291,7 @@ TEST(bounds_are_reported)
     text[258] = '"';
     text[257] = 'a';
     text[259] = '\0';
-    reads(text, text); /* too long for an atom */
+    reads(text, text); /* this key is too long for an atom */
     free(text);
 }
 

@@ -18,7 +18,7 @@ static uint64_t capped_score(uint64_t hash, uint64_t shard)
     return random_splitmix(&hash);
 }
 
-/* One `ring` of the file, as it is read. */
+/* The expected values of one `ring` entry in the file of vectors. */
 struct expected {
     char names[RING_NODES_MAX][64];
     mesh_bytes nodes[RING_NODES_MAX];
@@ -115,17 +115,20 @@ TEST(the_published_numbers)
 
 TEST(caps)
 {
-    assert_int_equal(capped_cap(4096, 1, 1), 4096 + 128); /* a root that is whole */
-    assert_int_equal(capped_cap(4096, 1, 3), 1440);       /* 1365.3 + 73.9: rounded up once */
+    assert_int_equal(capped_cap(4096, 1, 1), 4096 + 128); /* the square root is a whole number */
+    assert_int_equal(capped_cap(4096, 1, 3), 1440);       /* 1365.3 + 73.9, and only the sum is rounded up */
     assert_int_equal(capped_cap(3, 1, 1), 3 + 4);         /* sqrt(12) is 3.5 */
     assert_int_equal(capped_cap(1, 1, 1024), 1);          /* 1/1024 + 0.06 */
     assert_int_equal(capped_cap(1, 1, 102400), 1);
     assert_int_equal(capped_cap(65536, 100, 100), 65536 + 512);
-    assert_int_equal(capped_cap(65536, 100, 102400), 64 + 16); /* the largest product */
+    assert_int_equal(capped_cap(65536, 100, 102400), 64 + 16); /* the largest product of shards and weight */
     assert_int_equal(capped_cap(65536, 1, 102400), 3);         /* 0.64 + 1.6 */
 }
 
-/* For caps of any size: no smaller number would do, in the words of the definition. */
+/*
+ * Checks caps of all sizes against their definition: each must satisfy its inequality, and the next smaller number must
+ * not.
+ */
 TEST(caps_are_the_smallest_that_do)
 {
     static const uint32_t shards[] = {1, 2, 3, 100, 4096, 65535, 65536}, weights[] = {1, 2, 3, 10, 99, 100};
@@ -146,7 +149,7 @@ TEST(lengths_are_logarithms_and_never_grow_with_the_score)
 {
     uint64_t score = 1, length = capped_length(score);
     while (score < UINT64_MAX) {
-        /* Steps of about 1/4096 of the score, and single ones around each power of two. */
+        /* The score advances in steps of about 1/4096 of itself, and in steps of 1 around each power of two. */
         bool edge = (score & (score + 1)) == 0 || (score & (score - 1)) == 0;
         uint64_t step = edge ? 1 : 1 + (score >> 12);
         score = UINT64_MAX - score < step ? UINT64_MAX : score + step;
@@ -158,7 +161,7 @@ TEST(lengths_are_logarithms_and_never_grow_with_the_score)
     assert_int_equal(length, 2);
 }
 
-/* Whether node a is nearer to a shard than b, a's name being the higher. */
+/* Returns whether node a is nearer to a shard than node b. Node a must have the higher name. */
 static bool nearer(const struct ring *ring, size_t a, size_t b, uint32_t shard)
 {
     uint64_t score_a = capped_score(capped_hash(ring_name(ring, a)), shard);
@@ -168,7 +171,7 @@ static bool nearer(const struct ring *ring, size_t a, size_t b, uint32_t shard)
     return distance_a < distance_b || (distance_a == distance_b && score_a > score_b);
 }
 
-/* The definition word for word: for each shard all nodes by distance, the first that is not full taken. */
+/* Computes the owners directly from the definition: each shard goes to the nearest node that is not full. */
 static void owners_by_definition(const struct ring *ring, uint16_t *owners)
 {
     uint32_t owned[64] = {0};

@@ -1,4 +1,6 @@
-/* phash2 against values printed by Erlang/OTP; the property test asks a running one for many more. */
+/*
+ * Tests of phash2 against values that Erlang/OTP has printed. The property test compares many more with a running BEAM.
+ */
 
 #include <mesh/placement.h>
 
@@ -6,7 +8,7 @@
 #include "support/check.h"
 #include "support/vectors.h"
 
-/* The bytes of hex in a block of exactly their size, the caller's to free. */
+/* Decodes a hex string into a block of exactly the decoded size. The caller frees the block. */
 static unsigned char *from_hex(const char *hex, size_t *len)
 {
     *len = strcmp(hex, "(empty)") == 0 ? 0 : strlen(hex) / 2;

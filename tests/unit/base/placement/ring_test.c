@@ -15,7 +15,7 @@ struct names {
 };
 static struct names names;
 
-/* Distinct names whose bytewise order is not that of i. */
+/* Returns `count` distinct node names, whose bytewise order differs from the order of their indexes. */
 static const mesh_bytes *name_nodes(size_t count)
 {
     for (size_t i = 0; i < count; i++) {
@@ -25,7 +25,7 @@ static const mesh_bytes *name_nodes(size_t count)
     return names.nodes;
 }
 
-/* A strategy of one's own: the nodes in turn, backwards. */
+/* A custom strategy that assigns the shards to the nodes in turn, beginning with the last node. */
 static size_t backwards(void *context, uint32_t shard, const mesh_bytes *nodes, size_t count)
 {
     (void)nodes;
@@ -157,7 +157,7 @@ TEST(capped_honours_weights)
     ring_release(ring);
 }
 
-/* Gives an index out of range for one shard. */
+/* A custom strategy that returns an invalid node index for one shard. */
 static size_t wrong_at(void *context, uint32_t shard, const mesh_bytes *nodes, size_t count)
 {
     (void)nodes;

@@ -161,7 +161,7 @@ TEST(the_stored_form_is_fixed_and_may_grow)
                      SCHEMA_UNCHECKED);
 }
 
-/* Builds a state of structs that each contain the next one twice. */
+/* Builds the schema of a state from a ring of `count` structs, each of which contains the next one twice. */
 static mesh_term ring_of(unsigned count, mesh_buf *out)
 {
     mesh_term list;

@@ -26,7 +26,7 @@ TEST(literals_are_written_as_a_beam_would)
     mesh_buf_init(&b);
     const uint8_t wanted[] = {116, 0,   0, 0,   1,   119, 6,   'a', 'c', 't', 'i', 'o',
                               'n', 119, 9, 'i', 'n', 'c', 'r', 'e', 'm', 'e', 'n', 't'};
-    for (int i = 0; i < 3; i++) { /* compiled, then from the storage of this place */
+    for (int i = 0; i < 3; i++) { /* the first round compiles the pattern, and the others use this call site's cache */
         assert_int_equal(mesh_build(&b, "%{action: :increment}"), MESH_OK);
         assert_int_equal(b.len, sizeof wanted);
         assert_memory_equal(b.data, wanted, sizeof wanted);
@@ -212,7 +212,7 @@ TEST(a_tail_that_is_a_list_is_joined)
     }
     parsed(&b, "[:a | [:b | [:c]]]");
     assert_encoded_like(&b, "[:a, :b, :c]");
-    /* An argument is not validated here. */
+    /* mesh_build does not validate a term that it gets as an argument. */
     assert_int_equal(mesh_build(&b, "[1 | ~t]", ((mesh_term){(const uint8_t[]){108, 0, 0}, 3, NULL})), MESH_OK);
     assert_int_equal(mesh_term_check(b.data, b.len, NULL, NULL), MESH_EBADTERM);
     mesh_buf_fini(&b);

@@ -71,7 +71,7 @@ TEST(malformed_bytes_are_rejected_with_their_offset)
 {
     for (size_t i = 0; i < sizeof malformed / sizeof *malformed; i++) {
         const struct bad *b = &malformed[i];
-        uint8_t *copy = malloc(b->len); /* its own block, so that a sanitizer sees a byte read too many */
+        uint8_t *copy = malloc(b->len); /* a block of the exact size lets a sanitizer detect a read past the end */
         size_t offset = 12345;
         assert_non_null(copy);
         memcpy(copy, b->bytes, b->len);
@@ -157,14 +157,14 @@ TEST(funs_are_checked_inside)
     memcpy(copy, fun, sizeof fun);
     copy[4] = (uint8_t)(sizeof fun - 1);
     assert_int_equal(mesh_term_check(copy, sizeof copy, NULL, NULL), MESH_OK);
-    copy[31] = 200; /* the length of the module's name */
+    copy[31] = 200; /* corrupts the length of the module's name */
     assert_int_equal(mesh_term_check(copy, sizeof copy, NULL, NULL), MESH_EBADTERM);
     memcpy(copy, fun, sizeof fun);
     copy[4] = (uint8_t)(sizeof fun - 1);
-    copy[29] = 1; /* a free variable that is not there */
+    copy[29] = 1; /* announces a free variable that is missing */
     assert_int_equal(mesh_term_check(copy, sizeof copy, NULL, NULL), MESH_EBADTERM);
     copy[29] = 0;
-    copy[35] = 119; /* the index is no integer */
+    copy[35] = 119; /* makes the index something other than an integer */
     assert_int_equal(mesh_term_check(copy, sizeof copy, NULL, NULL), MESH_EBADTERM);
 }
 
@@ -182,7 +182,7 @@ TEST(limits_are_enforced)
     assert_int_equal(offset, 7);
 }
 
-/* Flat maps in a list are looked at in another way than maps alone: by the same rules. */
+/* Flat maps in a list are checked by other code than single maps, but the same rules must apply. */
 TEST(maps_in_a_list_are_checked_like_others)
 {
     static const uint8_t first[] = {108, 0, 0, 0, 2, 116, 0, 0, 0, 2, 119, 1, 'a', 97, 1, 119, 1, 'b', 97, 2};
@@ -198,10 +198,10 @@ TEST(maps_in_a_list_are_checked_like_others)
     assert_int_equal(mesh_term_check(list, sizeof list, &(mesh_limits){.depth = 1}, NULL), MESH_ETOOBIG);
     for (size_t len = 0; len < sizeof list; len++)
         assert_int_equal(mesh_term_check(list, len, NULL, NULL), MESH_EBADTERM);
-    list[17] = 'a'; /* a key twice */
+    list[17] = 'a'; /* duplicates a key */
     assert_int_equal(mesh_term_check(list, sizeof list, NULL, &offset), MESH_EBADTERM);
     assert_int_equal(offset, 5);
-    list[17] = 0xFF; /* no UTF-8 */
+    list[17] = 0xFF; /* makes a key invalid UTF-8 */
     assert_int_equal(mesh_term_check(list, sizeof list, NULL, &offset), MESH_EBADTERM);
     assert_int_equal(offset, 15);
 }
@@ -240,7 +240,7 @@ TEST(atoms_count_characters)
     assert_int_equal(mesh_term_check(atom, 3 + 512, NULL, NULL), MESH_EBADTERM);
 }
 
-/* A map of n integer keys in an order that is far from sorted; the last key is `last`. */
+/* Writes a map with n integer keys in a scrambled order. The last key is `last`. */
 static mesh_buf *integer_map(mesh_buf *b, uint32_t n, int64_t last)
 {
     mesh_buf_clear(b);
@@ -264,7 +264,7 @@ TEST(keys_of_large_maps_are_compared_in_bounded_time)
     mesh_buf_fini(&b);
 }
 
-/* Maps and sets of points, in an order that is far from sorted, as text and as terms. */
+/* Checks large maps and sets whose keys are points in a scrambled order, both as text and as terms. */
 TEST(large_maps_may_have_compound_keys)
 {
     enum { KEYS = 8000 };
@@ -284,7 +284,7 @@ TEST(large_maps_may_have_compound_keys)
     mesh_buf_fini(&b);
 }
 
-/* A map whose keys are maps whose keys are maps …, each level with three of them. */
+/* Writes a map with three keys that are themselves such maps, `levels` deep. */
 static void put_key_tree(mesh_buf *b, unsigned levels, int64_t seed)
 {
     if (levels == 0) {
@@ -307,7 +307,8 @@ TEST(maps_inside_keys_are_limited)
     mesh_buf_clear(&b);
     put_key_tree(&b, MESH_TERM_MAX_KEY_MAPS + 1, 0);
     int error = mesh_term_check(b.data, b.len, NULL, NULL);
-    assert_true(error == MESH_OK || error == MESH_ETOOBIG); /* by the budget, depending on size; never slow */
+    /* The check may exceed its work budget, depending on the size, but is never slow. */
+    assert_true(error == MESH_OK || error == MESH_ETOOBIG);
     mesh_buf_clear(&b);
     put_key_tree(&b, MESH_TERM_MAX_KEY_MAPS + 2, 0);
     assert_int_equal(mesh_term_check(b.data, b.len, NULL, NULL), MESH_ETOOBIG);

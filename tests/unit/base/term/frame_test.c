@@ -24,7 +24,10 @@ static bool is_valid(const char *signature, mesh_bytes values)
     return frame_check(head_of(FRAME_TAG_MESSAGE, signature), values, MESH_TERM_MAX_BYTES);
 }
 
-/* Also requires that the frame is invalid with fewer or more bytes, and does not fit a limit below its term. */
+/*
+ * Asserts the term of a frame. Also asserts that the frame is invalid with fewer or more bytes, and with a size limit
+ * below that of its term.
+ */
 static void assert_term(enum frame_tag tag, const char *signature, mesh_bytes values, const char *expected)
 {
     const uint32_t head = head_of(tag, signature);
@@ -140,7 +143,7 @@ TEST(a_method_has_frames_if_reading_is_the_inverse_of_writing)
     assert_plan(&shop_join_method_, NULL, false);
 }
 
-/* This case is the last, because types are never removed. */
+/* This test must be the last, because it fills the table of types, and types are never removed. */
 TEST(a_full_table_keeps_its_types_and_leaves_new_methods_to_terms)
 {
     const uint32_t known = frame_intern(mesh_str("'a'()"));

@@ -6,7 +6,7 @@
 
 #include <mesh.h>
 
-/* A term from its text form; buf keeps it. */
+/* Parses a term from its text form. The result points into `buf`. */
 static inline mesh_term parsed(mesh_buf *buf, const char *text)
 {
     size_t column = 0;
@@ -14,7 +14,7 @@ static inline mesh_term parsed(mesh_buf *buf, const char *text)
     return mesh_buf_term(buf);
 }
 
-/* A term from literal bytes, which must be good. */
+/* Returns literal bytes as a term, and asserts that they are valid. */
 static inline mesh_term checked(const void *bytes, size_t len)
 {
     assert_int_equal(mesh_term_check(bytes, len, NULL, NULL), MESH_OK);

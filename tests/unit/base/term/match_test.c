@@ -208,7 +208,7 @@ TEST(maps_match_by_the_keys_that_are_listed)
     assert_int_equal(mesh_match(given("%Bar{a: 1, b: 2}"), "%Foo{b: ~i}", &a), MESH_ENOMATCH);
     assert_int_equal(mesh_match(given("{%{a: 1, b: 9}, 2}"), "{%{a: 1}, ~i}", &a), MESH_OK);
     assert_int_equal(a, 2);
-    /* an old Latin-1 atom is the same key */
+    /* A key in the old Latin-1 encoding of atoms matches too. */
     assert_int_equal(mesh_match(TERM(116, 0, 0, 0, 1, 100, 0, 1, 'a', 97, 7), "%{a: ~i}", &a), MESH_OK);
     assert_int_equal(a, 7);
 }

@@ -5,7 +5,7 @@
 #include "support/refuse.h"
 #include "unit/base/term/help.h"
 
-/* Tuples inside each other, and a map of 100 keys in no order: both need memory to be walked. */
+/* Writes nested tuples around a map of 100 unsorted keys. Walking either of them needs an allocation. */
 static mesh_term large(mesh_buf *b)
 {
     mesh_buf_clear(b);
@@ -84,7 +84,8 @@ static int equal(struct work *w)
     int failing = refuse_left();
     refuse_end();
     large(&other);
-    const uint8_t old_form[] = {98, 0, 0, 0, 0}; /* of the first key: not the same bytes, so the terms are walked */
+    /* Another encoding of the first key, so that the comparison has to walk the terms. */
+    const uint8_t old_form[] = {98, 0, 0, 0, 0};
     mesh_buf longer;
     mesh_buf_init(&longer);
     assert_int_equal(mesh_buf_append(&longer, other.data, 45), MESH_OK);

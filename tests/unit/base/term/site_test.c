@@ -53,7 +53,7 @@ static void count_mistake(const char *literal, size_t column)
     atomic_fetch_add(&told, 1);
 }
 
-/* Each says it once, though their literals are one. */
+/* Each call site reports its error once, although the two sites may share one string literal. */
 TEST(equal_errors_are_reported_for_each_call_site)
 {
     mesh_buf b;
@@ -69,7 +69,7 @@ TEST(equal_errors_are_reported_for_each_call_site)
     mesh_buf_fini(&b);
 }
 
-/* One place with two literals, as inlining makes it. */
+/* When this function is inlined, its one call site is used with two different patterns. */
 static inline __attribute__((always_inline)) int build_inlined(mesh_buf *b, const char *pattern)
 {
     return mesh_build(b, pattern);

@@ -1,7 +1,7 @@
 /* Tests of printing and parsing terms. tests/simulated/property compares the output with Elixir's. */
 #include "unit/base/term/help.h"
 
-/* Texts that print as they parse. */
+/* Each of these texts is printed unchanged after it has been parsed. */
 static const char *const same[] = {
     "0",
     "-1",
@@ -36,7 +36,7 @@ static const char *const same[] = {
     ":имя_1",
     ":日本go",
     ":한글",
-    ":\"aа\"", /* the second is Cyrillic */
+    ":\"aа\"", /* the second letter is Cyrillic */
     ":\"ひ한\"",
     ":\"हिन्दी\"",
     ":\"✓\"",
@@ -113,7 +113,7 @@ static const char *const same[] = {
     "~N[2026-02-28 10:11:12.5]",
     "~U[2026-02-28 10:11:12.123456Z]",
     "%{at: ~U[0000-01-01 00:00:00Z], on: [~D[2026-01-01]]}",
-    /* What Elixir would not make. */
+    /* Elixir would not create these structs, so they are printed field by field. */
     "%Date{calendar: Calendar.ISO, day: 32, month: 1, year: 2026}",
     "%Date{calendar: My.Calendar, day: 3, month: 1, year: 2026}",
     "%Date{calendar: Calendar.ISO, day: 3, month: 1, x: 1, year: 2026}",
@@ -307,7 +307,7 @@ TEST(long_texts_take_linear_time)
     assert_true(mesh_term_equal(mesh_buf_term(&b), mesh_buf_term(&again)));
     memset(out.data, '9', out.len);
     assert_int_equal(mesh_parse((const char *)out.data, out.len, &again, NULL), MESH_EINVAL);
-    /* 300 elements need a tuple's long header */
+    /* A tuple of 300 elements needs the long header. */
     mesh_buf_clear(&out);
     mesh_buf_append(&out, "{", 1);
     for (int i = 0; i < 300; i++)
@@ -338,7 +338,7 @@ TEST(terms_without_a_literal_still_print)
     assert_inspects(TERM(108, 0, 0, 0, 1, 105, 0, 0, 0, 2, 119, 1, 'a', 97, 1, 106), "[a: 1]");
 }
 
-/* Structs that print as Elixir writes them, without all that is in them. */
+/* These structs are printed as Elixir prints them, which omits some of their fields. */
 TEST(some_structs_print_but_do_not_parse)
 {
     const char *const pairs[][2] = {
@@ -368,7 +368,10 @@ TEST(some_structs_print_but_do_not_parse)
     mesh_buf_fini(&b);
 }
 
-/* Native records, of OTP 29, are passed on as they are. They come between tuples and maps, by module and name. */
+/*
+ * The native records of OTP 29 are passed on unchanged. They sort between tuples and maps, and among themselves by
+ * module and name.
+ */
 TEST(native_records_are_supported)
 {
     const mesh_term pair = TERM(104, 1, 106), map = TERM(116, 0, 0, 0, 0);
@@ -409,7 +412,10 @@ TEST(truncation_respects_character_boundaries)
     mesh_buf_fini(&b);
 }
 
-/* What is not shown is not looked at: so it takes as long as what is shown, and a text is one by its beginning. */
+/*
+ * The printer does not read the part of a term that it cuts off. Its time therefore depends only on the output, and the
+ * beginning of a binary or list decides whether it is printed as text.
+ */
 TEST(truncated_output_is_a_prefix_of_the_full_output)
 {
     enum { LEN = 100000 };
@@ -430,7 +436,7 @@ TEST(truncated_output_is_a_prefix_of_the_full_output)
     mesh_buf_fini(&b);
 }
 
-/* A list of many numbers inside so many maps, or keyword lists, of one key. */
+/* Writes a long list of numbers, nested in `levels` maps or keyword lists with one key each. */
 static void nest(mesh_buf *b, int levels, bool maps)
 {
     enum { MANY = 100000 };
@@ -450,7 +456,10 @@ static void nest(mesh_buf *b, int levels, bool maps)
         assert_int_equal(mesh_put_empty(b), MESH_OK);
 }
 
-/* Where looking ahead would take for ever the text is plainer, and still says the same. */
+/*
+ * If the look-ahead for the keyword syntax would take too long, the printer uses the plain syntax, which parses to the
+ * same term.
+ */
 TEST(costly_terms_print_plainly)
 {
     static const char *const first[] = {"[a: [a: [a: ", "%{a: %{a: %{a: "}, *const later[] = {"[{:a, [", "%{:a => "};
@@ -459,7 +468,7 @@ TEST(costly_terms_print_plainly)
         mesh_buf_init(&term);
         mesh_buf_init(&text);
         mesh_buf_init(&back);
-        nest(&term, 10, maps); /* deep enough for anybody: in short form to the end */
+        nest(&term, 10, maps); /* at a realistic depth, the keyword syntax is used throughout */
         assert_int_equal(mesh_inspect(mesh_buf_term(&term), &text), MESH_OK);
         assert_null(strstr((char *)text.data, later[maps]));
         mesh_buf_clear(&term);

@@ -19,7 +19,7 @@ TEST(the_monotonic_clock_advances_and_never_decreases)
 TEST(the_wall_clock_counts_milliseconds_since_1970)
 {
     const uint64_t before = (uint64_t)time(NULL), wall_ms = clock_wall_ms(), after = (uint64_t)time(NULL);
-    /* time() may lag behind by the kernel's tick. */
+    /* time() may lag behind by one tick of the kernel. */
     assert_in_range(wall_ms / 1000, before, after + 1);
 }
 
@@ -33,7 +33,8 @@ static void assert_not_far_ahead(struct cycles c)
 TEST(a_jump_of_the_counter_does_not_move_the_time)
 {
     const uint64_t ns = clock_now_ns(), count = cycles_count(), rate = UINT64_C(1) << 31, jump = UINT64_C(1) << 43;
-    assert_not_far_ahead((struct cycles){.ns = ns, .count = count - 1000, .rate = rate << 24}); /* a wrong rate */
-    assert_not_far_ahead((struct cycles){.ns = ns, .count = count - jump, .rate = rate}); /* a suspended machine */
-    assert_not_far_ahead((struct cycles){.ns = ns, .count = count + jump, .rate = rate}); /* a reset */
+    assert_not_far_ahead((struct cycles){.ns = ns, .count = count - 1000, .rate = rate << 24}); /* the rate is wrong */
+    /* The machine was suspended. */
+    assert_not_far_ahead((struct cycles){.ns = ns, .count = count - jump, .rate = rate});
+    assert_not_far_ahead((struct cycles){.ns = ns, .count = count + jump, .rate = rate}); /* the counter was reset */
 }

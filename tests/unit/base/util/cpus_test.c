@@ -173,7 +173,7 @@ TEST(the_room_ends_at_the_first_limit)
     write_file(&tree, "pod/memory.max", "268435456\n");
     limits.own_bytes = memory_limit_of(&tree);
     tree_remove(&tree);
-    assert_int_equal(room_mib(&limits, 100, 1000), 156); /* a control group counts no untouched page */
+    assert_int_equal(room_mib(&limits, 100, 1000), 156); /* a control group does not count untouched pages */
     limits.unshared_bytes = (uint64_t)200 * MIB;
     assert_int_equal(room_mib(&limits, 100, 1000), 100);
     limits.data_bytes = (uint64_t)1070 * MIB;

@@ -95,7 +95,7 @@ static void assert_names_limit(const char *text, uint32_t limit)
     assert_contains(text, wanted);
 }
 
-/* The first test of the program, since libuv aborts only in the first loop of a process. */
+/* This test must be the first, since libuv can abort only while it creates the first loop of a process. */
 TEST(a_start_fails_cleanly_at_every_limit)
 {
     enum { WORKERS = 3, KEPT_BY_LIBUV = 2 };

@@ -5,7 +5,7 @@
 enum { ITEMS = 300, PER_HASH = 3 };
 
 static struct item {
-    struct hash_node node; /* must be first */
+    struct hash_node node; /* must be the first field */
     unsigned visits;
 } items[ITEMS];
 

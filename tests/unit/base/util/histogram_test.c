@@ -24,7 +24,10 @@ static int compare(const void *a, const void *b)
     return (x > y) - (x < y);
 }
 
-/* Values from 100 ns to 100 s, as many in each doubling, against their sorted list. */
+/*
+ * Compares the percentiles with a sorted list of the values. These range from 100 ns to 100 s, with equally many in
+ * each power of two.
+ */
 TEST(percentiles_are_near_the_true_ones)
 {
     enum { COUNT = 20000 };

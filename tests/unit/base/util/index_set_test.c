@@ -19,7 +19,7 @@ static uint32_t count_in(const struct index_set *c, uint64_t number)
     return times;
 }
 
-/* It grows for a while and shrinks for a while, so that every size is passed both ways. */
+/* The set grows and shrinks in turn, so that it passes every size in both directions. */
 TEST(random_operations_match_a_plain_array)
 {
     uint32_t times[RANGE] = {0}, total = 0;

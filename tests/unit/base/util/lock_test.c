@@ -6,7 +6,7 @@
 
 struct counter {
     struct spin lock;
-    long value; /* under lock */
+    long value; /* protected by `lock` */
 };
 
 enum { THREADS = 4, TURNS = 20000 };

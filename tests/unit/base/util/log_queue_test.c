@@ -1,4 +1,7 @@
-/* Tests of the queue before standard error, with a pipe in its place whose reader stops or is slow. */
+/*
+ * Tests of the queue of log lines for standard error. The tests replace standard error by a pipe whose reader is slow
+ * or stops.
+ */
 #include <fcntl.h>
 #include <poll.h>
 #include <pthread.h>
@@ -117,7 +120,7 @@ static void *read_slowly(void *arg)
     return arg;
 }
 
-/* Each single wait is below LOG_QUEUE_WAIT_MS. */
+/* The reader is slow, but no single wait for it reaches LOG_QUEUE_WAIT_MS. */
 TEST(a_slow_reader_does_not_set_the_pace)
 {
     pthread_t thread;
@@ -131,7 +134,7 @@ TEST(a_slow_reader_does_not_set_the_pace)
     assert_in_range(read_meanwhile, 0, SLOW_LINES / 2);
 }
 
-/* The reader takes several times LOG_QUEUE_FLUSH_MS, and a pipe holds a few lines. */
+/* The reader takes several times LOG_QUEUE_FLUSH_MS in total, because the pipe holds only a few lines. */
 TEST(a_flush_waits_for_a_reader_that_makes_progress)
 {
     pthread_t thread;

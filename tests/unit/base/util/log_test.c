@@ -160,7 +160,9 @@ TEST(long_lines_are_truncated_at_character_boundaries)
         if (4 * len > LOG_LINE_MAX_BYTES)
             assert_string_equal(line + n - 8, "\\x01...\n");
     }
-    /* Any buffer that is allowed, with and without colours; the buffer is exactly that long. */
+    /*
+     * Tries buffers from the smallest allowed size on, with and without colours. Each is allocated with its exact size.
+     */
     for (size_t size = 80; size < 160; size++) {
         char *line = malloc(size);
         assert_non_null(line);
@@ -178,14 +180,15 @@ TEST(long_lines_are_truncated_at_character_boundaries)
 TEST(the_default_sink_writes_a_line_at_a_time)
 {
     int ends[2];
-    assert_int_equal(pipe2(ends, O_NONBLOCK | O_DIRECT), 0); /* O_DIRECT: a read gives what one write wrote */
+    /* With O_DIRECT, each read returns the bytes of one write. */
+    assert_int_equal(pipe2(ends, O_NONBLOCK | O_DIRECT), 0);
     const int original = dup(STDERR_FILENO);
     dup2(ends[1], STDERR_FILENO);
     struct logger logger;
     log_init(&logger, MESH_LOG_INFO, NULL, NULL);
     log_write(&logger, MESH_LOG_INFO, "one", log_number("n", 1));
     log_text(&logger, MESH_LOG_INFO, "two");
-    for (int i = 0; i < 1000; i++) /* a full pipe that does not block loses lines, and stops nobody */
+    for (int i = 0; i < 1000; i++) /* a full non-blocking pipe loses lines, but does not block the logger */
         log_text(&logger, MESH_LOG_INFO, "more than a pipe holds");
     dup2(original, STDERR_FILENO);
 
@@ -202,7 +205,10 @@ TEST(the_default_sink_writes_a_line_at_a_time)
     close(ends[1]);
 }
 
-/* Logs to a socket in the place of stderr. JOURNAL_STREAM names that socket, or else another. */
+/*
+ * Logs to a socket that replaces stderr, and asserts how the line begins. JOURNAL_STREAM names that socket if
+ * `is_journal` is set, and another one otherwise.
+ */
 static void assert_line_begins(mesh_log_fn sink, mesh_log_level level, bool is_journal, const char *expected)
 {
     int ends[2];
@@ -291,7 +297,7 @@ TEST(a_flood_is_limited_and_counted)
     for (uint64_t i = 0; i < 10; i++)
         log_limited(&logger, &limit, start_ns + i, MESH_LOG_WARN, bad_frame, log_number("i", (int64_t)i));
     assert_int_equal(c.messages, 3);
-    /* A clock read a moment earlier on another thread does not open a second again. */
+    /* A time that another thread has read a moment earlier does not start a new second of the rate limit. */
     log_limited(&logger, &limit, start_ns - 1, MESH_LOG_WARN, bad_frame, log_number("i", 0));
     assert_int_equal(c.messages, 3);
 
@@ -306,7 +312,7 @@ TEST(a_flood_is_limited_and_counted)
         log_limited(&logger, &limit, start_ns + 5 * second_ns, MESH_LOG_WARN, bad_frame, log_number("i", 1));
     assert_int_equal(c.messages, 7);
     log_limited(&logger, &limit, start_ns + 9 * second_ns, MESH_LOG_WARN, bad_frame, log_number("i", 2));
-    assert_int_equal(c.messages, 9); /* the count of those dropped, and the message */
+    assert_int_equal(c.messages, 9); /* two new lines: the count of dropped messages, and this message */
     assert_string_equal(c.line, "2026-11-23T21:41:52.123Z WARN bad frame i=2\n");
 }
 

@@ -24,7 +24,10 @@ TEST(both_variants_give_the_published_values)
         unsigned len;
         unsigned long long want13, want24;
         assert_int_equal(sscanf(line, "%u %llx %llx", &len, &want13, &want24), 3);
-        /* Exactly as long as the input, so that the address sanitizer sees a read beyond it; shifted by 0 to 7. */
+        /*
+         * The block ends with the input, so that AddressSanitizer detects a read beyond it. The input is shifted by 0
+         * to 7 bytes.
+         */
         for (size_t shift = 0; shift < 8; shift++) {
             unsigned char *block = malloc(shift + len + (shift + len == 0));
             assert_non_null(block);

@@ -144,7 +144,7 @@ TEST(threads_have_a_name_a_stack_size_and_blocked_signals)
     assert_true(report.guard_bytes > (size_t)1 << 20);
     sigset_t own;
     pthread_sigmask(SIG_SETMASK, NULL, &own);
-    assert_int_equal(sigismember(&own, SIGINT), 0); /* the caller's mask is as before */
+    assert_int_equal(sigismember(&own, SIGINT), 0); /* the caller's signal mask is unchanged */
     threads_fini(&pool);
     sem_destroy(&report.done);
 }
@@ -154,7 +154,7 @@ struct nested {
     int result;
 };
 
-/* Tries until threads_fini has begun. */
+/* Keeps trying to run a job in the pool until threads_fini has begun. */
 static void run_late(void *arg)
 {
     struct nested *nested = arg;
@@ -196,7 +196,7 @@ TEST(a_thread_that_inherits_a_lowered_priority_is_not_reused)
     assert_int_equal(threads_init(&pool, &options), MESH_OK);
     struct nested nested = {.pool = &pool};
     assert_int_equal(threads_run(&pool, lower_and_run, &nested), MESH_OK);
-    wait_for(&pool, 1, 1); /* only the creator is left */
+    wait_for(&pool, 1, 1); /* only the thread that has created the other one is left */
     assert_int_equal(nested.result, MESH_OK);
     threads_fini(&pool);
 }

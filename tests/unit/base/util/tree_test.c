@@ -1,4 +1,4 @@
-/* The ordered set against an array of flags, under random insertions and removals. */
+/* Tests of the ordered set: random insertions and removals are compared with an array of flags. */
 #include "base/util/tree.h"
 
 #include "support/check.h"
@@ -61,7 +61,7 @@ TEST(the_set_stays_ordered_and_balanced)
     struct tree tree = {0};
     uint64_t random = 1;
     for (int i = 0; i < changes || tree.root != NULL; i++) {
-        /* It is filled in order, changed at random, and emptied from the root. */
+        /* The tree is filled in order, then changed at random, and then emptied from the root. */
         const int key = i < KEYS ? i : i < changes ? (int)random_below(&random, KEYS) : (int)(tree.root - nodes);
         if (is_member[key])
             tree_remove(&tree, &nodes[key]);

@@ -47,6 +47,6 @@ TEST(other_forms_are_refused)
         assert_int_equal(mesh_trace_parse(mesh_str(bad[i]), &trace), MESH_EINVAL);
     assert_int_equal(trace.trace_id[0], 7);
     assert_int_equal(mesh_trace_parse((mesh_bytes){NULL, 0}, &trace), MESH_EINVAL);
-    assert_int_equal(mesh_trace_format(&trace, text), MESH_EINVAL); /* it has no span */
+    assert_int_equal(mesh_trace_format(&trace, text), MESH_EINVAL); /* the trace has no span id */
     assert_int_equal(mesh_trace_format(NULL, text), MESH_EINVAL);
 }

@@ -10,7 +10,7 @@ static struct web_range range_of(mesh_bytes text)
     return range;
 }
 
-/* `addresses` are separated by spaces. */
+/* Asserts whether each of the space-separated `addresses` is allowed. */
 static void expect(const char *addresses, const struct web_ranges *allowed, bool is_allowed)
 {
     for (const char *at = addresses; *at != '\0'; at += strspn(at, " ")) {

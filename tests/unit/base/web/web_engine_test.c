@@ -1,4 +1,7 @@
-/* The engine against scripted servers on loopback. This program replaces getaddrinfo, so no name server is asked. */
+/*
+ * Tests of the HTTP client engine against scripted servers on loopback. This program replaces getaddrinfo, so no name
+ * server is asked.
+ */
 #include "base/web/web_engine.h"
 
 #include <dlfcn.h>
@@ -21,17 +24,18 @@
 
 enum { LONG_MS = 60000, SILENCE_MS = 1500, INFLATED_BYTES = 20000 };
 
-/* "ab", 10,000 times */
+/* The text "ab" 10,000 times, compressed with gzip. */
 static const uint8_t gzipped[] = {31,  139, 8,  0,   0,  0,  0,  0,   2,   3,   237, 194, 49, 13, 0,   0,  0,  2, 160,
                                   172, 218, 63, 132, 53, 60, 24, 164, 1,   0,   0,   0,   0,  0,  0,   0,  0,  0, 0,
                                   0,   0,   0,  0,   0,  0,  0,  0,   224, 192, 0,   39,  23, 47, 130, 32, 78, 0, 0};
 
-/* The callbacks write the results under `lock`. */
+/* One request and its results, which the callbacks write under `lock`. */
 struct call {
     struct web_transfer transfer;
     char url[128], headers[256];
     enum { TAKES, PAUSES_ONCE, ALTERNATES, CANCELS } manner;
-    struct call *next; /* on_end starts it once the server has closed, so the engine cannot poll in between */
+    /* A call that on_end starts once the server has closed, so that the engine cannot poll in between. */
+    struct call *next;
     unsigned status, heads, offers, ends;
     uint64_t retry_after_ms;
     mesh_buf request_headers, body;
@@ -41,7 +45,10 @@ struct call {
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static pthread_cond_t changed = PTHREAD_COND_INITIALIZER;
 static unsigned lookups, lookups_allowed, lookups_ended;
-static unsigned closes_allowed, closes, hangups; /* of idle connections: by the server, and then by the engine */
+/*
+ * `closes` counts the idle connections that the server has closed, and `hangups` those that the engine has then closed.
+ */
+static unsigned closes_allowed, closes, hangups;
 static struct web_engine *engine;
 static struct web_server *server;
 static struct call *calls[1024];
@@ -100,7 +107,7 @@ static bool on_data(struct web_transfer *t, mesh_bytes data)
     if (c->manner == CANCELS)
         web_engine_cancel(engine, t);
     if (c->manner == ALTERNATES && pauses)
-        web_engine_resume(engine, t); /* before the pause has begun */
+        web_engine_resume(engine, t); /* resumes the transfer before its pause has begun */
     if (!pauses && mesh_buf_append(&c->body, data.data, data.len) != MESH_OK)
         abort();
     count_up(&c->offers);
@@ -144,7 +151,8 @@ static void script(struct web_peer *peer, const struct web_seen *request, void *
         count_close();
         web_peer_delay(peer, -1);
         count_up(&hangups);
-    } else if (strncmp(request->head, "CONNECT", 7) == 0) { /* the port is the status */
+        /* The requested port is used as the status of the response. */
+    } else if (strncmp(request->head, "CONNECT", 7) == 0) {
         web_peer_reply(peer, (unsigned)strtoul(strchr(request->path, ':') + 1, NULL, 10), "", mesh_str(""));
         web_peer_cut(peer);
     } else if (strcmp(request->path, "/silent") == 0) {
@@ -153,7 +161,7 @@ static void script(struct web_peer *peer, const struct web_seen *request, void *
         if (web_peer_await_gate(peer, 1))
             web_peer_reply(peer, 200, "", mesh_str("ok"));
     } else if (strcmp(request->path, "/tick") == 0) {
-        web_peer_delay(peer, 400); /* so that libcurl's timer for connecting expires before that of the silence */
+        web_peer_delay(peer, 400); /* the delay lets libcurl's connect timer expire before the timer for silence */
         if (web_peer_begin_chunks(peer, 200, "") && web_peer_await_gate(peer, 1) &&
             web_peer_chunk(peer, mesh_str("tick")))
             web_peer_delay(peer, -1);
@@ -415,12 +423,14 @@ TEST(times_out)
     assert_non_null(strstr(endless->end.detail, "too long"));
 }
 
-/* After the head of `call`, the engine's thread stalls, and a chunk arrives. For the time of a silence, no wait reports
- * it, as if it had come just after the wait. */
+/*
+ * Injects a stall of the engine's thread after the response head of `call`, during which a chunk arrives. For the next
+ * SILENCE_MS, epoll_wait does not report that chunk, as if it had arrived just after the wait.
+ */
 static struct {
-    struct call *_Atomic call; /* publishes the other fields */
+    struct call *_Atomic call; /* set last, which publishes the other fields to the engine's thread */
     int ms;
-    uint64_t chunk_ns; /* 0 before the stall has ended */
+    uint64_t chunk_ns; /* when the chunk was released; 0 until the stall has ended */
 } stall;
 
 int __real_epoll_wait(int epoll, struct epoll_event *events, int capacity, int timeout_ms);
@@ -487,7 +497,7 @@ TEST(cancels_and_resumes_at_any_time)
     for (unsigned i = 0; i < 120; i++) {
         struct call *c = i % 2 == 0 ? call("/endless") : post("/", mesh_str("short"));
         c->manner = PAUSES_ONCE;
-        web_engine_cancel(engine, &c->transfer); /* no effect yet */
+        web_engine_cancel(engine, &c->transfer); /* cancelling before the start has no effect */
         start(c);
         assert_true(reaches(&c->offers, i % 3 == 0));
         for (unsigned k = 0; k < i % 5 * 50; k++)
@@ -587,7 +597,7 @@ TEST(a_lookup_outlives_the_timeout)
 
 TEST(silent_names_delay_no_other)
 {
-    enum { NAMES = 40 }; /* libcurl 8.20 has 20 threads for them by default */
+    enum { NAMES = 40 }; /* by default, libcurl 8.20 has only 20 threads for name lookups */
     char host[32];
     for (unsigned i = 0; i < NAMES; i++) {
         snprintf(host, sizeof host, "unknown%u.test", i);
@@ -756,7 +766,7 @@ TEST(tries_each_address)
     }
 }
 
-/* A server that stops gracefully waits for this. */
+/* A server that stops gracefully waits for the client to close its side of the connection. */
 TEST(closes_an_idle_connection_after_the_server)
 {
     struct web_server *s = serve_tls("127.0.0.1", 1, false);
@@ -764,7 +774,8 @@ TEST(closes_an_idle_connection_after_the_server)
     const uint64_t idle_since_ns = os_now_ns();
     count_up(&closes_allowed);
     assert_true(reaches(&hangups, 1));
-    assert_in_range(os_now_ns() - idle_since_ns, 0, UINT64_C(25000) * NS_PER_MS); /* before it expires */
+    /* The engine closes the connection before it would expire as idle. */
+    assert_in_range(os_now_ns() - idle_since_ns, 0, UINT64_C(25000) * NS_PER_MS);
     assert_int_equal(run(call_tls(s, "/")), WEB_OK);
     assert_int_equal(web_server_requests(s), 2);
     web_server_stop(s);
@@ -800,7 +811,7 @@ static struct call *post_http2(const struct http2_server *to)
     return c;
 }
 
-/* Each case is on a new connection, and on a used one. web_http2_server.h explains the scripts. */
+/* Runs each case on a new connection and on a reused one. web_http2_server.h explains the scripts. */
 TEST(repeats_only_what_http2_has_refused)
 {
     static const struct {

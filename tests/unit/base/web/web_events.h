@@ -13,8 +13,11 @@ static inline void web_events_put(mesh_buf *out, const char *before, mesh_bytes 
         abort();
 }
 
-/* Initializes *out with "[name|id|data]" for each event, and then "cut" or "too big". The body arrives in pieces of a
- * size, each of which is freed once it is consumed. With an odd size, the end is a separate and empty input. */
+/*
+ * Initializes *out with "[name|id|data]" for each event, and then "cut" or "too big". The body arrives in pieces of
+ * `piece` bytes, each of which is freed once it is consumed. If `piece` is odd, the end of the body is a separate,
+ * empty input.
+ */
 static inline void web_events(enum web_framing framing, size_t max_bytes, mesh_bytes body, size_t piece, mesh_buf *out)
 {
     struct web_stream *stream = web_stream_create(framing, max_bytes);

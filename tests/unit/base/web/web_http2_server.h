@@ -31,7 +31,7 @@ enum { HTTP2_END_STREAM = 1, HTTP2_ACK = 1, HTTP2_END_HEADERS = 4 };
 struct http2_server {
     char url[32];
     const char *script;
-    void (*_Atomic before_close)(void), (*_Atomic after_close)(void); /* for the letter n */
+    void (*_Atomic before_close)(void), (*_Atomic after_close)(void); /* hooks for the script letter n */
     SSL_CTX *tls;
     int listener;
     pthread_t thread;
@@ -132,7 +132,7 @@ static void *http2_accept(void *server)
 static int http2_select(SSL *ssl, const uint8_t **out, uint8_t *out_len, const uint8_t *in, unsigned len, void *arg)
 {
     (void)ssl, (void)arg;
-    *out = in + 1; /* the client's first choice */
+    *out = in + 1; /* selects the first protocol that the client offers */
     *out_len = in[0];
     return len > 0 ? SSL_TLSEXT_ERR_OK : SSL_TLSEXT_ERR_NOACK;
 }
