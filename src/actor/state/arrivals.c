@@ -52,7 +52,7 @@ void arrivals_fini(struct arrivals *s)
     pthread_mutex_destroy(&s->lock);
 }
 
-/* ---- Bookkeeping; the lock is held ---- */
+/* ---- Bookkeeping. These functions need the lock ---- */
 
 static struct arrivals_strand *arrivals_strand_of(struct runtime *rt, const mesh_store_key *key)
 {

@@ -4,9 +4,9 @@
  * has no snapshot if the process has left none, or if the node has a store. It then carries the ties that no store can
  * save. Starting the process clears the flag. If the shard moves again before that, the flag moves with it.
  *
- * A beacon starts its process when its shard arrives, unless it has a time. One that has, as for the timer of a
- * passivated process, is found by a background job. That job searches the whole table, so that a beacon needs no other
- * memory, and rests in proportion to the table's size. */
+ * A beacon starts its process when its shard arrives, unless it has a time. A beacon with a time, such as that for the
+ * timer of a passivated process, is found by a background job. That job searches the whole table, so that a beacon
+ * needs no other memory, and rests in proportion to the table's size. */
 
 #include "actor/state/awake.h"
 
@@ -34,8 +34,8 @@
 enum {
     AWAKE_CHUNK = 8,
     AWAKE_RETRY_MS = 1000,
-    AWAKE_REST_MS = 10,   /* between two searches, and in addition */
-    AWAKE_REST_NS = 1000, /* for each entry */
+    AWAKE_REST_MS = 10,   /* the fixed part of the pause between two searches */
+    AWAKE_REST_NS = 1000, /* the further pause for each entry of the table */
 };
 
 struct awake_job {
@@ -62,7 +62,7 @@ void awake_set(struct coroutine *c, uint64_t wake_ns)
     beacon.wake_ns = wake_ns;
     int rc = ties_can_be_saved(rt, a) ? MESH_OK : state_add_ties(a, &ties, &beacon);
     rc = rc ? rc : snapshots_adopt(&rt->state->snapshots, &key, &beacon, &(bool){false});
-    if (rc != MESH_OK && rc != MESH_EMOVED) /* that only means that a snapshot has got the flag */
+    if (rc != MESH_OK && rc != MESH_EMOVED) /* MESH_EMOVED only means that an existing snapshot has got the flag. */
         state_report_failure(c, a, "cannot save whether process is awake", rc);
     if (wake_ns != 0)
         awake_request_alarm(rt, wake_ns);
@@ -84,7 +84,7 @@ int awake_load_ties(struct runtime *rt, struct actor *a)
     return rc;
 }
 
-/* Schedules another try of a beacon, unless its process starts before. */
+/* Schedules another try to start a beacon's process, unless the process starts before that. */
 static void awake_retry_later(struct runtime *rt, const mesh_store_key *key)
 {
     const uint64_t at_ns = clock_now_ns() + AWAKE_RETRY_MS * NS_PER_MS;

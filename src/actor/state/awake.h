@@ -16,7 +16,8 @@ struct runtime;
  * shard is not held, or is still guarded; call it again later. Call without a lock. */
 void awake_start(struct runtime *rt, struct capability *cap, uint32_t shard);
 
-/* Leaves a beacon for the ending process, which starts it again at wake_ns. With 0, the caller sees to that start. */
+/* Leaves a beacon (awake.c) for the ending process, which starts it again at wake_ns. If that is 0, the caller must
+ * arrange the start. */
 void awake_set(struct coroutine *c, uint64_t wake_ns);
 
 /* Clears the beacon of a process, and returns whether it had one. */

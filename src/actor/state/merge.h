@@ -43,7 +43,7 @@ void merge_log(struct runtime *rt, const mesh_store_key *key, mesh_bytes peer, b
 
 struct merge {
     struct saved_state own, incoming;
-    mesh_bytes peer; /* where `incoming` came from */
+    mesh_bytes peer; /* the node from which `incoming` came */
     bool incoming_wins;
     bool is_conflict; /* the loser has a change, which must be reported */
 };
@@ -66,7 +66,7 @@ void merge_defer(struct runtime *rt, const struct class *class, mesh_bytes id, c
 /* Carries out a merge whose winner is decided, for the conflict message m. Returns MESH_OK or a handler's error. */
 int merge_apply(struct coroutine *c, struct actor *a, struct message *m, const struct merge *merge);
 
-/* Members of struct state_ops. */
+/* These implement the operations baseline, merge and requeue of struct state_ops. */
 void merge_take_baseline(struct coroutine *c, struct actor *a);
 enum fate merge_handle(struct coroutine *c, struct actor *a, struct message *m);
 void merge_requeue(struct runtime *rt, const struct class *class, mesh_bytes id, const struct message *m);

@@ -33,10 +33,10 @@ struct release_ops {
 void release_shard(struct runtime *rt, struct capability *cap, uint32_t shard, const struct release_ops *ops,
                    void *context);
 
-/* The member of struct state_kinds. */
+/* Implements state_kinds.report_busy: reports the process of a release request as busy. */
 void release_report_busy(const struct class *class, struct message *request);
 
-/* Members of struct state_ops. */
+/* These implement the operations release and refuse of struct state_ops. */
 enum fate release_process(struct coroutine *c, struct actor *a, struct message *m, const struct process_ending *e);
 void release_refuse(struct runtime *rt, struct worker *w, const struct class *class, struct message *m);
 

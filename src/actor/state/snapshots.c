@@ -45,7 +45,7 @@ static struct snapshot_tail snapshots_tail_of(const struct snapshot_entry *k)
     return tail;
 }
 
-/* Does nothing to an entry without a tail. */
+/* Sets the time at which an awake entry's process starts. Does nothing to an entry without a tail. */
 static void snapshots_set_wake(struct snapshot_entry *k, uint64_t wake_ns)
 {
     if (k->has_tail)
@@ -60,7 +60,7 @@ static mesh_bytes snapshots_ties_of(const struct snapshot_entry *k)
                        : (mesh_bytes){0};
 }
 
-/* The size of all that follows the key. */
+/* Returns the size of all that follows the key in an entry. */
 static size_t snapshots_value_bytes(const struct snapshot_entry *k)
 {
     return k->len + (k->has_tail ? sizeof(struct snapshot_tail) + snapshots_tail_of(k).ties_len : 0);
@@ -389,7 +389,7 @@ int snapshots_load_ties(struct snapshots *s, const mesh_store_key *key, mesh_buf
 {
     struct id_table_stripe *stripe;
     int rc = MESH_OK;
-    /* Relaxed: the caller has seen the entry, or has got the message that it has caused. */
+    /* Relaxed order is enough: the caller has seen the entry, or has got the message that the entry has caused. */
     while (rc == MESH_OK && atomic_load_explicit(&s->tails, memory_order_relaxed) > 0) {
         const struct snapshot_entry *k = snapshots_lock(s, key, &stripe);
         if (k == NULL)
@@ -506,7 +506,7 @@ int snapshots_forget(struct snapshots *s, const mesh_store_key *key, uint64_t ep
 bool snapshots_clear_awake(struct snapshots *s, const mesh_store_key *key)
 {
     struct id_table_stripe *stripe;
-    /* Relaxed: a process that its flag starts has got a message since the flag was counted. */
+    /* Relaxed order is enough: a process that the flag starts has got a message since the flag was counted. */
     if (atomic_load_explicit(&s->awake, memory_order_relaxed) == 0)
         return false;
     struct snapshot_entry *k = snapshots_lock(s, key, &stripe);
@@ -549,9 +549,9 @@ void snapshots_list_prefix(struct snapshots *s, mesh_bytes prefix, size_t max, m
 
 /* Selects the entries of a shard, or else the beacons of all shards whose time has come. */
 struct snapshots_query {
-    const char *capability; /* NULL for those beacons */
+    const char *capability; /* the shard's capability; NULL to select the due beacons instead */
     uint32_t shard, shards;
-    bool awake;               /* in a shard: only the beacons without a time */
+    bool awake;               /* select only the shard's beacons that have no time */
     uint64_t now_ns, next_ns; /* next_ns is lowered to the time of any later beacon */
 };
 

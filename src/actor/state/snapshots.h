@@ -64,8 +64,8 @@ bool snapshots_has(struct snapshots *s, const mesh_store_key *key);
 /* Appends the ties of the key's entry to `out`, if there are any. Errors: MESH_ENOMEM. */
 int snapshots_load_ties(struct snapshots *s, const mesh_store_key *key, mesh_buf *out);
 
-/* Test the entry's `awake` flag, and set its time. The second returns false if the flag is not set, or was added to an
- * entry without ties, which has no room for a time. */
+/* snapshots_is_awake tests the entry's `awake` flag, and snapshots_delay_awake sets the time of its start. The latter
+ * returns false if the flag is not set, or was added to an entry without ties, which has no room for a time. */
 bool snapshots_is_awake(struct snapshots *s, const mesh_store_key *key);
 bool snapshots_delay_awake(struct snapshots *s, const mesh_store_key *key, uint64_t wake_ns);
 
@@ -123,7 +123,8 @@ void snapshots_set_changed(struct snapshots *s, const char *capability, uint32_t
 void snapshots_list_awake(struct snapshots *s, const char *capability, uint32_t shard, uint32_t shards, mesh_buf *keys);
 bool snapshots_next_key(const mesh_buf *keys, size_t *at, mesh_store_key *key);
 
-/* Likewise appends the keys of all entries whose flag has a time up to now_ns. Returns the next time, or UINT64_MAX. */
+/* Like snapshots_list_awake, for the entries of all shards whose start time is at most now_ns. Returns the next later
+ * start time, or UINT64_MAX. */
 uint64_t snapshots_list_due(struct snapshots *s, uint64_t now_ns, mesh_buf *keys);
 
 #endif

@@ -40,7 +40,7 @@ struct state {
     uint16_t retry_group; /* the built-in store's group in which `unsaved` retries its saves; constant */
     struct background stop_probe;
     struct background alarms;        /* starts the processes whose beacons have a time: awake.c */
-    _Atomic uint64_t alarms_rest_ns; /* its next run begins no earlier. Relaxed: it orders nothing */
+    _Atomic uint64_t alarms_rest_ns; /* the next run of `alarms` begins no earlier than this; relaxed */
     _Atomic uint64_t stop_ns;        /* the beginning of the node's stop, or 0. Relaxed: it orders nothing */
     struct log_limit log_conflicts, log_failures, log_large, log_awake;
     /* Returns a conflicting state to the cluster, because its process cannot merge it now. The context is
@@ -110,8 +110,9 @@ bool state_take_for_move(struct coroutine *c, struct actor *a, mesh_buf *out, st
  * point to both. Errors: those of ties_encode. */
 int state_add_ties(struct actor *a, mesh_buf *out, struct saved_state *state);
 
-/* Deletes ties from the last snapshot of an ending process, which saves no other: all, or as ties_drop_crashed does.
- * The process then has those that remain, without their timers. */
+/* Deletes ties from the last saved snapshot of an ending process that saves no further snapshot. It deletes all if
+ * drops_all is set, and otherwise those that ties_drop_crashed does. The process then has the remaining ties, without
+ * their timers. */
 void state_drop_saved_ties(struct coroutine *c, struct actor *a, bool drops_all);
 
 /* Returns the epoch under which this node holds the process's shard. */
@@ -120,7 +121,7 @@ uint64_t state_hold_epoch(const struct actor *a);
 /* Whether the saved state of a process can be deleted, which it cannot in a custom store without `forget`. */
 bool state_may_delete(const struct runtime *rt, const struct actor *a);
 
-/* Members of struct state_ops that the memory and the store share. */
+/* These implement the operations of struct state_ops that snapshots in memory and in a store share. */
 int state_restore(struct coroutine *c, struct actor *a, bool discard);
 bool state_save(struct coroutine *c, struct actor *a, bool is_last);
 enum fate state_rehearse(struct coroutine *c, struct actor *a, struct message *m);
@@ -145,7 +146,7 @@ int state_store_adopt(struct runtime *rt, const mesh_store_key *key, const struc
 /* Counts a snapshot that was not saved. */
 void state_count_failure(struct runtime *rt, const mesh_store_key *key);
 
-/* Log and count a failed save or deletion, for the process that c runs. */
+/* These log and count a failed save or deletion, for the process that c runs. */
 void state_report_reason(struct coroutine *c, struct actor *a, const char *text, mesh_term reason);
 void state_report_failure(struct coroutine *c, struct actor *a, const char *text, int rc);
 

@@ -65,11 +65,11 @@ uint32_t state_changed_of_age(uint64_t age_ms);
 /* A process's snapshot with its version, as it is saved or sent to another node. */
 struct saved_state {
     struct state_version version;
-    mesh_term snapshot;  /* the encoded state, which is not owned; its data is NULL if there is none */
-    mesh_bytes ties;     /* the series of the process's ties (tie_record.h), which is not owned; may be empty */
-    uint64_t wake_ns;    /* with `awake`: the earliest time of that start, which does not leave the node; 0: at once */
-    bool awake;          /* the process was running when its shard moved, and starts at the new holder: awake.c */
-    bool deleted;        /* the state is a deletion that a store has not confirmed; the snapshot is an unused nil */
+    mesh_term snapshot; /* the encoded state, which is not owned; its data is NULL if there is none */
+    mesh_bytes ties;    /* the series of the process's ties (tie_record.h), which is not owned; may be empty */
+    uint64_t wake_ns; /* With `awake`, the earliest time of that start; 0 for at once. It is not sent to other nodes. */
+    bool awake;       /* the process was running when its shard moved, and starts at the new holder: awake.c */
+    bool deleted;     /* the state is a deletion that a store has not confirmed; the snapshot is an unused nil */
     bool has_checkpoint; /* the id has made a checkpoint, so mesh_stop does not delete its snapshot */
     bool adopted;        /* the snapshot in memory came from another node, and no process has started from it */
 };

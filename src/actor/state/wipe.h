@@ -1,8 +1,9 @@
 /* Wiping a shard: the snapshots of its processes are discarded, because a node of another language has taken over.
  *
- * Those in memory go at once, with their timers and subscriptions. A built-in store has no index by shard, so a job
- * lists the ids of the capability once for all shards that wait. It deletes their snapshots as arrivals (arrivals.h),
- * which share commits and are retried. Durable processes are left alone, and a custom store cannot be listed. */
+ * The snapshots in memory are discarded at once, with their timers and subscriptions. A built-in store has no index by
+ * shard, so a job lists the ids of the capability once for all shards that wait. It deletes their snapshots as arrivals
+ * (arrivals.h), which share commits and are retried. Durable processes are left alone, and a custom store cannot be
+ * listed. */
 #ifndef ACTOR_STATE_WIPE_H
 #define ACTOR_STATE_WIPE_H
 
@@ -15,8 +16,8 @@ struct wipe_pass;
 
 struct wipe_request {
     struct capability *capability;
-    uint32_t shard, shards; /* by the cluster's count, which may not be the capability's */
-    uint64_t epoch;         /* a stored snapshot with a higher one stays */
+    uint32_t shard, shards; /* the shard and the cluster's shard count, which may differ from the capability's */
+    uint64_t epoch;         /* a stored snapshot with a higher epoch is kept */
     /* Called once, on any thread, unless the node stops first. It must not block. */
     void (*done)(const struct wipe_request *request);
     void *context;
@@ -30,7 +31,7 @@ struct wipes {
 };
 
 void wipes_init(struct wipes *p, struct runtime *rt);
-void wipes_fini(struct wipes *p); /* after the job has been stopped */
+void wipes_fini(struct wipes *p); /* call it after the job has been stopped */
 
 /* Copies the request, and returns at once. Thread-safe. */
 void wipe_shard(struct runtime *rt, const struct wipe_request *request);

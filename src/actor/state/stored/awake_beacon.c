@@ -42,7 +42,8 @@ static uint64_t awake_beacon_interval_ms(struct awake_beacon b)
     return b.restarts < AWAKE_FREE_RESTARTS ? 0 : retry_delay_ms(&retry, b.restarts - AWAKE_FREE_RESTARTS + 1, 0);
 }
 
-/* A time in the future comes from another clock. The difference then wraps around, which reads as long ago. */
+/* If the beacon's time is in the future, it comes from another clock. The difference then wraps around, and so reads as
+ * long ago. */
 uint64_t awake_beacon_delay_ms(struct awake_beacon beacon, uint64_t now_ms)
 {
     const uint64_t interval_ms = awake_beacon_interval_ms(beacon), passed_ms = now_ms - beacon.at_ms;
@@ -61,7 +62,7 @@ struct awake_beacon awake_beacon_restarted(struct awake_beacon beacon, uint64_t 
 enum awake_beacon_start {
     AWAKE_BEACON_CREATED,
     AWAKE_BEACON_INHERITED, /* an earlier activation has left the beacon, or the store has failed */
-    AWAKE_BEACON_COUNTED,   /* likewise, and the start counts as a restart */
+    AWAKE_BEACON_COUNTED,   /* the beacon was inherited, and the start counts as a restart */
 };
 
 static enum awake_beacon_start awake_beacon_start_of(const struct actor *a)
@@ -164,7 +165,8 @@ static bool awake_beacon_end_in_memory(struct coroutine *c, enum ending_restart 
     } else if (restart == RESTART_NEVER) {
         (void)awake_clear(rt, a);
     } else if (cause == ENDING_LINK_ENDED && (is_marked || ties_exist(a))) {
-        /* Each start may make a link that ends the process. If its shard is leaving too, the beacon goes along. */
+        /* Each start may make a link that ends the process again, so a quick restart is delayed. If the shard is
+         * leaving too, the beacon goes with it. */
         const bool waits = is_marked ? shard_has_just_started(a) : ties_have_begun_since(a, tick_now());
         awake_set(c, waits && !is_marked ? later_ns : 0);
         if (!waits)
@@ -178,7 +180,8 @@ static bool awake_beacon_end_in_memory(struct coroutine *c, enum ending_restart 
     return restart == RESTART_NEVER && due_ns == UINT64_MAX;
 }
 
-/* A timer that has crashed its process would do so again after each restart. */
+/* A timer that has crashed its process is dropped from the saved ties, since it would crash it again after each
+ * restart. */
 void awake_beacon_on_end(struct coroutine *c)
 {
     struct runtime *rt = c->self.runtime;
@@ -202,7 +205,8 @@ void awake_beacon_on_end(struct coroutine *c)
 
 /* ---- Beacons that an earlier release has saved as states ---- */
 
-/* Each failed restart of a durable process has raised the version, but it stays far below an epoch with a time. */
+/* Each failed restart of a durable process has raised the stored version, so any number up to UINT32_MAX is accepted.
+ * That is far below any epoch that contains a time. */
 bool stray_beacon_is_possible(mesh_term state, uint64_t epoch)
 {
     const mesh_term nil = term_nil();

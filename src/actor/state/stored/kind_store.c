@@ -29,7 +29,7 @@
 
 enum {
     KIND_TIMER_RETRY_MS = 1000,
-    KIND_RAISE_MS = 250,    /* the first step above the clock for an unknown epoch */
+    KIND_RAISE_MS = 250,    /* the first step above the clock when the stored epoch is unknown */
     KIND_FUTURE_MS = 60000, /* a stored epoch that is this far in the future came from a fast clock */
 };
 
@@ -37,8 +37,8 @@ enum {
 
 /* The snapshot that a process loaded or saved last. The struct lies unaligned before the actor's id. */
 struct ancestor {
-    uint64_t hash;  /* 0: there is no snapshot */
-    uint64_t epoch; /* 0: unknown */
+    uint64_t hash;  /* the snapshot's merge_hash; 0 if there is no snapshot */
+    uint64_t epoch; /* the snapshot's epoch in the store; 0 if unknown */
 };
 
 static void kind_set_ancestor(const struct runtime *rt, struct actor *a, mesh_term snapshot, uint64_t epoch)
@@ -91,7 +91,8 @@ static bool kind_store_has(struct runtime *rt, const mesh_store_key *key, uint64
     return state_store_read(rt, key, &stored) == MESH_OK && merge_hash(rt, mesh_buf_term(&stored)) == hash;
 }
 
-/* The epoch of the stored snapshot, to which the clock advances; 0 if the store does not report it. */
+/* Returns the epoch of the stored snapshot, and advances the node's clock to it. Returns 0 if the store does not report
+ * it. */
 static uint64_t kind_stored_epoch(struct runtime *rt, const mesh_store_key *key)
 {
     const mesh_store *store = &rt->state->store;
@@ -105,8 +106,9 @@ static uint64_t kind_stored_epoch(struct runtime *rt, const mesh_store_key *key)
     return epoch;
 }
 
-/* Loads a process's snapshot. A kept one is offered to the store first, which may have a later one. After a kept
- * deletion, the ancestor gets the deletion's epoch, so that the next state replaces it. */
+/* Loads a process's snapshot. A snapshot that is kept for a retry (unsaved.h) is offered to the store first, since the
+ * store may have a later one. After a kept deletion, the ancestor gets the deletion's epoch, so that the next state
+ * replaces it. */
 static int kind_load(struct runtime *rt, struct actor *a, mesh_buf *out, uint32_t *changed)
 {
     const mesh_store_key key = state_key_of(a);
@@ -119,7 +121,7 @@ static int kind_load(struct runtime *rt, struct actor *a, mesh_buf *out, uint32_
         last.has_checkpoint = extras.has_checkpoint;
         last.epoch = rc == MESH_OK ? kind_stored_epoch(rt, &key) : 0;
     }
-    if (rc == MESH_OK && ties_can_be_saved(rt, a)) /* otherwise its beacon has brought them */
+    if (rc == MESH_OK && ties_can_be_saved(rt, a)) /* Otherwise the beacon in memory has brought the ties. */
         ties_load(rt, a, mesh_buf_bytes(&ties), extras.ties_are_outdated);
     const uint64_t epoch = last.epoch;
     actor_set_fact(a, ACTOR_HAS_CHECKPOINT, last.has_checkpoint);
@@ -148,7 +150,7 @@ static void kind_on_restored(struct runtime *rt, struct actor *a)
 
 /* ---- Saving ---- */
 
-/* A way to write to the store. */
+/* A function that writes a snapshot or a deletion to the store. */
 typedef int (*kind_write_fn)(struct runtime *rt, const mesh_store_key *key, const struct unsaved_write *write);
 
 static int kind_prepare_write(struct runtime *rt, const mesh_store_key *key, const struct unsaved_write *write)
@@ -198,8 +200,9 @@ static int kind_write_or_keep(struct runtime *rt, const mesh_store_key *key, con
     return rc == MESH_OK || rc == MESH_EMOVED ? rc : unsaved_keep(rt, key, write, rc, began_ns);
 }
 
-/* After a refusal, tries ever higher epochs while the store has the ancestor, about 65 at most. The steps grow by only
- * a half, because the clocks of all nodes follow the accepted epoch, and each restart has to exceed it again. */
+/* After a refusal, retries the write with ever higher epochs, at most about 65 times, as long as the store still has
+ * the ancestor. The steps grow by only a half, because the clocks of all nodes follow the accepted epoch, and each
+ * restart has to exceed it again. */
 static int kind_write_higher(struct runtime *rt, const mesh_store_key *key, struct unsaved_write *write,
                              kind_write_fn how)
 {
@@ -236,14 +239,15 @@ int state_store_retry(struct runtime *rt, const mesh_store_key *key, const struc
     return rc;
 }
 
-/* Replaces the ancestor in the store, raising *epoch as far as that takes. Without a snapshot, deletes it. MESH_EMOVED:
- * there is a later state of another activation. */
+/* Replaces the ancestor in the store, raising *epoch as far as that takes. If `state` has no snapshot, deletes the
+ * ancestor. Returns MESH_EMOVED if the store has a later state of another activation. */
 static int kind_replace(struct runtime *rt, struct actor *a, uint64_t *epoch, const struct saved_state *state)
 {
     const mesh_store_key key = state_key_of(a);
     const mesh_term snapshot = state->snapshot;
     struct unsaved_write write = {*epoch, kind_ancestor(a).hash, snapshot, state->has_checkpoint, state->ties};
-    /* A retry gives up a write of the lowest epoch. A change by restore has it, if the ancestor's epoch is unknown. */
+    /* A retry gives up a write with the lowest epoch, so a changed state must not have it. A state that `restore` has
+     * changed would, if the ancestor's epoch is unknown. */
     if (state->version.changed != STATE_UNCHANGED)
         write.epoch = max_u64(write.epoch, STATE_LOWEST_EPOCH + 1);
     int rc = kind_write_or_keep(rt, &key, &write);
@@ -286,7 +290,8 @@ static int kind_put(struct runtime *rt, struct actor *a, struct saved_state *sta
     return rc == MESH_EMOVED && v->changed == STATE_UNCHANGED ? MESH_OK : rc;
 }
 
-/* Whether no more snapshots can be kept. A process that need not end then remains the keeper of its state. */
+/* Whether no more snapshots can be kept for a retry. A process that need not end then keeps running, so that its state
+ * is not lost. */
 static bool kind_is_full(struct runtime *rt, const struct actor *a, bool has_timed_out)
 {
     (void)has_timed_out;
@@ -319,7 +324,8 @@ static int kind_remove(struct runtime *rt, struct actor *a)
 
 /* ---- Moving to another node ---- */
 
-/* Reads a snapshot that a cut-off node has saved. Only the process can tell it from its own ancestor. */
+/* Reads into `rival` a snapshot that another node has saved during a partition. Only the process can tell such a
+ * snapshot from its own ancestor. */
 static void kind_read_rival(struct runtime *rt, struct actor *a, const struct saved_state *own, mesh_buf *rival)
 {
     const mesh_store_key key = state_key_of(a);
@@ -418,7 +424,7 @@ static bool kind_prepare_merge(struct runtime *rt, struct actor *a, struct saved
                                const struct saved_state *incoming)
 {
     if (incoming->version.epoch == STATE_LOWEST_EPOCH && kind_is_ancestor(rt, a, incoming->snapshot))
-        return false; /* the sender has read it from the store: kind_read_rival */
+        return false; /* the sender has only read this state from the store (kind_read_rival) */
     kind_add_ancestor(rt, a, own);
     if (own->version.changed != STATE_LONG_AGO || !own->version.equals_ancestor)
         return true;
@@ -453,7 +459,8 @@ static int kind_let_store_decide(struct runtime *rt, struct actor *a, mesh_buf *
     if (rc != MESH_OK || kind_is_ancestor(rt, a, other))
         return rc == MESH_OK ? MESH_ENOPROCESS : rc;
     own->has_checkpoint = own->has_checkpoint || extras.has_checkpoint;
-    kind_add_ancestor(rt, a, own); /* without the epoch of the hold, which was renewed when the partition healed */
+    /* The version lacks the epoch of the shard's hold, which was renewed when the partition healed. */
+    kind_add_ancestor(rt, a, own);
     const uint64_t other_epoch = kind_stored_epoch(rt, &key), epoch = state_version_store_epoch(rt, &own->version);
     const struct unsaved_write write = {epoch, 0, own->snapshot, own->has_checkpoint, own->ties};
     rc = own->snapshot.data != NULL ? kind_write_through(rt, &key, &write) : MESH_EMOVED;
@@ -472,8 +479,8 @@ static int kind_let_store_decide(struct runtime *rt, struct actor *a, mesh_buf *
     return only_loaded ? MESH_ENOPROCESS : MESH_OK;
 }
 
-/* Merges a state that another node has saved. MESH_OK: *fate is set, and m is back in the mailbox, unless it has
- * brought the same state. */
+/* Merges a state that another node has saved. On MESH_OK, *fate is set, and m is back in the mailbox, unless m itself
+ * has brought the same state. */
 static int kind_merge_stored(struct coroutine *c, struct actor *a, struct message *m, enum fate *fate)
 {
     struct runtime *rt = c->self.runtime;
@@ -507,7 +514,8 @@ static bool kind_postpone_timer(struct coroutine *c, struct message *m)
     return true;
 }
 
-/* Merges with the store before m. If it cannot be read, requests are refused: they might run on a losing state. */
+/* Merges the process's state with the stored one before m is handled. If the store cannot be read, requests are
+ * refused, since they might run on a losing state. */
 static enum fate kind_compare(struct coroutine *c, struct actor *a, struct message *m)
 {
     const mesh_module *module = &a->class->module->ops;

@@ -48,8 +48,8 @@ uint64_t load_slots_tenant(const struct load_slot *slot)
     return task_tenant(coroutine_here()) ^ hash_table_hash_address(slot->user);
 }
 
-/* The loads that may each need a thread. The file store has a lower limit: its loads need extra threads only when it
- * stalls, and each of those has first blocked a worker for 5 ms. */
+/* Returns the limit on the loads that may each need a thread. The file store has a lower limit: its loads need extra
+ * threads only when it stalls, and each of those has first blocked a worker for 5 ms. */
 static uint32_t load_slots_max(const struct load_slot *slot)
 {
     enum { LOAD_SLOTS_FILE_THREADS = 16 };
@@ -65,7 +65,7 @@ static uint64_t load_slots_borrowed_max(const struct runtime *rt)
 }
 
 /* Whether a user may add a load to the stacks that wait for the store or for a durable process. A load is never refused
- * a stack, so the user's share of all stacks applies here. Lock held. */
+ * a stack, so the user's share of all stacks applies here. The lock must be held. */
 static bool load_slots_has_quota(const struct runtime *rt, const struct usage *user)
 {
     const uint32_t max = rt->options.max_suspended;
@@ -82,7 +82,7 @@ static uint32_t load_slots_running(const struct load_slots *loads)
     return loads->count + loads->extra[false] + loads->extra[true];
 }
 
-/* Lock held. */
+/* Whether the load's user may take one of the extra slots. The lock must be held. */
 static bool load_slots_has_extra(const struct load_slots *loads, const struct load_slot *slot)
 {
     const struct runtime *rt = slot->runtime;
@@ -91,7 +91,7 @@ static bool load_slots_has_extra(const struct load_slots *loads, const struct lo
     return slot->user != NULL && share_has_room(slot->user->loads, loads->extra[slot->is_queued], max);
 }
 
-/* Counts a load in the slot that it has got. Lock held. */
+/* Counts a load in the slot that it has got. The lock must be held. */
 static void load_slots_enter(struct load_slots *loads, struct load_slot *slot)
 {
     const uint32_t held = slot->user != NULL ? slot->user->loads++ : 0;
@@ -101,7 +101,7 @@ static void load_slots_enter(struct load_slots *loads, struct load_slot *slot)
     loads->queued += !slot->is_extra && slot->is_queued;
 }
 
-/* Lock held. */
+/* Takes a regular, borrowed or extra slot. Returns false if none is free. The lock must be held. */
 static bool load_slots_take(struct load_slots *loads, struct load_slot *slot, bool may_borrow)
 {
     struct runtime *rt = slot->runtime;
@@ -161,7 +161,8 @@ void load_slots_await(struct load_slot *slot)
 }
 
 /* Passes a regular slot that has become free to the next waiter, and returns that or NULL. The waiter may need a
- * thread. So while all slots for threads are used by threads, a borrowed one is returned instead. Lock held. */
+ * thread. So while all slots for threads are in use by threads, the free slot counts as a borrowed one, and is given
+ * back instead. The lock must be held. */
 static const struct load_slots_waiter *load_slots_pass_on(struct runtime *rt, struct load_slots *loads)
 {
     const struct load_slots_waiter *waiter =
@@ -178,7 +179,8 @@ static const struct load_slots_waiter *load_slots_pass_on(struct runtime *rt, st
     return waiter;
 }
 
-/* Resumes a deferred process in place of a waiter, and the others while no waiter is left. */
+/* Resumes one deferred process in place of a waiter that has left, and then the other deferred ones as long as there is
+ * no waiter. */
 static void load_slots_resume(struct runtime *rt, struct load_slots_deferred *deferred)
 {
     struct load_slots *loads = &rt->state->loads;
@@ -235,14 +237,15 @@ static const struct usage *load_slots_user_of(const struct runtime *rt, const st
     return usage_is_shared(&rt->usages) ? class->capability->usage : NULL;
 }
 
-/* A quick test without the lock. False: the start of the user's process need not be delayed for the quota. */
+/* A quick test without the lock. If it returns false, the start of the user's process need not be delayed for the
+ * quota. */
 static bool load_slots_may_lack_quota(const struct runtime *rt, const struct usage *user)
 {
     return user != NULL ? atomic_load_explicit(&user->load_waiters, memory_order_relaxed) > 0
                         : !half_quota_has_room(&rt->on_durable, rt->options.max_suspended);
 }
 
-/* Lock held. */
+/* Whether any load of the user waits for a slot or, if `user` is NULL, any load at all. The lock must be held. */
 static bool load_slots_has_waiters(const struct load_slots *loads, const struct usage *user)
 {
     return user != NULL ? user->load_waiters > 0 : loads->waiters.count > 0;

@@ -31,10 +31,12 @@ struct usage;
 
 struct load_slots {
     struct spin lock;
-    uint32_t count;    /* loads in progress */
-    uint32_t queued;   /* the loads in progress that the store queues */
-    uint32_t borrowed; /* slots beyond those for threads, at most `queued`; they count among the stacks that wait */
-    uint32_t extra[2]; /* further loads in progress, in extra slots, by is_queued */
+    uint32_t count;  /* the number of loads in regular and borrowed slots */
+    uint32_t queued; /* the number of those loads that the store queues */
+    /* The number of slots beyond those for threads, which is at most `queued`. They count among the stacks that
+     * wait. */
+    uint32_t borrowed;
+    uint32_t extra[2]; /* the number of loads in extra slots, indexed by is_queued */
     uint64_t ended;    /* loads that have ended since the node's start */
     struct fair_queue waiters;
     uint64_t advanced_ns;       /* when the first waiter came, or the last one got a slot */
@@ -45,10 +47,10 @@ struct load_slots {
 struct load_slot {
     struct runtime *runtime;
     const struct store *store;
-    struct usage *user; /* NULL: it counts for nobody */
+    struct usage *user; /* the capability's usage for which the load counts (usage.h), or NULL */
     bool is_queued;     /* the store queues the read, which then needs no thread, so there are more slots */
     bool is_extra;
-    bool is_minor; /* set with the slot: its user has a small part of the loads in progress */
+    bool is_minor; /* set when the slot is taken, if its user has a small part of the running loads */
 };
 
 /* Loads count as stalled when their queue has not advanced for this long. Tests change it. */
@@ -58,8 +60,8 @@ extern uint32_t load_slots_stall_ms;
 struct load_slot load_slots_prepare(struct runtime *rt, const struct coroutine *c, const struct store *store,
                                     bool is_queued);
 
-/* Take and release a slot. If load_slots_try finds none free, load_slots_await waits for one in user code, or exceeds
- * the limit if the caller cannot suspend. */
+/* These take and release a slot. If load_slots_try finds none free, load_slots_await waits for one in user code, or
+ * exceeds the limit if the caller cannot suspend. */
 bool load_slots_try(struct load_slot *slot);
 void load_slots_await(struct load_slot *slot);
 void load_slots_release(const struct load_slot *slot);
@@ -82,7 +84,8 @@ struct load_slots_reading {
 /* Calls store_read_now for a struct load_slots_reading, as a job for a helper thread. */
 void load_slots_read_now(void *arg);
 
-/* Members of struct state_ops. A call may not start a process while loads are stalled and half of the stacks wait. */
+/* These implement the operations may_start and defer_start of struct state_ops. A call may not start a process while
+ * loads are stalled and half of the stacks wait. */
 bool load_slots_may_start(struct runtime *rt, const struct class *class);
 bool load_slots_defer_start(struct coroutine *c, struct actor *a, struct message *m, enum fate *fate);
 

@@ -50,7 +50,7 @@ int store_adapter_commit(struct store *store, const struct store_save *save, boo
         return MESH_ENOMEM;
     if (task_suspend(adapter_submit, &s) != MESH_OK)
         awaited_save_submit(s.save, true, NULL, NULL);
-    return awaited_save_wait(s.save, UINT64_MAX); /* the store's monitor is the deadline */
+    return awaited_save_wait(s.save, UINT64_MAX); /* no deadline is needed: the store's monitor ends the wait */
 }
 
 /* ---- The mesh_store callbacks ---- */
@@ -151,7 +151,7 @@ static bool adapter_has(const struct store_try *known, mesh_term snapshot, bool 
 
 struct adapter_write {
     uint64_t epoch;
-    mesh_term snapshot; /* data NULL: a deletion */
+    mesh_term snapshot; /* its data is NULL for a deletion */
     bool has_checkpoint;
     mesh_bytes ties;
     const struct module *module; /* may be NULL */
@@ -159,8 +159,8 @@ struct adapter_write {
     bool is_retry;
 };
 
-/* Commits a snapshot with the rows that replace the loaded ties. The beacon begins and ends with those, unless the
- * module is `.awake`. The loaded rows are only ties and the beacon. */
+/* Commits a snapshot with the rows that replace the loaded ties. The stored beacon is created with the first tie and
+ * deleted with the last, unless the module is `.awake`. The loaded rows are only ties and the beacon. */
 static int adapter_commit_with_ties(const struct adapter_write *w, const struct store_try *loaded,
                                     struct store_save save)
 {
@@ -198,8 +198,9 @@ static int adapter_commit_with_ties(const struct adapter_write *w, const struct 
     return rc;
 }
 
-/* A retry whose earlier attempt was committed late only checks the version. Otherwise a snapshot so large that its
- * commit counts as a stall would be written again for ever. */
+/* Saves or deletes a snapshot, as the `change` of a store_edit. A retry whose earlier attempt was committed late only
+ * checks the version. Otherwise a snapshot so large that its commit counts as a stall would be written again for
+ * ever. */
 static int adapter_change_snapshot(void *context, const struct store_try *loaded)
 {
     const struct adapter_write *w = context;
@@ -269,7 +270,7 @@ int store_adapter_save(const mesh_store *store, const mesh_store_key *key, const
 /* The version that this thread loaded last, which saves a query in the epoch_of that follows a load. Its accessors are
  * not inlined: a coroutine may resume on another thread, so the variable's address must not be cached. */
 static _Thread_local struct adapter_loaded {
-    const struct store *store; /* NULL: empty */
+    const struct store *store; /* NULL if nothing is cached */
     uint64_t of;
     struct store_version version;
 } adapter_last;
@@ -345,7 +346,8 @@ struct adapter_row_edit {
     store_adapter_edit_fn edit;
 };
 
-/* Saves an edited row. Without a snapshot, the version is that of epoch 0, and is deleted with the row. */
+/* Saves an edited row. A process without a snapshot gets the version of epoch 0, which is deleted together with the
+ * row. */
 static int adapter_change_row(void *context, const struct store_try *loaded)
 {
     const struct adapter_row_edit *e = context;

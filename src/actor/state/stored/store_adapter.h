@@ -15,18 +15,20 @@ mesh_store store_adapter_of(struct store *store);
 /* The data that only a built-in store keeps beside a snapshot. With another store, a load leaves it unchanged. */
 struct store_adapter_extras {
     bool has_checkpoint;
-    bool ties_are_outdated; /* release 0.6 has saved the snapshot since */
-    mesh_buf *ties;         /* receives their series; may be NULL */
+    bool ties_are_outdated; /* release 0.6 has saved the snapshot after the ties were saved */
+    mesh_buf *ties;         /* receives the series of the ties (tie_record.h); may be NULL */
 };
 
-/* Call the `load` and the `save` of any mesh_store. module: that of the key, or NULL if the node lacks it. */
+/* These call the `load` and the `save` of any mesh_store. `module` is the key's module, or NULL if the node lacks
+ * it. */
 int store_adapter_load(const mesh_store *store, const mesh_store_key *key, mesh_buf *out,
                        struct store_adapter_extras *extras);
 int store_adapter_save(const mesh_store *store, const mesh_store_key *key, const struct module *module,
                        const struct unsaved_write *write);
 
-/* Repeats a failed `save` of a built-in store, or its `forget` if the write has no snapshot. group: see
- * store_new_group. MESH_ETIMEOUT: the store is stalled. MESH_ENOTSAVED: the version was different at every attempt. */
+/* Repeats a failed `save` of a built-in store, or its `forget` if the write has no snapshot. `group` is from
+ * store_new_group. Returns MESH_ETIMEOUT if the store is stalled, and MESH_ENOTSAVED if the version was different at
+ * every attempt. */
 int store_adapter_retry(struct store *store, uint16_t group, const mesh_store_key *key, const struct module *module,
                         const struct unsaved_write *write);
 

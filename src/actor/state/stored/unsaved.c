@@ -43,7 +43,7 @@ struct unsaved_entry {
     struct id_table_entry entry; /* must be first */
     struct list queued, aged;    /* in `queue`, unless it is being written; in `by_age` */
     uint64_t hash, since_ns;
-    struct usage *user;         /* constant: that of its capability */
+    struct usage *user;         /* the usage of the entry's capability; constant */
     struct unsaved_write write; /* owns its snapshot, which its ties follow in the same allocation */
     bool rewritten;             /* `write` was replaced while it was being written */
     bool moved;                 /* the entry was removed during its write, and only keeps later writes in order */
@@ -51,7 +51,7 @@ struct unsaved_entry {
     uint8_t names[];
 };
 
-/* ---- The table; the lock is held ---- */
+/* ---- The table. These functions need the lock ---- */
 
 static uint64_t unsaved_hash(const struct runtime *rt, const mesh_store_key *key)
 {
@@ -80,7 +80,7 @@ static size_t unsaved_entry_bytes(const mesh_store_key *key)
     return sizeof(struct unsaved_entry) + strlen(key->capability) + 1 + strlen(key->module) + 1 + key->id.len;
 }
 
-/* bytes wraps around for a decrease. */
+/* Adds to the bytes of the table and of the entry's user. For a decrease, `bytes` is negative and wraps around. */
 static void unsaved_count_bytes(struct unsaved *u, const struct unsaved_entry *e, uint64_t bytes)
 {
     atomic_fetch_add_explicit(&u->bytes, bytes, memory_order_relaxed);
@@ -259,8 +259,8 @@ static int unsaved_run_writer(mesh_node *node, void *arg)
     return MESH_OK;
 }
 
-/* The time at which a stop gives up, or UINT64_MAX. Its earlier failures count towards this one. The lock must be held.
- */
+/* Returns the time at which a stop gives up, or UINT64_MAX. The time spent on the stop's earlier failures counts
+ * towards it. The lock must be held. */
 static uint64_t unsaved_deadline_ns(const struct runtime *rt)
 {
     const struct unsaved *u = &rt->state->unsaved;
@@ -585,7 +585,8 @@ void unsaved_discard(struct runtime *rt, const mesh_store_key *key)
 static void unsaved_list_shard(struct unsaved *u, const char *capability, uint32_t shard, uint32_t shards,
                                struct list *keys)
 {
-    const uint32_t step = UINT32_C(1) << __builtin_ctz(shards | UNSAVED_STRIPES); /* their greatest common divisor */
+    /* The step is the greatest common divisor of the two counts. */
+    const uint32_t step = UINT32_C(1) << __builtin_ctz(shards | UNSAVED_STRIPES);
     pthread_mutex_lock(&u->lock);
     for (uint32_t i = shard % step; u->index != NULL && i < UNSAVED_STRIPES; i += step) {
         uint32_t cursor = 0;

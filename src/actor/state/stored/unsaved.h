@@ -29,7 +29,7 @@ struct usage;
 struct unsaved_write {
     uint64_t epoch;
     uint64_t ancestor_hash; /* merge_hash of the stored snapshot that it descends from, or 0 */
-    mesh_term snapshot;     /* a view; data NULL: a deletion */
+    mesh_term snapshot;     /* not owned; its data is NULL for a deletion */
     bool has_checkpoint;    /* this and the next field are as in struct saved_state */
     mesh_bytes ties;
 };
@@ -45,13 +45,13 @@ struct unsaved {
     struct list queue;           /* the entries that are not being written, next first */
     struct list by_age;          /* all entries, oldest first */
     bool active;                 /* the alarm is set, and counts as a task so that a stop waits */
-    uint32_t writers;            /* tasks that retry */
+    uint32_t writers;            /* the number of tasks that are retrying */
     int error;                   /* the error of the last failed write */
     uint64_t began_ns;           /* when the table became active */
-    uint64_t progress_ns;        /* the last successful retry, or the beginning of the first failed write */
+    uint64_t progress_ns;        /* the time of the last successful retry, or when the first failed write began */
     bool failing;                /* a write has failed since the last successful retry */
     uint64_t failed_ns;          /* how long the stop has waited for earlier failures to end */
-    uint64_t retry_ns, rounds;   /* the next retry, and the rounds of retries since the last success */
+    uint64_t retry_ns, rounds;   /* the time of the next retry, and the number of rounds since the last success */
     uint64_t logged_ns;
     uint64_t saved; /* snapshots saved by retries since began_ns */
 };
@@ -62,12 +62,13 @@ void unsaved_fini(struct unsaved *u);
 /* Whether the table has reached its limit, or the user's share of it (usage.h). */
 bool unsaved_is_full(const struct runtime *rt, const struct usage *user);
 
-/* Keeps a write that began at began_ns and failed with `error`. MESH_EMOVED: the key's entry has a higher epoch.
- * MESH_ELIMIT, MESH_ENOMEM. */
+/* Keeps a write that began at began_ns and failed with `error`. Returns MESH_EMOVED if the key's entry has a higher
+ * epoch. May return MESH_ELIMIT or MESH_ENOMEM. */
 int unsaved_keep(struct runtime *rt, const mesh_store_key *key, const struct unsaved_write *write, int error,
                  uint64_t began_ns);
 
-/* Like unsaved_keep, only if the key has an entry. MESH_ENOPROCESS: it has none, and the write can go to the store. */
+/* Like unsaved_keep, but only if the key has an entry. Otherwise returns MESH_ENOPROCESS, and the write can go to the
+ * store. */
 int unsaved_replace(struct runtime *rt, const mesh_store_key *key, const struct unsaved_write *write);
 
 bool unsaved_has(struct runtime *rt, const mesh_store_key *key);
@@ -83,7 +84,7 @@ bool unsaved_has_module(struct runtime *rt, const char *capability, const char *
 bool unsaved_read(struct runtime *rt, const mesh_store_key *key, mesh_buf *out, mesh_buf *ties,
                   struct unsaved_write *write, int *rc);
 
-/* Retries the key's entry now, as user code. MESH_OK: none is left, so the store has the latest state. */
+/* Retries the key's entry now, as user code. MESH_OK means that no entry is left, so the store has the latest state. */
 int unsaved_settle(struct runtime *rt, const mesh_store_key *key);
 
 /* Removes the key's entry, which moves to another node, and returns whether there was one. *state is a view of out. */
@@ -96,7 +97,7 @@ void unsaved_discard(struct runtime *rt, const mesh_store_key *key);
 void unsaved_take_shard(struct runtime *rt, const char *capability, uint32_t shard, uint32_t shards,
                         const struct snapshots_visitor *taker);
 
-/* Returns the age of the oldest entry in ms, and sets *error to that of the last failed write. 0: there is none. */
+/* Returns the age of the oldest entry in ms, or 0 if there is none. Sets *error to that of the last failed write. */
 uint64_t unsaved_oldest_ms(struct runtime *rt, int *error);
 
 /* Whether a stop has to wait for retries that have a deadline. */

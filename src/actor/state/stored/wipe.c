@@ -28,15 +28,15 @@ struct wipe_pass {
     struct runtime *runtime;
     struct list waiters;
     struct capability *capability;
-    const struct module *module; /* the one being listed; NULL: the pass is complete */
+    const struct module *module; /* the module that is being listed; NULL when the pass is complete */
     struct list page;            /* the deletions of the current page */
     uint32_t listed;             /* the number of ids in that page */
     uint8_t last[MESH_ID_MAX];   /* the module's last id so far, if has_last */
     size_t last_len;
     bool has_last;
-    atomic_bool awaits_page; /* its deletions are under way; sequentially consistent */
+    atomic_bool awaits_page; /* the current page's deletions are under way; sequentially consistent */
     uint32_t shards;
-    uint64_t epochs[]; /* of each shard's request; 0: the shard is not wiped */
+    uint64_t epochs[]; /* for each shard, the epoch of its request; 0 if the shard is not wiped */
 };
 
 struct wipe_deletion {
@@ -48,7 +48,8 @@ struct wipe_deletion {
 
 /* ---- Memory ---- */
 
-/* A process that is still busy reports its state when it ends, and the cluster then wipes the shard again. */
+/* Whether a key's process has ended. One that is still busy reports its state when it ends, and the cluster then wipes
+ * the shard again. */
 static bool wipe_has_ended(void *context, const mesh_store_key *key)
 {
     struct capability *cap = ((const struct wipe_waiter *)context)->request.capability;
