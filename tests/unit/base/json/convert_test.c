@@ -291,7 +291,7 @@ TEST(bounds_are_reported)
     text[258] = '"';
     text[257] = 'a';
     text[259] = '\0';
-    reads(text, text); /* this key is too long for an atom */
+    reads(text, text); /* too long for an atom, so it stays a string */
     free(text);
 }
 

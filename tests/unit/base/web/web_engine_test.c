@@ -151,8 +151,8 @@ static void script(struct web_peer *peer, const struct web_seen *request, void *
         count_close();
         web_peer_delay(peer, -1);
         count_up(&hangups);
-        /* The requested port is used as the status of the response. */
     } else if (strncmp(request->head, "CONNECT", 7) == 0) {
+        /* The requested port is used as the status of the response. */
         web_peer_reply(peer, (unsigned)strtoul(strchr(request->path, ':') + 1, NULL, 10), "", mesh_str(""));
         web_peer_cut(peer);
     } else if (strcmp(request->path, "/silent") == 0) {

@@ -171,7 +171,7 @@ static void a_kill_at_any_moment_loses_nothing(void **state)
     uint64_t random = 1;
     for (int round = 0; round < rounds_of(2, 5); round++) {
         random = random * 6364136223846793005 + 1442695040888963407;
-        /* A merge takes about half of this range at a time. */
+        /* The child is killed after a random number of further saves, up to about the size of one merge. */
         const uint64_t until = saved->all + (random >> 33) % 3000 / part;
         const pid_t pid = fork();
         if (pid == 0)
