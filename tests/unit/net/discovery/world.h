@@ -1,5 +1,5 @@
-/* Simulated owner of discovery strategies: a roster whose dials fail at once, a record of them, at most one linked
- * node, and seeded randomness. */
+/* A fixture that stands in for the node that owns discovery strategies. It has a roster whose dials fail at once,
+ * counts of those dials, at most one linked node, and seeded randomness. */
 #ifndef TESTS_UNIT_DISCOVERY_WORLD_H
 #define TESTS_UNIT_DISCOVERY_WORLD_H
 
@@ -14,13 +14,13 @@
 enum { WORLD_NAMES = 8 };
 
 struct world {
-    struct roster roster; /* zeroed until world_open */
+    struct roster roster; /* The roster is zeroed until world_open is called. */
     uint64_t random;
-    uint64_t now_ms;                /* of the last world_run */
-    char connected[256];            /* the one node that is; "": none */
-    char watched[WORLD_NAMES][256]; /* names whose dials and removals are counted */
+    uint64_t now_ms;                /* The time of the last world_run. */
+    char connected[256];            /* The name of the only linked node, or "" if there is none. */
+    char watched[WORLD_NAMES][256]; /* The names whose dials (`seen`) and removals (`gone`) are counted. */
     unsigned seen[WORLD_NAMES], gone[WORLD_NAMES];
-    unsigned all_seen, all_gone, runs; /* dials and removals of any name; calls of world_run */
+    unsigned all_seen, all_gone, runs; /* The numbers of all dials, all removals, and calls of world_run. */
 };
 
 static inline uint64_t world_random(void *context)
@@ -36,7 +36,8 @@ static inline void world_copy(char out[256], const char *name)
     memcpy(out, name, len + 1);
 }
 
-/* Links to name, and to no other; NULL: to nobody. The link is that of a BEAM node, which is not remembered. */
+/* Makes `name` the only linked node, or ends the link if `name` is NULL. The link counts as one to a BEAM node, so the
+ * roster does not remember the name when it ends. */
 static inline void world_connect(struct world *w, const char *name)
 {
     if (w->connected[0] != '\0')
@@ -46,7 +47,7 @@ static inline void world_connect(struct world *w, const char *name)
         roster_link_up(&w->roster, name, w->now_ms);
 }
 
-/* Counts the dials and removals of this name from here on at this place. */
+/* From now on, counts the dials and removals of `name` in seen[place] and gone[place]. */
 static inline void world_watch(struct world *w, size_t place, const char *name)
 {
     world_copy(w->watched[place], name);
@@ -69,7 +70,7 @@ static inline const struct roster_peer *world_find(const struct world *w, const 
     return NULL;
 }
 
-/* Runs the roster, and fails its dials. Afterwards it has nothing to do before roster.next_ms. */
+/* Runs the roster, and makes its dials fail. Afterwards the roster has nothing to do until roster.next_ms. */
 static inline void world_run(struct world *w, uint64_t now_ms)
 {
     struct roster *r = &w->roster;
@@ -90,7 +91,7 @@ static inline void world_run(struct world *w, uint64_t now_ms)
     }
 }
 
-/* Forgets what was counted. */
+/* Resets all counters. */
 static inline void world_forget(struct world *w)
 {
     memset(w->seen, 0, sizeof w->seen);
@@ -98,7 +99,7 @@ static inline void world_forget(struct world *w)
     w->all_seen = w->all_gone = w->runs = 0;
 }
 
-/* Gives the world its roster, unless it has one. node must outlive it. Free it with roster_fini. */
+/* Returns the world's roster, and creates it on the first call. `node` must outlive it. Free it with roster_fini. */
 static inline struct roster *world_open(struct world *w, const char *node)
 {
     if (w->roster.source_count == 0)

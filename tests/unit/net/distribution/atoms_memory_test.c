@@ -17,7 +17,7 @@ struct run {
     unsigned come;
 };
 
-static mesh_buf small, large; /* what is sent, in turn */
+static mesh_buf small, large; /* The two messages that are sent alternately. */
 static const uint8_t control[] = {104, 1, 97, 22};
 static uint8_t scratch[OUTBOX_SCRATCH_BYTES];
 
@@ -53,7 +53,8 @@ static void write_all(struct run *r)
     }
 }
 
-/* What does not come has not been put, or its reader has been refused memory. */
+/* Sends all messages, and checks that each one that the outbox accepted arrives, unless the reader ran out of
+ * memory. */
 static void send_all(void)
 {
     struct run r = {.why = REFUSAL_NONE};

@@ -11,8 +11,8 @@
 
 enum { PACKETS_MAX = 64, BEAM_PACKETS = 31, CHANGED_BYTES = 200 };
 
-/* The packets of a BEAM that uses its cache, on one connection, in order: each with its u32. A binary of 150,000 times
- * the byte 1, in three fragments, stands there with its first bytes. */
+/* The packets that a BEAM with an atom cache sent on one connection, in order, each with its 4-byte length. One
+ * message, in three fragments, is a binary of 150,000 bytes of the value 1, of which the file has only the first. */
 struct packets {
     mesh_buf list[PACKETS_MAX];
     size_t count;
@@ -57,7 +57,7 @@ static void setup(struct frame_reader *reader, const struct frame_limits *limits
     assert_true(frame_reader_enable_atoms(reader));
 }
 
-/* One packet, at the end of an allocation, `portion` bytes at a time. */
+/* Feeds one packet to the reader, `portion` bytes at a time, from a copy that ends where its allocation ends. */
 static enum frame_event read_packet(struct frame_reader *reader, const void *data, size_t len, size_t portion,
                                     struct frame *out, enum refusal *why)
 {
@@ -84,21 +84,21 @@ static void has_text(mesh_term term, const char *wanted)
 static void check_message(size_t number, const struct control *c)
 {
     switch (number) {
-    case 2: /* the first with references, all of them new */
+    case 2: /* This is the first packet with cache references, all of which are new. */
         assert_int_equal(c->kind, CONTROL_SEND_NAME);
         has_text(c->to, ":rex");
         assert_int_equal(mesh_match(c->message, "{_, :features_request}"), MESH_OK);
         break;
-    case 4: /* old and new ones */
+    case 4: /* This packet has both known and new cache references. */
         assert_int_equal(mesh_match(c->message, "{:init_connect_ack, :\"va@127.0.0.1\", -576460752303423000, "
                                                 "-576460752303423486}"),
                          MESH_OK);
         break;
-    case BEAM_PACKETS - 5: /* in fragments */
+    case BEAM_PACKETS - 5: /* This message arrives in fragments. */
         assert_int_equal(mesh_match(c->message, "{:\"$gen_cast\", _}"), MESH_OK);
         assert_true(c->message.len > 150000);
         break;
-    case BEAM_PACKETS - 3: /* an answer of erpc */
+    case BEAM_PACKETS - 3: /* This is the reply to an erpc. */
         assert_int_equal(c->kind, CONTROL_DOWN);
         assert_int_equal(mesh_match(c->message, "{_, :return, :\"va@127.0.0.1\"}"), MESH_OK);
         break;
@@ -111,7 +111,7 @@ TEST(beam_packets_parse_at_any_split)
 {
     struct packets p;
     beam_packets(&p);
-    buffers_open_cache(); /* from the second turn on, large messages are read into spare blocks */
+    buffers_open_cache(); /* From the second round on, large messages are read into cached blocks. */
     for (size_t portion = 1; portion < 400; portion = 2 * portion + 1) {
         struct frame_reader reader;
         setup(&reader, NULL);
@@ -121,7 +121,8 @@ TEST(beam_packets_parse_at_any_split)
             struct control control;
             enum refusal why = REFUSAL_NONE;
             enum frame_event event = FRAME_MORE;
-            uint8_t *copy = exact_copy(p.list[i].data, p.list[i].len); /* a body without references is a view */
+            /* The copy must outlive the frame, since a body without cache references points into the input. */
+            uint8_t *copy = exact_copy(p.list[i].data, p.list[i].len);
             for (size_t at = 0; event == FRAME_MORE && at < p.list[i].len; at += portion) {
                 mesh_bytes in = {copy + at, p.list[i].len - at < portion ? p.list[i].len - at : portion};
                 event = frame_read(&reader, &in, &frame, &why);
@@ -140,7 +141,7 @@ TEST(beam_packets_parse_at_any_split)
     free_packets(&p);
 }
 
-/* The packets before the one of that number. */
+/* Feeds the reader all packets that precede packet `number`. */
 static void read_before(struct frame_reader *reader, struct packets *p, size_t number)
 {
     struct frame frame;
@@ -157,7 +158,7 @@ static size_t changed_bytes(const mesh_buf *packet)
     return packet->len < CHANGED_BYTES ? packet->len : CHANGED_BYTES;
 }
 
-/* The bytes of the packet i are len at data, at the end of an allocation; the ones before it are right. */
+/* Feeds a new reader the intact packets before packet i, and then the `len` bytes at `data` in place of that packet. */
 static void try_changed(struct packets *p, size_t i, const uint8_t *data, size_t len)
 {
     struct frame_reader reader;
@@ -169,7 +170,7 @@ static void try_changed(struct packets *p, size_t i, const uint8_t *data, size_t
     switch (frame_read(&reader, &in, &frame, &why)) {
     case FRAME_MESSAGE: {
         struct control control;
-        /* Whether it makes sense is for the next to say; what it looks at has to be there. */
+        /* The control message may be valid or not, but its parser must not read outside the body. */
         (void)control_read(frame.body, mesh_str(BEAM), NULL, &control);
         assert_int_equal(why, REFUSAL_NONE);
         break;
@@ -190,7 +191,7 @@ TEST(every_change_is_refused_or_read)
     for (size_t i = 2; i < p.count; i++) {
         const mesh_buf *packet = &p.list[i];
         uint8_t *copy = exact_copy(packet->data, packet->len);
-        /* The long form tries every value in three of the packets. Otherwise each bit is flipped. */
+        /* With LONG_TESTS, every byte value is tried in three of the packets. Otherwise each bit is flipped. */
         const bool all = rounds_of(false, true) && (i == 2 || i == 4 || i == 19);
         for (size_t at = 4; at < changed_bytes(packet); at++) {
             const uint8_t right = packet->data[at];
@@ -221,7 +222,8 @@ TEST(every_truncation_is_refused)
             store_be32(cut, (uint32_t)(len - 4));
             mesh_bytes in = {cut, len};
             const enum frame_event event = frame_read(&reader, &in, &frame, &why);
-            if (event == FRAME_MESSAGE) /* cut between terms: the tuple is there, and what it announces is not */
+            /* The cut is between terms: the control tuple is whole, but its payload is missing. */
+            if (event == FRAME_MESSAGE)
                 why = control_read(frame.body, mesh_str(BEAM), NULL, &control);
             const bool fragment = i >= BEAM_PACKETS - 5 && i < BEAM_PACKETS - 2;
             assert_true(why != REFUSAL_NONE || (fragment && event == FRAME_MORE));
@@ -233,9 +235,9 @@ TEST(every_truncation_is_refused)
 
 /* ---- by hand ----------------------------------------------------------------------------------------------------- */
 
-/* A packet that follows one in which the place 2 << 8 | 7 is given to the atom ab. */
+/* A test packet. It is read after one that stores the atom `ab` in the cache slot 2 << 8 | 7. */
 struct example {
-    const char *bytes; /* without its u32 */
+    const char *bytes; /* The packet without its 4-byte length. */
     size_t len;
     enum refusal why;
     const char *body;
@@ -251,7 +253,7 @@ struct example {
     }
 #define AB "\x77\2ab"
 #define REF "\x52\0"
-#define OLD "\x44\1\2\7" /* the header with that atom alone */
+#define OLD "\x44\1\2\7" /* A distribution header that refers only to the cached atom `ab`. */
 #define FUN_HEAD                                                                                                       \
     "\1"                                                                                                               \
     "0123456789abcdef"                                                                                                 \
@@ -262,24 +264,24 @@ struct example {
 static const struct example examples[] = {
     RIGHT(OLD REF, AB),
     RIGHT(OLD "\x6C\0\0\0\1" REF "\x6A", "\x6C\0\0\0\1" AB "\x6A"),
-    RIGHT("\x44\1\x18\7\0\2cd" REF, "\x77\2cd"),                    /* a length of two bytes */
-    RIGHT("\x44\2\x88\0\1\1a\2\1b\x52\1" REF, "\x77\1b\x77\1a"),    /* two new ones */
-    RIGHT("\x44\2\x88\0\1\1a\1\1b\x52\1" REF, "\x77\1b\x77\1a"),    /* for the same place */
-    RIGHT("\x44\1\x08\1\0" REF, "\x77\0"),                          /* without a name */
-    RIGHT("\x44\0\x6A", "\x6A"),                                    /* no references */
-    RIGHT(OLD "\x77\1z\x6A", "\x77\1z\x6A"),                        /* none that is used */
-    RIGHT(OLD "\x58" REF "0123456789ab", "\x58" AB "0123456789ab"), /* a pid, a port, a reference */
+    RIGHT("\x44\1\x18\7\0\2cd" REF, "\x77\2cd"),                    /* an atom with a two-byte length */
+    RIGHT("\x44\2\x88\0\1\1a\2\1b\x52\1" REF, "\x77\1b\x77\1a"),    /* two new atoms */
+    RIGHT("\x44\2\x88\0\1\1a\1\1b\x52\1" REF, "\x77\1b\x77\1a"),    /* two new atoms for one slot */
+    RIGHT("\x44\1\x08\1\0" REF, "\x77\0"),                          /* the empty atom */
+    RIGHT("\x44\0\x6A", "\x6A"),                                    /* no cache references */
+    RIGHT(OLD "\x77\1z\x6A", "\x77\1z\x6A"),                        /* an unused cache reference */
+    RIGHT(OLD "\x58" REF "0123456789ab", "\x58" AB "0123456789ab"), /* the node of a pid, port or reference */
     RIGHT(OLD "\x58\x77\1z"
               "0123456789\x52\0" REF,
           "\x58\x77\1z"
           "0123456789\x52\0" AB),
     RIGHT(OLD "\x78" REF "0123456789ab", "\x78" AB "0123456789ab"),
     RIGHT(OLD "\x5A\0\1" REF "01234567", "\x5A\0\1" AB "01234567"),
-    RIGHT(OLD "\x6D\0\0\0\2\x52\0" REF, "\x6D\0\0\0\2\x52\0" AB), /* 82 within a binary */
+    RIGHT(OLD "\x6D\0\0\0\2\x52\0" REF, "\x6D\0\0\0\2\x52\0" AB), /* the reference tag, 82, as data in a binary */
     RIGHT(OLD "\x71" REF REF "\x61\1", "\x71" AB AB "\x61\1"),    /* an exported fun */
     RIGHT(OLD "\x70\0\0\0\x21" FUN_HEAD REF "\x61\1" REF, "\x70\0\0\0\x23" FUN_HEAD AB "\x61\1" AB),
     RIGHT(OLD "\x70\0\0\0\x41" FUN_HEAD REF "\x70\0\0\0\x21" FUN_HEAD REF REF REF,
-          "\x70\0\0\0\x47" FUN_HEAD AB "\x70\0\0\0\x25" FUN_HEAD AB AB AB), /* one in another */
+          "\x70\0\0\0\x47" FUN_HEAD AB "\x70\0\0\0\x25" FUN_HEAD AB AB AB), /* one fun inside another */
     RIGHT("\x45" SEQ("\1") SEQ("\1") "\1\2\7" REF, AB),
     WRONG(MALFORMED, "\x44\1"),
     WRONG(MALFORMED, "\x44\1\2"),
@@ -294,13 +296,13 @@ static const struct example examples[] = {
     WRONG(ATOM_UNKNOWN, OLD "\x52\1"),
     WRONG(ATOM_TEXT, "\x44\1\x0A\7\2\xC3(" REF),
     WRONG(TERM, OLD "\x52"),
-    WRONG(TERM, OLD REF "\x79"),         /* no tag */
-    WRONG(TERM, OLD REF "\x6D\0\0\0\1"), /* cut off */
+    WRONG(TERM, OLD REF "\x79"),         /* an unknown tag */
+    WRONG(TERM, OLD REF "\x6D\0\0\0\1"), /* a truncated binary */
     WRONG(TERM, OLD "\x58\x6A"
-                    "0123456789ab"), /* a pid of no node */
+                    "0123456789ab"), /* a pid whose node is not an atom */
     WRONG(TERM, OLD "\x58" REF "0123456789a"),
     WRONG(TERM, OLD "\x58\x52"),
-    WRONG(TERM, OLD "\x70\0\0\0\x22" FUN_HEAD REF "\x61\1" REF), /* sizes that do not fit */
+    WRONG(TERM, OLD "\x70\0\0\0\x22" FUN_HEAD REF "\x61\1" REF), /* funs with wrong sizes */
     WRONG(TERM, OLD "\x70\0\0\0\x20" FUN_HEAD REF "\x61\1" REF),
     WRONG(TERM, OLD "\x70\0\0\0\x1C" FUN_HEAD REF "\x61\1" REF),
     WRONG(TERM, OLD "\x70\0\0\0\x40" FUN_HEAD REF "\x70\0\0\0\x21" FUN_HEAD REF REF REF),
@@ -336,7 +338,7 @@ TEST(handwritten_packets_parse_or_are_refused)
     }
 }
 
-/* Fragments of one message, and between them a packet that gives its atom's place to another one. */
+/* Between the two fragments of one message, another packet stores a different atom in the cache slot that it uses. */
 TEST(fragments_use_the_atoms_of_their_first_header)
 {
     static const char packets[] = "\0\0\0\x1A\x83\x45" SEQ("\1")
@@ -353,13 +355,13 @@ TEST(fragments_use_the_atoms_of_their_first_header)
     assert_int_equal(frame.body.len, 8);
     assert_memory_equal(frame.body.data, AB AB, 8);
     assert_int_equal(reader.unfinished_bytes, 0);
-    block_hold(frame.block); /* lasts when the reader does not */
+    block_hold(frame.block); /* The held block outlives the reader. */
     frame_reader_fini(&reader);
     assert_memory_equal(frame.body.data, AB AB, 8);
     block_release(frame.block);
 }
 
-/* A message of n references to an atom with a text of len bytes. */
+/* Reads a message that consists of `n` cache references to one atom, whose text has `len` bytes. */
 static enum refusal read_repeated(const struct frame_limits *limits, size_t len, size_t n, size_t *body_len)
 {
     struct frame_reader reader;
@@ -392,7 +394,7 @@ TEST(size_limit_applies_after_expansion)
     assert_int_equal(read_repeated(&limits, 1020, 10, &len), REFUSAL_NONE);
     assert_int_equal(len, 10230);
     assert_int_equal(read_repeated(&limits, 1020, 11, &len), REFUSAL_TOO_BIG);
-    assert_int_equal(read_repeated(NULL, 1024, 1, &len), REFUSAL_ATOM_TEXT); /* 256 characters */
+    assert_int_equal(read_repeated(NULL, 1024, 1, &len), REFUSAL_ATOM_TEXT); /* The atom has 256 characters. */
     assert_int_equal(read_repeated(NULL, 1020, 16400, &len), REFUSAL_NONE);
     assert_int_equal(len, 16400 * 1023);
     assert_int_equal(read_repeated(NULL, 1020, 16401, &len), REFUSAL_TOO_BIG);

@@ -63,7 +63,7 @@ static void on_deadline(uv_timer_t *timer)
     connect_cancel(d->connector);
 }
 
-/* If not NULL, it is called every 10 ms for each handle of a dial's loop. */
+/* If it is set, this function is called every 10 ms for each handle of a dial's loop. */
 static uv_walk_cb inspect;
 
 static void on_tick(uv_timer_t *timer)
@@ -72,7 +72,8 @@ static void on_tick(uv_timer_t *timer)
         uv_walk(timer->loop, inspect, NULL);
 }
 
-/* expected is an address or the name of an error, or empty for a dial that is still waiting at its deadline. */
+/* Dials the host, and checks the result. `expected` is the address reached or the name of an error, or "" if the dial
+ * is still waiting at its deadline. */
 static void assert_dial_reaches(const char *expected, uint64_t deadline_ms)
 {
     static const struct connect_fns fns = {.connected = on_connected, .closed = on_closed};
@@ -118,11 +119,11 @@ TEST(a_silent_address_is_awaited_after_the_others_refuse)
 
 static struct {
     int listener;
-    int first_fd;       /* the dial's first socket; -1: not seen yet */
-    bool first_is_lost; /* otherwise the later ones are */
+    int first_fd;       /* The dial's first socket, or -1 if it has not been seen yet. */
+    bool first_is_lost; /* Whether the first socket loses its packets, or else the later ones. */
 } outage;
 
-/* Makes the lost sockets deaf, and ends the listener's silence once there is a second socket. */
+/* Drops all packets of the sockets that are to be lost, and lets the listener answer once there is a second socket. */
 static void stage_outage(uv_handle_t *handle, void *context)
 {
     int fd;

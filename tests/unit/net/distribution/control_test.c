@@ -103,9 +103,9 @@ TEST(any_change_is_refused_or_harmless)
 
 /* ---- by hand ----------------------------------------------------------------------------------------------------- */
 
-/* Appends what each letter stands for:
- *   P a pid of the peer   p a pid of ours   a an atom   e the atom without a name   r a reference   0 7 integers
- *   b a big integer   t a tuple   l a list   m {m, f, 256}   M {m, f, -1}   N {m, f}   x a byte that is no term */
+/* Appends one term for each letter. P is a pid of the peer, p a local pid, a an atom, e the empty atom, r a reference,
+ * 0 and 7 integers, b a big integer, t a tuple, l a list, m {m, f, 256}, M {m, f, -1}, N {m, f}, and x an invalid
+ * byte. */
 static void put_letters(mesh_buf *b, const char *letters)
 {
     const mesh_pid peer = {5, 9, PEER}, self = {6, 8, SELF};
@@ -151,7 +151,7 @@ static void put_letters(mesh_buf *b, const char *letters)
     assert_int_equal(error, MESH_OK);
 }
 
-/* A body: the operation, the letters of its elements, and behind | those of the message. */
+/* Builds a message body for the operation `op`. `letters` gives its control elements and, after a |, its payload. */
 static void make(mesh_buf *b, uint32_t op, const char *letters)
 {
     char elements[16] = "";
@@ -185,7 +185,7 @@ static const struct good {
     enum control_kind kind;
 } good[] = {
     {1, "Pp", CONTROL_LINK},           {2, "ep|t", CONTROL_SEND},
-    {2, "rp|t", CONTROL_SEND}, /* whatever the old cookie is */
+    {2, "rp|t", CONTROL_SEND}, /* The obsolete cookie element may be any term. */
     {3, "Ppt", CONTROL_EXIT},          {4, "Pp", CONTROL_UNLINK_OLD},
     {6, "Pea|t", CONTROL_SEND_NAME},   {7, "Pp", CONTROL_GROUP_LEADER},
     {8, "Ppt", CONTROL_EXIT2},         {12, "ept|t", CONTROL_SEND},
@@ -194,12 +194,12 @@ static const struct good {
     {19, "Par", CONTROL_MONITOR},      {20, "Ppr", CONTROL_DEMONITOR},
     {20, "Par", CONTROL_DEMONITOR},    {21, "Pprt", CONTROL_DOWN},
     {21, "aprt", CONTROL_DOWN},        {22, "Pp|t", CONTROL_SEND},
-    {22, "pp|t", CONTROL_SEND}, /* a sender is only told */
+    {22, "pp|t", CONTROL_SEND}, /* The sender's pid is only information, and is not checked. */
     {23, "Pp7|t", CONTROL_SEND},       {24, "Pp|t", CONTROL_EXIT},
     {25, "Pp7|t", CONTROL_EXIT},       {26, "Pp|t", CONTROL_EXIT2},
     {27, "Pp7|t", CONTROL_EXIT2},      {28, "Ppr|t", CONTROL_DOWN},
     {28, "apr|t", CONTROL_DOWN},       {29, "rPPml|l", CONTROL_SPAWN},
-    {29, "rPPm7|t", CONTROL_SPAWN}, /* bad options are the spawner's concern */
+    {29, "rPPm7|t", CONTROL_SPAWN}, /* Invalid options are left to the spawn service. */
     {30, "rPPml7|l", CONTROL_SPAWN},   {31, "rp0P", CONTROL_SPAWN_REPLY},
     {31, "rp0a", CONTROL_SPAWN_REPLY}, {32, "rp0P7", CONTROL_SPAWN_REPLY},
     {33, "Pr|t", CONTROL_SEND_ALIAS},  {34, "Pr7|t", CONTROL_SEND_ALIAS},
@@ -216,7 +216,7 @@ TEST(every_operation_is_read)
     }
 }
 
-/* One element less, one more, and each in turn of another type. */
+/* Tries each operation with one element too few, with one too many, and with each element of a wrong type. */
 TEST(wrong_shapes_are_refused)
 {
     for (size_t i = 0; i < sizeof good / sizeof *good; i++) {
@@ -346,7 +346,7 @@ TEST(terms_are_bounded)
     mesh_buf_fini(&b);
 }
 
-/* Without SEND_SENDER and EXIT_PAYLOAD the older operations, which read as the same. */
+/* A peer without the flags SEND_SENDER and EXIT_PAYLOAD gets the older operations, which decode to the same kinds. */
 TEST(older_peers_get_older_forms)
 {
     static const struct {
@@ -383,7 +383,7 @@ TEST(older_peers_get_older_forms)
     mesh_buf_fini(&out);
 }
 
-/* OTP 28 has another operation for it, and a later one will have no other. */
+/* OTP 28 has a new operation for sends to an alias, and a later release will support only that one. */
 TEST(alias_send_uses_the_form_that_the_peer_supports)
 {
     static const uint8_t older[] = {104, 3, 97, 33}, newer[] = {104, 4, 97, 37, 97, 4};

@@ -22,7 +22,7 @@
 static const int64_t hour_s = EXPIRY_HOUR_S, day_s = EXPIRY_DAY_S;
 
 static struct logger logger;
-static char logged[4096]; /* since the last assertion */
+static char logged[4096]; /* The lines that were logged since the last assertion. */
 static struct credentials *credentials;
 static int64_t now_s;
 
@@ -120,7 +120,7 @@ static int64_t expires_s(enum expiry_part part)
 static const struct faulty {
     struct files files;
     const char *why;
-    bool starts; /* some peers may accept them */
+    bool starts; /* Whether the node starts anyway, since some peers may accept the files. */
 } faulty[] = {
     {{"edwards.pem", NULL, NULL}, "node.key: the key does not match the certificate", false},
     {{NULL, "weak.key", NULL}, "node.key: the key does not match the certificate", false},
@@ -156,7 +156,7 @@ TEST(faulty_files_do_not_replace_good_ones)
     assert_reloaded(good);
 }
 
-/* mesh_check_tls_files gives the verdict and the log of a start. */
+/* Also checks that mesh_check_tls_files gives the same result and the same log lines as a start. */
 TEST(a_start_fails_or_warns)
 {
     char cert[CERTIFICATES_PATH], key[CERTIFICATES_PATH], ca[CERTIFICATES_PATH];
@@ -243,10 +243,10 @@ TEST(the_ca_rotates_through_a_bundle)
     const int64_t old_s = expires_s(EXPIRY_CA);
     assert_reloaded((struct files){.ca = "both_cas.pem"});
     assert_int_equal(expires_s(EXPIRY_CA), old_s);
-    assert_refused((struct files){.ca = "other_ca.pem"}, UNTRUSTED); /* too early */
+    assert_refused((struct files){.ca = "other_ca.pem"}, UNTRUSTED); /* It is too early to drop the old CA. */
     assert_reloaded((struct files){"foreign.pem", "foreign.key", "both_cas.pem"});
     assert_true(expires_s(EXPIRY_CA) > old_s);
-    assert_reloaded((struct files){.ca = "other_and_late.pem"}); /* an expired CA that signs nothing is harmless */
+    assert_reloaded((struct files){.ca = "other_and_late.pem"}); /* An expired CA that signs nothing is harmless. */
     assert_reloaded((struct files){.ca = "other_ca.pem"});
 }
 
@@ -313,7 +313,7 @@ static void assert_announced(enum expiry_part part, const char *fields)
     assert_silent();
     refresh_at(at_s + hour_s);
     assert_logged(EXPIRED, fields);
-    refresh_at(at_s + 1); /* the clock was set back */
+    refresh_at(at_s + 1); /* The clock has been set back. */
     assert_logged(EXPIRED, fields);
 }
 

@@ -4,7 +4,7 @@
 #include "net/distribution/epmd/epmd.h"
 #include "support/check.h"
 
-/* From the epmd of OTP 25 with two nodes, on port 4370. */
+/* A reply that was recorded from the epmd of OTP 25, on port 4370, with two registered nodes. */
 static const char recorded[] = "\0\0\x11\x12"
                                "name beta at port 36051\n"
                                "name alpha at port 41839\n";
@@ -15,7 +15,7 @@ static mesh_bytes bytes_of(const char *text, size_t len)
     return (mesh_bytes){text, len};
 }
 
-/* The names of an answer, each followed by a space; NULL when the answer is refused. *bad: the skipped lines. */
+/* Returns the names in a reply, each followed by a space, or NULL if it is refused. `*bad` counts the skipped lines. */
 static const char *names_in(mesh_bytes reply, char *out, size_t size, uint32_t *bad)
 {
     mesh_bytes text, name;
@@ -72,7 +72,8 @@ TEST(every_truncation_is_refused_or_ends_with_a_line)
     char out[128];
     uint32_t bad;
     for (size_t len = 0; len < RECORDED_BYTES; len++) {
-        char *exact = malloc(len > 0 ? len : 1); /* so that the sanitizers see a read beyond the end */
+        /* The copy has the exact size, so that the sanitizers detect a read beyond its end. */
+        char *exact = malloc(len > 0 ? len : 1);
         assert_non_null(exact);
         memcpy(exact, recorded, len);
         const char *names = names_in(bytes_of(exact, len), out, sizeof out, &bad);

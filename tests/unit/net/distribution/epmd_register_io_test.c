@@ -15,16 +15,16 @@ struct node {
     const char *alive;
     uint16_t port;
     struct epmd_registration *registration;
-    uint32_t creation; /* of its last registration */
+    uint32_t creation; /* The creation from the node's last registration. */
     int registered, lost, failed, closed;
 };
 
 static uv_loop_t loop;
-static uv_timer_t tick; /* bounds each iteration of the loop */
+static uv_timer_t tick; /* This timer limits how long an iteration of the loop blocks. */
 static struct logger logger;
-static uint16_t at_port; /* of epmd */
-static int servers;      /* embedded servers started so far */
-static bool kill_next;   /* sends a kill request to the next server, as its first client */
+static uint16_t at_port; /* The port of epmd. */
+static int servers;      /* The number of embedded epmd servers that have been started. */
+static bool kill_next;   /* If set, the next server gets a kill request from its first client. */
 
 static void on_tick(uv_timer_t *timer)
 {
@@ -73,7 +73,7 @@ static int tear_down(void **state)
     (void)state;
     uv_close((uv_handle_t *)&tick, NULL);
     uv_run(&loop, UV_RUN_NOWAIT);
-    assert_int_equal(uv_loop_close(&loop), 0); /* no handle is left */
+    assert_int_equal(uv_loop_close(&loop), 0); /* The close succeeds only if no handle is left. */
     return 0;
 }
 
@@ -143,7 +143,7 @@ static void stop(struct node *n)
 
 struct question {
     const char *alive;
-    uint16_t port; /* 0: no such node, or no epmd */
+    uint16_t port; /* The node's port, or 0 if there is no such node or no epmd. */
     int closed;
 };
 
@@ -203,7 +203,7 @@ TEST(another_node_takes_over_when_the_server_stops)
     assert_int_equal(look_up("a"), 0);
     assert_int_equal(look_up("b"), 5002);
     assert_int_equal(look_up("c"), 5003);
-    start(&a, "a", 5004); /* a new incarnation needs a new creation */
+    start(&a, "a", 5004); /* The restarted node must get a new creation. */
     await(&a.registered, 1);
     assert_int_not_equal(a.creation, before);
     assert_int_equal(look_up("a"), 5004);
@@ -237,7 +237,7 @@ TEST(epmd_is_available_while_any_node_runs)
     static const char *const names[NODES] = {"a", "b", "c", "d", "e"};
     struct node nodes[NODES];
     for (int i = 0; i < NODES; i++)
-        start(&nodes[i], names[i], (uint16_t)(5001 + i)); /* they race to serve epmd */
+        start(&nodes[i], names[i], (uint16_t)(5001 + i)); /* The nodes race to become the epmd server. */
     for (int i = 0; i < NODES; i++)
         await(&nodes[i].registered, 1);
     for (int gone = 0; gone < NODES; gone++) {
@@ -263,7 +263,7 @@ TEST(a_killed_epmd_restarts)
     assert_memory_equal(reply, "OK", 2);
     close(killer);
     assert_int_equal(look_up("a"), 5001);
-    assert_int_equal(a.failed + a.lost, 0); /* it had not been registered yet */
+    assert_int_equal(a.failed + a.lost, 0); /* The node was not yet registered, so it has lost nothing. */
     stop(&a);
 }
 

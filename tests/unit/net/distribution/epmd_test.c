@@ -133,7 +133,7 @@ TEST(malformed_lines_are_skipped)
     assert_false(epmd_next_name(&text, &name, &port));
 }
 
-/* Reads bytes as each of the replies; says whether one of them was complete. */
+/* Parses the bytes as each kind of epmd reply. Returns whether they are a complete reply of any kind. */
 static bool read_as_any(mesh_bytes bytes)
 {
     enum refusal why = REFUSAL_NONE;
@@ -193,7 +193,7 @@ static void teardown(struct client *c)
     mesh_buf_fini(&c->out);
 }
 
-/* One request on a connection of its own, which stays open. */
+/* Sends one request to the server on a new connection, which stays open. */
 static enum epmd_action ask(struct client *c, struct epmd_conn *conn, bool local, mesh_bytes request)
 {
     assert_true(epmd_conn_open(&c->server, conn, local, 0));
@@ -404,7 +404,8 @@ TEST(tables_are_bounded)
     teardown(&c);
 }
 
-/* Every request that was recorded, cut at each place and with each byte changed: an answer, a refusal, or silence. */
+/* Truncates each recorded request at every byte, and changes every byte. The server must answer, refuse or keep
+ * waiting. */
 TEST(truncated_or_corrupted_requests_are_harmless)
 {
     struct recording all = recorded_all();

@@ -4,13 +4,14 @@
 
 #include "unit/net/distribution/recorded.h"
 
-/* The last message that was read, as a copy. */
+/* A frame reader, with a copy of the last message that it has read and counts of its events. */
 struct reading {
     struct frame_reader reader;
     mesh_buf body;
     unsigned messages;
     unsigned ticks;
-    unsigned skipped; /* messages; the size of the last one, and why */
+    /* The number of skipped messages. The next two fields hold the size of the last one and the reason. */
+    unsigned skipped;
     size_t size;
     enum refusal over;
     enum refusal why;
@@ -30,7 +31,7 @@ static void teardown(struct reading *r)
     mesh_buf_fini(&r->body);
 }
 
-/* Feeds bytes to the end, or to a refusal. */
+/* Feeds the reader all bytes of `in`, unless it refuses them earlier. */
 static void feed(struct reading *r, mesh_bytes in)
 {
     for (;;) {
@@ -109,7 +110,7 @@ TEST(a_complete_packet_is_not_copied)
     assert_int_equal(frame_read(&reader, &in, &f, &why), FRAME_MESSAGE);
     assert_ptr_equal(f.body.data, packet + 7);
     assert_null(f.block);
-    /* What came in parts is in a block, which lasts as long as somebody holds it. */
+    /* A packet that arrives in parts is assembled in a block, which stays valid as long as it is held. */
     in = (mesh_bytes){packet, 8};
     assert_int_equal(frame_read(&reader, &in, &f, &why), FRAME_MORE);
     in = (mesh_bytes){packet + 8, 1};
@@ -139,7 +140,8 @@ TEST(recorded_packets_round_trip_exactly)
         assert_int_equal(mesh_buf_append(&written, e->bytes.data, e->bytes.len), MESH_OK);
         if (r.messages == before)
             continue;
-        /* The packets since the last message are what the writer makes of this one, wherever its body is divided. */
+        /* The writer must reproduce the recorded packets of this message, wherever its body is split into control and
+         * payload. */
         bool cut = written.data[5] == 69;
         uint64_t sequence = cut ? load_be64(written.data + 6) : 0;
         for (size_t control = 0; control <= r.body.len; control += cut ? r.body.len / 7 : 1) {
@@ -174,7 +176,7 @@ TEST(recorded_packets_round_trip_exactly)
     recorded_free(&all);
 }
 
-/* Feeds cut or changed packets: messages come out, or a refusal does; nothing else. */
+/* Feeds the reader truncated or changed packets. Each must give messages or a refusal, and never a crash. */
 TEST(any_change_is_refused_or_harmless)
 {
     struct recording all = recorded_all();
@@ -214,7 +216,7 @@ TEST(any_change_is_refused_or_harmless)
 
 /* ---- fragments --------------------------------------------------------------------------------------------------- */
 
-/* Three senders with a message in three fragments each: "a0a1a2" of sequence 1, and so on. */
+/* Three senders each have one message in three fragments. That of sequence 1 is "a0a1a2", and so on. */
 enum { SENDERS = 3, PIECES = 3 };
 
 static void feed_fragment(struct reading *r, unsigned sender, unsigned piece)
@@ -233,7 +235,7 @@ static void feed_fragment(struct reading *r, unsigned sender, unsigned piece)
     feed(r, (mesh_bytes){packet, 4 + header + 2});
 }
 
-/* All orders of the fragments in which each sender keeps its own. Something else stands between any two. */
+/* Tries every interleaving of the fragments that keeps each sender's order. Another packet follows each fragment. */
 static unsigned try_orders(unsigned senders, unsigned order[], unsigned len, unsigned given[])
 {
     unsigned orders = 0;
@@ -309,7 +311,7 @@ TEST(invalid_packets_are_refused_permanently)
         WRONG(TOO_BIG, "\xFF\xFF\xFF\xFF"),
         WRONG(HEADER, "\0\0\0\1\x83"),
         WRONG(HEADER, "\0\0\0\3\x82\x44\0"),
-        WRONG(HEADER, "\0\0\0\4\x70\x83\x68\1"), /* pass-through */
+        WRONG(HEADER, "\0\0\0\4\x70\x83\x68\1"), /* the old pass-through format */
         WRONG(HEADER, "\0\0\0\3\x83\x47\0"),
         WRONG(HEADER, "\0\0\0\3\x83\x50\0"),
         WRONG(MALFORMED, "\0\0\0\2\x83\x44"),
@@ -383,7 +385,8 @@ TEST(limits_hold)
     FEED(&r, "\0\0\0\xE\x83\x44\0"
              "0123456789a");
     assert_skipped(&r, REFUSAL_TOO_BIG, 11, "0123456789a");
-    FEED(&r, FIRST("\x14", "\1", "\2", "x")); /* 10 bytes are one piece: no message may have two */
+    /* A message of at most 10 bytes never needs two fragments, so this one is too large. */
+    FEED(&r, FIRST("\x14", "\1", "\2", "x"));
     assert_int_equal(r.skipped, 1);
     FEED(&r, "\0\0\0\4\x83\x44\0z");
     assert_int_equal(r.messages, 2);
@@ -407,11 +410,11 @@ TEST(limits_hold)
     FEED(&r, NEXT("\x13", "\3", "\1", "y"));
     FEED(&r, NEXT("\x13", "\1", "\1", "x"));
     assert_true(r.messages == 1 && r.skipped == 1);
-    FEED(&r, NEXT("\x13", "\3", "\1", "y")); /* the skipped message has ended */
+    FEED(&r, NEXT("\x13", "\3", "\1", "y")); /* The skipped message has already ended. */
     assert_int_equal(r.why, REFUSAL_FRAGMENT);
     teardown(&r);
 
-    setup(&r, &pieces); /* all unfinished messages together */
+    setup(&r, &pieces); /* The next case tests the limit on all unfinished messages together. */
     FEED(&r, FIRST("\x1D", "\1", "\2", "0123456789"));
     FEED(&r, FIRST("\x19", "\2", "\2", "012345"));
     FEED(&r, NEXT("\x14", "\1", "\1", "ab"));
@@ -422,7 +425,8 @@ TEST(limits_hold)
     teardown(&r);
 }
 
-/* What is over a limit is skipped; what comes behind it is read. */
+/* A message beyond the limit of unfinished ones is skipped. Its reported size must not depend on how the reads are
+ * split. */
 TEST(an_untracked_message_has_one_size_at_any_split)
 {
     enum { HEAD = 4 + 19, PIECE = 2 * FRAME_PREFIX_BYTES };
@@ -441,7 +445,7 @@ TEST(an_untracked_message_has_one_size_at_any_split)
     }
 }
 
-/* A message in more bytes than its count of pieces allows for, each piece within the limit of a packet. */
+/* The message is larger than its number of fragments suggests, although each fragment is within the limit. */
 TEST(limits_count_received_not_announced_bytes)
 {
     enum { MAX = 100000 };
@@ -468,7 +472,7 @@ TEST(limits_count_received_not_announced_bytes)
     teardown(&r);
 }
 
-/* One packet, far over the limit: little of it is kept, and what follows is read. */
+/* Of a packet that is far over the limit, the reader keeps only a small part, and it still reads the next packet. */
 TEST(an_oversized_packet_is_not_buffered)
 {
     enum { LEN = 300000 };
@@ -502,7 +506,7 @@ TEST(memory_grows_with_the_received_bytes)
 {
     struct reading r;
     setup(&r, NULL);
-    FEED(&r, "\1\0\0\0\x83\x44\0"); /* 16 MiB are announced */
+    FEED(&r, "\1\0\0\0\x83\x44\0"); /* The packet's length field announces 16 MiB. */
     assert_non_null(r.reader.packet);
     assert_true(r.reader.packet->len <= 4096);
     static uint8_t bytes[100000];
@@ -520,7 +524,7 @@ TEST(an_oversized_message_is_not_written)
     assert_true(w.left == MESH_BUF_MAX_BYTES / FRAME_PIECE_BYTES);
 }
 
-/* Two long messages of the writer and a short one between their packets. */
+/* Interleaves the packets of two long messages, with a short message between them. */
 TEST(writers_can_interleave)
 {
     static uint8_t long_one[200000], long_two[150000];
@@ -556,7 +560,8 @@ TEST(writers_can_interleave)
     teardown(&r);
 }
 
-/* C nodes say two things about the link itself, which count as no bytes of it; others must not say them. */
+/* C nodes send ack and end packets about the link itself, which do not count as received bytes. Other peers must not
+ * send them. */
 TEST(ack_and_end_packets_are_reported)
 {
     static const char whole[] = "\0\0\0\5\x83\x44\0\x61\1";
@@ -578,7 +583,7 @@ TEST(ack_and_end_packets_are_reported)
     assert_int_equal(frame_read(&r.reader, &in, &f, &r.why), FRAME_ACK);
     assert_int_equal(f.received, 0x0102030405);
     assert_int_equal(f.port, 4370);
-    in = (mesh_bytes){"\0\0\0\11\1\0\0\0\0\0\0\0\7", 13}; /* without a port */
+    in = (mesh_bytes){"\0\0\0\11\1\0\0\0\0\0\0\0\7", 13}; /* This ack has no port. */
     assert_int_equal(frame_read(&r.reader, &in, &f, &r.why), FRAME_ACK);
     assert_true(f.received == 7 && f.port == 0);
     const struct {
@@ -594,7 +599,7 @@ TEST(ack_and_end_packets_are_reported)
         assert_int_equal(frame_read(&r.reader, &in, &f, &r.why), FRAME_END);
         assert_int_equal(f.cause, ends[i].cause);
     }
-    feed_literal(&r, whole, 7); /* the connection breaks here, and it comes again */
+    feed_literal(&r, whole, 7); /* The connection breaks within this packet, which is then sent again. */
     frame_reader_rewind(&r.reader);
     feed_literal(&r, whole, sizeof whole - 1);
     assert_int_equal(r.messages, 2);

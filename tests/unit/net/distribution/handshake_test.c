@@ -7,7 +7,7 @@
 
 enum { TAKEN_MAX = 16 };
 
-static uint32_t taken[TAKEN_MAX]; /* challenges that are outstanding */
+static uint32_t taken[TAKEN_MAX]; /* The challenges whose answers are outstanding. */
 static unsigned taken_count;
 
 static bool is_taken(void *context, uint32_t challenge)
@@ -28,7 +28,8 @@ static struct handshake_config config_of(const char *name, const char *cookie, u
                                      .outstanding = is_taken};
 }
 
-/* Feeds bytes to the next event that is not about more of them, and answers it as a node without other connections. */
+/* Feeds bytes to the handshake until they run out or it ends. It answers each event as a node without other
+ * connections. */
 static enum handshake_event feed(struct handshake *h, mesh_bytes in)
 {
     enum handshake_event event = HANDSHAKE_MORE;
@@ -51,7 +52,8 @@ static void assert_output(struct handshake *h, const mesh_buf *wanted)
     assert_memory_equal(out.data, wanted->data, wanted->len);
 }
 
-/* One recorded handshake: which section, who dials, our challenge, how it ended. */
+/* A recorded handshake: its section of the recording, whether this node dials, this node's challenge, and the
+ * result. */
 struct told {
     const char *section;
     bool dialling;
@@ -101,7 +103,7 @@ TEST(beam_messages_get_the_recorded_replies)
                 event = feed(&h, mesh_buf_bytes(&e->bytes));
                 continue;
             }
-            /* Messages that were sent together follow each other. */
+            /* Messages that this node sends together are consecutive entries of the recording. */
             mesh_buf sent;
             mesh_buf_init(&sent);
             assert_int_equal(mesh_buf_append(&sent, e->bytes.data, e->bytes.len), MESH_OK);
@@ -124,7 +126,7 @@ TEST(beam_messages_get_the_recorded_replies)
     recorded_free(&all);
 }
 
-/* What the peer says in a section, all of it in one piece. */
+/* Concatenates in `out` all handshake bytes that the peer sends in a section of the recording. */
 static void all_said(const struct recording *all, const char *section, mesh_buf *out)
 {
     size_t at = 0;
@@ -172,11 +174,11 @@ TEST(any_change_is_refused_or_harmless)
     recorded_free(&all);
 }
 
-/* ---- two of ours ------------------------------------------------------------------------------------------------- */
+/* ---- two Mesh nodes ---- */
 
 struct pair {
     struct handshake_config a_config, b_config;
-    struct handshake a, b; /* a dials */
+    struct handshake a, b; /* Node a dials node b. */
 };
 
 static void setup_within(bool tls, struct pair *p, const char *cookie_a, const char *cookie_b)
@@ -194,7 +196,7 @@ static void setup(struct pair *p, const char *cookie_a, const char *cookie_b)
     setup_within(false, p, cookie_a, cookie_b);
 }
 
-/* Moves what one has to say to the other; the event there. */
+/* Feeds the output of `from` to `to`, and returns the event that results at `to`. */
 static enum handshake_event say(struct handshake *from, struct handshake *to)
 {
     mesh_bytes out = handshake_output(from);
@@ -211,7 +213,8 @@ TEST(two_mesh_nodes_complete_the_handshake)
         assert_int_equal(say(&p.a, &p.b), HANDSHAKE_NAMED);
         assert_string_equal(p.b.peer, "a@h");
         mesh_bytes early = mesh_str("more");
-        assert_int_equal(handshake_feed(&p.b, &early, 1), HANDSHAKE_NAMED); /* waits for its caller */
+        /* No input is consumed before handshake_answer. */
+        assert_int_equal(handshake_feed(&p.b, &early, 1), HANDSHAKE_NAMED);
         assert_int_equal(early.len, 4);
         assert_int_equal(handshake_answer(&p.b, statuses[i]), HANDSHAKE_MORE);
         if (statuses[i] == HANDSHAKE_ALIVE) {
@@ -226,7 +229,8 @@ TEST(two_mesh_nodes_complete_the_handshake)
             assert_int_equal(out.len, 0);
         }
         assert_int_equal(say(&p.a, &p.b), HANDSHAKE_AUTHENTICATED);
-        assert_int_equal(handshake_output(&p.b).len, 0); /* nothing before the old connection is gone */
+        /* Node b sends nothing before it has closed any old connection. */
+        assert_int_equal(handshake_output(&p.b).len, 0);
         assert_int_equal(handshake_finish(&p.b), HANDSHAKE_DONE);
         assert_int_equal(say(&p.b, &p.a), HANDSHAKE_AUTHENTICATED);
         assert_int_equal(handshake_finish(&p.a), HANDSHAKE_DONE);
@@ -292,7 +296,7 @@ TEST(an_invalid_name_is_not_dialled)
     assert_int_equal(handshake_output(&p.a).len, 0);
 }
 
-/* A stranger dials b and lets b dial it, to have b's challenge answered by b itself. */
+/* An attacker dials b and is dialled by b at the same time, in order to make b answer its own challenge. */
 TEST(a_reflected_challenge_is_refused)
 {
     struct handshake_config config = config_of("b@h", "secret", 6);
@@ -316,12 +320,12 @@ TEST(a_reflected_challenge_is_refused)
     assert_int_equal(feed(&out, (mesh_bytes){said, sizeof said}), HANDSHAKE_FAILED);
     assert_int_equal(out.why, REFUSAL_REFLECTED);
     assert_int_equal(handshake_output(&out).len, 0);
-    /* Its own challenge is never answered either, whatever the caller counts. */
+    /* A handshake never answers its own challenge either, even if the caller does not list it as outstanding. */
     taken_count = 0;
     assert_int_equal(handshake_dial(&out, &config, mesh_str("x@h"), asked, 0), HANDSHAKE_MORE);
     assert_int_equal(feed(&out, (mesh_bytes){said, sizeof said}), HANDSHAKE_FAILED);
     assert_int_equal(out.why, REFUSAL_REFLECTED);
-    /* Another challenge is. */
+    /* Any other challenge is answered. */
     assert_int_equal(handshake_dial(&out, &config, mesh_str("x@h"), 444, 0), HANDSHAKE_MORE);
     handshake_output(&out);
     assert_int_equal(feed(&out, (mesh_bytes){said, sizeof said}), HANDSHAKE_MORE);
@@ -345,7 +349,7 @@ static enum refusal answer_with(const char *cookie, bool old, uint32_t challenge
     return out.why;
 }
 
-/* "secret2" and 345 have the same digest as "secret" and 2345. */
+/* A digest covers the cookie followed by the challenge, so "secret2" with 345 gives the same as "secret" with 2345. */
 TEST(a_challenge_cannot_be_reflected_through_the_other_cookie)
 {
     assert_int_equal(answer_with("secret2", false, 345, 2345), REFUSAL_REFLECTED);
@@ -365,7 +369,7 @@ struct made {
     size_t len;
 };
 
-/* 'N' as from a node that dials: flags, name, and bytes behind it. */
+/* Builds the first message of a dialling node, with its flags, its name, and `behind` further bytes. */
 static void make_name(struct made *m, char tag, uint64_t flags, mesh_bytes name, size_t behind)
 {
     size_t len = 15 + name.len + behind;
@@ -399,7 +403,7 @@ TEST(first_messages_are_validated)
     static char long_name[60000];
     make_name(&m, 'N', DIST_OFFERED, mesh_str("a@h"), 0);
     assert_int_equal(judge(&m), REFUSAL_NONE);
-    make_name(&m, 'N', DIST_OFFERED, mesh_str("a@h"), 700); /* for later versions */
+    make_name(&m, 'N', DIST_OFFERED, mesh_str("a@h"), 700); /* Later versions may append fields. */
     assert_int_equal(judge(&m), REFUSAL_NONE);
     make_name(&m, 'N', DIST_OFFERED | UINT64_C(1) << 63, mesh_str("a@h"), 0);
     assert_int_equal(judge(&m), REFUSAL_NONE);
@@ -420,7 +424,7 @@ TEST(first_messages_are_validated)
     make_name(&m, 'N', DIST_OFFERED, mesh_str("ah"), 0);
     assert_int_equal(judge(&m), REFUSAL_NAME);
     make_name(&m, 'N', DIST_OFFERED, mesh_str("a@h"), 0);
-    m.bytes[16] = 4; /* longer than what is there */
+    m.bytes[16] = 4; /* The name's length now exceeds the message. */
     assert_int_equal(judge(&m), REFUSAL_MALFORMED);
     m.len = 2;
     m.bytes[0] = m.bytes[1] = 0;
@@ -437,11 +441,13 @@ TEST(each_mandatory_flag_is_required)
         assert_int_equal(judge(&m), flag & DIST_REQUIRED ? REFUSAL_FLAGS : REFUSAL_NONE);
     }
     assert_true(flags_negotiate(DIST_OFFERED, UINT64_MAX) == DIST_OFFERED);
-    const uint64_t ours = DIST_OFFERED | DIST_HDR_ATOM_CACHE | DIST_MESH; /* the cache is for BEAM nodes */
+    /* The atom cache is used only with BEAM nodes. */
+    const uint64_t ours = DIST_OFFERED | DIST_HDR_ATOM_CACHE | DIST_MESH;
     assert_true(flags_negotiate(ours, DIST_OFFERED | DIST_HDR_ATOM_CACHE) == (DIST_OFFERED | DIST_HDR_ATOM_CACHE));
     assert_true(flags_negotiate(ours, DIST_OFFERED) == DIST_OFFERED);
     assert_true(flags_negotiate(ours, ours) == (DIST_OFFERED | DIST_MESH));
-    const uint64_t briefs = ours | DIST_COMPACT; /* between visible nodes of this kind that both know them */
+    /* The compact format is used only between visible C nodes that both offer it. */
+    const uint64_t briefs = ours | DIST_COMPACT;
     assert_true(flags_negotiate(briefs, briefs) & DIST_COMPACT);
     assert_false(flags_negotiate(briefs, briefs & ~DIST_COMPACT) & DIST_COMPACT);
     assert_false(flags_negotiate(briefs, briefs & ~DIST_MESH) & DIST_COMPACT);
@@ -473,7 +479,7 @@ TEST(beam_names_are_latin_1)
     assert_int_equal(judge(&m), REFUSAL_NAME);
 }
 
-/* As `erl -sname undefined` dials: by its host alone, and with a flag that asks for a name. */
+/* The peer dials like `erl -sname undefined`: it sends only its host, with a flag that asks for a name. */
 TEST(a_nameless_peer_is_assigned_a_name)
 {
     static struct made m;
@@ -500,7 +506,8 @@ TEST(a_nameless_peer_is_assigned_a_name)
         assert_int_equal(load_be32(said + 11 + len), h.peer_creation);
         assert_int_not_equal(h.peer_creation, 0);
         assert_int_equal(said[11 + len + 4 + 2], 'N');
-        assert_true(load_be64(said + 11 + len + 4 + 3) & DIST_NAME_ME); /* or it would not take the name */
+        /* Without this flag, the peer would not take the name. */
+        assert_true(load_be64(said + 11 + len + 4 + 3) & DIST_NAME_ME);
         assert_false(h.flags & DIST_PUBLISHED);
     }
     make_name(&m, 'N', DIST_OFFERED | DIST_NAME_ME, mesh_str("a@h"), 0);
@@ -518,16 +525,18 @@ TEST(messages_out_of_order_are_refused)
         uint8_t message[40] = {0, 38, tags[i]};
         struct pair p;
         setup(&p, "c", "c");
-        enum handshake_event event = feed(&p.a, (mesh_bytes){message, sizeof message}); /* awaits a status */
+        /* Node a expects a status message. */
+        enum handshake_event event = feed(&p.a, (mesh_bytes){message, sizeof message});
         assert_int_equal(event, HANDSHAKE_FAILED);
         assert_int_equal(p.a.why, tags[i] == 's' ? REFUSAL_STATUS : REFUSAL_UNEXPECTED);
         setup(&p, "c", "c");
         say(&p.a, &p.b);
         handshake_answer(&p.b, HANDSHAKE_OK);
-        assert_int_equal(feed(&p.b, (mesh_bytes){message, sizeof message}), HANDSHAKE_FAILED); /* awaits 'r' */
+        /* Node b expects the challenge reply, 'r'. */
+        assert_int_equal(feed(&p.b, (mesh_bytes){message, sizeof message}), HANDSHAKE_FAILED);
         assert_int_equal(p.b.why, tags[i] == 'r' ? REFUSAL_MALFORMED : REFUSAL_UNEXPECTED);
         mesh_bytes more = mesh_str("more");
-        assert_int_equal(handshake_feed(&p.b, &more, 1), HANDSHAKE_FAILED); /* and stays refused */
+        assert_int_equal(handshake_feed(&p.b, &more, 1), HANDSHAKE_FAILED); /* A failed handshake stays failed. */
     }
 }
 
@@ -550,7 +559,7 @@ TEST(the_deadline_covers_the_whole_handshake)
     setup(&p, "c", "c");
     mesh_bytes out = handshake_output(&p.a);
     const uint8_t *bytes = out.data;
-    for (uint64_t now = 0; now < HANDSHAKE_TIMEOUT_MS; now += 1000) { /* one byte a second */
+    for (uint64_t now = 0; now < HANDSHAKE_TIMEOUT_MS; now += 1000) { /* The peer sends one byte per second. */
         mesh_bytes drip = {bytes + now / 1000, 1};
         assert_int_equal(handshake_feed(&p.b, &drip, now), HANDSHAKE_MORE);
     }
@@ -560,7 +569,8 @@ TEST(the_deadline_covers_the_whole_handshake)
     assert_int_equal(handshake_output(&p.b).len, 0);
 }
 
-/* A dialler without TLS learns which kind the peer requires. A BEAM node says no more than the first status. */
+/* A dialler without TLS learns which kind of TLS the peer requires. A BEAM node sends only the first status,
+ * not_allowed. */
 TEST(a_demand_for_tls_is_understood)
 {
     static const struct {

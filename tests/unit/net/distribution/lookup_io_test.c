@@ -10,14 +10,14 @@
 #include "support/fixtures/callbacks.h"
 #include "support/net/party.h"
 
-enum { PENDING = 1 }; /* neither 0 nor an error */
+enum { PENDING = 1 }; /* A result that is neither success (0) nor an error. */
 
 static struct {
     pthread_mutex_t lock;
     pthread_cond_t changed;
-    int result;          /* of the calls that begin from now on */
-    const char *address; /* likewise */
-    bool holds;          /* likewise: they return only after resolver_release */
+    int result;          /* The result of the getaddrinfo calls that begin from now on. */
+    const char *address; /* The address that those calls return. */
+    bool holds;          /* Whether those calls block until resolver_release. */
     int calls, held, releases;
 } resolver = {.lock = PTHREAD_MUTEX_INITIALIZER, .changed = PTHREAD_COND_INITIALIZER};
 
@@ -98,7 +98,7 @@ static void on_tick(uv_timer_t *timer)
     (void)timer;
 }
 
-static uv_timer_t tick; /* ends each run of the loop within 5 ms */
+static uv_timer_t tick; /* This timer ends each run of the loop within 5 ms. */
 
 #define RUN_UNTIL(condition)                                                                                           \
     for (const uint64_t until_ns = uv_hrtime() + PARTY_TIMEOUT_MS * UINT64_C(1000000); !(condition);                   \
@@ -135,7 +135,7 @@ TEST(a_dial_looks_its_host_up_once)
     struct party a, b;
     struct net_options o = {.epmd_port = free_port(), .listen = "127.0.0.1", .cookie = mesh_str("old")};
     party_start(&a, "a@once.invalid", &o);
-    o.old_cookie = o.cookie; /* the dial takes two attempts */
+    o.old_cookie = o.cookie; /* The dial needs two attempts, one for each cookie. */
     o.cookie = mesh_str("new");
     party_start(&b, "b@127.0.0.1", &o);
     assert_int_equal(net_dial(b.net, a.name), MESH_OK);
@@ -324,7 +324,7 @@ TEST(a_repaired_resolver_answers_beside_a_hanging_call)
     resolver_set(0, "192.0.2.1", false);
     atomic_fetch_add(&skipped_s, 2);
     assert_answer(&answer, 0, "192.0.2.1");
-    resolver_release(); /* its outdated answer changes nothing */
+    resolver_release(); /* The late answer of the hanging call changes nothing. */
     resolver_set(EAI_AGAIN, "", false);
     for (int i = 0; i < 10; i++)
         assert_lookup("repaired.invalid", 0, "192.0.2.1");

@@ -39,15 +39,15 @@ TEST(control_characters_and_spaces_are_rejected)
         bool expected = c > ' ' && c < 0x7F && c != '@';
         assert_int_equal(names_valid_discovered((mesh_bytes){name, sizeof name - 1}), expected);
     }
-    assert_false(valid("a\xC2\x85@host"));     /* U+0085, in C1 */
+    assert_false(valid("a\xC2\x85@host"));     /* U+0085, a C1 control character */
     assert_false(valid("a\xC2\xA0@host"));     /* no-break space */
-    assert_false(valid("a\xE2\x80\xA8@host")); /* U+2028 */
+    assert_false(valid("a\xE2\x80\xA8@host")); /* U+2028, the line separator */
 }
 
 TEST(requires_valid_utf_8)
 {
-    assert_false(valid("a\xC3@host"));         /* cut */
-    assert_false(valid("a\xC0\xAF@host"));     /* too long a form */
+    assert_false(valid("a\xC3@host"));         /* a truncated sequence */
+    assert_false(valid("a\xC0\xAF@host"));     /* an overlong encoding */
     assert_false(valid("a\xED\xA0\x80@host")); /* a surrogate */
     assert_false(valid("a\xFF@host"));
 }

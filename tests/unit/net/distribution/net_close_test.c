@@ -11,10 +11,10 @@ enum { LARGE = 8, LARGE_BYTES = 1000000, SMALL = 100 };
 enum { REPLIES = 1500, REPLY_BYTES = 8000 };
 enum { TLS = 1, HIDDEN = 2, KINDS = 4 };
 
-static struct party a, b; /* a stops */
+static struct party a, b; /* Node a is the one that stops. */
 static struct net_link *to_b;
 
-/* Connects the two, and freezes b in its first message. Silence never ends the link. */
+/* Connects a and b, and freezes b while it handles its first message. The link's silence timeouts are never reached. */
 static void begin(int kind)
 {
     struct net_options options = {.no_epmd = true, .listen = "127.0.0.1", .hidden = (kind & HIDDEN) != 0};
@@ -61,7 +61,7 @@ static void *stop_patiently(void *party)
     return NULL;
 }
 
-/* Returns once the link accepts no more messages. The probe is too large to be sent. */
+/* Stops a on a new thread, and returns once the link accepts no more messages. The probe is too large to be sent. */
 static pthread_t begin_stop(void)
 {
     const struct outbox_message probe = {.message = {"", SIZE_MAX / 2}};
@@ -78,7 +78,7 @@ static void assert_backlog_arrives(int kind, bool cut)
     begin(kind);
     send_backlog();
     const pthread_t thread = begin_stop();
-    net_disconnect(to_b); /* as a node does whose reply the link has refused */
+    net_disconnect(to_b); /* A node does this too when the link refuses one of its replies. */
     if (cut)
         cut_connections(0);
     party_set_frozen(&b, false);
@@ -129,7 +129,8 @@ TEST(housekeeping_for_a_frozen_peer_is_no_loss)
     block_release(large);
 }
 
-/* Sends more small messages than the sockets hold, of which one may not be awaited. Returns the loss of the link. */
+/* Sends more messages than the sockets can hold, and stops a. All are marked as awaited, except the one with the index
+ * `one_way`. Returns the amount that the link reports as lost. */
 static uint64_t lose_replies(int one_way, bool fails)
 {
 

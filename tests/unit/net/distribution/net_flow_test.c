@@ -22,7 +22,7 @@
 #include "support/net/link.h"
 #include "support/net/party.h"
 
-#ifdef MESH_PERTURB /* sanitizers slow down the transfer */
+#ifdef MESH_PERTURB /* Sanitizers slow down the transfer, so less is sent. */
 enum { LARGE_BYTES = 20 << 20, NUMBERS = 5000 };
 #else
 enum { LARGE_BYTES = 100 << 20, NUMBERS = 20000 };
@@ -32,7 +32,7 @@ enum { WAIT_MS = PARTY_TIMEOUT_MS };
 static struct party a, b;
 static struct net_options options;
 
-/* Two nodes without epmd: b knows where a listens. */
+/* Starts and connects two nodes without epmd. Node b is given the port of a. */
 static void start_both(void)
 {
     options.no_epmd = true;
@@ -121,7 +121,7 @@ static void send_both_ways(bool waited_for)
 
 TEST(senders_keep_their_order)
 {
-    options.send.bytes = 65536; /* so that senders must wait */
+    options.send.bytes = 65536; /* The queue is so small that senders must wait. */
     send_both_ways(false);
     stop_both();
     assert_int_equal(a.disorder + b.disorder, 0);
@@ -144,7 +144,7 @@ struct packer {
     struct poll_callback deferred;
     struct net_link *link;
     int64_t sender, sent;
-    _Atomic int *left; /* counts the workers that have not finished */
+    _Atomic int *left; /* The number of workers that have not finished. */
 };
 
 static void pack_numbers(struct worker *w, struct poll_callback *e)
@@ -168,7 +168,7 @@ TEST(workers_batch_their_messages)
 {
     static struct packer packers[PARTY_SENDERS];
     static _Atomic int left;
-    options.send.bytes = 65536; /* so that the queue sometimes fills */
+    options.send.bytes = 65536; /* The queue is so small that it sometimes fills. */
     start_both();
     struct runtime *rt = &a.node->runtime;
     const uint32_t count = rt->worker_count < PARTY_SENDERS ? rt->worker_count : PARTY_SENDERS;
@@ -200,7 +200,7 @@ static size_t large_of(struct party *p)
 TEST(small_messages_pass_a_large_one)
 {
     options.send.max_message = options.receive.max_message = 2 * (size_t)LARGE_BYTES;
-    struct block *large = party_binary(LARGE_BYTES); /* slow, so done before connecting */
+    struct block *large = party_binary(LARGE_BYTES); /* Building the binary is slow, so it is done before connecting. */
     start_both();
     struct net_link *to_b = party_link(&a, b.name), *to_a = party_link(&b, a.name);
     assert_int_equal(party_send_bytes(&a, to_b, 1, large, 0), MESH_OK);
@@ -262,7 +262,8 @@ TEST(few_bytes_are_ahead_of_a_small_message)
 
 /* ---- a full queue ---- */
 
-/* Sends until the queue stays full for 50 ms. The worker may still move some to the kernel. Returns the count. */
+/* Sends until the queue has stayed full for 50 ms, and returns the number of messages sent. The worker may still move
+ * some of them to the kernel afterwards. */
 static uint64_t fill(struct net_link *link)
 {
     struct block *block = party_binary(1000);
@@ -321,7 +322,7 @@ TEST(a_peer_that_does_not_read_fills_its_queue_only)
     assert_true(sent >= 1000);
     sent += wait_in_vain(link);
     assert_true(times_reached(a.node, "send_queue") >= 2);
-    assert_int_equal(party_send(&a, to_b, 1, 1, 0), MESH_OK); /* other links are unaffected */
+    assert_int_equal(party_send(&a, to_b, 1, 1, 0), MESH_OK); /* Other links are unaffected. */
     party_await_messages(&b, 1);
     assert_int_equal(mesh_spawn(a.node, wait_for_room, link, &task), MESH_OK);
     assert_int_equal(pthread_create(&thread, NULL, wait_in_thread, link), 0);
@@ -349,7 +350,7 @@ TEST(a_message_without_room_for_its_fragments_is_counted)
     options.receive.unfinished_bytes = (size_t)2 * FRAME_PIECE_BYTES;
     start_both();
     struct net_link *link = party_link(&b, a.name);
-    for (size_t pieces = 2; pieces > 0; pieces--) { /* only the second message fits */
+    for (size_t pieces = 2; pieces > 0; pieces--) { /* Only the second message fits. */
         struct block *block = party_binary(pieces * FRAME_PIECE_BYTES);
         assert_int_equal(party_send_bytes(&b, link, 0, block, WAIT_MS), MESH_OK);
         block_release(block);
@@ -369,7 +370,8 @@ TEST(a_dial_without_room_for_its_handshake_is_counted)
     party_start(&a, "a@127.0.0.1", &(struct net_options){.no_epmd = true, .listen = "127.0.0.1", .half_open_max = 1});
     link_connect(&first, net_port(a.net));
     link_connect(&second, net_port(a.net));
-    assert_int_equal(recv(second.fd, &byte, 1, 0), 0); /* the first has the only slot */
+    /* The first connection has the only slot, so the second is closed. */
+    assert_int_equal(recv(second.fd, &byte, 1, 0), 0);
     assert_int_equal(net_dial(a.net, "b@127.0.0.1"), MESH_OK);
     party_await(&a, &a.failures, 1);
     assert_int_equal(party_reason(&a).why, NET_FULL);
@@ -391,18 +393,18 @@ TEST(a_peer_silent_for_ticktime_is_down)
     party_await(&a, &a.downs, 1);
     assert_true(party_now_ms() - before >= 900);
     assert_int_equal(party_reason(&a).why, NET_SILENT);
-    assert_int_equal(party_count(&b, &b.downs), 0); /* a and b have exchanged ticks */
+    assert_int_equal(party_count(&b, &b.downs), 0); /* The link between a and b stays up, since they exchange ticks. */
     struct net_stats stats;
     net_read_stats(b.net, &stats);
     assert_int_equal(stats.messages_in, 0);
     uint8_t ticks[4];
-    assert_int_equal(recv(raw.fd, ticks, sizeof ticks, 0), 4); /* a has sent ticks */
+    assert_int_equal(recv(raw.fd, ticks, sizeof ticks, 0), 4); /* Node a has sent ticks to the silent peer. */
     assert_memory_equal(ticks, "\0\0\0\0", 4);
     ssize_t more;
     do {
         more = recv(raw.fd, ticks, sizeof ticks, 0);
     } while (more > 0);
-    assert_int_equal(more, -1); /* and then resets the connection */
+    assert_int_equal(more, -1); /* After the ticks, node a has reset the connection. */
     assert_int_equal(errno, ECONNRESET);
     net_link_release(link);
     link_close(&raw);
@@ -427,8 +429,9 @@ static int count_ticks_among_messages(int downs)
         ticks++;
         const int failures = party_count(&a, &a.failures);
         assert_int_equal(net_dial(a.net, a.name), MESH_OK);
-        party_await(&a, &a.failures, failures + 1); /* the only worker has finished writing the tick */
-        (void)party_send(&a, link, 0, 1, 0);        /* the link may have ended */
+        /* The failed dial shows that the only worker has finished writing the tick. */
+        party_await(&a, &a.failures, failures + 1);
+        (void)party_send(&a, link, 0, 1, 0); /* The result is ignored, since the link may have ended. */
     }
     party_await(&a, &a.downs, downs);
     net_link_release(link);
@@ -436,7 +439,8 @@ static int count_ticks_among_messages(int downs)
     return ticks;
 }
 
-/* A program built on ei only answers ticks. Under load, it may take several peers until one gets all ticks. */
+/* A program built on OTP's ei library writes only to answer ticks, so it needs them on a busy link too. Under load, the
+ * test may need several peers until one gets all ticks. */
 TEST(a_busy_link_ticks_at_every_interval)
 {
     options.ticktime_ms = 1000;
@@ -504,7 +508,7 @@ static void hold_messages(struct party *p, bool holds)
     pthread_mutex_unlock(&p->lock);
 }
 
-/* Waits until the peer's kernel has all that was written to a socket. */
+/* Waits until the peer's kernel has acknowledged all bytes that were written to the socket. */
 static void await_all_acknowledged(int fd)
 {
     const uint64_t until_ms = party_now_ms() + WAIT_MS;
@@ -514,7 +518,8 @@ static void await_all_acknowledged(int fd)
     assert_int_equal(unacknowledged, 0);
 }
 
-/* A paused node receives nothing, and its whole machine may be paused. So each peer gets a new ticktime. */
+/* A paused node receives nothing, and its whole machine may be paused. After a pause, each peer gets a whole new
+ * ticktime. */
 TEST(a_local_pause_does_not_count_as_peer_silence)
 {
     enum { STILL_MS = 1500 };
@@ -522,14 +527,14 @@ TEST(a_local_pause_does_not_count_as_peer_silence)
     const struct net_options alone = {.no_epmd = true, .listen = "127.0.0.1", .ticktime_ms = 1000};
     party_start(&a, "a@127.0.0.1", &alone);
     struct net_link *link = log_in(&raw, &a);
-    hold_messages(&a, true); /* blocks the link's worker in the callback */
+    hold_messages(&a, true); /* Blocks the link's worker in the message callback. */
     send_number(&raw, 1);
     party_await_messages(&a, 1);
     const uint64_t still_until_ms = party_now_ms() + STILL_MS;
     while (party_now_ms() < still_until_ms)
         sched_yield();
     hold_messages(&a, false);
-    party_await(&a, &a.downs, 1); /* the peer really is silent */
+    party_await(&a, &a.downs, 1); /* The link still ends, since the peer really is silent. */
     assert_true(party_now_ms() - still_until_ms >= 500);
     assert_int_equal(party_reason(&a).why, NET_SILENT);
     net_link_release(link);
@@ -546,7 +551,7 @@ TEST(a_second_connection_replaces_the_first)
     struct net_link *first = log_in(&raw, &a);
     struct net_link *second = log_in(&again, &a);
     assert_ptr_not_equal(first, second);
-    assert_int_equal(party_count(&a, &a.downs), 1); /* before the second came up */
+    assert_int_equal(party_count(&a, &a.downs), 1); /* The first link went down before the second came up. */
     assert_int_equal(party_reason(&a).why, NET_REPLACED);
     assert_int_equal(recv(raw.fd, &byte, 1, 0), 0);
     assert_int_equal(party_send(&a, first, 1, 1, 0), MESH_ESTOPPED);
@@ -761,7 +766,7 @@ TEST(accepting_resumes_after_descriptor_exhaustion)
     limit.rlim_cur = (rlim_t)count_descriptors() + 20;
     assert_int_equal(setrlimit(RLIMIT_NOFILE, &limit), 0);
     while (count < CALLS && (fds[count] = call(net_port(a.net))) >= 0)
-        count++; /* each uses two descriptors, one per end */
+        count++; /* Each connection uses two descriptors, one per end. */
     party_await(&a, &a.paused, 1);
     for (int64_t i = 1; i <= 100; i++)
         echo(to_b, to_a, i);
@@ -769,7 +774,7 @@ TEST(accepting_resumes_after_descriptor_exhaustion)
         close(fds[--count]);
     assert_int_equal(setrlimit(RLIMIT_NOFILE, &(struct rlimit){before, limit.rlim_max}), 0);
     static struct link raw;
-    struct net_link *link = log_in(&raw, &a); /* it accepts again */
+    struct net_link *link = log_in(&raw, &a); /* The node accepts connections again. */
     net_link_release(link);
     link_close(&raw);
     net_link_release(to_b);

@@ -60,7 +60,7 @@ static bool await_dial(void)
     return party_count(&b, &b.ups) == 1;
 }
 
-/* Has b dial a. Returns whether they are linked. */
+/* Starts both nodes, and lets b dial a. Returns whether they are linked. */
 static bool dial(struct secrets of_a, struct secrets of_b)
 {
     start(&a, of_a, 0);
@@ -88,7 +88,7 @@ static struct net_link_origin origin_at(struct party *p, struct party *peer)
     return origin;
 }
 
-/* Sends the number each way, and waits for it. The first is 1. */
+/* Sends `number` in both directions, and waits until it has arrived. The numbers must count up from 1. */
 static void exchange(int64_t number)
 {
     struct net_link *to_b = party_link(&a, b.name), *to_a = party_link(&b, a.name);
@@ -191,13 +191,14 @@ TEST(a_short_cookie_stays_on_its_machine)
     assert_false(await_dial());
     assert_int_equal(party_reason(&b).refusal, REFUSAL_SHORT_COOKIE);
     assert_true(party_reason(&b).mismatch);
-    assert_int_equal(refusals_at(&a), 0); /* b has sent no hello */
+    assert_int_equal(refusals_at(&a), 0); /* Node b has sent no TLS hello. */
     stop_both();
     assert_true(dial((struct secrets){"c", NULL, true, false}, (struct secrets){"c", NULL, true, false}));
     stop_both();
 }
 
-/* A peer that has only the cookie must not inherit the rights of a certificate, nor a plain one an encrypted link. */
+/* A peer with only the cookie must not resume a link that was made with a certificate, and thus inherit its rights. Nor
+ * may a plain connection resume an encrypted link. */
 TEST(a_link_resumes_with_no_other_kind_of_protection)
 {
     static struct net_link link;
@@ -314,7 +315,8 @@ TEST(a_plain_dialler_needs_allow_plain_although_it_has_the_cookie)
     }
 }
 
-/* A path that blocks TLS looks the same as a BEAM node. Neither gets a digest of the cookie. */
+/* To the dialler, a network path that blocks TLS looks the same as a BEAM node. Neither may get a digest of the
+ * cookie. */
 TEST(a_dialler_never_falls_back_to_plain_text)
 {
     for (int allows = 0; allows < 2; allows++) {
@@ -398,7 +400,8 @@ TEST(a_replayed_handshake_gets_no_link)
     close(listener);
     stop_both();
     assert_null(memmem(r.bytes[0], r.len[0], "b@" HOST_B, sizeof "b@" HOST_B - 1));
-    assert_true(r.len[0] > (22 << 8 | 3) + 2); /* the length that a BEAM node reads from the hello */
+    /* A BEAM node would read this length from the first two bytes of the TLS hello. */
+    assert_true(r.len[0] > (22 << 8 | 3) + 2);
 
     start(&a, usual, 0);
     int fd = connect_to_a();
@@ -458,7 +461,7 @@ TEST(a_peer_that_returns_with_a_certificate_is_linked_with_it)
                                   .allow_plain = true};
     certificates_use(&options, "a", "ca");
     start(&a, usual, 0);
-    /* The first a cannot dial back to this address. */
+    /* The first run of node a cannot dial back to this address. */
     assert_int_equal(try_start(&b, "127.0.0.1", (struct secrets){COOKIE, NULL, true, true}, options.port), MESH_OK);
     assert_int_equal(net_dial(b.net, a.name), MESH_OK);
     const int plain = accept(await_input(listener), NULL, NULL);
@@ -543,7 +546,8 @@ static void connect_and_freeze(int *fds, int count)
     assert_true(party_stats(&a).accepted >= accepted);
     exchange(1);
     party_set_frozen(&a, true);
-    struct net_link *to_a = party_link(&b, a.name); /* a sends nothing, since it might freeze before it has written */
+    /* Node a sends nothing, since it might freeze before it has written. */
+    struct net_link *to_a = party_link(&b, a.name);
     assert_int_equal(party_send(&b, to_a, 1, 2, PARTY_TIMEOUT_MS), MESH_OK);
     party_await_messages(&a, 2);
     net_link_release(to_a);
@@ -592,7 +596,7 @@ int main(void)
         puts("skipped: a network namespace needs root and ip");
         return 77;
     }
-    party_workers = (uint32_t)rounds_of(2, 0); /* starting many workers would take most of the time */
+    party_workers = (uint32_t)rounds_of(2, 0); /* Starting many workers would take most of the test's time. */
     certificates_begin();
     certificates_authority("ca");
     certificates_host("a", HOST_A, "ca", -1, 1);

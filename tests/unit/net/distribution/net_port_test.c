@@ -58,14 +58,14 @@ static void stop(void)
 TEST(dials_to_one_host_share_a_query)
 {
     struct party peer;
-    char listing[4096] = "port"; /* any four bytes are epmd's own port */
+    char listing[4096] = "port"; /* The first four bytes stand for epmd's own port, and may be anything. */
     party_start(&peer, "n9@127.0.0.1", &(struct net_options){.no_epmd = true, .listen = "127.0.0.1"});
     const uint16_t closed = free_port();
     for (int i = 0; i < DIALS; i++)
         snprintf(listing + strlen(listing), sizeof listing - strlen(listing), "name n%d at port %u\n", i,
                  i == 9 ? net_port(peer.net) : closed);
     dial_all();
-    assert_int_equal(serve(listing), 3); /* the first two dials ask alone */
+    assert_int_equal(serve(listing), 3); /* The first two dials make their own queries, and the rest share one. */
     assert_int_equal(party_count(&dialler, &dialler.ups), 1);
     stop();
     party_stop(&peer);
@@ -82,7 +82,7 @@ TEST(a_node_that_the_listing_lacks_or_has_twice_is_looked_up)
 TEST(all_dials_fail_with_their_listing)
 {
     dial_all();
-    assert_int_equal(shutdown(epmd, SHUT_RD), 0); /* resets the waiting connections, and refuses further ones */
+    assert_int_equal(shutdown(epmd, SHUT_RD), 0); /* This resets the waiting connections, and refuses further ones. */
     party_await(&dialler, &dialler.failures, DIALS);
     assert_int_equal(party_reason(&dialler).why, NET_HOST);
     stop();

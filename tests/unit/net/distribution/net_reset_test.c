@@ -1,5 +1,5 @@
-/* A reset at any byte of a handshake between C nodes: no dial fails, no link ends, and no message is lost.
- * The short form tries the bytes around the ends of the handshake's messages; LONG_TESTS tries every byte. */
+/* Tests of a TCP reset at any byte of a handshake between C nodes: no dial fails, no link ends, and no message is lost.
+ * By default they try the bytes around the ends of the handshake's messages, and with LONG_TESTS every byte. */
 #include <poll.h>
 #include <unistd.h>
 
@@ -9,15 +9,16 @@
 #include "support/rounds.h"
 #include "unit/net/distribution/relay.h"
 
-/* Where the messages of a handshake end, with the names below. A resuming one has 10 bytes more: "alive" and "true". */
+/* The byte offsets at which the messages of a handshake end, given the names below. A handshake that resumes a link has
+ * 10 bytes more, for "alive" and "true". */
 enum { NAME_END = 28, STATUS_END = 33, CHALLENGE_END = 65, REPLY_END = 88, LINK_REQUEST_END = 107, ACK_END = 126 };
 enum { RESUME_EXTRA = 10, BYTES_MAX = ACK_END + RESUME_EXTRA + 40, BURST = 3 };
 
-static const char lesser[] = "a@127.0.0.1", greater[] = "b@127.0.0.1"; /* the greater wins simultaneous dials */
+static const char lesser[] = "a@127.0.0.1", greater[] = "b@127.0.0.1"; /* The greater name wins simultaneous dials. */
 
 static struct relay relay;
 static struct party dialler, listener;
-static int64_t sent; /* by each */
+static int64_t sent; /* The number of messages that each node has sent. */
 
 static void start(const char *dialler_name, uint32_t silence_ms)
 {
@@ -138,7 +139,7 @@ TEST(a_dial_that_yields_to_a_failing_one_is_repeated)
     stop();
 }
 
-/* The link is up at the listener alone. Either side's next dial has to complete it. */
+/* After the reset, only the listener has the link. The next dial of either side has to complete it. */
 TEST(a_link_that_is_up_on_one_side_is_completed)
 {
     reset_first(greater, &(struct relay_fault){.after_bytes = ACK_END - 1, .stalls[RELAY_BACK] = true}, false);
@@ -147,7 +148,7 @@ TEST(a_link_that_is_up_on_one_side_is_completed)
 
 /* ---- the handshake that resumes a link --------------------------------------------------------------------------- */
 
-/* closed: the way whose dials get no answer; RELAY_WAYS: none. */
+/* Resets the handshake that resumes a link. Dials in the direction `closed` get no answer, unless it is RELAY_WAYS. */
 static void reset_resuming(const char *dialler_name, enum relay_way closed, struct relay_fault fault,
                            uint32_t silence_ms)
 {
@@ -176,7 +177,7 @@ TEST(a_resuming_handshake_survives_a_reset)
 /* The stalled dial has precedence over the peer's dials, so it must end before the link is silent for too long. */
 TEST(a_reset_that_the_dialler_misses_is_survived)
 {
-    enum { SILENCE_MS = 5000 }; /* less than a handshake's timeout */
+    enum { SILENCE_MS = 5000 }; /* This is less than the timeout of a handshake. */
     reset_resuming(greater, RELAY_BACK, (struct relay_fault){.after_bytes = NAME_END, .buffer_pool_dialler = true},
                    SILENCE_MS);
 }
@@ -205,7 +206,7 @@ TEST(another_node_at_a_guessed_address_ends_no_link)
     party_stop(&other);
 }
 
-/* A relay's port refuses while the relay restarts, which says nothing about the node behind it. */
+/* A relay refuses connections while it restarts, which does not prove that the node behind it is down. */
 TEST(a_refusal_by_a_relay_ends_no_link)
 {
     start(greater, 2000);
@@ -220,8 +221,8 @@ TEST(a_refusal_by_a_relay_ends_no_link)
     party_stop(&listener);
 }
 
-/* A program built on OTP's ei library writes only to answer ticks. So a node skips none, not even after it has
- * written. Its first acknowledgement is no tick. */
+/* A program built on OTP's ei library writes only to answer ticks, so a node sends every tick, even after other output.
+ * The node's first acknowledgement does not count as a tick. */
 TEST(a_sending_node_skips_no_tick)
 {
     enum { SILENCE_MS = 2000 };

@@ -19,9 +19,9 @@ enum { WAIT_MS = PARTY_TIMEOUT_MS };
 
 static struct party a, b;
 static struct net_options options;
-static uint32_t probe_ms; /* of start_both */
+static uint32_t probe_ms; /* The probe_ms option that start_both uses. */
 
-/* Two nodes without epmd: b knows where a listens. */
+/* Starts and connects two nodes without epmd. Node b is given the port of a. */
 static void start_both(void)
 {
     options = (struct net_options){.no_epmd = true, .listen = "127.0.0.1", .probe_ms = probe_ms};
@@ -48,7 +48,7 @@ struct sender {
     int failed;
 };
 
-/* Numbers, and for the first sender of each node large messages between them. */
+/* Sends a sequence of numbers. The first sender of each node also sends large messages between them. */
 static void *send_all(void *arg)
 {
     struct sender *s = arg;
@@ -73,7 +73,7 @@ static void send_all_despite(int (*fault)(int fd), int cuts)
         senders[i] = (struct sender){from, party_link(from, i % 2 ? b.name : a.name), i / 2, 0};
         assert_int_equal(pthread_create(&threads[i], NULL, send_all, &senders[i]), 0);
     }
-    for (int i = 1; i <= cuts; i++) { /* while so much has come */
+    for (int i = 1; i <= cuts; i++) { /* The cuts are spread evenly over the transfer. */
         party_await_messages(i % 2 ? &a : &b, (uint64_t)i * ALL / (uint64_t)(cuts + 1));
         cut_each(fault, 0);
     }
@@ -88,7 +88,7 @@ static void send_all_despite(int (*fault)(int fd), int cuts)
     assert_true(party_stats(&a).resumptions > 0 && party_stats(&b).resumptions > 0);
     assert_int_equal(party_count(&a, &a.downs) + party_count(&b, &b.downs), 0);
     stop_both();
-    assert_int_equal(a.messages + b.messages, 2 * ALL); /* none twice */
+    assert_int_equal(a.messages + b.messages, 2 * ALL); /* No message has arrived twice. */
     assert_int_equal(a.disorder + b.disorder, 0);
 }
 
@@ -97,7 +97,7 @@ TEST(everything_arrives_over_broken_connections)
     send_all_despite(cut_reset, CUTS);
 }
 
-/* To the nodes, this is an outage that has ended while TCP still waits to retransmit. */
+/* To the nodes, the stall looks like an outage that has ended while TCP is still waiting to retransmit. */
 TEST(everything_arrives_over_a_stalled_connection)
 {
     probe_ms = 6000;
@@ -105,9 +105,9 @@ TEST(everything_arrives_over_a_stalled_connection)
     probe_ms = 0;
 }
 
-/* ---- the end ----------------------------------------------------------------------------------------------------- */
+/* ---- the end of a link ---- */
 
-/* Whoever ends a link while it has no connection tells the other one when that dials. */
+/* A node that ends a link while its connection is broken tells the peer so when the peer redials. */
 TEST(a_disconnect_during_a_break_reaches_the_peer)
 {
     for (int i = 0; i < 10; i++) {
@@ -146,7 +146,8 @@ TEST(only_a_request_or_a_stop_is_intended)
     party_stop(&a);
 }
 
-/* b dials from 127.0.0.1, where another node has b's port. The redials race, so one round may not show a fault. */
+/* Node b dials from 127.0.0.1, where another node listens on b's port. The redials race, so the test runs several
+ * rounds. */
 TEST(the_exit_of_a_node_at_the_source_address_ends_no_link)
 {
     static struct party other;
@@ -171,7 +172,7 @@ TEST(the_exit_of_a_node_at_the_source_address_ends_no_link)
     }
 }
 
-/* ---- a peer that is none ----------------------------------------------------------------------------------------- */
+/* ---- a raw socket as the peer ---- */
 
 static struct handshake_config raw_config;
 
@@ -197,7 +198,8 @@ static void shake_hands(struct link *raw, int listener, uint32_t creation, uint6
     assert_true(try_to_shake_hands(raw, listener, creation, flags));
 }
 
-/* Acknowledges nothing, and states the port that a dial comes from: the true one, or as if through a relay. */
+/* Sends an ack of 0 bytes that reports the source port of the node's dial: the true one or, if `relayed`, a different
+ * one. */
 static void state_port(const struct link *raw, bool relayed)
 {
     uint8_t ack[FRAME_ACK_BYTES];
@@ -207,7 +209,7 @@ static void state_port(const struct link *raw, bool relayed)
     assert_int_equal(send(raw->fd, ack, sizeof ack, MSG_NOSIGNAL), (ssize_t)sizeof ack);
 }
 
-/* What a node says first on a connection that it has dialled. */
+/* Reads the link request, which is the first packet that a node sends on a connection that it has dialled. */
 static struct link_request hear_opening(struct link *raw)
 {
     uint8_t bytes[LINK_REQUEST_BYTES];
@@ -227,7 +229,7 @@ static struct link_request hear_opening(struct link *raw)
 
 static uint32_t silence_ms = 1000;
 
-/* b dials a peer that is no node, which listens there. */
+/* Starts node b, and lets it dial a socket of the test. Returns that listening socket. */
 static int dial_raw(void)
 {
     uint16_t port;
@@ -295,7 +297,8 @@ static bool is_retransmitting_to(uint16_t port)
     bool found = false;
     FILE *sockets = fopen("/proc/net/tcp", "r");
     assert_non_null(sockets);
-    snprintf(wanted, sizeof wanted, ":%04X 01 ", port); /* ESTABLISHED; then the queues, the timer and the count */
+    /* State 01 is ESTABLISHED. The queues, the timer and the count of retransmissions follow it. */
+    snprintf(wanted, sizeof wanted, ":%04X 01 ", port);
     while (fgets(line, sizeof line, sockets) != NULL) {
         const char *at = strstr(line, wanted);
         found |= at != NULL && strtoul(at + strlen(":PORT 01 00000000:00000000 00:00000000 "), NULL, 16) > 0;
@@ -304,7 +307,7 @@ static bool is_retransmitting_to(uint16_t port)
     return found;
 }
 
-/* The peer cannot hear this node, and has timed out. */
+/* The peer receives nothing from this node, and ends the link after its timeout. */
 TEST(an_end_without_a_cause_after_a_one_way_cut_is_a_loss)
 {
     static struct link raw;
@@ -312,7 +315,8 @@ TEST(an_end_without_a_cause_after_a_one_way_cut_is_a_loss)
     silence_ms = 6000;
     const int listener = be_dialled(&raw, &opening);
     silence_ms = 1000;
-    assert_int_equal(poll(&(struct pollfd){.fd = raw.fd, .events = POLLIN}, 1, WAIT_MS), 1); /* nothing is in flight */
+    /* After this wait, nothing is in flight. */
+    assert_int_equal(poll(&(struct pollfd){.fd = raw.fd, .events = POLLIN}, 1, WAIT_MS), 1);
     assert_true(cut_drop_input(raw.fd));
     for (const uint64_t until_ms = party_now_ms() + WAIT_MS; !is_retransmitting_to(options.dial_port);
          poll(NULL, 0, 20))
@@ -320,21 +324,21 @@ TEST(an_end_without_a_cause_after_a_one_way_cut_is_a_loss)
     assert_unstated_end(&raw, listener, false);
 }
 
-/* How many sockets of this machine wait for the answer of a port. */
+/* Returns the number of this machine's sockets that are waiting for an answer to their SYN from `port`. */
 static int unanswered_at(uint16_t port)
 {
     char line[256], wanted[16];
     int count = 0;
     FILE *sockets = fopen("/proc/net/tcp", "r");
     assert_non_null(sockets);
-    snprintf(wanted, sizeof wanted, ":%04X 02 ", port); /* SYN_SENT */
+    snprintf(wanted, sizeof wanted, ":%04X 02 ", port); /* State 02 is SYN_SENT. */
     while (fgets(line, sizeof line, sockets) != NULL)
         count += strstr(line, wanted) != NULL;
     fclose(sockets);
     return count;
 }
 
-/* A port with a full queue drops requests, as one may that is being closed. */
+/* A listener with a full backlog drops connection requests, as a listener that is being closed may do. */
 TEST(an_unanswered_dial_gets_parallel_ones)
 {
     static struct link raw, filler;
@@ -354,7 +358,7 @@ TEST(an_unanswered_dial_gets_parallel_ones)
     party_stop(&b);
 }
 
-/* It accepts, and says nothing: as a machine that is cut off, or a node that stands still. */
+/* The peer accepts the connection and stays silent, like a machine that is cut off or a node that is paused. */
 TEST(silence_across_connections_ends_the_link)
 {
     static struct link raw;
@@ -384,7 +388,7 @@ TEST(a_break_after_silence_is_resumed)
     silence_ms = 6000;
     const int listener = be_dialled(&raw, &opening);
     silence_ms = 1000;
-    poll(NULL, 0, 3100); /* the silence itself: over half the limit */
+    poll(NULL, 0, 3100); /* The silence lasts for more than half of the limit. */
     link_close(&raw);
     shake_hands(&raw, listener, 7, DIST_MESH | DIST_RESUME);
     assert_false(hear_opening(&raw).is_new);
@@ -393,7 +397,8 @@ TEST(a_break_after_silence_is_resumed)
     party_stop(&b);
 }
 
-/* Its host acknowledges every packet, so the connection is not at fault, and dials would add to its load. */
+/* The peer's host acknowledges every packet, so the connection is not at fault, and dials would only add to its
+ * load. */
 TEST(a_slow_peer_is_not_dialled)
 {
     static struct link raw;
@@ -427,7 +432,7 @@ TEST(an_outage_is_noticed_while_the_window_is_closed)
     struct net_link *link = party_link(&b, "raw@127.0.0.1");
     struct block *large = party_binary(300000);
     for (const uint64_t until_ms = party_now_ms() + WAIT_MS; cut_each(probes_a_closed_window, 0) == 0; usleep(10000)) {
-        (void)party_send_bytes(&b, link, 0, large, 0); /* refused once the link is full */
+        (void)party_send_bytes(&b, link, 0, large, 0); /* The send fails once the link's queue is full. */
         assert_true(party_now_ms() < until_ms);
     }
     block_release(large);
@@ -442,7 +447,7 @@ TEST(an_outage_is_noticed_while_the_window_is_closed)
     party_stop(&b);
 }
 
-/* Otherwise the peer would redial too. */
+/* If the node closed the stalled connection first, the peer would redial too. */
 TEST(a_stalled_connection_stays_open_until_it_is_replaced)
 {
     static struct link old, raw;
@@ -453,7 +458,7 @@ TEST(a_stalled_connection_stays_open_until_it_is_replaced)
     silence_ms = 1000;
     state_port(&old, true);
     while (!try_to_shake_hands(&raw, listener, 7, DIST_MESH | DIST_RESUME))
-        link_close(&raw); /* a probe */
+        link_close(&raw); /* That connection was only a probe. */
     assert_false(hear_opening(&raw).is_new);
     while (recv(old.fd, bytes, sizeof bytes, MSG_DONTWAIT) > 0)
         continue;
@@ -475,7 +480,8 @@ static bool is_probe(const struct link *raw)
     return memmem(name, (size_t)n, "check-", strlen("check-")) != NULL;
 }
 
-/* The peer answers probes and nothing else, as if the resume were slow. The link gets a whole limit for that. */
+/* The peer answers probes and nothing else, as if the resume were slow. The answer restarts the link's silence
+ * timeout. */
 TEST(the_answer_to_a_probe_ends_the_silence)
 {
     static struct link old, raw;
@@ -525,7 +531,7 @@ TEST(a_busy_peer_gets_one_probe_at_a_time)
     party_stop(&b);
 }
 
-/* As with a wrong MTU: handshakes pass, and nothing else. */
+/* Handshakes get through and nothing else does, as on a path with a wrong MTU. */
 TEST(a_resume_that_delivers_nothing_is_the_last)
 {
     static struct link old, raw;
@@ -567,7 +573,7 @@ TEST(a_new_creation_gets_a_new_link)
     party_stop(&b);
 }
 
-/* The same creation goes on; what it says to have taken has to be possible. */
+/* A peer with the same creation resumes the link, and then acknowledges bytes that were never sent. */
 TEST(invalid_input_ends_the_link)
 {
     static struct link raw;
@@ -587,7 +593,7 @@ TEST(invalid_input_ends_the_link)
     party_stop(&b);
 }
 
-/* A C node from before links outlived their connections. */
+/* The peer acts as an older C node, which cannot resume a link on a new connection. */
 TEST(a_link_without_resumption_ends_with_its_connection)
 {
     static struct link raw;

@@ -32,7 +32,7 @@ static void start(struct party *p, const char *name, struct secrets s, uint16_t 
     party_start(p, name, &options);
 }
 
-/* Has b dial a. Returns whether they are linked. */
+/* Starts both nodes, and lets b dial a. Returns whether they are linked. */
 static bool dial(struct secrets of_a, struct secrets of_b)
 {
     start(&a, "a@127.0.0.1", of_a, 0);
@@ -98,7 +98,7 @@ TEST(nodes_link_if_they_share_a_cookie)
         {{"new", "old", PLAIN}, {"new", "old", PLAIN}, true, false, false},
         {{"new", "", PLAIN}, {"new", "old", PLAIN}, true, false, false},
         {{"new", "old", PLAIN}, {"new", "", PLAIN}, true, false, false},
-        {{"old", "", TLS}, {"new", "old", EITHER}, true, false, true}, /* the third attempt succeeds */
+        {{"old", "", TLS}, {"new", "old", EITHER}, true, false, true}, /* The third attempt succeeds. */
         {{"old", "", PLAIN}, {"new", "", PLAIN}, false, false, false},
         {{"new", "old", PLAIN}, {"other", "older", PLAIN}, false, false, false},
         {{"old", "", TLS}, {"new", "", TLS}, false, false, false},
@@ -183,7 +183,7 @@ static struct net_reason dial_mute_server(enum transport transport, mesh_bytes a
     const struct net_reason reason = party_reason(&b);
     struct net_stats stats;
     net_read_stats(b.net, &stats);
-    assert_int_equal(stats.refusals[REFUSAL_TLS_ENDED], 0); /* "peer rejected" would be untrue */
+    assert_int_equal(stats.refusals[REFUSAL_TLS_ENDED], 0); /* To log "peer rejected" would be wrong here. */
     party_stop(&b);
     close(listener);
     return reason;
@@ -203,7 +203,7 @@ TEST(a_closed_connection_alone_is_no_refusal)
 
 int main(void)
 {
-    party_workers = (uint32_t)rounds_of(2, 0); /* starting many workers would take most of the time */
+    party_workers = (uint32_t)rounds_of(2, 0); /* Starting many workers would take most of the test's time. */
     certificates_begin();
     certificates_authority("ca");
     certificates_authority("other_ca");

@@ -46,7 +46,7 @@ TEST(two_nodes_connect_and_disconnect)
     struct party a, b;
     const struct net_options o = on_port(free_port());
     const int before = count_descriptors();
-    party_start(&a, "a@127.0.0.1", &o); /* starts the epmd as well */
+    party_start(&a, "a@127.0.0.1", &o); /* The first node also starts the embedded epmd. */
     party_start(&b, "b@127.0.0.1", &o);
     assert_int_not_equal(net_creation(a.net), net_creation(b.net));
     assert_null(net_find(a.net, mesh_str("b@127.0.0.1")));
@@ -59,7 +59,7 @@ TEST(two_nodes_connect_and_disconnect)
     assert_int_equal(party_send(&b, to_a, 1, 1, 0), MESH_OK);
     party_await_messages(&a, 1);
     party_await_messages(&b, 1);
-    assert_int_equal(net_dial(a.net, b.name), MESH_OK); /* already connected */
+    assert_int_equal(net_dial(a.net, b.name), MESH_OK); /* The nodes are already connected. */
     net_disconnect(to_b);
     party_await(&a, &a.downs, 1);
     party_await(&b, &b.downs, 1);
@@ -68,7 +68,7 @@ TEST(two_nodes_connect_and_disconnect)
     assert_int_equal(party_send(&a, to_b, 1, 2, 0), MESH_ESTOPPED);
     net_link_release(to_b);
     net_link_release(to_a);
-    assert_int_equal(net_dial(a.net, b.name), MESH_OK); /* the earlier dial may already be reconnecting */
+    assert_int_equal(net_dial(a.net, b.name), MESH_OK); /* The earlier dial may already be reconnecting. */
     party_await(&a, &a.ups, 2);
     party_await(&b, &b.ups, 2);
     party_stop(&a);
@@ -172,7 +172,7 @@ TEST(a_wrong_cookie_is_refused)
     party_start(&b, "b@127.0.0.1", &o);
     assert_int_equal(net_dial(b.net, a.name), MESH_OK);
     party_await(&b, &b.failures, 1);
-    assert_true(says(&b, NET_HANDSHAKE, REFUSAL_NONE)); /* the peer gives no reason */
+    assert_true(says(&b, NET_HANDSHAKE, REFUSAL_NONE)); /* The peer gives no reason. */
     assert_int_equal(net_dial(a.net, b.name), MESH_OK);
     party_await(&a, &a.failures, 1);
     net_read_stats(a.net, &stats);
@@ -201,8 +201,8 @@ TEST(a_dial_of_an_unusable_name_fails)
     party_stop(&b);
 }
 
-/* epmd stores no hosts. An unregistered client accepts the node with the right name before the @, and uses its full
- * name. */
+/* Since epmd stores no hosts, an unregistered client accepts any node with the right name before the @, and then uses
+ * that node's full name. */
 TEST(an_unregistered_client_adopts_the_actual_name)
 {
     struct party a, b, tool;
@@ -211,7 +211,7 @@ TEST(an_unregistered_client_adopts_the_actual_name)
     party_start(&b, "b@127.0.0.1", &o);
     o.unregistered = o.hidden = true;
     party_start(&tool, "tool@127.0.0.1", &o);
-    for (int i = 1; i <= 2; i++) { /* already connected the second time */
+    for (int i = 1; i <= 2; i++) { /* In the second round, the client is already connected. */
         assert_int_equal(net_dial(tool.net, "a@127.0.0.1"), MESH_OK);
         party_await(&tool, &tool.failures, i);
         assert_true(says(&tool, NET_HANDSHAKE, REFUSAL_OTHER_NAME));
@@ -220,7 +220,7 @@ TEST(an_unregistered_client_adopts_the_actual_name)
     assert_logged("WARN node name differs from the name dialled peer=a@127.0.0.1 name=a@nowhere.invalid");
     struct net_link *link = party_link(&tool, a.name);
     net_link_release(link);
-    assert_int_equal(net_dial(b.net, "a@127.0.0.1"), MESH_OK); /* other nodes need the exact name */
+    assert_int_equal(net_dial(b.net, "a@127.0.0.1"), MESH_OK); /* Other nodes must dial the exact name. */
     party_await(&b, &b.failures, 1);
     party_stop(&tool);
     party_await(&a, &a.downs, 1);
@@ -320,7 +320,7 @@ TEST(nodes_connect_without_epmd)
 {
     struct party a, b;
     struct net_options o = {.no_epmd = true,
-                            .cookie = mesh_str("long enough for all addresses")}; /* a is reached over IPv6 */
+                            .cookie = mesh_str("long enough for all addresses")}; /* Node a is reached over IPv6. */
     party_start(&a, "a@::1", &o);
     o.dial_port = net_port(a.net);
     party_start(&b, "b@127.0.0.1", &o);
@@ -455,13 +455,14 @@ TEST(pending_dials_fail_when_the_node_stops)
     const struct net_options o = {.no_epmd = true, .dial_port = port, .listen = "127.0.0.1"};
     party_start(&b, "b@127.0.0.1", &o);
     for (int i = 0; i < 10; i++)
-        assert_int_equal(net_dial(b.net, "x@127.0.0.1"), MESH_OK); /* pending dials share one attempt */
+        assert_int_equal(net_dial(b.net, "x@127.0.0.1"), MESH_OK); /* Pending dials share one attempt. */
     int fd = accept(listener, NULL, NULL);
     assert_true(fd >= 0);
     assert_int_equal(net_stop(b.net, 0), MESH_OK);
     assert_true(net_is_stopping(b.net));
     assert_int_equal(net_dial(b.net, "x@127.0.0.1"), MESH_ESTOPPED);
-    assert_in_range(party_count(&b, &b.failures), 1, 10); /* each dial handled after the stop fails separately */
+    /* Each dial that is handled after the stop fails separately. */
+    assert_in_range(party_count(&b, &b.failures), 1, 10);
     assert_true(says(&b, NET_STOPPING, REFUSAL_NONE));
     net_destroy(b.net);
     assert_int_equal(mesh_node_stop(b.node), MESH_OK);
@@ -469,7 +470,7 @@ TEST(pending_dials_fail_when_the_node_stops)
     close(listener);
 }
 
-/* libuv keeps two descriptors for the rest of the program. */
+/* Starts and stops a node before any test counts descriptors, since libuv keeps two for the rest of the program. */
 static int warm_up(void **state)
 {
     (void)state;
@@ -484,25 +485,25 @@ TEST(a_node_stops_beside_a_forked_process)
 {
     struct party a, b;
     struct net_options o = on_port(free_port());
-    o.ticktime_ms = o.probe_ms = 10 * PARTY_TIMEOUT_MS; /* no timeout may detect the stop */
+    o.ticktime_ms = o.probe_ms = 10 * PARTY_TIMEOUT_MS; /* The stop must not be detected by a timeout. */
     party_start(&a, "a@127.0.0.1", &o);
     o.port = free_port();
     party_start(&b, "b@127.0.0.1", &o);
     party_connect(&a, &b);
     const pid_t child = fork();
     if (child == 0) {
-        prctl(PR_SET_PDEATHSIG, SIGKILL); /* in case the test fails */
+        prctl(PR_SET_PDEATHSIG, SIGKILL); /* The child must not outlive a failed test. */
         pause();
         _exit(0);
     }
     party_stop(&b);
     party_await(&a, &a.downs, 1);
-    party_start(&b, "b@127.0.0.1", &o); /* the name and the port are free */
+    party_start(&b, "b@127.0.0.1", &o); /* The name and the port are free again. */
     party_connect(&a, &b);
     party_stop(&a);
     party_await(&b, &b.downs, 1);
     party_stop(&b);
-    party_start(&a, "a@127.0.0.1", &o); /* so is epmd's port */
+    party_start(&a, "a@127.0.0.1", &o); /* The port of epmd is free too. */
     party_stop(&a);
     beam_kill_program(child);
 }

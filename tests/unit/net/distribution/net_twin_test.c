@@ -15,7 +15,7 @@
 #define NODE "a@127.0.0.1"
 #define PEER "b@127.0.0.1"
 
-enum { NEVER_MS = 2 * PARTY_TIMEOUT_MS }; /* a silence limit that no test reaches */
+enum { NEVER_MS = 2 * PARTY_TIMEOUT_MS }; /* A silence limit that no test reaches. */
 
 static struct party node, original, second;
 
@@ -84,7 +84,7 @@ TEST(a_twin_without_the_cookie_disturbs_nothing)
     stop_both();
 }
 
-/* ---- a first peer that is no node -------------------------------------------------------------------------------- */
+/* ---- a raw socket as the first peer ---- */
 
 static struct link raw;
 
@@ -97,7 +97,7 @@ static struct handshake_config config_of(uint64_t flags, uint32_t creation)
                                      .outstanding = no_challenge_outstanding};
 }
 
-/* Links to the node. For a resumable link, `port` is where it claims to listen. */
+/* Links a raw socket to the node. For a resumable link, `port` is the port on which this peer claims to listen. */
 static void dial_raw(struct link *link, const struct handshake_config *config, uint16_t port)
 {
     uint8_t request[LINK_REQUEST_BYTES];
@@ -105,7 +105,7 @@ static void dial_raw(struct link *link, const struct handshake_config *config, u
     const int ups = party_count(&node, &node.ups);
     link_connect(link, net_port(node.net));
     handshake_dial(h, config, mesh_str(NODE), 1, party_now_ms());
-    while (config->flags & DIST_RESUME) { /* the request precedes the last message */
+    while (config->flags & DIST_RESUME) { /* The link request precedes the handshake's last message. */
         uint8_t byte;
         const mesh_bytes out = handshake_output(h);
         assert_int_equal(send(link->fd, out.data, out.len, MSG_NOSIGNAL), out.len);
@@ -155,7 +155,7 @@ TEST(a_killed_peer_that_cannot_be_dialled_is_replaced)
     assert_second_succeeds(NET_REPLACED);
 }
 
-/* The relay refuses nothing, and the successor ends each dial from the node in favour of its own. */
+/* The relay accepts every connection, and the restarted peer ends each of the node's dials in favour of its own. */
 TEST(a_killed_peer_behind_a_relay_is_replaced)
 {
     static struct link redial;
@@ -169,7 +169,7 @@ TEST(a_killed_peer_behind_a_relay_is_replaced)
     link_accept(&raw, listener);
     handshake_accept(&raw.handshake, &first, 1, party_now_ms());
     assert_int_equal(link_run_handshake(&raw), HANDSHAKE_DONE);
-    frame_put_ack(ack, 0, 1); /* no dial comes from port 1 */
+    frame_put_ack(ack, 0, 1); /* No dial comes from port 1, so the node concludes that there is a relay. */
     assert_int_equal(send(raw.fd, ack, sizeof ack, MSG_NOSIGNAL), sizeof ack);
     assert_int_equal(shutdown(raw.fd, SHUT_WR), 0);
     dial_second();
@@ -210,7 +210,7 @@ TEST(the_original_takes_its_name_back)
     party_stop(&node);
 }
 
-/* The peer dials from 127.0.0.1, where its twin has its port. */
+/* The peer dials from 127.0.0.1, where another node with the same name listens on the peer's port. */
 TEST(a_resume_does_not_link_to_a_twin_at_a_guessed_address)
 {
     struct handshake_config config = config_of(DIST_MESH | DIST_RESUME, 7);

@@ -9,7 +9,7 @@
 
 enum { SENDERS = 3, LARGE = 3 * FRAME_PIECE_BYTES + 7, ROUNDS = 2000 };
 
-/* Both ends. A message is its sender, its number, and so many bytes that follow from both. */
+/* The sending and the receiving end of a link. A message has its sender, its number, and bytes derived from both. */
 struct ends {
     struct outbox box;
     struct outbox_batch batch;
@@ -87,7 +87,7 @@ static void hear(struct ends *e, mesh_bytes in)
     }
 }
 
-/* Writes some of a batch, or begins the next; false when there is nothing. */
+/* Writes part of the current batch, or of the next if that one is done. Returns false if there is nothing to write. */
 static bool write_some(struct ends *e)
 {
     if (e->batch.at == e->batch.count) {
@@ -118,7 +118,7 @@ TEST(everything_arrives_once)
         for (int i = 0; i < ROUNDS; i++) {
             const uint32_t what = chance(&e, 100);
             if (what < 45)
-                (void)put(&e, chance(&e, SENDERS)); /* MESH_EBUSY at times */
+                (void)put(&e, chance(&e, SENDERS)); /* The put sometimes fails with MESH_EBUSY. */
             else if (what < 90)
                 write_some(&e);
             else if (what < 93)
@@ -139,7 +139,7 @@ TEST(everything_arrives_once)
     }
 }
 
-/* A peer that takes nothing fills the outbox, as one that does not read. */
+/* A peer that acknowledges nothing fills the outbox, just like one that does not read. */
 TEST(unacknowledged_data_is_bounded)
 {
     static struct ends e;
@@ -169,7 +169,7 @@ TEST(impossible_resume_offsets_are_rejected)
     while (write_some(&e))
         ;
     outbox_acknowledge(&e.box, 100);
-    outbox_acknowledge(&e.box, 50); /* said earlier */
+    outbox_acknowledge(&e.box, 50); /* An outdated acknowledgement is ignored. */
     assert_int_equal(e.box.acked, 100);
     assert_false(outbox_rewind(&e.box, 99));
     assert_false(outbox_rewind(&e.box, e.reader.received + 1));

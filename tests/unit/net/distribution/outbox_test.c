@@ -8,16 +8,16 @@
 #include "unit/net/distribution/outbox_empty.h"
 
 enum { PIECE = FRAME_PIECE_BYTES, LARGE = 10 * PIECE + 7, MANY = 100 };
-enum { FENCE = 1000 };  /* the sender whose messages are fences */
-enum { URGENT = 1001 }; /* stands for the urgent messages of sender 0 */
+enum { FENCE = 1000 };  /* The messages of this sender are fences. */
+enum { URGENT = 1001 }; /* This number stands for the urgent messages of sender 0. */
 
-/* The other end: reads what batches carry, and hands each message to seen(). */
+/* An outbox and the other end of its link, which reads the batches and passes each message to seen(). */
 struct wire {
     struct outbox box;
     struct outbox_batch batch;
     struct frame_reader reader;
     uint32_t random;
-    char order[512]; /* the first byte of each message */
+    char order[512]; /* The first byte of each message that has arrived. */
     size_t count;
 };
 
@@ -51,7 +51,7 @@ static void hear(struct wire *w, mesh_bytes in)
     }
 }
 
-/* Writes one batch in parts of random size; false when there is none. */
+/* Writes one batch, in parts of random size. Returns false if there is no batch. */
 static bool write_one(struct wire *w)
 {
     if (!outbox_fill(&w->box, &w->batch))
@@ -78,7 +78,7 @@ static void write_all(struct wire *w)
     assert_int_equal(w->box.large_count, 0);
 }
 
-/* A message of len times the byte c, copied or in a block. */
+/* Enqueues a message of `len` bytes of the value c. It is passed in a block if `len` is odd, and copied otherwise. */
 static int put(struct wire *w, char c, size_t len, uint64_t sender)
 {
     static char control[8];
@@ -94,7 +94,7 @@ static int put(struct wire *w, char c, size_t len, uint64_t sender)
                                      .fence = sender == FENCE,
                                      .urgent = sender == URGENT};
     int error = outbox_put(&w->box, &m);
-    memset(control, 0, sizeof control); /* copied by now */
+    memset(control, 0, sizeof control); /* The outbox has copied the control term by now. */
     if (block) {
         block_release(block);
     } else {
@@ -155,7 +155,7 @@ TEST(a_large_message_starts_after_earlier_packets)
     struct wire w;
     char wanted[130] = {0};
     begin(&w, NULL);
-    for (int i = 0; i < 128; i++) { /* 8 KiB each: several batches */
+    for (int i = 0; i < 128; i++) { /* At 8 KiB each, the messages fill several batches. */
         assert_int_equal(put(&w, (char)('a' + i % 26), 8192, 1), MESH_OK);
         wanted[i] = (char)('a' + i % 26);
     }
@@ -282,7 +282,7 @@ TEST(small_and_large_messages_have_separate_limits)
     end(&w);
 }
 
-/* Enqueues messages of a rank until one is refused, and returns their payload. */
+/* Enqueues messages of a rank until one is refused, and returns the total size of their payloads. */
 static size_t fill_with_rank(struct outbox *o, size_t len, enum send_rank rank)
 {
     static const uint8_t zeros[2 * PIECE];
@@ -306,12 +306,13 @@ TEST(each_rank_has_room_behind_the_lower_ones)
     assert_int_equal(fill_with_rank(&w.box, SMALL, SEND_ACCEPTED), (OUTBOX_ACCEPTED_FACTOR - 1) * LIMIT);
     assert_in_range(fill_with_rank(&w.box, SMALL, SEND_CALL), LIMIT - SMALL, LIMIT);
     write_all(&w);
-    assert_int_equal(fill_with_rank(&w.box, SMALL, SEND_CALL), 2 * LIMIT); /* the accepted messages have left */
+    /* The accepted messages have left the outbox. */
+    assert_int_equal(fill_with_rank(&w.box, SMALL, SEND_CALL), 2 * LIMIT);
     assert_true(outbox_admit(&w.box, SMALL, SEND_FORCED));
     end(&w);
 }
 
-/* Many large messages at once: the reader has room for all that are under way. */
+/* The outbox interleaves only as many large messages as the reader has room for. */
 TEST(large_messages_in_flight_are_limited)
 {
     struct wire w;
@@ -366,7 +367,7 @@ TEST(raw_bytes_stay_in_order)
     end(&w);
 }
 
-/* A message of a pack. */
+/* Adds a message of `len` bytes of the value c to the pack. Returns whether the pack has taken it. */
 static bool add(struct outbox_pack *pack, char c, size_t len)
 {
     char bytes[PIECE];
@@ -396,7 +397,7 @@ TEST(a_pack_is_bounded)
 {
     struct outbox_pack pack = {NULL};
     size_t count = 0;
-    assert_false(add(&pack, 'x', PIECE)); /* large ones are not copied twice */
+    assert_false(add(&pack, 'x', PIECE)); /* A large message is refused, so that it is not copied twice. */
     while (add(&pack, 'x', 1000) && count < 1000)
         count++;
     assert_in_range(count, 2, 100);
@@ -417,23 +418,23 @@ TEST(frames_are_appended_in_order_and_within_the_limit)
 {
     struct wire w;
     begin(&w, &(struct outbox_limits){.bytes = 30});
-    assert_false(append(&w.box, "xxx")); /* there is no chunk */
+    assert_false(append(&w.box, "xxx")); /* There is no chunk to append to yet. */
     assert_int_equal(put(&w, 'a', 0, 1), MESH_OK);
     assert_true(append(&w.box, "bbb"));
     assert_true(append(&w.box, "ccc"));
     assert_false(append(&w.box, "xxx"));
     assert_int_equal(outbox_count_owed(&w.box, true), w.box.bytes);
-    assert_int_equal(put(&w, 'L', LARGE, 1), MESH_OK); /* starts after the appended bytes */
+    assert_int_equal(put(&w, 'L', LARGE, 1), MESH_OK); /* The large message starts after the appended bytes. */
     write_all(&w);
     assert_int_equal(put(&w, 'd', 0, 1), MESH_OK);
     assert_int_equal(put(&w, 'M', LARGE, 1), MESH_OK);
-    assert_false(append(&w.box, "xxx")); /* it might overtake its sender's large message */
+    assert_false(append(&w.box, "xxx")); /* The frame might overtake its sender's large message. */
     write_all(&w);
     assert_string_equal(w.order, "abcLdM");
     end(&w);
 }
 
-/* Or they would pass a large message of their own sender, or what waits could grow without end. */
+/* Otherwise a pack could overtake a large message of its own sender, or the queue could grow without limit. */
 TEST(packs_are_refused_when_full_or_fragmenting)
 {
     struct wire w;
@@ -451,8 +452,8 @@ TEST(packs_are_refused_when_full_or_fragmenting)
     end(&w);
 }
 
-/* A node without fragments: every message is one packet, with a 131 before each term, and large ones wait as small ones
- * do when the peer takes nothing. */
+/* For a peer without fragments, every message is one packet, with the version byte 131 before each term. Large messages
+ * then count against the same limit as small ones. */
 TEST(a_peer_without_fragments_gets_whole_messages)
 {
     static uint8_t large[LARGE];

@@ -79,13 +79,13 @@ TEST(a_peer_that_is_up_is_dialled_again)
     assert_true(peers_is_current(&p, name("z@h"), 2) && peers_authenticated(&p, name("z@h"), 2, &old));
     assert_int_equal(old, 1);
 
-    assert_true(peers_admit(&p)); /* the peer dials, too */
+    assert_true(peers_admit(&p)); /* The peer dials too. */
     assert_int_equal(peers_accept(&p, name("z@h"), 4, 44, false, &abort), HANDSHAKE_OK_SIMULTANEOUS);
     assert_int_equal(abort, 2);
     assert_false(peers_closed(&p, name("z@h"), 2));
     assert_int_equal(peers_redial(&p, name("z@h"), 5, 55), PEERS_IS_PENDING);
     assert_true(peers_authenticated(&p, name("z@h"), 4, &old));
-    assert_false(peers_closed(&p, name("z@h"), 4)); /* the link has taken over the connection */
+    assert_false(peers_closed(&p, name("z@h"), 4)); /* The link has taken over the connection. */
     assert_int_equal(p.half_open, 0);
     assert_int_equal(peers_find(&p, name("z@h"))->up, 1);
     peers_fini(&p);
@@ -122,7 +122,8 @@ TEST(an_old_connection_ends_before_a_new_one_is_up)
     assert_true(peers_admit(&p));
     assert_int_equal(peers_accept(&p, name("a@h"), 2, 0, false, &abort), HANDSHAKE_ALIVE);
     assert_int_equal(abort, 0);
-    assert_int_equal(peers_find(&p, name("a@h"))->up, 1); /* a dial without authentication cannot end it */
+    /* A dial that is not yet authenticated cannot end the link. */
+    assert_int_equal(peers_find(&p, name("a@h"))->up, 1);
     assert_true(peers_admit(&p));
     assert_int_equal(peers_accept(&p, name("a@h"), 3, 0, false, &abort), HANDSHAKE_ALIVE);
     assert_int_equal(abort, 2);
@@ -149,7 +150,8 @@ TEST(a_second_attempt_of_a_peer_replaces_the_first)
     assert_false(peers_closed(&p, name("a@h"), 1));
     assert_int_equal(peers_dial(&p, name("a@h"), 3, 0), PEERS_IS_PENDING);
     assert_true(peers_admit(&p));
-    assert_int_equal(peers_accept(&p, name("m@h"), 4, 0, false, &abort), HANDSHAKE_NOT_ALLOWED); /* our own name */
+    /* This is the node's own name. */
+    assert_int_equal(peers_accept(&p, name("m@h"), 4, 0, false, &abort), HANDSHAKE_NOT_ALLOWED);
     assert_false(peers_closed(&p, name("m@h"), 4));
     assert_int_equal(p.half_open, 1);
     peers_fini(&p);
@@ -163,7 +165,7 @@ TEST(a_name_belongs_to_the_link_that_answers)
     } cases[] = {
         {{.waited_ms = 1499}, PEERS_WAIT},
         {{.waited_ms = 1500, .silent_ms = 1499}, PEERS_TWIN},
-        {{.waited_ms = 1500, .silent_ms = 1500}, PEERS_WAIT}, /* nothing received since the dial */
+        {{.waited_ms = 1500, .silent_ms = 1500}, PEERS_WAIT}, /* Nothing has been received since the dial. */
         {{.waited_ms = 2900, .silent_ms = 2950}, PEERS_WAIT},
         {{.waited_ms = 2000, .broken = true, .broken_ms = 249}, PEERS_WAIT},
         {{.broken = true, .broken_ms = 250}, PEERS_REPLACE},
@@ -190,9 +192,9 @@ TEST(half_open_connections_are_counted)
     assert_false(peers_admit(&p));
     assert_int_equal(peers_dial(&p, name("b@h"), 2, 0), PEERS_FULL);
     assert_null(peers_find(&p, name("b@h")));
-    assert_false(peers_closed(&p, (mesh_bytes){NULL, 0}, 3)); /* never sent its name */
+    assert_false(peers_closed(&p, (mesh_bytes){NULL, 0}, 3)); /* This connection never sent its name. */
     assert_int_equal(peers_accept(&p, name("c@h"), 4, 0, false, &abort), HANDSHAKE_OK);
-    peers_set_up(&p, name("c@h"), 4); /* an established link is not half open */
+    peers_set_up(&p, name("c@h"), 4); /* An established link is not half open. */
     assert_true(peers_admit(&p));
     assert_true(peers_admit(&p));
     assert_false(peers_admit(&p));
@@ -206,14 +208,14 @@ enum { CONNS_MAX = 24, QUEUE = 512 };
 
 struct end {
     struct handshake handshake;
-    uint8_t coming[QUEUE]; /* bytes in transit to this end */
+    uint8_t coming[QUEUE]; /* The bytes in transit to this end. */
     size_t coming_len;
     bool open;
     bool up;
 };
 
 struct conn {
-    struct end ends[2]; /* by node */
+    struct end ends[2]; /* The two ends, indexed by node. */
     int dialler;
 };
 
@@ -235,7 +237,7 @@ static bool outstanding(void *peers, uint32_t challenge)
 
 static void world_init(struct world *w, unsigned dials)
 {
-    w->count = 0; /* each connection is cleared when it is dialled */
+    w->count = 0; /* Each connection is cleared when it is dialled. */
     w->torn_down = 0;
     for (int n = 0; n < 2; n++) {
         peers_init(&w->peers[n], name(names[n]), 0);
@@ -452,7 +454,8 @@ static void restart(struct world *w, int n)
     assert_int_equal(w->peers[n].count, 0);
 }
 
-/* Random orders in which connections also break and nodes restart; afterwards both dial once more. */
+/* Tries random interleavings in which connections also break and nodes restart. Afterwards both nodes dial once
+ * more. */
 TEST(broken_connections_are_reestablished)
 {
     static struct world w;
@@ -483,11 +486,11 @@ TEST(broken_connections_are_reestablished)
         torn_down += w.torn_down;
         world_fini(&w);
     }
-    assert_true(torn_down > 0); /* the status `alive` has occurred too */
+    assert_true(torn_down > 0); /* Some handshakes must have had the status `alive`. */
 }
 
-/* A dial arrives at DIAL_MS and is judged every 50 ms. The linked peer sends a tick every 750 ms. It has either lost
- * power before the dial, or runs and has one reset, which takes it up to 200 ms to repair. */
+/* A dial under a linked peer's name arrives at DIAL_MS, and is judged every 50 ms. The linked peer sends a tick every
+ * 750 ms. It has either lost power before the dial, or runs and has one reset, which it repairs within 200 ms. */
 TEST(only_a_running_peer_keeps_its_name)
 {
     enum { DIAL_MS = 2000, TICK_MS = 750, LIMIT_MS = 3000 };

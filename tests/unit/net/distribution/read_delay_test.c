@@ -22,12 +22,12 @@ TEST(pauses_only_if_most_replies_are_slow)
     assert_true(look(&p, MANY, MANY));
     assert_true(look(&p, MANY, MANY * 3 / 4));
     assert_false(look(&p, MANY, MANY * 3 / 4 - 1));
-    assert_false(look(&p, READ_DELAY_MIN_MESSAGES - 1, READ_DELAY_MIN_MESSAGES - 1)); /* too few messages */
+    assert_false(look(&p, READ_DELAY_MIN_MESSAGES - 1, READ_DELAY_MIN_MESSAGES - 1)); /* There are too few messages. */
     assert_true(look(&p, READ_DELAY_MIN_MESSAGES, READ_DELAY_MIN_MESSAGES));
     assert_false(look(&p, 0, 0));
 }
 
-/* Messages that arrive within that millisecond count towards the next decision. */
+/* Messages that arrive while a decision holds count towards the next decision. */
 TEST(the_decision_lasts_one_millisecond)
 {
     struct read_delay p = {.messages = 0};
@@ -85,7 +85,7 @@ TEST(one_reply_is_sampled_at_a_time)
     for (int ms = 1; ms < READ_DELAY_SAMPLE_TIMEOUT_MS; ms++)
         assert_true(look(&p, MANY, 0));
     assert_false(look(&p, MANY, 0));
-    read_delay_note_demonitor(&p, first); /* too late to count */
+    read_delay_note_demonitor(&p, first); /* This demonitor is too late to count. */
     assert_false(look(&p, MANY, 0));
     read_delay_note_reply(&p, second);
     p.replied_ns = 0;

@@ -20,7 +20,7 @@ TEST(a_poll_reads_what_fits_into_the_run_queue)
     assert_int_equal(read_pace_allowance(&p, START_NS + 50000, 56), (POLL_TURNS - 56) * FRAME_BYTES);
 }
 
-/* The share is below a poll's turns, so a backlog shrinks. */
+/* The link's share is less than the number of turns between two polls, so the worker's backlog shrinks. */
 TEST(a_link_keeps_its_share_of_a_busy_worker)
 {
     const struct read_pace p = after_small_messages();

@@ -12,12 +12,12 @@ enum { RECORDED_MAX = 200 };
 
 struct recorded {
     char section[64];
-    char who[8]; /* epmd>, epmd<, hs>, hs<, > or < */
+    char who[8]; /* The entry's kind and direction: epmd>, epmd<, hs>, hs<, > or <. */
     mesh_buf bytes;
 };
 
 struct recording {
-    struct recorded *list; /* RECORDED_MAX of them */
+    struct recorded *list; /* An array with room for RECORDED_MAX entries. */
     size_t count;
 };
 
@@ -26,7 +26,7 @@ static inline unsigned recorded_digit(char c)
     return (unsigned)(c <= '9' ? c - '0' : c - 'a' + 10);
 }
 
-/* Hex, in which (HH*N) is N times the byte HH. */
+/* Decodes hexadecimal text, in which (HH*N) stands for N times the byte HH. */
 static inline void recorded_bytes(const char *text, mesh_buf *out)
 {
     while (*text) {
@@ -78,7 +78,8 @@ static inline void recorded_free(struct recording *r)
     free(r->list);
 }
 
-/* The next entry from *at on of that section (NULL: any) and kind; NULL when there is none. Moves *at behind it. */
+/* Returns the next entry, from the index *at on, with this section (any if NULL) and kind, and moves *at past it.
+ * Returns NULL if there is none. */
 static inline const struct recorded *recorded_next(const struct recording *r, size_t *at, const char *section,
                                                    const char *who)
 {
@@ -90,7 +91,8 @@ static inline const struct recorded *recorded_next(const struct recording *r, si
     return NULL;
 }
 
-/* A copy whose end is the end of an allocation, so that a sanitizer sees every read beyond it. To be freed. */
+/* Returns a copy that ends where its allocation ends, so that a sanitizer detects any read beyond it. The caller frees
+ * it. */
 static inline uint8_t *exact_copy(const void *data, size_t len)
 {
     uint8_t *copy = malloc(len ? len : 1);

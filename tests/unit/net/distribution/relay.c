@@ -52,7 +52,8 @@ static void accept_pair(struct relay *r, enum relay_way way)
     r->pairs[at] = pair;
 }
 
-/* A dialler writes its challenge reply and its opening packet together. */
+/* Rewrites the port in a dialler's opening packet, which is written together with its challenge reply, and counts
+ * acks. */
 static void inspect(struct relay *r, enum relay_way way, uint8_t *bytes, size_t len)
 {
     static const uint8_t taken[] = {0, 0, 0, FRAME_ACK_BYTES - 4, 1};
@@ -87,7 +88,7 @@ static void forward(struct relay *r, struct relay_pair *p, int from)
         r->fault.after_bytes -= len;
     }
     if (p->fds[1 - from] >= 0)
-        (void)send(p->fds[1 - from], bytes, len, MSG_NOSIGNAL); /* an error shows when that end is read */
+        (void)send(p->fds[1 - from], bytes, len, MSG_NOSIGNAL); /* A failure is noticed when that end is read. */
     if (counts && r->fault.after_bytes == 0)
         fire(r, p);
 }
@@ -97,7 +98,7 @@ static bool is_open(const struct relay *r, size_t way)
     return r->targets[way] != 0 && !r->stalls[way];
 }
 
-/* Handles one event, so that no later one is about a descriptor that has been closed. */
+/* Handles only one event per poll, because it may close descriptors to which further events refer. */
 static void step(struct relay *r)
 {
     struct pollfd fds[WATCHED], *ends = fds + 1 + RELAY_WAYS;
@@ -135,7 +136,7 @@ static void *run(void *arg)
     return NULL;
 }
 
-/* Releases the lock, and has the thread look at the changes. */
+/* Wakes the relay's thread, so that it sees the changes, and releases the lock. */
 static void publish(struct relay *r)
 {
     eventfd_write(r->wake, 1);

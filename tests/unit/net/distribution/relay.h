@@ -14,37 +14,37 @@
 enum relay_way { RELAY_FORTH, RELAY_BACK, RELAY_WAYS };
 enum { RELAY_PAIRS_MAX = 16 };
 
-/* A reset that waits for its byte. Only connections that are accepted after relay_arm count. */
+/* A reset that happens after a given number of bytes. Only connections that are accepted after relay_arm count. */
 struct relay_fault {
-    size_t after_bytes;        /* forwarded, in both directions together */
-    bool buffer_pool_dialler;  /* the dialler's end stays open and silent, as when its RST is lost */
-    bool stalls[RELAY_WAYS];   /* from the reset on, dials of this way connect and get no answer */
-    bool resets_present_first; /* the connections that exist are reset at once */
+    size_t after_bytes;        /* The bytes to forward before the reset, in both directions together. */
+    bool buffer_pool_dialler;  /* The dialler's end stays open and silent, as if its RST were lost. */
+    bool stalls[RELAY_WAYS];   /* Per direction: after the reset, dials connect but get no answer. */
+    bool resets_present_first; /* The existing connections are reset at once. */
 };
 
 struct relay_pair {
-    int fds[2]; /* to the dialler and to the listener; -1 */
+    int fds[2]; /* The sockets to the dialler and to the listener, or -1 if closed. */
     enum relay_way way;
     bool counts;
 };
 
 struct relay {
-    uint16_t ports[RELAY_WAYS]; /* its own; constant */
+    uint16_t ports[RELAY_WAYS]; /* The relay's own ports, which never change. */
     pthread_t thread;
     int listeners[RELAY_WAYS], wake;
 
-    pthread_mutex_t lock; /* everything below */
+    pthread_mutex_t lock; /* Protects all fields below. */
     uint16_t targets[RELAY_WAYS];
     bool stalls[RELAY_WAYS], armed, stopping;
     struct relay_fault fault;
     struct relay_pair pairs[RELAY_PAIRS_MAX];
-    unsigned acknowledgements; /* "taken" packets that diallers have sent */
+    unsigned acknowledgements; /* The number of ack packets that diallers have sent. */
 };
 
 void relay_start(struct relay *r);
 void relay_stop(struct relay *r);
 
-/* Sets the port to which the dials of one way are forwarded; 0: they connect and get no answer. */
+/* Sets the port to which the dials of one direction are forwarded. With port 0, they connect but get no answer. */
 void relay_route(struct relay *r, enum relay_way way, uint16_t port);
 
 void relay_arm(struct relay *r, const struct relay_fault *fault);

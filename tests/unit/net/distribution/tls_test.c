@@ -20,7 +20,7 @@ enum { WAIT_MS = PARTY_TIMEOUT_MS };
 
 static struct party a, b;
 
-/* Nodes without epmd: the second knows where the first listens. name: of the certificate; NULL: without TLS. */
+/* Returns the options of a node without epmd. `name` is the name of its certificate, or NULL for a node without TLS. */
 static struct net_options with(const char *name, const char *authority)
 {
     struct net_options options = {.no_epmd = true, .listen = "127.0.0.1"};
@@ -52,7 +52,7 @@ static uint64_t refusals_of(struct party *p, enum refusal why)
 
 /* ---- two nodes --------------------------------------------------------------------------------------------------- */
 
-/* Small messages, and large ones of which the parts go into many records. */
+/* Sends small messages, and large ones whose fragments span many TLS records. */
 TEST(everything_arrives)
 {
     enum { NUMBERS = 3000, LARGE = 20, CUTS = 4 };
@@ -84,7 +84,7 @@ TEST(everything_arrives)
     assert_int_equal(a.messages + b.messages, 2 * NUMBERS + LARGE);
 }
 
-/* A node counts what it refuses after it has said so. */
+/* Waits for `count` refusals, because a node counts a refusal only after it has sent it. Also checks the log. */
 static void await_refusals(struct party *p, enum refusal why, uint64_t count)
 {
     const uint64_t until = party_now_ms() + WAIT_MS;
@@ -94,7 +94,7 @@ static void await_refusals(struct party *p, enum refusal why, uint64_t count)
     assert_logged("WARN peer rejected peer=\"?*\" why=\"%s\"", refusal_text(why));
 }
 
-/* b dials a in vain, and both say why. */
+/* Checks that a dial from b to a fails, and that each node reports the expected reason. */
 static void assert_refused(enum refusal at_b, enum refusal at_a)
 {
     assert_int_equal(net_dial(b.net, a.name), MESH_OK);
@@ -117,7 +117,7 @@ TEST(nodes_without_tls_learn_the_reason)
 
 TEST(untrusted_certificates_are_refused)
 {
-    start_both("one", "ca", "other", "other_ca"); /* neither knows the other's authority */
+    start_both("one", "ca", "other", "other_ca"); /* Neither node trusts the other's CA. */
     assert_refused(REFUSAL_CERTIFICATE_AUTHORITY, REFUSAL_OWN_CERTIFICATE);
     start_both("one", "ca", "other", "ca");
     assert_refused(REFUSAL_OWN_CERTIFICATE, REFUSAL_CERTIFICATE_AUTHORITY);
@@ -125,7 +125,7 @@ TEST(untrusted_certificates_are_refused)
     assert_refused(REFUSAL_CERTIFICATE_TIME, REFUSAL_OWN_CERTIFICATE);
 }
 
-/* It is on the port where a is looked for, and has a certificate of the same authority, but for another host. */
+/* The node at the dialled port has a certificate from the trusted CA, but for another host. */
 TEST(another_host_is_refused)
 {
     struct net_options options = with("local", "ca");
@@ -133,13 +133,14 @@ TEST(another_host_is_refused)
     options = with("one", "ca");
     options.dial_port = net_port(a.net);
     party_start(&b, "b@127.0.0.1", &options);
-    snprintf(a.name, sizeof a.name, "a@127.0.0.1"); /* whom b dials; the node itself has a copy */
+    /* This changes only the name that b dials. Node a has its own copy. */
+    snprintf(a.name, sizeof a.name, "a@127.0.0.1");
     assert_refused(REFUSAL_CERTIFICATE_HOST, REFUSAL_OWN_CERTIFICATE);
 }
 
-/* ---- a client that is no node ------------------------------------------------------------------------------------ */
+/* ---- a raw TLS client ---- */
 
-/* Connects to a with a certificate, or none, and says a name. Whether a has answered that it may not. */
+/* Connects to a with a certificate, or with none, and sends a node name. Returns whether a has rejected the client. */
 static bool is_turned_away(const char *certificate, const char *name)
 {
     union socket_address to;
@@ -218,9 +219,9 @@ TEST(other_failures_of_a_handshake_are_told_apart)
                                                   .extended_key_usage = "emailProtection"});
     assert_true(is_turned_away("mail", "c@127.0.0.1"));
     await_refusals(&a, REFUSAL_CERTIFICATE, 1);
-    send_and_close("\x16\3\1", 3); /* the start of a record */
+    send_and_close("\x16\3\1", 3); /* Sends only the start of a TLS record. */
     await_refusals(&a, REFUSAL_TLS_ENDED, 1);
-    send_and_close("\x16\3\1\0\4\xff\0\0\0", 9); /* a message of an unknown type */
+    send_and_close("\x16\3\1\0\4\xff\0\0\0", 9); /* Sends a TLS message of an unknown type. */
     await_refusals(&a, REFUSAL_TLS, 1);
     party_stop(&a);
 }
@@ -252,7 +253,7 @@ TEST(an_idle_node_checks_its_files)
     party_stop(&a);
 }
 
-/* All certificates of a cluster are exchanged while it runs, and once by broken ones. */
+/* Replaces the certificate files of a running node, first with broken ones and then with valid ones. */
 TEST(changed_files_are_reloaded)
 {
     certificates_host("now", "127.0.0.1", "ca", -1, 1);
@@ -260,7 +261,7 @@ TEST(changed_files_are_reloaded)
     start_both("now", "trusted", "other", "other_ca");
     certificates_replace("now.pem", "ca.key");
     assert_true(is_turned_away("other", "c@127.0.0.1"));
-    assert_false(is_turned_away("one", "c@127.0.0.1")); /* the old ones stay */
+    assert_false(is_turned_away("one", "c@127.0.0.1")); /* The old certificates stay in use. */
     assert_int_equal(party_count(&a, &a.unusable), 1);
     certificates_replace("now.pem", "other.pem");
     certificates_replace("now.key", "other.key");

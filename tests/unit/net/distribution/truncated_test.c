@@ -13,7 +13,7 @@ static void append(mesh_buf *out, const char *text)
     mesh_buf_fini(&term);
 }
 
-/* Mends the first len bytes of a control term and a message; the latter as text. */
+/* Repairs the first `len` bytes of a control term and its message, and returns the repaired message as text. */
 static const char *mended(const mesh_buf *whole, size_t control, size_t len)
 {
     static char text[512];
@@ -33,7 +33,7 @@ static const char *mended(const mesh_buf *whole, size_t control, size_t len)
 TEST(a_truncated_message_is_repaired)
 {
     static const struct {
-        const char *message, *cut; /* the first as it is when its last bytes are missing */
+        const char *message, *cut; /* A message, and the result of its repair when its last byte is missing. */
     } cases[] = {
         {"{:\"$gen_call\", {:pid, [:alias | :ref]}, {:add, \"xxxxxxxx\"}}",
          "{:\"$gen_call\", {:pid, [:alias | :ref]}, {:add, :toobig}}"},
@@ -50,7 +50,7 @@ TEST(a_truncated_message_is_repaired)
         const size_t control = whole.len;
         append(&whole, cases[i].message);
         assert_string_equal(mended(&whole, control, whole.len - 1), cases[i].cut);
-        for (size_t len = control; len < whole.len; len++) /* no cut leaves anything else than terms */
+        for (size_t len = control; len < whole.len; len++) /* Every cut must be repaired to valid terms. */
             (void)mended(&whole, control, len);
         mesh_buf_fini(&whole);
     }
@@ -78,7 +78,7 @@ TEST(a_complete_message_that_is_too_deep_is_repaired)
     }
 }
 
-/* As a peer without fragments sends it. */
+/* A peer without fragments puts a version byte before the message. */
 TEST(a_message_with_a_version_byte_is_repaired)
 {
     mesh_buf whole;

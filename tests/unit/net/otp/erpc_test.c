@@ -49,7 +49,7 @@ static void make(struct body *b, const char *function, uint32_t arity, const cha
 
 static enum erpc_fate fate(const struct body *b, size_t len)
 {
-    /* A block of its own, so that a read beyond it is seen. */
+    /* The copy has its own allocation, so that the sanitizers detect a read beyond it. */
     uint8_t *copy = malloc(len + 1);
     assert_non_null(copy);
     memcpy(copy + 1, b->bytes, len);
@@ -98,7 +98,8 @@ TEST(usual_requests_are_parsed)
     }
 }
 
-/* erpc_check compares with what the patterns read, and ends the program where that differs. */
+/* erpc_check compares the fast parser's result with that of the general patterns, and ends the program if they
+ * differ. */
 TEST(corrupt_requests_are_never_misparsed)
 {
     struct body b;
@@ -111,7 +112,7 @@ TEST(corrupt_requests_are_never_misparsed)
             b.bytes[at] = (uint8_t)(b.bytes[at] + 1);
             read += delta < 256 && fate(&b, b.len) == ERPC_REQUEST;
         }
-    assert_true(read > 255); /* a byte of the id, at least, may be any other */
+    assert_true(read > 255); /* At least the changes of a byte of the id must still be valid requests. */
 }
 
 static void word(const char *text, enum spawn_outcome outcome, const char *result)

@@ -22,7 +22,7 @@ static uint64_t random_below(struct fabric *f, uint64_t below)
     return (f->random >> 33) % below;
 }
 
-/* ---- what is heard ----------------------------------------------------------------------------------------------- */
+/* ---- recording of received messages ---- */
 
 static const char *kind_text(enum control_kind kind)
 {
@@ -236,7 +236,7 @@ void fabric_cut(struct fabric *f, size_t a, size_t b)
 {
     if (!f->nodes[a].linked[b])
         return;
-    f->nodes[a].linked[b] = f->nodes[b].linked[a] = false; /* neither sends any more */
+    f->nodes[a].linked[b] = f->nodes[b].linked[a] = false; /* From here on, neither node sends to the other. */
     down(f, a, b);
     down(f, b, a);
 }
@@ -269,7 +269,7 @@ void fabric_stop(struct fabric *f, size_t node, bool crash)
         drop_queue(f, i, node);
         fabric_cut(f, node, i);
         if (!crash)
-            fabric_settle(f); /* one connection after the other, as sockets are closed */
+            fabric_settle(f); /* In a shutdown, the connections close one after the other. */
     }
     if (!n->scripted)
         system_fini(&n->system);
@@ -303,7 +303,7 @@ static void deliver(struct fabric *f, size_t from, size_t to)
     free(packet);
 }
 
-/* What the nodes asked for: one connection at a time. True if there was something. */
+/* Carries out one connect or disconnect that a node has asked for. Returns whether there was one. */
 static bool connections(struct fabric *f)
 {
     for (size_t i = 0; i < f->count; i++)

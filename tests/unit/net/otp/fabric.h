@@ -25,23 +25,27 @@ struct fabric_node {
     uint32_t creation;
     bool alive;
     bool scripted;
-    bool is_hidden; /* set before it is linked */
-    bool is_mesh;   /* a C node; otherwise it acts as a BEAM, which knows no C nodes. Set before it is linked */
+    bool is_hidden; /* Whether the node is hidden. Set it before the node is linked. */
+    /* Whether this is a C node. Otherwise it acts as a BEAM, which knows no C nodes. Set it before the node is
+     * linked. */
+    bool is_mesh;
     struct system system;
     bool linked[FABRIC_NODES_MAX];
-    struct packet *queue[FABRIC_NODES_MAX]; /* for this node, by sender */
-    struct packet *last[FABRIC_NODES_MAX];  /* of each queue that is not empty */
-    bool wants[FABRIC_NODES_MAX];           /* to connect */
-    bool parts[FABRIC_NODES_MAX];           /* to disconnect */
-    bool refuses;                           /* connects to it fail */
-    bool slow;                              /* connections to it are not made yet */
+    struct packet *queue[FABRIC_NODES_MAX]; /* Per sender, the packets in transit to this node. */
+    struct packet *last[FABRIC_NODES_MAX];  /* The last packet of each queue that is not empty. */
+    bool wants[FABRIC_NODES_MAX];           /* Per peer, whether this node has asked to connect. */
+    bool parts[FABRIC_NODES_MAX];           /* Per peer, whether this node has asked to disconnect. */
+    bool refuses;                           /* Attempts to connect to this node fail. */
+    bool slow;                              /* Attempts to connect to this node stay pending. */
     uint64_t last_pid;
-    uint64_t done, done_yes;       /* requests that ended, and those of them with yes */
-    uint64_t killed;               /* exit signals for its processes */
-    uint64_t timed_out;            /* ticks at which a step of global was overdue */
-    uint64_t outcomes;             /* calls of t:outcome/1 */
-    uint64_t later;                /* token of the last call of t:later/0 */
-    char *heard[FABRIC_HEARD_MAX]; /* a script: kind and message of what came; others: what was delivered */
+    uint64_t done, done_yes; /* The numbers of requests that have ended, and that ended with `yes`. */
+    uint64_t killed;         /* The number of exit signals for this node's processes. */
+    uint64_t timed_out;      /* The number of ticks at which a step of global was overdue. */
+    uint64_t outcomes;       /* The number of calls of t:outcome/1. */
+    uint64_t later;          /* The token of the last call of t:later/0. */
+    /* For a scripted node, the kind and text of each message that it has received. For other nodes, the messages that
+     * were delivered to their processes. */
+    char *heard[FABRIC_HEARD_MAX];
     size_t heard_count;
 };
 
@@ -50,38 +54,39 @@ struct fabric {
     uint64_t random;
     struct fabric_node nodes[FABRIC_NODES_MAX];
     size_t count;
-    struct limits *limits; /* of all nodes together */
-    bool overlapping;      /* of nodes that start from now on: system_config */
+    struct limits *limits; /* The limit counters, which all nodes share. */
+    bool overlapping;      /* The value of system_config.overlapping for nodes that start from now on. */
 };
 
 void fabric_init(struct fabric *f, uint64_t seed);
 void fabric_fini(struct fabric *f);
 
-/* Starts a node (again); its number. name: a literal. */
+/* Starts or restarts a node, and returns its number. `name` must be a string literal. */
 size_t fabric_start(struct fabric *f, const char *name, bool scripted);
 
-/* Ends it: by a shutdown as it should be, or by a crash. Its connections go. */
+/* Stops a node, by an orderly shutdown or by a crash, and closes its connections. */
 void fabric_stop(struct fabric *f, size_t node, bool crash);
 
 void fabric_link(struct fabric *f, size_t a, size_t b);
 void fabric_cut(struct fabric *f, size_t a, size_t b);
 
-/* Delivers all that is under way, in a random order among the connections, until nothing is. */
+/* Delivers packets, choosing among the connections at random, until none is in transit. */
 void fabric_settle(struct fabric *f);
 
-/* Lets time pass, settling every 100 ms. */
+/* Advances the clock by `ms`, and calls fabric_settle every 100 ms. */
 void fabric_pass(struct fabric *f, uint64_t ms);
 
-/* From a script: sends a message to a name, or a control message. empties message. */
+/* These send from a scripted node: fabric_say sends `message` to a registered name and frees it, and fabric_control
+ * sends a control message. */
 void fabric_say(struct fabric *f, size_t script, size_t to, const char *name, int built, mesh_buf *message);
 void fabric_control(struct fabric *f, size_t script, size_t to, const struct control *c);
 
-/* The oldest thing that the node heard, as text, to be freed with fabric_forget; "" if there is none. */
+/* Returns the oldest message that the node has received, as text, or "" if there is none. fabric_forget removes it. */
 const char *fabric_heard(struct fabric_node *node);
 void fabric_forget(struct fabric_node *node);
 void fabric_forget_all(struct fabric_node *node);
 
-/* A pid of that node, and a reference of it, appended. */
+/* These write a pid or a reference of the node to `buf`, which they initialise, and return it. */
 mesh_term fabric_pid(const struct fabric_node *node, uint64_t number, mesh_buf *buf);
 mesh_term fabric_ref(const struct fabric_node *node, uint32_t number, mesh_buf *buf);
 

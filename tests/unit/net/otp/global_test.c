@@ -32,7 +32,7 @@ static void give_name(struct fabric *f, size_t node, const char *text)
     mesh_buf_fini(&pid);
 }
 
-/* The node whose process has the name, as `node` sees it; "" if none. */
+/* Returns the name of the node whose process has the global name, as `node` sees it, or "" if it is not registered. */
 static const char *incumbent(struct fabric *f, size_t node, const char *text)
 {
     static char out[NAME_MAX_BYTES + 1];
@@ -70,15 +70,15 @@ TEST(two_nodes_synchronize)
     const size_t a = fabric_start(&f, names[0], false), b = fabric_start(&f, names[1], false);
     give_name(&f, a, ":one");
     give_name(&f, b, "{:two, 2}");
-    assert_int_equal(f.nodes[a].done_yes, 1); /* immediate without peers */
+    assert_int_equal(f.nodes[a].done_yes, 1); /* Without peers, the registration succeeds at once. */
     fabric_link(&f, a, b);
     fabric_pass(&f, 1000);
     assert_whole(&f, 2, 2);
     assert_string_equal(incumbent(&f, a, "{:two, 2}"), "b@h");
     assert_string_equal(incumbent(&f, b, ":one"), "a@h");
-    assert_int_equal(global_of(&f, a)->last_tag, 1); /* one session was enough */
+    assert_int_equal(global_of(&f, a)->last_tag, 1); /* One session was enough to synchronise. */
 
-    give_name(&f, b, ":one"); /* already registered */
+    give_name(&f, b, ":one"); /* This name is already registered. */
     fabric_pass(&f, 3000);
     assert_int_equal(f.nodes[b].done, 2);
     assert_int_equal(f.nodes[b].done_yes, 1);
@@ -91,7 +91,7 @@ TEST(two_nodes_synchronize)
     fabric_fini(&f);
 }
 
-/* Joining any member connects with all. */
+/* A node that links to any one member is then connected to all of them. */
 TEST(a_join_makes_a_full_mesh)
 {
     for (uint64_t seed = 0; seed < 50; seed++) {
@@ -102,7 +102,7 @@ TEST(a_join_makes_a_full_mesh)
         for (size_t i = 1; i < 5; i++) {
             fabric_link(&f, i, (size_t)(seed >> i) % i);
             if (seed % 2)
-                fabric_pass(&f, 200 * i); /* otherwise all join at once */
+                fabric_pass(&f, 200 * i); /* With the other seeds, all nodes join at once. */
         }
         fabric_pass(&f, 60000);
         assert_whole(&f, 5, 0);
@@ -190,7 +190,8 @@ TEST(a_name_clash_has_one_winner)
         fabric_link(&f, 0, 3);
         fabric_link(&f, 1, 2);
         fabric_pass(&f, 3000);
-        give_name(&f, 3, ":x"); /* in the partition of a and d; a resolves the conflict, and must ask d */
+        /* This name is registered in the partition of a and d. Node a will resolve the conflict, and must ask d. */
+        give_name(&f, 3, ":x");
         give_name(&f, 2, ":x");
         fabric_pass(&f, 3000);
         fabric_link(&f, seed % 2 ? 0 : 3, seed % 3 ? 1 : 2);
@@ -219,7 +220,7 @@ TEST(a_lost_node_is_disconnected_everywhere)
     fabric_pass(&f, 2000);
     for (size_t i = 0; i < 4; i++)
         for (size_t j = 0; j < 4; j++)
-            assert_int_equal(f.nodes[i].linked[j], i != j && i + j == 5); /* c and d stay together */
+            assert_int_equal(f.nodes[i].linked[j], i != j && i + j == 5); /* Only c and d stay connected. */
     fabric_fini(&f);
 }
 
@@ -325,7 +326,7 @@ TEST(locks_are_exclusive)
     assert_true(lock_set(g, mine, me));
     fabric_pass(&f, 3000);
     assert_false(lock_set(g, yours, you));
-    fabric_stop(&f, 0, true); /* which releases its lock */
+    fabric_stop(&f, 0, true); /* The crash of the node releases its lock. */
     fabric_pass(&f, 10000);
     assert_true(lock_set(g, yours, you));
     lock_del(g, mine, me);
@@ -345,7 +346,7 @@ TEST(requests_are_bounded)
     struct global *g = global_of(&f, fabric_start(&f, names[0], false));
     const mesh_term name = mesh_constant(":x"), lock = mesh_constant("{:global, :me}");
     const mesh_term me = fabric_pid(&f.nodes[0], FABRIC_USER_PID, &buf);
-    assert_true(lock_set(g, lock, me)); /* blocks every change of a name */
+    assert_true(lock_set(g, lock, me)); /* This lock blocks every change of a name. */
     for (int i = 0; i < GLOBAL_REQUESTS_MAX; i++)
         assert_int_equal(global_unregister(g, name, 1, f.now_ms), MESH_OK);
     assert_int_equal(counts(&f, 0).requests, GLOBAL_REQUESTS_MAX);
@@ -367,7 +368,7 @@ struct pair {
     size_t us, script;
     struct fabric_node *peer;
     mesh_buf locker;
-    int64_t tag; /* our session tag, as sent to the peer */
+    int64_t tag; /* The session tag that the node under test has sent to the peer. */
 };
 
 static void cast(struct pair *p, int built, mesh_buf *inner)
@@ -541,9 +542,9 @@ TEST(active_locker_completes_a_session)
     heard(&p, "send_name {:init_connect_ack, :b@h, 77, 1}");
     fabric_pass(&p.f, 300);
     heard(&p, "send_name {:\"$gen_call\", {#PID<");
-    assert_int_equal(counts(&p.f, p.us).locks, 1); /* it waits for the answer */
+    assert_int_equal(counts(&p.f, p.us).locks, 1); /* The locker holds its own lock while it waits for the answer. */
     fabric_pass(&p.f, GLOBAL_STEP_MS);
-    heard(&p, "send_name {:\"$gen_call\", {#PID<"); /* times out, and sends del_lock */
+    heard(&p, "send_name {:\"$gen_call\", {#PID<"); /* The step times out, and the locker sends del_lock. */
     assert_int_equal(counts(&p.f, p.us).locks, 0);
     assert_int_equal(p.f.nodes[p.us].timed_out, 1);
     assert_true(p.f.nodes[p.us].linked[p.script]);
@@ -575,18 +576,18 @@ TEST(mismatched_sessions_restart)
     pair_start(&p);
     say_init_connect(&p, 77);
     heard(&p, "send_name {:init_connect_ack, :b@h, 77, 1}");
-    say_init_connect(&p, 78); /* a repeat cancels the session and starts a new one */
+    say_init_connect(&p, 78); /* A second init_connect cancels the session and starts a new one. */
     heard(&p, "send_name {:cancel_connect, :b@h, 78}");
     heard(&p, "send_name {:\"$gen_cast\", {:init_connect, {8, 2}");
     heard(&p, "send_name {:init_connect_ack, :b@h, 78, 2}");
     mesh_buf_init(&m);
-    info(&p, mesh_build(&m, "{:cancel_connect, :\"a@h\", 1}"), &m); /* an outdated tag */
+    info(&p, mesh_build(&m, "{:cancel_connect, :\"a@h\", 1}"), &m); /* This tag is outdated. */
     assert_string_equal(fabric_heard(p.peer), "");
     mesh_buf_init(&m);
     info(&p, mesh_build(&m, "{:cancel_connect, :\"a@h\", 2}"), &m);
     heard(&p, "send_name {:\"$gen_cast\", {:init_connect, {8, 3}");
     mesh_buf_init(&m);
-    info(&p, mesh_build(&m, "{:init_connect_ack, :\"a@h\", 3, 5}"), &m); /* the peer's tag does not match */
+    info(&p, mesh_build(&m, "{:init_connect_ack, :\"a@h\", 3, 5}"), &m); /* The peer's tag does not match. */
     heard(&p, "send_name {:cancel_connect, :b@h, 5}");
     heard(&p, "send_name {:\"$gen_cast\", {:init_connect, {8, 4}");
     p.tag = 4;
@@ -596,7 +597,7 @@ TEST(mismatched_sessions_restart)
     assert_int_equal(counts(&p.f, p.us).locks, 1);
     fabric_forget_all(p.peer);
     mesh_buf_init(&m);
-    info(&p, mesh_build(&m, "{:cancel_connect, :\"a@h\", 4}"), &m); /* also releases the lock */
+    info(&p, mesh_build(&m, "{:cancel_connect, :\"a@h\", 4}"), &m); /* The cancellation also releases the lock. */
     assert_int_equal(counts(&p.f, p.us).locks, 0);
     heard(&p, "send_name {:\"$gen_cast\", {:init_connect, {8, 5}");
     pair_stop(&p);
@@ -611,7 +612,7 @@ TEST(locks_end_with_their_process)
     call(&p, MESH_OK, &request);
     heard(&p, "monitor");
     answered(&p, "true");
-    ask(&p, "{:set_lock, {:r, :me}}", "true"); /* the holder may repeat it */
+    ask(&p, "{:set_lock, {:r, :me}}", "true"); /* The holder may set its lock again. */
     ask(&p, "{:set_lock, {:r, :you}}", "false");
     ask(&p, "{:set_lock, :nonsense}", "false");
     ask(&p, "{:del_lock, {:r, :you}}", "true");
@@ -647,7 +648,7 @@ TEST(a_hidden_node_takes_locks)
     heard(&p, "monitor");
     answered(&p, "true");
     ask(&p, "{:set_lock, {:r, :you}}", "false");
-    parse_new(&request, "{:unregister, :x}"); /* a hidden node cannot change names */
+    parse_new(&request, "{:unregister, :x}"); /* A hidden node cannot change names. */
     call(&p, MESH_OK, &request);
     assert_int_equal(counts(&p.f, p.us).names, 1);
     fabric_cut(&p.f, p.us, p.script);
@@ -655,7 +656,7 @@ TEST(a_hidden_node_takes_locks)
     pair_stop(&p);
 }
 
-/* A lookup waits while names may change. */
+/* A lookup waits while the global lock is held, since the names may be changing. */
 TEST(whereis_waits_for_the_lock)
 {
     struct pair p;
@@ -681,7 +682,7 @@ TEST(whereis_waits_for_the_lock)
     call(&p, MESH_OK, &m);
     heard(&p, "demonitor");
     const char *said = fabric_heard(p.peer);
-    assert_non_null(strstr(said, "#PID<")); /* the name's process */
+    assert_non_null(strstr(said, "#PID<")); /* The answer is the pid of the name's process. */
     fabric_forget(p.peer);
     answered(&p, "true");
     ask(&p, ":get_protocol_version", "8");
@@ -715,7 +716,7 @@ TEST(tables_are_bounded)
     mesh_buf_fini(&pid);
 
     fabric_ref(p.peer, 1, &ref);
-    for (uint64_t i = 0; i <= GLOBAL_ACQUIRERS_MAX; i++) { /* one requester, many processes */
+    for (uint64_t i = 0; i <= GLOBAL_ACQUIRERS_MAX; i++) { /* Many processes take the lock under one requester id. */
         fabric_forget_all(p.peer);
         mesh_buf_init(&m);
         fabric_say(&p.f, p.script, p.us, "global_name_server",
@@ -894,14 +895,14 @@ TEST(invalid_messages_are_dropped)
     parse_new(&m, ":unknown_call");
     call(&p, MESH_OK, &m);
     assert_string_equal(fabric_heard(p.peer), "");
-    parse_new(&m, "{:async_del_name, :x, :y}"); /* sent by old nodes */
+    parse_new(&m, "{:async_del_name, :x, :y}"); /* Old nodes send this message. */
     cast(&p, MESH_OK, &m);
     const struct global_summary after = counts(&p.f, p.us);
     assert_memory_equal(&after, &before, sizeof before);
     assert_string_equal(fabric_heard(p.peer), "");
     assert_true(p.f.nodes[p.us].linked[p.script]);
 
-    mesh_buf_init(&m); /* an unsupported protocol version */
+    mesh_buf_init(&m); /* The next message has an unsupported protocol version. */
     cast(&p, mesh_build(&m, "{:init_connect, {5, 1}, :\"a@h\", {:locker, 1, %{}, ~t}}", mesh_buf_term(&p.locker)), &m);
     assert_false(p.f.nodes[p.us].linked[p.script]);
     pair_stop(&p);
