@@ -17,14 +17,15 @@
 #include "store/postgres/postgres_probe.h"
 #include "store/postgres/postgres_tables.h"
 
-/* An empty hash, to be copied. To initialize one, OpenSSL 3 looks the algorithm up under global locks. */
+/* An initialized hash context, which postgres_key copies. That avoids initializing one each time, for which OpenSSL 3
+ * looks the algorithm up under global locks. */
 static EVP_MD_CTX *postgres_empty_hash;
 
 static void postgres_create_empty_hash(void)
 {
     postgres_empty_hash = EVP_MD_CTX_new();
     if (postgres_empty_hash == NULL || EVP_DigestInit_ex(postgres_empty_hash, EVP_sha256(), NULL) != 1)
-        abort(); /* as in postgres_key */
+        abort(); /* libcrypto's SHA-256 fails only if out of memory */
 }
 
 void postgres_key(const struct store_id *of, uint8_t key[POSTGRES_KEY_BYTES])

@@ -21,46 +21,48 @@ enum { POSTGRES_KEY_BYTES = 32, POSTGRES_WRITER_KEYS = 4096 /* a power of two */
 
 /* The fencing state of a sequence of commits (see postgres_fence.c). Only the store thread changes it. */
 struct postgres_writer {
-    uint64_t number; /* a random multiple of POSTGRES_WRITER_KEYS: the first of its keys in mesh_writers. Constant */
-    uint64_t key;    /* that of its row, while it has a fence */
-    uint32_t uses;   /* batches since it last tried to move that row */
-    uint64_t fence;  /* 0 if it has to be raised. Its column is "session" */
+    /* The first of the writer's keys in mesh_writers: a random multiple of POSTGRES_WRITER_KEYS. It is constant. */
+    uint64_t number;
+    uint64_t key;   /* the current key of the writer's row; valid while it has a fence */
+    uint32_t uses;  /* the number of batches since the writer last tried to move that row */
+    uint64_t fence; /* the fence, stored in the column "session"; 0 if it has to be raised */
     /* The number of the last confirmed batch. The monitor reads it, relaxed: any earlier value was confirmed too. */
     _Atomic uint64_t batch;
     bool in_doubt;    /* batch + 1 was sent, and may have been committed */
-    bool done;        /* its current batch has its outcomes */
-    uint32_t settled; /* saves of its share of the current commit that were in earlier batches */
-    uint32_t limit;   /* of the saves in a batch, until the commit ends */
-    uint32_t cuts;    /* attempts of its current batch that had one save, and were cut short */
+    bool done;        /* the writer's current batch has its outcomes */
+    uint32_t settled; /* the saves of its share of the current commit that earlier batches have settled */
+    uint32_t limit;   /* the most saves in one batch, until the commit ends */
+    uint32_t cuts;    /* how often the current batch was cut short while it had only one save */
 };
 
 enum { POSTGRES_INDEX_OTHERS, POSTGRES_INDEX_DATED, POSTGRES_INDEX_UNITS, POSTGRES_INDEXES };
 
 /* Warnings from opening the store, kept until a node attaches its logger. */
 struct postgres_findings {
-    store_reason other_store;      /* "": nothing, like the other reasons */
+    /* A warning about another store in the database; like the other reasons, "" if there is none. */
+    store_reason other_store;
     store_reason old_function;     /* why an earlier release's mesh_commit_tables remains */
     store_reason no_load_function; /* why mesh_load_parts was not added, unless that is the same reason */
     struct postgres_index {
         const char *name;
         bool is_valid;
         store_reason why_not;
-        uint64_t build_ms; /* 0: it was not built */
+        uint64_t build_ms; /* how long this open took to build the index; 0 if it did not */
     } indexes[POSTGRES_INDEXES];
-    _Atomic bool logged; /* relaxed: the other fields are constant after open */
+    _Atomic bool logged; /* the warnings were logged; relaxed, since the other fields are constant after open */
 };
 
 /* How far this role can use tables and tags (postgres_tables.h). Constant after open. */
 struct postgres_table_access {
     bool is_wanted; /* the store was opened to be written, and created if necessary */
     bool can_read, can_write;
-    bool has_load_function; /* mesh_load_parts, which a store of 0.4 lacks; it implies can_read */
-    store_reason why_not;   /* unless can_write */
+    bool has_load_function; /* the role can call mesh_load_parts, which a store of 0.4 lacks; implies can_read */
+    store_reason why_not;   /* the reason if can_write is not set */
 };
 
 struct postgres_sweeper {
     struct threads thread;
-    pthread_cond_t stopped; /* with the store's lock */
+    pthread_cond_t stopped; /* signaled when `stopping` is set; used with the store's lock */
     bool is_started;
     _Atomic bool stopping; /* set under the lock, and polled without it. Relaxed: it orders no other data */
 };
@@ -83,7 +85,7 @@ struct postgres {
     struct postgres_conn *conn; /* for commits; NULL if disconnected */
     struct postgres_writer writers[POSTGRES_WRITERS];
     bool replicated;        /* commits wait for a synchronous standby, according to the last response */
-    bool was_cancelled;     /* a statement of the current commit, as by a statement_timeout */
+    bool was_cancelled;     /* a statement of the current commit was cancelled, as by a statement_timeout */
     store_reason cut;       /* why attempts of the current commit were cut short */
     store_reason refusal;   /* the current commit's permanent error; otherwise its cause is STORE_CAUSE_OTHER */
     store_reason last_risk; /* like risk, as of the last reconnect */
@@ -92,7 +94,8 @@ struct postgres {
     _Atomic uint64_t expired_ms;
     _Atomic unsigned doublings;
 
-    _Atomic uint64_t load_function_ms; /* it has vanished, and loads omit it until then. Relaxed: it orders nothing */
+    /* Loads avoid mesh_load_parts until this time, because it has vanished. Relaxed: it orders nothing. */
+    _Atomic uint64_t load_function_ms;
 
     pthread_mutex_t lock; /* guards the fields below; a leaf lock */
     struct postgres_primary primary;
@@ -143,7 +146,7 @@ int postgres_find_risk(struct postgres *p, store_reason *risk, store_reason *why
 /* Like postgres_find_risk, after a reconnect. Logs the risk if it has changed. */
 int postgres_review_risk(struct postgres *p, store_reason *why);
 
-/* Creates or upgrades the schema if necessary. Unless may_create is set, that need is MESH_EINVAL. */
+/* Creates or upgrades the schema if necessary. If that is necessary and may_create is not set, returns MESH_EINVAL. */
 int postgres_prepare_tables(struct postgres *p, bool may_create, store_reason *why);
 
 /* Logs the findings of postgres_prepare_tables, the first time that there is a logger. Thread-safe. */
@@ -154,15 +157,16 @@ static inline bool postgres_is_version_check(const struct store_save *save)
     return save->row_count == 0 && store_version_same(save->expected, save->version);
 }
 
-/* Read a field of a result. data NULL: SQL NULL. */
+/* These read a field of a result. For an SQL NULL, postgres_bytes returns bytes whose data is NULL. */
 mesh_bytes postgres_bytes(const PGresult *result, int row, int column);
 uint64_t postgres_number(const PGresult *result, int row, int column);
 
-/* SHA-256 keys of a process and of a row. The names themselves may be too long for an index. */
+/* These compute the SHA-256 keys of a process and of a row. The names themselves may be too long for an index. */
 void postgres_key(const struct store_id *of, uint8_t key[POSTGRES_KEY_BYTES]);
 void postgres_row_key(const uint8_t process[POSTGRES_KEY_BYTES], const struct store_row *row,
                       uint8_t key[POSTGRES_KEY_BYTES]);
-void postgres_add_process(struct params *params, const struct store_id *of); /* appends its key to an array */
+/* Appends the process's key to an array parameter. */
+void postgres_add_process(struct params *params, const struct store_id *of);
 
 /* Returns a 63-bit hash of a capability, for the column `home`. */
 uint64_t postgres_home(mesh_bytes capability);
@@ -174,7 +178,8 @@ enum { POSTGRES_ID_PREFIX_BYTES = 1000 };
 /* Selects the rows of the process whose key is the first element of $1. */
 #define POSTGRES_OF "key=($1::bytea[])[1]"
 
-/* The rows of the index mesh_rows_dated. Where it is absent, "due>1" could lead the planner to an index with keys. */
+/* Selects the rows of the index mesh_rows_dated. It avoids "due>1", which could lead the planner to an index that
+ * includes idempotency keys if this one is absent. */
 #define POSTGRES_DATED_POSTS "part=1 AND due<>0 AND due<>1"
 
 /* The rows that the index mesh_rows_others contains: all but marks and keys. */
@@ -188,7 +193,7 @@ enum { POSTGRES_ID_PREFIX_BYTES = 1000 };
  * in order, and it moves no outer condition into the query. */
 #define POSTGRES_IN_INDEX_ORDER " LIMIT (SELECT NULL::int8)"
 
-/* Operations of struct store_engine. */
+/* These implement the operations of struct store_engine. */
 int postgres_commit(void *context, struct store_save *batch, bool retry, store_reason *why);
 int postgres_read(void *context, struct store_read *const *reads, uint32_t *count, store_reason *why);
 int postgres_list_expired(void *context, const struct store_expired_query *query, store_row_fn row, void *row_context,

@@ -86,7 +86,7 @@ static bool postgres_may_be_secret(const char *where, const char *name)
             return true;
         found = true;
     }
-    return !found || strcasestr(name, "pass") != NULL; /* its "=" may be missing */
+    return !found || strcasestr(name, "pass") != NULL; /* A name with "pass" may be a password whose "=" is missing. */
 }
 
 /* If libpq's complaint is an unknown option, fills why without any secret, and returns true. */
@@ -122,7 +122,7 @@ static bool postgres_is_well_formed(const PQconninfoOption *options, bool is_url
     return strstr(host, "://") == NULL && strstr(database, "://") == NULL;
 }
 
-/* wrong: libpq's complaint, which may quote a password; or NULL. */
+/* Explains an invalid address. `wrong` is libpq's complaint, which may quote a password, or NULL. */
 static void postgres_explain_address(const char *where, bool is_url, const char *wrong, store_reason *why)
 {
     if (wrong != NULL && strchr(where, '@') == NULL && strstr(where, "pass") == NULL &&

@@ -19,10 +19,11 @@
 #include "store/postgres/postgres_probe.h"
 #include "store/postgres/postgres_tables.h"
 
-enum { POSTGRES_CUTS_MAX = 4 }; /* a lone save that is cut short this often, by a server that responds, never fits */
+/* After this many cut attempts on a server that responds, a lone save is taken never to fit. */
+enum { POSTGRES_CUTS_MAX = 4 };
 
-/* The second column tells whether version checks must write. One that does not write would succeed on a demoted server,
- * which the last column prevents. */
+/* The result columns of a commit. The second tells whether version checks must write. A check that does not write would
+ * succeed on a demoted server, which the last column prevents. */
 #define POSTGRES_COMMIT_COLUMNS                                                                                        \
     "SELECT *, " POSTGRES_IS_REPLICATED ", " POSTGRES_SHOW_WARNINGS ", " POSTGRES_REQUIRE_WRITABLE
 #define POSTGRES_FROM_COMMIT                                                                                           \
@@ -30,7 +31,7 @@ enum { POSTGRES_CUTS_MAX = 4 }; /* a lone save that is cut short this often, by 
 
 static const char postgres_commit_sql[] = POSTGRES_COMMIT_COLUMNS POSTGRES_FROM_COMMIT;
 
-/* For a batch in which a save names a generation. */
+/* The statement for a batch in which a save names a generation. */
 static const char postgres_commit_tables_sql[] =
     POSTGRES_COMMIT_COLUMNS " FROM mesh_commit_tables(ARRAY(SELECT *" POSTGRES_FROM_COMMIT "),"
                             "$24,$25,$26,$27,$28,$29,$30,$31,$32,$33,$34,$35,$36,$37,$38)";
@@ -57,7 +58,7 @@ static void postgres_put_versions(struct params *params, const struct postgres_b
     }
 }
 
-/* Names are sent only for new processes. */
+/* Appends the capability, module and id of each save. They are sent only for new processes. */
 static void postgres_put_names(struct params *params, const struct postgres_batch *batch)
 {
     for (int which = 0; which < 3; which++) {
@@ -80,7 +81,8 @@ static void postgres_put_states(struct params *params, const struct postgres_bat
     for (uint32_t i = 0; i < batch->count; i++)
         params_add_number(params,
                           postgres_is_version_check(batch->saves[i]) ? 2 : postgres_state_of(batch->saves[i]) != NULL);
-    if (batch->writes) /* a kind without a save matches no row, but makes mesh_commit write the batch's number */
+    /* An extra kind without a save matches no row, but makes mesh_commit write the batch's number. */
+    if (batch->writes)
         params_add_number(params, 0);
     params_array(params, PARAMS_BYTES);
     for (uint32_t i = 0; i < batch->count; i++) {
@@ -187,7 +189,8 @@ static void postgres_close_connection(struct postgres *p)
         p->writers[i].fence = 0;
 }
 
-/* Makes p->conn a connection to the primary. If that fails, the pool may be holding the server's last connections. */
+/* Makes p->conn a connection to the primary. If that fails, the pool is shrunk, since it may be holding the server's
+ * last connections. */
 static int postgres_reconnect(struct postgres *p, store_reason *why)
 {
     if (p->conn != NULL && postgres_is_current(p, p->conn))
@@ -216,7 +219,7 @@ static int postgres_refuse(struct postgres *p, struct postgres_writer *w, const 
     return MESH_EMOVED;
 }
 
-/* MESH_EMOVED: the batch has its outcomes without being sent. */
+/* Sends a writer's batch. Returns MESH_EMOVED if the batch has got its outcomes without being sent. */
 static int postgres_send(struct postgres *p, struct postgres_conn *conn, struct postgres_writer *w,
                          struct postgres_batch *batch, store_reason *why)
 {
@@ -253,8 +256,8 @@ static bool postgres_may_exceed_server(const char *state)
     return postgres_state_is_among(state, states);
 }
 
-/* Waits for the batch's result. MESH_EMOVED: it was certainly not committed. Unless w->done is set, it should be sent
- * again at once. */
+/* Waits for the batch's result. Returns MESH_EMOVED if the batch was certainly not committed. Unless w->done is set, it
+ * should then be sent again at once. */
 static int postgres_receive(struct postgres *p, struct postgres_conn *conn, struct postgres_writer *w,
                             const struct postgres_batch *batch, store_reason *why)
 {
@@ -277,7 +280,7 @@ static int postgres_receive(struct postgres *p, struct postgres_conn *conn, stru
         p->replicated = postgres_number(result, 0, 1) != 0;
         w->done = batch->writes || !p->replicated;
     } else {
-        w->fence = 0; /* the writer's row was deleted or has gone back */
+        w->fence = 0; /* the writer's row was deleted, or has reverted to an earlier state */
         store_explain(why, "%s: the server does not keep this node's row in mesh_writers", p->name);
     }
     if (w->done) {
@@ -316,8 +319,8 @@ static int postgres_commit_both(struct postgres *p, struct postgres_batch *batch
     return error;
 }
 
-/* Makes one attempt. A writer without saves resumes too, because that reveals whether the server has lost its commits.
- */
+/* Makes one attempt to commit the batches. A writer without saves raises its fence too, because that reveals whether
+ * the server has lost its commits. */
 static int postgres_try(struct postgres *p, struct postgres_batch *batches, store_reason *why)
 {
     int error = postgres_reconnect(p, why);

@@ -23,7 +23,8 @@
 #include "store/postgres/postgres.h"
 
 enum {
-    POSTGRES_LARGE_BYTES = 20 << 20, /* of parameters, for postgres_send_large: more than a batch of small saves */
+    /* From this size of parameters on, postgres_send_large is used. It is more than a batch of small saves. */
+    POSTGRES_LARGE_BYTES = 20 << 20,
     POSTGRES_DOUBLINGS_MAX = 4,
     POSTGRES_DOUBLED_MS = 3600000, /* a doubled deadline stays in force for this long */
 };
@@ -113,7 +114,7 @@ static void postgres_extend_deadline(struct postgres *p)
     atomic_store_explicit(&p->expired_ms, now_ms, memory_order_relaxed);
 }
 
-/* The checks of postgres_poll, without its wait. It does not call libpq. */
+/* Makes the checks of postgres_poll, without its wait. It does not call libpq. */
 static int postgres_watch(struct postgres *p, struct postgres_conn *conn, struct postgres_wait *wait, store_reason *why)
 {
     const uint64_t now_ms = os_now_ms();
@@ -260,7 +261,8 @@ static bool postgres_sender_has_ended(struct postgres_sender *s)
     return ended;
 }
 
-/* The thread's progress is not visible, so the time that the transfer may need counts as progress. */
+/* Waits for the sending thread. Its progress is not visible, so the time that the transfer may need counts as
+ * progress. */
 static int postgres_await_sender(struct postgres *p, struct postgres_conn *conn, struct postgres_sender *s,
                                  store_reason *why)
 {
@@ -282,7 +284,8 @@ static int postgres_send_large(struct postgres *p, struct postgres_conn *conn, c
                                const struct params *params, store_reason *why)
 {
     struct postgres_sender s = {conn->pq, statement, params, .lock = PTHREAD_MUTEX_INITIALIZER};
-    const int fd = fcntl(pq.socket(conn->pq), F_DUPFD_CLOEXEC, 0); /* libpq may close its own at any time */
+    /* Use a duplicate of the socket, since libpq may close its own descriptor at any time. */
+    const int fd = fcntl(pq.socket(conn->pq), F_DUPFD_CLOEXEC, 0);
     pthread_t thread;
     int error;
     wait_init_cond(&s.changed);

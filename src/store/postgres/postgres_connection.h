@@ -16,14 +16,14 @@ struct postgres;
 
 struct postgres_conn {
     PGconn *pq;
-    PGresult *result;    /* of the running statement: its first error, or else its last result so far */
-    uint64_t generation; /* of the server that it leads to (postgres_primary.h) */
-    uint64_t used_ms;    /* when it last returned to the pool */
+    PGresult *result;    /* the running statement's first error, or else its last result so far */
+    uint64_t generation; /* the generation of the connection's server (postgres_primary.h) */
+    uint64_t used_ms;    /* when the connection last returned to the pool */
     uint32_t limit_ms;   /* how long the server may be silent; 0 for the store's default */
-    bool writable;       /* the server was writable when it was opened */
-    bool lost;           /* it has broken, or a wait has ended early: it can only be closed */
+    bool writable;       /* the server was writable when the connection was opened */
+    bool lost;           /* the connection has broken, or a wait has ended early; it can only be closed */
     bool unconfirmed;    /* the last statement's commit has stopped waiting for the synchronous standby */
-    bool is_pipelined;   /* from postgres_lift_timeout until the end of the next statement */
+    bool is_pipelined;   /* set from postgres_lift_timeout until the end of the next statement */
 };
 
 /* The intervals of the store, which tests shorten before they open it. */
@@ -31,11 +31,14 @@ extern struct postgres_times {
     uint32_t stall_ms;  /* a wait requests a search for the primary at this interval */
     uint32_t silent_ms; /* a wait fails after this time without a byte from or to the server */
     uint32_t lock_ms;   /* the server ends a wait for a lock; less than silent_ms */
-    uint32_t idle_ms;   /* after this time without use, a connection closes, and a store with several hosts searches */
-    uint32_t sweep_ms;  /* the sweeper looks for deleted rows of tables at this interval */
+    /* After this time without use, a pooled connection closes, and a store with several hosts searches for the
+     * primary. */
+    uint32_t idle_ms;
+    uint32_t sweep_ms; /* the sweeper looks for deleted rows of tables at this interval */
 } postgres_default_times;
 
-enum { POSTGRES_LONG_FACTOR = 60 }; /* times silent_ms, for a statement that reads whole tables */
+/* A statement that reads whole tables may be silent for this many times silent_ms. */
+enum { POSTGRES_LONG_FACTOR = 60 };
 
 /* Like wait_for_change, for a time of os_now_ms: the server is real, so its clock is never simulated. */
 void postgres_sleep(pthread_cond_t *changed, pthread_mutex_t *lock, uint64_t until_ms);
@@ -49,9 +52,9 @@ void postgres_disconnect(struct postgres_conn *conn);
 /* One wait of a thread for the server. */
 struct postgres_wait {
     uint64_t began_ms;
-    uint64_t heard_ms; /* the last progress */
-    uint64_t asked_ms; /* the last progress or request for a search */
-    uint32_t limit_ms; /* 0 for the store's default */
+    uint64_t heard_ms; /* the time of the last progress */
+    uint64_t asked_ms; /* the time of the last progress, or of the last request for a search */
+    uint32_t limit_ms; /* how long the server may be silent; 0 for the store's default */
 };
 
 struct postgres_wait postgres_wait_begin(uint32_t limit_ms);
@@ -82,7 +85,8 @@ PGresult *postgres_run(struct postgres *p, struct postgres_conn *conn, const cha
                        const struct params *params, char state[6], store_reason *why);
 #define POSTGRES_ABANDONED "57014"
 
-/* The two halves of postgres_run: send, with params, and wait for the result. After an error, skip the second. */
+/* The two halves of postgres_run: postgres_begin_run sends the statement, and needs params; postgres_end_run waits for
+ * the result. After an error in the first, skip the second. */
 int postgres_begin_run(struct postgres *p, struct postgres_conn *conn, const char *statement,
                        const struct params *params, char state[6], store_reason *why);
 PGresult *postgres_end_run(struct postgres *p, struct postgres_conn *conn, char state[6], store_reason *why);

@@ -63,8 +63,8 @@ static bool postgres_mentions_any(const char *message, const char *const *phrase
     return *phrases != NULL;
 }
 
-/* libpq has no codes for its own failures, and a pooler has one for all, so their words must do. Neither is translated
- * in the mesh program. */
+/* libpq has no codes for its own failures, and a pooler has one code for all, so these are recognized by their words.
+ * Neither's messages are translated in the mesh program. */
 bool postgres_is_away(const char *state, const char *message)
 {
     static const char *const of_libpq[] = {"Is the server running",
@@ -95,7 +95,8 @@ bool postgres_is_away(const char *state, const char *message)
                                            "allow_list",
                                            "not allowed",
                                            NULL};
-    /* Connection, rollback, resources, operator intervention; read-only, lock timeout. */
+    /* The SQLSTATE classes for connection, rollback, resources and operator intervention, and the states for read-only
+     * and lock timeout. */
     static const char *const states[] = {"08", "40", "53", "57", "25006", POSTGRES_LOCK_TIMEOUT, NULL};
     if (state[0] == '\0')
         return message[0] == '\0' || postgres_mentions_any(message, of_libpq);
@@ -111,8 +112,8 @@ bool postgres_is_away(const char *state, const char *message)
  * innermost function of the message's context. */
 static bool postgres_is_of_content(const char *state, const char *message)
 {
-    /* Unsupported feature, cardinality, data, constraint, triggered change, external routines, check option,
-     * temp_file_limit, program limit, PL/pgSQL; a corrupt row or index. */
+    /* The SQLSTATEs for: unsupported feature, cardinality, data, constraint, triggered change, external routines, check
+     * option, temp_file_limit, program limit, PL/pgSQL; a corrupt row or index. */
     static const char *const states[] = {"0A", "21", "22",    "23", "27", "2F", "38",
                                          "39", "44", "53400", "54", "P0", "XX", NULL};
     static const char function[] = "PL/pgSQL function ";
@@ -147,7 +148,8 @@ int postgres_explain(const struct postgres *p, const char *state, const char *me
     size_t len = 0;
     const char *statement = message != NULL ? strstr(message, "\nLINE ") : NULL; /* omit the SQL excerpt */
     const bool is_of_content = message != NULL && postgres_is_of_content(state, message);
-    if (message != NULL && statement == NULL) /* the detail of a violation has the row, and so the state */
+    /* The detail of a constraint violation contains the row, and so the process's state. It is omitted. */
+    if (message != NULL && statement == NULL)
         statement = strstr(message, strncmp(state, "23", 2) == 0 ? "\n" : "\nCONTEXT: ");
     for (; message != NULL && *message != '\0' && message != statement && len + 1 < sizeof line; message++)
         if (*message != '\n' && *message != '\t')

@@ -73,10 +73,10 @@ void postgres_doubt(struct postgres_writer *w)
     w->in_doubt = true;
 }
 
-/* Waits for the synchronous standby whatever the role's settings are, and so confirms the batch that it reports. The
- * backend of an abandoned attempt may still hold the row, hence the lock_timeout. Returns no row for another store.
- * An update that has waited for a move follows the row. A first raise that is delayed until after a move can leave a
- * second row, which has no batches, and a key that no move takes.
+/* The statement that raises a fence. It waits for the synchronous standby whatever the role's settings are, and so
+ * confirms the batch that it reports. The backend of an abandoned attempt may still hold the row, hence the
+ * lock_timeout. Returns no row for another store. An update that has waited for a move follows the row. A first raise
+ * that is delayed until after a move can leave a second row, which has no batches, and a key that no move takes.
  *
  * It also lifts the session's statement_timeout. A pooler's session is shared, and stays as it is
  * (postgres_lift_timeout). The pooler is recognized by its own process id in $5. */
@@ -138,8 +138,8 @@ static int postgres_fetch_outcomes(struct postgres *p, const struct postgres_wri
     return postgres_end_query(result);
 }
 
-/* The store carries on: a process whose saves were lost has a version that the server lacks, so its next save or read
- * is rejected, and it starts again from what the server has. */
+/* Reports that the server has lost acknowledged commits. The store carries on: a process whose saves were lost has a
+ * version that the server lacks, so its next save or read is rejected, and it starts again from what the server has. */
 static void postgres_report_loss(const struct postgres *p, uint64_t commits)
 {
     struct store *store = p->store;
@@ -171,8 +171,8 @@ int postgres_resume(struct postgres *p, struct postgres_writer *w, struct postgr
     return MESH_OK;
 }
 
-/* It does not wait for the disk or a standby: the next batch does. The last batch's outcomes are known, so its rejected
- * saves can go. */
+/* The statement that moves a writer's row to its next key. It does not wait for the disk or a standby, since the next
+ * batch does. The last batch's outcomes are known, so the record of its rejected saves is deleted. */
 static const char postgres_move_sql[] =
     "WITH m AS (UPDATE mesh_writers SET writer=$4 WHERE writer=$1 AND session=$2 AND batch=$3 RETURNING writer),"
     " r AS (DELETE FROM mesh_refused WHERE writer=$1 AND EXISTS(TABLE m))"
@@ -218,8 +218,8 @@ void postgres_delete_writers(struct postgres *p)
     pq.clear(postgres_run(p, p->conn, statement, &params, NULL, &why));
 }
 
-/* A node that misses its row reports lost commits, and a node cannot mark its row while it is suspended or cut off.
- * Hence the long wait. */
+/* The statement that marks this store's writers as seen, and deletes expired ones. They expire only after a year,
+ * because a node that misses its row reports lost commits, and cannot mark the row while it is suspended or cut off. */
 static const char postgres_expire_sql[] =
     "WITH u AS (UPDATE mesh_writers SET seen=now() WHERE writer&$1 IN ($2, $3) AND seen<now()-interval '1 hour'),"
     " w AS (DELETE FROM mesh_writers WHERE writer&$1 NOT IN ($2, $3) AND seen<now()-interval '1 year' RETURNING "

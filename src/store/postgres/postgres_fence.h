@@ -10,17 +10,17 @@ struct postgres_batch {
     struct store_save **saves;
     uint32_t count;
     uint8_t (*keys)[POSTGRES_KEY_BYTES];
-    bool writes; /* as last sent, it takes a batch number and waits for the synchronous standby */
+    bool writes; /* as last sent, the batch takes a number and waits for the synchronous standby */
 };
 
-enum { POSTGRES_KEY_USES = 256 }; /* batches under one key of a writer's row */
+enum { POSTGRES_KEY_USES = 256 }; /* a writer's row moves to its next key after this many batches */
 
 /* Expressions for a statement that commits. The role's client_min_messages may hide the warning of a cancelled wait. */
 #define POSTGRES_IS_REPLICATED "(current_setting('synchronous_standby_names')<>'')::int::int8"
 #define POSTGRES_SHOW_WARNINGS "set_config('client_min_messages', 'warning', true)"
 
-/* postgres_end_run for a statement that commits. It fails unless the commit is confirmed. state is then the SQLSTATE if
- * the statement was certainly rolled back, and "" if it may have been committed. */
+/* Like postgres_end_run, for a statement that commits. It fails unless the commit is confirmed. state is then the
+ * SQLSTATE if the statement was certainly rolled back, and "" if it may have been committed. */
 PGresult *postgres_end_commit(struct postgres *p, struct postgres_conn *conn, char state[6], store_reason *why);
 
 /* Rejects the saves whose 1-based positions are in the result's first column, and accepts all others. */

@@ -26,7 +26,8 @@ static const struct postgres_default {
     {"keepalives_interval", "2"},
     {"keepalives_count", "3"},
     {"tcp_user_timeout", "10000"},
-    {"sslpassword", "none"}, /* without one, OpenSSL prompts on the terminal for that of an encrypted client key */
+    /* Without this, OpenSSL prompts on the terminal for the password of an encrypted client key. */
+    {"sslpassword", "none"},
 };
 
 enum {
@@ -172,7 +173,8 @@ static void postgres_add_hosts(struct postgres_hosts *hosts, const char *names, 
     }
 }
 
-/* Among equal servers a search takes the one in use, or else the first. So the order only spreads the nodes. */
+/* Shuffles the addresses. Among equally good servers, a search takes the one in use or else the first, so the order
+ * only spreads the nodes over them. */
 static void postgres_shuffle(struct postgres_hosts *hosts)
 {
     uint32_t draws[POSTGRES_ADDRESSES_MAX];

@@ -18,7 +18,7 @@ struct postgres_address {
     char host[256];    /* a name, an IP address or the folder of a socket */
     char hostaddr[64]; /* the IP address; "" for a socket */
     char port[16];
-    bool has_gap;      /* one of them is empty, although the URL has a list for it */
+    bool has_gap;      /* one of the three is empty, although the URL has a list for that option */
     unsigned defaults; /* a bit for each of Mesh's default options that the user has not replaced */
     enum postgres_tls tls;
 };
@@ -27,13 +27,14 @@ struct postgres_address {
 enum postgres_target { POSTGRES_WRITABLE, POSTGRES_ANY, POSTGRES_PREFER_STANDBY };
 
 struct postgres_hosts {
-    /* In the order of the URL, or a random one with load_balance_hosts. Further ones are ignored. */
+    /* The addresses in the order of the URL, or in a random order with load_balance_hosts. Any beyond the maximum are
+     * ignored. */
     struct postgres_address addresses[POSTGRES_ADDRESSES_MAX];
     unsigned count;
-    unsigned listed; /* hosts in the URL, each of which may have several addresses, or none */
+    unsigned listed; /* the number of hosts in the URL, each of which may have several addresses or none */
     enum postgres_target target;
     uint32_t connect_ms;
-    char error[256]; /* about the last host without an address, or "" */
+    char error[256]; /* why the last host without an address has none, or "" */
 };
 
 /* Lists the addresses of `where`, with the defaults from the environment and the service file. Blocks while names are
@@ -43,7 +44,7 @@ void postgres_list_hosts(const char *where, struct postgres_hosts *hosts);
 /* Appends an address unless it is listed. */
 void postgres_add_address(struct postgres_hosts *hosts, const struct postgres_address *address);
 
-/* Starts to connect to one address without blocking. NULL: out of memory. */
+/* Starts to connect to one address without blocking. Returns NULL if memory runs out. */
 PGconn *postgres_dial(const char *where, const struct postgres_address *address, enum postgres_target target);
 
 bool postgres_is_same_address(const struct postgres_address *a, const struct postgres_address *b);

@@ -14,13 +14,14 @@
 
 /* ---- Due work ---- */
 
-/* Adds the names to the result d. */
+/* Wraps the query d, and adds the module and id of each process to its result. */
 #define POSTGRES_NAMED(d)                                                                                              \
     "SELECT d.due, s.module, s.id FROM (" d ") d"                                                                      \
     " CROSS JOIN LATERAL (SELECT module, id FROM mesh_states WHERE key=d.key LIMIT 1) s ORDER BY d.due, d.key"
 
-/* Only the earliest row of a process counts, and ties are ordered by key. The subquery's LIMIT stops PostgreSQL from
- * scanning all other processes' rows first. It runs after the grouping, because a million keys may expire together. */
+/* Lists the processes with due work. Only the earliest row of a process counts, and ties are ordered by key. The
+ * subquery's LIMIT stops PostgreSQL from scanning all other processes' rows first. It runs after the grouping, because
+ * a million keys may expire together. */
 static const char postgres_due[] =
     POSTGRES_NAMED("SELECT due, key FROM (SELECT due, key, shard FROM mesh_rows WHERE " POSTGRES_DUE_RANGE
                    "   AND (due, key)>((SELECT $2), ($5::bytea[])[1]) ORDER BY due, key" POSTGRES_IN_INDEX_ORDER ") r"
@@ -63,7 +64,8 @@ int postgres_list_due(void *context, const struct store_due_query *query, store_
 
 /* ---- Ids ---- */
 
-/* The index suffices, unless the bounds are longer than its prefix of an id. */
+/* Lists the ids of a module in a range. The index alone suffices, unless the bounds are longer than the prefix of an id
+ * that it contains. `longer` then adds the exact conditions. */
 #define POSTGRES_IDS(longer)                                                                                           \
     "SELECT id FROM mesh_states WHERE capability=($1::bytea[])[1] AND module=($1::bytea[])[2]"                         \
     " AND " POSTGRES_ID_PREFIX " BETWEEN substr(($1::bytea[])[3], 1, 1000) AND ($1::bytea[])[4]"                       \
@@ -121,7 +123,7 @@ int postgres_list_ids(void *context, const struct store_ids_query *query, store_
         "SELECT module FROM mesh_states WHERE capability=($1::bytea[])[1]"
         " AND (($1::bytea[])[2] IS NULL OR module>($1::bytea[])[2]) ORDER BY module LIMIT 1";
     mesh_bytes module = query->like->module;
-    PGresult *result = NULL; /* has the bytes of `module` */
+    PGresult *result = NULL; /* owns the bytes of `module` */
     uint32_t max = query->limit;
     int error = MESH_OK;
     if (module.data != NULL)
@@ -160,8 +162,9 @@ int postgres_list_capabilities(void *context, store_name_fn name, void *name_con
 
 /* ---- Rows ---- */
 
-/* $7 has the key and the name of the last row, and then the required module and id. The subqueries with a LIMIT force
- * a lookup by key. `before` is the size of the earlier values, which `length` knows without reading them. */
+/* Lists one page of rows. $7 has the key and the name of the last row, and then the required module and id. The
+ * subqueries with a LIMIT force a lookup by key. `before` is the size of the earlier values, which `length` knows
+ * without reading them. */
 static const char postgres_rows_page[] =
     "SELECT module, id, name, value, due FROM (SELECT *, sum(length(value)) OVER"
     "  (ORDER BY due, key, name ROWS BETWEEN UNBOUNDED PRECEDING AND 1 PRECEDING) AS before FROM"
@@ -204,8 +207,8 @@ int postgres_list_rows(void *context, const struct store_range *range, struct st
 
 /* ---- The keys of a process ---- */
 
-/* The order keeps the planner on the index mesh_rows_process, and so does the subquery, which hides the limit's size.
- */
+/* Selects up to $2 idempotency keys of a process that are due from $3 to $4. The ORDER BY keeps the planner on the
+ * index mesh_rows_process, and so does the subquery, which hides the limit's size. */
 #define POSTGRES_KEY_RANGE                                                                                             \
     "(SELECT name, value, due FROM mesh_rows WHERE " POSTGRES_OF " AND due BETWEEN $3 AND $4 AND part=4"               \
     " ORDER BY due LIMIT (SELECT $2)) k"
@@ -256,7 +259,7 @@ uint64_t store_digest(mesh_bytes name)
     return load_le64(hash);
 }
 
-/* One result row for each expiry time, so that a key takes 8 bytes. */
+/* The query returns one row for each expiry time, with all its digests joined, so that a key takes only 8 bytes. */
 int postgres_digest_keys(void *context, const struct store_id *of, uint32_t limit, store_digest_fn digest,
                          void *digest_context, store_reason *why)
 {

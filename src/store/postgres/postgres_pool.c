@@ -41,11 +41,11 @@ static void postgres_pool_set_limit(struct postgres *p, unsigned limit)
 
 /* A place in the pool, which counts as used. */
 struct postgres_place {
-    struct postgres_conn *conn; /* NULL: it has to be opened */
+    struct postgres_conn *conn; /* NULL if the connection has yet to be opened */
     bool optional;              /* the pool has other connections */
 };
 
-/* Returns false if the pool is full. The lock must be held. */
+/* Reserves a place in the pool, or returns false if the pool is full. The lock must be held. */
 static bool postgres_pool_reserve(struct postgres *p, struct postgres_place *place)
 {
     struct postgres_pool *pool = &p->pool;
@@ -58,7 +58,7 @@ static bool postgres_pool_reserve(struct postgres *p, struct postgres_place *pla
 }
 
 struct postgres_pool_waiter {
-    struct list link; /* first */
+    struct list link; /* must be the first member */
     pthread_cond_t woken;
 };
 
@@ -89,7 +89,7 @@ static int postgres_pool_await(struct postgres *p, const struct postgres_wait *w
     return error;
 }
 
-/* Gives the place a current connection, or else frees it. */
+/* Gives the place a connection to the server in use. If that fails, frees the place. */
 static int postgres_pool_fill(struct postgres *p, struct postgres_place *place, store_reason *why)
 {
     if (place->conn != NULL && postgres_is_current(p, place->conn))

@@ -83,7 +83,8 @@ static bool postgres_record_found(struct postgres_primary *primary, const struct
         !postgres_is_same_server(found, current) || !postgres_is_same_address(&found->address, &current->address);
     if (moves && !postgres_may_move(primary, found))
         return false;
-    if (moves || found->timeline != 0 || current->system == 0) /* a failed question erases no earlier answer */
+    /* A probe that could not read the timeline does not erase an earlier answer. */
+    if (moves || found->timeline != 0 || current->system == 0)
         *current = *found;
     primary->generation += moves;
     primary->succeeded = primary->begun;
@@ -96,8 +97,9 @@ static bool postgres_record_found(struct postgres_primary *primary, const struct
     return moves;
 }
 
-/* has_failed: a connection has failed. If none has, the address in use stays a candidate even if its name has dropped
- * it, so that a name with rotating addresses does not interrupt every slow statement. */
+/* Runs one search for the primary. has_failed says that a connection has failed. If none has, the address in use stays
+ * a candidate even if its host name no longer resolves to it, so that a name with rotating addresses does not interrupt
+ * every slow statement. */
 static void postgres_run_search(struct postgres *p, struct postgres_expected *expected, bool has_failed,
                                 struct postgres_hosts *hosts)
 {
@@ -214,7 +216,8 @@ int postgres_connect_current(struct postgres *p, uint32_t limit_ms, struct postg
 int postgres_connect_anew(struct postgres *p, struct postgres_conn **conn, store_reason *why)
 {
     struct postgres_primary *primary = &p->primary;
-    /* An open store retries, and so rejoins a long search. Opening does not, so it outwaits any connect_timeout. */
+    /* An open store retries after its timeout, and so rejoins a long search. A store that is being opened does not
+     * retry, so it waits longer than any connect_timeout. */
     const bool is_open = atomic_load_explicit(&p->store, memory_order_acquire) != NULL;
     const struct postgres_wait wait =
         postgres_wait_begin(is_open ? 0 : p->times.silent_ms + POSTGRES_CONNECT_MAX_S * 1000);

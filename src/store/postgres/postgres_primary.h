@@ -22,12 +22,12 @@ struct postgres_primary {
 
     /* Guarded by the store's lock. */
     pthread_cond_t requested, searched;
-    struct postgres_expected expected; /* without `batches`, which each search reads anew */
+    struct postgres_expected expected; /* what probes expect; each search reads its `batches` anew */
     uint32_t connect_ms;
     bool has_several_hosts, is_requested;
-    uint64_t begun, ended, succeeded; /* numbers of the last such searches */
-    store_reason why;                 /* of the last search that has failed */
-    unsigned seekers;                 /* threads that wait for a search */
+    uint64_t begun, ended, succeeded; /* the numbers of the last searches that have begun, ended and succeeded */
+    store_reason why;                 /* the error of the last search that has failed */
+    unsigned seekers;                 /* the number of threads that wait for a search */
     struct postgres_conn *spare;      /* the last search's connection, for a seeker; or NULL */
 };
 

@@ -91,10 +91,11 @@ static uint64_t postgres_probe_answer(const struct postgres_probe *probe, int co
 
 /* ---- Questions ---- */
 
-/* Also limits lock waits, so that the backend of an abandoned statement ends. It lifts the role's isolation level,
- * which would only cause retries, and its idle timeout, which would fail the next commit. With row_security off, a
- * policy that is added later fails a query instead of hiding rows. These settings last for the session, so they are
- * made only without a pooler, which reports a process id of its own. */
+/* Asks whether the server is writable, and when it started. The statement also limits lock waits, so that the backend
+ * of an abandoned statement ends. It lifts the role's isolation level, which would only cause retries, and its idle
+ * timeout, which would fail the next commit. With row_security off, a policy that is added later fails a query instead
+ * of hiding rows. These settings last for the session, so they are made only without a pooler, which reports a process
+ * id of its own. */
 static void postgres_ask_role(struct postgres_probe *probe)
 {
     char question[POSTGRES_QUESTION_BYTES];
@@ -113,7 +114,8 @@ static void postgres_ask_role(struct postgres_probe *probe)
     postgres_probe_ask(probe, POSTGRES_ASKING_ROLE, question);
 }
 
-/* Managed services withhold some functions and views, which fails a whole statement. So the history takes several. */
+/* The two ways to ask for the server's identity. Managed services withhold some functions and views, and one such call
+ * fails a whole statement, so the identity and the timeline are asked in several. */
 static const char postgres_identity_question[] =
     "SELECT system_identifier, (SELECT datid FROM pg_stat_get_activity(pg_backend_pid())) FROM pg_control_system()";
 static const char postgres_catalog_question[] =

@@ -15,12 +15,12 @@ enum { POSTGRES_WRITERS = 2 };
 
 struct postgres_server {
     struct postgres_address address;
-    uint64_t started_us; /* identifies one run of one server; 0: there is no server */
-    uint64_t system;     /* equal for a primary and its standbys; 0 if unknown */
-    uint64_t database;   /* its oid, which standbys share too; 0 if `system` is unknown */
+    uint64_t started_us; /* the server's start time, which identifies one run of it; 0 if there is no server */
+    uint64_t system;     /* the system identifier, equal for a primary and its standbys; 0 if unknown */
+    uint64_t database;   /* the database's oid, which standbys share too; 0 if `system` is unknown */
     uint64_t timeline;   /* increases with each promotion; 0 if unknown */
     bool writable;
-    bool behind; /* it lacks a commit that was confirmed to this store */
+    bool behind; /* the server lacks a commit that was confirmed to this store */
 };
 
 /* The values that a probe expects from a server. */
@@ -28,8 +28,9 @@ struct postgres_expected {
     struct postgres_server current; /* the server in use */
     enum postgres_target target;
     bool has_id;
-    uint64_t id;                                                   /* in mesh_store */
-    uint64_t writers[POSTGRES_WRITERS], batches[POSTGRES_WRITERS]; /* each writer's last confirmed batch, or 0 */
+    uint64_t id; /* the store's id in mesh_store */
+    /* For each writer, its first key, and its last confirmed batch or 0. */
+    uint64_t writers[POSTGRES_WRITERS], batches[POSTGRES_WRITERS];
     bool only_current; /* any other server fails the probe, so its history is not needed */
 };
 
@@ -37,7 +38,7 @@ enum postgres_step {
     POSTGRES_CONNECTING,
     POSTGRES_ASKING_ROLE,
     POSTGRES_ASKING_IDENTITY,
-    POSTGRES_ASKING_CATALOG, /* for the identity again, by other means */
+    POSTGRES_ASKING_CATALOG, /* asks for the identity again, by other means */
     POSTGRES_ASKING_TIMELINE,
     POSTGRES_ASKING_STORE,
     POSTGRES_USABLE,
@@ -50,9 +51,9 @@ struct postgres_probe {
     struct postgres_server server;
     struct postgres_conn *conn; /* NULL if unusable. The owner of the probe takes or closes it */
     enum postgres_step step;
-    short events;              /* for poll, while it is pending */
+    short events;              /* the poll events to wait for while the probe is pending */
     char state[6], error[256]; /* the SQLSTATE or "", and the message of its last failure */
-    bool is_rejected;          /* that failure is no outage: the password is wrong, for example */
+    bool is_rejected;          /* that failure is not an outage: the password is wrong, for example */
 };
 
 static inline bool postgres_probe_is_pending(const struct postgres_probe *probe)

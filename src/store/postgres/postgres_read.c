@@ -23,14 +23,14 @@ struct postgres_reads {
 struct postgres_slice {
     const PGresult *result;
     int first, end;
-    uint64_t position; /* the read's first */
+    uint64_t position; /* the read's first position */
 };
 
 /* How one kind of read is run. */
 struct postgres_read_form {
     const char *statement;
-    const char *bounded; /* its POSTGRES_BOUNDED, or NULL if results are small */
-    int columns;         /* of `statement` */
+    const char *bounded; /* the statement wrapped in POSTGRES_BOUNDED, or NULL if its results are small */
+    int columns;         /* the number of columns of `statement` */
     void (*fill)(struct params *params, const struct postgres_reads *batch);
     void (*deliver)(struct store_read *read, const struct postgres_slice *slice);
 };
@@ -48,7 +48,8 @@ struct postgres_read_form {
  * A batch limits the rows of each process. One with more is loaded again alone, with a limit only on its marks and
  * keys. */
 
-enum { POSTGRES_ROWS_MAX = STORE_KEYS_LOADED + 1 }; /* of keys; and in a batch, of the other parts except marks */
+/* The most idempotency keys that a load reads. In a batch, it is also the most rows of the other parts except marks. */
+enum { POSTGRES_ROWS_MAX = STORE_KEYS_LOADED + 1 };
 
 /* Adds an array with the key of each process, or of a row of it. */
 static void postgres_fill_keys(struct params *params, const struct postgres_reads *batch, const struct store_row *row)
@@ -102,7 +103,8 @@ static void postgres_deliver_rows(struct store_read *read, const struct postgres
 
 static void postgres_deliver_load(struct store_read *read, const struct postgres_slice *slice)
 {
-    if (read->kind == STORE_READ_LARGE || slice->end - slice->first <= POSTGRES_ROWS_MAX) /* one is the state */
+    /* One of the rows is the state. */
+    if (read->kind == STORE_READ_LARGE || slice->end - slice->first <= POSTGRES_ROWS_MAX)
         postgres_deliver_rows(read, slice);
     else
         read->kind = STORE_READ_LARGE;
@@ -114,7 +116,8 @@ static void postgres_deliver_load(struct store_read *read, const struct postgres
             postgres_fill_loads, postgres_deliver_load                                                                 \
     }
 
-/* Loads by the function mesh_load_parts, by its query, and by that query without generations. */
+/* Three forms of a load: by the function mesh_load_parts, by that function's query, and by that query without
+ * generations. */
 static const struct postgres_read_form postgres_load_call_form =
     POSTGRES_LOAD_FORM("SELECT * FROM mesh_load_parts($1, $2, $3, $4, $5, $6)");
 static const struct postgres_read_form postgres_load_query_form =
@@ -157,7 +160,7 @@ static void postgres_deliver_named(struct store_read *read, const struct postgre
     }
 }
 
-/* A row without a value has the version of a process. */
+/* Looks up rows by name. A result row without a value has the version of a process. */
 #define POSTGRES_NAMED_ROWS                                                                                            \
     "SELECT n, NULL::bytea, count, life FROM unnest($1::bytea[], $2::int8[]) k(process, n)"                            \
     " CROSS JOIN LATERAL (SELECT count, life FROM mesh_states WHERE key=process LIMIT 1) s"                            \
@@ -257,16 +260,17 @@ static const struct postgres_read_form postgres_count_form = {
 
 /* ---- Batches ---- */
 
-enum { POSTGRES_POSITIONS_MAX = 4096 }; /* with many more, the server would compile the statement, which takes longer */
+/* With many more positions, the server would compile the statement, which takes longer. */
+enum { POSTGRES_POSITIONS_MAX = 4096 };
 enum { POSTGRES_FUNCTION_RETRY_MS = 60000 };
 
-/* Returns NULL if the role cannot run such reads. */
+/* Returns the form for a kind of read, or NULL if the role cannot run such reads. */
 static const struct postgres_read_form *postgres_form_of(struct postgres *p, enum store_read_kind kind)
 {
     switch (kind) {
     case STORE_READ_PROCESS:
     case STORE_READ_LARGE:
-        postgres_log_findings(p); /* a node's start loads its system rows */
+        postgres_log_findings(p); /* this is reached early, since a node's start loads its system rows */
         if (p->tables.has_load_function &&
             clock_now_ms() >= atomic_load_explicit(&p->load_function_ms, memory_order_relaxed))
             return &postgres_load_call_form;

@@ -7,8 +7,8 @@
 #include "base/util/log/log.h"
 #include "store/postgres/postgres.h"
 
-/* A role without pg_read_all_stats sees no state, so a standby is then judged by its name. A potential one is
- * asynchronous until it replaces a synchronous one. */
+/* Counts the standbys for which commits do not wait. A role without pg_read_all_stats sees no state, so a standby is
+ * then judged by its name. A "potential" standby is asynchronous until it replaces a synchronous one. */
 #define POSTGRES_ASYNCHRONOUS                                                                                          \
     "SELECT count(*) FROM pg_stat_replication r WHERE coalesce(state, 'streaming')='streaming'"                        \
     " AND (names='' OR coalesce(sync_state IN ('async', 'potential'), strpos(names, '*')=0"                            \

@@ -63,7 +63,7 @@ _Static_assert(STORE_TABLE_ROW == 12 && STORE_TAG == 13, "the scan names these p
     "SELECT k.n-1 AS n, t.* FROM unnest($1::bytea[]) WITH ORDINALITY k(key, n)"                                        \
     " CROSS JOIN LATERAL (SELECT * FROM mesh_states WHERE key=k.key LIMIT 1) t"
 
-/* By whether the store has tables. */
+/* The cursors of a scan, indexed by whether the store has tables. */
 static const char *const postgres_scan_like[] = {POSTGRES_SCAN(POSTGRES_SCAN_LIKE, POSTGRES_SCAN_PARTS("")),
                                                  POSTGRES_SCAN(POSTGRES_SCAN_LIKE, POSTGRES_SCAN_ALL)};
 static const char *const postgres_scan_listed[] = {POSTGRES_SCAN(POSTGRES_SCAN_LISTED, POSTGRES_SCAN_PARTS("")),
@@ -173,7 +173,7 @@ int postgres_scan(void *context, const struct store_scan_query *query, store_sca
             error = postgres_scan_visit(&scan, result, i);
         pq.clear(result);
     }
-    if (error == MESH_OK) /* so that a pooler can reuse its connection */
+    if (error == MESH_OK) /* End the transaction, so that a pooler can reuse its server connection. */
         error = postgres_scan_execute(&scan, "COMMIT", NULL);
     postgres_disconnect(scan.conn);
     return error;
@@ -181,15 +181,16 @@ int postgres_scan(void *context, const struct store_scan_query *query, store_sca
 
 /* ---- Clients ---- */
 
-/* Any role sees the database, user and application of every session, but the type and query of only its own. A node
- * whose address sets another application_name is known by its last commit. */
+/* Counts the other clients, and the nodes among them. Any role sees the database, user and application of every
+ * session, but the type and query of only its own. A node whose address sets another application_name is known by its
+ * last commit. */
 static const char postgres_scan_clients[] =
     "SELECT count(*), count(*) FILTER (WHERE application_name='mesh' OR query LIKE 'SELECT % mesh\\_commit%')"
     " FROM pg_stat_activity WHERE datname=current_database() AND usesysid IS NOT NULL"
     " AND coalesce(backend_type, 'client backend')='client backend' AND pid<>pg_backend_pid()"
     " AND application_name<>'" STORE_TRANSFER_NAME "'";
 
-/* A pooler gives its clients a process id of its own making. */
+/* Detects a pooler, which gives its clients a process id of its own making instead of the backend's. */
 static int postgres_scan_detect_pooler(struct postgres *p, bool *pooled, store_reason *why)
 {
     struct postgres_scanner scan = {.p = p, .why = why};

@@ -7,19 +7,20 @@
 enum { POSTGRES_FORMAT = 2 };
 _Static_assert(POSTGRES_FORMAT == 2, "sql/schema.sql upgrades to this format");
 
-/* Taken by every release before it changes the schema. */
+/* The advisory lock that every release takes before it changes the schema. */
 #define POSTGRES_SCHEMA_LOCK "pg_advisory_xact_lock(7810775)"
 
-/* Lets a load skip the marks and keys of a process. Tables of format 2 may lack it, which only makes such loads slow.
- */
+/* The index that lets a load skip the marks and keys of a process. Stores of format 2 may lack it, which only makes
+ * such loads slow. */
 #define POSTGRES_OTHERS_INDEX "mesh_rows_others ON mesh_rows(key) WHERE " POSTGRES_OTHER_PARTS
 
-/* Lets store_list_dated_posts skip all other rows. It is normally empty, and tables may lack it too. */
+/* The index that lets store_list_dated_posts skip all other rows. It is normally empty, and a store may lack it too. */
 #define POSTGRES_DATED_INDEX "mesh_rows_dated ON mesh_rows(key) WHERE " POSTGRES_DATED_POSTS
 
-/* Lets a query find the units of a tag's times (base/term/key_order.h) without a pass, whichever release wrote them. It
- * has the values with a tuple that begins with a number, by their hex digits from the first unit to the last. The
- * pattern with fractions is ten times slower, so only values that may have one get it. */
+/* The index that lets a query find the units of a tag's times (base/term/key_order.h) without reading all values,
+ * whichever release wrote them. It covers the values with a tuple that begins with a number, ordered by their hex
+ * digits from the first unit to the last. The pattern with fractions is ten times slower, so only values that may have
+ * one get it. */
 #define POSTGRES_UNITS_INDEX                                                                                           \
     "mesh_tags_units ON mesh_tags(scope, (" POSTGRES_UNITS "), value) WHERE " POSTGRES_MAY_BE_TIME
 #define POSTGRES_MAY_BE_TIME "position(decode('0502', 'hex') IN value)+position(decode('0503', 'hex') IN value)>0"
@@ -51,7 +52,8 @@ _Static_assert(POSTGRES_FORMAT == 2, "sql/schema.sql upgrades to this format");
 #define POSTGRES_SOME_KEYS POSTGRES_SOME_ROWS(POSTGRES_OF_PART("4", "due>0"))
 #define POSTGRES_SOME_MARKS POSTGRES_OF_PART("2", "due<1") " AND name<>'' LIMIT (SELECT $4)"
 
-/* With an equality, the planner would scan the whole table if a few processes own most rows. */
+/* The rows of the other parts. The condition uses BETWEEN because, with an equality, the planner would scan the whole
+ * table if a few processes own most rows. */
 #define POSTGRES_SOME_OTHERS                                                                                           \
     "mesh_rows WHERE key BETWEEN k.key AND k.key AND " POSTGRES_OTHER_PARTS " ORDER BY key LIMIT (SELECT $5)"
 
@@ -70,7 +72,8 @@ _Static_assert(POSTGRES_FORMAT == 2, "sql/schema.sql upgrades to this format");
  * connection. */
 extern const char postgres_schema_statements[], postgres_tables_statements[];
 
-/* The role's timeouts are meant for commits, and would end the wait for another node's upgrade. */
+/* Sets the timeouts of a script. The role's own are meant for commits, and would end the wait for another node's
+ * upgrade. */
 #define POSTGRES_PATIENT "SET LOCAL lock_timeout='10s'; SET LOCAL statement_timeout='20s';"
 
 /* Reads a boolean from the result of a script. */

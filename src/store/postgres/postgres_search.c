@@ -13,14 +13,15 @@
 #include "store/postgres/postgres_probe.h"
 
 enum {
-    POSTGRES_GRACE_MS = 500,    /* after a usable server has answered, a better one has this long */
-    POSTGRES_REPROBE_MS = 1000, /* while one address is silent, another may be promoted, so it is asked again */
+    POSTGRES_GRACE_MS = 500, /* after a usable server has answered, a better one has this long to answer too */
+    /* While one address is silent, a failed one may be promoted, so that is probed again at this interval. */
+    POSTGRES_REPROBE_MS = 1000,
 };
 
 struct postgres_candidate {
     struct postgres_probe probe;
     uint64_t started_ms;
-    bool repeated; /* it has failed once, so the search does not wait for it */
+    bool repeated; /* the probe has failed once, so the search does not wait for it */
 };
 
 struct postgres_searcher {

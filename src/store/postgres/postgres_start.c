@@ -14,7 +14,7 @@
 #include "store/postgres/postgres_schema.h"
 #include "store/postgres/postgres_tables.h"
 
-enum { POSTGRES_OLDEST_SERVER = 120000 }; /* mesh_commit sets plan_cache_mode */
+enum { POSTGRES_OLDEST_SERVER = 120000 }; /* PostgreSQL 12, because mesh_commit sets plan_cache_mode */
 
 /* Sends statements in one message. Returns the last one's result, as text, or NULL on failure. */
 static PGresult *postgres_ask(struct postgres *p, const char *statements, store_reason *why)
@@ -44,7 +44,8 @@ static const char postgres_secured_tables[] = POSTGRES_PATIENT
     " FROM unnest('{store,states,rows,writers,refused,tables,table_rows,gaps,tags}'::text[]) n,"
     " to_regclass('mesh_' || n) t WHERE row_security_active(t) ORDER BY 2 DESC";
 
-/* A hidden row looks like an absent one: its process would start with init, and an export would lack it. */
+/* Refuses a store in which row-level security may hide rows. A hidden row looks like an absent one: its process would
+ * start with init, and an export would lack it. */
 static int postgres_check_policies(struct postgres *p, store_reason *why)
 {
     PGresult *result = postgres_ask(p, postgres_secured_tables, why);
@@ -65,14 +66,15 @@ static int postgres_check_policies(struct postgres *p, store_reason *why)
 
 enum postgres_condition { POSTGRES_ABSENT, POSTGRES_OUTDATED, POSTGRES_CURRENT };
 
-/* Reads no table, so it works on servers that are too old, and with any rights: some databases hide pg_proc. */
+/* Finds the server's version, and which of the store's objects exist. It reads no table, so it works on servers that
+ * are too old, and with any rights: some databases hide pg_proc. */
 static const char postgres_objects[] = POSTGRES_PATIENT
     "SELECT current_setting('server_version_num'), current_setting('server_version'),"
     " to_regclass('mesh_store') IS NOT NULL,"
     " (SELECT count(to_regclass(t)) FROM unnest('{mesh_states,mesh_rows,mesh_writers,mesh_refused}'::text[]) t)=4 AND"
     " to_regproc('mesh_commit') IS NOT NULL AND to_regproc('mesh_commit_rows') IS NOT NULL";
 
-/* Reads the row of mesh_store, and sets p->id. complete: all tables and functions exist. */
+/* Reads the row of mesh_store, and sets p->id. `complete` says that all tables and functions exist. */
 static int postgres_read_format(struct postgres *p, bool complete, enum postgres_condition *condition,
                                 store_reason *why)
 {
@@ -117,7 +119,7 @@ static int postgres_create(struct postgres *p, enum postgres_condition before, s
     const bool created = postgres_change_schema(p, postgres_schema_statements, state, &failure);
     enum postgres_condition after;
     const int error = postgres_survey(p, &after, why);
-    if (after == POSTGRES_CURRENT) /* also after a failure, if a node with more rights was faster */
+    if (after == POSTGRES_CURRENT) /* This can hold after a failure too, if a node with more rights was faster. */
         return MESH_OK;
     if (created)
         return error ? error : store_explain(why, "%s: the tables that were created cannot be found", p->name);
@@ -145,8 +147,9 @@ static const char postgres_other_stores[] = POSTGRES_PATIENT
 
 enum { POSTGRES_OWN_SCHEMA, POSTGRES_OTHER_SCHEMA, POSTGRES_ON_PATH, POSTGRES_HAS_FUNCTION };
 
-/* Judges a store that comes later on the search_path. If its upgrade was due, an earlier release made the visible store
- * in its place. While that is still empty, refusing to start keeps the data in one store. */
+/* Judges another store that the visible one hides on the search_path. If the hidden store needed an upgrade, an earlier
+ * release created the visible one instead of upgrading it. While the visible store is still empty, refusing to start
+ * keeps the data in one store. */
 static int postgres_check_hidden(struct postgres *p, const PGresult *stores, int row, store_reason *why)
 {
     const char *own = pq.getvalue(stores, row, POSTGRES_OWN_SCHEMA);
@@ -175,7 +178,8 @@ static int postgres_check_hidden(struct postgres *p, const PGresult *stores, int
     return MESH_OK;
 }
 
-/* A store off the search_path is another's, unless the path has changed. That shows only when a new one is created. */
+/* Looks for other stores in the database. One that is not on the search_path belongs to somebody else, unless the path
+ * has changed. So it is reported only when a new store has just been created. */
 static int postgres_find_other_stores(struct postgres *p, bool is_new, store_reason *why)
 {
     PGresult *stores = postgres_ask(p, postgres_other_stores, why);
@@ -193,7 +197,8 @@ static int postgres_find_other_stores(struct postgres *p, bool is_new, store_rea
 
 /* ---- Optional indexes ---- */
 
-/* Commits wait for the build, so it is tried only if that is brief. The next node that starts tries again. */
+/* The name of an optional index, the query that checks it, and the script that builds it. Commits wait for the build,
+ * so it is tried only if that is brief. The next node that starts tries again. */
 #define POSTGRES_INDEX(name, table, max_mib, definition)                                                               \
     {                                                                                                                  \
         name,                                                                                                          \
@@ -238,7 +243,7 @@ static int postgres_prepare_index(struct postgres *p, int which, bool may_create
 
 enum {
     POSTGRES_ADD_ATTEMPTS = 3,
-    POSTGRES_ADD_PAUSE_NS = 500000000, /* for the commits that have queued behind an attempt */
+    POSTGRES_ADD_PAUSE_NS = 500000000, /* a pause for the commits that have queued behind an attempt */
 };
 
 /* Whether the necessary additions exist, whether this role can read them, whether it can also write them, and whether
@@ -277,7 +282,8 @@ static int postgres_survey_additions(struct postgres *p, bool *exist, store_reas
     return failed ? store_relay(why, &failure) : MESH_OK;
 }
 
-/* Makes one attempt, which may fail because another node was faster. Sets state and *failure if it fails. */
+/* Makes one attempt to add the schema for tables and tags, which may fail because another node was faster. Sets state
+ * and *failure if it fails. */
 static int postgres_add_additions(struct postgres *p, bool *exist, char state[6], store_reason *failure,
                                   store_reason *why)
 {
@@ -314,8 +320,9 @@ static const char postgres_has_old_function[] =
                      " pg_has_role(proowner, 'USAGE') AND has_schema_privilege(pronamespace, 'CREATE')"
                      " FROM pg_proc WHERE oid=to_regproc('mesh_commit_tables')";
 
-/* The old function gives the same results, and without mesh_load_parts each batch of loads is planned anew. So a role
- * that cannot renew them only warns. No table is locked. */
+/* Replaces an old mesh_commit_tables, and adds mesh_load_parts. The old function gives the same results, and without
+ * mesh_load_parts each batch of loads is planned anew. So a role that cannot renew them only warns. No table is
+ * locked. */
 static int postgres_renew_functions(struct postgres *p, store_reason *why)
 {
     char state[6];
@@ -323,7 +330,7 @@ static int postgres_renew_functions(struct postgres *p, store_reason *why)
     PGresult *result = postgres_run_script(p, p->conn, postgres_has_old_function, state, &failure);
     const bool failed = result == NULL && postgres_is_transient(p, state);
     const bool is_old = result != NULL && postgres_is_true(result, 0, 0);
-    const bool may_renew = result == NULL || postgres_is_true(result, 0, 1); /* with pg_proc hidden, it tries */
+    const bool may_renew = result == NULL || postgres_is_true(result, 0, 1); /* If pg_proc is hidden, try anyway. */
     pq.clear(result);
     if (failed)
         return store_relay(why, &failure);

@@ -15,10 +15,10 @@
 enum {
     POSTGRES_SWEEP_ROWS = 2000,
     POSTGRES_SWEEP_WRITERS_MS = 24 * 60 * 60 * 1000,
-    POSTGRES_SWEEP_FAILURES = 3, /* in a row are logged; fewer accompany every failover */
+    POSTGRES_SWEEP_FAILURES = 3, /* this many failures in a row are logged; fewer accompany every failover */
 };
 
-/* Returns whether it has removed anything. *failures counts the failures in a row. */
+/* Runs one sweep, and returns whether it has removed anything. *failures counts the failures in a row. */
 static bool postgres_sweep_gaps(struct postgres *p, uint64_t *failures)
 {
     store_reason why = {0};
@@ -34,7 +34,7 @@ static bool postgres_sweep_gaps(struct postgres *p, uint64_t *failures)
     return has_swept;
 }
 
-/* Returns false if the store closes. */
+/* Waits for pause_ms. Returns false if the store closes. */
 static bool postgres_sweeper_pause(struct postgres *p, uint64_t pause_ms)
 {
     const uint64_t until_ms = os_now_ms() + pause_ms;

@@ -45,7 +45,8 @@ static uint32_t postgres_list_table(struct postgres_changes *changes, mesh_bytes
     return changes->table_count - 1;
 }
 
-/* A save begins with a table without a name, which its first table replaces. */
+/* Lists the tables and changed rows of one save. Its list begins with a nameless placeholder, which its first table
+ * replaces. */
 static void postgres_collect_changes(struct postgres_changes *changes, uint32_t index)
 {
     const struct store_save *save = changes->batch->saves[index];
@@ -75,7 +76,7 @@ static void postgres_put_tables(struct params *params, const struct postgres_cha
 }
 
 enum postgres_change_field {
-    POSTGRES_CHANGE_TABLE, /* 1-based position */
+    POSTGRES_CHANGE_TABLE, /* the 1-based position of the row's table */
     POSTGRES_CHANGE_OWNER,
     POSTGRES_CHANGE_NAME,
     POSTGRES_CHANGE_SCOPE,

@@ -138,7 +138,8 @@ static void postgres_fill_tagged(struct params *params, const struct store_tag_q
 #define POSTGRES_FIND_FROM(low)                                                                                        \
     "SELECT n::int8, a, b FROM generate_series(1, cardinality($1)/2) n, mesh_find_tagged($2[1], " low ","              \
     " $2[8*n-5], $2[8*n-4], $2[8*n-3], $1[2*n-1]<>0, $1[2*n]) WITH ORDINALITY ORDER BY 1, ordinality"
-/* Passes over the values from `low`. A unit follows a count, whose length is in its first byte unless it is a float. */
+/* Finds the first value from `low` on whose time is not in a known unit. A unit follows a count, whose length is in its
+ * first byte unless it is a float. */
 #define POSTGRES_FIRST_UNKNOWN(low)                                                                                    \
     "CASE WHEN $2[8*n-2] IS NULL THEN $2[8*n-6] ELSE (SELECT coalesce((SELECT value FROM mesh_tags WHERE scope=$2[1]"  \
     " AND value>=" low " AND value<$2[8*n-5] AND CASE WHEN length(value)>h AND substr(value, 1, h)=head THEN"          \
@@ -146,7 +147,8 @@ static void postgres_fill_tagged(struct params *params, const struct store_tag_q
     " IN (position(x IN value||e), position(y IN value||e), position(z IN value||e)) END IS NOT TRUE"                  \
     " ORDER BY value LIMIT 1), $2[8*n-5]) FROM (SELECT $2[8*n-2], length($2[8*n-2]), $2[8*n-1]||e, $2[8*n]||e,"        \
     " $2[8*n+1]||e, e FROM " POSTGRES_NUL " e OFFSET 0) known(head, h, x, y, z, e)) END"
-/* Seeks the lowest value of each unit in mesh_tags_units, unless they are too many. */
+/* Finds where that search can begin, by seeking the lowest value of each unit in mesh_tags_units, unless there are too
+ * many units. */
 #define POSTGRES_PAST_KNOWN                                                                                            \
     "(WITH RECURSIVE u(units, lowest) AS (SELECT ''::bytea, head||decode('ff', 'hex') UNION ALL SELECT t.* "           \
     "FROM u,"                                                                                                          \

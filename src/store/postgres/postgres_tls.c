@@ -16,7 +16,7 @@
 #include "base/util/os/loopback.h"
 
 #define POSTGRES_TLS_OF_LIBPQ "prefer"
-#define POSTGRES_TLS_SYSTEM_FOLDER "/etc/postgresql-common" /* Debian's; libpq does not reveal its own */
+#define POSTGRES_TLS_SYSTEM_FOLDER "/etc/postgresql-common" /* Debian's folder; libpq does not reveal its own */
 #define POSTGRES_TLS_BLANKS " \t\r\n"
 
 enum {
@@ -59,7 +59,7 @@ static bool postgres_tls_read_service(const char *path, const char *service, boo
     return is_inside;
 }
 
-/* The user's file takes precedence over that of the system. */
+/* Whether a service file sets an sslmode for the service. The user's file takes precedence over that of the system. */
 static bool postgres_tls_service_has_mode(const char *service)
 {
     const char *of_user = getenv("PGSERVICEFILE"), *folder = getenv("PGSYSCONFDIR");
@@ -73,7 +73,8 @@ static bool postgres_tls_service_has_mode(const char *service)
     return has_mode;
 }
 
-/* libpq does not say where a value comes from. So if the mode equals its default, each source is examined. */
+/* Whether the user has set an sslmode. libpq does not say where a value comes from, so if the mode equals its default,
+ * each source is examined. */
 static bool postgres_tls_is_explicit(const char *where, const PQconninfoOption *options)
 {
     if (strcmp(pq_value(options, "sslmode"), POSTGRES_TLS_OF_LIBPQ) != 0 || getenv("PGSSLMODE") != NULL)

@@ -26,7 +26,7 @@ static void pq_find(void)
     for (size_t i = 0; i < sizeof functions / sizeof *functions; i++) {
         void *function = dlsym(library, functions[i].name);
         memcpy(functions[i].place, &function, sizeof function);
-        if (function == NULL) { /* the newest are those of the pipeline mode, from version 14 */
+        if (function == NULL) { /* The newest functions are those of the pipeline mode, from version 14. */
             store_explain(&pq_missing, "libpq.so.5 is too old, as it lacks %s: install version 14 or later",
                           functions[i].name);
             return;

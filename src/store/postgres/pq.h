@@ -26,7 +26,7 @@ struct pq_functions {
 /* Filled by pq_load, then immutable. */
 extern struct pq_functions pq;
 
-/* Thread-safe. MESH_ESYSTEM: the library is missing or too old. */
+/* Loads libpq, unless that is done. Returns MESH_ESYSTEM if the library is missing or too old. Thread-safe. */
 int pq_load(store_reason *why);
 
 /* Returns the value of an option, or "" if it is not set. */
