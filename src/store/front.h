@@ -26,7 +26,7 @@
 struct store_query {
     struct list link; /* in store->queries.loads or store->queries.listings */
     uint64_t began_ns;
-    bool is_load; /* it reads one process, and so must be quick */
+    bool is_load; /* the query reads one process, and so must be quick */
     int error;
     store_reason why;
 };

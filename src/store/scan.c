@@ -141,9 +141,9 @@ int store_open_unchanged(const char *where, struct store **store, mesh_reason *w
     mesh_reason cause = {""};
     sigset_t all, before;
     struct stat s;
+    /* store_open_for_transfer opens a database, and refuses a file that is missing, empty or not regular. */
     if (address_classify(where, why) != ADDRESS_FILE || realpath(where, path) == NULL || stat(path, &s) != 0 ||
         !S_ISREG(s.st_mode) || s.st_size == 0)
-        /* This refuses a file that is missing, empty or not regular. */
         return store_open_for_transfer(where, true, store, why);
     if (store_open_as(&file_closed_engine, where, store, why) == MESH_OK)
         return MESH_OK;

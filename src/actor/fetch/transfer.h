@@ -96,8 +96,8 @@ struct fetches {
 
 enum transfer_stage {
     TRANSFER_NEW,       /* the transfer is not submitted yet */
-    TRANSFER_SUBMITTED, /* it waits in the queue of a lane, or has its places and is about to be started */
-    TRANSFER_RETURNED,  /* it was returned to its process, because the budget for responses is exceeded */
+    TRANSFER_SUBMITTED, /* the transfer waits in a lane, or has its places and is about to be started */
+    TRANSFER_RETURNED,  /* the transfer went back to its process, because the budget for responses is exceeded */
     TRANSFER_OPEN,      /* the engine is running it */
     TRANSFER_CLOSED,
 };

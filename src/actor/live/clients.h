@@ -48,8 +48,8 @@ enum {
     CLIENTS_TURN_CELLS = 256,
 };
 
-/* Client ids begin above those of release 0.6, whose rooms send their whole presence at each join of a client with a
- * lower id. */
+/* Client ids begin above this number, because a room on a node of 0.6 sends its whole presence at each join of a
+ * client with a lower id. */
 #define CLIENTS_FIRST_ID (UINT64_C(3) << 51)
 
 /* A node's state for live clients. The counters use relaxed order. */

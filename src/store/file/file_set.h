@@ -17,7 +17,7 @@ struct file_row {
 enum file_fault {
     FILE_CONSISTENT,
     FILE_MAIN_MISSING,
-    FILE_MAIN_TRUNCATED, /* it ends within a page, which SQLite would fill up with zeros */
+    FILE_MAIN_TRUNCATED, /* the main file ends within a page, which SQLite would fill up with zeros */
     FILE_ROLLBACK_FOREIGN,
     FILE_WAL_DAMAGED,
     FILE_WAL_FOREIGN,

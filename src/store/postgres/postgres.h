@@ -82,7 +82,7 @@ struct postgres {
     struct postgres_sweeper sweeper;
 
     /* Used by open and close, and in between by the store thread only. */
-    struct postgres_conn *conn; /* for commits; NULL if disconnected */
+    struct postgres_conn *conn; /* the connection for commits; NULL if disconnected */
     struct postgres_writer writers[POSTGRES_WRITERS];
     bool replicated;        /* commits wait for a synchronous standby, according to the last response */
     bool was_cancelled;     /* a statement of the current commit was cancelled, as by a statement_timeout */

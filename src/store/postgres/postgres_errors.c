@@ -130,7 +130,7 @@ static bool postgres_is_of_content(const char *state, const char *message)
 
 static const char *postgres_advise(const char *state, const char *line)
 {
-    if (strstr(line, POSTGRES_ROW_SECURITY) != NULL) /* it shares its SQLSTATE with a missing privilege */
+    if (strstr(line, POSTGRES_ROW_SECURITY) != NULL) /* this error has the SQLSTATE of a missing privilege */
         return "disable that on the mesh_* tables, or give this role BYPASSRLS or a policy with USING (true)";
     if (strcmp(state, "42501") == 0 && strstr(line, " pg_") != NULL)
         return "Mesh needs this part of PostgreSQL: grant it to this node's role";

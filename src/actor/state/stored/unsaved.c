@@ -41,7 +41,7 @@ struct unsaved_index {
 
 struct unsaved_entry {
     struct id_table_entry entry; /* must be first */
-    struct list queued, aged;    /* in `queue`, unless it is being written; in `by_age` */
+    struct list queued, aged;    /* the links in `queue`, unless the entry is being written, and in `by_age` */
     uint64_t hash, since_ns;
     struct usage *user;         /* the usage of the entry's capability; constant */
     struct unsaved_write write; /* owns its snapshot, which its ties follow in the same allocation */

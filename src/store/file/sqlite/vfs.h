@@ -30,7 +30,7 @@ enum { VFS_PAGE_BYTES = 4096, VFS_SUM_BYTES = 8, VFS_MARKED_PAGES = 3, VFS_PACE_
 
 enum vfs_page {
     VFS_PAGE_INTACT,
-    VFS_PAGE_UNCHECKED,  /* it has no checksum */
+    VFS_PAGE_UNCHECKED,  /* the page has no checksum */
     VFS_PAGE_UNFINISHED, /* the page is intact, and marked by a checkpoint that has not ended */
     VFS_PAGE_DAMAGED,
 };
