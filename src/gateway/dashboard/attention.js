@@ -1,5 +1,5 @@
-/* The list of findings at the top of the Overview. The server derives them (src/gateway/routes/findings/), which can take
- * seconds while a node is silent, so the screen does not wait for them. */
+/* The list of findings at the top of the Overview. The server derives them (src/gateway/routes/findings/), which can
+ * take seconds while a node is silent, so the screen does not wait for them. */
 import {messageOf, queryOne} from "./api.js";
 import {badge, setText, Table} from "./dom.js";
 import {count, linkTo, listed, path, text} from "./values.js";

@@ -353,6 +353,7 @@ function findIllegible() {
 }
 
 await test("legibility: on a phone, no table is cut off, and no text is faint", async (page) => {
+    await join("office-frankfurt-1", ...OFFICE);
     await call("intern", tuple(":fail", ":out_of_paper"));
     await post("bank/Teller/books", tuple(":book", 20));
     await page.setViewportSize({width: 390, height: 800});
@@ -375,6 +376,7 @@ await test("legibility: on a phone, no table is cut off, and no text is faint", 
             await page.getByLabel("Capability").selectOption("office");
             await page.getByLabel("If this node left").selectOption("a@127.0.0.1");
             await sees(page, "would move");
+            await sees(card(page, "Nodes"), "office-frankfurt-1");
             await picture(page, "ring");
             await page.setViewportSize({width: 390, height: 800});
         }
