@@ -12,7 +12,7 @@ enum { NODES = 3, SCOPE = 32, QUEUE = 1 << 14, MAX_MESSAGE = 8192 };
 
 struct node {
     struct service service;
-    struct pg *pg; /* NULL: the scope is not running */
+    struct pg *pg; /* The node's scope, or NULL if it is not running. */
     uint64_t lives;
     struct pg_shared shared;
 };
@@ -21,7 +21,7 @@ struct letter {
     struct node *to;
     char from[16];
     enum control_kind kind;
-    mesh_term message; /* a copy of the message, or a monitor's reference */
+    mesh_term message; /* A copy of the message, or the reference of a monitor. */
 };
 
 static struct node nodes[NODES];
@@ -50,7 +50,7 @@ static void put(struct node *to, const char *from, enum control_kind kind, mesh_
 static void on_send(void *context, mesh_bytes peer, const struct control *c)
 {
     const struct node *n = context;
-    assert_in_range(c->message.len, 0, MAX_MESSAGE + 512); /* links allow for the envelope */
+    assert_in_range(c->message.len, 0, MAX_MESSAGE + 512); /* A link allows some extra bytes for the envelope. */
     put(node_of(peer), n->service.self, c->kind, c->kind == CONTROL_MONITOR ? c->ref : c->message);
 }
 
@@ -157,9 +157,9 @@ TEST(connected_scopes_share_all_members)
 {
     start(&nodes[0]);
     join(&nodes[0], ":g", 1);
-    join(&nodes[0], ":g", 1); /* a second join has no effect */
+    join(&nodes[0], ":g", 1); /* A second join has no effect. */
     settle();
-    assert_true(pg_is_settled(nodes[0].pg)); /* the others have reported that they have no scope */
+    assert_true(pg_is_settled(nodes[0].pg)); /* The other nodes have reported that they have no scope. */
     start(&nodes[1]);
     assert_false(pg_is_settled(nodes[1].pg));
     join(&nodes[1], ":g", 2);
@@ -188,7 +188,7 @@ TEST(connected_scopes_share_all_members)
     assert_string_equal(members(&nodes[1], ":g"), "");
 }
 
-/* The members need several messages, and none is sent twice. */
+/* There are so many members that several messages are needed. No member may be sent twice. */
 TEST(a_large_scope_sends_all_members)
 {
     enum { MANY = 10000 };
@@ -216,7 +216,8 @@ TEST(a_large_scope_sends_all_members)
 
 /* ---- Messages from a BEAM ---- */
 
-/* Delivers a message from node b, which runs no scope here. The first ~p is its scope's pid, the others a member's. */
+/* Delivers a message as if from the scope of node b, which the test plays. The first ~p of the pattern is the scope's
+ * pid, and the others are a member's pid. */
 static void say(uint64_t scope, const char *pattern)
 {
     const mesh_pid pid = service_pid(&nodes[1].service, scope), one = service_pid(&nodes[1].service, 1);
@@ -240,7 +241,7 @@ TEST(group_names_ignore_their_encoding)
     const mesh_pid scope = service_pid(&nodes[1].service, 5), one = service_pid(&nodes[1].service, 1);
     mesh_buf message;
     start(&nodes[0]);
-    say(5, "{:discover, ~p, 1}"); /* with a version, as in OTP 29 */
+    say(5, "{:discover, ~p, 1}"); /* OTP 29 adds a version number. */
     say(5, "{:\"$gen_cast\", {:sync, ~p, [{%{b: 1, a: 2}, [~p]}, {1, [~p]}]}}");
     mesh_buf_init(&message);
     assert_int_equal(mesh_build(&message, "{:join, ~p, ~t, [~p]}", &scope, string, &one), MESH_OK);
@@ -248,7 +249,8 @@ TEST(group_names_ignore_their_encoding)
     assert_string_equal(members(&nodes[0], "[1, 2]"), "b 1");
     assert_string_equal(members(&nodes[0], "%{a: 2, b: 1}"), "b 1");
     assert_int_equal(mesh_build(&message, "{:leave, ~p, [~p], ~t}", &scope, &one, string), MESH_OK);
-    pg_message(nodes[0].pg, mesh_str("b@test"), mesh_buf_term(&message)); /* the groups 1 and 2 */
+    /* In a leave, the same string is a list of the groups 1 and 2. */
+    pg_message(nodes[0].pg, mesh_str("b@test"), mesh_buf_term(&message));
     assert_string_equal(members(&nodes[0], "1"), "");
     assert_string_equal(members(&nodes[0], "[1, 2]"), "b 1");
     mesh_buf_fini(&message);
@@ -262,13 +264,13 @@ TEST(a_restarted_scope_is_empty)
     say(5, "{:join, ~p, :h, ~p}");
     assert_string_equal(members(&nodes[0], ":g"), "b 1");
     assert_string_equal(members(&nodes[0], ":h"), "b 1");
-    settle(); /* the monitor reports that the scope has exited */
+    settle(); /* The monitor reports that the scope has exited. */
     assert_string_equal(members(&nodes[0], ":g"), "");
-    say(5, "{:join, ~p, :g, ~p}"); /* from the dead scope */
+    say(5, "{:join, ~p, :g, ~p}"); /* A join from the dead scope is ignored. */
     assert_string_equal(members(&nodes[0], ":g"), "");
     say(6, "{:\"$gen_cast\", {:sync, ~p, [{:g, [~p]}]}}");
     assert_string_equal(members(&nodes[0], ":g"), "b 1");
-    say(7, "{:discover, ~p}"); /* a third scope, before the DOWN of the second */
+    say(7, "{:discover, ~p}"); /* A third scope appears before the DOWN of the second. */
     assert_string_equal(members(&nodes[0], ":g"), "");
 }
 
@@ -315,14 +317,15 @@ TEST(invalid_messages_are_dropped)
     start(&nodes[0]);
     settle();
     const size_t sent = last;
-    say(5, "{:join, ~p, :g, ~p}");    /* an unknown scope */
-    say(5, "{:leave, ~p, [~p], :g}"); /* likewise */
+    say(5, "{:join, ~p, :g, ~p}");    /* The sending scope is unknown. */
+    say(5, "{:leave, ~p, [~p], :g}"); /* The sending scope is still unknown. */
     say(5, "{:what, ~p}");
     mesh_pid c = service_pid(&nodes[2].service, 5);
     mesh_buf message;
     mesh_buf_init(&message);
     assert_int_equal(mesh_build(&message, "{:discover, ~p}", &c), MESH_OK);
-    pg_message(nodes[0].pg, mesh_str("b@test"), mesh_buf_term(&message)); /* the pid is not on the sending node */
+    /* The pid does not belong to the sending node. */
+    pg_message(nodes[0].pg, mesh_str("b@test"), mesh_buf_term(&message));
     mesh_buf_fini(&message);
     assert_int_equal(last, sent);
     assert_int_equal(pg_count_remote_members(nodes[0].pg), 0);

@@ -87,11 +87,11 @@ TEST(calls_end_as_erpc_expects)
         heard(&p, rows[i].down);
         heard(&p, "");
     }
-    assert_int_equal(p.f.nodes[p.us].outcomes, 5); /* the other functions do not exist */
+    assert_int_equal(p.f.nodes[p.us].outcomes, 5); /* The other functions do not exist. */
     fabric_fini(&p.f);
 }
 
-/* The stack of a call that names small integers shows them, in whatever form they came. */
+/* A list of small integers may be encoded as a string. The stack trace of the failed call still shows it as a list. */
 TEST(arguments_may_be_a_string_ext)
 {
     static const uint8_t args[] = "\154\0\0\0\4\167\3res\167\1t\167\4none\153\0\2\1\2\152";
@@ -141,9 +141,10 @@ TEST(bad_requests_are_refused)
         heard(&p, "");
     }
     assert_int_equal(p.f.nodes[p.us].outcomes, 0);
-    spawn_mfa(&p, "t", "outcome", 2, "[]", "[:a]"); /* not as many as it says */
+    spawn_mfa(&p, "t", "outcome", 2, "[]", "[:a]"); /* The arity does not match the number of arguments. */
     heard(&p, "spawn_reply :badarg");
-    spawn_mfa(&p, "t", "outcome", 1, "[{:priority, :high}, {:min_heap_size, 9}]", "[:a]"); /* as a BEAM takes them */
+    /* Options that a BEAM accepts are accepted here too. */
+    spawn_mfa(&p, "t", "outcome", 1, "[{:priority, :high}, {:min_heap_size, 9}]", "[:a]");
     heard(&p, "spawn_reply #PID<");
     fabric_fini(&p.f);
 }
@@ -203,7 +204,7 @@ TEST(outcomes_can_be_deferred)
     heard(&p, "down {:two, :return, {:ok, 2}}");
     assert_true(answer(&p, one, SPAWN_ERROR, ":why"));
     heard(&p, "down {:one, :error, :why, [{:t, :later, 0, []}]}");
-    assert_false(answer(&p, one, SPAWN_RETURN, "1")); /* only once */
+    assert_false(answer(&p, one, SPAWN_RETURN, "1")); /* A call can be answered only once. */
     assert_true(spawn_answer(spawn_of(&p), three, SPAWN_UNDEF, (mesh_term){NULL, 0, NULL}));
     fabric_settle(&p.f);
     heard(&p, "down {:three, :error, :undef, [{:t, :later, 0, []}]}");
@@ -224,7 +225,7 @@ TEST(abandoned_calls_are_dropped)
                         .from = fabric_pid(p.peer, 3, &from),
                         .to = fabric_pid(&p.f.nodes[p.us], p.f.nodes[p.us].last_pid, &to),
                         .ref = fabric_ref(p.peer, 99, &ref)};
-    fabric_control(&p.f, p.script, p.us, &c); /* another one */
+    fabric_control(&p.f, p.script, p.us, &c); /* This demonitor is for another reference. */
     assert_string_equal(fabric_heard(&p.f.nodes[p.us]), "demonitor");
     mesh_buf_fini(&ref);
     c.ref = fabric_ref(p.peer, p.last_ref, &ref);
@@ -239,7 +240,7 @@ TEST(abandoned_calls_are_dropped)
     fabric_link(&p.f, p.us, p.script);
     fabric_settle(&p.f);
     fabric_forget_all(p.peer);
-    erpc(&p, "[:three, :t, :later, []]"); /* left over at the end */
+    erpc(&p, "[:three, :t, :later, []]"); /* This call is still open when the node stops. */
     mesh_buf_fini(&from);
     mesh_buf_fini(&to);
     mesh_buf_fini(&ref);
@@ -265,7 +266,7 @@ TEST(deferred_calls_are_bounded)
     fabric_fini(&p.f);
 }
 
-/* A gen_call to rex, with an alias for the answer or without. */
+/* Sends a gen_server call to rex. If `alias` is true, the reply is to go to an alias. */
 static void rex_call(struct pair *p, const char *request, bool alias)
 {
     mesh_buf message, pid, ref, inner;
@@ -325,7 +326,8 @@ TEST(rex_answers_with_the_value)
                mesh_build(&message, "{:\"$gen_cast\", {:cast, :t, :outcome, [:done], :user}}"), &message);
     heard(&p, "");
     assert_int_equal(p.f.nodes[p.us].outcomes, before + 1);
-    rex_call(&p, "{:call, :t, :outcome, :no_list, :user}", false); /* not answered, as by a BEAM */
+    /* A BEAM does not answer this invalid call either. */
+    rex_call(&p, "{:call, :t, :outcome, :no_list, :user}", false);
     rex_call(&p, ":stop", false);
     heard(&p, "");
     assert_int_equal(p.f.nodes[p.us].outcomes, before + 1);

@@ -28,7 +28,7 @@ static void pair_start(struct pair *p)
     fabric_forget_all(p->peer);
 }
 
-/* What the node said, from and to the end; then nothing more of it. */
+/* Checks that the node's oldest received message begins with `start` and ends with `end`, and removes it. */
 static void heard(struct fabric_node *node, const char *start, const char *end)
 {
     const char *said = fabric_heard(node);
@@ -146,7 +146,8 @@ TEST(the_group_leader_accepts_output)
     fabric_fini(&p.f);
 }
 
-/* A control message of the peer's for `to`, a name or a pid of this node. */
+/* Sends a control message from the peer to the registered `name` or, if that is NULL, to the pid `number` of this
+ * node. */
 static void control(struct pair *p, enum control_kind kind, const char *name, uint64_t number)
 {
     mesh_buf from, to, ref, message;
@@ -181,9 +182,9 @@ TEST(services_can_be_monitored_and_linked)
     for (unsigned i = 0; i < SYSTEM_PIDS; i++) {
         control(&p, CONTROL_MONITOR, NULL, FABRIC_FIRST_PID + i);
         control(&p, CONTROL_LINK, NULL, FABRIC_FIRST_PID + i);
-        control(&p, CONTROL_EXIT2, NULL, FABRIC_FIRST_PID + i); /* they do not heed it */
+        control(&p, CONTROL_EXIT2, NULL, FABRIC_FIRST_PID + i); /* The services ignore exit signals. */
         control(&p, CONTROL_EXIT, NULL, FABRIC_FIRST_PID + i);
-        control(&p, CONTROL_DOWN, NULL, FABRIC_FIRST_PID + i); /* of no monitor of theirs */
+        control(&p, CONTROL_DOWN, NULL, FABRIC_FIRST_PID + i); /* This DOWN belongs to no monitor of a service. */
     }
     silent(p.peer);
     silent(p.own);
@@ -211,7 +212,7 @@ TEST(missing_processes_get_noproc)
     silent(p.peer);
     control(&p, CONTROL_UNLINK, NULL, 999);
     heard(p.peer, "unlink_ack", "");
-    p.own->creation++; /* pids of another incarnation */
+    p.own->creation++; /* The following pids belong to another incarnation of the node. */
     control(&p, CONTROL_MONITOR, NULL, FABRIC_USER_PID);
     heard(p.peer, "down :noproc", "");
     control(&p, CONTROL_LINK, NULL, FABRIC_FIRST_PID);
@@ -245,7 +246,7 @@ TEST(other_messages_reach_user_processes)
     fabric_fini(&p.f);
 }
 
-/* ---- what a BEAM sent -------------------------------------------------------------------------------------------- */
+/* ---- traffic recorded from a BEAM ---- */
 
 struct beam {
     struct system system;

@@ -7,7 +7,7 @@
 #include "net/remote/remote.h"
 #include "support/net/remote_count.h"
 
-/* A call in a thread of its own. */
+/* A call that runs on its own thread. */
 struct caller {
     mesh_server to;
     uint32_t timeout_ms;
@@ -53,7 +53,7 @@ static void expect_outcome(struct caller *c, int error, const char *value)
     expect_kept_outcome(c, error, value);
 }
 
-/* The pid that threads call by. */
+/* Returns the pid that is the sender of calls from plain threads. */
 static mesh_pid asking(void)
 {
     mesh_pid pid;
@@ -61,7 +61,7 @@ static mesh_pid asking(void)
     return pid;
 }
 
-/* The call that `from` sends, whose monitor was the line before. */
+/* Returns the expected line for a call from `from`. Its reference is that of the monitor in the previous line. */
 static const char *sent(const char *peer, const char *kind, const mesh_pid *from, const char *names)
 {
     static char line[400];
@@ -89,7 +89,7 @@ static bool come_reply(const mesh_pid *to, const mesh_ref *ref, const char *valu
     return there;
 }
 
-/* Begins a call of a process of beam@host, and sees it sent. Returns its mark. */
+/* Starts a call to a process of beam@host, and checks its monitor and its request. Returns the call's reference. */
 static mesh_ref begin(struct caller *c, const mesh_pid *b, const mesh_pid *from)
 {
     call(c, mesh_server_pid(b));
@@ -112,7 +112,7 @@ TEST(test_reply_completes_call)
     expect("beam@host demonitor asking b own");
     expect_outcome(&c, MESH_OK, "{:pong, 1}");
     assert_true(mesh_pid_equal(&c.result.pid, &b));
-    /* What comes later finds nobody. */
+    /* A second reply or a later DOWN has no effect. */
     assert_true(come_reply(&from, &ref, ":late"));
     assert_true(come_down(&b, &from, &ref, ":late"));
     expect_kept_outcome(&c, MESH_OK, "{:pong, 1}");
@@ -157,14 +157,14 @@ TEST(test_late_reply_and_lost_link)
     beam_down();
     expect_outcome(&c, MESH_ELOST, "nil");
     beam_up();
-    /* The node stops. */
+    /* The node stops during a call. */
     (void)begin(&c, &b, &from);
     remote_close(remote);
     expect_outcome(&c, MESH_ESTOPPING, "nil");
     assert_int_equal(mesh_gen_call(node, &to, inc(), 0, &result), MESH_ESTOPPING);
 }
 
-/* Both messages of a call wait for a connection. */
+/* Waits until the monitor and the request of a call are both queued for a connection. */
 static void await_waiting(void)
 {
     const uint64_t until_ms = now_ms() + PATIENCE_MS;
@@ -236,7 +236,7 @@ TEST(test_a_handler_calls_as_its_process)
     assert_int_equal(script_count(&script.infos), 0);
 }
 
-/* A process of the same node, and itself. */
+/* Calls a process of the same node, and lets a process call itself. */
 TEST(test_local_processes)
 {
     static struct called c = {.done = GATE_INIT};

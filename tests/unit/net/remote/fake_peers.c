@@ -22,7 +22,7 @@ static struct {
 } labels[LABELS_MAX];
 static int label_count;
 
-/* What was sent. Under lock. */
+/* The messages that the node has sent, and the state of the fake links. `lock` protects all fields. */
 static struct {
     pthread_mutex_t lock;
     pthread_cond_t changed;
@@ -93,7 +93,7 @@ static void put_line(char *line, mesh_bytes peer, const struct control *c, mesh_
 
 /* ---- The other side of struct remote_ops ---- */
 
-/* What the other node will have read. */
+/* Keeps a copy of the message, with its head and body joined, as the other node would read it. */
 static void keep_whole(const struct control *message, mesh_term *whole)
 {
     mesh_buf buf;
@@ -178,7 +178,7 @@ uint64_t gone_last(void)
     return number;
 }
 
-/* Whether count gets past n in time. */
+/* Waits until *count exceeds n. Returns false if that takes longer than PATIENCE_MS. */
 static bool await_more(const int *count, int n)
 {
     uint64_t until = now_ms() + PATIENCE_MS;
@@ -242,7 +242,8 @@ static void start(const struct remote_limits *limits, bool is_reloadable)
     remote = node->remote = remote_create(&node->runtime, &ops, NULL, limits);
 }
 
-/* Ties of processes that a test leaves behind end with them, and what answers that may still be on its way there. */
+/* Stops the node, and checks that nothing remains. The peers go down first, because the monitors and links of the last
+ * processes may still be waiting for an answer from them. */
 static void stop(void)
 {
     struct remote_counts counts;
@@ -341,13 +342,13 @@ mesh_pid pid_of(const char *id)
     int rc;
     do
         rc = act_call(node, id, act_self, &pid, NULL);
-    while (rc == MESH_ECRASHED); /* it came while an exit signal was ending the last life */
+    while (rc == MESH_ECRASHED); /* An exit signal was ending the previous activation. */
     assert_int_equal(rc, MESH_OK);
     label(&pid, id);
     return pid;
 }
 
-/* ---- What comes ---- */
+/* ---- Incoming messages ---- */
 
 struct terms {
     mesh_buf from, to, ref, message;
@@ -359,7 +360,7 @@ static void put_pid(mesh_buf *buf, const mesh_pid *pid)
         assert_int_equal(mesh_put_pid(buf, pid), MESH_OK);
 }
 
-/* Delivers a message whose parts may be missing. */
+/* Delivers a control message from the peer. `from`, `to`, `ref` and `message` may be NULL. */
 static bool come(struct control c, const mesh_pid *from, const mesh_pid *to, const mesh_ref *ref, const char *message)
 {
     struct terms t;

@@ -17,44 +17,45 @@ extern struct remote *remote;
 int remote_set_up(void **state);
 int remote_tear_down(void **state);
 
-/* A node with other limits in place of the one that was set up. */
+/* These replace the fixture's node by one with other limits, or by one whose modules can be reloaded. */
 void remote_restart(const struct remote_limits *limits);
 void remote_restart_reloadable(void);
 
-/* A process of the node beam@host, which is linked; of far@host, which is not before far_up. */
+/* beam() returns a pid of the node beam@host, which is linked from the start. far() returns one of far@host, which is
+ * linked only after far_up(). */
 mesh_pid beam(uint64_t number);
 mesh_pid far(uint64_t number);
 void far_up(void);
 void far_down(void);
 void beam_down(void);
 void beam_up(void);
-int connects(void); /* how often a connection was asked for */
+int connects(void); /* Returns how often the node has asked for a connection. */
 
-/* The process of an id, started if need be, and labelled with it. */
+/* Returns the pid of the process with this id, which is started if necessary, and labels the pid with the id. */
 mesh_pid pid_of(const char *id);
 void label(const mesh_pid *pid, const char *name);
 
 /* ---- What the node sends ---- */
 
-/* The next message: "NODE KIND FROM TO", then, as far as there are any, the reference ("own", if it is of the node),
- * and the message. Waits for it. */
+/* Waits for the next outgoing message, and compares it with `line`. A line is "NODE KIND FROM TO", followed by the
+ * reference ("own" if this node made it) and the payload, if the message has them. */
 void expect(const char *line);
-/* The same for a pattern of fnmatch. */
+/* Like expect(), but with an fnmatch pattern. */
 void expect_like(const char *pattern);
-/* The last message that was in a block, whole, which the line calls "block"; the caller releases it. */
+/* Returns the last payload that was sent in a block, which its line shows only as "block". The caller releases it. */
 mesh_term take_block(void);
-/* Nothing has been sent that was not expected. */
+/* Checks that the node has sent no message beyond those already expected. */
 void expect_nothing(void);
-/* The reference, or the id, of the line expected last. */
+/* These return the reference and the unlink id of the last expected message. */
 mesh_ref last_ref(void);
 uint64_t last_id(void);
-/* What remote_watch has told, in all; the number told last. */
+/* These return the number of exits that remote_watch has reported, and the pid number of the last one. */
 int gone_count(void);
 uint64_t gone_last(void);
 
 /* ---- What comes from beam@host ---- */
 
-/* message: the text of a term. */
+/* Each of these delivers one control message to the node. A string `message` or `reason` is the text of a term. */
 bool come_send(const mesh_pid *to, const char *message);
 bool come_term(const mesh_pid *to, mesh_term message);
 bool come_to_name(const char *name, mesh_term message);
@@ -71,25 +72,27 @@ mesh_ref beam_ref(uint32_t word);
 
 /* ---- What processes do ---- */
 
-/* Has the process of an id run an act, which must succeed. */
+/* Makes the process with this id run `fn` in its handler, and checks that the call succeeds. */
 void act_on(const char *id, act_fn fn, void *arg);
 
 struct relation_act {
     mesh_pid pid;
     mesh_ref ref;
-    int rc; /* what the function gave */
+    int rc; /* The result of the function that the act has called. */
 };
 int act_monitor(struct scene *s);
 int act_demonitor(struct scene *s);
 int act_link(struct scene *s);
 int act_unlink(struct scene *s);
 int act_trap(struct scene *s);
-int act_write(struct scene *s);    /* mesh_send(pid, :hello) */
-int act_exit_pid(struct scene *s); /* mesh_exit(pid, :boom) */
+int act_write(struct scene *s);    /* Calls mesh_send(pid, :hello). */
+int act_exit_pid(struct scene *s); /* Calls mesh_exit(pid, :boom). */
 int act_crash_boom(struct scene *s);
-int act_hold(struct scene *s); /* arg: two gates. Opens the first, and stays in its handler until the second is open */
+/* The argument is two gates. The act opens the first, and stays in its handler until the second is open. */
+int act_hold(struct scene *s);
 
-/* The info at index i of the script, once it is there: {:DOWN, ref, :process, pid, reason} and {:EXIT, pid, reason}. */
+/* These wait for the i-th info message that the processes receive, and check that it is {:DOWN, ref, :process, pid,
+ * reason} or {:EXIT, pid, reason}. */
 void expect_down(int i, const mesh_ref *ref, const mesh_pid *pid, const char *reason);
 void expect_exit(int i, const mesh_pid *pid, const char *reason);
 

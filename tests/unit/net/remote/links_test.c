@@ -31,7 +31,7 @@ TEST(test_link_breaks)
     come_link(&b1, &x);
     expect_counts(6, 4);
     beam_down();
-    script_await(&script.terminates, 1); /* y */
+    script_await(&script.terminates, 1); /* Process y does not trap exits, and ends. */
     assert_string_equal(script.reason, ":noconnection");
     script_await(&script.infos, 3);
     int downs = 0;
@@ -107,7 +107,7 @@ TEST(test_cannot_connect)
     expect_nothing();
 }
 
-/* A node without a remote layer. */
+/* A node without a remote layer treats every remote pid as unreachable. */
 TEST(test_standalone_node)
 {
     struct relation_act t = {.pid = beam(1)};
@@ -181,7 +181,7 @@ TEST(test_bounds)
     record_recovery("connect_queue");
 }
 
-/* Ever more remote processes link and unlink at once, while the local process is blocked in a handler. */
+/* One remote process after another links and at once unlinks, while the local process is blocked in a handler. */
 TEST(test_proxies_are_bounded)
 {
     remote_restart(&(struct remote_limits){.relations = 2});

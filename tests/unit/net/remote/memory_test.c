@@ -7,9 +7,9 @@
 
 enum { TRIES_MAX = 1000, STEPS_MAX = 16 };
 
-/* ---- From there ---- */
+/* ---- Incoming signals ---- */
 
-/* Control messages, made while there is memory. */
+/* The incoming control messages, which are built before allocations start to fail. */
 struct coming {
     struct control control[STEPS_MAX];
     int count;
@@ -106,7 +106,7 @@ TEST(test_incoming_signals)
     assert_true(n > 15);
 }
 
-/* ---- From here ---- */
+/* ---- Outgoing signals ---- */
 
 struct going {
     int n;
@@ -150,7 +150,7 @@ TEST(test_outgoing_signals)
     }
 }
 
-/* Without anything that knows of other nodes, the runtime makes the answer. */
+/* On a node without a remote layer, the runtime itself answers the signals to remote pids. */
 TEST(test_alone)
 {
     struct going g = {.refused = true, .pid = beam(1)};

@@ -46,7 +46,7 @@ TEST(test_infos_arrive)
     }
     act_on("x", act_stop, NULL);
     script_await(&script.terminates, 1);
-    pid_of("x"); /* a new activation */
+    pid_of("x"); /* Starts a new activation, which has another pid. */
     assert_false(come_send(&x, ":hello"));
     assert_int_equal(script_count(&script.infos), 1);
 }
@@ -91,7 +91,7 @@ TEST(test_demonitors)
     come_down(&b, &x, &t.ref, ":late");
     act_on("x", act_ok, NULL);
     assert_int_equal(script_count(&script.infos), 0);
-    act_on("x", act_stop, NULL); /* an exit removes the process's monitors */
+    act_on("x", act_stop, NULL); /* An exit removes the process's monitors. */
     expect("beam@host demonitor x b own");
     expect_counts(0, 0);
 }
@@ -110,7 +110,7 @@ TEST(test_is_monitored)
     expect("beam@host down x b ref5 :boom");
     expect("beam@host down x b ref7 :boom");
     expect_counts(0, 0);
-    assert_false(come_monitor(&b, &x, 8)); /* the dispatcher answers with noproc */
+    assert_false(come_monitor(&b, &x, 8)); /* The dispatcher would answer this with noproc. */
     pid_of("x");
     assert_false(come_monitor(&b, &x, 8));
     expect_counts(0, 0);
@@ -157,7 +157,7 @@ TEST(test_links)
     label(&b, "b");
     act_on("x", act_link, &t);
     expect("beam@host link x b");
-    act_on("x", act_link, &t); /* a second link has no effect */
+    act_on("x", act_link, &t); /* A second link has no effect. */
     assert_int_equal(t.rc, MESH_OK);
     expect_counts(1, 1);
     come_exit(&b, &x, ":boom");
@@ -184,7 +184,7 @@ TEST(test_traps_exits)
     come_exit(&b, &x, ":noproc");
     expect_exit(0, &b, ":noproc");
     expect_counts(0, 0);
-    come_exit(&b, &x, ":again"); /* no link */
+    come_exit(&b, &x, ":again"); /* This exit is ignored, since the link is gone. */
     come_exit2(&b, &x, ":please");
     expect_exit(1, &b, ":please");
     come_exit2(&b, &x, ":normal");
@@ -207,7 +207,7 @@ TEST(test_unlinks)
     uint64_t id = last_id();
     assert_int_not_equal(id, 0);
     expect_counts(1, 1);
-    come_exit(&b, &x, ":late"); /* the link's signals are ignored until the unlink is acknowledged */
+    come_exit(&b, &x, ":late"); /* The link's signals are ignored until the unlink is acknowledged. */
     come_link(&b, &x);
     come_unlink(&b, &x, 3);
     come_unlink_ack(&b, &x, id + 1);
@@ -253,7 +253,7 @@ TEST(test_is_linked)
     come_exit(&c, &x, ":boom");
     act_on("x", act_ok, NULL);
     expect_counts(1, 1);
-    come_exit(&b, &x, ":normal"); /* does not stop the process */
+    come_exit(&b, &x, ":normal"); /* A normal exit does not stop the process. */
     act_on("x", act_ok, NULL);
     expect_counts(0, 0);
     assert_true(come_link(&b, &x));
@@ -297,7 +297,7 @@ TEST(test_unlinks_from_exited_process)
     assert_int_equal(act_cast(node, "x", act_hold_and_unlink, &h), MESH_OK);
     gate_await(&h.inside, 1);
     come_exit(&b, &x, ":boom");
-    expect_counts(0, 1); /* the process may still refer to the proxy */
+    expect_counts(0, 1); /* The proxy stays, since the process may still refer to it. */
     gate_add(&h.go);
     act_on("x", act_ok, NULL);
     assert_int_equal(script_count(&script.terminates), 0);
@@ -319,7 +319,7 @@ TEST(test_signal_handled_late)
     come_exit(&b, &x, ":boom");
     expect_counts(0, 1);
     gate_add(&h.go);
-    script_await(&script.terminates, 1); /* the second link arrived before the exit */
+    script_await(&script.terminates, 1); /* The process ends, since the second link arrived before the exit. */
     expect("beam@host link x b");
     expect("beam@host unlink x b");
     uint64_t id = last_id();

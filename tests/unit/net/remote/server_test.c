@@ -15,7 +15,7 @@
 #include "support/logged.h"
 #include "support/net/remote_count.h"
 
-/* A request as GenServer.call makes it. */
+/* The forms of the reply tag in a request of GenServer.call. */
 enum tag { TAG_PLAIN, TAG_ALIAS, TAG_ALIAS_AND_MORE };
 
 static void put_call(mesh_buf *out, const mesh_pid *from, enum tag tag, uint32_t ref, mesh_term request)
@@ -49,7 +49,7 @@ static bool come_act_call(const mesh_pid *from, const mesh_pid *to, act_fn fn, c
     return there;
 }
 
-/* The text of a reply with a reference as tag. */
+/* Returns the expected line for a reply whose tag is a reference. */
 static const char *answer(const char *from, uint32_t ref, const char *value)
 {
     static char line[300];
@@ -86,7 +86,8 @@ TEST(test_call)
 {
     mesh_pid x = pid_of("x"), b = caller();
     static const uint8_t hi[] = {119, 2, 'h', 'i'};
-    const mesh_term request = {.data = hi, .len = sizeof hi}; /* agents answer what they do not know with itself */
+    /* The test's agents echo any request that they do not know. */
+    const mesh_term request = {.data = hi, .len = sizeof hi};
     assert_true(come_call(&b, &x, TAG_PLAIN, 7, request));
     expect(answer("x", 7, ":hi"));
     int more = 41;
@@ -95,26 +96,26 @@ TEST(test_call)
     expect_nothing();
 }
 
-/* GenServer.call takes its monitor back when its time is up; what is not answered by then never has to be. */
+/* GenServer.call removes its monitor when it times out. The node then drops the call, which no longer needs a reply. */
 TEST(test_callers_time_out)
 {
     static struct parked parked = PARKED_INIT;
     mesh_pid x = pid_of("x"), b = caller();
     assert_true(come_monitor(&b, &x, 1));
-    assert_true(come_act_call(&b, &x, act_park, &parked)); /* under reference 1 */
+    assert_true(come_act_call(&b, &x, act_park, &parked)); /* The call has the reference 1, like the monitor. */
     gate_await(&parked.gate, 1);
     assert_int_equal(calls_open(), 1);
     assert_true(come_demonitor(&b, &x, 2));
     act_on("x", act_trap, NULL);
     assert_int_equal(calls_open(), 1);
     assert_true(come_demonitor(&b, &x, 1));
-    act_on("x", act_trap, NULL); /* handled after what came before it */
+    act_on("x", act_trap, NULL); /* When this call returns, the demonitor has been handled. */
     assert_int_equal(calls_open(), 0);
     assert_int_equal(reply_number(parked.from[0], 0), MESH_EREPLIED);
     expect_nothing();
 }
 
-/* A long answer is sent as a block: whoever sends it need not copy it. */
+/* A large reply is passed on in a reference-counted block, so that the link need not copy it. */
 TEST(test_large_reply)
 {
     mesh_pid x = pid_of("x"), b = caller();
@@ -183,7 +184,7 @@ TEST(test_cast_and_info)
     assert_true(come_send(&x, "{:\"$gen_call\", 2}"));
     int none = 0;
     assert_int_equal(act_number(node, "x", act_add, &none), 10);
-    assert_int_equal(script_count(&script.strays), 1); /* a cast that agents do not know */
+    assert_int_equal(script_count(&script.strays), 1); /* One cast was unknown to the agent. */
     assert_int_equal(script_count(&script.infos), 2);
     mesh_buf_fini(&act);
     mesh_buf_fini(&message);
@@ -196,7 +197,7 @@ TEST(test_monitor_reports_crash)
     assert_true(come_monitor(&b, &x, 3));
     assert_true(come_act_call(&b, &x, act_crash_boom, NULL));
     expect("beam@host down x b ref3 :boom");
-    pid_of("x"); /* once that replies, the previous activation is removed */
+    pid_of("x"); /* Once this call returns, the previous activation is gone. */
     assert_false(come_act_call(&b, &x, act_ok, NULL));
     expect_counts(0, 0);
     expect_no_open_calls();
@@ -214,9 +215,9 @@ TEST(test_deferred_reply)
     assert_int_equal(calls_open(), 3);
     assert_int_equal(reply_number(parked.from[1], 2), MESH_OK);
     expect(answer("x", 1, "2"));
-    assert_int_equal(mesh_from_drop(parked.from[2]), MESH_OK); /* no answer */
+    assert_int_equal(mesh_from_drop(parked.from[2]), MESH_OK); /* A dropped call sends no reply. */
     beam_down();
-    assert_int_equal(reply_number(parked.from[0], 3), MESH_OK); /* nobody waits any more */
+    assert_int_equal(reply_number(parked.from[0], 3), MESH_OK); /* The caller's node is down, so nothing is sent. */
     assert_int_equal(reply_number(parked.from[0], 3), MESH_EREPLIED);
     uint64_t until = now_ms() + PATIENCE_MS;
     while (calls_open() > 0 && now_ms() < until)
@@ -226,7 +227,7 @@ TEST(test_deferred_reply)
     expect_nothing();
 }
 
-/* {:stop, :normal, reply, state}: the caller must not see the end before the reply. */
+/* A handler replies and stops, like {:stop, :normal, reply, state}. The caller must get the reply before the DOWN. */
 TEST(test_reply_precedes_down)
 {
     mesh_pid b = caller();
@@ -263,7 +264,8 @@ static int read_a_bad_id(struct scene *s)
     return rc == MESH_OK ? MESH_EBADID : rc;
 }
 
-/* A typed actor survives an unfit value, so no exit tells the caller. */
+/* A typed actor survives a value of the wrong type, so there is no real exit that would tell the caller of the
+ * failure. */
 TEST(test_failed_call_of_a_surviving_process)
 {
     static const mesh_shape shape = {.kind = MESH_SHAPE_MODULE_};
@@ -297,7 +299,7 @@ static int never_reply(struct scene *s)
     return MESH_OK;
 }
 
-/* Giving up normally takes less CPU time than calling. */
+/* Compares CPU times, since handling a caller's timeout should normally cost less than handling its call. */
 TEST(test_many_callers_give_up)
 {
     enum { CALLERS = 10000, BATCH = 500, SLOWDOWN_MAX = 4 };
@@ -309,7 +311,7 @@ TEST(test_many_callers_give_up)
         assert_true(come_monitor(&b, &x, ref));
         assert_true(come_call(&b, &x, TAG_PLAIN, ref, mesh_buf_term(&act)));
         if (ref % BATCH == 0)
-            act_on("x", act_trap, NULL); /* empties the mailbox */
+            act_on("x", act_trap, NULL); /* This call empties the mailbox. */
     }
     mesh_buf_fini(&act);
     const clock_t called = clock();
@@ -358,7 +360,7 @@ TEST(test_exit_without_reply)
 {
     struct parked parked = PARKED_INIT;
     mesh_pid x = pid_of("x"), b = caller();
-    assert_true(come_monitor(&b, &x, 1)); /* that of the call */
+    assert_true(come_monitor(&b, &x, 1)); /* This is the monitor of the following call. */
     assert_true(come_act_call(&b, &x, act_park, &parked));
     gate_await(&parked.gate, 1);
     assert_true(come_exit2(&b, &x, ":boom"));
@@ -387,8 +389,8 @@ TEST(test_bounds)
     expect(answer("x", 1, "0"));
 }
 
-/* Half of the calls may wait for a disk that stands still. Whoever makes one more learns it at once, by the monitor
- * under which gen_server calls; who needs no disk is answered. */
+/* At most half of the open calls may wait for a stalled disk. A further durable call fails at once, through the monitor
+ * that gen_server sets for it. Calls that need no disk are still answered. */
 TEST(test_durable_call_limit)
 {
     enum { MOST = 4 };
@@ -439,7 +441,7 @@ TEST(test_durable_call_limit)
     expect(answer("keeper", 1, "3"));
     record_recovery("incoming_calls");
     expect_nothing();
-    remote_restart(NULL); /* the store's node has stopped */
+    remote_restart(NULL); /* Stops the node that uses the store. */
     store_close(store, PATIENCE_MS);
     fake_fini(&fake);
 }
@@ -460,7 +462,7 @@ TEST(test_full_mailbox)
     mesh_result_release(&result);
     mesh_buf_fini(&message);
     label(&x, "small");
-    /* While its handler is held, one message may wait. */
+    /* While the handler is blocked, the mailbox has room for one message. */
     static struct gate inside = GATE_INIT, go = GATE_INIT;
     struct gate *gates[] = {&inside, &go};
     assert_true(come_act_call(&b, &x, act_hold, gates));
@@ -472,14 +474,15 @@ TEST(test_full_mailbox)
     expect_counts(0, 0);
     assert_true(come_send(&x, ":info"));
     assert_int_equal(stats_of(node).busy, 1);
-    assert_int_equal(stats_of(node).dropped, 0); /* its sender cannot be told, so the info exceeds the mailbox */
+    /* An info may exceed the mailbox's limit, because its sender cannot be told of a refusal. */
+    assert_int_equal(stats_of(node).dropped, 0);
     gate_add(&go);
     expect(answer("small", 1, ":ok"));
     expect(answer("small", 1, ":ok"));
     expect_nothing();
 }
 
-/* A caller of this very node, whose request another node has passed on. */
+/* The caller is a process of this node, and another node has forwarded its request. */
 TEST(test_local_caller)
 {
     mesh_pid x = pid_of("x"), y = pid_of("y");
@@ -567,7 +570,7 @@ TEST(test_mesh_starts)
     static const uint8_t seventeen[] = {97, 17}, no[] = {119, 2, 'n', 'o'};
     caller();
     mesh_pid x = pid_of("x");
-    come_start("x", (mesh_term){.data = no, .len = sizeof no}); /* it runs already */
+    come_start("x", (mesh_term){.data = no, .len = sizeof no}); /* The process is already running. */
     expect_ok(&x, ":ok");
     come_start("new", (mesh_term){.data = seventeen, .len = sizeof seventeen});
     script_await(&script.inits, 2);
@@ -595,7 +598,7 @@ TEST(test_mesh_casts)
     assert_int_equal(mesh_build(&message, "{:\"$gen_cast\", {:cast, :none, :Agent, \"x\", ~t}}", mesh_buf_term(&act)),
                      MESH_OK);
     assert_true(come_to_name("mesh", mesh_buf_term(&message)));
-    assert_true(come_to_name("mesh", mesh_buf_term(&act))); /* no request at all */
+    assert_true(come_to_name("mesh", mesh_buf_term(&act))); /* This message is not a request. */
     assert_int_equal(stats_of(node).dropped, 2);
     assert_false(come_to_name("rex", mesh_buf_term(&message)));
     mesh_buf_fini(&act);
@@ -697,7 +700,8 @@ TEST(test_dropped_messages_are_reported)
     expect_nothing();
 }
 
-/* The module is not durable, so each of these may be a real argument. */
+/* An init_arg that looks like call options is only warned about. The module is not durable, so it may be a real
+ * argument. */
 TEST(test_options_as_init_arg)
 {
     static const struct {
@@ -722,14 +726,15 @@ TEST(test_options_as_init_arg)
         assert_int_equal(logged_count("WARN options*"), 0);
         mesh_buf_fini(&init_arg);
     }
-    script.on_init = NULL; /* a failed init would drop the cast */
+    script.on_init = NULL; /* A failed init would drop the cast. */
     come_text("{:\"$gen_cast\", {:cast, :test, :Agent, \"y\", :hi, [key: \"k\"]}}");
     assert_logged("WARN options in the place of init_arg peer=beam@host module=Agent option=key");
     script_await(&script.strays, 1);
     assert_int_equal(stats_of(node).dropped, 0);
 }
 
-/* The node lacks the capability, so a request that is passed on fails for that reason. */
+/* Sends a call with a `key` option in the place of init_arg. If it is not refused, it fails for lack of the
+ * capability. */
 static void expect_key_as_init_arg(const char *module, bool is_refused)
 {
     const mesh_pid b = beam(1);
@@ -764,7 +769,7 @@ TEST(test_only_an_unreadable_key_is_refused)
     expect_key_as_init_arg("Keeper", true);
     assert_int_equal(mesh_replace_modules(node, (const mesh_module *[]){&reads}, 1, NULL), MESH_OK);
     expect_key_as_init_arg("Keeper", false);
-    remote_restart(NULL); /* the store's node has stopped */
+    remote_restart(NULL); /* Stops the node that uses the store. */
     store_close(store, PATIENCE_MS);
     fake_fini(&fake);
 }

@@ -13,7 +13,8 @@ static mesh_pid caller(void)
     return b;
 }
 
-/* A request in the form of sys, with the tag :tag; request is the text of a term. to NULL: to the name `mesh`. */
+/* Sends a system message with the tag :tag. `request` is the text of a term. If `to` is NULL, it goes to the name
+ * `mesh`. */
 static void ask(const mesh_pid *to, const char *request)
 {
     const mesh_pid b = caller();
@@ -27,7 +28,7 @@ static void ask(const mesh_pid *to, const char *request)
     mesh_buf_fini(&message);
 }
 
-/* A process of a module of that name, labelled with it. */
+/* Registers a module with this name, starts one process of it, and labels its pid with the name. */
 static mesh_pid start_as(const char *name, int (*snapshot)(mesh_process *, const void *, mesh_buf *))
 {
     mesh_module module = agent_module(true);
@@ -48,7 +49,7 @@ static mesh_pid start_as(const char *name, int (*snapshot)(mesh_process *, const
     return pid;
 }
 
-/* by: at most 7. */
+/* Casts a request to add `by`, which must be at most 7. */
 static void cast_add(const mesh_pid *to, int by)
 {
     static int numbers[] = {0, 1, 2, 3, 4, 5, 6, 7};
@@ -63,7 +64,7 @@ static void cast_add(const mesh_pid *to, int by)
 
 FIXTURE(remote_set_up, remote_tear_down)
 
-/* The same question with an alias of `words` words, as sys asks. */
+/* Asks for the state as the sys module does, with an alias of `words` words as the tag, and expects `wanted`. */
 static void ask_by_alias(const mesh_pid *to, uint32_t words, const char *wanted)
 {
     const mesh_pid b = caller();
@@ -87,7 +88,7 @@ static void ask_by_alias(const mesh_pid *to, uint32_t words, const char *wanted)
     mesh_buf_fini(&message);
 }
 
-/* OTP 26.1 changed what sys awaits. */
+/* OTP 26.1 changed the form of the reply that sys expects. */
 TEST(test_older_and_newer_otp)
 {
     mesh_pid keeper = start_as("Keeper", NULL);
@@ -107,7 +108,7 @@ TEST(test_state)
     expect_nothing();
 }
 
-/* In its turn: behind the handler that runs and the message that waits. */
+/* A system message waits for its turn, behind the running handler and the message that is already queued. */
 TEST(test_busy)
 {
     static struct gate inside = GATE_INIT, go = GATE_INIT;
@@ -179,7 +180,7 @@ TEST(test_unknown)
     ask(NULL, ":get_state");
     expect(WHO("c@host/11") "{:tag, {:error, {:unknown_system_msg, :get_state}}}");
     assert_int_equal(script_count(&script.infos), 0);
-    /* Those that only look like one. */
+    /* Messages that only resemble a system message are delivered as ordinary infos. */
     assert_true(come_send(&x, "{:system, {:no_pid, 1}, :get_state}"));
     assert_true(come_send(&x, "{:system, :from, :get_state}"));
     assert_true(come_send(&x, "{:system, :get_state}"));
@@ -188,7 +189,7 @@ TEST(test_unknown)
     expect_nothing();
 }
 
-/* GenServer.stop: the answer first, then the end; what waits behind it finds the next life of the id. */
+/* GenServer.stop gets its reply before the process ends. Later messages go to the next activation of the id. */
 TEST(test_terminate)
 {
     mesh_pid x = pid_of("x"), b = caller();
@@ -203,7 +204,7 @@ TEST(test_terminate)
     expect_nothing();
 }
 
-/* To a life that ends before its turn: the monitor of the caller tells. */
+/* If the process ends before it handles the request, the caller learns that from its monitor. */
 TEST(test_exit_with_request_queued)
 {
     static struct gate inside = GATE_INIT, go = GATE_INIT;
@@ -217,7 +218,7 @@ TEST(test_exit_with_request_queued)
     gate_add(&go);
     expect("beam@host down x b ref1 :boom");
     script_await(&script.terminates, 1);
-    pid_of("x"); /* the id can be activated again */
+    pid_of("x"); /* The id can be activated again. */
     expect_no_open_calls();
     expect_nothing();
 }

@@ -1,7 +1,7 @@
 /* Tests of mesh_admin functions called by another node over sockets. */
 #include "support/net/nodes.h"
 
-/* Calls mesh_admin:function at a node with arguments as text, and gives the reply as text. */
+/* Calls mesh_admin:`function` on the node `to`. Both the arguments and the reply are terms in text form. */
 static int admin_call(mesh_node *from, const char *to, const char *function, const char *args, char *reply, size_t size)
 {
     mesh_buf list, value;
@@ -15,7 +15,7 @@ static int admin_call(mesh_node *from, const char *to, const char *function, con
     return rc;
 }
 
-/* An operator's node: it asks, and is no member. */
+/* Starts a hidden node, like that of an operator's tool, which makes calls but is not a member of the cluster. */
 static mesh_node *start_asker(void)
 {
     const mesh_cluster_options hidden = {.size = sizeof hidden, .hidden = true};
@@ -35,11 +35,12 @@ TEST(a_hidden_node_can_call)
 
     assert_int_equal(admin_call(requester, "a@127.0.0.1", "info", "[]", reply, sizeof reply), MESH_OK);
     assert_non_null(strstr(reply, "name: \"a@127.0.0.1\""));
-    assert_non_null(strstr(reply, "kind: :c, name: \"b@127.0.0.1\"}]")); /* the asker is no member */
+    /* The list of peers does not include the hidden node. */
+    assert_non_null(strstr(reply, "kind: :c, name: \"b@127.0.0.1\"}]"));
     assert_int_equal(admin_call(requester, "b@127.0.0.1", "capabilities", "[]", reply, sizeof reply), MESH_OK);
     assert_non_null(strstr(reply, "name: \"test\", nodes: 2"));
 
-    /* An answer that comes later, and one that is a failure. */
+    /* The next calls get a deferred reply and an exception. */
     assert_int_equal(admin_call(requester, "a@127.0.0.1", "ring", "[\"nowhere\"]", reply, sizeof reply), MESH_OK);
     assert_non_null(strstr(reply, "{:error, %{error: :MESH_ENOCAPABILITY"));
     assert_int_equal(admin_call(requester, "a@127.0.0.1", "ring", "[1]", reply, sizeof reply), MESH_ECRASHED);
@@ -68,7 +69,7 @@ TEST(a_hidden_node_has_no_functions)
     assert_int_equal(mesh_node_stop(a), MESH_OK);
 }
 
-/* Answers that are on their way when the asker, or the asked, goes. */
+/* The calling node or the called node stops while replies are still pending. */
 TEST(nodes_stop_during_pending_calls)
 {
     const mesh_term none = {(const uint8_t *)"j", 1, NULL};

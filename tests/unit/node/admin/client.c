@@ -72,7 +72,7 @@ bool admin_call_begin(struct admin_client *a, const char *function, const char *
         assert_int_equal(now.len, 0);
     }
     mesh_buf_fini(&now);
-    mesh_buf_fini(&list); /* the arguments end with the call */
+    mesh_buf_fini(&list); /* The arguments are valid only during the call. */
     return outcome == SPAWN_LATER;
 }
 

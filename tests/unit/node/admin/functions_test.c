@@ -7,7 +7,7 @@
 
 enum { SHARDS = 64 };
 
-/* Two nodes that have "test"; the functions are those of the first. */
+/* Two nodes with the capability "test". The client calls the functions of node a. */
 struct pair {
     struct memnet *net;
     mesh_node *a, *b;
@@ -41,7 +41,7 @@ static void pair_fini(struct pair *p)
     memnet_destroy(p->net);
 }
 
-/* ---- what a node tells of itself and of the cluster ---- */
+/* ---- reports on the node and the cluster ---- */
 
 TEST(info_reports_links_and_capabilities)
 {
@@ -142,7 +142,7 @@ TEST(moving_shards_are_listed)
     struct pair p;
     pair_init(&p);
     admin_call_expect(&p.client, "moves", "[]", "[]");
-    memnet_hold(p.net, true); /* the other does not answer the claim */
+    memnet_hold(p.net, true); /* The other node does not answer the claim. */
     serve_shards(p.a, "new", 8);
     const uint64_t until = now_ms() + PATIENCE_MS;
     while (mesh_match(admin_call(&p.client, "moves", "[]"), "[]") == MESH_OK)
@@ -154,7 +154,7 @@ TEST(moving_shards_are_listed)
 
 /* ---- calls ---- */
 
-/* The arguments of a call to an agent, which runs an act: its message is a binary of pointers. */
+/* Builds the arguments of mesh_admin:call for making an agent run `fn`. The message is a binary that holds pointers. */
 static void act_args(mesh_buf *out, const char *id, act_fn fn, const void *arg, const char *rest)
 {
     mesh_buf message, text;
@@ -214,7 +214,8 @@ TEST(a_failed_call_reports_its_error)
     act_args(&args, "y", act_park, &parked, ", nil, 30]");
     admin_call_refused(&p.client, "call", (const char *)args.data, "MESH_ETIMEOUT");
     mesh_buf_fini(&args);
-    /* It may have ended on its way. What is called behind it is answered when it has come, or never will. */
+    /* The timed-out call may have expired before it was handled. Once a later call is answered, the gate shows
+     * which. */
     act_args(&args, "y", act_add, NULL, ", nil, 60000]");
     admin_call(&p.client, "call", (const char *)args.data);
     if (gate_count(&parked.gate) > 0)
@@ -243,7 +244,7 @@ TEST(a_cast_is_sent)
     pair_fini(&p);
 }
 
-/* ---- numbers ---- */
+/* ---- statistics ---- */
 
 TEST(stats_match_the_node)
 {
@@ -276,7 +277,7 @@ TEST(stats_match_the_node)
     pair_fini(&p);
 }
 
-/* A handler that waits in a call that is not answered. */
+/* A handler that makes a call, and waits until the test answers it. */
 static int call_and_wait(struct scene *s)
 {
     mesh_buf message;
@@ -321,7 +322,7 @@ TEST(waits_are_listed)
                                        "on_module: \"Agent\", on_id: \"callee\", since_ms: _}]}"),
                      MESH_OK);
 
-    /* With more messages for it than others can have used of a processor it is the busiest. */
+    /* With this backlog, the process ranks as the busiest, whatever CPU time the others have used. */
     enum { MESSAGES = 4096 };
     for (int i = 0; i < MESSAGES; i++)
         assert_int_equal(act_cast(node, "caller", act_add, NULL), MESH_OK);
@@ -411,7 +412,7 @@ TEST(a_missing_store_is_reported)
     memnet_destroy(net);
 }
 
-/* ---- what does not fit ---- */
+/* ---- invalid and excess requests ---- */
 
 TEST(malformed_arguments_are_badarg)
 {
@@ -456,7 +457,7 @@ TEST(concurrent_jobs_are_bounded)
     struct admin_client client;
     mesh_buf args;
     static struct parked parked = PARKED_INIT;
-    memnet_drain_ms = 50; /* nobody answers them */
+    memnet_drain_ms = 50; /* The stop need not wait long, since the calls are never answered. */
     mesh_node *node = memnet_node(net, 0, "test", SHARDS);
     memnet_drain_ms = PATIENCE_MS;
     admin_client_init(&client, node);
@@ -467,7 +468,7 @@ TEST(concurrent_jobs_are_bounded)
     admin_call_refused(&client, "call", (const char *)args.data, "system_limit");
     admin_call_refused(&client, "waits", "[]", "system_limit");
     mesh_buf_fini(&args);
-    /* A stop answers all of them. */
+    /* Stopping the node answers all pending jobs. */
     stop_with_retries(node);
     gate_await(&client.answers, FUNCTIONS_JOBS_MAX);
     admin_client_fini(&client);

@@ -60,11 +60,12 @@ static int close_store(void **state)
     return folder_remove(state);
 }
 
-/* Rows `from` to from + rows - 1 of the tables "0000", "0001" and so on. */
+/* Describes the rows to write: the numbers `from` to from + rows - 1, in each of the tables "0000", "0001" and so
+ * on. */
 struct writing {
     const char *id;
     uint32_t tables, from, rows;
-    size_t bytes; /* of each value; 0 deletes the rows */
+    size_t bytes; /* The size of each value. A size of 0 deletes the rows. */
     uint64_t ago_ms;
 };
 
@@ -207,7 +208,7 @@ static void a_pass_continues_page_by_page(void **state)
         assert_int_equal(store_size_tables(store, &query, ignore_size, NULL), MESH_OK);
         assert_int_equal(query.cursor == 0, page == PAGES);
     }
-    for (int page = 0; page < PAGES; page++) /* the quick pass, for which no table has enough rows */
+    for (int page = 0; page < PAGES; page++) /* These pages are the quick pass, for which no table has enough rows. */
         assert_string_equal(count_within(0), "partial:");
     for (int page = 0; page < 2 * PAGES; page++)
         if (count_within(0) != NULL && page >= PAGES - 1)
@@ -220,7 +221,7 @@ static void a_stalled_store_is_not_awaited(void **state)
 {
     (void)state;
     mesh_table_stats stats = {.size = sizeof stats};
-    write_rows((struct writing){"a", 1, 0, 100, 96, 0}); /* enough rows for the quick pass */
+    write_rows((struct writing){"a", 1, 0, 100, 96, 0}); /* These are enough rows for the quick pass. */
     mesh_node *node = start_node(opened);
     assert_true(database_freeze(&server) > 0);
     assert_int_equal(mesh_table_stats_read(node, &stats), MESH_OK);

@@ -18,7 +18,7 @@ enum { MINUTE_MS = 60000 };
 
 #define EVERYTHING "%{capability: nil, module: nil, id: nil, kind: nil, in_transit: false}"
 
-/* ---- An account pays a cent with each post, and gets it back with the post's return ---- */
+/* ---- An account pays a cent with each post, and is refunded if the post is returned ---- */
 
 static bool refusing;
 
@@ -97,7 +97,7 @@ static const char *say(const char *id, const char *message)
     return mesh_test_call(node, "bank", "Account", id, message);
 }
 
-/* The result is in `reply`. args may point into the previous one. */
+/* Calls a mesh_admin function, and stores its result in `reply`. `args` may point into the previous reply. */
 static int admin(const char *function, mesh_term args)
 {
     mesh_buf value;
@@ -117,7 +117,7 @@ static int admin_text(const char *function, const char *text)
     return rc;
 }
 
-/* Edits one letter of the account a, and returns whether it was there. */
+/* Applies `action` to one letter of the account "a", and returns whether the letter existed. */
 static bool edit(const char *action, const char *ref)
 {
     char args[256];
@@ -129,7 +129,8 @@ static bool edit(const char *action, const char *ref)
     return false;
 }
 
-/* Returns the number that precedes the posts which the account a makes now, after it has made `sent`. */
+/* Returns the number after which the next posts of the account "a" are numbered, given that it has sent `sent` so
+ * far. */
 static uint64_t last_post_number(int sent)
 {
     return account.short_lived ? posts_reserved_number_at(clock_wall_ms()) : (uint64_t)sent;
@@ -166,7 +167,7 @@ static uint32_t count_letters(uint32_t *pages)
     return count;
 }
 
-/* Reading starts a count, so the second reading is current. */
+/* Reads the statistics twice: the first read only starts a count, and the second gets its result. */
 static mesh_letter_stats read_stats(void)
 {
     mesh_letter_stats stats = {.size = sizeof stats};
@@ -185,7 +186,8 @@ TEST(a_post_is_listed_once_it_waits)
     assert_int_equal(count_letters(&pages), 0);
     assert_int_equal(read_stats().posts.count, 0);
     mesh_test_advance(MINUTE_MS);
-    assert_int_equal(count_letters(&pages), 1500); /* those behind the first, also on the second page */
+    /* The posts that wait behind the first are listed too, even on the second page. */
+    assert_int_equal(count_letters(&pages), 1500);
     assert_int_equal(pages, 2);
     const mesh_letter_stats stats = read_stats();
     assert_true(stats.posts.count == 1500 && !stats.posts.more && stats.reminders.count == 0 && stats.dead.count == 0);
@@ -221,7 +223,8 @@ TEST_RUNS(a_dropped_post_is_either_handled_or_returned, RUN("", bank_open, bank_
     }
     const int paid = (int)strtol(say("a", "nil"), NULL, 10), received = (int)strtol(say("b", "nil"), NULL, 10);
     assert_int_equal(paid + received, 0);
-    assert_true(received < ROUNDS * POSTS && ROUNDS * POSTS - received < found); /* some too late, and some in time */
+    /* Some drops came too late, and some in time. */
+    assert_true(received < ROUNDS * POSTS && ROUNDS * POSTS - received < found);
 }
 
 TEST_RUNS(the_posts_behind_a_deleted_one_are_delivered, RUN("", bank_open, bank_close, NULL),
@@ -258,8 +261,10 @@ TEST(an_edit_spares_a_later_reminder_of_the_same_name)
 TEST(invalid_arguments_are_refused)
 {
     static const char *const calls[][2] = {
-        {"edit", "[\"bank\", \"Account\", \"a\", {:delete, [{2, \"\", 0}]}, false, 5000]"}, /* a mark */
-        {"edit", "[\"bank\", \"Account\", \"a\", {:delete, [{0, \"\", 0}]}, false, 5000]"}, /* the state */
+        /* This row is a mark, not a letter. */
+        {"edit", "[\"bank\", \"Account\", \"a\", {:delete, [{2, \"\", 0}]}, false, 5000]"},
+        /* This row is the state, not a letter. */
+        {"edit", "[\"bank\", \"Account\", \"a\", {:delete, [{0, \"\", 0}]}, false, 5000]"},
         {"edit", "[\"bank\", \"Account\", \"a\", {:drop, [{5, \"x\", 0}]}, false, 5000]"},
         {"edit", "[\"bank\", \"Account\", \"a\", {:drop, []}, false, 5000]"},
         {"edit", "[\"bank\", \"Account\", \"a\", {:drop, [1, 2]}, false, 5000]"},
@@ -279,5 +284,6 @@ TEST(invalid_arguments_are_refused)
     assert_int_equal(admin_text("purge", "[\"bank\", \"Account\", nil, 5000]"), MESH_OK);
     assert_int_equal(mesh_match(mesh_buf_term(&reply), "{:error, %{error: :MESH_EINVAL}}"), MESH_OK);
     mesh_buf value;
-    assert_int_equal(mesh_store_admin(store, "store", mesh_buf_term(&reply), &value, NULL), MESH_EINVAL); /* in use */
+    /* The store is in use by a node. */
+    assert_int_equal(mesh_store_admin(store, "store", mesh_buf_term(&reply), &value, NULL), MESH_EINVAL);
 }

@@ -23,7 +23,7 @@ enum { SHARDS = 16, SLOW_MS = 120 };
 
 static struct memnet *net;
 static mesh_node *server, *gateway;
-static struct admin_client client; /* of the server */
+static struct admin_client client; /* The client that calls the server's functions. */
 
 static int set_up(void **state)
 {
@@ -138,7 +138,7 @@ static void on_joined(void *context, void *joiner, void **room, mesh_term reply)
     (void)context, (void)joiner, (void)room, (void)reply;
 }
 
-/* Makes the endpoint the slowest and busiest process. */
+/* This callback blocks, which makes the endpoint the slowest and busiest process. */
 static void on_ended(void *ended, void *joiner, mesh_join_end how, const mesh_outcome *outcome)
 {
     (void)joiner, (void)how, (void)outcome;
@@ -224,7 +224,7 @@ static void crash_asynchronously(mesh_node *node, const char *module, const char
     mesh_buf_fini(&message);
 }
 
-/* module NULL: the entry for the rest. */
+/* Returns the statistics of a module or, if `module` is NULL, the entry that sums up the remaining modules. */
 static mesh_module_stats module_stats_of(mesh_node *node, const char *module)
 {
     mesh_module_stats_list *list;
@@ -297,7 +297,7 @@ TEST(a_refusal_without_a_counter_of_its_own_is_one_error)
 TEST(refused_casts_are_counted)
 {
     uint64_t refused = 0;
-    for (int i = 0; refused == 0; i++) { /* until the id backs off */
+    for (int i = 0; refused == 0; i++) { /* Crashes the process until its id backs off. */
         assert_true(i < 1000);
         (void)act_call(server, "a", act_crash, NULL, NULL);
         const uint64_t before = module_stats_of(server, "Agent").errors[MESH_EBACKOFF];

@@ -19,7 +19,8 @@ struct kept {
     struct admin_client client;
 };
 
-/* A node with the capability "test", and the module Agent in memory; with a store also the durable Keeper. */
+/* Starts a node with the capability "test" and the in-memory module Agent. With a store, it also has the durable
+ * Keeper. */
 static void kept_open_as(struct kept *k, bool with_store, bool is_database)
 {
     script_reset();
@@ -145,7 +146,7 @@ TEST(reminders_are_shown)
     kept_close(&k);
 }
 
-/* The handler waits for another process until the test answers in its place. */
+/* Changes the state, and then waits in a call to another process until the test answers that call. */
 static int change_and_wait(struct scene *s)
 {
     mesh_buf message;
@@ -261,12 +262,12 @@ TEST(a_page_of_large_values_is_bounded)
     assert_int_equal(mesh_match(admin_call(&k.client, "table", TABLE_OF "false, 1, nil]"),
                                 "{:ok, %{rows: [%{value: ~b, truncated: true}]}}", &shown),
                      MESH_OK);
-    assert_int_equal(shown.len, (512 << 10) - 1); /* a quote, and whole characters */
+    assert_int_equal(shown.len, (512 << 10) - 1); /* The text is an opening quote and only whole characters. */
     mesh_buf_fini(&value);
     kept_close(&k);
 }
 
-/* The commit that confirms them must follow the reads. */
+/* Rows are shown only after a commit has confirmed them, and that commit must follow the reads. */
 TEST(tables_of_a_database_are_shown_once_they_are_confirmed)
 {
     static const char *const calls[][2] = {{"show", "[\"test\", \"Keeper\", \"x\"]"},
@@ -354,8 +355,8 @@ static const char forget_keeper[] = "[\"test\", \"Keeper\", \"x\", 60000]";
 static const char forget_found[] = "{:ok, %{existed: true, node: \"n0@test\"}}";
 static const char forget_found_none[] = "{:ok, %{existed: false, node: \"n0@test\"}}";
 
-/* `existed` is read from the node's own store, which this node lacks. cli_store_test.sh checks it for a stored state.
- */
+/* Forgets a passivated process without checking `existed`, which is read from the node's own store, and this node has
+ * none. cli_store_test.sh checks that field. */
 static void forget_sleeping_keeper(struct kept *k)
 {
     assert_int_equal(mesh_match(admin_call(&k->client, "forget", forget_keeper), "{:ok, %{node: \"n0@test\"}}"),
@@ -366,18 +367,18 @@ TEST(forget_deletes_saved_state)
 {
     struct kept k;
     kept_open(&k, true);
-    admin_call_expect(&k.client, "forget", forget_keeper, forget_found_none); /* there is nothing */
+    admin_call_expect(&k.client, "forget", forget_keeper, forget_found_none); /* The process has no state yet. */
     for (int i = 0; i < 2; i++) {
         assert_int_equal(add(&k, "Keeper", "x"), 1);
-        admin_call_expect(&k.client, "forget", forget_keeper, forget_found); /* it lives */
+        admin_call_expect(&k.client, "forget", forget_keeper, forget_found); /* The process is running. */
         assert_int_equal(add(&k, "Keeper", "x"), 1);
         agent_passivate(k.node, 1);
         const int restores = script_count(&script.restores);
-        forget_sleeping_keeper(&k); /* it is not woken */
+        forget_sleeping_keeper(&k); /* Forgetting a passivated process does not start it. */
         assert_int_equal(script_count(&script.restores), restores);
         admin_call_expect(&k.client, "ids", "[\"test\", \"\", nil]", "{:ok, %{ids: [], node: \"n0@test\"}}");
     }
-    /* In the node's store, too. */
+    /* The state of a process that is not durable is deleted from the node's store too. */
     assert_int_equal(add(&k, "Agent", "x"), 1);
     agent_passivate(k.node, 1);
     admin_call_expect(&k.client, "forget", "[\"test\", \"Agent\", \"x\", 60000]", forget_found);
@@ -388,7 +389,7 @@ TEST(forget_deletes_saved_state)
     kept_close(&k);
 }
 
-/* Its module refuses what is there, and it has crashed so often that it may not start. */
+/* The module cannot restore the saved state, and the process has crashed so often that it may not start. */
 TEST(forget_deletes_an_unreadable_state)
 {
     struct kept k;
@@ -413,7 +414,7 @@ TEST(forget_deletes_an_unreadable_state)
     kept_close(&k);
 }
 
-/* What comes while it is forgotten is handled afterwards, and begins anew. */
+/* Messages that arrive while a process is being forgotten are handled afterwards, with a new state. */
 TEST(requests_during_forget_get_a_fresh_state)
 {
     enum { CASTS = 20 };
@@ -438,9 +439,9 @@ TEST(requests_during_forget_get_a_fresh_state)
     kept_close(&k);
 }
 
-/* ---- a disk that stands still ---- */
+/* ---- a stalled disk ---- */
 
-/* Half of what tools may ask for at a time may wait for it. */
+/* At most half of the concurrent admin jobs may wait for the store. */
 TEST(store_jobs_leave_room_for_other_jobs)
 {
     struct kept k;
@@ -469,7 +470,7 @@ TEST(store_jobs_leave_room_for_other_jobs)
     kept_close(&k);
 }
 
-/* ---- finding and steering ---- */
+/* ---- finding and controlling processes ---- */
 
 static void matches(struct kept *k, const char *function, const char *args, const char *pattern)
 {
@@ -562,9 +563,9 @@ TEST(a_suspended_process_is_stopped)
     mesh_buf_fini(&message);
     gate_await(&parked.gate, 1);
     matches(&k, "stop", x, "{:ok, _}");
-    (void)reply_number(parked.from[0], 0); /* nobody waits any more */
+    (void)reply_number(parked.from[0], 0); /* The caller is no longer waiting. */
     script_await(&script.terminates, 1);
-    assert_int_equal(add(&k, "Keeper", "x"), 2); /* the step that was interrupted is not saved */
+    assert_int_equal(add(&k, "Keeper", "x"), 2); /* The interrupted step has not been saved. */
     kept_close(&k);
 }
 
@@ -599,7 +600,7 @@ TEST(crashes_are_listed_and_logged)
     }
     assert_int_equal(length_of(admin_call(&k.client, "crashing", "[]")), BACKOFF_CULPRITS);
 
-    /* A flood of one level pushes out the oldest of that level alone. */
+    /* A flood of log lines displaces only older lines of the same level. */
     struct log_tail *tail = k.node->runtime.log.tail;
     log_tail_add(tail, &(mesh_log_event){MESH_LOG_ERROR, 1, "the cause", NULL, 0});
     for (int i = 0; i <= LOG_TAIL_LINES; i++)
@@ -618,7 +619,7 @@ TEST(quarantined_ids_are_listed_and_lifted)
     kept_open(&k, false);
     admin_call_expect(&k.client, "quarantined", "[]", "[]");
     assert_int_equal(runtime_class_here(&k.node->runtime, "Agent", "test", &class), MESH_OK);
-    for (int i = 0; i < 8; i++) /* an hour */
+    for (int i = 0; i < 8; i++) /* Eight signals put the id in quarantine for an hour. */
         quarantine_blame(&k.node->runtime, class, mesh_str("x"), 0, "SIGBUS", 0);
     matches(&k, "quarantined", "[]",
             "[%{capability: \"test\", module: \"Agent\", id: \"x\", signal: \"SIGBUS\", signals: 8, build: _, "
@@ -655,7 +656,7 @@ TEST(the_largest_state_comes_first)
     mesh_buf_fini(&message);
     const uint64_t late_ms = now_ms() + PATIENCE_MS;
     mesh_term largest;
-    do /* on a busy machine some may answer too late */
+    do /* On a busy machine, some processes may answer too late. */
         largest = admin_call(&k.client, "largest", "[0]");
     while (mesh_match(largest, "%{weighed: 200}") != MESH_OK && now_ms() < late_ms);
     assert_int_equal(mesh_match(largest, "%{processes: [%{id: \"250\"} | _], seen: 200, parts: 1}"), MESH_OK);

@@ -15,7 +15,7 @@ static bool is_nil(mesh_term term)
     return mesh_match(term, "nil") == MESH_OK;
 }
 
-/* What the node logged of terms that it refused: the last, and how many. */
+/* The last log event about a refused term, and the number of such events. */
 static struct {
     atomic_int count;
     char function[32], term[16], error[24];
@@ -48,7 +48,7 @@ static void note_refusal(void *context, const mesh_log_event *event)
     atomic_fetch_add(&refusal.count, 1);
 }
 
-/* One more refusal was logged, and says this. */
+/* Checks that exactly one more refusal has been logged, and that it has these fields. */
 static void check_refusal(int *count, const char *function, const char *term, const char *error, size_t offset)
 {
     assert_int_equal(atomic_load(&refusal.count), ++*count);
@@ -65,11 +65,11 @@ static void start_logging(uint32_t max_message)
     atomic_store(&refusal.count, 0);
 }
 
-/* Terms that are refused, why, and where exactly. */
+/* Invalid terms. `bad_terms` lists each with the offset of its fault. */
 static const uint8_t cut[] = {109, 0, 0, 0, 9, 'x'}, trailing[] = {97, 1, 97, 2},
                      inside[] = {104, 2, 97, 1, 119, 1, 0xff},   /* {1, an atom that is not UTF-8} */
     twice[] = {104, 1, 116, 0, 0, 0, 2, 97, 1, 106, 97, 1, 106}; /* {%{1 => [], 1 => []}} */
-static uint8_t large[1 << 12] = {109, 0, 0, 1 << 3, 0};          /* 2048 bytes are promised, more follow */
+static uint8_t large[1 << 12] = {109, 0, 0, 1 << 3, 0};          /* The header announces 2048 bytes, but more follow. */
 static const struct {
     mesh_term term;
     size_t offset;
@@ -90,7 +90,8 @@ static void never_done(void *context, int error, const mesh_result *result)
     abort();
 }
 
-/* Every function that takes a request refuses it, says where the fault is, and starts nothing. */
+/* Checks that every function that takes a request refuses this one, reports where the fault is, and starts no
+ * process. */
 static void check_bad_request(const mesh_request *r, const char *term, int error, size_t offset, int *count)
 {
     mesh_result result;
@@ -135,7 +136,7 @@ TEST(test_bad_terms)
     assert_int_equal(stats.processes + stats.activations + stats.calls + stats.casts, 0);
 }
 
-/* An offset belongs to the call that it was told by: the next has none. */
+/* The fault offset of one call must not appear in the result of the next. */
 TEST(test_offset_is_of_this_call)
 {
     mesh_request r = {.module = "Agent", .capability = "test", .id = mesh_str("x"), .init_arg = bad_terms[1].term};
@@ -153,7 +154,8 @@ TEST(test_offset_is_of_this_call)
     assert_int_equal(result.fault_at, 0);
 }
 
-/* Where no result tells, the log does: replies, infos, timers, exits, reasons. */
+/* Passes invalid terms to the functions that have no mesh_result, and checks that the log reports the offset
+ * instead. */
 static int give_badly(struct scene *s)
 {
     int64_t wrong = 0;
@@ -176,7 +178,7 @@ static int give_badly(struct scene *s)
         *count += bad.data == NULL ? 4 : 5;
         wrong += atomic_load(&refusal.count) != *count || refusal.offset != (int64_t)bad_terms[i].offset;
     }
-    return reply_number(s->from, wrong); /* the call is still open */
+    return reply_number(s->from, wrong); /* The failed replies have left the call open. */
 }
 
 TEST(test_bad_terms_from_a_handler)
@@ -185,7 +187,7 @@ TEST(test_bad_terms_from_a_handler)
     start_logging(0);
     assert_int_equal(act_number(node, "x", give_badly, &count), 0);
     assert_true(count > 0);
-    assert_int_equal(act_number(node, "x", act_add, NULL), 1); /* not stopped, nothing sent */
+    assert_int_equal(act_number(node, "x", act_add, NULL), 1); /* The process has not stopped. */
     assert_int_equal(script_count(&script.infos), 0);
 }
 
@@ -215,7 +217,8 @@ TEST(test_max_message)
     mesh_bytes fits = {space, 995}, over = {space, 996};
     assert_int_equal(mesh_build(&payload, "~b", over), MESH_OK);
     mesh_request r = act_request("x", &payload);
-    check_bad_request(&r, "payload", MESH_ETOOBIG, 1000, &count); /* the first byte too many */
+    /* The offset is that of the first byte over the limit. */
+    check_bad_request(&r, "payload", MESH_ETOOBIG, 1000, &count);
     r.init_arg = r.payload;
     r.payload = (mesh_term){0};
     check_bad_request(&r, "init_arg", MESH_ETOOBIG, 1000, &count);
@@ -235,7 +238,7 @@ static int check_deep(struct scene *s)
     return reply_number(s->from, error == MESH_ETOOBIG ? (int64_t)offset : -error);
 }
 
-/* The deepest term that may be, and one level more, fit the check on the smallest stack of a handler. */
+/* A handler with the smallest stack can check a term of the maximum depth, and one that is a level deeper. */
 TEST(test_check_on_a_small_stack)
 {
     mesh_node_options o = {.stack_bytes = 16 << 10};
@@ -246,7 +249,7 @@ TEST(test_check_on_a_small_stack)
         assert_int_equal(mesh_put_tuple(&deep, 1), MESH_OK);
     assert_int_equal(mesh_put_int(&deep, 1), MESH_OK);
     assert_int_equal(act_number(node, "x", check_deep, &deep), -MESH_OK);
-    deep.data[deep.len - 2] = 104; /* a tuple in place of the integer, of one element */
+    deep.data[deep.len - 2] = 104; /* Replaces the integer by a tuple of one element. */
     deep.data[deep.len - 1] = 1;
     assert_int_equal(mesh_put_int(&deep, 1), MESH_OK);
     assert_int_equal(act_number(node, "x", check_deep, &deep), 2 * MESH_TERM_MAX_DEPTH);
@@ -266,7 +269,7 @@ TEST(test_room_for_codecs)
     assert_int_equal(times_reached(node, "stack_bytes"), 1);
 }
 
-/* Each fun has the next one in the place of its index. */
+/* Prints a malformed term of deeply nested funs, in which each fun has the next one in the place of its index. */
 static int inspect_nested_funs(struct scene *s)
 {
     enum { FUNS = 20000, FUN_BYTES = 33 };

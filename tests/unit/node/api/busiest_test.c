@@ -61,7 +61,7 @@ TEST(an_idle_node_lists_no_process)
 {
     assert_int_equal(act_number(node, "a", act_add, NULL), 1);
     const uint64_t until_ms = now_ms() + PATIENCE_MS;
-    for (size_t count = 1; count > 0;) { /* its earlier work may still be listed */
+    for (size_t count = 1; count > 0;) { /* The process may still be listed for its earlier work. */
         mesh_busy_processes *busy = ask();
         count = busy->count;
         mesh_busiest_free(busy);
@@ -150,7 +150,7 @@ TEST(stuck_processes_are_listed_first)
     assert_int_equal(p.mailbox, 1);
     mesh_busy_processes *busy = ask();
     assert_true(busy->count >= 2);
-    assert_memory_equal(busy->process[0].id.data, "blocks", 6); /* stuck for longer */
+    assert_memory_equal(busy->process[0].id.data, "blocks", 6); /* This process has been stuck for longer. */
     assert_memory_equal(busy->process[1].id.data, "computes", 8);
     mesh_busiest_free(busy);
     await_stuck_handlers(2);
@@ -208,7 +208,7 @@ TEST(processes_start_and_end_while_sampled)
     char id[16];
     atomic_store(&over, false);
     assert_int_equal(pthread_create(&asker, NULL, ask_again_and_again, node), 0);
-    mesh_busiest_free(ask()); /* sampling is continuous from here on */
+    mesh_busiest_free(ask()); /* From this first request on, sampling is continuous. */
     for (int i = 0; i < 1000; i++) {
         snprintf(id, sizeof id, "%d", i % 50);
         assert_int_equal(act_cast(node, id, act_add, NULL), MESH_OK);
@@ -253,7 +253,7 @@ TEST(a_run_queue_is_sampled_in_parts)
     check_queue(w, COUNT, 7, 8);
     struct work work[COUNT];
     assert_int_equal(runq_steal(&w->queue, work, COUNT), COUNT);
-    for (int i = 0; i < COUNT; i++) /* as if the last 12 were descendants, whose places the samples skip */
+    for (int i = 0; i < COUNT; i++) /* Queues the last 12 as descendants, whose places the samples skip. */
         runq_push_child(&w->queue, work[i].actor, i >= COUNT - 12);
     check_queue(w, COUNT, 1, 8);
     check_queue(w, COUNT, 3, 2);

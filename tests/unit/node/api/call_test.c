@@ -40,7 +40,7 @@ TEST(test_id_lengths)
     mesh_result_release(&result);
     assert_int_equal(call_id(id, MESH_ID_MAX, &result), MESH_OK);
     mesh_result_release(&result);
-    id[MESH_ID_MAX - 1] = 1; /* ids that differ in the last byte are two processes */
+    id[MESH_ID_MAX - 1] = 1; /* Ids that differ only in the last byte are two processes. */
     assert_int_equal(call_id(id, MESH_ID_MAX, &result), MESH_OK);
     mesh_result_release(&result);
     assert_int_equal(script_count(&script.inits), 3);
@@ -116,7 +116,7 @@ TEST(test_no_reply_value_is_nil)
     assert_int_equal(act_call(node, "nil", reply_nothing, NULL, &result), MESH_OK);
     assert_true(is_nil(result.value));
     mesh_result_release(&result);
-    mesh_result_release(&result); /* a second release does nothing */
+    mesh_result_release(&result); /* A second release does nothing. */
     assert_true(is_nil(result.value));
     mesh_result_release(NULL);
 }
@@ -135,7 +135,7 @@ TEST(test_init_arg)
     assert_int_equal(mesh_build(&arg, "~i", 41), MESH_OK);
     mesh_request r = act_request("armed", &message);
     r.init_arg = mesh_buf_term(&arg);
-    for (int i = 0; i < 2; i++) { /* the second call finds the process running, and ignores init_arg */
+    for (int i = 0; i < 2; i++) { /* The second call finds the process running, and ignores init_arg. */
         mesh_result result;
         int64_t n = 0;
         assert_int_equal(mesh_call(node, &r, &result), MESH_OK);
@@ -167,7 +167,7 @@ TEST(test_result_names_the_process)
 static void check_refused(const mesh_request *r, int expected)
 {
     mesh_result result;
-    memset(&result, 0xff, sizeof result); /* the call must overwrite it */
+    memset(&result, 0xff, sizeof result); /* The call must overwrite the result. */
     assert_int_equal(mesh_call(node, r, &result), expected);
     assert_true(is_nil(result.value));
     assert_int_equal(result.pid.number, 0);
@@ -273,7 +273,7 @@ TEST(test_crash_reports_its_reason)
     assert_int_equal(mesh_match(result.value, "{:broken, ~b}", &detail), MESH_OK);
     assert_int_equal(detail.len, 100);
     mesh_result_release(&result);
-    assert_int_equal(act_number(node, "x", act_add, NULL), 1); /* restarted without state */
+    assert_int_equal(act_number(node, "x", act_add, NULL), 1); /* The process has restarted without its state. */
     assert_int_equal(script_count(&script.inits), 2);
 }
 
@@ -291,7 +291,7 @@ TEST(test_failing_init_reports_its_reason)
     assert_int_equal(act_call(node, "x", act_ok, NULL, &result), MESH_EINIT);
     assert_int_equal(mesh_match(result.value, "{:broken, ~b}", &detail), MESH_OK);
     mesh_result_release(&result);
-    assert_int_equal(script_count(&script.terminates), 0); /* no terminate after a failed init */
+    assert_int_equal(script_count(&script.terminates), 0); /* After a failed init, terminate is not called. */
     script.on_init = refuse_by_error;
     assert_int_equal(act_call(node, "x", act_ok, NULL, &result), MESH_EINIT);
     assert_int_equal(mesh_match(result.value, ":MESH_ENOMATCH"), MESH_OK);
@@ -310,7 +310,7 @@ TEST(test_dropped_call)
     mesh_result result;
     uint64_t before = now_ms();
     assert_error(act_call(node, "x", drop, NULL, &result), MESH_ENOREPLY);
-    assert_true(now_ms() - before < PATIENCE_MS); /* without waiting for the timeout */
+    assert_true(now_ms() - before < PATIENCE_MS); /* The call has failed without waiting for its timeout. */
     assert_true(is_nil(result.value));
     mesh_result_release(&result);
 }
@@ -338,7 +338,9 @@ TEST(test_timeout)
     mesh_request r = act_request("x", &message);
     r.timeout_ms = 30;
     int64_t added = 0;
-    do { /* a call that expires in the mailbox is not handled; the next call shows whether it was */
+    /* A call that expires in the mailbox is not handled, so the loop repeats until one is. The next call shows
+     * which. */
+    do {
         uint64_t before = now_ms();
         assert_int_equal(mesh_call(node, &r, &result), MESH_ETIMEOUT);
         uint64_t took = now_ms() - before;
@@ -377,8 +379,8 @@ struct outcome {
     int error;
     int64_t value;
     uint64_t pid;
-    int nested; /* the result of mesh_call inside done */
-    int cast;   /* and mesh_cast */
+    int nested; /* The result of a mesh_call from within the `done` callback. */
+    int cast;   /* The result of a mesh_cast from within that callback. */
 };
 
 static void done(void *context, int error, const mesh_result *result)
@@ -440,13 +442,14 @@ TEST(test_async_failures)
     gate_await(&o.gate, 3);
     assert_int_equal(o.error, MESH_EINIT);
     int ends = 3;
-    for (uint32_t timeout_ms = 20; gate_count(&parked.gate) == 0; timeout_ms *= 2) { /* as act_abandon */
+    /* Doubles the timeout until the call is handled before it expires, as act_abandon does. */
+    for (uint32_t timeout_ms = 20; gate_count(&parked.gate) == 0; timeout_ms *= 2) {
         assert_int_equal(start("x", act_park, &parked, timeout_ms, &o), MESH_OK);
         gate_await(&o.gate, ++ends);
         assert_int_equal(o.error, MESH_ETIMEOUT);
         assert_int_equal(act_call(node, "x", act_ok, NULL, NULL), MESH_OK);
     }
-    reply_late(parked.from[0]); /* done is not called again */
+    reply_late(parked.from[0]); /* The late reply does not call `done` again. */
     assert_int_equal(start("x", act_add, NULL, PATIENCE_MS, &o), MESH_OK);
     gate_await(&o.gate, ++ends);
     assert_int_equal(o.gate.count, ends);

@@ -42,7 +42,8 @@ TEST(test_register_adds)
     assert_int_equal(mesh_register_capabilities(node, more, 3), MESH_OK);
     check_all("chat game test");
     assert_int_equal(mesh_register_capabilities(node, NULL, 0), MESH_OK);
-    assert_int_equal(mesh_register_capability(node, "chat", NULL), MESH_OK); /* the same again */
+    /* Registering the same capability again succeeds. */
+    assert_int_equal(mesh_register_capability(node, "chat", NULL), MESH_OK);
     check_all("chat game test");
     assert_int_equal(call_on("game"), MESH_OK);
 }
@@ -66,7 +67,7 @@ TEST(test_register_rejects_invalid_input)
     assert_int_equal(mesh_register_capability(node, NULL, NULL), MESH_EINVAL);
     assert_int_equal(mesh_register_capability(NULL, "bad", NULL), MESH_EINVAL);
     assert_int_equal(mesh_register_capabilities(node, NULL, 1), MESH_EINVAL);
-    check_all("few test"); /* nothing of what was refused is there */
+    check_all("few test"); /* None of the refused capabilities has been registered. */
     assert_int_equal(call_on("new"), MESH_ENOCAPABILITY);
 }
 
@@ -74,7 +75,7 @@ TEST(test_unregister)
 {
     static const char *const gone[] = {"test", "never there"};
     assert_int_equal(call_on("test"), MESH_OK);
-    agent_passivate(node, 1); /* so that no handler is under way */
+    agent_passivate(node, 1); /* This ensures that no handler is still running. */
     assert_int_equal(call_on("test"), MESH_OK);
     assert_int_equal(mesh_unregister_capabilities(node, gone, 2), MESH_OK);
     check_all("");
@@ -82,7 +83,7 @@ TEST(test_unregister)
     assert_string_equal(script.reason, ":shutdown");
     int rc;
     while ((rc = call_on("test")) == MESH_ESTOPPING)
-        ; /* its handler had not returned when it was asked to end */
+        ; /* The process was asked to end before its handler had returned. */
     assert_int_equal(rc, MESH_ENOCAPABILITY);
     assert_int_equal(act_cast(node, "x", act_add, NULL), MESH_ENOCAPABILITY);
     assert_int_equal(mesh_register_capability(node, "test", NULL), MESH_OK);
@@ -146,7 +147,7 @@ TEST(test_set)
     assert_int_equal(mesh_set_capabilities(NULL, first, 2), MESH_EINVAL);
 }
 
-/* A capability that is named again stays as it is: its options, and the processes in it. */
+/* If mesh_set_capabilities names an existing capability, its options and its processes stay as they are. */
 TEST(test_set_keeps_options)
 {
     static const char *const names[] = {"few", "new"};
@@ -159,9 +160,10 @@ TEST(test_set_keeps_options)
     assert_int_equal(mesh_shard_for_capability(node, "few", mesh_str("x"), &shard), MESH_OK);
     assert_int_equal(shard, mesh_phash2(mesh_str("x"), 16));
     assert_int_equal(script_count(&script.terminates), 0);
-    assert_int_equal(mesh_register_capability(node, "few", &few), MESH_OK); /* they are the same */
+    assert_int_equal(mesh_register_capability(node, "few", &few), MESH_OK); /* The options are still the same. */
     assert_int_equal(mesh_set_capabilities(node, names + 1, 1), MESH_OK);
-    assert_int_equal(mesh_set_capabilities(node, names, 2), MESH_EEXISTS); /* 4096 shards are not 16 */
+    /* The default of 4096 shards conflicts with the earlier 16. */
+    assert_int_equal(mesh_set_capabilities(node, names, 2), MESH_EEXISTS);
     check_all("new");
 }
 
@@ -213,7 +215,8 @@ TEST(test_owner_node)
     assert_string_equal(name, mesh_node_name(node));
 }
 
-/* The program's own placement: asked for each shard once, in ascending order; an answer out of range adds nothing. */
+/* The state of a custom placement function. It must be asked once for each shard, in ascending order. If its answer is
+ * out of range, the capability is not added. */
 struct asked {
     uint32_t shards;
     bool orderly;
@@ -250,7 +253,7 @@ TEST(test_modules)
 {
     mesh_module m = agent_module(false);
     char name[300];
-    assert_int_equal(mesh_register_module(node, &m), MESH_OK); /* the same again */
+    assert_int_equal(mesh_register_module(node, &m), MESH_OK); /* Registering the same module again succeeds. */
     m.state_size++;
     assert_int_equal(mesh_register_module(node, &m), MESH_EEXISTS);
     m.name = "";
@@ -274,7 +277,7 @@ TEST(test_modules)
     assert_int_equal(mesh_register_module(node, NULL), MESH_EINVAL);
 }
 
-enum { PASSING_NAMES = 40 /* more than keep their memory after their removal */ };
+enum { PASSING_NAMES = 40 /* This exceeds the number of removed capabilities that keep their memory. */ };
 
 struct passing {
     _Atomic bool done;
@@ -311,7 +314,7 @@ THREADED_TEST(test_calls_race_with_retirement)
     for (int i = 0; i < rounds_of(3 * PASSING_NAMES, 2000); i++) {
         failed += mesh_register_capability(node, passing_name(i, name), &options) != MESH_OK;
         const int rc = call_on(name);
-        failed += rc != MESH_OK && rc != MESH_ESTOPPING; /* a process of the earlier round may still be ending */
+        failed += rc != MESH_OK && rc != MESH_ESTOPPING; /* A process of the earlier round may still be ending. */
         failed += mesh_unregister_capabilities(node, (const char *[]){name}, 1) != MESH_OK;
     }
     passing.done = true;

@@ -12,18 +12,18 @@ enum { NODES_MAX = 3, MEMBERS_MAX = 400, INSIDE_MS = 50, FOUND_MS = 300, LONG_MS
 
 /* ---- Rings ---- */
 
-/* Every process of a ring gets a message, and calls the next one when all have begun. */
+/* A ring of processes. Each gets a message and, once all handlers have begun, calls the next process. */
 struct ring {
     int count;
-    int32_t timeout_ms; /* of their calls; 0: PATIENCE_MS */
-    int tasks;          /* every so many of them lets a task call, and awaits that; 0: none */
-    bool by_pid;        /* they call by pid */
+    int32_t timeout_ms; /* The timeout of the calls, or 0 for PATIENCE_MS. */
+    int tasks;          /* If this is n > 0, every n-th process calls from a task and awaits it. */
+    bool by_pid;        /* The processes call by pid instead of by id. */
     mesh_pid pid[MEMBERS_MAX];
     struct {
-        int error;      /* of its call; -1: it has not ended */
-        uint64_t at_ms; /* when that ended */
+        int error;      /* The result of the member's call, or -1 if it has not ended. */
+        uint64_t at_ms; /* The time at which the call ended. */
     } member[MEMBERS_MAX];
-    char reason[2048]; /* of the one that was taken back */
+    char reason[2048]; /* The reason of the call that failed with MESH_ECYCLE. */
 };
 static struct ring ring;
 
@@ -35,7 +35,7 @@ static void ring_id(char id[16], int i)
     snprintf(id, 16, "p%d", i % ring.count);
 }
 
-/* Nobody answers there. */
+/* Keeps the handler suspended for INSIDE_MS, in a call that is never answered. */
 static void be_inside(mesh_node *node)
 {
     mesh_buf message;
@@ -96,7 +96,7 @@ static void begin_ring(int count)
     }
 }
 
-/* Begins a ring, and lets so much time pass after it has closed. */
+/* Starts a ring, and advances the clock until `ms` after its processes have called each other. */
 static void play_ring(int count, uint64_t ms)
 {
     begin_ring(count);
@@ -111,7 +111,7 @@ static int members_with(int error)
     return n;
 }
 
-/* One call was taken back and has not been handled; all others were. */
+/* Checks that exactly one call failed with MESH_ECYCLE and was not handled, and that all others were handled. */
 static void check_opened(void)
 {
     assert_int_equal(members_with(MESH_ECYCLE), 1);
@@ -121,7 +121,8 @@ static void check_opened(void)
         char id[16];
         ring_id(id, i + 1);
         assert_int_equal(act_number(nodes[0], id, act_add, &none), ring.member[i].error == MESH_OK);
-        assert_int_equal(act_call(nodes[0], id, act_stop, NULL, NULL), MESH_OK); /* the next ring begins anew */
+        /* The next ring starts with new processes. */
+        assert_int_equal(act_call(nodes[0], id, act_stop, NULL, NULL), MESH_OK);
     }
 }
 
@@ -180,7 +181,7 @@ TEST(test_deadlocks_across_nodes)
     }
 }
 
-/* Not all of it can be named. */
+/* The cycle is too long for the reason to name all its processes, so the reason ends with a count of the rest. */
 TEST(test_a_long_deadlock_cycle)
 {
     begin(3, 1);
@@ -192,7 +193,7 @@ TEST(test_a_long_deadlock_cycle)
     mesh_test_end();
 }
 
-/* A handler that awaits a task waits for whom that has called. */
+/* A handler that awaits a task counts as waiting for the process that the task has called. */
 TEST(test_deadlocks_through_tasks)
 {
     for (uint64_t seed = 0; seed < 12; seed += (uint64_t)rounds_of(5, 1)) {
@@ -220,8 +221,8 @@ TEST(test_deadlocks_through_calls_by_pid)
     mesh_test_end();
 }
 
-/* A node joins, and takes shards about a second later, in which handlers wait for each other. Calls go the long way
- * round or wait for a moment, so that the ring may be found later. It is opened once even so. */
+/* A node joins, and about a second later takes over shards whose handlers wait for each other. Calls are then forwarded
+ * or parked, so the cycle may be found later. Even so, exactly one call fails. */
 TEST(test_deadlocks_while_processes_move)
 {
     for (uint64_t seed = 0; seed < 8; seed += (uint64_t)rounds_of(3, 1)) {
@@ -235,7 +236,7 @@ TEST(test_deadlocks_while_processes_move)
     }
 }
 
-/* A ring whose calls have less time than it takes to find it ends by that, as it would without anybody looking. */
+/* If the calls time out before the cycle can be found, they end with their timeouts, as without deadlock detection. */
 TEST(test_short_calls_time_out)
 {
     begin(1, 0);
@@ -246,7 +247,7 @@ TEST(test_short_calls_time_out)
     mesh_test_end();
 }
 
-/* ---- What is no ring ---- */
+/* ---- Waits that are no deadlock ---- */
 
 static int act_through(struct scene *s)
 {
@@ -284,7 +285,7 @@ static void start(const char *id, act_fn fn, const void *arg)
     act_call_async(nodes[0], id, fn, arg, note_outcome, NULL);
 }
 
-/* a waits for b, whose handler has returned and owes the answer; b calls a. Somebody else may answer, and does. */
+/* Process a waits for a deferred reply from b, and b calls a. That is no deadlock, since anyone may send the reply. */
 TEST(test_a_late_reply_is_not_a_deadlock)
 {
     static struct parked parked = PARKED_INIT;
@@ -305,7 +306,7 @@ TEST(test_a_late_reply_is_not_a_deadlock)
     }
 }
 
-/* Many wait for one that is slow, through others. */
+/* Many processes wait for one slow process, directly or through others. */
 TEST(test_a_backlog_is_not_a_deadlock)
 {
     static struct parked parked = PARKED_INIT;

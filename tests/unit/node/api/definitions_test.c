@@ -1,5 +1,5 @@
-/* A node without checks explains a definition that it refuses, and gives no memory to a module that declares no state.
- */
+/* Tests that a node without checks explains why it refuses a definition, and gives no memory to a module that declares
+ * no state. */
 #include <mesh.h>
 
 #include "support/check.h"
@@ -57,7 +57,7 @@ TEST(an_unknown_name_in_on_purpose_only_gets_a_notice)
     assert_int_equal(mesh_node_stop(node), MESH_OK);
 }
 
-/* A sanitizer would report the write, instead of letting it fault. */
+/* Sanitizers are off here, because they would report the write instead of letting it fault. */
 __attribute__((no_sanitize("address", "thread", "undefined"))) static int add(mesh_process *self, void *state,
                                                                               mesh_from from, mesh_term message)
 {

@@ -7,7 +7,7 @@
 #include "unit/node/api/variants.h"
 
 static mesh_node *node;
-static mesh_node_options node_options; /* how set_up starts it; a file may say something else than the defaults */
+static mesh_node_options node_options; /* The options with which set_up starts the node. A test file may change them. */
 
 static int set_up(void **state)
 {
@@ -25,7 +25,7 @@ static int tear_down(void **state)
 
 static inline int set_up_clock(void **state)
 {
-    variant_end(state); /* so that the clock starts at 0 */
+    variant_end(state); /* The clock must start at 0. */
     mesh_test_begin(0);
     return set_up(state);
 }
@@ -37,7 +37,7 @@ static inline int tear_down_clock(void **state)
     return variant_begin(state);
 }
 
-/* A node with other options in place of the one that set_up has started. */
+/* Replaces the node that set_up has started by one with other options. */
 static inline void restart(const mesh_node_options *options)
 {
     agent_stop(node);

@@ -24,7 +24,8 @@ struct caller {
     int failures;
 };
 
-/* With an init_arg too large for the message, so that each call carries memory of its own. */
+/* Makes a first call whose init_arg is too large to fit into the message, so that each call owns a separate
+ * allocation. */
 static int call_first(mesh_node *n, int round)
 {
     static const uint8_t large[300] = {109, 0, 0, 1, 39};
@@ -63,7 +64,7 @@ TEST(test_passivate)
     assert_int_equal(mesh_passivate(node, "nothing", 0, NULL), MESH_ENOCAPABILITY);
 }
 
-/* A process that owes an answer stays, but not for a caller that has given up. */
+/* A deferred reply keeps a process from being passivated, but not after its caller has timed out. */
 TEST(test_passivate_with_deferred_replies)
 {
     static struct parked parked = PARKED_INIT;
@@ -72,7 +73,7 @@ TEST(test_passivate_with_deferred_replies)
     assert_int_equal(reply_number(parked.from[0], 1), MESH_EREPLIED);
 }
 
-/* All that were idle have ended when it returns, however many they are. */
+/* When mesh_passivate returns, all processes that were idle have ended, however many there are. */
 TEST(test_passivate_many)
 {
     enum { MANY = 5000 };
@@ -107,12 +108,13 @@ TEST(test_passivate_in_a_handler)
     }
     for (uint64_t until = now_ms() + PATIENCE_MS; ended < 10 && keep_polling(until);)
         ended += act_number(node, "me", passivate_all, NULL);
-    assert_int_equal(ended, 10); /* and not itself */
+    assert_int_equal(ended, 10); /* The calling process has not been passivated. */
     assert_int_equal(script_count(&script.terminates), 10);
     assert_int_equal(act_number(node, "me", act_add, NULL), 1);
 }
 
-/* The node's timeout applies only to a state that has snapshots or may be discarded, and a module's own to any. */
+/* The node's idle timeout applies only to states that have snapshots or may be discarded. A module's own applies to
+ * all. */
 TEST_WITH(test_idle_timeout, set_up_clock, tear_down_clock)
 {
     static const struct {
@@ -141,14 +143,14 @@ TEST_WITH(test_idle_timeout, set_up_clock, tear_down_clock)
 
 /* ---- Limits ---- */
 
-/* Waits for an answer that the test gives. */
+/* Suspends the handler in a call until the test answers that call. */
 static int wait_for_answer(struct scene *s)
 {
     int rc = act_call(s->node, "parking", act_park, s->arg, NULL);
     return rc == MESH_OK && s->from.call != NULL ? act_ok(s) : rc;
 }
 
-/* Who has left, in order. */
+/* The ids of the processes that have terminated, in order. */
 static char gone[8][16];
 
 static int note_gone(struct scene *s)
@@ -158,7 +160,7 @@ static int note_gone(struct scene *s)
     return MESH_OK;
 }
 
-/* At the limit the one that has been idle for longest leaves, whatever was used first, and nobody is refused. */
+/* At the limit, the process that has been idle for longest is evicted, whichever started first. No call is refused. */
 TEST_WITH(test_the_longest_idle_process_is_evicted, set_up_clock, tear_down_clock)
 {
     mesh_node_options o = {.max_processes = 10};
@@ -201,7 +203,7 @@ TEST_WITH(test_a_state_without_snapshots_is_evicted_only_with_its_consent, set_u
     }
 }
 
-/* Lists the running process as would a thread that has read the clock a second later. */
+/* Adds the running process to the LRU list as a thread would that has read the clock a second later. */
 static int evict_with_a_stale_clock(struct scene *s)
 {
     struct runtime *rt = s->self->runtime;
@@ -251,7 +253,7 @@ TEST_WITH(test_eviction_examines_a_busy_process_once, set_up_clock, tear_down_cl
     assert_int_equal(act_number(node, "idle", act_add, NULL), 1);
     assert_int_equal(act_call(node, "last", subscribe_to_news, &rt, NULL), MESH_OK);
     assert_int_equal(act_call(node, "one more", act_add, NULL, NULL), MESH_ELIMIT);
-    assert_true(rt != NULL && rt->lru.count == 0); /* what the next refusal examines */
+    assert_true(rt != NULL && rt->lru.count == 0); /* The next refusal has no process left to examine. */
     assert_int_equal(act_call(node, "id7", unsubscribe_from_news, NULL, NULL), MESH_OK);
     assert_int_equal(act_number(node, "one more", act_add, NULL), 1);
 }
@@ -270,7 +272,7 @@ TEST_WITH(test_a_deferred_reply_allows_eviction, set_up_clock, tear_down_clock)
     assert_int_equal(act_number(node, "one more", act_add, NULL), 1);
 }
 
-/* A process is busy for a moment after its reply, and while it is evicted. */
+/* Waits until no process is running. A process stays busy for a moment after its reply, and while it is evicted. */
 static void await_rest(struct runtime *rt)
 {
     const uint64_t until_ms = now_ms() + PATIENCE_MS;
@@ -278,10 +280,10 @@ static void await_rest(struct runtime *rt)
         assert_true(keep_polling(until_ms));
 }
 
-/* A refusal only when all are busy. */
+/* At the limit, a new process is refused only if all others are busy. */
 TEST(test_max_processes)
 {
-    enum { MOST = 6, WAITING = MOST - 1 }; /* and the agent that parks their calls */
+    enum { MOST = 6, WAITING = MOST - 1 }; /* The last process is the agent that parks their calls. */
     mesh_node_options o = {.max_processes = MOST};
     static struct parked parked = PARKED_INIT;
     struct runtime *rt = NULL;
@@ -297,16 +299,17 @@ TEST(test_max_processes)
         assert_int_equal(act_cast(node, id, wait_for_answer, &parked), MESH_OK);
         gate_await(&parked.gate, i + 1);
     }
-    int rc; /* the parking agent is idle as well, but owes answers */
+    int rc; /* The parking agent is idle, but owes replies and so cannot be evicted. */
+    /* An evicted process was still ending. */
     while ((rc = act_call(node, "one more", act_add, NULL, NULL)) == MESH_OK)
-        assert_int_equal(act_call(node, "another", act_add, NULL, NULL), MESH_OK); /* one was still on its way out */
+        assert_int_equal(act_call(node, "another", act_add, NULL, NULL), MESH_OK);
     assert_int_equal(rc, MESH_ELIMIT);
     assert_int_equal(act_cast(node, "one more", act_add, NULL), MESH_ELIMIT);
     assert_true(times_reached(node, "max_processes") >= 2);
     for (int i = 0; i < WAITING; i++)
         assert_int_equal(reply_number(parked.from[i], 0), MESH_OK);
     while ((rc = act_call(node, "one more", act_add, NULL, NULL)) == MESH_ELIMIT)
-        ; /* until one of their handlers has returned */
+        ; /* Retries until one of the handlers has returned. */
     assert_int_equal(rc, MESH_OK);
     record_recovery("max_processes");
 }
@@ -356,14 +359,14 @@ TEST(test_full_mailbox)
     assert_int_equal(act_cast(node, "x", act_add, NULL), MESH_EBUSY);
     assert_error(act_call(node, "x", act_add, NULL, NULL), MESH_EBUSY);
     assert_int_equal(act_send(node, &x, act_add, NULL), MESH_EBUSY);
-    assert_int_equal(act_call(node, "y", act_add, NULL, NULL), MESH_OK); /* others have mailboxes of their own */
+    assert_int_equal(act_call(node, "y", act_add, NULL, NULL), MESH_OK); /* Other processes have their own mailboxes. */
     assert_int_equal(reply_number(parked.from[0], 0), MESH_OK);
     int rc;
     const uint64_t until = now_ms() + PATIENCE_MS;
     while ((rc = act_call(node, "x", act_add, NULL, NULL)) == MESH_EBUSY)
-        assert_true(keep_polling(until)); /* until it has begun with its mailbox */
+        assert_true(keep_polling(until)); /* Retries until the process has begun to empty its mailbox. */
     assert_int_equal(rc, MESH_OK);
-    assert_int_equal(act_number(node, "x", act_add, NULL), 12); /* what was refused had no effect */
+    assert_int_equal(act_number(node, "x", act_add, NULL), 12); /* The refused messages had no effect. */
 }
 
 static int suspend_in_task(mesh_node *n, void *arg)
@@ -384,7 +387,7 @@ TEST(test_too_many_suspended)
     assert_error(rc, MESH_ESUSPENDED);
     assert_int_equal(spawned, MOST);
     gate_await(&parked.gate, MOST);
-    /* Handlers may still run. */
+    /* Handlers can still run at the limit of suspended tasks. */
     assert_int_equal(act_number(node, "x", act_add, NULL), 1);
     for (int i = 0; i < MOST; i++)
         assert_int_equal(reply_number(parked.from[i], 0), MESH_OK);
@@ -395,7 +398,8 @@ TEST(test_too_many_suspended)
     }
 }
 
-/* Many handlers that want to wait: those over the limit get MESH_ESUSPENDED from their call, and go on. */
+/* In the next test, many handlers try to wait. Those over the limit get MESH_ESUSPENDED from their call, and
+ * continue. */
 static void count_outcome(void *context, int error, const mesh_result *result)
 {
     (void)result;
@@ -423,7 +427,7 @@ TEST(test_too_many_handlers_suspended)
         mesh_request r = act_request(id, &message);
         assert_int_equal(mesh_call_async(node, &r, count_outcome, outcomes), MESH_OK);
     }
-    int suspended, refused; /* together all of them, as soon as the last has begun */
+    int suspended, refused; /* These add up to all handlers, once the last one has begun. */
     uint64_t until = now_ms() + PATIENCE_MS;
     do {
         suspended = gate_count(&parked.gate);
@@ -456,11 +460,11 @@ TEST_WITH(test_back_off, set_up_clock, tear_down_clock)
     assert_true(crashes >= 2);
     assert_int_equal(script_count(&script.inits), crashes);
     assert_int_equal(act_cast(node, "x", act_add, NULL), MESH_EBACKOFF);
-    assert_int_equal(act_number(node, "y", act_add, NULL), 1); /* that id only */
+    assert_int_equal(act_number(node, "y", act_add, NULL), 1); /* Other ids do not back off. */
     while ((rc = act_call(node, "x", act_add, NULL, NULL)) == MESH_EBACKOFF)
         mesh_test_advance(10);
     assert_int_equal(rc, MESH_OK);
-    assert_in_range(mesh_test_now_ms(), 10, 1000); /* for a time */
+    assert_in_range(mesh_test_now_ms(), 10, 1000); /* The back-off lasts only for a short time. */
     assert_int_equal(script_count(&script.inits), crashes + 2);
 }
 
@@ -475,9 +479,10 @@ TEST_WITH(test_back_off_of_init, set_up_clock, tear_down_clock)
     script.on_init = NULL;
 }
 
-/* ---- Rebirth ---- */
+/* ---- Restarts after a stop ---- */
 
-/* Messages behind a stop are for the next life, in order: n counts from 1 again, and nothing is lost. */
+/* Messages that are queued behind a stop go to the next activation, in order. It counts from 1 again, and none is
+ * lost. */
 TEST(test_messages_behind_a_stop)
 {
     static struct parked parked = PARKED_INIT;
@@ -493,10 +498,10 @@ TEST(test_messages_behind_a_stop)
     assert_int_equal(reply_number(parked.from[0], 0), MESH_OK);
     assert_int_equal(act_number(node, "x", act_add, NULL), 11);
     assert_int_equal(script_count(&script.terminates), 5);
-    assert_int_equal(script_count(&script.inits), 7); /* six lives, and the parking agent */
+    assert_int_equal(script_count(&script.inits), 7); /* There were six activations of x, and the parking agent. */
 }
 
-/* What was sent to the pid of a life ends with it, and leaves no process behind. */
+/* Messages to the pid of an activation are dropped when it ends, and do not start a new process. */
 TEST(test_infos_behind_a_stop)
 {
     static struct parked parked = PARKED_INIT;
@@ -515,7 +520,7 @@ TEST(test_infos_behind_a_stop)
         if (stats.processes == 1)
             break;
     }
-    assert_int_equal(stats.processes, 1); /* the parking agent */
+    assert_int_equal(stats.processes, 1); /* Only the parking agent remains. */
     assert_int_equal(script_count(&script.inits), 2);
     assert_int_equal(act_number(node, "x", act_add, NULL), 1);
 }
@@ -561,9 +566,9 @@ TEST(test_snapshot_outlives_passivation)
     }
     assert_int_equal(script_count(&script.inits), 1);
     assert_int_equal(script_count(&script.restores), 2);
-    assert_int_equal(keeper_number("y", act_add), 1); /* another id has no snapshot */
+    assert_int_equal(keeper_number("y", act_add), 1); /* Another id has no snapshot. */
     assert_int_equal(keeper_number("x", act_stop), 0);
-    assert_int_equal(keeper_number("x", act_add), 1); /* a stop saves nothing */
+    assert_int_equal(keeper_number("x", act_add), 1); /* A stop saves nothing. */
 }
 
 static int checkpoint(struct scene *s)
@@ -585,22 +590,23 @@ TEST(test_checkpoint_outlives_a_crash)
     assert_int_equal(keeper_number("x", checkpoint), 2);
     assert_int_equal(keeper_number("x", act_add), 3);
     assert_int_equal(keeper_number("x", act_crash), -MESH_ECRASHED);
-    assert_int_equal(keeper_number("x", act_add), 3);                             /* 2 was saved */
-    assert_int_equal(keeper_number("x", crash_after_checkpoint), -MESH_ECRASHED); /* too late to save */
-    assert_int_equal(keeper_number("x", act_add), 3);                             /* again */
+    assert_int_equal(keeper_number("x", act_add), 3);                             /* The checkpoint had saved 2. */
+    assert_int_equal(keeper_number("x", crash_after_checkpoint), -MESH_ECRASHED); /* The crash prevents the save. */
+    assert_int_equal(keeper_number("x", act_add), 3);                             /* The saved state is still 2. */
     assert_int_equal(keeper_number("x", checkpoint), 4);
     assert_int_equal(keeper_number("x", act_stop), 0);
-    assert_int_equal(keeper_number("x", act_add), 5); /* a life that saved a checkpoint leaves it */
+    assert_int_equal(keeper_number("x", act_add), 5); /* A stop keeps the checkpoint that the activation has saved. */
     assert_int_equal(keeper_number("x", act_stop), 0);
-    assert_int_equal(keeper_number("x", act_add), 5); /* and so does the next, which has saved none */
+    /* The checkpoint also survives the stop of the next activation, which has saved none. */
+    assert_int_equal(keeper_number("x", act_add), 5);
 }
 
-/* A store of the program's own. */
+/* The state of a custom store that the test implements. */
 struct store {
     mesh_buf saved;
     bool full;
     int saves, loads, restored, load_error;
-    int elsewhere; /* calls that did not find their node */
+    int elsewhere; /* The number of calls in which mesh_node_here() was not the store's node. */
     uint64_t epoch;
 };
 
@@ -663,7 +669,7 @@ TEST(test_store)
     store.load_error = MESH_OK;
     assert_int_equal(keeper_number("x", act_add), 2);
     assert_int_equal(store.restored, 1);
-    agent_stop(node); /* saves too; state/unsaved_test.c has the saves that fail */
+    agent_stop(node); /* A stop of the node saves too. Failing saves are tested in state/unsaved_test.c. */
     assert_int_equal(store.saves, 2);
     assert_int_equal(store.elsewhere, 0);
     assert_null(mesh_node_here());
@@ -671,7 +677,8 @@ TEST(test_store)
     node = agent_node(NULL);
 }
 
-/* Whatever a process ends by, the next begins with what was saved last; only mesh_stop begins anew. */
+/* However a process ends, its next activation begins with the last saved state. Only after mesh_stop does it begin
+ * anew. */
 static void begin_after_each_end(void)
 {
     mesh_pid x = {0};
@@ -686,7 +693,7 @@ static void begin_after_each_end(void)
     assert_int_equal(mesh_exit(node, &x, (mesh_term){.data = reason, .len = sizeof reason}), MESH_OK);
     int64_t n;
     while ((n = keeper_number("x", act_add)) == -MESH_ECRASHED)
-        ; /* it stood behind the signal */
+        ; /* The call was queued behind the exit signal. */
     assert_int_equal(n, 2);
     agent_passivate(node, 1);
     assert_int_equal(keeper_number("x", act_add), 3);
@@ -757,10 +764,10 @@ static int restore_without_a_friend(mesh_process *self, void *state, mesh_term s
     (void)self;
     (void)state;
     (void)saved;
-    return MESH_ENOPROCESS; /* as of a call to a process that is gone */
+    return MESH_ENOPROCESS; /* A call to a process that is gone would give this error. */
 }
 
-/* No error of restore is taken for a snapshot that is not there. */
+/* An error from restore is never mistaken for a missing snapshot. */
 TEST(test_enoprocess_from_restore_fails_the_start)
 {
     restart(NULL);
@@ -867,7 +874,7 @@ static void *race(void *arg)
     return NULL;
 }
 
-/* First calls to one id that meet at the limit start one process, which is not too many. */
+/* Concurrent first calls to one id start only one process, so none of them is refused at a limit of one process. */
 THREADED_TEST(test_first_calls_at_the_limit)
 {
     mesh_node_options o = {.max_processes = 1};
@@ -880,7 +887,7 @@ THREADED_TEST(test_first_calls_at_the_limit)
         assert_int_equal(pthread_create(&callers[i].thread, NULL, race, &callers[i]), 0);
     }
     for (int i = 0; i < RACES; i++) {
-        pthread_barrier_wait(&line); /* they call */
+        pthread_barrier_wait(&line); /* The racers make their calls between the two barriers. */
         pthread_barrier_wait(&line);
         agent_passivate(node, 1);
     }
@@ -892,7 +899,7 @@ THREADED_TEST(test_first_calls_at_the_limit)
     assert_int_equal(act_call(node, "x", act_add, NULL, NULL), MESH_OK);
 }
 
-/* A store that refuses what is older, as it should. */
+/* Saves as a correct store does, which refuses a snapshot with an older epoch than the one that it has. */
 static int store_save_newer(void *context, const mesh_store_key *key, uint64_t epoch, mesh_term snapshot)
 {
     const struct store *store = context;
@@ -915,11 +922,11 @@ THREADED_TEST(test_a_clock_that_is_behind)
     assert_in_range(store.epoch, before, before + hour);
     assert_int_equal(keeper_number("x", act_add), 43);
     const int saves = store.saves;
-    agent_passivate(node, 1); /* the node has learned it */
+    agent_passivate(node, 1); /* The node has now learned the store's later epoch. */
     assert_int_equal(store.saves, saves + 1);
     assert_int_equal(keeper_number("x", act_add), 44);
 
-    /* A process of another node has saved since: that is no matter of clocks. */
+    /* If a process of another node has saved meanwhile, the later epoch is a real conflict, and the save fails. */
     mesh_buf_clear(&store.saved);
     assert_int_equal(mesh_build(&store.saved, "%{n: 100}"), MESH_OK);
     store.epoch += hour;

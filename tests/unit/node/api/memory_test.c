@@ -61,7 +61,7 @@ struct nested {
     bool all;
 };
 
-/* A call from a handler, with an init_arg that needs memory; the callee runs in the same thread. */
+/* Makes a call from a handler, with an init_arg that needs an allocation. The callee runs on the same thread. */
 static int call_out(struct scene *s)
 {
     struct nested *t = s->arg;
@@ -231,8 +231,8 @@ static int do_exit(void)
 static const struct operation {
     int (*run)(void);
     int inits, infos, ends, dones, completions;
-    int least;  /* its minimum number of allocations */
-    bool alone; /* runs on a node that has had no process or message */
+    int least;  /* The minimum number of allocations that the operation makes. */
+    bool alone; /* The operation runs on a node that has had no process or message. */
 } operations[] = {
     {.run = do_call, .inits = 1, .least = 7, .alone = true},
     {.run = do_call, .inits = 1, .least = 5},
@@ -269,11 +269,11 @@ static void check_effects(const struct operation *o)
     assert_false(mesh_queue_take(queue, &none));
     assert_int_equal(script_count(&script.inits), o->inits + !o->alone);
     if (o->ends == 0)
-        assert_int_equal(act_number(node, "x", act_add, NULL), 1); /* another process is unaffected */
+        assert_int_equal(act_number(node, "x", act_add, NULL), 1); /* Another process is unaffected. */
     assert_int_equal(gate_count(&done_gate), o->dones);
 }
 
-/* Fails the n-th allocation on a fresh node, since tables and pools grow only once. True: no allocation failed. */
+/* Fails the n-th allocation, on a new node, since tables and pools grow only once. Returns true if none failed. */
 static bool refuse_nth(const struct operation *o, int n)
 {
     node = agent_node(NULL);
@@ -290,7 +290,7 @@ static bool refuse_nth(const struct operation *o, int n)
         assert_int_equal(stats_of(node).processes, before);
         assert_int_equal(script_count(&script.inits), !o->alone);
         assert_int_equal(script_count(&script.infos) + script_count(&script.terminates), 0);
-        rc = o->run(); /* the retry */
+        rc = o->run(); /* The retry must succeed. */
     }
     assert_int_equal(rc, MESH_OK);
     check_effects(o);

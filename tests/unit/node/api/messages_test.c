@@ -29,7 +29,7 @@ TEST(a_reply_is_built_and_sent)
     mesh_test_end();
 }
 
-/* Processes of the module answer, or note, whatever is no act. */
+/* The Agent module echoes or records any message that is not an act, a function for it to run. */
 TEST(calls_casts_and_messages_are_built_and_sent)
 {
     const mesh_request to = {.module = "Agent", .capability = "test", .id = mesh_str("a")};
@@ -77,7 +77,7 @@ static void note_mistake(void *context, const mesh_log_event *event)
 static int match_wrongly(struct scene *s)
 {
     mesh_bytes name;
-    int rc = mesh_match(s->term, "{:join ~b}", &name); /* a comma is missing */
+    int rc = mesh_match(s->term, "{:join ~b}", &name); /* The pattern lacks a comma. */
     return rc == MESH_EINVAL ? reply_number(s->from, 0) : MESH_ENOMATCH;
 }
 
@@ -246,7 +246,7 @@ TEST(every_other_form_sends_its_pattern)
     mesh_test_end();
 }
 
-/* The preprocessor splits a literal, which moves the pattern and its arguments to other positions. */
+/* The preprocessor splits a compound literal at its commas, which shifts the pattern and its arguments in the macro. */
 TEST(a_compound_literal_moves_no_argument)
 {
     const mesh_bytes id = mesh_str("a");
@@ -254,7 +254,7 @@ TEST(a_compound_literal_moves_no_argument)
     char pattern[] = "{~s, 1}";
     mesh_result r;
     int n = 0;
-    for (; pattern[5] < '3'; pattern[5]++) { /* a pattern that changes is not cached */
+    for (; pattern[5] < '3'; pattern[5]++) { /* A pattern that changes must not be cached. */
         assert_int_equal(
             mesh_callf(node, &(mesh_request){.capability = "c", .module = "R", .id = id}, &r, pattern, "x"), MESH_OK);
         assert_int_equal(mesh_match(r.value, "{\"x\", ~i}", &n), MESH_OK);
@@ -273,7 +273,7 @@ TEST(a_compound_literal_moves_no_argument)
                                      record_reply, received, ":four"),
                     ":four");
     assert_int_equal(mesh_castf(node, &(mesh_request){.module = "R", .id = id}, "~i", 1),
-                     MESH_EINVAL); /* no capability */
+                     MESH_EINVAL); /* The request has no capability. */
     assert_int_equal(mesh_castf(node, &(mesh_request){.capability = "c", .module = "R", .id = id}, "~i"), MESH_EINVAL);
     assert_int_equal(mesh_castf(node, &(mesh_request){.capability = "c", .module = "R", .id = id}, ":a", 1),
                      MESH_EINVAL);

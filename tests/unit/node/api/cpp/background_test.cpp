@@ -14,7 +14,7 @@ namespace
 {
 
 std::mutex log_lock;
-std::vector<std::string> reasons; // of the failed tasks in the log
+std::vector<std::string> reasons; // The reasons of the failed tasks in the log.
 std::atomic<int> finished;
 
 void keep_reason(void *, const mesh_log_event *event)
@@ -172,7 +172,7 @@ void after_restore_renews_the_handle_without_doubling_the_timer()
     test.main().call(&room::start);
     test.restart();
     const int restarted = test.score_after(500ms);
-    CHECK(restarted > switched + 10); // the timer has kept the process awake
+    CHECK(restarted > switched + 10); // The timer has kept the process awake.
     CHECK(test.score_after(500ms) == restarted + 10);
 }
 
@@ -184,7 +184,7 @@ void an_undone_step_takes_back_its_timer(bool reloadable)
     mesh::test_client ada = test.connect("ada");
     CHECK(bool(ada.join(test.main())));
     CHECK(ada.push("start_and_fail").status == 413);
-    CHECK(test.score_after(500ms) == 12); // no call has restarted the process meanwhile
+    CHECK(test.score_after(500ms) == 12); // No call has restarted the process meanwhile.
     CHECK(test.main().call(&room::stop));
     CHECK(test.score_after(500ms) == 12);
 }

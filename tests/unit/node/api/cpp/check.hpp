@@ -26,7 +26,7 @@ inline void check_text_at(const std::string &found, const char *expected, const 
 }
 #define CHECK_TEXT(found, expected) check_text_at(found, expected, __FILE__, __LINE__)
 
-// The number of the mesh::error that fn throws; -1 if it throws none.
+// Runs fn, and returns the number of the mesh::error that it throws, or -1 if it throws none.
 template <class F> int error_of(F &&fn)
 {
     try {

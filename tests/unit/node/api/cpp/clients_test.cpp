@@ -71,7 +71,7 @@ MESH_FIELDS(room, said);
 MESH_UNSAVED(room, waiting);
 MESH_METHODS(room, join, admit, left, say, add, echo, kick, secret);
 
-// Its methods have the names and the arity of a client's messages, but take no client.
+// The methods of this actor have the names and arities of a client's messages, but take no mesh::client.
 struct vault {
     int join(mesh::term, mesh::term)
     {
@@ -84,7 +84,7 @@ struct vault {
 };
 MESH_METHODS(vault, join, request);
 
-// It has no `left`.
+// This actor has a `join` method, but no `left` method.
 struct lobby {
     void join(const mesh::client &)
     {
@@ -122,7 +122,7 @@ std::string text_of(const std::optional<mesh::test_event> &event)
     return event ? event->name + " " + event->payload.view().inspect() : "";
 }
 
-using object = std::map<std::string, std::string>; // with binary keys, as from JSON
+using object = std::map<std::string, std::string>; // A map with binary keys, as if decoded from JSON.
 
 void payloads_become_arguments(fixture &test)
 {
@@ -152,7 +152,7 @@ void only_public_methods_are_reached(fixture &test)
     CHECK(ada.join(r) && ada.next());
     for (const char *name : {"secret", "admit", "join", "left", "nothing"})
         CHECK(ada.push(name).status == 404 && eve.request(r, name).status == 404);
-    CHECK(eve.request(r, "say").status == 404); // it would skip the join
+    CHECK(eve.request(r, "say").status == 404); // A request for this method would bypass the join.
     CHECK(eve.request(r, "add", std::vector<int>{1, 2}).as<int>() == 3);
     CHECK(eve.join(v).status == 404 && eve.request(v, "request").status == 404);
     CHECK(internal_calls == 0 && !ada.next());

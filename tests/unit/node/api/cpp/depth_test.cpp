@@ -10,7 +10,7 @@ using namespace std::chrono_literals;
 namespace
 {
 
-// A struct for each level of the term, with the most frames between two levels.
+// A recursive type with one struct for each level of the term, and as many stack frames as possible between two levels.
 struct chain {
     std::optional<std::shared_ptr<chain>> next;
     static void upgrade_fields(mesh::rest &)
@@ -23,7 +23,7 @@ struct chain {
 };
 MESH_FIELDS(chain, next);
 
-// A few dozen of these would fill a stack.
+// A recursive type so large that a few dozen values of it would fill a stack.
 struct wide {
     char cache[32 << 10];
     std::vector<wide> list;
@@ -37,7 +37,7 @@ struct packed {
     std::vector<packed> list;
 };
 
-// Its hand-written codec has a large frame.
+// A recursive type whose hand-written codec has a large stack frame.
 struct greedy {
     std::vector<greedy> list;
 };

@@ -71,7 +71,7 @@ template <> struct mesh::codec<matched> {
 namespace
 {
 
-// Returns what a T that is read from the term writes, or else the problem.
+// Reads the term as a T, and returns the text of that value when it is encoded again. On failure, returns the problem.
 template <class T> string read(mesh::term term, mesh::detail::source from = mesh::detail::source::message)
 {
     T out{};
@@ -226,7 +226,7 @@ void elements_of_erlang_strings_are_terms()
     CHECK_TEXT((read<variant<mesh::term, mesh::kept_term>>(list)), "{1, 255}");
     CHECK_TEXT((read<vector<variant<string, mesh::kept_term>>>(list)), "[{1, 1}, {1, 255}]");
     CHECK_TEXT(read<vector<item>>(list), "[0]: expected item, got 1");
-    // Earlier releases have chosen these alternatives.
+    // The variant must choose the same alternatives as in earlier releases.
     CHECK_TEXT((read<vector<variant<mesh::kept_term, int>>>(list)), "[integer: 1, integer: 255]");
 }
 
@@ -235,7 +235,8 @@ void saved_data_has_no_values_of_elixir()
     CHECK(is_refused_when_saved<item>("[]") && is_refused_when_saved<renamed>("[qty: 1]"));
     CHECK(is_refused_when_saved<map<string, int>>("[]") && is_refused_when_saved<set<int>>("%{}"));
     CHECK(is_refused_when_saved<precise>(day(2000, 1, 1)));
-    CHECK_TEXT(read<renamed>("%{count: []}"), "%{count: 0}"); // holds<item> is false
+    // The conversion does not take the empty list for an `item`: holds<item> is false.
+    CHECK_TEXT(read<renamed>("%{count: []}"), "%{count: 0}");
 }
 
 void clients_send_json()

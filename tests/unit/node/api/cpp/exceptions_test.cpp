@@ -10,7 +10,7 @@ using namespace mesh::literals;
 namespace
 {
 
-// ---- Into crashes ----
+// ---- Exceptions that crash a process ----
 
 struct odd {
 };
@@ -37,12 +37,12 @@ struct thrower {
         case 6:
             throw std::runtime_error(std::string(100000, 'x'));
         default:
-            return mesh::atom("\xff"); // no term
+            return mesh::atom("\xff"); // This is not a valid atom.
         }
     }
 };
 
-// Each on an id of its own, so that none backs off.
+// Returns the crash reason for the exception `what`. Each case uses its own id, so that none backs off.
 std::string reason_of(mesh::node_ref node, int what)
 {
     const std::string id = "thrower " + std::to_string(what);
@@ -50,7 +50,7 @@ std::string reason_of(mesh::node_ref node, int what)
     CHECK(node.call<int>(to, 0) == 1);
     const mesh::answer crashed = node.try_call(to, what);
     CHECK(crashed.number() == MESH_ECRASHED);
-    CHECK(node.call<int>(to, 0) == 1); // a fresh one
+    CHECK(node.call<int>(to, 0) == 1); // The process has restarted with a new state.
     return crashed.view().inspect();
 }
 
@@ -67,8 +67,8 @@ void crashes(mesh::node_ref node)
 
 // ---- While waiting ----
 
-// Answers when as many wait as it was told, the first of them first: which is not the order in which C++ would have
-// exceptions end that are one thread's.
+// Holds its callers until as many are waiting as the message says, and then answers them in order of arrival. That is
+// the opposite of the order in which C++ expects the exceptions of one thread to end.
 class turnstile
 {
   public:
@@ -89,7 +89,7 @@ class turnstile
 
 constexpr mesh::address entrance = {"cpp", "Turnstile", "entrance"};
 
-// Waits in its destructor, which runs while an exception is on its way.
+// An object whose destructor waits at the turnstile, while an exception is unwinding the stack.
 struct waits_at_end {
     mesh::node_ref node;
     std::size_t many;
@@ -120,7 +120,7 @@ class sufferer
             else if (how == std::string_view("unwind"))
                 while_unwinding(self, own, many);
             else
-                self.node().call(entrance, many); // has no exception, and gets none
+                self.node().call(entrance, many); // This handler has no exception, and must not see another's.
         } catch (const std::runtime_error &e) {
             CHECK(own == e.what());
             CHECK(std::uncaught_exceptions() == 0);
@@ -146,7 +146,7 @@ class sufferer
             CHECK(current != nullptr);
             self.node().call(entrance, many);
             CHECK(current == std::current_exception());
-            throw; // this handler's own
+            throw; // This must rethrow the handler's own exception.
         }
     }
     static void while_unwinding(mesh::process &self, const std::string &own, std::size_t many)
@@ -156,14 +156,14 @@ class sufferer
             const waits_at_end first{self.node(), many, -1, &seen};
             throw std::runtime_error(own);
         } catch (const std::exception &) {
-            CHECK(seen == 1); // there was one on its way, this handler's
+            CHECK(seen == 1); // Only this handler's exception was in flight.
             const waits_at_end second{self.node(), many, -1, &seen};
             throw;
         }
     }
 };
 
-// All of them wait at the same time, on the only worker, twice.
+// All handlers wait at the same time on the only worker, and each does so twice.
 void interleaved(mesh::node_ref node)
 {
     const std::vector<std::pair<std::string, std::string>> all = {{"a", "catch"},  {"b", "catch"}, {"c", "unwind"},
@@ -179,7 +179,7 @@ void interleaved(mesh::node_ref node)
     }
 }
 
-// One that waits in a catch block beside one that never had an exception.
+// One handler waits in a catch block, while another on the same thread has never had an exception.
 void no_exception_leaks_to_others(mesh::node_ref node)
 {
     mesh::task<std::string> has = node.spawn([node] {
@@ -190,7 +190,7 @@ void no_exception_leaks_to_others(mesh::node_ref node)
     CHECK(has.get() == "g");
 }
 
-// Each cast to it suspends its handler, so that the senders fill its mailbox.
+// An actor whose handler suspends on each cast, so that the senders fill its mailbox.
 struct slow {
     void handle_cast(mesh::process &self, mesh::term)
     {
@@ -221,7 +221,8 @@ void waiting_for_room_keeps_the_exception(mesh::node_ref node)
 
 std::atomic<bool> other_ran{false};
 
-// Computes in a catch block until the only worker was given to another thread, then waits, and goes on there.
+// This handler computes in a catch block until the only worker has been given to another thread. It then suspends, and
+// resumes on that thread.
 struct late {
     mesh::reply handle_call(mesh::process &self, mesh::term)
     {

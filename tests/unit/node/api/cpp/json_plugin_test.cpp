@@ -35,7 +35,7 @@ void unload(void *plugin)
 
 int main()
 {
-    CHECK(mesh::to_json(1) == "1"); // a static library then has the functions that the plugins need
+    CHECK(mesh::to_json(1) == "1"); // This use makes a static link include the functions that the plugins need.
     for (int round = 0; round < 3; round++) {
         unload(check_plugin(FIRST_PLUGIN, first, second));
         void *beside = check_plugin(SECOND_PLUGIN, second, first);

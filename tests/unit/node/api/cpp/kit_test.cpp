@@ -8,7 +8,7 @@ using namespace std::chrono_literals;
 namespace
 {
 
-// Runs the function that the test has set, and counts its reminders.
+// The actor `runner` runs this function, which the test sets, in its next call. It also counts its reminders.
 std::function<void(mesh::process &)> next_step;
 
 struct runner {
@@ -79,7 +79,8 @@ void deadlines_of_every_clock_follow_the_simulated_time()
             self.remind("system", std::chrono::system_clock::now() + 1h, 0ms, mesh::nil);
             self.remind("steady", std::chrono::steady_clock::now() + 1h, 0ms, mesh::nil);
         });
-        test.advance(30min); // real time passes between the reading of a real clock and the reminder
+        // The margin is needed because real time passes between reading a real clock and setting the reminder.
+        test.advance(30min);
         CHECK(test.reminders() == before);
         test.advance(30min - 1ms);
         CHECK(test.reminders() <= before + 2);
@@ -156,7 +157,7 @@ void a_table_is_an_ordered_map_that_survives_a_kill()
         CHECK(keys(orders.reverse().through(9).limit(2)) == list{9, 7});
         CHECK(keys(orders.from(7).from(0).before(301).before(300)) == list{7, 9});
         CHECK(orders.from(9).before(0).empty() && orders.limit(0).rows().empty());
-        for (int i = 0; i < 2 * MESH_CURSORS_MAX; i++) // a loop that is left closes its scan
+        for (int i = 0; i < 2 * MESH_CURSORS_MAX; i++) // Leaving a loop closes its scan, so the cursors do not run out.
             CHECK(orders.begin()->first == -5);
         for (const auto &[key, one] : orders)
             if (one.qty < 0)
@@ -248,7 +249,7 @@ void a_log_keeps_its_newest_entries_and_never_reuses_a_number()
     });
 }
 
-// Two versions of an actor whose state owns an object with virtual functions.
+// The number of live pens. Both versions of the notebook actor below own a pen, which has virtual functions.
 int pens;
 
 struct pen {
@@ -324,7 +325,8 @@ void extreme_times_saturate()
     using namespace std::chrono;
     const mesh::test test;
     const std::uint64_t far = std::uint64_t{1} << 62;
-    for (const hours time : {hours::max(), hours(std::int64_t{1} << 57)}) { // the second would wrap to 0 ms
+    // Without saturation, the second value would wrap to 0 ms.
+    for (const hours time : {hours::max(), hours(std::int64_t{1} << 57)}) {
         CHECK(mesh::schedule(time).at_ms > far / 2);
         CHECK(mesh::schedule(time_point<system_clock, hours>(time)).at_ms > far / 2);
         CHECK(mesh::schedule(time_point<steady_clock, hours>(time)).at_ms > far / 2);
@@ -338,7 +340,8 @@ void extreme_times_saturate()
 struct payer {
     int refunded = 0;
 
-    void pay(mesh::process &self, int amount) // as a version did whose `take` had no note
+    // Posts `take` without its second argument, as an older version would.
+    void pay(mesh::process &self, int amount)
     {
         self.post({"c", "Payer", "other"}, std::tuple(mesh::atom("take"), amount));
     }
@@ -371,7 +374,7 @@ void a_returned_post_may_lack_optional_arguments()
     CHECK(ada.call(&payer::refunds) == 7);
 }
 
-// Its snapshot is a number, or a map that has the flags under this key. Its restore sets a timer.
+// An actor whose snapshot is a number, or a map that has the flags under `key`. Its restore sets a timer.
 struct badge {
     static inline const char *key;
     int flags = 0, ticks = 0;
@@ -454,7 +457,8 @@ void a_conflict_runs_no_restore_if_the_fields_fit()
 
 void extreme_settings_saturate()
 {
-    const std::chrono::hours forever(std::int64_t{1} << 57); // it would wrap to 0 ms, which selects the default
+    // Without saturation, this would wrap to 0 ms, which selects the default.
+    const std::chrono::hours forever(std::int64_t{1} << 57);
     const mesh_module module =
         mesh::typed_module<notebook_v1>("Notebook", mesh::idle_timeout(forever), mesh::keep_keys(forever),
                                         mesh::post_attempts(2, forever), mesh::reminder_attempts(2, forever));
@@ -477,7 +481,7 @@ struct upgrader {
             throw std::runtime_error("in flight");
         } catch (const std::runtime_error &) {
             self.node().replace<notebook_v1>("Notebook", mesh::durable(false));
-            CHECK(self.node().await_reload(100ms).waiting == 1); // this process
+            CHECK(self.node().await_reload(100ms).waiting == 1); // The reload is waiting for this process.
         }
     }
 };
@@ -493,7 +497,7 @@ void a_handler_awaits_a_reload_in_a_catch_block()
     test.add_capability("c");
     test.get<upgrader>("c", "a").cast(&upgrader::upgrade);
     while (mesh_test_step())
-        CHECK(std::current_exception() == nullptr); // the next handler on this thread would see it
+        CHECK(std::current_exception() == nullptr); // The next handler on this thread would see a leftover exception.
     CHECK(test.await_reload().switched == 1);
 }
 
@@ -522,7 +526,7 @@ void a_test_runs_handlers_in_a_catch_block()
         throw std::runtime_error("of the test");
     } catch (const std::runtime_error &) {
         test.advance(100ms);
-        CHECK(std::current_exception() != nullptr); // the suspended handler has not taken it
+        CHECK(std::current_exception() != nullptr); // The suspended handler has not taken the test's exception.
     }
     test.advance(10s);
     CHECK(std::current_exception() == nullptr);

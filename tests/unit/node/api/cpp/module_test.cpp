@@ -7,7 +7,7 @@ using namespace mesh::literals;
 namespace
 {
 
-// ---- Known when compiled: what a class lacks is not set ----
+// ---- Checked at compile time: the callbacks that a class lacks are null ----
 
 struct nothing {
 };
@@ -53,7 +53,8 @@ static_assert(none_set(bare.handle_call, bare.handle_cast, bare.handle_info, bar
                        bare.restore, bare.conflict));
 static_assert(bare.idle_timeout_ms == 0 && bare.max_mailbox == 0 && bare.ignores_init_arg);
 
-// ---- And what it has is; gcc does not say so when compiling, with -fno-delete-null-pointer-checks ----
+// The callbacks that a class has are checked at run time, because gcc cannot compare their addresses with null at
+// compile time under -fno-delete-null-pointer-checks.
 
 template <class... F> bool all_set(F *...functions)
 {
@@ -66,10 +67,10 @@ void detected_members()
     CHECK(all_set(full.init, full.handle_call, full.handle_cast, full.handle_info, full.terminate, full.snapshot,
                   full.restore, full.conflict));
     CHECK(all_set(bare.init));
-    CHECK(all_set(mesh::module<owner>("Owner").terminate)); // its destructor has to run
+    CHECK(all_set(mesh::module<owner>("Owner").terminate)); // The object's destructor has to run.
 }
 
-// ---- A life ----
+// ---- The life of an object ----
 
 std::atomic<int> alive{0}, terminated{0};
 
@@ -107,7 +108,7 @@ class account
             return log_;
         if (message == mesh::value("stop"_atom).view()) {
             self.stop("enough"_atom);
-            return {}; // nil
+            return {}; // An empty reply is nil.
         }
         if (message == mesh::value("whoami"_atom).view())
             return self.pid();
@@ -162,13 +163,13 @@ void calls_and_casts(mesh::node_ref node)
 
 void failed_calls(mesh::node_ref node)
 {
-    // Without exceptions.
+    // The try_ functions report errors without exceptions.
     const mesh::answer none = node.try_call({"bank", "Nothing", "x"}, 1);
     CHECK(!none && none.code() == MESH_ENOMODULE);
     CHECK(node.try_call(apples, mesh::atom("\xff")).number() == MESH_EINVAL);
     CHECK(node.try_cast({"none", "Account", "x"}, 1) == MESH_ENOCAPABILITY);
     CHECK(mesh::answer().number() == MESH_EINVAL);
-    // With them.
+    // The other functions throw them.
     CHECK(error_of([&] { node.cast({"bank", "Account", ""}, 1); }) == MESH_EBADID);
     try {
         node.call({"bank", "Account", "refused"}, 1);
@@ -182,11 +183,11 @@ void failed_calls(mesh::node_ref node)
     } catch (const mesh::call_error &e) {
         CHECK(e.number() == MESH_ECRASHED && e.reason().inspect() == ":MESH_ENOMATCH");
     }
-    CHECK(alive == 1 && terminated == 1); // apples lives; who crashed has terminated, who was refused has not
+    // Only `apples` is alive. The process that crashed has terminated, and the one whose init failed has not.
+    CHECK(alive == 1 && terminated == 1);
 }
 
-// Passivates the account. A process that has just answered may still be on its way out of its handler, and then stays:
-// hence the turns.
+// Passivates the account. It retries, because a process that has just replied may still be in its handler.
 bool passivate(mesh::node_ref node)
 {
     const auto end = std::chrono::steady_clock::now() + std::chrono::seconds(30);
@@ -198,11 +199,11 @@ bool passivate(mesh::node_ref node)
 
 void object_lifetimes(mesh::node_ref node)
 {
-    // Passivated, and restored by the next call.
+    // The object is destroyed by a passivation, and restored by the next call.
     CHECK(passivate(node) && alive == 0);
     CHECK(node.call<added>(apples, std::tuple("add"_atom, 4, "third")) == added{{"ok"}, 130});
     CHECK(node.call<std::vector<std::string>>(apples, "log"_atom).size() == 3);
-    // Stopped on its own.
+    // A process that stops itself starts again without its state.
     CHECK(node.call<mesh::nil_type>(apples, "stop"_atom) == mesh::nil);
     CHECK(node.call<added>(apples, std::tuple("add"_atom, 13, "again")) == added{{"ok"}, 13});
     // A restore that fails is a failed start, also with the error that means "no snapshot".
@@ -236,7 +237,7 @@ class gate
         }
         if (message == mesh::value("forget"_atom).view())
             waiting_.clear();
-        // whatever is not answered is dropped
+        // A mesh::from that is destroyed without a reply drops its call.
     }
 
   private:
@@ -251,7 +252,7 @@ int wait_at_door(mesh::node_ref node)
     return answer ? static_cast<int>(answer.view() == mesh::value("opened"_atom).view()) : -answer.number();
 }
 
-// Returns when so many wait at the door: each look is a call, and those that wait have been started before.
+// Polls the door with calls until `count` callers are waiting at it.
 void until_waiting(mesh::node_ref node, std::size_t count)
 {
     while (node.call<std::size_t>(door, "count"_atom) != count)
@@ -363,13 +364,13 @@ void nodes()
     mesh::node node(quiet(1));
     CHECK(std::string(node.name()) == "nonode@nohost");
     node.add(bare);
-    node.add(bare); // the same again
+    node.add(bare); // Adding the same module again succeeds.
     CHECK(error_of([&] { node.add(mesh::module<everything>("Bare")); }) == MESH_EEXISTS);
     node.add_capability("some");
     CHECK(node.try_call({"some", "Bare", "x"}, 1).number() == MESH_ENOREPLY);
     CHECK(node.stats().processes == 1);
     node.remove_capability("some");
-    int error = MESH_ESTOPPING; // as long as the process is on its way out of its handler
+    int error = MESH_ESTOPPING; // Calls fail with this error as long as the process is still leaving its handler.
     while (error == MESH_ESTOPPING)
         error = node.try_call({"some", "Bare", "x"}, 1).number();
     CHECK(error == MESH_ENOCAPABILITY);
@@ -424,7 +425,7 @@ int main()
         topics(node);
         node.cast({"bank", "Account", "last"}, 1);
     }
-    CHECK(alive == 0); // the destructor of the node ends what lives
+    CHECK(alive == 0); // The node's destructor has ended the remaining processes.
     nodes();
     return failures != 0;
 }

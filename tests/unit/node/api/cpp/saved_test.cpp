@@ -215,7 +215,8 @@ struct priced {
 
     static void upgrade_fields(mesh::rest &fields)
     {
-        if (const auto euros = fields.take<double>("price")) // wrong: it takes cents too
+        // This is a deliberate mistake: it also converts a price in cents.
+        if (const auto euros = fields.take<double>("price"))
             fields.put("price", std::llround(*euros * 100));
         if (fields.has("size") && !fields.has("version"))
             fields.put("size", *fields.take<int>("size") * 1024);

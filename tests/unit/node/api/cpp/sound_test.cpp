@@ -42,7 +42,8 @@ struct renamed {
 MESH_FIELDS(renamed, width);
 MESH_SAVED_AS(renamed, width, größe);
 
-// Their codecs write a byte that begins no term if they are spoiled. The second claims that it never does.
+// The codecs of these types write an invalid byte if `is_spoiled` is set. With ClaimsSoundness, the codec claims that
+// it only writes valid terms.
 template <bool ClaimsSoundness> struct spoilable {
     bool is_spoiled = false;
 };

@@ -55,7 +55,7 @@ struct giver {
             self.remind("never", std::chrono::system_clock::now(), std::chrono::milliseconds(0), n);
             self.cancel_reminder("never");
         }
-        self.read_only(); // posts and reminders are still saved
+        self.read_only(); // Posts and reminders are still saved.
         return all;
     }
     void handle_cast(mesh::process &, mesh::term message)

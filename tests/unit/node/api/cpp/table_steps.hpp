@@ -1,4 +1,4 @@
-// A durable module without types, whose steps are the functions that a test gives it.
+// An untyped durable module, whose steps run the functions that a test passes to it.
 #ifndef TESTS_TABLE_STEPS_HPP
 #define TESTS_TABLE_STEPS_HPP
 

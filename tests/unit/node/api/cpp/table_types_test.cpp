@@ -11,7 +11,7 @@ template <class K, class V = int> mesh::table<K, V> rows()
     return mesh::table<K, V>("rows");
 }
 
-// Writes a row as release 0.3 does, without a record.
+// Writes a row as release 0.3 does, without recording the table's types.
 template <class K> void put_unrecorded(const K &key)
 {
     const std::string bytes = mesh::encode_key(key);
@@ -50,7 +50,7 @@ template <class Old, class New> void a_changed_key_is_refused(const Old &old_key
         test.run("old", [&] { is_recorded ? rows<Old>().put(old_key, 1) : put_unrecorded(old_key); });
         test.restart();
         test.run("old", meet_old_rows);
-        test.run("new", [&] { // without a record, nothing shows here that the build is wrong
+        test.run("new", [&] { // Without recorded types, an empty table cannot show that the build's key type is wrong.
             CHECK(!rows<New>().get(new_key));
             CHECK(error_of([&] { rows<New>().put(new_key, 1); }) == (is_recorded ? MESH_ENOMATCH : -1));
         });
@@ -85,7 +85,8 @@ void keys_of_the_same_encoding_stay_usable()
         rows<int>().erase(rows<int>().before(2));
         CHECK(!rows<int>().get(1) && rows<int>().size() == 1);
     });
-    test.run("text", [] { rows<std::string>().put("a", 1); }); // one build may use a name with several types
+    // One build may use the same table name with several types.
+    test.run("text", [] { rows<std::string>().put("a", 1); });
 }
 
 template <class A, class B> void a_table_may_mix_kinds_of_keys(const A &a, const B &b)

@@ -52,7 +52,7 @@ template <class T> struct mesh::codec<std::deque<T>> : mesh::codec_by<std::deque
 namespace
 {
 
-// ---- Known when compiled ----
+// ---- Checked at compile time ----
 
 static_assert(mesh::is_writable<std::tuple<int, std::vector<std::string>>>);
 static_assert(mesh::is_writable<const char *> && !mesh::is_readable<const char *>);
@@ -72,14 +72,14 @@ static_assert(std::is_nothrow_copy_constructible_v<mesh::error> && std::is_nothr
 static_assert(std::is_error_code_enum_v<mesh_error>);
 static_assert("ok"_atom == mesh::atom("ok") && "ok"_atom != "error"_atom);
 
-// ---- There and back ----
+// ---- Round trips ----
 
 std::string text_of(const mesh::value &value)
 {
     return value.view().inspect();
 }
 
-// Prints as expected, and reads as the same value again.
+// Checks that the encoded value prints as `expected`, and decodes to the same value.
 template <class T> void both_ways(const T &value, const char *expected)
 {
     const mesh::value encoded(value);
@@ -158,19 +158,19 @@ void mismatches()
     mismatch<mesh::nil_type>("[]");
     mismatch<mesh::pid>("1");
 
-    // Numbers that are not finite.
+    // Numbers that are not finite are encoded as atoms.
     const mesh::value beyond(std::tuple(HUGE_VAL, -HUGE_VALF, std::nanf("")));
     const auto [high, low, none] = beyond.view().as<std::tuple<float, double, float>>();
     CHECK(beyond.view().inspect() == "{:infinity, :neg_infinity, :nan}");
     CHECK(std::isinf(high) && high > 0 && std::isinf(low) && low < 0 && std::isnan(none));
     CHECK(error_of([] { mesh::encode_key(std::pair(1, std::chrono::duration<float>(HUGE_VALF))); }) == MESH_EINVAL);
 
-    // What no term can have.
+    // An atom that is not valid UTF-8 cannot be encoded.
     mesh::value value;
     CHECK(value.assign(mesh::atom("\xff")) == MESH_EINVAL && value.len == 0);
     CHECK(error_of([] { mesh::value(mesh::atom(std::string_view("\xff", 1))); }) == MESH_EINVAL);
 
-    // Bytes that are no term, or more than one, however long they claim to be.
+    // Reading fails for bytes that are not exactly one term, whatever length they announce.
     const std::uint8_t list[] = {108, 0xff, 0xff, 0xff, 0xff, 97, 1};
     std::vector<int> ints;
     CHECK(mesh::term(mesh_term{list, sizeof list, nullptr}).read(ints) != MESH_OK);
@@ -192,12 +192,13 @@ void erlang_strings()
 
 void buffers_move()
 {
-    for (std::size_t len : {std::size_t{10}, std::size_t{1000}}) { // in the struct itself, and on the heap
+    // The short text is stored in the struct itself, and the long one on the heap.
+    for (std::size_t len : {std::size_t{10}, std::size_t{1000}}) {
         const std::string text(len, 'x');
         mesh::value a(text);
         mesh::value b(std::move(a));
         CHECK(b.view().as<std::string>() == text);
-        CHECK(a.len == 0); // NOLINT(bugprone-use-after-move): that is what is promised
+        CHECK(a.len == 0); // NOLINT(bugprone-use-after-move): a moved-from value is guaranteed to be empty
         CHECK(a.assign(1) == MESH_OK && a.view().as<int>() == 1);
         a = std::move(b);
         CHECK(a.view().as<std::string>() == text);
@@ -216,7 +217,7 @@ void kept_terms()
         kept = mesh::kept_term(list.view());
     }
     const mesh::kept_term copy = kept;
-    CHECK(copy.view().data == kept.view().data); // counted, not copied
+    CHECK(copy.view().data == kept.view().data); // A copy shares the bytes by reference counting.
     kept = mesh::kept_term();
     CHECK(kept.empty() && copy.view().as<std::vector<int>>().size() == 3);
     mesh_term rest;

@@ -98,7 +98,7 @@ MESH_VALUES(phase, empty, filled);
 
 int snapshots;
 
-// Counts the snapshots of the struct that has it.
+// A field of this type counts, in `snapshots`, how often its struct is encoded.
 struct probe {
 };
 
@@ -199,7 +199,7 @@ class cart
     }
     void slip(mesh::process &self, std::optional<std::uint8_t>)
     {
-        auto method = &cart::unlisted; // not a constant, which clang would reject
+        auto method = &cart::unlisted; // The pointer is in a variable, because clang would reject a constant.
         self.remind("x", 1s, method, "x");
     }
     void after_restore(mesh::process &)
@@ -255,7 +255,7 @@ void calls()
     mesh_test_settle();
     CHECK(later == 8.0);
 
-    // The forms in which other languages and JSON send the same messages.
+    // Other languages and JSON send the same messages in these forms.
     for (const char *text : {":total", "{:total}", "[:total]", "\"total\"", "[\"total\"]"})
         CHECK_TEXT(ask(node, "Cart", text), "8.0");
     CHECK_TEXT(ask(node, "Cart", R"({:add, %{__struct__: Item, sku: "x", price: 1}})"), "3");
@@ -294,7 +294,7 @@ void wrong_messages()
     CHECK(!refused && refused.refused() && refused.code() == MESH_EINVAL);
     CHECK_TEXT(refused.reason().inspect(), R"({:nothing, "x"})");
     try {
-        ada.call(&cart::wait, 128); // not truncated to -128
+        ada.call(&cart::wait, 128); // The argument must not be truncated to -128.
         CHECK(false);
     } catch (const mesh::refusal &e) {
         CHECK(std::strstr(e.what(), R"({:bad_argument, :wait, "argument 1: 128 is out of range"})") != nullptr);
@@ -338,7 +338,7 @@ void deferred_replies()
     CHECK(ada.with_timeout(300ms).try_call(&cart::wait, 1).number() == MESH_ETIMEOUT);
     CHECK(mesh_test_now_ms() - start < 1000);
     ada.cast(&cart::wait, 1);
-    ada.call(&cart::wake, 1); // nobody waits
+    ada.call(&cart::wake, 1); // No caller is waiting for the deferred reply.
 }
 
 void reminders_and_posts()
@@ -464,7 +464,8 @@ void read_only_steps()
         node.add<plain_meter>("Plain", mesh::durable);
         node.add<pointer_meter>("Pointer", mesh::durable, mesh::idle_timeout(1h));
         node.add_capability("shop");
-        CHECK(node.get<plain_meter>("shop", "a").call(&plain_meter::read) == 0); // a first step takes snapshots
+        // The first step always takes snapshots.
+        CHECK(node.get<plain_meter>("shop", "a").call(&plain_meter::read) == 0);
         snapshots = 0;
         for (int i = 1; i <= 3; i++)
             CHECK(node.get<plain_meter>("shop", "a").call(&plain_meter::read) == 0 && snapshots == 0);
@@ -604,12 +605,12 @@ void upgrade_and_back()
     mesh::node_ref node = w.start(add_v1);
     int visits = 0;
     replace(w, node, add_v2, visits);
-    std::string old_id; // one that began on the first version
+    std::string old_id; // The id of a process that started on the first version.
     for (int id = 0; id < 8; id++)
         if (node.get<v2::user>("shop", std::to_string(id)).call(&v2::user::show).cents == 150)
             old_id = std::to_string(id);
     CHECK_TEXT(ask(node, "User", R"({:move, 75, "a@b"})", old_id), ":ok");
-    CHECK(node.get<v1::user>("shop", old_id).call(&v1::user::show).visits == 2); // a reply may have unknown fields
+    CHECK(node.get<v1::user>("shop", old_id).call(&v1::user::show).visits == 2); // A reply may have unknown fields.
 
     replace(w, node, add_v1, visits);
     CHECK_TEXT(ask(node, "User", ":show", old_id),
@@ -618,7 +619,8 @@ void upgrade_and_back()
     CHECK_TEXT(ask(node, "User", ":show", old_id),
                R"(%{cents: 150, email: "a@b", home: %{city: "", zip: 75}, items: [], visits: 6})");
 
-    // If the first version changes a field that the second has converted, neither value is given up.
+    // If the first version changes a field that the second has converted, the restore fails, so that neither value is
+    // lost.
     replace(w, node, add_v1, visits);
     CHECK_TEXT(ask(node, "User", "{:pay, 1}", old_id), ":ok");
     w.kill(node);
@@ -631,7 +633,8 @@ void refused_reads_keep_the_data()
 {
     world w;
     mesh::node_ref node = w.start(add_v1);
-    CHECK_TEXT(ask(node, "User", ":visit", "other"), "1"); // records the version, so that it may return
+    // This records the first version in the store, so that it may return later.
+    CHECK_TEXT(ask(node, "User", ":visit", "other"), "1");
     w.kill(std::exchange(node, w.start(add_v2)));
     CHECK_TEXT(ask(node, "User", ":buy"), ":ok");
     w.kill(std::exchange(node, w.start(add_v1)));
@@ -712,7 +715,8 @@ void to_c_and_back()
     world w;
     const auto add_c = [](mesh::node_ref to) { to.add(c_user); };
     mesh::node_ref node = w.start(add_c);
-    CHECK(ask(node, "User", ":visit", "other").find("visits: 1") != std::string::npos); // records the version
+    // This records the C version in the store.
+    CHECK(ask(node, "User", ":visit", "other").find("visits: 1") != std::string::npos);
     w.kill(std::exchange(node, w.start(add_v2)));
     CHECK(ask(node, "User", ":buy") == ":ok" && ask(node, "User", R"({:move, 75, "a@b"})") == ":ok");
     w.kill(std::exchange(node, w.start(add_c)));
@@ -725,7 +729,8 @@ void to_c_and_back()
         ask(node, "User", ":show"),
         R"(%{cents: 0, email: "a@b", home: %{city: "", zip: 75}, items: [%{gift: false, price: 0.0, qty: 1, sku: ""}], visits: 2})");
     w.kill(std::exchange(node, w.start(add_c)));
-    CHECK(ask(node, "User", ":visit").find("level: :basic, visits: 3}") != std::string::npos); // it was still :gold
+    // The level was still :gold before this visit toggled it.
+    CHECK(ask(node, "User", ":visit").find("level: :basic, visits: 3}") != std::string::npos);
 }
 
 // ---- Untyped handlers beside methods ----
@@ -735,7 +740,7 @@ struct mixed {
     mesh::rest rest;
     int raise(int to)
     {
-        rest.put("saw" + std::to_string(to), true); // stands for a field of a later version
+        rest.put("saw" + std::to_string(to), true); // This stands for a field of a later version.
         return highest = std::max(highest, to);
     }
     mesh::reply handle_call(mesh::process &, mesh::term message) const

@@ -1,4 +1,4 @@
-// The file of views_test.cpp that has its own codec. It is linked first, so the linker keeps its definitions.
+// The part of views_test.cpp that has its own codec. It is linked first, so the linker keeps its definitions.
 #include "unit/node/api/cpp/check.hpp"
 #include "unit/node/api/cpp/views.hpp"
 
