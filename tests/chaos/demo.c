@@ -43,10 +43,10 @@ enum {
     WORKERS_VARIANT = 2, /* see run_workers */
 };
 
-/* A part of the story. */
+/* One phase of the demo, with its results. */
 struct phase {
     const char *what;
-    struct change change; /* CHANGE_SPLIT: nothing is done */
+    struct change change; /* CHANGE_SPLIT stands for a phase without a change */
     uint64_t calls, failed, lost, doubled;
     struct moves moves;
     double outage_ms;
@@ -79,12 +79,12 @@ static bool begin(struct run *r)
         done = done && fleet_await(&r->fleet, i, WARM_MS);
     if (!done || !run_load(r, &load) || !load_warm(&r->load, WARM_MS))
         return false;
-    run_wait(r, STEADY_MS); /* shards that are better placed elsewhere have moved */
+    run_wait(r, STEADY_MS); /* lets the shards finish rebalancing */
     load_begin(&r->load);
     return true;
 }
 
-/* For the bar. */
+/* Advances the progress bar to the next phase. */
 static void next_phase(struct run *r)
 {
     r->steps = PHASES;
@@ -170,7 +170,8 @@ static uint64_t count_lost(const struct phase *p, const struct history *h)
     return lost;
 }
 
-/* A call counts where it began, a failure where it ended: what is on its way when a node is killed fails by that. */
+/* A call counts in the phase in which it began, but a failure in the phase in which it ended, because a kill also fails
+ * the calls that are in flight. */
 static void count_phase(struct phase *p, const struct run *r)
 {
     const struct history *h = &r->load.history;
@@ -260,7 +261,7 @@ static bool judge(const struct phase *phases, const struct run *r)
     return good;
 }
 
-/* Completes the history and tells it. */
+/* Completes the history and prints the report. */
 static bool tell(struct run *r, bool json)
 {
     struct phase phases[PHASES] = {{0}};

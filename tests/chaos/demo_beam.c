@@ -30,14 +30,14 @@
 #include "support/net/join.h"
 
 enum {
-    CALLERS = 8, /* threads here, and processes on each Elixir node */
+    CALLERS = 8, /* calling threads in this program, and calling processes on each Elixir node */
     IDS = 500,
     PAUSE_NS = 10000000,
     READY_MS = 100000,
     LINE_SIZE = 512,
     PATH_SIZE = 512,
     TURNS_MAX = 10,
-    ANSWERS_LEAST = 50, /* per turn and direction */
+    ANSWERS_LEAST = 50, /* the replies required in each turn and direction */
 };
 
 /* ---- counters ---------------------------------------------------------------------------------------------------- */
@@ -54,7 +54,7 @@ struct tally {
     uint64_t failed;
 };
 
-/* Indexed by the caller's kind, then the callee's. */
+/* The tallies, indexed by the caller's kind and then by the callee's. */
 struct tallies {
     struct tally of[KINDS][KINDS];
 };
@@ -80,10 +80,10 @@ struct callers {
 
 struct beam {
     pid_t pid;
-    int in, out; /* its standard input and output */
+    int in, out; /* the node's standard input and output */
     char line[LINE_SIZE];
     size_t len;
-    struct tally tallies[KINDS]; /* from its latest report */
+    struct tally tallies[KINDS]; /* the counts from the node's latest report */
 };
 
 struct demo {
@@ -274,14 +274,15 @@ static void callers_end(struct callers *c)
 
 enum { TOGETHER, ELIXIR_KILLED, C_KILLED, PHASES };
 static const char *const titles[PHASES] = {"two nodes of each kind", "elixir_2 is killed (-9)", "c_2 is killed (-9)"},
-                         *const shorts[PHASES] = {"four nodes", "elixir_2 killed", "c_2 killed"}; /* for the bar */
+                         /* For the progress bar. */
+    *const shorts[PHASES] = {"four nodes", "elixir_2 killed", "c_2 killed"};
 
-/* Counts at the beginning, in the middle and at the end. */
+/* The counts at the beginning, in the middle and at the end of a phase. */
 struct phase {
     struct tallies from, middle, until;
 };
 
-/* Waits until both Elixir nodes have printed the word. */
+/* Waits until Elixir node i has printed the word. */
 static bool beam_hear(struct demo *d, size_t i, const char *word)
 {
     if (beam_read_result(&d->beams[i], word, READY_MS))
@@ -361,7 +362,7 @@ static void show(struct demo *d, int phase)
                   shorts[phase], calls, failed);
 }
 
-/* Whether each direction has had ANSWERS_LEAST replies since `then`. */
+/* Returns whether each direction has had ANSWERS_LEAST replies since `then`. */
 static bool all_are_answered(const struct tallies *then, const struct tallies *now)
 {
     bool all = true;

@@ -62,7 +62,7 @@ static void abandon(struct load *l, struct direct_client *c, int error)
         finish(l, c, error);
 }
 
-/* The error that a body names. Those of HTTP itself are refusals, as MESH_EBUSY is. */
+/* Returns the error that a response body names. An error of HTTP itself counts as a refusal, like MESH_EBUSY. */
 static int error_of(const char *body)
 {
     for (int error = 1; error < ERRORS_MAX; error++) {
@@ -88,7 +88,7 @@ static void read_answer(const struct load *l, struct call_record *r, const char 
     r->node = fleet_find(l->fleet, mesh_str(node));
 }
 
-/* The body of a response that is complete; else NULL. */
+/* Returns the body of the response, or NULL while the response is incomplete. */
 static const char *body_of(const struct direct_client *c)
 {
     static const char length[] = "\r\nContent-Length:", end[] = "\r\n\r\n";
@@ -124,7 +124,8 @@ void direct_receive(struct load *l, int timeout_ms)
     struct pollfd fds[DIRECT_MAX];
     for (size_t i = 0; i < d->count; i++)
         fds[i] = (struct pollfd){.fd = d->clients[i].fd, .events = POLLIN};
-    const uint64_t before_ns = clock_now_ns(); /* a response that has come by then is seen, however late poll runs */
+    /* Taken before the poll, which sees every response that has arrived by this time, however late it runs. */
+    const uint64_t before_ns = clock_now_ns();
     if (poll(fds, d->count, timeout_ms) < 0)
         return;
     for (size_t i = 0; i < d->count; i++) {

@@ -19,10 +19,10 @@ struct load;
 struct direct_client {
     int fd; /* -1: not connected */
     uint8_t node;
-    bool stays; /* with an id of its own node */
+    bool stays; /* the client keeps calling an id that its own node serves */
     uint32_t id;
-    uint64_t due_ns;          /* for the next call */
-    struct call_record *call; /* the open one; NULL */
+    uint64_t due_ns;          /* when the next call is due */
+    struct call_record *call; /* the call in flight, or NULL */
     size_t len;
     char response[DIRECT_RESPONSE_BYTES];
 };
@@ -30,14 +30,14 @@ struct direct_client {
 struct direct {
     struct direct_client clients[DIRECT_MAX];
     size_t count;
-    uint64_t pause_ns; /* between two calls of a client */
+    uint64_t pause_ns; /* the pause between two calls of a client */
 };
 
-/* Makes the clients, which together start about `rate` calls a second; 0: there are none. */
+/* Creates the clients, which together start about `rate` calls per second. A rate of 0 creates none. */
 void direct_init(struct direct *d, const struct fleet *f, uint32_t rate);
 void direct_fini(struct direct *d);
 
-/* Starts the calls that are due. False: the history is full. */
+/* Starts the calls that are due. Returns false if the history is full. */
 bool direct_start(struct load *l);
 
 /* Waits for responses for up to timeout_ms, and records the outcomes. */

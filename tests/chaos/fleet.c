@@ -28,7 +28,7 @@ void fleet_init(struct fleet *f, struct stage *stage, const char *program, const
     *f = (struct fleet){.stage = stage, .program = program, .module = module, .folder = folder};
 }
 
-/* The program has ended: what it left without an end of its own was there until asked_ns at least. */
+/* Records the end of a node's program. Its processes that logged no stop were alive at least until asked_ns. */
 static void reap(struct fleet *f, struct fleet_node *n, uint64_t asked_ns)
 {
     if (f->death_count < FLEET_DEATHS_MAX)
@@ -52,7 +52,7 @@ uint8_t fleet_add(struct fleet *f, const char *alias, size_t machine, const char
 {
     char host[STAGE_HOST_SIZE];
     if (f->count == FLEET_MAX)
-        abort(); /* a scenario that is written wrongly */
+        abort(); /* the scenario has too many nodes */
     struct fleet_node *n = &f->nodes[f->count];
     stage_host(f->stage, machine, host);
     snprintf(n->alias, sizeof n->alias, "%s", alias);
@@ -80,7 +80,7 @@ static void path_of(const struct fleet *f, const struct fleet_node *n, const cha
 
 /* ---- starting ---------------------------------------------------------------------------------------------------- */
 
-/* The command that starts a node. Words and environment point into the fleet and to the texts here. */
+/* The command that starts a node. `words` and `environment` point into the fleet and into the buffers below. */
 struct command {
     const char *words[WORDS_MAX], *environment[6];
     char epmd_port[8], majority[12], workers[12], listen[STAGE_HOST_SIZE], http[24];
@@ -139,7 +139,7 @@ static void make_words(const struct fleet *f, const struct fleet_node *n, struct
     words[count] = NULL;
 }
 
-/* In the child, where only what is safe after fork may be called. */
+/* Executes the node's program in the forked child, where only async-signal-safe functions may be called. */
 _Noreturn static void become(const struct fleet *f, const struct fleet_node *n, int out, int err,
                              const char *const *words, const char *const *environment, pid_t parent)
 {
@@ -207,7 +207,8 @@ void fleet_poll_ready(struct fleet *f, size_t node)
 {
     struct fleet_node *n = &f->nodes[node];
     struct pollfd fd = {.fd = n->out, .events = POLLIN};
-    if (!atomic_load(&n->serves) && poll(&fd, 1, 0) > 0 && (fd.revents & POLLIN) != 0) /* it prints nothing else */
+    /* A node prints nothing but its ready line, so any output means that it serves. */
+    if (!atomic_load(&n->serves) && poll(&fd, 1, 0) > 0 && (fd.revents & POLLIN) != 0)
         (void)fleet_await(f, node, READY_MS);
 }
 
@@ -366,7 +367,7 @@ static bool read_file(const char *path, struct history *h, uint8_t node)
     FILE *in = fopen(path, "rbe");
     size_t got;
     if (in == NULL)
-        return errno == ENOENT; /* it has never had a process */
+        return errno == ENOENT; /* the node has never started a process */
     while ((got = fread(events, sizeof events[0], sizeof events / sizeof events[0], in)) > 0)
         history_add_lifetimes(h, node, events, got);
     const bool good = ferror(in) == 0;

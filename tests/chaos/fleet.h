@@ -22,79 +22,85 @@ struct fleet_node {
     char name[FLEET_NAME_SIZE]; /* ALIAS@HOST */
     char alias[16];
     size_t machine;
-    const char *capabilities[FLEET_CAPABILITIES_MAX + 1]; /* NULL ends them */
-    bool here;                                            /* a node of this very program: it is only connected to */
-    pid_t pid;                                            /* 0: it does not run */
-    int out;                                              /* its standard output */
-    struct stage_port http;                               /* on its machine's loopback, from its first start on */
-    _Atomic bool serves; /* it is ready, and has not been asked to end. Any thread reads it, and then http */
-    bool own_clock;      /* it runs with the library of wall_clock.h */
+    const char *capabilities[FLEET_CAPABILITIES_MAX + 1]; /* a NULL-terminated list */
+    /* The node runs inside this program; the fleet only connects to it. */
+    bool here;
+    pid_t pid; /* 0 if the node is not running */
+    int out;   /* the node's standard output */
+    /* The HTTP port on the loopback of the node's machine. It is reserved at the node's first start. */
+    struct stage_port http;
+    /* The node is ready, and has not been asked to stop. Any thread may read this flag, and after it `http`. */
+    _Atomic bool serves;
+    bool own_clock; /* the node preloads the library of wall_clock.h */
 };
 
 struct fleet {
     struct stage *stage;
-    const char *program, *module, *folder; /* not copied, as `store` */
-    const char *store;                     /* of all nodes; NULL: they have none */
-    const char *clock;                     /* the library of wall_clock.h; NULL: no clock can be stepped */
-    const char *const *flags;              /* further words for every node, at most 8; NULL ends them. May be NULL */
-    uint32_t workers;                      /* of every node, also of those of this program */
+    const char *program, *module, *folder; /* these strings and `store` are not copied */
+    const char *store;                     /* the store that all nodes share, or NULL */
+    const char *clock;                     /* the library of wall_clock.h, or NULL if no clock can be stepped */
+    /* Up to 8 extra arguments for every node, as a NULL-terminated list. May be NULL. */
+    const char *const *flags;
+    uint32_t workers; /* workers per node, including the nodes inside this program */
     struct fleet_node nodes[FLEET_MAX];
     size_t count;
-    uint32_t majority_of;                  /* the policy of all nodes; set before one starts. 0: `available` */
-    struct death deaths[FLEET_DEATHS_MAX]; /* of all programs that have ended */
+    /* The cluster size for the majority policy, or 0 for the policy `available`. Set it before any node starts. */
+    uint32_t majority_of;
+    struct death deaths[FLEET_DEATHS_MAX]; /* one entry for each program that has ended */
     size_t death_count;
-    size_t faults; /* programs that ended by themselves, or not as they should */
+    size_t faults; /* the number of programs that ended unasked or abnormally */
 };
 
 void fleet_init(struct fleet *f, struct stage *stage, const char *program, const char *module, const char *folder);
 
-/* Kills what still runs. */
+/* Kills the nodes that are still running. */
 void fleet_fini(struct fleet *f);
 
-/* Makes a node known that starts later; all that are known when one starts are those that it connects to. capabilities:
- * one or more words with spaces between them; NULL: a node of this program. Returns its index. */
+/* Adds a node without starting it, and returns its index. A starting node connects to all nodes added so far.
+ * `capabilities` is a NULL-terminated list, or NULL for a node that runs inside this program. */
 uint8_t fleet_add(struct fleet *f, const char *alias, size_t machine, const char *const *capabilities);
 
-/* The index of a node by its name; NO_NODE. Any thread, once all are added. */
+/* Returns the index of the node with this name, or NO_NODE. Any thread may call it once all nodes are added. */
 uint8_t fleet_find(const struct fleet *f, mesh_bytes name);
 
-/* Starts a node and waits until it serves. False: stderr says why. */
+/* Starts a node and waits until it serves. On failure, prints the reason and returns false. */
 bool fleet_start(struct fleet *f, size_t node);
 
-/* Only the first half, and whether it has said that it serves, without waiting for longer than timeout_ms. */
+/* The two halves of fleet_start. fleet_launch starts the program, and fleet_await waits up to timeout_ms for it to
+ * report that it serves. */
 bool fleet_launch(struct fleet *f, size_t node);
 bool fleet_await(struct fleet *f, size_t node, uint32_t timeout_ms);
 
-/* Sets `serves` if a launched node has said so by now. */
+/* Sets `serves` if a launched node has reported by now that it is ready. */
 void fleet_poll_ready(struct fleet *f, size_t node);
 
-/* Whether a running node has ended since. That counts as a fault unless a signal has ended it. */
+/* Returns whether a node that was running has ended. That counts as a fault unless a signal has ended it. */
 bool fleet_has_crashed(struct fleet *f, size_t node);
 
-/* SIGTERM, until it has ended. False: not within the time, or not with 0. */
+/* Sends SIGTERM and waits for the node to exit. Returns false if it does not exit in time with status 0. */
 bool fleet_drain(struct fleet *f, size_t node);
 
-/* Asks for a drain by `mesh drain`. Returns its exit code; -1: it could not be run, and stderr says why. */
+/* Runs `mesh drain` for the node, and returns its exit code. If it cannot be run, prints why and returns -1. */
 int fleet_drain_by_command(struct fleet *f, size_t node);
 
-/* SIGTERM alone, and whether it has ended since: for those who do something meanwhile. */
+/* The two halves of fleet_drain, for callers that have other work meanwhile: send SIGTERM, and poll for the exit. */
 void fleet_request_stop(struct fleet *f, size_t node);
 bool fleet_has_exited(struct fleet *f, size_t node);
 
-/* SIGKILL. Returns when it happened (clock_now_ns). */
+/* Kills the node with SIGKILL, and returns the time of the kill (clock_now_ns). */
 uint64_t fleet_kill(struct fleet *f, size_t node);
 
-/* SIGSTOP and SIGCONT. */
+/* Pause the node with SIGSTOP, and resume it with SIGCONT. */
 void fleet_pause(struct fleet *f, size_t node);
 void fleet_resume(struct fleet *f, size_t node);
 
-/* Sets a node's wall clock to the true time plus offset_s. The first call for a node comes before its start. */
+/* Sets a node's wall clock to the true time plus offset_s. The first call must precede the node's start. */
 bool fleet_set_clock(struct fleet *f, size_t node, int64_t offset_s);
 
-/* Notices programs that have ended by themselves: faults grows. */
+/* Adds the programs that have ended unasked to `faults`. */
 void fleet_poll_exits(struct fleet *f);
 
-/* Reads what the nodes have written down into a history. False: a file cannot be read. */
+/* Reads the nodes' activation logs into a history. Returns false if a file cannot be read. */
 bool fleet_read_lifetimes(const struct fleet *f, struct history *h);
 
 #endif

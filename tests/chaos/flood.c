@@ -23,16 +23,16 @@
 #include "support/workers.h"
 
 enum { NODES = 3, SENDERS = 8, CASTS = 10000000, BRIEF_CASTS = 800000 };
-enum { PADDING_BYTES = 100 }; /* too long for a pack, so that a queued cast takes about 650 bytes */
+enum { PADDING_BYTES = 100 }; /* too long to be packed, so that a queued cast takes about 650 bytes */
 enum { WORK_NS = 3000, PEAK_MAX_MB = 256, PATIENCE_MS = 60000, POLL_MS = 10 };
 
 static struct board {
-    _Atomic uint32_t ready, finished; /* nodes */
+    _Atomic uint32_t ready, finished; /* the numbers of nodes that have reached these stages */
     _Atomic uint64_t handled;
 } * board;
 
 static uint64_t casts_each;
-static uint16_t port; /* of all nodes, which differ in their loopback addresses */
+static uint16_t port; /* all nodes use this port, each on its own loopback address */
 
 static void require(bool holds, const char *what)
 {

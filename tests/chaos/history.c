@@ -56,7 +56,7 @@ uint32_t history_id(const char *name, size_t len)
     return (uint32_t)id;
 }
 
-/* The array, or a larger copy of it, with room for one more than `count`. */
+/* Returns the array, or a larger copy of it, with room for count + 1 elements. */
 static void *make_room(void *array, size_t size, size_t count, size_t *max)
 {
     if (count < *max)
@@ -90,7 +90,7 @@ static struct cast_record *new_cast(struct history *h)
     return &h->casts[h->cast_count++];
 }
 
-/* A stop is a life without a start until history_close finds it one. */
+/* A stop is stored as a lifetime without a start, until history_close pairs it with its start. */
 void history_add_lifetimes(struct history *h, uint8_t node, const struct lifetime_event *events, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
@@ -115,7 +115,7 @@ void history_add_lifetimes(struct history *h, uint8_t node, const struct lifetim
     }
 }
 
-/* By activation, a start before its stop. */
+/* Orders lifetimes by activation, with a start before its stop. */
 static int compare_activations(const void *a, const void *b)
 {
     const struct lifetime *l = a, *r = b;
@@ -168,7 +168,7 @@ static void bury(struct lifetime *l, const struct death *deaths, size_t count)
         l->end_ns = deaths[i].asked_ns;
         l->gone_ns = deaths[i].gone_ns;
     }
-    if (l->end_ns < l->start_ns) /* it started after its program was told to end */
+    if (l->end_ns < l->start_ns) /* the process started after its program was told to end */
         l->end_ns = l->start_ns;
 }
 
@@ -222,13 +222,13 @@ static uint64_t least_of(uint64_t a, uint64_t b)
     return a < b ? a : b;
 }
 
-/* Both of what is asked: how many, and until when. */
+/* Counts the duplicate processes in the interval, and sets *last_ns to the end of the last overlap. */
 static uint64_t count_doubled(const struct history *h, uint64_t from_ns, uint64_t until_ns, uint64_t *last_ns)
 {
     uint64_t doubled = 0;
     *last_ns = 0;
     for (uint32_t id = 0; id < h->ids; id++) {
-        uint64_t others_ns = 0; /* the latest end of those before */
+        uint64_t others_ns = 0; /* the latest end among the id's earlier lifetimes */
         for (size_t i = h->first[id]; i < h->first[id + 1]; i++) {
             const struct lifetime *l = &h->lifetimes[i];
             const uint64_t from = l->start_ns > from_ns ? l->start_ns : from_ns;
@@ -334,7 +334,7 @@ uint64_t history_failed_audits(const struct history *h)
     return count;
 }
 
-/* Per id: updates that were acknowledged, those that may have been made, and the value that was read last. */
+/* The totals of one id: its acknowledged updates, those with an unknown outcome, and the value that was read last. */
 struct ledger {
     int64_t acknowledged, unknown, value;
     bool read;
@@ -396,7 +396,8 @@ uint64_t history_disagreements(const struct history *h)
             continue;
         const struct lifetime *other =
             s->from != r->from && s->activation != r->activation ? history_find_lifetime(h, s->activation) : NULL;
-        count += other != NULL && other->gone_ns > call_end_ns(r); /* else it has moved between the audits */
+        /* If the other process was gone by then, the id has merely moved between the audits. */
+        count += other != NULL && other->gone_ns > call_end_ns(r);
         *s = (struct said){r->activation, r->from};
     }
     free(said);
@@ -405,7 +406,7 @@ uint64_t history_disagreements(const struct history *h)
 
 /* ---- measuring --------------------------------------------------------------------------------------------------- */
 
-/* The process of an id at a time; NULL: there was none. The latest to start, if there were two. */
+/* Returns the process that an id had at a given time, or NULL. If it had two, returns the one that started later. */
 static const struct lifetime *lifetime_at(const struct history *h, uint32_t id, uint64_t at_ns)
 {
     for (size_t i = h->first[id + 1]; i > h->first[id]; i--) {
@@ -416,7 +417,7 @@ static const struct lifetime *lifetime_at(const struct history *h, uint32_t id, 
     return NULL;
 }
 
-/* How often a process of the id started within the change at another node than the one before. */
+/* Counts how often, during the change, a process of the id started on another node than its predecessor. */
 static uint64_t moves_of(const struct history *h, uint32_t id, const struct change *c)
 {
     uint64_t count = 0;
@@ -462,7 +463,7 @@ size_t history_outages(const struct history *h, const struct change *c, const ui
     size_t count = 0;
     for (size_t w = 0; w < watches; w++)
         silences[w].since_ns = c->from_ns;
-    for (size_t i = 0; i < h->call_count; i++) { /* the calls of a watch follow each other */
+    for (size_t i = 0; i < h->call_count; i++) { /* the calls of one watch never overlap */
         const struct call_record *r = &h->calls[i];
         const uint64_t end = call_end_ns(r);
         if (r->watch >= watches || !call_succeeded(r) || end < c->from_ns || end >= c->until_ns)

@@ -7,7 +7,7 @@
 
 /* ---- answers in order -------------------------------------------------------------------------------------------- */
 
-/* The calls that succeeded, sorted. The caller frees the array. */
+/* Returns the successful calls, sorted by `compare`. The caller frees the array. */
 static const struct call_record **sort_answers(const struct history *h, int (*compare)(const void *, const void *),
                                                size_t *count)
 {
@@ -27,20 +27,20 @@ static int compare_ends(const void *a, const void *b)
     return (l > r) - (l < r);
 }
 
-/* How an answer is judged against earlier ones: `sets` is the bound that it puts on later answers of its id, 0 for
- * none, and `has` is its own figure, which must not be lower. */
+/* A rule that compares an answer with earlier ones. `sets` returns the lower bound that an answer puts on the later
+ * answers of its id, or 0 for none. `has` returns the answer's own number, which must not be below that bound. */
 struct bound {
     uint64_t (*sets)(const struct history *h, const struct call_record *r);
     uint64_t (*has)(const struct history *h, const struct call_record *r);
 };
 
-/* Answers that are below the bound of an answer which had arrived before their call began. */
+/* Counts the answers that are below the bound set by an answer that had arrived before their call began. */
 static uint64_t count_below(const struct history *h, struct bound bound)
 {
     size_t count, arrived = 0;
     uint64_t below = 0, *bounds = must_calloc(h->ids, sizeof *bounds);
     const struct call_record **by_end = sort_answers(h, compare_ends, &count);
-    for (size_t i = 0; i < h->call_count; i++) { /* by start */
+    for (size_t i = 0; i < h->call_count; i++) { /* the calls are sorted by their start */
         const struct call_record *r = &h->calls[i];
         for (; arrived < count && call_end_ns(by_end[arrived]) < r->start_ns; arrived++) {
             const uint64_t set = bound.sets(h, by_end[arrived]);
@@ -93,7 +93,7 @@ uint64_t history_superseded(const struct history *h)
 
 /* ---- linearizability --------------------------------------------------------------------------------------------- */
 
-/* By id and value, an update before the reads that see it. */
+/* Orders answers by id and value, with an update before the reads that see it. */
 static int compare_values(const void *a, const void *b)
 {
     const struct call_record *l = *(const struct call_record *const *)a, *r = *(const struct call_record *const *)b;
@@ -104,7 +104,7 @@ static int compare_values(const void *a, const void *b)
     return call_adds(r) - call_adds(l);
 }
 
-/* Updates that were answered with the same value as another. */
+/* Counts the updates that were answered with the same value as another update. */
 static uint64_t count_repeated_values(const struct history *h)
 {
     size_t count;
@@ -146,7 +146,7 @@ uint64_t history_replaced(const struct history *h)
 uint64_t history_false_refusals(const struct history *h)
 {
     uint64_t count = 0;
-    bool *seen = must_calloc(h->call_count + 1, sizeof *seen); /* by token */
+    bool *seen = must_calloc(h->call_count + 1, sizeof *seen); /* indexed by token */
     for (size_t i = 0; i < h->call_count; i++)
         if (call_succeeded(&h->calls[i]) && h->calls[i].previous <= h->call_count)
             seen[h->calls[i].previous] = true;

@@ -26,7 +26,7 @@ static uint64_t number(uint64_t pid, uint64_t count)
     return pid << 32 | count;
 }
 
-/* A life of account 0; until_ms 0: it does not end by itself. */
+/* Records a lifetime of account 0. If until_ms is 0, no stop is recorded. */
 static void live(struct history *h, uint8_t node, uint64_t count, uint64_t epoch, uint32_t from_ms, uint32_t until_ms)
 {
     const uint64_t activation = number(node == NODE_A ? PID_A : PID_B, count);
@@ -69,7 +69,7 @@ TEST(sequential_activations_are_accepted)
     live(&h, NODE_A, 1, 10, 0, 100);
     live(&h, NODE_B, 1, 11, 100, 0);
     answered_by(add_call(&h, 10, 20, MESH_OK), NODE_A, 1, 10);
-    answered_by(add_call(&h, 90, 130, MESH_OK), NODE_B, 1, 11); /* it waited for the move */
+    answered_by(add_call(&h, 90, 130, MESH_OK), NODE_B, 1, 11); /* this call waited for the move */
     history_close(&h, NULL, 0);
     assert_int_equal(history_doubled(&h, 0, UINT64_MAX), 0);
     assert_int_equal(history_stale(&h, 0, UINT64_MAX), 0);
@@ -113,8 +113,8 @@ TEST(activations_end_when_their_node_is_killed)
     history_init(&h, IDS, 8);
     live(&h, NODE_A, 1, 10, 0, 0);
     live(&h, NODE_B, 1, 11, 51, 0);
-    answered_by(add_call(&h, 51, 51, MESH_OK), NODE_A, 1, 10); /* while it was dying */
-    answered_by(add_call(&h, 53, 54, MESH_OK), NODE_A, 1, 10); /* after that: impossible */
+    answered_by(add_call(&h, 51, 51, MESH_OK), NODE_A, 1, 10); /* possible: the node was still dying */
+    answered_by(add_call(&h, 53, 54, MESH_OK), NODE_A, 1, 10); /* impossible: the node was gone */
     history_close(&h, &death, 1);
     assert_int_equal(history_doubled(&h, 0, UINT64_MAX), 0);
     assert_int_equal(history_contradictions(&h), 1);
@@ -138,9 +138,9 @@ TEST(reply_without_an_activation_is_detected)
     struct history h;
     history_init(&h, IDS, 8);
     live(&h, NODE_A, 1, 10, 50, 100);
-    answered_by(add_call(&h, 10, 20, MESH_OK), NODE_A, 1, 10);   /* before it began */
-    answered_by(add_call(&h, 110, 120, MESH_OK), NODE_A, 1, 10); /* after it ended */
-    answered_by(add_call(&h, 60, 70, MESH_OK), NODE_A, 2, 10);   /* another one */
+    answered_by(add_call(&h, 10, 20, MESH_OK), NODE_A, 1, 10);   /* before the process started */
+    answered_by(add_call(&h, 110, 120, MESH_OK), NODE_A, 1, 10); /* after the process ended */
+    answered_by(add_call(&h, 60, 70, MESH_OK), NODE_A, 2, 10);   /* from an unknown activation */
     answered_by(add_call(&h, 60, 70, MESH_OK), NODE_A, 1, 9);    /* under an earlier epoch */
     answered_by(add_call(&h, 60, 70, MESH_OK), NODE_B, 1, 10);   /* on another node */
     answered_by(add_call(&h, 60, 70, MESH_OK), NODE_A, 1, 10);
@@ -156,9 +156,10 @@ TEST(inconsistent_records_are_counted)
     history_init(&h, IDS, 8);
     write_event(&h, NODE_A, LIFETIME_START, 0, number(PID_A, 1), 10, "accounts/4/0"); /* no such id */
     write_event(&h, NODE_A, 7, 0, number(PID_A, 2), 10, "accounts/0/0");
-    write_event(&h, NODE_A, LIFETIME_STOP, 0, number(PID_A, 3), 10, "accounts/0/0"); /* it never began */
+    write_event(&h, NODE_A, LIFETIME_STOP, 0, number(PID_A, 3), 10, "accounts/0/0"); /* a stop without a start */
     write_event(&h, NODE_A, LIFETIME_START, 0, number(PID_A, 4), 10, "accounts/0/0");
-    write_event(&h, NODE_A, LIFETIME_START, 1, number(PID_A, 4), 10, "accounts/0/0"); /* twice */
+    /* A second start of the same activation. */
+    write_event(&h, NODE_A, LIFETIME_START, 1, number(PID_A, 4), 10, "accounts/0/0");
     history_close(&h, NULL, 0);
     assert_int_equal(history_contradictions(&h), 4);
     history_fini(&h);
@@ -175,8 +176,8 @@ TEST(lost_and_duplicate_updates_are_detected)
         history_init(&h, IDS, 8);
         add_call(&h, 0, 1, MESH_OK);
         add_call(&h, 2, 3, MESH_OK);
-        add_call(&h, 4, 5, MESH_ETIMEOUT); /* may have been made */
-        add_call(&h, 6, 7, MESH_EBUSY);    /* was not */
+        add_call(&h, 4, 5, MESH_ETIMEOUT); /* this update may have been applied */
+        add_call(&h, 6, 7, MESH_EBUSY);    /* this update was not applied */
         struct call_record *r = add_call(&h, 10, 11, MESH_OK);
         r->kind = CALL_AUDIT;
         r->value = cases[i].value;
@@ -201,7 +202,8 @@ TEST(unanswered_and_late_calls_are_counted)
     history_fini(&h);
 }
 
-/* Whether a call from 2,000 to 7,400 ms, which is 300 ms too long, is late if the callers stall in this time. */
+/* Returns whether a call from 2,000 to 7,400 ms, which is 300 ms too long, counts as late if the callers stall from
+ * from_ms to until_ms. */
 static bool is_late_with_stall(uint32_t from_ms, uint32_t until_ms)
 {
     struct history h;
@@ -222,14 +224,14 @@ TEST(only_a_stall_during_a_call_extends_its_deadline)
     assert_true(is_late_with_stall(8000, 9000));
     assert_true(is_late_with_stall(7000, 7299));
     assert_false(is_late_with_stall(7000, 7300));
-    /* Only the overlap counts. */
+    /* Only the part of a stall that overlaps the call counts. */
     assert_true(is_late_with_stall(1000, 2299));
     assert_false(is_late_with_stall(1000, 2300));
     assert_true(is_late_with_stall(7101, 9000));
     assert_false(is_late_with_stall(7100, 9000));
 }
 
-/* first_until_ms: when the process ends that the first caller has asked. */
+/* Counts the disagreements if the process that answered the first caller ends at first_until_ms. */
 static uint64_t disagreements_with(uint32_t first_until_ms)
 {
     struct history h;
@@ -267,20 +269,21 @@ TEST(stuck_calls_are_detected)
 {
     struct history h;
     history_init(&h, IDS, 8);
-    add_call(&h, 50, 5050, MESH_ETIMEOUT); /* before the time */
+    add_call(&h, 50, 5050, MESH_ETIMEOUT); /* began before the interval */
     add_call(&h, 100, 200, MESH_OK);
     add_call(&h, 100, 110, MESH_ENOQUORUM);
-    add_call(&h, 100, 201, MESH_OK);                           /* stuck */
-    add_call(&h, 100, 110, MESH_ELOST);                        /* likewise */
-    add_call(&h, 100, 0, MESH_OK);                             /* likewise */
-    add_call(&h, 950, 5950, MESH_ETIMEOUT)->kind = CALL_AUDIT; /* too near its end */
+    add_call(&h, 100, 201, MESH_OK);                           /* stuck: served too late */
+    add_call(&h, 100, 110, MESH_ELOST);                        /* stuck: neither served nor refused */
+    add_call(&h, 100, 0, MESH_OK);                             /* stuck: no outcome */
+    add_call(&h, 950, 5950, MESH_ETIMEOUT)->kind = CALL_AUDIT; /* began too near the end of the interval */
     add_answer(&h, 960, 961, CALL_AUDIT, 0);
     assert_int_equal(history_stuck(&h, MS(100), MS(1000), 100), 3);
     assert_int_equal(history_failed_audits(&h), 1);
     history_fini(&h);
 }
 
-/* After an update from 10 to 20 that gave 3, and beside one from 30 to 60 that gave 4. */
+/* Each case adds an answer to two updates: one from 10 to 20 ms that returned 3, and one from 30 to 60 ms that returned
+ * 4. */
 TEST(non_linearizable_replies_are_detected)
 {
     static const struct {
@@ -335,7 +338,7 @@ TEST(reply_from_a_superseded_process_is_detected)
     answered_by(add_answer(&h, 50, 51, CALL_READ, 0), NODE_B, 1, 11);
     answered_by(add_answer(&h, 55, 90, CALL_ADD, 7), NODE_A, 1, 10); /* B has changed nothing yet */
     answered_by(add_answer(&h, 60, 70, CALL_ADD, 1), NODE_B, 1, 11);
-    answered_by(add_answer(&h, 80, 91, CALL_READ, 7), NODE_A, 1, 10); /* superseded */
+    answered_by(add_answer(&h, 80, 91, CALL_READ, 7), NODE_A, 1, 10); /* A answers after B's update */
     answered_by(add_answer(&h, 95, 96, CALL_READ, 1), NODE_B, 1, 11);
     history_close(&h, NULL, 0);
     assert_int_equal(history_superseded(&h), 1);
@@ -381,7 +384,7 @@ TEST(reordered_casts_are_detected_across_nodes)
     assert_int_equal(history_overtaken(&h), 0);
     handle_cast(&h, NODE_B, 21, "accounts/0", 5);
     handle_cast(&h, NODE_B, 22, "accounts/0", 6);
-    handle_cast(&h, NODE_B, 31, "accounts/1", 2); /* twice */
+    handle_cast(&h, NODE_B, 31, "accounts/1", 2); /* this cast is handled twice */
     assert_int_equal(history_overtaken(&h), 3);
     history_fini(&h);
 }
@@ -393,9 +396,9 @@ TEST(moves_are_compared_with_the_minimum)
     struct history h;
     history_init(&h, IDS, 8);
     live(&h, NODE_A, 1, 10, 0, 60);
-    live(&h, NODE_B, 1, 11, 61, 70); /* there and */
+    live(&h, NODE_B, 1, 11, 61, 70); /* account 0 moves to B, restarts there, and returns to A */
     live(&h, NODE_B, 2, 12, 80, 200);
-    write_event(&h, NODE_B, LIFETIME_START, 0, number(PID_B, 9), 10, "accounts/1/0"); /* stays */
+    write_event(&h, NODE_B, LIFETIME_START, 0, number(PID_B, 9), 10, "accounts/1/0"); /* account 1 stays on B */
     live(&h, NODE_A, 2, 13, 201, 0);
     history_close(&h, NULL, 0);
     history_moves(&h, &leave, &moves);
@@ -410,7 +413,8 @@ TEST(moves_are_compared_with_the_minimum)
 TEST(an_outage_is_the_longest_time_without_an_answer)
 {
     static const uint32_t watch_ids[] = {0, 1};
-    static const uint32_t ends[] = {90, 110, 400, 410, 950}; /* of the first one, whose process was on A */
+    /* The answer times of the first watch, whose process was on A. */
+    static const uint32_t ends[] = {90, 110, 400, 410, 950};
     const struct change loss = {MS(100), MS(1000), CHANGE_LOSS, NODE_A};
     const struct change split = {MS(100), MS(1000), CHANGE_SPLIT, NODE_A};
     uint64_t outages[2];
@@ -422,7 +426,7 @@ TEST(an_outage_is_the_longest_time_without_an_answer)
         add_call(&h, ends[i] - 1, ends[i], MESH_OK)->watch = 0;
     add_call(&h, 600, 610, MESH_ELOST)->watch = 0;
     add_call(&h, 699, 700, MESH_OK)->watch = 1;
-    add_call(&h, 650, 660, MESH_OK); /* nobody's watch */
+    add_call(&h, 650, 660, MESH_OK); /* this call belongs to no watch */
     history_close(&h, NULL, 0);
     assert_int_equal(history_outages(&h, &loss, watch_ids, 2, outages), 1);
     assert_int_equal(outages[0], MS(540));
@@ -433,14 +437,14 @@ TEST(an_outage_is_the_longest_time_without_an_answer)
 
 /* ---- keys, posts and reminders ---- */
 
-/* A call of account 0 that takes 10 ms, and its answer if error is MESH_OK. */
+/* Records a call to account 0 that takes 10 ms, with its answer if `error` is MESH_OK. */
 static struct call_record *add_outcome(struct history *h, enum call_kind kind, int error, int64_t value,
                                        uint32_t previous)
 {
     const uint32_t from_ms = 20 * (uint32_t)h->call_count;
     struct call_record *r = add_call(h, from_ms, from_ms + 10, error);
     r->kind = (uint8_t)kind;
-    r->repeats = kind == CALL_REPEAT; /* the first call */
+    r->repeats = kind == CALL_REPEAT; /* a repeat refers to the first call, whose token is 1 */
     r->value = value;
     r->previous = previous;
     return r;
@@ -470,7 +474,7 @@ TEST(a_repeat_answers_for_its_first_call)
     add_outcome(&h, CALL_ADD_KEYED, MESH_ENOTSAVED, 0, 0);
     add_outcome(&h, CALL_REPEAT, MESH_OK, 1, 0);
     add_outcome(&h, CALL_ADD, MESH_OK, 2, 1);
-    add_outcome(&h, CALL_REPEAT, MESH_OK, 1, 0); /* an old reply, but no read that goes back */
+    add_outcome(&h, CALL_REPEAT, MESH_OK, 1, 0); /* a repeat gets the old reply, which is no stale read */
     add_outcome(&h, CALL_REPEAT, MESH_EBUSY, 0, 0);
     struct call_record *audit = add_outcome(&h, CALL_AUDIT, MESH_OK, 2, 3);
     assert_int_equal(history_merge_repeats(&h), 0);
@@ -514,7 +518,7 @@ TEST(wrong_posts_and_reminders_are_detected)
     h.tallies[0].updates = 5;
     h.tallies[0].reminders = 1;
     h.tallies[1].misplaced = 1;
-    h.tallies[1].reminder_sum = 5; /* one was lost, and another fired twice */
+    h.tallies[1].reminder_sum = 5; /* one reminder was lost, and another fired twice */
     h.tallies[2].repeated = 1;
     faults = history_tally_faults(&h);
     assert_int_equal(faults.posts, 3);

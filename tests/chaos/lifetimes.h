@@ -8,15 +8,15 @@
 #include <assert.h>
 #include <stdint.h>
 
-#define LIFETIMES_VARIABLE "MESH_CHAOS_LIVES" /* in the environment of a node: the path of its file */
+#define LIFETIMES_VARIABLE "MESH_CHAOS_LIVES" /* the environment variable with the path of a node's log */
 
 enum { LIFETIME_START = 1, LIFETIME_STOP = 2, LIFETIME_CAST = 3, LIFETIME_ID_MAX = 34 };
 
 struct lifetime_event {
-    uint64_t at_ns; /* a start: before the first handler could run; a stop: after the last one */
+    uint64_t at_ns; /* a start is logged before the first handler can run, and a stop after the last handler */
     uint64_t activation;
     uint64_t epoch;
-    uint32_t number; /* of a cast */
+    uint32_t number; /* the sequence number of a cast */
     uint8_t kind;
     uint8_t id_len;
     char id[LIFETIME_ID_MAX];

@@ -13,22 +13,22 @@
 #include "support/net/join.h"
 
 enum {
-    TURN_MS = 1, /* how often the generator looks what is due */
+    TURN_MS = 1, /* how often the generator checks for due calls */
     TURN_NS = TURN_MS * 1000000,
-    LATE_NS = 200000000,  /* what is later than this is left out: the machine cannot do more */
-    READS_OPEN_MAX = 256, /* when all values are read */
-    CAST_IDS = 32,        /* so few that each gets casts all through a move */
+    LATE_NS = 200000000,  /* calls that are more overdue than this are skipped, since the machine cannot keep up */
+    READS_OPEN_MAX = 256, /* the limit on calls in flight while all values are read */
+    CAST_IDS = 32,        /* few enough that each id gets casts throughout a move */
     OUTCOME_MS = LOAD_TIMEOUT_MS + 5000,
-    URGENT_PAUSE_MS = 20, /* between the calls of a probe */
-    TALLIES_MS = 70000,   /* two of a node's polls for due work */
+    URGENT_PAUSE_MS = 20, /* the pause between the calls of a probe */
+    TALLIES_MS = 70000,   /* long enough for two of a node's polls for due work */
     CALLER_NICE = -10,
 };
 
-/* A call under way. */
+/* A call in flight. */
 struct pending {
     struct load *load;
-    struct call_record *record; /* NULL: outside of the history */
-    struct watch *watch;        /* NULL: of the round */
+    struct call_record *record; /* NULL if the call is not recorded in the history */
+    struct watch *watch;        /* NULL if the call belongs to the round */
     uint32_t token;
 };
 
@@ -38,7 +38,7 @@ static void rest(uint64_t ns)
     nanosleep(&t, NULL);
 }
 
-/* A fixed sequence, so that runs are alike. */
+/* Returns the next number of a fixed pseudo-random sequence, so that runs are alike. */
 uint32_t load_random(struct load *l)
 {
     l->random = l->random * 6364136223846793005 + 1442695040888963407;
@@ -47,8 +47,8 @@ uint32_t load_random(struct load *l)
 
 /* ---- ids --------------------------------------------------------------------------------------------------------- */
 
-/* Adds one to a decimal number, which has room for a digit more; returns its length. Thousands are tried for each id.
- */
+/* Increments a decimal number in place, and returns its length. The buffer must have room for one more digit. This has
+ * to be fast, because thousands of salts are tried for each id. */
 static size_t count_up(char *digits, size_t len)
 {
     for (size_t at = len; at-- > 0; digits[at] = '0')
@@ -60,7 +60,7 @@ static size_t count_up(char *digits, size_t len)
     return len + 1;
 }
 
-/* CAPABILITY/INDEX/SALT with a salt that puts it into the shard. */
+/* Names the id CAPABILITY/INDEX/SALT, with a salt that makes it hash to the given shard. */
 static void name_id(struct load_id *id, const char *capability, uint32_t index, uint32_t shard)
 {
     char name[sizeof id->name];
@@ -104,7 +104,8 @@ void load_init(struct load *l, const struct load_options *options, const struct 
 
 /* ---- nodes ------------------------------------------------------------------------------------------------------- */
 
-/* To be started in a thread of its own, which may be on another machine: the node's threads are then there, too. */
+/* The arguments and results of the thread that starts a calling node. That thread enters the node's machine, so that
+ * the node's threads inherit its namespace. */
 struct joining {
     struct load *load;
     const struct fleet_node *member;
@@ -211,7 +212,7 @@ struct call_record *load_record_start(struct load *l, uint32_t id, uint8_t from,
     return r;
 }
 
-/* r: NULL for a call outside of the history. */
+/* r is NULL for a call that is not recorded in the history. */
 void load_record_outcome(struct load *l, struct call_record *r, int error)
 {
     if (r != NULL) {
@@ -224,7 +225,7 @@ void load_record_outcome(struct load *l, struct call_record *r, int error)
         atomic_store_explicit(&r->end_ns, clock_now_ns(), memory_order_release);
     }
     atomic_fetch_add(error == MESH_OK ? &l->answered : &l->failed, 1);
-    atomic_fetch_sub(&l->open, 1); /* last: load_end waits for it */
+    atomic_fetch_sub(&l->open, 1); /* comes last, because load_end waits for this count */
 }
 
 static void write_answer(struct call_record *r, const struct pending *p, mesh_term value)
@@ -236,7 +237,7 @@ static void write_answer(struct call_record *r, const struct pending *p, mesh_te
         token == p->token)
         r->node = fleet_find(p->load->fleet, node);
     else
-        r->activation = 0; /* nobody's: history_contradictions counts it */
+        r->activation = 0; /* an unknown activation, which history_contradictions counts */
 }
 
 static void finish(struct pending *p, int error, const mesh_result *result)
@@ -248,7 +249,7 @@ static void finish(struct pending *p, int error, const mesh_result *result)
         write_answer(r, p, result->value);
     free(p);
     load_record_outcome(l, r, error);
-    if (watch != NULL) { /* afterwards: the calls of a watch follow each other in the history */
+    if (watch != NULL) { /* The watch is released only now, so that its calls never overlap in the history. */
         atomic_store(&watch->ended_ns, clock_now_ns());
         atomic_store(&watch->busy, false);
     }
@@ -267,7 +268,7 @@ mesh_request load_request(const struct load *l, uint32_t id)
                           .timeout_ms = LOAD_TIMEOUT_MS};
 }
 
-/* Makes a call that is counted as open. r: NULL for a read outside of the history. */
+/* Sends a call that is already counted in `open`. r is NULL for a read that is not recorded in the history. */
 static void call(struct load *l, struct call_record *r, uint32_t id, uint8_t from, struct watch *watch)
 {
     struct pending *p = must_calloc(1, sizeof *p);
@@ -288,7 +289,7 @@ static void call(struct load *l, struct call_record *r, uint32_t id, uint8_t fro
         finish(p, error, NULL);
 }
 
-/* A call that is in the history. False: that is full. */
+/* Records a call in the history and sends it. Returns false if the history is full. */
 static bool recorded(struct load *l, uint32_t id, uint8_t from, enum call_kind kind, struct watch *watch)
 {
     struct call_record *r = load_record_start(l, id, from, kind);
@@ -304,7 +305,7 @@ static bool recorded(struct load *l, uint32_t id, uint8_t from, enum call_kind k
 static enum call_kind choose_watch_kind(struct load *l, const struct watch *w)
 {
     const enum call_kind kind = load_choose_urgent_kind(l, w->id, load_choose_kind(l));
-    if (kind == CALL_REPEAT) /* it would go to another id */
+    if (kind == CALL_REPEAT) /* a repeat would go to another id than the watched one */
         return CALL_READ;
     return kind == CALL_ADD_DEFERRED ? CALL_ADD : kind; /* a deferred reply would count as an outage */
 }
@@ -325,7 +326,7 @@ static bool call_watched(struct load *l)
     return true;
 }
 
-/* Whether another event is due, of `rate` a second. *due_ns: when the next one is. */
+/* Returns whether the next of `rate` events per second is due, and if so advances *due_ns to the one after it. */
 static bool is_due(uint64_t *due_ns, uint32_t rate, uint64_t now_ns)
 {
     if (rate == 0 || *due_ns > now_ns)
@@ -334,7 +335,7 @@ static bool is_due(uint64_t *due_ns, uint32_t rate, uint64_t now_ns)
     return true;
 }
 
-/* A cast that is refused leaves a gap in the numbers, which breaks no order. */
+/* Sends the next numbered cast. A refused cast leaves a gap in the numbers, which does not violate their order. */
 static void cast(struct load *l)
 {
     const mesh_request to = load_request(l, l->order[l->casts % CAST_IDS % l->id_count]);
@@ -382,7 +383,7 @@ void load_begin(struct load *l)
     choose_watches(l);
     l->running = pthread_create(&l->thread, NULL, generate, l) == 0;
     if (!l->running)
-        abort(); /* as must_calloc */
+        abort(); /* out of resources, which must_calloc treats in the same way */
 }
 
 /* ---- the beginning and the end ----------------------------------------------------------------------------------- */
@@ -455,7 +456,7 @@ void load_fini(struct load *l)
     if (l->running)
         pthread_join(l->thread, NULL);
     for (size_t i = 0; i < l->node_count; i++)
-        (void)mesh_node_stop(l->nodes[i]); /* one that is stuck has logged it; the program ends soon */
+        (void)mesh_node_stop(l->nodes[i]); /* a stuck node logs its failure, and the program ends soon anyway */
     direct_fini(&l->direct);
     if (l->log != NULL)
         fclose(l->log);

@@ -28,32 +28,33 @@ enum { LOAD_NODES_MAX = 2, LOAD_TIMEOUT_MS = 5000, LOAD_WATCHES_MAX = 256, LOAD_
 struct load_id {
     char name[LIFETIME_ID_MAX + 1];
     const char *capability;
-    /* Any thread reads and writes these. */
-    _Atomic uint8_t node;        /* that has answered last */
-    _Atomic uint64_t updated_ns; /* when the update began that was answered last */
-    _Atomic bool wants_update;   /* its watch is to make one update with a key, at once */
+    /* Any thread may read and write the following fields. */
+    _Atomic uint8_t node;        /* the node that answered last */
+    _Atomic uint64_t updated_ns; /* the start time of the update that was answered last */
+    _Atomic bool wants_update;   /* asks the id's watch to make one update with a key at once */
 };
 
 struct load_options {
-    const char *const *capabilities; /* NULL ends them */
-    uint32_t ids;                    /* for each of them; spread evenly over its 4096 shards */
-    uint32_t rate;                   /* calls a second of the round */
-    uint32_t watches;                /* ids that are watched, for each node */
-    uint32_t pause_ms;               /* between two calls of a watch */
-    uint32_t direct_rate;            /* direct calls a second, at all nodes together */
-    uint32_t cast_rate;              /* casts a second */
-    uint32_t read_percent;           /* of all calls */
-    uint32_t deferred_percent;       /* of the updates */
+    const char *const *capabilities; /* a NULL-terminated list */
+    uint32_t ids;                    /* ids per capability, spread evenly over its 4096 shards */
+    uint32_t rate;                   /* calls per second in the round over all ids */
+    uint32_t watches;                /* watched ids per node */
+    uint32_t pause_ms;               /* the pause between two calls of a watch */
+    uint32_t direct_rate;            /* direct calls per second, for all nodes together */
+    uint32_t cast_rate;              /* casts per second */
+    uint32_t read_percent;           /* the share of reads among all calls */
+    uint32_t deferred_percent;       /* the share of deferred replies among the updates */
     bool posts;                      /* updates have posts and keys; all ids must be watched */
     bool ledgers;                    /* the accounts are durable, so some have tables and a tag (ledger.h) */
-    size_t calls_max;                /* in the history; the load ends there */
+    size_t calls_max;                /* the capacity of the history; the load ends when it is full */
 };
 
-/* One id, called by one node. The generator's; the last two also of whoever ends its calls. */
+/* An id that one node calls again after each reply. The generator's thread owns it, but the thread that completes a
+ * call also writes the two atomic fields. */
 struct watch {
     uint32_t id;
     uint8_t from;
-    _Atomic uint64_t ended_ns; /* its last call */
+    _Atomic uint64_t ended_ns; /* when the last call ended */
     _Atomic bool busy;
 };
 
@@ -63,42 +64,44 @@ struct load {
     struct history history; /* complete once load_end has returned */
     struct load_id *ids;
     uint32_t id_count;
-    uint32_t *order; /* of the round */
+    uint32_t *order; /* the order in which the round calls the ids */
 
     mesh_node *nodes[LOAD_NODES_MAX];
     size_t node_count;
-    FILE *log; /* of the nodes */
+    FILE *log; /* the log of the calling nodes */
 
     struct watch watches[LOAD_WATCHES_MAX];
     uint32_t watch_ids[LOAD_WATCHES_MAX];
     size_t watch_count;
 
     struct direct direct;
-    uint64_t random;          /* the generator's */
-    uint32_t casts;           /* sent */
-    _Atomic bool checkpoints; /* updates are CALL_ADD_SAVED; any thread sets it */
+    uint64_t random;          /* the state of the generator's random numbers */
+    uint32_t casts;           /* the number of casts sent */
+    _Atomic bool checkpoints; /* makes each update a CALL_ADD_SAVED; any thread may set it */
 
-    uint32_t keys[LOAD_KEYS_MAX], key_count; /* the latest, in a ring; the generator's */
-    _Atomic bool quiet;        /* with `posts`: only reads, and repeats of the last key. Any thread sets it */
+    uint32_t keys[LOAD_KEYS_MAX], key_count; /* a ring of the latest keys; generator's thread only */
+    /* With `posts`, limits the load to reads and repeats of the last key. Any thread may set it. */
+    _Atomic bool quiet;
     _Atomic uint64_t probe_ns; /* see load_probe */
 
-    uint64_t tags,
-        wrong_tags; /* that load_audit_tags has found; those that differ from their account, or are missing */
+    uint64_t tags, wrong_tags; /* the tags that load_audit_tags found, and the wrong or missing ones */
 
     pthread_t thread;
     bool running;
     _Atomic bool ends;
-    _Atomic uint64_t open, answered, failed; /* calls: without an outcome, and with one */
+    _Atomic uint64_t open, answered, failed; /* the numbers of calls in flight, answered and failed */
     uint64_t stall_ns;                       /* the longest time that the generator did not get to run */
 };
 
-/* fleet: outlives it; all its nodes are added. */
+/* The fleet must outlive the load, and all its nodes must have been added. */
 void load_init(struct load *l, const struct load_options *options, const struct fleet *fleet);
 
-/* Starts the next node: fleet node `member`, which is one of this program. False: stderr says why. */
+/* Starts the next calling node inside this program. `member` is its index in the fleet. On failure, prints the reason
+ * and returns false. */
 bool load_join(struct load *l, size_t member);
 
-/* Waits until each id has answered every node in one go, outside of the history. False: not within timeout_ms. */
+/* Waits until every id has answered every calling node in a single pass. These calls are not recorded. Returns false
+ * after timeout_ms. */
 bool load_warm(struct load *l, uint32_t timeout_ms);
 
 static inline bool load_is_posting(const struct load *l, uint32_t id)
@@ -111,19 +114,19 @@ static inline const char *load_module(const struct load *l, uint32_t id)
     return load_is_posting(l, id) && id % 4 == 1 ? "ShortLived" : "Account";
 }
 
-/* Starts calling. */
+/* Starts the thread that generates the calls. */
 void load_begin(struct load *l);
 
-/* Has the watches update their ids without a pause, until each has answered an update that began from now on.
- * load_is_served tells whether all have. Only with `posts`. */
+/* load_probe makes the watches update their ids continuously, until each id has answered an update that began after
+ * this call. load_is_served returns whether all have done so. Both require the option `posts`. */
 void load_probe(struct load *l);
 bool load_is_served(struct load *l);
 
-/* Ends the calling, waits for the outcomes, and reads every value once more from every node, and any tags and tallies.
- */
+/* Stops the load and waits for the outstanding calls. Then audits the accounts: reads every value from every calling
+ * node, and reads any tags and tallies. */
 void load_end(struct load *l);
 
-/* Stops the nodes and frees all. */
+/* Stops the calling nodes and frees the load. */
 void load_fini(struct load *l);
 
 /* ---- for direct.c and load_durable.c, on the generator's thread -------------------------------------------------- */
@@ -133,11 +136,11 @@ enum call_kind load_choose_kind(struct load *l);
 
 mesh_request load_request(const struct load *l, uint32_t id);
 
-/* The atom that asks an account for a call. r: NULL for a read. */
+/* Returns the atom that names the call's operation in the message to the account. r may be NULL for a read. */
 const char *load_operation(const struct load *l, const struct call_record *r);
 
-/* Records a call that starts now; NULL: the history is full. A repeat gets the id of its key instead of `id`.
- * load_record_outcome, on any thread, ends it. */
+/* load_record_start records a call that starts now, or returns NULL if the history is full. A repeat gets the id of its
+ * key instead of `id`. Any thread may then complete the record with load_record_outcome. */
 struct call_record *load_record_start(struct load *l, uint32_t id, uint8_t from, enum call_kind kind);
 void load_record_outcome(struct load *l, struct call_record *r, int error);
 
@@ -145,7 +148,8 @@ void load_record_outcome(struct load *l, struct call_record *r, int error);
 
 enum call_kind load_choose_durable_kind(struct load *l);
 
-/* Whether a probe or wants_update asks for a call to this id, and the kind of that call. */
+/* A call to an id is urgent if load_probe or wants_update asks for it. These detect that, and choose the call's
+ * kind. */
 bool load_is_urgent(struct load *l, uint32_t id);
 enum call_kind load_choose_urgent_kind(struct load *l, uint32_t id, enum call_kind otherwise);
 

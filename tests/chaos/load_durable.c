@@ -71,7 +71,7 @@ bool load_is_urgent(struct load *l, uint32_t id)
 
 /* ---- the audits -------------------------------------------------------------------------------------------------- */
 
-/* Sets the balance of each account of a module that has a tag. */
+/* Reads the tags of a module's accounts into `balances`. */
 static void read_tags(struct load *l, const char *module, int64_t *balances)
 {
     const mesh_query query = {.capability = "accounts", .module = module, .tag = LEDGER_TAG};
@@ -156,6 +156,6 @@ void load_audit_tallies(struct load *l, uint32_t timeout_ms)
         while (!read_tally(l, id) && clock_now_ns() < until_ns)
             nanosleep(&pause, NULL);
         if (!l->history.tallies[id].read)
-            return; /* each further one would take the timeout of a call */
+            return; /* each further tally would cost another call timeout */
     }
 }

@@ -131,8 +131,8 @@ static void keep_logs(const struct scenario *s, const struct run_options *option
         perror(kept);
 }
 
-/* A machine that stands still stops all nodes at once, for which nothing is promised: then it is played again. That
- * is no excuse for wrong data of durable processes. */
+/* Runs a scenario, and repeats it if it failed while the machine stalled. A stall stops all nodes at once, for which
+ * Mesh guarantees nothing. Wrong data in durable processes is never excused. */
 static void play(const struct scenario *s, const struct run_options *options, struct report *report)
 {
     for (int turn = 1; turn <= TURNS_MAX; turn++) {
@@ -145,7 +145,7 @@ static void play(const struct scenario *s, const struct run_options *options, st
     }
 }
 
-/* What a scenario needs and does not have; NULL: nothing. */
+/* Returns the name of a requirement of the scenario that is missing here, or NULL. */
 static const char *lack_of(const struct scenario *s, const struct run_options *options)
 {
     if (!stage_possible(s->network))
@@ -159,7 +159,7 @@ static const char *lack_of(const struct scenario *s, const struct run_options *o
     return s->steps_clock && options->clock == NULL ? "--clock" : NULL;
 }
 
-/* One after the other; returns how many there is a report of. Those that are not possible here are left out. */
+/* Runs the chosen scenarios in turn, and returns the number of reports. Skips those that cannot run here. */
 static size_t play_all(const struct wishes *w, struct report *reports, FILE *lines)
 {
     size_t count = 0;
@@ -206,7 +206,7 @@ int main(int argc, char **argv)
     fclose(lines);
     report_table(reports, count, stdout);
     if (w.options.brief && count == 0 && w.count == 1)
-        return 77; /* ctest reports it as skipped */
+        return 77; /* the exit code that ctest reports as skipped */
     bool kept = count == w.count || (w.options.brief && count > 0);
     for (size_t i = 0; i < count; i++)
         kept &= reports[i].broken[0] == '\0';

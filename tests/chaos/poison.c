@@ -31,10 +31,10 @@ enum poison_kind { ERROR, EXCEPTION, SEGFAULT, ABORT, OVERFLOW, KINDS };
 enum poison_path { BY_CALL, BY_POST, BY_RETURN, BY_REMINDER, PATHS };
 
 enum {
-    ATTEMPTS = 4, /* as poison_module.cpp sets them */
+    ATTEMPTS = 4, /* must match poison_module.cpp */
     DEFAULT_QUARANTINE_MS = 30000,
     CLOCK_GRAIN_MS = 2, /* nodes keep times in whole milliseconds */
-    ASK_MS = 50,        /* between two calls or queries about a poison message */
+    ASK_MS = 50,        /* the pause between two calls or queries about a poison message */
     CASES_MAX = KINDS * PATHS,
     TIMES_MAX = 64,
     ID_SIZE = 32,
@@ -46,7 +46,8 @@ static const char *const path_names[PATHS] = {"call", "post", "returned", "remin
 
 struct group {
     struct poison_setup setup;
-    uint32_t paths; /* a bit for each path that gets only a segfault; 0: each path gets every kind */
+    /* A bit mask of the paths to test, each only with a segfault. If it is 0, every path gets every kind of poison. */
+    uint32_t paths;
 };
 
 static const struct group groups[] = {
@@ -61,15 +62,15 @@ static const struct group groups[] = {
 };
 enum { GROUPS = sizeof groups / sizeof groups[0] };
 
-/* One poison message and what it has cost. */
+/* One poison message and its effects. */
 struct outcome {
     enum poison_kind kind;
     enum poison_path path;
-    bool ended;        /* its caller has an error, it has returned, or it is a dead letter */
-    bool recovered;    /* afterwards every other process has answered, and at last its own id */
-    uint32_t attempts; /* runs of its handler */
-    uint32_t deaths;   /* of nodes; for a repeated call, those within twice the quarantine */
-    int64_t apart_ms;  /* the least time between two deaths that must be a quarantine apart; -1: there are none */
+    bool ended;        /* the message has failed its caller, been returned, or become a dead letter */
+    bool recovered;    /* afterwards all other processes answered, and finally the poisoned one too */
+    uint32_t attempts; /* how often the handler ran */
+    uint32_t deaths;   /* node deaths; for a repeated call, only those within twice the quarantine */
+    int64_t apart_ms;  /* the shortest gap between two deaths that must be a quarantine apart, or -1 */
     struct poison_counts counts;
 };
 
@@ -79,7 +80,7 @@ struct results {
     uint32_t workers, quarantine_ms;
     struct outcome outcomes[CASES_MAX];
     size_t count;
-    uint64_t stray_deaths;  /* that no attempt explains, and exits without a signal */
+    uint64_t stray_deaths;  /* deaths that no attempt explains, and exits without a signal */
     uint64_t stray_letters; /* dead letters of anything but the poison */
 };
 
@@ -93,7 +94,7 @@ static bool is_fatal(const struct outcome *o)
     return o->kind >= SEGFAULT;
 }
 
-/* The id that is asked for the poison, or with `target`, the one whose handler fails. */
+/* Returns the id that is asked to send the poison, or with `target`, the id whose handler fails. */
 static const char *id_of(const struct outcome *o, bool target, char id[ID_SIZE])
 {
     snprintf(id, ID_SIZE, "%s%s-%s", target && o->path == BY_POST ? "to-" : "", path_names[o->path],
@@ -105,7 +106,7 @@ static const char *id_of(const struct outcome *o, bool target, char id[ID_SIZE])
 
 struct attempts {
     size_t count, fatal_count;
-    uint64_t fatal_ns[TIMES_MAX]; /* of those whose node has died, in order */
+    uint64_t fatal_ns[TIMES_MAX]; /* the times of the attempts that killed their node, in order */
 };
 
 static int compare_times(const void *a, const void *b)
@@ -173,7 +174,7 @@ static void pass_time(struct poison_cluster *c, uint32_t ms)
         poison_cluster_tick(c);
 }
 
-/* Repeats a condition until it holds. The limit allows for the first and the second quarantine. */
+/* Polls a condition until it holds. The time limit allows for the first and the second quarantine. */
 static bool await(struct poison_cluster *c, bool (*holds)(struct poison_cluster *c, const struct outcome *o),
                   const struct outcome *o)
 {
@@ -194,7 +195,7 @@ static int send_poison(struct poison_cluster *c, const struct outcome *o)
     return poison_cluster_call(c, id_of(o, false, id), message, &reply);
 }
 
-/* The node may die of the poison before it has replied. */
+/* Requests the poison, and returns whether the request arrived. The node may die before it replies. */
 static bool is_armed(struct poison_cluster *c, const struct outcome *o)
 {
     return send_poison(c, o) == MESH_OK || read_attempts(c, o).count > 0;
@@ -223,7 +224,7 @@ static bool deaths_are_noticed(struct poison_cluster *c, const struct outcome *o
 }
 
 /* With crash reports, a client repeats a fatal call for twice the quarantine, which is a minute by default. Without
- * them nothing stops that, so it calls once. */
+ * them nothing quarantines the process, so the client calls only once. */
 static bool call_poison(struct poison_cluster *c, const struct outcome *o)
 {
     const bool repeats = is_fatal(o) && c->setup.crash_reports;
@@ -247,7 +248,7 @@ static void play_case(struct poison_cluster *c, struct outcome *o)
     o->counts = c->counts;
 }
 
-/* The short form has each path with one fatal kind, and the other two kinds once. Each group has other pairs. */
+/* With --brief, each path gets one fatal kind, and the two other kinds run once each. The pairs differ by group. */
 static bool is_played(const struct group *g, enum poison_kind kind, enum poison_path path, bool brief)
 {
     const size_t turn = (size_t)(g - groups) + run_seed();
@@ -434,7 +435,8 @@ static bool print_promises(const struct results *all)
 
 /* ---- The program ---- */
 
-/* A hand-off has 5 s, and nothing is promised on a machine that takes them away: the group is then played again. */
+/* Runs a group in a child process. A hand-off has 5 s, so the group is repeated if it fails on a machine that
+ * stalls. */
 _Noreturn static void run_child(const struct group *g, const struct run_options *options, struct results *r)
 {
     prctl(PR_SET_PDEATHSIG, SIGKILL);

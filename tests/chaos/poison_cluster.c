@@ -35,7 +35,7 @@ static void begin_call(struct poison_cluster *c, mesh_request *request, const ch
 
 /* ---- The load ---- */
 
-/* A relay reports the error of its own call as a negative number. */
+/* Stores the outcome of a call. A relay reports the error of its own call as a negative number. */
 static void on_reply(void *context, int error, const mesh_result *result)
 {
     struct poison_counter *counter = context;
@@ -141,7 +141,7 @@ static bool all_answer(struct poison_cluster *c)
 {
     bool answered = true;
     for (size_t i = 0; i < POISON_COUNTERS; i++) {
-        while (atomic_load(&c->counters[i].busy)) /* each call has a timeout */
+        while (atomic_load(&c->counters[i].busy)) /* this ends, because each call has a timeout */
             poison_cluster_tick(c);
         call_counter(c, i);
     }
@@ -179,7 +179,7 @@ void poison_cluster_call_crowd(struct poison_cluster *c)
             begin_call(c, &(mesh_request){.module = "Plain", .id = mesh_str(id)}, ":add", on_reply, &window[i]);
         }
         for (const struct poison_counter *counter = window; counter < window + count; counter++) {
-            while (atomic_load(&counter->busy)) /* each call has a timeout */
+            while (atomic_load(&counter->busy)) /* this ends, because each call has a timeout */
                 poison_cluster_tick(c);
             c->counts.calls++;
             c->counts.failed += counter->error != MESH_OK;
@@ -266,7 +266,7 @@ static bool begin_store(struct poison_cluster *c)
     static const char *const endings[] = {"", "-wal", "-shm", ".journal", ".journal-wal", ".journal-shm"};
     if (c->setup.nodes > 1)
         return run_database(&c->run);
-    for (size_t i = 0; i < sizeof endings / sizeof endings[0]; i++) { /* of an earlier run */
+    for (size_t i = 0; i < sizeof endings / sizeof endings[0]; i++) { /* removes the store of an earlier run */
         snprintf(c->store, sizeof c->store, "%s/store%s", c->run.folder, endings[i]);
         unlink(c->store);
     }
@@ -299,7 +299,7 @@ bool poison_cluster_begin(struct poison_cluster *c, const struct run_options *op
         if (!fleet_start(f, node))
             return false;
     const bool settled = poison_cluster_settle(c);
-    c->counts.failed = 0; /* while the caller knew no node with the capability */
+    c->counts.failed = 0; /* discards failures from before the caller knew a node with the capability */
     return settled;
 }
 

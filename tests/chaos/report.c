@@ -26,7 +26,7 @@ static void count_calls(struct report *p, const struct run *run)
         p->repeats += r->kind == CALL_REPEAT && call_end_ns(r) != 0 && r->error == MESH_OK;
         if (call_end_ns(r) == 0 || r->error == MESH_OK || r->node_left)
             continue;
-        p->failed[r->error < REPORT_ERRORS ? r->error : 0]++; /* MESH_OK's place: one that is not known */
+        p->failed[r->error < REPORT_ERRORS ? r->error : 0]++; /* unknown errors use the slot of MESH_OK */
         p->failed_all++;
     }
 }
@@ -35,7 +35,7 @@ static void count_in_calms(struct report *p, const struct run *r)
 {
     const struct history *h = &r->load.history;
     for (const struct stable_period *c = r->stable_periods; c < r->stable_periods + r->stable_period_count; c++) {
-        if (p->scenario->guarantees.prompt && c->from_ns > c->since_ns) /* after a fault */
+        if (p->scenario->guarantees.prompt && c->from_ns > c->since_ns) /* the period follows a fault */
             p->stuck += history_stuck(h, c->from_ns, c->until_ns, PROMPT_MS);
         if (c->may_double)
             continue;
@@ -47,13 +47,13 @@ static void count_in_calms(struct report *p, const struct run *r)
     }
 }
 
-/* The checks that hold in some scenarios only. */
+/* Runs the checks that only some scenarios guarantee. */
 static void count_promised(struct report *p, struct history *h)
 {
     const struct guarantees *guarantees = &p->scenario->guarantees;
     p->missing = guarantees->none_failed || guarantees->none_missing ? history_missing(h) : 0;
     const uint64_t replaced = guarantees->none_missing ? history_replaced(h) : 0;
-    p->missing = replaced > p->missing ? replaced : p->missing; /* most losses show in both ways */
+    p->missing = replaced > p->missing ? replaced : p->missing; /* not the sum: both checks find most losses */
     p->unlinearizable = guarantees->linearizable ? history_unlinearizable(h) : 0;
     p->overtaken = guarantees->casts_in_order ? history_overtaken(h) : 0;
     p->below_saved = guarantees->checkpoints_stay ? history_below_saved(h) : 0;
@@ -88,7 +88,7 @@ static void measure(struct report *p, const struct run *r)
         if (c->until_ns == UINT64_MAX)
             continue; /* the scenario did not get that far */
         history_moves(h, c, &p->moves);
-        /* A node that comes back after a fault is none. */
+        /* The return of a node after a fault does not count as an outage. */
         if (c->kind != CHANGE_JOIN || p->scenario->guarantees.none_failed)
             p->outages += history_outages(h, c, r->load.watch_ids, r->load.watch_count, outages + p->outages);
     }
@@ -197,9 +197,9 @@ void report_make(struct report *p, const struct scenario *s, struct run *r, bool
     count_calls(p, r);
     p->late = history_late(h, LOAD_TIMEOUT_MS);
     measure(p, r);
-    p->changed_replies = history_merge_repeats(h); /* after the figures of single calls */
+    p->changed_replies = history_merge_repeats(h); /* only now, since the counts above need the separate calls */
     if (h->call_count == h->calls_max)
-        p->played = false; /* the load has ended before the scenario */
+        p->played = false; /* the history was full, so the load ended before the scenario */
     count_in_calms(p, r);
     count_promised(p, h);
     p->false_refusals = history_false_refusals(h);

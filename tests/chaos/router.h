@@ -17,13 +17,13 @@ struct router *router_create(void);
 /* Stops the thread and closes the devices. NULL is allowed. */
 void router_destroy(struct router *r);
 
-/* Creates the device eth0 in the calling thread's namespace, for the address that ends in `host`. Before router_start.
- * False: errno says why. */
+/* Creates the device eth0 in the calling thread's namespace, for the address that ends in `host`. Call it before
+ * router_start. On failure, returns false and sets errno. */
 bool router_add_port(struct router *r, uint8_t host);
 
 bool router_start(struct router *r);
 
-/* Sets how long packets to that host wait. Any thread. */
+/* Sets the delay of the packets to a host. Any thread may call it. */
 void router_delay(struct router *r, uint8_t host, uint32_t delay_ms);
 
 #endif

@@ -16,7 +16,7 @@ enum { LOOK_NS = 100000000 };
 
 /* ---- beginning and end ------------------------------------------------------------------------------------------- */
 
-/* Without what an earlier run has left for the nodes. */
+/* Creates the run's folder, and removes the nodes' files from an earlier run. */
 bool run_folder(struct run *r)
 {
     static const char *const kinds[] = {"log", "lives"};
@@ -58,7 +58,8 @@ bool run_init(struct run *r, const struct run_options *options, const char *titl
     return stage_init(&r->stage, network, machines);
 }
 
-/* The nodes reach it through the router if there is one, and else through a pool if that is installed. */
+/* The nodes reach the database through the router if there is one, and otherwise through a pool if that is
+ * installed. */
 bool run_database(struct run *r)
 {
     struct database *d = &r->database;
@@ -71,7 +72,7 @@ bool run_database(struct run *r)
     return r->fleet.store != NULL;
 }
 
-/* They are two thirds of each base backup. */
+/* Drops the template databases, which would make up two thirds of each base backup. */
 static bool drop_templates(struct database *d)
 {
     return database_query(d, "UPDATE pg_database SET datistemplate=false") != NULL &&
@@ -88,7 +89,7 @@ bool run_replicated_database(struct run *r, enum database_route way)
     const char *address = database_address_of_both(primary, &r->standby, way);
     if (address == NULL)
         return false;
-    snprintf(r->store, sizeof r->store, "%s", address); /* the next query overwrites it */
+    snprintf(r->store, sizeof r->store, "%s", address); /* the next query overwrites `address` */
     r->fleet.store = r->store;
     return true;
 }
@@ -102,7 +103,7 @@ bool run_load(struct run *r, const struct load_options *load)
     return true;
 }
 
-/* Copies the output of its programs to the run's folder first. */
+/* Removes a database, after copying the output of its programs to the run's folder. */
 static void remove_database(const struct run *r, struct database *d, const char *log)
 {
     char path[RUN_FOLDER_SIZE + 32], block[4096];
@@ -156,7 +157,7 @@ void run_change_from(struct run *r, enum change_kind kind, size_t node, uint64_t
     if (r->changing)
         r->changes[r->change_count - 1].until_ns = from_ns;
     if (r->change_count == RUN_CHANGES_MAX)
-        abort(); /* a scenario that is written wrongly */
+        abort(); /* the scenario has too many changes */
     r->changes[r->change_count++] = (struct change){from_ns, UINT64_MAX, kind, (uint8_t)node};
     r->changing = true;
 }

@@ -13,15 +13,15 @@
 enum { RUN_CHANGES_MAX = 256, RUN_FOLDER_SIZE = 256, RUN_EVENT_KINDS_MAX = 16 };
 
 struct run_options {
-    const char *program, *module; /* of `mesh`, and of the shared object with accounts */
-    const char *durable;          /* … and of that with durable ones; NULL: they are not played with */
-    const char *clock;            /* the library of wall_clock.h; NULL: no clock is stepped */
-    const char *folder;           /* where each scenario has a folder */
-    bool brief;                   /* fewer nodes, rounds and ids */
-    bool timed;                   /* what took too long is a failure */
+    const char *program, *module; /* the paths of `mesh` and of the shared object with the accounts */
+    const char *durable;          /* the shared object with durable accounts, or NULL to skip their scenarios */
+    const char *clock;            /* the library of wall_clock.h, or NULL if no clock is stepped */
+    const char *folder;           /* the parent of each scenario's folder */
+    bool brief;                   /* use fewer nodes, rounds and ids */
+    bool timed;                   /* exceeding a time limit counts as a failure */
 };
 
-/* A time in which nothing was done to the cluster, since_ns; from from_ns on it has to have settled. */
+/* A period without injected changes, which begins at since_ns. The cluster must have settled by from_ns. */
 struct stable_period {
     uint64_t since_ns, from_ns, until_ns;
     bool may_double; /* nodes that cannot reach each other may both serve */
@@ -31,8 +31,8 @@ struct stable_period {
 struct event_count {
     const char *name;
     uint32_t played, effective;
-    uint32_t promotions, unserved; /* of a standby; those after which the scenario gave up waiting for service */
-    uint32_t service_ms_max;       /* from a promotion until every id has answered an update */
+    uint32_t promotions, unserved; /* promotions of a standby, and those after which service did not resume in time */
+    uint32_t service_ms_max;       /* the longest time from a promotion until every id had answered an update */
 };
 
 struct run {
@@ -40,33 +40,34 @@ struct run {
     char folder[RUN_FOLDER_SIZE];
     struct stage stage;
     struct fleet fleet;
-    struct database database; /* the nodes' store; folder "": there is none */
-    struct database standby;  /* its standby at the start; likewise */
-    char store[256];          /* the address of both */
+    struct database database; /* the nodes' store; its folder is "" if there is none */
+    struct database standby;  /* the initial standby; its folder is "" if there is none */
+    char store[256];          /* the address that names both servers */
     struct load load;
     struct progress progress;
     const char *title;
-    bool quick;           /* phases are short */
-    uint32_t step, steps; /* for the bar */
+    bool quick;           /* the phases are shortened */
+    uint32_t step, steps; /* the position and length of the progress bar */
 
     struct change changes[RUN_CHANGES_MAX];
     size_t change_count;
-    bool changing; /* the last one has not been settled */
+    bool changing; /* the cluster has not yet settled after the last change */
     struct stable_period stable_periods[RUN_CHANGES_MAX];
     size_t stable_period_count;
     struct event_count events[RUN_EVENT_KINDS_MAX];
     size_t event_kinds;
 };
 
-/* MESH_TEST_SEED, or 0. */
+/* Returns the value of MESH_TEST_SEED, or 0. */
 uint32_t run_seed(void);
 
-/* The workers of each node: MESH_TEST_WORKERS, or else one of 1, 2, 3, 8 and 32, in turn as variant or the seed grows.
- */
+/* Returns the number of workers per node. That is MESH_TEST_WORKERS if it is set. Otherwise it cycles through 1, 2, 3,
+ * 8 and 32 as `variant` or the seed grows. */
 uint32_t run_workers(size_t variant);
 
-/* The beginnings: of all; of a database, or one with a synchronous standby; of the folder, when all nodes are known; of
- * the callers, which join. False: stderr says why; run_fini all the same. */
+/* The steps that set up a run. run_init comes first. run_database starts a database, and run_replicated_database one
+ * with a synchronous standby. run_folder prepares the folder once all nodes are added. run_load joins the calling
+ * nodes. On failure, each prints the reason and returns false. Call run_fini in either case. */
 bool run_init(struct run *r, const struct run_options *options, const char *title, enum stage_network network,
               size_t machines, uint32_t workers);
 bool run_database(struct run *r);
@@ -75,17 +76,17 @@ bool run_folder(struct run *r);
 bool run_load(struct run *r, const struct load_options *load);
 void run_fini(struct run *r);
 
-/* Goes on for so long, shows how it goes, and looks after the nodes. */
+/* Waits for `ms`, and meanwhile shows the progress and checks for nodes that have exited. */
 void run_wait(struct run *r, uint32_t ms);
 
-/* Something is done to the cluster from now on, or from_ns; node: to whom. Ends the change before it. */
+/* Records that a change to `node` begins now, or at from_ns. This ends the previous change. */
 void run_change(struct run *r, enum change_kind kind, size_t node);
 void run_change_from(struct run *r, enum change_kind kind, size_t node, uint64_t from_ns);
 
-/* The cluster has settled: the last change has ended. */
+/* Records that the cluster has settled, which ends the last change. */
 void run_settled(struct run *r);
 
-/* The cluster has to have settled from after_ms on, until run_end_stable_period. */
+/* Begins a stable period. The cluster must be settled from after_ms on, until run_end_stable_period. */
 struct stable_period *run_begin_stable_period(struct run *r, uint32_t after_ms);
 void run_end_stable_period(struct run *r);
 

@@ -6,7 +6,8 @@
 
 /* ---- the table --------------------------------------------------------------------------------------------------- */
 
-/* Promises: callers notice nothing; and those of durable processes under any fault. */
+/* Two common sets of guarantees. FLAWLESS: callers notice nothing. DURABLE: what durable processes keep under any
+ * fault. */
 #define FLAWLESS .none_failed = true, .never_doubled = true, .linearizable = true, .casts_in_order = true
 #define DURABLE .none_missing = true, .linearizable = true
 
@@ -59,7 +60,8 @@ const struct scenario scenarios[] = {
      .callers = 1,
      .whole = {16, 16, 10},
      .brief = {4, 4, 1},
-     .guarantees = {.never_doubled = true}, /* how long it takes depends on the cores that they share */
+     /* No outage limit, because the time depends on the cores that the nodes share. */
+     .guarantees = {.never_doubled = true},
      .play = play_kill},
     {.name = "stop",
      .about = "a node is stopped for 10 s (SIGSTOP)",
@@ -294,7 +296,7 @@ static void add_nodes(struct run *r, const struct scenario *s, size_t nodes)
         fleet_add(&r->fleet, aliases[i], s->hot && i < PLAY_FIRST_SIDE_NODES ? 0 : s->callers + i, accounts);
 }
 
-/* All at once: they find each other. One of them comes to be the epmd of its machine. */
+/* Starts the nodes all at once, and lets them find each other. One of them becomes the epmd of its machine. */
 static bool start(struct run *r, size_t count)
 {
     const size_t first = play_first_node(r);
@@ -317,7 +319,8 @@ static struct load_options load_of(const struct scenario *s, bool quick)
                                 .direct_rate = 200,
                                 .cast_rate = s->guarantees.casts_in_order ? 1000 : 0,
                                 .read_percent = 25,
-                                /* A process that moves drops its deferred replies, which a flawless change must not. */
+                                /* A moving process drops its deferred replies, which would violate the guarantee that
+                                 * no call fails. */
                                 .deferred_percent = s->store == SCENARIO_DURABLE ? 20 : 0,
                                 .ledgers = s->store == SCENARIO_DURABLE,
                                 .calls_max = quick ? 500000 : 6000000};
@@ -328,7 +331,7 @@ static struct load_options load_of(const struct scenario *s, bool quick)
         load.read_percent = 97;
         load.deferred_percent = 50;
     }
-    if (s->store == SCENARIO_SNAPSHOTS) { /* each checkpoint and each move waits for the store by itself */
+    if (s->store == SCENARIO_SNAPSHOTS) { /* a lighter load, since each checkpoint and move waits for the store */
         load.ids = 128;
         load.rate = 200;
         load.watches = 4;
@@ -348,7 +351,8 @@ static struct load_options load_of(const struct scenario *s, bool quick)
 
 static bool start_store(struct run *r, const struct scenario *s)
 {
-    static const char *const short_lives[] = {"--idle-timeout-ms", "700", NULL}; /* many calls need a load */
+    /* A short idle timeout, so that many calls must load their process from the store. */
+    static const char *const short_lives[] = {"--idle-timeout-ms", "700", NULL};
     if (!s->replicated)
         return s->store == SCENARIO_IN_MEMORY || run_database(r);
     r->fleet.flags = short_lives;

@@ -25,7 +25,8 @@ enum { WORDS_MAX = 24, COMMAND_SIZE = 512, OWN_HOST = 1, FIRST_HOST = 11 };
 
 /* ---- commands ---------------------------------------------------------------------------------------------------- */
 
-/* Runs a command in a network namespace (-1: where the program is), and waits for it. The words are split at spaces. */
+/* Runs a command in a network namespace, and waits for it. A `space` of -1 is the program's current namespace. The
+ * command is split into words at spaces. */
 static bool run(int space, const char *command)
 {
     char text[COMMAND_SIZE], *words[WORDS_MAX + 1], *rest = NULL;
@@ -38,7 +39,7 @@ static bool run(int space, const char *command)
     const pid_t pid = fork();
     if (pid == 0) {
         const int nowhere = open("/dev/null", O_WRONLY | O_CLOEXEC);
-        dup2(nowhere, STDOUT_FILENO); /* some say what they do */
+        dup2(nowhere, STDOUT_FILENO); /* some commands print what they do */
         if (words[0] != NULL && (space < 0 || setns(space, CLONE_NEWNET) == 0))
             execvp(words[0], words);
         _exit(127);
@@ -59,7 +60,7 @@ static bool fail(const char *what)
 
 /* ---- machines ---------------------------------------------------------------------------------------------------- */
 
-/* A namespace that nobody is in, held by its descriptor. */
+/* Creates an empty network namespace, which only the descriptor *space keeps alive. */
 static bool make_space(int *space)
 {
     const int here = open(OWN_SPACE, O_RDONLY | O_CLOEXEC);
@@ -123,7 +124,8 @@ static bool make_machine(struct stage *s, size_t m)
 
 bool stage_reserve_port(const struct stage *s, uint16_t if_apart, struct stage_port *p)
 {
-    if (s->apart) { /* a socket here would not keep another namespace from giving the port to a node's listener */
+    /* A socket in this namespace could not reserve the port in a node's namespace, so a fixed port is used. */
+    if (s->apart) {
         *p = (struct stage_port){if_apart, -1};
         return true;
     }

@@ -16,37 +16,40 @@ enum { STAGE_MACHINES_MAX = 24, STAGE_HOST_SIZE = 16, STAGE_COOKIE_SIZE = 33 };
 
 enum stage_network { STAGE_LOOPBACK, STAGE_BRIDGED, STAGE_ROUTED };
 
-/* A port of loopback that no other program is given. A listener that sets SO_REUSEADDR can bind it. */
+/* A loopback port that is reserved, so that no other program gets it. A listener with SO_REUSEADDR can bind it. */
 struct stage_port {
     uint16_t port; /* 0: none */
-    int fd;        /* -1: a fixed port below the ephemeral range, in namespaces of the stage */
+    /* The reserving socket, or -1 in a namespace, where a fixed port below the ephemeral range is used. */
+    int fd;
 };
 
 struct stage {
     bool apart;
     struct router *router; /* NULL, unless STAGE_ROUTED */
     size_t machines;
-    int home;                       /* the namespace that the program came from; -1 */
-    int spaces[STAGE_MACHINES_MAX]; /* of each machine; -1 */
+    int home;                       /* the program's original namespace, or -1 */
+    int spaces[STAGE_MACHINES_MAX]; /* the namespace of each machine, or -1 */
     struct stage_port epmd;
     char cookie[STAGE_COOKIE_SIZE]; /* random, because the demos run on users' machines */
 };
 
-/* Before the program has threads. False: stderr says why; stage_fini all the same. */
+/* Creates the network. Call it before the program starts any thread. On failure, prints the reason and returns false.
+ * Call stage_fini in either case. */
 bool stage_init(struct stage *s, enum stage_network network, size_t machines);
 void stage_fini(struct stage *s);
 
-/* Whether this program may make that network: root may, where nothing else forbids it. */
+/* Returns whether this program may create such a network. Root may, unless the system forbids it. */
 bool stage_possible(enum stage_network network);
 
-/* False: stderr says why. */
+/* Reserves a port, or takes `if_apart` if the machines have namespaces. On failure, prints why and returns false. */
 bool stage_reserve_port(const struct stage *s, uint16_t if_apart, struct stage_port *p);
 void stage_release_port(struct stage_port *p);
 
-/* The address of a machine. */
+/* Writes the IP address of a machine to `host`. */
 void stage_host(const struct stage *s, size_t machine, char host[STAGE_HOST_SIZE]);
 
-/* The calling thread, and what it starts, is on that machine from here on. Safe after fork. 0, or -1 with errno. */
+/* Moves the calling thread, and whatever it starts later, to the machine. Safe after fork. Returns 0, or -1 with errno
+ * set. */
 int stage_enter(const struct stage *s, size_t machine);
 
 /* Drops the packets that reach a machine from the machines in `from`, one bit for each. Replaces its earlier cuts in
@@ -59,7 +62,7 @@ void stage_delay(const struct stage *s, size_t machine, uint32_t delay_ms);
 /* Resets every connection of a machine at both ends, except those of one port. */
 bool stage_reset(const struct stage *s, size_t machine, uint16_t spared_port);
 
-/* All cuts of all machines are mended. */
+/* Removes all cuts of all machines. */
 bool stage_heal(const struct stage *s);
 
 #endif

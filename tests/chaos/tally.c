@@ -10,7 +10,7 @@
 #include <string.h>
 #include <time.h>
 
-enum { TALLY_TOKENS = 64 }; /* the updates of an account in about a minute */
+enum { TALLY_TOKENS = 64 }; /* enough for about a minute of an account's updates */
 
 struct tally {
     int64_t posts, misplaced, repeated, reminders, reminder_sum;

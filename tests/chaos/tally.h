@@ -12,7 +12,7 @@ enum { TALLY_ID_SIZE = LIFETIME_ID_MAX + 8, TALLY_REMINDER_MAX_MS = 150 };
 
 extern const mesh_module tally_module;
 
-/* Returns a request to the tally of an account, which is usually on another node. It points to `id`. */
+/* Returns a request to the tally of an account, which is usually on another node. The request points into `id`. */
 static inline mesh_request tally_request(mesh_bytes account, char id[TALLY_ID_SIZE])
 {
     snprintf(id, TALLY_ID_SIZE, "tally/%.*s", (int)account.len, (const char *)account.data);

@@ -25,7 +25,7 @@ int main(int argc, char **argv)
     sigemptyset(&signals);
     sigaddset(&signals, SIGCHLD);
     sigaddset(&signals, SIGTERM);
-    sigprocmask(SIG_BLOCK, &signals, &before); /* the server sets its own mask */
+    sigprocmask(SIG_BLOCK, &signals, &before); /* the server sets its own signal mask */
     const char *address = database_create(&database, true) ? database_address(&database, DATABASE_DIRECT) : NULL;
     const char **words = calloc((size_t)argc + 1, sizeof *words);
     for (int i = 1; words != NULL && i < argc; i++)

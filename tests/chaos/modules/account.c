@@ -30,7 +30,7 @@ enum { DEFERRED_MS = 200 };
 
 struct account {
     int64_t value;
-    uint32_t last_token; /* of an update; 0: none */
+    uint32_t last_token; /* the token of the last update, or 0 */
     uint64_t activation;
 };
 
@@ -44,7 +44,7 @@ static void open_lives(void)
     lifetimes = path != NULL ? open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644) : -1;
 }
 
-/* An account that cannot be written down does not start: it would be invisible to the checks. */
+/* Appends an event to the activation log. If that fails, the account must not start, since the checks would miss it. */
 static int record(const mesh_process *self, const struct account *a, uint8_t kind, uint32_t number)
 {
     struct timespec now;
@@ -63,7 +63,8 @@ static int record(const mesh_process *self, const struct account *a, uint8_t kin
 static int begin(mesh_process *self, struct account *a)
 {
     pthread_once(&opened, open_lives);
-    const uint32_t count = atomic_fetch_add_explicit(&activations, 1, memory_order_relaxed) + 1; /* unique, no more */
+    /* Relaxed: the count only has to be unique. */
+    const uint32_t count = atomic_fetch_add_explicit(&activations, 1, memory_order_relaxed) + 1;
     a->activation = (uint64_t)getpid() << 32 | count;
     return record(self, a, LIFETIME_START, 0);
 }
@@ -99,7 +100,7 @@ static bool is(mesh_bytes operation, const char *name)
     return operation.len == strlen(name) && memcmp(operation.data, name, operation.len) == 0;
 }
 
-/* The timer's message carries the caller and the reply. */
+/* Replies later, from a timer. The timer's message carries the caller and the reply. */
 static int defer(mesh_process *self, mesh_from from, mesh_term reply)
 {
     const mesh_bytes caller = {&from, sizeof from};
@@ -202,7 +203,7 @@ static int handle_cast(mesh_process *self, void *state, mesh_term message)
 
 static volatile int *volatile nowhere;
 
-/* For the demo: a module with a bug. */
+/* A handler with a deliberate bug, for the demo. */
 static int segfault(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
     (void)self, (void)state;

@@ -1,6 +1,6 @@
-/* The Account of examples/bank with its balance in tables (ledger.h), for that program's main.c. Its state is
- * constant, so its saves have only rows. It answers :balance with LEDGER_TORN unless a query for its tag agrees, which
- * the program's audit repeats while transfers are in flight, and otherwise reports as missing money. */
+/* The Account of examples/bank with its balance in tables (ledger.h), for that program's main.c. Its state is constant,
+ * so its saves have only rows. It answers :balance with LEDGER_TORN unless a query for its tag agrees. The program's
+ * audit retries such a reply while transfers are in flight, and otherwise reports missing money. */
 #include "../../../examples/bank/account.h"
 #include "ledger.h"
 
@@ -78,7 +78,8 @@ static int restore(mesh_process *self, void *state, mesh_term saved)
     return mesh_match(saved, "nil");
 }
 
-/* It stays a plain module, so that the kills cover those too. The typed calls of main.c understand its replies. */
+/* This module is untyped, so that the kills also cover untyped modules. The typed calls of main.c understand its
+ * replies. */
 mesh_module account_module = {.size = sizeof account_module,
                               .name = "Account",
                               .handle_call = handle_call,

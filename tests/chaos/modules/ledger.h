@@ -1,4 +1,4 @@
-/* A balance that a durable process keeps in two tables and a tag, so that a step that is saved in part shows.
+/* A balance that a durable process keeps in two tables and a tag, so that a partly saved step is detected.
  *
  *    table "totals"    "balance" => {Balance, Steps}
  *    table "entries"   step => the balance after it; every LEDGER_ENTRIES steps, the earlier ones are deleted
@@ -38,7 +38,7 @@ static inline int64_t ledger_tagged_balance(mesh_bytes value)
     return balance;
 }
 
-/* These return the errors of mesh/table.h. ledger_add needs the totals that ledger_read gave, and updates them. */
+/* These return the errors of mesh/table.h. ledger_add needs the totals from ledger_read, and updates them. */
 int ledger_read(mesh_process *self, struct ledger_totals *totals);
 int ledger_add(mesh_process *self, struct ledger_totals *totals, int64_t amount);
 

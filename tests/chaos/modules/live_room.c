@@ -38,7 +38,7 @@ static int room_put_clients(mesh_process *self, mesh_buf *list)
     return error ? error : mesh_put_empty(list);
 }
 
-/* joiner: the id of a client, or 0 for :read. */
+/* Replies with the room's history and clients. `joiner` is the id of the joining client, or 0 for :read. */
 static int room_describe(mesh_process *self, mesh_from from, uint64_t joiner, uint64_t first_line)
 {
     mesh_buf history, clients;

@@ -10,7 +10,7 @@
 
 enum {
     SHOP_KEY_MS = 60000,
-    SHOP_LIFE_MS = 5000, /* of an order, a room or a visit */
+    SHOP_LIFE_MS = 5000, /* the lifetime of an order, a room or a visit */
     SHOP_RECEIPTS = 50   /* rows in the table of a till */
 };
 

@@ -16,7 +16,7 @@
 enum {
     STATION_TICK_MS = 200,
     STATION_LARGE_BYTES = 1000000,
-    STATION_LARGE_EVERY = 600, /* ticks; in these, one cast, one call and one reply are large */
+    STATION_LARGE_EVERY = 600, /* in every 600th tick, one cast, one call and one reply are large */
     STATION_ID_MAX = 8,
 };
 

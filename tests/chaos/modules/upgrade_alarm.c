@@ -35,7 +35,7 @@ int alarm_clock_set(struct alarm_clock *c, mesh_process *self, int64_t number, u
     return alarm_clock_start(self, &bell);
 }
 
-/* A timer that the state does not know is listed too. */
+/* Counts a timer that has fired, even one that the state does not list. */
 int alarm_clock_ring(struct alarm_clock *c, int64_t number)
 {
     size_t i = 0;

@@ -12,9 +12,9 @@
 enum { RELAYS = 8, POISON = 97 };
 
 struct relay {
-    int64_t numbered; /* posts to each receiver */
+    int64_t numbered; /* the number of posts sent to each receiver */
     int64_t handled, returned, misordered;
-    int64_t last[RELAYS]; /* from each sender */
+    int64_t last[RELAYS]; /* the last number received from each sender */
 };
 
 static int burst(mesh_process *self, struct relay *relay, int64_t count)

@@ -12,7 +12,7 @@
 
 static const _Atomic int64_t *offset_s;
 
-/* Aborts without the file: a scenario whose clock does not step would check nothing. */
+/* Maps the file with the offset. Aborts if it is missing, since the scenario would then check nothing. */
 __attribute__((constructor)) static void map_offset(void)
 {
     const char *path = getenv(WALL_CLOCK_VARIABLE);
@@ -29,6 +29,6 @@ __attribute__((visibility("default"))) int clock_gettime(clockid_t clock, struct
 {
     const int rc = (int)syscall(SYS_clock_gettime, clock, now);
     if (rc == 0 && offset_s != NULL && (clock == CLOCK_REALTIME || clock == CLOCK_REALTIME_COARSE))
-        now->tv_sec += atomic_load_explicit(offset_s, memory_order_relaxed); /* it orders nothing */
+        now->tv_sec += atomic_load_explicit(offset_s, memory_order_relaxed); /* relaxed: no other data depends on it */
     return rc;
 }

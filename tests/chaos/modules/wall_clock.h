@@ -3,6 +3,6 @@
 #ifndef CHAOS_WALL_CLOCK_H
 #define CHAOS_WALL_CLOCK_H
 
-#define WALL_CLOCK_VARIABLE "MESH_CHAOS_CLOCK" /* in the environment of a node: the path of that file */
+#define WALL_CLOCK_VARIABLE "MESH_CHAOS_CLOCK" /* the environment variable with the path of that file */
 
 #endif

@@ -1,13 +1,14 @@
 /* The chaos scenario with a PostgreSQL primary and its synchronous standby. See plays.h.
  *
  * It plays events from a shuffled deck. Each begins and ends with a primary, a standby that has caught up, and a
- * cluster that has answered an update of every id. An event has up to three parts: the standby goes away, so that
- * commits wait; these commits are cut, which leaves them visible on the primary alone; and something happens to the
- * primary. The standby that is promoted then lacks the commits, so any answer that depended on them shows in the
- * history.
+ * cluster that has answered an update of every id. An event has up to three parts. First the standby goes away, so that
+ * commits wait for it. Then these commits are interrupted ("cut"), which leaves them visible on the primary alone.
+ * Finally the primary may fail. The standby that is promoted then lacks the commits, so any answer that depended on
+ * them shows in the history.
  *
- * The servers default to synchronous_commit=local, so only commits that Mesh itself makes wait are safe. Pauses only
- * give a fault time to do harm: whatever the scenario needs, it waits for. FOLDER/events.log tells what was done. */
+ * The servers default to synchronous_commit=local, so a commit is safe only if Mesh itself makes it wait for the
+ * standby. Pauses only give a fault time to do harm: whatever the scenario needs, it waits for. FOLDER/events.log tells
+ * what was done. */
 #include <assert.h>
 #include <signal.h>
 #include <stdlib.h>
@@ -21,14 +22,14 @@
 enum {
     FAILOVER_POLL_MS = 50,
     FAILOVER_HOLD_MS = 1200,     /* the longest pause within an event */
-    FAILOVER_GIVE_UP_MS = 30000, /* on the service after a promotion, if that is timed */
+    FAILOVER_GIVE_UP_MS = 30000, /* how long a timed run waits for service after a promotion */
     FAILOVER_QUIET_MS = 2000,
 };
 
-/* What happens to the commits that wait for the absent standby. */
+/* The ways to interrupt the commits that wait for the absent standby. */
 enum failover_cut { CUT_NO_WAIT, CUT_NOTHING, CUT_CANCEL, CUT_TERMINATE, CUT_RESTART };
 
-/* What happens to the primary afterwards. From PRIMARY_DIES on, the standby is promoted. */
+/* The fate of the primary after the commits are interrupted. From PRIMARY_DIES on, the standby is promoted. */
 enum failover_fate {
     PRIMARY_STAYS,
     PRIMARY_RESTARTS,
@@ -37,15 +38,15 @@ enum failover_fate {
     PRIMARY_FREEZES,
     PRIMARY_STOPS,
     PRIMARY_TURNS_READ_ONLY,
-    PRIMARY_KEEPS_RUNNING, /* it accepts writes, but without a standby none commits */
+    PRIMARY_KEEPS_RUNNING, /* the old primary accepts writes, but cannot commit them without a standby */
 };
 
 static const struct failover_kind {
     const char *name;
     enum failover_cut cut;
     enum failover_fate fate;
-    bool kills; /* the node whose commit waits */
-    bool brief; /* it belongs to the short form */
+    bool kills; /* the node whose commit waits is killed */
+    bool brief; /* the event is also played with --brief */
 } failover_kinds[] = {
     {.name = "standby_away", .cut = CUT_NOTHING},
     {.name = "cancel", .cut = CUT_CANCEL},
@@ -73,9 +74,9 @@ struct failover {
     struct database *primary, *standby;
     uint64_t random;
     FILE *log;
-    struct event_count *count; /* of the current event's kind */
+    struct event_count *count; /* the counters for the current kind of event */
     bool effective;            /* each part of the current event has taken effect */
-    uint8_t killed;            /* the node to restart; NO_NODE */
+    uint8_t killed;            /* the node to restart, or NO_NODE */
 };
 
 static uint32_t choose_below(struct failover *f, uint32_t bound)
@@ -113,7 +114,7 @@ static bool await_count(struct failover *f, const char *query)
     return false;
 }
 
-/* Waits until the standby is synchronous, and has all that the primary has now. */
+/* Waits until the standby is synchronous, and has caught up with the primary's current position. */
 static bool await_standby(struct failover *f)
 {
     char query[256];
@@ -160,7 +161,7 @@ static const char *const failover_cuts[] = {[CUT_CANCEL] = "SELECT sum(pg_cancel
                                             [CUT_TERMINATE] =
                                                 "SELECT sum(pg_terminate_backend(pid)::int)" FAILOVER_WAITING};
 
-/* Cuts at least one commit. The nodes' next commits wait too, and may be cut as well. */
+/* Interrupts at least one waiting commit. The nodes' next commits wait too, and may also be interrupted. */
 static bool cut_commits(struct failover *f, enum failover_cut cut)
 {
     note(f, "cutting the waiting commits", "");
@@ -188,8 +189,9 @@ static void quieten(struct failover *f)
     }
 }
 
-/* Lets commits wait for the standby, and cuts them. Under the full load each node soon has a commit that waits, which
- * delays its reads too. So there may be just one update, with a key, which the load then repeats at all nodes. */
+/* Stops the standby, so that commits wait, and then interrupts them. Under the full load each node soon has a waiting
+ * commit, which also delays its reads. Some events therefore make only one update, with a key, which the load then
+ * repeats at all nodes. */
 static bool remove_standby(struct failover *f, const struct failover_kind *kind)
 {
     struct run *r = f->run;
@@ -225,9 +227,9 @@ static bool rebuild_standby(struct failover *f)
            database_replicate(f->standby, f->primary) && await_standby(f);
 }
 
-/* Promotes the standby, and measures the time from when it can commit until the cluster serves. An old primary that is
- * still there stays until then, so the new one commits without a standby. Otherwise it may also wait for the rebuild.
- */
+/* Promotes the standby, and measures the time from when it can commit until the cluster serves. If the old primary is
+ * still running, it is left until then, so the new one commits without a standby. Otherwise the new primary may also
+ * have to wait until the old one is rebuilt as its standby. */
 static bool promote(struct failover *f)
 {
     struct database *old = f->primary;
@@ -294,7 +296,7 @@ static bool strike_primary(struct failover *f, enum failover_fate fate)
 
 /* ---- events ------------------------------------------------------------------------------------------------------ */
 
-/* Whether the nodes' latest commits went to the server that the scenario takes for the primary. */
+/* Returns whether the nodes' latest commits went to the server that the scenario takes for the primary. */
 static bool is_in_use(struct failover *f)
 {
     const char *count =
@@ -334,11 +336,11 @@ static bool play_event(struct failover *f, const struct failover_kind *kind, str
         return false;
     run_settled(r);
     count->effective += f->effective;
-    run_wait(r, choose_below(f, FAILOVER_HOLD_MS / 2)); /* the next event meets the load at any stage */
+    run_wait(r, choose_below(f, FAILOVER_HOLD_MS / 2)); /* lets the next event hit the load at a random point */
     return true;
 }
 
-/* MESH_TEST_EVENT selects the kinds whose names begin with it. */
+/* Returns whether to play this kind of event. MESH_TEST_EVENT, if set, is a prefix of the names to play. */
 static bool is_selected(const struct run *r, const struct failover_kind *kind)
 {
     const char *prefix = getenv("MESH_TEST_EVENT");

@@ -5,16 +5,16 @@
 #include "plays.h"
 
 enum {
-    RESET_MS = 500,                         /* from one reset of connections to the next */
+    RESET_MS = 500,                         /* the time between two resets of connections */
     SLOW_RESET_MS = 20 * PLAY_DELAY_MS,     /* the same on slow links, where resuming takes four round trips */
-    SLOW_HANDSHAKE_MS = 12 * PLAY_DELAY_MS, /* from a node's start until its slow links are up */
-    RELINK_MS = 3000,                       /* for two nodes to find each other again */
+    SLOW_HANDSHAKE_MS = 12 * PLAY_DELAY_MS, /* the time from a node's start until its slow links are up */
+    RELINK_MS = 3000,                       /* the time that two nodes need to find each other again */
     PARTIAL_NODES = 5,
 };
 
 /* ---- resets and delay -------------------------------------------------------------------------------------------- */
 
-/* One node after the other loses all of its connections, and everybody lives. */
+/* Resets all connections of each node in turn. Every node keeps running. */
 static bool reset_in_turn(struct run *r, uint32_t pause_ms)
 {
     while (r->step < r->steps) {
@@ -101,7 +101,7 @@ bool play_one_way(struct run *r)
     return split(r, false);
 }
 
-/* From 5 s after the cut on only one side serves, and it stays so when the other is there again. */
+/* Partitions the cluster. From 5 s after the cut, only one side may serve, and healing the cut must not change that. */
 bool play_majority(struct run *r)
 {
     while (r->step < r->steps) {
@@ -122,7 +122,7 @@ bool play_majority(struct run *r)
     return true;
 }
 
-/* A node's connections are reset, and it hears nothing afterwards. It has to notice that it has no majority. */
+/* Resets a node's connections, and drops all packets to it. The node must notice that it has no majority. */
 bool play_isolated(struct run *r)
 {
     const size_t i = play_next_node(r);
@@ -139,7 +139,8 @@ bool play_isolated(struct run *r)
 
 /* ---- partial cuts ------------------------------------------------------------------------------------------------ */
 
-/* Cuts exactly these pairs of nodes from each other, as in "12 04": 0 is the caller. Other cuts heal. */
+/* Cuts the links between the given pairs of nodes, and heals all others. "12 04" cuts n1 from n2, and the caller (0)
+ * from n4. */
 static bool cut_pairs(struct run *r, const char *pairs)
 {
     uint32_t unheard[PARTIAL_NODES] = {0};
@@ -156,7 +157,7 @@ static bool cut_pairs(struct run *r, const char *pairs)
     return done;
 }
 
-/* Cuts that change without healing in between. The last steps of the list are played. */
+/* Plays a sequence of partial cuts without healing in between. A shorter run plays only the last ones. */
 bool play_partial(struct run *r)
 {
     static const struct {
@@ -164,8 +165,8 @@ bool play_partial(struct run *r)
         bool watched;
     } phases[] = {
         {"12 02 14", true},    /* n2 can take over shards of n1, with the consent of n4 */
-        {"12 02", false},      /* n1 has n4 back … */
-        {"12 02 13", true},    /* … and loses n3: n1 and n2 each reach a majority */
+        {"12 02", false},      /* n1 reaches n4 again */
+        {"12 02 13", true},    /* n1 loses n3, so that n1 and n2 each reach a majority */
         {"13 14 23 24", true}, /* the caller reaches two sides that cannot reach each other */
     };
     const size_t count = sizeof phases / sizeof phases[0];

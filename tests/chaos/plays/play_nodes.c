@@ -13,7 +13,7 @@ bool play_kill(struct run *r)
     return done;
 }
 
-/* As when a container is removed: the node's connections close, and dials to its address get no answer. */
+/* Simulates the removal of a container: the node's connections close, and dials to its address get no answer. */
 bool play_silent(struct run *r)
 {
     while (r->step < r->steps) {

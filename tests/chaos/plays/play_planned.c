@@ -2,8 +2,8 @@
 #include "plays.h"
 
 enum {
-    LATE_MS = 4000, /* so long the discovery of a node has no answer */
-    FAST_S = 20,    /* longer than a restart takes */
+    LATE_MS = 4000, /* how long a starting node's discovery gets no answer */
+    FAST_S = 20,    /* how far the clock is ahead; longer than a restart takes */
     SLOW_S = 3600,
 };
 
@@ -42,7 +42,7 @@ bool play_rolling(struct run *r)
     return done;
 }
 
-/* All but one leave. That one refuses to be drained, and serves on. Then the others come back. */
+/* All nodes but one leave. The last one must refuse to be drained, and keep serving. Then the others return. */
 bool play_last(struct run *r)
 {
     const size_t first = play_first_node(r);
@@ -58,7 +58,7 @@ bool play_last(struct run *r)
     return play_join(r);
 }
 
-/* A node comes back, and nothing that it asks is answered for a while. It must not serve by itself. */
+/* A node restarts, and its packets are dropped for a while. It must not start to serve on its own. */
 bool play_late(struct run *r)
 {
     bool done = true;

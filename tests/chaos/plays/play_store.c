@@ -13,14 +13,15 @@ static bool restart_store(struct run *r, int signal, uint32_t away_ms)
     return database_start(&r->database);
 }
 
-/* It ends all connections. */
+/* Terminates all client connections of the server. */
 static bool cut_store(struct run *r)
 {
     return database_query(&r->database, "SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity"
                                         " WHERE pid<>pg_backend_pid() AND backend_type='client backend'") != NULL;
 }
 
-/* The server ends in order, ends at once, loses all connections, and is away for longer than anybody waits; in turn. */
+/* Plays four faults in turn: a clean shutdown of the server, an immediate one, the loss of all its connections, and an
+ * outage longer than any timeout. */
 bool play_store_away(struct run *r)
 {
     while (r->step < r->steps) {
@@ -34,7 +35,7 @@ bool play_store_away(struct run *r)
     return true;
 }
 
-/* While both sides serve, the connections of the store are cut, it crashes, and a node is killed. */
+/* While both sides of a partition serve, the store's connections are cut, the store crashes, and a node is killed. */
 bool play_store_storm(struct run *r)
 {
     while (r->step < r->steps) {
@@ -57,13 +58,13 @@ bool play_store_storm(struct run *r)
     return true;
 }
 
-/* Both sides of a partition serve the same processes, and the store's answers reach one side late. So the other side
- * often commits while an answer is under way that says that nothing has changed. */
+/* Both sides of a partition serve the same processes, and the store's answers reach one side late. The other side
+ * therefore often commits while an answer of "no change" is still in transit. */
 bool play_store_slow(struct run *r)
 {
     r->step++;
     run_change(r, CHANGE_SPLIT, 0);
-    stage_delay(&r->stage, r->fleet.nodes[0].machine, STORE_DELAY_MS); /* the whole first side is there */
+    stage_delay(&r->stage, r->fleet.nodes[0].machine, STORE_DELAY_MS); /* the whole first side runs on this machine */
     if (!play_cut_sides(r, true))
         return false;
     play_settle(r);
@@ -75,7 +76,7 @@ bool play_store_slow(struct run *r)
     return true;
 }
 
-/* A checkpoint of every process, then a kill, then a partition. */
+/* Saves a checkpoint of every process, kills and restarts a node, and then partitions the cluster. */
 bool play_snapshot_faults(struct run *r)
 {
     play_checkpoint(r);

@@ -5,11 +5,11 @@
 enum {
     SETTLE_MS = 4500,
     SETTLE_QUICK_MS = 2500,
-    FAULT_MS = 10000, /* for how long a node is stopped, or a cluster is cut */
+    FAULT_MS = 10000, /* how long a node is paused, or the cluster is partitioned */
     FAULT_QUICK_MS = 6000,
     WATCHED_MS = 7000,
     WATCHED_QUICK_MS = 3000,
-    SAVE_MS = 500, /* for the store to have a checkpoint */
+    SAVE_MS = 500, /* the time that the store gets to save a checkpoint */
 };
 
 size_t play_first_node(const struct run *r)
@@ -75,7 +75,7 @@ void play_checkpoint(struct run *r)
 {
     const struct load *l = &r->load;
     atomic_store(&r->load.checkpoints, true);
-    run_wait(r, l->id_count * 1200 / l->options.rate); /* a round and a fifth */
+    run_wait(r, l->id_count * 1200 / l->options.rate); /* 1.2 rounds, so that every id is called */
     atomic_store(&r->load.checkpoints, false);
     run_wait(r, SAVE_MS);
 }

@@ -9,29 +9,30 @@
 #include "chaos/run.h"
 
 enum {
-    PLAY_DOWN_MS = 2000,   /* from a kill -9 to the restart */
-    PLAY_HEALED_MS = 5000, /* from a change of the network until the cluster has to have settled */
+    PLAY_DOWN_MS = 2000,   /* the time from a kill -9 to the restart */
+    PLAY_HEALED_MS = 5000, /* the time that the cluster has to settle after a network change */
     PLAY_READY_MS = 100000,
     PLAY_FIRST_SIDE_NODES = 2,
-    PLAY_DELAY_MS = 50, /* of a slow link, in each direction */
+    PLAY_DELAY_MS = 50, /* the delay of a slow link, in each direction */
 };
 
 /* ---- plays.c: shared steps ---- */
 
-/* The first node that serves; and the one whose turn it is, which counts a step. */
+/* play_first_node returns the first serving node. play_next_node returns each serving node in turn, and counts one step
+ * of the scenario. */
 size_t play_first_node(const struct run *r);
 size_t play_next_node(struct run *r);
 
 void play_settle(struct run *r);
 
-/* Lets a fault last. */
+/* Waits for the duration of a fault. */
 void play_sustain_fault(struct run *r);
 
-/* Lets the cluster settle and then watches it, as one calm time. play_recover does so after a fault has ended. */
+/* Lets the cluster settle and then observes it, as one stable period. Use play_recover after a fault has ended. */
 void play_watch(struct run *r, bool may_double);
 void play_recover(struct run *r);
 
-/* One planned change, and the time to settle. */
+/* Each makes one planned change, and waits for the cluster to settle. */
 void play_drain_node(struct run *r, size_t node);
 bool play_start_node(struct run *r, size_t node);
 
@@ -40,10 +41,11 @@ bool play_drop_inbound(struct run *r, size_t node);
 
 bool play_reset_node(struct run *r, size_t node);
 
-/* Cuts the first caller and the first two nodes from the others: they hear nothing, and if both_ways are not heard. */
+/* Partitions the first caller and the first two nodes from the rest. They receive nothing from the rest, and with
+ * both_ways the rest receives nothing from them either. */
 bool play_cut_sides(struct run *r, bool both_ways);
 
-/* Has every process make a checkpoint, and waits for the store. */
+/* Makes every process save a checkpoint, and waits for the store. */
 void play_checkpoint(struct run *r);
 
 /* ---- play_planned.c ---- */
@@ -83,7 +85,7 @@ bool play_snapshot_majority(struct run *r);
 
 /* ---- play_failover.c ---- */
 
-/* A step is one event of each kind. */
+/* Each step of this scenario plays one event of each kind. */
 bool play_failover(struct run *r);
 
 #endif
