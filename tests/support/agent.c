@@ -249,7 +249,8 @@ mesh_node *agent_node(const mesh_node_options *options)
         o.workers = workers_or(2);
     if (o.drain_ms == 0)
         o.drain_ms = PATIENCE_MS;
-    mesh_module module = agent_module(o.max_processes != 0); /* without snapshots, it would never make room */
+    /* A node with max_processes can evict only processes that have snapshots. */
+    mesh_module module = agent_module(o.max_processes != 0);
     module.idle_timeout_ms = o.idle_timeout_ms;
     script_reset();
     mesh_node *node = new_node(o);
@@ -428,7 +429,8 @@ void act_abandon(mesh_node *node, const char *id, struct parked *p)
         mesh_result result;
         assert_int_equal(mesh_call(node, &r, &result), MESH_ETIMEOUT);
         mesh_result_release(&result);
-        assert_int_equal(act_call(node, id, act_ok, NULL, NULL), MESH_OK); /* what was before it has had its turn */
+        /* After this call, all earlier messages have been handled. */
+        assert_int_equal(act_call(node, id, act_ok, NULL, NULL), MESH_OK);
     }
     mesh_buf_fini(&message);
 }

@@ -31,17 +31,17 @@ struct gate {
     }
 
 void gate_add(struct gate *g);
-/* Waits until the count is at least n. Not in a handler. */
+/* Waits until the count is at least n. Do not call it in a handler. */
 void gate_await(struct gate *g, int n);
 int gate_count(struct gate *g);
 
 /* Reads the monotonic clock, which on the test kit is the simulated one. */
 uint64_t now_ms(void);
 
-/* For the condition of a loop that polls: lets the nodes of the test kit take a step. Returns false from until_ms on.
- */
+/* The condition of a polling loop. It lets the nodes of the test kit take a step, and returns false from until_ms
+ * on. */
 bool keep_polling(uint64_t until_ms);
-/* The same for a loop that holds a lock. Outside the test kit, it waits for the condition variable. */
+/* Like keep_polling, for a loop that holds a lock. Outside the test kit, it waits for the condition variable. */
 bool await_change(pthread_mutex_t *lock, pthread_cond_t *changed, uint64_t until_ms);
 
 /* ---- Agents ---- */
@@ -82,9 +82,9 @@ struct script {
 extern struct script script;
 
 void script_reset(void);
-/* Waits until a count of the script is at least n. */
+/* Waits until `count`, which is a field of the script, is at least n. */
 void script_await(const int *count, int n);
-/* Reads a count. */
+/* Reads a count of the script under its lock. */
 int script_count(const int *count);
 
 /* Returns the module "Agent". With with_snapshot, it saves agent.n in snapshots. */
@@ -123,8 +123,8 @@ void reply_late(mesh_from from);
 int act_ok(struct scene *s);   /* answers :ok */
 int act_echo(struct scene *s); /* answers the whole message */
 int act_add(struct scene *s);  /* adds *(int *)arg to n (1 if NULL), answers n */
-int act_self(struct scene *s); /* writes its pid to *(mesh_pid *)arg; answers :ok */
-int act_stop(struct scene *s); /* answers :ok and stops: :normal */
+int act_self(struct scene *s); /* writes its pid to *(mesh_pid *)arg, and answers :ok */
+int act_stop(struct scene *s); /* answers :ok, and stops with the reason :normal */
 int act_crash(struct scene *s);
 
 /* Storage for calls whose reply an agent defers. */
@@ -141,7 +141,7 @@ struct parked {
             }                                                                                                          \
         }                                                                                                              \
     }
-int act_park(struct scene *s); /* arg: a struct parked */
+int act_park(struct scene *s); /* defers the reply, and stores the caller in the struct parked at arg */
 
 /* Makes a call that is parked and then times out. Retries with a doubled timeout, because a call that expires in a busy
  * agent's mailbox is never handled. */

@@ -33,8 +33,8 @@ static inline bool check_contains(const char *text, const char *part)
     return false;
 }
 
-/* Ends a program that can check nothing here, with the code that ctest reports as skipped. After cmocka's skip() of
- * every case, it would pass. */
+/* Ends a program that can check nothing here, with the exit code that ctest reports as skipped. If every case called
+ * cmocka's skip() instead, ctest would report a pass. */
 static inline void skip_program(const char *reason)
 {
     printf("skipped: %s\n", reason);

@@ -35,7 +35,7 @@ static void cast_in_thread(void *arg)
 static int pass_on(mesh_process *self, mesh_bytes how, struct poll_callback *e)
 {
     const mesh_server server = {.name = e->id, .node = e->capability};
-    mesh_result result; /* released with the handler */
+    mesh_result result; /* released automatically when the handler returns */
     mesh_task *task;
     if (is(how, "call"))
         return mesh_call(e->node, &e->request, &result);

@@ -16,7 +16,7 @@ static inline uint16_t cut_port_of(const struct sockaddr_storage *address)
                                                 : ((const struct sockaddr_in *)address)->sin_port);
 }
 
-/* Whether it is a connection, and none of that port. */
+/* Returns whether fd is an IP connection, with neither end on the port `spared`. */
 static inline int cut_is_target(int fd, uint16_t spared)
 {
     struct sockaddr_storage here = {.ss_family = AF_UNSPEC}, there = here;
@@ -27,22 +27,24 @@ static inline int cut_is_target(int fd, uint16_t spared)
            cut_port_of(&there) != spared;
 }
 
-/* Data in flight is lost, and both ends see the reset. */
+/* Resets a connection. Data in flight is lost, and both ends see the reset. */
 static inline int cut_reset(int fd)
 {
-    const struct sockaddr nobody = {.sa_family = AF_UNSPEC}; /* a socket that connects to nobody resets what it has */
-    return syscall(SYS_connect, fd, &nobody, sizeof nobody) == 0; /* as the kernel does, behind our back */
+    const struct sockaddr nobody = {.sa_family = AF_UNSPEC}; /* connecting to AF_UNSPEC resets a TCP socket */
+    /* Acts like a reset by the kernel, unseen by the owner. */
+    return syscall(SYS_connect, fd, &nobody, sizeof nobody) == 0;
 }
 
-/* An IPv4 socket drops every packet that arrives, without an error at the sender: none has so high a TTL.
- * A socket filter would need privileges on some kernels. */
+/* Makes an IPv4 socket silently drop every arriving packet, by requiring a TTL that none has. A socket filter would
+ * need privileges on some kernels. */
 static inline int cut_drop_input(int fd)
 {
     const int least_ttl = 255;
     return setsockopt(fd, IPPROTO_IP, IP_MINTTL, &least_ttl, sizeof least_ttl) == 0;
 }
 
-/* Applies a fault to all connections but those of a port: of the epmd, or 0. Returns how many ends there were. */
+/* Applies a fault to all connections except those of the port `spared`, which is epmd's or 0. Returns the number of
+ * sockets affected. */
 static inline int cut_each(int (*fault)(int fd), uint16_t spared)
 {
     int count = 0;

@@ -23,12 +23,12 @@
 
 #define DATABASE_PGBOUNCER "/usr/sbin/pgbouncer"
 
-enum { DATABASE_PORT = 5432, DATABASE_POOL_PORT = 6432 }; /* parts of the names of sockets: nobody listens there */
+enum { DATABASE_PORT = 5432, DATABASE_POOL_PORT = 6432 }; /* These only appear in the names of Unix sockets. */
 enum { DATABASE_MAX_WORDS = 32 };
 
 /* ---- Programs ---- */
 
-/* The newest that Debian has put beside the others. */
+/* Finds the program folder of the newest PostgreSQL version that Debian has installed. */
 static bool database_find(char programs[64])
 {
     int newest = 0;
@@ -53,7 +53,7 @@ bool database_can_pool(void)
     return access(DATABASE_PGBOUNCER, X_OK) == 0;
 }
 
-/* They refuse to run as root. NULL: they run as this one. */
+/* Returns the user for PostgreSQL's programs, which refuse to run as root. NULL stands for the current user. */
 static const struct passwd *database_user(void)
 {
     return getuid() == 0 ? getpwnam("postgres") : NULL;
@@ -69,12 +69,14 @@ static pid_t database_launch(const struct database *d, const char *program, cons
         return pid;
     if (chdir(d->folder) != 0)
         _exit(126);
-    const int out = open("out", O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600); /* while it may still be root */
+    const int out = open("out", O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600); /* opened before dropping root */
     if (user != NULL &&
         (initgroups(user->pw_name, user->pw_gid) != 0 || setgid(user->pw_gid) != 0 || setuid(user->pw_uid) != 0))
         _exit(126);
     prctl(PR_SET_PDEATHSIG, SIGQUIT);
-    setpgid(0, 0); /* if this program dies, the kernel then continues a frozen server, which gets that signal */
+    /* With a process group of its own, a frozen server is continued by the kernel when this program dies, and so
+     * receives the SIGQUIT. */
+    setpgid(0, 0);
     dup2(out, STDOUT_FILENO);
     dup2(out, STDERR_FILENO);
     const char *argv[DATABASE_MAX_WORDS + 1] = {program};
@@ -86,7 +88,7 @@ static pid_t database_launch(const struct database *d, const char *program, cons
     _exit(127);
 }
 
-/* One of PostgreSQL's. */
+/* Launches one of PostgreSQL's own programs. */
 static pid_t database_launch_own(const struct database *d, const char *const *words)
 {
     char program[128];
@@ -98,7 +100,7 @@ static void database_kill(pid_t *pid, int signal)
 {
     if (*pid > 0) {
         kill(*pid, signal);
-        kill(*pid, SIGCONT); /* it may be frozen */
+        kill(*pid, SIGCONT); /* the program may be frozen */
         waitpid(*pid, NULL, 0);
     }
     *pid = 0;
@@ -119,7 +121,7 @@ static bool database_fail(const struct database *d, const char *what)
 
 /* ---- Statements ---- */
 
-/* folders: of one server, or of several with commas between them. */
+/* Returns a connection URL. `folders` is the folder of one server, or a comma-separated list for several. */
 static const char *database_name(const char *folders, enum database_route way)
 {
     static char address[256];
@@ -129,7 +131,7 @@ static const char *database_name(const char *folders, enum database_route way)
     return address;
 }
 
-/* NULL: there is no connection; `loud` says why. */
+/* Connects to the server, or returns NULL. With `loud`, it prints the reason of a failure. */
 static PGconn *database_connect(struct database *d, enum database_route way, bool loud)
 {
     const char *const keys[] = {"dbname", NULL}, *const values[] = {database_name(d->folder, way), NULL};
@@ -158,7 +160,7 @@ const char *database_query(struct database *d, const char *statements)
     return ok ? d->answer : NULL;
 }
 
-/* Waits until a program of ours takes connections. */
+/* Waits until the server or the pool accepts connections. */
 static bool database_await(struct database *d, pid_t pid, enum database_route way)
 {
     const struct timespec pause = {0, 10000000};
@@ -241,7 +243,7 @@ bool database_create(struct database *d, bool synced)
 void database_remove(struct database *d)
 {
     database_kill(&d->follower, SIGINT);
-    database_kill(&d->pool, SIGKILL); /* by the others it waits for clients that are still there */
+    database_kill(&d->pool, SIGKILL); /* after other signals, pgbouncer waits for its remaining clients */
     database_crash(d);
     const pid_t pid = d->folder[0] != '\0' ? fork() : -1;
     if (pid == 0) {
@@ -306,7 +308,7 @@ static int database_signal_children(const struct database *d, int signal)
     return count;
 }
 
-/* The server stops first. It then neither starts nor reaps a child, so their pids stay theirs. */
+/* The server is stopped first. It then neither starts nor reaps a child, so the children's pids cannot be reused. */
 int database_freeze(struct database *d)
 {
     siginfo_t info;
@@ -337,7 +339,7 @@ bool database_replicate(struct database *d, struct database *primary)
     char source[160];
     snprintf(source, sizeof source, "host=%s user=postgres application_name=standby", primary->folder);
     const char *const remove[] = {"rm", "-rf", "data", NULL};
-    /* The log is fetched, since a stream of it would count as the standby. */
+    /* The WAL is fetched rather than streamed, since a streaming connection would count as the standby. */
     const char *const copy[] = {"pg_basebackup", "-d", source,  "-D",        "data",          "-R", "-c",
                                 "fast",          "-X", "fetch", "--no-sync", "--no-manifest", NULL};
     if (d->folder[0] == '\0' &&

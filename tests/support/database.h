@@ -6,36 +6,36 @@
 #include <stdbool.h>
 #include <sys/types.h>
 
-/* How its address leads to it. The pools give a connection for as long as a client has one, for a transaction, or for
- * a statement. The last logs in as the role "clerk", which the test creates. */
+/* How a client reaches the server: directly, or through a pool that lends a connection per session, per transaction or
+ * per statement. The statement pool logs in as the role "clerk", which the test creates. */
 enum database_route { DATABASE_DIRECT, DATABASE_SESSION_POOL, DATABASE_TRANSACTION_POOL, DATABASE_STATEMENT_POOL };
 
 struct database {
-    char folder[64], programs[64]; /* where it is, and what it is made of */
-    const char *host;              /* its TCP address; NULL: it has none */
+    char folder[64], programs[64]; /* the server's temporary folder, and the folder of PostgreSQL's programs */
+    const char *host;              /* the server's TCP address, or NULL */
     bool synced;
-    pid_t itself, pool, follower; /* the server, pgbouncer, pg_receivewal; 0: none */
+    pid_t itself, pool, follower; /* the pids of the server, pgbouncer and pg_receivewal, or 0 */
     char answer[256];
 };
 
-/* Whether PostgreSQL, or pgbouncer, is installed. */
+/* Return whether PostgreSQL and pgbouncer, respectively, are installed. */
 bool database_is_installed(void);
 bool database_can_pool(void);
 
-/* Makes one and starts it. synced: with the settings that Debian's has, and on a disk; else it is quick, and a power
- * cut would damage it. False: stderr says why; database_remove all the same. */
+/* Creates a server and starts it. With `synced`, it has Debian's settings and is on a disk. Otherwise it is faster, but
+ * would not survive a power cut. On failure, prints why and returns false. Call database_remove in either case. */
 bool database_create(struct database *d, bool synced);
 
-/* Ends what runs, and removes all. */
+/* Stops the server and its helper programs, and removes its folder. */
 void database_remove(struct database *d);
 
-/* Ends the server, by SIGINT (it ends all connections, and then in order) or SIGQUIT (at once, as if it had crashed);
- * and starts it again. False: stderr says why. */
+/* database_stop stops the server with SIGINT (a clean shutdown that ends all connections) or SIGQUIT (immediately, as
+ * in a crash). database_start starts it again; on failure, it prints the reason and returns false. */
 void database_stop(struct database *d, int signal);
 bool database_start(struct database *d);
 
-/* Restarts the server so that it also listens on a TCP address, and trusts every client there: for a network namespace
- * of the program's own. host: not copied. Returns the address of a store there, as database_address does. */
+/* Restarts the server so that it also listens on a TCP address. It trusts every client there, so use this only in the
+ * program's own network namespace. `host` is not copied. Returns the store's address, as database_address does. */
 const char *database_listen(struct database *d, const char *host);
 
 /* Attaches a replication client that acts as a standby, until database_stop_standby. */
@@ -46,28 +46,30 @@ void database_stop_standby(struct database *d);
 int database_freeze(struct database *d);
 void database_thaw(struct database *d);
 
-/* Ends the server, frozen or not, without a word to its clients, as the loss of its host does. */
+/* Kills the server, even if it is frozen, without notifying its clients, as the loss of its host would. */
 void database_crash(struct database *d);
 
-/* Changes a setting for good, and waits until new connections have it. False: stderr says why. */
+/* Changes a setting permanently, and waits until new connections have it. On failure, prints why and returns false. */
 bool database_set(struct database *d, const char *name, const char *value);
 
-/* Makes d a real standby of `primary`, named "standby", from a new base backup, and starts it. d is zeroed, or else an
- * earlier server, which is ended and loses its data; its pool stays. False: stderr says why; database_remove all the
- * same. The standby is synchronous if the primary's synchronous_standby_names names it, and inherits that setting. */
+/* Makes d a real standby of `primary`, named "standby", from a new base backup, and starts it. d must be zeroed or an
+ * earlier server. An earlier server is stopped and loses its data, but keeps its pool. The standby is synchronous if
+ * the primary's synchronous_standby_names names it, and inherits that setting. On failure, prints the reason and
+ * returns false. Call database_remove in either case. */
 bool database_replicate(struct database *d, struct database *primary);
 
-/* Promotes a standby, and waits until it has left recovery. False: stderr says why. */
+/* Promotes a standby, and waits until it has left recovery. On failure, prints why and returns false. */
 bool database_promote(struct database *d);
 
 /* Like database_address, for a store that is on either of two servers. Each gets its own pool. */
 const char *database_address_of_both(struct database *first, struct database *second, enum database_route way);
 
-/* The address of a store there; it stays until the next one is asked for. A pool is started when it is needed. NULL:
- * stderr says why. */
+/* Returns the address of a store on this server, valid until the next call. Starts the pool if the route needs it. On
+ * failure, prints the reason and returns NULL. */
 const char *database_address(struct database *d, enum database_route way);
 
-/* Runs statements; the first value that they give, or "". It stays until the next one. NULL: stderr says why. */
+/* Runs SQL statements, and returns the first value of the result or "", valid until the next call. On failure, prints
+ * the reason and returns NULL. */
 const char *database_query(struct database *d, const char *statements);
 
 #endif

@@ -54,7 +54,7 @@ __attribute__((constructor)) static void deterministic_init(void)
     threads_call(deterministic_do_nothing, NULL);
 }
 
-/* NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name): libc's */
+/* NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name): libc's names are reserved */
 int pthread_create(pthread_t *thread, const pthread_attr_t *attributes, void *(*run)(void *), void *argument)
 {
     if (deterministic_allowed == NULL) {

@@ -20,7 +20,7 @@ static inline uint64_t times_reached(mesh_node *at, const char *limit)
     return count;
 }
 
-/* For a part that is tested without a node. */
+/* Like times_reached, for a component that is tested without a node. */
 static inline uint64_t times_reached_in(const struct limits *limits, const char *name)
 {
     enum limit limit = 0;
@@ -31,7 +31,7 @@ static inline uint64_t times_reached_in(const struct limits *limits, const char 
 }
 
 /* Call it once the test has reached the limit, has made room, and has asserted that the refused work succeeds again.
- * limit: its name in the manual's table. */
+ * `limit` is the name in the manual's table. */
 static inline void record_recovery(const char *limit)
 {
     signal_record("recovery", limit);

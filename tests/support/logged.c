@@ -14,7 +14,8 @@ enum { LOGGED_LINES = 256, LOGGED_WAIT_S = 60 };
 static struct {
     pthread_mutex_t lock;
     pthread_cond_t added;
-    size_t count; /* of all lines so far; line n is in slot n % LOGGED_LINES, which is empty once it is taken */
+    /* The number of lines so far. Line n is in slot n % LOGGED_LINES, which is emptied when the line is taken. */
+    size_t count;
     char lines[LOGGED_LINES][LOG_LINE_MAX_BYTES];
 } logged = {.lock = PTHREAD_MUTEX_INITIALIZER, .added = PTHREAD_COND_INITIALIZER};
 
@@ -54,7 +55,7 @@ static bool logged_matches(const char *pattern, const char *line)
     return line[0] != '\0' && fnmatch(pattern, line, FNM_NOESCAPE) == 0;
 }
 
-/* The lock is held. */
+/* Removes the oldest matching line, and returns whether there was one. The caller holds the lock. */
 static bool logged_remove(const char *pattern)
 {
     for (size_t n = 0; n < LOGGED_LINES; n++)

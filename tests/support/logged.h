@@ -12,7 +12,7 @@
 
 #include <mesh/log.h>
 
-/* A mesh_log_fn; the context is unused. It keeps the latest 256 lines. Thread-safe. */
+/* A mesh_log_fn; the context is unused. It keeps the latest 256 lines, and is thread-safe. */
 void logged_sink(void *context, const mesh_log_event *event);
 
 /* Waits for a matching line, for up to a minute of real time, and removes it. Fails the test if none comes. */

@@ -8,9 +8,8 @@
 
 #include "support/check.h"
 
-/* A port of 127.0.0.1 that nobody listens on, and that the system gives to nobody else until this program ends: a
- * socket that does not listen keeps it. Servers that set SO_REUSEADDR, as epmd, Erlang and libuv do, can use it all the
- * same. */
+/* Returns a free port of 127.0.0.1. A bound socket that does not listen reserves it until this program ends. Servers
+ * that set SO_REUSEADDR, as epmd, Erlang and libuv do, can still use it. */
 static inline uint16_t free_port(void)
 {
     const int on = 1;

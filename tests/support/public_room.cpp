@@ -206,7 +206,7 @@ struct room {
     void start_task(mesh::process &self)
     {
         const auto write_later = [](mesh_node *node, void *number) {
-            (void)mesh::node_ref(node).get<room>("app", "Room", "bank").try_call(&room::wait); // it times out
+            (void)mesh::node_ref(node).get<room>("app", "Room", "bank").try_call(&room::wait); // this call times out
             *static_cast<int *>(number) = 99;
             return 0;
         };
@@ -278,7 +278,7 @@ mesh_node *public_room_start(const mesh_store *store, bool reloadable)
     node.add<room>("Room", mesh::durable);
     node.add<room>("Lobby", mesh::durable(false));
     mesh_capability_options few{};
-    few.shards = 2; // the kit checks every shard often
+    few.shards = 2; // few shards, because the kit checks every shard often
     node.add_capability("app", few);
     return started;
 }

@@ -12,7 +12,7 @@ extern "C" {
  * non-durable Lobby. The call :dump returns all that a Room has. */
 mesh_node *public_room_start(const mesh_store *store, bool reloadable);
 
-/* Since that start: the crashes of processes, and the runs of the methods `charge` and `tick`. */
+/* Counts since public_room_start: the crashes of processes, and the runs of the methods `charge` and `tick`. */
 extern unsigned public_room_crashes, public_room_charges, public_room_ticks;
 
 #ifdef __cplusplus

@@ -16,14 +16,14 @@ static inline uint64_t random_next(uint64_t *state)
     return x ^ x >> 31;
 }
 
-/* A number from 0 to below - 1; the bias is far below what a test could see. */
+/* Returns a number from 0 to below - 1. The modulo bias is too small for a test to notice. */
 static inline size_t random_below(uint64_t *state, size_t below)
 {
     return (size_t)(random_next(state) % below);
 }
 
-/* The number of seeds that a test plays: SEEDS of the environment, or else `usual` in the short form and 500 in the
- * long one. Sanitizer builds play a fifth of the short form and a twentieth of the long one. */
+/* Returns the number of seeds that a test plays: the environment variable SEEDS, or else `usual` in the short form and
+ * 500 in the long one. Sanitizer builds play a fifth of the short form and a twentieth of the long one. */
 static inline uint64_t random_seeds(uint64_t usual)
 {
     const char *wanted = getenv("SEEDS");

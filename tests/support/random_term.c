@@ -58,7 +58,7 @@ static void number(struct random *r, mesh_buf *out)
     must(mesh_put_float(out, isfinite(value) ? value : 2.5));
 }
 
-/* A few characters: mostly letters, some that need care. */
+/* Writes a few random characters: mostly letters, and some that need quoting or several bytes. */
 static size_t text(struct random *r, char out[64])
 {
     static const char *const pieces[] = {
@@ -97,12 +97,13 @@ static void bits(struct random *r, mesh_buf *out)
         must(mesh_put_binary(out, (mesh_bytes){bytes, text(r, (char *)bytes)}));
 }
 
-/* One of a few nodes, and of few numbers: that they are alike in part is what their order is about. */
+/* Appends a port. There are only a few nodes and numbers, so that ports often agree in part, which tests their
+ * order. */
 static void port(struct random *r, mesh_buf *out)
 {
     uint8_t bytes[] = {120, 119, 3, 'n', '@', 'h', 0, 0, 0, 1, 0, 0, 0, 7, 0, 0, 0, 9};
     bytes[3] = (uint8_t)("nm"[random_below(r, 2)]);
-    bytes[9] = (uint8_t)(1 + random_below(r, 2)); /* else a BEAM writes a shorter form */
+    bytes[9] = (uint8_t)(1 + random_below(r, 2)); /* nonzero, or a BEAM would write a shorter form */
     bytes[13] = (uint8_t)random_below(r, 3);
     bytes[17] = (uint8_t)(1 + random_below(r, 2));
     must(mesh_buf_append(out, bytes, sizeof bytes));
@@ -158,7 +159,8 @@ static void scalar(struct random *r, mesh_buf *out)
     }
 }
 
-/* A list; proper mostly. In canonical form it begins with something that is no byte, lest a BEAM sends a string. */
+/* Appends a list, usually a proper one. A canonical list starts with a non-byte, or a BEAM would send it as a
+ * string. */
 static void list(struct random *r, unsigned depth, mesh_buf *out)
 {
     uint32_t n = random_below(r, 5);
@@ -177,7 +179,7 @@ static void list(struct random *r, unsigned depth, mesh_buf *out)
         must(mesh_put_int(out, random_below(r, 9)));
 }
 
-/* A list of key and value. */
+/* Appends a keyword list. */
 static void keywords(struct random *r, unsigned depth, mesh_buf *out)
 {
     uint32_t n = 1 + random_below(r, 3);
@@ -190,7 +192,7 @@ static void keywords(struct random *r, unsigned depth, mesh_buf *out)
     must(mesh_put_empty(out));
 }
 
-/* A map whose keys, in ascending order or turned around, differ in their number at least. */
+/* Appends a map. Its keys are made distinct by a number, and are in ascending or descending order. */
 static void map(struct random *r, unsigned depth, mesh_buf *out)
 {
     static const char *const names[] = {"a", "b", "c", "d"};
@@ -211,7 +213,7 @@ static void map(struct random *r, unsigned depth, mesh_buf *out)
     }
 }
 
-/* A set: a map of its elements, which differ in their number at least. */
+/* Appends a MapSet, which holds a map of its elements. The elements are made distinct by a number. */
 static void set(struct random *r, unsigned depth, mesh_buf *out)
 {
     const uint32_t n = random_below(r, 4);
@@ -231,7 +233,7 @@ static void set(struct random *r, unsigned depth, mesh_buf *out)
     must(mesh_put_int(out, 2));
 }
 
-/* A range, a date or a time. */
+/* Appends a range, a date or a time. */
 static void moment(struct random *r, mesh_buf *out)
 {
     static const int unit[] = {1000000, 100000, 10000, 1000, 100, 10, 1};

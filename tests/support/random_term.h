@@ -6,16 +6,16 @@
 
 struct random {
     uint64_t state;
-    bool text_only; /* only what has a text form */
-    bool canonical; /* only what a BEAM gives back byte for byte: sorted maps, no lists of bytes */
+    bool text_only; /* generate only terms that have a text form */
+    bool canonical; /* generate only terms that a BEAM returns byte for byte: sorted maps, no lists of bytes */
 };
 
 uint64_t random_next(struct random *r);
 
-/* A number below n. */
+/* Returns a random number below n. */
 uint32_t random_below(struct random *r, uint32_t n);
 
-/* Appends a term with at most `depth` containers inside each other. */
+/* Appends a random term whose containers are nested at most `depth` deep. */
 void random_term(struct random *r, unsigned depth, mesh_buf *out);
 
 #endif

@@ -16,9 +16,9 @@
 
 enum {
     REAPER_POLL_MS = 20,
-    REAPER_GRACE_MS = 3000, /* to end by itself, and again after SIGTERM */
-    REAPER_KILL_MS = 200,   /* after SIGKILL, which makes the next generation our children */
-    REAPER_MAX_KILLS = 25,  /* a process of another user cannot be killed */
+    REAPER_GRACE_MS = 3000, /* the time that a process gets to end by itself, and again after SIGTERM */
+    REAPER_KILL_MS = 200,   /* the wait after SIGKILL, by which the victims' children become ours */
+    REAPER_MAX_KILLS = 25,  /* a limit, because a process of another user cannot be killed */
     REAPER_SIGNAL_STATUS = 128,
 };
 
@@ -124,7 +124,7 @@ int main(int argc, char **argv)
     reaper_add_unless_ignored(&signals, SIGHUP);
     sigprocmask(SIG_BLOCK, &signals, &before);
     if (prctl(PR_SET_CHILD_SUBREAPER, 1) != 0 || prctl(PR_SET_PDEATHSIG, SIGTERM) != 0)
-        perror("reaper: processes may be left behind: prctl"); /* as under qemu */
+        perror("reaper: processes may be left behind: prctl"); /* this happens under qemu, for example */
 
     const pid_t command = fork();
     if (command == 0) {

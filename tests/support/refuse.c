@@ -20,14 +20,14 @@ void *__wrap_slab_get(struct slab_pool *pool, struct slab_cache *cache, size_t b
 void *__wrap_slab_array_get(struct slab_pool *pool, size_t bytes);
 
 static _Thread_local int left = -1; /* allocations until one fails; -1: all succeed */
-static _Thread_local bool own;      /* inside must_calloc */
+static _Thread_local bool own;      /* set while must_calloc runs */
 static bool spares_calloc;
 
-/* These are in a file of their own so that they are not inlined: a handler may go on in another thread, and the address
- * of its variables must not be kept across a call. */
+/* These functions are in a separate file so that they are not inlined. A handler may continue on another thread, so the
+ * address of a thread-local variable must not be cached across a call. */
 void refuse_after(int n)
 {
-    buffers_trim_cache(); /* a kept buffer would need no allocation */
+    buffers_trim_cache(); /* a cached buffer would need no allocation */
     buffers_trim_depot();
     left = n;
 }

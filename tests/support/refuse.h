@@ -7,17 +7,17 @@
 
 #include <stdbool.h>
 
-/* The calling thread gets n more allocations; the one after is refused, and all later ones succeed. */
+/* Lets the calling thread's next n allocations succeed, and fails the one after them. All later ones succeed. */
 void refuse_after(int n);
 
-/* Ends that. True: nothing was refused since refuse_after. */
+/* Cancels the injection. Returns true if no allocation has failed since refuse_after. */
 bool refuse_end(void);
 
-/* How many are left until one is refused; -1: none will be. */
+/* Returns the number of allocations that succeed before one fails, or -1 if none will fail. */
 int refuse_left(void);
 
 /* Lets calloc always succeed. In a unity build the linker cannot tell the calls of must_calloc from the others, so a
- * test whose code has any needs this. Call it before any thread starts. */
+ * test that reaches must_calloc needs this. Call it before any thread starts. */
 void refuse_spare_calloc(void);
 
 #endif

@@ -221,7 +221,7 @@ mesh_module scripted_module(const char *name)
 {
     return (mesh_module){.size = sizeof(mesh_module),
                          .name = name,
-                         .on_purpose = "unsaved_cast", /* scripts show their output by casts */
+                         .on_purpose = "unsaved_cast", /* scripts use casts to show their output */
                          .state_size = sizeof(struct scripted_state),
                          .init = scripted_init,
                          .restore = scripted_restore,

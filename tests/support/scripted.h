@@ -58,7 +58,7 @@ struct scripted {
     int (*on_result)(const struct scripted_frame *frame, mesh_term action, int rc);
     struct fake fake;
     mesh_store store;
-    int states; /* that `init` or `restore` has made, and `terminate` has not yet ended */
+    int states; /* the number of states that `init` or `restore` has made, and `terminate` has not yet ended */
 };
 
 extern struct scripted scripted;
@@ -66,7 +66,7 @@ extern struct scripted scripted;
 /* Returns a definition with all callbacks, which the caller may adjust. */
 mesh_module scripted_module(const char *name);
 
-/* Its handler of casts and infos, for a `handle_call` that replies in another way. */
+/* The module's handler of casts and infos. A test's own `handle_call` can use it, and then reply in another way. */
 int scripted_handle(mesh_process *self, void *state, mesh_term message);
 
 /* Runs a script in Elixir syntax. */
@@ -74,8 +74,8 @@ int scripted_run(const struct scripted_frame *frame, const char *script);
 
 /* ---- The fixture. Its functions fail the test on an error ---- */
 
-/* mesh_test_begin and mesh_test_end, with an empty store. is_shared: it behaves like a database. The beginning clears
- * the hooks. Stop the nodes before the end. */
+/* These wrap mesh_test_begin and mesh_test_end. scripted_begin also clears the hooks and creates an empty store, which
+ * behaves like a database if is_shared is set. Stop the nodes before scripted_end. */
 void scripted_begin(uint64_t seed, bool is_shared);
 void scripted_end(void);
 
@@ -88,7 +88,7 @@ void scripted_serve(mesh_node *node, const mesh_module *module);
 /* Returns a request without a payload to a process of such a module. */
 mesh_request scripted_at(const char *module, const char *id);
 
-/* mesh_test_call for such a process. */
+/* Calls such a process with mesh_test_call. */
 const char *scripted_call(mesh_node *node, const char *module, const char *id, const char *script);
 
 #endif

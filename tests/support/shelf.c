@@ -1,4 +1,4 @@
-/* See shelf.h. */
+/* A durable module and a node with a fake store, for tests of tables. See shelf.h. */
 #include "support/shelf.h"
 
 #include "support/check.h"

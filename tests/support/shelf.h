@@ -7,7 +7,8 @@
 
 #include "support/store/fake.h"
 
-/* Its result is that of the handler. After MESH_OK, a call is answered unless the function has done so. */
+/* A function that the handler runs, and whose result it returns. After MESH_OK, the handler answers a call unless the
+ * function has done so. */
 typedef int (*shelf_fn)(mesh_process *self);
 
 struct shelf {
@@ -20,20 +21,20 @@ struct shelf {
 
 extern struct shelf shelf;
 
-/* "Shelf" is durable, and "Plain" is not. Both are in the capability "c". */
+/* Starts the node with the durable module "Shelf" and the non-durable "Plain", both in the capability "c". */
 void shelf_start(bool shared, uint64_t max_table_cache, uint32_t workers);
 void shelf_stop(void);
 
-/* A request to the Shelf with this id, without a payload. */
+/* Returns a request to the Shelf with this id, without a payload. */
 mesh_request shelf_at(const char *id);
 
-/* The message that runs fn, for the pattern "~u". */
+/* Returns the message that runs fn, as an argument for the pattern "~u". */
 uint64_t shelf_message(shelf_fn fn);
 
 int shelf_call(const char *id, shelf_fn fn);
 void shelf_cast(const char *id, shelf_fn fn);
 
-/* The call that the running handler has, in the test kit. */
+/* The caller of the running handler, on the test kit. */
 extern _Thread_local mesh_from shelf_from;
 
 /* Ends all idle processes. */

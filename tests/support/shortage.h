@@ -12,7 +12,7 @@
 
 struct shortage {
     enum shortage_kind kind;
-    uint32_t first, count; /* of the requests that fail, from 0 */
+    uint32_t first, count; /* the index (from 0) of the first request that fails, and the number that fail */
     uint32_t seen;
 };
 

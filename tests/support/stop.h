@@ -1,4 +1,4 @@
-/* The stop of a node with real threads and a short drain_ms. */
+/* Stops a node that has real threads and a short drain_ms. */
 #ifndef TESTS_SUPPORT_STOP_H
 #define TESTS_SUPPORT_STOP_H
 

@@ -20,7 +20,8 @@ static inline FILE *vectors_open(const char *name)
     return file;
 }
 
-/* The next line that carries something, without its end, in line; false at the end of the file. */
+/* Reads the next line that is neither blank nor a comment, without its newline. Returns false at the end of the
+ * file. */
 static inline bool vectors_line(FILE *file, char *line, size_t size)
 {
     while (fgets(line, (int)size, file) != NULL) {

@@ -5,7 +5,7 @@
 #include <stdint.h>
 #include <stdlib.h>
 
-/* The number of workers for a node that a test starts: MESH_TEST_WORKERS, or `otherwise` if that is unset or empty. */
+/* Returns the number of workers for a test's node: MESH_TEST_WORKERS, or `otherwise` if that is unset or empty. */
 static inline uint32_t workers_or(uint32_t otherwise)
 {
     const char *text = getenv("MESH_TEST_WORKERS");

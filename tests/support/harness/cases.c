@@ -17,7 +17,7 @@ struct case_entry {
 
 struct case_run cases_fixture = RUN("", NULL, NULL, NULL);
 
-/* Sorted by line, since compilers promise no order of constructors. */
+/* The cases are sorted by line, since compilers promise no order of constructors. */
 static struct case_entry cases_entries[CASES_MAX];
 static size_t cases_count;
 
@@ -56,11 +56,11 @@ int cases_run(int (*set_up)(void **state), int (*tear_down)(void **state))
         fputs(cases_count == 0 ? "this program has no case\n" : "no case matches MESH_TEST_CASES\n", stderr);
         return 1;
     }
-    /* cmocka's macro takes the count from the size of the array. */
+    /* cmocka's macro would take the count from the size of the array, so its function is called directly. */
     return _cmocka_run_group_tests("tests", tests, count, set_up, tear_down);
 }
 
-/* Weak, so that a program can have its own. */
+/* This main is weak, so that a program can define its own. */
 __attribute__((weak)) int main(void)
 {
     return cases_run(NULL, NULL);

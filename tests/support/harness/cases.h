@@ -14,10 +14,10 @@
 
 #include <stddef.h>
 
-/* A case with the fixture of its file. */
+/* Defines a case that uses the fixture of its file. */
 #define TEST(name) CASES_DEFINE(name, &cases_fixture, 1)
 
-/* The fixture of every TEST in the file. Without this line they have none. */
+/* Sets the fixture of every TEST in the file. Without this macro, they have none. */
 #define FIXTURE(setup, teardown)                                                                                       \
     __attribute__((constructor)) static void cases_register_fixture(void)                                              \
     {                                                                                                                  \
@@ -25,15 +25,15 @@
         cases_fixture.tear_down = (teardown);                                                                          \
     }
 
-/* A case with another fixture. */
+/* Defines a case with a setup and a teardown of its own. */
 #define TEST_WITH(name, setup, teardown) TEST_RUNS(name, RUN("", setup, teardown, NULL))
 
-/* A case that runs once for each RUN among the further arguments. */
+/* Defines a case that runs once for each RUN among the further arguments. */
 #define TEST_RUNS(name, ...)                                                                                           \
     static const struct case_run name##_runs[] = {__VA_ARGS__};                                                        \
     CASES_DEFINE(name, name##_runs, sizeof name##_runs / sizeof name##_runs[0])
 
-/* The output shows `suffix` after the case's name. `state` is the first value of *state. */
+/* One run of a TEST_RUNS. The output shows `suffix` after the case's name. `state` is the initial value of *state. */
 #define RUN(suffix, setup, teardown, state)                                                                            \
     {                                                                                                                  \
         suffix, setup, teardown, state                                                                                 \
@@ -48,7 +48,7 @@ extern "C" {
  * Only a program with a group fixture or another preparation defines main, and calls this there. */
 int cases_run(int (*set_up)(void **state), int (*tear_down)(void **state));
 
-/* The rest serves the macros above. */
+/* The declarations below are only for the macros above. */
 
 struct case_run {
     const char *suffix;

@@ -18,17 +18,17 @@ enum { FIBERS_STACK_BYTES = 1 << 20 };
 
 struct fiber {
     struct list link;     /* in `suspended` */
-    struct world_job job; /* its function is NULL once it has returned */
+    struct world_job job; /* job.function is NULL once the job has returned */
     bool for_event;
     uint64_t until_ns;
     struct stack *stack;
     struct context context, *scheduler;
 };
 
-/* A thread has one world at most. */
+/* The fibers of this thread's simulation. A thread runs at most one simulation. */
 static _Thread_local struct {
     struct list suspended;
-    struct fiber *running; /* on its own stack, or NULL */
+    struct fiber *running; /* the fiber that is running on its own stack, or NULL */
     struct stack_pool stacks;
 } fibers;
 
@@ -103,7 +103,8 @@ static bool fibers_wait(uint64_t until_ns, bool for_event)
         return false;
     f->until_ns = until_ns;
     f->for_event = for_event;
-    const struct coroutine *blocked = state_pins_work_for(NULL); /* thread-local, and all jobs share the thread */
+    /* This state is thread-local, and all jobs share the thread, so it is saved across the switch. */
+    const struct coroutine *blocked = state_pins_work_for(NULL);
     context_switch(&f->context, f->scheduler, NULL);
     (void)state_pins_work_for(blocked);
     return true;

@@ -6,7 +6,8 @@
 #ifndef TESTS_SUPPORT_KIT_FIBERS_H
 #define TESTS_SUPPORT_KIT_FIBERS_H
 
-/* Also makes thread pools keep their bounds. Call it once after mesh_test_begin, before the first node starts. */
+/* Gives the jobs their stacks, and makes thread pools keep their bounds. Call it once after mesh_test_begin, before the
+ * first node starts. */
 void fibers_model_threads(void);
 
 #endif

@@ -12,12 +12,12 @@
 
 struct throttle {
     struct wires_throttle wire;
-    struct outbox_batch batch; /* in transit, or empty */
+    struct outbox_batch batch; /* the batch in transit, which may be empty */
     struct frame_reader reader;
     uint64_t bytes_per_s;
 };
 
-/* For new links. A thread has one world at most. */
+/* The settings for new links. A thread runs at most one simulation. */
 static _Thread_local struct {
     uint64_t bytes_per_s;
     struct outbox_limits limits;

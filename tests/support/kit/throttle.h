@@ -8,8 +8,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* Applies to each direction of the later links of this test. backlog_bytes limits its queued small messages, and
- * likewise the large ones; 0: as on a real link. */
+/* Limits each direction of the links that this test creates from now on. backlog_bytes limits the queued small
+ * messages, and separately the large ones. With 0, the limits are those of a real link. */
 void throttle_links(uint64_t bytes_per_s, size_t backlog_bytes);
 
 #endif

@@ -14,7 +14,7 @@
 
 #include "support/check.h"
 
-/* Evaluates each line of standard input. What it logs stands between the results, which begin with BEAM_MARK. */
+/* An Erlang loop that evaluates each line of standard input. Results begin with BEAM_MARK, unlike log lines. */
 static const char program[] =
     "Loop = fun F() -> case io:get_line(\"\") of eof -> halt();"
     " Line -> {ok, Tokens, _} = erl_scan:string(Line), {ok, Exprs} = erl_parse:parse_exprs(Tokens),"
@@ -51,7 +51,7 @@ static bool answers(uint16_t port)
     return connected;
 }
 
-/* In the child: ends with the test, whatever happens to it. */
+/* Called in the child, so that it is killed when the test ends for any reason. */
 static void follow_parent(void)
 {
     prctl(PR_SET_PDEATHSIG, SIGKILL);
@@ -102,7 +102,7 @@ static void run_elixir(const char *name, const char *cookie)
            (char *)NULL);
 }
 
-/* In the child: what it runs uses the epmd on the port. */
+/* Called in the child, so that the program that it runs uses the epmd on this port. */
 static void set_environment(uint16_t epmd_port)
 {
     char port[16];
@@ -112,7 +112,7 @@ static void set_environment(uint16_t epmd_port)
     setenv("HOME", "/tmp", 1);
 }
 
-/* mode: NULL for Elixir. */
+/* Launches a BEAM node. `mode` is NULL for Elixir. */
 static void begin(struct beam *beam, const char *mode, const char *name, const char *cookie, uint16_t epmd_port)
 {
     int in[2], out[2];

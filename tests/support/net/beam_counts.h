@@ -7,7 +7,7 @@
 #include "support/id_count.h"
 
 struct beam_counts {
-    uint32_t actors; /* entries: actors that are cached or have requests */
+    uint32_t actors; /* actors that are cached or have requests */
     uint32_t known;  /* the monitored ones among them */
 };
 

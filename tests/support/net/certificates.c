@@ -65,7 +65,7 @@ static X509 *make(const char *name, EVP_PKEY *key, int from_days, int until_days
     static long serial;
     X509 *certificate = X509_new();
     assert_non_null(certificate);
-    X509_set_version(certificate, 2); /* the third */
+    X509_set_version(certificate, 2); /* 2 stands for X.509 version 3 */
     ASN1_INTEGER_set(X509_get_serialNumber(certificate), ++serial);
     X509_time_adj_ex(X509_getm_notBefore(certificate), from_days, 0, NULL);
     X509_time_adj_ex(X509_getm_notAfter(certificate), until_days, 0, NULL);
@@ -104,7 +104,7 @@ static void add_extensions(const struct certificates_spec *spec, X509 *certifica
         add_extension(certificate, issuer, NID_subject_key_identifier, "hash");
         return;
     }
-    /* OTP looks for an address among the names. */
+    /* OTP looks for an IP address among the DNS names, so an address is listed in both forms. */
     const bool is_address = inet_pton(AF_INET, spec->host, address) == 1, has_other = spec->other != NULL;
     snprintf(names, sizeof names, "DNS:%s%s%s%s%s", spec->host, is_address ? ",IP:" : "", is_address ? spec->host : "",
              has_other ? ",DNS:" : "", has_other ? spec->other : "");

@@ -15,7 +15,7 @@
 enum { CONNS = 16 };
 
 struct slots {
-    struct pollfd fds[1 + CONNS]; /* the listener first; -1 is a free one */
+    struct pollfd fds[1 + CONNS]; /* the listener comes first; a free slot has the fd -1 */
     struct epmd_conn conns[1 + CONNS];
 };
 

@@ -1,4 +1,4 @@
-/* The sizes of a global name server's tables, and whether it has waited too long. */
+/* Reads the sizes of a global name server's tables, and checks whether one of its steps has timed out. */
 #ifndef SUPPORT_NET_GLOBAL_COUNT_H
 #define SUPPORT_NET_GLOBAL_COUNT_H
 
@@ -21,7 +21,7 @@ static inline struct global_summary global_count(const struct global *g)
     return c;
 }
 
-/* Whether a tick at now_ms will find a step that has timed out. */
+/* Returns whether a tick at now_ms will find a step that has timed out. */
 static inline bool global_is_overdue(const struct global *g, uint64_t now_ms)
 {
     for (const struct global_request *r = g->requests; r; r = r->next)

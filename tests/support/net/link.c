@@ -17,7 +17,7 @@ static void await(int fd, short events)
         fail_msg("the peer is silent");
 }
 
-/* What the peer has sent; 0 when it has closed. */
+/* Reads from the peer, and returns the number of bytes, or 0 if the peer has closed. */
 static size_t receive(int fd, void *into, size_t size)
 {
     await(fd, POLLIN);
@@ -31,7 +31,7 @@ static void transmit(int fd, mesh_bytes bytes)
     for (size_t sent = 0; sent < bytes.len;) {
         ssize_t n = send(fd, p + sent, bytes.len - sent, MSG_NOSIGNAL);
         if (n <= 0)
-            return; /* the peer has closed: reading will tell */
+            return; /* the peer has closed, which the next read reports */
         sent += (size_t)n;
     }
 }
@@ -144,7 +144,7 @@ void link_close(struct link *link)
     frame_reader_fini(&link->reader);
 }
 
-/* Reads more, if nothing is left; false when the peer has closed. */
+/* Reads more bytes if none are left. Returns false if the peer has closed. */
 static bool refill(struct link *link)
 {
     if (link->left.len > 0)

@@ -19,23 +19,23 @@ uint32_t memnet_drain_ms = PATIENCE_MS;
 struct end {
     struct memnet_node *at;
     struct end *other;
-    struct node_link *link; /* the thread's */
-    char name[16];          /* of the other side */
+    struct node_link *link; /* used only by the delivering thread */
+    char name[16];          /* the name of the node at the other end */
     uint32_t creation;
-    bool up, lossy; /* lossy: what is on its way here is lost */
+    bool up, lossy; /* if `lossy` is set, messages in transit to this end are dropped */
     int errors;
 };
 
 struct memnet_node {
     struct memnet *net;
     mesh_node *node;
-    int left; /* events for it that are not delivered */
+    int left; /* the number of undelivered events for this node */
 };
 
 struct packet {
     struct packet *next;
     struct end *to;
-    struct block *block; /* NULL: the link is up, or down */
+    struct block *block; /* NULL for the event that the link is up or down */
     bool down;
 };
 
@@ -46,7 +46,7 @@ struct memnet {
     struct packet *first, **last;
     size_t count, most;
     bool ending, held;
-    uint64_t order; /* of the last request */
+    uint64_t order; /* the `order` of the last request */
     int posts;
     struct memnet_node nodes[MEMNET_NODES];
     struct end *ends[ENDS_MAX];
@@ -106,7 +106,7 @@ static void *run(void *arg)
 
 /* ---- what the node calls ---- */
 
-/* What the packet keeps. NULL: no memory. */
+/* Returns the block that a packet keeps the message in, or NULL if memory is exhausted. */
 static struct block *keep(struct memnet *net, mesh_bytes message, struct block *block)
 {
     pthread_mutex_lock(&net->lock);
@@ -128,7 +128,7 @@ static int memnet_send(void *peer, mesh_bytes message, struct block *block, stru
     int rc = MESH_OK;
     pthread_mutex_lock(&net->lock);
     if (opts.order != 0 && opts.rank != SEND_FORCED)
-        net->order = opts.order; /* nothing passes here */
+        net->order = opts.order; /* only recorded, since this transport never reorders */
     if (kept == NULL)
         rc = MESH_ENOMEM;
     else if (!e->up)
@@ -209,7 +209,7 @@ static bool memnet_has_room(void *peer, size_t bytes, enum send_rank rank)
     return has;
 }
 
-/* The links of n2 have none, so that tests of three nodes have both forms of a request. */
+/* The links of n2 lack the compact form, so that tests with three nodes cover both forms of a request. */
 static bool memnet_has_compact(void *peer)
 {
     const struct end *e = peer;
@@ -356,7 +356,7 @@ struct membership_stats memnet_read_stats(mesh_node *node)
     return stats;
 }
 
-/* Until the runner has done something, or for a moment. */
+/* Waits until the node's runner has made a change, or for 20 ms. */
 static void wait_for_change(struct membership *m)
 {
     uint64_t next = clock_now_ns() + 20000000;

@@ -70,7 +70,7 @@ mesh_node *nodes_start(const char *name, const mesh_cluster_options *options, in
     o.epmd_port = epmd_port;
     o.listen = o.listen != NULL ? o.listen : "127.0.0.1";
     o.quiet_ms = 50;
-    o.claim_ms = PATIENCE_MS; /* what is not handed over in time is taken without */
+    o.claim_ms = PATIENCE_MS; /* long, because a shard whose claim expires is taken without its states */
     mesh_node *node = new_node(n);
     assert_int_equal(mesh_register_module(node, &module), MESH_OK);
     int error = join_without_daemon(node, &o, &reason);
@@ -83,7 +83,7 @@ mesh_node *nodes_start(const char *name, const mesh_cluster_options *options, in
 
 static void pause_shortly(void)
 {
-    const struct timespec moment = {0, 2000000}; /* between two looks: nobody tells when a view has changed */
+    const struct timespec moment = {0, 2000000}; /* polls, since no event reports a changed view */
     nanosleep(&moment, NULL);
 }
 
@@ -114,7 +114,7 @@ static uint64_t held_by(mesh_node *node)
     return stats.claiming + stats.leaving == 0 ? stats.held : 0;
 }
 
-/* Each shard is held, and each node holds some. */
+/* Returns whether every shard is held, and every node holds some. */
 static bool is_shared(mesh_node **nodes, size_t count)
 {
     uint64_t all = 0;

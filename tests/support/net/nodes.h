@@ -6,7 +6,7 @@
 
 #define COOKIE "mesh"
 
-/* The log sink of nodes that are started from here on; NULL: they are quiet. */
+/* The log sink of the nodes that are started from now on. If it is NULL, they log nothing. */
 extern mesh_log_fn nodes_log;
 
 /* The option `reloadable` of nodes that are started from here on. */
@@ -15,25 +15,25 @@ extern bool nodes_are_reloadable;
 /* Chooses an epmd port for the nodes that are started from here on; one of them will serve it. */
 void nodes_begin(void);
 
-/* The same, with an epmd that runs already. */
+/* Like nodes_begin, but uses an epmd that is already running. */
 void nodes_use_epmd(uint16_t port);
 
 uint16_t nodes_epmd_port(void);
 
-/* The max_message of nodes that are started from here on; 64 MiB else. */
+/* Sets max_message for the nodes that are started from now on. The default is 64 MiB. */
 void nodes_limit(uint32_t limit);
 
-/* Starts a quiet node and joins. options: NULL, or with what differs; cookie, epmd_port and listen are filled in.
- * What mesh_cluster_join says is in *rc if that is not NULL; else it must succeed. */
+/* Starts a node and joins the cluster. `options` may be NULL; its cookie, epmd_port and listen are filled in. The
+ * result of mesh_cluster_join is stored in *rc. If rc is NULL, the join must succeed. */
 mesh_node *nodes_start(const char *name, const mesh_cluster_options *options, int *rc);
 
-/* Connects a to b, and waits until both say that they are connected and that nothing is under way. */
+/* Connects a to b, and waits until both report the connection and have no change in progress. */
 void nodes_connect(mesh_node *a, mesh_node *b);
 
-/* Gives nodes the capability "test", and waits until each sees that all have it and nothing is under way. */
+/* Registers the capability "test" on the nodes. Waits until each sees it on all, and has no change in progress. */
 void nodes_give(mesh_node **nodes, size_t count);
 
-/* Waits until so many visible nodes are connected to it. */
+/* Waits until `count` visible nodes are connected to the node. */
 void nodes_await(mesh_node *node, size_t count);
 
 #endif

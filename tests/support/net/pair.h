@@ -11,12 +11,11 @@ struct pair {
     mesh_node *node;
 };
 
-/* Starts both; they are not connected yet. In Elixir the BEAM node is one that can start Mesh, see beam_start_elixir.
- */
+/* Starts both nodes, without connecting them. An Elixir node can start Mesh: see beam_start_elixir. */
 void pair_start(struct pair *p, const char *beam_name, const char *node_name);
 void pair_start_elixir(struct pair *p, const char *beam_name, const char *node_name);
 
-/* The teardown of a test or a group: *state is the pair, or NULL where there is no BEAM. */
+/* The teardown of a test or a group. *state is the pair, or NULL if no BEAM is installed. */
 int pair_stop(void **state);
 
 #endif

@@ -285,7 +285,7 @@ void party_connect(struct party *p, struct party *to)
 
 /* ---- sending ---- */
 
-/* w: the worker that sends it packed; NULL: it goes at once. */
+/* Sends a term. If w is set, that worker packs it with other messages; otherwise it is sent at once. */
 static int send_term(struct party *p, struct net_link *link, struct worker *w, uint64_t sender, mesh_term term,
                      struct block *block, uint32_t wait_ms)
 {

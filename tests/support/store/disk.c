@@ -17,13 +17,13 @@
 struct disk disk;
 
 struct disk_file {
-    sqlite3_file base;  /* first */
-    unsigned file;      /* in the history; 0: it is not recorded */
-    bool is_journal;    /* or its -wal file */
-    sqlite3_file *real; /* behind this struct */
+    sqlite3_file base;  /* must be first */
+    unsigned file;      /* the file's number in the history, or 0 if it is not recorded */
+    bool is_journal;    /* the file is the journal or the journal's -wal file */
+    sqlite3_file *real; /* the underlying file, which is allocated right after this struct */
 };
 
-/* A name in the folder, as the history has it. */
+/* A directory entry, as the history last recorded it. */
 struct entry {
     char name[HISTORY_NAME_BYTES]; /* "": the entry is free */
     ino_t inode;
@@ -31,9 +31,9 @@ struct entry {
 };
 
 static struct {
-    pthread_mutex_t lock; /* everything below */
+    pthread_mutex_t lock; /* guards all fields below */
     bool on;
-    char folder[128]; /* with a slash at its end */
+    char folder[128]; /* ends with a slash */
     struct history history;
     struct entry entries[HISTORY_NAMES_MAX];
     unsigned last_file;
@@ -130,7 +130,7 @@ static void remove_files(char initial)
     closedir(folder);
 }
 
-/* Returns the inode. */
+/* Writes a file in the folder, and returns its inode. */
 static ino_t write_file(const char *name, const uint8_t *bytes, size_t len)
 {
     struct stat s;
@@ -263,7 +263,7 @@ uint64_t disk_checksum(const char *prefix)
 
 /* ---- Faults ---- */
 
-/* Takes one of so many; false: there is none left. */
+/* Decrements a counter of faults. Returns false if it was already 0. */
 static bool take_one(_Atomic uint32_t *count)
 {
     uint32_t n = *count;
@@ -471,7 +471,7 @@ void disk_install(void)
 {
     static sqlite3_vfs vfs;
     sqlite3_vfs *below = sqlite3_vfs_find(NULL);
-    vfs = *below; /* what is not here takes nothing from pAppData but how files are locked */
+    vfs = *below; /* The inherited methods use pAppData only to choose how files are locked. */
     vfs.iVersion = 1;
     vfs.szOsFile += (int)sizeof(struct disk_file);
     vfs.zName = "failing";

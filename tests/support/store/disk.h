@@ -19,16 +19,16 @@ extern struct disk {
     _Atomic uint32_t sync_fails;  /* number of syncs that fail */
     _Atomic uint32_t write_fails; /* number of writes that fail without effect */
     _Atomic uint32_t any_fails;   /* number of writes, truncations and syncs that fail */
-    _Atomic uint32_t spared;      /* number that succeed before the failures begin */
+    _Atomic uint32_t spared;      /* number of operations that succeed before the failures begin */
     _Atomic bool journal_hangs;   /* syncs of the journal do not return while this is set */
     _Atomic bool table_hangs;     /* likewise for the table, which a merge writes */
-    _Atomic uint32_t hanging;     /* threads that are waiting for one of these */
+    _Atomic uint32_t hanging;     /* number of threads that wait in a hanging sync */
 } disk;
 
 /* Installs the disk as SQLite's default VFS. Call it before opening any store. */
 void disk_install(void);
 
-/* Clears all faults and begins a new history, in which the files that exist are synced. No store is open. */
+/* Clears all faults and begins a new history, in which the files that exist are synced. No store may be open. */
 void disk_reset(void);
 
 /* Records that the program has promised this many saves. */
@@ -37,11 +37,11 @@ void disk_promise(size_t saves);
 /* Ends the recording until disk_reset or disk_restart, and returns its history, which the caller finishes. */
 struct history disk_take_history(void);
 
-/* Likewise, but discards the history. */
+/* Like disk_take_history, but discards the history. */
 void disk_stop_recording(void);
 
-/* Replaces the files by their state after `count` steps of a history and a crash, and records from there. After a
- * kill, unsynced changes remain unsynced. No store is open. */
+/* Replaces the files by their state after `count` steps of a history and a crash, and records from there. After a kill,
+ * unsynced changes remain unsynced. No store may be open. */
 void disk_restart(const struct history *h, size_t count, uint64_t crash);
 
 /* Writes the state that a crash in this moment would leave to files whose names begin with "b" instead of "a". */

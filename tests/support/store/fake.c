@@ -34,7 +34,7 @@ static bool fake_reach(struct fake *f)
     return is_reached || f->reach(f);
 }
 
-/* The lock is held. */
+/* Applies a save to the states in memory. The caller holds the lock. */
 static void fake_take(struct fake *f, struct store_save *save)
 {
     struct memory *memory = f->at != NULL ? f->at->memory : f->memory;
@@ -144,7 +144,7 @@ static int fake_load(void *context, const struct store_id *of, uint32_t marks_ma
     return fails ? store_explain(why, "unreadable") : MESH_OK;
 }
 
-/* Uses up one of a fault, and returns whether there was one. */
+/* Decrements a counter of faults, and returns whether the fault strikes. */
 static bool fake_spend(struct fake *f, uint32_t *fault)
 {
     pthread_mutex_lock(&f->lock);
@@ -228,7 +228,7 @@ static int fake_list_rows(void *context, const struct store_range *range, struct
     return memory_list_rows(fake_memory(context), range, page, why);
 }
 
-/* Finds no tables. */
+/* Reports that the store has no tables, or fails while it is away. */
 static int fake_size_tables(void *context, struct store_sizes_query *query, store_size_fn found, void *found_context,
                             store_reason *why)
 {
@@ -354,7 +354,7 @@ static int fake_read(void *context, struct store_read *const *reads, uint32_t *c
 static int fake_begin(const char *where, void **context, store_reason *why)
 {
     (void)why;
-    *context = (void *)(uintptr_t)where; /* fake_open gives the struct itself */
+    *context = (void *)(uintptr_t)where; /* fake_open passes the struct itself as the address */
     return MESH_OK;
 }
 
@@ -363,7 +363,7 @@ static void fake_bind(void *context, struct store *store)
     ((struct fake *)context)->front = store;
 }
 
-/* Those that share their states are one store. */
+/* Fakes that share their states report the same store identity. */
 static void fake_describe(const void *context, struct store_info *info)
 {
     const struct fake *f = context;

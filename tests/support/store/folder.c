@@ -46,7 +46,7 @@ void folder_copy_vector(const char *vector, const char *name)
 int folder_make(void **state)
 {
     (void)state;
-    /* In memory, where syncing costs nothing. */
+    /* Prefers /dev/shm, where syncing costs nothing. */
     snprintf(folder_name, sizeof folder_name, "%s/mesh-store-XXXXXX",
              access("/dev/shm", W_OK) == 0 ? "/dev/shm" : "/tmp");
     return mkdtemp(folder_name) == NULL;

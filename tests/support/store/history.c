@@ -34,8 +34,8 @@ size_t history_promised(const struct history *h, size_t count)
 
 struct odds {
     uint64_t random;
-    unsigned eighths; /* of the unsynced changes survive */
-    bool tears;       /* each sector of a write has its own fate */
+    unsigned eighths; /* how many eighths of the unsynced changes survive */
+    bool tears;       /* each sector of a write survives or is lost independently */
 };
 
 static unsigned odds_draw(struct odds *odds)
@@ -59,7 +59,7 @@ static struct odds odds_of(uint64_t crash)
     return odds;
 }
 
-/* Whether the change at this index was synced within `count` steps. */
+/* Returns whether the change at this index was synced within `count` steps. */
 static bool history_is_synced(const struct history *h, size_t index, size_t count)
 {
     const struct history_step *change = &h->steps[index];
@@ -82,7 +82,7 @@ struct contents {
 
 static void contents_resize(struct contents *c, size_t size)
 {
-    if (size > c->room) { /* twice as much: a sanitizer's realloc copies each time */
+    if (size > c->room) { /* grows by doubling, because a sanitizer's realloc always copies */
         c->room = 2 * size;
         c->bytes = realloc(c->bytes, c->room);
     }

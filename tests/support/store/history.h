@@ -14,17 +14,17 @@ enum { HISTORY_NAMES_MAX = 32, HISTORY_NAME_BYTES = 48 };
 
 enum history_kind {
     HISTORY_NAME,        /* `name` now refers to `file`; 0: it is removed */
-    HISTORY_WRITE,       /* `len` bytes at `offset` */
-    HISTORY_TRUNCATE,    /* to `offset` bytes */
-    HISTORY_SYNC,        /* of `file` */
-    HISTORY_FAILED_SYNC, /* likewise */
+    HISTORY_WRITE,       /* `len` bytes are written at `offset` */
+    HISTORY_TRUNCATE,    /* the file is truncated to `offset` bytes */
+    HISTORY_SYNC,        /* `file` is synced */
+    HISTORY_FAILED_SYNC, /* a sync of `file` fails */
     HISTORY_FOLDER_SYNC,
     HISTORY_PROMISE, /* no change: the program has promised `offset` saves */
 };
 
 struct history_step {
     enum history_kind kind;
-    unsigned file; /* like an inode number */
+    unsigned file; /* identifies the file, like an inode number */
     char name[HISTORY_NAME_BYTES];
     size_t offset, len;
     uint8_t *bytes;
@@ -48,7 +48,7 @@ void history_fini(struct history *h);
 typedef void (*history_file_fn)(void *context, const char *name, unsigned file, const uint8_t *bytes, size_t len);
 void history_replay(const struct history *h, size_t count, uint64_t crash, history_file_fn found, void *context);
 
-/* The last promise within `count` steps; 0 if there is none. */
+/* Returns the number of saves promised within the first `count` steps, or 0. */
 size_t history_promised(const struct history *h, size_t count);
 
 #endif

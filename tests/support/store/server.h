@@ -7,7 +7,7 @@
 /* Creates and starts the server. Returns false if PostgreSQL is not installed. */
 bool server_start(void);
 
-/* at_once: stop as in a crash. */
+/* Restarts the server. With at_once, it stops as in a crash. */
 void server_restart(bool at_once);
 
 /* The two halves of server_restart. */

@@ -18,10 +18,10 @@ struct store_step {
 /* Opens the store at a path or a URL, and fails the test with the reason if it cannot. */
 struct store *step_open_store(const char *address);
 
-/* A process of the capability "cap" and the module "Mod". */
+/* Returns the store id of a process with the capability "cap" and the module "Mod". */
 struct store_id step_id(const char *id);
 
-/* The version after `count` saves by one activation. */
+/* Returns the version after `count` saves by one activation. */
 struct store_version step_version(uint64_t count);
 
 /* Enqueues a save that expects step_version(follows). */
@@ -30,10 +30,10 @@ void step_begin(struct store *store, struct store_step *step, const char *id, ui
 /* Waits for the save, and returns its outcome. */
 int step_await(struct store_step *step);
 
-/* step_begin and step_await. */
+/* Saves a state and returns the outcome, by calling step_begin and step_await. */
 int step_do(struct store *store, const char *id, uint64_t follows, const char *value);
 
-/* Loads the state of a process, and checks it and its version. count 0: it has none. */
+/* Loads the state of a process, and asserts its value and version. A count of 0 asserts that it has no state. */
 void step_assert(struct store *store, const char *id, uint64_t count, const char *value);
 
 /* Enqueues step->save, which the caller has filled. */
