@@ -263,8 +263,8 @@ struct version {
     uint64_t epoch; /* the epoch of the hold under which the version was made */
     /* When the process started without state, and when that node's cluster was founded. */
     uint64_t began_ms, founded_ms;
-    uint16_t at, began_at; /* the nodes that made this version and its first ancestor */
-    bool joining;          /* This version or an ancestor was made while its node was joining an older cluster. */
+    uint16_t began_at; /* the node that made this version's first ancestor */
+    bool joining;      /* This version or an ancestor was made while its node was joining an older cluster. */
     uint8_t cap, id;
     bool apart;    /* Its node could not reach all other nodes. */
     bool blind;    /* Its node knew of no partition, and so would have counted a read as a change. */
@@ -404,7 +404,6 @@ static inline struct process *process_of(struct node *n, uint32_t cap, uint32_t 
 void load_client(struct sim *sim, const struct event *e);
 void load_reply(struct sim *sim, uint32_t number, int error, uint32_t version);
 void load_deadline(struct sim *sim, const struct event *e);
-void load_lost(struct sim *sim, uint32_t call);
 
 /* history.c */
 /* Records an update on top of `version`, and returns the new version. `apart` means that a second activation may have
