@@ -40,7 +40,7 @@ int capabilities_add(struct capabilities *caps, const char *const *names, size_t
 /* Announces to the peers where the modules save their states. Call after adding modules. */
 void capabilities_announce_store(struct capabilities *caps);
 
-/* Removes a capability if present, and waits up to drain_ms for its idle processes to end. */
+/* Removes a capability if present, and waits for its idle processes to end, or for drain_ms without progress. */
 int capabilities_remove(struct capabilities *caps, const char *name);
 
 bool capabilities_has(struct capabilities *caps, const char *name);
@@ -57,8 +57,8 @@ struct ring *capabilities_ring(struct capabilities *caps, const char *name, enum
 /* Copies the name of a shard's owner. Errors: MESH_ENOCAPABILITY, MESH_EINVAL (no such shard), MESH_ETOOBIG. */
 int capabilities_owner(struct capabilities *caps, const char *name, uint32_t shard, char *owner, size_t size);
 
-/* Passivates a capability's processes that have been idle for idle_ms, and waits up to drain_ms for them. *count is the
- * number that ended. Errors: MESH_ENOCAPABILITY, MESH_ETIMEOUT. */
+/* Passivates a capability's processes that have been idle for idle_ms, and waits for them to end, or for drain_ms
+ * without progress. *count is the number that ended. Errors: MESH_ENOCAPABILITY, MESH_ETIMEOUT. */
 int capabilities_passivate(struct capabilities *caps, const char *name, uint32_t idle_ms, uint64_t *count);
 
 #endif

@@ -83,8 +83,8 @@ static inline uint32_t drain_time_store_callback_ms(uint32_t drain_ms)
     return drain_ms / 2 + 1;
 }
 
-/* 1/2 (2.5 s): the longest that a job waits for a helper thread while the node's processes end. A waiting job delays
- * runtime_stop, which fails after drain_ms. */
+/* 1/2 (2.5 s): the longest that a job waits for a helper thread once runtime.stopping is set. A waiting job delays
+ * runtime_stop, which fails after drain_ms without progress. */
 static inline uint32_t drain_time_helper_ms(uint32_t drain_ms)
 {
     return drain_ms / 2;
@@ -116,7 +116,8 @@ static inline uint64_t drain_time_late_ns(uint32_t drain_ms)
  * These waits use the option as it is:
  * - A stop waits that long without progress for its peers, for a failing store, and for its processes to end.
  * - A drain or a stop waits that long for a lost peer to take the states in memory.
- * - The removal of a capability, a passivation on request and the lifting of a quarantine wait that long.
+ * - The removal of a capability and a passivation on request wait that long without progress for idle processes to end.
+ * - The lifting of a quarantine waits that long for the peers and the store.
  * - `mesh run` with a gateway waits that long for a drain, and again for the pending HTTP calls. */
 
 /* At most 1 s (1 s): the time that each of a stop's last steps gets, even past its deadline. Replies and casts can then
@@ -143,7 +144,7 @@ static inline uint32_t drain_time_sockets_ms(uint32_t timeout_ms)
 /* ---- More than drain_ms ---- */
 
 /* 5 s more (6 s, since its default is 1 s): how long `mesh dev` waits for its node to stop before it kills it. A stop
- * still has steps to take after its deadline. */
+ * can last longer than drain_ms, and a kill loses the queued messages and unsaved states. */
 static inline uint32_t drain_time_dev_kill_ms(uint32_t drain_ms)
 {
     return drain_ms + DRAIN_TIME_DEV_EXTRA_MS;
