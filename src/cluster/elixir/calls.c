@@ -19,7 +19,7 @@
 
 static const struct {
     const char *module, *function;
-    const char *applied; /* the function that it is given to apply, or NULL */
+    const char *applied; /* the function that is passed to `function` as a fun, or NULL */
 } elixir_call_targets[] = {
     [CALL_PROBE] = {"Elixir.Process", "whereis", NULL},
     [CALL_SETTINGS] = {"Elixir.Application", "get_all_env", NULL},
@@ -41,7 +41,7 @@ const char *elixir_call_name(enum call_kind kind)
                                                      : elixir_call_targets[kind].function;
 }
 
-/* Returns the call's number. built: the result of encoding args. */
+/* Sends a call to the peer, and returns its number. `built` is the error code from encoding args. */
 static uint32_t elixir_call_send(struct elixir *e, const struct elixir_peer *p, const char *module,
                                  const char *function, int built, const mesh_buf *args)
 {
@@ -64,7 +64,7 @@ static int elixir_call_put_fun(mesh_buf *out, const char *module, const char *fu
     return rc ? rc : mesh_put_uint(out, arity);
 }
 
-/* NULL stands for no names. */
+/* Encodes the names as a list of atoms. NULL gives the empty list. */
 static int elixir_call_put_names(const struct elixir_names *names, mesh_buf *out)
 {
     LOCAL_ITEMS(atoms);
@@ -73,7 +73,7 @@ static int elixir_call_put_names(const struct elixir_names *names, mesh_buf *out
     return items_finish(&atoms, out);
 }
 
-/* [Node, Capabilities] */
+/* Encodes the arguments [Node, Capabilities], which set a node's entry in the peer's table. */
 static int elixir_call_put_update(mesh_bytes node, const struct elixir_names *has, mesh_buf *out)
 {
     LOCAL_BUF(list);
@@ -90,7 +90,7 @@ static int elixir_call_put_own(const struct elixir *e, mesh_buf *out)
     return elixir_call_put_update(mesh_str(e->self), &names, out);
 }
 
-/* [Fun, Capabilities] */
+/* Encodes the arguments [Fun, Capabilities], with which lists:map applies a function to each capability. */
 static int elixir_call_put_map(const struct elixir_peer *p, const char *module, enum call_kind kind, mesh_buf *out)
 {
     LOCAL_BUF(fun);
@@ -98,7 +98,8 @@ static int elixir_call_put_map(const struct elixir_peer *p, const char *module, 
     return rc ? rc : mesh_build(out, "[~t, ~t]", mesh_buf_term(&fun), mesh_buf_term(&p->checkup.names));
 }
 
-/* [Id, Fun, Nodes, Retries]: takes the lock of sync_shards and frees it, or returns `aborted`. */
+/* Encodes the arguments [Id, Fun, Nodes, Retries] of a call that takes the lock of sync_shards and frees it. The call
+ * returns `aborted` if the lock is taken. */
 static int elixir_call_put_lock(const struct elixir_peer *p, mesh_buf *out)
 {
     LOCAL_BUF(fun);
@@ -108,8 +109,8 @@ static int elixir_call_put_lock(const struct elixir_peer *p, mesh_buf *out)
                            mesh_str(p->name));
 }
 
-/* [Fun, Supervisors, Children], for the shards that the peer owns after the announcement. One owner serves a shard for
- * all capabilities. */
+/* Encodes the arguments [Fun, Supervisors, Children], which start an owner process for each shard that the peer owns
+ * after the announcement. One owner serves a shard for all capabilities. */
 static int elixir_call_put_owners(const struct elixir *e, const struct elixir_peer *p, mesh_buf *out)
 {
     uint64_t owned[ELIXIR_WORDS] = {0};
@@ -134,8 +135,9 @@ static int elixir_call_put_owners(const struct elixir *e, const struct elixir_pe
     return rc ? rc : mesh_build(out, "[~t, ~t, ~t]", mesh_buf_term(&fun), first, second);
 }
 
-/* [Apply, Funs, Arguments]: takes the lock of sync_shards if it is still free, and starts the owners. A pass that has
- * been sleeping would otherwise wake up meanwhile and stop them. The lock is freed when the rpc's process ends. */
+/* Encodes the arguments [Apply, Funs, Arguments] of a call that takes the lock of sync_shards if it is still free, and
+ * starts the owners. Without the lock, a sleeping pass over all shards could wake up meanwhile and stop them. The lock
+ * is freed when the rpc's process ends. */
 static int elixir_call_put_locked_owners(const struct elixir *e, const struct elixir_peer *p, mesh_buf *out)
 {
     LOCAL_BUF(apply);
@@ -152,7 +154,8 @@ static int elixir_call_put_locked_owners(const struct elixir *e, const struct el
                            mesh_buf_term(&owners));
 }
 
-/* [[{Shard, Capability}], Epoch], for the shards that the peer does not own. The epoch only appears in its log. */
+/* Encodes the arguments [[{Shard, Capability}], Epoch], which stop the actors of the shards that the peer does not own.
+ * The epoch only appears in the peer's log. */
 static int elixir_call_put_misplaced(const struct elixir *e, const struct elixir_peer *p, mesh_buf *out)
 {
     mesh_term list;

@@ -28,8 +28,8 @@ struct checkup_findings {
     struct elixir_names entry;     /* the peer's own capabilities */
     struct elixir_names differing; /* capabilities with any difference */
     struct elixir_names paused;    /* capabilities in the rebalancing mode */
-    struct elixir_names surplus;   /* third nodes that it lists wrongly */
-    struct elixir_names missing;   /* third nodes that it lacks */
+    struct elixir_names surplus;   /* other nodes that the peer's table lists wrongly */
+    struct elixir_names missing;   /* other nodes that the peer's table lacks */
     mesh_bytes unannounced;        /* a capability in which `entry` differs from the peer's announcement, or empty */
     bool lists_self, self_is_wrong;
     uint64_t digest;
@@ -47,7 +47,7 @@ void checkup_abandon(struct elixir_peer *p)
     struct elixir_checkup *c = &p->checkup;
     mesh_buf *const answers[] = {&c->names, &c->modes, &c->rows};
     for (size_t i = 0; i < sizeof answers / sizeof *answers; i++)
-        mesh_buf_fini(answers[i]); /* which leaves it empty */
+        mesh_buf_fini(answers[i]); /* this leaves the buffer empty */
     c->unsettled |= c->step == CALL_STOP || c->step == CALL_SYNC;
     c->step = CALL_NONE;
 }
@@ -84,7 +84,8 @@ static void checkup_add_name(struct elixir_names *names, mesh_bytes name)
         names->at[names->count++] = name;
 }
 
-/* node is empty for a difference in the mode. */
+/* Records that the views of a capability differ about a node. node is empty if the difference is that the peer is in
+ * the rebalancing mode. */
 static void checkup_add_difference(struct checkup_findings *f, mesh_bytes capability, mesh_bytes node)
 {
     const struct siphash_key key = {siphash13((struct siphash_key){0, 0}, capability.data, capability.len), 0};
@@ -104,8 +105,9 @@ static void checkup_add_wrong_self(struct checkup_findings *f, const struct elix
     f->self_is_wrong = true;
 }
 
-/* A node that only the peer lists may be one that the C nodes exclude, for its settings or from a durable capability.
- * The views then differ, but the peer's entry is right. */
+/* Records that the views differ about a third node. If only the peer lists that node, the C nodes may have excluded it,
+ * because of its settings or because the capability is durable. The views then differ, but the peer's entry is
+ * right. */
 static void checkup_add_disputed(struct checkup_findings *f, const struct elixir *e, const struct elixir_own *own,
                                  mesh_bytes node, bool listed)
 {
@@ -115,7 +117,8 @@ static void checkup_add_disputed(struct checkup_findings *f, const struct elixir
         checkup_add_name(listed ? &f->surplus : &f->missing, node);
 }
 
-/* Walks the peer's sorted row and this node's together. The entries of the two nodes themselves are not disputed. */
+/* Compares the peer's sorted list of a capability's nodes with this node's list. Only third nodes are recorded as
+ * surplus or missing. */
 static void checkup_compare_row(struct checkup_findings *f, const struct elixir *e, const struct elixir_peer *p,
                                 const struct elixir_own *own, mesh_term row)
 {
@@ -135,7 +138,7 @@ static void checkup_compare_row(struct checkup_findings *f, const struct elixir 
     }
 }
 
-/* Returns false if the row is malformed. */
+/* Compares one capability's row of the peer's table with this node's view. Returns false if the row is malformed. */
 static bool checkup_compare_capability(struct checkup_findings *f, const struct elixir *e, const struct elixir_peer *p,
                                        mesh_bytes name, mesh_term row)
 {
@@ -171,7 +174,8 @@ static void checkup_compare_entry(struct checkup_findings *f, const struct elixi
             checkup_add_unannounced(f, p, f->entry.at[i]);
 }
 
-/* Returns false if the answers are malformed. */
+/* Compares the peer's whole table with this node's views, and fills in f. Returns false if the answers are
+ * malformed. */
 static bool checkup_compare(struct checkup_findings *f, const struct elixir *e, const struct elixir_peer *p)
 {
     const mesh_term all = mesh_buf_term(&p->checkup.names);
@@ -216,10 +220,13 @@ bool checkup_settles(const struct elixir *e, const struct elixir_peer *p, const 
         return false;
     if (elixir_own_index(own, p->name) < own->count)
         return checkup_leads(e, own);
-    return p->checkup.shrunk && !elixir_names_contain(p->has, name); /* the first C node may have joined since */
+    /* Any C node stops the actors of a capability that the peer has given up, because the first C node may have joined
+     * only after that. */
+    return p->checkup.shrunk && !elixir_names_contain(p->has, name);
 }
 
-/* Only this node may have missed an announcement, so it does not leave that repair to another. */
+/* Returns whether a difference has lasted long enough for this node to repair it. This node may be the only one that
+ * has missed an announcement, so it does not leave that repair to another C node. */
 static bool checkup_repair_is_due(const struct checkup_findings *f, const struct elixir *e, const struct elixir_peer *p)
 {
     bool leads = f->unannounced.len > 0;
@@ -240,7 +247,8 @@ static bool checkup_registrations_ended(const struct elixir *e, const struct eli
     return true;
 }
 
-/* A node that the peer is connected to gets the entry that a later check-up has confirmed, and any other none. */
+/* Corrects the peer's entry for a third node. If the peer is not connected to that node, the entry is cleared.
+ * Otherwise it is set to the node's capabilities, once a later check-up of that node has confirmed them. */
 static void checkup_correct(struct elixir *e, const struct elixir_peer *p, mesh_bytes node, bool listed,
                             mesh_term connected)
 {
@@ -257,7 +265,7 @@ static void checkup_correct(struct elixir *e, const struct elixir_peer *p, mesh_
         elixir_call_correct(e, p, node, other->has);
 }
 
-/* Compares again, because the views may have changed since the table was read. */
+/* Repairs the peer's table. It first compares again, because the views may have changed since the table was read. */
 static void checkup_repair(struct elixir *e, const struct elixir_peer *p, mesh_term connected)
 {
     struct checkup_findings f;
@@ -312,7 +320,7 @@ static enum call_kind checkup_choose_settling(const struct elixir *e, struct eli
     return CALL_NONE;
 }
 
-/* Returns the next step. */
+/* Evaluates the peer's table once it has been read completely. Returns the next step of the check-up. */
 static enum call_kind checkup_conclude(struct elixir *e, struct elixir_peer *p, uint64_t now_ms)
 {
     struct elixir_checkup *c = &p->checkup;
@@ -325,7 +333,9 @@ static enum call_kind checkup_conclude(struct elixir *e, struct elixir_peer *p, 
     c->unannounced = f.unannounced.len > 0;
     p->first_hand |= !c->unannounced;
     if (!c->unannounced && p->registered_ms != 0 && p->registered_ms < c->began_ms) {
-        p->registered_ms = 0; /* this node may have yielded shards to it that no announcement will free */
+        /* The registration has ended without an announcement. This node may have yielded shards to the peer, so it
+         * reports the peer's capabilities in order to free them. */
+        p->registered_ms = 0;
         e->ops.capabilities(e->context, mesh_str(p->name), &f.entry, p->shards);
     }
     if (f.lists_self || c->unlisted_ms == 0)
@@ -336,7 +346,7 @@ static enum call_kind checkup_conclude(struct elixir *e, struct elixir_peer *p, 
     return checkup_repair_is_due(&f, e, p) ? CALL_CONNECTED : checkup_choose_settling(e, p, now_ms);
 }
 
-/* Returns the next step. */
+/* Handles the answer to the current step of a check-up. Returns the next step. */
 static enum call_kind checkup_handle_answer(struct elixir *e, struct elixir_peer *p, mesh_term value, uint64_t now_ms)
 {
     struct elixir_checkup *c = &p->checkup;
@@ -363,7 +373,7 @@ bool checkup_handle_reply(struct elixir *e, struct elixir_peer *p, bool ok, mesh
     struct elixir_checkup *c = &p->checkup;
     const enum call_kind step = c->step;
     const bool timed_out = !ok && (value.len == 0 || mesh_match(value, "{:EXIT, {:timeout, _}}") == MESH_OK);
-    const bool continues = timed_out && (step == CALL_STOP || step == CALL_SYNC); /* at the peer */
+    const bool continues = timed_out && (step == CALL_STOP || step == CALL_SYNC); /* the call still runs at the peer */
     if (ok || continues) {
         c->step = checkup_handle_answer(e, p, value, now_ms);
     } else if (step == CALL_NAMES && !timed_out) {

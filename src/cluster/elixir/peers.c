@@ -140,7 +140,8 @@ bool elixir_take_note(struct elixir *e, struct elixir_note *note)
 
 /* ---- a peer's capabilities and settings ---- */
 
-/* Waits for the peer's settings: a guessed shard count would briefly exclude C nodes with the right one. */
+/* Records a peer's capabilities. They are passed on only once its settings are known, because a guessed shard count
+ * would briefly exclude C nodes with the right one. */
 static void elixir_peer_set_capabilities(struct elixir *e, struct elixir_peer *p, const struct elixir_names *names)
 {
     for (size_t i = 0; p->has != NULL && i < p->has->count; i++)
@@ -152,8 +153,8 @@ static void elixir_peer_set_capabilities(struct elixir *e, struct elixir_peer *p
         e->ops.capabilities(e->context, mesh_str(p->name), names, p->shards);
 }
 
-/* Unusual settings may exclude this node. The delay lets it find that out before announcing a capability, which would
- * stop half of the peer's actors. */
+/* Handles the peer's settings. Unusual ones may exclude this node, so they delay the first update. That lets this node
+ * find that out before announcing a capability, which would stop half of the peer's actors. */
 static void elixir_peer_end_settings(struct elixir *e, struct elixir_peer *p, bool ok, mesh_term value, uint64_t now_ms)
 {
     if (value.len == 0)
@@ -191,13 +192,13 @@ static void elixir_peer_end_probe(struct elixir *e, struct elixir_peer *p, bool 
 {
     mesh_pid pid;
     if (p->runs)
-        return; /* an update has shown it meanwhile */
+        return; /* an update has meanwhile shown that the peer runs Elixir Mesh */
     if (ok && mesh_match(value, "~p", &pid) == MESH_OK) {
         elixir_peer_starts_mesh(e, p, now_ms);
         return;
     }
     p->first_hand &= !ok;
-    if (ok && p->has != NULL) { /* Elixir Mesh has stopped there */
+    if (ok && p->has != NULL) { /* Elixir Mesh has stopped on the peer */
         const struct elixir_names none = {.count = 0};
         elixir_peer_set_capabilities(e, p, &none);
     }
@@ -221,7 +222,8 @@ static void elixir_peer_end_announce(struct elixir *e, struct elixir_peer *p, bo
     p->announced = p->announcing;
 }
 
-/* If the lock is taken, the call stays open, and is repeated when it times out. */
+/* Handles the result of trying the peer's lock. If another process holds the lock, the call stays open, and is repeated
+ * when it times out. */
 static void elixir_peer_end_lock(struct elixir *e, struct elixir_peer *p, mesh_term value, uint64_t now_ms)
 {
     if (value.len > 0 && mesh_match(value, ":aborted") == MESH_OK) {
@@ -270,7 +272,8 @@ static bool elixir_peer_is_prepared(const struct elixir_peer *p)
     return p->call != CALL_AWAIT_LINKS && p->call != CALL_AWAIT_LOCK && p->call != CALL_START_OWNERS;
 }
 
-/* Check-ups give way to any other call, because one of their steps waits for the end of a registration. */
+/* Returns whether a new call to the peer may start. Any other call may interrupt a check-up, because one of a
+ * check-up's steps waits for the end of a registration. */
 static bool elixir_peer_is_available(const struct elixir_peer *p)
 {
     return p->call == CALL_NONE || p->call == p->checkup.step;
@@ -294,7 +297,7 @@ static void elixir_peer_begin_preparation(struct elixir *e, uint64_t now_ms)
     }
 }
 
-/* Also forgets the capabilities that this node has given up. */
+/* Ends the preparation of the peers, and forgets the capabilities that this node has given up. */
 static void elixir_peer_end_preparation(struct elixir *e)
 {
     e->preparing = false;
@@ -336,7 +339,8 @@ static bool elixir_peer_run_preparation(struct elixir *e, uint64_t now_ms)
 
 /* ---- scheduling ---- */
 
-/* An empty list is announced too, if the peer has had an earlier one. */
+/* Returns whether this node must announce its capabilities to the peer. An empty list is announced only if the peer has
+ * received an earlier list. */
 static bool elixir_peer_needs_update(const struct elixir *e, const struct elixir_peer *p)
 {
     return p->announced != e->version && (p->announced != ANNOUNCED_NOTHING || e->present > 0);
@@ -481,7 +485,7 @@ static bool elixir_own_set_nodes(struct elixir_own *own, const struct elixir_vie
     return true;
 }
 
-/* The remaining nodes are kept for the preparation. */
+/* Removes this node from a capability's nodes. The other nodes are kept, since they must still be prepared. */
 static void elixir_own_give_up(const struct elixir *e, struct elixir_own *own)
 {
     const size_t at = elixir_own_index(own, e->self);
@@ -507,7 +511,7 @@ void elixir_set_own(struct elixir *e, const struct elixir_view *views, size_t co
     for (struct elixir_own **at = &e->own, *own; (own = *at) != NULL;) {
         const bool lost = own->active && !elixir_own_is_among(own, views, count);
         renamed |= lost;
-        if (lost && own->unprepared) { /* it has not been announced */
+        if (lost && own->unprepared) { /* the capability was never announced */
             elixir_own_remove(at);
             continue;
         }
@@ -526,7 +530,7 @@ void elixir_set_own(struct elixir *e, const struct elixir_view *views, size_t co
     e->knows_any = knows_any;
     e->c_peers = c_peers;
     e->version += renamed;
-    e->preparing &= !renamed; /* it begins again */
+    e->preparing &= !renamed; /* a change of the capabilities restarts the preparation */
     if (renamed || changed)
         checkup_plan(e, now_ms);
     elixir_tick(e, now_ms);
@@ -553,8 +557,9 @@ bool elixir_differs(const struct elixir *e, mesh_bytes capability)
     return p != NULL;
 }
 
-/* A caller that has just read the old table sends its request a moment later. So a second check-up must follow the one
- * that found this node unlisted. Either also shows that no registration from before the announcement continues. */
+/* A caller on the peer that has just read the old table may still send its request a moment later. So a second check-up
+ * must follow the one that found this node unlisted. Each of the two also shows that any registration from before the
+ * announcement has ended. */
 const char *elixir_find_dependent(const struct elixir *e)
 {
     for (const struct elixir_peer *p = e->peers; p != NULL; p = p->next) {

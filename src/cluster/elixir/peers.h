@@ -26,7 +26,7 @@
 /* An rpc to a peer. Its pointers are valid only during the callback. */
 struct elixir_call {
     mesh_bytes peer;
-    uint32_t number; /* not 0 */
+    uint32_t number; /* identifies the call in elixir_handle_reply; never 0 */
     const char *module, *function;
     mesh_term args;
 };
@@ -37,9 +37,9 @@ struct elixir_ops {
     void (*call)(void *context, const struct elixir_call *call);
     /* Replaces a peer's capabilities. shards is the result of elixir_read_settings. */
     void (*capabilities)(void *context, mesh_bytes peer, const struct elixir_names *names, uint32_t shards);
-    /* Reports that a change has ended for a peer with these capabilities, whose actors must be looked up again. An
-     * actor that restarts while it is being stopped can drop out of the peer's table, and live on beside its successor.
-     */
+    /* Reports that the cluster has stopped changing for a peer with these capabilities, so its actors must be looked up
+     * again. An actor that restarts while it is being stopped can drop out of the peer's table, and live on beside its
+     * successor. */
     void (*settled)(void *context, const struct elixir_names *names);
 };
 
@@ -53,8 +53,8 @@ struct elixir_view {
 enum elixir_note_kind {
     ELIXIR_NOTE_FAILED,      /* a call of `function` has failed with `text`, which is empty after a timeout */
     ELIXIR_NOTE_UNANNOUNCED, /* the peer has not announced its registration of the capability in `text` */
-    ELIXIR_NOTE_DIFFERS,     /* its view of the capability in `text` has differed from this node's for a while */
-    ELIXIR_NOTE_AGREES,      /* that difference has ended */
+    ELIXIR_NOTE_DIFFERS,     /* the peer's view of the capability in `text` has differed from ours for a while */
+    ELIXIR_NOTE_AGREES,      /* the peer's view no longer differs from this node's */
 };
 
 /* An event to be logged. */
@@ -66,10 +66,10 @@ struct elixir_note {
 };
 
 struct elixir_counts {
-    uint64_t announced;   /* updates that peers have accepted */
-    uint64_t corrections; /* of these, corrections of a wrong entry */
-    uint64_t failed;      /* failed calls */
-    uint64_t stale;       /* ignored updates */
+    uint64_t announced;   /* the number of updates that peers have accepted */
+    uint64_t corrections; /* the number of accepted updates that corrected a wrong entry */
+    uint64_t failed;      /* the number of failed calls */
+    uint64_t stale;       /* the number of updates that this node has ignored */
     uint64_t differing;   /* a gauge: peers whose view differed from this node's at their last check-up */
 };
 
@@ -91,19 +91,20 @@ void elixir_update(struct elixir *e, mesh_bytes from, mesh_bytes origin, const s
 /* A node has looked up our Mesh.Cluster.Capabilities process, so it is about to send its table. */
 void elixir_handle_lookup(struct elixir *e, mesh_bytes from, uint64_t now_ms);
 
-/* A node has begun a registration, of which it announces nothing if it fails. */
+/* Reports that a node has begun to register a capability. If the registration fails, that node announces nothing. */
 void elixir_handle_registration(struct elixir *e, mesh_bytes from, uint64_t now_ms);
 
-/* Replaces this node's capabilities with a copy of views. Names have at most ELIXIR_NAME_MAX_BYTES. knows_any: some
- * node has a capability, whose shards this one grants by its own view. A change of c_peers, the number of linked C
- * nodes, is followed by a stop of misplaced actors: a joining node routes by a partial view until it has all links. */
+/* Replaces this node's capabilities with a copy of views. Names have at most ELIXIR_NAME_MAX_BYTES. knows_any says that
+ * some node has a capability; this node then grants that capability's shards according to its own view. A change of
+ * c_peers, the number of linked C nodes, makes this node stop the peers' misplaced actors, because a joining node
+ * routes by a partial view until it has all links. */
 void elixir_set_own(struct elixir *e, const struct elixir_view *views, size_t count, bool knows_any, uint32_t c_peers,
                     uint64_t now_ms);
 
-/* Delivers a call's return value, or unless ok its error. Unknown numbers are ignored. */
+/* Delivers the result of a call: its return value if `ok`, and otherwise its error. Unknown numbers are ignored. */
 void elixir_handle_reply(struct elixir *e, uint32_t number, bool ok, mesh_term value, uint64_t now_ms);
 
-/* Call about every 100 ms. */
+/* Handles timeouts, and starts the calls that are due. Call it about every 100 ms. */
 void elixir_tick(struct elixir *e, uint64_t now_ms);
 
 /* ---- queries ---- */

@@ -92,10 +92,10 @@ uint32_t elixir_read_settings(mesh_term list)
 struct elixir_stopping {
     struct elixir_shards *sets;
     size_t count, capacity;
-    size_t last; /* the set of the previous entry, which usually matches */
+    size_t last; /* the index of the previous entry's set, which usually matches the next entry too */
 };
 
-/* Returns NULL if there are too many capabilities. */
+/* Finds or adds the set of a capability's shards. Returns NULL if there are too many capabilities. */
 static struct elixir_shards *elixir_read_set_of(struct elixir_stopping *s, mesh_bytes name)
 {
     if (s->count > 0 && bytes_equal(s->sets[s->last].capability, name))

@@ -10,10 +10,10 @@
 struct item_cursor;
 
 enum {
-    ELIXIR_CAPABILITIES_MAX = 256, /* per node; equals CLUSTER_ENTRIES_MAX */
+    ELIXIR_CAPABILITIES_MAX = 256, /* the most capabilities of one node; equals CLUSTER_ENTRIES_MAX */
     ELIXIR_NAME_MAX_BYTES = 255,
-    ELIXIR_SHARDS = 4096,      /* Elixir Mesh's default */
-    ELIXIR_SHARDS_MAX = 65536, /* RING_SHARDS_MAX */
+    ELIXIR_SHARDS = 4096,      /* Elixir Mesh's default shard count */
+    ELIXIR_SHARDS_MAX = 65536, /* the highest shard count; equals RING_SHARDS_MAX */
     ELIXIR_WORDS = ELIXIR_SHARDS_MAX / 64,
 };
 
@@ -23,7 +23,7 @@ struct elixir_names {
     mesh_bytes at[ELIXIR_CAPABILITIES_MAX];
 };
 
-/* Shards of a capability, as bits. */
+/* A set of one capability's shards, as a bitmap. */
 struct elixir_shards {
     mesh_bytes capability;
     uint64_t bits[ELIXIR_WORDS];
@@ -32,10 +32,11 @@ struct elixir_shards {
 /* Reads a proper list of atoms of 1 to 255 bytes without NUL. Names beyond ELIXIR_CAPABILITIES_MAX are ignored. */
 bool elixir_read_names(mesh_term list, struct elixir_names *names);
 
-/* Sets *listed to whether name is in a proper list of such atoms. */
+/* Sets *listed to whether name is in the list, which has the form that elixir_read_names accepts. */
 bool elixir_read_listed(mesh_term list, const char *name, bool *listed);
 
-/* Reads the next element of a list of names. Returns false at the end, or with at->rc set for another element. */
+/* Reads the next element of a list of names. Returns false at the end of the list. If the element is not a name, it
+ * returns false and sets at->rc. */
 bool elixir_read_next(struct item_cursor *at, mesh_bytes *name);
 
 /* Reads [Origin, Capabilities], for update_capabilities_from_remote. */

@@ -422,7 +422,8 @@ static bool claims_still_open(const struct claim *claim, uint32_t i)
     return false;
 }
 
-/* Grants collected before the links changed may block the shards' new owner, so they are given up. plan.c retries. */
+/* The grants that were collected before the links changed may block the shards' new owner, so this node gives them up.
+ * plan.c claims the shards again later. */
 void claims_drop_blocked(struct cluster *c, struct cluster_cap *cap, uint64_t since_ms)
 {
     for (struct claim *claim = cap->claims; claim != NULL; claim = claim->next)

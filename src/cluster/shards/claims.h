@@ -24,12 +24,14 @@ enum claim_status {
 struct claim_request {
     uint16_t peer;
     bool sent, again;
-    bool named;           /* other peers have said that they promised shards to this peer */
-    bool stuck;           /* policy `majority`: the peer has timed out, and has not answered since */
-    uint64_t sent_ms;     /* when the request was last sent */
-    uint64_t waited_ms;   /* when the timeout began: at the last request or answer */
-    uint8_t *answers;     /* per shard: the peer's last answer, an enum claim_answer */
-    uint32_t *last_claim; /* per shard: the peer's answer gives up its own claims up to this number */
+    bool named;         /* other peers have said that they promised shards to this peer */
+    bool stuck;         /* policy `majority`: the peer has timed out, and has not answered since */
+    uint64_t sent_ms;   /* when the request was last sent */
+    uint64_t waited_ms; /* when the timeout began: at the last request or answer */
+    uint8_t *answers;   /* per shard: the peer's last answer, an enum claim_answer */
+    /* Per shard, a claim number from the peer's answer. The peer has given up its own claims on that shard with this or
+     * a lower number. */
+    uint32_t *last_claim;
 };
 
 struct claim {

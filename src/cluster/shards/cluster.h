@@ -103,8 +103,9 @@ bool cluster_is_discovering(const struct cluster *c);
 /* Whether configured peers refuse this node's connections. It matters only until the node may first claim (rule 8). */
 enum cluster_refusal {
     CLUSTER_NOT_REFUSED,
-    CLUSTER_REFUSED_BY_NODE,    /* a peer refuses this node, which claims nothing until it has a link */
-    CLUSTER_REFUSED_BY_CLUSTER, /* a cluster refuses it; it waits until a linked peer claims or holds a shard */
+    CLUSTER_REFUSED_BY_NODE, /* a peer refuses this node, which claims nothing until it has a link */
+    /* A cluster refuses this node, which waits until a linked peer claims or holds a shard. */
+    CLUSTER_REFUSED_BY_CLUSTER,
 };
 
 enum cluster_admission {
@@ -158,8 +159,8 @@ struct cluster_capability {
     uint64_t store; /* identifies the store of the capability's saved states; 0: none */
     bool in_memory; /* snapshots are kept only in memory, so any node with a store excludes this one */
     bool durable;   /* the capability is known to have durable processes, which BEAM nodes cannot serve */
-    /* It has processes that are durable without a setting. Their program may mean to share it with BEAM nodes, so this
-     * node serves none of it while one of them does. */
+    /* The capability has processes that are durable by default, not by a setting. The program may be meant to share the
+     * capability with BEAM nodes, so this node does not serve it while a BEAM node does. */
     bool durable_by_default;
     bool is_store_unused; /* the store has no process yet, so any store that has one excludes this node */
     /* The text of an earlier run's CLUSTER_ELSEWHERE, or NULL. If set, this node is excluded from the start. It must
@@ -345,7 +346,7 @@ enum cluster_note {
     CLUSTER_NOTE_PROVEN,   /* the store is proven to be shared, after a logged wait or a failed proof */
     CLUSTER_NOTE_UNMERGED, /* the wait for peer's snapshots of `number` shards has timed out */
     CLUSTER_NOTE_CEDED,    /* this node gives up its `number` shards, because only peers such as `peer` can write */
-    CLUSTER_NOTE_RETURNED, /* it takes part again, after `number` ms */
+    CLUSTER_NOTE_RETURNED, /* this node serves the ceded capability again, after `number` ms */
 };
 
 /* The bytes in an action are valid until the next call of cluster_next. */
@@ -379,12 +380,14 @@ struct cluster_request {
     /* The peer that sent the request, or 0 for this node. UINT16_MAX if that peer is lost, or if the request has waited
      * here, since it may then be sent back to that peer. */
     uint16_t from;
-    uint16_t hint;      /* for a local request, the peer that a MOVED answer named, or 0 */
-    uint8_t hops;       /* how often it was sent; a wait resets it to 0 at the origin, else below the limit */
+    uint16_t hint; /* for a local request, the peer that a MOVED answer named, or 0 */
+    /* How often the request was sent. A wait resets the count to 0 at the request's origin, and to below the limit on
+     * any other node. */
+    uint8_t hops;
     bool moved;         /* the request is a call from a C node, so a MOVED answer can redirect its sender */
     bool followed;      /* a peer forwarded the request here (CLUSTER_FOLLOW) to reach a busy process */
     bool is_cast;       /* the request is a cast, whose sender would get no error after a wait */
-    bool is_under_way;  /* it is a cast that has waited or crossed a link, so its sender can no longer be told */
+    bool is_under_way;  /* the request is a cast that has waited or crossed a link, so its sender cannot be told */
     uint64_t waited_ms; /* the time since a call's first CLUSTER_WAIT at this node; 0 for a cast */
 };
 
@@ -440,7 +443,7 @@ void cluster_set_unreached(struct cluster *c, const char *name);
 /* Whether a capability may rely on the results of saves in the current database session. */
 enum cluster_trust {
     CLUSTER_TRUSTED,
-    CLUSTER_PENDING, /* not yet: the store must first be proven to be the one that the other nodes use */
+    CLUSTER_PENDING, /* not trusted yet: the store must first be proven to be the one that the other nodes use */
     CLUSTER_REFUTED, /* the saves cannot be relied on, because the other nodes use another store */
 };
 

@@ -307,7 +307,7 @@ int grants_receive_claim(struct cluster *c, uint16_t slot, const struct cluster_
         return MESH_EBADTERM;
     struct cluster_cap *cap = views_find(c, message_bytes(m, F_CAP));
     if (cap == NULL || cap->view.shards != total) {
-        verdicts[VERDICT_REFUSED] = requested; /* borrowed */
+        verdicts[VERDICT_REFUSED] = requested; /* the set is borrowed, not copied */
         grants_answer(c, NULL, slot, message_bytes(m, F_CAP), (uint32_t)total, (uint32_t)seq, verdicts);
         return MESH_OK;
     }

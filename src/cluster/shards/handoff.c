@@ -360,7 +360,7 @@ void handoff_flag_orphans(struct cluster_cap *cap, uint32_t shard)
         cap->records[shard].flags |= SHARD_ORPHANS;
         cap->has_orphans = true;
         cap->announce_orphans = true;
-        cap->replan = cap->replan || cap->view.beam; /* yield.c may have to wipe them */
+        cap->replan = cap->replan || cap->view.beam; /* yield.c may have to wipe the orphaned snapshots */
     }
 }
 

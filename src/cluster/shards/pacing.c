@@ -21,7 +21,7 @@ enum {
     PACING_SPREAD_MS = 500,   /* the time allowed for processes to end, divided among all batches */
     PACING_CREDIT_MS = 300,   /* the most extra time that one batch may wait for its processes to end */
     PACING_LARGE_WINDOWS = 8, /* a batch that fills this many send windows is sent before the next starts */
-    PACING_LEAD_WINDOWS = 32, /* the largest lead */
+    PACING_LEAD_WINDOWS = 32, /* the most extra windows (the lead) that may be queued for one peer */
 };
 
 static void pacing_append(struct pacing *p, struct queued_claim *claim)
@@ -75,8 +75,8 @@ static bool pacing_has_room(const struct cluster *c, uint16_t peer)
     return out->unsent == NULL && out->in_flight_bytes < c->config.window_bytes;
 }
 
-/* Doubles the lead of a full queue whose link was idle for a third of the time. A slow link is never idle, although it
- * delays the barriers itself. */
+/* Doubles the lead (the extra bytes that may be queued) of each full queue whose link was idle for a third of the time.
+ * A slow link also delays the barriers, but is never idle, so its lead does not grow. */
 void pacing_note_barrier(struct cluster *c)
 {
     const uint64_t window = c->config.window_bytes;

@@ -82,7 +82,8 @@ static enum cluster_decision cluster_route_decide(struct cluster *c, const struc
     if (cap != NULL && cap->view.any && cap->view.node_count == 0 && cap->held == 0 && cap->view.awaits_proof)
         return CLUSTER_WAIT;
     if (cap == NULL || !cap->view.any || (cap->view.node_count == 0 && cap->held == 0)) {
-        /* Another node's registration may follow the last withdrawal. cluster_drain ends this wait. */
+        /* The last node has withdrawn the capability, but another may still register it, so the cast waits.
+         * cluster_drain ends this wait. */
         if (cap != NULL && r->is_under_way && c->drain == DRAIN_NONE)
             return CLUSTER_WAIT;
         *error = MESH_ENOCAPABILITY;

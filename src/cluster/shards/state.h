@@ -27,7 +27,7 @@ enum {
     BEAM_SHARDS = 4096,
 };
 
-/* The peer that was last refused for its release. */
+/* The last peer that was refused because it runs an incompatible release of Mesh. */
 struct incompatible {
     uint16_t slot;     /* the peer's slot */
     uint64_t until_ms; /* the peer counts as running until this time */
@@ -60,7 +60,7 @@ struct cluster_partition {
 
 /* Whether some linked nodes are not linked to each other (rule 12; partial.c). */
 struct cluster_partial {
-    bool in_effect;      /* a peer's links have differed from this node's for long enough to count as such a case */
+    bool in_effect;      /* a peer's links have differed from ours for long enough to count as a partial partition */
     bool reroutes;       /* a request is parked because it has used up its hops */
     uint64_t reroute_ms; /* the earliest time at which parked requests are routed again */
 };
@@ -250,7 +250,7 @@ const struct cluster_entry *views_visible(const struct cluster *c, const struct 
 bool views_listed(const struct cluster *c, const struct cluster_cap *cap, uint16_t slot);
 /* Emits CLUSTER_ELSEWHERE for the chosen store, which must exist. */
 void views_report_elsewhere(struct cluster *c, const struct cluster_cap *cap);
-/* Returns whether a peer with this node's store knows it to have a process. */
+/* Returns whether a peer that shares this node's store reports that the store already has a process. */
 bool views_store_is_used(const struct cluster *c, const struct cluster_cap *cap);
 /* Returns whether an excluded node has the chosen strategy and shard count, so that only its store differs. */
 bool views_differs_only_in_store(const struct cluster *c, const struct cluster_cap *cap, uint16_t slot);
@@ -332,8 +332,8 @@ void grants_release(struct cluster *c, struct cluster_cap *cap, uint32_t shard, 
 /* Records the peer as the holder as of `clock`, unless a later promise is known. Returns whether it was recorded. */
 bool grants_accept_hold(struct cluster *c, struct cluster_cap *cap, struct shard_record *record, uint16_t slot,
                         uint64_t clock);
-/* Releases held shards that no node has claimed, and notifies all peers. */
-void grants_wipe(struct cluster *c, struct cluster_cap *cap, uint32_t shard); /* releases it with `wipes` */
+/* Releases a shard that is not held, in order to discard its snapshots (CLUSTER_RELEASE with `wipes`). */
+void grants_wipe(struct cluster *c, struct cluster_cap *cap, uint32_t shard);
 void grants_give_up(struct cluster *c, struct cluster_cap *cap, const struct shards *set);
 
 /* backing.c: under the policy `majority`, a holder needs the promises of a majority */

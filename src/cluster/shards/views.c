@@ -519,7 +519,7 @@ struct cluster_cap *views_find(struct cluster *c, mesh_bytes name)
 /* ---- the ring ---- */
 
 struct views_named {
-    mesh_bytes name; /* must be first */
+    mesh_bytes name; /* must be the first member */
     uint16_t slot;
 };
 

@@ -98,7 +98,8 @@ void yield_run(struct cluster *c, struct cluster_cap *cap)
  *
  * The store may be shared, so a shard is never wiped while a C node may hold it. */
 
-/* Whether BEAM nodes have served all shards until now: this node is about to claim its first, and no peer has any. */
+/* Returns whether BEAM nodes have served all shards until now. That is so if this node is about to claim its first
+ * shard, and no C peer has any. */
 static bool yield_is_total(const struct cluster_cap *cap)
 {
     for (uint32_t s = 0; s < cap->record_count; s++)

@@ -60,7 +60,7 @@ enum record_flags {
     SHARD_GIVEN = 16,    /* the shard was handed to the node in `promise`, which has not sent `hold` yet */
     SHARD_PAUSED = 32,   /* the shard is not served, and its release cannot end, until a peer's snapshots arrive */
     SHARD_MIXED = 64,    /* snapshots of other nodes have arrived since an older cluster was found */
-    SHARD_WIPED = 128,   /* its states were wiped for a BEAM node, and no C node has had it since (yield.c) */
+    SHARD_WIPED = 128,   /* the shard's states were wiped for a BEAM node; no C node has had it since (yield.c) */
 };
 
 /* This node's record of one shard. `promise` is the presumed holder: SELF while the shard is held, otherwise the peer
@@ -171,7 +171,7 @@ struct cluster_cap {
     struct cluster_capability own;        /* the options with which this node has registered it */
     uint64_t store_since_ms;              /* the Unix time since which this node uses its store, or STORE_REFUSED */
     bool was_durable;                     /* the capability has turned out to have durable processes */
-    bool was_durable_by_default;          /* the same, for cluster_capability.durable_by_default */
+    bool was_durable_by_default;          /* like was_durable, but for cluster_capability.durable_by_default */
     /* The capability is durable only by default, and a BEAM node has it too. So this node leaves it to the BEAM nodes,
      * and announces itself as `leaving`. */
     bool refuses;
@@ -190,11 +190,13 @@ struct cluster_cap {
     uint32_t held, claiming, releasing; /* the numbers of records in each of these states */
 
     /* The shards that this node wants (plan.c, yield.c, claims.c). */
-    bool replan;          /* claims may have to be opened or dropped; any file may set this */
-    uint64_t move_ms;     /* when rebalancing is due; UINT64_MAX: never */
-    bool moves_pending;   /* more shards are to be claimed once the current batch has arrived */
-    uint64_t yield_ms;    /* when shards left to a BEAM node may be claimed again; 0: there are none */
-    bool has_entered;     /* this node has a store, and has looked whether BEAM nodes had all shards before it came */
+    bool replan;        /* claims may have to be opened or dropped; any file may set this */
+    uint64_t move_ms;   /* when rebalancing is due; UINT64_MAX: never */
+    bool moves_pending; /* more shards are to be claimed once the current batch has arrived */
+    uint64_t yield_ms;  /* when shards left to a BEAM node may be claimed again; 0: there are none */
+    /* This node has a store, and has already checked whether BEAM nodes served all shards before it joined
+     * (yield_wipe). */
+    bool has_entered;
     struct claim *claims; /* the list of this node's open claims */
     bool follows_loss;    /* a peer was lost, which the next CLUSTER_HOLD reports */
 

@@ -3,7 +3,7 @@
 #include "base/util/bytes.h"
 #include "cluster/shards/state.h"
 
-enum { ENTRY_ELEMENTS = 14 }; /* of the tuple that encodes one capability */
+enum { ENTRY_ELEMENTS = 14 }; /* the number of elements in the tuple that encodes one capability */
 
 static void capabilities_put_placement(struct writer *w, enum mesh_strategy strategy, uint32_t shards)
 {

@@ -361,7 +361,7 @@ void cluster_drain(struct cluster *c)
         else if (cap->registration == REGISTRATION_NONE)
             capabilities_set_registration(c, cap, REGISTRATION_ENDED);
         cap->replan = true;
-        if (cap->view.node_count == 0) /* no cast waits for a registration any longer */
+        if (cap->view.node_count == 0) /* casts no longer wait for another node to register the capability */
             action_shard(c, CLUSTER_WAKE, cap, CLUSTER_ALL, 0);
     }
     capabilities_announce_own(c);

@@ -115,11 +115,13 @@ struct outage {
 /* stamps.c: the proof that this node and one peer use the same database */
 void stamps_request(struct cluster *c, uint16_t slot); /* starts a proof, unless one is running or just failed */
 void stamps_write(struct cluster *c);                  /* writes a stamp, and repeats that until it succeeds */
-void stamps_check_access(struct cluster *c);           /* stamps_write at a limited rate, if the node has peers */
-/* Asks a peer for a `proof` that proves only its write. False: it owes one already, so nothing was sent. */
+void stamps_check_access(struct cluster *c);           /* calls stamps_write at a limited rate, if the node has peers */
+/* Asks a peer for a `proof` that shows only that the peer can write. Returns false, and sends nothing, if the peer
+ * already owes a `proof`. */
 bool stamps_request_write(struct cluster *c, uint16_t slot);
 enum stamps_result stamps_result_of(const struct cluster *c, uint16_t slot);
-bool stamps_is_stalled(const struct cluster *c, uint16_t slot);     /* it cannot write, or its `proof` is late */
+/* Returns whether the member cannot write to its database, or its `proof` is overdue. */
+bool stamps_is_stalled(const struct cluster *c, uint16_t slot);
 void stamps_put_session(const struct cluster *c, struct writer *w); /* adds our database session to a table message */
 void stamps_receive_session(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 int stamps_receive_prove(struct cluster *c, uint16_t slot, const struct cluster_message *m);

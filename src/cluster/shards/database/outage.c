@@ -15,15 +15,15 @@
 
 enum {
     OUTAGE_ALONE_MS = 6000,     /* a witness must write for this long while this node cannot */
-    OUTAGE_COMMON_MS = 11000,   /* the same, after the witness has been failing too */
-    OUTAGE_POLL_MS = 500,       /* between two polls of a witness */
+    OUTAGE_COMMON_MS = 11000,   /* replaces OUTAGE_ALONE_MS if the witness has been failing too */
+    OUTAGE_POLL_MS = 500,       /* the interval between two polls of a witness */
     OUTAGE_PROMPT_MS = 2000,    /* a later answer counts as a failure of the witness */
-    OUTAGE_POLLED_MAX = 4,      /* witnesses of one capability that are polled */
+    OUTAGE_POLLED_MAX = 4,      /* the most witnesses that are polled for one capability */
     OUTAGE_GIVE_UP_MS = 100,    /* the least time between two CLUSTER_GIVE_UP of a capability */
-    OUTAGE_WRITE_MS = 1000,     /* between two writes of a node that has ceded */
+    OUTAGE_WRITE_MS = 1000,     /* the interval between two writes of a node that has ceded a capability */
     OUTAGE_HOLD_MS = 10000,     /* the database must work for this long before the shards return */
-    OUTAGE_HOLD_MAX_MS = 80000, /* the limit of that time after relapses */
-    OUTAGE_RELAPSE_MS = 60000,  /* to cede again within this time after a return is a relapse */
+    OUTAGE_HOLD_MAX_MS = 80000, /* the most that relapses can raise OUTAGE_HOLD_MS to */
+    OUTAGE_RELAPSE_MS = 60000,  /* ceding again within this time after a return counts as a relapse */
 };
 
 /* ---- events ---- */
@@ -68,7 +68,7 @@ static bool outage_is_able(const struct cluster *c, const struct cluster_cap *ca
     return proof_state_is_witness(c, cap, slot) && !stamps_is_stalled(c, slot);
 }
 
-/* Sets for each peer from when on its writes show that this node is alone with its failure. */
+/* Sets, for each peer, the time from which its successful writes prove that only this node's database fails. */
 static void outage_watch_peers(struct cluster *c)
 {
     for (uint16_t slot = 1; slot < c->member_count; slot++) {
@@ -83,7 +83,7 @@ static void outage_watch_peers(struct cluster *c)
     wake_by(c, c->now_ms + OUTAGE_POLL_MS);
 }
 
-/* Polls a witness if that is due. Returns whether its answers show that this node is alone with its failure. */
+/* Polls a witness if that is due. Returns whether its answers show that only this node's database fails. */
 static bool outage_consult(struct cluster *c, uint16_t slot)
 {
     struct outage_poll *poll = &c->members[slot].proof.poll;
@@ -129,8 +129,8 @@ static void outage_consider_ceding(struct cluster *c, struct cluster_cap *cap)
 
 /* ---- a ceded capability ---- */
 
-/* Ends the waits that keep processes here. The interval grows, so that a handler which never ends does not keep the
- * node from noticing that a slow database is back. */
+/* Fails the saves and loads that keep a ceded capability's processes on this node. The interval grows, so that a
+ * handler which never ends does not keep the node from noticing that a slow database is back. */
 static void outage_give_up_waits(struct cluster *c, struct cluster_cap *cap)
 {
     if (c->outage.works_ms != 0 || cap->view.node_count == 0 || cap->held + cap->releasing + cap->busy_local == 0)
@@ -142,8 +142,9 @@ static void outage_give_up_waits(struct cluster *c, struct cluster_cap *cap)
     wake_by(c, cap->outage.give_up_ms);
 }
 
-/* The node returns early if no peer serves better. While it still cannot write, it lets a leaving peer that can write
- * finish first: that peer saves its states, which this node could only keep in memory. */
+/* Returns whether this node may serve a ceded capability again. It does so early if no peer can serve it better. While
+ * this node still cannot write, it lets a leaving peer that can write finish first: that peer saves its states, which
+ * this node could only keep in memory. */
 static bool outage_may_return(const struct cluster *c, const struct cluster_cap *cap)
 {
     const struct outage *o = &c->outage;

@@ -130,7 +130,8 @@ static uint32_t proof_state_rank(const struct cluster *c, const struct cluster_c
     return rank;
 }
 
-/* Returns whether an election may ignore a stalled peer. One of a later term has outvoted this node, and counts. */
+/* Returns whether an election may ignore a stalled peer. A peer with a later term has outvoted this node, so it is
+ * never ignored. */
 static bool proof_state_may_skip(const struct cluster *c, const struct cluster_cap *cap, uint16_t slot)
 {
     return !c->proofs.is_replaced && c->proofs.has_written && !stamps_is_stalled(c, SELF) &&

@@ -163,7 +163,8 @@ static void stamps_send_prove(struct cluster *c, uint16_t slot, uint64_t stamp)
     action_send(c, slot, &w);
 }
 
-/* The peer answers only its latest request. No stamp is 0, so the answer concludes no proof. */
+/* The peer answers only its latest request, so this one must not replace an open one. The request carries the stamp 0,
+ * which is never written, so the answer cannot complete a proof. */
 bool stamps_request_write(struct cluster *c, uint16_t slot)
 {
     assert(is_ready(c, slot));

@@ -86,7 +86,7 @@ struct member {
     uint64_t damped_ms;      /* flap damping: the member causes no rebalancing until this time */
     bool returned;           /* this creation of the peer was linked before, so it has not just started */
 
-    /* The announcements of its hello and its table (capabilities/). */
+    /* The contents of the member's hello and of its table of capabilities (capabilities/). */
     uint64_t counter;              /* the version of the member's capability table */
     struct cluster_entry *entries; /* the member's capabilities, sorted by cluster_cap.place */
     uint32_t entry_count;          /* the length of `entries` */
@@ -95,11 +95,11 @@ struct member {
     bool backs;            /* the peer has the policy `majority` */
     uint64_t room;         /* the most snapshot bytes that the peer takes per message */
 
-    /* Its part in this node's boot (boot.c). */
+    /* The member's effect on this node's boot (boot.c). */
     bool in_doubt;   /* the peer is starting, and a node that it has not reached may be running */
     bool is_refused; /* its hello was refused, so the link is closing, and its messages are ignored */
 
-    /* The hand-offs to and from it (handoff.c, progress.c). */
+    /* The hand-offs to and from the member (handoff.c, progress.c). */
     struct handoff out;            /* the snapshots and grants that are queued for the peer */
     struct handoff_pieces *pieces; /* the start of a large snapshot, received in `piece` messages; or NULL */
     uint64_t progress_ms;          /* when a hand-off to or from this peer last made progress */
@@ -170,7 +170,7 @@ void members_init(struct cluster *c, mesh_bytes name, uint32_t creation);
 void members_fini(struct cluster *c);
 uint16_t member_find(const struct cluster *c, mesh_bytes name); /* returns the slot, or NO_MEMBER */
 uint64_t members_hash_name(mesh_bytes name);
-uint64_t members_identity_of(uint64_t name_hash, uint32_t creation); /* never 0 */
+uint64_t members_identity_of(uint64_t name_hash, uint32_t creation); /* the result is never 0 */
 /* Returns whether the node with this hash of its name and this identity is this node or a linked peer. */
 bool members_is_linked(const struct cluster *c, uint64_t hash, uint64_t identity);
 bool members_is_voter(const struct cluster *c, uint16_t slot); /* whether the peer counts towards a majority */
@@ -186,7 +186,8 @@ void members_fini_links(struct cluster *c); /* call before the members are freed
 /* Adds `by` to this node's digest: the identity of a C peer at its link's start, or its negation at its end. */
 void members_links_changed(struct cluster *c, uint64_t by);
 void members_announce(struct cluster *c); /* schedules a `links` message, even if no link has changed */
-void members_set_first_digest(struct cluster *c, uint16_t slot, uint64_t digest); /* the one of the peer's hello */
+/* Records the digest from the peer's hello. */
+void members_set_first_digest(struct cluster *c, uint16_t slot, uint64_t digest);
 void members_set_digest(struct cluster *c, uint16_t slot, uint64_t digest);
 /* Drops the list of a peer whose link has ended. If it is a C node, the other peers' lists become incomplete. */
 void members_forget_list(struct cluster *c, uint16_t peer);

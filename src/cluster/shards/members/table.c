@@ -51,7 +51,7 @@ uint16_t member_find(const struct cluster *c, mesh_bytes name)
     return name.len == 0 ? NO_MEMBER : *members_index_cell(c, name, members_hash_name(name));
 }
 
-/* Uses the hash table, since scanning all slots for each node of a list would be quadratic. */
+/* The lookup uses the hash table, since scanning all slots for each node of a peer's list would be quadratic. */
 bool members_is_linked(const struct cluster *c, uint64_t hash, uint64_t identity)
 {
     for (uint32_t i = (uint32_t)hash % INDEX_SIZE; c->peers.index[i] != NO_MEMBER; i = (i + 1) % INDEX_SIZE) {
