@@ -40,17 +40,21 @@ struct module {
     mesh_module ops;      /* the callbacks that the runtime calls, including all wrappers; owns its name */
     mesh_module given;    /* `ops` without the wrappers that check guard bytes (guard.h) */
     mesh_module declared; /* the definition as registered, without the wrappers of guard.h and typed_state.h */
-    int (*handle_other_info)(mesh_process *, void *, mesh_term); /* gets the infos that are no returned posts */
+    /* The module's own handler for the infos that are not returned posts. */
+    int (*handle_other_info)(mesh_process *, void *, mesh_term);
     struct build build; /* identifies the binary that contains the module's handlers */
     uint32_t index;
     uint8_t pointers; /* the kinds of pointers in the state, as flags like FIELDS_COPIED (base/term/fields/fields.h) */
     bool is_plain;    /* a typed method may take the fast path: no state values need copying, and guard_states is off */
-    bool takes_frames_directly; /* it has `methods`, and no wrapper of its handlers needs to see their frames */
+    bool takes_frames_directly; /* the module has `methods`, and no wrapper of its handlers needs to see their frames */
     bool has_unsaved;           /* the state has members that its snapshots leave out */
-    int durable_setting;        /* may be MESH_DURABLE_UNSET_, whereas the three definitions above say true or false */
+    /* `durable` as registered. It may be MESH_DURABLE_UNSET_, whereas the three definitions above have true or
+     * false. */
+    int durable_setting;
     _Atomic(mesh_term *) defaults; /* owned: the snapshot of a new state, once it is needed (typed/defaults.h) */
     bool watches_pointers; /* callbacks need pointers_is_temporary: for unsaved strings or lists, or for guard_states */
-    struct layout *layout; /* owned: of the state's pointers; NULL unless it has some of FIELDS_KEPT */
+    /* Owned: the layout of the state's pointers; NULL unless `pointers` has a flag of FIELDS_KEPT. */
+    struct layout *layout;
     struct const_methods *const_methods; /* owned; NULL unless the state has lists */
     /* Set by crash_limit_repeats to skip a callback that keeps crashing. Relaxed: a stale read costs one more crash. */
     atomic_bool skips_snapshot, skips_terminate;
@@ -97,13 +101,13 @@ struct capability {
     _Atomic(struct shard_table *) table; /* the shards; NULL while the capability is removed (classes.h) */
     struct local_shard vacant;           /* stands in for every shard while `table` is NULL; never held */
     struct class *classes;               /* the capability's classes, linked by `sibling`; guarded by runtime->lock */
-    struct usage *usage;                 /* owned: what it holds of the node's resources (usage.h) */
+    struct usage *usage;                 /* owned: the capability's use of the node's resources (usage.h) */
     _Atomic(struct capability *) next;
 };
 
-/* For which of its own limits and settings the node may passivate a class's idle processes. */
+/* The reasons for which the node may passivate a class's idle processes. */
 enum class_eviction {
-    EVICTS_NEVER,         /* they have a state without snapshots, and their module does not accept its loss */
+    EVICTS_NEVER,         /* the processes have a state without snapshots, and their module does not accept its loss */
     EVICTS_FOR_PROCESSES, /* only for an idle timeout or max_processes (lru.h), which the program has set */
     EVICTS_FOR_MEMORY,    /* also when memory is short (pressure.h): a passivation frees memory, and loses no data */
 };
@@ -119,19 +123,21 @@ struct class
     uint32_t guard_bytes;   /* the number of guard bytes between the state and the id, to detect overruns (guard.h) */
     _Atomic uint32_t index; /* selects the class's statistics and cached routes; read it with class_index_of */
     _Atomic uint32_t max_mailbox;     /* a reload may change this and the next two fields */
-    _Atomic uint32_t idle_timeout_ms; /* MESH_NEVER: its processes have no idle timeout */
+    _Atomic uint32_t idle_timeout_ms; /* MESH_NEVER if the class's processes have no idle timeout */
     _Atomic uint8_t eviction;         /* an enum class_eviction */
     bool reloadable; /* the state is allocated apart from the actor, so a reload can replace it (versions.h) */
-    bool durable;    /* its processes are durable, so calls to them wait for a store */
+    bool durable;    /* the class's processes are durable, so calls to them wait for a store */
     bool is_checked; /* the node checks this class's handlers for hazards (the option guard_states) */
     bool absent;     /* this node lacks the module or the capability: see absent.h */
-    uint32_t known;  /* runtime->known when an absent class was made; a mismatch outdates it */
+    uint32_t known; /* for an absent class: runtime->known at its creation. The class is outdated once the two differ */
     const struct state_ops *state_ops;
     mesh_bytes module_name, capability_name; /* borrowed from the module and the capability */
     _Atomic(struct class *) next;            /* the next class in the same bucket of runtime->buckets */
-    _Atomic uint32_t paced_until_tick;       /* until then, senders count as waiting for room (lobby.c). Relaxed */
-    _Atomic uint32_t crowded_until_tick;     /* until then, full mailboxes take calls (route_note_crowd). Relaxed */
-    struct class *sibling;                   /* the next class of the same capability */
+    /* Until this tick, the class counts as having senders that wait for room (lobby.c). Relaxed. */
+    _Atomic uint32_t paced_until_tick;
+    /* Until this tick, the class's full mailboxes still accept calls (route_note_crowd). Relaxed. */
+    _Atomic uint32_t crowded_until_tick;
+    struct class *sibling; /* the next class of the same capability */
 };
 
 /* Returns the index of a class's statistics, back-off and cached routes. Relaxed: it changes only while the class has
@@ -149,7 +155,7 @@ enum actor_phase {
     PHASE_DORMANT,    /* the durable process is loaded, but its module has not started (actor/durable/durable.h) */
     PHASE_NEW = 4,    /* the state is not loaded, and the module has not started */
     PHASE_RESTARTING, /* like NEW, but after an earlier activation: the conditions for a start are checked again */
-    PHASE_DELAYED,    /* like NEW, after it has begun to wait for memory (pressure.h) */
+    PHASE_DELAYED,    /* like NEW, but the process has begun to wait for memory (pressure.h) */
 };
 
 enum actor_flags {
@@ -162,7 +168,7 @@ enum actor_flags {
     ACTOR_SAVED = 128,        /* this activation has saved a snapshot */
     ACTOR_EVICTING = 256,     /* the process is being evicted, and no longer counts against max_processes (lru.h) */
     ACTOR_COMPARES = 512,     /* before its next message, the process must check the store for a later state */
-    ACTOR_MEMBER = 1024,      /* it stays in memory for a group or a topic (registered.h), or a tie (ties.h) */
+    ACTOR_MEMBER = 1024,      /* the process stays in memory for a group or a topic (registered.h), or a tie (ties.h) */
     ACTOR_CLOSED = 2048,      /* the process is about to move, so the mailbox refuses new requests (route_admit) */
     ACTOR_AWAITED = 4096,     /* the closed mailbox has refused a request; call routing.reopened when it reopens */
     ACTOR_STALLED = 8192,     /* the process is in no run queue until the node's lease is renewed (lease.h) */
@@ -179,10 +185,11 @@ enum actor_fact {
     ACTOR_MAY_RELATE = 8,     /* the mailbox may hold a link or monitor signal, or a call by pid; senders set this */
     ACTOR_HAS_STOPPED = 16,   /* the previous activation ended by mesh_stop or mesh_forget */
     ACTOR_HAS_DEFERRED = 32,  /* the process owes deferred replies; written under their lock (deferred_reply.h) */
-    ACTOR_HAS_OPEN_PACK = 64, /* the newest message is a pack that senders may append to; they set this (pack.h) */
-    ACTOR_HAS_OFFERS = 128,   /* senders may be waiting for room (lobby.h); written under the stripe lock */
-    ACTOR_HAS_TIMERS = 256,   /* the mailbox may hold timers that the process has set for itself (overtake.h) */
-    ACTOR_LATE_CALL = 512,    /* the bits from this one on count the queued calls that have message.is_late */
+    /* The newest message is a pack that senders may append to (pack.h); senders set this flag. */
+    ACTOR_HAS_OPEN_PACK = 64,
+    ACTOR_HAS_OFFERS = 128, /* senders may be waiting for room (lobby.h); written under the stripe lock */
+    ACTOR_HAS_TIMERS = 256, /* the mailbox may hold timers that the process has set for itself (overtake.h) */
+    ACTOR_LATE_CALL = 512,  /* the bits from this one on count the queued calls that have message.is_late */
 };
 
 struct relations;
@@ -217,8 +224,9 @@ static ON_PATH bool inbox_is_empty(const struct message *inbox)
     return (uintptr_t)inbox <= (uintptr_t)INBOX_IDLE;
 }
 
-/* This bit puts an address outside of all memory. The state of a module that declares none has it, so that an access
- * faults at once instead of damaging the process. Such an address still identifies its process, and costs nothing. */
+/* This bit makes an address invalid. It is set in the state pointer of a module that declares no state, so that an
+ * access faults at once instead of damaging the process. Such an address still identifies its process, and costs
+ * nothing. */
 #define ACTOR_NO_STATE ((uintptr_t)1 << 55)
 
 static ON_PATH void *actor_state(struct actor *a)
@@ -428,7 +436,7 @@ static inline void actor_take_all(struct actor *a)
     *end = actor_take(a);
 }
 
-/* Whether the oldest message is in `pending`, and needs nothing but actor_pop to leave the mailbox. Owner only. */
+/* Whether the oldest message is in `pending`, and actor_pop alone suffices to dequeue it. Owner only. */
 static ON_PATH bool actor_has_plain_next(const struct actor *a)
 {
     const unsigned late_calls = (uint16_t) ~(ACTOR_LATE_CALL - 1U),

@@ -205,7 +205,8 @@ static bool class_has_state(const struct module *m)
     return (declared->traits & MESH_MODULE_HAS_STATE_) != 0 || declared->snapshot != NULL || m->has_unsaved;
 }
 
-/* Snapshots in the node's memory take about as much of it as their processes. */
+/* Decides when the processes of a class may be passivated. Snapshots that are kept in the node's memory take about as
+ * much of it as their processes, so passivating those processes frees none. */
 static enum class_eviction class_eviction_of(const struct class *c, const struct module *m)
 {
     const mesh_module *ops = &m->ops;
@@ -371,7 +372,7 @@ static ON_PATH bool class_has_addresses(const struct class_cache_entry *e, const
     return e->module == module && e->capability == capability;
 }
 
-/* Looks at both entries, and compares the text of names that may have changed. */
+/* Searches both entries of a cache set. Names that are not literals may have changed, so their text is compared. */
 static OFF_PATH struct class *class_find_in_set(const struct class_cache_set *set, const char *module,
                                                 const char *capability)
 {

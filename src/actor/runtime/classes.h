@@ -23,11 +23,12 @@ struct runtime;
 struct worker;
 
 enum {
-    CLASSES_MAX = 4096,           /* the most classes per node */
-    CLASS_UNLISTED = CLASSES_MAX, /* shared by classes without an index; higher indexes are for absent classes */
+    CLASSES_MAX = 4096, /* the most classes per node */
+    /* The index of all classes that have none of their own; higher indexes are for absent classes. */
+    CLASS_UNLISTED = CLASSES_MAX,
     CLASS_INDEXES = 2 * CLASSES_MAX,
     CLASS_BUCKETS = 256, /* buckets of the hash table that finds a class by its names */
-    CLASS_CACHE = 64,    /* sets of a worker's cache, which is keyed by the addresses of the names */
+    CLASS_CACHE = 64, /* the number of sets in a worker's class cache, which is keyed by the addresses of the names */
 };
 
 struct class_cache_entry {

@@ -59,7 +59,7 @@ struct client_hooks {
     /* Called when a reload has switched the process to a new version of its module, or when that version has refused
      * the process's state (has_switched is false). */
     void (*on_reload)(struct coroutine *c, bool has_switched);
-    /* Called when the running durable step and its events are undone. restores: the state will be replaced too. */
+    /* Called when the running durable step and its events are undone. If `restores`, the state will be replaced too. */
     void (*on_undo)(struct coroutine *c, bool restores);
     /* Whether the running handler is handling {:left, Client}. */
     bool (*handles_leave)(struct actor *a);

@@ -26,7 +26,7 @@ struct worker;
 struct fetch_hooks {
     /* Handles and consumes a MESSAGE_DUE, for the saved row of a fetch that is due. */
     enum fate (*fire)(struct coroutine *c, struct message *m, const struct store_row *row);
-    /* Called when a typed handler has refused m, which is no call and may be NULL. */
+    /* Called when a typed handler has refused the message m, which is not a call and may be NULL. */
     void (*on_refusal)(struct coroutine *c, const struct message *m);
 
     /* Handles and consumes a MESSAGE_FETCH. This hook and the next three need relations->transfers. */
@@ -42,7 +42,8 @@ struct fetch_hooks {
     /* Gives a newly loaded durable process the fetch slots and transfers that the node has kept for it, before its due
      * work runs. Returns whether it waits for a slot. This hook and the next two run only if has_waiters is set. */
     bool (*resume)(struct coroutine *c);
-    /* Records the Unix time of the process's next work. is_idle: it will not use the slots offered to it so far. */
+    /* Records the Unix time of the process's next work. is_idle means that the process will not use the slots that it
+     * was offered so far. */
     void (*on_agenda)(struct gate *g, uint64_t next_ms, bool is_idle);
     /* If the process waits for a fetch slot, returns the time of its next work; otherwise 0. Any thread. */
     uint64_t (*next_ms)(struct runtime *rt, const struct class *class, mesh_bytes id);

@@ -57,7 +57,7 @@ const struct module *runtime_module(struct runtime *rt, const char *name)
     return m;
 }
 
-/* A module with `conflict` wants to serve on both sides of a partition, which a durable one cannot. C++ leaves
+/* A module with `conflict` is meant to serve on both sides of a partition, which a durable one cannot do. C++ leaves
  * `durable` unset only in a class that saves something. */
 bool module_defaults_to_durable(const mesh_module *definition)
 {
@@ -107,8 +107,8 @@ static uintptr_t module_code_of(const mesh_module *ops)
     return 0;
 }
 
-/* A returned post arrives as an info, and so does the reason for handle_leaving. Only a saved message can be the
- * former, whatever another info looks like. */
+/* Routes an info to the right callback, since returned posts and the reason for handle_leaving also arrive as infos.
+ * Only a saved message can be a returned post, even if another info looks like one. */
 static int module_sort_info(mesh_process *self, void *state, mesh_term info)
 {
     const struct module *m = actor_module(self->actor);

@@ -14,14 +14,14 @@
 struct module;
 struct runtime;
 
-/* Whether a valid definition has no setting, and is durable on a node with a built-in store. */
+/* Whether a valid definition leaves `durable` unset, and so becomes durable on a node with a built-in store. */
 bool module_defaults_to_durable(const mesh_module *definition);
 
 /* Whether a valid definition is durable on a node that has a built-in store, or on one that has none. */
 bool module_is_durable(const mesh_module *definition, bool has_store);
 
-/* Whether the module asks for its returned posts. The handle_info of a typed module does not: it serves other ends, and
- * ignores what it does not know. */
+/* Whether the module handles its returned posts. The handle_info of a typed module does not count, because it serves
+ * other purposes and ignores unknown messages. */
 bool module_takes_returns(const struct module *m);
 
 /* Fills a zeroed module from a definition, and installs the wrappers that the node's options need. */
@@ -47,8 +47,9 @@ int modules_replace(struct runtime *rt, const mesh_module *const *modules, size_
 /* Frees the modules of a stopped runtime. */
 void modules_fini(struct runtime *rt);
 
-/* Checks the type of a table's row that m is about to write, which its registration may not have seen, for unlisted
- * members. identity: a constant address that stands for the type. MESH_EINVAL is recorded as an error of `function`. */
+/* Checks that the type of a table's row, which m is about to write, has no unlisted members. The module's registration
+ * may not have seen this type. `identity` is a constant address that identifies the type. MESH_EINVAL is recorded as an
+ * error of `function`. */
 int module_check_row(const struct module *m, const void *identity, enum type_graph_form form, const void *type,
                      const char *function);
 

@@ -36,24 +36,24 @@ struct step_digest {
     bool is_saved; /* the step has changed nothing */
 };
 
-/* The messages that a typed process holds when it spawns a task. The task's calls must not overtake them. */
+/* The unsent messages of a typed process at the time when it spawns a task. The task's calls must not overtake them. */
 struct step_mark {
     const struct state_ops *ops;
-    struct gate *gate; /* referenced; NULL: there are no such messages, or they have left */
+    struct gate *gate; /* a counted reference; NULL if there are no such messages, or they have been sent */
     uint64_t step;
-    uint64_t receivers;  /* a Bloom filter: pending_output.c */
-    uint32_t count;      /* the step's held_count */
-    bool follows_start;  /* some of the messages are those of init or restore */
-    bool may_be_awaited; /* by the handler, so the task must not wait for the step's end */
+    uint64_t receivers;  /* a Bloom filter of the messages' receivers (pending_output.c) */
+    uint32_t count;      /* the step's held_count when the task was spawned */
+    bool follows_start;  /* some of the messages were sent by init or restore */
+    bool may_be_awaited; /* the handler may await the task, so the task must not wait for the step's end */
 };
 
 /* The unsent messages of a step, indexed so that a call need not search them. The gate owns them: pending_output.c. */
 struct step_unsent {
-    uint32_t of_start;                    /* at least the number of those of init and restore, which are not indexed */
-    bool has_typed_cast;                  /* its save may have to make rows of casts */
-    struct hash_node *unindexed;          /* the handler's messages since its last call */
-    struct hash_table by_address;         /* one of its earlier messages for each receiver or topic */
-    struct pending_message *publications; /* those of by_address that are for a topic */
+    uint32_t of_start;   /* an upper bound on the number of messages from init and restore, which are not indexed */
+    bool has_typed_cast; /* the step has a typed cast, so its save may have to store casts as rows */
+    struct hash_node *unindexed;          /* the messages that the handler has sent since its last call */
+    struct hash_table by_address;         /* one of the handler's earlier messages for each receiver or topic */
+    struct pending_message *publications; /* the entries of by_address that are addressed to a topic */
 };
 
 /* A running step. It is on its coroutine's stack, and only the owner of the process may access it. */
@@ -64,33 +64,35 @@ struct step {
     bool ran_user_code;     /* user code has run, so the state may have changed */
     bool may_split;         /* the changes so far may be saved when the handler suspends */
     bool is_of_client;      /* the message is a live client's call. Constant */
-    bool is_of_cast;        /* the message is a cast or a conflict, whose lost step counts as a cast. Constant */
-    bool is_polled;         /* the MESSAGE_DUE is from the node's scheduler, not from the process itself */
-    bool handles_call;      /* the message is a call, whose reply may reveal what the step has read */
-    bool checks_write;      /* a write to a table is being checked, and must not suspend */
-    bool is_split;          /* some of the step's changes were saved when the handler suspended */
-    bool has_committed;     /* the handler has called mesh_commit or mesh_cast_wait */
-    bool must_forget;       /* that commit has included mesh_forget, so no failure cancels it */
-    bool has_sent;          /* since the last save, the handler has sent a message, even one without a receiver */
-    bool has_refused;       /* the unsaved reply to its call is a refusal that must undo it: undo_note_refusal */
-    bool casts_at_once;     /* mesh_cast_wait is running, so its cast bypasses the gate */
+    bool is_of_cast;     /* the message is a cast or a conflict, so losing the step counts as a lost cast. Constant */
+    bool is_polled;      /* the MESSAGE_DUE is from the node's scheduler, not from the process itself */
+    bool handles_call;   /* the message is a call, whose reply may reveal what the step has read */
+    bool checks_write;   /* a write to a table is being checked, and must not suspend */
+    bool is_split;       /* some of the step's changes were saved when the handler suspended */
+    bool has_committed;  /* the handler has called mesh_commit or mesh_cast_wait */
+    bool must_forget;    /* the handler's commit has included mesh_forget, so no later failure cancels the deletion */
+    bool has_sent;       /* since the last save, the handler has sent a message, even one without a receiver */
+    bool has_refused;    /* the call's unsaved reply is a refusal that must undo the step (undo_note_refusal) */
+    bool casts_at_once;  /* mesh_cast_wait is running, so its cast bypasses the gate */
     bool is_undone;      /* the step was undone, and the activation kept. If this save fails too, the activation ends */
     int void_error;      /* the error that makes the step fail whatever its handler returns, or MESH_OK */
-    uint32_t held_count; /* numbers its pending messages */
+    uint32_t held_count; /* a counter that numbers the step's pending messages */
     uint64_t woken_ms;   /* for a MESSAGE_DUE, the Unix time at which the step looked for due work; otherwise 0 */
-    struct step_unsent unsent; /* its messages that wait for its next save */
+    struct step_unsent unsent; /* the messages that wait for the step's next save */
     struct savepoint *begun;   /* the savepoint to which a failure rolls back */
     struct undo *undo; /* the data that undoes the step without ending the activation; NULL if that is impossible */
-    struct undo *undo_space;          /* the memory to which `undo` points */
-    mesh_term message;                /* of the running handler, for the name of its method */
-    uint64_t held_since_ns;           /* when the handler first waited with unsent messages; 0: `held` is not in use */
-    struct deadline held;             /* in the worker's wheel, for the warning about that wait */
-    struct reload_timers *timers;     /* the timers that a roll-back must cancel if `undo` is NULL; owned, or NULL */
-    struct delivery *delivery;        /* the delivery of the saved message that the step handles, or NULL */
-    struct schemas_check *checks;     /* the schema checks that must pass before the step is saved */
-    const mesh_request *waiting_cast; /* that of mesh_cast_wait during its commit, until it is a row; or NULL */
-    bool saves_waiting_cast;          /* even without a change */
-    mesh_term reason; /* why the snapshot was refused, or the fatal signal's name; otherwise `data` is NULL */
+    struct undo *undo_space; /* the memory to which `undo` points */
+    mesh_term message;       /* the running handler's message, from which the name of its method is read */
+    uint64_t held_since_ns;  /* when the handler first waited with unsent messages; 0 while `held` is not in use */
+    /* The timer, in the worker's wheel, for the warning that the handler waits with unsent messages. */
+    struct deadline held;
+    struct reload_timers *timers; /* the timers that a roll-back must cancel if `undo` is NULL; owned, or NULL */
+    struct delivery *delivery;    /* the delivery of the saved message that the step handles, or NULL */
+    struct schemas_check *checks; /* the schema checks that must pass before the step is saved */
+    /* The cast of mesh_cast_wait during its commit, until the cast becomes a row; otherwise NULL. */
+    const mesh_request *waiting_cast;
+    bool saves_waiting_cast; /* waiting_cast is saved even if the step has changed nothing */
+    mesh_term reason;        /* why the snapshot was refused, or the fatal signal's name; otherwise `data` is NULL */
     uint8_t reason_space[MESSAGE_INLINE];
 };
 

@@ -134,7 +134,7 @@ static void runtime_set_defaults(mesh_node_options *o, struct logger *log)
     if (simulation_here() != NULL) {
         o->workers = 1;
         o->spin_us = 0;
-        o->crash_reports = false; /* no other thread could drain */
+        o->crash_reports = false; /* a simulation has no other thread that could drain the node after a crash */
         o->guard_states |= !simulation_here()->is_unchecked;
         o->check_read_only |= !simulation_here()->is_unchecked;
     }
@@ -374,7 +374,7 @@ void runtime_end_threads(struct runtime *rt)
         threads_fini(&rt->worker_threads);
     helpers_fini(rt);
     trim_stop(rt->trim);
-    watchdog_fini(&rt->watchdog); /* last, because a worker may have woken the watchdog just before it exited */
+    watchdog_fini(&rt->watchdog); /* the watchdog ends last, because a worker may have woken it just before exiting */
 }
 
 void runtime_fini(struct runtime *rt)

@@ -80,7 +80,7 @@ struct routing_hooks {
     int (*forward)(void *context, struct worker *w, const struct route *r);
     /* Gets the outcome of a peer's call (incoming.h), as a peer_done_fn does, but straight from its message. */
     void (*reply)(struct message *call, int error);
-    /* In place of `reply`, tells the peer to route its call again. */
+    /* Tells the peer to route its call again. It is called instead of `reply`. */
     void (*return_call)(struct message *call);
     /* Whether the link of a peer's call is down. May be called with a spin lock, and only before the outcome. */
     bool (*is_caller_down)(const struct message *call);
@@ -95,8 +95,8 @@ struct routing_hooks {
     void (*reopened)(void *context, const struct class *class, uint32_t shard);
     /* Whether any node of the cluster has a capability. Called without a lock. */
     bool (*has_capability)(void *context, const char *name);
-    /* Takes the credit for a new cast or info to a remote server. MESH_EBUSY: that is crowded, and has given none.
-     * Called without a lock, and only while `accounts` is not 0. */
+    /* Takes the credit for a new cast or info to a remote server. Returns MESH_EBUSY if the server is crowded and has
+     * given no credit. Called without a lock, and only while `accounts` is not 0. */
     int (*take_credit)(void *context, const struct call_server *to);
     /* Admits a cast that a durable step will send later, and takes its credit. False: the link to its holder is full,
      * or its receiver is crowded. Called without a lock. */
@@ -131,7 +131,7 @@ static inline bool routing_has_accounts(struct routing_hooks *e)
     return __builtin_expect(atomic_load_explicit(&e->accounts, memory_order_relaxed) != 0, 0);
 }
 
-/* Admits a new cast or info to a remote server, or returns MESH_EBUSY because that is crowded. */
+/* Admits a new cast or info to a remote server, or returns MESH_EBUSY if the server is crowded. */
 static inline int routing_take_credit(struct routing_hooks *e, const struct call_server *to)
 {
     return routing_has_accounts(e) ? e->take_credit(e->context, to) : MESH_OK;
@@ -244,15 +244,16 @@ struct runtime {
     struct crash_state crash;
     struct hazards hazards;
     struct offer_queue offers;
-    struct lobby **lobbies; /* a list for each stripe of `table`, under its lock */
+    /* The lobbies (lobby.h), in one list for each stripe of `table`, guarded by that stripe's lock. */
+    struct lobby **lobbies;
     struct spin deferred_replies[DEFERRED_REPLY_LOCKS];
-    _Atomic uint32_t departures; /* changes when callers may have left: deferred_reply_note_departure */
+    _Atomic uint32_t departures; /* changes whenever callers may have stopped waiting (deferred_reply_note_departure) */
 
     /* The registry of classes.h. Written under `lock`. Nothing is freed, so the atomic links are read without it. */
     pthread_mutex_t lock;
     struct module *modules;
-    _Atomic(struct capability *) capabilities; /* without the retired ones */
-    struct hash_table capabilities_by_name;    /* includes the retired ones */
+    _Atomic(struct capability *) capabilities; /* the list of capabilities, without the retired ones */
+    struct hash_table capabilities_by_name;    /* all capabilities, including the retired ones */
     struct shard_table_pool shard_tables;
     uint32_t module_count;
     uint32_t classes_listed;                 /* the number of classes that have an index */
@@ -283,13 +284,15 @@ struct runtime {
     struct coroutine *coroutines_free;
 
     struct spin thread_slots_lock;
-    struct thread_slot *thread_slots; /* a list that only grows */
+    struct thread_slot *thread_slots; /* all thread slots, in a list that only grows */
 
     /* These fields are read whenever a process is enqueued, and written only by idle workers or to end a pause. */
     _Alignas(64) _Atomic uint32_t polling; /* index + 1 of the spinning worker; 0: none */
     _Atomic uint32_t sleepers;             /* the number of workers that sleep until they are woken */
-    _Atomic bool gathers;                  /* workers may continue their pauses: worker_end_pauses. Relaxed */
-    _Alignas(64) struct sleepers asleep;   /* the `sleepers`, and the ones that sleep for at most NAP_NS */
+    /* Workers may continue to pause while messages gather; worker_end_pauses clears it. Relaxed. */
+    _Atomic bool gathers;
+    /* The workers that `sleepers` counts, and those that sleep for at most NAP_NS. */
+    _Alignas(64) struct sleepers asleep;
 
     /* Calls from plain threads, such as the gateway's, write these fields. They share a cache line to save misses. */
     _Alignas(64) _Atomic uint64_t async; /* asynchronous calls that are not complete */
@@ -333,7 +336,7 @@ int runtime_init(struct runtime *rt, const mesh_node_options *options);
 MUST_CHECK int runtime_start(struct runtime *rt);
 
 /* Refuses new calls, ends all processes, and waits for them and for tasks and calls. Call it from a plain thread.
- * MESH_ESTUCK: no progress for drain_ms; it may be called again. */
+ * Returns MESH_ESTUCK after drain_ms without progress, and may then be called again. */
 int runtime_stop(struct runtime *rt);
 
 /* Makes every worker run `deliver`, which must free the message that p is part of. Skips workers if out of memory. */

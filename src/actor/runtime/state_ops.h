@@ -71,7 +71,8 @@ struct state_ops {
      * durable and its state may differ from the saved state. After a fatal signal, c runs a task that acts for the
      * process, and has neither a step nor an ending. */
     bool (*flush)(struct coroutine *c, struct actor *a);
-    /* Follows `flush`, and calls process_terminate with is_saved, the result of that. NULL: the runtime calls it. */
+    /* Runs after `flush`, whose result is is_saved, and calls process_terminate with it. If this member is NULL, the
+     * runtime calls process_terminate itself. */
     void (*finish)(struct coroutine *c, bool is_saved);
     /* Called when an ending process is about to refuse `failed` (may be NULL) and the list `refused`. */
     void (*on_dropped)(struct runtime *rt, struct actor *a, const struct message *failed,
@@ -102,7 +103,8 @@ struct state_ops {
     enum fate (*fail)(struct step *s, enum step_cause cause, struct message *m, int error);
     /* Sets a savepoint before a restore that may be undone (reload.h). Nothing is saved until the step ends. */
     struct savepoint_speculation *(*begin_speculation)(struct coroutine *c);
-    /* Ends that restore. Unless `accepted`, undoes its changes in the step, which may force the step to fail. */
+    /* Ends the restore that begin_speculation has prepared. Unless `accepted`, undoes its changes in the step, which
+     * may force the step to fail. */
     void (*end_speculation)(struct coroutine *c, struct savepoint_speculation *spec, bool accepted);
     /* Detect whether a handler has changed the state or the rows, for the hazard checks of guard_states. `digest` runs
      * before the handler and `has_changed` after it, both as user code (durable/step.c). */
@@ -116,12 +118,13 @@ struct state_ops {
     void (*note_refusal)(const struct coroutine *c, const struct message *m);
     /* Whether the refusal of the running method must roll its step back. Runs as user code. */
     bool (*refusal_needs_undo)(struct step *s);
-    /* Returns the number of the attempt to deliver the saved message that the running handler has, or else 0. */
+    /* Returns the number of the attempt to deliver the saved message that is being handled, or 0 if there is none. */
     uint32_t (*attempt)(const struct coroutine *c);
-    /* Called before the handler suspends. call: the handler's call, if any, which must not overtake its output. Only
-     * such a call can fail, as with `admit_call`, or in its wait for saved casts. */
+    /* Called before the handler suspends. `call` is the call that the handler is making, or NULL; it must not overtake
+     * the handler's output. The function can fail only for such a call, either as `admit_call` does or while the call
+     * waits for saved casts. */
     int (*on_suspend)(struct worker *w, struct coroutine *c, const struct dispatch *call);
-    /* These enclose the wait for a task, which may act for the step meanwhile. */
+    /* These are called before and after the handler waits for a task, which may act for the step meanwhile. */
     void (*lend)(struct step *s);
     void (*take_back)(struct step *s);
     /* Returns MESH_ECONTEXT if a call would overtake a message of the running step. w: c's worker, entered, or NULL.
@@ -133,9 +136,9 @@ struct state_ops {
     bool (*hold_call)(struct coroutine *c, const struct route *r);
     /* Sets *mark for a task that the step's user code spawns, and leaves it unchanged if no message waits. */
     void (*mark_output)(const struct step *s, struct step_mark *mark);
-    /* Admits the call of such a task, which runs on c and the entered worker w, or NULL in its blocking function. It
-     * waits for the marked messages to the callee, or returns MESH_ECONTEXT if their handler may be awaiting the task.
-     * It may release the mark's gate. */
+    /* Admits a call by a task that has a mark. The task runs on c; w is its entered worker, or NULL in its blocking
+     * function. The call waits for the marked messages to the callee, or returns MESH_ECONTEXT if their handler may be
+     * awaiting the task. This function may release the mark's gate. */
     int (*admit_task_call)(struct worker *w, struct coroutine *c, struct step_mark *mark, const struct dispatch *call);
     /* Called when the handler has an effect that a refused save cannot undo. */
     void (*on_effect)(const struct coroutine *c);
@@ -193,7 +196,7 @@ struct state_kinds {
     /* Restarts the `.awake` processes that are recorded as running but are not (durable/awake_restart.h). */
     void (*restart_awake)(struct runtime *rt, uint32_t delay_ms);
     /* `wrap` adds the type checks to a new module, under runtime->lock. `before_save` must succeed before a snapshot is
-     * written, and may block. Both are NULL without a built-in store: durable/schemas/schemas.h. */
+     * written, and may block. Both are NULL without a built-in store. See durable/schemas/schemas.h. */
     void (*wrap)(struct runtime *rt, struct module *m);
     int (*before_save)(struct runtime *rt, const char *module);
 };

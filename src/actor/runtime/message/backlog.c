@@ -119,7 +119,7 @@ static bool backlog_is_modest(struct runtime *rt, const struct class *class)
 
 /* ---- Admission ---- */
 
-/* Whether queued messages take over so many eighths of the bound, and the class's capability has its part in that. */
+/* Whether queued messages take more than `eighths`/8 of the bound, and the class's capability is among the causes. */
 static bool backlog_is_filled_by(struct runtime *rt, const struct class *class, uint64_t eighths)
 {
     return backlog_exceeds(rt, backlog_bound_of(rt, class) / 8 * eighths) && !backlog_is_modest(rt, class);
@@ -139,10 +139,12 @@ static void backlog_charge_block(struct runtime *rt, struct message *m, size_t m
 {
     if (m->body.block == NULL || m->body.len < min_bytes || m->charged_bytes != 0)
         return;
-    /* A buffer has spare bytes. But a body that is a small part of its block may share that with many others. */
+    /* Charge the whole buffer, including its spare bytes. If the body is only a small part of its block, charge only
+     * the body, because many other messages may share that block. */
     const struct block *block = m->body.block;
     m->charged_bytes = (uint32_t)(m->body.len > block->len / 2 ? buffers_capacity(block->size) : m->body.len);
-    /* The first cast to share a block keeps it after the running message, which has the other reference. */
+    /* The first cast to share a block is charged for it, because the cast keeps the block alive after the running
+     * message, which holds the other reference, is freed. */
     if (message_has_inset(m) && atomic_load_explicit(&m->reply.block->refs, memory_order_relaxed) <= 2)
         m->charged_bytes += (uint32_t)m->reply.block->len;
     backlog_charge(rt, m->charged_bytes);
@@ -153,7 +155,8 @@ void backlog_charge_payload(struct runtime *rt, struct message *m)
     backlog_charge_block(rt, m, backlog_bytes(rt) > rt->backlog.max_bytes / 16 ? 0 : BACKLOG_LARGE_BYTES);
 }
 
-/* The message holds the reference in place of a reply, so the code that frees a message need not know about timers. */
+/* The message holds a reference to late_timers in its `reply` field, so the code that frees a message need not know
+ * about timers. */
 void backlog_charge_timer(struct runtime *rt, struct message *m)
 {
     m->reply.block = block_hold(rt->backlog.late_timers);
@@ -164,7 +167,8 @@ uint64_t backlog_late_timers(const struct runtime *rt)
     return atomic_load_explicit(&rt->backlog.late_timers->refs, memory_order_relaxed) - 1;
 }
 
-/* Whether m is exempt from the bound. A peer's state is in memory already, and would be lost. */
+/* Whether m is exempt from the bound. A conflicting state from a peer is in memory already, and refusing it would lose
+ * it. */
 static bool backlog_is_exempt(const struct message *m)
 {
     return m->kind == MESSAGE_CONFLICT;
@@ -186,7 +190,8 @@ static OFF_PATH int backlog_admit_slow(struct runtime *rt, const struct actor *a
     return MESH_OK;
 }
 
-/* Whether the node holds at most max_bytes, which is a large part of the bound, and counts no messages. */
+/* Whether the node holds at most max_bytes, which is a large part of the bound, and is not counting messages for
+ * capabilities. */
 static ON_PATH bool backlog_is_calm(struct runtime *rt, uint64_t max_bytes)
 {
     const uint64_t bytes = backlog_bytes(rt);
@@ -226,13 +231,14 @@ uint32_t backlog_crowded_length(struct runtime *rt, const struct class *class)
     return max > BACKLOG_SHORT && backlog_is_crowded(rt, class) ? BACKLOG_SHORT : max;
 }
 
-/* Whether an accepted message is lost. A single slow receiver does not slow down a fan-out. So a full mailbox takes its
- * messages only up to five eighths of the bound, or one stuck subscriber would crowd all mailboxes of the node. */
+/* Whether an accepted message must be dropped. A single slow receiver does not slow down a fan-out. So a full mailbox
+ * takes a fan-out's messages only up to five eighths of the bound; otherwise one stuck subscriber would crowd all
+ * mailboxes of the node. */
 static bool backlog_must_drop(struct runtime *rt, const struct class *class, const struct message *m, uint32_t queued)
 {
     if (m->is_fanout && queued >= atomic_load_explicit(&class->max_mailbox, memory_order_relaxed))
         return backlog_exceeds(rt, backlog_bound_of(rt, class) / 8 * 5);
-    /* The short messages of a fan-out count for no capability, so they could never exhaust its part. */
+    /* The short messages of a fan-out count for no capability, so they could never exhaust a capability's part. */
     return !backlog_may_accept(rt, class) && (m->kind == MESSAGE_SHORT || backlog_is_exhausted(rt, class));
 }
 

@@ -33,7 +33,8 @@ enum {
     BACKLOG_MAX_BYTES = 512 << 20,
     BACKLOG_SHORT = 16,         /* the length below which a mailbox is not subject to the bound */
     BACKLOG_LARGE_BYTES = 1024, /* smaller payloads are charged only beyond a sixteenth of the bound */
-    BACKLOG_UNCOUNTED = 32,     /* nothing is counted for capabilities until one part in so many of a bound is in use */
+    /* Messages are counted for capabilities only once 1/BACKLOG_UNCOUNTED of a bound is in use. */
+    BACKLOG_UNCOUNTED = 32,
 };
 
 /* All fields are relaxed: the bound is approximate. */
@@ -43,7 +44,7 @@ struct backlog {
     _Atomic uint64_t counted_bytes; /* the sum of queued_bytes over all capabilities */
     _Atomic uint64_t peak_bytes;    /* the maximum of `bytes` since trim.c last reset it */
     _Atomic uint32_t crowdings;     /* see backlog_count_crowdings */
-    struct block *late_timers;      /* constant: an empty block, whose references count for backlog_late_timers */
+    struct block *late_timers;      /* constant: an empty block, whose reference count gives backlog_late_timers */
 };
 
 /* The functions below are thread-safe, and may be called under any lock. */
@@ -52,10 +53,11 @@ void backlog_charge(struct runtime *rt, uint64_t bytes);
 void backlog_refund(struct runtime *rt, uint64_t bytes);
 
 /* Whether queued messages take over seven eighths of the bound for a class's mailboxes (NULL: the lowest bound). New
- * fan-outs are then refused, so that the accepted ones still fit. Capabilities are spared as by backlog_is_crowded. */
+ * fan-outs are then refused, so that the accepted ones still fit. A capability that holds little is exempt, as in
+ * backlog_is_crowded. */
 bool backlog_is_nearly_full(struct runtime *rt, const struct class *class);
 
-/* Likewise for half of the bound, from which new fan-outs to full mailboxes are refused. */
+/* Whether queued messages take over half of that bound. New fan-outs to full mailboxes are then refused. */
 bool backlog_is_half_full(struct runtime *rt, const struct class *class);
 
 /* Counts a large payload against the bound, until its message is freed. */
@@ -65,17 +67,17 @@ void backlog_charge_payload(struct runtime *rt, struct message *m);
  * nothing if the node is not shared, if it holds few messages, or if m is counted already. */
 void backlog_count(struct runtime *rt, const struct class *class, struct message *m);
 
-/* Counts a new timer and its charged payload in the same way, whatever the node holds. */
+/* Like backlog_count, but for a new timer, which is counted however few messages the node holds. */
 void backlog_count_timer(struct runtime *rt, const struct class *class, struct message *m);
 
-/* Reverses one of those two, for a message that is being freed. */
+/* Reverses backlog_count or backlog_count_timer, for a message that is being freed. */
 void backlog_uncount(struct runtime *rt, const struct class *class, uint32_t bytes, bool is_timer);
 
 /* Whether the node is shared, and holds enough messages to count them. */
 bool backlog_is_counting(struct runtime *rt);
 
-/* Whether a class may add no more: the node is full or, if it is shared, the class's capability has used up both its
- * share and its fixed part (usage_is_exhausted). With NULL, only the node's lowest bound decides. */
+/* Whether a class may queue no more messages, because the node is full or, if it is shared, the class's capability has
+ * used up both its share and its fixed part (usage_is_exhausted). With NULL, only the node's lowest bound decides. */
 bool backlog_is_exhausted(struct runtime *rt, const struct class *class);
 
 /* Keeps counting a fired timer that exceeds max_mailbox against the limit on timers, until its message is freed. */
@@ -92,15 +94,17 @@ int backlog_admit(struct runtime *rt, const struct actor *a, struct message *m);
 /* Whether another accepted message fits, for a class's mailboxes (NULL: by the lowest bound). */
 bool backlog_may_accept(struct runtime *rt, const struct class *class);
 
-/* Whether queued messages take over three quarters of the bound for a class's mailboxes (NULL: the lowest bound). Not
- * for a class whose capability holds less than is still free, so that it is not slowed down for the sake of others. */
+/* Whether queued messages take over three quarters of the bound for a class's mailboxes (NULL: the lowest bound).
+ * Returns false if the class's capability holds less than is still free, so that it is not slowed down for the sake of
+ * others. */
 bool backlog_is_crowded(struct runtime *rt, const struct class *class);
 
 /* Returns the length from which a mailbox of this class is *crowded*, so that senders on other nodes should slow down.
  * That is max_mailbox, but at most BACKLOG_SHORT while backlog_is_crowded. */
 uint32_t backlog_crowded_length(struct runtime *rt, const struct class *class);
 
-/* Whether m is small and the node far from full, so that it fits in any mailbox below max_mailbox, uncounted. */
+/* Whether m is small and the node is far from full. If so, m fits in any mailbox below max_mailbox, and need not be
+ * counted for a capability. */
 bool backlog_fits_uncrowded(struct runtime *rt, const struct message *m);
 
 /* Admits an accepted message to a mailbox of `queued` messages, which is full or has at least BACKLOG_SHORT.

@@ -22,7 +22,7 @@ enum { FANOUT_CHUNK = 15, FANOUT_BATCH_MAX = 4 * FANOUT_CHUNK /* receivers per w
  * every read precedes the free. */
 struct fanout_body {
     _Atomic uint32_t refs; /* one for the sender, and one for each chunk */
-    struct payload term;   /* in a block */
+    struct payload term;   /* the term, which is always stored in a block */
 };
 
 struct fanout_chunk {
@@ -141,7 +141,7 @@ static int fanout_send_chunk(const struct fanout_sender *s, struct worker *w, co
         entry->kind = MESSAGE_SHORT;
         entry->chunk_place = (uint8_t)i;
         if (!fanout_deliver(s->rt, w, to[i], entry))
-            atomic_fetch_sub_explicit(&chunk->refs, 1, memory_order_relaxed); /* never the last reference */
+            atomic_fetch_sub_explicit(&chunk->refs, 1, memory_order_relaxed); /* this is never the last reference */
     }
     fanout_release_chunk(s->rt, chunk);
     return MESH_OK;
@@ -194,7 +194,8 @@ int fanout_push(struct runtime *rt, struct worker *w, const uint64_t *to, uint32
 
 int fanout_send(struct runtime *rt, const uint64_t *to, uint32_t count, mesh_term message)
 {
-    /* Where no copy could be shared, each message is a plain send, as long as that meets no limit. */
+    /* If the receivers could not share a copy of the term, send each an ordinary message, until one of them meets a
+     * limit. */
     if ((count == 1 && !block_is_lent(message)) || (count < FANOUT_CHUNK && message.len <= MESSAGE_INLINE))
         for (; count > 0 && cast_to_pid(rt, *to, MESSAGE_INFO, (mesh_bytes){message.data, message.len}); count--)
             to++;

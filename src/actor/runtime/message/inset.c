@@ -8,7 +8,8 @@
 #include "actor/runtime/scheduler/coroutine.h"
 #include "base/util/hot_path.h"
 
-enum { INSET_UNFILLED = 0xee }; /* in checked builds, so that tests notice a reader that has not filled the inset */
+/* Fills an unwritten inset in checked builds, so that tests notice a reader that has not called inset_fill. */
+enum { INSET_UNFILLED = 0xee };
 
 ON_PATH struct block *inset_find_source(void)
 {

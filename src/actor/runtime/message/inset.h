@@ -14,19 +14,19 @@
 struct block;
 struct message;
 
-/* For a shorter message, the two atomic operations on the reference count cost as much as the copy. */
+/* The least size for an inset. Below it, the two atomic operations on the reference count cost as much as a copy. */
 enum { INSET_MIN_BYTES = 4096 };
 
 struct inset {
-    size_t at;           /* its offset in the frame */
-    mesh_bytes content;  /* a NUL follows it */
-    struct block *block; /* has the content */
+    size_t at;           /* the offset of the inset in the frame */
+    mesh_bytes content;  /* the shared bytes, which are followed by a NUL */
+    struct block *block; /* the block that contains `content` */
 };
 
 /* Returns the block whose bytes the running handler may share, or NULL if its message has no long one. */
 struct block *inset_find_source(void);
 
-/* Gives a new bare cast, whose body is a block, the reference for its inset. */
+/* Attaches an inset to a new bare cast whose body is a block. The cast takes a reference to the inset's block. */
 void inset_attach(struct message *m, const struct inset *inset);
 
 /* Fills the inset of m. The content stays valid too, since a running method may point to it. */

@@ -251,7 +251,7 @@ OFF_PATH int payload_take_slow(struct payload *p, mesh_term term, mesh_buf *hold
 OFF_PATH bool message_make_term(struct message *m)
 {
     const mesh_term body = payload_value(&m->body);
-    assert(m->kind != MESSAGE_RELEASE); /* its body is an id */
+    assert(m->kind != MESSAGE_RELEASE); /* the body of a MESSAGE_RELEASE is an id, not a term */
     if (!frame_is(body) || m->term != NULL)
         return true;
     message_end_bare(m);

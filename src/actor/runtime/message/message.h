@@ -190,7 +190,9 @@ struct message {
     /* These flags are adjacent, so that one store clears them. */
     union {
         bool by_link; /* MESSAGE_EXIT: a link has caused the signal, which is ignored if the link was removed since */
-        bool is_late; /* MESSAGE_CALL: it takes one of the few places that a long mailbox keeps (route_admit_late) */
+        /* MESSAGE_CALL: the call takes one of the few places that a long mailbox reserves for calls
+         * (route_admit_late). */
+        bool is_late;
         bool is_bare; /* MESSAGE_CAST, MESSAGE_INFO, or a free message: see message_get_bare */
     };
     bool by_pid; /* the message was sent to a pid, so it is dropped rather than kept for the next activation */
@@ -252,12 +254,12 @@ struct message {
     /* The target's class in two cases, and otherwise NULL: it is absent, and the message holds a reference to it
      * (absent.h); or the message counts for its capability (backlog_count). */
     const struct class *class;
-    struct block *term;  /* the term of a body that is a frame, once message_term has made it, or NULL */
+    struct block *term;  /* if the body is a frame: its term, once message_term has made it; otherwise NULL */
     struct worker *home; /* the worker on which the caller waits, or NULL */
     union {
         struct coroutine *coroutine; /* WAITER_COROUTINE: the caller while it waits, or NULL. Home worker only */
         struct state_pin *pin; /* WAITER_DONE: keeps the caller's state allocated until the callback has run, or NULL */
-        struct mesh_queue *queue; /* for a completion of queue.h: the queue that gets it */
+        struct mesh_queue *queue; /* for a completion (queue.h): the queue that receives it */
     };
     uint64_t since_ns; /* when the call was made, or when a queued timer began to wait (overtake.c) */
     union {
@@ -265,7 +267,8 @@ struct message {
         peer_done_fn peer_done;                  /* WAITER_PEER, WAITER_OPEN */
         const struct mesh_typed_method_ *method; /* for a completion of queue.h: see queue_call */
         uint64_t delay_ms;                       /* a timer or its tick: the delay or interval */
-        size_t inset_at; /* a cast with an inset (inset.h): its offset in the body. `reply` has the content */
+        /* For a cast with an inset (inset.h): the inset's offset in the body. `reply` has its content. */
+        size_t inset_at;
     };
     void *done_context;
     union {
@@ -278,13 +281,14 @@ struct message {
                 uint64_t joining_id; /* CLIENTS, for an outcome: the client that joins, or 0 */
                 uint64_t idle_tick;  /* PASSIVATE: the process has timed out if idle since before this tick; 0: none */
             };
-            union {                    /* the member depends on the kind; `ref` is used to copy or clear any of them */
-                uint64_t ref;          /* a monitor's reference */
-                uint64_t code;         /* EXIT, CAST, CLIENTS, RETRY_RELEASE, RELOAD: a constant of that kind */
-                uint64_t subject;      /* ANSWER, POSTS, FETCH: identifies the key, the post or queue, or the fetch */
-                uint64_t last_use;     /* PASSIVATE: the process's last_use when it was found idle */
-                uint64_t last_pass_ns; /* RELEASE: until when messages to the pid may pass it; 0 before the first */
-                uint64_t serial;       /* a timer and its ticks: a number that orders timers by age (reload.h) */
+            union {                /* the member depends on the kind; `ref` is used to copy or clear any of them */
+                uint64_t ref;      /* a monitor's reference */
+                uint64_t code;     /* EXIT, CAST, CLIENTS, RETRY_RELEASE, RELOAD: a constant of that kind */
+                uint64_t subject;  /* ANSWER, POSTS, FETCH: identifies the key, the post or queue, or the fetch */
+                uint64_t last_use; /* PASSIVATE: the process's last_use when it was found idle */
+                /* RELEASE: until this time, messages to the pid may overtake the request; 0 until the first does. */
+                uint64_t last_pass_ns;
+                uint64_t serial; /* a timer and its ticks: a number that orders timers by age (reload.h) */
             };
         };
         uint64_t tags[2]; /* WAITER_PEER, WAITER_OPEN: passed to peer_done */
@@ -313,20 +317,22 @@ struct message {
         bool is_far;       /* for a timer: it is in its worker's coarse wheel, far_timers */
         bool is_temporary; /* for a call with a key: its reply is a refusal with a temporary status (ticket.h) */
     };
-    bool has_committed;   /* for a call with a key: mesh_commit has used the key up. The process's owner only */
+    /* For a call with a key: mesh_commit has used up the key. Only the process's owner accesses this flag. */
+    bool has_committed;
     bool may_repeat : 1;  /* for a call in a list of deferred replies: it is repeatable (deferred_reply.h) */
     bool is_chained : 1;  /* for a timer: its handler may have to set the next timer (timers_note_chain) */
     bool is_of_start : 1; /* for a chained timer: init or restore has set the first timer of its chain */
     bool is_own : 1;      /* for a timer: its receiver has set it. This and the next three are for overtake.h */
-    bool yields : 1;      /* for an own timer: it passes no message, unless a later timer does */
-    bool is_oldest : 1;   /* for an own timer: it has set ACTOR_HAS_TIMERS */
+    bool yields : 1;      /* for a timer with is_own: it overtakes no message, unless a later timer does */
+    bool is_oldest : 1;   /* for a timer with is_own: it is the one that has set ACTOR_HAS_TIMERS */
     bool is_of_batch : 1; /* for a fired timer: it counts in its process's batch */
 
     /* The trace context of a call or a cast (tracing.h). Valid only if `traced` is set. */
     uint64_t traced_ns; /* when the message began to wait on this node */
     mesh_trace trace;
 
-    /* What the message counts for the capability of `class`. Valid only if that is set and not absent. */
+    /* How the message counts against the capability of `class` (backlog.h). Valid only if `class` is set and not
+     * absent. */
     bool is_counted_timer;
     uint32_t counted_bytes;
 };
@@ -387,8 +393,8 @@ static ON_PATH bool message_has_inset(const struct message *m)
     return __builtin_expect(m->kind == MESSAGE_CAST && m->reply.data != NULL, 0);
 }
 
-/* Call it before a message from a mailbox is changed in any other way, or passed to code that may change it or read its
- * frame. */
+/* Ends the bare state of m, and fills its inset. Call it before a message from a mailbox is changed in any other way,
+ * or passed to code that may change it or read its frame. */
 static ON_PATH void message_end_bare(struct message *m)
 {
     if (m->kind == MESSAGE_CAST || m->kind == MESSAGE_INFO)

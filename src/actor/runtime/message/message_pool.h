@@ -40,7 +40,7 @@ struct message_pool {
 };
 
 void message_pool_init(struct message_pool *pool, struct runtime *rt);
-/* Unmaps all memory; no message may be in use, no mesh_from used afterwards. */
+/* Unmaps all memory. No message may be in use, and no mesh_from may be used afterwards. */
 void message_pool_fini(struct message_pool *pool);
 
 /* Fills an empty cache with up to MESSAGE_BATCH messages. False: no memory. The caller holds the lock. */

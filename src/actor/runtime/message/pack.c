@@ -23,7 +23,7 @@ static ON_PATH uint8_t *pack_bytes(const struct message *pack)
 
 /* ---- Appending; under the stripe lock ---- */
 
-/* Whether m's only reference is to the class that it counts for. A pack takes over that count. */
+/* Whether m holds no reference except to the class for whose capability it is counted. A pack takes over that count. */
 static OFF_PATH bool pack_has_only_count(const struct message *m)
 {
     return m->class != NULL && !m->class->absent && !m->is_counted_timer && m->counted_bytes == sizeof *m &&

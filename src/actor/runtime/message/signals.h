@@ -24,8 +24,9 @@ struct signal {
         uint64_t ref, code, subject, last_use; /* as in struct message */
     };
     bool by_link;
-    bool is_accepted;  /* CAST, INFO: the sender can no longer be told of a refusal (backlog.h) */
-    bool is_monitored; /* INFO: it matters only while its sender's monitor lasts, so a lost node makes it no loss */
+    bool is_accepted; /* CAST, INFO: the sender can no longer be told of a refusal (backlog.h) */
+    /* INFO: the signal matters only while its sender's monitor lasts, so it does not count as lost if its node is. */
+    bool is_monitored;
     struct block *who; /* DOWN, EXIT: the encoded pid, if `from` cannot identify it; or NULL. Borrowed */
     void *context;     /* the struct wait_group of a request to end the process; for a call, the argument of `done` */
     mesh_term term;

@@ -176,8 +176,9 @@ uint64_t timers_count(struct runtime *rt)
     return count;
 }
 
-/* Whether a new timer is for a full mailbox of another process, while those in such mailboxes take half of the limit.
- * The other half is kept, so that a process that is stuck does not stop the timers of all. */
+/* Whether a new timer is for the full mailbox of another process, while fired timers in full mailboxes already take
+ * half of the limit on timers. The other half is reserved, so that one stuck process cannot stop the timers of all
+ * others. */
 static bool timers_would_pile_up(struct runtime *rt, uint64_t number)
 {
     struct process_info info;
@@ -185,7 +186,7 @@ static bool timers_would_pile_up(struct runtime *rt, uint64_t number)
            route_inspect(rt, number, &info, NULL) && info.messages >= info.class->max_mailbox;
 }
 
-/* Returns the number of messages in use or in a cache, which is cheap, and at least that of the timers. */
+/* Returns the number of messages in use or in a cache. That is a cheap upper bound for the number of timers. */
 static uint64_t timers_count_messages(struct runtime *rt)
 {
     return atomic_load_explicit(&rt->messages.taken, memory_order_relaxed);
@@ -310,7 +311,7 @@ bool timers_resend(struct worker *w, const struct timers_again *again, mesh_time
     return true;
 }
 
-/* That message is the timer itself. If it was handled, its memory may serve another message by now. */
+/* The queued message is the timer itself. If it was handled already, its memory may have been reused for another. */
 bool timers_drop_fired(struct runtime *rt, struct actor *a, mesh_timer timer)
 {
     struct message **at = &a->pending;
@@ -386,7 +387,7 @@ int timers_cancel(struct runtime *rt, mesh_timer timer)
     return timers_suspend(rt, timer, NULL);
 }
 
-/* Returns when a timer is due that is in a wheel, or was cancelled there. */
+/* Returns the due time of a timer that is in a wheel, or was in one when it was cancelled. */
 static uint64_t timers_due_of(const struct message *m)
 {
     return m->deadline.timer.deadline_ns + (m->is_far ? TIMERS_NEAR_NS : 0);
@@ -505,8 +506,8 @@ static void timers_repeat(struct worker *w, struct message *m)
         timers_send_tick(w, m);
     perturb();
     spin_lock(&w->timers_lock);
-    const bool has_ended = timers_series_has_ended(m);      /* timers_cancel sets it under this lock */
-    if (has_ended && (timers_ticket(m) & TICKET_OPEN) != 0) /* it was not cancelled */
+    const bool has_ended = timers_series_has_ended(m);      /* timers_cancel sets the flag under this lock */
+    if (has_ended && (timers_ticket(m) & TICKET_OPEN) != 0) /* the timer was not cancelled */
         pids_unhold(&w->runtime->pids, m->pid);
     if (has_ended)
         timers_close_ticket(m);

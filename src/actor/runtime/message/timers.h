@@ -42,12 +42,12 @@ struct timers_again {
     bool is_chained, is_of_start, is_own; /* as in struct message */
 };
 
-/* Starts such a timer. It was admitted before, so no limit applies. Returns false without memory. Inside the runtime,
- * on the running worker w. */
+/* Starts the timer that `again` describes. It was admitted before, so no limit applies. Returns false without memory.
+ * Call it inside the runtime, on the running worker w. */
 bool timers_resend(struct worker *w, const struct timers_again *again, mesh_timer *timer);
 
-/* Takes the message of a single timer that has fired out of the mailbox of its process, which the caller owns. Returns
- * whether it was there. */
+/* Removes the message of a fired one-shot timer from the mailbox of a, which the caller owns. Returns whether the
+ * message was there. */
 bool timers_drop_fired(struct runtime *rt, struct actor *a, mesh_timer timer);
 
 /* Like timers_send_after, for the library's own processes. It ignores the limits, since user code can exhaust them. */
@@ -58,7 +58,8 @@ MUST_CHECK int timers_send_unlimited(struct runtime *rt, struct timers_delay del
 uint64_t timers_due_ns(struct runtime *rt, mesh_timer timer);
 bool timers_move(struct runtime *rt, mesh_timer timer, uint64_t due_ns);
 
-/* Returns when a repeating timer m fires next: the first time after now_ns that is whole intervals after m was due. */
+/* Returns when a repeating timer m fires next: the first time after now_ns that is a whole number of intervals after m
+ * was due. */
 uint64_t timers_next_tick_ns(const struct message *m, uint64_t now_ns);
 
 /* Whether a timer's message m is a tick, that is, from a repeating timer. */

@@ -113,8 +113,8 @@ static bool coroutine_may_use_reserve(const struct coroutine *c)
            (c->self.callback == IN_START && c->self.actor != NULL && c->self.actor->class->capability->supervised);
 }
 
-/* Whether c's capability has room in its share of the coroutines. Once they are scarce, w asks before every wait. A
- * capability could otherwise take over each coroutine that another has left in the cache. */
+/* Whether c's capability has room in its share of the coroutines. Once they are scarce, w checks this before every
+ * wait. A capability could otherwise take over each coroutine that another has left in the cache. */
 static bool coroutine_has_share(struct worker *w, const struct coroutine *c)
 {
     const struct runtime *rt = c->self.runtime;
@@ -248,7 +248,8 @@ static ON_PATH void coroutine_run_turn(struct worker *w, struct coroutine *self)
 static OFF_PATH void coroutine_deliver(struct worker *w)
 {
     w->streak++; /* count this, or callbacks that keep causing more callbacks would starve the run queue */
-    if (w->runtime->simulation == NULL) /* in a simulation, this would use up the one handler's budget */
+    /* In a simulation, the extra turns would use up the budget for its one handler. */
+    if (w->runtime->simulation == NULL)
         w->turns += TURNS_MAX;
     worker_deliver(w);
 }
@@ -481,7 +482,8 @@ static void coroutine_give_up(struct worker *w, struct coroutine *c, int error)
     }
     if (c->call != NULL)
         c->call->coroutine = NULL;
-    if (c->call != NULL && error != MESH_ETIMEOUT) /* the callee knows the deadline */
+    /* After a timeout no notice is needed, since the callee knows the deadline. */
+    if (c->call != NULL && error != MESH_ETIMEOUT)
         deferred_reply_abandon(w->runtime, c->call);
     coroutine_resume(w, c, error);
 }

@@ -71,7 +71,7 @@ struct process_requests {
     bool roll_back : 1; /* mesh_roll_back was called, with the reason {:refused, Reason}; or an ending was refused */
     /* The requests that init or restore has made. A failure of the first handler does not cancel them. */
     bool start_stops : 1, start_checkpoints : 1, start_forgets : 1;
-    uint16_t status; /* the HTTP status of that refusal, or 0 */
+    uint16_t status; /* the HTTP status of the refusal that caused roll_back, or 0 */
 };
 
 /* Whether the handler has asked for a roll-back or a crash, and so fails whatever it returns. */
@@ -95,7 +95,8 @@ enum callback {
 
 /* The process handle that a handler receives. Each coroutine has one. */
 struct mesh_process {
-    bool has_only_read; /* the code of a const method sets it: typed/const_methods.h. Its place is part of the ABI */
+    /* Set by the code of a const method (typed/const_methods.h). The offset of this field is part of the ABI. */
+    bool has_only_read;
     uint8_t callback;   /* enum callback */
     bool is_reloading;  /* the result of mesh_is_reloading */
     bool is_terminated; /* terminate has run, but restoring the new state failed, so the process must end */
@@ -138,17 +139,17 @@ struct coroutine {
     uint64_t wait_deadline_ns;    /* when the wait times out; 0 for never */
     uint8_t wait;                 /* enum wait_kind */
     bool ready;                   /* the coroutine is in the worker's ready list */
-    bool queued;                  /* it was appended to the ready list, rather than put first */
-    bool noted;                   /* it has suspended since coroutine_arm_waits last ran (list worker->noted) */
-    bool armed;                   /* it is in worker->waiting, and its timer is set: coroutine_arm_waits */
-    uint8_t probes_sent;          /* the deadlock probes started during this wait; valid once `armed` */
-    bool must_not_suspend;        /* the snapshot callback or an asynchronous call's callback is running */
-    bool follows_step;            /* the running task has a struct step_mark. call_admit tests both fields at once */
-    bool salvages;                /* the running snapshot omits the fields that it cannot write: salvage.h */
-    bool interrupted;             /* mesh_await has returned MESH_ESTOPPING to this handler */
-    bool has_replied;             /* the handler of a call has answered it with mesh_reply */
-    uint8_t spare_releases;       /* if not 0, mesh_result_release may leave the memory valid: result_release_slow */
-    bool traced;                  /* `trace` is valid; false while idle */
+    bool queued;                  /* the coroutine was appended to the ready list, rather than put first */
+    bool noted;            /* the coroutine has suspended since coroutine_arm_waits last ran, and is in worker->noted */
+    bool armed;            /* coroutine_arm_waits has put the coroutine into worker->waiting, and set its timer */
+    uint8_t probes_sent;   /* the deadlock probes started during this wait; valid once `armed` */
+    bool must_not_suspend; /* the snapshot callback or an asynchronous call's callback is running */
+    bool follows_step;     /* the running task has a struct step_mark. call_admit tests both fields at once */
+    bool salvages;         /* the running snapshot omits the fields that it cannot write: salvage.h */
+    bool interrupted;      /* mesh_await has returned MESH_ESTOPPING to this handler */
+    bool has_replied;      /* the handler of a call has answered it with mesh_reply */
+    uint8_t spare_releases; /* if not 0, mesh_result_release may leave the memory valid: result_release_slow */
+    bool traced;            /* `trace` is valid; false while idle */
 
     uint8_t helper;         /* the enum helper_kind that mesh_blocking uses here; HELPER_USER while idle */
     bool load_failed;       /* the last start failed because the store could not be read */
@@ -157,9 +158,9 @@ struct coroutine {
     uint64_t saved_message; /* identifies, on every node, the post or reminder being delivered; 0: none */
     struct mesh_process self;
     struct coroutine *noted_next;
-    struct work turn;          /* the work that it last took from the run queue, which may have ended */
-    struct list waiting;       /* the link in worker->waiting, while `armed` */
-    struct usage *usage;       /* the user for which the wait counts while `armed`, or NULL */
+    struct work turn;    /* the work that the coroutine last took from the run queue, which may have ended since */
+    struct list waiting; /* the link in worker->waiting, while `armed` */
+    struct usage *usage; /* the account (usage.h) against which the wait counts while `armed`, or NULL */
     struct mesh_task *on_task; /* for WAIT_TASK: the awaited task */
     struct stack *stack;
     const struct process_ending *ending;    /* how the process ends, while process_end runs; otherwise NULL */
@@ -167,7 +168,7 @@ struct coroutine {
     struct state_pin *pin;                  /* keeps the state alive for the running task or completion, or NULL */
     const struct message *completed;        /* the asynchronous call whose callback is running, or NULL */
     struct deadline deadline;
-    struct deferred back;         /* the callback that returns it to its worker after a handler ran too long */
+    struct deferred back; /* the callback that returns the coroutine to its worker after a handler ran too long */
     _Atomic uint64_t call_number; /* identifies the current wait for a call or task, or 0. Any thread may read it */
 
     /* The state of distributed tracing (tracing.h). */

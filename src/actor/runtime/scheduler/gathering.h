@@ -14,26 +14,28 @@
 #include <stdint.h>
 
 enum {
-    GATHERING_RUNS = 64,          /* how often a worker runs out of work before an attempt, without futile ones */
-    GATHERING_FUTILE_MAX = 10,    /* how often that number doubles */
-    GATHERING_HANDLER_NS = 2000,  /* no attempt is made unless the node runs more than one handler in this time */
-    GATHERING_FIRST_NS = 64000,   /* the first pause; the following ones double */
-    GATHERING_LAST_NS = 256000,   /* the longest pause */
-    GATHERING_PAUSES = 256,       /* after this many pauses, the rate without them is measured again */
-    GATHERING_PAID = 4,           /* an attempt is futile if it ends with no more pauses than this */
-    GATHERING_GAIN_PERCENT = 125, /* of the rate without pauses: a pause has paid above this */
-    GATHERING_LOSS_PERCENT = 60,  /* below this, the senders are waiting for the worker, and the attempt ends at once */
+    GATHERING_RUNS = 64, /* how often a worker runs out of work before it tries a pause, if no attempt was futile */
+    GATHERING_FUTILE_MAX = 10,   /* the most times that GATHERING_RUNS is doubled after futile attempts */
+    GATHERING_HANDLER_NS = 2000, /* no attempt is made unless the node runs more than one handler in this time */
+    GATHERING_FIRST_NS = 64000,  /* the first pause; the following ones double */
+    GATHERING_LAST_NS = 256000,  /* the longest pause */
+    GATHERING_PAUSES = 256,      /* after this many pauses, the rate without them is measured again */
+    GATHERING_PAID = 4,          /* an attempt is futile if it ends with no more pauses than this */
+    /* A pause is worthwhile if the rate exceeds this percentage of the rate without pauses. */
+    GATHERING_GAIN_PERCENT = 125,
+    /* Below this percentage, the senders are waiting for the worker, and the attempt ends at once. */
+    GATHERING_LOSS_PERCENT = 60,
 };
 
-/* It is initially zeroed. */
+/* The state of one worker's attempts to pause. It is initially zeroed. */
 struct gathering {
     uint64_t began_ns, began_handled; /* the time and the node's count of handlers when the measurement began */
     double plain_rate;                /* the node's handlers per ns before the attempt */
-    uint32_t runs_left;               /* how often the worker runs out of work before gathering_next is due */
-    uint32_t pause_ns;                /* for how long the worker pauses; 0 between attempts */
+    uint32_t runs_left; /* how many more times the worker must run out of work before gathering_next is due */
+    uint32_t pause_ns;  /* for how long the worker pauses; 0 between attempts */
     uint32_t pauses;
     uint8_t futile;
-    bool has_missed; /* the previous pause was of the longest kind and has not paid; one such may be noise */
+    bool has_missed; /* the previous pause had the maximum length and brought no gain. One such result may be noise */
 };
 
 /* Call it whenever the worker has run handlers and is out of work. Returns whether gathering_next must follow. */

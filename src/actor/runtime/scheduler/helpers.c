@@ -24,7 +24,7 @@ enum {
     HELPERS_STALE_MS = 5000, /* the wait after which a client's call has usually timed out */
     HELPERS_NODE_MAX = 256,  /* the most threads for service tasks, and likewise for background jobs */
     HELPERS_KEPT = 2,        /* idle threads that the node keeps, in case the system refuses new ones */
-    HELPERS_SCARCE = 16,     /* a kind's threads are scarce once only one in so many is free */
+    HELPERS_SCARCE = 16,     /* a kind's threads are scarce once only 1/HELPERS_SCARCE of them are free */
 };
 
 /* ---- The lines; under the share's lock ---- */

@@ -43,7 +43,7 @@ struct helper_job {
     void (*run)(void *arg);
     void (*refuse)(void *arg); /* called if the job gets no thread in time; must not block */
     void *arg;
-    const struct usage *user; /* selects the line; may be NULL */
+    const struct usage *user; /* the account (usage.h) that selects the job's line; may be NULL */
     struct fair_item item;    /* the queue entry; its `tenant` identifies the client (task_tenant), or is 0 */
     uint64_t since_ns;        /* when the job was submitted; set by helpers_submit */
     struct helper_job *next;  /* links the jobs that are being refused */
@@ -51,7 +51,7 @@ struct helper_job {
 
 /* The jobs of one user. A line exists while it has a waiting or running job. */
 struct helper_line {
-    struct hash_node hashed; /* by the address of the user; must be first */
+    struct hash_node hashed; /* the entry in helper_share.lines, keyed by the address of the user; must be first */
     struct list turn;        /* the link in helper_share.waiting, while `queue` is not empty */
     uint32_t running;
     struct fair_queue queue;

@@ -23,8 +23,9 @@ struct thread_slot;
 struct watchdog;
 
 enum {
-    OVERRUN_COMPUTED_NS = 500000, /* a handler computes while it uses this much CPU time ... */
-    OVERRUN_CHECKS = 8,           /* ... within this many checks, which is long enough to wait for a busy CPU */
+    /* A handler counts as computing if it uses this much CPU time within OVERRUN_CHECKS checks. */
+    OVERRUN_COMPUTED_NS = 500000,
+    OVERRUN_CHECKS = 8, /* enough checks to cover a thread's wait for a busy CPU */
     OVERRUN_HOLD_NS = 25000000,
     OVERRUN_HOLD_MAX_NS = 250000000,
 };
@@ -32,10 +33,10 @@ enum {
 /* What the watchdog knows about the handler that a thread runs. */
 struct overrun {
     uint64_t seen_cpu_ns; /* the thread's CPU time when the measurement began; 0 if the node was not shared */
-    struct usage *usage;  /* that of its capability while it overruns, or NULL */
-    uint32_t checks;      /* since the measurement began */
+    struct usage *usage;  /* the account of the handler's capability while the handler overruns, or NULL */
+    uint32_t checks;      /* the number of checks since the measurement began */
     bool is_counted;
-    bool was_counted; /* at any time during this overrun */
+    bool was_counted; /* the thread was counted at some time during this overrun */
 };
 
 /* Notes that a thread runs a handler that the watchdog has not seen before. */
@@ -47,7 +48,7 @@ void overruns_begin(struct thread_slot *thread);
 /* Counts the thread while it overruns and computes. Call it at each check. */
 void overruns_update(const struct watchdog *dog, struct thread_slot *thread);
 
-/* Any thread. Relaxed, since a hold only delays work. */
+/* Whether the capability with this account is held. Any thread may call it. Relaxed, since a hold only delays work. */
 static inline bool overruns_is_held(const struct usage *usage, uint64_t now_ns)
 {
     return now_ns < atomic_load_explicit(&usage->held_until_ns, memory_order_relaxed);

@@ -22,13 +22,14 @@
 #include "base/util/threads/simulation.h"
 
 enum {
-    PRESSURE_RESERVE_BYTES = 24 << 20,  /* the part of the reserve that is not for messages */
-    PRESSURE_NODE_BYTES = 12 << 20,     /* the reserve is at most this, */
-    PRESSURE_PROCESS_BYTES = 128 << 10, /* and this for each running process */
+    PRESSURE_RESERVE_BYTES = 24 << 20, /* the part of the reserve that is not for messages */
+    PRESSURE_NODE_BYTES = 12 << 20, /* the reserve is at most this, plus PRESSURE_PROCESS_BYTES per running process */
+    PRESSURE_PROCESS_BYTES = 128 << 10, /* the most that each running process adds to the reserve */
     PRESSURE_SHARE_MIN_BYTES = 4 << 20,
     PRESSURE_BYTES_PER_NS = 4, /* the fastest that one worker is expected to fill memory */
     PRESSURE_INTERVAL_MAX_S = 10,
-    PRESSURE_BATCH = 1024, /* the starts that one turn resumes, and the waiting ones at which casts are refused */
+    /* The most starts that one turn resumes; also the number of waiting starts at which casts are refused. */
+    PRESSURE_BATCH = 1024,
 };
 
 /* ---- Measuring ---- */
@@ -49,8 +50,8 @@ static uint64_t pressure_running(struct runtime *rt)
     return live - min_u64(pressure_waiting(&rt->pressure), live);
 }
 
-/* Measures the room, and computes its two marks. Under an rlimit the low mark is higher, because mappings rarely
- * shrink. */
+/* Measures the room, and computes the low mark and the reserve. Under an rlimit the low mark is higher, because
+ * mappings rarely shrink. */
 static struct relief_cause pressure_read(struct runtime *rt)
 {
     const struct os_room room = rt->pressure.measure(rt);
@@ -141,7 +142,7 @@ static OFF_PATH void pressure_measure(struct runtime *rt, uint64_t now_ns)
         sweep_wake(&rt->workers[0]);
 }
 
-/* Whether starts are neither limited nor waiting, by a recent measurement. */
+/* Whether there is no memory pressure: according to a recent measurement, starts are not limited, and none waits. */
 static bool pressure_is_absent(struct runtime *rt, uint64_t now_ns)
 {
     struct pressure *p = &rt->pressure;
@@ -157,8 +158,8 @@ static uint64_t pressure_places(const struct pressure *p)
     return pressure_level_of(p) == PRESSURE_NONE ? UINT64_MAX : atomic_load_explicit(&p->places, memory_order_relaxed);
 }
 
-/* A sender that retries by itself needs no process to wait for it: that is mesh_cast_wait, the scheduler of due work,
- * and the cluster layer for an accepted cast. */
+/* No process is created to wait for a sender that retries by itself. Such senders are mesh_cast_wait, the scheduler of
+ * due work, and the cluster layer for an accepted cast. */
 bool pressure_admits(struct runtime *rt, const struct route *r, uint64_t now_ns)
 {
     struct pressure *p = &rt->pressure;

@@ -47,28 +47,29 @@ struct worker;
 enum pressure_level {
     PRESSURE_NONE,
     PRESSURE_SHORT,     /* the room is below the reserve */
-    PRESSURE_EXHAUSTED, /* it is below a quarter of the reserve */
+    PRESSURE_EXHAUSTED, /* the room is below a quarter of the reserve */
 };
 
 /* The atomics are relaxed: each is an estimate, and publishes no other data. */
 struct pressure {
-    struct os_room (*_Atomic measure)(struct runtime *rt); /* or NULL; constant, except in tests */
-    uint64_t share_bytes;                                  /* constant: see pressure_fit */
-    uint64_t rlimit_bytes;                                 /* constant: the lower rlimit on memory, or UINT64_MAX */
-    _Atomic uint64_t due_ns;                               /* the time of the next measurement */
-    _Atomic uint8_t level;                                 /* enum pressure_level */
-    _Atomic uint64_t places;                               /* above PRESSURE_NONE: how many processes may run */
+    /* Measures the room, or is NULL; constant, except in tests. */
+    struct os_room (*_Atomic measure)(struct runtime *rt);
+    uint64_t share_bytes;    /* constant: see pressure_fit */
+    uint64_t rlimit_bytes;   /* constant: the lower rlimit on memory, or UINT64_MAX */
+    _Atomic uint64_t due_ns; /* the time of the next measurement */
+    _Atomic uint8_t level;   /* enum pressure_level */
+    _Atomic uint64_t places; /* how many processes may run, if the level is above PRESSURE_NONE */
 
     _Atomic uint64_t guest; /* the latest process that has started with exhausted memory, or 0 */
 
-    struct spin lock; /* held during a measurement, and only ever tried; guards the next two fields */
+    struct spin lock; /* held during a measurement, and taken only with spin_trylock; guards the next two fields */
     struct os_limits limits;
     uint64_t limits_ns; /* when `limits` was read */
 
-    struct spin waiters_lock; /* a leaf lock for the list, and for writing its length */
+    struct spin waiters_lock; /* a leaf lock that guards `waiters`, and writes to `waiting` */
     struct list waiters;      /* the processes that wait for a place, oldest first; the list owns them */
     _Atomic uint32_t waiting;
-    uint64_t retry_ns; /* when a node that is leaving next resumes them all. Worker 0 only */
+    uint64_t retry_ns; /* when a node that is leaving next resumes all waiters. Worker 0 only */
 
     struct relief relief;
 };
@@ -80,7 +81,8 @@ void pressure_fini(struct pressure *p);
  */
 uint64_t pressure_fit(const struct pressure *p, uint64_t bytes);
 
-/* Returns how many stacks the node's own loads, or its saves, may wait on. An rlimit counts each at its whole size. */
+/* Returns on how many stacks the node's own loads may wait, and likewise its saves. An rlimit counts each stack at its
+ * full size. */
 uint64_t pressure_stacks_max(const struct runtime *rt);
 
 /* Whether the message of r may create a process, which may then have to wait. The caller holds no runtime lock. */

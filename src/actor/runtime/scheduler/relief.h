@@ -34,12 +34,13 @@ struct relief {
      * to the other side, which acquires them. */
     _Atomic bool wants_round;
     struct relief_cause cause; /* the measurement that has asked for the round */
-    bool has_grown;            /* it was below mark_bytes */
-    _Atomic uint64_t pause_ns; /* until this time, only growth begins a round */
+    bool has_grown;            /* the room in `cause` was below mark_bytes */
+    _Atomic uint64_t pause_ns; /* until this time, a round begins only if the memory in use has grown */
 
     _Atomic uint64_t progress_ns; /* when a process was last being passivated, or started as a candidate */
-    _Atomic uint64_t patience_ns; /* until when busy candidates are worth waiting for; 0: a round has found none */
-    _Atomic uint64_t spared;      /* the processes that have declined for a lasting reason in this round */
+    /* Until this time, it is worth waiting for busy candidates; 0 if a round has found none. */
+    _Atomic uint64_t patience_ns;
+    _Atomic uint64_t spared; /* the processes that have declined for a lasting reason in this round */
 
     struct relief_round *round; /* owned, or NULL; worker 0 only */
 };
@@ -57,12 +58,12 @@ bool relief_turn(struct worker *w, uint32_t waiting);
 /* Whether passivation can be expected to free more memory soon. This and the next two are thread-safe. */
 bool relief_may_succeed(const struct relief *r, uint64_t now_ns);
 
-/* Report that memory has become short, and that a process starts although it is. */
+/* These record that memory has become short, and that a process starts in spite of the shortage. */
 void relief_note_shortage(struct relief *r, uint64_t now_ns);
 void relief_note_start(struct relief *r, const struct actor *a, uint64_t now_ns);
 
-/* Whether a request to passivate, which has this group (may be NULL), is from a round, and the process must decline it
- * because it has a message or would lose more than its pid. Owner only. */
+/* Whether the process must decline a request to passivate, whose wait group is `group` (may be NULL). It must if the
+ * request is from a round, and the process has a message or would lose more than its pid. Owner only. */
 bool relief_spares(struct runtime *rt, struct actor *a, const struct wait_group *group);
 
 #endif
