@@ -7,13 +7,13 @@
 
 #include "support/record.h"
 
-/* An act that calls the first agent of a path, which calls the next, and so on; the last one runs fn(arg). Answers
- * with what it was answered, or with minus the error. */
+/* The argument of `follow`, which calls the first agent of a path. That agent calls the next, and the last one runs
+ * fn(arg). Each replies with the reply that it got, or with the negated error. */
 struct path {
-    const char *const *ids; /* NULL at the end */
+    const char *const *ids; /* The ids of the agents, terminated by NULL. */
     act_fn fn;
     void *arg;
-    uint32_t timeout_ms; /* 0: PATIENCE_MS */
+    uint32_t timeout_ms; /* The timeout of each call, or 0 for PATIENCE_MS. */
 };
 
 static int follow(struct scene *s)
@@ -57,7 +57,7 @@ TEST(test_self_call_is_a_cycle)
 {
     struct path p = {.ids = IDS("a"), .fn = act_add};
     assert_error(-act_number(node, "a", follow, &p), MESH_ECYCLE);
-    assert_int_equal(act_number(node, "a", act_add, NULL), 1); /* it had no effect */
+    assert_int_equal(act_number(node, "a", act_add, NULL), 1); /* The refused call had no effect. */
 }
 
 TEST(test_cycle_of_two)
@@ -76,7 +76,8 @@ TEST(test_long_cycles)
     assert_int_equal(act_number(node, "a", follow, &inner), -MESH_ECYCLE);
 }
 
-/* More than the 16 calls that a message carries: such a cycle is found by whom its last call has waited for. */
+/* The cycle is longer than the chain of 16 callers that a message carries, so it must be found by following the
+ * waits. */
 TEST(test_cycle_longer_than_the_chain)
 {
     struct path p = {
@@ -86,14 +87,15 @@ TEST(test_cycle_longer_than_the_chain)
     assert_int_equal(act_number(node, "a", act_add, NULL), 1);
 }
 
-/* After a timeout, the kit's clock stands exactly at the deadline, at which a queued call is still handled. */
+/* Advances the test kit's clock past the deadline. After a timeout it stands exactly at the deadline, at which a queued
+ * call is still handled. */
 static void pass_the_deadline(void)
 {
     if (ON_KIT)
         mesh_test_advance(1);
 }
 
-/* b has returned, and owes a the answer, which anybody may give: so b may call a, and wait. */
+/* The handler of b has returned and deferred its reply to a. Anyone may send that reply, so b may call a and wait. */
 TEST(test_a_deferred_reply_is_not_a_cycle)
 {
     static struct parked parked = PARKED_INIT;
@@ -101,17 +103,17 @@ TEST(test_a_deferred_reply_is_not_a_cycle)
     mesh_buf message;
     act_message(&message, follow, &park);
     mesh_request r = act_request("a", &message);
-    assert_int_equal(mesh_cast(node, &r), MESH_OK); /* a waits for b, which has returned */
+    assert_int_equal(mesh_cast(node, &r), MESH_OK); /* Process a waits for b, whose handler has returned. */
     gate_await(&parked.gate, 1);
     struct path back = {.ids = IDS("a"), .fn = act_add, .timeout_ms = 50};
-    assert_int_equal(act_number(node, "b", follow, &back), -MESH_ETIMEOUT); /* not MESH_ECYCLE */
+    assert_int_equal(act_number(node, "b", follow, &back), -MESH_ETIMEOUT); /* The error is not MESH_ECYCLE. */
     pass_the_deadline();
     assert_int_equal(reply_number(parked.from[0], 1), MESH_OK);
     assert_int_equal(act_number(node, "a", act_add, NULL), 1);
     mesh_buf_fini(&message);
 }
 
-/* A cast of the suspended handler's callee to it is no call, and waits in the mailbox. */
+/* Casts back to the suspended caller. A cast is not part of a call cycle, and simply waits in the mailbox. */
 static int cast_back(struct scene *s)
 {
     int rc = act_cast(s->node, s->arg, act_add, NULL);
@@ -138,8 +140,8 @@ TEST(test_nested_call_ends_by_the_outer_deadline)
     mesh_request r = act_request("a", &message);
     r.timeout_ms = 60;
     uint64_t before = now_ms();
-    /* The nested calls end by the outer deadline, never before it. A thread that the system keeps from looking at its
-     * deadline may then find a's answer, which says so. */
+    /* The nested calls end at the outer deadline, never before it. If this thread is scheduled late, it may find a's
+     * reply, which reports the nested timeout, instead of timing out itself. */
     int rc = mesh_call(node, &r, &result);
     int64_t answer = -MESH_ETIMEOUT;
     if (rc != MESH_ETIMEOUT) {
@@ -149,7 +151,7 @@ TEST(test_nested_call_ends_by_the_outer_deadline)
     assert_int_equal(answer, -MESH_ETIMEOUT);
     assert_true(now_ms() - before >= 60);
     mesh_result_release(&result);
-    /* Both a and b come to be free again: their calls end with the outer one. */
+    /* Both a and b are free again, because their calls have ended with the outer one. */
     assert_int_equal(act_number(node, "a", act_add, NULL), 1);
     assert_int_equal(act_number(node, "b", act_add, NULL), 1);
     assert_int_equal(act_number(node, "c", act_add, NULL), 1);
@@ -161,11 +163,12 @@ TEST(test_nested_call_ends_by_its_own_deadline)
 {
     static struct parked parked = PARKED_INIT;
     struct path p = {.ids = IDS("b"), .fn = act_park, .arg = &parked, .timeout_ms = 20};
-    for (; gate_count(&parked.gate) == 0; p.timeout_ms *= 2) { /* as act_abandon */
+    /* Doubles the timeout until the call is handled before it expires, as act_abandon does. */
+    for (; gate_count(&parked.gate) == 0; p.timeout_ms *= 2) {
         assert_int_equal(act_number(node, "a", follow, &p), -MESH_ETIMEOUT);
         assert_int_equal(act_call(node, "b", act_ok, NULL, NULL), MESH_OK);
     }
-    reply_late(parked.from[0]); /* harms nobody */
+    reply_late(parked.from[0]); /* The late reply must not affect the following calls. */
     for (int i = 1; i < 200; i++)
         assert_int_equal(act_number(node, "a", act_add, NULL), i);
 }
@@ -181,7 +184,7 @@ static void note_unanswered(void *context, const mesh_log_event *event)
                                 (int)event->fields[i].bytes.len, (const char *)event->fields[i].bytes.data);
 }
 
-/* So that a deadlock that nothing else shows can be found. */
+/* The log of an unanswered call names both processes, so that an operator can find a deadlock that is not detected. */
 TEST(test_the_log_names_caller_and_callee)
 {
     static struct parked parked = PARKED_INIT;
@@ -208,14 +211,14 @@ TEST(test_expired_calls_are_not_handled)
     act_message(&message, act_add, NULL);
     mesh_request r = act_request("a", &message);
     r.timeout_ms = 20;
-    assert_int_equal(mesh_call(node, &r, &result), MESH_ETIMEOUT); /* a is suspended */
+    assert_int_equal(mesh_call(node, &r, &result), MESH_ETIMEOUT); /* Process a is suspended. */
     pass_the_deadline();
     assert_int_equal(reply_number(parked.from[0], 1), MESH_OK);
     assert_int_equal(act_number(node, "a", act_add, NULL), 1);
     mesh_buf_fini(&message);
 }
 
-/* ---- What stays valid ---- */
+/* ---- The lifetime of terms ---- */
 
 static int keep_across_calls(struct scene *s)
 {
@@ -228,7 +231,7 @@ static int keep_across_calls(struct scene *s)
     mesh_bytes id = mesh_id(s->self);
     if (mesh_call(s->node, &r, &first) != MESH_OK)
         return MESH_EINVAL;
-    for (int i = 0; i < 100; i++) { /* not released: the handler's end does that */
+    for (int i = 0; i < 100; i++) { /* Results that are not released here are released when the handler ends. */
         if (mesh_call(s->node, &r, &other) != MESH_OK)
             return MESH_EINVAL;
         if (i % 3 == 0)
@@ -253,7 +256,7 @@ TEST(test_terms_live_until_the_handler_returns)
     mesh_buf_fini(&message);
 }
 
-/* Large replies, in handlers that release them and in such that do not. */
+/* Sends a large reply. Some of the calling handlers release it, and some do not. */
 static int large(struct scene *s)
 {
     static uint8_t space[100 << 10];
@@ -287,14 +290,14 @@ TEST(test_large_replies_in_handlers)
     assert_int_equal(act_number(node, "a", ask_for_large, NULL), 20 * ((100 << 10) + 5));
 }
 
-/* A node's handler calls another node of the same program. */
+/* A second node in the same program, which a handler of the first calls. */
 static mesh_node *other_node;
 
 static int ask_other_node(struct scene *s)
 {
     mesh_result result;
     int64_t n = 0;
-    int rc = act_call(other_node, "b", large, NULL, &result); /* released at the handler's end */
+    int rc = act_call(other_node, "b", large, NULL, &result); /* The result is released when the handler ends. */
     if (rc == MESH_OK)
         rc = act_call(other_node, "b", act_add, NULL, &result);
     if (rc == MESH_OK)
@@ -308,14 +311,16 @@ TEST(test_calls_between_nodes_of_a_program)
     other_node = agent_node(NULL);
     for (int i = 1; i <= 10; i++)
         assert_int_equal(act_number(node, "a", ask_other_node, NULL), i);
-    /* It has answered, but may not have returned and so still have the large result, which is the other node's. */
+    /* Process a has replied, but its handler may still hold the other node's large result. This call waits for its
+     * end. */
     assert_int_equal(act_call(node, "a", act_ok, NULL, NULL), MESH_OK);
     agent_stop(other_node);
 }
 
-/* ---- Processes that are to end ---- */
+/* ---- Suspended processes that must end ---- */
 
-/* Calls "b", which parks the call; notes what it got, and then what a second call got. */
+/* The state of a handler that calls "b", which parks the call. It records the results of that call and of a second
+ * one. */
 struct waits {
     struct parked parked;
     struct gate ended;
@@ -348,10 +353,10 @@ static void check_interrupted(bool pass_on)
     assert_int_equal(w.second, MESH_ESTOPPING);
     script_await(&script.terminates, 1);
     assert_string_equal(script.reason, ":boom");
-    assert_int_equal(reply_number(w.parked.from[0], 1), MESH_OK); /* late */
+    assert_int_equal(reply_number(w.parked.from[0], 1), MESH_OK); /* This reply comes too late. */
     int rc;
     while ((rc = act_call(node, "a", act_stop, NULL, NULL)) == MESH_ECRASHED)
-        ; /* it reached the mailbox before the old life was over */
+        ; /* The call reached the mailbox before the old activation had ended. */
     assert_int_equal(rc, MESH_OK);
     script_await(&script.terminates, 2);
 }
@@ -359,7 +364,7 @@ static void check_interrupted(bool pass_on)
 TEST(test_exit_interrupts_a_suspended_handler)
 {
     check_interrupted(false);
-    check_interrupted(true); /* passing the error on is no crash */
+    check_interrupted(true); /* A handler that returns the error does not count as crashed. */
 }
 
 static int trap(struct scene *s)
@@ -394,7 +399,7 @@ TEST(test_trapping_handler_is_not_interrupted)
     assert_int_equal(reply_number(w.parked.from[1], 1), MESH_OK);
 }
 
-/* Begins to trap with the exit signal already in the mailbox. */
+/* Starts to trap exits while the exit signal is already in the mailbox. */
 static int exit_self_then_trap(struct scene *s)
 {
     mesh_pid self;
@@ -424,7 +429,8 @@ TEST(test_node_stop_interrupts_suspended_handlers)
     assert_int_equal(mesh_node_stop(node), MESH_OK);
     for (int i = 0; i < 3; i++) {
         assert_int_equal(w[i].ended.count, 1);
-        assert_true(w[i].first == MESH_ESTOPPING || w[i].first == MESH_ENOREPLY); /* "b" may have ended before */
+        /* The callee "b" may have ended first. */
+        assert_true(w[i].first == MESH_ESTOPPING || w[i].first == MESH_ENOREPLY);
         assert_int_equal(w[i].second, MESH_ESTOPPING);
     }
     assert_int_equal(script.terminates, 4);

@@ -231,7 +231,7 @@ static int count_entries(const char *folder)
 
 THREADED_TEST(test_stop_leaks_nothing)
 {
-    assert_int_equal(start(NULL), MESH_OK); /* performs the one-time initialisation */
+    assert_int_equal(start(NULL), MESH_OK); /* The first start performs the one-time initialisation. */
     int threads = count_entries("/proc/self/task"), descriptors = count_entries("/proc/self/fd");
     mesh_node *node = agent_node(NULL);
     assert_true(count_entries("/proc/self/task") > threads);
@@ -276,7 +276,8 @@ THREADED_TEST(test_no_descriptors)
     int descriptors = count_entries("/proc/self/fd");
     for (rlim_t extra = 0; extra < 6; extra++) {
         none = before;
-        none.rlim_cur = (rlim_t)descriptors - 3 + extra; /* ".", ".." and the folder itself were counted */
+        /* The count included ".", ".." and the descriptor of the folder itself. */
+        none.rlim_cur = (rlim_t)descriptors - 3 + extra;
         assert_int_equal(setrlimit(RLIMIT_NOFILE, &none), 0);
         mesh_node_options o = {.size = sizeof o, .workers = 4};
         mesh_node *node = NULL;
@@ -322,7 +323,7 @@ THREADED_TEST(test_stuck_handler)
     assert_error(mesh_call(node, &r, &result), MESH_ESTOPPING);
     assert_int_equal(mesh_cast(node, &r), MESH_ESTOPPING);
     assert_int_equal(mesh_node_stop(node), MESH_ESTUCK);
-    script_await(&script.terminates, 1); /* x has ended */
+    script_await(&script.terminates, 1); /* Process x has ended. */
     atomic_store(&stuck.leave, true);
     stop_with_retries(node);
     assert_int_equal(script.terminates, 2);
@@ -346,7 +347,7 @@ static void *wait_for_ever(void *arg)
     mesh_request r = act_request("x", &message);
     r.timeout_ms = MESH_NEVER;
     c->rc = mesh_call(c->node, &r, &result);
-    mesh_result_release(&result); /* valid after the node has stopped */
+    mesh_result_release(&result); /* The result can still be released after the node has stopped. */
     mesh_buf_fini(&message);
     return NULL;
 }

@@ -21,7 +21,7 @@ struct file {
     char path[64];
 };
 
-/* A copy of a plugin to be broken, in memory. */
+/* Reads a plugin file into memory, where the test can corrupt it. */
 static void take_from(struct file *f, const char *plugin)
 {
     struct stat s;
@@ -41,7 +41,7 @@ static void take(struct file *f)
     take_from(f, MESH_PLUGIN_SO);
 }
 
-/* Writes the first len bytes as a file with a name of its own: the loader knows files by their inodes. */
+/* Writes the first `len` bytes to a new file and returns its path. The loader identifies files by their inodes. */
 static const char *put(struct file *f, size_t len)
 {
     static int number;
@@ -60,7 +60,7 @@ static void drop(struct file *f)
     free(f->bytes);
 }
 
-/* Replaces every occurrence of some bytes; there is at least one. */
+/* Replaces every occurrence of the bytes `old`, and checks that there is at least one. */
 static void replace(struct file *f, const void *old, const void *new, size_t len)
 {
     int count = 0;
@@ -72,7 +72,7 @@ static void replace(struct file *f, const void *old, const void *new, size_t len
     assert_int_not_equal(count, 0);
 }
 
-/* The exported struct as it is in the file. */
+/* Returns the position of the exported mesh_plugin struct in the file's bytes. */
 static unsigned char *entry_of(struct file *f)
 {
     const uint64_t magic = MESH_PLUGIN_MAGIC;
@@ -102,7 +102,7 @@ static void refused(mesh_node *node, const char *path, int error, mesh_plugin_pr
     assert_int_equal(mesh_load_modules(node, path, NULL, NULL), error);
 }
 
-/* Whether a module of this name is registered: another of the name is then refused. */
+/* Returns whether a module of this name is registered, by trying to register a different one with the same name. */
 static bool has_module(mesh_node *node, const char *name)
 {
     const mesh_module other = {.size = sizeof other, .name = name, .state_size = 77};
@@ -119,9 +119,10 @@ TEST(loaded_modules_serve_calls)
     assert_int_equal(mesh_load_modules(node, MESH_PLUGIN_SO, &problem, &reason), MESH_OK);
     assert_int_equal(problem, MESH_PLUGIN_FINE);
     assert_string_equal(reason.text, "");
-    assert_int_equal(mesh_load_modules(node, MESH_PLUGIN_SO, NULL, NULL), MESH_OK); /* again */
+    /* Loading the file again succeeds. */
+    assert_int_equal(mesh_load_modules(node, MESH_PLUGIN_SO, NULL, NULL), MESH_OK);
     assert_int_equal(mesh_load_modules(second, MESH_PLUGIN_SO, NULL, NULL), MESH_OK);
-    assert_int_equal(mesh_node_stop(node), MESH_OK); /* the code stays for the other */
+    assert_int_equal(mesh_node_stop(node), MESH_OK); /* The code stays loaded for the second node. */
     assert_int_equal(mesh_register_capability(second, "hall", NULL), MESH_OK);
     mesh_buf message;
     mesh_buf_init(&message);
@@ -167,7 +168,8 @@ TEST(a_path_without_a_file_is_not_found)
     mesh_node *node = start();
     refused(node, "/nonexistent/game.so", MESH_EPLUGIN, MESH_PLUGIN_NOT_FOUND, "No such file");
     refused(node, "game.so", MESH_EPLUGIN, MESH_PLUGIN_NOT_FOUND, "No such file");
-    refused(node, "libuv.so.1", MESH_EPLUGIN, MESH_PLUGIN_NOT_FOUND, "No such file"); /* no library path */
+    /* The library path is not searched. */
+    refused(node, "libuv.so.1", MESH_EPLUGIN, MESH_PLUGIN_NOT_FOUND, "No such file");
     refused(node, dir, MESH_EPLUGIN, MESH_PLUGIN_NOT_FOUND, "Is a directory");
     static char longest[8192];
     memset(longest, 'a', sizeof longest - 1);
@@ -199,7 +201,7 @@ TEST(other_file_types_are_rejected)
     mesh_node *node = start();
     struct file f;
     take(&f);
-    f.bytes[18] ^= 1; /* e_machine */
+    f.bytes[18] ^= 1; /* Changes the ELF header's e_machine. */
     refused(node, put(&f, f.len), MESH_EPLUGIN, MESH_PLUGIN_NOT_SHARED, "this kind of machine");
     drop(&f);
     take(&f);
@@ -222,7 +224,7 @@ TEST(missing_symbols_are_reported)
     assert_int_equal(mesh_node_stop(node), MESH_OK);
 }
 
-/* The words of an ELF note with the owner "Mesh", whose type is the version. */
+/* The layout of an ELF note with the owner "Mesh", whose type field holds the plugin version. */
 struct note {
     uint32_t owner_bytes, content_bytes, version;
     char owner[8];
@@ -284,7 +286,7 @@ TEST(all_modules_are_registered_or_none)
     mesh_node *node = start();
     struct file f;
     const uint64_t none = 0, many = MESH_PLUGIN_MODULES_MAX + 1;
-    assert_true(!has_module(node, "Echo")); /* it is now, by another definition */
+    assert_true(!has_module(node, "Echo")); /* This check registers a different module named Echo. */
     refused(node, MESH_PLUGIN_SO, MESH_EEXISTS, MESH_PLUGIN_BAD_MODULE, "module Echo: already registered");
     assert_true(!has_module(node, "Greeter"));
     take(&f);
@@ -307,12 +309,13 @@ TEST(all_modules_are_registered_or_none)
     assert_int_equal(mesh_node_stop(node), MESH_OK);
 }
 
-/* greeter_module says that its mesh_module has this size. */
+/* Changes the `size` field of greeter_module in the file. */
 static void resize_module(struct file *f, size_t to)
 {
     const size_t size = sizeof(mesh_module);
     const uint64_t state_size = sizeof(int);
-    unsigned char *at = f->bytes; /* its size, a relocated name, its state's size */
+    /* The struct is recognised by its size, followed by a relocated name and the state's size. */
+    unsigned char *at = f->bytes;
     while (at + 24 <= f->bytes + f->len && !(memcmp(at, &size, 8) == 0 && memcmp(at + 16, &state_size, 8) == 0))
         at += 8;
     assert_true(at + 24 <= f->bytes + f->len);

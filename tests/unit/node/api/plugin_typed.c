@@ -1,4 +1,4 @@
-/* A plugin with only a typed actor of C, which has no table of modules. */
+/* A plugin that has only a typed C actor, and therefore no table of modules. */
 #include <mesh/actor.h>
 
 struct gate {

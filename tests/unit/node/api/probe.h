@@ -23,7 +23,7 @@
 #include "base/util/threads/wait.h"
 #include "unit/node/api/variants.h"
 
-enum { PATIENCE_MS = 60000 }; /* long enough that only a hang reaches it */
+enum { PATIENCE_MS = 60000 }; /* This is so long that only a hang reaches it. */
 
 static struct probe {
     mesh_node *node;
@@ -32,7 +32,7 @@ static struct probe {
     _Atomic bool open;
 } probe;
 
-/* Lets the node run: its threads, or a step of the test kit. */
+/* Lets the node make progress: yields to its threads, or advances the test kit. */
 static void probe_yield(void)
 {
     if (ON_KIT)
@@ -133,7 +133,7 @@ static int probe_call(mesh_process *self, void *state, mesh_from from, mesh_term
         int rc = mesh_blocking(node, probe_block, NULL);
         return rc == MESH_OK ? probe_reply_int(from, 8) : rc;
     }
-    probe.from[atomic_load(&probe.held)] = from; /* :hold */
+    probe.from[atomic_load(&probe.held)] = from; /* The message is :hold. */
     atomic_fetch_add(&probe.held, 1);
     return MESH_OK;
 }

@@ -17,7 +17,7 @@ static mesh_pid pid_of(const char *id)
     return pid;
 }
 
-/* ---- Itself ---- */
+/* ---- Identity ---- */
 
 struct self {
     mesh_pid pid;
@@ -59,7 +59,7 @@ TEST(test_self)
     assert_ptr_equal(a.node, node);
     assert_int_equal(act_call(node, "other", act_stop, NULL, NULL), MESH_OK);
     assert_int_equal(act_call(node, "other", describe, &again, NULL), MESH_OK);
-    assert_false(mesh_pid_equal(&b.pid, &again.pid)); /* another life, another pid */
+    assert_false(mesh_pid_equal(&b.pid, &again.pid)); /* A new activation has a new pid. */
 }
 
 static int name_self(struct scene *s)
@@ -129,7 +129,8 @@ TEST(test_stop_with_a_bad_reason)
     assert_int_equal(script_count(&script.terminates), 0);
 }
 
-/* A reason too large for a message, and a terminate that tries to change it. */
+/* Stops with a reason that is too large to fit into a message. The terminate callback below tries to change that
+ * reason. */
 static int stop_with_large_reason(struct scene *s)
 {
     static const uint8_t large[300] = {109, 0, 0, 1, 39};
@@ -169,14 +170,14 @@ TEST(test_terminate_cannot_change_the_reason)
 TEST(test_exit)
 {
     mesh_pid x = pid_of("x");
-    assert_int_equal(mesh_exit(node, &x, ATOM(normal)), MESH_OK); /* ignored */
+    assert_int_equal(mesh_exit(node, &x, ATOM(normal)), MESH_OK); /* The reason :normal is ignored. */
     assert_int_equal(act_number(node, "x", act_add, NULL), 1);
     assert_int_equal(mesh_exit(node, &x, ATOM(boom)), MESH_OK);
     script_await(&script.terminates, 1);
     assert_string_equal(script.reason, ":boom");
     int rc;
     while ((rc = mesh_exit(node, &x, ATOM(boom))) == MESH_OK)
-        ; /* it may still be on its way out */
+        ; /* The process may still be ending. */
     assert_int_equal(rc, MESH_ENOPROCESS);
     x = pid_of("x");
     assert_int_equal(mesh_exit(node, &x, ATOM(kill)), MESH_OK);
@@ -216,7 +217,7 @@ TEST(test_trapped_exit)
     script_await(&script.terminates, 1);
 }
 
-/* Keeps its process busy until the gate opens: a wait that no signal cuts short. */
+/* Keeps the process busy until the gate opens. No signal interrupts this wait. */
 static void wait_for_gate(void *arg)
 {
     gate_await(arg, 1);
@@ -262,8 +263,8 @@ static void check_outcome(struct outcome *o, int error, const char *value)
     assert_string_equal(o->value, value);
 }
 
-/* An exit signal has its place in the mailbox: what stands before it is handled, what stands behind it fails with its
- * reason, and nothing of it reaches the next life. */
+/* An exit signal keeps its place in the mailbox. Calls before it are handled, calls behind it fail with its reason, and
+ * none of them reaches the next activation. */
 static void check_calls_around_an_exit(const char *id, mesh_term reason, const char *seen)
 {
     struct outcome busy = {.gate = GATE_INIT}, before = busy, behind = busy;
@@ -287,7 +288,8 @@ static void check_calls_around_an_exit(const char *id, mesh_term reason, const c
     assert_int_equal(behind.pid, 0);
     assert_int_equal(script_count(&script.terminates), ended + 1);
     assert_string_equal(script.reason, seen);
-    assert_int_equal(act_number(node, id, act_add, NULL), 1); /* a fresh one, at once: it is no crash of the id's */
+    /* A new process starts at once, since an exit does not cause a back-off. */
+    assert_int_equal(act_number(node, id, act_add, NULL), 1);
     assert_int_equal(mesh_stats_read(node, NULL, NULL, &stats), MESH_OK);
     assert_int_equal(stats.dropped, dropped + 1);
     assert_int_equal(mesh_exit(node, &x, reason), MESH_ENOPROCESS);
@@ -347,7 +349,8 @@ TEST(test_monitor)
     assert_int_equal(act_call(node, "watcher", monitor, &w, NULL), MESH_OK);
     assert_int_equal(mesh_exit(node, &w.pid, ATOM(kill)), MESH_OK);
     check_down(2, &w, ":killed");
-    assert_int_equal(act_call(node, "watcher", monitor, &w, NULL), MESH_OK); /* it is gone */
+    /* The monitored process has already ended. */
+    assert_int_equal(act_call(node, "watcher", monitor, &w, NULL), MESH_OK);
     check_down(3, &w, ":noproc");
     assert_int_equal(script_count(&script.infos), 4);
 }
@@ -377,14 +380,14 @@ TEST(test_demonitor)
     assert_int_equal(act_call(node, "watcher", monitor, &a, NULL), MESH_OK);
     assert_int_equal(act_call(node, "watcher", monitor, &b, NULL), MESH_OK);
     assert_int_equal(act_call(node, "watcher", demonitor, &a, NULL), MESH_OK);
-    assert_int_equal(act_call(node, "watcher", demonitor, &a, NULL), MESH_OK); /* no error */
+    assert_int_equal(act_call(node, "watcher", demonitor, &a, NULL), MESH_OK); /* A second demonitor is not an error. */
     assert_int_equal(act_call(node, "x", act_stop, NULL, NULL), MESH_OK);
     check_down(0, &b, ":normal");
     assert_int_equal(act_number(node, "watcher", act_add, NULL), 1);
     assert_int_equal(script_count(&script.infos), 1);
 }
 
-/* Many watchers of one process, some of which end before it. */
+/* Many processes monitor one process, and some of them end before it does. */
 TEST(test_many_monitors)
 {
     enum { WATCHERS = 40 };
@@ -428,9 +431,9 @@ TEST(test_link)
 {
     mesh_pid b = pid_of("b");
     assert_int_equal(act_call(node, "a", join, &b, NULL), MESH_OK);
-    assert_int_equal(act_call(node, "a", join, &b, NULL), MESH_OK); /* once is enough */
+    assert_int_equal(act_call(node, "a", join, &b, NULL), MESH_OK); /* A second link has no effect. */
     assert_int_equal(act_call(node, "b", act_crash, NULL, NULL), MESH_ECRASHED);
-    script_await(&script.terminates, 2); /* b, and a with it */
+    script_await(&script.terminates, 2); /* Process b ends, and takes a with it. */
     assert_string_equal(script.reason, ":MESH_EINVAL");
 }
 
@@ -453,14 +456,14 @@ TEST(test_normal_end_of_a_link)
     assert_int_equal(script_count(&script.terminates), 1);
 }
 
-/* Stops once its call, which is parked in s->arg, is answered. */
+/* Makes a call that is parked in s->arg, and stops when it is answered. */
 static int wait_and_stop(struct scene *s)
 {
     const int rc = act_call(s->node, "parking", act_park, s->arg, NULL);
     return rc == MESH_OK ? act_stop(s) : rc;
 }
 
-/* A pass over the mailbox at each stop would take minutes. */
+/* If each stop scanned the whole mailbox, this test would take minutes. */
 TEST(test_stops_with_a_long_mailbox)
 {
     enum { CASTS = 100000 };
@@ -493,7 +496,7 @@ TEST(test_normal_end_of_a_busy_process)
     check_outcome(&busy, MESH_OK, ":ok");
     script_await(&script.infos, 1);
     assert_int_equal(mesh_match(script.info[0], "{:DOWN, _, :process, _, :normal}"), MESH_OK);
-    assert_int_equal(act_number(node, "b", act_add, NULL), 2); /* the cast has reached the next activation */
+    assert_int_equal(act_number(node, "b", act_add, NULL), 2); /* The cast has reached the next activation. */
     assert_int_equal(act_number(node, "a", act_add, NULL), 2);
 }
 
@@ -522,7 +525,7 @@ TEST(test_unlink)
 struct late_change {
     mesh_pid linked;
     bool traps;
-    int before, after; /* the results of two calls */
+    int before, after; /* The results of the calls before and after the change. */
 };
 
 /* Calls until the exit signal of the linked process is queued, and then makes that signal harmless. */
@@ -588,7 +591,8 @@ TEST(test_send)
     assert_int_equal(mesh_send(node, NULL, ATOM(boom)), MESH_EINVAL);
     assert_int_equal(act_call(node, "x", act_stop, NULL, NULL), MESH_OK);
     assert_int_equal(act_number(node, "x", act_add, NULL), 1);
-    assert_int_equal(mesh_send(node, &x, ATOM(boom)), MESH_ENOPROCESS); /* not the new life */
+    /* The old pid does not reach the new activation. */
+    assert_int_equal(mesh_send(node, &x, ATOM(boom)), MESH_ENOPROCESS);
 }
 
 TEST(test_timer)
@@ -613,12 +617,13 @@ TEST(test_cancelled_timer)
     assert_int_equal(mesh_cancel_timer(node, timer), MESH_OK);
     assert_int_equal(mesh_cancel_timer(node, timer), MESH_ENOPROCESS);
     assert_int_equal(mesh_send_after(node, 60000, &x, ATOM(boom), &other), MESH_OK);
-    assert_int_equal(mesh_cancel_timer(node, timer), MESH_ENOPROCESS); /* the old handle is not the new timer's */
+    /* The old handle does not cancel the new timer. */
+    assert_int_equal(mesh_cancel_timer(node, timer), MESH_ENOPROCESS);
     assert_int_equal(mesh_cancel_timer(node, other), MESH_OK);
     assert_int_equal(mesh_cancel_timer(node, (mesh_timer){0}), MESH_ENOPROCESS);
     assert_int_equal(mesh_cancel_timer(node, (mesh_timer){.timer = &x, .worker = 9999}), MESH_ENOPROCESS);
     assert_int_equal(script_count(&script.infos), 0);
-    /* What is left when the node stops is no leak. */
+    /* Timers that are still pending when the node stops must not leak. */
     static uint8_t large[1000] = {109, 0, 0, 3, 227};
     for (int i = 0; i < 100; i++)
         assert_int_equal(mesh_send_after(node, 60000, &x, ATOM(large), NULL), MESH_OK);

@@ -15,7 +15,7 @@
 static mesh_store *store;
 static mesh_node *node;
 static mesh_test_client *ada, *eve;
-static char too_long[6000]; /* a string, in quotes */
+static char too_long[6000]; /* A string that is too long, including its quotes. */
 
 static int start(bool reloadable)
 {
@@ -64,7 +64,7 @@ static const char *new_key(void)
     return key;
 }
 
-enum { ROOM_ROWS = 3 }; /* its state, its timer, and the row that restarts it after a kill */
+enum { ROOM_ROWS = 3 }; /* A room has rows for its state, its timer, and its restart after a kill. */
 
 static size_t rows_of(const char *id)
 {
@@ -121,7 +121,8 @@ TEST_RUNS(a_failed_step_is_undone_and_others_keep_their_joins, RUN("", set_up, t
     assert_int_equal(public_room_charges, 4);
     assert_string_equal(mesh_test_client_next(eve), "{\"put\", 2}");
     assert_string_equal(mesh_test_client_push(eve, "note", too_long), TOO_BIG);
-    assert_string_equal(mesh_test_client_next(eve), ":lost"); /* with the data that the step has set */
+    /* The client is dropped, together with the data that the failed step had set for it. */
+    assert_string_equal(mesh_test_client_next(eve), ":lost");
     assert_null(mesh_test_client_next(ada));
 }
 
@@ -136,7 +137,8 @@ TEST_RUNS(an_unchanged_state_keeps_what_is_not_saved, RUN("", set_up, tear_down,
     assert_string_equal(request("den", "claim", too_long, new_key()), TOO_BIG);
     assert_null(mesh_test_client_next(ada));
     assert_string_equal(mesh_test_call(node, "app", "Room", "den", ":is_awaited"), "true");
-    assert_string_equal(request("den", "count", too_long, NULL), TOO_BIG); /* it changes only an unsaved member */
+    /* This method changes only an unsaved member. */
+    assert_string_equal(request("den", "count", too_long, NULL), TOO_BIG);
     assert_string_equal(mesh_test_call(node, "app", "Room", "den", ":dump"), "\"{0, 1, :aisle, 0, 0, []}\"");
 }
 
@@ -175,7 +177,7 @@ TEST(a_non_durable_process_survives_a_bad_value)
     assert_string_equal(request("den", "relay", too_long, NULL), REFUSAL(500, "MESH_ECRASHED"));
     assert_string_equal(mesh_test_client_push(ada, "invite", "\"a\""), "{:ok, 2}");
 
-    /* Without clients, the state stays too. */
+    /* The state also survives if the process has no clients. */
     mesh_test_client_leave(ada);
     mesh_test_client_leave(eve);
     (void)request("den", "relay", too_long, NULL);

@@ -15,7 +15,7 @@ static bool readable(const mesh_queue *queue, int timeout_ms)
     return poll(&p, 1, timeout_ms) == 1;
 }
 
-/* timeout_ms 0: PATIENCE_MS. */
+/* Starts a queued call. A `timeout_ms` of 0 means PATIENCE_MS. */
 static int call_queued(mesh_queue *queue, const char *id, const char *text, uint32_t timeout_ms, void *tag)
 {
     mesh_buf buf;
@@ -83,7 +83,7 @@ TEST(the_fd_is_readable_only_while_completions_are_queued)
     assert_false(readable(queue, 0));
     for (int i = 0; i < 3; i++)
         assert_int_equal(call_queued(queue, "a", "{:add, 42}", 0, &tags[i]), MESH_OK);
-    int seen = 0; /* completions of different workers arrive in any order */
+    int seen = 0; /* Completions from different workers arrive in any order. */
     for (int i = 0; i < 3; i++) {
         mesh_completion c = take(queue);
         int64_t n;
@@ -143,7 +143,7 @@ TEST(a_queue_can_be_destroyed_with_calls_in_flight)
         snprintf(id, sizeof id, "h%d", i);
         assert_int_equal(call_queued(queue, id, ":hold", 0, NULL), MESH_OK);
     }
-    for (int i = 0; i < 4; i++) /* some have completed, and are not taken */
+    for (int i = 0; i < 4; i++) /* These calls complete, but their completions are never taken. */
         assert_int_equal(call_queued(queue, "a", "{:text, 1000}", 0, NULL), MESH_OK);
     eventually(atomic_load(&probe.held) == 4 && readable(queue, 0));
     mesh_queue_destroy(queue);
@@ -151,7 +151,7 @@ TEST(a_queue_can_be_destroyed_with_calls_in_flight)
         probe_answer(1);
 }
 
-/* Takes and releases on another thread, until all have come. */
+/* Takes and releases completions on another thread, until all have arrived. */
 static void *drain(void *arg)
 {
     mesh_queue *queue = arg;
@@ -161,7 +161,7 @@ static void *drain(void *arg)
         if (!readable(queue, PATIENCE_MS))
             break;
         if (!mesh_queue_take(queue, &c))
-            continue; /* another thread was quicker */
+            continue; /* Another thread has taken the completion first. */
         sum += (uintptr_t)((int *)c.tag - tags);
         mesh_result_release(&c.result);
         taken++;
@@ -175,7 +175,7 @@ TEST(completions_are_taken_on_any_thread)
     pthread_t thread;
     assert_int_equal(mesh_queue_waiting(NULL), 0);
     assert_int_equal(call_queued(queue, "first", "{:add, 1}", 0, &tags[0]), MESH_OK);
-    assert_int_equal(mesh_queue_waiting(queue), 1); /* answered or not */
+    assert_int_equal(mesh_queue_waiting(queue), 1); /* The call counts whether or not it has been answered. */
     mesh_completion first;
     assert_true(readable(queue, PATIENCE_MS) && mesh_queue_take(queue, &first));
     mesh_result_release(&first.result);

@@ -5,7 +5,7 @@
 #include "base/util/threads/perturb.h"
 #include "support/record.h"
 
-/* A call in a thread of its own. */
+/* A call that runs on its own thread. */
 struct caller {
     pthread_t thread;
     const char *id;
@@ -44,7 +44,7 @@ static int reply_twice(struct scene *s)
     reply_number(s->from, 0);
     int second = reply_number(s->from, 1);
     s->agent->n = second == MESH_EREPLIED && mesh_from_drop(s->from) == MESH_EREPLIED;
-    return second; /* no crash: below, the state is still there */
+    return second; /* This error causes no crash: the test finds the state intact. */
 }
 
 TEST(test_reply_twice)
@@ -65,7 +65,7 @@ TEST(test_drop_then_reply)
     assert_int_equal(act_number(node, "x", act_add, NULL), 2);
 }
 
-/* An answer that comes when the caller's time is over is no error, and frees the debtor. */
+/* A reply after the caller's timeout is not an error, and the process can be passivated afterwards. */
 TEST(test_reply_after_the_timeout)
 {
     static struct parked parked = PARKED_INIT;
@@ -76,7 +76,7 @@ TEST(test_reply_after_the_timeout)
     mesh_buf_init(&answer);
     assert_int_equal(mesh_build(&answer, "~b", bytes), MESH_OK);
     const int rc = mesh_reply(parked.from[0], mesh_buf_term(&answer));
-    assert_true(rc == MESH_OK || rc == MESH_EREPLIED); /* the process may know by now that nobody waits */
+    assert_true(rc == MESH_OK || rc == MESH_EREPLIED); /* The process may already know that the caller has timed out. */
     assert_int_equal(act_number(node, "x", act_add, NULL), 1);
     agent_passivate(node, 1);
     mesh_buf_fini(&answer);
@@ -101,7 +101,7 @@ static void ask_mirror(const mesh_buf *message, mesh_result *result)
     assert_int_equal(mesh_call(node, &r, result), MESH_OK);
 }
 
-/* They last when the process has handled other messages, and has ended. */
+/* Large replies stay valid after the process has handled other messages, and after it has ended. */
 TEST(test_large_replies_outlive_the_request)
 {
     static const mesh_module mirror = {.size = sizeof mirror, .name = "Mirror", .handle_call = handle_mirror};
@@ -141,7 +141,7 @@ THREADED_TEST(test_reply_from_a_thread)
     struct caller c;
     start_caller(&c, "x", act_park, &parked);
     gate_await(&parked.gate, 1);
-    assert_int_equal(act_number(node, "x", act_add, NULL), 1); /* the process goes on meanwhile */
+    assert_int_equal(act_number(node, "x", act_add, NULL), 1); /* The process handles other calls meanwhile. */
     assert_int_equal(reply_number(parked.from[0], 17), MESH_OK);
     join_caller(&c);
     assert_int_equal(c.rc, MESH_OK);
@@ -180,7 +180,7 @@ THREADED_TEST(test_drop_from_a_thread)
     assert_int_equal(c.rc, MESH_ENOREPLY);
 }
 
-/* Several threads answer the same call: one of them does. */
+/* Several threads reply to the same call, and exactly one succeeds. */
 enum { RACERS = 4, ROUNDS = 50 };
 
 struct racer {
@@ -225,7 +225,7 @@ THREADED_TEST(test_only_one_of_many_replies_succeeds)
     pthread_barrier_destroy(&line);
 }
 
-/* ---- A process that ends owing ---- */
+/* ---- A process that ends with deferred replies ---- */
 
 static void check_ends_owing(act_fn end, int end_rc)
 {
@@ -287,23 +287,23 @@ THREADED_TEST(test_a_deferred_reply_prevents_passivation)
     gate_await(&parked.gate, 1);
     assert_int_equal(act_number(node, "y", act_add, NULL), 1);
     assert_int_equal(act_number(node, "x", act_add, NULL), 1);
-    agent_passivate(node, 1); /* y */
+    agent_passivate(node, 1); /* Only y is passivated. */
     assert_int_equal(mesh_passivate(node, "test", 0, &count), MESH_OK);
     assert_int_equal(count, 0);
     assert_int_equal(act_number(node, "x", act_add, NULL), 2);
     assert_int_equal(reply_number(parked.from[0], 3), MESH_OK);
     join_caller(&c);
     assert_int_equal(c.rc, MESH_OK);
-    agent_passivate(node, 1); /* x */
+    agent_passivate(node, 1); /* Now x can be passivated too. */
     assert_string_equal(script.reason, ":passivate");
     assert_int_equal(act_number(node, "x", act_add, NULL), 1);
 }
 
-/* ---- Answers while the debtor ends ---- */
+/* ---- Replies that race with the end of the process ---- */
 
 enum { DEBTS = 32, ENDS = 100 };
 
-/* Calls that a process owes, and how often each ended. */
+/* The calls whose replies a process has deferred, and how often each has completed. */
 struct debts {
     struct parked parked;
     struct gate ended;
@@ -325,7 +325,7 @@ static void count_outcome(void *context, int error, const mesh_result *result)
     gate_add(&d->all->ended);
 }
 
-/* Answers all of them while the process that owes them ends. */
+/* Replies to all deferred calls while their process is ending. */
 static void *answer_all(void *arg)
 {
     struct debts *d = arg;
@@ -336,7 +336,7 @@ static void *answer_all(void *arg)
     return NULL;
 }
 
-/* An answer from another thread and the end of the process, which answers what it owes, do not both count. */
+/* A reply from another thread races with the end of the process, which fails its deferred calls. Only one may count. */
 static void end_while_answered(void)
 {
     struct debts d = {.parked = PARKED_INIT, .ended = GATE_INIT};
@@ -370,8 +370,6 @@ THREADED_TEST(test_replies_race_with_the_process_ending)
         end_while_answered();
     perturb_seed(0);
 }
-
-/* ---- Long answers that are the request, or a part of it ---- */
 
 int main(void)
 {

@@ -1,4 +1,5 @@
-/* Tests that a public struct is accepted only with its full size. Each size here ends before one of its members. */
+/* Tests that a public struct is accepted only with its full size. Each size tried here ends before one of its
+ * members. */
 #include "support/check.h"
 
 #include <mesh.h>

@@ -39,14 +39,14 @@ TEST(ordinary_threads_count_timeouts_and_replies)
     request.payload = mesh_buf_term(&hold);
     request.timeout_ms = 10;
     uint64_t calls = 0, replies = 0;
-    do { /* one that comes to the process too late is not handled */
+    do { /* A call that reaches the process after its deadline is not handled, so the loop repeats. */
         assert_int_equal(mesh_call(probe.node, &request, &result), MESH_ETIMEOUT);
         assert_int_equal(read_stats("probes", NULL).timeouts, ++calls);
         assert_true(calls < 1000);
     } while (atomic_load(&probe.held) == 0);
     mesh_buf_fini(&hold);
     for (; atomic_load(&probe.held) > 0; replies++)
-        probe_answer(1); /* from this thread; nobody waits any more */
+        probe_answer(1); /* Replies from this thread, after the caller has timed out. */
     assert_int_equal(read_stats("probes", NULL).replies, replies);
 }
 
@@ -147,7 +147,7 @@ THREADED_TEST(filters_separate_capabilities_and_modules)
     assert_int_equal(read_stats(NULL, "Probe").calls, 2);
     assert_int_equal(read_stats(NULL, "Probe").processes, 2);
     assert_int_equal(read_stats(NULL, NULL).calls, 4);
-    /* Latencies too: nobody has called the one in the other. */
+    /* Latencies are filtered too: the module Other has had no calls in the capability "probes". */
     assert_int_equal(read_stats("probes", "Other").call_max_ns, 0);
     assert_true(read_stats("probes", "Probe").call_max_ns > 0 && read_stats("others", "Other").call_max_ns > 0);
     eventually(read_stats("others", "Other").handler_max_ns > 0 && read_stats("probes", NULL).handler_max_ns > 0);

@@ -51,7 +51,7 @@ static mesh_store *open_store(const char *name)
     return store;
 }
 
-/* The least there can be. In code for a sanitizer a function takes several times as much. */
+/* The smallest stack that is allowed. With a sanitizer, functions need several times as much. */
 #ifdef MESH_PERTURB
 enum { SMALL_STACK_BYTES = 64 << 10 };
 #else
@@ -90,7 +90,7 @@ TEST(processes_outlive_their_node)
     int64_t sum = 0;
     for (int n = 1; n <= 4; n++) {
         mesh_store *store = open_store("a.db");
-        for (int nodes = 0; nodes < 2; nodes++) { /* one after the other */
+        for (int nodes = 0; nodes < 2; nodes++) { /* Two nodes use the store, one after the other. */
             mesh_node *node = start(store, SMALL_STACK_BYTES);
             sum += n;
             assert_int_equal(call(node, "Plain", "x", n), sum);
@@ -129,7 +129,7 @@ static void sleep_all(mesh_node *node, uint64_t wanted)
         assert_int_equal(mesh_passivate(node, "math", 0, &count), MESH_OK);
 }
 
-/* The next one begins with init, as with every store. */
+/* After mesh_stop, the next activation begins with init, as it does with any other store. */
 TEST(mesh_stop_forgets_a_snapshot)
 {
     mesh_store *store = open_store("a.db");
@@ -157,7 +157,7 @@ TEST(mesh_stop_keeps_a_checkpoint_from_before_the_file_was_reopened)
     }
 }
 
-/* A disk that takes nothing more holds up neither the end of a node nor that of its store. */
+/* A disk on which all writes fail blocks neither the stop of a node nor the closing of its store. */
 TEST(a_node_stops_although_saves_fail)
 {
     mesh_store *store = open_store("a.db");

@@ -7,7 +7,7 @@
 #include "support/fixtures/terms.h"
 #include "support/shortage.h"
 
-/* ---- Workers: they write down their starts and ends, and do what they are told ---- */
+/* ---- Workers, which record their starts and ends in a journal, and obey the test's messages ---- */
 
 static struct {
     pthread_mutex_t lock;
@@ -15,7 +15,7 @@ static struct {
     char text[1000];
 } journal = {PTHREAD_MUTEX_INITIALIZER, PTHREAD_COND_INITIALIZER, ""};
 
-static _Atomic bool refuses; /* init of worker b */
+static _Atomic bool refuses; /* Makes the init of worker b fail. */
 
 struct worker {
     char name;
@@ -31,7 +31,7 @@ static void write_down(char what, char name)
     pthread_mutex_unlock(&journal.lock);
 }
 
-/* Waits until the journal is as wanted. */
+/* Waits until the journal's text equals `wanted`. */
 static void journal_await(const char *wanted)
 {
     const uint64_t until_ms = now_ms() + PATIENCE_MS;
@@ -51,7 +51,7 @@ static int worker_init(mesh_process *self, void *state, mesh_term init_arg)
     if (mesh_match(init_arg, "{~b, ~a}", &name, &traps) != MESH_OK)
         return MESH_EINVAL;
     w->name = ((const char *)name.data)[0];
-    mesh_trap_exits(self, traps.len == 4); /* true */
+    mesh_trap_exits(self, traps.len == 4); /* The atom `true` has four letters. */
     if (w->name == 'b' && refuses) {
         write_down('!', w->name);
         return MESH_ECRASHED;
@@ -83,7 +83,8 @@ static void worker_terminate(mesh_process *self, void *state, mesh_term reason)
                w->name);
 }
 
-/* A worker that a shutdown finds inside a handler, which it does not leave before the test lets it. */
+/* The gates of a worker that is inside a handler when the shutdown comes, and stays there until the test releases
+ * it. */
 static struct gate entered = GATE_INIT, left = GATE_INIT;
 
 static int busy_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
@@ -106,7 +107,7 @@ static mesh_buf args[4];
 static mesh_child children[4];
 static mesh_supervisor options;
 
-/* Workers a, b, c, d, named so. */
+/* Sets up the workers a, b, c and d, which are registered under those names. */
 static int set_up_workers(void **state)
 {
     set_up(state);
@@ -160,7 +161,7 @@ static int tell(const char *name, const char *text)
     mesh_pid pid = {.number = 0};
     parse_new(&message, text);
     const uint64_t deadline = now_ms() + PATIENCE_MS;
-    while (mesh_whereis(node, name, &pid) != MESH_OK) /* its init may not have returned yet */
+    while (mesh_whereis(node, name, &pid) != MESH_OK) /* The worker's init may not have returned yet. */
         assert_true(keep_polling(deadline));
     mesh_server to = mesh_server_pid(&pid);
     int rc = mesh_gen_call(node, &to, mesh_buf_term(&message), PATIENCE_MS, &result);
@@ -254,7 +255,7 @@ TEST(test_a_failure_keeps_the_abnormal_reason_of_a_stop)
 TEST(test_restart_limit)
 {
     mesh_pid pid = start();
-    refuses = true; /* the attempts to start it again count as well */
+    refuses = true; /* Failed attempts to restart the worker count towards the limit too. */
     crash("b");
     journal_await("+a+b+cxb!b!b!b-c-a");
     (void)pid;
@@ -300,12 +301,12 @@ static int act_subscribe(struct scene *s)
 
 static _Atomic bool crowds;
 
-/* Gives the place of a stopped sibling to a process that cannot be passivated. */
+/* An init that fills the process slot of a stopped sibling with a process that cannot be passivated. */
 static int crowding_init(mesh_process *self, void *state, mesh_term init_arg)
 {
     const uint64_t until_ms = now_ms() + PATIENCE_MS;
     while (crowds && act_number(node, "subscriber", act_subscribe, NULL) != MESH_OK)
-        if (!keep_polling(until_ms)) /* the sibling frees its place just after its exit signal */
+        if (!keep_polling(until_ms)) /* The sibling frees its slot just after its exit signal. */
             return MESH_ETIMEOUT;
     return worker_init(self, state, init_arg);
 }
@@ -347,7 +348,7 @@ TEST(test_tree)
     options.children = top;
     mesh_pid pid = start();
     journal_await("+a+b+c+d");
-    crash("c"); /* below gives up, and is started again as a whole */
+    crash("c"); /* The lower supervisor gives up, and is restarted with all its children. */
     journal_await("+a+b+c+dxc-b+b+c");
     stop(&pid);
     journal_await("+a+b+c+dxc-b+b+c-d-c-b-a");
@@ -392,7 +393,7 @@ TEST(test_only_the_supervisor_starts_its_children)
 TEST(test_node_stops_with_supervisors)
 {
     start();
-    restart(&node_options); /* all end */
+    restart(&node_options); /* The stop of the node ends all supervisors and workers. */
     pthread_mutex_lock(&journal.lock);
     size_t len = strlen(journal.text);
     pthread_mutex_unlock(&journal.lock);
@@ -456,17 +457,17 @@ TEST(test_rejects_invalid_arguments)
     children[1].id = NULL;
     assert_int_equal(mesh_supervisor_start(node, &options, &pid), MESH_EINVAL);
     children[1].id = "b";
-    children[1].supervisor = &options; /* and a module */
+    children[1].supervisor = &options; /* A child cannot have both a supervisor and a module. */
     assert_int_equal(mesh_supervisor_start(node, &options, &pid), MESH_EINVAL);
     children[1].supervisor = NULL;
-    children[1].node = "b@host"; /* and no function */
+    children[1].node = "b@host"; /* A child on another node needs a function. */
     assert_int_equal(mesh_supervisor_start(node, &options, &pid), MESH_EINVAL);
-    children[1].function = "start"; /* in no cluster */
+    children[1].function = "start"; /* A child on another node also needs a cluster. */
     children[1].name = NULL;
     assert_int_equal(mesh_supervisor_start(node, &options, &pid), MESH_EINVAL);
     children[1].function = children[1].node = NULL;
     children[1].supervisor = &options;
-    children[1].module = NULL; /* itself, without end */
+    children[1].module = NULL; /* The supervisor is now its own child, nested without end. */
     assert_int_equal(mesh_supervisor_start(node, &options, &pid), MESH_ELIMIT);
     options.max_restarts = 65537;
     assert_int_equal(mesh_supervisor_start(node, &options, &pid), MESH_EINVAL);
@@ -483,7 +484,7 @@ THREADED_TEST(test_busy_worker_is_waited_for)
     pthread_t thread;
     void *failed;
     children[1].module = "Busy";
-    children[1].shutdown_ms = 1; /* then it is killed: it ends when its handler returns */
+    children[1].shutdown_ms = 1; /* After this time the worker is killed, and ends when its handler returns. */
     mesh_pid pid = start();
     assert_int_equal(tell("b", ":hello"), MESH_OK);
     gate_await(&entered, 1);

@@ -13,7 +13,7 @@ static int call_in_task(mesh_node *n, void *arg)
 {
     mesh_result result;
     int64_t value = -1;
-    int rc = act_call(n, arg, act_add, NULL, &result); /* released when the task ends */
+    int rc = act_call(n, arg, act_add, NULL, &result); /* The result is released when the task ends. */
     return rc == MESH_OK && mesh_match(result.value, "~i", &value) == MESH_OK ? (int)value : -rc;
 }
 
@@ -35,7 +35,7 @@ TEST(test_spawn_and_await)
         assert_int_equal(value, i);
     }
     for (int i = 0; i < 100; i++)
-        assert_int_equal(mesh_spawn(node, call_in_task, id, NULL), MESH_OK); /* nobody awaits them */
+        assert_int_equal(mesh_spawn(node, call_in_task, id, NULL), MESH_OK); /* These tasks are never awaited. */
     assert_int_equal(mesh_spawn(NULL, forty_two, NULL, &task), MESH_EINVAL);
     assert_int_equal(mesh_spawn(node, NULL, NULL, &task), MESH_EINVAL);
     assert_int_equal(mesh_await(NULL, 0, &value), MESH_EINVAL);
@@ -111,7 +111,7 @@ TEST(test_await_in_a_handler_times_out)
     assert_int_equal(act_number(node, "x", await_with_timeouts, &parked), MESH_OK);
 }
 
-/* Tasks that end about when the wait for them does: each is awaited to its end. */
+/* Awaits tasks that end at about the time when the wait times out. Each is awaited again until it has ended. */
 static int race_with_the_deadline(struct scene *s)
 {
     for (int i = 0; i < 200; i++) {
@@ -152,7 +152,8 @@ TEST(test_tasks_in_tasks)
     assert_int_equal(value, 50);
 }
 
-/* A handler whose process is to end does not wait for a task, whether the signal comes before or after. */
+/* A handler whose process must end does not wait for a task, whether the exit signal comes before or during the
+ * wait. */
 struct ending {
     struct parked parked;
     struct gate ended;
@@ -190,7 +191,7 @@ static void check_interrupted(bool signal_first)
     gate_await(&e.ended, 1);
     assert_int_equal(e.rc, MESH_ESTOPPING);
     assert_int_equal(reply_number(e.parked.from[0], 1), MESH_OK);
-    assert_int_equal(mesh_await(e.task, PATIENCE_MS, &value), MESH_OK); /* it must still be awaited */
+    assert_int_equal(mesh_await(e.task, PATIENCE_MS, &value), MESH_OK); /* The task must still be awaited. */
     assert_int_equal(value, MESH_OK);
     script_await(&script.terminates, 1);
     assert_string_equal(script.reason, ":boom");
@@ -214,7 +215,8 @@ TEST(test_node_stops_with_tasks)
     assert_int_equal(mesh_spawn(node, wait_parked, &parked, &task), MESH_OK);
     gate_await(&parked.gate, 1);
     assert_int_equal(mesh_node_stop(node), MESH_OK);
-    assert_int_equal(mesh_await(task, PATIENCE_MS, &value), MESH_OK); /* it has ended; its memory is its own */
+    /* The task has ended, and its handle outlives the node. */
+    assert_int_equal(mesh_await(task, PATIENCE_MS, &value), MESH_OK);
     assert_true(value == MESH_ESTOPPING || value == MESH_ENOREPLY);
     node = agent_node(NULL);
 }
@@ -262,7 +264,7 @@ THREADED_TEST(test_blocking)
     static struct work work[BLOCKED];
     static struct gate outcomes[2] = {GATE_INIT, GATE_INIT};
     static const char *const ids[BLOCKED] = {"a", "b", "c", "d", "e", "f", "g", "h"};
-    for (int i = 0; i < BLOCKED; i++) { /* more than there are workers */
+    for (int i = 0; i < BLOCKED; i++) { /* More handlers block than there are workers. */
         mesh_buf message;
         work[i] = (struct work){.begun = GATE_INIT, .leave = GATE_INIT};
         act_message(&message, block_in_handler, &work[i]);
@@ -273,7 +275,7 @@ THREADED_TEST(test_blocking)
     for (int i = 0; i < BLOCKED; i++)
         gate_await(&work[i].begun, 1);
     for (int i = 1; i <= 100; i++)
-        assert_int_equal(act_number(node, "x", act_add, NULL), i); /* nobody else is delayed */
+        assert_int_equal(act_number(node, "x", act_add, NULL), i); /* Other processes are not delayed. */
     for (int i = 0; i < BLOCKED; i++)
         gate_add(&work[i].leave);
     gate_await(&outcomes[0], BLOCKED);

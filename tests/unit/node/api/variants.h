@@ -12,7 +12,7 @@
 #define ON_KIT 0
 #endif
 
-/* The group fixture, for cases_run. */
+/* These set up and tear down the whole group of tests, for cases_run. */
 static inline int variant_begin(void **state)
 {
     (void)state;

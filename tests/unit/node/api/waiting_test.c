@@ -73,7 +73,7 @@ TEST(only_the_callees_id_is_truncated)
     atomic_store(&done_count, 0);
     memset(id, 'x', 100);
     snprintf(text, sizeof text, "{:ask, \"%s\"}", id);
-    id[0] = '\0'; /* any byte */
+    id[0] = '\0'; /* An id may contain any byte. */
     start_call((mesh_bytes){id, 100}, text);
     eventually(count_waits() == 1);
     mesh_waits *waits = list();
@@ -154,10 +154,10 @@ THREADED_TEST(overrunning_handlers_do_not_delay_the_list)
 {
     mesh_task *tasks[3];
     atomic_store(&done_count, 0);
-    for (int i = 0; i < 3; i++) /* one more than workers */
+    for (int i = 0; i < 3; i++) /* There is one more task than there are workers. */
         assert_int_equal(mesh_spawn(probe.node, keep_thread, NULL, &tasks[i]), MESH_OK);
     eventually(atomic_load(&done_count) == 3);
-    assert_int_equal(count_waits(), 0); /* they run; nobody waits */
+    assert_int_equal(count_waits(), 0); /* The tasks are running, not waiting. */
     atomic_store(&probe.open, true);
     for (int i = 0; i < 3; i++)
         assert_int_equal(mesh_await(tasks[i], PATIENCE_MS, NULL), MESH_OK);

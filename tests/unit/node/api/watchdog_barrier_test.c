@@ -10,7 +10,7 @@
 long __real_syscall(long number, long a, long b, long c, long d, long e, long f);
 long __wrap_syscall(long number, long a, long b, long c, long d, long e, long f);
 
-static atomic_int asked; /* for membarrier */
+static atomic_int asked; /* The number of calls of membarrier. */
 
 long __wrap_syscall(long number, long a, long b, long c, long d, long e, long f)
 {
@@ -77,7 +77,7 @@ FIXTURE(set_up, tear_down)
 TEST(test_missing_membarrier_is_logged)
 {
     assert_int_equal(gate_count(&warned), 1);
-    assert_int_equal(atomic_load(&asked), 1); /* at the start */
+    assert_int_equal(atomic_load(&asked), 1); /* The node has tried membarrier once, at its start. */
     assert_int_equal(act_number(node, "x", act_add, NULL), 1);
 }
 
@@ -94,7 +94,7 @@ static int call_within(const char *id, uint32_t timeout_ms)
     return rc;
 }
 
-/* Nobody else is served while a handler keeps the only worker; afterwards everybody is. */
+/* No other process is served while a handler occupies the only worker. Afterwards all are. */
 TEST(test_an_overrunning_handler_keeps_its_worker)
 {
     static struct late late = {.in = GATE_INIT};
@@ -109,12 +109,12 @@ TEST(test_an_overrunning_handler_keeps_its_worker)
     assert_int_equal(call_within("third", 100), MESH_ETIMEOUT);
     assert_int_equal(gate_count(&second[0]) + gate_count(&second[1]), 0);
     assert_int_equal(stats_of(node).stuck, 1);
-    assert_int_equal(gate_count(&reported), before + 1); /* once for one stretch of code */
+    assert_int_equal(gate_count(&reported), before + 1); /* One overrun is reported only once. */
     atomic_store(&late.go_on, true);
     gate_await(&first[0], 1);
     gate_await(&second[0], 1);
     assert_int_equal(act_number(node, "late", act_add, NULL), 1);
-    assert_int_equal(atomic_load(&asked), 2); /* by the two nodes of this file, at their start */
+    assert_int_equal(atomic_load(&asked), 2); /* Each of this file's two nodes has tried membarrier at its start. */
 }
 
 int main(void)

@@ -13,13 +13,13 @@
 #include "support/fixtures/callbacks.h"
 #include "unit/node/api/fixture.h"
 
-/* What a handler does after it kept its thread for so long that others were served. */
+/* The state of a handler that spins until other calls have been served in spite of it, and then runs `then`. */
 struct late {
     struct gate in, out;
-    atomic_int served; /* by the test, while the handler spins */
+    atomic_int served; /* The number of the test's calls that were served while the handler spun. */
     act_fn then;
-    mesh_result earlier[2]; /* of calls before the overrun */
-    bool in_vain;           /* it was over before they were served */
+    mesh_result earlier[2]; /* The results of the handler's calls before the overrun. */
+    bool in_vain;           /* The handler gave up before enough calls were served. */
     int rc;
 };
 
@@ -266,19 +266,21 @@ TEST(test_surplus_thread_is_lowered_and_exits)
     free(all);
 }
 
-/* A long wait starts pacing, which keeps waits short. So a short wait must renew it, or the crowd grows in bursts. */
+/* A long wait starts pacing, which then keeps waits short. A short wait must therefore renew the pacing, or the number
+ * of threads would grow in bursts. */
 TEST(test_short_wait_renews_pacing)
 {
     static struct worker w;
     struct watchdog dog = {.runtime = &node->runtime, .cpus = 1, .has_surplus = true};
-    w.busy_ns = clock_now_ns() + (uint64_t)PATIENCE_MS * 1000000; /* the worker has not waited */
+    w.busy_ns = clock_now_ns() + (uint64_t)PATIENCE_MS * 1000000; /* The worker has not waited. */
     assert_true(watchdog_note_takeover(&dog, &w) > 0);
     assert_int_equal(dog.starved_until_ns, 0);
     w.busy_ns = clock_now_ns() - 100000000;
     assert_true(watchdog_note_takeover(&dog, &w) > 0);
     assert_true(dog.starved_until_ns > w.busy_ns + WATCHDOG_STARVED_FOR_NS);
 
-    dog = (struct watchdog){.runtime = &node->runtime, .cpus = 1}; /* the same wait does not start pacing */
+    /* The same wait does not start pacing if it is not yet active. */
+    dog = (struct watchdog){.runtime = &node->runtime, .cpus = 1};
     assert_int_equal(watchdog_note_takeover(&dog, &w), 0);
     assert_true(dog.starved_until_ns == 0 || clock_now_ns() >= w.busy_ns + WATCHDOG_STARVED_NS);
 }

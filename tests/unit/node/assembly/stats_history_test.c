@@ -12,7 +12,7 @@
 
 #define EVERY_NS ((uint64_t)STATS_HISTORY_EVERY_MS * 1000000)
 
-/* A list of numbers; each has to be as many as the others. */
+/* Reads one column of the history, which is a list of numbers. Returns its length, and stores its last value. */
 static uint32_t column(mesh_term history, const char *pattern, uint64_t *last)
 {
     mesh_term list;
@@ -43,7 +43,7 @@ TEST(history_covers_one_hour)
     nodes_connect(nodes[0], nodes[1]);
     for (int i = 0; i < STATS_HISTORY_SAMPLES + 10; i++) {
         stats_history_tick(nodes[0]->history, now_ns += EVERY_NS);
-        stats_history_tick(nodes[0]->history, now_ns + EVERY_NS / 2); /* too early */
+        stats_history_tick(nodes[0]->history, now_ns + EVERY_NS / 2); /* This tick is too early for a sample. */
     }
     assert_int_equal(ask_history(nodes[1], "a@127.0.0.1", "[3600]", &value), MESH_OK);
     const mesh_term history = mesh_buf_term(&value);

@@ -21,7 +21,8 @@ enum { SAID_MAX = 1 << 16, CREATION = 77, THREADS = 4, ROUNDS = 300, IDS = 8 };
 static mesh_node *node;
 static struct node_link *link_up;
 
-/* What the node has said, in its order; a slot is written before it is counted. */
+/* One message that the node has sent to the peer. `peer.said` has them in order, and a slot is filled before it is
+ * counted. */
 struct said {
     enum control_kind kind;
     mesh_buf to, ref, message;
@@ -32,7 +33,7 @@ static struct {
     pthread_cond_t changed;
     struct said said[SAID_MAX];
     int count, taken;
-    int refuse; /* tell gives this */
+    int refuse; /* The error that the transport's `tell` returns. */
     atomic_bool released;
 } peer = {.lock = PTHREAD_MUTEX_INITIALIZER, .changed = PTHREAD_COND_INITIALIZER};
 
@@ -109,9 +110,9 @@ static const struct transport_ops ops = {.send = on_send,
                                          .release = on_release,
                                          .stop = on_stop};
 
-/* ---- what comes from there ---- */
+/* ---- messages from the peer ---- */
 
-/* Without waiting; NULL: nothing has been sent. */
+/* Returns the next message that the node has sent, or NULL if there is none. It does not wait. */
 static struct said *said_already(void)
 {
     pthread_mutex_lock(&peer.lock);
@@ -148,7 +149,7 @@ static void expect_nothing(void)
     assert_null(said_already());
 }
 
-static struct worker *reader; /* that the link belongs to; NULL: nobody */
+static struct worker *reader; /* The worker that reads the link, or NULL for none. */
 
 static void come(enum control_kind kind, mesh_term ref, mesh_term message)
 {
@@ -163,7 +164,7 @@ static void come(enum control_kind kind, mesh_term ref, mesh_term message)
     mesh_buf_fini(&to);
 }
 
-/* The process of the fake node that has a number. */
+/* Returns the pid with this number on the simulated node. */
 static mesh_pid process(uint64_t number)
 {
     mesh_pid pid = {.number = number, .creation = CREATION};
@@ -171,7 +172,8 @@ static mesh_pid process(uint64_t number)
     return pid;
 }
 
-/* A spawn's process ends with {Ref, return, Value}, or with what text says in its place. */
+/* Ends a spawned process with the reason {Ref, return, Value}. come_text ends it with a reason that is given as
+ * text. */
 static void come_return(const struct said *s, mesh_term value)
 {
     mesh_buf m;
@@ -208,7 +210,7 @@ static void come_lives(const struct said *s, bool lives)
     mesh_buf_fini(&v);
 }
 
-/* The reply to a call of a process. */
+/* Delivers the reply to a gen_server call that the node has sent to a process. */
 static void come_reply(const struct said *s, int64_t reply)
 {
     mesh_term from, mark, payload;
@@ -259,7 +261,7 @@ static int set_up(void **state)
 static int tear_down(void **state)
 {
     (void)state;
-    if (beam_count_casts(node->membership) > 0) /* the stop would wait for them */
+    if (beam_count_casts(node->membership) > 0) /* The stop would wait for the pending casts. */
         lose_link();
     agent_stop(node);
     assert_true(peer.released);
@@ -314,7 +316,7 @@ static void expect_end(struct call *c, int error, int64_t value)
     assert_int_equal(c->value, value);
 }
 
-/* A first call that makes a process known. Returns its monitor. */
+/* Makes a first call to an id, from which the node learns its pid. Returns the monitor that the node then sets. */
 static const struct said *get_known(const char *id, uint64_t number)
 {
     struct call c;
@@ -332,7 +334,7 @@ TEST(test_the_owner_first_then_the_process)
     mesh_bytes module, capability, id;
     mesh_term mark;
     call(&a, "x", PATIENCE_MS);
-    call(&b, "x", PATIENCE_MS); /* waits: the first one is not back */
+    call(&b, "x", PATIENCE_MS); /* The second call waits until the first has returned. */
     const struct said *s = expect(CONTROL_SPAWN);
     assert_int_equal(mesh_match(mesh_buf_term(&s->message),
                                 "[~t, :\"Elixir.Mesh.Actors.ActorOwner\", :call, [~b, nil, ~a, ~a, nil]]", &mark, &id,
@@ -357,7 +359,7 @@ TEST(test_the_owner_first_then_the_process)
     assert_int_equal(counts().known, 1);
 }
 
-/* ---- replies of which some are for another worker than reads them ---- */
+/* ---- replies that one worker reads and another is waiting for ---- */
 
 enum { TASKS = 8 };
 
@@ -379,7 +381,7 @@ static int call_from_task(mesh_node *at, void *arg)
     return error == MESH_OK ? (int)value : -1;
 }
 
-/* All the link brings at once: the replies of a process, and its end. */
+/* Delivers in one read of the link all replies of a process, and then its DOWN. */
 static void say_all(struct worker *w, struct poll_callback *e)
 {
     const struct last_words *last = (struct last_words *)e;
@@ -406,7 +408,7 @@ static void end_while_called(struct worker *w)
         assert_int_equal(value, 3);
     }
     const uint64_t late_ms = now_ms() + PATIENCE_MS;
-    while (counts().known > 0) /* its end comes after the replies */
+    while (counts().known > 0) /* The DOWN is handled after the replies. */
         assert_true(now_ms() < late_ms && sched_yield() == 0);
 }
 
@@ -422,17 +424,18 @@ TEST(test_a_process_that_ends)
     const struct said *monitor = get_known("x", 5);
     call(&a, "x", PATIENCE_MS);
     const struct said *sent = expect(CONTROL_SEND);
-    come_text(monitor, ":noproc"); /* no proof that it has not handled the call */
+    come_text(monitor, ":noproc"); /* This does not prove that the process has not handled the call. */
     expect_end(&a, MESH_ECRASHED, -1);
     assert_string_equal(a.text, ":noproc");
     come_reply(sent, 1);
-    assert_int_equal(gate_count(&a.done), 1); /* the late reply is ignored */
+    assert_int_equal(gate_count(&a.done), 1); /* The late reply is ignored. */
     assert_int_equal(counts().known, 0);
     call(&a, "x", PATIENCE_MS);
     come_owned(expect(CONTROL_SPAWN), 6, 7);
     expect_end(&a, MESH_OK, 7);
     (void)expect(CONTROL_MONITOR);
-    /* It had ended before it was asked for: nothing was sent to it, and all goes by the owner. */
+    /* The process has ended before the node checks that it is alive. Nothing was sent to it, so the call goes to the
+     * owner. */
     const struct said *check = expect(CONTROL_SPAWN);
     call(&a, "x", PATIENCE_MS);
     come_lives(check, false);
@@ -470,7 +473,7 @@ TEST(test_owner_results)
         if (rows[i].error == MESH_ECRASHED || rows[i].error == MESH_EINIT)
             assert_string_equal(a.text, rows[i].text);
     }
-    /* The owner is not there yet: again, after a while. */
+    /* While the shard's owner is not ready, the node repeats the call after a delay. */
     struct call a;
     call(&a, "x", PATIENCE_MS);
     come_text(expect(CONTROL_SPAWN), "{1, :exit, {:noproc, {:\"Elixir.GenServer\", :call, [{:via, 1, 2}, 3]}}}");
@@ -479,7 +482,7 @@ TEST(test_owner_results)
     expect_end(&a, MESH_OK, 3);
 }
 
-/* The node looks for late requests now and then: a caller may know before. */
+/* Waits until the node has no requests. It removes expired ones only periodically, so a caller may time out earlier. */
 static void await_no_requests(void)
 {
     const uint64_t until_ms = now_ms() + PATIENCE_MS;
@@ -494,7 +497,8 @@ TEST(test_deadlines_and_refusals)
 {
     struct call a, b;
     const struct said *s = NULL;
-    for (uint32_t timeout_ms = 50; s == NULL; timeout_ms *= 2) { /* it may be over before anything is sent */
+    /* A short timeout may expire before anything is sent. */
+    for (uint32_t timeout_ms = 50; s == NULL; timeout_ms *= 2) {
         call(&a, "x", timeout_ms);
         call(&b, "x", timeout_ms);
         expect_end(&a, MESH_ETIMEOUT, -1);
@@ -503,9 +507,9 @@ TEST(test_deadlines_and_refusals)
         s = said_already();
     }
     assert_int_equal(s->kind, CONTROL_SPAWN);
-    /* The second one may have had its turn when the first was given up. */
+    /* The second call may have been sent when the first one expired. */
     come_owned(s, 5, 1);
-    assert_int_equal(gate_count(&a.done), 1); /* the late reply is ignored */
+    assert_int_equal(gate_count(&a.done), 1); /* The late reply is ignored. */
     assert_int_equal(counts().known, 0);
     peer.refuse = MESH_EBUSY;
     mesh_result result;
@@ -527,10 +531,11 @@ TEST(test_a_link_that_breaks)
     lose_link();
     expect_end(&a, MESH_ELOST, -1);
     expect_end(&b, MESH_ELOST, -1);
-    gate_await(&c.done, 1); /* was not sent */
+    gate_await(&c.done, 1); /* This call had not been sent yet. */
     assert_int_equal(c.error, MESH_ENOCAPABILITY);
     assert_int_equal(counts().actors, 0);
-    for (const uint64_t late_ms = now_ms() + PATIENCE_MS; !peer.released;) /* each entry holds the link */
+    /* Each entry holds a reference to the link. */
+    for (const uint64_t late_ms = now_ms() + PATIENCE_MS; !peer.released;)
         assert_true(now_ms() < late_ms && sched_yield() == 0);
     link_beam();
     (void)get_known("x", 5);
@@ -553,9 +558,9 @@ TEST(test_casts)
     cast("x");
     call(&a, "x", PATIENCE_MS);
     come_return(expect(CONTROL_SPAWN), mesh_buf_term(&ok));
-    come_text(expect(CONTROL_SPAWN), "{1, :return, []}"); /* the lookup finds that the actor has ended */
+    come_text(expect(CONTROL_SPAWN), "{1, :return, []}"); /* The lookup finds that the actor has ended. */
     come_return(expect(CONTROL_SPAWN), mesh_buf_term(&ok));
-    come_text(expect(CONTROL_SPAWN), "{1, :error, :badarg, []}"); /* the lookup fails */
+    come_text(expect(CONTROL_SPAWN), "{1, :error, :badarg, []}"); /* The lookup fails. */
     come_owned(expect(CONTROL_SPAWN), 5, 3);
     expect_end(&a, MESH_OK, 3);
     (void)expect(CONTROL_MONITOR);
@@ -600,7 +605,8 @@ static const struct said *expect_number(enum control_kind kind, int number)
     return s;
 }
 
-/* Confirms the cast `first` as the owner, reveals the pid, and expects the casts below `end` at the actor. */
+/* Acts as the shard's owner: confirms the cast `first`, and answers the lookup of the pid. Then expects the remaining
+ * casts, up to `end`, to go to the actor directly. */
 static void deliver_numbers(int first, int end)
 {
     const mesh_pid pid = process(5);
@@ -646,7 +652,7 @@ TEST(test_a_full_table_refuses_only_new_requests)
     m->max_requests = 10;
     pthread_mutex_unlock(&m->lock);
     cast_numbers(10);
-    for (int i = 0; i < 100; i++) { /* also while new requests queue for the runner */
+    for (int i = 0; i < 100; i++) { /* The limit also holds while new requests queue for the runner. */
         pthread_mutex_lock(&m->lock);
         runner_wake(m);
         pthread_mutex_unlock(&m->lock);
@@ -662,7 +668,7 @@ TEST(test_casts_keep_their_order_through_a_back_off_and_an_eviction)
     come_text(expect_number(CONTROL_SPAWN, 0), "{1, :return, :ok}");
     const struct said *lookup = expect(CONTROL_SPAWN);
     beam_forget(node->membership, mesh_str("counter"));
-    assert_int_equal(beam_count_casts(node->membership), 9); /* they have not left their queue */
+    assert_int_equal(beam_count_casts(node->membership), 9); /* The casts have not left their queue. */
     assert_int_equal(cast_number(10), MESH_OK);
     come_text(lookup, "{1, :return, []}");
     deliver_numbers(1, 11);
@@ -692,7 +698,7 @@ TEST(test_casts_to_many_ids_have_a_window)
     cast_numbers(0);
     for (int i = 0; i < BEAM_WINDOW_CASTS; i++)
         expect_cast_to(i, &sent[i]);
-    for (int i = 0; i < BEAM_WINDOW_CASTS; i++) { /* the id with the call is admitted first */
+    for (int i = 0; i < BEAM_WINDOW_CASTS; i++) { /* The id that has a call waiting is admitted first. */
         expect_nothing();
         come_text(sent[i], "{1, :return, :ok}");
         expect_cast_to(i == 0 ? COUNT - 1 : BEAM_WINDOW_CASTS + i - 1, &sent[i]);
@@ -724,7 +730,7 @@ TEST(test_pid_cache_is_bounded)
     call(&c, "c", PATIENCE_MS);
     come_owned(expect(CONTROL_SPAWN), 3, 1);
     expect_end(&c, MESH_OK, 1);
-    (void)expect(CONTROL_DEMONITOR); /* of one of the others */
+    (void)expect(CONTROL_DEMONITOR); /* One of the other two pids is evicted. */
     (void)expect(CONTROL_MONITOR);
     come_lives(expect(CONTROL_SPAWN), true);
     assert_int_equal(counts().known, 2);
@@ -737,11 +743,11 @@ TEST(test_pid_cache_is_bounded)
     expect_nothing();
 }
 
-/* ---- all at once ---- */
+/* ---- concurrent requests ---- */
 
 static _Atomic bool over;
 
-/* The fake node answers, and now and then a process ends. */
+/* Plays the simulated node: answers the requests, and now and then ends a process. */
 static void *serve(void *arg)
 {
     mesh_term mark;
@@ -776,7 +782,7 @@ static void *use(void *arg)
         char id[8];
         mesh_result result;
         snprintf(id, sizeof id, "i%d", i % IDS);
-        const mesh_request r = request_to(id, 40); /* some are not answered */
+        const mesh_request r = request_to(id, 40); /* Some calls are not answered. */
         int rc = mesh_call(node, &r, &result);
         mesh_result_release(&result);
         *ended += rc == MESH_OK || rc == MESH_ECRASHED || rc == MESH_ETIMEOUT;
@@ -796,7 +802,7 @@ TEST(test_concurrent_requests)
     for (int i = 0; i < THREADS; i++)
         pthread_join(users[i], NULL);
     over = true;
-    cast("end"); /* wakes the server */
+    cast("end"); /* This cast wakes the server thread. */
     pthread_join(server, NULL);
     assert_int_equal(ended, THREADS * ROUNDS);
     lose_link();

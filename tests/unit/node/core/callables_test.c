@@ -9,10 +9,10 @@
 #include "support/agent.h"
 #include "support/limits.h"
 
-/* ---- who asks ---- */
+/* ---- the requester ---- */
 
 struct requester {
-    struct spawn_requester requester; /* first */
+    struct spawn_requester requester; /* This member must be first, because on_answer casts it. */
     struct gate gate;
     enum spawn_outcome outcome[64];
     char result[64][64];
@@ -23,7 +23,7 @@ static void on_answer(struct spawn_requester *requester, uint64_t token, enum sp
 {
     (void)head;
     struct requester *a = (struct requester *)requester;
-    if (token != 0) { /* else it is only counted */
+    if (token != 0) { /* An answer with the token 0 is only counted. */
         a->outcome[token % 64] = outcome;
         mesh_inspect_text(result, a->result[token % 64], sizeof a->result[0]);
     }
@@ -38,7 +38,7 @@ static void on_answer(struct spawn_requester *requester, uint64_t token, enum sp
         }                                                                                                              \
     }
 
-/* Asks for m:NAME/1. */
+/* Calls the exported function m:`name`/1. */
 static enum spawn_outcome ask(mesh_node *node, struct requester *a, const char *name, uint64_t token, const char *args)
 {
     struct spawn_function f;
@@ -76,7 +76,7 @@ struct place {
     struct gate entered, leave;
 };
 
-/* Answers {Context, Arg}. */
+/* An exported function that replies with {Context, Arg}. */
 static int echo(void *context, mesh_node *node, mesh_from from, mesh_term args)
 {
     mesh_term arg;
@@ -110,7 +110,7 @@ static int keep(void *context, mesh_node *node, mesh_from from, mesh_term args)
     return MESH_OK;
 }
 
-/* Of several calls at a time. */
+/* An exported function that never replies. Several calls of it may run at a time. */
 static int never_answer(void *context, mesh_node *node, mesh_from from, mesh_term args)
 {
     struct place *p = context;
@@ -172,7 +172,7 @@ TEST(test_names_are_validated)
     agent_stop(node);
 }
 
-/* A name that was exported once counts for good. */
+/* A name that has been exported once counts towards the limit for ever. */
 TEST(test_export_limit)
 {
     mesh_node *node = agent_node(NULL);

@@ -100,12 +100,12 @@ TEST(test_errors_come_back)
     mesh_result_release(&result);
     r = (mesh_request){.module = "Agent", .id = mesh_str("x"), .capability = "nowhere", .timeout_ms = PATIENCE_MS};
     assert_int_equal(mesh_call(b, &r, &result), MESH_ENOCAPABILITY);
-    int rc = mesh_cast(b, &r); /* fails only if the error is known at once */
+    int rc = mesh_cast(b, &r); /* A cast fails only if the error is known at once. */
     assert_true(rc == MESH_ENOCAPABILITY || rc == MESH_OK);
 
     /* The caller times out while the process still holds the call. */
     act_abandon(b, "x", &parked);
-    (void)mesh_from_drop(parked.from[0]); /* it may have expired there too */
+    (void)mesh_from_drop(parked.from[0]); /* The call may have expired at the callee too. */
     assert_int_equal(add(b, "x"), 1);
     stop(b);
     stop(a);
@@ -162,7 +162,7 @@ TEST(test_accepted_casts_are_sent)
     assert_int_equal(times_reached(b, "waiting_requests"), 1);
     b->membership->max_requests = usual;
     hold_runner(b, false);
-    hold_runner(b, true); /* the runner has sent them */
+    hold_runner(b, true); /* By now the runner has sent the casts. */
     hold_runner(b, false);
     memnet_limit(net, SIZE_MAX);
     assert_int_equal(add(b, "x"), 5);
@@ -373,7 +373,7 @@ static void two(struct memnet *net, mesh_node *nodes[2])
     nodes[0] = memnet_node(net, 0, "test", SHARDS);
     nodes[1] = memnet_node(net, 1, NULL, 0);
     memnet_link(net, nodes[0], nodes[1]);
-    memnet_await_linked(nodes[1], 1); /* otherwise it would claim all shards */
+    memnet_await_linked(nodes[1], 1); /* Otherwise the second node would claim all shards. */
     serve_shards(nodes[1], "test", SHARDS);
 }
 
@@ -675,7 +675,7 @@ static bool awaits(const struct membership_stats *s, uint64_t n)
     return s->cluster.awaited == n;
 }
 
-/* The new holder loses its link to their node, and learns of them again when it reconnects. */
+/* The new holder loses its link to the node of the busy processes, and learns of them again when it reconnects. */
 TEST(test_busy_processes_outlive_a_link)
 {
     enum { BUSY = 8 };
@@ -694,7 +694,7 @@ TEST(test_busy_processes_outlive_a_link)
         start_call(nodes[0], ids[i], add_after_parking, parked, &first[i]);
     }
     gate_await(&parked->gate, BUSY);
-    for (int i = 0; i < 3; i++) /* the third node remembers the holders */
+    for (int i = 0; i < 3; i++) /* The third node remembers the holders. */
         memnet_link(net, nodes[i], nodes[(i + 1) % 3]);
     memnet_await_linked(nodes[1], 2);
     serve_shards(nodes[1], "test", SHARDS);
@@ -706,7 +706,8 @@ TEST(test_busy_processes_outlive_a_link)
     memnet_await(nodes[1], awaits, 0);
     memnet_link(net, nodes[0], nodes[1]);
     memnet_await(nodes[1], awaits, awaited);
-    assert_int_equal(membership_await(nodes[1]->membership, 2, PATIENCE_MS), MESH_OK); /* they are processed */
+    /* Waits until the peer's messages have been processed. */
+    assert_int_equal(membership_await(nodes[1]->membership, 2, PATIENCE_MS), MESH_OK);
     for (int i = 0; i < BUSY; i++)
         start_call(nodes[1], ids[i], act_add, NULL, &second[i]);
     for (int i = 0; i < BUSY; i++)
@@ -750,7 +751,7 @@ TEST(test_deferred_reply_delays_move)
     for (int i = 0; i < DEBTORS; i++) {
         char id[16];
         name_id(id, i);
-        assert_int_equal(add(nodes[1], id), 2); /* not moved yet */
+        assert_int_equal(add(nodes[1], id), 2); /* The process has not moved yet. */
     }
     for (int i = 0; i < DEBTORS; i++)
         assert_int_equal(reply_number(parked->from[i], 0), MESH_OK);
@@ -767,7 +768,7 @@ TEST(test_deferred_reply_delays_move)
         assert_int_equal(add(nodes[1], id), 3);
         assert_int_equal(call(nodes[0], id, act_self, &self, &result, PATIENCE_MS), MESH_OK);
         mesh_result_release(&result);
-        assert_string_equal(self.node, owner); /* and now it has moved */
+        assert_string_equal(self.node, owner); /* The process has now moved. */
     }
     stop(nodes[1]);
     stop(nodes[0]);
@@ -794,7 +795,7 @@ TEST(test_expired_deferred_reply_allows_move)
     serve_shards(nodes[1], "test", SHARDS);
     const char *name = "test";
     assert_int_equal(mesh_unregister_capabilities(nodes[0], &name, 1), MESH_OK);
-    memnet_await(nodes[1], has_all, SHARDS); /* including that of x */
+    memnet_await(nodes[1], has_all, SHARDS); /* These include the shard of x. */
     assert_int_equal(add(nodes[0], "x"), 2);
     assert_int_equal(reply_number(parked.from[0], 0), MESH_EREPLIED);
     stop(nodes[1]);
@@ -823,7 +824,7 @@ TEST(test_unregister_moves_all)
         assert_int_equal(add(nodes[0], id), 2);
     }
     assert_int_equal(mesh_unregister_capabilities(nodes[1], &name, 1), MESH_OK);
-    memnet_await_snapshots(nodes[1], IDS); /* kept for the next holder */
+    memnet_await_snapshots(nodes[1], IDS); /* The snapshots are kept for the next holder. */
     assert_int_equal(stats_of(nodes[1]).processes, 0);
     mesh_result result;
     assert_int_equal(call(nodes[1], "id1", act_add, NULL, &result, PATIENCE_MS), MESH_ENOCAPABILITY);
@@ -842,14 +843,14 @@ TEST(test_partition_heals)
     two(net, nodes);
     await_split(nodes);
     memnet_cut(net, nodes[0], nodes[1]);
-    memnet_await_held(nodes[0], SHARDS); /* each side takes all shards */
+    memnet_await_held(nodes[0], SHARDS); /* Each side takes all shards. */
     memnet_await_held(nodes[1], SHARDS);
     assert_int_equal(add(nodes[0], "x"), 1);
     assert_int_equal(add(nodes[1], "y"), 1);
     memnet_link(net, nodes[0], nodes[1]);
     await_split(nodes);
     const char *ids[] = {"x", "y"};
-    for (int i = 0; i < 2; i++) { /* on whichever node keeps the shard */
+    for (int i = 0; i < 2; i++) { /* Each process lives on, at whichever node keeps its shard. */
         assert_int_equal(add(nodes[0], ids[i]), 2);
         assert_int_equal(add(nodes[1], ids[i]), 3);
     }
@@ -878,7 +879,7 @@ TEST(test_partitioned_state_is_merged)
     const uint64_t until_ms = now_ms() + PATIENCE_MS;
     int64_t n = 0;
     static int none = 0;
-    while (n != 6 && now_ms() < until_ms) /* no event signals the merge */
+    while (n != 6 && now_ms() < until_ms) /* Polls, because no event signals the merge. */
         n = act_number(nodes[0], "x", act_add, &none);
     assert_int_equal(n, 6);
     assert_int_equal(add(nodes[0], "x"), 7);
@@ -905,7 +906,7 @@ TEST(test_new_node_replaces_no_state)
     const uint64_t later_ms = now_ms() + UINT64_C(3) * MEMNET_QUIET_MS;
     for (int i = 0; i < IDS; i++)
         assert_int_equal(add_to(nodes[0], i) + add_to(nodes[0], i), 3);
-    while (now_ms() < later_ms) /* otherwise the nodes count as equally old */
+    while (now_ms() < later_ms) /* Otherwise the nodes would count as equally old. */
         (void)add(nodes[0], "other");
     nodes[1] = memnet_node(net, 1, "test", SHARDS);
     for (int i = 0; i < IDS; i++)
@@ -925,7 +926,7 @@ TEST(test_new_node_replaces_no_state)
 /* ---- Chains and order ---- */
 
 struct chain {
-    const char *capability[3]; /* the capability of each process */
+    const char *capability[3]; /* The capability of each process. */
     int error;
 };
 
@@ -1028,13 +1029,13 @@ TEST(test_stop_with_calls_in_flight)
     start_call(b, "x", act_park, &parked, &outcome[0]);
     start_call(b, "y", act_park, &parked, &outcome[1]);
     gate_await(&parked.gate, 2);
-    stop(b); /* the caller's node */
+    stop(b); /* Stops the caller's node. */
     gate_await(&outcome[0].gate, 1);
     gate_await(&outcome[1].gate, 1);
     assert_int_equal(outcome[0].error, MESH_ESTOPPING);
     assert_int_equal(outcome[1].error, MESH_ESTOPPING);
     for (int i = 0; i < 2; i++)
-        assert_int_equal(reply_number(parked.from[i], 0), MESH_OK); /* the reply is dropped */
+        assert_int_equal(reply_number(parked.from[i], 0), MESH_OK); /* The reply is dropped. */
     stop(a);
     memnet_destroy(net);
 }
@@ -1042,7 +1043,7 @@ TEST(test_stop_with_calls_in_flight)
 TEST(test_stop_of_the_server)
 {
     struct memnet *net = memnet_create();
-    memnet_drain_ms = 100; /* the deferred reply is never sent */
+    memnet_drain_ms = 100; /* The deferred reply is never sent. */
     mesh_node *a = memnet_node(net, 0, "test", SHARDS), *b = memnet_node(net, 1, NULL, 0);
     memnet_drain_ms = PATIENCE_MS;
     static struct parked parked = PARKED_INIT;
@@ -1116,7 +1117,8 @@ TEST(test_call_after_drain_is_rerouted)
     memnet_await_linked(client, 2);
     old_calls = pending_to(client->membership, "n1@test");
     assert_non_null(old_calls);
-    assert_int_equal(mesh_spawn(nodes[1], run_work, &chore, NULL), MESH_OK); /* keeps its links open */
+    /* The task delays the stop, so the node's links stay open. */
+    assert_int_equal(mesh_spawn(nodes[1], run_work, &chore, NULL), MESH_OK);
     gate_await(&chore.begun, 1);
     assert_int_equal(pthread_create(&stopper, NULL, run_stop, nodes[1]), 0);
     assert_int_equal(membership_await(nodes[1]->membership, MEMNET_NODES, PATIENCE_MS), MESH_ESTOPPING);
@@ -1152,10 +1154,10 @@ static uint64_t mute_stop(void *context, uint64_t until_ns, char peer[MESH_NAME_
 
 static void quiet(void *context, const mesh_log_event *event)
 {
-    (void)context, (void)event; /* hides the warning that no node can take over */
+    (void)context, (void)event; /* Hides the warning that no node can take over. */
 }
 
-/* Once the program has seen the link, a new capability's shards are claimed from the peer, however soon. */
+/* A capability that is registered after a link has come up, however soon, must claim its shards from that peer. */
 TEST(test_link_up_precedes_later_events)
 {
     static const struct transport_ops mute = {

@@ -10,7 +10,7 @@
 
 static const struct chain_entry a_chain[] = {{1, 2}};
 
-/* As node/core/wire/compact.h says. */
+/* A call, encoded by hand as node/core/wire/compact.h describes it. */
 static const char a_call[] = "\1\4\4\1"
                              "\0\2\0\2"
                              "\0\0\x13\x87"
@@ -79,7 +79,7 @@ TEST(test_cast_with_nil_payload)
     struct envelope e;
     r.call = false;
     r.init_arg = (mesh_bytes){NULL, 0};
-    r.left_ms = UINT64_C(1) << 32 | 5; /* no end, and not 5 ms */
+    r.left_ms = UINT64_C(1) << 32 | 5; /* A time beyond 32 bits means no deadline, and not 5 ms. */
     assert_int_equal(compact_read(put(bytes, &r, BYTES("")), 0, &e), MESH_OK);
     assert_true(e.op == ENVELOPE_CAST && e.number == 0 && e.left_ms == 0);
     assert_true(e.payload.data == NULL && e.init_arg.data == NULL);
@@ -146,23 +146,24 @@ TEST(test_malformed_is_rejected)
         size_t at, count;
         uint8_t value;
     } changes[] = {
-        {0, 1, 0},                     /* the kind */
-        {0, 1, 4},                     /* likewise */
-        {1, 1, 0},                     /* no capability */
-        {2, 1, 255},                   /* a module beyond the end */
-        {3, 1, MESSAGE_CHAIN_MAX + 1}, /* the chain */
-        {5, 1, 0},                     /* no id */
-        {7, 1, 1},                     /* half an init_arg */
-        {12, 8, 0},                    /* no number */
-        {45, 1, 0},                    /* a NUL in the capability, … */
-        {51, 1, 0},                    /* … and in the module */
-        {57, 1, 1},                    /* bytes behind the payload */
-        {57, 1, 3},                    /* too few for it */
+        {0, 1, 0},                     /* an invalid kind */
+        {0, 1, 4},                     /* another invalid kind */
+        {1, 1, 0},                     /* an empty capability */
+        {2, 1, 255},                   /* a module name that exceeds the frame */
+        {3, 1, MESSAGE_CHAIN_MAX + 1}, /* a chain that is too long */
+        {5, 1, 0},                     /* an empty id */
+        {7, 1, 1},                     /* a truncated init_arg */
+        {12, 8, 0},                    /* a call without a number */
+        {45, 1, 0},                    /* a NUL in the capability */
+        {51, 1, 0},                    /* a NUL in the module name */
+        {57, 1, 1},                    /* extra bytes after the payload */
+        {57, 1, 3},                    /* too few bytes for the payload */
     };
     for (size_t i = 0; i < sizeof changes / sizeof *changes; i++)
         assert_int_equal(read_changed(BYTES(a_call), changes[i].at, changes[i].count, changes[i].value), MESH_EBADTERM);
     assert_int_equal(read_changed(BYTES(a_reply), 7, 1, 0), MESH_EBADTERM);
-    for (size_t len = 0; len < BYTES(a_call).len; len++) /* it may end before its payload, and nowhere else */
+    /* The only valid truncation is the one that omits the whole payload. */
+    for (size_t len = 0; len < BYTES(a_call).len; len++)
         assert_int_equal(read_changed((mesh_bytes){a_call, len}, 0, 0, 0), len == 56 ? MESH_OK : MESH_EBADTERM);
     for (size_t len = 0; len < BYTES(a_reply).len; len++)
         assert_int_equal(read_changed((mesh_bytes){a_reply, len}, 0, 0, 0), len == 25 ? MESH_OK : MESH_EBADTERM);

@@ -7,7 +7,7 @@
 
 enum { SHARDS = 16, IDS = 40 };
 
-/* Every fourth shard is the last node's, all others are the first one's. */
+/* Places every fourth shard on the last node, and all others on the first. */
 static size_t mostly_first(void *context, uint32_t shard, const mesh_bytes *nodes, size_t count)
 {
     (void)context;
@@ -23,7 +23,7 @@ static const char *owner_of(uint32_t shard)
     return shard % 4 == 3 ? "n1@test" : "n0@test";
 }
 
-/* Where a call from this node is answered. */
+/* Calls an id from the node `from`, and checks that the process runs where the placement function has put it. */
 static void check_call(mesh_node *from, const char *id)
 {
     mesh_buf message;
@@ -58,7 +58,7 @@ TEST(test_processes_follow_custom_placement)
         for (int from = 0; from < 3; from++)
             check_call(nodes[from], id);
     }
-    /* who holds what came before the answers */
+    /* The third node has received the announcements of the holders before the replies. */
     assert_int_equal(membership_await(nodes[2]->membership, 2, PATIENCE_MS), MESH_OK);
     for (uint32_t shard = 0; shard < SHARDS; shard++)
         for (int i = 0; i < 3; i++) {

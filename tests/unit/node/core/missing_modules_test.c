@@ -42,7 +42,7 @@ static size_t check(mesh_node *node)
     return logged_count(UNSERVED "*") + logged_count(MISSING "*");
 }
 
-/* The module comes after the capability, which is correct too. */
+/* Starts a node. It registers the module after the capability, which is allowed and must not be reported. */
 static mesh_node *start(mesh_store *store, const char *capability, const char *on_purpose)
 {
     logged_clear();

@@ -56,7 +56,7 @@ static void end(struct fixture *f)
     link_drop(f->link);
     assert_true(list_is_empty(&rest));
     assert_int_equal(released, 1);
-    for (uint32_t i = 0; i < f->table->part_count; i++) /* the slot of a peer that has left keeps no entries */
+    for (uint32_t i = 0; i < f->table->part_count; i++) /* The table of a peer that has left keeps no entries. */
         assert_null(f->table->parts[i].entries);
     pending_destroy(f->table);
     free(f->m->runtime->limits);
@@ -109,7 +109,7 @@ TEST(test_a_call_is_taken_once)
     assert_null(pending_take(f.table, 0));
     assert_null(pending_take(f.table, UINT64_MAX));
     assert_int_equal(waiting(&f), 0);
-    /* A place is used again, under another number. */
+    /* An entry is reused, but under another call number. */
     struct reservation third = keep(&f, one);
     assert_true(third.number != first.number && third.number != second.number);
     assert_null(pending_take(f.table, first.number));
@@ -123,7 +123,7 @@ TEST(test_cancelled_reservation)
 {
     struct fixture f = begin();
     struct reservation res = enter(&f, true);
-    assert_null(pending_take(f.table, res.number)); /* an answer to what was not sent */
+    assert_null(pending_take(f.table, res.number)); /* A reply to a call that has not been sent finds nothing. */
     assert_int_equal(waiting(&f), 1);
     pending_cancel(&res);
     assert_int_equal(waiting(&f), 0);
@@ -139,12 +139,12 @@ TEST(test_the_limit)
         passes[i] = enter(&f, true);
     assert_int_equal(pending_reserve(f.table, NULL, true, mesh_str("test"), MOST, &more), MESH_EBUSY);
     assert_int_equal(times_reached_in(f.m->runtime->limits, "peer_calls"), 1);
-    (void)enter(&f, false); /* casts do not wait */
+    (void)enter(&f, false); /* Casts do not count, since they await no reply. */
     for (int i = 0; i < MOST; i++)
         pending_cancel(&passes[i]);
     more = enter(&f, true);
     pending_cancel(&more);
-    /* And that of the numbers. */
+    /* The supply of call numbers is limited too. */
     static struct reservation all[PENDING_CALLS_MAX];
     for (int i = 0; i < PENDING_CALLS_MAX; i++) {
         assert_int_equal(pending_reserve(f.table, NULL, true, mesh_str("test"), UINT32_MAX, &all[i]), MESH_OK);
@@ -212,7 +212,7 @@ TEST(test_expired_calls)
     end(&f);
 }
 
-/* What began here leaves its message; what is passed on is given back whole. */
+/* For a call that began on this node, a reply yields its message. For a forwarded call, it yields the whole request. */
 TEST(test_replies)
 {
     struct fixture f = begin();
@@ -231,7 +231,7 @@ TEST(test_replies)
     end(&f);
 }
 
-/* The id is gone when this returns, as that of a caller may be. */
+/* Adds a call to the table. The id's memory is gone when this returns, as that of a real caller may be. */
 static int put(struct fixture *f, struct class *class, struct message *message, uint64_t *number)
 {
     char id[PENDING_ID_MAX];
@@ -277,7 +277,7 @@ TEST(test_a_typed_call_ends_without_memory_for_its_term)
     end(&f);
 }
 
-/* One is answered, one is to go elsewhere, one is late, and the link of the last ends. */
+/* Of four calls, one is answered, one is redirected, one expires, and the last loses its link. */
 TEST(test_calls_without_a_request)
 {
     struct fixture f = begin();
@@ -326,7 +326,7 @@ TEST(test_routes)
 {
     struct route_cache *routes = must_calloc(1, sizeof *routes);
     struct class a = {.index = 0}, b = {.index = 3}, last = {.index = CLASS_INDEXES - 1};
-    route_cache_store(routes, &a, 10, 4, 1); /* no view is open */
+    route_cache_store(routes, &a, 10, 4, 1); /* This is ignored, because no view is open. */
     route_cache_open(routes, false, true);
     assert_int_equal(route_cache_find(routes, &a, 4), 0);
     route_cache_store(routes, &a, 10, 4, 1);
@@ -338,11 +338,12 @@ TEST(test_routes)
     assert_int_equal(route_cache_find(routes, &b, 65535), 1023);
     assert_int_equal(route_cache_find(routes, &b, 4), 0);
     assert_int_equal(route_cache_find(routes, &last, 20000), 512);
-    assert_int_equal(route_cache_find(routes, &last, 20000 - (1 << ROUTE_CACHE_CELL_BITS)), 0); /* the same cell */
+    /* This shard maps to the same cell. */
+    assert_int_equal(route_cache_find(routes, &last, 20000 - (1 << ROUTE_CACHE_CELL_BITS)), 0);
 
     route_cache_close(routes);
     assert_int_equal(route_cache_find(routes, &a, 4), 0);
-    route_cache_open(routes, false, false); /* nothing has changed */
+    route_cache_open(routes, false, false); /* The view has not changed. */
     assert_int_equal(route_cache_find(routes, &a, 4), 1);
     route_cache_close(routes);
     route_cache_open(routes, true, true);

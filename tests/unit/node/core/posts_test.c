@@ -81,7 +81,7 @@ TEST(a_non_durable_process_returns_a_post)
     fake_fini(&fake);
 }
 
-/* ---- A disk that stands still ---- */
+/* ---- A stalled disk ---- */
 
 struct answers {
     struct gate ok, busy, other;
@@ -96,7 +96,7 @@ static void count_answer(void *context, int error, const mesh_result *result)
 
 TEST(test_durable_calls_leave_capacity)
 {
-    enum { MOST = 8, SHARE = MOST / 2 - 1 /* the last place is left to the node's other capability */ };
+    enum { MOST = 8, SHARE = MOST / 2 - 1 /* The last slot is left to the node's other capability. */ };
     struct fake fake;
     struct answers answers = {GATE_INIT, GATE_INIT, GATE_INIT};
     char id[16];
@@ -105,7 +105,8 @@ TEST(test_durable_calls_leave_capacity)
     fake_init(&fake);
     struct store *store = fake_open(&fake, false);
     mesh_node *a = memnet_node(net, 0, NULL, 0), *b = memnet_node(net, 1, NULL, 0);
-    b->runtime.durable->store = store; /* before the first capability, whose shards make the node read it */
+    /* The store is set before the first capability, whose shards make the node read it. */
+    b->runtime.durable->store = store;
     serve_shards(b, "test", SHARDS);
     assert_int_equal(mesh_register_module(b, &payer), MESH_OK);
     serve_shards(b, "bank", SHARDS);

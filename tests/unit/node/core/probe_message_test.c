@@ -90,7 +90,7 @@ static int read_pattern(const char *ring, uint32_t stage, uint32_t left)
 TEST(test_malformed_is_rejected)
 {
     struct probe_message read;
-    assert_int_equal(read_pattern("[]", 0, 1), MESH_OK); /* with a key that it does not know */
+    assert_int_equal(read_pattern("[]", 0, 1), MESH_OK); /* The message has an unknown key. */
     assert_int_equal(read_pattern("[{\"M\", \"i\"}]", 2, 1), MESH_OK);
     assert_int_equal(read_pattern("[{\"M\", 1}]", 2, 1), MESH_EBADTERM);
     assert_int_equal(read_pattern("[{\"M\", \"i\"} | 1]", 2, 1), MESH_EBADTERM);

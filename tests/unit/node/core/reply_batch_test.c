@@ -103,7 +103,7 @@ TEST(test_replies_go_to_calling_worker)
     assert_true(leave(&f, &w[1], own, ENVELOPE_REPLY));
     assert_int_equal(sent, 0);
     worker_deliver(&w[2]);
-    assert_int_equal(sent, 0); /* the batch is held while the reader is still reading */
+    assert_int_equal(sent, 0); /* The batch is held while the reader is still reading. */
     worker_deliver(&w[0]);
     assert_int_equal(sent, 0);
     worker_deliver(&w[2]);

@@ -16,12 +16,13 @@ enum { CASTS = 200 };
 static struct load {
     mesh_node *sender;
     const struct transport_ops *memnet;
-    sem_t wanted;                           /* casts that the producer is to make */
-    _Atomic uint32_t asked, made, handled;  /* casts */
-    _Atomic uint32_t by_runner, misordered; /* likewise */
-    _Atomic bool is_armed;                  /* the runner's next action starts the load */
-    bool runner_casts;                      /* the runner's own thread makes them */
-    _Atomic uint64_t until_ms;              /* if not 0, the load lasts until this time instead of for CASTS casts */
+    sem_t wanted;                          /* Counts the casts that the producer is to make. */
+    _Atomic uint32_t asked, made, handled; /* The numbers of casts that were requested, made and handled. */
+    /* The numbers of casts that the runner sent, and that arrived out of order. */
+    _Atomic uint32_t by_runner, misordered;
+    _Atomic bool is_armed;     /* The runner's next action starts the load. */
+    bool runner_casts;         /* The runner's own thread makes the casts. */
+    _Atomic uint64_t until_ms; /* If this is not 0, the load lasts until this time instead of for CASTS casts. */
     _Atomic bool has_moved;
 } load;
 
@@ -58,12 +59,12 @@ static bool producer_is_waiting(void)
     return waits;
 }
 
-/* Returns when the cast is queued, or its producer waits for the runner. */
+/* Has one more cast made. Returns when that cast is queued, or when its producer is waiting for the runner. */
 static void offer_cast(void)
 {
     if (load.until_ms != 0 ? mesh_now_ms() >= load.until_ms : load.asked == CASTS)
         return;
-    while (load.made > load.handled + CASTS) /* the receiver must not become crowded */
+    while (load.made > load.handled + CASTS) /* The receiver must not fall so far behind that flow control begins. */
         sched_yield();
     load.asked++;
     if (load.runner_casts)
@@ -169,7 +170,7 @@ static void play(bool runner_casts, void (*start)(mesh_node *server))
     sem_destroy(&load.wanted);
 }
 
-/* Each event of the cluster that arrives meanwhile lets one more cast queue. */
+/* The runner may send more than one cast, because each cluster event that arrives meanwhile lets one more be queued. */
 TEST(the_runner_catches_up_with_a_sustained_load)
 {
     play(false, start_load);

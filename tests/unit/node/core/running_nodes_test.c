@@ -4,7 +4,7 @@
 
 enum { COUNT = 20 };
 
-/* All of one set. Addresses only: nothing is there. */
+/* Returns a fake node address, which is never dereferenced. All such addresses fall into the same set. */
 static const struct mesh_node *number(uintptr_t n)
 {
     return (const struct mesh_node *)(((n + 1) * RUNNING_SETS) << 12);
@@ -26,7 +26,8 @@ TEST(test_set_overflow)
         running_nodes_add(number(i));
     for (uintptr_t i = 0; i < COUNT; i++)
         assert_true(running_nodes_contains(number(i)));
-    assert_true(running_nodes_contains(number(COUNT))); /* cannot be told from those without a place */
+    /* After an overflow, an unknown address cannot be told from those that found no place. */
+    assert_true(running_nodes_contains(number(COUNT)));
     for (uintptr_t i = 0; i < COUNT; i++)
         running_nodes_remove(number(i));
     for (uintptr_t i = 0; i <= COUNT; i++)

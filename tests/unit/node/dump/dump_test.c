@@ -24,12 +24,13 @@ static mesh_reason why;
 
 /* ---- Lists of records ---- */
 
-/* Records, one after the other. */
+/* A list of records, encoded one after the other. */
 struct list_of_records {
     mesh_buf terms;
     mesh_reader next;
-    uint64_t line, fail_at; /* the source fails instead of giving the record with this number; 0: never */
-    uint64_t act_at;        /* it calls `act` before giving the record with this number; 0: never */
+    /* The source fails instead of returning the record with the number `fail_at`, unless that is 0. */
+    uint64_t line, fail_at;
+    uint64_t act_at; /* The source calls `act` before returning the record with this number, unless it is 0. */
     void (*act)(void);
 };
 
@@ -41,7 +42,7 @@ static void begin(struct list_of_records *list)
     list->fail_at = list->act_at = 0;
 }
 
-/* Appends a record of a process of step_id. */
+/* Appends a record to the input, for the process that step_id(id) names. */
 static void add(const char *kind, const char *id, const char *format, ...) __attribute__((format(printf, 3, 4)));
 static void add(const char *kind, const char *id, const char *format, ...)
 {
@@ -116,7 +117,8 @@ static void assert_why(const char *text)
     signal_record("transfer", why.text);
 }
 
-/* The server lists a closed connection for a while, so an import must not count this store as a node. */
+/* Opens the store for a transfer, not as a node. PostgreSQL lists a closed connection for a while, and an import would
+ * then count it as a running node. */
 static struct store *open_store(void)
 {
     struct store *store;
@@ -222,7 +224,7 @@ static void every_kind_of_row_comes_back_unchanged(void **state)
     assert_true(result.processes == 3 && result.records == 21 && result.added == 3);
     assert_store_has_input();
 
-    /* The node that holds its shard finds the process's work. */
+    /* The node that holds the process's shard finds its due work. */
     struct store *store = open_store();
     uint64_t shards[STORE_SHARD_WORDS] = {0};
     const uint32_t shard = phash2_binary(mesh_str("a")) % STORE_SHARDS;
@@ -323,7 +325,7 @@ static void add_three_processes(int version, int first_key)
     add("state", "c", "version: %d, state: %d", version, first_key);
 }
 
-/* b takes three saves of rows. The source fails before and between them. */
+/* Process b takes three saves to import. The source fails before the first save, and between the saves. */
 static void an_interrupted_import_serves_no_half_process_and_resumes(void **state)
 {
     (void)state;
@@ -352,14 +354,14 @@ static void an_interrupted_import_serves_no_half_process_and_resumes(void **stat
     assert_int_equal(import_with((mesh_transfer_options){.id = mesh_str("b")}), MESH_EEXISTS);
     assert_int_equal(load("b", &version), MESH_OK);
 
-    begin(&input); /* too many deletions for one save */
+    begin(&input); /* The next import deletes too many rows for one save. */
     add("state", "b", "version: 5000, state: 1");
     assert_int_equal(import(MESH_EXISTING_OVERWRITE), MESH_OK);
     assert_int_equal(export_with((mesh_transfer_options){.id = mesh_str("b")}), MESH_OK);
     assert_int_equal(result.records, 2);
 }
 
-/* The new records are one batch, and the keys that they delete are several. The first process is unchanged. */
+/* The new records fit into one batch, but the keys that they delete need several. The first process is unchanged. */
 static void overwriting_may_delete_more_than_a_batch(void **state)
 {
     (void)state;
@@ -378,7 +380,7 @@ static void overwriting_may_delete_more_than_a_batch(void **state)
     assert_store_has_input();
 }
 
-/* The constraint notices a placeholder, which is longer than these states. */
+/* The CHECK constraint detects whether the import writes a placeholder, which is longer than these states. */
 static void small_processes_are_overwritten_whole(void **state)
 {
     store_close(open_store(), 0);
@@ -478,7 +480,7 @@ static void no_tag_finds_a_process_before_its_import_is_complete(void **state)
 
 /* ---- One engine ---- */
 
-/* Each activation may set other tags, so an export can have any number. */
+/* Each activation may set different tags, so an export can have any number of them. */
 static void a_process_may_have_more_tags_than_its_last_save_holds(void **state)
 {
     (void)state;
@@ -637,7 +639,7 @@ static int open_store_and_keep(void *context, mesh_term record)
     return keep_record(context, record);
 }
 
-/* Root can write to a read-only file, so this looks at what the export has changed. */
+/* Root can write to a read-only file, so the test checks directly that the export has changed nothing. */
 static void an_export_does_not_write_to_a_backup(void **state)
 {
     (void)state;
@@ -663,7 +665,7 @@ static void an_export_does_not_write_to_a_backup(void **state)
     assert_why("was opened by another program meanwhile");
 }
 
-/* It takes several fetches, and goes through a pooler if there is one. */
+/* The export takes several fetches, and goes through a connection pooler if there is one. */
 static void an_export_of_a_database_is_one_moment(void **state)
 {
     (void)state;
@@ -760,16 +762,16 @@ static void an_import_refuses_while_nodes_may_serve(void **state)
     assert_store_has_input();
     assert_true(result.nodes_connected);
 
-    begin(&input); /* the served capability is not the first of its batch */
+    begin(&input); /* The served capability is not the first of its batch. */
     assert_int_equal(mesh_build(&input.terms, "%{kind: \"stateless\", capability: \"new\", module: \"M\", id: \"a\"}"),
                      MESH_OK);
     add("state", "b", "state: 1");
     assert_int_equal(import(MESH_EXISTING_REFUSE), MESH_ESTUCK);
     assert_why("nodes serve the capability \"cap\"");
 
-    store_close(node, 1000); /* like a killed node, it leaves its holder rows */
+    store_close(node, 1000); /* Like a killed node, the closed store leaves its holder rows behind. */
     const uint64_t until_ns = clock_now_ns() + UINT64_C(100000000000);
-    while (import(MESH_EXISTING_OVERWRITE) != MESH_OK) /* until the server has noticed */
+    while (import(MESH_EXISTING_OVERWRITE) != MESH_OK) /* Retries until the server has noticed the closed connection. */
         assert_true(clock_now_ns() < until_ns);
     if (database_can_pool()) {
         snprintf(where, sizeof where, "%s", server_address(DATABASE_TRANSACTION_POOL));
@@ -787,7 +789,7 @@ static void start_late_node(void)
     add_holder(late_node, "cap");
 }
 
-/* The node starts between two steps of b. */
+/* The node starts between two saves of process b. */
 static void a_node_that_starts_during_an_import_ends_it(void **state)
 {
     (void)state;

@@ -15,7 +15,8 @@
 
 #define OF "capability: \"c\", module: \"M\", id: \"i\""
 
-/* Asserts that the row survives, and that its record matches the pattern unless that is NULL. */
+/* Checks that the row survives a conversion to a record and back, and that the record matches `members` unless that is
+ * NULL. */
 static void converts(const struct store_row *row, const char *members)
 {
     const struct records_row given = {{mesh_str("c"), mesh_str("M"), mesh_str("i")}, *row, 7, false};
@@ -169,7 +170,7 @@ TEST(keys_and_tags_are_terms_or_bytes)
     converts_key(mesh_key_int(-7), "-7");
     assert_int_equal(mesh_key_buildf(&key, "{1.5, :a, \"b\"}"), MESH_OK);
     converts_key(mesh_buf_bytes(&key), "{1.5, :a, \"b\"}");
-    for (int i = 0; i < rounds_of(500, 100000); i++) { /* near misses of an encoding */
+    for (int i = 0; i < rounds_of(500, 100000); i++) { /* Tries keys that differ from a valid encoding in one byte. */
         uint8_t bytes[64];
         memcpy(bytes, key.data, key.len);
         bytes[random_below(&seed, key.len)] = (uint8_t)random_below(&seed, i % 2 ? 8 : 256);

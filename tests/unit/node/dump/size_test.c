@@ -30,7 +30,7 @@ static long run_kb(const char *const *words)
     return usage.ru_maxrss;
 }
 
-/* flag may be NULL. */
+/* Runs a `mesh` command on a store, and checks its peak memory. `flag` may be NULL. */
 static void run_mesh(const char *command, const char *file, const char *store, const char *flag)
 {
     const uint64_t begin_ns = clock_now_ns();

@@ -78,7 +78,7 @@ static void await_refusing_peers(mesh_node *node, uint64_t count)
     assert_int_equal(cluster_stats_of(node).refusing_peers, count);
 }
 
-/* The very first call fails, and starts no process. */
+/* Checks that the node's very first call fails and starts no process, and that its health gives the reason `why`. */
 static void assert_refused(mesh_node *node, const char *why)
 {
     const int inits = script_count(&script.inits);
@@ -98,7 +98,8 @@ static void stop(mesh_node *node)
     assert_int_equal(mesh_node_stop(node), MESH_OK);
 }
 
-/* Waits until a refused node says so in its handshakes: a node b whose only peer it is then starts to serve. */
+/* Waits until node i reports in its handshakes that it is refused. A node b whose only peer is i then starts to
+ * serve. */
 static void await_outcast(int i)
 {
     const mesh_epmd_list_options list = {.hosts = &names[i], .count = 1};
@@ -112,7 +113,8 @@ static void await_outcast(int i)
     }
 }
 
-/* a is the first node, and its peers are not up. It keeps serving although b refuses it in turn. */
+/* Node a starts first, while its peers are down. Node b is refused and waits, and a keeps serving although b refuses it
+ * too. */
 static void check_second_node_waits(mesh_cluster_options of_a, mesh_cluster_options of_b, const char *why)
 {
     mesh_node *a = start(A, of_a);
@@ -206,7 +208,7 @@ TEST(nodes_with_rejected_certificates_do_not_form_a_second_cluster)
     stop(c);
 }
 
-/* c is misconfigured and waits for a. It stops neither a node that joins a, nor one that can reach only c. */
+/* Node c is misconfigured and waits for a. It must block neither a node that joins a, nor one that can reach only c. */
 TEST(a_misconfigured_node_stops_nobody)
 {
     const mesh_epmd_list_options only_c = {.hosts = &names[C], .count = 1, .timeout_ms = 50};
@@ -226,7 +228,7 @@ TEST(a_misconfigured_node_stops_nobody)
     stop(a);
 }
 
-/* a has found its peers down, so it is the first node, whatever they do later. */
+/* Node a has found its peers down, so it counts as the first node, whatever they do later. */
 TEST(a_later_cluster_does_not_stop_the_first_node)
 {
     mesh_cluster_options wrong = {.cookie = "wrong", .serve_when_refused = true};
@@ -234,7 +236,7 @@ TEST(a_later_cluster_does_not_stop_the_first_node)
     assert_int_equal(add(a), 1);
     mesh_node *b = start(B, wrong), *c = start(C, wrong);
     assert_int_equal(mesh_wait_for(b, 2, PATIENCE_MS), MESH_OK);
-    const uint64_t until_ms = now_ms() + 250; /* two ticks, after which b reports its serving state */
+    const uint64_t until_ms = now_ms() + 250; /* After two ticks, b reports its serving state. */
     for (int64_t sum = 2, last = 0; !last; sum++) {
         last = now_ms() > until_ms;
         assert_int_equal(mesh_connect(a, names[B], PATIENCE_MS), MESH_ELOST);
@@ -261,7 +263,7 @@ TEST(refusals_by_nodes_in_an_epmd_listing_do_not_count)
     stop(a);
 }
 
-/* Each node lists both under another host than they have. */
+/* Both nodes are listed with the host `localhost`, but their names have the host 127.0.0.1. */
 TEST(a_peer_with_another_host_name_refuses_but_an_alias_of_this_node_does_not)
 {
     nodes_begin();

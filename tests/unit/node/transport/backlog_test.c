@@ -31,7 +31,7 @@ static void send_casts(int count)
         assert_int_equal(send_cast(), MESH_OK);
 }
 
-/* Casts until the send queue is full, and returns how often. */
+/* Casts until the send queue is full, and returns the number of casts. */
 static int fill_send_queue(void)
 {
     int count = 0;
@@ -57,7 +57,7 @@ static void *stop(void *arg)
     return arg;
 }
 
-/* The number of messages that the link has accepted. */
+/* Returns the number of messages that the link has accepted. */
 static uint64_t count_sent(void)
 {
     struct net_link *link = net_find(junction_of(node)->net, mesh_str(PEER));

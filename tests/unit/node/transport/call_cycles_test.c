@@ -83,7 +83,7 @@ TEST(call_cycles_across_connections)
             assert_int_equal(act_call(nodes[0], id, act_self, &ring.pid[i], NULL), MESH_OK);
         }
         play(nodes, &ring);
-        for (int i = 0; i < ring.count; i++) { /* whoever has counted may still be in its handler */
+        for (int i = 0; i < ring.count; i++) { /* A process that has been counted may still be in its handler. */
             char id[16];
             snprintf(id, sizeof id, "p%d", i);
             assert_int_equal(act_call(nodes[0], id, act_ok, NULL, NULL), MESH_OK);

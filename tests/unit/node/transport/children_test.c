@@ -47,7 +47,7 @@ static int start_agent(const char *args, mesh_pid *supervisor)
 /* Waits until the name x on `there` refers to a process other than *last, or to none if last->number is 0. */
 static mesh_pid next_of(const mesh_pid *last)
 {
-    const struct timespec moment = {0, 2000000}; /* polls, since no event signals a registration */
+    const struct timespec moment = {0, 2000000}; /* The loop polls, since no event signals a registration. */
     mesh_pid pid = {.number = 0};
     for (const uint64_t until_ms = now_ms() + PATIENCE_MS;; nanosleep(&moment, NULL)) {
         int rc = mesh_whereis(there, "x", &pid);
@@ -72,7 +72,8 @@ TEST(a_child_is_restarted_and_stopped)
     const mesh_pid none = {.number = 0};
     mesh_pid supervisor = none, first, second;
     assert_int_equal(start_agent("[\"Agent\", nil, [name: :x]]", &supervisor), MESH_OK);
-    assert_int_equal(mesh_whereis(there, "x", &first), MESH_OK); /* registered before the supervisor's start returns */
+    /* The name is registered before the supervisor's start returns. */
+    assert_int_equal(mesh_whereis(there, "x", &first), MESH_OK);
     end_with(there, &first, "boom");
     second = next_of(&first);
     assert_int_equal(mesh_supervisor_stop(here, &supervisor, PATIENCE_MS), MESH_OK);
@@ -93,7 +94,7 @@ TEST(a_child_ends_with_its_supervisor)
 {
     const mesh_pid none = {.number = 0};
     mesh_pid supervisor = none;
-    script.on_init = act_trap; /* the parent's exit signal is not delivered as an info */
+    script.on_init = act_trap; /* The parent's exit signal ends even a child that traps exits. */
     assert_int_equal(start_agent("[\"Agent\", nil, [name: :x]]", &supervisor), MESH_OK);
     end_with(here, &supervisor, "kill");
     next_of(&none);
@@ -115,12 +116,12 @@ TEST(invalid_starts_are_rejected)
 
 TEST(a_lost_node_counts_as_an_exit)
 {
-    const struct timespec moment = {0, 2000000}; /* the polling interval */
+    const struct timespec moment = {0, 2000000}; /* The polling interval. */
     const uint64_t until_ms = now_ms() + PATIENCE_MS;
     mesh_pid supervisor;
     int rc;
     assert_int_equal(start_agent("[\"Agent\", nil, [name: :x]]", &supervisor), MESH_OK);
-    agent_stop(there); /* every restart fails, so the supervisor gives up */
+    agent_stop(there); /* Every restart now fails, so the supervisor gives up. */
     there = NULL;
     for (; (rc = mesh_send(here, &supervisor, (mesh_term){0})) == MESH_OK; nanosleep(&moment, NULL))
         assert_true(now_ms() < until_ms);

@@ -30,7 +30,7 @@ static bool is_echoed(size_t id_len, size_t len)
     return is;
 }
 
-/* Returns how many calls went wrong. */
+/* Makes calls with payloads and ids of many sizes, and returns how many were not echoed correctly. */
 static int call_all_sizes(mesh_node *node, void *arg)
 {
     int wrong = 0;
@@ -43,7 +43,7 @@ static int call_all_sizes(mesh_node *node, void *arg)
     return wrong;
 }
 
-/* Counts the numbers that arrive in order. */
+/* An actor that counts the numbers that arrive in order. */
 struct tape {
     int64_t next;
 };
@@ -94,23 +94,24 @@ TEST(every_size_is_delivered)
     assert_int_equal(wrong, 0);
 }
 
-/* Sizes that fill a chunk of the send queue, a packet, and several fragments. As a term, each way adds 150 bytes. */
+/* The sizes fill a chunk of the send queue, a packet, and several fragments. The term encoding would add 150 bytes each
+ * way. */
 TEST(long_messages_use_compact_frames)
 {
     static const size_t sizes[] = {1000, 16300, 16400, 65400, 65536, 200000};
     assert_true(is_echoed(3, 3));
     for (size_t i = 0; i < sizeof sizes / sizeof *sizes; i++) {
-        uint64_t least = UINT64_MAX; /* ticks and the cluster's messages add to some rounds */
+        uint64_t least = UINT64_MAX; /* The minimum counts, since ticks and cluster messages add to some rounds. */
         for (int round = 0; round < 8; round++) {
             const uint64_t before = cluster_stats_of(caller).bytes_in;
             assert_true(is_echoed(3, sizes[i]));
             least = min_u64(least, cluster_stats_of(caller).bytes_in - before);
         }
-        assert_in_range(least, sizes[i], sizes[i] + 100 + sizes[i] / 1000); /* fragments have headers */
+        assert_in_range(least, sizes[i], sizes[i] + 100 + sizes[i] / 1000); /* Each fragment has a header. */
     }
 }
 
-/* As a term a reply has over 150 bytes. A call goes as one, too, while the cluster is at work. */
+/* In the term encoding, a reply has over 150 bytes. A call uses that encoding too while the cluster is changing. */
 TEST(short_replies_use_compact_frames)
 {
     assert_true(is_echoed(3, 3));
@@ -120,7 +121,7 @@ TEST(short_replies_use_compact_frames)
     assert_in_range(cluster_stats_of(caller).bytes_in - before, SHORT_CALLS * 40, SHORT_CALLS * 80);
 }
 
-/* A small message must not overtake a large one, in whichever form each goes. */
+/* A small message must not overtake a large one, whichever encoding each of them uses. */
 TEST(typed_messages_to_a_pid_keep_their_order_among_terms)
 {
     static const char padding[200000];
@@ -132,7 +133,7 @@ TEST(typed_messages_to_a_pid_keep_their_order_among_terms)
     const mesh_pid pid = result.pid;
     const mesh_server tape = mesh_server_pid(&pid);
     mesh_result_release(&result);
-    for (int round = 0; round < 2; round++) { /* the first announces the type */
+    for (int round = 0; round < 2; round++) { /* The first round announces the type. */
         for (int i = 0; i < 15; i++, sent++) {
             const mesh_bytes bytes = {padding, sizes[i % 5]};
             const int rc = i % 3 == 0   ? mesh_sendf(caller, &pid, mesh_message(tape_put, sent, bytes))
@@ -150,7 +151,8 @@ TEST(typed_messages_to_a_pid_keep_their_order_among_terms)
         assert_int_equal(mesh_sendf(caller, &pid, mesh_message(tape_put, sent++, mesh_str(""))), MESH_OK);
     assert_int_equal(mesh_gen_callf(caller, &tape, PATIENCE_MS, &result, "{:put, -1, <<>>}"), MESH_OK);
     mesh_result_release(&result);
-    assert_in_range(cluster_stats_of(server).bytes_in - before, SHORT_CALLS * 30, SHORT_CALLS * 45); /* terms: 55 */
+    /* As terms, the messages would take 55 bytes each. */
+    assert_in_range(cluster_stats_of(server).bytes_in - before, SHORT_CALLS * 30, SHORT_CALLS * 45);
 }
 
 int main(void)

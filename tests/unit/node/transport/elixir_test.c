@@ -34,7 +34,7 @@ static int end(void **state)
     return 0;
 }
 
-/* b calls a function of a: the reply as text. */
+/* Calls a function on node a from node b, and writes the reply to `text`. */
 static int call(const struct two *t, const char *module, const char *function, mesh_term args, char *text, size_t size)
 {
     mesh_buf value;
@@ -95,7 +95,7 @@ TEST(bad_arguments_are_rejected)
     refused(t, REBALANCING, STOP, "[:test, 1]");
 }
 
-/* A C node has a table of its own: what is said about it in this way counts for nothing. */
+/* A C node announces its capabilities in its own protocol, so an update about it through this function is ignored. */
 TEST(updates_about_c_nodes_are_ignored)
 {
     const struct two *t = *state;
@@ -119,7 +119,8 @@ static int put_shards(mesh_buf *out, uint32_t first, uint32_t step)
     return rc ? rc : mesh_put_empty(out);
 }
 
-/* Stops the actors of shards from `first` on, in steps. Whether the answer is :ok. Any thread. */
+/* Asks node a to stop the actors of every `step`-th shard from `first` on, and returns whether the answer is :ok. Any
+ * thread may call it. */
 static bool stops(const struct two *t, uint32_t first, uint32_t step)
 {
     char text[64] = "";
@@ -134,7 +135,8 @@ static bool stops(const struct two *t, uint32_t first, uint32_t step)
     return rc == MESH_OK && strcmp(text, ":ok") == 0;
 }
 
-/* They have ended when the answer comes. The next call to one waits until it is clear that nobody takes them. */
+/* The actors have ended when the answer comes. The next call to one waits until it is clear that no node takes its
+ * shard. */
 TEST(actors_of_yielded_shards_stop)
 {
     const struct two *t = *state;
@@ -149,9 +151,9 @@ TEST(actors_of_yielded_shards_stop)
     }
     assert_true(stops(t, 1, 2));
     assert_int_equal(script_count(&script.terminates), odd);
-    assert_true(stops(t, 1, 2)); /* again: there is nothing left to stop */
+    assert_true(stops(t, 1, 2)); /* The second time, there is nothing left to stop. */
     assert_int_equal(script_count(&script.terminates), odd);
-    assert_int_equal(act_number(t->a, first_odd, act_add, NULL), 2); /* from its snapshot */
+    assert_int_equal(act_number(t->a, first_odd, act_add, NULL), 2); /* The actor is restored from its snapshot. */
 }
 
 static atomic_bool may_end;
@@ -181,7 +183,7 @@ static uint64_t count_held(mesh_node *node)
     return cluster_stats_of(node).held;
 }
 
-/* What runs is waited for, and answers its caller. */
+/* The stop waits for a running handler, and that handler's caller gets its reply. */
 TEST(stop_waits_for_a_running_handler)
 {
     struct two *t = *state;
@@ -202,7 +204,7 @@ TEST(stop_waits_for_a_running_handler)
     assert_ptr_equal(stopped, t);
     assert_ptr_equal(answered, t->a);
     assert_true(script_count(&script.terminates) > before);
-    assert_true(stops(t, 0, 1)); /* with nothing left to wait for */
+    assert_true(stops(t, 0, 1)); /* Now there is nothing left to wait for. */
 }
 
 /* The node that joins changes the view, so this one claims shards again while the stop is waiting for the handler. */

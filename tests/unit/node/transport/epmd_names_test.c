@@ -17,7 +17,7 @@ TEST(registered_nodes_are_listed)
     mesh_names *names = NULL;
     mesh_reason reason;
     const uint16_t port = free_port();
-    /* Nobody is there. */
+    /* No epmd runs on this port yet. */
     assert_int_equal(mesh_epmd_names(NULL, port, &names, &reason), MESH_ESYSTEM);
     assert_string_not_equal(reason.text, "");
     assert_null(names);
@@ -44,7 +44,7 @@ TEST(an_invalid_port_is_rejected)
     assert_int_equal(unsetenv("ERL_EPMD_PORT"), 0);
 }
 
-/* As a node of the BEAM does: it is known for as long as the connection is open. */
+/* Registers a name as a BEAM node would. It stays registered as long as the returned connection is open. */
 static int register_another(uint16_t port)
 {
     const struct sockaddr_in to = {
@@ -58,12 +58,13 @@ static int register_another(uint16_t port)
     assert_int_equal(connect(fd, (const struct sockaddr *)&to, sizeof to), 0);
     assert_int_equal(send(fd, request.data, request.len, MSG_NOSIGNAL), (ssize_t)request.len);
     assert_true(recv(fd, answer, sizeof answer, 0) > 1);
-    assert_int_equal(answer[1], 0); /* taken */
+    assert_int_equal(answer[1], 0); /* The registration has succeeded. */
     mesh_buf_fini(&request);
     return fd;
 }
 
-/* Where a program with the library finds none it starts one, which goes on without it: others are registered there. */
+/* A node that finds no epmd starts one as a separate program. That epmd outlives the node while others are
+ * registered. */
 TEST(epmd_outlives_the_node_that_started_it)
 {
     const uint16_t port = free_port();
@@ -77,7 +78,7 @@ TEST(epmd_outlives_the_node_that_started_it)
     assert_int_equal(mesh_node_stop(node), MESH_OK);
     assert_int_equal(mesh_epmd_names(NULL, port, &names, NULL), MESH_OK);
     assert_true(names->count > 0);
-    assert_string_equal(names->name[names->count - 1], "beam"); /* a may be there for a moment more */
+    assert_string_equal(names->name[names->count - 1], "beam"); /* Node a may stay listed for a moment. */
     mesh_names_free(names);
-    close(fd); /* the last one: it ends */
+    close(fd); /* When its last registration ends, the epmd exits. */
 }

@@ -70,7 +70,8 @@ TEST(a_capability_behind_the_listed_node_is_found)
     agent_stop(a);
 }
 
-/* A cast that waited in vain could only be dropped. One that comes while the runner is busy is queued all the same. */
+/* If a cast waited for discovery in vain, it could only be dropped. One that comes while the runner is busy is still
+ * queued. */
 TEST(a_cast_is_refused_instead_of_waiting)
 {
     mesh_node *client = start("c@127.0.0.1", &by_list, PATIENCE_MS);

@@ -52,7 +52,7 @@ TEST(requests_reach_the_processes_of_all_members_in_order)
     agent_stop(members[0]);
 }
 
-/* Returns the error of a call, with the key unless that is NULL, and stores the text of its value. */
+/* Makes a call, with the idempotency key unless that is NULL. Returns its error, and stores the text of its value. */
 static int outcome_of(mesh_node *node, const mesh_request *request, const char *key, char value[256])
 {
     mesh_result result;

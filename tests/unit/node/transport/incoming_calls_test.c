@@ -221,7 +221,7 @@ TEST(a_call_begins_and_ends)
     mesh_pid pid = begun(&s, ref);
     ended(&s, ref, &pid, "{{1, :res}, :return, [:a]}");
     ref = spawn(&s, false, "[:r, :m, :keep, [1]]");
-    pid = begun(&s, ref); /* before the function replies */
+    pid = begun(&s, ref); /* The SPAWN_REPLY comes before the function replies. */
     gate_await(&shelf.gate, 1);
     assert_int_equal(reply_number(shelf.from[0], 5), MESH_OK);
     ended(&s, ref, &pid, "{:r, :return, 5}");
@@ -288,14 +288,14 @@ TEST(an_abandoned_call_gets_no_reply)
     const uint32_t two = spawn(&s, false, "[:r, :m, :keep, [2]]");
     const mesh_pid second = begun(&s, two);
     gate_await(&shelf.gate, 2);
-    give_up(&s, two, &first); /* ignored: the reference belongs to another call */
+    give_up(&s, two, &first); /* This is ignored, because the reference belongs to another call. */
     give_up(&s, one, &first);
     give_up(&s, one, &first);
     silence(&s);
     assert_int_equal(reply_number(shelf.from[0], 1), MESH_OK);
     assert_int_equal(reply_number(shelf.from[1], 2), MESH_OK);
     struct control c;
-    next(&s, &c); /* only the second call's reply is sent, whichever shelf slot it had */
+    next(&s, &c); /* Only the second call's reply is sent, whichever shelf slot it had. */
     assert_int_equal(c.kind, CONTROL_DOWN);
     assert_int_equal(number_of(c.ref), two);
     const mesh_pid from = pid_of(c.from);
@@ -378,7 +378,7 @@ static mesh_pid begin_with_large_state(struct stage *s)
     return pid;
 }
 
-/* The next message ends with that process's snapshot. */
+/* Checks that the next message ends with the snapshot of the large process. */
 static void expect_large_state(struct stage *s, enum control_kind kind)
 {
     struct control c;
@@ -468,11 +468,11 @@ TEST(a_closed_link_frees_its_calls)
         begun(&s, spawn(&s, false, "[:r, :m, :keep, [1]]"));
     gate_await(&shelf.gate, CALLS);
     link_close(&s.link);
-    for (int i = 0; i < CALLS / 2; i++) /* the stop ends the others */
+    for (int i = 0; i < CALLS / 2; i++) /* The stop ends the other calls. */
         assert_int_equal(reply_number(shelf.from[i], 1), MESH_OK);
     uint64_t lost = 1;
     assert_int_equal(mesh_node_finish_stop(s.node, &lost), MESH_OK);
-    assert_int_equal(lost, 0); /* the callers have disconnected */
+    assert_int_equal(lost, 0); /* Nothing is lost, since the callers have disconnected. */
     script_reset();
 }
 
@@ -512,7 +512,7 @@ TEST(calls_in_flight_are_bounded)
     next(&s, &c);
     assert_int_equal(c.kind, CONTROL_DOWN);
     silence(&s);
-    shutdown(s.link.fd, SHUT_WR); /* or the stop would wait for this peer to read all the replies */
+    shutdown(s.link.fd, SHUT_WR); /* Otherwise the stop would wait for this peer to read all the replies. */
     finish(&s);
 }
 

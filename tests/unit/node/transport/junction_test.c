@@ -190,10 +190,11 @@ TEST(an_oversized_message_fails_only_its_call)
         if (on_b && !refused) {
             const mesh_request request = act_request(id, &message);
             assert_int_equal(mesh_call(nodes[0], &request, &result), MESH_ETOOBIG);
-            assert_int_equal(mesh_cast(nodes[0], &request), MESH_OK); /* is lost */
+            assert_int_equal(mesh_cast(nodes[0], &request), MESH_OK); /* The cast is accepted, but lost. */
             refused = true;
         } else if (!on_b && !failed) {
-            assert_int_equal(act_call(nodes[1], id, act_answer_large, NULL, NULL), MESH_ENOREPLY); /* handled */
+            /* The call is handled, but its reply is too large. */
+            assert_int_equal(act_call(nodes[1], id, act_answer_large, NULL, NULL), MESH_ENOREPLY);
             failed = true;
         }
         assert_int_equal(act_number(nodes[0], id, act_add, NULL), 1);
@@ -284,7 +285,7 @@ TEST(an_oversized_rpc_is_answered)
     agent_stop(b);
 }
 
-/* Each call arrives after the message before it. */
+/* Each call in this test arrives after the preceding message, and so shows that the message has been counted. */
 TEST(oversized_casts_and_infos_are_counted)
 {
     mesh_node *a, *b;
@@ -346,7 +347,7 @@ TEST(a_failed_join_leaves_the_node_unchanged)
     mesh_node *b = nodes_start(
         "b@127.0.0.1", &(mesh_cluster_options){.size = sizeof late, .discovery = &nonsense, .discovery_count = 1}, &rc);
     assert_int_equal(rc, MESH_EINVAL);
-    const mesh_gossip_options elsewhere = {.multicast_if = "192.0.2.1"}; /* not a local address */
+    const mesh_gossip_options elsewhere = {.multicast_if = "192.0.2.1"}; /* This is not a local address. */
     const mesh_discovery gossip = {"gossip", &elsewhere};
     const mesh_cluster_options fails = {.size = sizeof fails,
                                         .cookie = COOKIE,
@@ -431,7 +432,8 @@ TEST(capabilities_per_node_are_bounded)
         assert_int_equal(mesh_register_capability(a, names[i], &small), MESH_OK);
     assert_int_equal(mesh_register_capability(a, names[MOST], &small), MESH_ELIMIT);
     assert_int_equal(times_reached(a, "capabilities"), 2);
-    assert_int_equal(mesh_register_capability(a, names[0], &small), MESH_OK); /* already registered */
+    /* This capability is already registered. */
+    assert_int_equal(mesh_register_capability(a, names[0], &small), MESH_OK);
     assert_int_equal(mesh_unregister_capabilities(a, names, 1), MESH_OK);
     assert_int_equal(mesh_register_capability(a, names[MOST], &small), MESH_OK);
     record_recovery("capabilities");
@@ -543,7 +545,7 @@ TEST(stopping_fails_pending_rpcs)
     assert_int_equal(rc, MESH_ESTOPPING);
     uint64_t lost = 1;
     assert_int_equal(mesh_node_finish_stop(b, &lost), MESH_OK);
-    assert_int_equal(lost, 0); /* the pending call's caller has disconnected */
+    assert_int_equal(lost, 0); /* The pending call's caller has disconnected. */
     script_reset();
 }
 

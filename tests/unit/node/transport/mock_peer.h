@@ -1,4 +1,5 @@
-/* A node whose log the test asserts (support/logged.h), and a peer on loopback that sends it whatever the test says. */
+/* A fixture with a node whose log the test checks (support/logged.h), and a loopback peer that sends whatever the test
+ * says. */
 #ifndef TESTS_UNIT_JOIN_MOCK_PEER_H
 #define TESTS_UNIT_JOIN_MOCK_PEER_H
 
@@ -16,7 +17,8 @@
 
 #define NODE "a@127.0.0.1"
 #define PEER "b@127.0.0.1"
-#define PID_OF(name) "\x58\x77\x0b" name "\0\0\0\1\0\0\0\0\0\0\0\7" /* encoded; the name has 11 bytes */
+/* An encoded pid. The node name must have 11 bytes. */
+#define PID_OF(name) "\x58\x77\x0b" name "\0\0\0\1\0\0\0\0\0\0\0\7"
 
 static mesh_node *node;
 static uint16_t node_port;

@@ -17,7 +17,7 @@ static mesh_node *nodes[2];
 
 /* ---- Names from text ---- */
 
-static mesh_buf room; /* {:room, 5} */
+static mesh_buf room; /* The term {:room, 5}. */
 
 static mesh_term parsed(mesh_buf *buf, const char *text)
 {
@@ -43,11 +43,11 @@ static void end_agent(mesh_node *node, const mesh_pid *pid)
     assert_int_equal(mesh_exit(node, pid, (mesh_term){.data = kill, .len = sizeof kill}), MESH_OK);
 }
 
-/* Waits until a name is that of the process (NULL: of none) as a node sees it. */
+/* Waits until `node` resolves the global name to `pid` or, if that is NULL, to no process. */
 static void name_await(mesh_node *node, mesh_term name, const mesh_pid *pid)
 {
     const uint64_t until_ms = now_ms() + PATIENCE_MS;
-    const struct timespec moment = {0, 2000000}; /* between two looks: nobody tells when a name has come */
+    const struct timespec moment = {0, 2000000}; /* The loop polls, since no event signals a change of a name. */
     for (;; nanosleep(&moment, NULL)) {
         mesh_pid found;
         const int rc = mesh_whereis_global(node, name, &found);
@@ -109,7 +109,8 @@ TEST(all_nodes_share_names)
     assert_int_equal(mesh_register_global(nodes[0], parsed(&other, ":lobby"), &x, PATIENCE_MS), MESH_EEXISTS);
     assert_int_equal(mesh_unregister_global(nodes[1], name, PATIENCE_MS), MESH_OK);
     name_await(nodes[0], name, NULL);
-    assert_int_equal(mesh_register_global(nodes[0], name, &y, PATIENCE_MS), MESH_OK); /* of another node */
+    /* The process may be on another node. */
+    assert_int_equal(mesh_register_global(nodes[0], name, &y, PATIENCE_MS), MESH_OK);
     name_await(nodes[1], name, &y);
     end_agent(nodes[0], &y);
     name_await(nodes[0], name, NULL);
@@ -135,7 +136,7 @@ TEST(supervised_processes_have_names)
     }
     name_await(nodes[1], name, &next);
 
-    agent_stop(nodes[0]); /* they go with their node */
+    agent_stop(nodes[0]); /* Names are removed when their node stops. */
     nodes[0] = NULL;
     name_await(nodes[1], name, NULL);
 }
@@ -149,7 +150,7 @@ static int act_register(struct scene *s)
     return MESH_OK;
 }
 
-/* The lock that all changes need is held by somebody. */
+/* The test holds the global lock, which every change of a name needs. */
 TEST(a_blocked_registration_times_out)
 {
     struct junction *j = junction_of(nodes[0]);
@@ -158,7 +159,7 @@ TEST(a_blocked_registration_times_out)
     mesh_pid x = start_agent(nodes[0], "x", (mesh_term){0}), found;
     LOCAL_BUF(me);
     assert_int_equal(mesh_put_pid(&me, &x), MESH_OK);
-    for (bool held = false; !held; sched_yield()) { /* an exchange of names may still hold it */
+    for (bool held = false; !held; sched_yield()) { /* An exchange of names may still hold the lock. */
         pthread_mutex_lock(&j->services_lock);
         held = lock_set(j->system.global, mesh_constant("{:global, :me}"), mesh_buf_term(&me));
         pthread_mutex_unlock(&j->services_lock);
@@ -170,7 +171,7 @@ TEST(a_blocked_registration_times_out)
     const mesh_server to = mesh_server_pid(&x);
     assert_int_equal(mesh_gen_cast(nodes[0], &to, mesh_buf_term(&message)), MESH_OK);
     gate_await(&waits, 1);
-    agent_stop(nodes[0]); /* which ends the wait */
+    agent_stop(nodes[0]); /* The stop ends the handler's wait. */
     nodes[0] = NULL;
     mesh_buf_fini(&message);
 }
@@ -190,7 +191,7 @@ static void assert_scope_and_name_work(const char *scope, const char *name)
     size_t count = 0;
     start_agent(nodes[0], name, (mesh_term){0});
     act_message(&join, act_join_scope, scope);
-    for (int i = 0; i < 2; i++) { /* before and after the scope has started */
+    for (int i = 0; i < 2; i++) { /* Joins before and after the scope has started. */
         assert_int_equal(mesh_gen_call(nodes[1], &to, mesh_buf_term(&join), PATIENCE_MS, &result), MESH_OK);
         mesh_result_release(&result);
     }
@@ -331,7 +332,8 @@ TEST(the_global_name_of_a_typed_actor_moves_with_it)
     assert_int_equal(mesh_drain(nodes[holder], PATIENCE_MS), MESH_OK);
     for (const uint64_t until_ms = now_ms() + PATIENCE_MS; !is_room_on(nodes[!holder]);) {
         assert_true(now_ms() < until_ms);
-        nanosleep(&(struct timespec){0, 2000000}, NULL); /* nobody tells when a name has come */
+        /* The loop polls, since no event signals a change of a name. */
+        nanosleep(&(struct timespec){0, 2000000}, NULL);
     }
 }
 

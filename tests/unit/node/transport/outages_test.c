@@ -139,7 +139,7 @@ TEST(the_embedded_epmd_logs_its_clients)
 
 TEST(a_full_epmd_logs_its_refusal)
 {
-    static int registrations[EPMD_NODES_MAX - 1]; /* the node has one too */
+    static int registrations[EPMD_NODES_MAX - 1]; /* The node has a registration too. */
     const uint16_t port = free_port();
     char name[16];
     uint32_t creation;
@@ -232,7 +232,7 @@ TEST(a_lack_of_memory_ends_the_link)
 
 TEST(a_peer_that_does_not_read_is_sent_a_bounded_number_of_events)
 {
-    static uint8_t event[1 << 20] = {109, 0, 0x0f, 0xff, 0xfb}; /* a binary */
+    static uint8_t event[1 << 20] = {109, 0, 0x0f, 0xff, 0xfb}; /* An encoded binary. */
     const mesh_pid endpoint = {.number = 1, .creation = 7, .node = PEER};
     const struct signal info = {.kind = MESSAGE_INFO, .term = {event, sizeof event, NULL}};
     size_t sent = 0;
@@ -242,7 +242,8 @@ TEST(a_peer_that_does_not_read_is_sent_a_bounded_number_of_events)
            signal_link_admits(&node->runtime, mesh_str(PEER), sizeof event, SEND_ACCEPTED) &&
            signal_push_to_pid(&node->runtime, NULL, &endpoint, &info) == MESH_OK)
         sent += sizeof event;
-    assert_in_range(sent, OUTBOX_LARGE_BYTES, 2 * OUTBOX_LARGE_BYTES - 1); /* the kernel takes some */
+    /* The kernel's buffers take some bytes too. */
+    assert_in_range(sent, OUTBOX_LARGE_BYTES, 2 * OUTBOX_LARGE_BYTES - 1);
     assert_int_equal(signal_push_to_pid(&node->runtime, NULL, &endpoint, &info), MESH_OK);
     link_close(&peer);
     node_stop();
@@ -293,7 +294,7 @@ TEST(a_pending_call_of_a_tool_is_logged_at_a_stop)
                   .kind = CONTROL_SEND_NAME, .from = pid, .to = mesh_buf_term(&rex), .message = mesh_buf_term(&call)});
     for (; !called; usleep(1000))
         assert_true(beam_now_ms() < until_ms);
-    while (mesh_node_stop(node) == MESH_ESTUCK) /* drain_ms is short */
+    while (mesh_node_stop(node) == MESH_ESTUCK) /* The stop may time out, since drain_ms is short. */
         assert_true(beam_now_ms() < until_ms);
     assert_logged("WARN stopping with rpc calls still pending drain_ms=50");
     mesh_buf_fini(&call);
@@ -301,13 +302,14 @@ TEST(a_pending_call_of_a_tool_is_logged_at_a_stop)
     link_close(&peer);
 }
 
-/* As when a pod returns at a new address. Of two attempts that have connected, this node's would win by its name. */
+/* The dial hangs, as when a pod returns at a new address. If both attempts had connected, this node's would win by its
+ * name. */
 TEST(a_hanging_dial_does_not_keep_the_peer_out)
 {
     uint16_t port;
     const int listener = link_listen(&port);
     assert_int_equal(listen(listener, 0), 0);
-    const int queued = connect_socket(open_socket(), port); /* the listener now ignores further connections */
+    const int queued = connect_socket(open_socket(), port); /* The listener now ignores further connections. */
     node_start((mesh_cluster_options){.dial_port = port});
     assert_int_equal(mesh_connect(node, "A@127.0.0.1", 0), MESH_OK);
     peer_connect_as(&peer, "A@127.0.0.1", 0);
@@ -318,7 +320,7 @@ TEST(a_hanging_dial_does_not_keep_the_peer_out)
     close(listener);
 }
 
-/* Last, because timed waits are longer by the time that is skipped. */
+/* This test comes last, because it skips the clock ahead, which makes later timed waits longer by that amount. */
 TEST(a_silent_handshake_times_out)
 {
     uint16_t port;
@@ -327,7 +329,7 @@ TEST(a_silent_handshake_times_out)
     node_start((mesh_cluster_options){.dial_port = port});
     assert_int_equal(mesh_connect(node, PEER, 0), MESH_OK);
     link_accept(&peer, listener);
-    assert_int_equal(recv(peer.fd, &first, 1, 0), 1); /* so the deadline is set */
+    assert_int_equal(recv(peer.fd, &first, 1, 0), 1); /* The first byte shows that the node has set its deadline. */
     skipped_s += HANDSHAKE_TIMEOUT_MS / 1000;
     assert_logged("WARN cannot connect to node peer=" PEER " why=\"timed out\"");
     link_close(&peer);
@@ -335,7 +337,7 @@ TEST(a_silent_handshake_times_out)
     close(listener);
 }
 
-/* Returns the socket of a DNS server, and its address. */
+/* Opens the socket of a DNS server, which it returns, and writes its address to `server`. */
 static int open_dns(char server[32])
 {
     struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
@@ -373,7 +375,8 @@ static void answer_dns(int fd, uint8_t host)
     struct sockaddr_in from;
     socklen_t len = sizeof from;
     assert_true(recvfrom(fd, packet, QUERY_BYTES, 0, (struct sockaddr *)&from, &len) > HEADER_BYTES);
-    const size_t end = HEADER_BYTES + strlen((char *)packet + HEADER_BYTES) + 5; /* after name, type and class */
+    /* The question ends after its name, type and class. */
+    const size_t end = HEADER_BYTES + strlen((char *)packet + HEADER_BYTES) + 5;
     memcpy(packet + 2, flags_and_counts, sizeof flags_and_counts);
     memcpy(packet + end, record, sizeof record);
     assert_true(sendto(fd, packet, end + (host != 0 ? sizeof record : 0), 0, (struct sockaddr *)&from, len) > 0);
@@ -402,7 +405,7 @@ static mesh_health read_health(void)
     return health;
 }
 
-/* Starts a node whose DNS server, which it returns, says "no such name". */
+/* Starts a node whose DNS server answers "no such name". Returns that server's socket. */
 static int start_unlisted(bool waits)
 {
     char server[32];
@@ -542,10 +545,11 @@ TEST(a_twin_that_gossips_is_reported_and_delays_the_start)
     AWAIT_VITALS("%{apart: [%{kind: :twin, name: \"" TWIN "\"}]}")
     assert_non_null(strstr(read_health().why.text, "127.0.0.1 announces this node's name"));
     skipped_s += 10;
-    assert_int_equal(mesh_wait_for(node, 1, 15000), MESH_OK); /* the twin has gone */
+    assert_int_equal(mesh_wait_for(node, 1, 15000), MESH_OK); /* The twin has gone. */
     peer_connect(&peer, DIST_MESH);
+    /* The report has ended because of the link, and not by its age. */
     AWAIT_VITALS("%{apart: []}")
-    assert_true(clock_now_ms() < began_ms + GOSSIP_SILENCE_MS); /* the link has ended the report, not its age */
+    assert_true(clock_now_ms() < began_ms + GOSSIP_SILENCE_MS);
     link_close(&peer);
     node_stop();
     close(fd);
@@ -565,7 +569,7 @@ TEST(a_node_that_serves_alone_says_if_its_name_confines_its_gossip)
 int main(void)
 {
     setenv("ERL_EPMD_ADDRESS", "127.0.0.1", 1);
-    setenv("PATH", "/nowhere", 1); /* so that the node serves epmd itself */
+    setenv("PATH", "/nowhere", 1); /* Without an epmd program, the node serves epmd itself. */
     shortage_limit_descriptors(2 * EPMD_NODES_MAX + 200);
     return cases_run(NULL, NULL);
 }

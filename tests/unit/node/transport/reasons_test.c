@@ -14,8 +14,8 @@
 
 #define BYTES(literal) literal, sizeof(literal) - 1
 
-#define WHOLE "\x83\x44\0"                                     /* the header of an unfragmented message */
-#define TO_MESH "\x68\4\x61\6" PID_OF(PEER) "\x77\0\x77\4mesh" /* the control term of a send to that name */
+#define WHOLE "\x83\x44\0"                                     /* The header of an unfragmented message. */
+#define TO_MESH "\x68\4\x61\6" PID_OF(PEER) "\x77\0\x77\4mesh" /* The control term of a send to the name `mesh`. */
 #define REF_OF(name) "\x5a\0\1\x77\x0b" name "\0\0\0\7\0\0\0\1"
 
 struct input {
@@ -102,7 +102,7 @@ static void answer_challenge(uint32_t offset, const char *why)
 {
     uint8_t message[256], reply[23] = {0, 21, 'r'};
     send_name(&peer, DIST_OFFERED, PEER);
-    receive_message(&peer, message); /* the status */
+    receive_message(&peer, message); /* The first message is the status. */
     receive_message(&peer, message);
     store_be32(reply + 3, load_be32(message + 9) + offset);
     peer_send(&peer, reply, sizeof reply);
@@ -147,7 +147,8 @@ TEST(a_failed_dial_is_logged)
 {
     node_start((mesh_cluster_options){.dial_port = free_port()});
     assert_dial_fails(PEER, "the peer's port is unreachable");
-    assert_dial_fails("b@a..b", "the peer's host name does not resolve"); /* refused without a query */
+    /* This name is refused without a DNS query. */
+    assert_dial_fails("b@a..b", "the peer's host name does not resolve");
     node_stop();
     node_start((mesh_cluster_options){0});
     struct shortage shortage = {.kind = SHORTAGE_THREAD, .count = SHORTAGE_LASTING};
@@ -222,11 +223,11 @@ TEST(the_end_of_a_link_is_logged)
 
     peer_connect(&peer, 0);
     assert_int_equal(setsockopt(peer.fd, SOL_SOCKET, SO_LINGER, &(struct linger){1, 0}, sizeof(struct linger)), 0);
-    link_close(&peer); /* sends a reset */
+    link_close(&peer); /* This close sends a reset. */
     assert_disconnected("the connection broke");
 
     peer_connect(&peer, DIST_MESH);
-    send_packet(BYTES(WHOLE "\x68\4\x61\6" PID_OF(PEER) "\x6a\x77\4mesh\x6a")); /* [] to the name `mesh` */
+    send_packet(BYTES(WHOLE "\x68\4\x61\6" PID_OF(PEER) "\x6a\x77\4mesh\x6a")); /* Sends [] to the name `mesh`. */
     assert_disconnected("this node ended the link after an error");
     link_close(&peer);
 
@@ -297,7 +298,7 @@ TEST(messages_beyond_the_unfinished_ones_are_skipped_and_counted)
     struct control down;
     node_start((mesh_cluster_options){0});
     peer_connect(&peer, 0);
-    while (sequence <= FRAME_MAX_UNFINISHED) /* the last is skipped, and unreadable */
+    while (sequence <= FRAME_MAX_UNFINISHED) /* The last of these messages is skipped, and is unreadable. */
         begin_two_fragments(sequence++, BYTES("\x6a"));
     begin_two_fragments(sequence++, BYTES(TO_MESH "\x68\2\x77\x09$gen_cast\x6d\0\1\0\0"));
     begin_two_fragments(sequence++,
@@ -310,7 +311,7 @@ TEST(messages_beyond_the_unfinished_ones_are_skipped_and_counted)
     assert_logged("WARN message skipped for lack of room peer=\"" PEER "\" bytes=2 "
                   "why=\"too many large messages at once; a BEAM peer needs a larger +zdbbl\"");
     assert_int_equal(mesh_disconnect(node, PEER), MESH_OK);
-    assert_disconnected("disconnected on request"); /* so it was still up */
+    assert_disconnected("disconnected on request"); /* The link was therefore still up. */
     finish();
 }
 
@@ -330,7 +331,8 @@ TEST(an_oversized_message_is_skipped)
                   "why=\"term has too many elements or levels\"",
                   sizeof packet - 3);
 
-    /* Their number alone exceeds max_message, since all fragments but the last should be full. */
+    /* The number of fragments alone shows that the message exceeds max_message, since all but the last should be
+     * full. */
     for (uint64_t left = FRAGMENTS; left > 0; left--) {
         uint8_t fragment[20] = {0x83, left == FRAGMENTS ? 0x45 : 0x46, [19] = 0x6a};
         store_be64(fragment + 10, left);
@@ -338,14 +340,14 @@ TEST(an_oversized_message_is_skipped)
     }
     assert_logged("WARN oversized message skipped peer=\"" PEER "\" * why=\"message exceeds max_message\"");
     assert_int_equal(mesh_disconnect(node, PEER), MESH_OK);
-    assert_disconnected("disconnected on request"); /* so it was still up */
+    assert_disconnected("disconnected on request"); /* The link was therefore still up. */
     finish();
 }
 
 /* ---- Elixir Mesh ---- */
 
-/* Answers the node's next rpc as an Elixir Mesh node would whose table has this row for :test, or for NULL as one whose
- * Elixir Mesh fails. Returns whether it was a call of `wanted`. */
+/* Answers the node's next rpc as an Elixir Mesh node would whose table has `row` for :test. If `row` is NULL, the rpc
+ * fails. Returns whether the rpc was a call of `wanted`. */
 static bool answer_rpc(const char *row, const char *wanted)
 {
     struct control call;
@@ -394,7 +396,7 @@ static uint64_t count_differing_views(void)
     return cluster_stats_of(node).differing_views;
 }
 
-/* The peer has registered the capability, and ignores the requests to announce that. In the end it is frozen. */
+/* The peer has registered the capability, but ignores the requests to announce it. At the end, it stops answering. */
 TEST(a_differing_view_of_elixir_mesh_is_reported)
 {
     static const char differs[] = "WARN view of Elixir Mesh node differs peer=" PEER " capability=test";

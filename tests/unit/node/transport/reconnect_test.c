@@ -8,11 +8,11 @@
 
 enum { NODES = 3, IDS = 50, ROUNDS = 40, CUTS = 30 };
 
-/* Counts ids of its own up, through one node. */
+/* A client that increments its own counters through one node. */
 struct counter {
     mesh_node *node;
     int number;
-    _Atomic int *answers; /* of all */
+    _Atomic int *answers; /* The number of replies that all clients have received. */
     int failed, wrong;
 };
 

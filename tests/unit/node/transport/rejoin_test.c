@@ -9,7 +9,7 @@ enum { A, B, C, NODES };
 
 static mesh_node *nodes[NODES];
 
-/* b and c know only a, and meet through it. */
+/* Starts three nodes. Nodes b and c know only a, and find each other through it. */
 static int start_nodes(void **state)
 {
     static const char *const names[NODES] = {"a@127.0.0.1", "b@127.0.0.1", "c@127.0.0.1"};
@@ -60,8 +60,9 @@ TEST(a_lost_link_returns)
         assert_int_equal(mesh_wait_for(nodes[i], NODES, PATIENCE_MS), MESH_OK);
 }
 
-/* Waits until `global` has announced all nodes, since a late announcement causes a dial. A name change waits for the
- * node's exchanges, a call from a follows a's announcements, and a failed dial follows the queued ones. */
+/* Waits until `global` has announced all nodes, since a late announcement causes a dial. It relies on three orders: a
+ * name change waits for the node's exchanges, a call from a follows a's announcements, and a failed dial follows the
+ * queued dials. */
 static void await_name_exchange(void)
 {
     for (int i = NODES; i-- > 0;)
@@ -77,14 +78,15 @@ static void await_name_exchange(void)
     }
 }
 
-/* a keeps telling each of the other, which would cause a dial within a second. */
+/* Node a keeps introducing b and c to each other, which would otherwise cause a dial within a second. */
 TEST(disconnected_nodes_stay_apart_until_they_are_connected)
 {
     await_name_exchange();
     assert_int_equal(mesh_disconnect(nodes[B], mesh_node_name(nodes[C])), MESH_OK);
     nodes_await(nodes[C], 1);
     const uint64_t before = count_connections(C), until_ms = now_ms() + PATIENCE_MS;
-    for (; mesh_wait_for(nodes[C], NODES, 0) == MESH_OK; sched_yield()) /* the membership sees the end later */
+    /* The membership notices the end of the link a little later. */
+    for (; mesh_wait_for(nodes[C], NODES, 0) == MESH_OK; sched_yield())
         assert_true(now_ms() < until_ms);
     assert_int_equal(mesh_wait_for(nodes[C], NODES, 2000), MESH_ETIMEOUT);
     assert_int_equal(count_connections(C), before);
@@ -116,10 +118,11 @@ TEST(a_name_that_passes_to_another_cluster_stays_there)
 {
     mesh_node *others[] = {nodes_start("x@127.0.0.1", NULL, NULL), nodes_start("y@127.0.0.1", NULL, NULL)};
     nodes_connect(others[0], others[1]);
-    assert_int_equal(mesh_wait_for(others[0], 3, 3 * JUNCTION_TICK_MS), MESH_ETIMEOUT); /* x reports its new state */
+    /* During this wait, x updates its serving state. */
+    assert_int_equal(mesh_wait_for(others[0], 3, 3 * JUNCTION_TICK_MS), MESH_ETIMEOUT);
     restart_c("x@127.0.0.1");
     nodes_await(others[0], 2);
-    assert_int_equal(mesh_wait_for(others[0], 4, 2000), MESH_ETIMEOUT); /* a and b dial c in that time */
+    assert_int_equal(mesh_wait_for(others[0], 4, 2000), MESH_ETIMEOUT); /* Nodes a and b dial c during this wait. */
     agent_stop(others[0]);
     agent_stop(others[1]);
 }

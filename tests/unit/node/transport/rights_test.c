@@ -33,7 +33,8 @@ static int start_all(void **state)
     script_reset();
     nodes[SERVER] = start("server@127.0.0.1", "bank", true);
     nodes[FRIEND] = start("friend@127.0.0.1", "web", true);
-    nodes[STRANGER] = start("stranger@127.0.0.1", "plain", false); /* it would not let itself serve, either */
+    /* With the rules, this node would not allow itself to serve either. */
+    nodes[STRANGER] = start("stranger@127.0.0.1", "plain", false);
     nodes_connect(nodes[FRIEND], nodes[SERVER]);
     nodes_connect(nodes[STRANGER], nodes[SERVER]);
     nodes_connect(nodes[STRANGER], nodes[FRIEND]);
@@ -49,7 +50,7 @@ static int stop_all(void **state)
     return 0;
 }
 
-/* Until the node knows that the server has the capability. */
+/* Waits until the node knows that the server has the capability. */
 static void await_server(mesh_node *node)
 {
     const uint64_t until_ms = now_ms() + PATIENCE_MS;
@@ -75,7 +76,7 @@ TEST(unauthorized_peers_cannot_call)
     assert_int_equal(act_call(nodes[FRIEND], "a", act_self, &pid, NULL), MESH_OK);
     assert_error(act_call(nodes[STRANGER], "a", act_add, NULL, NULL), MESH_EDENIED);
 
-    /* By its pid there is no such process, nor is it called for somebody else. */
+    /* A call by pid finds no such process, and the server does not make the call on the peer's behalf either. */
     const mesh_server to = mesh_server_pid(&pid);
     assert_int_equal(mesh_gen_call(nodes[STRANGER], &to, (mesh_term){0}, PATIENCE_MS, &result), MESH_ENOPROCESS);
     mesh_buf_init(&list);
@@ -227,7 +228,7 @@ static bool wins_clash(const mesh_pid *own, const char *rival_node)
     return mesh_pid_equal(&winner, own);
 }
 
-/* All rivals are on nodes with lower names, and would win without rules. */
+/* All rival processes are on nodes with lower names, and would win if there were no access rules. */
 TEST(a_name_clash_spares_a_protected_process)
 {
     mesh_pid pid;
@@ -277,7 +278,7 @@ TEST(only_the_called_node_answers_an_rpc)
         caller.number = tag << 32 | PIDS_CALLERS;
         assert_int_equal(mesh_sendf(nodes[STRANGER], &caller, "{~u, 2}", tag), MESH_OK);
     }
-    /* This call follows those messages. */
+    /* When this call returns, the earlier messages have arrived. */
     assert_int_equal(mesh_rpcf(nodes[STRANGER], caller.node, "erlang", "node", PATIENCE_MS, &value, "[]"), MESH_OK);
     mesh_buf_fini(&value);
     assert_int_equal(reply_number(parked.from[0], 1), MESH_OK);
@@ -285,7 +286,7 @@ TEST(only_the_called_node_answers_an_rpc)
     assert_int_equal(answer, 1);
 }
 
-/* Elixir Mesh asks for this before it takes over shards. The right to call is not enough. */
+/* Elixir Mesh makes this rpc before it takes over shards. The right to call a capability is not enough for it. */
 TEST(unauthorized_peers_cannot_stop_processes)
 {
     mesh_buf value;

@@ -32,11 +32,11 @@ static int stop(void **state)
 
 static int ask(const char *module, const char *function, mesh_term args, uint32_t timeout_ms, mesh_buf *value)
 {
-    mesh_buf_fini(value); /* mesh_rpc begins it anew */
+    mesh_buf_fini(value); /* mesh_rpc initialises the buffer again. */
     return mesh_rpc(b, "a@127.0.0.1", module, function, args, timeout_ms, value);
 }
 
-/* args: a text, or with a pid the list of it and what the text has. */
+/* Calls a function with the arguments in the text `args`, and checks that its reply prints as `wanted`. */
 static void assert_answer(const char *module, const char *function, const char *args, const char *wanted)
 {
     mesh_buf list, value;
@@ -64,7 +64,7 @@ TEST(tools_report_node_data)
                   "%{applications: [], dashboard_running?: false, modules: [], processes: [], system_info: \"\"}");
 }
 
-/* The pids of all processes, by the list and by the pages of LiveDashboard. */
+/* Finds the pids of all processes, both in the list of processes and in the pages of LiveDashboard. */
 TEST(every_process_is_found)
 {
     mesh_buf args, value;
@@ -78,7 +78,7 @@ TEST(every_process_is_found)
         ask("Elixir.Phoenix.LiveDashboard.SystemInfo", "processes_callback", mesh_buf_term(&args), PATIENCE_MS, &value),
         MESH_OK);
     assert_int_equal(mesh_match(mesh_buf_term(&value), "{_, ~u, _}", &found), MESH_OK);
-    assert_int_equal(found, 0); /* the capability is no part of the name */
+    assert_int_equal(found, 0); /* The capability is not part of the name that is searched. */
     assert_int_equal(mesh_build(&args, "[\" 7\", :memory, :desc, 4, nil]"), MESH_OK);
     assert_int_equal(
         ask("Elixir.Phoenix.LiveDashboard.SystemInfo", "processes_callback", mesh_buf_term(&args), PATIENCE_MS, &value),
@@ -103,8 +103,8 @@ TEST(every_process_is_found)
     mesh_buf_fini(&args);
 }
 
-/* Whatever the arguments are, each function answers, and the node goes on. Those that would go on for ever end with the
- * link, or with the node. */
+/* Whatever its arguments are, each function answers and the node survives. Functions that would run for ever end with
+ * the link, or with the node. */
 TEST(invalid_arguments_are_harmless)
 {
     static const char *const odd[] = {"nil", "-1", "\"\"", "[]", "[[], 1]", "{:a, %{}}", "18446744073709551616"};

@@ -42,7 +42,8 @@ static void await_last(bool expected)
         assert_true(now_ms() < until_ms);
 }
 
-/* The returned listener behaves like a proxy during a cut. */
+/* Starts the node behind a listener that accepts and closes connections, like a proxy during an outage. Returns that
+ * listener. */
 static int start_behind_proxy(void)
 {
     uint16_t port;
