@@ -35,9 +35,9 @@ TEST(columns_align_by_display_width)
 {
     struct columns *t = columns_create(headings, 3);
     add(t, "a@h", 7, "now");
-    add(t, "gr\303\274n@h", 12345, "1 s"); /* an accent: two bytes, one place */
-    add(t, "\347\214\253@h", -1, "2 s");   /* a wide character: three bytes, two places */
-    add(t, "e\314\201@h", 0, "\033[2J\n"); /* a combining one; a terminal's commands */
+    add(t, "gr\303\274n@h", 12345, "1 s"); /* An accented letter has two bytes and takes one column. */
+    add(t, "\347\214\253@h", -1, "2 s");   /* A wide character has three bytes and takes two columns. */
+    add(t, "e\314\201@h", 0, "\033[2J\n"); /* These have a combining accent, and terminal commands. */
     columns_text(t, mesh_str("an incomplete row is not shown, nor does it widen a column"));
     expect(t, PLAIN,
            "NODE    CALLS  LAST SEEN\n"
@@ -85,8 +85,8 @@ TEST(a_wide_table_is_split)
         {29, "NODE  CALLS  CASTS  LAST SEEN\na@h       1      2  now\n"},
         {20, "NODE  CALLS  CASTS\na@h       1      2\n\nNODE  LAST SEEN\na@h   now\n"},
         {15, "NODE  CALLS\na@h       1\n\nNODE  CASTS\na@h       2\n\nNODE  LAST SEEN\na@h   now\n"},
-        {14, "NODE  CALLS\na@h       1\n\nNODE  CASTS\na@h       2\n\nNODE  LAST SEEN\na@h   now\n"}, /* the last is
-                                                                                                         wider */
+        /* The last table is wider than the window. */
+        {14, "NODE  CALLS\na@h       1\n\nNODE  CASTS\na@h       2\n\nNODE  LAST SEEN\na@h   now\n"},
     };
     struct columns *t = columns_create(wide, 4);
     columns_text(t, mesh_str("a@h"));
@@ -106,7 +106,7 @@ TEST(a_wide_table_is_split)
     columns_destroy(t);
 }
 
-/* Ids may be long. */
+/* A column that is wider than the window is not cut, because ids may be long. */
 TEST(an_oversized_column_is_printed_whole)
 {
     static const char *const two[] = {"node", "id", "calls"};
@@ -167,7 +167,7 @@ TEST(invalid_bytes_are_escaped)
     struct columns *t = columns_create(one, 1);
     columns_text(t, (mesh_bytes){"a\0\377\"\\", 5});
     columns_text(t, (mesh_bytes){NULL, 0});
-    columns_text(t, mesh_str("\302\2332J")); /* what ESC [ is, too */
+    columns_text(t, mesh_str("\302\2332J")); /* The C1 control CSI means the same to a terminal as ESC [. */
     expect(t, PLAIN, "ID\na\\x00\\xff\"\\\n\n\\xc2\\x9b2J\n");
     expect(t, JSON, "[{\"id\": \"a\\u0000\\ufffd\\\"\\\\\"},\n {\"id\": \"\"},\n {\"id\": \"\\u009b2J\"}]\n");
     columns_destroy(t);
@@ -187,13 +187,13 @@ TEST(progress_is_not_written_to_files)
     assert_false(terminal_colours(file));
     fclose(file);
 
-    FILE *to = open_memstream(&text, &len); /* stands for a terminal */
+    FILE *to = open_memstream(&text, &len); /* This stream stands in for a terminal. */
     p = (struct progress){.to = to, .shown = true};
     progress_show(&p, 1, 3, "%d of 3", 1);
     progress_show(&p, 9, 3, "too many");
     progress_show(&p, 5, 0, "no end");
     progress_clear(&p);
-    progress_clear(&p); /* nothing is there any more */
+    progress_clear(&p); /* The second clear writes nothing. */
     fclose(to);
     assert_string_equal(text, "\r\033[K[##########....................]  33 %  1 of 3"
                               "\r\033[K[##############################] 100 %  too many"
@@ -201,7 +201,7 @@ TEST(progress_is_not_written_to_files)
     free(text);
 }
 
-/* A scan of the column for each cell would take minutes. */
+/* If each cell caused a scan of its column, this test would take minutes. */
 TEST(unknown_values_take_linear_time)
 {
     const size_t rows = 200000;

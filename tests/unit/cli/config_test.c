@@ -31,7 +31,7 @@ static bool parse(struct settings *s, const char *text, size_t len, mesh_reason 
 {
     settings_init(s);
     reason->text[0] = '\0';
-    /* A copy of exactly this size, so that a sanitizer sees a read beyond it. */
+    /* The copy has the exact size, so that a sanitizer detects a read beyond it. */
     char *bytes = malloc(len > 0 ? len : 1);
     assert_non_null(bytes);
     memcpy(bytes, text, len);
@@ -91,7 +91,7 @@ TEST(foreign_line_endings_are_accepted)
     settings_fini(&s);
 }
 
-/* The same settings as people, templates and editors write them. */
+/* The same settings in the different spellings that people, templates and editors produce. */
 TEST(other_spellings_are_read)
 {
     static const char text[] = "\xef\xbb\xbfname: 'game@127.0.0.1'\r\n"
@@ -152,12 +152,12 @@ TEST(an_empty_file_sets_nothing)
 
 struct fault {
     const char *text;
-    size_t len; /* 0: up to the NUL */
+    size_t len; /* The length of the text, or 0 if it ends at its NUL. */
     const char *reason;
 };
 
 static const struct fault faults[] = {
-    /* keys */
+    /* Invalid keys. */
     {"prot: 1\n", 0, "f.yml:1: expected a setting, got \"prot\"; did you mean port?"},
     {"\n\nfrobnicate: 1\n", 0, "f.yml:3: expected a setting, got \"frobnicate\""},
     {"gossip:\n  prt: 1\n", 0, "f.yml:2: gossip: expected a setting, got \"prt\"; did you mean port?"},
@@ -168,7 +168,7 @@ static const struct fault faults[] = {
     {"gossip: true\ngossip: {}\n", 0, "f.yml:2: gossip: given twice (first on line 1)"},
     {"name: a\nsname: b\n", 0, "f.yml:2: sname: cannot be combined with name"},
     {"\"po\\0rt\": 1\n", 0, "f.yml:1: expected a setting, got \"po\\x00rt\""},
-    /* kinds of values */
+    /* Values of the wrong kind. */
     {"port: [80]\n", 0, "f.yml:1: port: expected a number from 1 to 65535, got a list"},
     {"port: ''\n", 0, "f.yml:1: port: expected a number from 1 to 65535, got \"\""},
     {"port: 1.5\n", 0, "f.yml:1: port: expected a number from 1 to 65535, got \"1.5\""},
@@ -199,7 +199,7 @@ static const struct fault faults[] = {
      "f.yml:1: dns-poll.server: expected ADDRESS, ADDRESS:PORT or [ADDRESS]:PORT, got \"127.0.0.1:65536\""},
     {"dns-poll: {server: \"[::1]\"}\n", 0,
      "f.yml:1: dns-poll.server: expected ADDRESS, ADDRESS:PORT or [ADDRESS]:PORT, got \"[::1]\""},
-    /* lists */
+    /* Invalid lists. */
     {"modules: {a: b}\n", 0, "f.yml:1: modules: expected a list, got a mapping"},
     {"modules:\n - a\n - [b]\n", 0, "f.yml:3: modules: expected a list of strings, got a list"},
     {"modules:\n - a\n -\n", 0, "f.yml:3: modules: expected a list of strings, got \"\""},
@@ -218,7 +218,7 @@ static const struct fault faults[] = {
     {"capabilities:\n - name: a\n   name: b\n", 0, "f.yml:3: capabilities: name: given twice"},
     {"capabilities:\n - name: a\n   weight: 101\n", 0,
      "f.yml:3: capabilities: weight: expected a number from 1 to 100, got \"101\""},
-    /* YAML */
+    /* Invalid or unsupported YAML. */
     {"- port\n", 0, "f.yml:1: expected settings, KEY: VALUE, got a list"},
     {"port\n", 0, "f.yml:1: expected settings, KEY: VALUE, got \"port\""},
     {"port: 1\n---\nport: 2\n", 0, "f.yml:2: expected only one YAML document"},
@@ -258,7 +258,7 @@ TEST(errors_have_a_line_and_a_message)
     }
 }
 
-/* Each is read, or refused with a line that there is. */
+/* Checks that a text is either accepted, or refused with a line number that exists. */
 static void try(const char *text, size_t len)
 {
     struct settings s;

@@ -25,15 +25,15 @@ TEST(every_kind_is_read)
     struct settings s;
     mesh_reason reason;
     set("MESH_NAME", "a@b");
-    set("MESH_PORT", "tcp://10.0.0.1:4369"); /* by Kubernetes, for a service with the name mesh */
+    set("MESH_PORT", "tcp://10.0.0.1:4369"); /* Kubernetes sets this for a service named mesh. */
     set("MESH_IDLE_TIMEOUT_MS", "30s");
     set("MESH_GOSSIP_PORT", "45893");
     set("MESH_NO_EPMD", "1");
-    set("MESH_WORKERS", " 4\r"); /* as a file of Windows leaves it */
+    set("MESH_WORKERS", " 4\r"); /* A file with Windows line endings leaves the \r. */
     set("MESH_GOSSIP_SECRET", " a b \r");
     set("MESH_CONNECT", "c@d,e@f");
     set("MESH_CAPABILITIES", "game,weight=2 chat,hall");
-    set("MESH_COOKIE", ""); /* as not set */
+    set("MESH_COOKIE", ""); /* An empty variable counts as not set. */
     settings_init(&s);
     assert_true(env_read(&s, &reason));
     assert_string_equal(settings_text(&s, SETTING_NAME), "a@b");
@@ -70,7 +70,7 @@ TEST(misspelled_variables_are_reported)
                                          "MESH_SERVICE_HOST"};
     char said[256] = "";
     FILE *to = fmemopen(said, sizeof said, "w");
-    set("MESH_COOKIE", "c"); /* right */
+    set("MESH_COOKIE", "c"); /* This name is spelled correctly. */
     for (size_t i = 0; i < sizeof others / sizeof *others; i++)
         set(others[i], "x");
     env_warn_typos("run", to);
@@ -88,9 +88,9 @@ TEST(variables_are_expanded)
         {"${MESH_NAME}@${MESH_NAME}", "a@a"},
         {"${MESH_COOKIE:-x y}", "x y"},
         {"${MESH_COOKIE:-x${y}", "x${y"},
-        {"${MESH_NAME:-${MESH_COOKIE}}", "a}"}, /* as a cookie, it must match that of 0.4 */
+        {"${MESH_NAME:-${MESH_COOKIE}}", "a}"}, /* As a cookie, this result must match that of release 0.4. */
         {"$${MESH_NAME}", "${MESH_NAME}"},
-        {"${MESH_SNAME}", "${MESH_NAME}"}}; /* a value is not looked into */
+        {"${MESH_SNAME}", "${MESH_NAME}"}}; /* The value of a variable is not expanded again. */
     set("MESH_NAME", "a");
     set("MESH_SNAME", "${MESH_NAME}");
     for (size_t i = 0; i < sizeof all / sizeof *all; i++) {

@@ -7,7 +7,7 @@
 #define RECORD "{\"kind\":\"state\"}"
 #define END "{\"kind\":\"end\",\"records\":1}"
 
-/* Returns the number of records, or -1 with why. */
+/* Reads all records, and returns their number. On an error, returns -1 and fills `why`. */
 static int read_all(const char *text, size_t len, bool edited, mesh_reason *why)
 {
     FILE *from = len > 0 ? fmemopen((void *)(uintptr_t)text, len, "r") : fopen("/dev/null", "r");

@@ -25,7 +25,7 @@ static int end(void **state)
     return rmdir(folder);
 }
 
-/* What was loaded: how many lines, the first and the last. */
+/* A summary of the loaded history: the number of lines, and the first and last line. */
 struct loaded {
     size_t count;
     char first[64], last[64];

@@ -10,7 +10,7 @@
 
 static const struct host with_domain = {"box.example.org", "box"}, bare = {"", "box"}, nameless = {"", ""};
 
-/* The full name that becomes of a name; NULL, with *reason, when it is refused. */
+/* Returns the full node name that results from a setting, or NULL with *reason if it is refused. */
 static const char *name_of(enum setting which, const char *text, const struct host *host, mesh_reason *reason)
 {
     static char name[MESH_NAME_SIZE];
@@ -47,7 +47,7 @@ TEST(node_names_get_a_host)
     char name[MESH_NAME_SIZE];
     enum setting which;
     settings_init(&s);
-    assert_true(identity_name(&s, &bare, name, &which, &reason)); /* a node without a name */
+    assert_true(identity_name(&s, &bare, name, &which, &reason)); /* A node may have no name. */
     assert_string_equal(name, "");
 }
 
@@ -90,7 +90,7 @@ TEST(cookies_are_read_as_erl_does)
     cookie("mesh", 4, "mesh");
     cookie("mesh\n", 5, "mesh");
     cookie("mesh\r\n", 6, "mesh");
-    cookie("mesh \n\n \r\n", 10, "mesh "); /* a space before the end of the line belongs to it */
+    cookie("mesh \n\n \r\n", 10, "mesh "); /* A space before the end of the line is part of the cookie. */
     cookie("a b", 3, "a b");
     cookie("", 0, NULL);
     cookie("\n", 1, NULL);
@@ -184,7 +184,7 @@ TEST(the_cookie_is_found_in_the_xdg_directory)
     put_cookie(cookie);
     assert_true(identity_cookie_file(&s, home, path, sizeof path, &reason));
     assert_string_equal(path, cookie);
-    put_cookie(at_home); /* goes first */
+    put_cookie(at_home); /* The file in the home directory takes precedence. */
     assert_true(identity_cookie_file(&s, home, path, sizeof path, &reason));
     assert_string_equal(path, at_home);
     unsetenv("XDG_CONFIG_HOME");

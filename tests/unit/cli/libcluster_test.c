@@ -1,5 +1,5 @@
-/* Configurations in the shapes that users of libcluster write. Each gives the options that it means there, or is
- * refused with its cause. */
+/* Tests of configurations in the forms that users of libcluster write. Each must give the options that it means in
+ * libcluster, or be refused with its cause. */
 #include "support/check.h"
 
 #include "cli/config/options.h"
@@ -10,7 +10,8 @@ static const char *or_none(const char *text)
     return text != NULL ? text : "-";
 }
 
-/* Returns the only strategy of the settings, with the options that the library gets. A default address is -. */
+/* Describes the only strategy of the settings, with the options that the library gets. A default address appears as
+ * "-". */
 static const char *describe(const struct settings *s)
 {
     static char text[512];
@@ -43,7 +44,7 @@ static const char *describe(const struct settings *s)
     return text;
 }
 
-/* expected: the description, or the reason of the refusal. */
+/* Parses a configuration. `expected` is the description of its strategy, or the reason for its refusal. */
 static void check_file(const char *file, const char *expected)
 {
     struct settings s;

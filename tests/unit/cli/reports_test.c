@@ -22,7 +22,7 @@ static void expect(struct columns *t, bool json, const char *wanted)
     free(text);
 }
 
-/* A view of nodes with what each answered: NULL: nothing. */
+/* One node of a test's view, with its reply, which is NULL if it gave none. */
 struct given {
     const char *name;
     bool beam;
@@ -191,7 +191,8 @@ TEST(text_output_scales_units)
     columns_destroy(t);
     assert_non_null(strstr(text, "{\"node\": \"a@h\", \"held\": 5, \"processes\": 3, \"shards\": null, "));
     assert_non_null(strstr(text, "\"handler_p99_ns\": 12999, "));
-    assert_non_null(strstr(text, "\"post_retries\": null, \"quarantined\": null, ")); /* absent in the reply */
+    /* These are absent from the reply. */
+    assert_non_null(strstr(text, "\"post_retries\": null, \"quarantined\": null, "));
     assert_null(strstr(text, "b@h"));
     assert_null(strstr(text, "d@h"));
     free(text);
@@ -227,7 +228,7 @@ TEST(waits_of_all_nodes_are_merged)
 
 #define SIXTY_ONE "1234567890123456789012345678901234567890123456789012345678901"
 
-/* Ids of whom one waits for are cut after 64 bytes: no part of a character is left. */
+/* The id of the callee in a wait is cut after 64 bytes. The table must not show a partial character. */
 TEST(truncated_ids_end_on_a_character_boundary)
 {
     static const char *const ends[][2] = {
@@ -258,7 +259,7 @@ TEST(truncated_ids_end_on_a_character_boundary)
     }
 }
 
-/* Answers of another version, or of somebody else. */
+/* The replies might come from another version, or from another program. */
 TEST(malformed_replies_give_no_table)
 {
     static const char *const bad[] = {":ok",

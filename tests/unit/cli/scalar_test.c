@@ -49,7 +49,7 @@ TEST(non_integers_are_rejected)
                                          {"-1", SCALAR_PLAIN, 0},
                                          {"1.5", SCALAR_PLAIN, 0},
                                          {"1,000", SCALAR_PLAIN, 0},
-                                         {"5.000", SCALAR_PLAIN, 0}, /* five, or five thousand */
+                                         {"5.000", SCALAR_PLAIN, 0}, /* This could mean five or five thousand. */
                                          {"1.500s", SCALAR_MS, 0},
                                          {"100.000 bytes", SCALAR_BYTES, 0},
                                          {"0x10", SCALAR_PLAIN, 0},

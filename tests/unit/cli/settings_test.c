@@ -8,7 +8,7 @@
 #include "cli/config/sources.h"
 #include "cli/text/text.h"
 
-/* Takes all words as flags. The reason of the first that is refused; NULL when none is. */
+/* Parses all words as flags. Returns the reason for the first that is refused, or NULL if all are accepted. */
 static const char *take(struct settings *s, int count, char **words)
 {
     static mesh_reason reason;
@@ -88,7 +88,7 @@ TEST(the_definitions_are_consistent)
         assert_int_equal(setting_by_key(def->section, def->key), i);
         assert_true((def->value == NULL) == (def->kind == SETTING_KIND_SWITCH));
         assert_true(def->required_by == NULL || setting_by_flag(def->required_by) != SETTING_COUNT);
-        if (def->section) /* its switch */
+        if (def->section) /* Each section must have a switch. */
             assert_int_equal(setting_defs[setting_by_key(NULL, def->section)].kind, SETTING_KIND_SWITCH);
         if (def->kind == SETTING_KIND_NUMBER && !def->default_text)
             assert_true(def->default_value >= def->min && def->default_value <= def->max);
@@ -236,7 +236,8 @@ TEST(bad_values_are_refused)
     REFUSED("--connect: \"a@b\" is given twice", "--connect", "a@b", "--connect", "a@b");
     REFUSED("--module: expected a string without control characters, got \"\"", "--module", "");
     REFUSED("--module: expected a string without control characters, got \"a\\x0ab\"", "--module", "a\nb");
-    REFUSED("--cookie: expected 1 to 255 printable ASCII characters", "--cookie", "gr\303\274n"); /* not shown */
+    /* The cookie is not shown. */
+    REFUSED("--cookie: expected 1 to 255 printable ASCII characters", "--cookie", "gr\303\274n");
 }
 
 TEST(bad_names_are_refused)
@@ -279,7 +280,7 @@ TEST(bad_capabilities_are_refused)
     REFUSED("--capability: \"a\" is given twice", "--capability", "a", "--capability", "a,weight=2");
 }
 
-/* What a file would have said. */
+/* Sets a setting as if it came from this line of a file. */
 static void put(struct settings *s, enum setting which, const char *text, unsigned line)
 {
     mesh_reason reason;
@@ -304,20 +305,21 @@ TEST(flags_override_the_file)
     assert_true(settings_add_capability(&file, &c, &reason));
     assert_null(TAKE(&flags, "--sname", "x", "--port", "9", "--module", "flag.so"));
     settings_merge(&flags, &file);
-    assert_null(settings_text(&flags, SETTING_NAME)); /* sname excludes it */
+    assert_null(settings_text(&flags, SETTING_NAME)); /* The flag --sname overrides the file's name. */
     assert_string_equal(settings_text(&flags, SETTING_SNAME), "x");
     assert_int_equal(settings_number(&flags, SETTING_PORT), 9);
     assert_int_equal(flags.values[SETTING_PORT].origin, FROM_FLAG);
     assert_int_equal(settings_number(&flags, SETTING_WORKERS), 3);
     assert_int_equal(flags.values[SETTING_WORKERS].origin, FROM_FILE);
     assert_int_equal(flags.values[SETTING_WORKERS].line, 3);
-    assert_int_equal(flags.values[SETTING_MODULES].count, 1); /* replaced, not added to */
+    /* The flag replaces the file's list, and does not add to it. */
+    assert_int_equal(flags.values[SETTING_MODULES].count, 1);
     assert_string_equal(flags.values[SETTING_MODULES].list[0], "flag.so");
     assert_string_equal(flags.values[SETTING_CONNECT].list[0], "c@d");
     assert_int_equal(flags.capability_count, 1);
     assert_int_equal(flags.values[SETTING_DRAIN_MS].origin, FROM_DEFAULT);
     settings_fini(&flags);
-    settings_fini(&file); /* empty, and may be freed again */
+    settings_fini(&file); /* The merge has emptied these settings, and freeing them is harmless. */
 }
 
 TEST(dependencies_are_checked)
@@ -359,7 +361,7 @@ TEST(cluster_only_settings_are_found)
     }
 }
 
-/* Off loopback clients have to show a token. */
+/* On an address other than loopback, clients must present a token. */
 TEST(http_needs_a_token_except_on_loopback)
 {
     static char *const near[] = {"127.0.0.1:8080", "[::1]:8080"}, *const far[] = {"0.0.0.0:8080", "[::]:8080"};

@@ -52,8 +52,8 @@ TEST(quoting_escapes_unsafe_bytes)
     quotes("\033[1m", 4, "\"\\x1b[1m\"");
     quotes("gr\303\274n", 5, "\"gr\303\274n\"");
     quotes("\377x", 2, "\"\\xffx\"");
-    quotes("\302\233x", 3, "\"\\xc2\\x9bx\""); /* a C1 control */
-    quotes("\303", 1, "\"\\xc3\"");            /* cut */
+    quotes("\302\233x", 3, "\"\\xc2\\x9bx\""); /* a C1 control character */
+    quotes("\303", 1, "\"\\xc3\"");            /* a truncated UTF-8 sequence */
 }
 
 TEST(quoting_truncates_to_any_size)
@@ -115,7 +115,7 @@ TEST(command_lines_are_tokenized)
     assert_string_equal(arg.word, "-");
     assert_true(args_next(&args, &arg));
     assert_string_equal(arg.flag, "x");
-    assert_true(args_next(&args, &arg)); /* behind "--" */
+    assert_true(args_next(&args, &arg)); /* After "--", a word is never a flag. */
     assert_string_equal(arg.flag, "");
     assert_string_equal(arg.word, "--y");
     assert_false(args_next(&args, &arg));

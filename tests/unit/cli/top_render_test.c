@@ -10,16 +10,17 @@
 
 TEST(rates_are_differences)
 {
-    assert_int_equal(render_rate(10, SECOND, 30, 3 * SECOND), 100); /* 10.0 a second */
-    assert_int_equal(render_rate(0, 0, 1, 3 * SECOND), 3);          /* 0.33 */
-    assert_int_equal(render_rate(0, 0, 2, 3 * SECOND), 7);          /* 0.67 */
-    assert_int_equal(render_rate(0, 0, 1, 60 * SECOND), 1);         /* rare, but not none */
-    assert_int_equal(render_rate(5, 0, 5, SECOND), 0);              /* nothing happened */
-    assert_int_equal(render_rate(30, SECOND, 10, 2 * SECOND), -1);  /* it began anew */
-    assert_int_equal(render_rate(10, SECOND, 30, SECOND), -1);      /* no time in between */
+    /* Rates are in tenths, so this is 10.0 per second. */
+    assert_int_equal(render_rate(10, SECOND, 30, 3 * SECOND), 100);
+    assert_int_equal(render_rate(0, 0, 1, 3 * SECOND), 3);         /* 0.33 is rounded down. */
+    assert_int_equal(render_rate(0, 0, 2, 3 * SECOND), 7);         /* 0.67 is rounded up. */
+    assert_int_equal(render_rate(0, 0, 1, 60 * SECOND), 1);        /* A rare event is not shown as none. */
+    assert_int_equal(render_rate(5, 0, 5, SECOND), 0);             /* Nothing has happened. */
+    assert_int_equal(render_rate(30, SECOND, 10, 2 * SECOND), -1); /* The counter has been reset. */
+    assert_int_equal(render_rate(10, SECOND, 30, SECOND), -1);     /* No time has passed between the samples. */
     assert_int_equal(render_rate(10, 2 * SECOND, 30, SECOND), -1);
-    assert_int_equal(render_rate(UINT64_MAX - 1, 0, UINT64_MAX, SECOND), 10); /* not at the end of the numbers */
-    assert_int_equal(render_rate(0, 0, UINT64_MAX, SECOND), -1);              /* nobody counts so fast */
+    assert_int_equal(render_rate(UINT64_MAX - 1, 0, UINT64_MAX, SECOND), 10); /* Large counters do not overflow. */
+    assert_int_equal(render_rate(0, 0, UINT64_MAX, SECOND), -1);              /* This rate is impossibly high. */
 }
 
 static void check_latency(const char *before, const char *now, unsigned percent, uint64_t wanted)
@@ -41,13 +42,13 @@ TEST(latencies_cover_only_new_calls)
     check_latency("[{10, 50}]", "[{10, 50}, {20, 98}, {3000, 2}]", 50, 20);
     check_latency("[{10, 50}]", "[{10, 50}, {20, 98}, {3000, 2}]", 99, 3000);
     check_latency("[{10, 50}, {20, 1}]", "[{10, 50}, {20, 1}]", 99, LATENCY_NONE);
-    check_latency("[{10, 50}]", "[{10, 2}, {20, 1}]", 50, 20); /* it began anew, unseen */
+    check_latency("[{10, 50}]", "[{10, 2}, {20, 1}]", 50, 20); /* The histogram has been reset unnoticed. */
     check_latency("[]", "[]", 50, LATENCY_NONE);
-    check_latency(":x", "[{20, 1}, {1}, {30, 5}]", 99, 20); /* up to what is not understood */
+    check_latency(":x", "[{20, 1}, {1}, {30, 5}]", 99, 20); /* Buckets are read up to the first invalid one. */
     check_latency("1", "[{:a, 1}]", 99, LATENCY_NONE);
 }
 
-/* Adds a node; answers: NULL: it gave none. */
+/* Adds a node to the view. `answer` is NULL if the node gave no reply. */
 static void add(struct view *view, const char *name, bool beam, const char *answer, uint64_t at_ns)
 {
     struct view_node *s = &view->nodes[view->count++];
@@ -89,7 +90,7 @@ static void add_node(struct top_sample *sample, const char *name, unsigned calls
     add(&sample->moves, name, false, moves, at_ns);
 }
 
-/* A node that gives nothing. */
+/* Adds a node that has answered no request. */
 static void add_silent(struct top_sample *sample, const char *name, bool beam)
 {
     add(&sample->survey.info, name, beam, NULL, 0);
@@ -106,7 +107,7 @@ static void add_silent(struct top_sample *sample, const char *name, bool beam)
     ", max_mailbox: 100, handler_ms: " #handler_ms ", stuck: " #stuck "}"
 #define MOVE(from, to) "%{capability: \"game\", from: " from ", to: " to ", shards: 7}"
 
-/* Of two rounds two seconds apart: a has had 40 calls, and b is new. */
+/* Builds two samples, two seconds apart. In between, node a has had 40 calls, and node b has joined. */
 static void rounds(struct top_sample *before, struct top_sample *now)
 {
     begin(before, 1);
@@ -141,7 +142,7 @@ static void expect(struct size size, bool colour, bool json, const char *wanted)
 {
     struct top_sample before, now;
     rounds(&before, &now);
-    mesh_buf_clear(&now.findings); /* they have their own test */
+    mesh_buf_clear(&now.findings); /* The findings have their own test. */
     char *text = print(&before, &now, size, colour, json);
     assert_string_equal(text, wanted);
     free(text);
@@ -345,9 +346,10 @@ TEST(the_summary_totals_all_nodes)
     top_sample_fini(&now);
 }
 
-/* ---- the order of those that are busy ---- */
+/* ---- the order of busy processes ---- */
 
-/* Rows of one node: a letter for the id of each, and what it uses. */
+/* Orders the busy processes in one node's reply, given the previous rows, and compares their one-letter ids with
+ * `wanted`. */
 static void settle(struct busy_rows *rows, const struct busy_rows *before, struct view *view, const char *answer,
                    const char *wanted)
 {
@@ -369,12 +371,12 @@ TEST(the_row_order_is_stable)
     settle(&rows[1], &rows[0], &views[1],
            "[" BUSY("a", 500, 0, 0, false) ", " BUSY("b", 450, 0, 0, false) ", " BUSY("c", 300, 0, 0, false) "]",
            "abc");
-    /* b has more than a, but not much; c is clearly busier than both now, and d is new. */
+    /* Process b is only slightly busier than a. Process c is now clearly busier than both, and d is new. */
     settle(&rows[2], &rows[1], &views[2],
            "[" BUSY("a", 480, 0, 0, false) ", " BUSY("b", 520, 0, 0, false) ", " BUSY("c", 900, 0, 0, false) ", " BUSY(
                "d", 100, 0, 0, false) "]",
            "cabd");
-    /* One that is stuck passes everybody, one with a full mailbox most, and what is idle has no place. */
+    /* A stuck process ranks above all others, and one with a full mailbox above most. An idle process is not listed. */
     settle(&rows[3], &rows[2], &views[3],
            "[" BUSY("a", 480, 0, 0, false) ", " BUSY("b", 0, 98, 0, false) ", " BUSY("c", 9, 0, 0, false) ", " BUSY(
                "d", 0, 0, 2000, true) "]",
@@ -405,7 +407,8 @@ TEST(malformed_replies_are_omitted)
     }
 }
 
-/* Whatever the window: no more lines than it has, none wider; colours take no place and are ended. */
+/* For any window size, the output has no more lines and columns than fit. Colour codes take no space, and are always
+ * reset. */
 TEST(output_fits_every_window)
 {
     struct top_sample before, now;
@@ -416,7 +419,7 @@ TEST(output_fits_every_window)
             size_t lines = 0, places = 0, bold = 0;
             for (const char *c = text; *c != '\0'; c++)
                 if (*c == '\033') {
-                    bold += c[2] != '0'; /* or red */
+                    bold += c[2] != '0'; /* This also counts the code for red. */
                     bold -= c[2] == '0';
                     c = strchr(c, 'm');
                 } else if (*c == '\n') {

@@ -5,7 +5,7 @@
 
 static struct shell_tree tree;
 
-/* A session with the variables pid and player. */
+/* Starts a session that has the variables `pid` and `player`. */
 static void begin(struct shell_session *s)
 {
     static const char line[] = "{pid, player} = {1, 2}";
@@ -19,7 +19,7 @@ static void begin(struct shell_session *s)
     mesh_buf_fini(&value);
 }
 
-/* Expects that behind a text these words are shown, and that its last word becomes this one. */
+/* Checks that completion after `text` shows the words in `label`, and completes the last word to `word`. */
 static void offers(const char *text, const char *label, const char *word)
 {
     static const char *capabilities[] = {"chat", "game", "größe"}, *nodes[] = {"a@127.0.0.1", "a@my-host", "b@host"};

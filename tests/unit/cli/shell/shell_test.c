@@ -4,7 +4,7 @@
 #include "cli/shell/eval.h"
 
 static struct shell_tree tree;
-static struct shell_session session; /* of the test that runs */
+static struct shell_session session; /* The session of the running test. */
 
 static int begin(void **state)
 {
@@ -22,7 +22,7 @@ static int end(void **state)
 
 FIXTURE(begin, end)
 
-/* Evaluates a line; what it prints as is in text after MESH_OK. */
+/* Evaluates a line. On success, `text` receives the printed value. */
 static int evaluate(const char *line, char *text, size_t size, struct shell_diagnostic *diag)
 {
     mesh_buf value;

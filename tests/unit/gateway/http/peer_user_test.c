@@ -56,7 +56,8 @@ static void become(uid_t user)
         skip();
 }
 
-/* Listens at one address, and connects to it by another as `user`. Skips the case if the system lacks IPv6. */
+/* Listens at the address `listened`, and connects to it at `dialed` as `user`. Skips the test if the system lacks
+ * IPv6. */
 static struct pair connect_as(uid_t user, const char *listened, const char *dialed)
 {
     struct pair p = {0};
@@ -89,7 +90,7 @@ static void close_pair(struct pair *p)
     listener_close(&p->listener);
 }
 
-/* Classifies the client in both ways as the user `own`, and closes the pair. */
+/* Classifies the client by sock_diag and by /proc while running as the user `own`, checks both, and closes the pair. */
 static void assert_client(struct pair p, uid_t own, enum peer_user expected)
 {
     const uid_t before = geteuid();

@@ -53,7 +53,7 @@ struct sample {
     bool closes;
 };
 
-/* Sends each request on a connection of its own, which must then end, or else serve another request. */
+/* Sends each request on its own connection, and checks that the connection then ends or serves another request. */
 static void check_samples(const struct sample *samples, size_t count)
 {
     struct world *w = begin(NULL, 0);
@@ -126,7 +126,7 @@ TEST(equivalent_forms_are_served)
     check_samples(samples, sizeof samples / sizeof samples[0]);
 }
 
-/* The end of such a request is in doubt, so the request that follows it must never be served. */
+/* It is unclear where a malformed request ends, so the request that follows it must never be served. */
 TEST(malformed_requests_end_the_connection)
 {
 #define NEXT "\r\n" HEALTH "\r\n"
@@ -197,7 +197,7 @@ TEST(a_client_may_wait_for_100_continue)
 
 TEST(pipelined_requests_are_answered_in_order)
 {
-    enum { COUNT = 400 }; /* more than one read of the server */
+    enum { COUNT = 400 }; /* The requests take the server more than one read. */
     static char requests[COUNT * 160];
     struct world *w = begin(NULL, 0);
     const int fd = dial(w);
@@ -238,7 +238,7 @@ TEST(a_body_may_have_one_mebibyte)
     end(w);
 }
 
-/* Sends `before`, `len` times x, and `after`. Returns the status. */
+/* Sends a request of `before`, `len` times the letter x, and `after`. Returns the response's status. */
 static int ask_padded(struct world *w, const char *before, size_t len, const char *after)
 {
     char *padding = memset(malloc(len), 'x', len);
@@ -288,7 +288,7 @@ TEST(a_client_may_end_its_output_first)
     end(w);
 }
 
-/* Sweeps until the server has no connection. */
+/* Runs the server's periodic sweep until it has no connection. */
 static void await_no_connections(struct world *w)
 {
     const uint64_t until_ms = os_now_ms() + ANSWER_MS;
@@ -299,7 +299,7 @@ static void await_no_connections(struct world *w)
     }
 }
 
-/* The responses are far more than the sockets hold. The server produces only those that fit, and one more. */
+/* The responses are far larger than the sockets' buffers. The server produces only those that fit, and one more. */
 TEST(a_client_that_never_reads_is_disconnected)
 {
     enum { COUNT = 600 };
@@ -361,7 +361,8 @@ TEST(loops_follow_the_load)
     assert_int_equal(loops_wanted(2, 8, 49), 1);
     assert_int_equal(loops_wanted(1, 8, 0), 1);
 
-    /* The previous sample is moved back: first its CPU time, then its wall time. */
+    /* The test fakes a high and then a low load, by backdating the previous sample's CPU time and then its wall
+     * time. */
     struct world *w = begin_with(0, (struct http_options){.max_threads = 2});
     struct loops *loops = &w->http->loops;
     loops->sampled_ns -= UINT64_C(1000000000);

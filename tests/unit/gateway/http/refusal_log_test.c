@@ -1,4 +1,4 @@
-/* The log of refusals: its rate, its bound, and the texts of clients. */
+/* Tests of the log of refused requests: its rate limit, its size limit, and its handling of texts from clients. */
 
 #include "gateway/http/refusal_log.h"
 #include "support/check.h"

@@ -1,4 +1,4 @@
-/* Fair shares of a resource. */
+/* Tests of the division of a resource into fair shares. */
 
 #include "gateway/http/shares.h"
 #include "support/check.h"

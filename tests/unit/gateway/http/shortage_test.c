@@ -19,7 +19,7 @@
 #include "support/port.h"
 #include "support/shortage.h"
 
-/* The HTTP server uses only public headers, so its requests fail here. */
+/* The HTTP server uses only public headers, so its shortages are injected by wrapping these system functions. */
 /* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */
 __typeof__(pthread_create) __real_pthread_create, __wrap_pthread_create;
 __typeof__(uv_loop_init) __real_uv_loop_init, __wrap_uv_loop_init;
@@ -91,7 +91,7 @@ static void set_gate(bool open)
     pthread_mutex_unlock(&gate.lock);
 }
 
-/* Returns whether the shortage has occurred. */
+/* Runs a node and its server through a shortage until they serve again. Returns whether the shortage has occurred. */
 static bool survive(struct shortage shortage)
 {
     const uint16_t port = free_port(), peer_port = free_port();
@@ -132,7 +132,8 @@ static int block_the_worker(mesh_node *node, void *arg)
     return MESH_OK;
 }
 
-/* Refuses the watchdog a thread. It runs on the watchdog's thread then, so it may make the stuck handler seem older. */
+/* A hook that refuses new threads. When it runs on the watchdog's thread, it can safely make the stuck handler seem
+ * older. */
 static bool backdate_the_handler(void *context, enum shortage_kind kind)
 {
     const uint64_t age_ns = UINT64_C(30000000000);
@@ -159,7 +160,8 @@ TEST(a_worker_without_a_spare_thread_shows_in_the_health)
         assert_non_null(strstr(why.text, "no spare thread"));
     }
     shortage_set_hook(NULL, NULL);
-    REPEAT_UNTIL(health_decide(node, &why) == MESH_HEALTH_SERVING); /* although the handler is still stuck */
+    /* The node is healthy although the handler is still stuck. */
+    REPEAT_UNTIL(health_decide(node, &why) == MESH_HEALTH_SERVING);
     set_gate(true);
     assert_int_equal(mesh_node_stop(node), MESH_OK);
 }
@@ -205,7 +207,8 @@ TEST(a_page_is_not_missing_during_a_shortage_of_descriptors)
     struct world *w = begin_with(0, (struct http_options){.max_threads = 1, .page_folder = folder});
     const int fd = dial(w);
     send_bytes(fd, head, sizeof head - 1);
-    assert_int_equal(ask(w, "GET /app/", LOCAL, ""), 200); /* so the earlier connection is accepted too */
+    /* This shows that the earlier connection has been accepted too. */
+    assert_int_equal(ask(w, "GET /app/", LOCAL, ""), 200);
     const rlim_t usual = shortage_limit_descriptors(3);
     send_bytes(fd, "\r\n", 2);
     receive(w, fd);
@@ -236,7 +239,7 @@ static void on_closed(void *context)
 
 TEST(names_are_resolved_after_a_shortage_of_threads)
 {
-    enum { LOOKUPS = 40 }; /* more than may be resolved at once */
+    enum { LOOKUPS = 40 }; /* This is more than may be resolved at once. */
     static const struct lookup_fns fns = {.found = on_found, .closed = on_closed};
     struct shortage shortage = {.kind = SHORTAGE_THREAD, .count = SHORTAGE_LASTING};
     struct lookups lookups = {0};
@@ -262,7 +265,8 @@ TEST(the_operator_is_served_while_user_code_has_all_threads_and_tasks)
     enum { TASKS = 8 };
     mesh_task *tasks[TASKS];
     struct world *w = start_server(start_node("a@127.0.0.1", free_port(), 0));
-    const int blocking = w->node->runtime.watchdog.only_reports ? TASKS : TASKS - 1; /* the last needs a spare thread */
+    /* The last task needs a spare thread. */
+    const int blocking = w->node->runtime.watchdog.only_reports ? TASKS : TASKS - 1;
     set_gate(false);
     for (int i = 0; i < TASKS; i++)
         REPEAT_UNTIL(mesh_spawn(w->node, i < blocking ? block : block_the_worker, NULL, &tasks[i]) == MESH_OK);

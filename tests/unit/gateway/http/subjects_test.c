@@ -1,4 +1,4 @@
-/* The busiest subjects. */
+/* Tests of the table of the busiest subjects, which are the users that tokens name. */
 
 #include <mesh/pattern.h>
 

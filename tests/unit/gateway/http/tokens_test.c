@@ -30,7 +30,7 @@ static void save(const char *path, const char *text)
     close(fd);
 }
 
-/* Lets a change settle, which must have no effect before that. */
+/* Advances the clock until a change of the file has settled, and checks that it has no effect before that. */
 static enum secret_change settle(struct tokens *tokens)
 {
     assert_int_equal(tokens_refresh(tokens, now_ms, &reason), SECRET_UNCHANGED);
@@ -171,7 +171,7 @@ TEST(an_unusable_file_leaves_the_tokens_in_use)
     const rlim_t usual = shortage_leave_descriptors(0);
     assert_kept(tokens, "Too many open files");
     shortage_limit_descriptors(usual);
-    save("file", "thir"); /* a slow writer */
+    save("file", "thir"); /* A slow writer has written only part of the token. */
     assert_int_equal(tokens_refresh(tokens, now_ms, &reason), SECRET_UNCHANGED);
     assert_false(accepts(tokens, "thir"));
     now_ms += SECRET_SETTLE_MS;

@@ -79,7 +79,7 @@ TEST(only_strings_and_lists_of_them_match)
 
 enum { LETTERS = 6, UP_TO_3 = 1 + 6 + 36 + 216, UP_TO_4 = UP_TO_3 + 1296 };
 
-/* Enumerates all texts by length. The last letter is NUL. */
+/* Returns the text with this number, in an enumeration of all texts by length. The alphabet's last letter is NUL. */
 static mesh_bytes text_of(unsigned number, char *out)
 {
     size_t len = 0;

@@ -28,7 +28,7 @@ static inline char *forge_json(char *at, const char *text)
     return forge_part(at, json, len);
 }
 
-/* The result lasts until the next call. Without a secret, the signature is empty. */
+/* Returns a token, which is valid until the next call. Without a secret, the signature is empty. */
 static inline char *forge(const char *header, const char *claims, const char *secret)
 {
     static char token[24576];

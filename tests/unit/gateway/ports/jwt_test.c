@@ -82,7 +82,7 @@ TEST(a_changed_or_cut_token_is_refused)
         assert_int_equal(jwt_verify(keys, &game, mesh_str(text), 1500, &claims, &t), JWT_MALFORMED);
         for (size_t at = 0; at < len; at++) {
             assert_int_not_equal(jwt_verify(keys, &game, (mesh_bytes){text, at}, 1500, &claims, &t), JWT_VALID);
-            text[at]++; /* in the last character, this sets an unused bit */
+            text[at]++; /* In the last character, this sets an unused bit. */
             assert_int_not_equal(jwt_verify(keys, &game, (mesh_bytes){text, len}, 1500, &claims, &t), JWT_VALID);
             text[at]--;
         }
@@ -193,7 +193,7 @@ TEST(topics_match_exactly_or_by_a_final_star)
     mesh_buf_fini(&claims);
 }
 
-/* Frees the pair. The result lasts until the next call. */
+/* Returns the private key as PEM text, which is valid until the next call, and frees the key pair. */
 static const char *pem_of(EVP_PKEY *pair)
 {
     static char text[2048];

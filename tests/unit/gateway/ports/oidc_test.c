@@ -73,7 +73,7 @@ TEST(refreshes_are_periodic_and_waits_are_bounded)
     await(&asked);
     sem_post(&answered);
     expect(&waiter, OIDC_CURRENT);
-    assert_int_equal(jwt_keyring_count(&ring), 2); /* without the set's secret */
+    assert_int_equal(jwt_keyring_count(&ring), 2); /* The secret key in the set is not loaded. */
 
     assert_int_equal(oidc_provider_tick(p, os_now_ms() + OIDC_PERIOD_MS, &reason), SECRET_RELOADED);
     await(&asked);
@@ -82,7 +82,7 @@ TEST(refreshes_are_periodic_and_waits_are_bounded)
     assert_int_equal(oidc_provider_tick(p, os_now_ms() + OIDC_WAIT_MS, &reason), SECRET_UNCHANGED);
     expect(&waiter, OIDC_UNAVAILABLE);
 
-    oidc_provider_await(p, &waiter); /* the refresh in flight may be older than the key */
+    oidc_provider_await(p, &waiter); /* This needs a new refresh, since the one in flight may be older than the key. */
     sem_post(&answered);
     await(&asked);
     oidc_provider_close(p);

@@ -22,13 +22,13 @@
 
 static struct {
     mesh_gateway *gateway;
-    mesh_store *store; /* if set, the modules are durable */
+    mesh_store *store; /* If a store is set, the modules are durable. */
     char key_file[32];
     int key_fd;
     sem_t reloaded, warned, has_deferred;
     mesh_from deferred;
-    atomic_int handled; /* messages that have reached a handler */
-    atomic_int traced;  /* those of them with a trace */
+    atomic_int handled; /* The number of messages that have reached a handler. */
+    atomic_int traced;  /* The number of those messages that had a trace. */
 } server;
 
 /* ---- The modules ---- */
@@ -150,7 +150,7 @@ static const char *token_of(const char *claims)
     return forge(HS256, claims, SECRET);
 }
 
-/* The token may be NULL. A header in `more` takes precedence over the standard ones. */
+/* Posts a request to the public port. The token may be NULL. A header in `more` overrides the standard ones. */
 static struct world *post(struct world *w, const char *path, const char *token, const char *more, const char *body)
 {
     char line[512], headers[2048], json[512];
@@ -251,7 +251,8 @@ TEST(joins_and_pushes_are_sampled_like_requests)
     say(fd, "['1','2','lab:Room:1','say',{}]");
     hears(w, fd, "'response':false");
     assert_int_equal(server.traced, 0);
-    snprintf(url, sizeof url, "http://127.0.0.1:%u", mesh_gateway_port(server.gateway)); /* it refuses the spans */
+    /* The gateway stands in for a collector, and refuses the spans. */
+    snprintf(url, sizeof url, "http://127.0.0.1:%u", mesh_gateway_port(server.gateway));
     const mesh_trace_options options = {.size = sizeof options, .url = url, .one_in = 1};
     assert_int_equal(mesh_trace_export(w->node, &options, NULL), MESH_OK);
     joins(w, fd, "lab:Room:2", "'status':'ok'");
@@ -358,7 +359,7 @@ TEST(a_client_needs_a_valid_token)
     end_public(w);
 }
 
-/* Waits for the report that has this many refusals. */
+/* Waits until the node's vitals contain the text `refusals`, and checks that they also contain `clients`. */
 static void reports_refused(struct world *w, const char *refusals, const char *clients)
 {
     w->port = mesh_gateway_port(server.gateway);
@@ -380,7 +381,7 @@ TEST(a_client_that_retries_is_reported_once)
         assert_int_equal(connect_with(w, token_of(claims), LOCAL), -1);
     }
     reports_refused(w, "\"count\":30", "'refused_clients':3,");
-    for (int i = 0; i < 20; i++) /* too many for the clients so far */
+    for (int i = 0; i < 20; i++) /* These are too many refusals to attribute to the known clients. */
         assert_int_equal(connect_with(w, NULL, LOCAL), -1);
     reports_refused(w, "\"count\":20", "'refused_clients':5,");
     end_public(w);
@@ -509,7 +510,7 @@ TEST(sizes_times_and_sockets_are_limited)
     end_public(w);
 }
 
-/* The result is valid until the next call. */
+/* Returns JSON arrays that are nested `levels` deep. The result is valid until the next call. */
 static const char *nested(size_t levels)
 {
     static char text[2 * CONVERT_CLIENT_DEPTH + 3];
@@ -554,14 +555,14 @@ static bool is_served_in_time(struct world *w)
     return has_response && strcmp(status, "HTTP/1.1 200") == 0;
 }
 
-/* The private port keeps its own deadline. */
+/* The short deadline applies only to the public port, since the private port has its own. */
 TEST(silent_and_unfinished_handshakes_are_closed)
 {
     static const char unfinished[] = "GET /socket/websocket HTTP/1.1\r\n" UPGRADE;
     struct world *w = begin_public((mesh_gateway_options){.socket_handshake_ms = 1});
     const int silent = dial(w), slow = dial(w);
     char byte;
-    (void)send(slow, unfinished, strlen(unfinished), MSG_NOSIGNAL); /* the deadline may have passed already */
+    (void)send(slow, unfinished, strlen(unfinished), MSG_NOSIGNAL); /* The deadline may have passed already. */
     receive(w, silent);
     assert_true(recv(slow, &byte, 1, 0) == 0 || errno == ECONNRESET);
     close(slow);
@@ -593,7 +594,7 @@ static int defer_request(struct world *w, const char *pipelined)
     return fd;
 }
 
-/* The client closes or resets, with or without further input. The private port keeps its own connections. */
+/* The client closes or resets its connection, with or without further input. The private port has a separate limit. */
 TEST(a_pending_request_takes_a_connection_until_its_client_is_gone)
 {
     for (int way = 0; way < 4; way++) {
@@ -612,7 +613,7 @@ TEST(a_pending_request_takes_a_connection_until_its_client_is_gone)
     }
 }
 
-/* The probe shares the loop, which has therefore seen the end of the input before the reply. */
+/* The /health request runs on the same loop, so that loop has seen the end of the input before the reply is sent. */
 TEST(a_half_closed_client_gets_its_responses)
 {
     struct world *w = begin_public((mesh_gateway_options){.public_module_count = 4, .max_threads = 1});
@@ -626,7 +627,7 @@ TEST(a_half_closed_client_gets_its_responses)
     end_public(w);
 }
 
-/* A call that runs on counts half, and only against its own tenant. */
+/* A call that still runs after its client's timeout counts half towards the limit, and only against its own tenant. */
 TEST(a_short_timeout_ends_only_the_wait)
 {
     static const char hasty[] = "Mesh-Timeout-Ms: 1\r\n";
@@ -673,7 +674,7 @@ static void is_answered(struct world *w, int fd)
     assert_int_equal(w->status, 200);
 }
 
-/* The crowd is larger than the limit with its spare connections. */
+/* The idle and slow connections outnumber the limit together with its spare connections. */
 TEST(idle_and_slow_strangers_make_room_for_other_clients)
 {
     enum { CROWD = 100 };
@@ -809,7 +810,7 @@ TEST(a_program_may_have_only_hooks)
     assert_int_equal(mesh_gateway_start(w->node, &o, &server.gateway, NULL), MESH_OK);
     w->port = mesh_gateway_public_port(server.gateway);
     ask(w, "PUT /hooks/1", LOCAL, "");
-    assert_answer(w, 500, "MESH_ECRASHED"); /* as for any message that it does not know */
+    assert_answer(w, 500, "MESH_ECRASHED"); /* The room crashes, as it does for any unknown message. */
     assert_int_equal(mesh_gateway_stop(server.gateway), MESH_OK);
     assert_int_equal(mesh_node_stop(w->node), MESH_OK);
     free(w);

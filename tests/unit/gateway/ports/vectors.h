@@ -38,7 +38,7 @@ static const char es256_token[] =
     "OiJodHRwczovL2xvZ2luLmV4YW1wbGUuY29tIiwiYXVkIjpbIndlYiIsImdhbWUiXSwibmJmIjoxMDAwLCJleHAiOjIwMDB9"
     ".a-AnpovzauXavmqae569Wd4n3ut1CoqsG5V3sUo15EEvQYPKnOIoUbvPB4RKINcEsOvFnBivQf8n9vPchPabRg";
 
-/* The three keys, and one for EdDSA. */
+/* A JWK set with the three keys above, and one for EdDSA. */
 static const char jwk_set[] =
     "{\"keys\":[{\"kty\":\"RSA\",\"n\":\"wfzytdbx-Xq6GOOZTk31n2GepYbpDdARwPDKWsxv4vCsJz2pGSsplfPKqju5CB3qy1bTy"
     "M5FjAClpGZU1IdUMDRIUfQ_MxXPK2xRcQV6hVTqCiHQbe_Puo5jODUBedqq2Y5lpoLhnBe9CY9wtR5VJUjl7tWiq8_a9An8A"

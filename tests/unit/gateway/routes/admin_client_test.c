@@ -11,7 +11,7 @@
 static const char *const *replies;
 static int rpc_error;
 static enum admin_cause cause;
-static char calls[128]; /* as "NODE FUNCTION;" */
+static char calls[128]; /* The calls so far, each as "NODE FUNCTION;". */
 static const char *culprit;
 
 int __wrap_mesh_rpc(mesh_node *node, const char *target, const char *module, const char *function, mesh_term args,
@@ -96,7 +96,7 @@ TEST(follows_at_most_four_redirects)
     assert_ptr_equal(replies, script + 5);
 }
 
-/* Asks a node through a@h. The first reply has the error, and a second one none. */
+/* Calls `node` through a@h. The first rpc gives `first_reply` and `error`, and a second one succeeds. */
 static int call_through(const char *node, const char *first_reply, int error)
 {
     const struct admin_request request = {

@@ -1,5 +1,5 @@
-/* The rules of the findings, on made-up replies: each kind on both sides of its threshold, and the safety of the text.
- */
+/* Tests of the rules that derive findings, on invented replies: each kind on both sides of its threshold, and the
+ * safety of the text. */
 #include <assert.h>
 
 #include "gateway/routes/findings/findings.h"
@@ -67,7 +67,8 @@
 #define WATERMARK(set) "%{store: \"s\", census: %{counted_ms: 1000000, last_set_ms: " #set "}}"
 #define LINE(number, message, fields) "%{number: " #number ", message: \"" message "\", fields: \"" fields "\"}"
 
-/* The replies of the nodes a@h and b@h to one function, and the findings as lines. The rest is healthy or unknown. */
+/* Each example has the replies of the nodes a@h and b@h to one function, and the expected findings, one per line. All
+ * other replies are healthy or missing. */
 static const struct example {
     const char *function, *a, *b, *findings;
 } examples[] = {
@@ -283,7 +284,7 @@ static int set_up(void **state)
     }
     reply("info", 0, INFO("a@h", LINK("b@h")));
     reply("info", 1, INFO("b@h", LINK("a@h")));
-    survey.clock_offset_ms = 1000000; /* as in SECRETS */
+    survey.clock_offset_ms = 1000000; /* This matches the time in SECRETS. */
     mesh_buf_init(&result);
     return 0;
 }
@@ -363,7 +364,7 @@ TEST(a_node_that_the_asked_one_does_not_reach_is_named)
 {
     reply("info", 1, INFO("b@h", LINK("a@h") ", " LINK("c@h")));
     reply("vitals", 1, "%{partial_partition: false}");
-    expect(""); /* it may be joining */
+    expect(""); /* Node c may still be joining. */
     reply("vitals", 1, "%{partial_partition: true}");
     expect("missing link|c@h|Is connected to b@h, but not to every node, so a process may run twice.\n");
 }
@@ -390,7 +391,7 @@ TEST(the_clock_that_differs_from_most_is_named)
     expect("clock differs|b@h|Its clock is 10 min ahead of that of the machine that asks.\n");
     survey.clock_offset_ms = 2200000;
     expect("clock differs|b@h|Its clock is 10 min behind that of the machine that asks.\n");
-    reply("health", 0, "%{now_ms: 1600000}"); /* only the machine that asks is wrong */
+    reply("health", 0, "%{now_ms: 1600000}"); /* Only the clock of the asking machine is wrong. */
     expect("");
 }
 

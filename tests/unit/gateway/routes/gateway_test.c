@@ -78,7 +78,7 @@ TEST(a_gateway_that_was_never_ready_serves_no_calls_in_its_drain)
     end_gateway(w, gateway);
 }
 
-/* Adds the reply of a node with one module, which is a list of itself. */
+/* Adds a node's reply, padded with `len` bytes, to the catalog. Its one module has a type that is a list of itself. */
 static void describe_with_padding(struct catalog *catalog, const char *node, size_t len)
 {
     void *padding = calloc(1, len);

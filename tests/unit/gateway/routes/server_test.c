@@ -87,7 +87,7 @@ TEST(invalid_requests_have_statuses)
     assert_int_equal(ask(w, "POST /call/lab/Probe/1", LOCAL, "1"), 415);
     assert_int_equal(ask(w, "POST /call/lab/Probe/1", LOCAL "Content-Type: text/plain\r\n", "1"), 415);
     assert_int_equal(ask(w, "GET /health", "Host: example.com\r\n", ""), 421);
-    assert_int_equal(ask(w, "GET /health", "", ""), 400); /* no Host */
+    assert_int_equal(ask(w, "GET /health", "", ""), 400); /* The request has no Host header. */
     answers(w, "GET /health", "", 200, "ok");
     assert_int_equal(ask(w, "POST /call/lab/Probe/1", JSON "Content-Encoding: gzip\r\n", "1"), 415);
     assert_non_null(strstr(w->body, "HTTP_ENCODING"));
@@ -108,7 +108,8 @@ static void await_health(struct world *w, int status, const char *wanted)
     }
 }
 
-/* Commits fail with `why`, or hang if it is NULL. /health is 503 and names `state` until the store recovers. */
+/* Makes commits fail with `why`, or hang if it is NULL. Checks that /health is 503 and names `state` until the store
+ * recovers. */
 static void store_trouble_is_reported(const store_reason *why, const char *state)
 {
     static const struct store_id of = {{"c", 1}, {"M", 1}, {"a", 1}};
@@ -148,7 +149,8 @@ TEST(a_failing_store_is_reported)
 {
     static struct postgres server = {.name = "PostgreSQL"};
     store_reason why;
-    sqlite_describe("free some space/a.db", SQLITE_READONLY, 0, "", &why); /* the cause decides, not the words */
+    /* The error's cause decides the state, not the words in its text. */
+    sqlite_describe("free some space/a.db", SQLITE_READONLY, 0, "", &why);
     store_trouble_is_reported(&why, "store_failing");
     postgres_explain(&server, "P0001", "No space left in the room", &why);
     store_trouble_is_reported(&why, "store_failing");
@@ -453,7 +455,7 @@ TEST(waiting_calls_hold_no_thread)
         snprintf(line, sizeof line, "POST /call/lab/Probe/%d", i);
         fds[i] = begin_ask(w, line, JSON, "\":hold\"");
     }
-    while (stats.calls < HELD_MAX) /* all calls must reach their processes before the cast */
+    while (stats.calls < HELD_MAX) /* All calls must reach their processes before the casts. */
         assert_int_equal(mesh_stats_read(w->node, "lab", NULL, &stats), MESH_OK);
     for (int i = HELD_MAX - 1; i >= 0; i--) {
         snprintf(line, sizeof line, "POST /cast/lab/Probe/%d", i);
@@ -479,19 +481,20 @@ TEST(large_bodies_are_413)
     fd = dial(w);
     len = snprintf(request, sizeof request, "%sContent-Length: 99999999999\r\n\r\n", head);
     send_bytes(fd, request, (size_t)len);
-    receive(w, fd); /* before the body is sent */
+    receive(w, fd); /* The response comes before the body is sent. */
     assert_int_equal(w->status, 413);
     fd = dial(w);
     len = snprintf(request, sizeof request, "%sTransfer-Encoding: chunked\r\n\r\n9000000\r\n", head);
     send_bytes(fd, request, (size_t)len);
-    assert_false(pour(fd, 32u << 20)); /* closed some time after 8 MiB */
+    assert_false(pour(fd, 32u << 20)); /* The server closes the connection some time after 8 MiB. */
     close(fd);
     memset(long_path, 'x', sizeof long_path);
     fd = dial(w);
     send_bytes(fd, "GET /", 5);
     send_bytes(fd, long_path, sizeof long_path);
     char first[16];
-    ssize_t n = recv(fd, first, sizeof first - 1, 0); /* an error response, or none for an unparsable request */
+    /* The server sends an error response, or none if it cannot parse the request. */
+    ssize_t n = recv(fd, first, sizeof first - 1, 0);
     first[n > 0 ? n : 0] = '\0';
     assert_true(n <= 0 || strstr(first, " 4") != NULL);
     close(fd);
@@ -618,7 +621,7 @@ TEST(a_port_is_reusable_at_once)
 {
     struct world *w = begin(NULL, 0);
     const uint16_t port = http_port(w->http);
-    answers(w, "GET /health", "", 200, "ok"); /* the server closes first, so its side enters TIME_WAIT */
+    answers(w, "GET /health", "", 200, "ok"); /* The server closes first, so its side enters TIME_WAIT. */
     end(w);
     w = begin_with(port, (struct http_options){.tokens = NULL});
     answers(w, "GET /health", "", 200, "ok");
@@ -688,14 +691,15 @@ TEST(metrics_are_prometheus)
     for (char *line = strtok_r(text, "\n", &save); line != NULL; line = strtok_r(NULL, "\n", &save))
         check_line(line, family);
     assert_non_null(strstr(w->body, "\nprocess_start_time_seconds "));
-    assert_string_equal(family, "mesh_catalog_limit_reached_total"); /* the last family, so the output is complete */
+    /* This is the last family, so the output is complete. */
+    assert_string_equal(family, "mesh_catalog_limit_reached_total");
     free(text);
     answers(w, "GET /stats", "", 200, "{\"node\":\"nonode@nohost\",\"stats\":{\"processes\":1,");
     assert_non_null(strstr(w->body, "\"odd\\\"\\\\\\n\":{"));
     end(w);
 }
 
-/* A series that appeared with its first discard would hide that one from increase(). */
+/* If a series appeared only with its first discard, Prometheus's increase() would miss that discard. */
 TEST(metrics_have_every_discard_from_the_start)
 {
     struct world *w = begin(NULL, 0);

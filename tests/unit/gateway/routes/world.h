@@ -59,7 +59,7 @@ static inline int probe_call(mesh_process *self, void *state, mesh_from from, me
         return mesh_reply(from, value);
     if (mesh_match(message, ":drop") == MESH_OK)
         return mesh_from_drop(from);
-    if (mesh_match(message, ":overload") == MESH_OK) { /* as the runtime refuses a call */
+    if (mesh_match(message, ":overload") == MESH_OK) { /* Fails the call as the runtime does when it refuses one. */
         struct message *call = from.call;
         ticket_fail(call->runtime, NULL, call, MESH_EBUSY, message);
         return MESH_OK;
@@ -134,7 +134,7 @@ static inline struct world *begin_node(void)
     return begin_node_with(NULL);
 }
 
-/* Port 0 selects any free port. Takes ownership of the tokens. */
+/* Starts a node and its server, and takes ownership of the tokens. Port 0 selects any free port. */
 static inline struct world *begin_with(uint16_t port, struct http_options http)
 {
     struct world *w = begin_node();
@@ -182,7 +182,8 @@ static inline void send_bytes(int fd, const void *bytes, size_t len)
     assert_int_equal(send(fd, bytes, len, MSG_NOSIGNAL), (ssize_t)len);
 }
 
-/* Without a spare thread, a loop is closed on the caller's, and its io_uring later interrupts a blocking call there. */
+/* Lets `receive` retry after EINTR. Without a spare thread, a loop is closed on the caller's thread, and its io_uring
+ * later interrupts a blocking call there. */
 static bool may_lack_threads;
 
 /* Reads until end of input and closes the socket. */

@@ -2,9 +2,15 @@
  * may. The server's clock moves only when a test advances it. */
 #include "unit/gateway/websocket/stage.h"
 
-enum { HEARERS = 100 /* on two loops */, BURST = 20, TAIL_MS = 2, LONGEST_MS = HEARERS / 2 / 10, MAX_FD = 1024 };
+enum {
+    HEARERS = 100 /* spread over two loops */,
+    BURST = 20,
+    TAIL_MS = 2,
+    LONGEST_MS = HEARERS / 2 / 10,
+    MAX_FD = 1024
+};
 
-static _Atomic int writes[MAX_FD]; /* by descriptor */
+static _Atomic int writes[MAX_FD]; /* The number of writes to each descriptor. */
 static int pusher, hearers[HEARERS];
 
 uint64_t __wrap_uv_now(const uv_loop_t *loop);
@@ -63,7 +69,7 @@ static void end_room(struct world *w)
     end_sockets(w);
 }
 
-/* Pushes after this call leave in one segment, when it is called again with 0. */
+/* After a call with 1, pushes are held back. A call with 0 then sends them in one TCP segment. */
 static void gather_pushes(int on)
 {
     assert_int_equal(setsockopt(pusher, IPPROTO_TCP, TCP_CORK, &on, sizeof on), 0);
@@ -114,7 +120,7 @@ TEST(a_burst_takes_one_write_for_each_client)
 {
     struct world *w = begin_room();
     push_burst(w, BURST, 0);
-    assert_int_equal(count_written(0), MAX_FD - 2); /* only the two ends of the pusher's socket */
+    assert_int_equal(count_written(0), MAX_FD - 2); /* Only the two ends of the pusher's socket have been written. */
     pass_time(w, TAIL_MS);
     all_hear_numbers(w, BURST);
     assert_in_range(count_written(1), HEARERS, HEARERS + 1);
@@ -150,7 +156,7 @@ TEST(own_output_follows_the_waiting_events_at_once)
     say(hearers[1], "['1','9'," ROOM ",'phx_leave',{}]");
     hears_numbers(w, hearers[1], BURST);
     hears(w, hearers[1], "'9'," ROOM ",'phx_reply'");
-    end_room(w); /* while the others' events wait */
+    end_room(w); /* The other clients' events are still waiting. */
 }
 
 TEST(large_events_do_not_wait)

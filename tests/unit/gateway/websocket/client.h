@@ -21,7 +21,7 @@ static inline void receive_head(struct world *w, int fd)
     w->status = atoi(w->answer + 9);
 }
 
-/* Returns the socket, or -1 with the refusal in w->status and w->body. */
+/* Tries to open a WebSocket. Returns its descriptor, or -1 with the refusal in w->status and w->body. */
 static inline int try_socket(struct world *w, const char *query, const char *headers)
 {
     const int fd = dial(w);
@@ -105,13 +105,13 @@ static inline void hears(struct world *w, int fd, const char *wanted)
         fail_msg("opcode %d, %s has not %s", opcode, w->answer, wanted);
 }
 
-/* Asserts that the frame just read has closed the socket, answers it, and closes this end. */
+/* Checks the code and reason of the close frame that was just read, answers it, and closes this end. */
 static inline void assert_close_frame(struct world *w, int fd, int code, const char *reason)
 {
     char byte;
     assert_int_equal((uint8_t)w->answer[0] << 8 | (uint8_t)w->answer[1], code);
     assert_contains(w->answer + 2, reason);
-    if (code != 1000) /* the answer to this client's own close frame */
+    if (code != 1000) /* A frame with code 1000 answers this client's own close frame. */
         send_frame(fd, 0x80 | WS_CLOSE, mesh_str(""));
     assert_int_equal(recv(fd, &byte, 1, 0), 0);
     close(fd);

@@ -40,7 +40,7 @@ TEST(clients_push_and_hear_on_several_loops)
     end_sockets(w);
 }
 
-/* Opens a socket with this whole query, so without vsn=2.0.0. */
+/* Opens a WebSocket with exactly this query, without the usual vsn=2.0.0. */
 static int open_with_query(struct world *w, const char *query)
 {
     const int fd = dial(w);
@@ -57,7 +57,7 @@ TEST(both_versions_share_a_room)
     const int v1[] = {open_with_query(w, "?vsn=1.0.0"), open_with_query(w, "")}, v2 = open_with_query(w, "");
     say(v2, "['1','1'," ROOM ",'phx_join',{}]");
     hears(w, v2, "['1','1'," ROOM ",'phx_reply',{'status':'ok'");
-    for (int ref = 0; ref < 4; ref++) { /* a second join replaces the first without phx_close */
+    for (int ref = 0; ref < 4; ref++) { /* A second join replaces the first without a phx_close. */
         say(v1[ref % 2], "{'topic':" ROOM ",'event':'phx_join','payload':{},'ref':'%d'}", ref);
         hears(w, v1[ref % 2], "'event':'phx_reply','payload':{'status':'ok'");
     }
@@ -223,7 +223,7 @@ TEST(an_identity_limits_topics_and_ends_the_socket)
 
 /* ---- Limits ---- */
 
-/* The count can still rise while /metrics is fetched, so it is read before and after. */
+/* Checks that /metrics reports the limit. The count can still rise meanwhile, so it is read before and after. */
 static void was_reached(struct world *w, enum ws_limit limit)
 {
     char name[128];
@@ -317,7 +317,7 @@ TEST(pending_calls_stop_the_reading)
 {
     struct world *w = begin_limited(WS_LIMIT_CALLS, 2);
     const int other = join(w), fd = join(w), on = 1, off = 0;
-    setsockopt(fd, IPPROTO_TCP, TCP_CORK, &on, sizeof on); /* the server reads all three at once */
+    setsockopt(fd, IPPROTO_TCP, TCP_CORK, &on, sizeof on); /* The server is to read all three pushes at once. */
     for (int i = 0; i < 3; i++)
         say(fd, "['1','%d'," ROOM ",'echo','hold']", i);
     setsockopt(fd, IPPROTO_TCP, TCP_CORK, &off, sizeof off);
@@ -395,7 +395,7 @@ TEST(clients_that_never_read_share_a_limit)
     for (int sent = 0; ws_limit_count(sockets, WS_LIMIT_ALL_QUEUES) == 0; sent++) {
         assert_true(sent < 400);
         say(deaf[sent % DEAF], "['1',null," ROOM ",'flood',[1,200000,true]]");
-        const uint64_t end_ms = os_now_ms() + ANSWER_MS; /* the previous round may yet close that socket */
+        const uint64_t end_ms = os_now_ms() + ANSWER_MS; /* The previous round may still close that socket. */
         for (; floods <= 2 * sent && ws_limit_count(sockets, WS_LIMIT_ALL_QUEUES) == 0; sched_yield())
             assert_true(os_now_ms() < end_ms);
         say(fd, "['1',null," ROOM ",'flood',[1,1000,false]]");
@@ -480,7 +480,7 @@ TEST(a_client_that_never_joins_is_closed)
     ws_advance(sockets, HOUR_MS);
     assert_int_equal(receive_frame(w, idle), WS_CLOSE);
     assert_string_equal(w->answer + 2, "socket_join_ms");
-    ws_advance(sockets, 4000); /* it ignores the close frame too */
+    ws_advance(sockets, 4000); /* The client ignores the close frame too. */
     await_sockets(1);
     is_quiet(w, member);
     was_reached(w, WS_LIMIT_JOIN);
@@ -515,7 +515,7 @@ static void *drain(void *unused)
 
 TEST(a_drain_answers_pending_calls_and_closes_in_batches)
 {
-    enum { IDLE = 220 }; /* over one batch on each loop */
+    enum { IDLE = 220 }; /* This is more than one batch on each loop. */
     struct world *w = begin_limited(0, 0);
     const int busy = open_socket(w, "");
     int idle[IDLE];
@@ -528,7 +528,7 @@ TEST(a_drain_answers_pending_calls_and_closes_in_batches)
     assert_int_equal(pthread_create(&thread, NULL, drain, NULL), 0);
     for (size_t i = 0; i < IDLE; i++)
         is_closed(w, idle[i], WS_CLOSE_GOING_AWAY, "stopping");
-    assert_true(os_now_ms() - began_ms >= 50); /* a lower bound, which load cannot break */
+    assert_true(os_now_ms() - began_ms >= 50); /* This is a lower bound, so a busy machine cannot break it. */
     is_refused(w, "", LOCAL, 503, "MESH_ESTOPPING");
     set_gate(true, 2);
     hears(w, busy, "phx_reply");
@@ -551,7 +551,7 @@ TEST(a_stop_closes_sockets_with_pending_calls)
 /* One handler accepts all joins, so no diff comes between them. Only the shared frame has no join_ref. */
 TEST(joiners_share_one_presence_frame)
 {
-    enum { JOINERS = 40, UNSHARED = 16 + 2 /* while the room is small, and the first of each loop */ };
+    enum { JOINERS = 40, UNSHARED = 16 + 2 /* the joins while the room is small, and the first on each loop */ };
     static const mesh_module hall = {.size = sizeof hall,
                                      .name = "Hall",
                                      .presence = true,

@@ -1,9 +1,9 @@
 /* Tests that neither the subject Ann nor the anonymous clients can take the other's share of a limit. */
 #include "unit/gateway/websocket/stage.h"
 
-enum { WINDOW = 32 /* for one room, if socket_calls is 1 */, CROWD = 2 * WINDOW };
+enum { WINDOW = 32 /* the calls to one room, if socket_calls is 1 */, CROWD = 2 * WINDOW };
 
-/* The queries of the greedy tenant, and of the other. */
+/* Each pair has the query of the greedy tenant, and then that of the other. */
 static const char *anonymous_first[] = {"", "&ann"}, *ann_first[] = {"&ann", ""};
 
 #define BOTH_WAYS RUN("", NULL, NULL, anonymous_first), RUN("", NULL, NULL, ann_first)
@@ -61,7 +61,7 @@ TEST_RUNS(a_newcomer_takes_a_socket_from_the_largest_tenant, BOTH_WAYS)
     end_sockets(w);
 }
 
-/* Nothing sweeps, so a wait for a window ends only when a test moves the clock. */
+/* Starts a server that never sweeps by itself, so a wait for a window ends only when the test moves the clock. */
 static struct world *begin_with_calls(uint32_t calls)
 {
     return begin_sockets(
@@ -69,7 +69,7 @@ static struct world *begin_with_calls(uint32_t calls)
         NULL);
 }
 
-/* Each socket of the crowd makes a push that the room holds. */
+/* Joins a crowd of sockets, each of which makes a push that the room leaves unanswered. */
 static void crowd_holds(struct world *w, const char *query, int crowd[CROWD])
 {
     for (size_t i = 0; i < CROWD; i++)
@@ -130,7 +130,7 @@ TEST(anonymous_clients_that_are_alone_do_not_wait)
     end_sockets(w);
 }
 
-/* The window has 64 calls, and 16 more joins are left at once. */
+/* The tenant's window has room for 64 calls, and 16 more joins are left at once. */
 TEST_RUNS(reconnecting_does_not_free_unanswered_joins, BOTH_WAYS)
 {
     const char **queries = *state;
@@ -152,7 +152,7 @@ TEST_RUNS(reconnecting_does_not_free_unanswered_joins, BOTH_WAYS)
     end_sockets(w);
 }
 
-/* The other client has been behind for longer, but holds little. */
+/* The other client has been behind for longer, but has little queued. */
 TEST_RUNS(the_tenant_with_the_largest_queues_is_shed, BOTH_WAYS)
 {
     const char **queries = *state;

@@ -1,4 +1,4 @@
-/* Tests of clients that read more slowly than the server writes, or write faster than it admits. A test stands for a
+/* Tests of clients that read more slowly than the server writes, or write faster than it admits. A test simulates a
  * slow link by reading nothing until the output is queued, and by moving the clock between its reads. */
 #include "unit/gateway/websocket/stage.h"
 

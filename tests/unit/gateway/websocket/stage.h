@@ -36,7 +36,7 @@ struct room {
     size_t holds;
 };
 
-static _Atomic int floods; /* that the room has handled */
+static _Atomic int floods; /* The number of flood requests that the room has handled. */
 
 static inline int room_flood(mesh_process *self, const mesh_client *client, mesh_term order)
 {
@@ -120,7 +120,7 @@ static inline void free_identity(struct ws_identity *identity)
     free(identity);
 }
 
-/* The private route, except that a query with `ann` has the identity of a token that lasts an hour. */
+/* Routes like the private port, but gives a query with `ann` the identity of a token that lasts an hour. */
 static inline void route(void *context, struct exchange *x)
 {
     if (strstr(x->request->query, "&ann") == NULL) {
@@ -191,14 +191,14 @@ static inline int join(struct world *w)
     return join_with(w, "");
 }
 
-/* Waits until the room has this many clients and held calls. */
+/* Waits until the room reports `counts`, its numbers of clients and of held calls. */
 static inline void await_room(struct world *w, int fd, const char *counts)
 {
     const uint64_t end_ms = os_now_ms() + ANSWER_MS;
     do {
         assert_true(os_now_ms() < end_ms);
         if (ws_limit_value(sockets, WS_LIMIT_RATE) < ANY_RATE)
-            ws_advance(sockets, 10); /* pays for the rate */
+            ws_advance(sockets, 10); /* Advances the clock, so that the polling stays within the rate limit. */
         say(fd, "['1','c'," ROOM ",'count',{}]");
         hears(w, fd, "'ok'");
     } while (strstr(w->answer, counts) == NULL);
@@ -252,7 +252,7 @@ static inline void pass_time(struct world *w, uint32_t ms)
     AWAIT(turns == 4);
 }
 
-/* Opens a socket of whose output the kernel holds at most 300 KB, as on a slow link. */
+/* Opens a WebSocket with small buffers, so that the kernel holds at most 300 KB of its output, as on a slow link. */
 static inline int open_narrow(struct world *w, const char *query)
 {
     const int bytes = 1 << 16;

@@ -33,7 +33,8 @@ static void reads(mesh_bytes all, const char *wanted)
 
 TEST(frames_are_unmasked_and_reassembled)
 {
-    reads(BYTES("\x81\x85\x37\xfa\x21\x3d\x7f\x9f\x4d\x51\x58"), "1:Hello "); /* RFC 6455, 5.7 */
+    /* The example of RFC 6455, section 5.7. */
+    reads(BYTES("\x81\x85\x37\xfa\x21\x3d\x7f\x9f\x4d\x51\x58"), "1:Hello ");
     reads(BYTES("\x89\x8a\1\2\3\4``````````"), "9:abcdabcdab ");
     reads(BYTES("\x82\x80" NO_MASK "\x82\xfe\0\1" NO_MASK "x\x82\xff\0\0\0\0\0\0\0\1" NO_MASK "y"), "2: 2:x 2:y ");
     reads(BYTES("\x01\x82" NO_MASK "H\xc3\x89\x81" NO_MASK "p\x00\x80" NO_MASK "\x8a\x80" NO_MASK "\x80\x86" NO_MASK
@@ -171,7 +172,8 @@ static void echoes(enum ws_opcode opcode, mesh_bytes message, bool ok, mesh_byte
     const enum ws_version version = ws_message_version_of(message);
     assert_int_equal(ws_message_read(version, opcode, message, &term, &m, &reason), MESH_OK);
     assert_bytes(m.event, BYTES("e"));
-    assert_ptr_equal(m.payload.owner, MESH_TERM_SOUND); /* so it is validated once */
+    /* The payload is marked as valid, so it is not validated again. */
+    assert_ptr_equal(m.payload.owner, MESH_TERM_SOUND);
     assert_int_equal(ws_message_write_reply(version, &m.join_ref, &m.ref, m.topic, ok, m.payload, &out, &written),
                      MESH_OK);
     assert_int_equal(written, version == WS_VERSION_1 ? WS_TEXT : opcode);
