@@ -37,7 +37,7 @@ TEST(beam_calls_the_admin_functions)
     beam_expect(&beam, "{badrpc, {'EXIT', {R, _}}} = " CALL("rpc", "ring", "[1]") ", R", "badarg");
     beam_expect(&beam, "catch " CALL("erpc", "drain", "[0]") ", done", "done");
     beam_expect(&beam, "{error, #{error := E}} = " CALL("rpc", "drain", "[60000]") ", E",
-                "'MESH_ENOCAPABILITY'"); /* the last */
+                "'MESH_ENOCAPABILITY'"); /* it is the capability's last node */
     beam_expect(&beam, CALL("rpc", "drain", "[60000, force]"), "ok");
     beam_expect(&beam, "#{drained := D} = " CALL("rpc", "progress", "[]") ", D", "true");
 

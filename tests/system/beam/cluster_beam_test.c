@@ -62,7 +62,7 @@ static void meet(struct cluster *c, int i, int to)
     }
 }
 
-/* Prints the running nodes except i (NOBODY: all), in the order of lists:sort. Returns their count. */
+/* Writes the running nodes as a sorted Erlang list, without node i unless i is NOBODY. Returns their count. */
 static int others_of(const struct cluster *c, int i, char *text, size_t size)
 {
     static const int order[ALL] = {2, 0, 3, 1, 4};
@@ -140,7 +140,7 @@ TEST(overlapping_partitions_keep_other_connections)
     all_see_all(&c);
     all_know_all(&c);
     expect(&c, 0, "net_kernel:monitor_nodes(true), erlang:disconnect_node('a@127.0.0.1')", "true");
-    nodes_await(c.node[2], 1); /* any notification to m has been sent */
+    nodes_await(c.node[2], 1); /* by now, any notification to m has been sent */
     call_other(&c, 2, 3);
     expect(&c, 0, "net_adm:ping('m@127.0.0.1'), gen_server:call(global_name_server, get_known), nodes()",
            "['m@127.0.0.1']");

@@ -18,8 +18,8 @@
 
 /* ---- The process in C ---- */
 
-/* {join, Scope, Group}, {leave, Scope, Group}, {hear, Topic}: it does that. {tell, Scope, Group, Message} and {publish,
- * Topic, Message} likewise. {report, Pid}: from now on it sends there {heard, Message} for all else. */
+/* Obeys the commands {join, Scope, Group}, {leave, Scope, Group}, {tell, Scope, Group, Message}, {hear, Topic} and
+ * {publish, Topic, Message}. After {report, Pid}, it forwards every other message to Pid as {heard, Message}. */
 static int handle_info(mesh_process *self, void *state, mesh_term message)
 {
     mesh_pid *reports = state;
@@ -55,7 +55,8 @@ static void expect(struct pair *p, const char *expressions, const char *wanted)
     beam_expect(&p->beam, expressions, wanted);
 }
 
-/* h:p(Id): the process in C; h:who(Scope, Group, N): whether each member is of the BEAM, when there are N. */
+/* Erlang helpers. h:p(Id) returns the pid of a C process. h:who(Scope, Group, N) waits until the group has N members,
+ * and returns for each whether it is on the BEAM. */
 static const char *const helpers[] = {
     "-module(h).",
     "-compile(export_all).",
@@ -98,7 +99,8 @@ TEST(c_and_beam_processes_share_a_group)
            "{[true],[]}");
 }
 
-/* The scope begins in C first; then one of a BEAM ends, and its members with it, and begins again. */
+/* The scope starts on the C node first. Then the BEAM's scope process is killed, which removes its members, and is
+ * restarted. */
 TEST(scopes_have_separate_members)
 {
     struct pair *p = *state;
@@ -173,7 +175,7 @@ TEST(topics_interoperate_with_phoenix_pubsub)
            "{#{n => 1},{#{n => 1},'Elixir.Phoenix.PubSub'}}");
 }
 
-/* Nobody says goodbye. */
+/* The BEAM is killed, so its members send no leave. */
 TEST(members_of_a_killed_node_are_removed)
 {
     struct pair *p = *state;

@@ -57,7 +57,7 @@ static int end(void **state)
     return 0;
 }
 
-/* The first letters of the nodes that have a capability, as a C node sees it. */
+/* Writes the first letters of the nodes that have a capability, as a C node sees it. */
 static void letters(mesh_node *node, const char *capability, char *text)
 {
     mesh_names *names;
@@ -122,7 +122,7 @@ static void owners_in_c(mesh_node *node, const char *capability, char *text)
     *text = '\0';
 }
 
-/* The same as Elixir sees it. */
+/* Like owners_in_c, as an Elixir node sees it. */
 static void owners_in_elixir(const struct beam *beam, const char *capability, char *text)
 {
     char expressions[256], line[IDS + 8] = "";
@@ -277,7 +277,7 @@ static void stale_capability_updates_are_corrected(void **state)
     await_everywhere(f, "old", "");
     mesh_cluster_stats stats = {.size = sizeof stats};
     for (const uint64_t until_ms = beam_now_ms() + BEAM_DEADLINE_MS; stats.retold == 0; poll(NULL, 0, 10)) {
-        assert_true(beam_now_ms() < until_ms); /* it is counted when the BEAM node has answered */
+        assert_true(beam_now_ms() < until_ms); /* the correction is counted only once the BEAM node has answered */
         assert_int_equal(mesh_cluster_stats_read(f->node[0], &stats), MESH_OK);
     }
     assert_in_range(stats.retold, 1, 4);
@@ -289,7 +289,7 @@ static void give_up(mesh_node *node, const char *capability)
     assert_int_equal(mesh_unregister_capabilities(node, &capability, 1), MESH_OK);
 }
 
-/* This includes a node's last capability. */
+/* Unregistering a node's last capability is announced too. */
 static void unregistered_capabilities_are_announced(void **state)
 {
     struct four *f = *state;
@@ -299,7 +299,8 @@ static void unregistered_capabilities_are_announced(void **state)
     give_up(f->node[0], "early");
     await_everywhere(f, "native", "b");
     await_everywhere(f, "early", "x");
-    beam_expect(&f->beam[Y], "Mesh.register_capabilities([:beams])", ":ok"); /* replaces, in 0.1.4 */
+    /* In 0.1.4, this replaces the node's list. */
+    beam_expect(&f->beam[Y], "Mesh.register_capabilities([:beams])", ":ok");
     await_everywhere(f, "late", "b");
     all_agree(f, "late");
 }
@@ -313,7 +314,7 @@ static void departed_nodes_are_removed_from_views(void **state)
     await_nodes(f->node[1], "beams", "y");
     beam_await(&f->beam[Y], "Mesh.nodes_for(:beams)", "[:\"y@127.0.0.1\"]");
     assert_int_equal(mesh_drain(f->node[1], PATIENCE_MS), MESH_OK);
-    beam_expect(&f->beam[Y], "Mesh.nodes_for(:late)", "[]"); /* as soon as the drain returns */
+    beam_expect(&f->beam[Y], "Mesh.nodes_for(:late)", "[]"); /* holds as soon as the drain returns */
     beam_expect(&f->beam[Y], "Enum.sort(Node.list())", "[:\"a@127.0.0.1\", :\"b@127.0.0.1\"]");
     stop_node(f, 1);
     beam_await(&f->beam[Y], "Node.list()", "[:\"a@127.0.0.1\"]");

@@ -149,7 +149,7 @@ static void start_beam(struct pair *p)
     beam_expect(&p->beam, "logger:set_primary_config(level, none)", "ok");
 }
 
-/* Either may still have to notice that the link before has ended. */
+/* Connects the nodes, with retries, since either may not have noticed yet that their previous link has ended. */
 static void link_nodes(struct pair *p)
 {
     beam_await(&p->beam, "net_adm:ping('" C_NODE "')", "pong");
@@ -191,7 +191,7 @@ static int stop(void **state)
 
 FIXTURE(start_for_kills, stop)
 
-/* What the C node says that it has. */
+/* The counts that the C node reports. */
 struct counts {
     unsigned calls, relations, proxies, waiting, downs, descriptors;
     size_t heap;
@@ -223,8 +223,8 @@ static struct counts await_counts(const struct pair *p, unsigned calls, unsigned
     }
 }
 
-/* One process for each call, and one that C watches for each. Under TSan, starting them all can take longer than a
- * call's default timeout. */
+/* Starts two BEAM processes for each call: the caller, and one that the C process monitors. Under TSan, starting them
+ * all can take longer than a call's default timeout. */
 static void begin_calls(const struct pair *p)
 {
     beam_expect(&p->beam,
@@ -251,7 +251,7 @@ static void pay_all(const struct pair *p)
     assert_int_equal(paid, CALLS);
 }
 
-/* How all of them have ended. */
+/* Asserts the distinct outcomes of all the calls. */
 static void expect_ends(const struct pair *p, const char *wanted)
 {
     beam_expect(&p->beam,
@@ -261,8 +261,8 @@ static void expect_ends(const struct pair *p, const char *wanted)
                 wanted);
 }
 
-/* What the BEAM has: processes, ports, tables and monitors; and its memory, once all garbage is collected, without what
- * evaluates this. */
+/* Reads the BEAM's resources. `line` gets its processes, ports, tables and monitors. *memory gets its memory after a
+ * garbage collection, without that of the evaluating process. */
 static void resources(const struct pair *p, char line[200], double *memory)
 {
     char text[64];
@@ -276,8 +276,8 @@ static void resources(const struct pair *p, char line[200], double *memory)
     *memory = strtod(text, NULL);
 }
 
-/* How a quantity grows from round to round. Memory that is kept for later makes single rounds grow; what each call or
- * monitor leaves behind makes all of them. */
+/* The growth of a quantity from round to round. A cache makes only some rounds grow, whereas a leak in each call or
+ * monitor makes all of them grow. */
 struct growth {
     double last, least;
 };
@@ -326,7 +326,7 @@ TEST(calls_and_monitors_end_when_a_c_node_is_killed)
         link_nodes(p);
     }
     assert_nothing_leaks(&growth);
-    begin_calls(p); /* the next life of the node serves as the first did */
+    begin_calls(p); /* the restarted node serves as the first one did */
     pay_all(p);
     expect_ends(p, "[paid]");
     await_counts(p, 0, 0, 0);
@@ -341,7 +341,7 @@ TEST_WITH(calls_and_monitors_end_when_a_c_node_is_paused, start_for_pauses, stop
     assert_int_equal(kill(p->c.pid, SIGSTOP), 0);
     expect_ends(p, "[{nodedown,'" C_NODE "'}]");
     assert_int_equal(kill(p->c.pid, SIGCONT), 0);
-    /* It finds that its link has gone, and those who called with it: nothing is owed to them. */
+    /* The C node finds that its link is gone, and drops the calls that came over it. */
     await_counts(p, 0, 0, 0);
     beam_send_input(&p->c, "pay");
     beam_read_result(&p->c, line, sizeof line);
@@ -360,7 +360,7 @@ static void expect_left_alone(const struct pair *p, const struct counts *before)
     struct counts after = await_counts(p, 0, 0, 0);
     const uint64_t deadline = beam_now_ms() + BEAM_DEADLINE_MS;
     while (after.downs < before->downs + CALLS && beam_now_ms() < deadline)
-        after = counts_of(p); /* the last of them are on their way to handlers */
+        after = counts_of(p); /* the last DOWNs are still on their way to their handlers */
     assert_int_equal(after.downs, before->downs + CALLS);
     beam_send_input(&p->c, "pay");
     beam_read_result(&p->c, line, sizeof line);

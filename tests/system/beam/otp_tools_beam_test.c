@@ -35,10 +35,10 @@ static int by_order(const void *a, const void *b)
     return mesh_term_compare(*(const mesh_term *)a, *(const mesh_term *)b);
 }
 
-/* Answers with the elements of a list in the order that they have here. */
+/* Replies with the elements of a list, sorted by Mesh's term order. */
 static int sort(mesh_from from, mesh_term list)
 {
-    static mesh_term element[SORTED_MAX]; /* one process sorts */
+    static mesh_term element[SORTED_MAX]; /* can be static, because only one process sorts */
     mesh_reader r = mesh_reader_of(list);
     mesh_buf sorted;
     uint32_t count = 0;
@@ -144,7 +144,8 @@ static const struct beam *beam_of(void **state)
     return &p->beam;
 }
 
-/* A process of that module and id, in an expression; it has counted one more then. */
+/* An Erlang expression for the pid of the process with this module and id. Evaluating it increments the process's
+ * count. */
 #define PROCESS(module, id)                                                                                            \
     "(element(2, gen_server:call({mesh, '" C_NODE "'}, {call, test, '" module "', <<\"" id "\">>, inc})))"
 #define THING(id) PROCESS("Thing", id)
@@ -164,7 +165,7 @@ TEST(sys_shows_the_snapshot)
                 "{true,running,#{n => 43}}");
 }
 
-/* The handler runs, a cast waits: the answer comes after both, and before the cast that follows. */
+/* While a handler runs and a cast waits, a sys request is answered after both, and before any later message. */
 TEST(sys_request_keeps_mailbox_order)
 {
     const struct beam *beam = beam_of(state);
@@ -203,7 +204,8 @@ TEST(late_replies_are_dropped)
                                   "500 = length([x || {'EXIT', {timeout, _}} <- Each]), gen_server:cast(T, pay), "
                                   "{gen_server:call(T, inc), process_info(self(), messages)}",
                 "{2,{messages,[]}}");
-    /* The same by hand, as a library may do it: the alias ends with the monitor's DOWN or with the first reply. */
+    /* The same with an explicit alias, as a library may use one. The alias ends with the monitor's DOWN or with the
+     * first reply. */
     beam_expect(beam,
                 "T = " THING("t") ", M = monitor(process, T, [{alias, reply_demonitor}]), "
                                   "T ! {'$gen_call', {self(), [alias | M]}, later}, demonitor(M, [flush]), "
@@ -232,7 +234,7 @@ TEST(requests_are_sent_and_awaited)
                 "T = " THING("s") ", gen_server:stop(T), R = gen_server:send_request(T, inc), "
                                   "{error, {noproc, T}} = gen_server:wait_response(R, 60000), gone",
                 "gone");
-    /* Many at once, in a collection. */
+    /* Sends many requests at once, in a request id collection. */
     beam_expect(beam,
                 "Ts = [element(2, gen_server:call({mesh, '" C_NODE "'}, {call, test, 'Thing', <<I, 0>>, inc})) || "
                 "I <- lists:seq(1, 100)], Ids = lists:foldl(fun({T, I}, C) -> gen_server:send_request(T, inc, I, C) "
@@ -264,8 +266,9 @@ TEST(multi_call_reaches_a_c_node)
 
 /* ---- The order ---- */
 
-/* Random identifiers: few numbers and nodes, so that they are alike in part, and some that either side has made. The
- * last word of a reference is not 0: with and without such a word they are equal on a BEAM, and no node makes them. */
+/* Erlang code that makes random pids, references and ports. It uses few numbers and nodes, so that they often agree in
+ * part, and adds real ones from both sides. The last word of a reference is never 0: a BEAM treats it as equal to the
+ * reference without that word, and no node makes such references. */
 #define RANDOM                                                                                                         \
     "S = element(2, gen_server:call({mesh, '" C_NODE "'}, {call, test, 'Thing', <<\"sorter\">>, inc})), "              \
     "rand:seed(exsss, 42), U = fun(N) -> rand:uniform(N) - 1 end, "                                                    \
@@ -297,7 +300,7 @@ TEST(pids_refs_and_ports_sort_as_on_the_beam)
                 RANDOM "Same([{P} || P <- Pids] ++ [[P, R] || {P, R} <- lists:zip(lists:sublist(Pids, 500), "
                        "lists:sublist(Refs, 500))] ++ [#{P => 1} || P <- lists:sublist(Pids, 300)], Less)",
                 "true");
-    /* Terms of all kinds; integers and floats as the keys of maps are ordered. */
+    /* Sorts terms of all kinds. Integers and floats are ordered as they are in the keys of maps. */
     beam_expect(beam,
                 RANDOM
                 "Other = fun() -> element(1 + U(9), {U(100) - 50, Number() * Number() * Number(), U(100) / 7, "

@@ -170,7 +170,7 @@ TEST(an_unmodified_call_runs_in_c)
                 "true");
 }
 
-/* In the shapes of 0.1.4. */
+/* The errors have the shapes that Elixir Mesh 0.1.4 returns. */
 TEST(errors_have_the_same_form_as_on_a_beam)
 {
     struct stage *s = *state;
@@ -213,12 +213,12 @@ TEST(casts_reach_c_processes)
                 "true");
     gate_await(&parked, before + 3);
     assert_int_equal(atomic_load(&cast_total), 15);
-    /* 0.1.4 has no clause for an error: a refused cast is an exit of the rpc. */
+    /* Elixir Mesh 0.1.4 has no clause for an error, so a refused cast makes the rpc exit. */
     beam_expect(&s->beam, OWNER(":cast", "[\"a\", 1, MyApp.Pricer, :nothing, nil]"),
                 "{:badrpc, {:EXIT, :nocapability}}");
 }
 
-/* By the older form of rpc, which goes by the services. */
+/* The older form of rpc is a call to rex, which passes through the node's OTP services. */
 TEST(call_through_rex_is_served)
 {
     struct stage *s = *state;
@@ -232,7 +232,7 @@ TEST(call_through_rex_is_served)
                 "{:error, :nocapability}");
 }
 
-/* The caller has given up before: the answer that this node gives is for callers that wait longer. */
+/* The first caller gives up on its own. Only a caller that waits longer than 5 s gets the C node's timeout. */
 TEST(unanswered_call_times_out_after_five_seconds)
 {
     struct stage *s = *state;
@@ -261,7 +261,7 @@ static void await_nodes_for(mesh_node *node, size_t count)
     }
 }
 
-/* Another C node owns half of the ids; the BEAM knows of one only. */
+/* A second C node owns half of the ids, but the BEAM knows only the first. */
 TEST(non_owner_forwards_the_call)
 {
     struct stage *s = *state;

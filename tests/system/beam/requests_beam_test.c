@@ -19,7 +19,7 @@ enum { MANY = 1000, MANY_MS = 1500 };
 
 /* ---- set-up ---- */
 
-/* Waits until the C node finds that so many nodes have the capability: the BEAM node, or none. */
+/* Waits until the C node sees `wanted` nodes with the capability: 1 for the BEAM node, or 0. */
 static void await_owners(struct pair *p, size_t wanted)
 {
     const uint64_t until_ms = now_ms() + PATIENCE_MS;
@@ -34,7 +34,7 @@ static void await_owners(struct pair *p, size_t wanted)
     }
 }
 
-/* How the BEAM node comes to its capability: with owners of its shards, or without. */
+/* Two ways for the BEAM node to register its capability: with and without starting the owners of its shards. */
 #define REGISTER "Mesh.register_capabilities([:counter])"
 #define REGISTER_WITHOUT_OWNERS "GenServer.call(Mesh.Cluster.Capabilities, {:register, node(), MapSet.new([:counter])})"
 
@@ -54,7 +54,7 @@ static struct beam_counts counts_of(const struct pair *p)
     return counts;
 }
 
-/* Waits until nothing is left of what this node knew of the BEAM node. */
+/* Waits until the C node has dropped all its state about the BEAM node. */
 static void await_nothing(const struct pair *p)
 {
     const uint64_t until_ms = now_ms() + PATIENCE_MS;
@@ -69,7 +69,8 @@ static void await_nothing(const struct pair *p)
     } while (counts.actors > 0 || counts.known > 0 || stats.waiting > 0);
 }
 
-/* Whether the task has ended that empties the cache of pids, some time after a connection (elixir_ops.settled). */
+/* Returns whether the task that empties the cache of pids has ended. It runs some time after the nodes connect
+ * (elixir_ops.settled). */
 static bool is_settled(const struct pair *p)
 {
     struct junction *j = junction_of(p->node);
@@ -100,7 +101,7 @@ static int start_without_owners(void **state)
 
 /* ---- calling ---- */
 
-/* A request whose terms are texts, until it is freed. */
+/* A request, with the buffers of the terms that were parsed from text for it. */
 struct asked {
     mesh_buf payload, init_arg;
     mesh_request request;
@@ -124,7 +125,7 @@ static void asked_free(struct asked *a)
     mesh_buf_fini(&a->init_arg);
 }
 
-/* Calls, and expects an error and a value, as inspect prints it. */
+/* Makes a call, and asserts its error and its value, in the form that inspect prints. */
 static void expect_for(struct pair *p, const char *module, const char *id, const char *payload, const char *init_arg,
                        int error, const char *value)
 {
@@ -170,7 +171,7 @@ static void expect_owner_requests(struct pair *p, int least, int most)
     beam_expect(&p->beam, text, "true");
 }
 
-/* The first call goes by the owner of the shard, the next ones to the process. */
+/* The first call goes through the owner of the shard, and later ones go directly to the process. */
 static void calls_and_casts_reach_a_gen_server(void **state)
 {
     struct pair *p = *state;
@@ -199,7 +200,8 @@ static void gen_server_failures_map_to_error_codes(void **state)
     struct pair *p = *state;
     expect_for(p, "MyApp.Counter", "r", INC, ":refuse", MESH_EINIT, ":refused");
     expect_for(p, "MyApp.Nothing", "r", INC, NULL, MESH_ENOMODULE, "");
-    /* A crash in the first call, by the owner, which it takes with it; and in one that the process gets itself. */
+    /* First a crash in the first call, which goes through the owner and crashes it too. Then a crash in a direct
+     * call. */
     expect_for(p, "MyApp.Counter", "c", ":crash", NULL, MESH_ECRASHED, "{%RuntimeError{message: \"as told\"}, [");
     expect(p, "d", INC, "1");
     expect_for(p, "MyApp.Counter", "d", ":crash", NULL, MESH_ECRASHED, "{%RuntimeError{message: \"as told\"}, [");
@@ -217,7 +219,7 @@ static void call_restarts_a_terminated_process(void **state)
     beam_expect(&p->beam,
                 "for {{_, _, \"e\"}, pid, _} <- Mesh.Actors.ActorTable.entries(), do: Process.exit(pid, :kill)",
                 "[true]");
-    /* The signal and its DOWN are there before this answer. */
+    /* The kill's DOWN reaches the C node before the answer to this call. */
     expect(p, "sync", INC, "1");
     expect(p, "e", INC, "1");
     const uint32_t known = counts_of(p).known;
@@ -226,7 +228,7 @@ static void call_restarts_a_terminated_process(void **state)
     assert_int_equal(counts_of(p).known, known);
     beam_forget(p->node->membership, mesh_str("counter"));
     await_nothing(p);
-    expect(p, "e", INC, "2"); /* it lives on, and is asked for again */
+    expect(p, "e", INC, "2"); /* the process is still alive, and is looked up again */
 }
 
 /* ---- servers by pid and name ---- */
@@ -245,7 +247,7 @@ static void expect_gen_call(struct pair *p, mesh_server to, const char *request,
     mesh_buf_fini(&term);
 }
 
-/* The nodes exchange their names some time after they have connected. */
+/* Retries a call to a global name, because the nodes exchange their names only some time after they connect. */
 static void await_global(struct pair *p, const mesh_server *global)
 {
     const uint64_t until_ms = now_ms() + PATIENCE_MS;
@@ -316,7 +318,7 @@ static void expect_many(const struct many *m, int error)
     assert_int_equal(m->errors[error], MANY);
 }
 
-/* family: what their ids begin with. */
+/* Starts MANY calls, to ids that begin with the character `family`. */
 static void call_many(struct pair *p, struct many *m, char family, const char *payload, uint32_t timeout_ms)
 {
     for (int i = 0; i < MANY; i++) {
@@ -330,7 +332,7 @@ static void call_many(struct pair *p, struct many *m, char family, const char *p
     }
 }
 
-/* Half of the processes are known, so that the other half is asked for by the owners of their shards. */
+/* Caches the pids of half of the processes. Calls to the other half must then go through the owners of their shards. */
 static void know_half(struct pair *p, char family)
 {
     for (int i = 0; i < MANY; i += 2) {
@@ -341,7 +343,7 @@ static void know_half(struct pair *p, char family)
     }
 }
 
-/* The owner of a shard that is not there yet is asked again. */
+/* A call to a shard whose owner has not started yet is retried. */
 static void call_is_retried_until_the_shard_owner_starts(void **state)
 {
     struct pair *p = *state;
@@ -371,7 +373,7 @@ static void calls_to_a_paused_beam_time_out(void **state)
     assert_true(now_ms() - before >= MANY_MS);
     expect_many(&m, MESH_ETIMEOUT);
     kill(p->beam.pid, SIGCONT);
-    expect(p, "sync", "{:echo, 1}", "1"); /* late answers have found nobody */
+    expect(p, "sync", "{:echo, 1}", "1"); /* by now the late answers have arrived and been dropped */
     for (int i = 0; i < MANY; i += 2) {
         char id[16];
         snprintf(id, sizeof id, "s%d", i);
@@ -402,7 +404,7 @@ static void a_stop_delivers_the_waiting_casts(void **state)
                "1000");
 }
 
-/* The last: nothing comes after it. */
+/* This test must come last, because it kills the BEAM. */
 static void pending_calls_fail_when_the_beam_is_killed(void **state)
 {
     struct pair *p = *state;

@@ -287,7 +287,7 @@ TEST(c_calls_a_beam)
     const struct stage *s = *state;
     ask_beam(s, "erlang", "node", "[]", PATIENCE_MS, MESH_OK, ":\"" BEAM "\"");
     ask_beam(s, "lists", "seq", "[1, 9, 4]", PATIENCE_MS, MESH_OK, "[1, 5, 9]");
-    ask_beam(s, "erlang", "throw", "[:ball]", PATIENCE_MS, MESH_OK, ":ball"); /* as rpc:call returns it */
+    ask_beam(s, "erlang", "throw", "[:ball]", PATIENCE_MS, MESH_OK, ":ball"); /* rpc:call returns a thrown value too */
     ask_beam(s, "lists", "nothing", "[1]", PATIENCE_MS, MESH_ECRASHED,
              "{:EXIT, {:undef, [{:lists, :nothing, [1], []}]}}");
     ask_beam(s, "timer", "sleep", "[60000]", 50, MESH_ETIMEOUT, NULL);
@@ -346,7 +346,7 @@ TEST(standard_monitoring_calls_are_served)
                 "[{message_queue_len,0},{registered_name,[]},{status,waiting},{links,[]}]");
     beam_expect(&s->beam, ASK("erlang", "process_info", "[get(p), registered_name]"), "[]");
     beam_expect(&s->beam, ASK("'Elixir.Process'", "info", "[get(p), registered_name]"), "{registered_name,[]}");
-    /* Remote links and monitors are listed too. */
+    /* process_info lists remote links and monitors too. */
     beam_expect(&s->beam,
                 "R = monitor(process, get(p)), link(get(p)), Me = self(), I = " ASK(
                     "erlang", "process_info",
@@ -373,7 +373,7 @@ TEST(standard_monitoring_calls_are_served)
         "[" ASK("code", "ensure_loaded", "[recon]") ", " ASK("code", "load_binary", "[recon, \"\", <<>>]") ", " ASK(
             "erlang", "function_exported", "[" PRICING ", quote, 2]") ", " ASK("ets", "all", "[]") "]",
         "[{error,nofile},{error,badfile},true,[]]");
-    /* A hidden node serves them too. A program's export overrides a built-in function of the same name. */
+    /* A hidden node serves these functions too. A program's export overrides a built-in function of the same name. */
     beam_expect(&s->beam, "rpc:call('" D_NODE "', erlang, node, [])", "'" D_NODE "'");
     assert_int_equal(mesh_export(s->c, "ets", "all", 0, counted, NULL), MESH_OK);
     beam_expect(&s->beam,

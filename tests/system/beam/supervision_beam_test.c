@@ -7,7 +7,7 @@
 #include "support/net/pair.h"
 
 #define C_NODE "c@127.0.0.1"
-#define BEAM_NODE "b@127.0.0.1" /* lower: of two processes with a name it keeps its own */
+#define BEAM_NODE "b@127.0.0.1" /* the lower name, so its process wins a conflict over a global name */
 
 /* ---- A process in C ---- */
 
@@ -18,7 +18,7 @@ static int clock_init(mesh_process *self, void *state, mesh_term init_arg)
     (void)state;
     if (mesh_match(init_arg, ":broken") == MESH_OK)
         return mesh_crash(self, init_arg);
-    mesh_trap_exits(self, true); /* which is not to keep its supervisor from ending it */
+    mesh_trap_exits(self, true); /* must not keep the supervisor from stopping the process */
     atomic_fetch_add(&starts, 1);
     return MESH_OK;
 }
@@ -37,7 +37,7 @@ static const mesh_module clock_module = {.size = sizeof clock_module,
 
 /* ---- The BEAM ---- */
 
-/* The module sup: a supervisor's callbacks, a GenServer's, and waiting for what nobody tells. */
+/* The Erlang module `sup`: the callbacks of a supervisor and of a GenServer, and until/1, which polls a condition. */
 static const char *const forms[] = {
     "-module(sup).",
     "-export([init/1, handle_call/3, handle_cast/2, handle_info/2, until/1, start/1, clock/1]).",
@@ -57,7 +57,7 @@ static const char *const forms[] = {
 static const uint8_t clock_atom[] = {119, 5, 'c', 'l', 'o', 'c', 'k'};
 static const mesh_term clock_name = {.data = clock_atom, .len = sizeof clock_atom};
 
-/* In C a supervisor of one clock, with a name of the whole cluster. */
+/* Starts a C supervisor with one clock, which has a global name. */
 static mesh_pid start_clock(const struct pair *p, const char *id, mesh_restart restart)
 {
     const mesh_child child = {.id = id, .module = "Clock", .restart = restart, .name = id, .global = clock_name};
@@ -90,10 +90,10 @@ static void stop_supervisor(const struct pair *p, const mesh_pid *pid)
 
 /* ---- Names ---- */
 
-/* Waits until the clock is on that node, or nowhere (NULL), as the C node sees it. */
+/* Waits until the C node sees the clock on the node `where`, or on none if that is NULL. */
 static void clock_await(const struct pair *p, const char *where)
 {
-    const struct timespec moment = {0, 2000000}; /* between two looks: nobody tells */
+    const struct timespec moment = {0, 2000000}; /* polls, since no event reports the change */
     const uint64_t until_ms = now_ms() + BEAM_DEADLINE_MS;
     for (;; nanosleep(&moment, NULL)) {
         mesh_pid found = {.node = ""};
@@ -105,7 +105,7 @@ static void clock_await(const struct pair *p, const char *where)
     }
 }
 
-/* Both have a process with the same name before they meet. */
+/* Each node has registered the same global name before the two connect. */
 TEST(lower_node_wins_a_global_name_conflict)
 {
     struct pair *p = *state;
@@ -127,7 +127,7 @@ TEST(a_name_follows_restarts)
 {
     struct pair *p = *state;
     mesh_pid found;
-    clock_await(p, NULL); /* that of the test before */
+    clock_await(p, NULL); /* waits until the previous test's clock is gone */
     const mesh_pid supervisor = start_clock(p, "clock", MESH_PERMANENT);
     expect(p, "{gen_server:call({global, clock}, tick), gen_server:call({global, clock}, tick)}", "{1,2}");
     expect(p,
@@ -162,20 +162,20 @@ TEST(otp_supervises_a_process_in_c)
            "boom)), sup:until(fun() -> [{_, Q, _, _}] = supervisor:which_children(S), is_pid(Q) andalso Q =/= P end), "
            "[{_, R, _, _}] = supervisor:which_children(S), gen_server:call(R, tick)",
            "1");
-    /* OTP 25 has the specification of the child behind the error, OTP 27 has not. */
+    /* OTP 25 appends the child's specification to the error, and OTP 27 does not. */
     expect(
         p,
         "S = get(s), [{_, P, _, _}] = supervisor:which_children(S), case supervisor:start_child(S, maps:put(id, two, "
         "sup:clock(['Clock', nil, [{name, {local, clock}}]]))) of {error, {{already_started, P}, _}} -> ok; {error, "
         "{already_started, P}} -> ok end",
         "ok");
-    /* noconnection is an end here, and there. */
+    /* A lost connection counts as an exit on both sides: the C process ends, and the supervisor restarts it. */
     expect(p,
            "S = get(s), [{_, P, _, _}] = supervisor:which_children(S), erlang:disconnect_node('" C_NODE "'), "
            "sup:until(fun() -> [{_, Q, _, _}] = supervisor:which_children(S), is_pid(Q) andalso Q =/= P end), "
            "M = monitor(process, P), receive {'DOWN', M, _, _, R} -> R end",
            "noproc");
-    /* It traps exits, and ends all the same: with the reason, and not after 5 s by kill. */
+    /* The child traps exits, but still ends with the reason `shutdown`, instead of being killed after 5 s. */
     expect(p,
            "S = get(s), [{_, P, _, _}] = supervisor:which_children(S), M = monitor(process, P), "
            "ok = supervisor:terminate_child(S, clock), receive {'DOWN', M, _, _, R} -> R end",
@@ -227,7 +227,7 @@ static mesh_pid start_mixed(const struct pair *p, const char *args, uint32_t shu
     return pid;
 }
 
-/* Has something end a process of the pair, and waits until both are new. */
+/* Evaluates `what`, which ends one of the two children, and waits until both have been restarted. */
 #define BOTH_NEW_AFTER(what)                                                                                           \
     "G = whereis(g), H = monitor(process, {here, '" C_NODE "'}), " what ", receive {'DOWN', H, _, _, _} -> ok end, "   \
     "sup:until(fun() -> W = whereis(g), is_pid(W) andalso W =/= G andalso is_integer(gen_server:call(g, tick)) "       \
@@ -240,7 +240,7 @@ TEST(c_supervises_a_gen_server)
     expect(p, "{gen_server:call(g, tick), gen_server:call({here, '" C_NODE "'}, tick)}", "{1,1}");
     expect(p, BOTH_NEW_AFTER("gen_server:cast(g, boom)"), "ok");
     expect(p, BOTH_NEW_AFTER("catch gen_server:call({here, '" C_NODE "'}, boom)"), "ok");
-    expect(p, BOTH_NEW_AFTER("erlang:disconnect_node('" C_NODE "')"), "ok"); /* noconnection is an end */
+    expect(p, BOTH_NEW_AFTER("erlang:disconnect_node('" C_NODE "')"), "ok"); /* noconnection counts as an exit */
     stop_supervisor(p, &supervisor);
     expect(p, "whereis(g)", "undefined");
 }

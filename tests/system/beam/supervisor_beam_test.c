@@ -14,12 +14,12 @@
 
 enum { CHILDREN_MAX = 6, OPS_MAX = 12, ROUNDS = 300, RESTARTS_MAX = 5, TEXT = 1500 };
 
-/* The module orc, form by form. The journal is a process: {Refusals, Text}. */
+/* The forms of the Erlang module `orc`, the oracle. Its journal is a process with the state {Refusals, Text}. */
 static const char *const forms[] = {
     "-module(orc).",
     "-export([init/1, start/2, child/2, run/4]).",
     "init(X) -> X.",
-    /* the journal */
+    /* The journal, which logs starts and stops. */
     "journal(Refuse, Text) -> receive"
     " {From, {start, Id}} -> case lists:keytake(Id, 1, Refuse) of"
     "   {value, {Id, N}, Rest} when N > 0 -> From ! {self(), refuse}, journal([{Id, N - 1} | Rest], [Id, $! | Text]);"
@@ -28,12 +28,12 @@ static const char *const forms[] = {
     " {From, {refuse, Id, N}} -> From ! {self(), ok}, journal([{Id, N} | lists:keydelete(Id, 1, Refuse)], Text);"
     " {From, text} -> From ! {self(), lists:reverse(Text)} end.",
     "ask(J, What) -> J ! {self(), What}, receive {J, Answer} -> Answer end.",
-    /* children */
+    /* The children. */
     "start(J, Id) -> case ask(J, {start, Id}) of ok -> proc_lib:start_link(orc, child, [J, Id]);"
     " refuse -> {error, refused} end.",
     "child(J, Id) -> process_flag(trap_exit, true), proc_lib:init_ack({ok, self()}), receive"
     " {'EXIT', _, R} -> ask(J, {stop, Id}), exit(R); {die, R} -> exit(R) end.",
-    /* what is done */
+    /* The operations of a test. */
     "rest(S, Id, Pid) -> case catch supervisor:which_children(S) of"
     " {'EXIT', _} -> dead;"
     " L -> case lists:keymember(restarting, 2, L) orelse lists:keyfind(Id, 1, L) of"
@@ -66,7 +66,7 @@ static void note(char what, uint32_t child)
     steps_note(text, sizeof text, what, (char)('0' + child));
 }
 
-/* Goes on until it rests; false: it has ended. */
+/* Runs the supervisor until it has nothing more to do. Returns false if it has terminated. */
 static bool settle(void)
 {
     for (;;) {
@@ -126,7 +126,7 @@ static bool random_op(char *ops, uint32_t count, bool alive)
         refusals[child] = (int)times_refused;
     if (!alive || refuse)
         return alive;
-    supervise_exited(&s, child, reason < 3); /* nothing, if it does not run */
+    supervise_exited(&s, child, reason < 3); /* has no effect if the child is not running */
     return settle();
 }
 
@@ -137,7 +137,7 @@ static void round_of(const struct beam *beam)
     text[0] = '\0';
     memset(refusals, 0, sizeof refusals);
     for (uint32_t i = 0; i < count; i++) {
-        uint32_t rule = pick(4) % 3; /* permanent ones are twice as many */
+        uint32_t rule = pick(4) % 3; /* permanent children are twice as likely */
         children[i].restart = (mesh_restart)rule;
         snprintf(one, sizeof one, "%s{$%u,%s}", i > 0 ? "," : "", i, restart_names[rule]);
         steps_add(all, TEXT, one);

@@ -21,7 +21,8 @@
 
 enum { ROUNDS = 60, TOP_MAX = 4, BELOW_MAX = 3, WORKERS_MAX = TOP_MAX * BELOW_MAX, STEPS_MAX = 10, TEXT = 4096 };
 
-/* The module trees. The journal is a process that knows who refuses, and the workers that run. */
+/* The forms of the Erlang module `trees`. Its journal is a process that knows which workers run, and which are to
+ * refuse their start. */
 static const char *const forms[] = {
     "-module(trees).",
     "-export([init/1, handle_call/3, handle_cast/2, terminate/2, run/2]).",
@@ -35,7 +36,7 @@ static const char *const forms[] = {
     " {From, {pid, Id}} -> From ! {self(), maps:get(Id, Pids, none)}, journal(Refuse, Pids, Text);"
     " {From, text} -> From ! {self(), list_to_atom(lists:reverse(Text))}, journal(Refuse, Pids, []) end.",
     "ask(J, What) -> J ! {self(), What}, receive {J, Answer} -> Answer end.",
-    /* supervisors and workers */
+    /* The supervisors and workers. */
     "init({ok, _} = Tree) -> Tree;"
     "init({J, Id}) -> process_flag(trap_exit, true),"
     " case ask(J, {start, Id}) of ok -> {ok, {J, Id}}; refuse -> {stop, refused} end.",
@@ -47,13 +48,13 @@ static const char *const forms[] = {
     "[]]}};"
     "child(J, {Id, Restart, Tree}) -> #{id => Id, restart => Restart, type => supervisor,"
     " start => {supervisor, start_link, [trees, tree(J, Tree)]}}.",
-    /* at rest: nothing has ended of which its supervisor does not know, and nobody is about to be started */
+    /* A tree is at rest when each supervisor knows of all exits of its children, and no restart is pending. */
     "rests(S) -> lists:all(fun({_, restarting, _, _}) -> false; ({_, undefined, _, _}) -> true;"
     " ({_, P, Type, _}) -> is_process_alive(P) andalso (Type =:= worker orelse rests(P)) end,"
     " supervisor:which_children(S)).",
     "rest(S) -> case is_process_alive(S) andalso (catch rests(S)) of false -> case is_process_alive(S) of"
     " true -> erlang:yield(), rest(S); false -> dead end; true -> alive; _ -> erlang:yield(), rest(S) end.",
-    /* what is done */
+    /* The operations of a test. */
     "step({refuse, Id, N}, _, J) -> ask(J, {refuse, Id, N});"
     "step({die, Id, Reason}, S, J) -> case ask(J, {pid, Id}) of none -> ok; Pid -> M = monitor(process, Pid),"
     " gen_server:cast(Pid, {die, Reason}), receive {'DOWN', M, _, _, _} -> rest(S) end end;"
@@ -77,7 +78,7 @@ static struct {
     mesh_pid pid[WORKERS_MAX];
 } journal = {.lock = PTHREAD_MUTEX_INITIALIZER, .changed = PTHREAD_COND_INITIALIZER};
 
-/* With the lock. */
+/* Appends an event to the journal. The caller holds the lock. */
 static void note(char what, int worker)
 {
     steps_note(journal.text, sizeof journal.text, what, (char)('a' + worker));
@@ -121,7 +122,7 @@ static const mesh_module worker_module = {.size = sizeof worker_module,
                                           .handle_info = worker_info,
                                           .terminate = worker_terminate};
 
-/* Waits until the journal is as wanted, and begins it anew. */
+/* Waits until the journal's text equals `wanted`, and then clears it. */
 static void journal_await(const char *wanted, const char *round)
 {
     struct timespec until;
@@ -157,7 +158,7 @@ struct tree {
 
 static mesh_restart pick_restart(void)
 {
-    return (mesh_restart)(pick(4) % 3); /* permanent ones are twice as many */
+    return (mesh_restart)(pick(4) % 3); /* permanent children are twice as likely */
 }
 
 static void grow_supervisor(mesh_supervisor *s, mesh_child *children, size_t count, char *text)
@@ -190,7 +191,7 @@ static void grow_worker(struct tree *t, mesh_child *child, char *text)
     steps_add(text, TEXT, what);
 }
 
-/* One that supervises workers of its own. */
+/* Adds a child that is itself a supervisor of workers. */
 static void grow_below(struct tree *t, size_t at, char *text)
 {
     char *id = t->ids[WORKERS_MAX + t->supervisors], what[40];
@@ -226,8 +227,8 @@ static void grow(struct tree *t, char *text)
 
 struct tree_step {
     int worker;
-    int refusals;       /* it refuses to start so often … */
-    const char *reason; /* … or NULL: it ends with this reason */
+    int refusals;       /* how many of its next starts the worker refuses, if `reason` is NULL */
+    const char *reason; /* the reason with which the worker exits, or NULL */
 };
 
 static void plan(struct tree_step *steps, size_t count, const struct tree *t, char *text)
@@ -250,7 +251,7 @@ static void plan(struct tree_step *steps, size_t count, const struct tree *t, ch
     steps_add(text, TEXT, "stop]");
 }
 
-/* The reason as a term: OTP's text has atoms without a colon. */
+/* Builds the message {:die, Reason} from a reason in Erlang syntax, whose atoms have no colon. */
 static int put_reason(mesh_buf *message, const char *reason)
 {
     if (strcmp(reason, "{shutdown,x}") == 0)
@@ -277,7 +278,7 @@ static void take_step(mesh_node *node, const struct tree_step *s)
     mesh_buf_fini(&message);
 }
 
-/* The next atom of a list that the BEAM has printed: ['+a+b','',…]. */
+/* Returns the next atom of a list that the BEAM has printed: ['+a+b','',…]. */
 static const char *next_text(char **at)
 {
     char *begin = strchr(*at, '\'');
@@ -315,7 +316,7 @@ static void round_of(const struct beam *beam, mesh_node *node)
         take_step(node, &steps[i]);
         journal_await(next_text(&at), expression);
     }
-    (void)mesh_supervisor_stop(node, &supervisor, BEAM_DEADLINE_MS); /* it may have given up */
+    (void)mesh_supervisor_stop(node, &supervisor, BEAM_DEADLINE_MS); /* the supervisor may have given up already */
     journal_await(next_text(&at), expression);
     for (int i = 0; i < t.count; i++)
         mesh_buf_fini(&t.args[i]);

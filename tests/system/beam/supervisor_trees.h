@@ -4,9 +4,9 @@
 
 struct beam;
 
-/* Grows random trees of GenServers under OTP's Supervisor, and the same of processes in C under mesh_supervisor_start,
- * has the same processes of both end for the same reasons, or refuse to start, and fails unless both start and end the
- * same ones in the same order. */
+/* Builds the same random trees of GenServers under OTP's Supervisor, and of C processes under mesh_supervisor_start. In
+ * both, the same processes exit with the same reasons, or refuse to start. Fails unless both trees start and stop the
+ * same processes in the same order. */
 void trees_compare(const struct beam *beam);
 
 #endif

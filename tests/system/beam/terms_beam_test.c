@@ -12,7 +12,7 @@
 
 enum { STEP = 25000 };
 
-/* Reads one scalar or one header, and writes it. */
+/* Copies one scalar, or the header of one container, by decoding and encoding it. */
 static int copy_piece(mesh_reader *r, mesh_buf *out)
 {
     double number;
@@ -59,13 +59,13 @@ static int copy_piece(mesh_reader *r, mesh_buf *out)
         return rc == MESH_OK && last_bits % 8 != 0 ? mesh_put_bits(out, bytes, last_bits)
                : rc == MESH_OK                     ? mesh_put_binary(out, bytes)
                                                    : rc;
-    default: /* ports and funs have no other way */
+    default: /* ports and funs can only be copied as whole terms */
         rc = mesh_read_term(r, &term);
         return rc == MESH_OK ? mesh_put_term(out, term) : rc;
     }
 }
 
-/* The bytes of a term are its pieces, one after the other: what contains others needs no stack. */
+/* Copies a term piece by piece. Its encoding is a flat sequence of pieces, so nested containers need no stack. */
 static int copy_anew(mesh_term term, mesh_buf *out)
 {
     mesh_reader r = mesh_reader_of(term);
@@ -75,7 +75,7 @@ static int copy_anew(mesh_term term, mesh_buf *out)
     return rc;
 }
 
-/* {Way, Terms} → {Terms, text}. */
+/* Replies with {Terms, Text}. With `anew`, the terms are decoded and encoded again. */
 static int answer_with_text(mesh_from from, bool anew, mesh_term terms)
 {
     mesh_buf copy, text, reply;

@@ -29,7 +29,7 @@ static mesh_cluster_options with_tls(void)
                                   .may_call_count = 1};
 }
 
-/* What erl reads: the same files as the C nodes. Whom it dials it speaks TLS 1.3 with, and 1.2 with who dials it. */
+/* Configures erl with the same certificate files as the C nodes. It uses TLS 1.3 as a client, and 1.2 as a server. */
 static void set_flags_of_erl(const mesh_cluster_options *o)
 {
     char path[CERTIFICATES_PATH], flags[CERTIFICATES_PATH + 64];
@@ -58,7 +58,7 @@ static int start(void **state)
     beam_start(&beam, "-name", BEAM, COOKIE, nodes_epmd_port());
     unsetenv("ERL_AFLAGS");
     beam_start(&plain, "-name", PLAIN, COOKIE, nodes_epmd_port());
-    (void)mesh_connect(c, PLAIN, 0); /* it hangs up after 7 s: see the last test */
+    (void)mesh_connect(c, PLAIN, 0); /* the plain BEAM hangs up after 7 s: see the last test */
     return 0;
 }
 
@@ -74,7 +74,7 @@ static int stop(void **state)
     return 0;
 }
 
-/* A function of the BEAM. */
+/* Calls a function on the BEAM, and asserts that its result matches the pattern. */
 static void assert_called(mesh_node *node, const char *module, const char *function, const char *args,
                           const char *pattern)
 {
@@ -104,8 +104,8 @@ static int echo(void *context, mesh_node *node, mesh_from from, mesh_term args)
 TEST(c_nodes_and_a_beam_form_a_tls_cluster)
 {
     assert_int_equal(mesh_export(c, "c", "echo", 1, echo, NULL), MESH_OK);
-    beam_await(&beam, "net_adm:ping('" C_NODE "')", "pong");            /* the BEAM dials … */
-    assert_int_equal(mesh_connect(d, BEAM, BEAM_DEADLINE_MS), MESH_OK); /* … and is dialled */
+    beam_await(&beam, "net_adm:ping('" C_NODE "')", "pong");            /* the BEAM dials a C node */
+    assert_int_equal(mesh_connect(d, BEAM, BEAM_DEADLINE_MS), MESH_OK); /* a C node dials the BEAM */
     beam_await(&beam, "lists:sort(nodes())", "['" C_NODE "','" D_NODE "']");
     assert_called(d, "erlang", "node", "[]", ":\"" BEAM "\"");
     assert_called(c, "lists", "sum", "[[1, 2, 39]]", "42");
@@ -124,7 +124,7 @@ TEST(unauthorized_peer_cannot_call)
     beam_expect(&beam, "{error, #{error := E}} = rpc:call('" C_NODE "', mesh_admin, info, []), E", "'MESH_EDENIED'");
 }
 
-/* A process that lives, and that the BEAM may not call: it cannot see it either. */
+/* The BEAM may not call this live process, so it must not be able to see it either. */
 TEST(unauthorized_peer_cannot_inspect_processes)
 {
     mesh_result result;

@@ -44,7 +44,7 @@ struct clerk {
 static void rest(void *ms)
 {
     while (poll(NULL, 0, *(const int *)ms) < 0 && errno == EINTR)
-        continue; /* the stack of a stuck handler is taken by a signal */
+        continue; /* the signal that samples a stuck handler's stack interrupts poll */
 }
 
 static int ask(mesh_node *node, mesh_bytes id, mesh_term what)

@@ -18,8 +18,7 @@
 #define OURS "ours@127.0.0.1"
 #define BEAM "beam@127.0.0.1"
 
-/* A program, and what it has printed. */
-enum { BEAM_DEADLINE_MS = 300000 }; /* one test starts four BEAMs, one after the other */
+enum { BEAM_DEADLINE_MS = 300000 }; /* one test starts four BEAMs in sequence */
 
 struct child {
     uv_process_t process;
@@ -33,7 +32,7 @@ static void give_buffer(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
 {
     struct child *c = handle->data;
     (void)suggested;
-    if (c->len > sizeof c->text / 2) { /* the newer half is enough */
+    if (c->len > sizeof c->text / 2) { /* keeps only the newer half of the output */
         memmove(c->text, c->text + c->len / 2, c->len - c->len / 2);
         c->len -= c->len / 2;
     }
@@ -62,7 +61,7 @@ static void on_exit_of(uv_process_t *process, int64_t status, int signal)
     uv_close((uv_handle_t *)process, NULL);
 }
 
-/* Starts argv (at most 12 words) under timeout, which ends it even if this test does not live to do so. */
+/* Starts a command of at most 11 words under `timeout`, which ends it even if this test dies first. */
 static void spawn(struct stage *s, struct child *c, const char *const *words)
 {
     const char *argv[16] = {"timeout", "-k", "2", "300"};
@@ -97,12 +96,12 @@ static void await_text(struct stage *s, const struct child *c, const char *text)
 static void end(struct stage *s, struct child *c)
 {
     if (c->running)
-        uv_process_kill(&c->process, SIGHUP); /* timeout passes it on, and a BEAM dies of it at once */
+        uv_process_kill(&c->process, SIGHUP); /* `timeout` forwards the signal, which ends a BEAM at once */
     while (c->running || !c->ended)
         stage_step(s);
 }
 
-/* Both sides hear each other with these options. */
+/* Asserts that a C node and a BEAM discover each other by gossip with these options. */
 static void gossip_both_ways(const mesh_gossip_options *given, const char *minor_version)
 {
     struct stage s;
@@ -153,7 +152,7 @@ TEST(beam_is_discovered_by_broadcast_gossip)
     gossip_both_ways(&(mesh_gossip_options){.broadcast_only = true, .multicast_addr = "127.255.255.255"}, "1");
 }
 
-/* A node registers, ends, and registers again, all at a real epmd of its own. */
+/* Checks that a strategy follows a BEAM node that registers with a private epmd, exits, and registers again. */
 static void follow_a_node(const struct discovery_strategy *strategy, struct stage *s, const void *options)
 {
     static const char *const erl[] = {"erl",  "-noshell",    "-name", BEAM, "-setcookie",
@@ -207,7 +206,7 @@ TEST(node_at_a_real_epmd_is_rediscovered_after_a_restart)
     stage_close(&s);
 }
 
-/* Files of hosts; Erlang refuses some. */
+/* Sample .hosts.erlang files, some of which Erlang rejects. */
 static const char *const hosts_files[] = {
     "'super.eua.ericsson.se'.\n'renat.eua.ericsson.se'.\n",
     "localhost. 'b'.% comment\n\n  \"10.0.0.1\" .\nother_Host1.",
@@ -217,7 +216,7 @@ static const char *const hosts_files[] = {
 };
 enum { HOSTS_FILES = sizeof hosts_files / sizeof *hosts_files };
 
-/* The hosts that we find in a text, each with a space behind it; "" stands for a file that is refused. */
+/* Writes the hosts that Mesh parses from a text, each followed by a space. Writes "" if it rejects the text. */
 static void read_hosts(const char *text, char *out, size_t size)
 {
     mesh_bytes hosts[HOSTS_MAX];
@@ -230,7 +229,7 @@ static void read_hosts(const char *text, char *out, size_t size)
         len += (size_t)snprintf(out + len, size - len, "%.*s ", (int)hosts[i].len, (const char *)hosts[i].data);
 }
 
-/* One erl reads them all, each from a folder of its own, and prints a line for each. */
+/* A single erl reads all files, each from its own folder, and prints a line for each. */
 TEST(hosts_files_are_read_as_erlang_reads_them)
 {
     char folder[] = "/tmp/mesh-hosts-XXXXXX", path[128], command[512], theirs[1024], ours[1024];

@@ -20,7 +20,7 @@
 #define FIRST_LINE "127.0.0.2 game.test\n"
 #define SECOND_LINE "127.0.0.3 game.test\n"
 
-/* What dnsmasq knows of this domain it says itself; of all others it knows nothing. */
+/* These options make dnsmasq answer for the domains `test` and `local` itself. It knows no other domains. */
 static const char *const local[] = {"--local=/test/", "--local=/local/", NULL};
 
 struct scene {
@@ -31,7 +31,7 @@ struct scene {
 };
 
 static struct logger logger;
-static char logged[8192]; /* since the scene was opened */
+static char logged[8192]; /* the log since the scene was opened */
 
 static void on_log(void *context, const mesh_log_event *event)
 {
@@ -85,7 +85,7 @@ static void begin_poll(struct scene *c, const char *query)
 
 static void close_scene(struct scene *c)
 {
-    assert_int_equal(c->stage.world.seen[2], 0); /* our own name is never reported */
+    assert_int_equal(c->stage.world.seen[2], 0); /* the node's own name is never reported */
     discovery_stop(c->running, stage_on_stopped, &c->stage);
     while (c->stage.stopped == 0)
         stage_step(&c->stage);
@@ -98,7 +98,7 @@ static bool is_failing(void)
     return times_logged("DNS query failed") > times_logged("DNS recovered");
 }
 
-/* Runs until the only query has failed so many times. */
+/* Runs until the only query has failed `failures` times. */
 static void await_failures(struct scene *c, unsigned failures)
 {
     while (!is_failing())
@@ -107,7 +107,7 @@ static void await_failures(struct scene *c, unsigned failures)
     assert_true(is_failing());
 }
 
-/* Runs until each query has ended so many times, and none is failing. */
+/* Runs until each query has ended `rounds` times, and none is failing. */
 static void await_answers(struct scene *c, unsigned rounds)
 {
     stage_await_rounds(&c->stage, c->running, rounds);
@@ -158,7 +158,7 @@ TEST(connected_node_without_a_record_stays_connected)
     await_seen(&c, 1);
     world_connect(&c.stage.world, FIRST);
     dnsmasq_hosts(&c.dns, "");
-    await_gone(&c, 1); /* an answer without records: whoever is not connected is gone */
+    await_gone(&c, 1); /* an answer without records removes the nodes that are not connected */
     await_answers(&c, 3);
     assert_int_equal(c.stage.world.gone[0], 0);
     world_connect(&c.stage.world, NULL);
@@ -219,7 +219,7 @@ TEST(dns_poll_searches_after_the_name_as_given)
     dnsmasq_hosts(&c.dns, SECOND_LINE "127.0.0.2 game.test.b.test\n");
     await_seen(&c, 1);
     await_gone(&c, 0);
-    await_answers(&c, 2); /* no search is under way that has found the name missing */
+    await_answers(&c, 2); /* lets any search end that has found the name missing */
     dnsmasq_hosts(&c.dns, SECOND_LINE "127.0.0.4 game.test\nfd00::3 game.test.b.test\n");
     await_seen(&c, 4);
     await_answers(&c, 3);
@@ -273,7 +273,7 @@ TEST(a_failing_domain_removes_nothing_and_hides_nothing)
     close_scene(&c);
 }
 
-/* dnsmasq refuses what is not local to it. With an alias, the reply for the missing family is not empty. */
+/* dnsmasq refuses queries outside its local domains. With an alias, the reply for the missing family is not empty. */
 TEST(a_missing_address_family_is_no_failure)
 {
     static const char *const first[] = {"--local=/a.test/", NULL};
@@ -344,13 +344,13 @@ TEST(a_silent_first_server_does_not_use_up_the_time)
 
 /* ---- No answer ---- */
 
-/* A server whom dnsmasq asks, and who can but fail. */
+/* An upstream server for dnsmasq, which answers every query with SERVFAIL. */
 static void refuse_all(uv_udp_t *udp, ssize_t len, const uv_buf_t *buf, const struct sockaddr *from, unsigned flags)
 {
     (void)flags;
     if (len < 12 || from == NULL)
         return;
-    buf->base[2] = (char)(buf->base[2] | 0x80);         /* a response */
+    buf->base[2] = (char)(buf->base[2] | 0x80);         /* marks it as a response */
     buf->base[3] = (char)((buf->base[3] & 0xF0) | 0x2); /* SERVFAIL */
     uv_buf_t answer = uv_buf_init(buf->base, (unsigned)len);
     assert_int_equal(uv_udp_try_send(udp, &answer, 1, from), len);
@@ -443,7 +443,7 @@ TEST(unanswered_query_can_be_cancelled)
     dnsmasq_silence(&c.dns, 1);
     while (!((const struct poller *)c.running->source)->queries[0].in_flight)
         stage_step(&c.stage);
-    for (int i = 0; i < 3; i++) /* it is under way */
+    for (int i = 0; i < 3; i++) /* lets the query be sent */
         uv_run(&c.stage.loop, UV_RUN_NOWAIT);
     close_scene(&c);
 }
@@ -481,7 +481,7 @@ TEST(srv_records_name_pods)
                                              .server = c.dns.server});
     await_seen(&c, 3);
     assert_true(c.running->source->status.has_listed_own && c.running->source->roster->count == 1);
-    assert_int_equal(c.stage.world.all_seen, c.stage.world.seen[3]); /* twice in DNS, once here */
+    assert_int_equal(c.stage.world.all_seen, c.stage.world.seen[3]); /* DNS has two records of one node */
     dnsmasq_stop(&c.dns);
     dnsmasq_start(&c.dns, local);
     await_gone(&c, 3);
@@ -499,7 +499,8 @@ TEST(address_family_follows_the_local_node)
         dnsmasq_hosts(&c.dns, FIRST_LINE "fd00::2 game.test\nfd00::9 game.test\n127.0.0.9 game.test\n");
         dnsmasq_start(&c.dns, local);
         if (i == 2)
-            world_watch(&c.stage.world, 2, owns[i]); /* its addresses name it to others, but not to itself */
+            /* The node's own name has a host name, so it does not recognize its addresses in the answer. */
+            world_watch(&c.stage.world, 2, owns[i]);
         begin(&c, &discovery_dns_poll, owns[i],
               &(mesh_dns_poll_options){
                   .query = "game.test", .node_basename = "game", .poll_interval_ms = 20, .server = c.dns.server});
@@ -528,7 +529,7 @@ TEST(an_alias_is_followed)
 
 /* ---- Many records ---- */
 
-/* Lines for so many addresses of game.test, from 127.1.0.0 on. */
+/* Returns the lines of a hosts file that give game.test this many addresses, from 127.1.0.0 on. */
 static char *many_lines(unsigned addresses)
 {
     const size_t size = 32 * (size_t)addresses + 1;

@@ -15,7 +15,7 @@
 
 enum { OPTIONS_MAX = 32 };
 
-/* -1: somebody has it. */
+/* Returns a socket that is bound to a loopback port, or -1 if the port is in use. */
 static int bind_to(int type, uint16_t port)
 {
     const struct sockaddr_in at = {
@@ -31,8 +31,8 @@ static int bind_to(int type, uint16_t port)
     return -1;
 }
 
-/* Chooses a port that is free for TCP and UDP, and none that the system gives to those who ask for any. What dnsmasq
- * has of it in TCP is kept, which it does not mind, so that no other test chooses the same. */
+/* Chooses a port outside the ephemeral range that is free for TCP and UDP. The TCP socket stays bound, so that no other
+ * test chooses the same port. dnsmasq can bind it nevertheless. */
 static void choose_port(struct dnsmasq *d)
 {
     enum { FIRST = 30000, PORTS = 2700 };

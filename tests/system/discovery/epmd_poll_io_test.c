@@ -113,12 +113,13 @@ TEST(query_to_a_silent_epmd_times_out_and_can_be_cancelled)
     struct discovery *second = stage_start_as(&s, OWN, &discovery_local_epmd, &options);
     while (epmd.requests < 2)
         stage_step(&s);
-    discovery_stop(second, stage_on_stopped, &s); /* during its query */
+    discovery_stop(second, stage_on_stopped, &s); /* stops it in the middle of its query */
     while (s.stopped == 0)
         stage_step(&s);
     const uint64_t before = epmd.requests;
     stage_await_rounds(&s, first, 1);
-    assert_in_range(epmd.requests, before, before + 2); /* one at a time: the timed-out query, and the next */
+    /* Queries do not overlap, so there are at most two: the one that timed out, and the next. */
+    assert_in_range(epmd.requests, before, before + 2);
     discovery_stop(first, NULL, NULL);
     fake_epmd_close(&epmd);
     stage_close(&s);

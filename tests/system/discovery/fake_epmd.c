@@ -93,7 +93,7 @@ void fake_epmd_open(struct fake_epmd *epmd, uv_loop_t *loop, enum fake_epmd_mode
 {
     struct sockaddr_in address;
     int len = sizeof address;
-    signal(SIGPIPE, SIG_IGN); /* libuv's writes raise it: who has asked may close before the end */
+    signal(SIGPIPE, SIG_IGN); /* libuv's writes raise it if a client closes before the end of the reply */
     memset(epmd, 0, sizeof *epmd);
     epmd->mode = mode;
     epmd->answer = answer;

@@ -33,7 +33,7 @@ static void await_own_heartbeat(struct stage *s, struct discovery *d)
         stage_step(s);
 }
 
-/* Two nodes with these options report each other, and not themselves. */
+/* Asserts that two nodes with these options report each other, and not themselves. */
 static void find_each_other(const mesh_gossip_options *options)
 {
     struct stage s;
@@ -84,7 +84,8 @@ TEST(nodes_with_different_secrets_do_not_see_each_other)
     static struct world worlds[6];
     struct discovery *nodes[6];
     stage_open(&s);
-    /* Each of the first three gets the others' heartbeats before that of the later node with its own secret. */
+    /* Nodes i and i + 3 share a secret. Each of the first three receives foreign heartbeats before that of its
+     * partner. */
     for (int i = 0; i < 6; i++) {
         const mesh_gossip_options options = {
             .port = port_of_this_process(), .multicast_if = "127.0.0.1", .secret = secrets[i % 3]};
@@ -103,7 +104,7 @@ TEST(nodes_with_different_secrets_do_not_see_each_other)
     stage_close(&s);
 }
 
-/* On one machine too, where the kernel has both groups. */
+/* This must hold even on one machine, whose kernel has joined both multicast groups. */
 TEST(nodes_of_different_groups_do_not_see_each_other)
 {
     struct stage s;
@@ -116,7 +117,8 @@ TEST(nodes_of_different_groups_do_not_see_each_other)
     struct discovery *a = start(&s, &s.world, ONE, &options), *b = start(&s, &others, TWO, &other);
     while (!a->source->status.has_listed_own || !b->source->status.has_listed_own)
         stage_step(&s);
-    a->source->status.has_listed_own = b->source->status.has_listed_own = false; /* and their second heartbeats */
+    /* Waits for the second heartbeat of each node too. */
+    a->source->status.has_listed_own = b->source->status.has_listed_own = false;
     while (!a->source->status.has_listed_own || !b->source->status.has_listed_own)
         stage_step(&s);
     assert_int_equal(s.world.all_seen, 0);
@@ -126,7 +128,7 @@ TEST(nodes_of_different_groups_do_not_see_each_other)
     stage_close(&s);
 }
 
-/* A plain socket that sends datagrams to the group. */
+/* Opens a plain socket that sends datagrams to the multicast group. */
 static int open_sender(struct sockaddr_in *group)
 {
     const struct in_addr interface = {htonl(INADDR_LOOPBACK)};

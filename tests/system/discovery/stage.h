@@ -17,7 +17,7 @@
 /* The deadline of a whole test, and so of each of its waits. */
 enum { STAGE_DEADLINE_MS = 60000 };
 
-/* A world on the loop. */
+/* Runs a world (world.h) on the event loop, with a timer for its next step. */
 struct stage_owner {
     struct world *world;
     uv_timer_t timer;
@@ -33,13 +33,13 @@ struct stage {
     unsigned deadline_ms;
     bool late;
     unsigned stopped;
-    int descriptors; /* open before */
+    int descriptors; /* the number of descriptors that were open before the test */
 };
 
 static inline void stage_on_deadline(uv_timer_t *timer)
 {
     ((struct stage *)timer->data)->late = true;
-    uv_stop(timer->loop); /* or UV_RUN_ONCE goes on to wait for another event */
+    uv_stop(timer->loop); /* otherwise UV_RUN_ONCE would wait for another event */
 }
 
 static inline void stage_on_stopped(void *context)
@@ -126,7 +126,7 @@ static inline struct discovery *stage_start_as(struct stage *s, const char *node
     return d;
 }
 
-/* Runs the loop for one more event; the deadline ends the test. */
+/* Runs the loop for one more event, and fails the test if the deadline has passed. */
 static inline void stage_step(struct stage *s)
 {
     uv_run(&s->loop, UV_RUN_ONCE);
@@ -134,7 +134,7 @@ static inline void stage_step(struct stage *s)
         fail_msg("%u ms have passed", s->deadline_ms);
 }
 
-/* Ends the loop: nothing may be left on it, nor any descriptor. */
+/* Closes the loop, and asserts that no handle and no descriptor has leaked. */
 static inline void stage_close(struct stage *s)
 {
     for (struct stage_owner *o = s->owners; o < s->owners + STAGE_OWNERS && o->world != NULL; o++) {
@@ -147,7 +147,7 @@ static inline void stage_close(struct stage *s)
     assert_int_equal(count_descriptors(), s->descriptors);
 }
 
-/* Runs until each query of a strategy that polls epmd or DNS has ended so many more times, with or without success. */
+/* Runs until each query of a strategy that polls epmd or DNS has ended `rounds` more times, with or without success. */
 static inline void stage_await_rounds(struct stage *s, const struct discovery *d, unsigned rounds)
 {
     const struct poller *p = (const struct poller *)d->source;
@@ -160,7 +160,8 @@ static inline void stage_await_rounds(struct stage *s, const struct discovery *d
 
 enum { STAGE_STALE = WORLD_NAMES - 1 };
 
-/* Lists and watches a name, as if an earlier answer to the first query had had it. Only a valid answer removes it. */
+/* Lists and watches a name, as if an earlier answer to the first query had contained it. Only a valid answer removes
+ * it. */
 static inline void stage_list_stale(struct stage *s, struct discovery *d)
 {
     world_watch(&s->world, STAGE_STALE, "stale@127.0.0.1");

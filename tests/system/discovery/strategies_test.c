@@ -41,13 +41,13 @@ struct sources {
     struct subject subjects[SUBJECTS];
 };
 
-/* Gossip on a port that no other test has at the same time: each program has a range of its own. */
+/* Returns gossip options whose port is derived from the pid, so that concurrent tests use different ports. */
 static mesh_gossip_options loopback_gossip(void)
 {
     return (mesh_gossip_options){.port = 10000 + (uint32_t)getpid() % 10000, .multicast_if = "127.0.0.1"};
 }
 
-/* Names in DNS differ in what follows the @: OWN is not among them. */
+/* Starts the DNS server. Its node names differ only in the host after the @, and OWN is not among them. */
 static void open_dns(struct sources *c)
 {
     static const char *const records[] = {"--local=/test/", "--srv-host=peers.prod.svc.cluster.local,127.0.0.1,1",
@@ -109,13 +109,13 @@ static void strategy_reports_a_node_until_it_is_connected(struct stage *s, const
 {
     watch(s);
     struct discovery *d = start(s, subject);
-    assert_int_equal(s->world.all_seen, 0); /* nothing before the loop runs */
+    assert_int_equal(s->world.all_seen, 0); /* nothing is reported before the loop runs */
     while (s->world.seen[0] < 3)
         stage_step(s);
     world_connect(&s->world, PEER);
     unsigned before = s->world.seen[0];
     const uint64_t until_ms = uv_now(&s->loop) + 50;
-    while (uv_now(&s->loop) < until_ms) /* the speaker wakes the loop, if nothing else does */
+    while (uv_now(&s->loop) < until_ms) /* the gossiping node wakes the loop, if nothing else does */
         stage_step(s);
     assert_int_equal(s->world.seen[0], before);
     world_connect(&s->world, NULL);
@@ -164,7 +164,7 @@ static void stop_at_once(void *context)
     discovery_stop(stopper->running, stage_on_stopped, stopper->stage);
 }
 
-/* Most sources have a query in flight by then. */
+/* When the callback stops the strategy, most sources still have a query in flight. */
 static void strategy_can_stop_from_its_callback(struct stage *s, const struct subject *subject)
 {
     struct stopper stopper = {.stage = s};

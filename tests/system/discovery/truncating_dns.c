@@ -17,7 +17,8 @@ struct client {
 /* Turns the question in message into its answer, and returns the answer's length. */
 static size_t make_answer(uint8_t *message, const struct truncating_dns_answer *a)
 {
-    static const uint8_t record[] = {0xC0, HEADER_BYTES, 0, 1, 0, 1, 0, 0, 0, 0, 0, 4}; /* the name asked for, A, IN */
+    /* The start of a record: a pointer to the queried name, the type A and the class IN. */
+    static const uint8_t record[] = {0xC0, HEADER_BYTES, 0, 1, 0, 1, 0, 0, 0, 0, 0, 4};
     size_t len = HEADER_BYTES + strlen((char *)message + HEADER_BYTES) + 1 + 4;
     assert_true(a->records <= TRUNCATING_DNS_MAX_RECORDS);
     message[2] = a->truncated ? 0x87 : 0x85;
@@ -107,11 +108,12 @@ static void on_connection(uv_poll_t *poll, int status, int events)
     struct client *c = calloc(1, sizeof *c);
     assert_non_null(c);
     c->server = poll->data;
-    assert_int_equal(setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &room, sizeof room), 0); /* one send takes any answer */
+    /* So that any answer fits in one send. */
+    assert_int_equal(setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &room, sizeof room), 0);
     watch(poll->loop, &c->poll, fd, on_question, c);
 }
 
-/* Listens on a TCP port that the system chooses. False if its UDP twin is taken. */
+/* Listens on a TCP port that the system chooses. Returns false if the same UDP port is taken. */
 static bool try_port(struct truncating_dns *d, uv_loop_t *loop)
 {
     struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};

@@ -16,7 +16,7 @@ struct truncating_dns_answer {
     unsigned records;
     bool truncated;
     bool no_such_name;
-    bool referral; /* names another server instead of records */
+    bool referral; /* the answer names another server instead of giving records */
 };
 
 struct truncating_dns {
@@ -27,7 +27,7 @@ struct truncating_dns {
 
 void truncating_dns_open(struct truncating_dns *d, uv_loop_t *loop);
 
-/* d must live until the loop has run again. */
+/* Closes the server. d must stay valid until the loop has run again. */
 void truncating_dns_close(struct truncating_dns *d);
 
 #endif

@@ -29,14 +29,14 @@ enum { PATIENCE_MS = 60000, PACE_MS = 20, WAITERS = 4, SQUARES = BOARD_SIZE * BO
 static mesh_node *node;
 static atomic_bool expects_losses, is_over; /* sequentially consistent, like all atomics here */
 
-/* Paces a load, or a poll that has begun at since_ms. */
+/* Sleeps briefly between two steps of a load or a poll. Fails if PATIENCE_MS have passed since since_ms. */
 static void pause_since(uint64_t since_ms, const char *what)
 {
     REQUIRE(mesh_now_ms() < since_ms + PATIENCE_MS, "in vain: %s", what);
     nanosleep(&(struct timespec){.tv_nsec = PACE_MS * 1000000L}, NULL);
 }
 
-/* Whether a call is to be repeated. It ends the test unless the outcome is a success, or a kill explains it. */
+/* Returns whether a call must be repeated. It ends the test unless the outcome is a success, or a kill explains it. */
 static bool must_repeat(int error, uint64_t since_ms, const char *what)
 {
     if (error == MESH_OK)
@@ -83,7 +83,7 @@ static void search_begin(struct search *s, const char *const *regions, int ratin
     REQUIRE(pthread_create(&s->thread, NULL, search_run, s) == 0, "no thread");
 }
 
-/* Brings the opponent of a search, and checks both seats. */
+/* Starts the search of a waiting player's opponent, and checks both seats. */
 static void search_match(struct search *first, const char *region)
 {
     struct search second;
@@ -120,8 +120,8 @@ struct load {
     const char *capability;
     void (*step)(struct load *); /* repeats its call until that is acknowledged */
     void (*check)(const struct load *);
-    int job_ms;      /* the least length of a job */
-    bool may_vanish; /* the script takes its capability's last node away */
+    int job_ms;      /* the minimum duration of a job */
+    bool may_vanish; /* the script removes the last node of this capability */
     pthread_t thread;
     atomic_long steps;
     long ms, refusals;
@@ -142,7 +142,7 @@ static void pair_check(const struct load *l)
             (long)matches_in_eu, (long)matches_in_us);
 }
 
-/* The square of a board's nth move. 5 and the number of squares have no common divisor. */
+/* Returns the square of a board's nth move. 5 is coprime to the number of squares, so the moves cover all of them. */
 static int square_of(long move)
 {
     return (int)(move * 5 % SQUARES);
@@ -189,7 +189,7 @@ static void job_step(struct load *l)
     int64_t number = 0;
     for (;;) {
         const int error = mesh_invoke_once(node, &queue, mesh_str(key), NULL, queue_submit, ms, &number);
-        if (error == MESH_EREFUSED) { /* by the quota */
+        if (error == MESH_EREFUSED) { /* the tenant's quota has refused the job */
             l->refusals++;
             pause_since(since_ms, "room in the quota");
         } else if (!must_repeat(error, since_ms, l->capability)) {
@@ -274,7 +274,7 @@ int main(void)
     while (fgets(line, sizeof line, stdin) != NULL && strcmp(line, "end\n") != 0) {
         if (sscanf(line, "wait %7s", region) == 1) {
             for (int i = 0; i < WAITERS; i++)
-                search_begin(&waiters[i], from_europe, 1000 * (i + 1)); /* too far apart to meet each other */
+                search_begin(&waiters[i], from_europe, 1000 * (i + 1)); /* ratings too far apart to match each other */
             await_waiters(region);
         } else if (sscanf(line, "match %7s", region) == 1) {
             for (int i = 0; i < WAITERS; i++)

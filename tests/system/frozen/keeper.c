@@ -9,14 +9,14 @@
 #include <mesh.h>
 
 #if __has_include(<mesh/table.h>)
-#define HAS_TABLES 1 /* also attempts, and short-lived senders */
+#define HAS_TABLES 1 /* such a release also has attempts and short-lived senders */
 #else
 #define HAS_TABLES 0
 #endif
 #ifndef MESH_VERSION_NUMBER
 #define MESH_VERSION_NUMBER 0
 #endif
-#define HAS_FETCHES (MESH_VERSION_NUMBER >= 4000) /* also cron reminders */
+#define HAS_FETCHES (MESH_VERSION_NUMBER >= 4000) /* such a release also has cron reminders */
 #define HAS_SIGNED_FETCHES (MESH_VERSION_NUMBER >= 5000)
 
 #ifndef WRITER
@@ -62,7 +62,7 @@ static int append(mesh_term *list, mesh_term last)
     return rc;
 }
 
-/* The test waits for these lines, since a call would start the process itself. */
+/* Prints an event. The test waits for such lines instead of calling, since a call would itself start the process. */
 static void announce(mesh_process *self, const char *event)
 {
     const mesh_bytes id = mesh_id(self);
@@ -158,7 +158,7 @@ static int hear(mesh_process *self, void *state, mesh_term message)
     return rc;
 }
 
-/* A string of a command. The oldest release cannot match ~s. */
+/* A NUL-terminated copy of a string in a command. The oldest release cannot match ~s. */
 struct text {
     char chars[256];
 };

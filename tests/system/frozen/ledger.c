@@ -84,7 +84,7 @@ enum { DAY_MS = 86400000 };
 enum { BY_TIMER = 1, BY_INTERVAL = 2, BY_TOPIC = 4, BY_GROUP = 8, BY_NAME = 16 };
 
 struct lamp {
-    int heard; /* a bit for each way by which a message has come */
+    int heard; /* a BY_ bit for each way in which a message has arrived */
     double limits[3];
 };
 MESH_FIELDS(lamp, heard, limits);
@@ -104,7 +104,7 @@ int lamp_fill(struct lamp *l, mesh_process *self)
     return rc ? rc : mesh_register_name(node, "lamp", &own);
 }
 
-/* The test waits for the line, since a call would start the process itself. */
+/* The test waits for the printed line instead of calling, since a call would itself start the process. */
 int lamp_hear(struct lamp *l, int way)
 {
     l->heard |= way;
@@ -147,7 +147,7 @@ int candle_fill(struct candle *c, mesh_process *self)
     return rc ? rc : mesh_checkpoint(self);
 }
 
-/* The stop leaves the state, because it is marked as a checkpoint. */
+/* The stop does not delete the saved state, because that state is marked as a checkpoint. */
 int candle_go_out(struct candle *c, mesh_process *self)
 {
     (void)c;

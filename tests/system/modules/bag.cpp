@@ -3,7 +3,7 @@
 
 #include <mesh.hpp>
 
-// Takes a list of any terms.
+// An actor whose method takes a list of any terms.
 struct bag {
     std::vector<mesh::kept_term> reverse(const std::vector<mesh::kept_term> &all) const
     {
@@ -13,7 +13,7 @@ struct bag {
 MESH_METHODS(bag, reverse);
 MESH_ACTOR(bag, "Bag");
 
-// Its init_arg looks like the options of a call.
+// An actor whose init_arg looks like the options of a call.
 struct lock {
     std::string key;
 
@@ -30,7 +30,7 @@ MESH_FIELDS(lock, key);
 MESH_METHODS(lock, read);
 MESH_ACTOR(lock, "Lock", mesh::durable);
 
-// Its init takes no init_arg.
+// An actor whose init takes no init_arg.
 struct stamp {
     int number = 0;
 

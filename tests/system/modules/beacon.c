@@ -32,7 +32,7 @@ static const mesh_method beacon_methods[] = {MESH_METHOD("move", place_fields, N
 #endif
                                              {0}};
 
-/* In three rooms, the beacon replies like a GenServer. */
+/* For three special rooms, the beacon replies in the forms that a GenServer would use. */
 static int beacon_where(mesh_from from, const struct place *place)
 {
     if (strcmp(place->room, "wrapped") == 0)

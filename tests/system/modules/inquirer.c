@@ -65,7 +65,7 @@ static void hear(struct heard *heard, const char *outcome)
     heard->is_done = true;
 }
 
-/* Waits for the calls that do not suspend their caller, by making further calls behind them. Their timeouts end it. */
+/* Waits for the two asynchronous calls, by making further calls behind them. Their timeouts bound the wait. */
 static void await_both(mesh_node *node, mesh_request to, struct heard *heard, mesh_queue *queue, mesh_completion *done)
 {
     mesh_result ignored;

@@ -57,7 +57,7 @@ MESH_FIELDS(error, code);
 using either = std::variant<ok, error, int>;
 using tagged = std::pair<mesh::kept_atom, int>;
 
-// The module Echo, as a caller sees it that expects an R.
+// The interface of the module Echo, for a caller that expects a result of type R.
 template <class R> struct echo_of {
     R echo(mesh::term)
     {
@@ -88,7 +88,7 @@ template <class R> std::string outcome_in(const mesh::result<R> &result)
     return outcome_of<R>([&] { return result.value(); });
 }
 
-// Waits for a call that does not suspend its caller, by making further calls behind it. That call's timeout ends it.
+// Waits for an asynchronous call, by making further calls behind it. The call's timeout bounds the wait.
 template <class F> void wait_until(mesh::node_ref node, const mesh::address &to, F is_done)
 {
     while (!is_done())
@@ -180,7 +180,7 @@ MESH_METHODS(cpp_inquirer, inquire);
 
 MESH_ACTOR(cpp_inquirer, "CppInquirer");
 
-// For a test in C that links this file.
+// Registers the actor, for a C test that links this file.
 extern "C" void cpp_inquirer_register(mesh_node *node);
 void cpp_inquirer_register(mesh_node *node)
 {

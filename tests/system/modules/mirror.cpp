@@ -36,7 +36,7 @@ MESH_FIELDS(mirror, items);
 MESH_METHODS(mirror, add, list, clear, echo, join, later);
 MESH_ACTOR(mirror, "Mirror", mesh::durable);
 
-// Its only method is for live clients, and so has no route.
+// An actor whose only method is for live clients, and so has no HTTP route.
 struct lobby {
     std::string greet(const mesh::client &, const std::string &text)
     {

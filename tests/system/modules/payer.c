@@ -14,7 +14,7 @@ static void payer_say(mesh_process *self, const char *what)
     fflush(stdout);
 }
 
-/* Only an operator ends the delay of its retry. */
+/* Starts a fetch whose retry waits for an hour, so that only an operator can trigger it during a test. */
 static int payer_pay(mesh_process *self)
 {
     char url[64];

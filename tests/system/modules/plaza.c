@@ -83,7 +83,8 @@ static int plaza_info(mesh_process *self, void *state, mesh_term message)
 static const mesh_module plaza_module = {.size = sizeof plaza_module,
                                          .name = "Plaza",
                                          .state_size = sizeof(struct plaza),
-                                         .idle_timeout_ms = 3600000, /* so that it makes room at max-processes */
+                                         /* Lets the node evict the process at max-processes. */
+                                         .idle_timeout_ms = 3600000,
                                          .handle_call = plaza_call,
                                          .handle_info = plaza_info};
 

@@ -6,7 +6,7 @@ struct boxed {
 };
 MESH_FIELDS(boxed, value);
 
-// Its codec is hand-written, and so not described.
+// A type whose codec is hand-written, and so has no description.
 struct degrees {
     int count = 0;
 };
@@ -21,7 +21,7 @@ template <> struct mesh::codec<degrees> {
     }
 };
 
-// Prints its arguments, so that the result has the same form on every route. Who: mesh::requester, or nothing.
+// Prints its arguments, so that the result has the same form on every route. `Who` is mesh::requester, or empty.
 template <class... Who> struct reader {
     template <class T> static std::string print(const T &given)
     {

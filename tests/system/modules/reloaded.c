@@ -10,12 +10,13 @@
 
 static volatile char behaviour[] = "behaviour:-";
 
-/* With this import, a text that a test changes to begin with the variable ORIGIN may be a path to load. */
+/* Imports dlopen. Mesh must then assume that a string which begins with the variable ORIGIN is a path to load. A test
+ * patches such a string into the file. */
 __attribute__((used)) static void *(*const opens)(const char *, int) = dlopen;
 
-/* c: crashes, x: exits, h: hangs, all while loading. r: refuses snapshots. d: makes Tally durable. a: adds a module.
- * l: locks stdin while loading. C: crashes in restore. H: hangs in restore. S: aborts in snapshot.
- * n: hangs while loading, but only in the node. w: waits while loading, until the FIFO `gate` is closed. */
+/* Returns whether the last byte of `behaviour` selects this behaviour. While loading, c crashes, x exits, h hangs, n
+ * hangs only in the node, l locks stdin, and w waits until the FIFO `gate` is closed. C crashes in restore, H hangs in
+ * restore, and S aborts in snapshot. r refuses snapshots, d makes Tally durable, and a adds a module. */
 static bool behaves(char how)
 {
     return behaviour[sizeof behaviour - 2] == how;
@@ -149,7 +150,8 @@ __attribute__((constructor)) static void reloaded_start(void)
         exit(3);
     while (behaves('h'))
         pause();
-    while (behaves('n') && lseek(STDOUT_FILENO, 0, SEEK_CUR) > 0) { /* a canary writes to /dev/null */
+    /* This is the node, since a canary writes to /dev/null. */
+    while (behaves('n') && lseek(STDOUT_FILENO, 0, SEEK_CUR) > 0) {
         fputs("hangs in the node\n", stderr);
         pause();
     }

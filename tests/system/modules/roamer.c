@@ -6,7 +6,7 @@
 #include <mesh.h>
 
 struct roamer {
-    int64_t outcomes; /* of reminders and fetches */
+    int64_t outcomes; /* the number of reminders and fetch outcomes handled */
 };
 
 static const mesh_field roamer_fields[] = {MESH_FIELD(struct roamer, outcomes), {0}};

@@ -22,7 +22,7 @@ struct label {
 #if VERSION == 2
     static void upgrade_fields(mesh::rest &fields)
     {
-        if (fields.take<std::string>("text")) // wrong: it throws for a number
+        if (fields.take<std::string>("text")) // a deliberate bug: this throws if the field is a number
             fields.put("text", 0);
     }
 #endif
@@ -74,7 +74,7 @@ struct till {
     }
     void after_restore(mesh::process &)
     {
-        std::abort(); // a check must not run it
+        std::abort(); // a check must never run this callback
     }
 #endif
 };

@@ -25,7 +25,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-/* These concern only memory, threads, signals, clocks, the event loop, or sockets, which are all non-blocking. */
+/* These system calls concern only memory, threads, signals, clocks, the event loop, or sockets, which are all
+ * non-blocking. */
 static const unsigned harmless[] = {
     SYS_mmap,
     SYS_munmap,
@@ -127,7 +128,8 @@ static int start(char **command)
     return child > 0 ? *listener : -1;
 }
 
-/* The first argument is a descriptor, a path, or AT_FDCWD before a path. */
+/* Reads the path that a system call refers to. Its first argument is a descriptor, a path, or AT_FDCWD before a
+ * path. */
 static void read_target(const struct seccomp_notif *call, char target[PATH_MAX])
 {
     const __u64 first = call->data.args[(int)call->data.args[0] == AT_FDCWD];
@@ -161,7 +163,7 @@ static void serve_call(int listener, const char *folder, int report)
     read_target(&call, target);
     read_thread_name(call.pid, thread);
     if (ioctl(listener, SECCOMP_IOCTL_NOTIF_ID_VALID, &call.id) != 0)
-        return; /* a signal has interrupted it */
+        return; /* a signal has interrupted the system call */
     dprintf(report, "%s %d %s\n", thread, call.data.nr, target);
     snprintf(flag, sizeof flag, "%s/hung", folder);
     if (strncmp(target, folder, strlen(folder)) != 0 || access(flag, F_OK) != 0)

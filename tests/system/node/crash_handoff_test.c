@@ -31,11 +31,12 @@ static volatile bool endless = true;
 static pthread_mutex_t log_lock = PTHREAD_MUTEX_INITIALIZER;
 static atomic_bool store_hangs;
 
-void throw_uncaught(void); /* throw.cpp */
+void throw_uncaught(void); /* defined in throw.cpp */
 
 /* ---- Preemption of a crashed thread ---- */
 
-enum { REPORT_MS = 200 }; /* for a later crash to write its report; too little can only hide a fault */
+/* The time that a later crash gets to write its report. Too short a time can hide a fault, but cannot fail the test. */
+enum { REPORT_MS = 200 };
 
 static _Thread_local volatile bool preempt_at_unlock;
 static atomic_bool trap_sprung;
@@ -49,7 +50,7 @@ int __wrap_pthread_mutex_unlock(pthread_mutex_t *mutex)
     const int rc = __real_pthread_mutex_unlock(mutex);
     if (preempt_at_unlock) {
         preempt_at_unlock = false;
-        while (!atomic_load(&trap_sprung)) /* the victim has an alarm */
+        while (!atomic_load(&trap_sprung)) /* the victim's alarm() bounds this wait */
             wait_ns(1000000);
         wait_ns(REPORT_MS * UINT64_C(1000000));
     }
@@ -156,7 +157,7 @@ static void send_conflict(mesh_process *self)
     mesh_buf_fini(&other);
 }
 
-/* The ways to crash at once. */
+/* Crashes at once, in the way that `how` names. */
 static void crash_now(mesh_process *self, void *state, mesh_bytes how)
 {
     mesh_task *task;
@@ -185,7 +186,7 @@ static void crash_now(mesh_process *self, void *state, mesh_bytes how)
         fault(NULL);
 }
 
-/* The ways to crash after the reply. */
+/* Arranges a crash after the reply, in the way that `how` names. */
 static void crash_later(mesh_process *self, mesh_bytes how)
 {
     const mesh_request sink = request_to("sink", (mesh_term){0});
@@ -203,7 +204,7 @@ static void crash_later(mesh_process *self, mesh_bytes how)
         begin_stop();
 }
 
-/* {:trap, Callback}, {:crash, How}, {:relay, Id, Message}, {:defer}, {:block}, or a number to add. */
+/* Handles {:trap, Callback}, {:crash, How}, {:relay, Id, Message}, {:defer}, {:block}, or a number to add. */
 static int handle_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
     struct cell *cell = state;
@@ -371,7 +372,7 @@ static uint32_t held_here(void)
 
 static struct {
     atomic_int sent, answered[CELLS], failed, open;
-    int error; /* of the first call that failed */
+    int error; /* the error of the first call that failed */
 } load;
 
 static void name_cell(int index, char id[ID_SIZE])
@@ -407,11 +408,11 @@ static void add_to_cells(int count)
 
 static void await_load(void)
 {
-    while (atomic_load(&load.open) > 0) /* each call has a timeout */
+    while (atomic_load(&load.open) > 0) /* this ends, because each call has a timeout */
         wait_ns(200000);
 }
 
-/* Returns the error. *value: the reply; may be NULL. */
+/* Calls a process and returns the error. Stores the reply in *value, unless `value` is NULL. */
 static int call(const char *id, const char *text, int64_t *value)
 {
     mesh_buf buf;
@@ -470,7 +471,7 @@ static void begin(const struct setup *setup)
     memset(&load, 0, sizeof load);
     victim.log = tmpfile();
     assert_int_equal(pipe(go), 0);
-    victim.pid = fork(); /* while this program has no threads */
+    victim.pid = fork(); /* forks while this program has no threads yet */
     if (victim.pid == 0)
         run_victim(setup, go[0]);
     assert_true(victim.pid > 0 && start_node(setup));
@@ -486,13 +487,13 @@ static void begin(const struct setup *setup)
     on_victim("second", second);
     add_to_cells(CELLS);
     await_load();
-    add_to_cells(CELLS); /* these are queued or in flight at the signal */
+    add_to_cells(CELLS); /* these calls are queued or in flight when the victim crashes */
 }
 
 /* Waits until the victim has ended by a signal. With `loaded`, new calls keep coming meanwhile. */
 static void await_death(int signal, bool loaded)
 {
-    while (waitpid(victim.pid, &victim.end.status, WNOHANG) == 0) { /* the victim has an alarm */
+    while (waitpid(victim.pid, &victim.end.status, WNOHANG) == 0) { /* the victim's alarm() bounds this wait */
         add_to_cells(loaded ? CALLS_PER_MS : 0);
         wait_ns(1000000);
     }

@@ -12,9 +12,10 @@
 #include "support/workers.h"
 
 enum { READERS = 48, MAX_TRANSFERS = 16, LINES = 40, LINES_PER_CHUNK = 5, LINE_BYTES = 400, PACKED_LINES = 100 };
-enum { STOP_DRAIN_MS = 1000 }; /* open transfers delay a stop by half of it */
+enum { STOP_DRAIN_MS = 1000 }; /* open transfers delay a stop by half of this time */
 
-/* A line of the server has its number, padded with zeros. This gzip file has PACKED_LINES copies of line 0. */
+/* Each line that the server sends is its number, padded with zeros. This gzip file has PACKED_LINES copies of line
+ * 0. */
 static const uint8_t packed[] = {
     0x1f, 0x8b, 0x08, 0x00, 0x00, 0x00, 0x00, 0x00, 0x02, 0x03, 0xed, 0xd1, 0x31, 0x01, 0x00, 0x00, 0x0c, 0xc2,
     0xb0, 0x7f, 0x6a, 0xf0, 0xaf, 0x6e, 0x32, 0xe0, 0x48, 0x25, 0x34, 0x89, 0x86, 0x3a, 0x0b, 0x78, 0x88, 0x07,
@@ -27,7 +28,8 @@ static const uint8_t packed[] = {
     0x0f, 0x1e, 0xe2, 0xc1, 0x43, 0x3c, 0x78, 0x88, 0x87, 0x78, 0xf0, 0x10, 0x0f, 0x1e, 0xe2, 0xc1, 0x43, 0x3c,
     0x78, 0xa8, 0xeb, 0xf1, 0x64, 0xd2, 0xa2, 0x8f, 0x40, 0x9c, 0x00, 0x00};
 
-/* The order for one process, and its observations. Its handlers write them, and the test reads them after a gate. */
+/* The instructions for one process, and its observations. Its handlers write them, and the test reads them after a
+ * gate. */
 struct reader {
     char id[8];
     const char *service, *url;
@@ -47,7 +49,8 @@ static struct world {
     mesh_node *node;
     struct web_server *server;
     struct reader readers[READERS];
-    struct gate flowing, released, ended; /* first lines; the test's signal; outcomes and cancellations */
+    /* These count first lines, the test's signal to continue, and outcomes or cancellations. */
+    struct gate flowing, released, ended;
 } world;
 
 /* ---- The server ---- */
@@ -264,7 +267,8 @@ TEST(concurrent_streams_arrive_in_order)
     assert_int_equal(web_server_requests(world.server), READERS);
 }
 
-/* A third cancel in a handler. The others are cancelled by a call, while they wait, flow or end. */
+/* A third of the processes cancel in a handler. The others are cancelled by a call while their fetch waits, streams or
+ * ends. */
 TEST(nothing_follows_a_cancellation)
 {
     for (unsigned i = 0; i < READERS; i++) {
@@ -325,7 +329,7 @@ TEST(a_node_stops_with_open_transfers)
         start(&world.readers[i]);
     }
     gate_await(&world.flowing, MAX_TRANSFERS);
-    int rc = MESH_ESTUCK; /* if the machine is busy */
+    int rc = MESH_ESTUCK; /* the stop is retried while a busy machine makes it fail */
     for (const uint64_t until_ms = now_ms() + PATIENCE_MS; rc == MESH_ESTUCK && now_ms() < until_ms;)
         rc = mesh_node_stop(world.node);
     assert_int_equal(rc, MESH_OK);

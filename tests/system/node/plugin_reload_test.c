@@ -33,7 +33,7 @@ static mesh_store *store;
 static mesh_node *node;
 static bool refuses_memfd;
 
-/* Replaces the C library's function, to play a system that forbids anonymous files. */
+/* Replaces the C library's function, to simulate a system that forbids anonymous files. */
 int memfd_create(const char *name, unsigned flags)
 {
     errno = EPERM;
@@ -85,7 +85,7 @@ static void install(const char *from, const char *old, const char *new, const ch
 
 /* ---- The node ---- */
 
-/* Every test has a directory of its own, since the program keeps what it has loaded. */
+/* Every test has its own directory, since the program never forgets a file that it has loaded. */
 static int set_up(void **state)
 {
     char own[64];
@@ -143,7 +143,7 @@ struct answer {
     mesh_pid pid;
 };
 
-/* Any thread may call it. The number is -1 after a failure. */
+/* Calls a process, from any thread. After a failure, the answer's number is -1. */
 static struct answer ask(const char *module, const char *id, mesh_term message)
 {
     const mesh_request request = {
@@ -211,13 +211,13 @@ TEST(only_the_current_copy_stays_open)
     load("m.so");
     const struct plugin_image *first = node->plugins->first->image;
     const int fd = first->fd;
-    assert_int_equal(access(first->copy, R_OK), 0); /* a debugger opens it again */
+    assert_int_equal(access(first->copy, R_OK), 0); /* a debugger must be able to open the copy */
     install(layouts[1], NULL, NULL, "m.so");
     reload(1);
     assert_int_equal(fcntl(fd, F_GETFD), -1);
 }
 
-/* As during the report of a stuck handler. */
+/* The report of a stuck handler borrows a copy in this way. */
 TEST(a_reload_leaves_a_borrowed_copy_open)
 {
     install(layouts[0], NULL, NULL, "m.so");
@@ -237,7 +237,7 @@ TEST(without_memfd_the_copy_is_a_temporary_file)
     setenv("TMPDIR", "tmp", 1);
     install(layouts[0], NULL, NULL, "m.so");
     load("m.so");
-    assert_int_equal(rmdir("tmp"), 0); /* it is empty */
+    assert_int_equal(rmdir("tmp"), 0); /* succeeds only if no file is left in it */
     install(layouts[1], NULL, NULL, "m.so");
     assert_adds("Tally", 1, 1);
     assert_refused(MESH_EPLUGIN, "no executable copy can be made");
@@ -478,7 +478,7 @@ TEST(several_files_are_reloaded_together_or_not_at_all)
     assert_refused(MESH_EINVAL, "durable");
     assert_adds("Tally", 1, 1);
     install_other(layouts[1], "behaviour:a");
-    assert_int_equal(chdir("/"), 0); /* the paths were relative */
+    assert_int_equal(chdir("/"), 0); /* relative paths must survive a change of directory */
     reload(2);
     assert_adds("Tally", 2, 2);
     assert_adds("Tolly", 1, 2);
@@ -539,11 +539,12 @@ struct caller {
     const char *module, *id;
     mesh_term message;
     pthread_t thread;
-    _Atomic int64_t layout; /* of the last reply */
+    _Atomic int64_t layout; /* the layout in the last reply */
     _Atomic bool stops, failed;
 };
 
-/* Fails if a call does, if an update is lost or doubled, or if the pid changes. */
+/* Calls a process until the test stops it. Fails if a call fails, if an update is lost or doubled, or if the pid
+ * changes. */
 static void *call_until_stopped(void *arg)
 {
     struct caller *c = arg;

@@ -23,7 +23,7 @@ MESH_FIELDS(item, sku, qty, (MESH_DEFAULT, qty, 1));
 MESH_LIST(items, struct item);
 MESH_LIST(numbers, int32_t);
 
-/* It has the types that the state lacks. */
+/* A struct with the field types that the depot's state lacks. */
 struct parcel {
     mesh_bytes label;
     bool is_fragile;

@@ -69,7 +69,7 @@ FIXTURE(set_up, end_test_kit)
 
 /* ---- Equal answers ---- */
 
-/* Each is tried as every argument and every field. They are those that JSON has, followed by others. */
+/* Each value is tried as every argument and every field. The values that JSON can express come first. */
 // clang-format off
 static const char *const values[] = {
     "0", "2", "-1", "255", "256", "32768", "2147483648", "-2147483649", "9007199254740992",
@@ -95,7 +95,7 @@ static void keep(char *copy, const char *text)
     assert_in_range(snprintf(copy, TEXT_BYTES, "%s", text != NULL ? text : "nothing"), 0, TEXT_BYTES - 1);
 }
 
-/* Counts a difference and goes on, so that one run shows all of them. */
+/* Compares the twins' answers. A difference is only counted, so that one run shows all of them. */
 static void compare(const char *what, char answers[TWINS][TEXT_BYTES])
 {
     if (strcmp(answers[IN_C], answers[IN_CPP]) == 0)
@@ -320,14 +320,14 @@ static void deliver(mesh_node *node)
     mesh_test_advance(HOUR_MS);
 }
 
-/* The reminder and the post of `fill` have each arrived once. */
+/* Asserts that the reminder and the post of `fill` have each arrived once. */
 static void assert_delivered(mesh_node *node, const char *id)
 {
     assert_last_arrival(node, "home", id, 2, "jam");
     assert_last_arrival(node, "abroad", id, 1, "ham");
 }
 
-/* The node must not warn of a difference between the types. */
+/* Reloads the module as the other twin. The node must not warn of a difference between their types. */
 static void reload(mesh_node *node, const char *path, enum twin to)
 {
     const mesh_reload_options strict = {.size = sizeof strict, .strict = true};

@@ -79,14 +79,14 @@ static void stop(struct server *s)
     uv_async_send(&s->stop);
     pthread_join(s->thread, NULL);
     assert_int_equal(s->stopped, 1);
-    assert_int_equal(uv_loop_close(&s->loop), 0); /* no handle is left */
+    assert_int_equal(uv_loop_close(&s->loop), 0); /* succeeds only if no handle is left */
 }
 
 /* ---- Clients ---- */
 
 static const struct epmd_node game = {{"game", 4}, {NULL, 0}, 5000, EPMD_VISIBLE, 0, 6, 6};
 
-/* Registers game: the connection that keeps it, or -1 when the name is taken. */
+/* Registers the node `game`. Returns the connection that keeps the registration, or -1 if the name is taken. */
 static int register_game(const struct server *s)
 {
     mesh_buf request, reply;
@@ -122,7 +122,7 @@ static uint16_t look_up_game(const struct server *s)
     return port;
 }
 
-/* Sends bytes, and compares all that comes back until the server closes. */
+/* Sends bytes, and asserts that everything received until the server closes equals `answer`. */
 static void expect(const struct server *s, const char *bytes, size_t len, const char *answer)
 {
     mesh_buf request, reply;
@@ -162,7 +162,7 @@ TEST(a_name_lasts_as_long_as_its_connection)
     assert_int_equal(look_up_game(&s), 0);
     fd = register_game(&s);
     assert_true(fd >= 0);
-    stop(&s); /* with the registration open */
+    stop(&s); /* stops while the registration is still open */
     close(fd);
 }
 
@@ -190,7 +190,7 @@ TEST(invalid_request_closes_only_its_connection)
     expect(&s, "\0\0", 2, "");
     wait_for(&s.refused, 3);
     assert_int_equal(look_up_game(&s), 5000);
-    assert_int_equal(send(fd, "\0\1n", 3, MSG_NOSIGNAL), 3); /* a registration has nothing more to say */
+    assert_int_equal(send(fd, "\0\1n", 3, MSG_NOSIGNAL), 3); /* a further request ends a registration */
     wait_for(&s.gone, 1);
     assert_int_equal(look_up_game(&s), 0);
     close(fd);
@@ -246,7 +246,8 @@ TEST(server_listens_on_configured_addresses_and_loopback)
     stop(&s);
 }
 
-/* Has the kernel take little at a time of what the server writes: its connections have that from the listener. */
+/* Shrinks the listener's send buffer, which its connections inherit, so that the server can write only a little at a
+ * time. */
 static void shrink_send_buffers(uint16_t port)
 {
     enum { DESCRIPTORS = 100 };
@@ -261,7 +262,7 @@ static void shrink_send_buffers(uint16_t port)
     assert_int_equal(found, 1);
 }
 
-/* More than the sockets hold, to a client that has closed its side. */
+/* The reply is larger than the sockets' buffers, and the client has closed its sending side. */
 TEST(long_reply_is_sent_completely)
 {
     enum { NAMES = 200, NAME_BYTES = 240, LINE_BYTES = NAME_BYTES + 19 }; /* "name N at port 5000" and a newline */

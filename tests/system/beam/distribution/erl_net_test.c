@@ -49,16 +49,16 @@ TEST(beam_connects_and_disconnects)
     beam_start(&them, "-name", THEM, "mesh", o.epmd_port);
     expect("net_kernel:set_net_ticktime(4, 0)", "change_initiated");
 
-    /* We dial. The BEAM greets each new node with a message to rex. */
+    /* The C node dials. The BEAM greets each new node with a message to rex. */
     assert_int_equal(net_dial(us.net, THEM), MESH_OK);
     party_await(&us, &us.ups, 1);
     party_await_messages(&us, 1);
     await_nodes("['" US "']");
     hear_ticks();
     assert_int_equal(party_count(&us, &us.downs), 0);
-    expect("nodes()", "['" US "']"); /* it has received our ticks */
+    expect("nodes()", "['" US "']"); /* the BEAM has received the C node's ticks */
 
-    /* The BEAM disconnects, and dials. */
+    /* The BEAM disconnects, and then dials. */
     expect("erlang:disconnect_node('" US "')", "true");
     party_await(&us, &us.downs, 1);
     assert_int_equal(party_reason(&us).why, NET_CLOSED);
@@ -69,7 +69,7 @@ TEST(beam_connects_and_disconnects)
     expect("[{x, '" US "'} ! {0, I} || I <- lists:seq(1, 1000)], ok", "ok");
     party_await_messages(&us, 1002);
 
-    /* We disconnect, and both sides dial. */
+    /* The C node disconnects, and then both sides dial at once. */
     for (int i = 3; i < 13; i++) {
         struct net_link *link = party_link(&us, THEM);
         net_disconnect(link);
@@ -78,12 +78,12 @@ TEST(beam_connects_and_disconnects)
         beam_send_input(&them, "net_kernel:connect_node('" US "')");
         assert_int_equal(net_dial(us.net, THEM), MESH_OK);
         party_await(&us, &us.ups, i);
-        beam_expect_result(&them, "connect_node", "true"); /* even before it notices the disconnect */
+        beam_expect_result(&them, "connect_node", "true"); /* true even before the BEAM notices the disconnect */
         await_nodes("['" US "']");
     }
     assert_int_equal(party_count(&us, &us.ups), 12);
 
-    beam_stop(&them); /* kill -9 */
+    beam_stop(&them); /* kills the BEAM with SIGKILL */
     party_await(&us, &us.downs, 12);
     assert_int_not_equal(party_reason(&us).why, NET_SILENT); /* detected by the socket, not by a timeout */
     assert_int_equal(net_dial(us.net, THEM), MESH_OK);

@@ -11,9 +11,9 @@
 
 enum { LARGE = 1 << 20 };
 
-/* A BEAM, an epmd for it, and this node, registered there. */
+/* A BEAM node, its epmd, and the test's own node, which is registered with that epmd. */
 struct cluster {
-    const char *us, *them; /* full names */
+    const char *us, *them; /* the full names of the test's node and of the BEAM */
     pid_t epmd;
     struct beam beam;
     int listener;
@@ -49,7 +49,7 @@ static void stop(struct cluster *c)
     beam_kill_program(c->epmd);
 }
 
-/* Has expressions evaluated in which # stands for this node's name. */
+/* Sends expressions to the BEAM, after replacing each # with this node's name. */
 static void tell(struct cluster *c, const char *expressions)
 {
     char text[512];
@@ -90,7 +90,7 @@ static enum handshake_event dial(struct cluster *c)
     return link_run_handshake(&c->link);
 }
 
-/* The next message for a registered name of ours. */
+/* Reads messages until one arrives for the given registered name. */
 static void next_for(struct cluster *c, const char *name, struct control *out)
 {
     do {
@@ -108,7 +108,7 @@ static mesh_term our_pid(const struct cluster *c, mesh_buf *buf)
     return mesh_buf_term(buf);
 }
 
-/* Answers the question that every ping begins with. */
+/* Answers the is_auth call with which every ping begins. */
 static void answer_is_auth(struct cluster *c)
 {
     struct control question;
@@ -137,12 +137,12 @@ static void another_cookie_is_refused_by_both(struct cluster *c)
     link_close(&c->link);
     expect_result(c, "pang");
     assert_int_equal(dial(c), HANDSHAKE_FAILED);
-    assert_int_equal(c->link.handshake.why, REFUSAL_NONE); /* it closes, and does not say why */
+    assert_int_equal(c->link.handshake.why, REFUSAL_NONE); /* the BEAM closes without a reason */
     link_close(&c->link);
     expect(c, "erlang:set_cookie('#', mesh)", "true");
 }
 
-/* What it sends us, in fragments, and what it got from us, byte for byte. */
+/* Checks byte for byte a fragmented message from the BEAM, and a large message to it. */
 static void large_messages_go_both_ways(struct cluster *c)
 {
     struct control message;
@@ -158,7 +158,8 @@ static void large_messages_go_both_ways(struct cluster *c)
     next_for(c, ":small", &message);
     expect_result(c, "ok");
 
-    expect(c, "register(probe, self())", "true"); /* what comes for a name before it is registered is dropped */
+    /* Register first, because a message to an unregistered name is dropped. */
+    expect(c, "register(probe, self())", "true");
     tell(c, "receive B -> {byte_size(B), erlang:phash2(B, 1 bsl 32)} end");
     mesh_buf_init(&out);
     mesh_buf_init(&pid);
@@ -197,12 +198,12 @@ static void log_in_and_talk(struct cluster *c)
     expect_result(c, "pong");
     large_messages_go_both_ways(c);
 
-    /* A second connection while one is up: alive, and then this one takes its place. */
+    /* A second connection while one is up gets the status `alive`, and then replaces the first. */
     int old = c->link.fd;
     frame_reader_fini(&c->link.reader);
     assert_int_equal(dial(c), HANDSHAKE_DONE);
     struct control features;
-    next_for(c, ":rex", &features); /* the first that it sends to a node that has come up */
+    next_for(c, ":rex", &features); /* the BEAM's first message to a newly connected node */
     expect(c, "nodes() =:= ['#']", "true");
     close(old);
     large_messages_go_both_ways(c);

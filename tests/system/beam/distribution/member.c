@@ -34,7 +34,8 @@ static enum spawn_outcome run_raise(void *context, const struct spawn_call *call
     if (mesh_match(call->args, "[~a]", &how) != MESH_OK)
         return SPAWN_UNDEF;
     mesh_put_atom(result, mesh_str("why"));
-    return how.len == 5 ? SPAWN_THROW : how.len == 4 ? SPAWN_EXIT : SPAWN_ERROR; /* throw, exit, other */
+    /* Told apart by length: throw, exit, other. */
+    return how.len == 5 ? SPAWN_THROW : how.len == 4 ? SPAWN_EXIT : SPAWN_ERROR;
 }
 
 static enum spawn_outcome run_later(void *context, const struct spawn_call *call, mesh_buf *result)
@@ -112,7 +113,7 @@ static void on_done(void *context, uint64_t token, bool yes)
     m->done_yes = yes;
 }
 
-/* The process `mesh`: answers {double, N}. */
+/* The process `mesh`, which answers the call {double, N}. */
 static void answer(struct member *m, mesh_bytes peer, mesh_term message)
 {
     struct service_call call;
@@ -204,7 +205,7 @@ static struct member_link *unused(struct member *m)
     return NULL;
 }
 
-/* After a handshake, in whichever role. */
+/* Handles the end of a handshake, whichever side has dialled. */
 static void established(struct member *m, struct member_link *l, enum handshake_event event)
 {
     const mesh_bytes peer = mesh_str(l->link.handshake.peer);
@@ -254,7 +255,7 @@ static void accept_one(struct member *m)
     established(m, l, link_run_handshake(&l->link));
 }
 
-/* What has come on a connection. */
+/* Reads and handles the data that has arrived on a connection. */
 static void pump(struct member *m, struct member_link *l)
 {
     struct link *link = &l->link;

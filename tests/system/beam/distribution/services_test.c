@@ -47,7 +47,7 @@ static void expect(struct cluster *c, struct beam *beam, const char *expressions
     member_expect(c->members, 1, beam, expressions, wanted);
 }
 
-/* Serves until the condition holds. */
+/* Serves the node's connections until the condition holds. */
 #define AWAIT(c, condition)                                                                                            \
     do {                                                                                                               \
         const uint64_t await_deadline = beam_now_ms() + BEAM_DEADLINE_MS;                                              \
@@ -203,8 +203,8 @@ TEST(one_join_forms_a_full_mesh_with_two_beams)
 
 static void leave_and_come_back(struct cluster *c, int round)
 {
-    /* A node that learns of the loss after we rejoin would disconnect us again. So each BEAM queries global on both; a
-     * node that is still listed but does not answer does not count as gone. */
+    /* A node that learns of the loss after the C node rejoins would disconnect it again. So each BEAM queries global on
+     * both; a node that is still listed but does not answer does not count as gone. */
     static const char gone[] = "(fun F() -> case [N || N <- [node() | nodes()], (catch lists:member('" US "', [N | "
                                "gen_server:call({global_name_server, N}, get_known, infinity)])) =/= false] of "
                                "[] -> ok; _ -> timer:sleep(10), F() end end)()";
@@ -249,12 +249,12 @@ TEST(global_name_conflict_keeps_one_process)
         MESH_OK);
     AWAIT(c, c->us.done_token == 1);
     member_expect(NULL, 0, &c->greater, "global:register_name(both, spawn(fun() -> receive x -> x end end))", "yes");
-    member_dial(&c->us, GREATER); /* the lower node's process wins: ours */
+    member_dial(&c->us, GREATER); /* the process on the lower node name wins, here the C node's */
     expect(c, &c->greater, "global:sync(), node(global:whereis_name(both))", "'" US "'");
     assert_int_equal(c->us.killed, 0);
 
     member_expect(NULL, 0, &c->lower, "global:register_name(both, spawn(fun() -> receive x -> x end end))", "yes");
-    member_dial(&c->us, LOWER); /* now theirs wins */
+    member_dial(&c->us, LOWER); /* now the BEAM's process wins */
     expect(c, &c->lower, "global:sync(), node(global:whereis_name(both))", "'" LOWER "'");
     AWAIT(c, c->us.killed == 1);
     AWAIT(c, global_whereis(c->us.system.global, mesh_buf_term(&name), &found) && service_node(found).len == 12 &&
