@@ -381,7 +381,7 @@ TEST(a_client_that_retries_is_reported_once)
         assert_int_equal(connect_with(w, token_of(claims), LOCAL), -1);
     }
     reports_refused(w, "\"count\":30", "'refused_clients':3,");
-    for (int i = 0; i < 20; i++) /* These are too many refusals to attribute to the known clients. */
+    for (int i = 0; i < 20; i++) /* So many refusals raise the estimated number of clients. */
         assert_int_equal(connect_with(w, NULL, LOCAL), -1);
     reports_refused(w, "\"count\":20", "'refused_clients':5,");
     end_public(w);

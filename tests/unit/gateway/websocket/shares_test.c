@@ -130,7 +130,8 @@ TEST(anonymous_clients_that_are_alone_do_not_wait)
     end_sockets(w);
 }
 
-/* The tenant's window has room for 64 calls, and 16 more joins are left at once. */
+/* The tenant's window has room for 64 calls. Beyond it, only 16 pending joins (WS_CHANNEL_LEFT_JOINS_MAX) are freed as
+ * soon as their sockets close. */
 TEST_RUNS(reconnecting_does_not_free_unanswered_joins, BOTH_WAYS)
 {
     const char **queries = *state;

@@ -2,7 +2,7 @@
  * slow link by reading nothing until the output is queued, and by moving the clock between its reads. */
 #include "unit/gateway/websocket/stage.h"
 
-enum { QUEUE_BYTES = 100000, LONG_BYTES = 400000 /* more than the kernel holds */, CALLS = 8 };
+enum { QUEUE_BYTES = 100000, LONG_BYTES = 400000 /* exceeds the kernel's socket buffers */, CALLS = 8 };
 
 static struct world *begin_slow(void)
 {

@@ -33,7 +33,7 @@ static struct {
     pthread_cond_t changed;
     struct said said[SAID_MAX];
     int count, taken;
-    int refuse; /* The error that the transport's `tell` returns. */
+    int refuse; /* The error that on_tell returns, unless the send is forced. */
     atomic_bool released;
 } peer = {.lock = PTHREAD_MUTEX_INITIALIZER, .changed = PTHREAD_COND_INITIALIZER};
 
