@@ -348,7 +348,8 @@ void action_send_message(const struct node_link *link, struct block *block)
         ops->close(link->peer);
 }
 
-/* After a fatal signal, a node with a store accepts no snapshots: it saves its own spare copies (release.h). */
+/* After a fatal signal, a node with a store accepts no snapshots from peers. It saves the copies that it has kept of
+ * its own states instead (struct spares in release.h). */
 bool action_outlasts_close(const struct membership *m, const struct cluster_action *a)
 {
     if (a->kind == CLUSTER_ADOPT || a->kind == CLUSTER_CONFLICT)

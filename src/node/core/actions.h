@@ -24,7 +24,7 @@ struct saved_state;
 struct guarded_shard {
     struct capability *capability;
     uint32_t shard;
-    bool is_paused; /* its running processes need that check too (shard_pause) */
+    bool is_paused; /* the shard's running processes need that check too (shard_pause) */
 };
 
 /* State of the actions in progress. Guarded by membership->lock. */

@@ -47,7 +47,7 @@ static bool adoption_has_snapshot(const struct cluster_action *a)
 /* ---- Saving ---- */
 
 struct adoption {
-    struct arrival arrival; /* must be first */
+    struct arrival arrival; /* must be the first field */
     struct membership *m;
     struct block *block; /* with a store: owns the bytes of the id and the snapshot */
     struct action_names names;

@@ -76,7 +76,7 @@ void drain_cancel(struct membership *m)
     runtime_count_leaving(m->runtime, -1);
 }
 
-/* ---- Takers; with the lock ---- */
+/* ---- The peers that can take this node's states (takers); with the lock ---- */
 
 static bool drain_is_complete(struct membership *m)
 {
@@ -114,7 +114,7 @@ uint64_t drain_count_stranded(struct membership *m, char peer[MESH_NAME_SIZE])
     return 0;
 }
 
-/* Whether the states in memory have a taker that is linked, or was so during the drain. */
+/* Whether a peer that can take the states in memory is linked now, or was linked during the drain. */
 static bool drain_has_recent_taker(struct membership *m)
 {
     const bool has_lost_peer = cluster_lost_ms(m->cluster) > m->drain.lost_ms;
@@ -180,7 +180,8 @@ uint64_t drain_extension_ns(struct membership *m)
         drain_note_progress(m, drain_take_survey(m));
     const bool has_only_copy = rt->kinds.snapshots->in_memory && drain_has_recent_taker(m);
     uint64_t until_ns = m->drain.progress_ns + wait_ns;
-    if (m->drain.taken_ns != 0) /* a peer that reads very slowly must not keep the node for good */
+    /* This extension is capped, so that a very slow reader cannot delay the stop for ever. */
+    if (m->drain.taken_ns != 0)
         until_ns = max_u64(until_ns,
                            min_u64(m->drain.taken_ns + wait_ns, m->drain.progress_ns + RECALL_BACKLOG_MS * NS_PER_MS));
     if (m->drain.has_backlog)
@@ -470,10 +471,12 @@ uint64_t drain_report(struct mesh_node *node)
         has_failed = true;
         shard_each_remaining(cap, drain_report_running, &losses);
     }
-    if (has_failed && node->membership != NULL && (in_memory || !crash_has_happened(rt))) /* a crash saves the spares */
+    /* A crash saves its own copies. */
+    if (has_failed && node->membership != NULL && (in_memory || !crash_has_happened(rt)))
         drain_report_moving(node->membership, &losses);
     for (struct capability *cap = rt->capabilities; in_memory && cap != NULL; cap = cap->next)
         if (drain_has_failed(node, cap))
-            snapshots_take_shard(&rt->state->snapshots, cap->name, 0, 1, &visitor); /* shard 0 of 1 selects all */
+            /* Shard 0 of 1 selects all snapshots. */
+            snapshots_take_shard(&rt->state->snapshots, cap->name, 0, 1, &visitor);
     return losses.pending;
 }

@@ -25,18 +25,20 @@ struct drain_progress {
     uint64_t lost_ms; /* when a peer was last lost (cluster_lost_ms) */
     uint32_t shared;  /* how many of the node's capabilities another node also served */
 
-    uint64_t poll_ns;        /* when the next poll is due */
-    uint64_t progress_ns;    /* when the drain last made progress: it began, a count below moved, or all states left */
+    uint64_t poll_ns; /* when the next poll is due */
+    /* When the drain last made progress: it began, one of the counts below changed, or the last state left. */
+    uint64_t progress_ns;
     uint64_t states, shards; /* the lowest counts so far of states and shards that have yet to leave */
     uint64_t delivered;      /* cluster_stats.delivered at the last poll */
-    uint64_t untaken, taken_ns; /* the bytes of output that peers lacked at the last count, and when that last fell */
-    uint64_t queued;            /* the lowest count of queued and waiting messages, while capabilities close */
-    bool has_backlog;           /* large casts from peers may still be in transit, to this node or back to them */
-    bool interrupts;            /* the deadline of a stop or crash is near, so all busy processes are interrupted */
-    bool closes;                /* a capability that no other node has is closing, and the peers were sent a SYNC */
-    uint32_t rounds;            /* rounds of confirmation requested from the peers since the last state left */
-    uint64_t received;          /* number of requests received from peers before the latest round */
-    bool confirmed;             /* the peers have received all of this node's messages, and send no more requests */
+    /* The bytes of output that peers had yet to receive at the last count, and when that number last fell. */
+    uint64_t untaken, taken_ns;
+    uint64_t queued;   /* the lowest count of queued and waiting messages, while capabilities close */
+    bool has_backlog;  /* large casts from peers may still be in transit, to this node or back to them */
+    bool interrupts;   /* the deadline of a stop or crash is near, so all busy processes are interrupted */
+    bool closes;       /* a capability that no other node has is closing, and the peers were sent a SYNC */
+    uint32_t rounds;   /* rounds of confirmation requested from the peers since the last state left */
+    uint64_t received; /* number of requests received from peers before the latest round */
+    bool confirmed;    /* the peers have received all of this node's messages, and send no more requests */
 };
 
 /* Whether mesh_test_end is stopping the node. Its work is then neither finished nor reported as lost. */
@@ -69,7 +71,8 @@ uint64_t drain_count_stranded(struct membership *m, char peer[MESH_NAME_SIZE]);
 /* Whether this node is the last one of each of its capabilities (cluster_takers_of). Requires the lock. */
 bool drain_is_last(struct membership *m);
 
-/* Returns the bytes of output that peers have yet to take, and names one such peer. A fall counts as progress. */
+/* Returns the bytes of output that peers have yet to receive, and names one such peer. If the number has fallen since
+ * the last call, that counts as progress of the drain. */
 uint64_t drain_count_untaken(struct membership *m, char peer[MESH_NAME_SIZE]);
 
 /* Returns the time to which the deadline of a stop is extended, because the hand-off is making progress. */

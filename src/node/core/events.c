@@ -104,7 +104,7 @@ static int event_apply_up(struct membership *m, struct node_link *link)
     }
     if (link->kind == CLUSTER_C && m->barrier.listed.count > 0)
         event_enqueue(link, EVENT_SEND_STRAGGLERS, NULL, 0);
-    if (link->stragglers.listed.count > 0) /* the peer's list has come before its link had a slot */
+    if (link->stragglers.listed.count > 0) /* the peer's list of stragglers arrived before its link had a slot */
         m->stragglers.due_ns = 0;
     return MESH_OK;
 }

@@ -33,7 +33,7 @@ enum event_kind {
 };
 
 struct link_event {
-    struct runner_item item; /* must be first */
+    struct runner_item item; /* must be the first field */
     enum event_kind kind;
     struct node_link *link; /* holds a reference */
     struct block *block;    /* may be NULL */

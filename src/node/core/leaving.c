@@ -27,7 +27,8 @@ enum {
 
 /* ---- Phases ---- */
 
-/* Whether a stop may ask for `next` in `phase`. A thread may begin a stop at any time, and a step may be repeated. */
+/* Whether a stop may move from `phase` to `next`. A thread may begin a stop at any time, and a phase may be entered
+ * again. */
 static bool leaving_may_enter(const struct mesh_node *node, enum node_phase phase, enum node_phase next)
 {
     const bool may_skip = node->membership == NULL && (next == NODE_REPLYING || next == NODE_ENDING_PROCESSES);
@@ -44,7 +45,7 @@ static bool leaving_has_flags_for(const struct runtime *rt, enum node_phase next
 }
 
 /* Advances the phase to `next`, unless the node has reached it already. Several threads may do so at once: the one that
- * stops the node, those in mesh_node_begin_stop, and those of the emergency drain, which keeps to no order. */
+ * stops the node, those in mesh_node_begin_stop, and those of the emergency drain, which may skip phases. */
 static void leaving_set_phase(struct mesh_node *node, enum node_phase next)
 {
     struct runtime *rt = &node->runtime;
@@ -80,7 +81,9 @@ static uint32_t leaving_count_rpc(struct mesh_node *node)
 
 /* The kinds of work that a leaving node waits for, in order. Work of one kind can cause work of the later kinds. */
 enum owed_kind {
-    OWED_ALL_STATES, /* includes those for lost peers; one count, because a peer may return between two */
+    /* OWED_ALL_STATES also includes the states that wait for lost peers. Both kinds are read in one count, because a
+     * peer could return between two separate counts. */
+    OWED_ALL_STATES,
     OWED_STATES,
     OWED_SAVES,
     OWED_REPLIES,
@@ -94,7 +97,7 @@ enum owed_kind {
 struct owed {
     enum owed_kind kind;
     uint64_t count;
-    char peer[MESH_NAME_SIZE]; /* one of the peers to which it is owed, or empty */
+    char peer[MESH_NAME_SIZE]; /* one of the peers to which the work is owed, or empty */
 };
 
 static const char *const leaving_kind_names[OWED_KINDS] = {[OWED_ALL_STATES] = "states",
@@ -189,7 +192,8 @@ static struct owed leaving_await(struct membership *m, enum owed_kind first, enu
 
 /* ---- Drains ---- */
 
-/* Waits up to drain_ms for a lost peer to take the states that a complete drain has left. False: there are none. */
+/* Waits up to drain_ms for a lost peer to take the states that a complete drain has left. Returns false if there are no
+ * such states. */
 static bool leaving_await_lost_peer(struct membership *m, uint64_t until_ns)
 {
     char peer[MESH_NAME_SIZE];
@@ -333,8 +337,8 @@ static struct owed leaving_await_handoff(struct mesh_node *node, enum owed_kind 
     return rest;
 }
 
-/* Returns what remains of the hand-off. The time for lost peers counts from the beginning of the stop, since a drain
- * may have waited for them already. The other work has its full time after that. */
+/* Waits for the hand-off, and returns the work that remains. The wait for lost peers counts from the beginning of the
+ * stop, since a drain may have waited for them already. The other work gets its full time after that. */
 static struct owed leaving_finish_handoff(struct mesh_node *node)
 {
     const uint64_t wait_ns = state_stop_wait_ms(&node->runtime) * NS_PER_MS, until_ns = clock_now_ns() + wait_ns;

@@ -231,7 +231,7 @@ static OFF_PATH int link_receive_recall(struct node_link *link, const struct env
     return rc;
 }
 
-/* The message takes effect at once, and so before the SYNCED or the snapshots that follow it. */
+/* Handles a `stragglers` message. It takes effect at once, and so before the SYNCED or the snapshots that follow it. */
 static int link_receive_stragglers(struct node_link *link, mesh_bytes bytes)
 {
     struct membership *m = link->m;
@@ -336,7 +336,7 @@ static PATH_ENTRY OFF_PATH int link_receive_signal(struct node_link *link, struc
     return MESH_OK;
 }
 
-/* Handles any message but a signal. */
+/* Handles any message from a peer, except for a compact signal (wire/compact.h). */
 static OFF_PATH int link_receive(struct node_link *link, struct worker *w, mesh_bytes message, struct block *block)
 {
     struct envelope e;

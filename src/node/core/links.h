@@ -59,7 +59,7 @@ struct node_link {
     struct peer_stragglers stragglers;
     uint64_t event_bytes; /* total size of this link's events in the runner's queue */
 
-    uint32_t accounts; /* the receivers for which the peer wants credit; guarded by credits.lock */
+    uint32_t accounts; /* the number of receivers for which the peer requires credit; guarded by credits.lock */
 
     uint32_t crowdings; /* backlog_count_crowdings after the peer's previous cast; link's thread only */
     struct class *class_cache[LINK_CLASSES];     /* the classes of recent requests, by hash; link's thread only */

@@ -28,7 +28,7 @@ struct rights_rule {
 /* The rules that a certificate matches. Peers with the same matches share a set, which lasts as long as the rules. So
  * there are at most as many sets as the authority has issued combinations of the rules' names. */
 struct rights_set {
-    struct access access; /* must be first */
+    struct access access; /* must be the first field */
     struct rights_set *next;
     const struct rights *rights;
     bool calls_all;
@@ -150,7 +150,8 @@ static bool rights_allow_supervised(const struct rights *r, const bool *named)
     return !is_named;
 }
 
-/* Whether the node matches one of the capability's rules. Without rules, only that of supervised processes can fail. */
+/* Whether a node has a right to a capability, which it does if it matches one of the capability's rules. A capability
+ * without rules allows every node, except for calls to SUPERVISED_CAPABILITY. */
 static bool rights_allow_one(const struct rights *r, const bool *named, enum right right, mesh_bytes capability)
 {
     const enum rights_result match = rights_match(r, named, right, capability);
@@ -202,7 +203,8 @@ static void rights_set_report(struct access *a, mesh_bytes peer, const char *cap
               log_name("item", mesh_str(names[item])), log_number("total", (int64_t)count));
 }
 
-/* Takes a new set, and returns it or an equal one that exists. Requires the write lock. */
+/* Takes ownership of a new set. Returns an equal set if one exists, and otherwise the new one. Requires the write
+ * lock. */
 static struct rights_set *rights_share_set(struct rights *r, struct rights_set *made)
 {
     for (struct rights_set *s = r->sets; s != NULL; s = s->next)

@@ -35,7 +35,7 @@ struct runner_item {
 /* The state of the task that drives the cluster state machine. Guarded by membership->lock. */
 struct runner {
     bool running;
-    bool is_due;                      /* the tick has queued a task, which starts the runner when it has its turn */
+    bool is_due;                      /* the tick has queued a task, which starts the runner when it is scheduled */
     bool needs_run;                   /* the cluster has new input, and needs cluster_run */
     bool changed;                     /* the cluster may have changed since the route cache last opened */
     uint64_t runs, ran_ns;            /* the number of calls of cluster_run, and the time of the last one */

@@ -39,12 +39,12 @@ struct send_options {
     /* If set, the write may be delayed until this worker's next poll, to batch it. Set it only for a call that this
      * worker sends from inside the runtime, and whose caller sends nothing else before the reply. */
     struct worker *batch;
-    mesh_bytes head; /* for a signal or a long frame: its head, which precedes the message and must be copied */
+    mesh_bytes head; /* the head of a signal or a long frame, which precedes the message and must be copied */
 };
 
 struct frame_place {
     uint8_t *to;       /* where to write a frame, or NULL */
-    struct spin *lock; /* a leaf lock to release after that, or NULL */
+    struct spin *lock; /* a leaf lock to release after writing the frame, or NULL */
 };
 
 /* Kinds of link that are allowed only while a cluster changes over to TLS or to a new cookie. */
@@ -68,7 +68,8 @@ struct transport_ops {
     bool (*has_room)(void *peer, size_t bytes, enum send_rank rank);
     /* Whether the peer supports compact frames. NULL means never. */
     bool (*has_compact)(void *peer);
-    /* Whether they may also have any length, and carry typed values. Only asked after has_compact. NULL means never. */
+    /* Whether the peer's compact frames may also have any length, and carry typed values. It is called only after
+     * has_compact. NULL means never. */
     bool (*has_full_compact)(void *peer);
     /* Reports that a BEAM node's reply took READ_DELAY_SLOW_NS or more, so another millisecond does not matter and the
      * link may be read less often (net/distribution/read_delay.h). Called inside the runtime. May be NULL. */
@@ -125,7 +126,8 @@ void node_link_down(struct node_link *link, struct worker *w);
  * used only during the call. An error is a protocol violation, and the transport should close the link. */
 int node_link_message(struct node_link *link, struct worker *w, mesh_bytes message);
 
-/* The same for a message that lies in a block, which may be NULL. The node may keep the block instead of a copy. */
+/* Like node_link_message, for a message that lies in `block`, which may be NULL. The node may keep a reference to the
+ * block instead of copying the message. */
 int node_link_message_in(struct node_link *link, struct worker *w, mesh_bytes message, struct block *block);
 
 /* Delivers a BEAM node's message to this node's request pid. control_read has validated it; it is not retained. */

@@ -190,8 +190,9 @@ static void admission_survey_names(struct junction *j, const struct junction_str
     }
 }
 
-/* A peer that hears this node's gossip dials at once, but may announce itself only GOSSIP_EVERY_MS later. If it cannot
- * encrypt, this node must not serve before it has heard that peer, and has been refused by it. */
+/* Delays the start after this node has refused a peer that cannot encrypt. A peer that hears this node's gossip dials
+ * at once, but may announce itself only GOSSIP_EVERY_MS later. This node must not serve before it has heard that
+ * announcement, and has been refused by the peer. */
 static void admission_survey_plain_peer(struct junction *j, struct start_obstacles *o)
 {
     struct net_stats stats;

@@ -84,7 +84,8 @@ struct start_wait {
 /* Starts the wait. Call after discovery has started. */
 void admission_begin_wait(struct junction *j, const mesh_cluster_options *options);
 
-/* These update the wait. Call the first after each change of the roster, and the second every JUNCTION_TICK_MS. */
+/* These update the wait for discovery. Call admission_check_wait after each change of the roster, and
+ * admission_tick_wait every JUNCTION_TICK_MS. */
 void admission_check_wait(struct junction *j);
 void admission_tick_wait(struct junction *j);
 

@@ -31,7 +31,8 @@ bool junction_discovery_lacks(const struct junction *j, const struct junction_st
 }
 
 /* Returns a configured peer that was never linked and may be running, or "". A port that accepts and then closes
- * counts, since a proxy does that during a cut. If DNS has never answered, its name stands for the unknown peers. */
+ * counts, since a proxy does that during a network partition. If DNS has never answered, the DNS name stands for the
+ * unknown peers. */
 static const char *discovery_find_unreached(const struct junction *j)
 {
     const struct junction_discovery *d = &j->discovery;
@@ -208,7 +209,7 @@ int junction_discovery_prepare(const mesh_cluster_options *options, mesh_buf fil
     return rc;
 }
 
-/* Starts a strategy in s, which is the passive one or the next of the array. */
+/* Starts a strategy in s, which is either discovery.passive or the next free element of discovery.strategies. */
 static int discovery_start_one(struct junction *j, struct junction_strategy *s, const struct discovery_strategy *ops,
                                const void *options, mesh_bytes file, mesh_reason *reason)
 {
@@ -231,8 +232,9 @@ static int discovery_start_one(struct junction *j, struct junction_strategy *s, 
     return MESH_OK;
 }
 
-/* A client needs the answers of the other nodes, so it has a row too, but one without a port. It has none if it has
- * strategies, or is a tool. */
+/* Starts the source that uses the database's node table. A client (a hidden or unregistered node) needs the answers of
+ * the other nodes, so it has a row in the table too, but one without a port. A client has no row if it has strategies,
+ * or is a command-line tool. */
 static int discovery_start_node_table(struct junction *j, const mesh_cluster_options *o, mesh_reason *reason)
 {
     struct junction_discovery *d = &j->discovery;

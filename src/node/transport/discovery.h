@@ -31,9 +31,10 @@ struct junction_discovery {
     struct roster roster;
     struct junction_strategy strategies[JUNCTION_STRATEGIES_MAX];
     size_t strategy_count;
-    struct junction_strategy passive; /* a node table that finds no peers, and so is none of the strategies; or zeros */
-    uv_timer_t timer;                 /* fires when the roster is next due */
-    uv_async_t wake;                  /* wakes worker 0 for the queued events */
+    /* The node table of a node that finds its peers by other strategies; zeroed if there is none. */
+    struct junction_strategy passive;
+    uv_timer_t timer; /* fires when the roster is next due */
+    uv_async_t wake;  /* wakes worker 0 for the queued events */
 
     /* The event queue, guarded by junction->lock. It needs no limit: worker 0 creates every link, so events cannot pile
      * up while that worker is busy. */

@@ -8,7 +8,7 @@
 #include "net/remote/remote.h"
 #include "node/transport/junction.h"
 
-/* Returns the entry, or NULL. Requires junction->lock. */
+/* Returns the member to which this hidden node passes its requests, or NULL. Requires junction->lock. */
 static struct junction_peer *forwarding_find_entry(const struct junction *j)
 {
     struct junction_peer *entry = NULL;

@@ -176,7 +176,8 @@ static const char *junction_listen_of(const mesh_node *node, const mesh_cluster_
     return loopback != NULL ? loopback : "127.0.0.1";
 }
 
-/* A node that listens on loopback, but has another host in its name, is reached by other machines through a proxy. */
+/* Whether only this machine can reach the node. That is not so for a node that listens on loopback but has another host
+ * in its name, since other machines reach it through a proxy. */
 static bool junction_is_local(const struct net_options *net)
 {
     const char *at = strchr(net->name, '@');
@@ -241,7 +242,7 @@ static int junction_begin_prepared(struct mesh_node *node, const mesh_cluster_op
     int rc = net_create(&node->runtime, &net, &junction_net_ops, j, &j->net, reason);
     j->startup = NULL;
     if (rc == MESH_OK && j->hidden && j->discovery.strategy_count > 0)
-        forwarding_await_entry(j); /* the first call of a member would wait for discovery too */
+        forwarding_await_entry(j); /* on a member, the first call would wait for discovery too */
     if (rc == MESH_OK)
         return MESH_OK;
     if (j->parts > 0)

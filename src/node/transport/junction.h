@@ -38,7 +38,7 @@ struct tools;
 
 /* The transport's record of a link to a peer. It may outlive the connection. */
 struct junction_peer {
-    struct junction_peer *next; /* in junction->peers, under junction->lock */
+    struct junction_peer *next; /* the next peer in junction->peers; guarded by junction->lock */
     struct junction *junction;
     struct net_link *link; /* the connection; holds a reference */
     _Atomic uint32_t refs; /* one reference until the link is down, one for the membership, one for each call */
@@ -70,7 +70,7 @@ struct junction {
     struct mesh_node *node;
     struct net *net;
     bool hidden;
-    bool is_local;    /* the node is named on loopback, and listens only there */
+    bool is_local;    /* the node's name has a loopback host, and the node listens only on loopback */
     bool overlapping; /* the option overlapping_partitions */
     bool allow_plain, has_old_cookie;
     struct junction_startup *startup; /* the arguments of the join; set only during junction_begin */
@@ -185,7 +185,7 @@ void junction_destroy(void *context);
  * message. The link must then close, because the peer assumes that the message was delivered. */
 bool oversized_handle_envelope(struct junction_peer *p, struct worker *w, mesh_term message);
 
-/* The same for the first bytes of a compact frame. */
+/* Like oversized_handle_envelope, for the first bytes of a compact frame. */
 bool oversized_handle_compact(struct junction_peer *p, struct worker *w, mesh_bytes prefix);
 
 /* Notifies a remote caller that its call was too large. Returns true if *instead is to be delivered in place of the
@@ -195,7 +195,7 @@ bool oversized_replace(struct junction_peer *p, const struct control *c, bool is
 
 /* forwarding.c: passes the calls and casts of a hidden node to a member. */
 void forwarding_begin(struct junction *j);
-void forwarding_await_entry(struct junction *j); /* waits up to boot_ms for a link to one; not on a worker */
+void forwarding_await_entry(struct junction *j); /* waits up to boot_ms for a link to a member; not on a worker */
 
 /* rotation.c: counts and reports the links that use the old cookie or no TLS. */
 void rotation_on_link_up(struct junction *j, const struct net_link *link);

@@ -185,7 +185,7 @@ static enum refusal link_on_expected(void *context, struct net_link *link, mesh_
     return rc == MESH_OK ? REFUSAL_NONE : rc == MESH_ETOOBIG ? REFUSAL_TOO_BIG : REFUSAL_TERM;
 }
 
-/* Only a member's link expects messages, and so gets compact frames. */
+/* Handles a compact frame. The peer is always a member, since only a member's link accepts such frames. */
 static int link_on_compact(void *user, struct worker *w, mesh_bytes frame, struct block *hold)
 {
     return node_link_message_in(((const struct junction_peer *)user)->member, w, frame, hold);
@@ -384,8 +384,9 @@ static uint64_t link_sender_of(struct send_options opts)
     return opts.order != 0 ? SENDER_REQUESTS | opts.order : SENDER_MEMBERSHIP;
 }
 
-/* A reply from before a stop is no loss of that stop if the link fails. It has usually arrived, since TCP delays the
- * acknowledgement, and otherwise its caller gets MESH_ELOST. */
+/* Implements transport_ops.send. If the link fails, a reply that was sent before a stop began does not count as a loss
+ * of that stop. It has usually arrived, since TCP delays the acknowledgement, and otherwise its caller gets
+ * MESH_ELOST. */
 static int link_transport_send(void *peer, mesh_bytes message, struct block *block, struct send_options opts)
 {
     const struct junction_peer *p = peer;

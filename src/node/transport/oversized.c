@@ -78,8 +78,8 @@ static void oversized_refuse_call(struct junction_peer *p, const struct control 
     LOCAL_BUF(reply);
     if (watch.len > 0)
         oversized_send(p, &down);
-    else if (mesh_match(c->to, ":rex") == MESH_OK && /* only rpc gets a reply; others without a monitor time out */
-             mesh_build(&reply, "{:badrpc, ~t}", reason) == MESH_OK)
+    /* Only rpc gets a reply; other callers without a monitor time out. */
+    else if (mesh_match(c->to, ":rex") == MESH_OK && mesh_build(&reply, "{:badrpc, ~t}", reason) == MESH_OK)
         service_reply_term(&p->junction->system.service, mesh_str(net_link_peer(p->link)), PIDS_SERVICES + SYSTEM_REX,
                            call, mesh_buf_term(&reply));
 }

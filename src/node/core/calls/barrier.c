@@ -11,7 +11,8 @@
 #include "node/core/membership.h"
 #include "node/core/node.h"
 
-/* The pause before a census is this fraction of the time since the last barrier, within these bounds. */
+/* The pause before the next census is the time since the last barrier divided by BARRIER_PAUSE_FRACTION, and is kept
+ * between the minimum and the maximum. */
 enum { BARRIER_PAUSE_FRACTION = 8, BARRIER_PAUSE_MIN_MS = 2, BARRIER_PAUSE_MAX_MS = 100 };
 
 /* Returns the next link to a C node after *slot, or NULL. */
@@ -37,7 +38,7 @@ void barrier_give_up(struct membership *m, const char *node)
 
 /* ---- Asking peers ---- */
 
-/* A late peer has only one SYNC to confirm at a time. */
+/* Queues a SYNC for a peer, unless the peer is late and has yet to confirm an earlier one. */
 static void barrier_ask(struct node_link *link)
 {
     struct peer_barrier *peer = &link->barrier;
@@ -121,8 +122,8 @@ static void barrier_add(struct straggler_set *set, const struct request *q)
     straggler_set_add(set, (struct straggler){straggler_key(q->capability, q->module, q->hash), q->stamp});
 }
 
-/* A peer's cast that has never waited has come after the SYNC. Most casts follow an older one to the same receiver,
- * and need no key. */
+/* Adds the receiver of a waiting cast to the search's set. A peer's cast that was never parked is skipped, because it
+ * arrived after the SYNC. Most casts follow an older one to the same receiver, so no key is computed for them. */
 static void barrier_visit(void *context, struct request *q)
 {
     struct barrier_search *search = context;
@@ -166,8 +167,9 @@ static void barrier_add_older(struct straggler_set *to, const struct straggler_s
     to->is_partial |= from->is_partial;
 }
 
-/* Makes the result of the census the list, and sends it if the peers need it. A barrier always has a new stamp for
- * them, so they must confirm it. A late peer's last report stands in for its reply. */
+/* Turns the result of the census into the list of stragglers, and sends that to the peers if they need it. A new
+ * barrier's list has a new stamp, so the peers must confirm it unless it is empty. For a late peer, the census uses
+ * that peer's last report. */
 static void barrier_end_census(struct membership *m, uint64_t now_ns)
 {
     struct barrier *b = &m->barrier;
@@ -206,7 +208,7 @@ static void barrier_begin(struct membership *m, uint64_t now_ns)
     b->stamp = min_u64(membership_clock(m) + 1, INT64_MAX - 1);
     membership_observe_clock(m, b->stamp);
     barrier_begin_census(m, BARRIER_COUNTING, now_ns);
-    m->runner.needs_run = true; /* to send the snapshots, or else to release the next shards */
+    m->runner.needs_run = true; /* the cluster can now send the snapshots, or else release the next shards */
 }
 
 static void barrier_end_phase(struct membership *m, uint64_t now_ns)
@@ -286,8 +288,9 @@ void barrier_log(struct membership *m)
     b->overdue[0] = '\0';
 }
 
-/* Sends a set in as many messages as it needs. A failure closes the link, since the peer relies on each of them.
- * A list must precede the snapshots, and a report must stay between the SYNCED before it and its own. */
+/* Sends a set in as many messages as it needs. A failure closes the link, since the peer relies on every message. A
+ * list of stragglers must precede the snapshots. A report of parked casts must arrive after the previous SYNCED, and
+ * before the SYNCED that ends the report. */
 static void barrier_send(struct node_link *to, const struct straggler_set *set, enum straggler_part part)
 {
     const struct transport_ops *ops = to->m->transport.ops;

@@ -1,8 +1,8 @@
 /* Barriers keep the messages of a process in order when that process moves.
  *
- * Its next node has other links than this one, and a snapshot overtakes requests even on the same link. So snapshots
- * and grants leave only after a barrier. One is open at a time, and serves all that was queued when it began. The next
- * shards are released meanwhile (cluster/shards/pacing.c).
+ * The process's next node has other links than this one, and a snapshot overtakes requests even on the same link. So
+ * snapshots and grants leave only after a barrier. One is open at a time, and serves all that was queued when it began.
+ * The next shards are released meanwhile (cluster/shards/pacing.c).
  *
  * A barrier first takes a *census*: it sends a SYNC to each peer that may have undelivered casts or messages of this
  * node, and passes at once if there is none. The peer names the casts that it has parked, and replies SYNCED. Every
@@ -33,26 +33,28 @@ struct membership;
 struct node_link;
 struct request;
 
-/* A snapshot may wait for two barriers, which must stay below CAST_WAIT_MS. */
+/* A snapshot may have to wait for two barriers. Together, they must take less than CAST_WAIT_MS. */
 enum {
     BARRIER_WAIT_MS = 1000,
     BARRIER_BACKLOG_MS = 2000, /* the longest wait for a peer whose link is busy with snapshots */
     BARRIER_LARGE_MS = 4000,   /* the longest wait behind large messages that keep flowing, for two barriers in a row */
-    BARRIER_ANNOUNCE_MS = 250, /* the least time for the confirmation of a list, if the census has taken too long */
+    /* The least time that peers get to confirm a list, even if the census has used up the barrier's time. */
+    BARRIER_ANNOUNCE_MS = 250,
 };
 
 enum barrier_phase {
     BARRIER_IDLE,
-    BARRIER_COUNTING,   /* the census of a barrier */
-    BARRIER_ANNOUNCING, /* the peers have yet to confirm its list */
-    BARRIER_RECOUNTING, /* a later census */
+    BARRIER_COUNTING,   /* a barrier is taking its census */
+    BARRIER_ANNOUNCING, /* the peers have yet to confirm the barrier's list of stragglers */
+    BARRIER_RECOUNTING, /* a later census is finding out which stragglers remain */
 };
 
 struct peer_barrier {
-    uint64_t number, asked_ns;     /* of the SYNC that the peer has yet to confirm; the number is 0 if there is none */
-    uint64_t casts;                /* pending_count_casts when the peer was last asked */
-    struct straggler_set parked;   /* the casts that the peer has last reported */
-    struct straggler_set arriving; /* its next report, until the SYNCED has come */
+    /* The number of the SYNC that the peer has yet to confirm (0 if there is none), and when it was sent. */
+    uint64_t number, asked_ns;
+    uint64_t casts;                /* the value of pending_count_casts when the peer was last sent a SYNC */
+    struct straggler_set parked;   /* this node's casts that are parked at the peer, according to its last report */
+    struct straggler_set arriving; /* the peer's next report, which is complete when its SYNCED arrives */
     bool is_late;
 };
 
@@ -61,10 +63,10 @@ struct barrier {
     bool is_wanted;           /* a barrier must begin, even if no snapshot waits */
     bool has_news;            /* barrier_run must be called before due_ns */
     uint64_t due_ns;          /* when the phase ends without the missing replies, or the next census begins */
-    uint64_t began_ns, stamp; /* of the last barrier; a straggler has a lower stamp */
+    uint64_t began_ns, stamp; /* when the last barrier began, and its stamp; every straggler has a lower stamp */
     uint64_t passed_ns;       /* when a barrier last passed */
     uint64_t queued_ns;       /* the earliest time at which a snapshot behind the last barrier can have been queued */
-    struct straggler_set listed; /* the list that the peers have */
+    struct straggler_set listed; /* the list of stragglers that the peers were last sent */
     struct straggler_set found;  /* the stragglers that the open census has found on this node */
 
     /* Only the runner uses these. */

@@ -20,7 +20,7 @@
 #include "net/otp/spawn.h"
 #include "node/core/rights.h"
 
-/* A name that is or was exported. */
+/* The table's entry for a function name that is or was exported. */
 struct callables_entry {
     struct callables *callables;
     struct callables_entry *next;

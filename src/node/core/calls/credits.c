@@ -19,20 +19,22 @@
 
 /* The credit that one peer has given for one receiver. */
 struct credit_account {
-    struct hash_node hashed; /* must be first */
+    struct hash_node hashed; /* must be the first field */
     struct node_link *link;  /* needs no reference, because credits_end_link ends the account */
     uint32_t count;
     bool is_whole_link;
 };
 
-/* An id's account is found by its capability, since its casts may be on their way to any node. The others are found by
- * the peer's name. The two have different hash keys, so that a peer cannot name a capability without the right to. */
+/* Returns the hash of an account. `scope` is the capability for a receiver that is addressed by id, since its casts may
+ * go to any node. For other receivers it is the peer's name. The two kinds use different hash keys, so that a peer
+ * cannot use its name to stand for a capability to which it has no rights. */
 static uint64_t credits_hash(mesh_bytes scope, bool is_capability, uint64_t key)
 {
     return siphash13((struct siphash_key){key, is_capability}, scope.data, scope.len);
 }
 
-/* Returns the number of the line in which the senders to a receiver wait (offer.h). It is no peer's slot. */
+/* Returns the number of the queue (the *line* of offer.h) in which the senders to a receiver wait. The number differs
+ * from every peer's slot. */
 static uint16_t credits_line_of(uint64_t hash)
 {
     return (uint16_t)(CLUSTER_MEMBERS_MAX + hash % (UINT16_MAX - CLUSTER_MEMBERS_MAX));
@@ -153,7 +155,8 @@ static int credits_spend(struct membership *m, uint64_t hash, enum limit limit, 
     return MESH_EBUSY;
 }
 
-/* Call it after the receiver's own account, so that the retries for one receiver do not use up the link's credit. */
+/* Takes one credit from the account of a peer's whole link. Call it after charging the receiver's own account, so that
+ * the retries for one receiver do not use up the link's credit. */
 static int credits_spend_of_link(struct membership *m, mesh_bytes peer, struct route_obstacle *obstacle)
 {
     return credits_spend(m, credits_hash(peer, false, CREDIT_KEY_ALL), LIMIT_WAITING_REQUESTS, obstacle);

@@ -21,40 +21,44 @@
 
 enum {
     CROWD_POLL_MS = 5,
-    CROWD_STILL_LOOKS = 10, /* without progress, after which a process stands still; well within DEADLOCK_PROBE_MS */
-    /* A long mailbox gets one credit for this many messages that it takes. So it shrinks even if credit is given
-     * three times: for its id, its pid and its name. */
+    /* A process counts as stalled after this many polls without progress. Their time is well below
+     * DEADLOCK_PROBE_MS. */
+    CROWD_STILL_LOOKS = 10,
+    /* A process with a long mailbox gives one credit each time it has taken this many messages. The mailbox therefore
+     * shrinks even if credit is given three times: for the process's id, its pid and its name. */
     CROWD_SHRINKING_RATIO = 4,
-    CROWD_WAITING_MIN = 64, /* fewer waiting requests are no crowd, since other ids share their counter */
+    /* Fewer waiting requests than this do not make a crowd, since several ids share one counter. */
+    CROWD_WAITING_MIN = 64,
 };
 
 /* A receiver, as its peer addresses it. Without an id and a number, it is the whole link. */
 struct crowd_address {
-    uint64_t key;                      /* as in struct credit_message */
-    mesh_bytes capability, module, id; /* empty unless it is addressed by id */
-    uint64_t number;                   /* of its pid, if it is addressed by pid or name */
+    uint64_t key;                      /* the receiver's key, as in struct credit_message */
+    mesh_bytes capability, module, id; /* empty unless the receiver is addressed by id */
+    uint64_t number;                   /* the number in the receiver's pid, if it is addressed by pid or by name */
 };
 
 struct crowd_load {
-    uint64_t number;               /* of the process, or 0 if it does not run here */
-    uint32_t queued, max_queued;   /* its mailbox, and the length from which that is crowded */
-    uint32_t waiting, max_waiting; /* likewise, the requests that wait for it in the cluster layer */
-    uint32_t taken;                /* counts its progress, and may wrap */
-    bool is_blocked;               /* for the whole link: the table of crowds is nearly full */
+    uint64_t number;             /* the number of the receiving process, or 0 if it does not run here */
+    uint32_t queued, max_queued; /* the length of its mailbox, and the length at which that is crowded */
+    /* The requests that wait for the receiver in the cluster layer, and the number at which they are a crowd. */
+    uint32_t waiting, max_waiting;
+    uint32_t taken;  /* the number of messages that the receiver has taken; may wrap around */
+    bool is_blocked; /* for the whole link: the table of crowds is nearly full */
 };
 
 struct crowd {
-    struct hash_node hashed; /* must be first */
-    struct list in;          /* in crowds->fresh or crowds->seen */
+    struct hash_node hashed; /* must be the first field */
+    struct list in;          /* links the crowd into crowds->fresh or crowds->seen */
     struct node_link *link;  /* holds a reference */
     struct crowd_address address;
 
     /* Only the alarm changes these. */
     bool is_told;       /* the peer knows that it needs credit */
-    uint64_t number;    /* the process that the next two fields refer to */
-    uint32_t seen;      /* its `taken` at the last look */
-    uint32_t unmatched; /* the messages that it has taken, and for which no credit was given yet */
-    uint32_t still;     /* the looks since its last progress, up to one more than CROWD_STILL_LOOKS */
+    uint64_t number;    /* the number of the process that the next two fields refer to */
+    uint32_t seen;      /* the process's crowd_load.taken at the last poll */
+    uint32_t unmatched; /* the messages that the process has taken, and for which no credit was given yet */
+    uint32_t still;     /* the number of polls since the receiver's last progress; at most CROWD_STILL_LOOKS + 1 */
 
     uint8_t bytes[]; /* the address's names and id */
 };
@@ -74,13 +78,15 @@ static void crowd_read_mailbox(struct runtime *rt, uint64_t number, struct crowd
         route_note_crowd((struct class *)info.class);
 }
 
-/* Returns the waiting casts from which a receiver is crowded, given how many it takes while the node has memory. */
+/* Returns the number of waiting casts at which a receiver is crowded: `max`, or fewer if the node is short of
+ * memory. */
 static uint32_t crowd_max_waiting(struct runtime *rt, uint32_t max)
 {
     return backlog_is_crowded(rt, NULL) ? (uint32_t)min_u64(max, BACKLOG_SHORT) : max;
 }
 
-/* If the id has no process here, its casts wait for a place, or to be forwarded. Those that leave are its progress. */
+/* Returns the load of a receiver that is addressed by id. If the id has no process here, its casts wait for room to
+ * start one, or to be forwarded. The casts that end this wait then count as the receiver's progress. */
 static struct crowd_load crowd_load_of_id(struct membership *m, const struct crowd_address *a)
 {
     struct runtime *rt = m->runtime;
@@ -119,8 +125,8 @@ static bool crowd_is_crowded(const struct crowd_load *load)
     return load->is_blocked || load->queued >= load->max_queued || load->waiting >= load->max_waiting;
 }
 
-/* Whether the receiver needs no more credit. `progress` is what it has taken since the last look; with a shorter
- * mailbox than that, it would be idle before the next credit. */
+/* Whether the receiver's senders no longer need credit. `progress` is the number of messages that the receiver has
+ * taken since the last poll. With a shorter mailbox than that, it would be idle before the next credit is given. */
 static bool crowd_is_gone(const struct crowd_load *load, uint32_t progress)
 {
     return !load->is_blocked && load->waiting <= load->max_waiting / 2 &&
@@ -134,7 +140,7 @@ static uint64_t crowd_hash(const struct crowd_address *a)
     return a->key + (a->capability.len > 0 ? phash2_binary(a->capability) : 0);
 }
 
-/* Requires the lock. */
+/* Whether the link has a crowd with this hash. Requires the lock. */
 static bool crowds_contain(struct crowds *crowds, const struct node_link *link, uint64_t hash)
 {
     const struct hash_node *n = hash_table_find(&crowds->table, hash);
@@ -143,7 +149,7 @@ static bool crowds_contain(struct crowds *crowds, const struct node_link *link, 
     return n != NULL;
 }
 
-/* Returns false without memory. Requires the lock. */
+/* Adds a crowd for a link. Returns false if out of memory. Requires the lock. */
 static bool crowds_add(struct node_link *link, const struct crowd_address *a, const struct crowd_load *load)
 {
     struct crowds *crowds = &link->m->crowds;
@@ -188,7 +194,8 @@ static void crowds_check_id(struct node_link *from, const struct envelope *cast)
         crowds_record(from, &id, &load);
 }
 
-/* The process is looked up only if one of the two causes of a crowd is possible. */
+/* The process is looked up only if it may be crowded: a mailbox has become crowded since the link's previous cast, or
+ * many requests wait for the id. */
 OFF_PATH void crowds_check_cast(struct node_link *from, const struct envelope *cast)
 {
     struct membership *m = from->m;
@@ -231,7 +238,8 @@ static struct crowd_load crowd_read_load(const struct crowd *c)
     return load;
 }
 
-/* Returns what the receiver has taken since the last look. A message that it puts back makes `taken` fall. */
+/* Returns how many messages the receiver has taken since the last poll. `taken` may fall, because a process can put a
+ * message back; the result is then 0. */
 static uint32_t crowd_take_progress(struct crowd *c, const struct crowd_load *load)
 {
     const int32_t progress = load->number == c->number ? (int32_t)(load->taken - c->seen) : 0;
@@ -253,8 +261,9 @@ static uint32_t crowd_price(const struct crowd *c, const struct crowd_load *load
     return (uint32_t)max_u64(links, 1) * (is_long ? CROWD_SHRINKING_RATIO : 1);
 }
 
-/* Returns the room of a process that has just come to stand still. It may be waiting for the very sender that waits
- * for credit. The room is given once, because the peer keeps credit that it does not use. */
+/* Returns the free room in the mailbox of a process that has just stalled, and otherwise 0. Such a process may be
+ * waiting for the very sender that waits for credit. The room is given as credit only once, because the peer keeps
+ * credit that it does not use. */
 static uint32_t crowd_idle_room(const struct crowd *c, const struct crowd_load *load)
 {
     const uint64_t used = (uint64_t)load->queued + load->waiting;
@@ -262,7 +271,7 @@ static uint32_t crowd_idle_room(const struct crowd *c, const struct crowd_load *
     return is_due && used < load->max_queued ? (uint32_t)(load->max_queued - used) : 0;
 }
 
-/* The message is urgent, so that it does not wait behind a flood in the other direction. */
+/* Sends the peer a `credit` message. It is urgent, so that it does not wait behind a flood in the other direction. */
 static bool crowd_send(const struct crowd *c, uint32_t more, uint32_t max)
 {
     const struct credit_message message = {c->address.capability, c->address.key, more, max};
@@ -272,7 +281,8 @@ static bool crowd_send(const struct crowd *c, uint32_t more, uint32_t max)
            c->link->m->transport.ops->send(c->link->peer, mesh_buf_bytes(&out), NULL, opts) == MESH_OK;
 }
 
-/* Sends the peer what is due, and returns whether the crowd remains. A failed send is repeated at the next look. */
+/* Polls a crowd, sends its peer any credit that is due, and returns whether the crowd remains. A failed send is
+ * repeated at the next poll. */
 static bool crowd_look(struct crowd *c)
 {
     if (atomic_load_explicit(&c->link->is_down, memory_order_relaxed))

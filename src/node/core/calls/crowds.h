@@ -6,9 +6,9 @@
  * link.
  *
  * An alarm looks at each crowd until it is gone, so the end of a process or a move needs no notice and cannot be
- * missed. It gives as much credit as the process has taken, but less while the mailbox is over three quarters full. So
- * the mailbox shrinks until it has room for calls, and waiting senders never stand still while the process works. A
- * process that stands still gives credit for all its room.
+ * missed. It gives one credit per message that the process has taken, but less while the mailbox is over three
+ * quarters full. So the mailbox shrinks until it has room for calls, and waiting senders never stand still while the
+ * process works. A process that stands still gives credit for all its room.
  *
  * All functions are thread-safe, and must be called without a lock. Only the alarm sends, which keeps the order. */
 #ifndef NODE_CORE_CALLS_CROWDS_H
@@ -30,12 +30,12 @@ struct node_link;
 struct crowds {
     struct spin lock;        /* a leaf lock; guards the next two fields */
     struct hash_table table; /* all crowds, by receiver */
-    struct list fresh;       /* those that the alarm has not seen yet */
+    struct list fresh;       /* the crowds that the alarm has not looked at yet */
 
     /* Held while the alarm runs, so that crowds_close can wait for it. Guards the next two fields. */
     pthread_mutex_t alarm_lock;
-    struct list seen; /* the other crowds */
-    uint64_t due_ns;  /* when the alarm looks at them again */
+    struct list seen; /* the crowds that the alarm has looked at before */
+    uint64_t due_ns;  /* when the alarm next looks at the crowds in `seen` */
     struct alarm alarm;
 };
 
@@ -50,7 +50,7 @@ void crowds_fini(struct crowds *crowds);
 /* Records the receiver of a peer's cast, or the whole link, if it is crowded now. */
 void crowds_check_cast(struct node_link *from, const struct envelope *cast);
 
-/* The hook routing.check_crowd. */
+/* Implements routing.check_crowd: like crowds_check_cast, for a process that is addressed by pid or by name. */
 void crowds_check_process(void *context, mesh_bytes peer, uint64_t number, mesh_bytes name);
 
 #endif

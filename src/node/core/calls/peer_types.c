@@ -21,8 +21,8 @@ _Static_assert((int)FRAME_NUMBER_MAX < (int)PEER_TYPES_KNOWN, "an entry holds an
 
 struct peer_types {
     _Atomic uint32_t max_bytes; /* the peer's max_message if it is below this node's, or else 0 */
-    /* By this program's number: PEER_TYPES_KNOWN plus the peer's number, or else a count of the messages that have gone
-     * as terms. Release and acquire: a known entry publishes max_bytes. */
+    /* Indexed by this program's number for a type. An entry is PEER_TYPES_KNOWN plus the peer's number, or else a count
+     * of the messages that were sent as terms. Release and acquire: a known entry publishes max_bytes. */
     _Atomic uint16_t entries[FRAME_NUMBER_MAX + 1];
 };
 
@@ -39,8 +39,8 @@ ON_PATH uint32_t peer_types_head(const struct node_link *link, mesh_term frame)
     return frame_head(frame.data[0], entry - PEER_TYPES_KNOWN);
 }
 
-/* Returns the link's table, which it creates if necessary. Returns NULL without memory, or on a machine whose numbers
- * are not those of a frame on the wire. Such a link carries terms. */
+/* Returns the link's table, and creates it if necessary. Returns NULL if out of memory, or on a big-endian machine,
+ * since frames are little-endian on the wire. Such a link carries terms. */
 static struct peer_types *peer_types_of(struct node_link *link)
 {
     struct peer_types *types = atomic_load_explicit(&link->types, memory_order_acquire);
@@ -54,7 +54,8 @@ static struct peer_types *peer_types_of(struct node_link *link)
     return types;
 }
 
-/* Errors are ignored: messages then go as terms, and the question is repeated. */
+/* Sends the peer this node's number for a type. Errors are ignored: messages then go as terms, and the peer is asked
+ * again later. */
 static void peer_types_announce(const struct node_link *link, uint32_t number, bool asks)
 {
     const struct type_message message = {.signature = frame_signature(number),

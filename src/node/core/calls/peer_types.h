@@ -23,10 +23,12 @@
 
 struct node_link;
 
-enum { PEER_TYPES_ASK_EVERY = 1024 }; /* messages of one type that go as terms; a power of two */
+/* A peer is asked for a type again after this many messages of the type have gone as terms. It is a power of two. */
+enum { PEER_TYPES_ASK_EVERY = 1024 };
 
-/* Returns the head with which a frame goes to the peer. Returns 0 if its term must go: the peer's number is unknown, or
- * the peer may find the term too large. Takes no lock and constant time. Any thread. */
+/* Returns the head with which a frame is sent to the peer. Returns 0 if the frame must be sent as a term, because the
+ * peer's number for the type is unknown, or the peer may find the term too large. Takes no lock, and constant time. Any
+ * thread. */
 uint32_t peer_types_head(const struct node_link *link, mesh_term frame);
 
 /* Notes that a message of a type goes as a term, and asks the peer for that type if it is time to. The link must have

@@ -218,8 +218,9 @@ static OFF_PATH int pending_refuse(const struct pending_part *t)
     return limit_refuse(t->link->m->runtime->limits, LIMIT_PEER_CALLS, MESH_EBUSY);
 }
 
-/* Checks `max` and the share of a capability, and counts the call in the entry that it will get. To save time, a peer
- * with one capability has its parts summed only if t alone has at least max / part_count calls. */
+/* Checks the limit `max` and the capability's share of it, and records the share in the entry that the call will get.
+ * Summing all parts takes time, so for a peer with one capability that is done only if part t alone has at least max /
+ * part_count calls. */
 static OFF_PATH int pending_check_limit(struct pending_calls *calls, struct pending_part *t,
                                         const mesh_bytes *capability, uint32_t max)
 {
@@ -298,7 +299,8 @@ static ON_PATH struct pending_entry *pending_grant(struct pending_part *t)
 ON_PATH int pending_reserve(struct pending_calls *calls, const struct worker *w, bool call, mesh_bytes capability,
                             uint32_t max, struct reservation *res)
 {
-    const mesh_bytes *user = call ? &capability : NULL; /* a share must not drop a cast that was accepted */
+    /* No share applies to a cast, since an accepted cast must not be dropped. */
+    const mesh_bytes *user = call ? &capability : NULL;
     struct pending_part *t = pending_lock(calls, w);
     call = call || atomic_load_explicit(&calls->beam, memory_order_relaxed);
     const int rc = t->link == NULL ? MESH_EMOVED : call ? pending_check_room(calls, t, user, max) : MESH_OK;

@@ -57,7 +57,7 @@ struct pending_entry {
     const void *caller; /* the caller's memory that the reply will touch; used only for prefetching */
     uint32_t next_free;
     uint16_t id_len;
-    uint16_t cell; /* where the call counts in by_capability; SHARE_NO_CELL in a free entry */
+    uint16_t cell; /* the call's cell in by_capability; SHARE_NO_CELL in a free entry */
     uint8_t id[PENDING_ID_MAX];
 };
 
@@ -71,8 +71,8 @@ struct pending_part {
     uint64_t origin; /* the bits of a call number that name the peer's slot and this part; immutable */
     uint64_t due_ns; /* no call in this part expires before this time; UINT64_MAX if none has a deadline */
     uint64_t sent;   /* the total number of requests sent, and so the serial of the latest */
-    uint64_t casts;  /* those of them that were casts */
-    struct share_tally *by_capability; /* that of the table; immutable */
+    uint64_t casts;  /* the total number of casts among those requests */
+    struct share_tally *by_capability; /* points to the table's by_capability; immutable */
 };
 
 struct pending_calls {

@@ -386,7 +386,8 @@ static void recall_follow_name(struct membership *m, struct recall_shard *s, str
     uint16_t named = 0, own = 0;
     int error;
     if (!cluster_peer(m->cluster, node, &named)) {
-        q->relayed = s->rounds > RECALL_QUICK_ROUNDS; /* after several rounds, let a peer forward the request */
+        /* After several recalls in a row, let a peer forward the request. */
+        q->relayed = s->rounds > RECALL_QUICK_ROUNDS;
         return;
     }
     if (named == 0 || !recall_is_sent(cluster_route(m->cluster, &query, &own, &error)) || own == named)
@@ -411,7 +412,7 @@ bool recalls_take_back(struct node_link *link, struct request *q, mesh_bytes nod
     /* A call that took the fast path has kept no stamp. It is no older than the requests returned before it. */
     q->stamp = q->stamp != 0 || q->cast || q->from_mailbox ? q->stamp : s->stamp;
     s->stamp = max_u64(s->stamp, q->stamp);
-    q->parked_ns = q->parked_ns != 0 ? q->parked_ns : clock_now_ns(); /* it was parked at the peer */
+    q->parked_ns = q->parked_ns != 0 ? q->parked_ns : clock_now_ns(); /* the request has waited at the peer */
     recall_follow_name(m, s, q, node);
     request_enlist(m, q, REQUEST_QUEUED);
     list_remove(&q->item.in);
@@ -555,7 +556,7 @@ void recalls_adopt(struct membership *m, struct node_link *link)
             if (q->from == link && q->direct && q->cast) {
                 request_make_local(q);
                 any = true;
-                if (q->is_straggler) /* the peer's list has ended, so this node must list it */
+                if (q->is_straggler) /* the peer's list of stragglers has ended, so this node must list the cast */
                     barrier_request(m);
             }
         }

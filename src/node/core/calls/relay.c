@@ -348,7 +348,8 @@ static OFF_PATH void relay_on_moved(struct node_link *from, struct worker *w, st
         request_end(m, w, q, rc);
 }
 
-/* Whether a call takes a value as it is: a term, or a typed result that its own arguments have asked for. */
+/* Whether a reply's value can go to the caller without conversion. That holds for a term, and for a typed result if the
+ * call had typed arguments of the same type. */
 static ON_PATH bool relay_accepts(const struct message *call, mesh_term value)
 {
     return !frame_is(value) || (call != NULL && frame_is(payload_value(&call->body)) &&

@@ -69,20 +69,21 @@ int relay_find_class(struct membership *m, mesh_bytes module, mesh_bytes capabil
  * frees q. MESH_EMOVED: this node does not hold the shard. */
 int relay_serve(struct membership *m, struct worker *w, struct request *q, uint64_t start_epoch);
 
-/* These return the class of a peer's request: the first only from the link's cache, and for any bytes; the second also
- * from the runtime, and for valid names. They return NULL otherwise. The link's thread only. */
+/* These return the class of a peer's request, or NULL. relay_cached_class looks only in the link's cache, and accepts
+ * any bytes as names. relay_find_cached_class also asks the runtime, and needs valid names. Call them only on the
+ * link's thread. */
 struct class *relay_cached_class(struct node_link *from, mesh_bytes module, mesh_bytes capability);
 struct class *relay_find_cached_class(struct node_link *from, mesh_bytes module, mesh_bytes capability);
 
-/* Delivers a peer's request to its process, and completes *s for that. number: the peer's call number; 0 for a cast.
- * MESH_EMOVED: the process is not active here, and may not start under s->start_epoch. */
+/* Delivers a peer's request to its process, and fills in the remaining fields of *s. number: the peer's call number; 0
+ * for a cast. MESH_EMOVED: the process is not active here, and may not start under s->start_epoch. */
 int relay_serve_message(struct membership *m, struct worker *w, struct incoming_request *s, struct node_link *from,
                         uint64_t number);
 
 /* The hook routing.reply, which sends the outcome of a call that relay_serve_message has delivered. */
 void relay_on_reply(struct message *call, int error);
 
-/* The hooks routing.return_call and routing.is_caller_down, for such a call. */
+/* The hooks routing.return_call and routing.is_caller_down, for a call that relay_serve_message has delivered. */
 void relay_return_served(struct message *call);
 bool relay_is_caller_down(const struct message *call);
 
@@ -122,10 +123,11 @@ struct worker *relay_batch_worker(const struct message *message, struct worker *
 void relay_end(struct membership *m, struct worker *w, struct request *q, int error, mesh_term value, uint64_t number,
                struct block *place);
 
-/* Like frame_to_term for the value of a reply. Without memory, the reply becomes an error. */
+/* Converts a reply's typed value to a term, like frame_to_term. If out of memory, the reply becomes an error. */
 void relay_make_reply_term(struct envelope *reply, mesh_buf *space);
 
-/* Handles a peer's `reply` or `moved`. Ignores it if the call has ended. The first may change e->value. */
+/* These handle a peer's `reply` or `moved`, and ignore it if the call has ended. relay_handle_reply may change
+ * e->value. */
 void relay_handle_reply(struct node_link *from, struct worker *w, struct envelope *e);
 void relay_handle_compact_reply(struct node_link *from, struct worker *w, const struct compact_reply *reply);
 

@@ -27,12 +27,13 @@
 
 /* The payload or reply that follows the head of a compact frame. */
 struct relay_value {
-    uint32_t typed_head; /* if not 0, it replaces the first bytes, which are the head of typed values */
+    uint32_t typed_head; /* if not 0, the head that replaces the first bytes of a typed value */
     mesh_bytes bytes;
-    struct block *block; /* contains the bytes, or is NULL */
+    struct block *block; /* the block that contains the bytes, or NULL */
 };
 
-/* Returns false if the link does not take a frame with this value, behind a head of head_len bytes. */
+/* Describes a payload in *value. Returns false if the link cannot carry it in a compact frame whose head has head_len
+ * bytes. */
 static ON_PATH bool relay_take_value(const struct node_link *to, size_t head_len, const struct payload *payload,
                                      struct relay_value *value)
 {
@@ -45,11 +46,11 @@ static ON_PATH bool relay_take_value(const struct node_link *to, size_t head_len
     return !frame_is(typed) || (value->typed_head = peer_types_head(to, typed)) != 0;
 }
 
-/* Writes the first len bytes of a value, which are all of them or at least FRAME_HEAD_BYTES. */
+/* Writes the first len bytes of a value. len is either the value's whole length, or at least FRAME_HEAD_BYTES. */
 static ON_PATH void relay_put_value(uint8_t *to, const struct relay_value *value, size_t len)
 {
     copy_bytes(to, value->bytes.data, len);
-    if (value->typed_head != 0) /* so this machine is little-endian */
+    if (value->typed_head != 0) /* only a little-endian machine has a typed head (peer_types.c) */
         __builtin_memcpy(to, &value->typed_head, sizeof value->typed_head);
 }
 
@@ -66,15 +67,17 @@ static ON_PATH void relay_commit(struct frame_place place)
         spin_unlock(place.lock);
 }
 
-/* A compact frame that is independent of its message. A long one refers to most of its value. */
+/* A compact frame that stays valid after its message has ended. A long frame copies only the first bytes of its value,
+ * and holds a reference to the rest. */
 struct relay_frame {
     size_t len;
     mesh_bytes rest;
-    struct block *block;                                 /* contains `rest`, and is held; NULL for a short frame */
+    /* A reference to the block that contains `rest`; NULL for a short frame. */
+    struct block *block;
     uint8_t space[COMPACT_MAX_BYTES + FRAME_HEAD_BYTES]; /* a short frame, or the first bytes of a long one */
 };
 
-/* Completes a frame whose space has a head of head_len bytes. */
+/* Adds the value to a frame whose head, of head_len bytes, is already in f->space. */
 static void relay_complete_frame(struct relay_frame *f, size_t head_len, const struct relay_value *value)
 {
     const bool is_long = head_len + value->bytes.len > COMPACT_MAX_BYTES && value->bytes.len > FRAME_HEAD_BYTES;
@@ -118,7 +121,8 @@ static ON_PATH size_t relay_head_bytes(const struct route *r)
     return compact_request_bytes(&request);
 }
 
-/* Writes the head of r's request. Inlined, it would keep all its fields on the stack while the room is found. */
+/* Writes the head of r's request. This function is not inlined, because its caller would then keep all the request's
+ * fields on the stack while it reserves room on the link. */
 static OFF_PATH PATH_ENTRY void relay_put_head(uint8_t *to, struct membership *m, const struct route *r,
                                                uint64_t number, uint64_t now_ns)
 {
@@ -139,7 +143,8 @@ static bool relay_take_back(struct pending_calls *calls, uint64_t number)
     return q != NULL;
 }
 
-/* Sends r's request, which has a number, without a reserved place. Unlocks t, the part that has it. */
+/* Sends r's numbered request when the transport had no room ready for it. Unlocks t, the request's part of the
+ * pending-call table. */
 static OFF_PATH int relay_unlock_and_send(struct pending_calls *calls, struct pending_part *t, const struct route *r,
                                           uint64_t number, uint64_t now_ns, struct relay_value value,
                                           struct send_options opts)
@@ -156,7 +161,8 @@ static OFF_PATH int relay_unlock_and_send(struct pending_calls *calls, struct pe
     return rc == MESH_ENOPROCESS ? MESH_EMOVED : rc;
 }
 
-/* Unlocks a part whose link does not take `body`, and asks the peer for the type of a typed one. */
+/* Unlocks part t after its link has refused `body` as a compact frame. If the body is typed, asks the peer for its
+ * number for that type. */
 static OFF_PATH void relay_unlock_and_ask(struct pending_calls *calls, struct pending_part *t,
                                           const struct payload *body)
 {
@@ -211,7 +217,7 @@ static ON_PATH int relay_send_body(struct membership *m, struct worker *w, const
         message_finish(m->runtime, w, message);
     }
     if (!call && w != NULL)
-        w->turns++; /* makes w poll sooner; the cast is written only then, and the peer idles until it is */
+        w->turns++; /* makes w poll sooner: the cast is written only at a poll, and the peer idles until then */
     return rc;
 }
 

@@ -98,7 +98,8 @@ void relay_send_recall_op(struct node_link *to, enum envelope_op op, mesh_bytes 
 
 /* ---- serving ---- */
 
-/* The tags of a peer's call: its number, and 1 + its cell in link->durable, or 0 if it does not count there. */
+/* Indexes into the tags of a peer's call. The first tag is the call's number. The second is 1 + the call's cell in
+ * link->durable, or 0 if the call is not counted there. */
 enum { RELAY_TAG_NUMBER, RELAY_TAG_DURABLE };
 
 static OFF_PATH void relay_uncount_durable(struct node_link *from, const struct message *call)
@@ -140,7 +141,7 @@ PATH_ENTRY void relay_on_reply(struct message *call, int error)
     link_drop(to);
 }
 
-/* The reply names the peer itself, as in relay_reject. */
+/* Answers the call with a `moved` that names the calling peer itself, which means "route again" (see relay_reject). */
 void relay_return_served(struct message *call)
 {
     struct node_link *to = call->done_context;

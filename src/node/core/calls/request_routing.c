@@ -23,7 +23,8 @@
 #include "node/core/rights.h"
 #include "node/core/wire/compact.h"
 
-/* What each waiting request adds to the delay before a retry, because a retry reroutes all of a shard's requests. */
+/* Each waiting request adds this much to the delay before a retry, because a retry reroutes all of a shard's
+ * requests. */
 #define REQUEST_RETRY_NS UINT64_C(2000)
 
 /* The delay also grows by this fraction of the time since a waiting cast was last delivered, up to a maximum. */
@@ -309,8 +310,8 @@ static uint64_t request_stalled_ns(struct membership *m, const struct request *q
     return q->parked_ns != 0 ? now_ns - min_u64(max_u64(q->parked_ns, delivered_ns), now_ns) : 0;
 }
 
-/* Whether a refused request waits for room, which only an accepted cast does. At queued_bytes, it waits only if it
- * has waited before, since it then takes no more memory. */
+/* Whether a refused request is to wait for room. Only an accepted cast does. If the limit queued_bytes has refused it,
+ * the cast waits only if it has waited before, since it then takes no more memory. */
 static bool request_awaits_room(const struct request *q, int error)
 {
     return request_is_accepted_cast(q) && (error == MESH_ELIMIT || (error == MESH_EBUSY && q->accepted));
@@ -330,7 +331,7 @@ static uint64_t request_retry_delay_ns(struct membership *m, const struct reques
            min_u64(request_stalled_ns(m, q) / REQUEST_RETRY_FRACTION, REQUEST_RETRY_MAX_MS * NS_PER_MS);
 }
 
-/* Counts a cast that has left after a wait. `hash` is that of its id. */
+/* Counts a cast that has been delivered or forwarded after a wait. `hash` is the hash of its id. */
 static void request_note_delivered(struct membership *m, uint32_t hash)
 {
     atomic_fetch_add_explicit(&m->requests.delivered_by_hash[hash % REQUEST_CELLS], 1, memory_order_relaxed);
@@ -365,7 +366,7 @@ static int request_keep_place(struct membership *m, struct request *q, const str
 }
 
 /* Forwards a peer's cast to a C node. Without credit or room on the link, it waits here, which in turn slows down its
- * origin (crowds.h). A node that leaves takes no credit, since the cast is safer at the next one. */
+ * origin (crowds.h). A node that is leaving forwards without credit, since the cast is safer on the next node. */
 static int request_forward_cast(struct membership *m, struct request *q, const struct request_decision *d)
 {
     const uint32_t hash = q->hash;
@@ -438,17 +439,18 @@ static OFF_PATH int request_route_uncached(struct membership *m, struct worker *
     return rc;
 }
 
-/* Whether r has a new cast, whose sender can still be told of a refusal. */
+/* Whether r's message is a new cast, whose sender can still be told of a refusal. */
 static bool request_needs_credit(const struct route *r)
 {
     return r->message->kind == MESSAGE_CAST && !r->message->is_accepted && r->origin == ROUTE_FROM_SENDER;
 }
 
-/* Acts on the refusal of a message by the peer of its cached route. */
+/* Handles the error rc, with which the link to a cached route's peer has refused r's message. */
 static OFF_PATH int request_follow_refusal(struct membership *m, struct worker *w, const struct route *r, uint32_t hash,
                                            uint16_t peer, int rc)
 {
-    if (rc == MESH_EMOVED || (rc == MESH_EBUSY && message_is_accepted(r->message))) /* it has more room: relay_rank */
+    /* The slow path sends an accepted cast even on a full link (relay_rank). */
+    if (rc == MESH_EMOVED || (rc == MESH_EBUSY && message_is_accepted(r->message)))
         return request_route_uncached(m, w, r, hash);
     if (rc == MESH_EBUSY && r->obstacle != NULL)
         r->obstacle->line = peer;
@@ -471,7 +473,7 @@ static ON_PATH int request_route_new(struct membership *m, struct worker *w, con
     return __builtin_expect(rc == MESH_OK, 1) ? rc : request_follow_refusal(m, w, r, hash, peer, rc);
 }
 
-/* A process may move while its asynchronous call is on a link. */
+/* A process may move while its asynchronous call is still on a link, so such a call is noted for the next barrier. */
 PATH_ENTRY int request_route_message(void *context, struct worker *w, const struct route *r)
 {
     struct membership *m = context;
@@ -512,7 +514,8 @@ static void request_reject_envelope(struct node_link *from, const struct envelop
         request_report_dropped(from->m, e->capability, e->module, error, discard_cause_of(error));
 }
 
-/* Shows the cluster the time, which starts the runner if this node has been paused. Returns request_needs_cluster. */
+/* Updates the cluster's clocks, which starts the runner if this node has been paused. Returns the result of
+ * request_needs_cluster after that. */
 static OFF_PATH bool request_needs_cluster_after_refresh(struct membership *m, uint64_t now_ns)
 {
     if (!route_cache_serves(&m->route_cache))
@@ -529,7 +532,7 @@ static OFF_PATH bool request_needs_cluster_after_refresh(struct membership *m, u
 
 /* The fast path: delivers a peer's request without consulting the cluster. It works only while the route cache is open,
  * since all earlier messages of the link have then taken effect. `number` is 0 for a cast. Returns MESH_EMOVED if the
- * request must be routed. request_follow_up takes any result. */
+ * request must be routed. Every result can be passed to request_follow_up. */
 static ON_PATH int request_serve_at_once(struct node_link *from, struct worker *w, struct incoming_request *s,
                                          uint64_t number, uint64_t left_ms, uint64_t clock)
 {

@@ -60,7 +60,7 @@ int request_execute(struct membership *m, struct worker *w, struct request *q, c
 /* The runtime's hook for routing a local message that has no local process. */
 int request_route_message(void *context, struct worker *w, const struct route *r);
 
-/* The hook routing.admit_cast. */
+/* Implements the hook routing.admit_cast. */
 bool request_admit_cast(void *context, struct class *class, mesh_bytes id, size_t bytes);
 
 /* Routes a peer's request. *e was decoded from `bytes`. Call without the lock. */

@@ -112,7 +112,8 @@ static mesh_bytes request_in_copy(mesh_bytes view, mesh_bytes bytes, const struc
 static mesh_term request_term_in_copy(mesh_term term, mesh_bytes bytes, const struct block *copy)
 {
     term.data = request_in_copy((mesh_bytes){term.data, term.len}, bytes, copy).data;
-    term.owner = term.data != NULL ? MESH_TERM_SOUND : NULL; /* the original may name the block that it lay in */
+    /* The original's owner may be the block in which it arrived. */
+    term.owner = term.data != NULL ? MESH_TERM_SOUND : NULL;
     return term;
 }
 
@@ -122,8 +123,9 @@ static uint64_t request_deadline_ns(const struct envelope *e, uint64_t now_ns)
     return request_deadline_in(waits_less ? CAST_WAIT_MS : e->left_ms, now_ns);
 }
 
-/* Copies a peer's request, and sets *payload to its term in the copy. Typed arguments, which end their request, are
- * replaced with their term, since a request that waits may go on to any node. Returns NULL if out of memory. */
+/* Copies a peer's request, and sets *payload to its term in the copy. Typed arguments, which are the last bytes of a
+ * request, are converted to a term, since a request that waits may be forwarded to any node. Returns NULL if out of
+ * memory. */
 static struct block *request_copy(mesh_bytes bytes, const struct envelope *e, mesh_term *payload)
 {
     const bool is_typed = frame_is(e->payload);
@@ -416,8 +418,9 @@ bool request_has_same_receiver(const struct request *a, const struct request *b)
            bytes_equal(a->capability, b->capability);
 }
 
-/* Whether two requests belong to one sequence, if they have the same receiver. A request must not wait behind one that
- * may be deferred for its sake: a younger one from another origin, or any deferred one if it has been in a mailbox. */
+/* Whether q must stay behind `before`, a parked request to the same receiver. That excludes a request that may itself
+ * be deferred until q is delivered: a younger one from another origin, or any deferred one if q has been in a
+ * mailbox. */
 static bool request_has_same_source(const struct request *q, const struct request *before)
 {
     const bool is_older = before->stamp <= q->stamp;

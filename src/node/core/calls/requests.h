@@ -37,14 +37,16 @@ enum {
     REQUESTS_MAX = 65536, /* the most requests that wait here, and the most calls pending at one peer */
     REQUEST_BUCKETS = 1024,
     REQUEST_CELLS = 4096,
-    CAST_WAIT_MS = 5000,   /* how long a cast waits for a node to accept it */
-    CAST_STALL_MS = 60000, /* how long a great many casts may wait at a limit on processes, while none is delivered */
+    CAST_WAIT_MS = 5000, /* how long a cast waits for a node to accept it */
+    /* Casts that wait at a limit on processes give up after this time, if very many are waiting and none is
+     * delivered. */
+    CAST_STALL_MS = 60000,
 };
 
 enum request_state { REQUEST_FREE, REQUEST_QUEUED, REQUEST_PARKED };
 
 struct request {
-    struct runner_item item; /* must be first */
+    struct runner_item item; /* must be the first field */
     enum request_state state;
     struct timer timer; /* the deadline while the request is queued or parked, or else the time of its next retry */
 
@@ -62,8 +64,9 @@ struct request {
     uint64_t deadline_ns;          /* the request's deadline, or 0 for none */
     uint64_t parked_ns;            /* when the request first had to wait (for a cast, also at a peer), or 0 */
     uint64_t number;               /* the call's number in the pending-call table */
-    uint64_t stamp;                /* its origin's clock when it was sent (stragglers.h), or 0 if unknown */
-    uint32_t hash;                 /* phash2 of the id */
+    /* The clock of the request's origin when it was sent (stragglers.h), or 0 if unknown. */
+    uint64_t stamp;
+    uint32_t hash; /* phash2 of the id */
     uint32_t shard;
     uint16_t hint; /* the peer to try next, from a `moved` reply or to be named in one; 0 if none */
     uint8_t hops;
@@ -75,12 +78,14 @@ struct request {
     bool accepted; /* the request was queued or parked; a local cast's sender has then returned */
 
     /* These keep requests in order while their route changes (recalls.h). */
-    bool direct;         /* the request came straight from its origin, which may recall it */
-    bool redirected;     /* the request's origin has been sent `redirect` */
-    bool relayed;        /* the request is local, and the next node is to forward it to the holder */
-    bool ordered;        /* the request keeps its order: later ones from its node to its id wait behind it */
-    bool from_mailbox;   /* a mailbox has given it back. Its origin is unknown, so all later ones wait behind it */
-    bool is_straggler;   /* its sender may have moved (barrier.h), so later ones from any node wait behind it */
+    bool direct;     /* the request came straight from its origin, which may recall it */
+    bool redirected; /* the request's origin has been sent `redirect` */
+    bool relayed;    /* the request is local, and the next node is to forward it to the holder */
+    bool ordered;    /* the request keeps its order: later ones from its node to its id wait behind it */
+    /* A mailbox has given the request back. Its origin is unknown, so all later requests to its id wait behind it. */
+    bool from_mailbox;
+    /* The cast's sender may have moved (barrier.h), so later requests from any node wait behind it. */
+    bool is_straggler;
     bool is_deferred;    /* the request is parked until a peer's stragglers have arrived (stragglers.h) */
     bool behind_release; /* the request is parked until its process ends, reopens its mailbox or has room */
     bool is_spread;      /* the request is counted in requests->spread */
@@ -103,17 +108,20 @@ struct requests {
     struct list parked[REQUEST_BUCKETS]; /* the parked requests, hashed by capability and shard */
     uint32_t count;                      /* the number of queued and parked requests */
     uint32_t parked_count;
-    uint32_t deferred;       /* the number of requests with is_deferred */
-    uint32_t own_casts;      /* the number of local casts; node_link.waiting_casts counts the others */
-    uint32_t foreign;        /* the casts that came over a link. queued_bytes bounds them, and not max_requests */
-    _Atomic uint32_t spread; /* the foreign casts, up to request_places_max for each id. Also read without the lock */
-    bool awaits_discovery;   /* some requests may be parked until discovery has found their capability */
+    uint32_t deferred;  /* the number of requests with is_deferred */
+    uint32_t own_casts; /* the number of local casts; node_link.waiting_casts counts the others */
+    /* The number of casts that came over a link. They are limited by queued_bytes, and not by max_requests. */
+    uint32_t foreign;
+    /* The number of foreign casts, counting at most request_places_max for each id. Also read without the lock. */
+    _Atomic uint32_t spread;
+    bool awaits_discovery;            /* some requests may be parked until discovery has found their capability */
     struct share_tally by_capability; /* the queued and parked requests, without the foreign casts */
     struct wheel deadlines;
     uint32_t parked_by_hash[REQUEST_CELLS];
     uint64_t reopenings; /* how often a process has reopened its mailbox (request_on_reopened) */
 
-    /* How many casts were delivered after a wait, which may wrap, and when the last one was. Relaxed; need no lock. */
+    /* The number of casts that were delivered after a wait, in all and by id hash, and the time of the last delivery.
+     * The counts may wrap around. Relaxed; they need no lock. */
     _Atomic uint32_t delivered, delivered_by_hash[REQUEST_CELLS];
     _Atomic uint64_t delivered_ns;
 
@@ -151,17 +159,17 @@ static inline bool request_is_accepted_cast(const struct request *q)
  * all other functions that end a request consume the message. Returns NULL if out of memory. */
 struct request *request_from_message(const struct route *r, uint32_t hash);
 
-/* Builds a request for a call that was already sent, and so cannot fail. Most such calls only end with an error, so a
- * payload that is a frame stays one until request_make_term. */
+/* Builds a request for a call that was already sent. This function therefore cannot fail. Most such calls only end with
+ * an error, so a typed payload (a frame) is not converted until request_make_term. */
 struct request *request_from_call(const struct route *r, uint32_t hash);
 
-/* Makes q's payload a term, as it must be to be sent again. Errors: MESH_ENOMEM. */
+/* Converts q's payload to a term, which is required before q is sent again. Errors: MESH_ENOMEM. */
 int request_make_term(struct request *q);
 
 /* Builds a request from *e and a copy of the `bytes` that it was decoded from. Returns NULL if out of memory. */
 struct request *request_from_peer(struct node_link *from, mesh_bytes bytes, const struct envelope *e);
 
-/* Returns the deadline of a peer's request that has left_ms, or 0 for none. */
+/* Returns the deadline of a peer's request whose remaining time is left_ms, or 0 for no deadline. */
 static inline uint64_t request_deadline_in(uint64_t left_ms, uint64_t now_ns)
 {
     return left_ms != 0 && left_ms <= ENVELOPE_LEFT_MAX_MS ? now_ns + left_ms * 1000000 : 0;

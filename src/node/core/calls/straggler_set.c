@@ -28,7 +28,7 @@ void straggler_set_sort(struct straggler_set *set)
     set->count = (uint32_t)(last - set->items) + 1;
 }
 
-/* A full array is sorted to make room, and grows unless that frees half of it. */
+/* If the array is full, it is sorted to remove its duplicates. It grows unless that has freed half of it. */
 void straggler_set_add(struct straggler_set *set, struct straggler item)
 {
     if (set->count == set->capacity && !set->is_partial) {

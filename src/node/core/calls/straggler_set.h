@@ -1,4 +1,4 @@
-/* A bounded set of receivers, each with the lowest stamp that was added for it. All zeros are an empty set. */
+/* A bounded set of receivers, each with the lowest stamp that was added for it. A zeroed struct is an empty set. */
 #ifndef NODE_CORE_CALLS_STRAGGLER_SET_H
 #define NODE_CORE_CALLS_STRAGGLER_SET_H
 
@@ -7,7 +7,8 @@
 
 #include "node/core/wire/straggler_message.h"
 
-enum { STRAGGLERS_MAX = 65536 }; /* a set with more receivers may become partial, and has at most twice as many */
+/* A set with more receivers than this may become partial. No set has more than twice as many. */
+enum { STRAGGLERS_MAX = 65536 };
 
 struct straggler_set {
     struct straggler *items;
@@ -21,7 +22,7 @@ void straggler_set_add(struct straggler_set *set, struct straggler item);
 /* Sorts the set by key, and removes the duplicates. */
 void straggler_set_sort(struct straggler_set *set);
 
-/* These take sorted sets. The first returns NULL if the key is absent. */
+/* These require sorted sets. straggler_set_find returns NULL if the key is absent. */
 const struct straggler *straggler_set_find(const struct straggler_set *set, uint64_t key);
 bool straggler_set_equal(const struct straggler_set *a, const struct straggler_set *b);
 

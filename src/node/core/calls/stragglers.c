@@ -88,7 +88,7 @@ void stragglers_forget(struct node_link *link)
     stragglers_replace(link);
 }
 
-/* Whether a process of the peer may have cast to q's receiver, and may then have moved here. No other peer may delay
+/* Whether a process of the peer may have cast to q's receiver, and may then have moved here. Only such a peer may delay
  * this node's requests. */
 static bool stragglers_may_delay(const struct node_link *link, const struct request *q)
 {

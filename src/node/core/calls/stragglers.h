@@ -30,11 +30,12 @@ enum { STRAGGLERS_WAIT_MS = 60000 };
 
 /* The stragglers of one peer. */
 struct peer_stragglers {
-    struct straggler_set listed;   /* each is counted in requests->waiting */
-    struct straggler_set arriving; /* the next list, until its last part has come */
-    uint64_t barrier_stamp;        /* that of the peer's last barrier with a list */
-    uint64_t stamp, until_ns;      /* the entries below this stamp are awaited until that time */
-    uint64_t overdue_stamp;        /* the entries below this stamp are ignored, until the peer has none left */
+    struct straggler_set listed;   /* the peer's current list; each entry is counted in requests->waiting */
+    struct straggler_set arriving; /* the peer's next list, until its last part has arrived */
+    uint64_t barrier_stamp;        /* the stamp of the peer's last barrier that had a list */
+    /* Requests wait for the entries with a stamp below `stamp`, until the time until_ns. */
+    uint64_t stamp, until_ns;
+    uint64_t overdue_stamp; /* the entries below this stamp are ignored, until the peer has none left */
 };
 
 struct stragglers {
@@ -43,7 +44,7 @@ struct stragglers {
     uint32_t count;   /* the number of entries in the lists of all peers */
 };
 
-/* Takes a part of a peer's list. */
+/* Handles one part of a peer's list of stragglers. */
 void stragglers_receive(struct node_link *from, const struct straggler_message *message);
 
 /* Ends a peer's list, and wakes the deferred requests. */
@@ -52,7 +53,8 @@ void stragglers_forget(struct node_link *link);
 /* Whether q must wait for a peer's stragglers. */
 bool stragglers_defer(struct membership *m, const struct request *q);
 
-/* Ends all lists by at_ns, and later ones at once. A stop must send its deferred casts rather than lose them. */
+/* Makes all lists end by at_ns. A list that arrives after that time ends at once. A stopping node needs this to send
+ * its deferred casts rather than lose them. */
 void stragglers_end_by(struct membership *m, uint64_t at_ns);
 
 /* Ends the lists that are due. The runner calls it like barrier_run. */

@@ -146,7 +146,7 @@ int compact_read_head(mesh_bytes bytes, struct envelope *e)
     return MESH_OK;
 }
 
-/* Validates a term of a long frame. Its limits are those of a term in an envelope, as which it may be forwarded. */
+/* Validates a term of a long frame. It has the limits of a term in an envelope, because it may be forwarded in one. */
 static OFF_PATH int compact_check_long(mesh_term term, size_t max_bytes)
 {
     const mesh_limits limits = {.bytes = max_bytes + ENVELOPE_OVERHEAD_BYTES,
@@ -163,13 +163,14 @@ static ON_PATH int compact_check_term(mesh_term term, bool is_long, size_t max_b
     return is_long ? compact_check_long(term, max_bytes) : mesh_term_check(term.data, term.len, NULL, NULL);
 }
 
-/* Explains why typed values have failed their check. Only their size is no fault of the peer. */
+/* Returns the error for typed values that have failed their check: MESH_ETOOBIG if they are only too large, which is no
+ * fault of the peer, and otherwise MESH_EBADTERM. */
 static OFF_PATH int compact_refuse_typed(uint32_t head, mesh_bytes values)
 {
     return frame_check(head, values, MESH_BUF_MAX_BYTES) ? MESH_ETOOBIG : MESH_EBADTERM;
 }
 
-/* Validates typed values, which bear this node's number for their type. */
+/* Validates typed values, whose head has this node's number for their type. */
 static ON_PATH int compact_check_typed(mesh_term typed, bool is_reply, size_t max_bytes)
 {
     const uint32_t head = load_le32(typed.data), tag = typed.data[0];

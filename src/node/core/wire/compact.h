@@ -74,10 +74,11 @@ void compact_put_reply(uint8_t to[COMPACT_REPLY_BYTES], uint64_t number, uint64_
  * MESH_ETOOBIG, MESH_ENOMEM. */
 int compact_read(mesh_bytes bytes, size_t max_bytes, struct envelope *e);
 
-/* Decodes the head, after which `bytes` may end anywhere. The terms in *e are not validated. MESH_EBADTERM. */
+/* Decodes only the head of a frame, so `bytes` may end anywhere after it. The terms in *e are not validated. Errors:
+ * MESH_EBADTERM. */
 int compact_read_head(mesh_bytes bytes, struct envelope *e);
 
-/* Encodes the head of a signal, which is COMPACT_SIGNAL_BYTES and its name. */
+/* Encodes the head of a signal, which takes COMPACT_SIGNAL_BYTES plus the length of its name. */
 void compact_put_signal(uint8_t *to, const struct typed_signal *s);
 
 /* Decodes and validates a signal, which points into `bytes`. max_bytes and the errors are as for compact_read. */
@@ -90,7 +91,7 @@ struct compact_reply {
     mesh_term value;
 };
 
-/* Returns bytes that are a valid term as that, and none as nil. */
+/* Returns validated bytes as a term. Empty bytes become nil. */
 static inline mesh_term compact_term_of(mesh_bytes bytes)
 {
     return (mesh_term){.data = bytes.len > 0 ? bytes.data : NULL, .len = bytes.len, .owner = MESH_TERM_SOUND};

@@ -9,13 +9,13 @@
 
 enum { CREDIT_MESSAGE_MAX = 4096 }; /* the most bytes of an encoded message */
 
-#define CREDIT_KEY_ALL UINT64_C(0) /* the key of all receivers on the message's node */
+#define CREDIT_KEY_ALL UINT64_C(0) /* the key that stands for all receivers on the node that sends the message */
 
 struct credit_message {
-    mesh_bytes capability; /* of a receiver that is addressed by id; otherwise empty */
-    uint64_t key;          /* names the receiver */
-    uint32_t more;         /* how many more messages the peer may send to it */
-    uint32_t max;          /* the most credit that the peer may save up; 0: it needs no credit any more */
+    mesh_bytes capability; /* the receiver's capability if it is addressed by id; otherwise empty */
+    uint64_t key;          /* identifies the receiver: from a credit_key_of_ function, or CREDIT_KEY_ALL */
+    uint32_t more;         /* how many more messages the peer may send to the receiver */
+    uint32_t max;          /* the most credit that the peer may save up; 0 if it no longer needs credit */
 };
 
 /* These return the key of a receiver that is addressed by id, by the number in its pid, or by a registered name. */

@@ -21,7 +21,7 @@
 #define ENVELOPE_VERSION 1u
 #define ENVELOPE_LEFT_MAX_MS UINT64_C(0x7ffffffe) /* a longer timeout means no deadline */
 #define ENVELOPE_OVERHEAD_BYTES 16384u            /* the most bytes that an envelope adds to its terms */
-#define ENVELOPE_LEVELS 2u                        /* the levels of nesting that it adds */
+#define ENVELOPE_LEVELS 2u                        /* the levels of nesting that an envelope adds to its terms */
 
 enum envelope_op {
     ENVELOPE_CALL,

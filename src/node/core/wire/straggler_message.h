@@ -16,30 +16,31 @@ enum {
 };
 
 struct straggler {
-    uint64_t key;   /* names the receiver; the low half is the phash2 of its id */
-    uint64_t stamp; /* that of the oldest cast to it */
+    uint64_t key;   /* identifies the receiver; the low half is the phash2 of its id */
+    uint64_t stamp; /* the stamp of the oldest undelivered cast to the receiver */
 };
 
 enum straggler_part {
-    STRAGGLERS_PARKED, /* the casts are the recipient's, and wait at the message's sender */
-    STRAGGLERS_MORE,   /* the casts are those of the message's sender, and its list continues */
-    STRAGGLERS_LAST,   /* the list is complete, and replaces the previous one */
+    STRAGGLERS_PARKED, /* a report of the recipient's casts that are parked at the message's sender */
+    STRAGGLERS_MORE,   /* a part of the list of the sender's own stragglers; more parts follow */
+    STRAGGLERS_LAST,   /* the last part of that list, which then replaces the previous list */
 };
 
 struct straggler_message {
     enum straggler_part part;
-    uint64_t stamp; /* exceeds the stamp of every entry */
+    uint64_t stamp; /* a stamp that is higher than that of every entry */
     uint32_t count;
     struct straggler items[STRAGGLER_MESSAGE_ITEMS];
 };
 
-/* The high half is the low half of a SipHash-2-4 of the module, keyed with that of the capability. */
+/* Returns a receiver's key. Its low half is id_hash. Its high half is the low 32 bits of a SipHash-2-4 of the module,
+ * keyed with the hash of the capability. */
 uint64_t straggler_key(mesh_bytes capability, mesh_bytes module, uint32_t id_hash);
 
 /* Replaces the content of `out` with the encoded message. Errors: MESH_ENOMEM. */
 int straggler_message_write(const struct straggler_message *message, mesh_buf *out);
 
-/* Whether a peer's message has this op. It is not validated. */
+/* Whether a peer's message is a `stragglers` message. It is not validated. */
 bool straggler_message_is(mesh_bytes bytes);
 
 /* Decodes a peer's message. Errors: MESH_EBADTERM, MESH_ETOOBIG, MESH_ENOMEM. */

@@ -11,10 +11,10 @@
 enum { TYPE_MESSAGE_MAX_BYTES = 8192 };
 
 struct type_message {
-    mesh_bytes signature; /* it need not be valid, since it is only compared */
-    uint64_t number;      /* the sender's number for it; not 0 */
+    mesh_bytes signature; /* the type's signature; it need not be valid, since it is only compared */
+    uint64_t number;      /* the sender's number for the type; not 0 */
     uint64_t max_bytes;   /* the sender's max_message; not 0 */
-    bool asks;            /* the receiver is to announce its own number */
+    bool asks;            /* the sender asks the receiver to announce its own number for the type */
 };
 
 /* Appends the message to `out`. Errors: MESH_ENOMEM. */
