@@ -60,7 +60,8 @@ static bool attention_may_tell(const struct coroutine *c, struct actor *a)
 static bool attention_tell(struct coroutine *c, struct actor *a, struct message *m, enum leaving_reason reason)
 {
     process_put_back(c, a, m);
-    (void)process_wake_next(c, MESSAGE_LEAVING, attention_term_of(reason)); /* without memory, it is not told */
+    /* Without memory, the callback is skipped. */
+    (void)process_wake_next(c, MESSAGE_LEAVING, attention_term_of(reason));
     return true;
 }
 
@@ -80,7 +81,7 @@ bool attention_intercept(struct coroutine *c, struct actor *a, struct message *m
     enum leaving_reason reason;
     if (m->kind == MESSAGE_LEAVING || !actor_has_started(a))
         return false;
-    attention_prune(rt, a, m); /* first, so that the callback finds only the calls that it is told about */
+    attention_prune(rt, a, m); /* prune first, so that the callback finds only the calls that it is told about */
     while ((reason = deferred_reply_end_departed(rt, c->worker, a)) != LEAVING_NONE) {
         if (attention_may_tell(c, a))
             return attention_tell(c, a, m, reason);

@@ -367,7 +367,8 @@ static int call_without_coroutine(struct runtime *rt, const struct dispatch *d, 
     const struct coroutine *blocked = state_pins_caller();
     if (blocked == NULL)
         return call_in_thread(rt, d, 0, result);
-    const uint64_t deadline_ns = dispatch_deadline_ns(clock_now_ns(), d->timeout_ms, 0); /* includes the admission */
+    /* The deadline includes the wait for admission. */
+    const uint64_t deadline_ns = dispatch_deadline_ns(clock_now_ns(), d->timeout_ms, 0);
     const int rc = call_admit_blocking(rt, blocked, d);
     return rc == MESH_OK ? call_in_thread(rt, d, deadline_ns, result) : rc;
 }

@@ -43,7 +43,8 @@ int call_run(struct runtime *rt, const mesh_request *request, mesh_result *resul
  * dispatch_make_call. One of the last two functions then returns to user code. */
 struct call_outcome {
     struct coroutine *caller;
-    struct message *answer; /* has the reply and the caller's reference; NULL if the call has ended without an answer */
+    /* The call's message, with the reply and the caller's reference; NULL if the call has ended without an answer. */
+    struct message *answer;
     int error;
 };
 
@@ -51,7 +52,7 @@ struct coroutine *call_find_caller(const struct runtime *rt);
 struct call_outcome call_exchange(struct coroutine *c, const mesh_request *to, const char *module, mesh_term body,
                                   mesh_buf *holder);
 int call_end_with_result(struct call_outcome outcome, mesh_result *result); /* returns outcome.error */
-void call_end_without_result(struct call_outcome outcome);                  /* needs an answer, which it frees */
+void call_end_without_result(struct call_outcome outcome);                  /* requires outcome.answer, and frees it */
 
 /* Starts a process without calling it, and links it to the local process `parent` unless that is 0. start_epoch is
  * as in struct route. The result has the new pid. Otherwise like call_run. */
@@ -97,7 +98,8 @@ int call_server_cast(struct runtime *rt, const struct call_server *to);
  * running worker (after worker_enter), or NULL. trace may be NULL. */
 int call_cast_traced(struct runtime *rt, struct worker *w, const mesh_request *request, const mesh_trace *trace);
 
-/* Likewise for a durable step, which has asked routing.admit_cast. No full link refuses this cast. */
+/* Like call_cast_traced, for a durable step that has already asked routing.admit_cast. A full link does not refuse this
+ * cast. */
 int call_cast_of_step(struct runtime *rt, struct worker *w, const mesh_request *request, const mesh_trace *trace);
 
 /* ---- call_async.c: asynchronous calls (mesh_call_async) ----
@@ -130,8 +132,8 @@ int call_in_thread(struct runtime *rt, const struct dispatch *d, uint64_t latest
 int call_thread_send_ahead(struct runtime *rt, const struct dispatch *d, uint64_t latest_ns, struct route *r);
 int call_thread_await_sent(struct runtime *rt, const struct route *r, mesh_result *result);
 
-/* Keeps a call of the blocking function for which `blocked` waits behind the messages of a durable step. It may wait
- * for them. Errors: MESH_ECONTEXT, MESH_ETIMEOUT. */
+/* Keeps a call behind the unsent messages of a durable step, and may wait for them. The call is made by the blocking
+ * function for which the coroutine `blocked` waits. Errors: MESH_ECONTEXT, MESH_ETIMEOUT. */
 int call_admit_blocking(struct runtime *rt, const struct coroutine *blocked, const struct dispatch *d);
 
 /* Wakes the thread that waits for the call m, whose reply has been written. w is the running worker or NULL. */

@@ -53,7 +53,7 @@ OFF_PATH int call_send_ahead(struct coroutine *c, const struct dispatch *d, uint
  * A refusal now would claim that the call has had no effect, so the wait may use the reserve. */
 static int call_suspend_for_sent(struct worker *w, struct coroutine *c, struct message *m, uint64_t number)
 {
-    m->is_ahead = false; /* without a coroutine, the caller has now given up */
+    m->is_ahead = false; /* m has no coroutine yet, so from here on its caller counts as having given up */
     if (call_must_stop(w->runtime, c) || (c->self.actor != NULL && call_publish_wait(w, c, number) != MESH_OK)) {
         deferred_reply_abandon(w->runtime, m);
         return MESH_ESTOPPING;
@@ -73,7 +73,7 @@ OFF_PATH int call_await_sent(struct coroutine *c, uint64_t number, const struct 
     struct message *m = c->call = r->message;
     c->on_route = r;
     c->route = NULL;
-    if (call_is_durable(r)) /* call_leave releases it */
+    if (call_is_durable(r)) /* call_leave decrements this count */
         atomic_fetch_add_explicit(&w->runtime->on_durable, 1, memory_order_relaxed);
     return call_end_with_result(call_end_wait(c, r, m->is_ahead ? call_suspend_for_sent(w, c, m, number) : MESH_OK),
                                 result);

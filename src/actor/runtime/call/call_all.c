@@ -13,7 +13,7 @@
 #include "base/util/durations.h"
 
 struct call_all_part {
-    int error; /* unless MESH_OK, the call was not sent, and has no route */
+    int error; /* if this is not MESH_OK, the call was not sent, and has no route */
     struct route route;
 };
 
@@ -22,7 +22,7 @@ struct call_all_job {
     struct call_all *calls;
     struct call_all_part *parts;
     struct coroutine *caller; /* NULL: the calls block their thread */
-    uint64_t number;          /* identifies the caller's wait, in all its calls */
+    uint64_t number;          /* identifies the caller's wait; all its calls share this number */
     uint64_t since_ns;
     uint64_t latest_ns; /* the deadline that the calls inherit; 0: none */
 };

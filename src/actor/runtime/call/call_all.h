@@ -10,18 +10,21 @@
 /* Both functions run as user code of the caller or of its blocking function, in the order of i. Neither may suspend. */
 struct call_all {
     size_t count;
-    /* Sets a validated request, or returns the error of that call. Its id must stay valid until the call is taken. */
+    /* Sets *request to the validated request of call i, or returns that call's error. The request's id must stay valid
+     * until `take` has run for the call. */
     int (*describe)(struct call_all *calls, size_t i, mesh_request *request);
     /* Gets the outcome of each call, as from call_run. The result is released afterwards. */
     void (*take)(struct call_all *calls, size_t i, int error, mesh_result *result);
-    /* NULL, or an empty result. It keeps the first answered message instead, to own memory; its value stays nil. */
+    /* NULL, or an empty result. If set, it keeps the first answered message instead of releasing it, so that it can own
+     * memory. Its value stays nil. */
     mesh_result *holder;
 };
 
-/* Makes the calls, in user code on any thread, and returns when all have been taken. Their timeouts begin now. */
+/* Makes the calls, in user code on any thread, and returns when `take` has run for all of them. Their timeouts begin
+ * now. */
 void call_all_run(struct runtime *rt, struct call_all *calls);
 
-/* Takes every call with this error, without making it. */
+/* Passes this error to `take` for every call, without making any. */
 void call_all_fail(struct call_all *calls, int error);
 
 #endif

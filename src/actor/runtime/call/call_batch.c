@@ -139,7 +139,8 @@ ON_PATH void call_batch_send_next(struct worker *w, struct coroutine *self)
         call_batch_stamp(w);
         if (s->threshold != 0 && !call_batch_begin(w))
             return;
-    } else if (s->untimed > 0) { /* a single call has waited for no other, so it needs only its times */
+        /* A single call has waited for no other, so only its start time and deadline must be set. */
+    } else if (s->untimed > 0) {
         s->untimed = 0;
         call_batch_set_times(w, c, worker_clock(w));
     }

@@ -37,7 +37,7 @@ static int call_send_cast(struct runtime *rt, struct worker *w, const mesh_reque
         return rc;
     if (rc == MESH_ELIMIT && rank != SEND_ONE_WAY && rt->routing.take != NULL &&
         (rc = route_to_cluster(rt, w, &r)) == MESH_OK)
-        return rc; /* it waits there until its process can start */
+        return rc; /* the cast waits in the cluster layer until its process can start */
     if (obstacle != NULL) {
         obstacle->may_pass = rc == MESH_EBUSY || rc == MESH_ELIMIT;
         obstacle->code = (uint8_t)r.message->code;

@@ -15,14 +15,15 @@
 #include "actor/runtime/scheduler/worker.h"
 #include "base/util/hot_path.h"
 
-/* A message on its way. In the functions below, w is the running worker of rt, after worker_enter, or NULL. */
+/* A cast or info that is being sent. In the functions below, w is the running worker of rt, after worker_enter, or
+ * NULL. */
 struct cast {
-    const struct class *class; /* with `id`, the receiver; NULL if that is `number` */
+    const struct class *class; /* identifies the receiver together with `id`; NULL if `number` identifies it */
     mesh_bytes id;
     uint64_t number; /* 0 for a cast by id */
     enum message_kind kind;
     struct payload body;
-    const struct inset *inset; /* of the body, or NULL */
+    const struct inset *inset; /* the body's inset, or NULL */
 };
 
 static ON_PATH bool cast_is_for(const struct cast *cast, const struct actor *a)
@@ -141,7 +142,8 @@ static ON_PATH const struct actor *cast_to_slot(struct runtime *rt, struct worke
     return is_sent ? a : NULL;
 }
 
-/* Sends to a process that was not found idle. Only a pid needs no hint, and then gets one. */
+/* Sends to a process that was not found idle. Only a message by pid may come without a hint, and one is then
+ * recorded. */
 static ON_PATH bool cast_to_busy(struct runtime *rt, struct worker *w, struct actor *hinted, const struct cast *cast)
 {
     const bool is_to_self = hinted != NULL && cast_is_to_self(w, hinted) && cast_is_for(cast, hinted);
@@ -164,7 +166,7 @@ static ON_PATH bool cast_to_busy(struct runtime *rt, struct worker *w, struct ac
     return a != NULL;
 }
 
-/* hinted may be NULL for a pid. */
+/* Sends to a process, whether it is idle or busy. For a message by pid, `hinted` may be NULL. */
 static ON_PATH bool cast_to_actor(struct runtime *rt, struct worker *w, struct actor *hinted, const struct cast *cast)
 {
     return hinted != NULL && actor_acquire_if_idle(hinted) ? cast_to_idle(rt, w, hinted, cast)
@@ -179,7 +181,7 @@ static ON_PATH bool cast_is_obstructed(struct runtime *rt)
     return __builtin_expect((atomic_load_explicit(&rt->stopping, memory_order_relaxed) |
                              atomic_load_explicit(&rt->leaving, memory_order_relaxed) |
                              atomic_load_explicit(&rt->routing.waiting, memory_order_acquire)) !=
-                                0, /* as in routing_has_waiting */
+                                0, /* the acquire has the same purpose as in routing_has_waiting */
                             0);
 }
 
@@ -188,8 +190,8 @@ static ON_PATH bool cast_is_restricted(const struct coroutine *c)
     return __builtin_expect(c->step != NULL || c->traced, 0);
 }
 
-/* Sends a cast by id that is not short, or whose receiver is not idle. It is apart, and has few enough arguments for
- * registers, so that the other casts need no stack frame for it. */
+/* Sends a cast by id that is not short, or whose receiver is not idle. This is a separate function, whose arguments all
+ * fit in registers, so that the other casts need no stack frame for it. */
 static OFF_PATH PATH_ENTRY bool cast_to_hinted(struct worker *w, struct actor *a, const struct class *class,
                                                const mesh_request *to, mesh_bytes body)
 {
@@ -211,7 +213,8 @@ static ON_PATH struct actor *cast_find_hint(struct runtime *rt, struct worker *w
 
 /* ---- Entry points ---- */
 
-/* Whether the calling code may take the fast path. That of another runtime may not, as it has the wrong worker. */
+/* Whether the calling code may take the fast path. Code of another runtime may not, because it runs on the wrong
+ * worker. */
 static ON_PATH bool cast_may_begin(struct runtime *rt)
 {
     const struct thread_slot *thread = thread_slot_current();

@@ -77,7 +77,7 @@ static enum probe_call deadlock_find_call(struct runtime *rt, const struct corou
 {
     if (q->task != NULL)
         return task_is_awaited(q->task, q->probe.at.call ^ rt->routing.hash) ? PROBE_BEGUN : PROBE_GONE;
-    if (q->is_for_credit) /* a suspended process gives none */
+    if (q->is_for_credit) /* a suspended process gives no credit */
         return PROBE_QUEUED;
     if (deadlock_is_call(rt, c->current, q))
         return PROBE_BEGUN;
@@ -185,7 +185,7 @@ static void deadlock_break_cycle(struct worker *w, struct actor *a, struct messa
     if (m->kind != MESSAGE_OFFER)
         deadlock_dequeue(a, m);
     deadlock_fail_victim(w, m, q);
-    message_unref(w->runtime, w, m); /* drops the reference of the mailbox, or that from lobby_find */
+    message_unref(w->runtime, w, m); /* drops the mailbox's reference, or the one that lobby_find has returned */
 }
 
 /* ---- Forwarding ---- */

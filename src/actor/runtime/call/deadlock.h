@@ -41,7 +41,7 @@ struct deadlock_probe {
     uint64_t from, ref;     /* the monitor that identifies a followed remote call by pid; else ref is 0 */
 
     struct probe probe;
-    bool is_for_credit; /* the followed wait is no call, but one for room in the mailbox of a remote process */
+    bool is_for_credit; /* the followed wait is not a call, but a wait for room in the mailbox of a remote process */
     uint32_t hops;      /* hops between nodes since the probe last found a process */
     uint32_t named;     /* the number of entries in `names`, each an encoded {Module, Id} */
     uint32_t names_len;

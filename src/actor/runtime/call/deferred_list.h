@@ -1,24 +1,27 @@
-/* What deferred_reply.c, which keeps a process's list of deferred replies, shares with deferred_search.c. */
+/* The internals that deferred_reply.c, which keeps a process's list of deferred replies, shares with
+ * deferred_search.c. */
 #ifndef ACTOR_RUNTIME_CALL_DEFERRED_LIST_H
 #define ACTOR_RUNTIME_CALL_DEFERRED_LIST_H
 
 #include "actor/runtime/call/deferred_reply.h"
 #include "actor/runtime/runtime.h"
 
-/* Only the process's owner uses these, except for `releases`, `binding` and `has_ended`, which are under the lock of
- * the list. */
+/* A process's bookkeeping for its deferred replies. Only its owner uses the fields, except for `releases`, `binding`
+ * and `has_ended`, which are under the lock of the list. */
 struct deferred_notes {
     struct message *releases; /* the move and reload requests that wait for the binding calls */
     mesh_from repeatable;     /* the running call, if its handler has allowed a repeat */
-    uint64_t check_ns;        /* the time and the subject of the MESSAGE_EXPIRE_REPLIES that counts; 0: there is none */
-    uint64_t due_ns;          /* no call expires before this */
-    uint32_t binding;         /* the number of binding calls */
-    uint32_t departures;      /* runtime->departures at the last search for callers that have left */
-    bool has_departure;       /* a caller may have left since, without a change of that count */
-    bool has_ended;           /* a call has left the list since deferred_reply_take_ended */
-    bool has_loose_handle;    /* a method has got a handle since, and has deferred no reply */
-    const struct message *occasion; /* the message before which it is being told, until that is handled; or NULL */
-    enum leaving_reason told;       /* what the process has been told since it last deferred a reply */
+    /* The time of the valid MESSAGE_EXPIRE_REPLIES, which is also its `subject`; 0 if none is scheduled. */
+    uint64_t check_ns;
+    uint64_t due_ns;       /* no call expires before this time */
+    uint32_t binding;      /* the number of binding calls */
+    uint32_t departures;   /* runtime->departures at the last search for callers that have left */
+    bool has_departure;    /* a caller may have left since that search, although runtime->departures has not changed */
+    bool has_ended;        /* a call has left the list since deferred_reply_take_ended */
+    bool has_loose_handle; /* since deferred_reply_take_ended, a method has got a handle but has deferred no reply */
+    /* The message before which handle_leaving is run, until that message is handled; or NULL. */
+    const struct message *occasion;
+    enum leaving_reason told; /* the reason that handle_leaving has got since the process last deferred a reply */
 };
 
 static inline struct spin *deferred_reply_lock(struct runtime *rt, const struct actor *a)
@@ -47,7 +50,8 @@ void deferred_reply_refuse(struct runtime *rt, struct worker *w, struct message 
 /* Returns when a deferred call expires. This must be before its idempotency key does, or a retry would run it twice. */
 uint64_t deferred_expiry_ns(const struct message *m);
 
-/* Schedules a check, unless one comes first or soon afterwards. at_ns UINT64_MAX: no call has a deadline. */
+/* Schedules a check for expired calls at at_ns, unless one is already scheduled for an earlier or slightly later time.
+ * at_ns is UINT64_MAX if no call has a deadline. */
 void deferred_schedule_check(struct worker *w, struct actor *a, uint64_t at_ns);
 
 /* Whether the caller of a listed call was interrupted, or has lost its link. A call that has used its key stays, since

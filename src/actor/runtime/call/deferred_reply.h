@@ -79,9 +79,10 @@ void deferred_reply_give_back_one(struct runtime *rt, struct worker *w, struct a
  */
 enum leaving_reason deferred_reply_end_departed(struct runtime *rt, struct worker *w, struct actor *a);
 
-/* Notes why all deferred calls are about to leave, as the message m shows. Returns false for LEAVING_NONE, or if it has
- * noted that since the last call was added. If it returns true, m must be put back and passed here again. Until then a
- * call that is given back does not count as added, or a callback that fails would be told forever. Owner only. */
+/* Records the reason, given by the message m, why all deferred calls are about to leave. Returns false for
+ * LEAVING_NONE, or if the same reason was already recorded since the last call was added. If it returns true, m must be
+ * put back and passed here again. Until then a call that is given back does not count as added, because a callback that
+ * fails would otherwise be called forever. Owner only. */
 bool deferred_reply_is_news(struct actor *a, const struct message *m, enum leaving_reason reason);
 
 /* Notes that a caller has been interrupted, or a link is down, after that has become visible. Thread-safe. */

@@ -19,9 +19,10 @@
 #include "base/util/minmax.h"
 
 #define DEFERRED_KEY_NS UINT64_C(10000000000)       /* the least extra time for a call with an idempotency key */
-#define DEFERRED_CHECK_MAX_NS UINT64_C(10000000000) /* the most time for which a check is scheduled ahead */
+#define DEFERRED_CHECK_MAX_NS UINT64_C(10000000000) /* the furthest ahead that a check is scheduled */
 #define DEFERRED_POLL_NS UINT64_C(1000000000)       /* the most time between checks for a module with handle_leaving */
-#define DEFERRED_PEER_NS UINT64_C(2000000)          /* by how much a peer's deadline may be late, since it is rounded */
+/* How much later than the caller's a peer's deadline may be, since it is rounded. */
+#define DEFERRED_PEER_NS UINT64_C(2000000)
 
 enum { DEFERRED_SCAN_MAX = 64 }; /* a removed monitor triggers an immediate search only of lists up to this length */
 
@@ -43,7 +44,8 @@ void deferred_schedule_check(struct worker *w, struct actor *a, uint64_t at_ns)
 {
     struct deferred_notes *notes = a->relations->notes;
     if (actor_module(a)->declared.handle_leaving != NULL && actor_has_deferred(a))
-        at_ns = min_u64(at_ns, w->now_ns + DEFERRED_POLL_NS); /* nothing wakes a process whose caller has left */
+        /* Poll, because nothing wakes a process whose caller has left. */
+        at_ns = min_u64(at_ns, w->now_ns + DEFERRED_POLL_NS);
     if (at_ns == UINT64_MAX)
         return;
     at_ns = min_u64(at_ns, w->now_ns + DEFERRED_CHECK_MAX_NS);
@@ -64,12 +66,12 @@ bool deferred_caller_is_down(struct message *m)
 
 /* ---- Failing ---- */
 
-/* Selects calls. */
+/* The conditions by which a search selects deferred calls. */
 struct deferred_filter {
     uint64_t now_ns;  /* select the calls that have expired by this time */
     uint64_t next_ns; /* output: the earliest expiry among the remaining calls */
     bool unmonitored; /* select calls by pid whose caller has removed its monitor */
-    bool down;        /* with `unmonitored`, also those for which deferred_caller_is_down */
+    bool down;        /* with `unmonitored`, also select the calls for which deferred_caller_is_down is true */
     bool binding;     /* select every binding call, because the process cannot wait for them */
     bool repeatable;  /* select every repeatable call */
 };
@@ -113,7 +115,7 @@ static struct message *deferred_take(struct runtime *rt, struct worker *w, struc
     return ended;
 }
 
-/* Returns whether it has failed a call. */
+/* Fails the selected calls, and returns whether there were any. */
 static bool deferred_fail_abandoned(struct runtime *rt, struct worker *w, struct actor *a,
                                     struct deferred_filter *search)
 {
@@ -137,7 +139,7 @@ static bool deferred_fail_expired(struct runtime *rt, struct worker *w, struct a
     return has_failed;
 }
 
-/* The acquire pairs with deferred_reply_note_departure. */
+/* The acquire load of runtime->departures pairs with deferred_reply_note_departure. */
 enum leaving_reason deferred_reply_end_departed(struct runtime *rt, struct worker *w, struct actor *a)
 {
     struct deferred_notes *notes = a->relations->notes;
@@ -221,8 +223,8 @@ void deferred_reply_on_demonitor(struct runtime *rt, struct worker *w, struct ac
 
 /* ---- Giving back ---- */
 
-/* Delivers a call again, whose ticket is closed. A live client's call that may yet confirm the process or end a join
- * belongs to this state, and fails instead. */
+/* Delivers a call again after its ticket was closed. A live client's call that could still confirm the process or
+ * complete a join belongs to the discarded state, so it fails instead. */
 static void deferred_deliver_again(struct runtime *rt, struct worker *w, struct actor *a, struct message *m, bool ends)
 {
     if (m->gated && !m->watched)
@@ -234,7 +236,7 @@ static void deferred_deliver_again(struct runtime *rt, struct worker *w, struct 
     }
     if (ends && m->waiter == WAITER_PEER && m->peer_done == NULL) {
         rt->routing.return_call(m);
-        message_unref(rt, w, m); /* the peer's reference */
+        message_unref(rt, w, m); /* drops the peer's reference */
         message_unref(rt, w, m);
         return;
     }

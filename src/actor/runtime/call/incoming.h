@@ -43,7 +43,8 @@ struct incoming_request {
  * MESH_OK, done is called once, possibly before the return. The origin node enforces the deadline, so done is called
  * only when the process replies or ends. Fails with MESH_EMOVED if this node does not hold the shard. */
 int incoming_send_to_id(struct runtime *rt, struct worker *w, const struct incoming_request *s);
-int incoming_send_inline(struct runtime *rt, struct worker *w, const struct incoming_request *s); /* its inlined form */
+/* The inlined form of incoming_send_to_id. */
+int incoming_send_inline(struct runtime *rt, struct worker *w, const struct incoming_request *s);
 
 /* Delivers a remote MESSAGE_CALL or MESSAGE_SYSTEM to a process by number, without a deadline. call->from and call->ref
  * are the caller's monitor (0: none), whose removal ends the call. The replying thread calls done once, with

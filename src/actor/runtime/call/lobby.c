@@ -20,10 +20,10 @@ enum {
 };
 
 struct lobby {
-    struct lobby *next; /* in the same stripe */
+    struct lobby *next; /* the next lobby of the same stripe */
     const struct actor *actor;
     struct list places;
-    uint32_t paid; /* the value of actor->taken up to which offers have had their share */
+    uint32_t paid; /* the value of actor->taken up to which the due offers have been admitted (LOBBY_TAKES_EACH) */
 };
 
 static uint32_t lobby_max_mailbox(const struct actor *a)
@@ -93,8 +93,8 @@ void lobby_answer(struct runtime *rt, struct worker *w, struct message *offers)
 
 /* ---- Senders ---- */
 
-/* A sender is in no lobby while it refills the mailbox, so the room for other messages must outlast its wait. An actor
- * has no space for a time, so its class has it. */
+/* A sender is in no lobby while it refills the mailbox, so the extra room for other messages must remain after its wait
+ * has ended. An actor has no space for that expiry time, so it is kept in the class. */
 void lobby_announce(struct actor *a)
 {
     const uint32_t until = tick_now() + LOBBY_RECENT_TICKS;
@@ -112,7 +112,8 @@ OFF_PATH bool lobby_leaves_room(const struct actor *a, uint32_t queued)
            tick_now() < atomic_load_explicit(&a->class->paced_until_tick, memory_order_relaxed);
 }
 
-/* Under the stripe lock. The owner clears ACTOR_HAS_OFFERS if it finds no lobby, and would then not look again. */
+/* Checks whether an offer may enter the lobby, under the stripe lock. It may not if the owner has cleared
+ * ACTOR_HAS_OFFERS after finding no lobby, because the owner would not look again. */
 static int lobby_check_offer(struct runtime *rt, struct actor *a, struct message *offer)
 {
     const uint32_t queued = actor_queued(a);
@@ -123,7 +124,7 @@ static int lobby_check_offer(struct runtime *rt, struct actor *a, struct message
     return queued < BACKLOG_SHORT ? MESH_OK : backlog_admit(rt, a, offer);
 }
 
-/* Under the stripe lock. */
+/* Appends a place to the process's lobby, which it creates if necessary. Under the stripe lock. */
 static int lobby_add_place(struct runtime *rt, struct actor *a, struct lobby_place *place)
 {
     struct lobby **at = lobby_link_of(rt, a);
@@ -197,7 +198,8 @@ static int lobby_push_cast(struct worker *w, struct actor *a, struct message *of
     if (offer->body.block != NULL)
         cast->body = offer->body;
     else
-        (void)payload_set(&cast->body, cast->inline_body, payload_value(&offer->body)); /* a short body cannot fail */
+        /* This cannot fail for a short body. */
+        (void)payload_set(&cast->body, cast->inline_body, payload_value(&offer->body));
     offer->body = offer->init_arg = (struct payload){0};
     offer->charged_bytes = 0;
     backlog_count(w->runtime, a->class, cast);
@@ -316,7 +318,7 @@ struct message *lobby_find(struct runtime *rt, struct actor *a, bool (*matches)(
         LIST_FOR_EACH (const struct lobby_place, place, &lobby->places, link)
             if (found == NULL && matches(place->offer, key))
                 found = place->offer;
-    if (found != NULL) /* relaxed: the lobby's reference keeps it alive meanwhile */
+    if (found != NULL) /* relaxed, because the lobby's reference keeps the offer alive meanwhile */
         atomic_fetch_add_explicit(&found->refs, 1, memory_order_relaxed);
     id_table_unlock(stripe);
     return found;

@@ -25,8 +25,9 @@ struct worker;
 
 /* A sender's place in a lobby, on the sender's stack. It outlasts an offer that times out. Zero it before use. */
 struct lobby_place {
-    struct id_table_stripe *stripe; /* NULL unless the sender must call lobby_leave. Its lock guards the other fields */
-    struct lobby *lobby;            /* NULL once the place is in no lobby */
+    /* NULL unless the sender must call lobby_leave. The stripe's lock guards the other fields. */
+    struct id_table_stripe *stripe;
+    struct lobby *lobby; /* NULL once the place is in no lobby */
     struct list link;
     struct message *offer; /* holds a reference while `lobby` is set */
 };

@@ -15,7 +15,7 @@
 
 enum {
     OFFER_RETRY_MS = 1,
-    OFFER_SLEEP_DOUBLINGS = 12, /* how often a sleep for credit is doubled */
+    OFFER_SLEEP_DOUBLINGS = 12, /* the most times that a sleep for credit is doubled */
     OFFER_FIRST_MS = 1000,      /* the first wait in a lobby, which is doubled up to OFFER_DOUBLINGS times */
     OFFER_DOUBLINGS = 6,
     OFFER_LONG_QUEUE = 512, /* the length of a run queue from which a start makes its sender yield */
@@ -94,7 +94,8 @@ static int offer_begin_sleep(struct runtime *rt, struct worker *w, struct offer_
 
 /* ---- Run queues ---- */
 
-/* A handler or task queues processes at its own worker, and a plain thread at any. */
+/* Whether a run queue that the caller fills is long. A handler or task queues processes at its own worker, and a plain
+ * thread at any. */
 static bool offer_finds_long_queue(struct runtime *rt)
 {
     const struct coroutine *c = coroutine_here();
@@ -160,8 +161,8 @@ static int offer_wait_in_lobby(struct runtime *rt, struct offer_waiter *waiter, 
     return rc;
 }
 
-/* Returns how long the first sender of a queue sleeps. Credit wakes it, unless that comes just before the sleep. So it
- * begins with short sleeps, and reaches those in which a deadlock can be found. */
+/* Returns how long the first sender of a queue sleeps. New credit wakes the sender, unless it arrives just before the
+ * sleep. So the sleeps begin short, and grow until they are long enough for a deadlock to be detected. */
 static uint32_t offer_sleep_ms(struct offer_waiter *waiter, uint32_t left_ms)
 {
     if (!waiter->obstacle.needs_credit)
@@ -185,7 +186,7 @@ static int offer_wait(struct runtime *rt, struct offer_waiter *waiter, uint32_t 
     return is_final ? rc : MESH_EBUSY;
 }
 
-/* Casts once. Returns MESH_EBUSY if any limit that may pass has refused the cast. */
+/* Casts once. Returns MESH_EBUSY if a temporary limit has refused the cast. */
 static int offer_try(struct runtime *rt, struct offer_waiter *waiter, bool will_wait)
 {
     waiter->obstacle = (struct route_obstacle){.will_wait = will_wait};
@@ -223,7 +224,7 @@ static bool offer_must_yield(struct runtime *rt, const struct offer_waiter *wait
     return waiter->obstacle.has_started && offer_finds_long_queue(rt);
 }
 
-/* Casts, and waits until the timeout or latest_ns (unless 0) at most. */
+/* Casts, and waits for room until the request's timeout, but no later than latest_ns unless that is 0. */
 static int offer_cast_by(struct runtime *rt, const mesh_request *request, uint64_t latest_ns)
 {
     struct offer_waiter waiter = {.request = request};

@@ -37,14 +37,14 @@ struct offer_queue {
 struct offer_waiter {
     const mesh_request *request;
     struct route_obstacle obstacle; /* why the last attempt was refused */
-    struct lobby_place place;       /* its place, while a mailbox is the obstacle */
-    uint32_t offers;                /* counts its offers to a mailbox that have timed out */
-    uint8_t sleeps;                 /* counts its sleeps for credit */
+    struct lobby_place place;       /* the sender's place in a lobby, while a mailbox is the obstacle */
+    uint32_t offers;                /* the number of the sender's offers to a mailbox that have timed out */
+    uint8_t sleeps;                 /* the number of times that the sender has slept while waiting for credit */
     bool yields;                    /* the cast is sent, and the sender waits for the run queue */
     bool sleeps_long;               /* the sender sleeps until the waiter ahead of it leaves, instead of polling */
     uint16_t line;                  /* the route_obstacle.line in which the sender waits, or 0 */
     struct list link;
-    bool is_behind;  /* another waiter in the same line is ahead of it */
+    bool is_behind;  /* another waiter in the same line is ahead of this one */
     mesh_from sleep; /* the call in which the sender sleeps; ticket_drop on it wakes the sender */
 };
 

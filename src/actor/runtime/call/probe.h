@@ -75,7 +75,8 @@ void probe_begin(struct probe *q, const struct probe_wait *wait, uint64_t node, 
 /* Advances the probe with the observation of one process. */
 enum probe_next probe_step(struct probe *q, const struct probe_observation *seen);
 
-/* Whether the last observed process makes the victim's call, and has completed a round that confirms the cycle. */
+/* Whether the last observed process is the victim's caller, and the probe has completed a round that confirms the
+ * cycle. */
 bool probe_has_confirmed(const struct probe *q);
 
 /* Whether the last observed process is part of the cycle being confirmed, and so belongs in the report. */

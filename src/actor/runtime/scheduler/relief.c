@@ -23,16 +23,18 @@
 #include "base/util/minmax.h"
 
 enum {
-    RELIEF_SLOTS = 4096,       /* the pid slots that a round visits in one turn */
-    RELIEF_WINDOW = 256,       /* the most requests that a round has pending */
-    RELIEF_SAVE_COPIES = 4,    /* of a state, on its way into the store */
-    RELIEF_RECENT_TICKS = 8,   /* about a second */
-    RELIEF_NS_PER_SLOT = 2000, /* the pause after a round, so that futile scans take a few percent of a core */
-    RELIEF_RETRY_MS = 10,      /* the pause instead, while starts wait for busy candidates */
-    RELIEF_PATIENCE_S = 4,     /* below the default timeout, so that a caller learns why it is refused */
+    RELIEF_SLOTS = 4096,     /* the pid slots that a round visits in one turn */
+    RELIEF_WINDOW = 256,     /* the most requests that a round has pending */
+    RELIEF_SAVE_COPIES = 4,  /* the copies of a state that exist while it is being saved */
+    RELIEF_RECENT_TICKS = 8, /* about a second */
+    /* The pause after a round, per pid slot, so that futile scans take only a few percent of a core. */
+    RELIEF_NS_PER_SLOT = 2000,
+    RELIEF_RETRY_MS = 10, /* the shorter pause that applies while starts wait for busy candidates */
+    /* How long starts wait for relief. It is below the default timeout, so that a caller learns why it is refused. */
+    RELIEF_PATIENCE_S = 4,
 };
 
-/* ---- Prospects ---- */
+/* ---- Whether relief can be expected ---- */
 
 /* Freed memory takes a moment to reach the kernel and be measured, so progress counts for a second. */
 bool relief_may_succeed(const struct relief *r, uint64_t now_ns)
@@ -60,7 +62,7 @@ void relief_note_start(struct relief *r, const struct actor *a, uint64_t now_ns)
         relief_note_progress(r, now_ns);
 }
 
-/* ---- A process ---- */
+/* ---- Deciding about one process ---- */
 
 /* The part of relief_spares that any thread can check, under the process's stripe lock. */
 static bool relief_is_candidate(struct runtime *rt, const struct actor *a)
@@ -78,7 +80,8 @@ bool relief_spares(struct runtime *rt, struct actor *a, const struct wait_group 
     const bool is_related = own != NULL && own->links.count + own->watchers.count + own->watching.count > 0;
     if (!is_related && relief_is_candidate(rt, a) && class_evicts_for_memory(a->class, actor_module(a)) &&
         !state_pins_has(rt, actor_module_state(a)))
-        return process_has_messages(a); /* last: a timer that fires is in the mailbox before it releases its pid */
+        /* Checked last, because a fired timer enters the mailbox before it releases its pid. */
+        return process_has_messages(a);
     atomic_fetch_add_explicit(&r->spared, 1, memory_order_relaxed);
     return true;
 }
@@ -103,20 +106,23 @@ bool relief_request(struct relief *r, const struct relief_cause *now, uint64_t n
 
 /* An *age* is a bucket of histogram.h, for the time from a process's last use to the beginning of the round. */
 struct relief_round {
-    struct wait_group *group;    /* the requests to passivate */
-    uint64_t goal;               /* the processes that are to end */
-    uint64_t saves_max;          /* the window for processes that wait for their save, on a stack */
-    uint64_t settled, ended;     /* the group's counts at the last turn */
-    uint64_t progress_ns;        /* when `settled` last rose */
-    uint64_t trim_step, trimmed; /* a trim follows so many ended processes; their number at the last one */
-    uint64_t candidates;         /* idle or not, as counted by the first pass */
+    struct wait_group *group; /* counts the outcomes of the round's requests to passivate */
+    uint64_t goal;            /* the number of processes that the round should end */
+    /* The most pending requests to processes that must save, since each waits for its save on a stack. */
+    uint64_t saves_max;
+    uint64_t settled, ended; /* the group's counts at the last turn */
+    uint64_t progress_ns;    /* when `settled` last rose */
+    /* A trim follows every trim_step ended processes; `trimmed` is their number at the last trim. */
+    uint64_t trim_step, trimmed;
+    uint64_t candidates; /* the candidates, idle or not, that the first pass has counted */
     uint32_t tick;
-    uint32_t slot, slots;               /* the cursor of the pass, and its end */
-    uint32_t passes;                    /* those that have ended */
-    size_t min_age;                     /* younger processes stay */
-    size_t from_age, until_age;         /* this pass asks the processes of these ages, without until_age */
-    uint64_t youngest;                  /* how many more it asks of from_age itself */
-    uint32_t counts[HISTOGRAM_BUCKETS]; /* the younger candidates, and the others of from_age, that it has seen */
+    uint32_t slot, slots;       /* the cursor of the pass, and its end */
+    uint32_t passes;            /* the number of passes that have ended */
+    size_t min_age;             /* processes below this age are not passivated */
+    size_t from_age, until_age; /* this pass asks the processes from from_age up to, but not including, until_age */
+    uint64_t youngest;          /* how many more processes whose age equals from_age this pass may ask */
+    /* By age, the candidates that this pass has seen but not asked: the younger ones, and the rest of from_age. */
+    uint32_t counts[HISTOGRAM_BUCKETS];
 };
 
 static size_t relief_age(uint32_t idle_ticks)
@@ -132,9 +138,9 @@ static uint64_t relief_saves_max(const struct runtime *rt, const struct relief_c
     return min_u64(min_u64(fitting, pressure_stacks_max(rt)), RELIEF_WINDOW);
 }
 
-/* The goal rises from an eighth of the processes to all of them as the room shrinks to the reserve, since a few
- * scattered ones may free no page. Memory that stays low without growing is probably held by something else, so it is
- * not worth the processes that are in use. */
+/* Begins a round. Its goal rises from an eighth of the processes to all of them as the room shrinks to the reserve,
+ * since ending a few scattered ones may free no page. Memory that stays low without growing is probably held by
+ * something else, so processes that are in use are not passivated for it. */
 static struct relief_round *relief_begin_round(struct runtime *rt, uint64_t now_ns)
 {
     struct relief *r = &rt->pressure.relief;
@@ -165,7 +171,8 @@ void relief_fini(struct relief *r)
     r->round = NULL;
 }
 
-/* While starts are limited, the next round follows at once if this one has helped, and soon if another may. */
+/* Ends a round. While starts are limited, the next round follows at once if this one has helped, and soon if another
+ * may help. */
 static void relief_end_round(struct worker *w, bool has_helped)
 {
     struct relief *r = &w->runtime->pressure.relief;
@@ -195,7 +202,8 @@ static bool relief_begin_pass(struct relief_round *round, uint64_t missing)
     return found > 0;
 }
 
-/* Counts or asks the process at the cursor. *pending counts the requests. Returns false if they fill its window. */
+/* Counts the process at the cursor, or asks it to passivate. *pending counts the requests. Returns false if too many of
+ * them are pending for the process to be asked now. */
 static bool relief_visit(struct worker *w, struct relief_round *round, uint64_t *pending)
 {
     struct runtime *rt = w->runtime;

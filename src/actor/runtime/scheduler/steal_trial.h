@@ -14,11 +14,12 @@
 #include <stdint.h>
 
 enum {
-    STEAL_TRIAL_HELP_NS = 500000, /* the shortest help; a positive level doubles it that many times */
-    STEAL_TRIAL_REST_NS = 250000, /* the shortest rest; a negative level doubles it likewise */
+    STEAL_TRIAL_HELP_NS = 500000, /* the shortest period of helping; a positive level doubles it that many times */
+    STEAL_TRIAL_REST_NS = 250000, /* the shortest period of rest; a negative level doubles it likewise */
     STEAL_TRIAL_LEVEL_MAX = 5,
     STEAL_TRIAL_LEVEL_MIN = -8,
-    STEAL_TRIAL_GAIN_PARTS = 4, /* help succeeds if the node gains one handler for this many that the helper runs */
+    /* Helping succeeds if the node runs one more handler for every this many that the helper runs. */
+    STEAL_TRIAL_GAIN_PARTS = 4,
 };
 
 /* The time, and the numbers of handlers that have run until then. */
@@ -26,16 +27,17 @@ struct steal_reading {
     uint64_t at_ns, by_node, by_self;
 };
 
-/* It is initially zeroed. */
+/* The state of one worker's trial. It is initially zeroed. */
 struct steal_trial {
     struct steal_reading began; /* when the period began; at_ns is 0 if there is none */
     uint64_t until_ns;          /* steal_trial_next is due from this time on */
-    double rested_rate;         /* the node's handlers per ns in the rest before this help; 0: unknown */
+    double rested_rate; /* the node's handlers per ns in the rest that preceded this period of helping; 0 if unknown */
     int level;
     bool helps;
 };
 
-/* Returns the level after a help. A success or failure that is only noise undoes no more than half of a long record. */
+/* Returns the level after a period of helping. A result that contradicts the earlier ones may be noise, so it only
+ * halves the level. */
 static inline int steal_trial_level_after(int level, bool has_paid)
 {
     if (has_paid ? level < 0 : level > 0)
@@ -45,7 +47,8 @@ static inline int steal_trial_level_after(int level, bool has_paid)
     return level - 2 > STEAL_TRIAL_LEVEL_MIN ? level - 2 : STEAL_TRIAL_LEVEL_MIN;
 }
 
-/* Ends the period, and begins the next. Without a period, a worker helps at once unless that has failed before. */
+/* Ends the current period, and begins the next. If there is no current period, the worker helps at once, unless helping
+ * has failed before. */
 static inline struct steal_trial steal_trial_next(struct steal_trial t, struct steal_reading now)
 {
     const double took_ns = (double)(now.at_ns - t.began.at_ns);
@@ -61,7 +64,7 @@ static inline struct steal_trial steal_trial_next(struct steal_trial t, struct s
     return t;
 }
 
-/* Drops the period, because the node has been idle in it. */
+/* Discards the current period, because the node was idle during it. */
 static inline struct steal_trial steal_trial_interrupt(struct steal_trial t)
 {
     return (struct steal_trial){.level = t.level};

@@ -30,8 +30,8 @@ struct mesh_task {
     mesh_task_fn fn;
     void *arg;
     struct runtime *runtime;
-    struct usage *usage;                 /* the user for which the task counts, or NULL */
-    const struct capability *capability; /* in whose lane the task starts (worker_lanes.h), or NULL */
+    struct usage *usage;                 /* the account (usage.h) against which the task counts, or NULL */
+    const struct capability *capability; /* the capability in whose lane the task starts (worker_lanes.h), or NULL */
     enum helper_kind helper;
     bool is_counted;        /* the task is counted in runtime->services */
     bool of_handler;        /* spawned by a handler, directly or indirectly, so a handler may await it */
@@ -57,7 +57,8 @@ void task_drop(struct mesh_task *task)
     free(task);
 }
 
-/* Counts a new task, unless its limit is reached, or the share of its user (may be NULL). */
+/* Counts a new task. Returns false instead if the limit on tasks is reached, or its user (may be NULL) has used up its
+ * share. */
 static bool task_admit(struct runtime *rt, bool is_service, struct usage *usage)
 {
     const uint32_t max = rt->options.max_suspended;
@@ -75,7 +76,7 @@ static bool task_admit(struct runtime *rt, bool is_service, struct usage *usage)
     return false;
 }
 
-/* Gives a new task the mark of its spawner c, which is a step or a task that has one. */
+/* Gives a new task the step_mark of its spawner c, which runs either a durable step or a task that has a mark. */
 static void task_set_mark(struct mesh_task *t, const struct coroutine *c, bool has_handle)
 {
     assert(c->step == NULL || c->self.actor != NULL);

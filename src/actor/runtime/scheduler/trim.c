@@ -20,7 +20,7 @@ enum { TRIM_BYTES_MIN = 2 << 20, TRIM_OBJECTS_MIN = 4096 };
 #define TRIM_TURN_NS UINT64_C(1000000000)
 #define TRIM_RETRY_NS UINT64_C(10000000000) /* the retry interval if messages in use keep pages from being freed */
 #define TRIM_NS_PER_TIMER UINT64_C(10000)   /* the pause between scans of the timers, per timer: under 1 % of a core */
-#define TRIM_PAUSE_FACTOR 10000             /* periodic trims take at most one part in so many of a core */
+#define TRIM_PAUSE_FACTOR 10000             /* periodic trims take at most 1/TRIM_PAUSE_FACTOR of a core */
 
 uint64_t trim_period_ns = UINT64_C(60000000000);
 

@@ -1,4 +1,4 @@
-/* What each capability holds of the node's bounded resources: see usage.h. */
+/* Accounting of each capability's use of the node's bounded resources: see usage.h. */
 #include "actor/runtime/scheduler/usage.h"
 
 #include <assert.h>
@@ -40,7 +40,7 @@ static void usage_count_waits(struct worker *w)
     w->arm_ns = arm_ns;
 }
 
-/* No share ends before half of the limit is in use. Until then, short waits need not be counted. */
+/* No user can exceed its share before half of the limit is in use. Until then, short waits need not be counted. */
 bool usage_may_wait(struct worker *w, const struct coroutine *c, uint32_t total, uint32_t limit)
 {
     const struct usage *usage = total >= limit / 2 && c->helper == HELPER_USER ? usage_of(c->self.runtime, c) : NULL;

@@ -1,10 +1,11 @@
-/* What each capability holds of the node's bounded resources, so that none takes all of one (base/containers/share.h).
+/* Accounting of each capability's use of the node's bounded resources, so that none takes all of one
+ * (base/containers/share.h).
  *
  * A node is *shared* while it has more than one registered capability. Only then is anything counted, so a single
  * capability pays nothing and gets each resource in full. What was taken before the node became shared counts for
- * nobody. Tasks count for the capability of the process that has started them, directly or not. The work that belongs
- * to no process, such as the tasks of plain threads, is one more user. So are the supervised processes, but neither
- * makes a node shared.
+ * nobody. Tasks count for the capability of the process that has started them, directly or not. Each capability is thus
+ * a *user* of the resources. The work that belongs to no process, such as the tasks of plain threads, is one more user.
+ * So are the supervised processes, but neither makes a node shared.
  *
  * The counts are relaxed, since they publish no data and a share is approximate. The limits themselves are enforced
  * apart from them. Unless noted, the functions are thread-safe. */
@@ -25,18 +26,21 @@ struct worker;
 struct usage {
     _Alignas(64) _Atomic uint32_t waits; /* suspended coroutines, once they are armed (coroutine_arm_waits) */
     _Atomic uint32_t tasks;
-    _Atomic uint64_t queued_bytes, timers; /* of the messages for its processes: backlog.h */
-    _Atomic uint64_t unsaved_bytes;        /* of its durable processes: gate_output.c */
-    _Atomic uint64_t snapshot_bytes;       /* kept until the store can save them (unsaved.h); counted on any node */
-    _Atomic uint32_t saves;                /* of its durable processes, in flight: gate_save.c */
-    _Atomic uint32_t loads, load_waiters;  /* written under the lock of the load slots (load_slots.h) */
-    uint32_t overruns;                     /* its overrunning threads that compute (overruns.h); watchdog only */
+    /* The bytes and timers of the messages for the user's processes (backlog.h). */
+    _Atomic uint64_t queued_bytes, timers;
+    _Atomic uint64_t unsaved_bytes; /* the unsaved bytes of the user's durable processes (gate_output.c) */
+    /* The bytes of snapshots that are kept until the store can save them (unsaved.h); counted even if the node is not
+     * shared. */
+    _Atomic uint64_t snapshot_bytes;
+    _Atomic uint32_t saves;               /* the saves in flight of the user's durable processes (gate_save.c) */
+    _Atomic uint32_t loads, load_waiters; /* written under the lock of the load slots (load_slots.h) */
+    uint32_t overruns;                    /* the user's overrunning threads that compute (overruns.h); watchdog only */
     _Atomic uint64_t held_until_ns;
 };
 
 struct usages {
     _Alignas(64) _Atomic uint32_t capabilities; /* the number of registered capabilities */
-    struct usage outside;                       /* of the work that belongs to no process */
+    struct usage outside;                       /* the counts of the work that belongs to no process */
 };
 
 static inline bool usage_is_shared(const struct usages *all)
@@ -50,8 +54,9 @@ static inline void usage_count_capability(struct usages *all, int change)
     atomic_fetch_add_explicit(&all->capabilities, (uint32_t)change, memory_order_relaxed);
 }
 
-/* Whether a user with `held` of a limit's `total` units may add no more, where others cannot always be refused, and so
- * may exceed their shares. On a shared node, each user therefore has a fixed part of a further eighth of the limit. */
+/* Whether a user that holds `held` of the `total` units in use may add no more. This is for limits at which other users
+ * cannot always be refused, and so may exceed their shares. On a shared node, each user therefore has a fixed part of a
+ * further eighth of the limit. */
 static inline bool usage_is_exhausted(const struct usages *all, uint64_t held, uint64_t total, uint64_t limit)
 {
     const uint32_t capabilities = atomic_load_explicit(&all->capabilities, memory_order_relaxed);
@@ -64,7 +69,8 @@ static inline bool usage_is_exhausted(const struct usages *all, uint64_t held, u
  * on the calling thread's behalf. Returns NULL if the node is not shared, and for a service task. */
 struct usage *usage_of(struct runtime *rt, const struct coroutine *c);
 
-/* These count a wait when it is armed, and when it ends, if it has got a c->usage. Worker's thread only. */
+/* These count a wait for its user when it is armed, and stop counting it when it ends, if c->usage was set. Worker's
+ * thread only. */
 void usage_begin_wait(struct coroutine *c);
 void usage_end_wait(struct coroutine *c);
 

@@ -146,7 +146,7 @@ static bool watchdog_watch(struct runtime *rt, struct thread_slot *thread, uint6
     if (watchdog_is_takeover_due(&rt->watchdog, thread, now_ns)) {
         if (!rt->watchdog.only_reports)
             watchdog_take(rt, thread);
-        watchdog_report_if_due(rt, thread, now_ns); /* even if no spare thread was available */
+        watchdog_report_if_due(rt, thread, now_ns); /* report the handler even if no spare thread was available */
         *blocked_ns = max_u64(*blocked_ns, now_ns - thread->watched_since_ns);
     }
     return true;
@@ -247,7 +247,7 @@ void watchdog_wake(struct watchdog *dog)
     pthread_mutex_unlock(&dog->lock);
 }
 
-/* Either this thread sees `parked`, or watchdog_run sees the unreported count. */
+/* No wake-up is lost: either this thread sees `parked`, or watchdog_run sees the unreported count. */
 void watchdog_on_limit(void *arg)
 {
     watchdog_notice(arg);

@@ -23,8 +23,10 @@
 #include "base/util/threads/wait.h"
 
 enum {
-    WORKER_STALLED_NAP_NS = 100000, /* the sleep while its work cannot run; short, as nothing can interrupt it */
-    WORKER_THEFT_TURNS = 2048,      /* runq_allow_private's argument for each worker, as a barrier interrupts all */
+    /* How long a worker sleeps while its work cannot run; short, since nothing can interrupt this sleep. */
+    WORKER_STALLED_NAP_NS = 100000,
+    /* The argument of runq_allow_private, per worker, because a barrier interrupts all workers. */
+    WORKER_THEFT_TURNS = 2048,
 };
 
 #define WORKER_TRIM_STACKS_NS UINT64_C(1000000000)
@@ -50,7 +52,7 @@ static OFF_PATH void worker_return_surplus(struct worker *w)
 
 void worker_trim(struct worker *w)
 {
-    coroutine_cache_trim(w, 1); /* else each stack keeps the pages of its deepest call for ever */
+    coroutine_cache_trim(w, 1); /* otherwise each stack would keep the pages of its deepest call for ever */
     coroutine_trim_stacks(w);
     message_cache_flush(&w->runtime->messages, &w->messages);
     slab_cache_flush(&w->runtime->cells, &w->cells);
@@ -161,7 +163,7 @@ static bool worker_run_coroutines(struct worker *w, struct thread_slot *thread)
         return true;
     }
     atomic_store_explicit(&w->stackless_ns, 0, memory_order_relaxed);
-    if (steals) /* only with a coroutine, or the stolen work could not run */
+    if (steals) /* steal only once there is a coroutine, or the stolen work could not run */
         worker_steal(w);
     watchdog_notice(&w->runtime->watchdog);
     __atomic_store_n(&thread->running, c, __ATOMIC_RELAXED);

@@ -149,9 +149,10 @@ struct worker {
     struct reply_stream *streams;         /* the connections to read while spinning */
     _Atomic uint32_t stream_count;        /* the length of `streams`; other threads read it */
     bool polls;                           /* the worker is polling, and will run what it finds next */
-    bool is_late;                         /* with lanes: its turns have ended by their time, and not their number */
-    bool expects_more;                    /* spin before the next sleep: worker_expect_more */
-    bool naps;                            /* it sleeps for at most NAP_NS, so it need not be woken to steal */
+    /* With lanes: the worker's last turns have ended because time ran out, and not because of their number. */
+    bool is_late;
+    bool expects_more; /* spin before the next sleep: worker_expect_more */
+    bool naps;         /* the worker sleeps for at most NAP_NS, so it need not be woken to steal */
     struct spin_backoff spins;
     struct gathering gathering;
     struct steal_trial trial;
@@ -170,7 +171,7 @@ struct worker {
     _Alignas(64) _Atomic(struct deferred *) inbound; /* the queued deferred callbacks, newest first */
     _Atomic uint32_t sleeping;
 
-    /* Spinning workers read these all the time, and this one writes them only when it polls. Relaxed. */
+    /* Spinning workers read these fields all the time, and this worker writes them only when it polls. Relaxed. */
     _Alignas(64) _Atomic uint64_t busy_ns; /* the time after which other workers may steal any of this one's work */
     _Atomic uint64_t handled_at_poll;
 
@@ -302,7 +303,7 @@ bool worker_find_victim(struct worker *w);
 /* Moves work from another worker's queue to that of w, if there is some that w may steal. */
 void worker_steal(struct worker *w);
 
-/* Returns the number of handlers that the node's workers have run, each until its last poll. Thread-safe. */
+/* Returns the number of handlers that the node's workers have run, each counted up to its last poll. Thread-safe. */
 uint64_t worker_count_handled(const struct runtime *rt);
 
 /* Whether another worker has queued work, or may queue some without waking w. If so, w must not sleep beyond NAP_NS. */
@@ -326,7 +327,8 @@ static ON_PATH uint64_t worker_fresh_clock(struct worker *w)
     return w->clock_is_stale ? worker_clock(w) : w->now_ns;
 }
 
-/* Follows callbacks that cost no turns, such as init and terminate, so that the lanes learn of their time. */
+/* Call it after callbacks that cost no turns, such as init and terminate, so that their time is charged to the current
+ * lane. */
 static inline void worker_note_callbacks(struct worker *w)
 {
     if (worker_has_lanes(w))

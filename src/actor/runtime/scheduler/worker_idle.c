@@ -205,7 +205,8 @@ bool worker_gather(struct worker *w)
         sched_yield();
     if (alone) {
         atomic_store_explicit(&rt->polling, 0, memory_order_seq_cst);
-        if (worker_must_watch(w)) /* the others have woken no helper meanwhile, and this worker has not stolen */
+        /* During the pause, the other workers have woken no helper, and this one has not stolen. */
+        if (worker_must_watch(w))
             worker_wake_one(rt);
     }
     return true;

@@ -59,7 +59,8 @@ static ON_PATH const void *worker_lanes_owner_of_coroutine(const struct worker *
                                  : worker_lanes_owner_for(w, state_pins_capability_of(c), (enum helper_kind)c->helper);
 }
 
-/* A completion belongs to its caller's capability. If a thread has called, as the gateway does, it is the callee's. */
+/* A completion belongs to its caller's capability. If the caller is a plain thread, such as the gateway's, it belongs
+ * to the callee's capability. */
 static const void *worker_lanes_owner_of_completion(const struct worker *w, const struct message *m)
 {
     if (m->pin != NULL)
@@ -113,7 +114,7 @@ static bool worker_lanes_is_held(const struct worker *w, const struct worker_lan
     return lane->usage != NULL && overruns_is_held(lane->usage, w->now_ns);
 }
 
-/* Lets the lanes wait again whose hold has ended. */
+/* Moves the lanes whose hold has ended back among the waiting lanes. */
 static void worker_lanes_end_holds(struct worker *w)
 {
     for (struct worker_lane *lane, **at = &w->lanes.held; (lane = *at) != NULL;) {
@@ -126,7 +127,8 @@ static void worker_lanes_end_holds(struct worker *w)
     }
 }
 
-/* Returns the lane of an owner that is not the current one, and lets it wait, because it is about to get work. */
+/* Returns the lane of an owner other than the current one, and makes it a waiting lane, because it is about to get
+ * work. */
 static OFF_PATH struct worker_lane *worker_lanes_open_waiting(struct worker_lanes *l, const void *owner)
 {
     struct worker_lane *lane = worker_lanes_open(l, owner);
@@ -193,7 +195,8 @@ static ON_PATH bool worker_lanes_current_has_work(const struct worker *w)
     return w->ready != NULL || w->completions != NULL || !runq_lane_is_empty(&w->lanes.current->queued);
 }
 
-/* Moves the worker's lists and its order of work into the current lane, which waits if it has work. */
+/* Saves the worker's lists and its scheduling state in the current lane, which becomes a waiting lane if it has
+ * work. */
 static void worker_lanes_leave(struct worker *w)
 {
     struct worker_lane *lane = w->lanes.current;
@@ -236,7 +239,8 @@ static void worker_lanes_change_to(struct worker *w, struct worker_lane *lane)
     worker_lanes_enter(w, lane);
 }
 
-/* Deferred callbacks must run first, because they may resume the handlers of any lane. */
+/* Checks whether the lanes must be arranged. They must also be if deferred callbacks are queued, because those may
+ * resume the handlers of any lane. */
 static OFF_PATH void worker_lanes_look(struct worker *w)
 {
     struct worker_lanes *l = &w->lanes;
@@ -264,7 +268,8 @@ ON_PATH bool worker_lanes_are_due(struct worker *w)
     return worker_has_lanes(w) && worker_lanes_check(w);
 }
 
-/* Changes the lane if the current one has used up its turn, has no work or is held. The program's lane never is. */
+/* Changes the lane if the current one has used up its turn, has no work or is held. The program's lane is never
+ * held. */
 static OFF_PATH void worker_lanes_choose(struct worker *w)
 {
     struct worker_lanes *l = &w->lanes;
@@ -326,7 +331,8 @@ static bool worker_lanes_callee_is_quick(const struct worker *w, const struct ro
     return r->known != NULL && !r->class->durable && stats != NULL && stats->turns > 0 && stats->turns < TURNS_MAX;
 }
 
-/* A quick callee of another capability runs in its caller's time. A slow one needs its own lane to be current. */
+/* Whether the callee may run at once. A quick callee of another capability runs in its caller's lane, and is charged to
+ * it. A slow one needs its own lane to be current. */
 static OFF_PATH bool worker_lanes_prepare_direct(struct worker *w, const struct route *r)
 {
     struct worker_lanes *l = &w->lanes;
@@ -350,7 +356,7 @@ ON_PATH bool worker_lanes_allow_direct(struct worker *w, const struct route *r)
 
 /* ---- Beginning and ending ---- */
 
-/* Makes the program's lane current, and moves the coroutines and completions of all others to theirs. */
+/* Makes the program's lane current, and moves all other coroutines and completions to their own lanes. */
 static OFF_PATH void worker_lanes_begin(struct worker *w)
 {
     w->lanes.floor_ns = WORKER_LANE_CREDIT_NS;

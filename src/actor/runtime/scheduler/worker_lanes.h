@@ -33,25 +33,25 @@ struct worker;
 enum {
     WORKER_LANE_SLICE_NS = 20000,
     WORKER_LANE_CREDIT_NS = 1000000,
-    WORKER_LANE_LOOK_NS = 4000,   /* a worker whose lane has work looks for that of others this often */
+    WORKER_LANE_LOOK_NS = 4000,   /* how often a worker whose current lane has work checks the other lanes for work */
     WORKER_LANE_TURNS_NS = 50000, /* replaces TURNS_NS, since only a poll finds the messages of links and timers */
 };
 
 struct worker_lane {
     struct hash_node hashed;   /* in lanes.by_owner; must be first */
     const void *owner;         /* the capability, the runtime for its services, or NULL for the program */
-    const struct usage *usage; /* that of the capability, or NULL */
+    const struct usage *usage; /* the account of the owner if that is a capability; otherwise NULL */
     uint64_t used_ns;
     struct runq_lane queued;
 
     /* The remaining fields are unused while the lane is current. */
     bool waits;             /* the lane is in lanes.waiting or lanes.held */
-    struct tree_node place; /* in lanes.waiting */
+    struct tree_node place; /* the lane's node in the tree lanes.waiting */
     struct worker_lane *next_held;
     struct coroutine *ready, **ready_tail;
     struct message *completions, **completions_tail;
-    uint32_t streak;         /* keeps worker.streak */
-    uint64_t queue_first_ns; /* keeps the time that remained until worker.queue_first_ns */
+    uint32_t streak;         /* the saved value of worker.streak */
+    uint64_t queue_first_ns; /* the time that remained until worker.queue_first_ns when the worker left the lane */
 };
 
 /* A zeroed struct uses no lanes. */
@@ -62,7 +62,7 @@ struct worker_lanes {
     uint64_t look_ns;            /* when to look for the work of other lanes */
     uint64_t since_ns;           /* the time up to which the current lane has been charged; 0 during a poll */
     uint64_t floor_ns;           /* the least used_ns of the lanes that have work. It never decreases */
-    struct tree waiting;         /* by used_ns. A thief may have emptied some of them */
+    struct tree waiting; /* the waiting lanes, ordered by used_ns. A stealing worker may have emptied some of them */
     struct worker_lane *held;
     struct hash_table by_owner;
 };

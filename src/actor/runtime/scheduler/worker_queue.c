@@ -30,7 +30,8 @@ void worker_wake(struct worker *w)
     if (atomic_load_explicit(&w->sleeping, memory_order_seq_cst) == WORKER_AWAKE)
         return;
     perturb();
-    sleepers_remove(&w->runtime->asleep, w->index); /* first, so that no later sleep of w loses its entry */
+    /* Do this first, so that it cannot remove the entry of a later sleep of w. */
+    sleepers_remove(&w->runtime->asleep, w->index);
     perturb();
     uint32_t where = atomic_exchange_explicit(&w->sleeping, WORKER_AWAKE, memory_order_seq_cst);
     if (where == WORKER_ON_FUTEX)
@@ -39,7 +40,8 @@ void worker_wake(struct worker *w)
         uv_async_send(&w->async);
 }
 
-/* `except` may be NULL. A worker counts as asleep while it runs the callbacks that end a sleep in its loop. */
+/* Wakes a deeply sleeping worker other than `except` (may be NULL), unless a worker is spinning. A worker still counts
+ * as asleep while it runs the callbacks that end a sleep in its loop. */
 static void worker_wake_sleeper(struct runtime *rt, const struct worker *except)
 {
     if (atomic_load_explicit(&rt->polling, memory_order_seq_cst) != 0)
@@ -189,7 +191,7 @@ static OFF_PATH void worker_wake_helper(struct worker *w)
         worker_wake_sleeper(w->runtime, w);
 }
 
-/* Follows each push of w to its own queue. */
+/* Wakes a helper if any worker sleeps. Call it after each push of w to its own queue. */
 static ON_PATH void worker_share_queue(struct worker *w)
 {
     if (__builtin_expect(atomic_load_explicit(&w->runtime->sleepers, memory_order_seq_cst) != 0, 0))
@@ -268,8 +270,8 @@ static OFF_PATH void worker_prefetch_queue(const struct runq_ring *q)
         path_fetch_lines(first->relations->gate, 7);
 }
 
-/* Whether the rest of a private queue has left the cache. A waker does not touch a process's relations, and if the
- * process just taken has some, the next ones probably do. */
+/* Whether the remaining processes of a private queue are probably not in the CPU cache. The worker that wakes a process
+ * does not touch its relations, and if the process just taken has some, the next ones probably do too. */
 static ON_PATH bool worker_should_prefetch(const struct runq_ring *rest, const struct work *taken)
 {
     return runq_length(rest) >= WORKER_CACHED_QUEUE || (taken->actor != NULL && taken->actor->relations != NULL);
