@@ -20,11 +20,11 @@ static mesh_node *node;
 static mesh_endpoint *endpoint;
 static _Atomic uint64_t gaps, events, stalls;
 
-/* One for each thread. The fields from `room` on belong to the endpoint's callbacks. */
+/* Each thread has one client. The fields from `room` on belong to the endpoint's callbacks. */
 static struct client {
     sem_t deferred, answered, pushed, ended;
     mesh_from from;
-    int64_t said; /* when the join was deferred */
+    int64_t said; /* the room's count at the time when the join was deferred */
     void *room;
     int64_t heard;
     bool is_accepted;
@@ -57,7 +57,7 @@ static int room_call(mesh_process *self, void *state, mesh_from from, mesh_term 
 
 static void on_joined(void *context, void *client, void **room, mesh_term reply)
 {
-    static char rooms[2 * THREADS]; /* their addresses tell them apart */
+    static char rooms[2 * THREADS]; /* the address of each element identifies a room */
     struct client *c = client;
     (void)context;
     for (char *unused = rooms; *room == NULL; unused++)

@@ -59,7 +59,7 @@ static void *run_load(void *arg)
             mesh_result_release(&result);
             atomic_fetch_add(&l->calls, 1);
             if (rc == MESH_ENOCAPABILITY || n == -MESH_ENOCAPABILITY) {
-                sched_yield(); /* no node has it, so nothing was added */
+                sched_yield(); /* no node has the capability, so nothing was added */
                 continue;
             }
             l->expected[i]++;

@@ -6,7 +6,7 @@
  *
  *   DURATION=SECONDS   plays random cases of the long form for so long; with LONG_TESTS, the default is a minute
  *   CASE=PATTERN       plays only cases that match
- *   SEED=N             of the first case */
+ *   SEED=N             the seed of the first case */
 #include "simulated/endings/endings.h"
 
 #include <time.h>
@@ -20,7 +20,7 @@
 enum { QUIET_MS = 10, BLOCKS_PER_HOLD = 200 };
 
 static mesh_store *file_store;
-static uint16_t port; /* of every node, each on its own loopback address */
+static uint16_t port; /* all nodes use this port, each on its own loopback address */
 static const char *program;
 
 static void sleep_us(uint64_t us)
@@ -33,7 +33,7 @@ static void pass_time(uint32_t ms)
     sleep_us(ms * UINT64_C(1000));
 }
 
-/* With few threads, all groups together block for about the hold. */
+/* Blocks for a fraction of the hold time, so that with few threads all groups together take about that time. */
 static void block(void *hold_ms)
 {
     sleep_us(*(const uint32_t *)hold_ms * UINT64_C(1000) / BLOCKS_PER_HOLD);

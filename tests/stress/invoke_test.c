@@ -25,7 +25,7 @@ static mesh_node *node;
 static mesh_request echoes[ECHOES];
 static char ids[ECHOES][8];
 static _Atomic int faults;
-static sem_t callbacks; /* counts those that have run */
+static sem_t callbacks; /* counts the callbacks that have run */
 
 static bool refuses(int echo, int number)
 {
@@ -100,7 +100,7 @@ static int ask_without_waiting(mesh_queue *queue, int number)
     const int error = mesh_invoke_result(&done, echo_say, &text);
     check(number % ECHOES, number, error, done.result.value, text);
     mesh_result_release(&done.result);
-    sem_wait(&callbacks); /* the call's deadline bounds this */
+    sem_wait(&callbacks); /* the call's deadline bounds this wait */
     return MESH_OK;
 }
 

@@ -1,4 +1,5 @@
-/* A default node that gets ever new ids, in a child process whose memory an rlimit bounds.
+/* Stress test of a node with default options that keeps getting new ids. It runs in a child process whose memory is
+ * bounded by an rlimit.
  *
  * The long form has a million ids with 1 KB each. The short one fills the memory with fewer and larger states, of which
  * little is saved. Sanitizers need more than the limit for themselves, so this test runs without them. */
@@ -91,7 +92,7 @@ static int cast_visit(int number, bool waits)
     return waits ? mesh_cast_waitf(node, &to, "{:visit, 1}") : mesh_castf(node, &to, "{:visit, 1}");
 }
 
-/* Its casts are saved with its step. */
+/* The casts of this method are saved with its step. */
 int relay_pass_on(struct relay *relay, int first, int64_t *steps)
 {
     for (int number = first; number < first + RELAYED_CASTS; number++)
@@ -113,7 +114,7 @@ static int visit_some(mesh_node *at, void *more)
     return MESH_OK;
 }
 
-/* Adds `more` visits to each id, which must then have one. */
+/* Adds `more` visits to each id, which must then have exactly one visit. */
 static void visit_all(int more)
 {
     mesh_task *tasks[CALLERS];
@@ -215,7 +216,7 @@ static const mesh_module reader_module = {.size = sizeof reader_module,
                                           .handle_cast = get_stuck,
                                           .handle_info = get_stuck};
 
-/* Casts and publishes as many bytes as the limit has, each, to processes that take none. */
+/* Sends casts, and then publications, each as large in total as the memory limit, to processes that never read them. */
 static void serve_beside_stuck_readers(bool is_durable)
 {
     static const char text[TEXT_BYTES - 20];

@@ -54,7 +54,7 @@ struct world {
     _Atomic uint32_t seen[SENDERS][ACTORS]; /* the highest number that arrived */
     atomic_long handled, disorder, unexpected;
     atomic_long asked, told;            /* asynchronous calls that handlers made, and their outcomes */
-    atomic_long late, blocked, spun;    /* prove that each case has occurred */
+    atomic_long late, blocked, spun;    /* these counts prove that each case has occurred */
     atomic_long watches, watched, gone; /* monitors and links created, and their signals: at most one each */
     atomic_long exits;
     atomic_bool flipping;
@@ -69,7 +69,7 @@ void mix_expect(struct world *w, int rc);
 int mix_perform(struct scene *s);
 
 void mix_start_answerers(struct world *w);
-/* Sends the remaining replies first. */
+/* Stops the answering threads, after they have sent the remaining replies. */
 void mix_stop_answerers(struct world *w);
 /* Call after the node has stopped, since its processes may defer replies until then. */
 void mix_free_answerers(struct world *w);

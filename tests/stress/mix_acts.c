@@ -74,7 +74,7 @@ static int ask(struct scene *s, const struct job *e)
 
 /* ---- Answers from other threads ---- */
 
-/* False: there is no room, or nobody answers any more. */
+/* Queues a deferred reply. Returns false if the queue is full or closed. */
 static bool owe(struct deferred_replies *o, mesh_from from)
 {
     pthread_mutex_lock(&o->lock);
@@ -98,7 +98,7 @@ static bool take_owed(struct deferred_replies *o, mesh_from *from)
     return some;
 }
 
-/* The first answer counts unless the process has ended; a second never does. */
+/* An answering thread. The first reply to a call succeeds unless the process has ended, and a second one never does. */
 static void *answer(void *arg)
 {
     struct world *w = arg;
@@ -181,7 +181,7 @@ static void note_arrival(const struct job *e)
     if (e->number == 0)
         return;
     _Atomic uint32_t *seen = &e->world->seen[e->sender][e->actor];
-    if (atomic_load(seen) >= e->number) /* handlers of one actor do not overlap: this is no race */
+    if (atomic_load(seen) >= e->number) /* no race, since the handlers of one actor never overlap */
         atomic_fetch_add(&e->world->disorder, 1);
     atomic_store(seen, e->number);
     atomic_fetch_add(&e->world->handled, 1);

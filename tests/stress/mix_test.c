@@ -33,7 +33,8 @@ static void choose_errand(struct sender *s, struct job *e)
     static const uint8_t mix[] = {ADD, ADD, ADD, ADD, ADD, ADD, NEST, NEST, NEST, ASK, DROP, LATE, STOP, TIMER};
     *e = (struct job){.world = s->world, .sender = s->index, .actor = (int)below(s, ACTORS)};
     e->what = mix[below(s, sizeof mix)];
-    /* Seldom: an id that keeps crashing is refused for longer and longer, and who spins costs a core. */
+    /* These jobs are rare, because an id that keeps crashing is refused for ever longer, and a spinning handler
+     * occupies a core. */
     uint32_t rare = below(s, 1400);
     if (rare < 2)
         e->what = CRASH;
@@ -90,14 +91,14 @@ static int send_queued(struct sender *s, struct job *e, const mesh_request *r)
 
 static int send_async(struct sender *s, struct job *e, const mesh_request *r)
 {
-    e->awaits = true; /* before anybody can see it end */
+    e->awaits = true; /* set first, since the call may complete at once */
     int rc = mesh_call_async(s->world->node, r, done, e);
     if (rc != MESH_OK)
         e->awaits = false;
     return rc;
 }
 
-/* One message. Numbers that were refused are simply missing at the other side. */
+/* Sends one message. A refused message just leaves a gap in the numbers that the receiver sees. */
 static void send_one(struct sender *s, struct job *e)
 {
     mesh_buf message;
@@ -244,7 +245,7 @@ static void check(struct world *w)
     assert_true(acknowledged <= atomic_load(&w->handled));
     assert_true(atomic_load(&w->handled) <= sent);
     assert_int_equal(script.inits, script.terminates);
-    /* It did work, too. */
+    /* The run must also have exercised each feature. */
     assert_true(acknowledged > 0 && atomic_load(&w->asked) > 0 && atomic_load(&w->late) > 0);
     assert_true(atomic_load(&w->spun) > 0 && atomic_load(&w->blocked) > 0);
     assert_true(atomic_load(&w->watches) > 0 && atomic_load(&w->exits) > 0);

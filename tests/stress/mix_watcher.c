@@ -48,7 +48,7 @@ static bool is_linked(const struct watcher *w, const mesh_pid *pid, int *at)
     return false;
 }
 
-/* A second link to the same process would be none. */
+/* Links to a process, unless the watcher is linked to it already: a second link would bring no second signal. */
 static int link_to(struct watcher *w, mesh_process *self, const mesh_pid *pid)
 {
     int at;
@@ -80,7 +80,8 @@ static int handle_cast(mesh_process *self, void *state, mesh_term message)
     return wish.link ? link_to(w, self, &wish.pid) : monitor(w, self, &wish.pid);
 }
 
-/* Told of an end that it did not wait for, or of another process: that is counted as unexpected. */
+/* Handles an exit signal. One that the watcher did not wait for, or that names the wrong process, counts as
+ * unexpected. */
 static int handle_info(mesh_process *self, void *state, mesh_term message)
 {
     struct watcher *w = watcher_of(state);
@@ -147,7 +148,7 @@ void mix_watch(struct world *w, const mesh_pid *pid, bool link)
     cast(w, (mesh_bytes){&wish, sizeof wish}, (mesh_bytes){&w->watcher, sizeof w->watcher});
 }
 
-/* Casts that were taken are handled in time; each makes at most one watch. */
+/* Every accepted cast is eventually handled, and creates at most one monitor or link. */
 void mix_await_exits(struct world *w)
 {
     mesh_stats stats = {.size = sizeof stats};

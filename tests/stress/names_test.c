@@ -1,5 +1,5 @@
 /* Stress test of local names: threads look names up while one name passes from process to process. There are more names
- * than copies of recent ones, so each copy is rewritten while other threads read it. */
+ * than the cache of recent names holds, so its entries are rewritten while other threads read them. */
 #include <pthread.h>
 #include <sched.h>
 #include <stdatomic.h>
@@ -18,7 +18,7 @@ static mesh_node *node;
 static mesh_pid owners[OWNERS];
 static char own_names[OWNERS][64];
 
-/* The owners below `lost` have given up the passing name, and none above `offered` has had it. */
+/* Owners with an index below `lost` have given up the passing name, and none above `offered` has had it yet. */
 static _Atomic int lost, offered, reached = -1, wrong;
 
 static int owner_init(mesh_process *self, void *state, mesh_term arg)
@@ -34,7 +34,7 @@ static int owner_call(mesh_process *self, void *state, mesh_from from, mesh_term
     return mesh_replyf(from, "~i", *(int *)state);
 }
 
-/* The names have every length up to one that is too long for a copy. */
+/* Starts an owner and registers its name. The names have every length, up to one that is too long for the cache. */
 static void start_owner(int index)
 {
     mesh_request to = {.module = "Owner", .capability = "a", .timeout_ms = PATIENCE_MS};

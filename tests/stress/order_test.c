@@ -29,20 +29,21 @@ static struct sender {
     _Atomic int bursts;
     int64_t sent[IDS];
     int64_t sent_ms[IDS];         /* when the latest message was sent */
-    _Atomic int64_t handled[IDS]; /* the highest number */
+    _Atomic int64_t handled[IDS]; /* the highest number handled */
 } senders[SENDERS];
 
 static _Atomic bool ends;
 static _Atomic int misplaced, overdue, refused;
 
-/* Counts messages that were skipped, or handled after a later one. sent_ms: when the last of them was sent. */
+/* Counts messages that were skipped, or handled after a later one. sent_ms is when the last of them was sent. */
 static void count_misplaced(int64_t count, int64_t sent_ms)
 {
     atomic_fetch_add((int64_t)now_ms() - sent_ms >= RECALL_WAIT_MS - CLOCK_SLACK_MS ? &overdue : &misplaced,
                      (int)count);
 }
 
-/* The sender, the id, the message's number, and the times at which it and its predecessor were sent. */
+/* The pattern of a message: the sender, the id, the message's number, and the times at which it and its predecessor
+ * were sent. */
 #define NUMBERED "{~i, ~i, ~i, ~i, ~i}"
 
 static int take_cast(mesh_process *self, void *state, mesh_term message)

@@ -1,4 +1,5 @@
-/* Starts that wait for memory, with real threads. A stand-in for the kernel's figures lets sanitizers run this test. */
+/* Stress test with real threads of process starts that wait for memory. The kernel's memory figures are simulated, so
+ * that sanitizers can run this test. */
 #include "support/check.h"
 
 #include <stdatomic.h>
@@ -23,7 +24,7 @@ struct tally {
 
 static const mesh_field tally_fields[] = {MESH_FIELD(struct tally, count), {0}};
 
-/* Each started process takes 1 MiB. */
+/* Simulates the free memory, of which each started process takes 1 MiB. */
 static struct os_room measure(struct runtime *rt)
 {
     (void)rt;

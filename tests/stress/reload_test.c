@@ -110,7 +110,7 @@ static int reply_later(mesh_node *n, void *arg)
     return mesh_replyf(from, "0");
 }
 
-/* Adds one, and for a durable process a row. */
+/* Adds 1 to the sum. A durable process also adds a row. */
 static int count(bool wide, mesh_process *self, void *state)
 {
     add(wide, state, 1);
@@ -199,7 +199,7 @@ FIXTURE(folder_make, folder_remove)
 
 /* ---- The load ---- */
 
-/* Returns the reply, or -1 after an error or with another pid. */
+/* Returns the reply, or -1 if the call fails or the process's pid has changed. */
 static int64_t call(int index, enum operation operation)
 {
     const mesh_request to = request_to(index);
@@ -247,7 +247,7 @@ static void reload_under_load(const mesh_store *store, uint32_t workers)
     is_over = false;
     for (int i = 0; i < IDS; i++) {
         pids[i] = 0;
-        assert_int_equal(call(i, READ), expected[i]); /* as the previous node has left it */
+        assert_int_equal(call(i, READ), expected[i]); /* the state that the previous node has left */
     }
     for (uintptr_t i = 0; i < CALLERS; i++)
         assert_int_equal(mesh_spawn(node, call_until_over, (void *)(i + workers), &tasks[i]), MESH_OK);
@@ -257,7 +257,8 @@ static void reload_under_load(const mesh_store *store, uint32_t workers)
         install(i % 2 == 0 ? &wide_module : &narrow_module);
         while (calls < enough)
             pause_before(until_ns);
-        if (i % 10 == 4 || i % 10 == 7) /* the other reloads overtake the switches */
+        /* Only some reloads are awaited. The others are overtaken by the next reload while processes still switch. */
+        if (i % 10 == 4 || i % 10 == 7)
             assert_int_equal(mesh_await_reload(node, TIMEOUT_MS, &report), MESH_OK);
     }
     is_over = true;
@@ -271,7 +272,7 @@ static void reload_under_load(const mesh_store *store, uint32_t workers)
     assert_int_equal(report.refused, 0);
     for (int i = 0; i < IDS; i++) {
         int64_t sum;
-        while ((sum = call(i, READ)) >= 0 && sum < expected[i]) /* timers and posts are under way */
+        while ((sum = call(i, READ)) >= 0 && sum < expected[i]) /* timers and posts may still be pending */
             pause_before(until_ns);
         assert_int_equal(sum, expected[i]);
     }

@@ -37,7 +37,8 @@ static int room_init(mesh_process *self, void *state, mesh_term init_arg)
     return room_start_timer(self, room);
 }
 
-/* A tick asks for the timer's replacement, whose wait lets the next tick race with the cancel. */
+/* On a tick, the process sends itself a request to replace the timer. The handler of that request waits briefly, so
+ * that the next tick races with the cancellation. */
 static int room_info(mesh_process *self, void *state, mesh_term message)
 {
     struct room *room = state;

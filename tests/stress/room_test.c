@@ -57,7 +57,7 @@ static void send_all(uint32_t sender)
                              : mesh_castf(node, &to, "{~u, ~u, ~u, ~b}", sender, receiver, number, body);
         accepted[sender][receiver] += rc == MESH_OK;
         atomic_fetch_add(&unexpected, rc != MESH_OK && (is_patient || rc != (waits ? MESH_ETIMEOUT : MESH_EBUSY)));
-        if (i % 1000 == 999) /* long enough to overrun */
+        if (i % 1000 == 999) /* stalls long enough for the handler to count as overrunning */
             for (int k = 0; k < 15; k++)
                 stall();
     }

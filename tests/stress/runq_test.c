@@ -1,5 +1,6 @@
-/* A run queue's owner pushes and takes, while other threads push and steal. All work must run exactly once, and each
- * thread must get the work of each sender in order. The queue changes between shared and private all the time. */
+/* Stress test in which a run queue's owner pushes and takes, while other threads push and steal. All work must run
+ * exactly once, and each thread must get the work of each sender in order. The queue changes between shared and private
+ * all the time. */
 #include "support/check.h"
 
 #include <pthread.h>
@@ -73,7 +74,8 @@ static bool take_own(struct party *p)
     return is_taken;
 }
 
-/* A refused barrier leaves the queue shared, so the owner keeps allowing it to become private. */
+/* Plays the queue's owner. A refused barrier leaves the queue shared, so the owner repeatedly lets it become
+ * private. */
 static void play(size_t rounds)
 {
     struct party *owner = &parties[OTHERS];

@@ -29,7 +29,7 @@ MESH_FIELDS(payer, sent);
 MESH_METHODS(payer, "Payer", (void, pay, (mesh_process *, int, int)));
 
 static mesh_node *node;
-static int handled[SENDERS]; /* each is written by one receiver */
+static int handled[SENDERS]; /* each element is written by only one receiver */
 static _Atomic int misplaced, overtaken, detached;
 
 int till_take(struct till *t, int sender, int number)
@@ -56,7 +56,7 @@ struct check {
     int sender, sent;
 };
 
-/* A full mailbox may refuse the call. */
+/* Calls the receiver, and checks that the earlier casts have arrived. A full mailbox may refuse the call. */
 static int check_arrival(mesh_node *at, void *arg)
 {
     const struct check *check = arg;
@@ -110,7 +110,8 @@ int payer_pay(struct payer *p, mesh_process *self, int sender, int round)
     return rc == MESH_OK && round % STOP_EACH == 0 ? mesh_stop(self, mesh_constant(":normal")) : rc;
 }
 
-/* The task must send the cast early, in the place of the step that awaits it. */
+/* Casts during the start, and awaits a task that checks the arrival. The task must send the saved cast early, on behalf
+ * of the waiting step. */
 static int pay_at_start(mesh_process *self, struct payer *p, mesh_term unused)
 {
     const int sender = *(const uint8_t *)mesh_id(self).data;

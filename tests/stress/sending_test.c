@@ -12,7 +12,8 @@
 
 enum { WORKERS = 2, CALLERS = WORKERS * (CALL_BATCH_MAX + 6), CALLS = 40, LIFE = 97 };
 
-/* Of the two capabilities. Plain numbers: the handlers of a process must not overlap. */
+/* The calls handled in each of the two capabilities. These are not atomic, since a process's handlers must not
+ * overlap. */
 static int handled[2];
 static _Atomic int64_t answered[2];
 
@@ -34,7 +35,7 @@ static int counter_call(mesh_process *self, void *state, mesh_from from, mesh_te
     return error == MESH_OK && ++counter->calls == LIFE ? mesh_stop(self, (mesh_term){0}) : error;
 }
 
-/* The name of the capability changes in place. Returns how many calls went wrong. */
+/* Calls one capability and then the other, by changing the name in place. Returns how many calls went wrong. */
 static int call_both(mesh_node *node, void *arg)
 {
     char capability[] = "a";
@@ -91,7 +92,7 @@ enum { BUSY = 2 * CALL_BATCH_USUAL, THINK_NS = 3000000 };
 
 static atomic_bool done;
 
-/* Answers 1, and keeps all other calls for ever. */
+/* Answers the message 1, and never answers any other call. */
 static int moody_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
     (void)self;
@@ -117,7 +118,8 @@ static int keep_busy(mesh_node *node, void *arg)
     return error;
 }
 
-/* The clock of its worker is old when it calls. Returns how many calls ended otherwise, or too early. */
+/* Makes calls that must time out, while its worker's cached clock is stale. Returns how many ended otherwise, or too
+ * early. */
 static int wait_in_vain(mesh_node *node, void *arg)
 {
     static const uint32_t timeouts_ms[] = {1, 4, 50};

@@ -1,6 +1,6 @@
-/* Work that a handler has queued must reach another worker, whether that spins, naps or is falling asleep, and whether
- * the queue is shared or private. The handler waits inside the runtime, where the watchdog cannot come to the rescue.
- */
+/* Stress test of work stealing. Work that a handler has queued must reach another worker, whether that spins, naps or
+ * is falling asleep, and whether the queue is shared or private. The handler waits inside the runtime, where the
+ * watchdog cannot intervene. */
 #include "support/agent.h"
 
 #include <sched.h>
@@ -58,7 +58,7 @@ static void play(int targets, bool is_punctual)
     const uint32_t workers = workers_or(2);
     perturb_seed(1);
     for (int round = 0; round < rounds_scaled(12, 600, 2); round++) {
-        /* A theft keeps a queue shared for long, so each round has a new node. */
+        /* After a steal, a queue stays shared for a long time, so each round uses a new node. */
         mesh_node *node = agent_node(&(mesh_node_options){.workers = workers + (workers == 1), .no_spin = round % 2});
         const int before = gate_count(&ended);
         if (round % 3 == 0)
@@ -67,7 +67,7 @@ static void play(int targets, bool is_punctual)
         assert_int_equal(act_cast(node, "first", act_hop, NULL), MESH_OK);
         gate_await(&ended, before + 1);
         assert_true(plan.was_stolen);
-        await_deep_sleep(node); /* no worker goes on napping once the node is idle */
+        await_deep_sleep(node); /* no worker may keep napping once the node is idle */
         assert_int_equal(atomic_load(&plan.arrived), targets);
         agent_stop(node);
     }

@@ -1,5 +1,5 @@
-/* Threads flood a process with casts, packed and whole, while it moves its own timers out of the same inbox. No cast
- * and no timer may be lost, doubled or out of order. */
+/* Stress test in which threads flood a process with packed and unpacked casts, while it moves its own timers out of the
+ * same inbox. No cast and no timer may be lost, doubled or out of order. */
 #include "support/check.h"
 
 #include <pthread.h>
@@ -21,7 +21,7 @@ static mesh_node *node;
 static uint32_t sent[SENDERS];
 static atomic_bool is_over;
 
-/* Only the process uses these, until it has answered the last call. */
+/* Only the process uses these counts, until it has answered the last call. */
 static struct {
     uint32_t handled[SENDERS], ticks[CHAINS];
     uint32_t rounds, open_chains, errors;

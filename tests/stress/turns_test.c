@@ -1,5 +1,5 @@
-/* Capabilities take turns on a worker. The tests count the work of a busy capability that runs while a quiet one has
- * work too. A busy machine can only raise such a count, so each takes the least of several rounds. */
+/* Tests that capabilities take turns on a worker. The tests count the work of a busy capability that runs while a quiet
+ * one has work too. A busy machine can only raise such a count, so each test takes the minimum of several rounds. */
 #include "support/agent.h"
 
 #include <limits.h>
@@ -238,7 +238,7 @@ static long least_delay(enum quiet_step step)
         const long sent = worked;
         gate_await(&stepped, before + 1);
         const long delay = step_ended - (step == AT_ONCE ? sent : step_began);
-        if (delay >= 0 && delay < least) /* a negative one means that this thread has read `worked` late */
+        if (delay >= 0 && delay < least) /* a negative delay means that this thread read `worked` late */
             least = delay;
     }
     return least;
@@ -248,7 +248,7 @@ TEST(a_quiet_capability_waits_for_few_handlers_of_a_busy_one)
 {
     for (enum noise noise = 0; noise < NOISES; noise++) {
         start(1, 0);
-        begin_noise(noise); /* first, so that work is pending when the turns begin */
+        begin_noise(noise); /* comes first, so that work is pending when the turns begin */
         assert_int_equal(mesh_register_capability(node, "quiet", NULL), MESH_OK);
         long most = 0;
         for (enum quiet_step step = 0; step < STEPS; step++) {
@@ -269,7 +269,7 @@ int job_descend(struct job *job, mesh_process *self)
     return job_chain(job, self, 0, 0);
 }
 
-/* A call to an idle process passes no queue. The first round starts the processes. */
+/* A call to an idle process bypasses the run queues. The first round starts the processes. */
 TEST(a_chain_of_direct_calls_gives_way)
 {
     long least = LONG_MAX;
@@ -328,7 +328,8 @@ static int end_agents(struct scene *s)
     return act_ok(s);
 }
 
-/* Returns the least number of callbacks that delay the quiet capability: of terminate, or of an init that fails. */
+/* Returns the least number of callbacks that delay the quiet capability. They are calls of terminate, or of an init
+ * that fails. */
 static long least_delay_by_callbacks(bool in_terminate)
 {
     long least = LONG_MAX;
@@ -378,7 +379,8 @@ int job_load(struct job *job, mesh_process *self, int side, int duration_us)
     return is_over ? MESH_OK : mesh_castf(node, &again, mesh_message(job_load, side, duration_us));
 }
 
-/* In the order of arrival, the crowd would get 50 times as much. By turns of one handler, it would get 20 times. */
+/* In order of arrival, the crowd would get 50 times as much time as the lone process. With turns of one handler each,
+ * it would get 20 times as much. */
 TEST(busy_capabilities_share_time_and_not_turns)
 {
     enum { LONG_US = 1000, SHORT_US = 50, TOTAL_US = 100000, MOST_RATIO = 5 };
@@ -455,8 +457,9 @@ TEST(more_long_computations_than_cpus_hold_their_capability_for_a_time)
         await_count(&sources, count + computing);
     }
     assert_true(computing > (int)node->runtime.watchdog.cpus);
-    expect_ok(mesh_invoke(node, AT("test", "server", 0), NULL, job_nothing)); /* although none of them returns */
-    is_over = true; /* they now block, which ends the hold although they have computed before */
+    /* Served although no computing handler returns. */
+    expect_ok(mesh_invoke(node, AT("test", "server", 0), NULL, job_nothing));
+    is_over = true; /* The handlers now block, which ends the hold although they have computed before. */
     for (const uint64_t until_ms = now_ms() + PATIENCE_MS; *held_until_ns != 0;)
         assert_true(keep_polling(until_ms));
     gate_add(&unblocked);
@@ -482,7 +485,7 @@ static void count_in_completion(void *context, int error, const mesh_result *res
     sources++;
 }
 
-/* With few coroutines, a wait may be refused. */
+/* Checks the order of the messages, and waits as `step` says. With few coroutines, the wait may be refused. */
 int job_count(struct job *job, int number, int step)
 {
     mesh_task *task;

@@ -1,4 +1,4 @@
-/* Fuzz target for what span export reads: a collector's response in both encodings, and the lists in OpenTelemetry's
+/* Fuzz target for the input of span export: a collector's response in both encodings, and the lists in OpenTelemetry's
  * variables. The input is also quoted as a response's message, which must come back unchanged. */
 #include "fuzz/fuzz.h"
 
@@ -30,7 +30,7 @@ static void must_round_trip(const uint8_t *data, size_t size)
     must(response.rejected == 7 && response.message_len == len && memcmp(response.message, ascii, len) == 0);
 }
 
-/* The headers of the list are then redacted from the response. */
+/* Parses the input as a list of headers, which are then redacted from the response. */
 static void read_list(const uint8_t *data, size_t size, struct otlp_response *response)
 {
     struct trace_pair pairs[4];

@@ -32,7 +32,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (mesh_trace_parse((mesh_bytes){data, size}, &trace) != MESH_OK)
         return 0;
     must(mesh_trace_format(&trace, text) == MESH_OK);
-    must(memmem(data, size, text + 2, strlen(text) - 4) != NULL); /* all but the version and the flags */
+    /* The input must contain the formatted text, apart from its version and flags. */
+    must(memmem(data, size, text + 2, strlen(text) - 4) != NULL);
     must(mesh_trace_parse(mesh_str(text), &again) == MESH_OK && memcmp(&trace, &again, sizeof trace) == 0);
     return 0;
 }

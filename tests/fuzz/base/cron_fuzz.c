@@ -1,5 +1,5 @@
-/* Cron expressions: a refusal has a reason, and any other expression has a next time that the C library finds to match.
- */
+/* Fuzz target for cron expressions. A rejected expression must have a reason. An accepted one must have a next time,
+ * which matches the expression according to the C library. */
 #include "fuzz/fuzz.h"
 
 #include <stdlib.h>

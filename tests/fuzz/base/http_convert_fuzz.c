@@ -25,7 +25,7 @@ static void check_plain(mesh_bytes input, mesh_buf *term, mesh_buf *json, mesh_b
     mesh_buf_clear(again);
 }
 
-/* The input is taken as JSON, and as a term. */
+/* Checks the fast conversions against the general ones, with the input as JSON and as a term. */
 static void check_quick(mesh_bytes input)
 {
     const struct convert_limits usual = {CONVERT_MAX_BYTES, CONVERT_MAX_DEPTH, CONVERT_MAX_ELEMENTS, false};
@@ -49,7 +49,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (convert_read((mesh_bytes){data, size}, &term, &reason) != MESH_OK) {
         if (reason.text[0] == '\0' || term.len != 0)
             abort();
-    } else if (mesh_term_check(term.data, term.len, NULL, NULL) == MESH_OK) { /* $term may go deeper than terms can */
+        /* A $term can nest the result more deeply than a valid term allows. */
+    } else if (mesh_term_check(term.data, term.len, NULL, NULL) == MESH_OK) {
         if (convert_write(mesh_buf_term(&term), &json) != MESH_OK)
             abort();
         if (convert_read(mesh_buf_bytes(&json), &term, &reason) == MESH_OK) {
@@ -57,7 +58,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
                 memcmp(again.data, json.data, json.len) != 0)
                 abort();
         } else if (json.len <= size) {
-            abort(); /* what has grown may be over a bound */
+            abort(); /* only output that has grown may exceed a limit */
         }
     } else if (mesh_buf_term(&term).owner == MESH_TERM_SOUND) {
         abort();

@@ -57,7 +57,7 @@ static void encode_canonically(mesh_term term)
         abort();
 }
 
-/* These readers take any bytes, and move only on success. */
+/* These readers must accept any bytes, and advance only on success. */
 static void read_elixir_values(mesh_term term)
 {
     LOCAL_BUF(map);

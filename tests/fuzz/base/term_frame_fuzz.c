@@ -1,7 +1,7 @@
 /* Fuzzes signatures and frames. The input is a signature, a newline, and the values of a frame.
  *
- * A frame that passes the check must have a valid term within its room and its limit. For the type of a C method, the
- * input's signature is empty, and reading the frame must give the arguments whose term that is. */
+ * A frame that passes the check must have a valid term within its room and its limit. An empty signature selects the
+ * type of a C method. Reading the frame must then give arguments that match its term. */
 #include <stdlib.h>
 #include <string.h>
 

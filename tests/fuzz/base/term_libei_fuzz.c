@@ -23,7 +23,7 @@ static void compare_integer(mesh_reader *r, const char *buf, int *index)
         agree(mesh_read_skip(r) == MESH_OK && ei_skip_term(buf, index) == 0);
         return;
     }
-    /* libei refuses bigs with needless zero bytes, and the least number */
+    /* libei rejects bignums with needless zero bytes, and the most negative number. */
     if (ei_decode_longlong(buf, &at, &theirs) == 0)
         agree(ours == theirs);
     agree(ei_skip_term(buf, index) == 0);
@@ -51,7 +51,7 @@ static void compare_bits(mesh_reader *r, const char *buf, int *index)
     agree(offset == 0 && theirs == (const char *)ours.data && (bits + 7) / 8 == ours.len);
 }
 
-/* One piece of the term, at the same place for both. */
+/* Reads the next piece of the term with both decoders, from the same position, and compares the results. */
 static void compare_next(mesh_reader *r, const char *buf, int *index)
 {
     uint32_t n = 0;
@@ -95,7 +95,7 @@ static void compare_next(mesh_reader *r, const char *buf, int *index)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     int index = 0;
-    const int record = 67; /* which libei does not know */
+    const int record = 67; /* the tag of a record, which libei does not know */
     if (mesh_term_check(data, size, NULL, NULL) != MESH_OK || memchr(data, record, size) != NULL)
         return 0;
     uint8_t *copy = calloc(1, size + 1);

@@ -20,7 +20,7 @@ static void as_pattern(const char *text)
             abort();
         struct mesh_pattern site = {0};
         const mesh_term term = {given, sizeof given, NULL};
-        for (int turn = 0; turn < 2; turn++) /* the second finds the site ready */
+        for (int turn = 0; turn < 2; turn++) /* the second turn uses the pattern that the first has compiled */
             if (mesh_match_compiled(&site, NULL, &term, text, targets, count) !=
                 mesh_match_args(term, text, targets, count, NULL))
                 abort();

@@ -3,7 +3,8 @@
 
 #include "fuzz/fuzz.h"
 
-/* Pids, references, ports and funs have none, and neither have some structs; that of exceptions is not all of them. */
+/* Returns whether the term's text can be parsed back. That of pids, references, ports, funs and some structs cannot,
+ * and the text of an exception is incomplete. */
 static bool has_text_form(mesh_term term, const char *text)
 {
     mesh_reader r = mesh_reader_of(term);

@@ -1,4 +1,4 @@
-/* TZif files with their TZ strings: in any zone that is accepted, periods and cron times move forward. */
+/* Fuzz target for TZif files and their TZ strings. In any accepted zone, periods and cron times must move forward. */
 #include "fuzz/fuzz.h"
 
 #include <stdlib.h>

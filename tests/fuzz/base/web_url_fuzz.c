@@ -1,5 +1,5 @@
-/* Fuzz target for the validation of URLs. An accepted path stays below its base, and libcurl finds
- * the same host, port and path in an accepted URL. Nothing is connected to. */
+/* Fuzz target for the validation of URLs. An accepted path stays below its base, and libcurl finds the same host, port
+ * and path in an accepted URL. The target opens no connection. */
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -26,7 +26,7 @@ static void compare_with_curl(const char *text, const struct web_url *url)
     snprintf(port, sizeof port, "%u", (unsigned)url->port);
     if (curl_url_set(handle, CURLUPART_URL, text, 0) != 0)
         abort();
-    if (url->host[0] != '[') /* its spelling of an IPv6 address varies */
+    if (url->host[0] != '[') /* libcurl's spelling of an IPv6 address varies */
         expect_part(handle, CURLUPART_HOST, mesh_str(url->host));
     expect_part(handle, CURLUPART_PORT, mesh_str(port));
     expect_part(handle, CURLUPART_PATH, path.len > 0 ? path : mesh_str("/"));

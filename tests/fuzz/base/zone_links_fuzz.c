@@ -1,4 +1,5 @@
-/* tzdata.zi: the extracted links are stable, and give the same target as the whole text. The first line is a name. */
+/* Fuzz target for tzdata.zi. The input's first line is a zone name. The extracted links must be stable, and must
+ * resolve that name to the same target as the whole text does. */
 #include "fuzz/fuzz.h"
 
 #include <stdlib.h>

@@ -1,5 +1,6 @@
 /* Fuzz target for the nodes' replies to `mesh top`, `ps`, `stats` and similar commands. Any term is displayed or
- * rejected, and the output can neither control the terminal nor exceed the window. A pair is two rounds of replies. */
+ * rejected, and the output can neither control the terminal nor exceed the window. An input that is a pair stands for
+ * two rounds of replies. */
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -19,7 +20,8 @@ static void must(bool ok)
 
 /* ---- text -------------------------------------------------------------------------------------------------------- */
 
-/* Whether a control character is next, but for a newline; in UTF-8 they go on from U+0080 to U+009F. */
+/* Returns whether the text begins with a control character other than a newline, including U+0080 to U+009F in
+ * UTF-8. */
 static bool steers(const char *text)
 {
     const unsigned char c = (unsigned char)text[0], next = (unsigned char)text[c != '\0'];
@@ -50,7 +52,7 @@ static void check_window(const char *text, size_t len)
     must(lines <= HEIGHT);
 }
 
-/* Prints a table both ways, and ends it. */
+/* Prints a table as text and as JSON, checks the output, and destroys the table. */
 static void check_table(struct columns *t)
 {
     char *text = NULL;
@@ -69,7 +71,7 @@ static void check_table(struct columns *t)
 
 /* ---- answers ----------------------------------------------------------------------------------------------------- */
 
-/* All nodes give the same answer. */
+/* Fills a view in which all nodes have given the same answer. */
 static void answer(struct view *view, mesh_term term, uint64_t at_ns)
 {
     *view = (struct view){.nodes = calloc(NODES, sizeof *view->nodes), .count = NODES};
@@ -111,7 +113,7 @@ static void check_picture(const struct top_sample *before, const struct top_samp
     free(text);
 }
 
-/* What only other commands ask for. */
+/* Checks the tables that only the other commands print. */
 static void check_tables(const struct view *view, mesh_term term)
 {
     static const int64_t moved[] = {3, -1};

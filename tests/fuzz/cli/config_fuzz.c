@@ -6,7 +6,7 @@
 #include "cli/text/text.h"
 #include "fuzz/fuzz.h"
 
-/* What was accepted is accepted again, piece by piece. */
+/* Checks that each part of an accepted value is accepted again when it is set on its own. */
 static void check_value(const struct settings *s, enum setting which)
 {
     const struct setting_def *row = &setting_defs[which];
@@ -17,7 +17,8 @@ static void check_value(const struct settings *s, enum setting which)
     if (v->origin != FROM_FILE || v->line == 0 || !settings_begin(&again, which, FROM_FILE, v->line, &reason))
         abort();
     const bool otherwise =
-        row->default_text != NULL && v->text == NULL && v->number == row->default_value; /* "never" */
+        /* The value is the default's word, such as "never". */
+        row->default_text != NULL && v->text == NULL && v->number == row->default_value;
     if (row->kind == SETTING_KIND_TEXT && !otherwise &&
         (!v->text || !settings_put(&again, which, v->text, strlen(v->text), &reason)))
         abort();
@@ -32,7 +33,8 @@ static void check_value(const struct settings *s, enum setting which)
 static void check_settings(const struct settings *s)
 {
     for (enum setting i = 0; i < SETTING_COUNT; i++)
-        if (s->values[i].origin != FROM_DEFAULT && s->values[i].problem == NULL) /* resolve refuses the others */
+        /* A value with a problem is skipped here, since it is refused when the settings are resolved. */
+        if (s->values[i].origin != FROM_DEFAULT && s->values[i].problem == NULL)
             check_value(s, i);
     for (size_t i = 0; i < s->capability_count; i++) {
         const struct capability_setting *c = &s->capabilities[i];
@@ -49,7 +51,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     text_use_utf8();
     settings_init(&s);
     for (size_t i = 0; i < size; i++)
-        lines += data[i] == '\n' || data[i] == '\r' || data[i] == 0x85 || data[i] >= 0xa8; /* NEL, LS, PS */
+        /* Also counts the possible last bytes of the Unicode line breaks NEL, LS and PS. */
+        lines += data[i] == '\n' || data[i] == '\r' || data[i] == 0x85 || data[i] >= 0xa8;
     if (config_parse(&s, "f", (mesh_bytes){data, size}, &reason))
         check_settings(&s);
     else if (sscanf(reason.text, "f:%zu: ", &line) != 1 || line == 0 || line > lines)

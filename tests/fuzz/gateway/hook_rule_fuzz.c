@@ -1,5 +1,5 @@
-/* Fuzz target for hooks. The input is lines: a path, and then settings. Settings that pass their check never take a
- * route of the port, and each is reached by its own path. The input is also read as a header's value. */
+/* Fuzz target for hooks. The input's first line is a path, and the others are settings. Settings that pass their check
+ * never take a route of the port, and each is reached by its own path. The input is also read as a header's value. */
 #include <stdlib.h>
 
 #include <mesh/http.h>

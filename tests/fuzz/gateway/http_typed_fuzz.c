@@ -11,7 +11,7 @@
 #include "gateway/routes/openapi.h"
 #include "unit/base/json/agree_json.h"
 
-/* Nothing validates a sound term later. */
+/* A term that is marked MESH_TERM_SOUND must be valid, because nothing validates it later. */
 static void check_mark(const mesh_buf *term)
 {
     if (mesh_buf_term(term).owner == MESH_TERM_SOUND && mesh_term_check(term->data, term->len, NULL, NULL) != MESH_OK)

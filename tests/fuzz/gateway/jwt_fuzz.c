@@ -1,6 +1,6 @@
 /* Fuzz target for tokens and the settings of the public port. The input is a token, a key file, a module, an origin,
  * and the claims of a correctly signed token, since no mutation passes a signature. A token that is accepted must have
- * a subject and an end in the future, and no changed token may be accepted. */
+ * a subject and an expiry in the future, and no changed token may be accepted. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -49,7 +49,7 @@ static bool is_original(mesh_bytes token, const char *original)
     return token.len == strlen(original) && memcmp(token.data, original, token.len) == 0;
 }
 
-/* The input as a provider's responses, which never yield a secret or a URL without TLS. */
+/* Parses the input as an identity provider's responses, which must never yield a secret or a URL without TLS. */
 static void read_as_response(mesh_bytes input)
 {
     char url[OIDC_URL_SIZE];
@@ -62,7 +62,7 @@ static void read_as_response(mesh_bytes input)
         abort();
 }
 
-/* The input as a rule and as a claim's value. No other value reaches the ids of "ada". */
+/* Uses the input as a rule and as a claim's value. No value but "ada" may grant access to the ids of "ada". */
 static void read_as_rule(mesh_bytes input)
 {
     const struct jwt_texts rules = {(const char *[]){"a:B:{c}", "a:B:{c}/*", "a:B:{c}:*"}, 3};

@@ -1,5 +1,5 @@
-/* Fuzz target for all that a public client chooses, against a typed module with tables and nested calls. No process may
- * crash, no join may end, and a refusal changes neither the process nor the store.
+/* Fuzz target for all input that a public client controls, against a typed module with tables and nested calls. No
+ * process may crash, no join may end, and a refusal changes neither the process nor the store.
  *
  * Each line is a message of Phoenix Channels, in which `~` stands for 256 letters. Its topic is the id of a room. With
  * a join_ref it is a push to the room "den", and otherwise a request, whose ref is the idempotency key. */
@@ -65,7 +65,7 @@ static void on_done(void *context, int error, const mesh_result *result)
         on_event(context, NULL, mesh_str("reply"), got.value);
 }
 
-/* Whether the method has an effect before it is refused, so that its key is stored. */
+/* Returns whether the method has an effect before it is refused, so that its key is stored. */
 static bool has_effect(mesh_bytes method)
 {
     static const char *const methods[] = {"order", "buy", "call", "forward", "defer", "ask", "invite"};
@@ -85,7 +85,7 @@ static void send_message(const struct ws_message *m)
     const size_t rows = public_room_rows(store, "Room", to.id);
     char before[256];
     snprintf(before, sizeof before, "%s", mesh_test_call(node, "app", "Room", "den", ":dump"));
-    if (bytes_equal_text(m->event, "note")) /* which may end the join of its sender */
+    if (bytes_equal_text(m->event, "note")) /* this event may end the join of its sender */
         return;
     outcome = WAITING;
     if ((is_push ? mesh_endpoint_push(join, m->event, m->payload, 0, on_done, NULL)
@@ -94,7 +94,7 @@ static void send_message(const struct ws_message *m)
     while (outcome == WAITING)
         mesh_test_advance(10);
     must(public_room_crashes == 0, "a process has crashed");
-    if (outcome == ACCEPTED || bytes_equal_text(m->event, "deny")) /* which keeps its change on purpose */
+    if (outcome == ACCEPTED || bytes_equal_text(m->event, "deny")) /* `deny` keeps its change on purpose */
         return;
     /* Another room may have to start, and its restore sets a timer. */
     const bool may_store_key = key.len > 0 && rows > 0 && (has_effect(m->event) || !bytes_equal_text(to.id, "den"));

@@ -21,7 +21,7 @@ static void check_reply(enum ws_version version, const struct ws_message *m)
     if (opcode == WS_BINARY)
         reply.data[0] = 0; /* a reply has the layout of a push */
     const int rc = ws_message_read(version, opcode, mesh_buf_bytes(&reply), &term, &again, &reason);
-    if (rc != MESH_ETOOBIG && /* a reply is deeper than its payload */
+    if (rc != MESH_ETOOBIG && /* A reply nests more deeply than its payload, so it may exceed the limit. */
         (rc != MESH_OK || (version == WS_VERSION_2 && !ws_ref_equal(&again.join_ref, &m->join_ref)) ||
          !ws_ref_equal(&again.ref, &m->ref) || again.topic.len != m->topic.len ||
          memcmp(again.topic.data, m->topic.data, m->topic.len) != 0))

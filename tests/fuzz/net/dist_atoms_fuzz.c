@@ -18,7 +18,7 @@ struct result {
     enum refusal why;
 };
 
-/* FNV-1a: two streams of messages that differ are told apart. */
+/* Adds bytes to an FNV-1a hash, by which two streams of messages are compared. */
 static uint64_t add(uint64_t hash, mesh_bytes bytes)
 {
     const uint8_t *p = bytes.data;
@@ -59,15 +59,16 @@ static struct result read_all(const uint8_t *data, size_t size, size_t portion)
     return r;
 }
 
-/* Bytes that have to be the same when they have been sent. What is in a fun is not looked at by those who check terms.
- */
+/* Returns whether the bytes are valid terms, which must arrive unchanged. Funs (tag 112) are excluded, because the
+ * validation of terms does not look inside them. */
 static bool are_terms(mesh_bytes terms)
 {
     return terms.len > 0 && mesh_term_check(terms.data, terms.len, NULL, NULL) == MESH_OK &&
            memchr(terms.data, 112, terms.len) == NULL;
 }
 
-/* The bytes behind the header have come: they are those terms, or the first bytes of some. refs may be NULL. */
+/* Checks that `made`, the received bytes after the header, expands to `terms`. Only invalid terms may be refused
+ * instead. refs may be NULL. */
 static void check_same(const struct atoms_refs *refs, mesh_bytes made, mesh_bytes terms)
 {
     struct block *block = NULL;
@@ -96,10 +97,10 @@ struct sending {
     uint8_t scratch[FRAME_PIECE_BYTES + 16];
     uint8_t made[ATOMS_ENCODED_BYTES(FRAME_PIECE_BYTES)];
 
-    /* The message that is cut. */
+    /* The state of the fragmented message. */
     struct atoms_fragmenter *cut;
     mesh_bytes terms;
-    size_t at; /* so many of these are out */
+    size_t at; /* the number of bytes of `terms` that have been sent */
     struct atoms_refs *refs;
     mesh_buf come;
 };
@@ -117,7 +118,7 @@ static void send_whole(struct sending *s, mesh_bytes terms)
     atoms_refs_free(refs);
 }
 
-/* The next bytes of the message that is cut. */
+/* Returns the next bytes of the fragmented message. */
 static mesh_bytes next_piece(struct sending *s, size_t len)
 {
     const size_t left = s->terms.len - s->at;
@@ -143,7 +144,7 @@ static void send_first(struct sending *s, mesh_bytes terms)
 static void send_next(struct sending *s, size_t len)
 {
     mesh_bytes made;
-    if (s->at == s->terms.len) /* there is none, or it is out */
+    if (s->at == s->terms.len) /* there is no fragmented message, or it is complete */
         return;
     const mesh_bytes piece = next_piece(s, len);
     atoms_put_next_fragment(s->cut, piece, s->terms.len - s->at, s->made, &made);

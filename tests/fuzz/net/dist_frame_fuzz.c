@@ -13,7 +13,7 @@ struct result {
     enum refusal why;
 };
 
-/* FNV-1a: two streams of messages that differ are told apart. */
+/* Adds bytes to an FNV-1a hash, by which two streams of messages are compared. */
 static uint64_t add(uint64_t hash, mesh_bytes bytes)
 {
     const uint8_t *p = bytes.data;

@@ -117,7 +117,7 @@ static void toggle(struct state *s, int i, uint64_t now_ms)
         system_peer_down(&s->system, mesh_str(peers[i]), now_ms);
 }
 
-/* A request of this node's own, so that there is something to answer. */
+/* Starts a request from this node, so that the peers have something to answer. */
 static void ask(struct state *s, uint64_t now_ms)
 {
     static const uint8_t name[] = {119, 1, 'x'};
@@ -180,7 +180,7 @@ static int dist_system_run(const uint8_t *data, size_t size)
     system_init(&s.system, &config);
     toggle(&s, 0, now_ms);
     toggle(&s, 1, now_ms);
-    now_ms += GLOBAL_STEP_MS; /* a request that changes names waits so long for those of peers that say nothing */
+    now_ms += GLOBAL_STEP_MS; /* A request that changes names waits this long for the names of silent peers. */
     ask(&s, now_ms);
     for (int steps = 0; steps < 200 && cursor_left(&in) > 0; steps++)
         step(&s, &in, &now_ms);

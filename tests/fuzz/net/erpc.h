@@ -28,7 +28,7 @@ static bool erpc_same_term(mesh_term a, mesh_term b)
     return a.data == b.data && a.len == b.len;
 }
 
-/* A name, by the pattern that reads it. */
+/* Checks a name from the fast path against the atom that the general pattern has read. */
 static void erpc_check_name(mesh_bytes atom, const struct name_argument *name)
 {
     const size_t len = strlen(name->text), before = atom.len - len;
@@ -36,7 +36,7 @@ static void erpc_check_name(mesh_bytes atom, const struct name_argument *name)
     erpc_must(before == 0 || (before == 7 && memcmp(atom.data, "Elixir.", 7) == 0));
 }
 
-/* A request to a process: as its pattern reads it. */
+/* Checks that the fast path has read a request to a process as the general pattern does. */
 static void erpc_check_request(mesh_term args, const struct owner_arguments *a)
 {
     mesh_bytes id, module, capability;
@@ -50,7 +50,7 @@ static void erpc_check_request(mesh_term args, const struct owner_arguments *a)
     erpc_check_name(capability, &a->capability);
 }
 
-/* A call: as spawn.c reads it. */
+/* Checks that the fast path has read a call as spawn.c does. */
 static void erpc_check_call(const struct control *c, const struct erpc_call *call)
 {
     mesh_term res = {NULL, 0, NULL}, args, option;

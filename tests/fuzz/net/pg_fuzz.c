@@ -12,7 +12,7 @@ static void must(bool ok)
         abort();
 }
 
-/* What the scope says is made of whole terms. */
+/* Every message that the scope sends must be a valid term. */
 static void on_send(void *context, mesh_bytes peer, const struct control *c)
 {
     (void)context;
@@ -27,7 +27,7 @@ static void on_disconnect(void *context, mesh_bytes peer)
     (void)peer;
 }
 
-/* The input: messages one behind the other, each a term. */
+/* The input is a sequence of terms, each of which is one message. */
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static const struct service_actions actions = {.send = on_send, .disconnect = on_disconnect};

@@ -20,7 +20,7 @@ static bool is_term(mesh_term term)
 
 static struct runtime runtime = {.name = "c@127.0.0.1", .name_size = sizeof "c@127.0.0.1", .creation = 7};
 
-/* Bytes that nobody has checked; and what is written reads the same. */
+/* Reads unvalidated bytes as a tagged reference. An accepted one must round-trip. */
 static void read_mark(mesh_term bytes)
 {
     mesh_reader r = mesh_reader_of(bytes);

@@ -28,7 +28,7 @@ static void must_be_same(const struct deadlock_probe *a, const struct deadlock_p
          memcmp(a->names, b->names, a->names_len) == 0);
 }
 
-/* The processes that it comes by all wait for each other, so that it goes on for as long as it may. */
+/* Forwards the probe through processes that all wait for each other, so that it travels as far as it may. */
 static void walk(struct probe q)
 {
     enum probe_next next = PROBE_FORWARD;

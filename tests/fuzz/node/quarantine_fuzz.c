@@ -33,7 +33,7 @@ static void must_round_trip(const struct quarantine_record *r)
     mesh_buf_fini(&out);
 }
 
-/* Whatever a node makes of a record, its peers must accept. */
+/* Any record that a node derives from this one must be acceptable to its peers. */
 static void must_be_usable(const struct quarantine_record *r)
 {
     struct quarantine_table table = {0};

@@ -96,7 +96,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct record_reader reader = record_begin(commit);
     struct record_save save;
     while (record_next(&reader, &save)) {
-        struct store_row *rows = calloc(save.row_count + 1, sizeof *rows); /* each takes three bytes at least */
+        /* The count is bounded by the input, since each row takes at least three bytes. */
+        struct store_row *rows = calloc(save.row_count + 1, sizeof *rows);
         for (uint64_t i = 0; i < save.row_count; i++)
             rows[i] = record_next_row(&reader);
         write_again(&save, reader.shard, rows);
