@@ -49,12 +49,12 @@ static void gossip_io_on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *
 
 enum gossip_io_origin { GOSSIP_IO_UNKNOWN, GOSSIP_IO_THIS_MACHINE, GOSSIP_IO_OTHER_MACHINE };
 
-/* Finds out whose address the sender has. Binding to another machine's address fails. If ip_nonlocal_bind allows it,
- * connecting from there still fails. Neither call sends a packet. */
+/* Finds out whether a packet's sender is on this machine. Binding to another machine's address fails. If
+ * ip_nonlocal_bind allows it, connecting from there still fails. Neither call sends a packet. */
 static enum gossip_io_origin gossip_io_origin_of(struct sockaddr_in sender)
 {
     const struct sockaddr_in source = {.sin_family = AF_INET, .sin_addr = sender.sin_addr};
-    if (sender.sin_addr.s_addr == htonl(INADDR_ANY)) /* a machine that has no address yet */
+    if (sender.sin_addr.s_addr == htonl(INADDR_ANY)) /* the sender is a machine that has no address yet */
         return GOSSIP_IO_OTHER_MACHINE;
     const int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     if (fd < 0)

@@ -12,33 +12,34 @@
 #include "base/util/retry_policy.h"
 
 enum {
-    NODE_TABLE_ANSWER_MS = 50, /* the delay before a round that is to renew */
+    NODE_TABLE_ANSWER_MS = 50, /* the delay before a round that renews this node's row in answer to another */
     NODE_TABLE_EAGER_MS = 250, /* the delay between the rounds of a starting node, and after a failure */
-    NODE_TABLE_PEER_MS = 40,   /* each linked peer adds this to every delay, which bounds a cluster's rounds a second */
+    /* Each linked peer adds this to every delay, which limits the cluster's rate of rounds. */
+    NODE_TABLE_PEER_MS = 40,
     NODE_TABLE_CONFLICT_MAX_MS = 2000,
 };
 
 struct node_table_entry {
-    struct node_row row; /* first */
+    struct node_row row; /* must be the first member */
     uint64_t changed_ms; /* when the row was first seen, or last seen to change */
     uint64_t foreign_until_ms;
-    bool is_linked;      /* at the last round, to a node with the row's name */
+    bool is_linked;      /* at the last round, this node was linked to a node with the row's name */
     bool is_predecessor; /* the row seems to be that of an earlier run of this node */
 };
 
 struct node_table {
-    struct source source; /* first */
+    struct source source; /* must be the first member */
     struct node_table_round *round;
     bool ignores_ports;
-    struct node_table_entry *entries; /* sorted by key; without this node's row */
+    struct node_table_entry *entries; /* an entry for each row except this node's, sorted by key */
     uint32_t count, linked;
-    bool has_own_row;    /* as of the last round */
-    bool owes_answer;    /* the next round is to renew */
-    uint32_t conflicts;  /* the consecutive rounds whose write has lost */
+    bool has_own_row;    /* the table had this node's row at the last round */
+    bool owes_answer;    /* the next round must renew this node's row */
+    uint32_t conflicts;  /* the number of consecutive rounds in which another node has written first */
     uint64_t began_ms;   /* when the last round began */
-    uint64_t next_ms;    /* when the next one is due; ROSTER_FOREVER during a round */
-    uint64_t renewed_ms; /* when a round last renewed */
-    uint64_t watched_ms; /* since when the node has had a row and could read the answers; 0: it has not */
+    uint64_t next_ms;    /* when the next round is due; ROSTER_FOREVER during a round */
+    uint64_t renewed_ms; /* when a round last renewed this node's row */
+    uint64_t watched_ms; /* since when this node has had a row and has been able to read the table; or 0 */
 };
 
 /* Compares rows or entries by their keys. */
@@ -48,7 +49,8 @@ static int node_table_compare(const void *one, const void *other)
     return (a > b) - (a < b);
 }
 
-/* Whether the entry's node is one that this node should be linked to, if it runs. */
+/* Returns whether a link to the entry's node is missing: there is none, and the node has not recently refused the
+ * cookie. */
 static bool node_table_lacks(const struct node_table_entry *e, uint64_t now_ms)
 {
     return !e->is_linked && now_ms >= e->foreign_until_ms;
@@ -77,7 +79,8 @@ static bool node_table_next(struct source *s, uint64_t now_ms, struct source_act
         return false;
     round->expired_count = 0;
     for (uint32_t i = 0; i < t->count && round->expired_count < NODE_TABLE_DELETE_MAX; i++)
-        if (node_table_has_expired(t, &t->entries[i], t->began_ms)) /* as of the last read, in case of a pause since */
+        /* Expiry is judged as of the last read, since this node may have been paused after that. */
+        if (node_table_has_expired(t, &t->entries[i], t->began_ms))
             round->expired[round->expired_count++] = t->entries[i].row.key;
     round->renews = t->owes_answer || round->expired_count > 0 || now_ms - t->renewed_ms >= NODE_TABLE_HEARTBEAT_MS;
     round->own.renewal += round->renews;
@@ -110,7 +113,8 @@ static void node_table_note_running(struct node_table *t, const struct node_tabl
     }
 }
 
-/* Whether the name was linked at the last round. With a new row, that link may lead to a dead predecessor. */
+/* Returns whether a node with this name was linked at the last round. If its row is new, that link may still lead to an
+ * earlier run of the node, which is dead. */
 static bool node_table_was_linked(const struct node_table *t, const char *name)
 {
     for (uint32_t i = 0; i < t->count; i++)
@@ -153,7 +157,8 @@ static bool node_table_read(struct node_table *t, uint64_t now_ms)
         limit_reached(t->source.roster->options.limits, LIMIT_DISCOVERED_NAMES);
     for (uint32_t i = 0; i < round->count; i++)
         has_own_row |= round->rows[i].key == round->own.key;
-    /* Without this node's row, the table may have been replaced by a copy of another, so its changes prove nothing. */
+    /* If this node's row has vanished, the table may have been replaced by a copy of another one. Changes of its rows
+     * then prove nothing, so all rows count as new. */
     const uint32_t old_count = has_own_row || !t->has_own_row ? t->count : 0;
     struct node_table_entry *entries = must_calloc(round->count + 1, sizeof *entries);
     uint32_t count = 0, linked = 0;
@@ -172,7 +177,7 @@ static bool node_table_read(struct node_table *t, uint64_t now_ms)
     return has_own_row;
 }
 
-/* Whether a node that has a row may still answer for the first time. */
+/* Returns whether this starting node must still wait for other nodes to answer its first write. */
 static bool node_table_awaits_answers(const struct node_table *t)
 {
     uint64_t wait_ms = NODE_TABLE_GATHER_MS;

@@ -25,12 +25,12 @@
 
 enum {
     NODE_TABLE_ROWS_MAX = 2048,  /* further rows are ignored until others have been deleted */
-    NODE_TABLE_CROWD = 256,      /* in a larger table, a row expires if it does not answer within the watch */
+    NODE_TABLE_CROWD = 256,      /* with more rows, that of an unlinked node expires after NODE_TABLE_WATCH_MS */
     NODE_TABLE_DELETE_MAX = 512, /* the most rows that one round deletes */
     NODE_TABLE_POLL_MS = 1000,   /* the longest delay between two rounds in a small cluster */
-    NODE_TABLE_GATHER_MS = 1200, /* even a first node waits this long, for those that start with it or list it */
+    NODE_TABLE_GATHER_MS = 1200, /* even the first node waits this long, for nodes that start with it or list it */
     NODE_TABLE_WATCH_MS = 3000,
-    NODE_TABLE_LISTED_MS = 5000, /* how long a change lists a node in a small cluster */
+    NODE_TABLE_LISTED_MS = 5000, /* how long a node stays listed after its row has changed, in a small cluster */
     NODE_TABLE_HEARTBEAT_MS = 15000,
     NODE_TABLE_EXPIRY_MS = 60000,
     NODE_TABLE_FOREIGN_MS = 600000, /* a node that has refused the cookie is ignored for this long */
@@ -38,25 +38,27 @@ enum {
 
 /* The row of one run of a node. */
 struct node_row {
-    uint64_t key;                 /* random */
-    uint64_t renewal;             /* differs with each write */
-    struct net_endpoint endpoint; /* with port 0, the node is not to be dialled, and only asks for answers */
-    bool is_passive;              /* the node dials no row, so it needs no answers */
+    uint64_t key;     /* a random number that identifies the row */
+    uint64_t renewal; /* a number that changes with each write of the row */
+    /* Where the node listens; port 0: it is not to be dialled, and only asks for answers. */
+    struct net_endpoint endpoint;
+    bool is_passive; /* the node dials no node from the table, so it needs no answers */
     char name[NAME_MAX_BYTES + 1];
 };
 
 struct node_table_round {
-    /* The request. Only a round that renews deletes. */
+    /* The request, which the source fills in. A round deletes rows only if it also renews this node's row. */
     bool renews;
     struct node_row own;
     uint64_t expired[NODE_TABLE_DELETE_MAX]; /* the keys of the rows to delete */
     uint32_t expired_count;
 
-    /* The result. MESH_OK: the rows were read, and any write has followed without another one in between.
-     * MESH_ENOTSAVED: they were read, and another node has written first. After any other error, they are unknown. */
+    /* The result. MESH_OK: the rows were read, and this node's write, if any, has succeeded with no other write in
+     * between. MESH_ENOTSAVED: they were read, and another node has written first. After any other error, they are
+     * unknown. */
     int outcome;
-    struct node_row *rows; /* with valid names, in any order */
-    uint32_t count;        /* at most NODE_TABLE_ROWS_MAX */
+    struct node_row *rows; /* the rows that were read, in any order; their names are valid */
+    uint32_t count;        /* the length of `rows`, at most NODE_TABLE_ROWS_MAX */
 };
 
 struct node_table_options {
@@ -66,7 +68,7 @@ struct node_table_options {
     struct node_table_round *round; /* must outlive the source */
 };
 
-/* Returns a source for source_destroy. */
+/* Creates the source. Free it with source_destroy. */
 struct source *node_table_create(struct roster *roster, const struct node_table_options *options);
 
 /* Takes the result of the round that the source's last action has asked for. */

@@ -8,7 +8,7 @@
 enum { NODE_TABLE_IO_CHECK_MS = 20 };
 
 struct node_table_io {
-    struct discovery driver; /* first */
+    struct discovery driver; /* must be the first member */
     struct node_table_access *access;
     uv_timer_t check;
 };

@@ -6,7 +6,8 @@
 #include "net/discovery/node_table.h"
 #include "net/discovery/strategy.h"
 
-/* The access to a node table. It outlives the strategy, which may stop during a round. */
+/* The functions through which the strategy reads and writes the node table. This struct outlives the strategy, which
+ * may stop during a round. */
 struct node_table_access {
     /* Starts `round` on another thread, which owns it until has_ended returns true. Neither function blocks. */
     void (*begin)(struct node_table_access *access);

@@ -150,8 +150,8 @@ static bool roster_evict(struct roster *r, uint64_t now_ms)
 /* The kinds of names that the table keeps although no source lists them. Each has its own bound, so that the stops of a
  * rolling update displace no lost node. */
 enum roster_kept {
-    ROSTER_KEPT_LOST,    /* remembered, and no peer is linked to it */
-    ROSTER_KEPT_STOPPED, /* remembered and parted */
+    ROSTER_KEPT_LOST,    /* the node is remembered, and no peer is linked to it */
+    ROSTER_KEPT_STOPPED, /* the node is remembered, and has left on purpose */
     ROSTER_KEPT_PARTED,
 };
 
@@ -166,7 +166,7 @@ static bool roster_is_kept(const struct roster *r, const struct roster_peer *pee
     return is_of_kind && roster_listed_until(r, peer) <= now_ms;
 }
 
-/* Takes the oldest names out of a kind, until `max` remain. */
+/* Forgets the oldest names of a kind, until at most `max` remain. */
 static void roster_forget_beyond(struct roster *r, enum roster_kept kind, size_t max, uint64_t now_ms)
 {
     for (;;) {
@@ -232,7 +232,8 @@ static struct roster_source *roster_choose_source(struct roster *r, const struct
     return best;
 }
 
-/* Every second dial goes to the endpoint alone, because stale DNS may lead the others to a wrong node. */
+/* Requests a dial of the peer. Every second dial skips the DNS lookup and uses only the endpoint's address, because
+ * stale DNS may lead to a wrong node. */
 static void roster_request_link(const struct roster *r, const struct roster_peer *peer, uint64_t now_ms)
 {
     struct net_dial_options options = {.untrusted = !peer->is_trusted, .skips_lookup = peer->skips_lookup};
@@ -316,7 +317,8 @@ static void roster_renew(struct roster_peer *peer, uint64_t due_ms)
         peer->due_ms = due_ms;
 }
 
-/* A running dial gets the endpoint too, unless it has it already. is_new: no source has listed the name until now. */
+/* Records where a node listens, and passes that to a running dial that does not have it yet. is_new says that no source
+ * has listed the name until now. */
 static void roster_set_endpoint(const struct roster *r, struct roster_peer *peer, const struct net_endpoint *endpoint,
                                 bool is_new, uint64_t now_ms)
 {
@@ -415,7 +417,7 @@ void roster_introduce(struct roster *r, const char *name, uint32_t creation, uin
     peer->due_ms = min_u64(peer->due_ms, peer->dialled_ms + ROSTER_RETRY_MS);
 }
 
-/* A failure that is not listed here proves nothing. */
+/* Classifies a failed dial. Any failure that is not listed here proves nothing about the node. */
 enum dial_verdict verdict_of(const struct net_reason *reason)
 {
     if (reason->is_self)
@@ -481,7 +483,8 @@ bool roster_dial_failed(struct roster *r, const char *name, const struct net_rea
     struct roster_peer *peer = roster_find(r, mesh_str(name));
     if (peer == NULL || peer->state == ROSTER_LINKED)
         return true;
-    /* A node that has told its own name and address is no alias, so an address has led to a wrong node. */
+    /* A node that has announced its own name and address is not an alias of another. So if this node or another host
+     * has answered, the address has led to a wrong node. */
     const bool is_misled = peer->endpoint.address[0] != '\0' && (reason->is_self || reason->other_host);
     const enum dial_verdict verdict = is_misled ? DIAL_CLOSED : verdict_of(reason);
     const bool is_own = peer->state == ROSTER_DIALLING, is_news = roster_is_news(r, peer, verdict, now_ms);
@@ -489,7 +492,8 @@ bool roster_dial_failed(struct roster *r, const char *name, const struct net_rea
                                             peer->failure.verdict != DIAL_NO_FAILURE ? peer->failure.since_ms : now_ms};
     roster_update_refusal(r, peer, reason, now_ms);
     const bool has_moved = peer->is_parted && reason->wrong_cookie && reason->serving_state == HANDSHAKE_ESTABLISHED;
-    if (has_moved || (reason->why == NET_CREATION && !reason->is_joining)) { /* the parted run, or another cluster */
+    /* The run that has left on purpose has answered, or a node of another cluster has, so the dials end. */
+    if (has_moved || (reason->why == NET_CREATION && !reason->is_joining)) {
         roster_set_memory(r, peer, peer->creation, ROSTER_END_INTENDED, now_ms);
         peer->until_ms[ROSTER_MEMORY] = 0;
     }

@@ -4,8 +4,8 @@
  * A name is dialled while it is not linked, and
  * - a source lists it; or
  * - it is *remembered*: a C node whose link has ended, or to which a peer is linked. This lasts for a day. The dial
- *   accepts that creation, or another one that is alone: the node has restarted, and has found no running peer.
- *   One that has peers ends the dials, because another cluster may have reused the address.
+ * accepts that creation, or another one that is alone: the node has restarted, and has found no running peer. One that
+ * has peers ends the dials, because another cluster may have reused the address.
  *
  * A new name is due at once, and so is a C node whose link was lost. Failures back off to ROSTER_RETRY_MS, or to
  * ROSTER_MEMORY_RETRY_MS. A starting node waits longer than that, so it never serves before the nodes that know it have
@@ -28,16 +28,19 @@
 #include "net/distribution/net.h"
 
 enum {
-    ROSTER_MAX = 4096,                   /* the most names; linked and remembered ones may exceed it */
-    ROSTER_SOURCES_MAX = 17,             /* the most discovery sources: 16 strategies and the node table */
-    ROSTER_MEMORY = 0,                   /* the source index of lost nodes that are redialled; real sources follow */
-    ROSTER_REMEMBERED_MAX = 64,          /* the most lost nodes, and the most parted ones, dialled from memory alone */
-    ROSTER_PARTED_MAX = 1024,            /* the most unlisted nodes kept that left on purpose; the newest stay */
+    ROSTER_MAX = 4096,       /* the most names; linked and remembered ones may exceed it */
+    ROSTER_SOURCES_MAX = 17, /* the most discovery sources: 16 strategies and the node table */
+    ROSTER_MEMORY = 0,       /* the source index of lost nodes that are redialled; real sources follow */
+    /* The limit on remembered nodes that no source lists; lost and parted ones count separately. */
+    ROSTER_REMEMBERED_MAX = 64,
+    /* The most parted nodes that are kept although no source lists them; the newest stay. */
+    ROSTER_PARTED_MAX = 1024,
     ROSTER_STRANGERS_MAX = 128,          /* the most untrusted names that are dialled at once */
     ROSTER_PER_SECOND = 32,              /* the default limit on a source's dials per second */
     ROSTER_RETRY_MS = DEFAULT_REDIAL_MS, /* longest delay between the dials of a trusted name */
-    ROSTER_MEMORY_RETRY_MS = 2000,       /* longest delay if the name has been only remembered for ROSTER_RECENT_MS */
-    ROSTER_SLOW_RETRY_MS = 5000,         /* longest delay if the name is untrusted, or this node's alias */
+    /* The longest delay once a name has been unlisted and remembered for ROSTER_RECENT_MS. */
+    ROSTER_MEMORY_RETRY_MS = 2000,
+    ROSTER_SLOW_RETRY_MS = 5000, /* longest delay if the name is untrusted, or this node's alias */
     ROSTER_RECENT_MS = 60000,
     ROSTER_REMEMBER_MS = 86400000,
     ROSTER_LOG_MS = 60000, /* interval at which the failures of a listed name are logged */
@@ -108,8 +111,8 @@ struct roster_failure {
 struct roster_refusal {
     const char *why; /* the reason for the refusal, a static text; NULL if the node does not refuse this one */
     enum serving_state serving_state;
-    /* The refusal counts whichever source lists the node, because that may well belong to this cluster: it is linked
-     * to another node with this node's name, or the two could not even compare their cookies. */
+    /* The refusal counts whichever source lists the node, because the node may well belong to this cluster. That is so
+     * if it is linked to another node with this node's name, or the two could not even compare their cookies. */
     bool is_binding;
     bool overrules;   /* an established cluster's node refused us in its very first answer */
     uint64_t down_ms; /* when a dial first found the node down after its refusal; 0 if none has */
@@ -123,7 +126,7 @@ struct roster_peer {
     enum roster_state state;
     bool is_trusted, is_parted;
     bool has_answered;      /* a dial has shown whether the node is running */
-    bool skips_lookup;      /* as in the net_dial_options of the last dial */
+    bool skips_lookup;      /* the last dial has used only the endpoint's address (net_dial_options.skips_lookup) */
     uint8_t dials;          /* the number of dials since the last link; stops at UINT8_MAX */
     uint32_t creation;      /* the node's creation (its incarnation) when it was remembered or parted */
     uint64_t since_ms;      /* when its link last came up or ended, or a peer made the node known */
@@ -172,7 +175,8 @@ struct roster_listing {
     uint8_t group; /* a tag that the source chooses; roster_unlist ends all listings with that tag */
     uint64_t until_ms;
     bool is_alive; /* the node itself has just announced the name, which ends the back-off of a trusted name */
-    const struct net_endpoint *endpoint; /* is copied; NULL if the source knows only the name */
+    /* Where the node listens, which is copied; NULL if the source knows only the name. */
+    const struct net_endpoint *endpoint;
 };
 
 /* Lists a valid node name, which is copied, unless the table is full and no name can be evicted. Returns whether it is

@@ -16,7 +16,7 @@ struct discovery_status {
     bool is_pending;      /* the first round of queries has not ended yet */
     bool is_doubtful;     /* a query's last attempt failed in a way that says nothing about the nodes */
     bool has_listed_own;  /* the source has listed this node's own name at least once */
-    bool knows_running;   /* after the first round, the source lists the nodes that run, and only those; constant */
+    bool knows_running;   /* constant; says that after its first round the source lists exactly the running nodes */
     bool is_confined;     /* gossip stays on this machine because of the node's name, not because its options say so */
     uint64_t empty_ms;    /* when all queries began to return no names; 0 while some query fails or has a name */
     uint64_t twin_ms;     /* when another machine last announced this node's name; 0: never */
@@ -42,7 +42,8 @@ struct source_ops {
     /* Frees the source and its resources. If NULL, free() is used. */
     void (*destroy)(struct source *s);
 
-    /* Learns that a node has refused this one's cookie. A source that lists other clusters too may end its listing. */
+    /* Called when a node has refused this one's cookie. A source that may list nodes of other clusters can then stop
+     * listing that node. */
     void (*on_wrong_cookie)(struct source *s, const char *name, uint64_t now_ms);
 };
 
