@@ -49,7 +49,8 @@ static enum fallback_verdict fallback_retry(struct fallback *plan, struct fallba
     return FALLBACK_RETRY;
 }
 
-/* With the key, TLS says so. Otherwise the peer closes after the digest. */
+/* With the cookie key, TLS reports a wrong cookie. Otherwise the peer closes the connection after this node's
+ * digest. */
 bool fallback_is_wrong_cookie(const struct fallback *plan, struct fallback_failure failure)
 {
     return plan->protection == PROTECTION_KEY ? failure.refusal == REFUSAL_DIGEST
@@ -67,7 +68,8 @@ static enum protection fallback_upgrade(struct fallback_options options, struct 
                                                                                          : PROTECTION_NONE;
 }
 
-/* Whether a plain BEAM node may have got the TLS hello. It closes after a hello with the key, which is padded. */
+/* Returns whether the TLS hello may have reached a BEAM node without TLS. Such a node closes the connection after a
+ * hello with the cookie key, because that hello is padded. */
 static bool fallback_suspects_beam(const struct fallback *plan, struct fallback_failure failure)
 {
     return !failure.heard &&

@@ -24,15 +24,15 @@
 /* How a connection is encrypted and authenticated, from least to most. */
 enum protection { PROTECTION_NONE, PROTECTION_KEY, PROTECTION_CERTIFICATE };
 
-/* The plan for one attempt of a dial. That of the first attempt is all zeros. */
+/* The plan for one attempt of a dial. The first attempt has a zeroed plan. */
 struct fallback {
-    enum protection protection; /* raised to fallback_minimum once the attempt has connected */
+    enum protection protection; /* the protection to use; raised to fallback_minimum once the attempt has connected */
     bool old_cookie;
     bool is_probe; /* the attempt uses no TLS, and only asks why TLS has failed */
     bool rejected; /* the previous attempt has failed on a rejected certificate */
 };
 
-/* The node's settings, and the place of the peer on one connection. */
+/* The node's settings, and whether one connection's peer is on this machine. */
 struct fallback_options {
     bool has_certificate, allow_plain, has_old_cookie;
     bool has_short_cookie;    /* the cookie or the old cookie is short (base/util/defs/cookie.h) */

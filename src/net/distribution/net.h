@@ -82,7 +82,7 @@ struct net_reason {
     bool other_host;   /* the name that answered differs from the dialled one only in its host */
     bool is_self;      /* this node itself answered, under another name; other_host may be set too */
     bool mismatch;     /* the peer is running, but has another cookie, disagrees on TLS, or rejects this name */
-    bool wrong_cookie; /* the mismatch is that of the cookies */
+    bool wrong_cookie; /* the mismatch is that the cookies differ */
     bool is_joining;   /* with NET_CREATION: the node that answered has yet to find out whether it is alone */
     bool needs_plain;  /* the peer cannot use the cookie key, so the mismatch says nothing about its cookie */
     enum serving_state serving_state; /* whether the peer serves and has had peers; valid with `mismatch` */
@@ -120,8 +120,8 @@ struct net_ops {
      * protocol violation, or REFUSAL_TOO_BIG to skip the message. May be NULL if net_link_expect is not used. */
     enum refusal (*expected)(void *context, struct net_link *link, mesh_bytes message, struct block *hold);
 
-    /* Like `expected`, for a compact frame (flags.h) on such a link, with the link's net_link_user and its worker.
-     * MESH_ETOOBIG skips the message, and any other error ends the link. May be NULL if no peer sends such frames. */
+    /* Like `expected`, but for a compact frame (flags.h). It gets the link's net_link_user and its worker. MESH_ETOOBIG
+     * skips the message, and any other error ends the link. May be NULL if no peer sends such frames. */
     int (*compact)(void *user, struct worker *w, mesh_bytes frame, struct block *hold);
 
     /* A message exceeded a limit and was skipped. *control is its prefix, with the atom `toobig` for each missing part,
@@ -197,8 +197,9 @@ bool net_certificate_matches(const struct net *net, mesh_bytes name);
  * peer. It begins as HANDSHAKE_NEWCOMER. Call on worker 0. */
 void net_set_serving_state(struct net *net, enum serving_state serving_state);
 
-/* Sets whether this node may be about to join a cluster that it has found itself. Meanwhile, no dial takes it for the
- * successor of an earlier node with its name (net_dial_options). Initially it is not. Call on worker 0. */
+/* Sets whether this node may be about to join a cluster that it has found itself. While this is set, no peer's dial
+ * takes this node for the successor of an earlier one with its name (net_dial_options). Initially it is not set. Call
+ * on worker 0. */
 void net_set_joining(struct net *net, bool is_joining);
 
 /* Sets whether a dial that fails on a certificate connects again, to learn whether the peer serves and has had peers
@@ -211,8 +212,9 @@ int net_dial(struct net *net, const char *name);
 
 /* Where a node is known to listen, in addition to what its name says. */
 struct net_endpoint {
-    char address[SOCKET_TEXT_BYTES]; /* tried after the addresses of a host name, and if it has none; may be "" */
-    uint16_t port;                   /* replaces the question to epmd, and dial_port; 0: unknown */
+    /* A numeric address, or ""; tried after the host name's addresses, or if it has none. */
+    char address[SOCKET_TEXT_BYTES];
+    uint16_t port; /* the port to dial, instead of asking epmd or using dial_port; 0: unknown */
 };
 
 /* Restrictions of a dial. Concurrent requests for one name share a dial, with only their common restrictions, and with
@@ -222,8 +224,10 @@ struct net_dial_options {
     bool skips_lookup; /* the endpoint's address, if it has one, replaces those of a host name */
     bool untrusted;    /* the name comes from an untrusted source, so few such DNS lookups may run at once */
     /* Unless both are 0, the peer must match one of these two, or the dial fails with NET_CREATION. */
-    uint32_t creation;    /* the peer has this incarnation number */
-    uint32_t predecessor; /* it has another number than this, and is a lone C node: a HANDSHAKE_NEWCOMER, not joining */
+    uint32_t creation; /* the peer has this incarnation number */
+    /* The peer has another incarnation number than this one, and is a lone C node: a HANDSHAKE_NEWCOMER that is not
+     * joining a cluster. */
+    uint32_t predecessor;
 };
 
 /* Requests a link to a node as net_dial does, but with restrictions. */
@@ -248,8 +252,8 @@ uint64_t net_link_flags(const struct net_link *link); /* the negotiated flags, f
 
 /* How a link was made, which never changes. */
 struct net_link_origin {
-    enum protection protection; /* that of its first connection */
-    bool plain;                 /* only allow_plain admits the link */
+    enum protection protection; /* the protection of the link's first connection */
+    bool plain;                 /* the link is accepted only because of allow_plain */
     bool old_cookie;
     bool hidden;                      /* the peer is a hidden node; the link's flags do not say which side is */
     enum serving_state serving_state; /* whether the peer was serving and had ever had peers, when the link was made */
@@ -286,8 +290,8 @@ int net_send_packed(struct net_link *link, struct worker *w, const struct outbox
  * is NULL, the rules of net_send_packed apply. If it returns NULL, use that or net_send. */
 uint8_t *net_reserve(struct net_link *link, const struct worker *w, size_t len, struct spin **lock);
 
-/* Returns whether the send queue has room for such a message, or the link has ended. Thread-safe. It reserves nothing,
- * so each thread may add one message beyond the limit. */
+/* Returns whether the send queue has room for a message of this size and rank, or the link has ended. Thread-safe. It
+ * reserves nothing, so each thread may add one message beyond the limit. */
 bool net_admit(struct net_link *link, size_t bytes, enum send_rank rank);
 
 /* Returns the bytes of marked messages that the peer's TCP has not acknowledged, except those flagged `housekeeping`.
@@ -306,10 +310,10 @@ void net_note_slow_reply(struct net_link *link);
  * read less often (read_delay.h). Thread-safe. */
 void net_note_reply_sent(struct net_link *link, mesh_term alias);
 
-/* A node that this one has refused. It is not authenticated. */
+/* A node that this node has refused. Its name is not authenticated. */
 struct net_outsider {
     char name[NAME_MAX_BYTES + 1];
-    char address[SOCKET_TEXT_BYTES]; /* the address of its end of the connection */
+    char address[SOCKET_TEXT_BYTES]; /* the address from which the node has connected */
     uint64_t refused_ms;             /* when it was refused (clock_now_ms); 0: there has been no such node */
 };
 

@@ -177,8 +177,8 @@ static void attempt_give_up_link(struct attempt *s)
     dial_add(s->net, s->name, (struct net_dial_options){0});
 }
 
-/* Whether a redial with the cookie key has met a restarted peer, which may now have a certificate, like this node. Only
- * a new dial finds that out. */
+/* Whether a redial with the cookie key has met a restarted peer, while this node has a certificate. The peer may now
+ * have one too, and only a new dial finds that out. */
 static bool attempt_may_miss_certificate(const struct attempt *s)
 {
     return s->resumes != 0 && s->handshake.peer_creation != s->creation && s->net->credentials != NULL &&

@@ -199,7 +199,8 @@ static bool dial_is_ending(struct net *net, const char *name)
     return link == NULL || atomic_load_explicit(&link->end_requested, memory_order_relaxed);
 }
 
-/* Returns whether the request's endpoint has an address, which then is the last to try. */
+/* Appends the endpoint's address to the request's addresses, so that it is tried last. Returns false if the endpoint
+ * has no address. */
 static bool dial_append_endpoint(struct dial_request *request)
 {
     struct lookup_addresses *all = &request->addresses, known;

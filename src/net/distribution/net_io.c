@@ -420,7 +420,8 @@ int net_stop(struct net *net, uint64_t until_ns)
     assert(!net->stopping);
     net->stop_until_ns = until_ns;
     atomic_store_explicit(&net->stopping, true, memory_order_release);
-    worker_defer_to_poll(&net->runtime->workers[0], &net->stop); /* it runs after the dials queued so far */
+    /* The callback runs after the dials that are queued so far. */
+    worker_defer_to_poll(&net->runtime->workers[0], &net->stop);
     while (!net->stopped)
         pthread_cond_wait(&net->changed, &net->lock);
     pthread_mutex_unlock(&net->lock);

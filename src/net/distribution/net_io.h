@@ -30,7 +30,8 @@
 
 enum {
     NET_READ_BYTES = 65536,
-    NET_BUFFER_BYTES = 4 * OUTBOX_SCRATCH_BYTES, /* only reads within large messages use all of it */
+    /* The size of a worker's buffer; only a read within a large message uses all of it. */
+    NET_BUFFER_BYTES = 4 * OUTBOX_SCRATCH_BYTES,
     NET_DEADLINE_CHECK_MS = 50,
     NET_RELOAD_MS = 5000,
     NET_DIAL_MS = 15000, /* a dial's timeout, counted from the end of its DNS lookup */
@@ -110,12 +111,13 @@ struct attempt {
     bool request_sent;
     uint64_t claimed_ms; /* when the attempt began to wait for the end of a link with the same name, or 0 */
     bool probed;         /* while waiting, the attempt has started a test of whether that link's peer still runs */
-    struct lookup_addresses addresses;    /* the host's addresses, copied because the dial request may expire first */
-    struct net_dial_options dial_options; /* those of the dial request, which the attempt may outlive */
-    int error;                            /* the negative errno that ended the attempt, or 0 */
-    bool heard;                           /* handshake bytes have arrived */
-    union socket_address address;         /* the remote address */
-    struct lookup *lookup;                /* the running DNS lookup of an address check; a dial request has its own */
+    struct lookup_addresses addresses; /* the host's addresses, copied because the dial request may expire first */
+    /* A copy of the dial request's options, since the attempt may outlive the request. */
+    struct net_dial_options dial_options;
+    int error;                    /* the negative errno that ended the attempt, or 0 */
+    bool heard;                   /* handshake bytes have arrived */
+    union socket_address address; /* the remote address */
+    struct lookup *lookup;        /* the running DNS lookup of an address check; a dial request has its own */
     struct epmd_query *query;
     struct port_listing *listing; /* the shared query for which the attempt waits instead of its own, or NULL */
     struct connector *connector;
@@ -171,7 +173,7 @@ struct net {
     struct peers peers;
     struct attempt *attempts;
     struct list turns;   /* the attempts that wait to begin TLS, oldest first */
-    uv_idle_t turn_idle; /* lets one of them begin in each turn of the loop */
+    uv_idle_t turn_idle; /* lets one waiting attempt begin in each iteration of the loop */
     struct list dials;
     uint32_t dial_count;
     uint64_t last_conn;  /* the last connection number assigned */
@@ -220,7 +222,8 @@ struct net_link {
     union socket_address peer_address; /* the peer's listening address */
     bool address_confirmed;            /* the peer has answered at peer_address, which is otherwise only a guess */
     bool reached;                      /* the peer's port has accepted a dial from here */
-    bool direct; /* the broken or stalled connection had no proxy, so it is the peer that accepts or refuses a dial */
+    /* The broken or stalled connection had no proxy, so a dial is accepted or refused by the peer itself. */
+    bool direct;
     enum net_end_reason break_reason;
     uint64_t noticed_ms; /* when worker 0 learned of the break */
     uint64_t broken_at;  /* how many bytes had arrived when the connection broke */
@@ -471,8 +474,8 @@ bool protection_accept(struct attempt *s, uint8_t first_byte);
 enum protection protection_of(const struct attempt *s);
 struct net_link_origin protection_origin_of(const struct attempt *s);
 
-/* Whether the connection may continue the link. The link keeps the rights of its first certificate, so that must not
- * appear or vanish, and an encrypted link stays encrypted. */
+/* Whether the connection may continue the link. The link keeps the rights of its first certificate, so a certificate
+ * must not appear or vanish, and an encrypted link must stay encrypted. */
 bool protection_suits_link(const struct attempt *s, const struct net_link *link);
 
 /* Records the attempt's peer as net_stats.plain_peer. */
@@ -489,7 +492,8 @@ void turn_await(struct attempt *s);
  * name. Returns PEERS_REPLACE for a free name too. */
 enum peers_verdict twin_judge(struct attempt *s);
 
-/* Forgets the twin of a node whose link has ended: the name is free, and the twin may be its successor. */
+/* Forgets the twin (a second node with the same name) of a node whose link has ended. The name is now free, and the
+ * twin may be that node's successor. */
 void twin_on_link_ended(struct net *net, const char *name);
 
 /* Whether an attempt to resume a link has found another incarnation of the peer at an address that was only guessed. */

@@ -51,7 +51,8 @@ struct net_link *link_create(struct net *net, struct channel channel, const stru
     link->channel = channel;
     link->stalled = CHANNEL_NONE;
     link->dialler_port = net_link_dialler_port_of(channel.fd, h->dialling);
-    /* An early ack tells the peer dialler_port, but must not overtake `unsent`. */
+    /* An immediate acknowledgement tells the peer our dialler_port. It must not overtake the handshake's remaining
+     * output, `unsent`. */
     link->ack_due = link->resumable && unsent.len == 0;
     link->certificate = channel.tls != NULL ? tls_certificate(channel.tls) : NULL;
     frame_reader_init(&link->reader, &net->options.receive);

@@ -14,13 +14,13 @@
 #include "base/util/alloc.h"
 #include "net/distribution/net_io.h"
 
-enum { PORT_QUERIES_MAX = 2 }; /* further attempts for the same host share a listing */
+enum { PORT_QUERIES_MAX = 2 }; /* the most concurrent queries to one host; further attempts share a listing */
 
 /* A request for a host's listing. It lasts while an attempt waits for it, and counts in net->open_count. */
 struct port_listing {
     struct net *net;
-    struct epmd_query *query; /* NULL once it has ended */
-    size_t waiters;           /* the attempts whose `listing` it is */
+    struct epmd_query *query; /* the running query; NULL once it has ended */
+    size_t waiters;           /* the number of attempts that wait for this listing */
 };
 
 static mesh_bytes port_alive_of(const struct attempt *s)

@@ -21,7 +21,8 @@ static void protection_omit_tls(struct attempt *s, enum handshake_transport tran
     s->config.tls_flags = fallback_tls_flags(protection_options_of(s));
 }
 
-/* Returns false if OpenSSL fails. The context for keys is made at its first use, which a local cluster never has. */
+/* Starts TLS on the attempt's connection. Returns false if OpenSSL fails. The context for the cookie key is created at
+ * its first use, because a cluster on one machine never needs it. */
 static bool protection_start_tls(struct attempt *s, bool with_certificate, struct tls_options *options)
 {
     struct net *net = s->net;
@@ -50,7 +51,8 @@ enum refusal protection_dial(struct attempt *s)
         if (!fallback_has_key(options))
             return REFUSAL_SHORT_COOKIE;
         tls.key.cookie = s->plan.old_cookie ? o->old_cookie : o->cookie;
-        tls.key.pads = !o->allow_plain && s->resumes == 0 && s->checks == 0; /* else the peer is known to have keys */
+        /* The hello is padded for BEAM nodes, except where the peer is known to support the cookie key. */
+        tls.key.pads = !o->allow_plain && s->resumes == 0 && s->checks == 0;
     }
     return protection_start_tls(s, s->plan.protection == PROTECTION_CERTIFICATE, &tls) ? REFUSAL_NONE : REFUSAL_TLS;
 }

@@ -338,7 +338,8 @@ void resume_on_challenge(struct attempt *s)
     if (s->probes) {
         resume_on_probe_answered(s);
     } else if (link != NULL && link->creation == s->handshake.peer_creation) {
-        /* Those attempts dial the guessed address, so a refusal there proves nothing. */
+        /* The attempts to resume the link dial the guessed address, where a refusal proves nothing, so they are
+         * ended. */
         attempt_end_resuming(s->net, link->conn);
         link->peer_address = s->address;
         link->reached = link->address_confirmed = true;

@@ -66,7 +66,8 @@ static int net_link_put(struct net_link *link, const struct outbox_message *m)
 
 ON_PATH uint8_t *net_reserve(struct net_link *link, const struct worker *w, size_t len, struct spin **lock)
 {
-    if (w != NULL && w != link->part->worker) { /* a pack that has a chunk is queued */
+    /* A pack that has a chunk is already scheduled to move into the outbox. */
+    if (w != NULL && w != link->part->worker) {
         *lock = NULL;
         return atomic_load_explicit(&link->takes_packs, memory_order_relaxed)
                    ? outbox_pack_reserve(&link->packs[w->index].pack, len)

@@ -66,7 +66,8 @@ static bool net_worker_link_is_stalled(const struct net_link *link, uint64_t now
            (link->relayed || socket_is_retransmitting(link->channel.fd));
 }
 
-/* A late timer means that this process was paused, perhaps with the whole machine and the peers on it. */
+/* Returns whether the tick timer is late. That means that this process was paused, perhaps with the whole machine and
+ * the peers on it. */
 static bool net_worker_is_late(const struct net_worker *part, uint64_t now_ms)
 {
     return now_ms - part->checked_ms >= 2 * (uint64_t)net_worker_interval_ms(part);

@@ -327,7 +327,8 @@ ON_PATH int outbox_put(struct outbox *o, const struct outbox_message *m)
 
 /* ---- packs ------------------------------------------------------------------------------------------------------- */
 
-/* Appends a packet with a body of len bytes, and returns its place. Returns NULL without a chunk, or room in it. */
+/* Appends a packet with a body of len bytes, and returns where the body must be written. Returns NULL if there is no
+ * chunk, or the chunk is full. */
 static ON_PATH uint8_t *outbox_chunk_add(struct outbox_item *chunk, size_t len)
 {
     if (chunk == NULL || chunk->cap - chunk->len < FRAME_WHOLE_BYTES + len)

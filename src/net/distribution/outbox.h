@@ -67,8 +67,10 @@ struct outbox_span {
 struct outbox_owed {
     size_t batch;
     bool batch_marked;
-    bool queues_one_way;                         /* a message that is not `awaited` may be in the queues or the batch */
-    struct outbox_span written, marked, one_way; /* the last ends behind all such messages that are written */
+    bool queues_one_way; /* a message that is not `awaited` may be in the queues or the batch */
+    /* Three bounds on the written bytes: for all messages, for the marked ones, and for those that are not `awaited`.
+     * The last span ends behind all such messages that have been written. */
+    struct outbox_span written, marked, one_way;
 };
 
 struct outbox {
@@ -107,8 +109,10 @@ struct outbox_message {
     bool fence;          /* the message overtakes no earlier message of any sender; it must be small */
     bool urgent;         /* the message overtakes all others; all urgent messages must have the same sender */
     bool housekeeping;   /* the link's end makes the message obsolete, so it never counts as lost */
-    bool awaited;        /* the link's failure tells the receiver that it is missing; ignored if it is large */
-    uint32_t modulus;    /* a fence waits only for senders with the same (uint32_t)sender % modulus; 0: for all */
+    /* The receiver awaits the message, so a failure of the link tells it that the message is missing. The flag is
+     * ignored for a large message. */
+    bool awaited;
+    uint32_t modulus; /* a fence waits only for senders with the same (uint32_t)sender % modulus; 0: for all */
 };
 
 /* The next bytes to write: segments at..count-1, of which the first may be partly written. All zero means empty. */
@@ -195,8 +199,8 @@ void outbox_acknowledge(struct outbox *o, uint64_t bytes);
  * beyond the written data, or below an earlier acknowledgement. */
 bool outbox_rewind(struct outbox *o, uint64_t bytes);
 
-/* Returns the bytes of marked messages that the peer's host has not acknowledged. With `mark`, it first marks all. A
- * message that shares a chunk or the socket's queue with a marked one may count too. */
+/* Returns the bytes of marked messages that the peer's host has not acknowledged. With `mark`, it first marks all
+ * messages so far. A message that shares a chunk or the socket's queue with a marked one may count too. */
 uint64_t outbox_count_owed(struct outbox *o, bool mark);
 
 /* Returns whether all owed bytes are known to belong to `awaited` messages. */

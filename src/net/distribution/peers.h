@@ -90,7 +90,8 @@ bool peers_admit(struct peers *peers);
 enum handshake_status peers_accept(struct peers *peers, mesh_bytes name, uint64_t conn, uint32_t challenge,
                                    bool out_unconnected, uint64_t *abort);
 
-/* A dial under the name of a linked C node, by another incarnation. That node has restarted, or two share the name. */
+/* An incoming dial with the name of a linked C node, but with another incarnation number. Either that node has
+ * restarted, or two nodes share the name. */
 struct peers_claim {
     uint64_t waited_ms;               /* how long the dial has waited since its name arrived */
     enum serving_state serving_state; /* whether the dialling node says that it serves and has had peers */

@@ -5,10 +5,10 @@
 #include "base/util/minmax.h"
 
 enum {
-    /* The fewest messages per read; less than a poll handles, so backlogs shrink. */
+    /* The fewest messages that a read may take. It is less than a poll handles, so that backlogs shrink. */
     READ_PACE_MIN_MESSAGES = POLL_TURNS / 8,
-    READ_PACE_FAST_NS = 250,  /* a read may fill the run queue to (time since the last read) / this */
-    READ_PACE_SLOW_NS = 2000, /* a read may always take (time since the last read) / this many messages */
+    READ_PACE_FAST_NS = 250,  /* a read may fill the run queue to one entry per this time since the last read */
+    READ_PACE_SLOW_NS = 2000, /* a read may always take one message per this time since the last read */
     READ_PACE_MAX_NS = 10000000,
 };
 

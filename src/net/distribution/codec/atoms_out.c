@@ -31,7 +31,7 @@ struct atoms_fragmenter {
     struct atoms_out_walk walk;
 };
 
-enum { ATOMS_OUT_FLAG_NEW = 8, ATOMS_OUT_HEAD = 2 }; /* HEAD: the size of an atom's tag and length */
+enum { ATOMS_OUT_FLAG_NEW = 8, ATOMS_OUT_HEAD = 2 }; /* ATOMS_OUT_HEAD: the size of an atom's tag and length */
 
 struct atoms_out *atoms_out_create(void)
 {

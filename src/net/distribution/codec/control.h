@@ -71,7 +71,7 @@ struct control {
     mesh_term options; /* the options of a spawn, which may be any term; a BEAM answers unknown ones with badopt */
     uint32_t flags;
     mesh_term result;
-    bool is_monitored; /* as in struct signal; not on the wire */
+    bool is_monitored; /* has the same meaning as in struct signal, and is not sent */
 };
 
 /* Parses a packet body from the node `peer`, and validates every term against limits (NULL: the defaults of

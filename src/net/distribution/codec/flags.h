@@ -59,13 +59,13 @@
 
 /* With these flags, a node that dials without TLS lets the peer decide whether both can do better. Not negotiated. */
 #define DIST_HAS_TLS (UINT64_C(1) << 59)   /* the dialler has a certificate */
-#define DIST_HAS_KEY (UINT64_C(1) << 56)   /* it can use the cookie key */
-#define DIST_IS_REMOTE (UINT64_C(1) << 55) /* it has dialled another machine, which a proxy may hide from the peer */
+#define DIST_HAS_KEY (UINT64_C(1) << 56)   /* the dialler can use the cookie key */
+#define DIST_IS_REMOTE (UINT64_C(1) << 55) /* the peer is on another machine, which a proxy may hide from it */
 
 /* The position of two flag bits in which the sender states its enum serving_state. They are not negotiated. */
 #define DIST_SERVING_STATE_SHIFT 57
 
-/* The sender may be about to join a cluster that it has found itself. Not negotiated. */
+/* The sender may be about to join a cluster that it has found by itself. This flag is not negotiated. */
 #define DIST_IS_JOINING (UINT64_C(1) << 54)
 
 /* The flags that OTP 25 requires of its peers, and those that OTP 26 adds. */

@@ -128,7 +128,8 @@ void frame_reader_rewind(struct frame_reader *reader);
  * entirely within *in is not copied, unless it uses cached atoms. */
 enum frame_event frame_read(struct frame_reader *reader, mesh_bytes *in, struct frame *out, enum refusal *why);
 
-/* Whether the reader is between two packets, and supports fragments. frame_read_whole leaves it so. */
+/* Whether the reader is between two packets, and supports fragments. The reader is still idle after
+ * frame_read_whole. */
 bool frame_reader_is_idle(const struct frame_reader *reader);
 
 /* The fast path of frame_read, for an idle reader. It reads a complete and unfragmented message without cached atoms,
@@ -147,7 +148,7 @@ void frame_put_ack(uint8_t to[FRAME_ACK_BYTES], uint64_t received, uint16_t port
 /* Encodes an unfragmented packet, which is FRAME_WHOLE_BYTES longer than control and message together. */
 void frame_put_whole(uint8_t *to, mesh_bytes control, mesh_bytes message);
 
-/* Encodes the header of such a packet, and returns the place of its body of len bytes. */
+/* Encodes the header of an unfragmented packet, and returns where its body of len bytes must be written. */
 uint8_t *frame_put_whole_header(uint8_t *to, size_t len);
 
 /* For a peer that does not support fragments: frame_plain_bytes returns a packet's size, and frame_put_plain encodes

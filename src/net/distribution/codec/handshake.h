@@ -53,7 +53,7 @@ enum { HANDSHAKE_TLS_ALERT = 21, HANDSHAKE_TLS_HELLO = 22, HANDSHAKE_TLS_VERSION
 /* A node's *serving state*: whether it serves requests and has ever had peers. A node states it before authentication.
  * When it refuses a peer, that peer can thus tell which of them is misconfigured (node/transport/admission.c). */
 enum serving_state {
-    HANDSHAKE_UNSTATED,    /* as by a BEAM node */
+    HANDSHAKE_UNSTATED,    /* the node has stated no serving state; a BEAM node never states one */
     HANDSHAKE_NEWCOMER,    /* the node is starting, or has never had a peer */
     HANDSHAKE_OUTCAST,     /* the node does not serve, because its own peers refuse it */
     HANDSHAKE_ESTABLISHED, /* the node serves, and has had peers */
@@ -81,7 +81,7 @@ struct handshake_config {
     enum handshake_transport transport;
     uint64_t tls_flags; /* without TLS: this node's DIST_HAS_TLS, DIST_HAS_KEY and DIST_IS_REMOTE */
     enum serving_state serving_state;
-    bool is_joining; /* for DIST_IS_JOINING */
+    bool is_joining; /* this node sets DIST_IS_JOINING in its flags */
 };
 
 enum handshake_status {

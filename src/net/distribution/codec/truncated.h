@@ -5,7 +5,8 @@
 #include <mesh/bytes.h>
 #include <mesh/term.h>
 
-/* Appends both terms to out. Returns MESH_EBADTERM if even the control tuple is incomplete, or MESH_ENOMEM. */
+/* Appends the repaired control tuple and message to out, with `atom` in place of each missing element. Returns
+ * MESH_EBADTERM if even the control tuple is incomplete, or MESH_ENOMEM. */
 int truncated_repair(mesh_bytes prefix, const char *atom, mesh_buf *out);
 
 #endif

@@ -44,7 +44,7 @@ struct cookie_key {
 /* Returns a new context for connections that have only the key, or NULL if OpenSSL fails. */
 SSL_CTX *cookie_key_make_context(void);
 
-/* Makes a client offer the key. ssl comes from such a context. Returns false if OpenSSL fails. */
+/* Makes a client offer the key. ssl comes from a context of cookie_key_make_context. Returns false if OpenSSL fails. */
 bool cookie_key_dial(struct cookie_key *key, SSL *ssl);
 
 /* Makes a server of any context accept the key, and set key->offer. A client that offers none goes on to the

@@ -59,7 +59,7 @@ struct lookup {
     unsigned handles;
     uint64_t started_ms;
     bool untrusted;
-    struct list in; /* in the host's `waiting`; the table's lock guards this and `answered` */
+    struct list in; /* the entry in the host's list `waiting`; the table's lock guards it and `answered` */
     bool answered;
 };
 

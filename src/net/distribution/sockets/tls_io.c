@@ -389,7 +389,8 @@ ssize_t tls_read(struct tls *t, int fd, void *into, size_t size)
 
 bool tls_uses_key(const struct tls *t)
 {
-    return SSL_session_reused(t->ssl) == 1; /* neither kind of context resumes any other session */
+    /* OpenSSL reports the cookie key as a resumed session. Neither kind of context resumes any other session. */
+    return SSL_session_reused(t->ssl) == 1;
 }
 
 bool tls_matches_host(const struct tls *t, mesh_bytes host)

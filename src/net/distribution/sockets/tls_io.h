@@ -27,10 +27,11 @@
 #define TLS_RECORDS_PER_KEY (1u << 24)
 
 struct tls_options {
-    SSL_CTX *context;      /* from credentials_context or cookie_key_make_context; the session holds a reference */
-    mesh_bytes host;       /* the dialled host; NULL data for a server */
-    struct cookie_key key; /* a client with a cookie offers its key, and one without expects a certificate */
-    enum serving_state serving_state; /* a server states it when it rejects the hello */
+    /* The context from credentials_context or cookie_key_make_context; the session holds a reference. */
+    SSL_CTX *context;
+    mesh_bytes host;                  /* the dialled host; NULL data for a server */
+    struct cookie_key key;            /* a client with a cookie offers its key, and one without expects a certificate */
+    enum serving_state serving_state; /* the serving state that a server reports when it rejects a hello */
 };
 
 /* A TLS session. Code outside tls_io.c may read the fields. */
@@ -48,7 +49,7 @@ struct tls {
     bool more;            /* the socket may have more input after the last tls_read */
     bool ended;           /* the peer has closed the session, or TLS has failed; the next tls_read reports that */
     enum refusal refusal; /* why TLS failed, or REFUSAL_TLS_ENDED if the connection closed before any data */
-    enum serving_state serving_state; /* the server's, which a C node appends when it rejects a hello */
+    enum serving_state serving_state; /* the server's serving state, which a C node appends when it rejects a hello */
 };
 
 /* Starts TLS. Returns NULL if OpenSSL fails. */

@@ -21,8 +21,8 @@ enum {
 };
 
 struct tls_selftest {
-    /* Set by the caller. */
-    int64_t now_s;       /* seconds since 1970 */
+    /* The caller sets the next three fields. */
+    int64_t now_s;       /* the time at which the certificates must be valid, in seconds since 1970 */
     X509_STORE *trusted; /* the peer's CAs; NULL: those of the context */
     unsigned tolerated;  /* the faults of low priority; `why` describes one only if there is no other fault */
 
