@@ -27,7 +27,7 @@ static void groups_on_send(void *context, mesh_bytes peer, const struct control 
 {
     const struct groups *g = context;
     if (g->transport.send != NULL)
-        /* a peer that reconnects gets the full state */
+        /* An error is ignored, because a peer that reconnects gets the full state. */
         (void)g->transport.send(g->transport.context, peer, message, PIDS_GROUPS);
 }
 
@@ -188,7 +188,8 @@ struct scope *scope_get(struct groups *g, const char *name)
         s->next = g->scopes;
         return g->scopes = s;
     }
-    if (g->scope_count < GROUPS_SCOPES_MAX || strcmp(name, GROUPS_PUBSUB) == 0) /* topics need theirs */
+    /* The topics' scope is created even at the limit. */
+    if (g->scope_count < GROUPS_SCOPES_MAX || strcmp(name, GROUPS_PUBSUB) == 0)
         return groups_create_scope(g, name);
     limit_reached(g->rt->limits, LIMIT_SCOPES);
     return groups_evict_scope(g) ? groups_create_scope(g, name) : NULL;
@@ -250,7 +251,8 @@ static struct scope *groups_find_target(const struct groups *g, uint64_t number,
     return (uint32_t)number == PIDS_GROUPS ? groups_find_index(g, (uint32_t)(number >> 32)) : NULL;
 }
 
-/* The only message that pg sends to a name. A process that shares a scope's name gets all others. */
+/* Returns whether a message is `discover`, the only one that pg sends to a name. A process that shares a scope's name
+ * gets all other messages. */
 static bool groups_is_discovery(const struct control *c)
 {
     return groups_is_message(c) && (mesh_match(c->message, "{:discover, _}") == MESH_OK ||
@@ -401,7 +403,8 @@ static bool groups_is_local(const struct groups *g, const struct pg_part *part)
     return strcmp(part->pid.node, g->rt->name) == 0;
 }
 
-/* The messages of a durable handler wait for its step, so they are sent one by one. */
+/* Sends a message to a group's members on one node. The messages of a durable handler wait until its step is committed,
+ * so they are sent one by one. */
 static int groups_send_to_part(struct groups *g, const struct pg_part *part, mesh_term message)
 {
     const struct coroutine *c = coroutine_here();

@@ -32,7 +32,7 @@ struct worker;
 
 enum {
     GROUPS_SCOPES_MAX = 1024,
-    GROUPS_PUBSUB_MAX = 200, /* leaves room in an atom for Phoenix's suffixes */
+    GROUPS_PUBSUB_MAX = 200, /* the longest PubSub name; it leaves room in an atom for Phoenix's suffixes */
     GROUPS_SETTLE_MS = 1000  /* maximum wait of a scope's first query for the peers' members */
 };
 
@@ -44,7 +44,7 @@ void groups_destroy(struct groups *g);
 
 /* Transport callbacks. They may run under groups->lock, and must not call this module. */
 struct groups_transport {
-    /* These two are as in struct remote_ops. */
+    /* `send` and `send_typed` have the same contracts as in struct remote_ops. */
     int (*send)(void *context, mesh_bytes peer, const struct control *message, uint64_t sender);
     bool (*send_typed)(void *context, mesh_bytes peer, uint32_t creation, const struct typed_signal *signal,
                        uint64_t sender);

@@ -11,49 +11,49 @@
 /* A connected visible node. */
 struct groups_peer {
     struct groups_peer *next;
-    struct access *access; /* NULL if it may call everything */
+    struct access *access; /* the peer's rights; NULL if it may call every capability */
     bool is_c_node;
     bool no_pubsub;  /* a BEAM node that does not run this PubSub */
-    mesh_pid topics; /* for a BEAM node, only the node name is used */
+    mesh_pid topics; /* the pid that receives the peer's publications; for a BEAM node, only its node name is used */
 };
 
 /* The peers that receive published messages. Immutable and reference-counted; replaced on every change. */
 struct subscriber_nodes {
     _Atomic uint32_t refs;
     uint32_t count;
-    struct groups_peer peers[]; /* copies, whose `next` is unused */
+    struct groups_peer peers[]; /* copies of the peers, whose `next` is unused */
 };
 
 struct scope {
     struct scope *next;
     struct pg *pg;
-    uint32_t index;   /* the serial of its pid */
-    uint32_t queries; /* that wait for the peers, and so keep it from being evicted */
+    uint32_t index;   /* the serial number in the scope's pid */
+    uint32_t queries; /* the number of queries that wait for the peers; they keep the scope from being evicted */
     bool settled;     /* the first query has finished waiting */
     char name[];
 };
 
 struct groups {
-    /* Immutable. */
+    /* These fields never change. */
     struct runtime *rt;
     struct topics *topics;
 
-    /* Immutable after groups_connect. */
+    /* These fields do not change after groups_connect. */
     struct service service;
     struct groups_transport transport; /* send is NULL on a standalone node */
     mesh_buf adapter;                  /* registered name of the topics pid, an atom */
 
     pthread_mutex_t lock; /* guards the fields below and the scopes */
     pthread_cond_t changed;
-    struct scope *scopes; /* most recently used first */
+    struct scope *scopes; /* the list of scopes, most recently used first */
     uint32_t scope_count, last_index;
     struct pg_shared shared;
     struct groups_peer *peers;
-    struct scope *pubsub; /* Phoenix.PubSub; NULL until the topics are first used */
+    struct scope *pubsub; /* the scope Phoenix.PubSub; NULL until the topics are first used */
     uint32_t pool;        /* number of adapter groups that the topics pid has joined */
 
     _Atomic bool started;   /* the pubsub scope exists, or cannot be created */
-    struct spin nodes_lock; /* leaf lock; writers also hold `lock` */
+    struct spin nodes_lock; /* a leaf lock that guards subscriber_nodes; writers also hold `lock` */
     struct subscriber_nodes *subscriber_nodes;
 };
 

@@ -38,7 +38,7 @@ void publish_set_adapter(struct groups *g, const char *pubsub)
     snprintf(name, sizeof name, PUBLISH_PREFIX "%s.Adapter", pubsub);
     mesh_buf_clear(&g->adapter);
     if (mesh_put_atom(&g->adapter, mesh_str(name)) != MESH_OK)
-        abort(); /* validated by groups_is_pubsub */
+        abort(); /* groups_is_pubsub has validated the name */
 }
 
 static mesh_bytes publish_adapter_name(const struct groups *g)
@@ -49,7 +49,8 @@ static mesh_bytes publish_adapter_name(const struct groups *g)
     return text;
 }
 
-/* With pool_size, Phoenix has Adapter, Adapter_2, Adapter_3 and so on. */
+/* Returns whether the name is one of the PubSub's adapters. With its option pool_size, Phoenix has Adapter, Adapter_2,
+ * Adapter_3 and so on. */
 bool publish_is_adapter(const struct groups *g, mesh_bytes name)
 {
     const mesh_bytes own = publish_adapter_name(g);
@@ -85,7 +86,7 @@ static struct subscriber_nodes *publish_acquire_nodes(struct groups *g)
     return a;
 }
 
-/* Requires groups->lock. */
+/* Rebuilds the list of the nodes that receive publications. Requires groups->lock. */
 static void publish_rebuild_nodes(struct groups *g)
 {
     uint32_t count = 0;
@@ -199,7 +200,8 @@ static int publish_to_peer(const struct groups *g, const struct groups_peer *p, 
     return rc;
 }
 
-/* Asks every link before any gets the message, so that a publisher can repeat one that is refused. */
+/* Checks that the local subscribers and every link have room, before any of them gets the message. A publisher can
+ * therefore safely repeat a publication that is refused. */
 static int publish_admit(struct groups *g, const char *capability, mesh_bytes topic, mesh_term message)
 {
     struct subscriber_nodes *a = publish_acquire_nodes(g);
@@ -211,8 +213,9 @@ static int publish_admit(struct groups *g, const char *capability, mesh_bytes to
     return rc;
 }
 
-/* sender: the publishing process, or 0. capability: that of the process on whose behalf the publisher runs, or NULL.
- * publish_admit has asked the links, and none refuses this rank. */
+/* Sends a publication to the peers. sender is the publishing process, or 0. capability is that of the process on whose
+ * behalf the publisher runs, or NULL. publish_admit has already checked the links, and none refuses a message of this
+ * rank. */
 static int publish_to_peers(struct groups *g, uint64_t sender, const char *capability, mesh_bytes topic,
                             mesh_term message, enum send_rank rank)
 {
@@ -254,7 +257,7 @@ static void publish_send_pending(struct runtime *rt, struct worker *w, struct pe
     topics_deliver(p->groups->topics, w, NULL, topic, message);
 }
 
-/* Only the subscribers of this node are known. */
+/* Returns whether a pending publication will reach this local process. Only this node's subscribers are known. */
 static bool publish_reaches(const struct pending_message *m, uint64_t number)
 {
     const struct publish_pending *p = (const struct publish_pending *)m;

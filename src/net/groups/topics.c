@@ -44,7 +44,7 @@ struct subscriber {
 /* A message queued for the fan-out task. It has no list of subscribers, which could be far larger than itself. */
 struct fanout {
     struct fanout *next;
-    struct topics_origin origin; /* its access is NULL if there is none */
+    struct topics_origin origin; /* the publishing peer; origin.access is NULL if there is none */
     size_t topic_len, message_len;
     uint8_t bytes[]; /* the topic, the message, and the origin's name */
 };
@@ -99,7 +99,7 @@ void topics_destroy(struct topics *t)
     free(t);
 }
 
-/* Uses the hash's high bits, because the hash table uses the low ones. */
+/* Returns the stripe for a hash. It uses the high bits, because the hash table uses the low ones. */
 static struct topics_stripe *topics_stripe_of(struct topics_stripe stripes[TOPICS_STRIPES], uint64_t hash)
 {
     return &stripes[hash >> 58];
@@ -185,7 +185,7 @@ static struct topics_stripe *topics_lock_subscriber(struct topics *t, uint64_t n
     return stripe;
 }
 
-/* Requires the stripe's lock. */
+/* Adds an entry for a subscribing process. Requires the stripe's lock. */
 static struct subscriber *topics_insert_subscriber(struct topics *t, struct topics_stripe *stripe, uint64_t number)
 {
     struct subscriber *s = calloc(1, sizeof *s);
@@ -327,7 +327,7 @@ static uint32_t topics_withhold(struct topics *t, const struct topics_origin *or
     uint32_t kept = 0;
     for (uint32_t i = 0; i < count; i++) {
         struct process_info info;
-        if (!route_inspect(t->rt, to[i], &info, NULL) || /* the fan-out counts a subscriber that has ended */
+        if (!route_inspect(t->rt, to[i], &info, NULL) || /* an ended subscriber stays, so that the fan-out counts it */
             access_admits(origin->access, origin->peer, info.class->capability->name, ACCESS_PUBLICATION_FROM))
             to[kept++] = to[i];
     }
@@ -381,7 +381,8 @@ static int topics_run_fanout(mesh_node *node, void *arg)
     return MESH_OK;
 }
 
-/* Queues a message for the task, and starts the task if necessary. False: the queue is full, or memory is. */
+/* Queues a message for the task, and starts the task if necessary. Returns false if the queue is full, or if out of
+ * memory. */
 static bool topics_enqueue(struct topics *t, struct worker *w, const struct topics_origin *origin, mesh_bytes topic,
                            mesh_term message)
 {

@@ -18,7 +18,7 @@ struct worker;
 
 enum {
     TOPICS_INLINE_MAX = 512,  /* a larger fan-out from another node goes to the task */
-    TOPICS_QUEUE_MAX = 65536, /* messages queued for the task; more are dropped and logged */
+    TOPICS_QUEUE_MAX = 65536, /* the most messages queued for the task; further ones are dropped and logged */
     TOPICS_QUEUE_MAX_BYTES = 256 << 20,
 };
 
@@ -33,11 +33,13 @@ void topics_remove(struct topics *t, mesh_bytes topic, uint64_t number);
 
 void topics_remove_all(struct topics *t, uint64_t number);
 
-/* Whether a process has subscribed to any topic; to this topic. Thread-safe. */
+/* The first returns whether a process has subscribed to any topic, and the second whether it has subscribed to this
+ * topic. Both are thread-safe. */
 bool topics_has_subscriber(struct topics *t, uint64_t number);
 bool topics_is_subscribed(struct topics *t, mesh_bytes topic, uint64_t number);
 
-/* fanout_admit for the local subscribers of a topic. Thread-safe. */
+/* Checks whether a topic's local subscribers can take another message, and returns the result of fanout_admit.
+ * Thread-safe. */
 int topics_admit(struct topics *t, mesh_bytes topic);
 
 /* A publishing peer that may not call every capability. */

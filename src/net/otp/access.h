@@ -10,13 +10,13 @@
 
 #include <mesh/term.h>
 
-/* The things that a rule withholds. */
+/* The kinds of things that an access rule can withhold. */
 enum access_item {
-    ACCESS_PUBLICATION_TO,   /* a protected process's publication, from the peer */
-    ACCESS_PUBLICATION_FROM, /* the peer's publication, from a protected subscriber */
-    ACCESS_MEMBERS_TO,       /* a protected member of a group, from the peer */
-    ACCESS_MEMBERS_FROM,     /* the peer's members of a group, from a protected process */
-    ACCESS_MESSAGE,          /* the peer's message or other signal, from a protected process */
+    ACCESS_PUBLICATION_TO,   /* a protected process's publication is withheld from the peer */
+    ACCESS_PUBLICATION_FROM, /* the peer's publication is withheld from a protected subscriber */
+    ACCESS_MEMBERS_TO,       /* a protected member of a group is hidden from the peer */
+    ACCESS_MEMBERS_FROM,     /* the peer's members of a group are hidden from a protected process */
+    ACCESS_MESSAGE,          /* the peer's message or other signal is withheld from a protected process */
     ACCESS_FOREIGN_CALL,     /* the peer's call that asks for a reply to another node */
     ACCESS_EXPORT,           /* the peer's call of an exported function */
     ACCESS_ITEMS
@@ -28,7 +28,8 @@ struct access {
     void (*report)(struct access *a, mesh_bytes peer, const char *capability, enum access_item item);
 };
 
-/* Whether a message may pass between the peer and a process of this capability. NULL: the code is of no process. */
+/* Whether a message may pass between the peer and a process of this capability. capability is NULL for code that runs
+ * outside any process. */
 static inline bool access_allows(const struct access *a, const char *capability)
 {
     return a == NULL || capability == NULL || a->may_call(a, capability);

@@ -84,7 +84,8 @@ static void pg_send(const struct pg *pg, const struct pg_peer *p, int built, con
     pg_emit(pg, p, by_pid, built, c);
 }
 
-/* Whether a peer may learn of a local member with this capability. Notes a refusal. */
+/* Whether a peer may learn of a local member with this capability. If it may not, the member is recorded as
+ * withheld. */
 static bool pg_shows(const struct pg *pg, const struct pg_peer *p, const char *capability)
 {
     if (access_allows(p->access, capability))

@@ -28,7 +28,7 @@ enum { PG_NAME_BYTES_MAX = 1 << 30 }; /* the most bytes that a node's group name
 
 /* A local member that was withheld from a peer. */
 struct pg_withheld {
-    struct access *access; /* NULL: there is none */
+    struct access *access; /* the rights of the peer; NULL: no member was withheld */
     const char *capability;
     char peer[NAME_MAX_BYTES + 1];
 };
@@ -38,7 +38,7 @@ struct pg_shared {
     /* The last monitor number; shared, since a BEAM tells monitors on names apart only by reference. */
     uint64_t last_ref;
     uint64_t name_bytes;
-    struct pg_withheld withheld; /* the latest one; the owner of the scopes reports and clears it */
+    struct pg_withheld withheld; /* the member that was last withheld; the owner of the scopes reports and clears it */
 };
 
 struct pg_config {
@@ -106,7 +106,7 @@ struct pg_part {
     mesh_pid pid; /* a template for the members' pids, which differ only in their numbers */
     const uint64_t *numbers;
     uint32_t count;
-    struct access *access; /* of the node, or NULL */
+    struct access *access; /* the rights of the members' node, or NULL */
 };
 
 struct pg_view {

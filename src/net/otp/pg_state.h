@@ -44,7 +44,7 @@ struct pg_group {
 struct pg_own {
     struct hash_node hashed; /* the entry in the hash table pg->own; must be first */
     uint64_t number;
-    const char *capability;  /* or NULL */
+    const char *capability;  /* the capability with which the process has joined, or NULL */
     struct index_set groups; /* the process's groups, as addresses of struct pg_group */
 };
 

@@ -47,7 +47,7 @@ struct system_config {
     /* Returns whether the user process with this number is alive. */
     bool (*alive)(void *context, uint64_t number);
 
-    /* As in struct global_config. */
+    /* Returns whether access rules protect a local process from the node `rival`, as in struct global_config. */
     bool (*is_protected)(void *context, uint64_t number, mesh_bytes rival);
 
     /* Called when a global_register or global_unregister completes; `yes` says whether it succeeded. */

@@ -249,7 +249,7 @@ int named_request_put(mesh_buf *out, const struct named_request *request)
 {
     const mesh_request *r = &request->request;
     const mesh_bytes capability = mesh_str(r->capability), module = mesh_str(r->module);
-    char text[MESH_TRACE_TEXT_SIZE] = ""; /* the server ignores an empty one */
+    char text[MESH_TRACE_TEXT_SIZE] = ""; /* the server ignores an empty traceparent */
     if (request->trace != NULL)
         (void)mesh_trace_format(request->trace, text);
     if (request->op == NAMED_CAST)

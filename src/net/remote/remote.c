@@ -286,7 +286,8 @@ static void remote_on_unlink_ack(struct remote *f, mesh_bytes peer, const struct
 
 /* ---- messages and exit signals; without the lock ---- */
 
-/* Asks the peer to slow down, if it is a member and the receiver is crowded. name: as for routing.check_crowd. */
+/* Asks the peer to slow down, if it is a member and the receiver is crowded. name is the registered name that the peer
+ * has sent to, or has NULL data. */
 static void remote_check_crowd(struct remote *f, mesh_bytes peer, uint64_t number, mesh_bytes name)
 {
     const struct routing_hooks *routing = &f->runtime->routing;

@@ -29,7 +29,7 @@
 /* A cast or an info that crosses a link between C nodes as a frame (base/term/frame/frame.h), and not as its term. */
 struct typed_signal {
     bool is_cast;
-    uint64_t number; /* of the receiver, or 0 if it is addressed by `name` */
+    uint64_t number; /* the number in the receiver's pid, or 0 if the receiver is addressed by `name` */
     mesh_bytes name; /* at most 255 bytes: a registered name, or the topic of an info to PIDS_TOPICS; else empty */
     mesh_term values;
 };
@@ -100,7 +100,8 @@ void remote_discard(struct runtime *rt, mesh_term message, enum discard_cause ca
  * does not exist. The caller acknowledges unlinks. A link or monitor over the limit fires with :system_limit. */
 bool remote_deliver(struct remote *f, struct worker *w, mesh_bytes peer, const struct control *message);
 
-/* Delivers a signal with valid values, or discards it, as remote_deliver would its term. */
+/* Delivers or discards a typed signal, as remote_deliver would do with the equivalent term. Its values must be
+ * valid. */
 void remote_deliver_typed(struct remote *f, struct worker *w, mesh_bytes peer, const struct typed_signal *typed);
 
 /* Passes a call or a cast by id to the server `mesh` of a peer, which routes it. On success it owns r->message. Errors:

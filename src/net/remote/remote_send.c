@@ -80,7 +80,8 @@ bool remote_is_one_way(const struct control *c)
 
 void remote_count_discard(struct runtime *rt, enum discard_kind kind, enum discard_cause cause)
 {
-    if (cause == DISCARD_NO_PROCESS) /* BEAM nodes routinely send to names that a node lacks, so that is no `dropped` */
+    /* BEAM nodes routinely send to names that a node lacks, so such a message does not count as `dropped`. */
+    if (cause == DISCARD_NO_PROCESS)
         discard(rt, NULL, kind, cause);
     else
         discard_message(rt, NULL, CLASS_UNLISTED, kind, cause);
@@ -198,8 +199,8 @@ int remote_send_or_connect(struct remote *f, mesh_bytes peer, const struct contr
     return rc;
 }
 
-/* Whether only a process can get a signal, and takes its term as it is. The receiving node would read an info as a
- * request if its name were that of one in OTP. */
+/* Returns whether a signal can only reach an ordinary process, which takes its term unchanged. An info whose method has
+ * the name of an OTP request does not qualify, because the receiving node would read it as that request. */
 static bool remote_is_plain(const struct typed_signal *signal)
 {
     if (signal->name.len > 0)

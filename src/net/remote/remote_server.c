@@ -147,7 +147,7 @@ static void remote_fail_call(struct remote *f, struct worker *w, const struct se
         built = mesh_build(&reason, ":system_limit");
     else if (error == MESH_ENOREPLY)
         built = mesh_build(&reason, ":noreply");
-    else if (error == MESH_ENOPROCESS) /* it is about to end, and the call may be repeated */
+    else if (error == MESH_ENOPROCESS) /* the process is about to end, and the call may be repeated */
         built = mesh_build(&reason, ":noproc");
     else if (error == MESH_ECYCLE)
         built = mesh_build(&reason, "{:mesh_cycle, ~t}", detail);

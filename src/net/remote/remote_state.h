@@ -139,7 +139,8 @@ static inline mesh_term block_term(const struct block *block)
 
 /* ---- remote_send.c ---- */
 
-/* Sends a cast or an info as a frame, and returns true, if it is one and the link takes it. Call without the lock. */
+/* Sends a cast or an info as a typed frame, and returns true. Returns false if the message is not a frame, or the link
+ * does not take it. Call without the lock. */
 bool remote_send_typed(struct remote *f, const struct call_server *to, bool is_cast, uint64_t sender);
 
 /* Counts a peer's message to a pid or a name as discarded. */
