@@ -178,7 +178,7 @@ TEST(a_resuming_handshake_survives_a_reset)
 TEST(a_reset_that_the_dialler_misses_is_survived)
 {
     enum { SILENCE_MS = 5000 }; /* This is less than the timeout of a handshake. */
-    reset_resuming(greater, RELAY_BACK, (struct relay_fault){.after_bytes = NAME_END, .buffer_pool_dialler = true},
+    reset_resuming(greater, RELAY_BACK, (struct relay_fault){.after_bytes = NAME_END, .spares_dialler = true},
                    SILENCE_MS);
 }
 

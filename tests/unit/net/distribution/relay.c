@@ -67,7 +67,7 @@ static void fire(struct relay *r, struct relay_pair *p)
     r->armed = false;
     memcpy(r->stalls, r->fault.stalls, sizeof r->stalls);
     reset_end(&p->fds[1]);
-    if (!r->fault.buffer_pool_dialler)
+    if (!r->fault.spares_dialler)
         reset_end(&p->fds[0]);
 }
 

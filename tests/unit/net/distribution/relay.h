@@ -17,7 +17,7 @@ enum { RELAY_PAIRS_MAX = 16 };
 /* A reset that happens after a given number of bytes. Only connections that are accepted after relay_arm count. */
 struct relay_fault {
     size_t after_bytes;        /* The bytes to forward before the reset, in both directions together. */
-    bool buffer_pool_dialler;  /* The dialler's end stays open and silent, as if its RST were lost. */
+    bool spares_dialler;       /* The dialler's end stays open and silent, as if its RST were lost. */
     bool stalls[RELAY_WAYS];   /* Per direction: after the reset, dials connect but get no answer. */
     bool resets_present_first; /* The existing connections are reset at once. */
 };
